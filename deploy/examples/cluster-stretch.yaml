@@ -1,6 +1,3 @@
-# NOT SUPPORTED YET: the operator refuses to bootstrap a cluster that sets
-# spec.mon.stretchCluster. See docs/status.md.
-#
 # A cluster over two data centres that survives the loss of either, with a
 # tie-breaker in a third place. It must be set when the cluster is created.
 #
@@ -9,7 +6,7 @@
 # them; the arbiter holds a mon and nothing else.
 #
 # Pools must have replicated.size 4, two copies in each zone, and cannot be
-# erasure coded.
+# erasure coded. See pool-stretch.yaml and docs/guides/stretch-cluster.md.
 apiVersion: ceph.rook.io/v1
 kind: CephCluster
 metadata:

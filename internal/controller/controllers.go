@@ -38,6 +38,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/overview"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/policy"
 	"github.com/castellan-storage/castellan/internal/controller/rbdmirror"
+	"github.com/castellan-storage/castellan/internal/controller/stretch"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -69,6 +70,7 @@ func Ceph(d Deps) []kit.Definition {
 		kit.Define(&replace.Controller{Reader: r, Write: write}, replace.Options()),
 		kit.Define(&overview.Controller{Reader: r}, overview.Options()),
 		kit.Define(&policy.Controller{Reader: r, Write: write}, policy.Options()),
+		kit.Define(&stretch.Controller{Reader: r}, stretch.Options()),
 		kit.Define(&config.Controller{Reader: r}, config.Options()),
 		kit.Define(&nodedaemon.Controller{Reader: r}, nodedaemon.Options()),
 		kit.Define(&disruption.Controller{Reader: r}, disruption.Options()),

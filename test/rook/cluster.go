@@ -40,6 +40,7 @@ func (b *Builder) Core(disks ...string) {
 		}
 	}
 	b.Settle()
+	b.stretch()
 	b.check(yaml.UnmarshalStrict(fmt.Appendf(nil, `{phase: Ready, state: Created, observedGeneration: %d, version: {image: %q, version: %s},
   conditions: [{type: Ready, status: "True", reason: ClusterCreated}], ceph: {health: HEALTH_OK, fsid: %s}, storage: {osd: {storeType: {bluestore: %d}}},
   cephx: {admin: {}, mon: %s, mgr: %[6]s, osd: %[6]s, crashCollector: %[6]s, cephExporter: %[6]s, rbdMirrorPeer: %[6]s, csi: %[6]s}}`,
@@ -49,10 +50,12 @@ func (b *Builder) Core(disks ...string) {
 
 // mons serve both messenger versions, and are listed with the port of v1.
 func (b *Builder) mons() {
-	var pairs, hosts, addrs []string
+	var ids, pairs, hosts, addrs []string
 	nodes := map[string]any{}
-	for i, id := range []string{"a", "b", "c"} {
-		name, node, svc := "rook-ceph-mon-"+id, b.Cluster.Spec.Storage.Nodes[i].Name, &corev1.Service{}
+	for i, node := range b.monNodes() {
+		id := string(rune('a' + i))
+		ids = append(ids, id)
+		name, svc := "rook-ceph-mon-"+id, &corev1.Service{}
 		d := pin(b.daemon("mon", id, "mon_cluster=$NS"), node)
 		b.object("v1 Service "+name, `metadata: {labels: %s}, spec: {selector: %[1]s, ports: [%s]}`, b.json(d.Spec.Selector.MatchLabels),
 			`{name: tcp-msgr1, port: 6789, targetPort: 6789, protocol: TCP}, {name: tcp-msgr2, port: 3300, targetPort: 3300, protocol: TCP}`)
@@ -63,6 +66,9 @@ func (b *Builder) mons() {
 		pairs, addrs, hosts = append(pairs, id+"="+ip+":6789"), append(addrs, ip+":6789"), append(hosts, "[v2:"+ip+":3300,v1:"+ip+":6789]")
 		nodes[id] = struct{ Name, Hostname, Address string }{node, node, "192.0.2." + strconv.Itoa(i+1)}
 		pod.Containers[0].Args = []string{"--public-addr=" + ip}
+		if zone := b.zone(node); zone != "" {
+			pod.Containers[0].Args = append(pod.Containers[0].Args, "--set-crush-location", zone)
+		}
 		pod.Volumes = []corev1.Volume{{Name: "ceph-daemon-data", VolumeSource: corev1.VolumeSource{
 			HostPath: &corev1.HostPathVolumeSource{Path: b.Cluster.Spec.DataDirHostPath + "/mon-" + id + "/data"},
 		}}}
@@ -73,8 +79,8 @@ func (b *Builder) mons() {
 	identity.Finalizers = []string{"ceph.rook.io/disaster-protection"}
 	b.create("rook-ceph-mon", identity)
 	b.object("v1 ConfigMap rook-ceph-mon-endpoints", `metadata: {finalizers: [ceph.rook.io/disaster-protection]},
-		data: {data: %q, mapping: %q, maxMonId: "2", outOfQuorum: "", externalMons: "", csi-cluster-config-json: "[]"}`, strings.Join(pairs, ","), b.json(map[string]any{"node": nodes}))
-	b.create("rook-ceph-config", secret("mon_host", strings.Join(hosts, ","), "mon_initial_members", "a,b,c"))
+		data: {data: %q, mapping: %q, maxMonId: "%d", outOfQuorum: "", externalMons: "", csi-cluster-config-json: "[]"}`, strings.Join(pairs, ","), b.json(map[string]any{"node": nodes}), len(ids)-1)
+	b.create("rook-ceph-config", secret("mon_host", strings.Join(hosts, ","), "mon_initial_members", strings.Join(ids, ",")))
 	admin := "[client.admin]\n\tkey = " + fake.Key("client.admin") + "\n"
 	b.create("rook-ceph-admin-keyring", secret("keyring", admin))
 	b.create("rook-ceph-mons-keyring", secret("keyring", "[mon.]\n\tkey = "+fake.Key("mon.")+"\n"+admin))
@@ -126,7 +132,7 @@ func (b *Builder) osds(node string, disks []string) {
 		id := strconv.Itoa(n)
 		d := pin(b.deployment("osd", "app=rook-ceph-osd,rook_cluster=$NS,ceph-osd-id="+id,
 			fmt.Sprintf("osd=%s,ceph_daemon_id=%[1]s,ceph_daemon_type=osd,device-class=hdd,device-type=hdd,encrypted=false,osd-store=bluestore,portable=false,failure-domain=%s", id, node),
-			"--id", id, "--crush-location=root=default host="+node), node)
+			"--id", id, strings.TrimSpace("--crush-location=root=default host="+node+" "+b.zone(node))), node)
 		pod := &d.Spec.Template
 		pod.Annotations = map[string]string{"cephx-status": `{"keyGeneration":1,"keyCephVersion":"` + Version + `"}`}
 		env := []corev1.EnvVar{{Name: "ROOK_OSD_UUID", Value: uuid}, {Name: "ROOK_OSD_ID", Value: id}, {Name: "ROOK_CV_MODE", Value: "raw"}, {Name: "ROOK_BLOCK_PATH", Value: "/dev/" + disk}}

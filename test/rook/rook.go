@@ -40,8 +40,10 @@ type Builder struct {
 	Ceph ceph.Commander
 	// Gateway leads to the result of NewGateway.
 	Gateway http.RoundTripper
-	// Cluster is the CephCluster to create. It lists three nodes.
+	// Cluster is the CephCluster to create. It lists three nodes, or four if it is stretched.
 	Cluster *cephv1.CephCluster
+	// Arbiter is the node of a stretch cluster's fifth mon.
+	Arbiter string
 	// Manager is the field manager of the objects: "rook", unless they were restored from backup.
 	Manager string
 

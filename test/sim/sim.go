@@ -289,6 +289,15 @@ func (w *World) Break(daemon string, broken bool) {
 	w.needsStep.Store(true)
 }
 
+// noPod is the entry in monPods of a mon that runs outside Kubernetes.
+const noPod = "external"
+
+// StartExternalMon starts a mon that has no pod. The world must be stepped.
+func (w *World) StartExternalMon(name, ip string) {
+	w.monPods[name] = noPod
+	w.Ceph.BootMon(name, cephtest.MonAddrs(ip, false))
+}
+
 // Hold keeps a node's prepare Jobs from ending, or lets them end.
 func (w *World) Hold(node string, hold bool) {
 	w.mu.Lock()
@@ -629,6 +638,9 @@ func (w *World) daemons(pods []corev1.Pod) {
 	}
 	mons := w.Ceph.RunningMons()
 	for _, m := range mons {
+		if w.monPods[m] == noPod {
+			continue
+		}
 		// A new pod under the same name is a new process, also where the old one is gone at once.
 		if p := runs["mon."+m]; p == nil || w.monPods[m] != "" && w.monPods[m] != p.UID {
 			w.Ceph.StopMon(m)
@@ -642,7 +654,7 @@ func (w *World) daemons(pods []corev1.Pod) {
 				continue
 			}
 			w.monPods[id] = p.UID
-			w.Ceph.BootMon(id, cephtest.MonAddrs(arg(p, "--public-addr="), arg(p, "--ms-bind-msgr1=") == "false"), w.version(p)...)
+			w.Ceph.BootMon(id, cephtest.MonAddrs(arg(p, "--public-addr="), arg(p, "--ms-bind-msgr1=") == "false"), append(w.version(p), cephtest.At(monLocation(p)))...)
 		}
 	}
 	w.mgrs(runs)
@@ -676,6 +688,25 @@ func (w *World) removed(id string, p *corev1.Pod) bool {
 	}
 	q, err := cephmon.New(w.Ceph).QuorumStatus(context.Background())
 	return err == nil && !slices.ContainsFunc(q.Monmap.Mons, func(m cephmon.Mon) bool { return m.Name == id })
+}
+
+// location parses a CRUSH location without the given types.
+func location(text string, except ...string) map[string]string {
+	out := map[string]string{}
+	for pair := range strings.FieldsSeq(text) {
+		if kind, name, _ := strings.Cut(pair, "="); !slices.Contains(except, kind) {
+			out[kind] = name
+		}
+	}
+	return out
+}
+
+func monLocation(p *corev1.Pod) map[string]string {
+	args := p.Spec.Containers[0].Args
+	if i := slices.Index(args, "--set-crush-location"); i >= 0 {
+		return location(args[i+1])
+	}
+	return nil
 }
 
 func arg(p *corev1.Pod, prefix string) string {
@@ -727,7 +758,7 @@ func (w *World) osds(runs map[string]*corev1.Pod) {
 			continue // no such disk on this node
 		}
 		// If Ceph refuses, the test observes that the OSD does not come up.
-		_ = w.Ceph.BootOSD(id, uuid, cephtest.OSDSpec{Host: p.Spec.NodeName, Devices: disk.Name, Bytes: int64(size)}, w.version(p)...)
+		_ = w.Ceph.BootOSD(id, uuid, cephtest.OSDSpec{Location: location(arg(p, "--crush-location="), "root", "host"), Host: p.Spec.NodeName, Devices: disk.Name, Bytes: int64(size)}, w.version(p)...)
 	}
 }
 

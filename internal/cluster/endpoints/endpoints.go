@@ -337,7 +337,9 @@ func Parse(data map[string]string) (List, error) {
 			return List{}, fmt.Errorf("data: mon %s is listed twice", id)
 		}
 		l.Mons[id] = Mon{ID: id, Addr: ap, Place: mapping.Node[id], OutOfQuorum: slices.Contains(out, id)}
-		l.MaxID = max(l.MaxID, i)
+		if !slices.Contains(l.External, id) {
+			l.MaxID = max(l.MaxID, i)
+		}
 	}
 	return l, nil
 }

@@ -26,7 +26,8 @@ const (
 	ConditionRedundancyReduced = "RedundancyReduced"
 	// ConditionAutoscalerBlocked means that the PG autoscaler skips a pool.
 	ConditionAutoscalerBlocked = "AutoscalerBlocked"
-	// ConditionIgnored means that a pool of a filesystem or object store has settings for RBD.
+	// ConditionIgnored means that a pool of a filesystem or object store has settings for RBD, or
+	// a pool of a stretch cluster its own placement.
 	ConditionIgnored = "PoolSettingsIgnored"
 )
 
@@ -69,7 +70,7 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 		advisory(ConditionPlacementPending, "CrushUpdateNotAllowed", pending),
 		advisory(ConditionRedundancyReduced, "TooFewFailureDomains", redundancy),
 		advisory(ConditionAutoscalerBlocked, "OverlappingRoots", overlaps),
-		advisory(ConditionIgnored, "Unsupported", rbdOnly(desired)),
+		advisory(ConditionIgnored, "Unsupported", append(rbdOnly(desired), s.ignoredInStretch(desired)...)),
 	}
 	return p
 }

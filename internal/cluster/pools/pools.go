@@ -60,21 +60,22 @@ type State struct {
 	// UnknownParameters holds Ceph's message for each desired parameter that it does not know.
 	UnknownParameters map[string]string
 	// Root is the default CRUSH root.
-	Root    string
+	Root string
+	// Stretch is true if the spec asks for stretch mode or Ceph is in it.
 	Stretch bool
 }
 
 // Observe reads the state of all pools with a fixed number of shared reads.
 func Observe(ctx context.Context, c ceph.Commander, cluster *cephv1.ClusterSpec, desired ...Desired) (State, error) {
 	s := State{
-		Root:    cmp.Or(cluster.Storage.Config[storageconfig.CrushRoot], "default"),
-		Stretch: cluster.Mon.StretchCluster != nil && len(cluster.Mon.StretchCluster.Zones) > 0,
+		Root: cmp.Or(cluster.Storage.Config[storageconfig.CrushRoot], "default"),
 	}
 	recent := ceph.Recently(c)
 	var err error
 	if s.Map, err = pool.Recent(ctx, recent); err != nil {
 		return s, err
 	}
+	s.Stretch = !cluster.External.Enable && (cluster.IsStretchCluster() || s.StretchMode.Enabled)
 	if s.Crush, err = ceph.RecentMonJSON[crush.Map](ctx, recent, ceph.Query("osd crush dump")); err != nil {
 		return s, err
 	}

@@ -10,11 +10,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
 const (
-	stretchRule = "default_stretch_cluster_rule"
 	// shareRulesFrom is the number of rules from which new pools share an equivalent one, to stay
 	// below crush.MaxRules.
 	shareRulesFrom = 128
@@ -33,7 +33,7 @@ func subtree(root, class string) string { return strings.TrimSuffix(root+"~"+cla
 // namedRule returns the existing rule that overrides the placement fields, or "".
 func (s State) namedRule(d Desired) string {
 	if s.Stretch {
-		return stretchRule
+		return zones.Rule
 	}
 	return d.Spec.Parameters["crush_rule"]
 }
@@ -187,7 +187,7 @@ func (s State) namedAfter(r crush.Rule, pool string) bool {
 func (s State) UnusedRules() (unused []crush.Rule) {
 	first, _ := s.findRule(func(r crush.Rule) bool { return r.Type == crush.TypeReplicated })
 	for _, r := range s.Crush.Rules {
-		if s.RuleUsers[r.ID] == 0 && !slices.Contains([]string{first.Name, "replicated_rule", stretchRule}, r.Name) &&
+		if s.RuleUsers[r.ID] == 0 && !slices.Contains([]string{first.Name, "replicated_rule", zones.Rule}, r.Name) &&
 			strconv.Itoa(r.ID) != s.Option("osd_pool_default_crush_rule") {
 			unused = append(unused, r)
 		}

@@ -56,6 +56,11 @@ func (d Desired) settings() map[string]setting {
 func (s State) planSettings(d Desired, have pool.Detail) (changes kit.Each, before, after map[string]string) {
 	old, recorded := s.record(have)
 	want := d.settings()
+	if s.Stretch {
+		// Ceph lowers it while a zone is lost.
+		delete(want, "min_size")
+		delete(old.Settings, "min_size")
+	}
 	before, after = map[string]string{}, map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(old.Settings)) {
 		before[key] = old.Settings[key]

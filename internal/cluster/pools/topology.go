@@ -82,6 +82,9 @@ func (s State) capacity(r crush.Rule) (total int) {
 // and not a terminal error, because OSDs may yet be added.
 func (s State) checkTopology(d Desired) *kit.Wait {
 	have, exists := s.Pools[d.Name]
+	if s.Stretch {
+		return s.awaitStretch(d)
+	}
 	moves := exists && s.placement(d, have).move
 	if exists && !moves && d.size() <= have.Size && d.number("min_size") <= have.MinSize {
 		return nil

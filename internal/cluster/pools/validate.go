@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/validate/poolparams"
 )
@@ -30,8 +31,10 @@ func (s State) validateLayout(d Desired) error {
 	switch {
 	case d.Spec.IsReplicated() == d.Spec.IsErasureCoded():
 		return d.invalid("replicated.size", "set either this field or erasureCoded")
-	case s.Stretch && r.Size != 4:
-		return d.invalid("replicated.size", "pools of a stretch cluster must have 4 replicas")
+	case s.Stretch && d.Spec.IsErasureCoded():
+		return d.invalid("erasureCoded", "Ceph does not support erasure coding in a stretch cluster; use replicated.size 4")
+	case s.Stretch && r.Size != zones.Replicas:
+		return d.invalid("replicated.size", "pools of a stretch cluster must have 4 replicas: two in each zone, so that data stays redundant when one is lost")
 	case r.Size == 1 && !s.allowsOneReplica(d):
 		return d.invalid("replicated.size", "size 1 has no redundancy; set requireSafeReplicaSize to false to accept the loss of data")
 	case twoStep && (r.Size%r.ReplicasPerFailureDomain != 0 || r.Size == r.ReplicasPerFailureDomain):

@@ -12,6 +12,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -57,7 +58,7 @@ func desired(cl *cephv1.CephCluster, observed Observed, id string) *appsv1.Deplo
 		ID: id, HostNetwork: ptr.Deref(cl.Spec.Mgr.HostNetwork, observed.Cluster.HostNetwork), AllowMultiplePerNode: cl.Spec.Mgr.AllowMultiplePerNode,
 		MetricsPort: spec.MetricsPort(cl.Spec.Monitoring), Dashboard: spec.DashboardOf(cl.Spec.Dashboard),
 		Startup: cl.Spec.HealthCheck.StartupProbe[cephv1.KeyMgr], Liveness: cl.Spec.HealthCheck.LivenessProbe[cephv1.KeyMgr],
-		KeyVersion: observed.Keys[id],
+		KeyVersion: observed.Keys[id], ZoneLabel: ptr.Deref(zones.Of(&cl.Spec), zones.Layout{}).Label,
 	}, podspec.UserOf(&cl.Spec, cephv1.KeyMgr, cephv1.ResourcesKeyMgr))
 }
 

@@ -29,6 +29,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -88,6 +89,12 @@ type Observed struct {
 	ListDeleted bool
 	// HasKeyring reports whether the mon keyring Secret exists.
 	HasKeyring bool
+	// Monmap is empty without quorum.
+	Monmap cephmon.Map
+	// External holds the mons of spec.mon.externalMonIDs, which Stored.List and State.List omit.
+	External []endpoints.Mon
+	// ZoneError is the result of assignZones.
+	ZoneError error
 }
 
 // New implements kit.Controller.
@@ -101,6 +108,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, err
 	}
 	observed.Stored, observed.Cluster, observed.Version = cluster, cluster.Pods, cluster.Pods.CephVersion
+	observed.Stored.List, observed.External = splitExternal(cluster.List)
 	if observed.HasKeyring, err = c.hasKeyring(ctx, cl.Namespace); err != nil {
 		return Observed{}, err
 	}
@@ -129,6 +137,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			return Observed{}, err
 		}
 	}
+	observed.ZoneError = observed.assignZones(cl)
+	observed.State.Frozen = observed.ZoneError != nil
 	observed.markStaleCanaries(cl)
 	if cluster.Bootstrapped && observed.Version != "" {
 		if err := c.observeRollout(ctx, cl, &observed); err != nil {
@@ -156,7 +166,7 @@ func planSpec(cl *cephv1.CephCluster, set settings.Settings, hostNetwork bool) p
 	health := cl.Spec.HealthCheck.DaemonHealth.Monitor
 	s := plan.Spec{
 		Count: cl.Spec.Mon.EffectiveCount(), AllowMultiplePerNode: cl.Spec.Mon.AllowMultiplePerNode, HostNetwork: hostNetwork,
-		CheckInterval: health.EffectiveInterval(cephv1.DefaultMonHealthInterval), Port: endpoints.PortV1,
+		CheckInterval: health.EffectiveInterval(cephv1.DefaultMonHealthInterval), Port: endpoints.PortV1, Stretch: zones.Of(&cl.Spec),
 	}
 	// check reports an invalid timeout; the default applies meanwhile.
 	s.OutTimeout, _ = health.EffectiveTimeout(cephv1.DefaultMonOutTimeout)
@@ -362,13 +372,17 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 		return fmt.Errorf("listing nodes: %w", err)
 	}
 	byName, byHost, named := map[string]*corev1.Node{}, map[string]*corev1.Node{}, map[string][]string{}
+	zoneLabel := cl.Spec.Mon.EffectiveFailureDomainLabel()
+	observed.State.UsableZones = map[string]bool{}
 	for i := range list.Items {
 		n := &list.Items[i]
+		if !n.Spec.Unschedulable && kube.NodeReady(n) {
+			observed.State.UsableZones[n.Labels[zoneLabel]] = true
+		}
 		byName[n.Name] = n
 		named[n.Labels[corev1.LabelHostname]] = append(named[n.Labels[corev1.LabelHostname]], n.Name)
 		byHost[n.Labels[corev1.LabelHostname]] = n
 	}
-	zoneLabel := cl.Spec.Mon.EffectiveFailureDomainLabel()
 	for id := range observed.State.Mons {
 		observed.set(id, func(m *plan.Mon) {
 			if p := m.Canary.Place; p != nil {
@@ -439,7 +453,11 @@ func (c *Controller) quorum(ctx context.Context, _ *cephv1.CephCluster, observed
 		observed.State.Unreachable = err.Error()
 		return nil
 	}
-	observed.State.Quorum = true
+	observed.State.Quorum, observed.Monmap = true, q.Monmap
+	if q.Monmap.StretchMode {
+		observed.State.Tiebreaker = q.Monmap.TiebreakerMon
+	}
+	observed.learnExternal(q)
 	for _, m := range q.Monmap.Mons {
 		observed.set(m.Name, func(p *plan.Mon) {
 			p.InMap, p.InQuorum = true, q.In(m.Name)

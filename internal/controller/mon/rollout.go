@@ -15,7 +15,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
@@ -45,7 +44,7 @@ func (s *Observed) desired(cl *cephv1.CephCluster, id string) *appsv1.Deployment
 	if s.State.Mons[id].Skipped || slices.Contains(s.State.External, id) {
 		return nil
 	}
-	user, m, live := podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon), s.build(cl, id), s.Live[id]
+	user, m, live := s.user(cl, id), s.build(cl, id), s.Live[id]
 	d := pods.Stamp(spec.Deployment(s.Cluster, m, user), s.Cluster.NodeImage)
 	if live == nil {
 		return d

@@ -51,7 +51,7 @@ func servicesFrom(ctx context.Context, from client.Reader, ns string, observed *
 // missingServices returns the listed mons that need a Service and have none.
 func (s *Observed) missingServices() []string {
 	return slices.DeleteFunc(s.State.List.IDs(), func(id string) bool {
-		return s.Services[id] != nil || s.onHost(id) || s.State.Mons[id].Skipped || slices.Contains(s.State.External, id) || slices.Contains(s.State.List.External, id)
+		return s.Services[id] != nil || s.onHost(id) || s.State.Mons[id].Skipped || slices.Contains(s.State.External, id)
 	})
 }
 

@@ -1,6 +1,7 @@
 package mon
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -22,6 +23,7 @@ import (
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	"github.com/castellan-storage/castellan/internal/diagnose"
@@ -65,6 +67,9 @@ func (s *Observed) build(cl *cephv1.CephCluster, id string) spec.Mon {
 		ZoneLabel: cl.Spec.Mon.EffectiveFailureDomainLabel(), Zone: s.zone(cl, id),
 	}
 	b.Claim = cl.Spec.Mon.ClaimFor(b.Zone)
+	if s.State.Spec.Stretch != nil {
+		b.Bucket = zones.Bucket(b.Zone)
+	}
 	b.Preserve(s.Live[id])
 	if !b.Addr.IsValid() {
 		b.Addr = netipPort(s.State.Spec.Port)
@@ -73,8 +78,13 @@ func (s *Observed) build(cl *cephv1.CephCluster, id string) spec.Mon {
 }
 
 // zone returns a mon's current zone or, for a new mon, the configured zone with the fewest mons.
-// The arbiter zone holds only one.
 func (s *Observed) zone(cl *cephv1.CephCluster, id string) string {
+	if m := s.State.Mons[id]; s.State.Spec.Stretch != nil {
+		if m.Listed || m.Deployed {
+			return m.Zone
+		}
+		return s.State.ZoneFor(id)
+	}
 	zones := cl.Spec.Mon.EffectiveZones()
 	if len(zones) == 0 {
 		return ""
@@ -112,11 +122,16 @@ func canary(c podspec.Cluster, m spec.Mon, user podspec.User) *corev1.Pod {
 	return p
 }
 
-// markStaleCanaries flags pending canaries whose placement is outdated.
+// markStaleCanaries flags pending canaries whose placement is outdated, and those in the wrong zone
+// of a stretch cluster.
 func (s *Observed) markStaleCanaries(cl *cephv1.CephCluster) {
-	user := podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
+	for id, m := range s.State.Mons {
+		if at := m.Canary.Place; s.State.Spec.Stretch != nil && at != nil && at.Zone != s.zone(cl, id) {
+			s.set(id, func(m *plan.Mon) { m.Canary.Stale = true })
+		}
+	}
 	for id, hash := range s.Pending {
-		if !s.State.Mons[id].Listed && hash != "" && hash != canary(s.Cluster, s.build(cl, id), user).Annotations[pods.HashAnnotation] {
+		if !s.State.Mons[id].Listed && hash != "" && hash != canary(s.Cluster, s.build(cl, id), s.user(cl, id)).Annotations[pods.HashAnnotation] {
 			s.set(id, func(m *plan.Mon) { m.Canary.Stale = true })
 		}
 	}
@@ -124,7 +139,7 @@ func (s *Observed) markStaleCanaries(cl *cephv1.CephCluster) {
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	specErr := check(cl)
+	specErr := cmp.Or(observed.ZoneError, check(cl))
 	if specErr != nil && len(observed.State.List.Mons) == 0 {
 		return kit.Plan{Err: specErr}
 	}
@@ -133,10 +148,13 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	p := kit.Plan{Apply: steady(cl, observed), Next: observed.State.Spec.CheckInterval, Conditions: advisoryConditions(cl, observed)}
 	p.IfUnchanged = observed.Stored.Sources
-	if n := len(observed.State.List.Mons); n > 0 && spec.Budget(observed.Cluster, n, 0) == nil {
+	if len(observed.State.List.Mons) > 0 && budget(observed) == nil {
 		p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: spec.BudgetName, Namespace: cl.Namespace}})
 	}
 	roll := observed.Rollout.Plan()
+	if observed.State.Frozen {
+		roll.Apply, roll.Restart, roll.Wait = nil, nil, nil // a restart would change the mon's location
+	}
 	// Only the Start step creates Deployments.
 	p.Apply = append(p.Apply, slices.DeleteFunc(roll.Apply, func(o kit.Object) bool { return o.GetResourceVersion() == "" })...)
 	// A restart excludes other steps, except that the new pod needs the joined list.
@@ -185,18 +203,28 @@ func steady(cl *cephv1.CephCluster, observed Observed) []kit.Object {
 	if len(observed.State.List.Mons) == 0 {
 		return objs
 	}
-	if cm, secret, err := spec.EndpointObjects(observed.Cluster, observed.State.List, observed.Stored.CSI); err == nil {
+	all := observed.published(observed.State.List)
+	if cm, secret, err := spec.EndpointObjects(observed.Cluster, all, observed.Stored.CSI); err == nil {
 		cm.ResourceVersion = observed.Stored.ListVersion
 		objs = append(objs, cm, secret)
 	}
-	objs = append(objs, spec.Active(observed.Cluster, observed.State.List))
-	for _, s := range spec.Slices(observed.Cluster, observed.State.List) {
+	objs = append(objs, spec.Active(observed.Cluster, all))
+	for _, s := range spec.Slices(observed.Cluster, all) {
 		objs = append(objs, s)
 	}
-	if b := spec.Budget(observed.Cluster, len(observed.State.List.Mons), downFor(observed)); b != nil {
+	if b := budget(observed); b != nil {
 		objs = append(objs, b)
 	}
 	return objs
+}
+
+// budget returns the mons' PDB, or nil.
+func budget(observed Observed) *policyv1.PodDisruptionBudget {
+	count := len(observed.State.List.Mons) + len(observed.External)
+	if observed.State.Spec.Stretch != nil || observed.Monmap.StretchMode {
+		count = min(count, 3) // one eviction at a time: two could be all the mons of a zone
+	}
+	return spec.Budget(observed.Cluster, count, downFor(observed))
 }
 
 // downFor returns the number of down mons that Kubernetes does not subtract from the PDB itself:
@@ -206,6 +234,11 @@ func downFor(observed Observed) int {
 		return len(observed.State.List.Mons)
 	}
 	down := 0
+	for _, m := range observed.External {
+		if m.OutOfQuorum {
+			down++
+		}
+	}
 	for _, id := range observed.State.List.IDs() {
 		m := observed.State.Mons[id]
 		denied := observed.Live[id] != nil && diagnose.Deployment(observed.Live[id], nil) != ""
@@ -218,7 +251,6 @@ func downFor(observed Observed) int {
 
 // step turns the next step into a plan.
 func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) error {
-	user := podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
 	switch a.Kind {
 	case plan.Nothing:
 	case plan.Await:
@@ -228,7 +260,7 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 		}
 	case plan.Place:
 		for _, id := range a.IDs {
-			m := observed.build(cl, id)
+			m, user := observed.build(cl, id), observed.user(cl, id)
 			if m.Claim != nil {
 				// Create the PVC first. The canary completes this step, so a crash after it would
 				// leave the PVC uncreated.
@@ -266,7 +298,14 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 		}
 	case plan.RemoveFromMonmap:
 		id := a.IDs[0]
-		p.Do = append(p.Do, kit.Confirmed{Check: KeepsQuorum{Mon: id}, Then: cephmon.Remove(id)})
+		check := KeepsQuorum{Mon: id}
+		if m := observed.State.Mons[id]; m.Zone != "" && m.Listed {
+			check.Siblings = observed.State.Siblings(id)
+		}
+		p.Do = append(p.Do, kit.Confirmed{Check: check, Then: cephmon.Remove(id)})
+	case plan.SetTiebreaker:
+		p.Do = append(p.Do, cephmon.SetTiebreaker(a.IDs[0]))
+		p.Events = append(p.Events, kit.Event{Reason: "TiebreakerReplaced", Message: "mon " + a.IDs[0] + " is the tiebreaker instead of mon " + observed.State.Tiebreaker})
 	case plan.Delete:
 		remove(cl, observed, a, p)
 	default:
@@ -277,7 +316,7 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 
 // store plans writing a step's mon endpoints.
 func store(observed Observed, a plan.Action, p *kit.Plan) error {
-	cm, secret, err := spec.EndpointObjects(observed.Cluster, *a.List, observed.Stored.CSI)
+	cm, secret, err := spec.EndpointObjects(observed.Cluster, observed.published(*a.List), observed.Stored.CSI)
 	if err != nil {
 		return err
 	}
@@ -381,7 +420,12 @@ func without(objs []kit.Object, names ...string) []kit.Object {
 }
 
 // KeepsQuorum checks that a mon can be removed from the monmap.
-type KeepsQuorum struct{ Mon string }
+type KeepsQuorum struct {
+	Mon string
+	// Siblings are the other mons of its zone in a stretch cluster. The zone must not lose its last
+	// mon in quorum.
+	Siblings []string
+}
 
 // String implements kit.Check.
 func (k KeepsQuorum) String() string { return "the other mons keep a quorum without mon " + k.Mon }
@@ -417,6 +461,9 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 		}
 		if !plan.KeepsQuorum(members, k.Mon) {
 			return &kit.Wait{Reason: "MonRemovalBlocked", Message: "mon " + k.Mon + " cannot be removed: the other mons would have no quorum", Blocked: true, For: 15 * time.Second}, nil
+		}
+		if members[k.Mon] && len(k.Siblings) > 0 && !slices.ContainsFunc(k.Siblings, func(id string) bool { return members[id] }) {
+			return &kit.Wait{Reason: "MonRemovalBlocked", Message: "mon " + k.Mon + " cannot be removed: no other mon of its zone is in quorum", For: time.Second}, nil
 		}
 	case StoreGone:
 		return c.confirmGone(ctx, cl, k)

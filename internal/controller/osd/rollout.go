@@ -115,7 +115,11 @@ func (s *DaemonObserved) mayStop(ctx context.Context, cl *cephv1.CephCluster, co
 			}, nil
 		}
 	}
-	answer, err := cephosd.New(commander).OkToStop(ctx, 0, ids...)
+	if s.Map.StretchMode.Degraded > 0 {
+		// Ceph has lowered min_size to 1, so ok-to-stop would agree.
+		return &kit.Wait{Reason: "ZoneLost", Message: "running OSDs are not restarted until both zones have recovered, because writes would go to a single replica", For: okToStopInterval}, nil
+	}
+	answer, err := okToStop(ctx, commander, s.Map.StretchMode, ids)
 	if err != nil || answer.OK {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	cosispec "github.com/castellan-storage/castellan/internal/controller/object/cosi/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
@@ -141,6 +142,9 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 		if r, _ := osdspec.RookRecord(d); d.Labels[osdspec.PVCLabel] != "" && r.Volumes == nil && rollout.Foreign(d) {
 			f.add(d, true, "only raw-mode OSDs on PVCs are adopted, and this one is in LVM mode or has an unknown pod layout; have Rook replace it first")
 		}
+	}
+	if err := zones.Validate(&cl.Spec); err != nil {
+		f.add(cl, true, "%v", err)
 	}
 	if cl.Spec.RemoveOSDsIfOutAndSafeToRemove {
 		f.add(cl, false, "spec.removeOSDsIfOutAndSafeToRemove: Castellan purges such OSDs from Ceph, where Rook only deletes their Deployments")

@@ -62,8 +62,7 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 		}
 	}
 	mon := &spec.Mon
-	addBlocking(mon.StretchCluster != nil && len(mon.StretchCluster.Zones) > 0, "spec.mon.stretchCluster", "stretch mode is not supported yet; mons would be spread over the zones without a tiebreaker")
-	addBlocking(mon.FloatingMon != nil, "spec.mon.floatingMon", "a floating mon is not supported yet")
+	addBlocking(mon.FloatingMon != nil, "spec.mon.floatingMon", "a floating mon needs DRBD and is not supported; run the third mon on another machine and list it in spec.mon.externalMonIDs")
 	network(spec, add, addBlocking)
 	storage(&spec.Storage, add)
 	security(&spec.Security, add)

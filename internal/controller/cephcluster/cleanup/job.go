@@ -62,6 +62,7 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 		return nil, err
 	}
 	u := podspec.UserOf(spec, cephv1.KeyCleanup, cephv1.ResourcesKeyCleanup)
+	u.Placement.Tolerations = append(u.Placement.Tolerations, spec.Placement[cephv1.KeyMonArbiter].Tolerations...)
 	sum := sha256.Sum256([]byte(value))
 	pod := corev1.PodSpec{
 		// Retry in the same pod, with kubelet backoff, so that failed pods do not accumulate.

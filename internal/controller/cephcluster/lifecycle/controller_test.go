@@ -153,9 +153,9 @@ func TestReplacementDoesNotBlockDeletion(t *testing.T) {
 func TestUnsupportedFieldBlocksBootstrap(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Spec.DataDirHostPath, cl.Spec.CephVersion.Image = "/var/lib/rook", "quay.io/ceph/ceph:v20.2.4"
-	cl.Spec.Mon.StretchCluster = &cephv1.StretchClusterSpec{Zones: []cephv1.MonZoneSpec{{Name: "a", Arbiter: true}, {Name: "b"}, {Name: "c"}}}
+	cl.Spec.Mon.FloatingMon = &cephv1.FloatingMonSpec{Name: "c", ConfigMapName: "drbd"}
 	plan := (&Controller{}).Plan(cl, Observed{})
-	if plan.Err == nil || !strings.Contains(plan.Err.Error(), "spec.mon.stretchCluster") || len(plan.Create)+len(plan.Apply)+len(plan.Do) > 0 {
+	if plan.Err == nil || !strings.Contains(plan.Err.Error(), "spec.mon.floatingMon") || len(plan.Create)+len(plan.Apply)+len(plan.Do) > 0 {
 		t.Errorf("unexpected bootstrap: %s", plan)
 	}
 	var observed Observed

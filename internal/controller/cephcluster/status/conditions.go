@@ -25,6 +25,7 @@ var optional = [...]string{"NodeDaemonsRunning", "DisruptionBudgetsAtRest", "OSD
 var problemWhen = map[cephv1.ConditionType]corev1.ConditionStatus{
 	"OSDsUp": "False", "MgrModules": "False", "CSIConnected": "False", "CSIPoolMapping": "False", "OSDReplacement": "False",
 	"OSDRemoval": "False", "OSDMigration": "False",
+	"StretchDegraded":  "True",
 	"MgrUnschedulable": "True", "MonListDeleted": "True", "MonMessengerV1": "True", "IdentityDeleted": "True",
 }
 

@@ -93,6 +93,9 @@ func subjects(cl *cephv1.CephCluster) []Subject {
 			others = append(others, name)
 		}
 	}
+	if cl.Spec.IsStretchCluster() && !cl.Spec.External.Enable && !slices.Contains(others, "Stretch") {
+		others = append(others, "Stretch")
+	}
 	slices.Sort(others)
 	var out []Subject
 	for _, name := range slices.Concat(expected[:], others, optional[:]) {
@@ -323,7 +326,7 @@ func health(cl *cephv1.CephCluster, observed Observed, st *cephv1.ClusterStatus)
 		next.FSID = observed.Ceph.FSID
 		next.Versions = versions(observed.Versions)
 		capacity(&next.Capacity, observed, now)
-		st.Mon = &cephv1.MonStatus{InQuorum: len(observed.Ceph.QuorumNames), Wanted: cl.Spec.Mon.EffectiveCount()}
+		st.Mon = &cephv1.MonStatus{InQuorum: len(observed.Ceph.QuorumNames), Wanted: cl.Spec.Mon.EffectiveCount() + len(cl.Spec.Mon.ExternalMonIDs)}
 		st.Mon.Summary = fmt.Sprintf("%d/%d", st.Mon.InQuorum, st.Mon.Wanted)
 		m := observed.Ceph.OSDMap
 		st.OSD = &cephv1.OSDSummary{Up: m.NumUp, In: m.NumIn, Total: m.NumOSDs, Summary: fmt.Sprintf("%d/%d/%d", m.NumUp, m.NumIn, m.NumOSDs)}

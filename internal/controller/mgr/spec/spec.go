@@ -56,6 +56,8 @@ type Mgr struct {
 	KeyVersion           string
 	HostNetwork          bool
 	AllowMultiplePerNode bool
+	// ZoneLabel spreads the mgrs over the zones of a stretch cluster, unless it is "".
+	ZoneLabel string
 	// MetricsPort is where the prometheus module serves, 0 when it is off.
 	MetricsPort       int32
 	Dashboard         *Dashboard
@@ -109,6 +111,9 @@ func Deployment(c podspec.Cluster, m Mgr, u podspec.User) *appsv1.Deployment {
 	}
 	podspec.Place(&pod, u.Placement)
 	podspec.AddAntiAffinity(&pod, map[string]string{"app": App, "rook_cluster": c.Namespace}, corev1.LabelHostname, !m.AllowMultiplePerNode)
+	if m.ZoneLabel != "" {
+		podspec.AddAntiAffinity(&pod, map[string]string{"app": App, "rook_cluster": c.Namespace}, m.ZoneLabel, false)
+	}
 	podspec.AddUnreachableToleration(&pod, c)
 	d.Labels = map[string]string{"instance": m.ID}
 	dep := podspec.Deployment(c, d, pod, u)

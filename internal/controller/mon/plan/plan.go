@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
 )
 
 // Spec is the desired mon configuration.
@@ -32,6 +33,8 @@ type Spec struct {
 	CheckInterval time.Duration
 	// Port is the endpoint port: 3300 with msgr2 only, else 6789.
 	Port uint16
+	// Stretch is nil unless the cluster is stretched.
+	Stretch *zones.Layout
 }
 
 // Mon is the observed state of one mon.
@@ -40,6 +43,8 @@ type Mon struct {
 	Listed bool
 	Addr   netip.AddrPort
 	Place  *endpoints.Place
+	// Zone is set only in a stretch cluster.
+	Zone string
 	// InMap and InQuorum come from Ceph; both are false without State.Quorum.
 	InMap, InQuorum bool
 	// MapAddr is the address in the monmap.
@@ -113,6 +118,12 @@ type State struct {
 	Restarting, TemplateFailed bool
 	// Paused keeps further mons from changing networks.
 	Paused bool
+	// Tiebreaker is the mon that has this role in the monmap, or "".
+	Tiebreaker string
+	// UsableZones is the set of zones that have a ready, schedulable node.
+	UsableZones map[string]bool
+	// Frozen means that the spec contradicts the mons' zones, so that none may be added or removed.
+	Frozen bool
 }
 
 // ReasonRestarting is the reason for a short wait while a mon pod restarts.
@@ -137,6 +148,7 @@ const (
 	MarkLeave        Kind = "MarkLeave"        // mark IDs as leaving; they run until removed from the monmap
 	CancelRemoval    Kind = "CancelRemoval"    // remove the leaving annotation from IDs: they are needed again
 	RemoveFromMonmap Kind = "RemoveFromMonmap" // take IDs out of the monmap, only if the rest keeps a quorum
+	SetTiebreaker    Kind = "SetTiebreaker"    // make IDs the tiebreaker, so that the current one can be removed
 	Delete           Kind = "Delete"           // delete what is left of IDs: Deployment, Service, PVC
 	RebuildStore     Kind = "RebuildStore"     // store List, allowing IDs to recreate their lost stores, only if the quorum does not need them
 	Retry            Kind = "Retry"            // delete the pod of IDs so that it picks up the new joined list
@@ -197,7 +209,10 @@ func Next(s State) Action {
 		return await("NoQuorum", false, "the mons have no quorum: %s; %s", orUnknown(s.Unreachable), s.notRunning())
 	}
 	steps := []func(State) (Action, bool){
-		recordJoined, trackQuorum, resolveUnlisted, continueRemoval, rebuildStore, replace, abandon, awaitFullQuorum, awaitRestart, shrink, grow, unknown,
+		recordJoined, trackQuorum, resolveUnlisted, continueRemoval, rebuildStore, replace, abandon, awaitZone, awaitFullQuorum, awaitRestart, shrink, grow, unknown,
+	}
+	if s.Frozen {
+		steps = []func(State) (Action, bool){recordJoined, trackQuorum, rebuildStore}
 	}
 	for _, step := range steps {
 		if a, ok := step(s); ok {
@@ -218,7 +233,9 @@ func bootstrap(s State) Action {
 	}
 	ids := make([]string, s.Spec.Count)
 	for i := range ids {
-		ids[i] = endpoints.ID(i)
+		if ids[i] = endpoints.ID(i); slices.Contains(s.External, ids[i]) {
+			return await("InvalidSpec", true, "spec.mon.externalMonIDs: %s is the name of one of the operator's own mons; use a name such as ext-1", ids[i])
+		}
 	}
 	return addMons(s, ids)
 }
@@ -389,8 +406,11 @@ func resolveUnlisted(s State) (Action, bool) {
 
 // removeFromMonmap removes a mon from the monmap if the others keep quorum.
 func removeFromMonmap(s State, id string) Action {
-	if !s.quorumWithout(id) {
-		return await("MonRemovalBlocked", true, "mon %s cannot be removed: the other mons would have no quorum", id)
+	if why := s.removalBlocker(id); why != "" {
+		return await("MonRemovalBlocked", true, "mon %s cannot be removed: %s", id, why)
+	}
+	if id == s.Tiebreaker {
+		return Action{Kind: SetTiebreaker, IDs: []string{s.sibling(id)}}
 	}
 	return Action{Kind: RemoveFromMonmap, IDs: []string{id}}
 }
@@ -404,7 +424,7 @@ func continueRemoval(s State) (Action, bool) {
 			continue
 		}
 		switch {
-		case m.Leaving && m.InMap && m.Listed && !s.quorumWithout(id):
+		case m.Leaving && m.InMap && m.Listed && s.removalBlocker(id) != "":
 			// The mon has become necessary for quorum since it was marked.
 			return Action{Kind: CancelRemoval, IDs: []string{id}}, true
 		case m.Leaving && m.InMap:
@@ -449,6 +469,12 @@ func (s State) overdue(id string) bool {
 	case !m.Scheduled && !m.Stopped:
 		limit *= 2
 	}
+	if m.Zone != "" && !s.surplus(id) {
+		// When a zone returns, its second mon gets the full timeout to follow the first.
+		if other := s.Mons[s.sibling(id)]; other.Started.After(m.OutSince) && !other.Started.After(s.Now) {
+			m.OutSince = other.Started
+		}
+	}
 	return s.outFor(m) >= limit
 }
 
@@ -491,8 +517,10 @@ func (s State) nextToMove() string {
 // the one that has been out longest; with none, one that is on the wrong network.
 func (s State) failed() (string, bool) {
 	worst := ""
-	for _, id := range s.List.IDs() {
-		if s.overdue(id) && (worst == "" || s.Mons[id].OutSince.Before(s.Mons[worst].OutSince)) {
+	ids := slices.DeleteFunc(s.List.IDs(), func(id string) bool { return !s.overdue(id) || s.failoverHold(id) != "" })
+	begun := slices.ContainsFunc(ids, s.surplus) // one zone's replacement ends before another's starts
+	for _, id := range ids {
+		if s.surplus(id) == begun && (worst == "" || s.Mons[id].OutSince.Before(s.Mons[worst].OutSince)) {
 			worst = id
 		}
 	}
@@ -513,7 +541,7 @@ func replace(s State) (Action, bool) {
 	if !ok {
 		return Action{}, false
 	}
-	if len(s.List.Mons) > s.Spec.Count { // the replacement is listed
+	if s.surplus(old) { // the replacement is listed
 		return finishReplacement(s, old), true
 	}
 	if s.TemplateFailed {
@@ -556,10 +584,12 @@ func (s State) mayVacate(id string, canary Canary) bool {
 func finishReplacement(s State, old string) Action {
 	ids := s.ownIDs()
 	newest := old
-	if len(ids) > 0 {
-		newest = ids[len(ids)-1]
+	for _, id := range ids {
+		if s.Mons[id].Zone == s.Mons[old].Zone {
+			newest = id
+		}
 	}
-	if m := s.Mons[newest]; newest != old && !m.InQuorum && !s.List.HasJoined(newest) && s.overdue(newest) {
+	if m := s.Mons[newest]; newest != old && !m.InQuorum && (!s.List.HasJoined(newest) || old == s.Tiebreaker) && s.overdue(newest) {
 		// Every attempt uses up an ID, so the gap counts them. Each gets twice as long, up to 8 times.
 		last, _ := endpoints.Index(newest)
 		previous, _ := endpoints.Index(ids[max(len(ids)-2, 0)])
@@ -567,6 +597,9 @@ func finishReplacement(s State, old string) Action {
 			return await("MonJoining", true, "mon %s replaces mon %s but has not joined the quorum; another mon is tried after %v", newest, old, limit)
 		}
 		old = newest
+	}
+	if oldest := s.inZone(s.Mons[old].Zone)[0]; old == s.Tiebreaker && s.overdue(oldest) {
+		old = oldest // both arbiters have failed, and only this one can be removed
 	}
 	if id, joining := s.joining(old); joining && (old != newest || s.List.HasJoined(old)) {
 		return await("MonJoining", false, "mon %s replaces mon %s and is joining the quorum", id, old)
@@ -581,7 +614,7 @@ func finishReplacement(s State, old string) Action {
 // recovered or the count was lowered.
 func abandon(s State) (Action, bool) {
 	next, _ := s.newID()
-	growing := len(s.List.Mons) < s.Spec.Count
+	_, growing := s.shortZone()
 	var ids []string
 	for _, id := range s.ids() {
 		m := s.Mons[id]
@@ -640,7 +673,8 @@ func awaitFullQuorum(s State) (Action, bool) {
 // awaitRestart defers changes of membership while a mon restarts. Ceph reports a stopped mon as in
 // quorum for a few seconds.
 func awaitRestart(s State) (Action, bool) {
-	return await(ReasonRestarting, false, "a mon is restarting"), s.Restarting && len(s.List.Mons) != s.Spec.Count
+	_, short := s.shortZone()
+	return await(ReasonRestarting, false, "a mon is restarting"), s.Restarting && (short || len(s.List.Mons) != s.Spec.Count)
 }
 
 // RestartBlocker returns why mon id must not restart now, or "".
@@ -669,7 +703,7 @@ func shrink(s State) (Action, bool) {
 		return Action{}, false
 	}
 	for _, id := range slices.Backward(s.List.IDs()) {
-		if m := s.Mons[id]; m.Skipped || slices.Contains(s.External, id) {
+		if m := s.Mons[id]; m.Skipped || slices.Contains(s.External, id) || !s.surplus(id) {
 			continue
 		}
 		if a := removeFromMonmap(s, id); a.Kind == Await {
@@ -682,7 +716,7 @@ func shrink(s State) (Action, bool) {
 
 // grow adds one mon.
 func grow(s State) (Action, bool) {
-	if len(s.List.Mons) >= s.Spec.Count {
+	if _, short := s.shortZone(); !short {
 		return Action{}, false
 	}
 	id, given := s.newID()

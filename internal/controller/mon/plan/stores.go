@@ -53,7 +53,7 @@ func recordJoined(s State) (Action, bool) {
 
 // ownIDs returns the listed mons that the operator manages.
 func (s State) ownIDs() []string {
-	return slices.DeleteFunc(s.List.IDs(), func(id string) bool { return slices.Contains(s.External, id) || slices.Contains(s.List.External, id) })
+	return slices.DeleteFunc(s.List.IDs(), func(id string) bool { return slices.Contains(s.External, id) })
 }
 
 // rebuildStore lets a mon that has lost its store create a new one and sync from the others, which
@@ -143,9 +143,12 @@ func (s State) newID() (id string, given bool) {
 	top := s.List.MaxID
 	for id := range s.Mons {
 		// Ignore implausibly long IDs, which come from objects created by others.
-		if i, err := endpoints.Index(id); err == nil && len(id) <= len(endpoints.ID(max(s.List.MaxID, 0)))+1 {
+		if i, err := endpoints.Index(id); err == nil && !slices.Contains(s.External, id) && len(id) <= len(endpoints.ID(max(s.List.MaxID, 0)))+1 {
 			top = max(top, i)
 		}
+	}
+	for slices.Contains(s.External, endpoints.ID(top+1)) {
+		top++
 	}
 	return endpoints.ID(top + 1), false
 }

@@ -5,10 +5,13 @@
 package spec
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
+	"path"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -63,6 +66,8 @@ type Mon struct {
 	HostNetwork bool
 	// ZoneLabel and Zone are set if mons are spread across zones.
 	ZoneLabel, Zone string
+	// Bucket is the zone's name in the mon's CRUSH location; "" means Zone.
+	Bucket string
 	// Claim stores the data on a PVC; nil uses a host path.
 	Claim *cephv1.VolumeClaimTemplate
 	// Startup and Liveness are the user's probe overrides.
@@ -188,7 +193,7 @@ func container(c podspec.Cluster, d podspec.Daemon, m Mon, u podspec.User) corev
 		args = append(args, "--ms-bind-msgr1=false")
 	}
 	if m.Zone != "" {
-		args = append(args, "--set-crush-location", zoneType(m.ZoneLabel)+"="+m.Zone)
+		args = append(args, locationFlag, path.Base(m.ZoneLabel)+"="+cmp.Or(m.Bucket, m.Zone))
 	}
 	startup, liveness := podspec.Probes(d, 60)
 	return corev1.Container{
@@ -206,14 +211,21 @@ func container(c podspec.Cluster, d podspec.Daemon, m Mon, u podspec.User) corev
 	}
 }
 
-// zoneType returns the CRUSH type for a topology label: its last segment.
-func zoneType(label string) string {
-	for i := len(label) - 1; i >= 0; i-- {
-		if label[i] == '/' {
-			return label[i+1:]
+const locationFlag = "--set-crush-location"
+
+// LocationOf returns the CRUSH bucket of a type that a mon's Deployment names, or "". d may be nil.
+func LocationOf(d *appsv1.Deployment, bucketType string) string {
+	if d == nil {
+		return ""
+	}
+	for _, c := range d.Spec.Template.Spec.Containers {
+		for _, arg := range c.Args {
+			if bucket, ok := strings.CutPrefix(strings.TrimPrefix(arg, locationFlag+"="), bucketType+"="); ok {
+				return bucket
+			}
 		}
 	}
-	return label
+	return ""
 }
 
 func ports(m Mon) []corev1.ContainerPort {

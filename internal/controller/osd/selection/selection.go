@@ -16,6 +16,7 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/node/choice"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
@@ -114,6 +115,13 @@ func (r *Result) add(node *corev1.Node, i int, n cephv1.Node, spec *cephv1.Clust
 	if ok, why := fits(node, placement); !ok {
 		if i >= 0 {
 			r.Problems = append(r.Problems, Problem{Field: fmt.Sprintf("spec.storage.nodes[%d].name", i), Node: n.Name, Message: "placement keeps OSDs off this node: " + why})
+		}
+		return
+	}
+	if l := zones.Of(spec); l != nil && !slices.Contains(l.Data, node.Labels[l.Label]) {
+		if i >= 0 {
+			r.Problems = append(r.Problems, Problem{Field: fmt.Sprintf("spec.storage.nodes[%d].name", i), Node: n.Name,
+				Message: fmt.Sprintf("node %s has the label %s=%q, but a stretch cluster has OSDs only in %s", node.Name, l.Label, node.Labels[l.Label], strings.Join(l.Data, " and "))})
 		}
 		return
 	}

@@ -3,6 +3,7 @@ package check
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -38,24 +39,22 @@ func (c Capacity) Eventual() Capacity {
 func (c Capacity) takes(o cephosd.OSD) bool { return bool(o.In) || c.eventual && c.Returning[o.ID] }
 
 // Fits returns why the OSDs in set cannot be drained, and a remedy; both are "" if no obstacle is
-// found. OSDs that are out offer no capacity. Only rules of the form "take, choose or chooseleaf
-// one type, emit" are evaluated; with other rules an impossible drain stalls and the OSD keeps its
-// data.
+// found. OSDs that are out offer no capacity. With a rule that spreads does not understand, an
+// impossible drain stalls and the OSD keeps its data.
 func (c Capacity) Fits(set []int) (why, hint string) {
 	for _, p := range c.Map.Pools {
-		root, class, domain, ok := c.rule(p.CrushRule)
-		if !ok {
-			continue
-		}
-		if why, hint := c.pool(p, root, class, domain, set); why != "" {
-			return why, hint
+		for _, s := range c.spreads(p) {
+			if why, hint := c.pool(s, set); why != "" {
+				return why, hint
+			}
 		}
 	}
 	return c.space(set)
 }
 
 // pool checks that a pool has as many failure domains as copies without the set.
-func (c Capacity) pool(p cephosd.Pool, root, class, domain string, set []int) (why, hint string) {
+func (c Capacity) pool(s spread, set []int) (why, hint string) {
+	root, class, domain := s.root, s.class, s.domain
 	left, touched := map[string]int64{}, false
 	need := map[string]int64{}
 	for _, o := range c.Map.OSDs {
@@ -75,11 +74,11 @@ func (c Capacity) pool(p cephosd.Pool, root, class, domain string, set []int) (w
 	if !touched {
 		return "", ""
 	}
-	if len(left) < p.Size {
-		return fmt.Sprintf("pool %s keeps %d copies in different failure domains of type %s, and without it only %d are left", p.Name, p.Size, domain, len(left)),
+	if len(left) < s.copies {
+		return fmt.Sprintf("pool %s keeps %d copies in different failure domains of type %s, and without it only %d are left", s.name, s.copies, domain, len(left)),
 			fmt.Sprintf("add a %s with OSDs, or another OSD to the same %s", domain, domain)
 	}
-	if len(left) > p.Size || domain == "osd" {
+	if len(left) > s.copies || domain == "osd" {
 		return "", ""
 	}
 	// With exactly as many failure domains as copies, data must stay within its domain.
@@ -110,8 +109,8 @@ func (c Capacity) domainOf(id int, root, class, domain string) string {
 func (c Capacity) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast, why, hint string) {
 	usage := c.usageWithout(leaving, 0, func(int) string { return "cluster" })
 	for _, p := range c.Map.Pools {
-		if root, class, domain, ok := c.rule(p.CrushRule); ok {
-			usage = max(usage, c.usageWithout(leaving, p.Size, func(id int) string { return c.domainOf(id, root, class, domain) }))
+		for _, s := range c.spreads(p) {
+			usage = max(usage, c.usageWithout(leaving, s.copies, func(id int) string { return c.domainOf(id, s.root, s.class, s.domain) }))
 		}
 	}
 	forecast = cephv1.OSDRemovalForecast{BytesToMove: c.used(id) * 1024, UsedPercentAfter: int(math.Round(100 * usage))}
@@ -212,28 +211,46 @@ func (c Capacity) free(id int) int64 {
 	return 0
 }
 
-// rule reads a simple rule.
-func (c Capacity) rule(id int) (root, class, domain string, ok bool) {
+// spread is a number of copies that a pool keeps in different failure domains under one bucket.
+type spread struct {
+	name, root, class, domain string
+	copies                    int
+}
+
+// spreads reads a rule with one take and one choose step. In stretch mode it also reads one that
+// chooses the zones first, and returns a spread for each zone.
+func (c Capacity) spreads(p cephosd.Pool) (all []spread) {
+	var takes, chooses []crush.Step
 	for _, r := range c.Rules {
-		if r.ID != id {
-			continue
-		}
-		takes := 0
 		for _, s := range r.Steps {
 			switch {
+			case r.ID != p.CrushRule:
 			case s.Op == "take":
-				takes++
-				root, class, _ = strings.Cut(s.ItemName, "~")
+				takes = append(takes, s)
 			case strings.HasPrefix(s.Op, "choose"):
-				if domain != "" {
-					return "", "", "", false
-				}
-				domain = s.Type
+				chooses = append(chooses, s)
 			}
 		}
-		return root, class, domain, takes == 1 && domain != ""
 	}
-	return "", "", "", false
+	if len(takes) != 1 {
+		return nil
+	}
+	root, class, _ := strings.Cut(takes[0].ItemName, "~")
+	switch {
+	case len(chooses) == 1:
+		return []spread{{p.Name, root, class, chooses[0].Type, p.Size}}
+	case len(chooses) == 2 && c.Map.StretchMode.Enabled:
+		// An OSD outside the data zones, which are the two largest, must remain removable.
+		osds := map[string]int{}
+		for _, zone := range c.Tree.Buckets(chooses[0].Type) {
+			osds[zone]++
+		}
+		zones := slices.SortedFunc(maps.Keys(osds), func(a, b string) int { return cmp.Or(osds[b]-osds[a], cmp.Compare(a, b)) })
+		for _, zone := range zones[:min(len(zones), 2)] {
+			all = append(all, spread{p.Name + " in " + zone, zone, class, chooses[1].Type, chooses[1].Num})
+		}
+	}
+	return all
 }
 
 // Turn returns why the OSDs in mine must wait for capacity before they are marked out, or "".

@@ -160,7 +160,8 @@ func read(cl *cephv1.CephCluster, v *view.View, id int) OSD {
 			}
 		}
 	}
-	if n := v.Nodes[record.Node]; n != nil && !n.Spec.Unschedulable {
+	// The nodes of a zone that is cut off from the other may look ready.
+	if n := v.Nodes[record.Node]; n != nil && !n.Spec.Unschedulable && v.OSDMap.StretchMode.Degraded == 0 {
 		for _, c := range n.Status.Conditions {
 			if c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue {
 				o.NodeReadySince = &c.LastTransitionTime.Time

@@ -1,0 +1,41 @@
+package pools
+
+import (
+	"slices"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// awaitStretch returns why a pool of a stretch cluster cannot be created yet, or nil.
+func (s State) awaitStretch(d Desired) *kit.Wait {
+	_, exists := s.Pools[d.Name]
+	switch _, hasRule := s.ruleByName(zones.Rule); {
+	case exists:
+	case !hasRule:
+		return &kit.Wait{Reason: ReasonNoOSDs, Message: "pool " + d.Name + " needs OSDs in both zones", Hint: "see the CephCluster's condition StretchReady", For: 3 * time.Second}
+	case s.StretchMode.Degraded > 0:
+		return &kit.Wait{Reason: "ZoneLost", Message: "pool " + d.Name + " is not created until both zones have recovered, because Ceph would give it only two replicas", For: 15 * time.Second}
+	}
+	return nil
+}
+
+// ignoredInStretch describes the settings that stretch mode overrides.
+func (s State) ignoredInStretch(desired []Desired) (messages []string) {
+	if !s.Stretch {
+		return nil
+	}
+	for _, d := range desired {
+		for field, set := range map[string]bool{
+			"deviceClass": d.Spec.DeviceClass != "", "crushRoot": d.Spec.CrushRoot != "", "replicated.hybridStorage": d.Spec.Replicated.HybridStorage != nil,
+			"parameters.crush_rule": d.Spec.Parameters["crush_rule"] != "", "parameters.min_size": d.Spec.Parameters["min_size"] != "",
+		} {
+			if set {
+				messages = append(messages, d.Field+"."+field+" has no effect in a stretch cluster.")
+			}
+		}
+	}
+	slices.Sort(messages)
+	return slices.Compact(messages)
+}

@@ -1,0 +1,91 @@
+// Package zones interprets spec.mon.stretchCluster for the controllers of mons, OSDs, pools and
+// stretch mode. It is pure.
+package zones
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+const (
+	// Field is the path of the stretch settings in a CephCluster.
+	Field = "spec.mon.stretchCluster"
+	// Rule is the CRUSH rule of every pool. The name is Rook's.
+	Rule = "default_stretch_cluster_rule"
+	// Replicas is the size of every pool, and ReplicasPerZone the share of each data zone.
+	Replicas        = 4
+	ReplicasPerZone = 2
+)
+
+// Layout is the zones of a stretch cluster.
+type Layout struct {
+	// Label is the node label that names a zone, and Type the zones' CRUSH type.
+	Label, Type string
+	// SubType is the CRUSH type that separates the replicas within a zone.
+	SubType string
+	// Arbiter and Data are values of Label.
+	Arbiter string
+	Data    []string
+}
+
+// Of returns a cluster's layout, or nil if it is not stretched. See Validate.
+func Of(spec *cephv1.ClusterSpec) *Layout {
+	if !spec.IsStretchCluster() {
+		return nil
+	}
+	label, stretch := spec.Mon.EffectiveFailureDomainLabel(), spec.Mon.StretchCluster
+	l := &Layout{Label: label, Type: path.Base(label), SubType: cmp.Or(stretch.SubFailureDomain, "host"), Arbiter: spec.Mon.ArbiterZone()}
+	for _, z := range stretch.Zones {
+		if !z.Arbiter {
+			l.Data = append(l.Data, z.Name)
+		}
+	}
+	return l
+}
+
+// Bucket returns a zone's name in CRUSH locations.
+func Bucket(zone string) string { return strings.ReplaceAll(zone, ".", "-") }
+
+// All returns the data zones, then the arbiter zone.
+func (l *Layout) All() []string { return append(slices.Clone(l.Data), l.Arbiter) }
+
+// Zone returns the zone that a bucket stands for, or "".
+func (l *Layout) Zone(bucket string) string {
+	for _, zone := range l.All() {
+		if Bucket(zone) == Bucket(bucket) {
+			return zone
+		}
+	}
+	return ""
+}
+
+// Validate returns a terminal error if Ceph cannot run the stretch cluster in spec. It repeats the
+// rules of the schema, since an object may predate them.
+func Validate(spec *cephv1.ClusterSpec) error {
+	l := Of(spec)
+	if l == nil {
+		return nil
+	}
+	distinct := map[string]bool{}
+	for _, zone := range l.All() {
+		distinct[Bucket(zone)] = true
+	}
+	// The CRUSH types that OSDs are placed by, smallest first.
+	types := []string{"osd", "host", "chassis", "rack", "row", "pdu", "pod", "room", "datacenter", "zone", "region"}
+	switch level, count := slices.Index(types, l.Type), spec.Mon.EffectiveCount(); {
+	case len(spec.Mon.StretchCluster.Zones) != 3 || len(distinct) != 3 || distinct[""]:
+		return kit.Terminal(Field+".zones", "name two data zones and a different arbiter zone; with only two sites, losing the one that has the arbiter would stop the cluster")
+	case count != 3 && count != 5:
+		return kit.Terminal("spec.mon.count", "a stretch cluster needs 5 mons, or 3 for testing")
+	case level < 2:
+		return kit.Terminal(Field+".failureDomainLabel", "%q does not name a CRUSH type; use a label such as topology.kubernetes.io/zone or topology.rook.io/datacenter", l.Label)
+	case !slices.Contains(types[:level], l.SubType):
+		return kit.Terminal(Field+".subFailureDomain", "%q is not a CRUSH type below %s; use one of %s", l.SubType, l.Type, strings.Join(types[:level], ", "))
+	}
+	return nil
+}

@@ -1,0 +1,119 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+)
+
+// In a stretch cluster mons are counted per zone, so that none ever moves to another zone. Any
+// other cluster is one zone, named "".
+
+// inZone returns the listed mons of a zone, oldest first.
+func (s State) inZone(zone string) []string {
+	return slices.DeleteFunc(s.List.IDs(), func(id string) bool { return s.Mons[id].Zone != zone })
+}
+
+// quota returns the number of mons that a zone should have.
+func (s State) quota(zone string) int {
+	switch {
+	case s.Spec.Stretch == nil:
+		return s.Spec.Count
+	case zone == s.Spec.Stretch.Arbiter:
+		return 1
+	}
+	return max(s.Spec.Count/2, 1)
+}
+
+// surplus reports whether the zone of mon id has too many mons.
+func (s State) surplus(id string) bool {
+	zone := s.Mons[id].Zone
+	return len(s.inZone(zone)) > s.quota(zone)
+}
+
+// shortZone returns a zone that has too few mons.
+func (s State) shortZone() (string, bool) {
+	all := []string{""}
+	if s.Spec.Stretch != nil {
+		all = s.Spec.Stretch.All()
+	}
+	for _, zone := range all {
+		if len(s.inZone(zone)) < s.quota(zone) {
+			return zone, true
+		}
+	}
+	return "", false
+}
+
+// ZoneFor returns the zone of the new mon id of a stretch cluster, or "" if no mon is needed.
+func (s State) ZoneFor(id string) string {
+	if i, err := endpoints.Index(id); err == nil && len(s.List.Mons) == 0 {
+		all := s.Spec.Stretch.All()
+		return all[i%len(all)]
+	}
+	if old, ok := s.failed(); ok {
+		return s.Mons[old].Zone
+	}
+	zone, _ := s.shortZone()
+	return zone
+}
+
+// Siblings returns the other listed mons in the zone of mon id.
+func (s State) Siblings(id string) []string {
+	return slices.DeleteFunc(s.inZone(s.Mons[id].Zone), func(other string) bool { return other == id })
+}
+
+// sibling returns another mon of the same zone that is in quorum and stays, or "".
+func (s State) sibling(id string) string {
+	for _, other := range s.Siblings(id) {
+		if m := s.Mons[other]; m.InQuorum && !m.Leaving && !m.Stopped {
+			return other
+		}
+	}
+	return ""
+}
+
+// failoverHold returns why no replacement may be started for mon id, or "".
+//
+// When the data zones are split, a new mon in the losing zone can still enter the monmap through
+// the arbiter. It could not join the quorum, and the others would no longer be a majority.
+func (s State) failoverHold(id string) string {
+	m := s.Mons[id]
+	if s.Spec.Stretch == nil || m.InQuorum || m.Skipped || s.surplus(id) {
+		return ""
+	}
+	if !s.UsableZones[m.Zone] {
+		return "the zone has no ready, schedulable node, and mons never move to another zone"
+	}
+	enlarged := s.members()
+	enlarged[""] = false
+	if m.NodeGone || s.sibling(id) != "" || HasMajorityWithout(enlarged, id) || !m.Ready && s.quota(m.Zone) == 1 {
+		return ""
+	}
+	return "the zone may be cut off, and a new mon there could break the quorum; restore the zone, or delete the Nodes that will not return"
+}
+
+// awaitZone reports a failover that is held.
+func awaitZone(s State) (Action, bool) {
+	for _, id := range s.List.IDs() {
+		m := s.Mons[id]
+		lasting := s.overdue(id) || !m.OutSince.IsZero() && s.Now.Sub(m.OutSince) >= s.Spec.CheckInterval
+		if why := s.failoverHold(id); why != "" && lasting {
+			return await("MonZoneDown", true, "mon %s in zone %s is out of quorum and is not replaced: %s", id, m.Zone, why), true
+		}
+	}
+	return Action{}, false
+}
+
+// removalBlocker returns why mon id must stay in the monmap, or "". OSDs use only the mons of their
+// own zone.
+func (s State) removalBlocker(id string) string {
+	switch m := s.Mons[id]; {
+	case !s.quorumWithout(id):
+		return "the other mons would have no quorum"
+	case (id == s.Tiebreaker || m.Zone != "" && m.Listed && m.InQuorum) && (m.Zone == "" || s.sibling(id) == ""):
+		return fmt.Sprintf("no other mon of zone %s is in quorum", m.Zone)
+	}
+	return ""
+}

@@ -1,0 +1,78 @@
+package plan
+
+import (
+	"cmp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
+)
+
+// stretchState parses mons a, b, ... Each is its zone (W, E or the arbiter A) and flags: * is the
+// tiebreaker, - long out of quorum, r running nonetheless, x on a deleted node, n never joined and
+// l leaving.
+func stretchState(count int, mons string) State {
+	s := State{Now: time.Unix(1790000000, 0), Quorum: true, List: endpoints.Empty(), Mons: map[string]Mon{}, UsableZones: map[string]bool{"W": true, "E": true, "A": true},
+		Spec: Spec{Count: count, OutTimeout: time.Minute, Stretch: &zones.Layout{Arbiter: "A", Data: []string{"W", "E"}}}}
+	for i, text := range strings.Fields(mons) {
+		id, is := endpoints.ID(i), func(flag string) bool { return strings.Contains(text, flag) }
+		m := Mon{Zone: text[:1], Listed: true, Deployed: true, Scheduled: true, InMap: true, InQuorum: !is("-"), Ready: is("r"), NodeGone: is("x"), Leaving: is("l")}
+		if is("-") {
+			m.OutSince = s.Now.Add(-time.Hour)
+		}
+		if is("*") {
+			s.Tiebreaker = id
+		}
+		if !is("n") {
+			s.List.Joined = append(s.List.Joined, id)
+		}
+		s.Mons[id], s.List.Mons[id], s.List.MaxID = m, endpoints.Mon{ID: id}, i
+	}
+	return s
+}
+
+func TestStretchSteps(t *testing.T) {
+	for _, c := range []struct {
+		name, mons, want, unusable string
+		count                      int
+	}{
+		{name: "steady", mons: "W E A* W E", want: "Nothing"},
+		{name: "failover stays in the zone", mons: "W E- A* W E", want: "Reserve f in E"},
+		{name: "a zone is lost", mons: "W E- A* W E-", want: "Await (mon b in zone E is out of quorum and is not replaced"},
+		{name: "a zone is given up", mons: "W E-x A* W E-x", want: "Reserve f in E"},
+		{name: "a zone's only mon is cut off", count: 3, mons: "W E-r A*", want: "Await (mon b in zone E"},
+		{name: "a zone's only mon has failed", count: 3, mons: "W E- A*", want: "Reserve d in E"},
+		{name: "a lost arbiter zone delays no other", mons: "W E A*- W- E", unusable: "A", want: "Reserve f in W"},
+		{name: "another zone's surplus is no replacement", mons: "W E- A* W E W", want: "Reserve g in E"},
+		{name: "a begun replacement ends first", mons: "W- E- A* W E E", want: "MarkLeave b"},
+		{name: "the tiebreaker changes first", mons: "W E A*-l W E A", want: "SetTiebreaker f"},
+		{name: "then the old one goes", mons: "W E A-l W E A*", want: "RemoveFromMonmap c"},
+		{name: "its successor has just failed", mons: "W E A*-l W E A-", want: "CancelRemoval c"},
+		{name: "its successor stays down", mons: "W E A*- W E A-", want: "MarkLeave f"},
+		{name: "a replacement never joins", mons: "W E- A* W E E-n", want: "MarkLeave f"},
+		{name: "the last running mon of a zone stays", count: 3, mons: "W E- A* W El", want: "CancelRemoval e"},
+		{name: "scaling down spares the arbiter", count: 3, mons: "W W E E A*", want: "MarkLeave d"},
+		{name: "uneven zones", mons: "W W W E A*", want: "Reserve f in E"},
+	} {
+		s := stretchState(cmp.Or(c.count, 5), c.mons)
+		delete(s.UsableZones, c.unusable)
+		if got := Next(s).String() + " in " + s.ZoneFor("z"); !strings.HasPrefix(got, c.want) {
+			t.Errorf("%s: %s, want %s", c.name, got, c.want)
+		}
+		if s.Frozen = true; Next(s).Kind != Nothing {
+			t.Errorf("%s: %s with an invalid spec", c.name, Next(s))
+		}
+	}
+}
+
+func TestReturningZoneGetsAFullTimeout(t *testing.T) {
+	s := stretchState(5, "W E A* W E-")
+	first := s.Mons["b"]
+	first.Started = s.Now.Add(-time.Second)
+	s.Mons["b"] = first
+	if a := Next(s); a.Kind != Await {
+		t.Errorf("%s", a)
+	}
+}

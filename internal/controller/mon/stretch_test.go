@@ -1,0 +1,73 @@
+package mon
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// observeStretched observes five mons in stretch mode after an edit of the spec.
+func observeStretched(t *testing.T, edit func(*cephv1.ClusterSpec)) (*cephv1.CephCluster, Observed, kit.Plan) {
+	t.Helper()
+	cl, objs, fake := running(t, "3300", "a", "b", "c", "d", "e")
+	for id, zone := range map[string]string{"a": "eu-west", "b": "east", "c": "arbiter", "d": "eu-west", "e": "east"} {
+		fake.BootMon(id, ceph.Addrs{}, cephtest.At(map[string]string{"zone": zone}))
+	}
+	for _, change := range []ceph.Change{
+		{Command: ceph.Cmd("osd crush add-bucket", "name", "eu-west", "type", "zone")}, {Command: ceph.Cmd("osd crush add-bucket", "name", "east", "type", "zone")},
+		cephmon.ElectByConnectivity(), cephmon.EnableStretchMode("c", "replicated_rule", "zone"),
+	} {
+		if err := change.Do(t.Context(), fake); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cl.Spec.Mon.Count = 5
+	cl.Spec.Mon.StretchCluster = &cephv1.StretchClusterSpec{Zones: []cephv1.MonZoneSpec{{Name: "arbiter", Arbiter: true}, {Name: "eu.west"}, {Name: "east"}}}
+	edit(&cl.Spec)
+	observed, p := observeWith(t, newStores(t, objs...), cl, fake)
+	return cl, observed, p
+}
+
+func TestStretchEditsAreRefused(t *testing.T) {
+	for want, edit := range map[string]func(*cephv1.ClusterSpec){
+		"Ceph is in stretch mode": func(s *cephv1.ClusterSpec) { s.Mon.StretchCluster, s.Mon.Count = nil, 3 },
+		"cannot be renamed":       func(s *cephv1.ClusterSpec) { s.Mon.StretchCluster.Zones[2].Name = "north" },
+		"location of type room":   func(s *cephv1.ClusterSpec) { s.Mon.StretchCluster.FailureDomainLabel = "topology.rook.io/room" },
+		"cannot be changed to east": func(s *cephv1.ClusterSpec) {
+			s.Mon.StretchCluster.Zones[0].Arbiter, s.Mon.StretchCluster.Zones[2].Arbiter = false, true
+		},
+	} {
+		_, _, p := observeStretched(t, edit)
+		touched := slices.ContainsFunc(p.Apply, func(o kit.Object) bool { _, is := o.(*appsv1.Deployment); return is })
+		if p.Wait == nil || p.Wait.Reason != kit.ReasonInvalidSpec || !strings.Contains(p.Wait.Message, want) || touched || len(p.Do)+len(p.Create) > 0 {
+			t.Errorf("want %q and no change, got %s", want, p)
+		}
+	}
+}
+
+func TestStretchPods(t *testing.T) {
+	cl, observed, _ := observeStretched(t, func(s *cephv1.ClusterSpec) {
+		s.Placement = cephv1.PlacementSpec{"all": {Tolerations: []corev1.Toleration{{Key: "all"}}}, "arbiter": {Tolerations: []corev1.Toleration{{Key: "own"}}}}
+	})
+	for id, want := range map[string]string{"a": "zone=eu-west [eu.west] 1 all", "c": "zone=arbiter [arbiter] 1 own"} {
+		pod := observed.desired(cl, id).Spec.Template.Spec
+		args, term := pod.Containers[0].Args, pod.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms[0]
+		location := args[slices.Index(args, "--set-crush-location")+1]
+		if got := fmt.Sprintf("%s %v %d %s", location, term.MatchExpressions[0].Values, len(pod.Tolerations), pod.Tolerations[0].Key); got != want {
+			t.Errorf("mon %s: %s, want %s", id, got, want)
+		}
+	}
+	if n := budget(observed).Spec.MaxUnavailable.IntValue(); n != 1 {
+		t.Errorf("%d mons may be evicted at once", n)
+	}
+}

@@ -1,0 +1,57 @@
+package osd
+
+import (
+	"context"
+	"encoding/json"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
+)
+
+// Ceph 20.2.4 answers ok-to-stop with yes even for all OSDs of a zone, and I/O then stops.
+func TestRestartsInStretchMode(t *testing.T) {
+	tree := cephosd.Tree{Nodes: []cephosd.Node{{ID: -1, Name: "west", Type: "zone", TypeID: 9, Children: []int{0, 1}}, {ID: -2, Name: "east", Type: "zone", TypeID: 9, Children: []int{2, 3}}}}
+	for id, status := range []string{"up", "up", "up", "down"} {
+		tree.Nodes = append(tree.Nodes, cephosd.Node{ID: id, Name: ceph.OSDName(id), Type: "osd", Status: status})
+	}
+	commander := ceph.Func(func(_ context.Context, _ ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+		out, err := json.Marshal(map[string]any{
+			"osd tree": tree, "osd ok-to-stop": cephosd.StopAnswer{OK: true},
+			"pg dump": json.RawMessage(`{"pg_ready":true,"pg_stats":[{"pgid":"1.0","acting":[0,1,2,3]}]}`),
+		}[cmd.Prefix])
+		return ceph.Reply{Out: out}, err
+	})
+	for _, c := range []struct {
+		ids      []int
+		degraded int
+		ok       bool
+	}{{[]int{0}, 0, true}, {[]int{0, 1}, 0, false}, {[]int{2}, 0, false}, {[]int{0}, 1, false}} {
+		s := DaemonObserved{Map: cephosd.Map{OSDs: make([]cephosd.OSD, 4), StretchMode: cephosd.Stretch{Enabled: true, BucketType: 9, Degraded: c.degraded}}}
+		if wait, err := s.mayStop(t.Context(), &cephv1.CephCluster{}, commander, c.ids); err != nil || (wait == nil) != c.ok {
+			t.Errorf("%+v: %v, %v", c, wait, err)
+		}
+	}
+	rules := []crush.Rule{{Steps: []crush.Step{{Op: "choose_firstn", Type: "zone"}, {Op: "chooseleaf_firstn", Num: 2, Type: "osd"}}}}
+	if got := cephosd.FailureDomain([]cephosd.Pool{{PeeringBuckets: 2}}, rules, tree); got != "osd" {
+		t.Errorf("a whole %s may be restarted or drained at once", got)
+	}
+}
+
+func TestOSDsOnlyInDataZones(t *testing.T) {
+	var spec cephv1.ClusterSpec
+	spec.Mon.StretchCluster = &cephv1.StretchClusterSpec{Zones: []cephv1.MonZoneSpec{{Name: "arbiter", Arbiter: true}, {Name: "west"}, {Name: "east"}}}
+	nodes := make([]corev1.Node, 3)
+	for i, zone := range []string{"west", "arbiter", ""} {
+		nodes[i].Name, nodes[i].Labels = "n"+zone, map[string]string{corev1.LabelHostname: "n" + zone, corev1.LabelTopologyZone: zone}
+		spec.Storage.Nodes = append(spec.Storage.Nodes, cephv1.Node{Name: "n" + zone})
+	}
+	if r := selection.Resolve(&spec, nodes, corev1.LabelHostname); len(r.Nodes) != 1 || len(r.Problems) != 2 || r.Problems[0].Field != "spec.storage.nodes[1].name" {
+		t.Errorf("%+v", r)
+	}
+}

@@ -1,0 +1,234 @@
+package stretch
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/pools"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
+)
+
+// Ceph sends no event when its maps change.
+const (
+	pollWaiting = 3 * time.Second
+	pollSteady  = 30 * time.Second
+)
+
+// Plan implements kit.Controller.
+func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
+	p := kit.Plan{Next: pollSteady, Conditions: []kit.Condition{{Type: conditionDegraded}}}
+	sites := s.sites()
+	topology := cmp.Or(s.misplaced(), s.tooSmall(sites))
+	_, hasRule := s.rule()
+	switch {
+	case !hasRule && topology == nil && s.monsMissing() == nil:
+		// Not earlier, so that a wrong subFailureDomain can still be corrected.
+		p.Do = []kit.Action{pools.AddRule{Rule: s.newRule(cmp.Or(cl.Spec.Storage.Config[storageconfig.CrushRoot], "default"))}}
+	case s.Map.StretchMode.Enabled:
+		if w := cmp.Or(s.outage(sites), topology, s.unbalanced(sites, tolerance), s.ruleDiffers(), s.unprotectedPool()); w != nil {
+			p.Conditions[0] = kit.Condition{Type: conditionDegraded, Status: metav1.ConditionTrue, Reason: w.Reason, Message: w.Message}
+		}
+	default:
+		allowed := 0.0
+		if s.Version.Has(release.StretchWeightTolerance) {
+			allowed = tolerance
+		}
+		if p.Wait = cmp.Or(s.monsMissing(), topology, s.unbalanced(sites, allowed), s.poolBlocker()); p.Wait != nil {
+			p.Wait.Message = "stretch mode is not on yet: " + p.Wait.Message
+		} else {
+			p.Do = []kit.Action{s.enable()}
+		}
+	}
+	return p
+}
+
+// enable returns the next of the two changes. Each starts an election.
+func (s Observed) enable() kit.Action {
+	if s.Quorum.Monmap.ElectionStrategy != cephmon.StrategyConnectivity {
+		return cephmon.ElectByConnectivity()
+	}
+	tiebreaker := s.mons(s.Arbiter)[0]
+	return kit.WithEvent{Then: cephmon.EnableStretchMode(tiebreaker, zones.Rule, s.Type),
+		Event: kit.Event{Reason: "StretchModeEnabled", Message: "stretch mode is on, with mon " + tiebreaker + " as tiebreaker"}}
+}
+
+func waiting(reason, format string, args ...any) *kit.Wait {
+	return &kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), For: pollWaiting}
+}
+
+func blocked(reason, format string, args ...any) *kit.Wait {
+	return &kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), For: 15 * time.Second, Blocked: true}
+}
+
+// mons returns the mons of a zone that are in quorum.
+func (s Observed) mons(zone string) []string { return s.Quorum.InBucket(s.Type, zones.Bucket(zone)) }
+
+func (s Observed) monsMissing() *kit.Wait {
+	a, b, arbiters, all := len(s.mons(s.Data[0])), len(s.mons(s.Data[1])), len(s.mons(s.Arbiter)), len(s.Quorum.Monmap.Mons)
+	if a > 0 && a == b && arbiters == 1 && a+b+arbiters == all {
+		return nil
+	}
+	return waiting("WaitingForMons", "of %d mons, the quorum has %d in %s, %d in %s and %d in %s; it needs all, one in the arbiter zone and the rest evenly in the data zones",
+		all, a, s.Data[0], b, s.Data[1], arbiters, s.Arbiter)
+}
+
+// site summarizes the OSDs of a data zone.
+type site struct {
+	name     string
+	osds, up int
+	// domains are the buckets of the sub failure domain that have weight.
+	domains map[string]bool
+	// weight is the CRUSH weight, in TiB.
+	weight float64
+}
+
+func (s Observed) sites() (sites []site) {
+	zoneOf, domainOf := s.Tree.Buckets(s.Type), s.Tree.Buckets(s.SubType)
+	for _, zone := range s.Data {
+		z := site{name: zone, domains: map[string]bool{}}
+		for _, n := range s.Tree.Nodes {
+			if zoneOf[n.Name] != zones.Bucket(zone) {
+				continue
+			}
+			z.osds, z.weight = z.osds+1, z.weight+n.CrushWeight
+			if n.Status == "up" {
+				z.up++
+			}
+			if domain := domainOf[n.Name]; domain != "" && n.CrushWeight > 0 {
+				z.domains[domain] = true
+			}
+		}
+		sites = append(sites, z)
+	}
+	return sites
+}
+
+// misplaced reports OSDs and zone buckets outside the data zones.
+func (s Observed) misplaced() *kit.Wait {
+	var osds, buckets []string
+	zoneOf, hostOf := s.Tree.Buckets(s.Type), s.Tree.Buckets("host")
+	for _, n := range s.Tree.Nodes {
+		switch {
+		case n.Type == "osd" && !slices.Contains(s.Data, s.Zone(zoneOf[n.Name])):
+			osds = append(osds, fmt.Sprintf("%s (host %s, %s %s)", n.Name, hostOf[n.Name], s.Type, cmp.Or(zoneOf[n.Name], "not set")))
+		case n.Type == s.Type && !slices.Contains(s.Data, s.Zone(n.Name)):
+			buckets = append(buckets, n.Name)
+		}
+	}
+	switch {
+	case len(osds) > 0:
+		return blocked("OSDOutsideDataZones", "OSDs outside %s: %s. Remove them or, if the node was labelled late, run `ceph osd crush move <host> %s=<name> root=<root>`",
+			strings.Join(s.Data, " and "), kit.Few(osds), s.Type)
+	case len(buckets) > 0:
+		return blocked("ExtraZone", "Ceph allows only two buckets of type %s; remove %s with `ceph osd crush rm`", s.Type, kit.Few(buckets))
+	}
+	return nil
+}
+
+func (s Observed) tooSmall(sites []site) *kit.Wait {
+	a, b := sites[0], sites[1]
+	if min(len(a.domains), len(b.domains)) >= zones.ReplicasPerZone {
+		return nil
+	}
+	return waiting("TooFewOSDs", "each data zone needs OSDs in %d failure domains of type %s (%s.subFailureDomain), but %s has %d and %s has %d; nodes get OSDs only if their label %s names a data zone",
+		zones.ReplicasPerZone, s.SubType, zones.Field, a.name, len(a.domains), b.name, len(b.domains), s.Label)
+}
+
+// tolerance is the default of mon_stretch_max_bucket_weight_delta, a fraction of the lighter zone.
+const tolerance = 0.1
+
+func (s Observed) unbalanced(sites []site, allowed float64) *kit.Wait {
+	const resolution = 1.0 / (1 << 16) // of CRUSH weights
+	a, b := sites[0], sites[1]
+	if math.Abs(a.weight-b.weight) < allowed*min(a.weight, b.weight)+resolution/2 {
+		return nil
+	}
+	return waiting("ZonesUnbalanced", "%s has a CRUSH weight of %.5f (%d OSDs) and %s of %.5f (%d OSDs), which may differ by %.0f%%; add OSDs to the smaller zone",
+		a.name, a.weight, a.osds, b.name, b.weight, b.osds, 100*allowed)
+}
+
+func (s Observed) rule() (crush.Rule, bool) {
+	for _, r := range s.Rules {
+		if r.Name == zones.Rule {
+			return r, true
+		}
+	}
+	return crush.Rule{}, false
+}
+
+func (s Observed) newRule(root string) crush.Rule {
+	return crush.Rule{Name: zones.Rule, Type: crush.TypeReplicated, Steps: []crush.Step{
+		{Op: "take", ItemName: root}, {Op: "choose_firstn", Type: s.Type}, {Op: "chooseleaf_firstn", Num: zones.ReplicasPerZone, Type: s.SubType}, {Op: "emit"},
+	}}
+}
+
+func (s Observed) ruleDiffers() *kit.Wait {
+	if r, ok := s.rule(); !ok || slices.ContainsFunc(r.Steps, func(step crush.Step) bool { return step.Type == s.SubType }) {
+		return nil
+	}
+	return blocked("RuleDiffers", "%s.subFailureDomain: CRUSH rule %s does not separate replicas by %s, and is not changed because all data would move; restore the value or edit the rule",
+		zones.Field, zones.Rule, s.SubType)
+}
+
+// poolBlocker reports a pool that Ceph would refuse or move without having been asked to.
+func (s Observed) poolBlocker() *kit.Wait {
+	if len(s.Map.Pools) == 0 {
+		// In stretch mode, a new pool's default rule is that of the existing pools.
+		return waiting("WaitingForPool", "the mgr has not created pool .mgr")
+	}
+	rule, _ := s.rule()
+	for _, p := range s.Map.Pools {
+		switch {
+		case p.Type == pool.TypeErasure:
+			return blocked("PoolNotStretched", "pool %s is erasure coded, which stretch mode does not support", p.Name)
+		case p.CrushRule != rule.ID && !strings.HasPrefix(p.Name, "."):
+			return blocked("PoolNotStretched", "pool %s would be moved and get %d replicas; if there is room, run `ceph osd pool set %[1]s crush_rule %[3]s`", p.Name, zones.Replicas, zones.Rule)
+		}
+	}
+	return nil
+}
+
+func (s Observed) unprotectedPool() *kit.Wait {
+	for _, p := range s.Map.Pools {
+		if p.Size < zones.Replicas {
+			return blocked("PoolNotStretched", "pool %s has only %d replicas; run `ceph osd pool set %[1]s size %[3]d`", p.Name, p.Size, zones.Replicas)
+		}
+	}
+	return nil
+}
+
+// outage describes a lost zone. Ceph continues without one only if its mons and OSDs are all down.
+func (s Observed) outage(sites []site) *kit.Wait {
+	mode := s.Map.StretchMode
+	for _, z := range sites {
+		switch mons := s.mons(z.name); {
+		case z.osds == 0:
+		case mode.Degraded > 0 && (z.up == 0 || len(mons) == 0):
+			return waiting("ZoneLost", "zone %s is lost; Ceph keeps %d replicas in the other zone until its mons and OSDs return", z.name, zones.ReplicasPerZone)
+		case len(mons) == 0:
+			return waiting("ZoneMonsDown", "zone %s has no mon in quorum, and its OSDs can use no other", z.name)
+		case z.up == 0:
+			return waiting("ZoneOSDsDown", "all %d OSDs of zone %s are down, and I/O is blocked while it has mons in quorum; start the OSDs, or stop mon %s", z.osds, z.name, kit.Few(mons))
+		}
+	}
+	switch tiebreaker := s.Quorum.Monmap.TiebreakerMon; {
+	case mode.Degraded > 0:
+		return waiting("ZoneRecovering", "a zone has returned and is catching up; the cluster cannot lose the other one yet")
+	case !s.Quorum.In(tiebreaker):
+		return waiting("ArbiterDown", "the tiebreaker, mon %s, is out of quorum; losing a data zone now would stop the cluster", tiebreaker)
+	}
+	return nil
+}

@@ -1,0 +1,87 @@
+package stretch
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+// addOSD adds an OSD on its own host. OSD i is Tree.Nodes[3+2*i].
+func (s *Observed) addOSD(zone int) {
+	id := len(s.Tree.OSDIDs())
+	s.Tree.Nodes[zone].Children = append(s.Tree.Nodes[zone].Children, -10-id)
+	s.Tree.Nodes = append(s.Tree.Nodes, cephosd.Node{ID: id, Name: ceph.OSDName(id), Type: "osd", Status: "up", CrushWeight: 1},
+		cephosd.Node{ID: -10 - id, Name: fmt.Sprint("node", id), Type: "host", Children: []int{id}})
+}
+
+// prepared is a cluster for which only the last command is missing.
+func prepared() Observed {
+	s := Observed{Layout: &zones.Layout{Type: "zone", SubType: "host", Arbiter: "arbiter", Data: []string{"eu.west", "east"}}, Version: release.V(20, 2, 4)}
+	s.Quorum.Names, s.Quorum.Monmap.ElectionStrategy, s.Quorum.Monmap.TiebreakerMon = []string{"a", "b", "c"}, cephmon.StrategyConnectivity, "c"
+	for i, zone := range []string{"eu-west", "east", "arbiter"} {
+		s.Quorum.Monmap.Mons = append(s.Quorum.Monmap.Mons, cephmon.Mon{Name: s.Quorum.Names[i], CrushLocation: cephmon.Location{"zone": zone}})
+	}
+	s.Tree.Nodes = []cephosd.Node{{ID: -1, Name: "eu-west", Type: "zone"}, {ID: -2, Name: "east", Type: "zone"}, {ID: -3, Name: "arbiter", Type: "room"}}
+	for i := range 4 {
+		s.addOSD(i / 2)
+	}
+	s.Rules, s.Map.Pools = []crush.Rule{s.newRule("default")}, []cephosd.Pool{{Name: ".mgr", Size: 4, CrushRule: 9}}
+	return s
+}
+
+func TestEnabling(t *testing.T) {
+	for want, change := range map[string]func(*Observed){
+		"do: enabling stretch mode with mon c":   func(s *Observed) { s.Tree.Nodes[3].CrushWeight = 1.1 },
+		"do: setting the election strategy":      func(s *Observed) { s.Quorum.Monmap.ElectionStrategy = cephmon.StrategyClassic },
+		"do: creating CRUSH rule":                func(s *Observed) { s.Rules = nil },
+		"1 in east and 0 in arbiter":             func(s *Observed) { s.Quorum.Names = s.Quorum.Names[:2] },
+		"osd.4 (host node4, zone not set)":       func(s *Observed) { s.addOSD(2) },
+		"osd.4 (host node4, zone arbiter)":       func(s *Observed) { s.addOSD(2); s.Tree.Nodes[2].Type = "zone" },
+		"remove arbiter with":                    func(s *Observed) { s.Tree.Nodes[2].Type = "zone" },
+		"eu.west has 1 and east has 2":           func(s *Observed) { s.Rules, s.Tree.Nodes[3].CrushWeight = nil, 0 },
+		"2.00000 (2 OSDs) and east of 3.00000":   func(s *Observed) { s.addOSD(1) },
+		"may differ by 0%":                       func(s *Observed) { s.Version, s.Tree.Nodes[3].CrushWeight = release.V(19, 2, 3), 1.001 },
+		"has not created pool .mgr":              func(s *Observed) { s.Map.Pools = nil },
+		"is erasure coded":                       func(s *Observed) { s.Map.Pools[0].Type = 3 },
+		"ceph osd pool set vms crush_rule defau": func(s *Observed) { s.Map.Pools[0].Name = "vms" },
+	} {
+		s := prepared()
+		change(&s)
+		p := new(Controller).Plan(&cephv1.CephCluster{}, s)
+		if acts := strings.HasPrefix(want, "do:"); !strings.Contains(p.String(), want) || acts != (len(p.Do) == 1) || acts != (p.Wait == nil) {
+			t.Errorf("want %q, got %s", want, p)
+		}
+	}
+}
+
+// Once stretch mode is on, problems are reported and nothing is changed.
+func TestDegraded(t *testing.T) {
+	down := func(s *Observed) { s.Tree.Nodes[3].Status, s.Tree.Nodes[5].Status = "down", "down" }
+	for want, change := range map[string]func(*Observed){
+		"":                    func(*Observed) {},
+		"ZoneOSDsDown":        down,
+		"ZoneLost":            func(s *Observed) { down(s); s.Map.StretchMode.Degraded = 1 },
+		"ZoneRecovering":      func(s *Observed) { s.Map.StretchMode.Degraded = 1 },
+		"ZoneMonsDown":        func(s *Observed) { s.Quorum.Names = s.Quorum.Names[1:] },
+		"ArbiterDown":         func(s *Observed) { s.Quorum.Names = s.Quorum.Names[:2] },
+		"OSDOutsideDataZones": func(s *Observed) { s.addOSD(2) },
+		"ZonesUnbalanced":     func(s *Observed) { s.addOSD(1) },
+		"RuleDiffers":         func(s *Observed) { s.SubType = "osd" },
+		"PoolNotStretched":    func(s *Observed) { s.Map.Pools[0].Size = 2 },
+	} {
+		s := prepared()
+		s.Map.StretchMode.Enabled = true
+		change(&s)
+		if p := new(Controller).Plan(&cephv1.CephCluster{}, s); p.Conditions[0].Reason != want || p.Wait != nil || len(p.Do) > 0 {
+			t.Errorf("want %q, got %s", want, p)
+		}
+	}
+}

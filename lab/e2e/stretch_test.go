@@ -1,0 +1,220 @@
+//go:build lab
+
+package e2e
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/castellan-storage/castellan/lab/ceph"
+	"github.com/castellan-storage/castellan/lab/cluster/control"
+	"github.com/castellan-storage/castellan/lab/testlab"
+)
+
+// TestStretch runs cluster-stretch.yaml on five nodes. A sixth, node1, runs the operator and the
+// client, and takes the arbiter's place at the end.
+func TestStretch(t *testing.T) {
+	arbiter, west, east := "node2", []string{"node3", "node4"}, []string{"node5", "node6"}
+	c := startWith(t, "e2estretch", testlab.Options{Nodes: 6}, west[0], west[1], east[0], east[1])
+	if !c.preexisting {
+		c.prepareStretch(t, map[string][]string{"arbiter": {arbiter}, "west": west, "east": east})
+	}
+	c.up(t)
+	noError(t, c.ceph.ApplyExamples(stepContext(t), "pool-stretch.yaml"))
+	noError(t, c.ceph.WaitReady(stepContext(t), "cephblockpools.ceph.rook.io", "replicapool"))
+	c.untilReason(t, "StretchReady", "ReconcileSucceeded")
+
+	outage := func(t *testing.T, name string, begin func() (end func())) {
+		_, before, err := c.quorum(t.Context())
+		noError(t, err)
+		w := c.startObjectWriter(t)
+		end := begin()
+		measured(t, "stretch/"+name+"/pause", w.pause(t))
+		c.untilReason(t, "StretchDegraded", "ZoneLost")
+		c.untilReason(t, "MonReady", "MonZoneDown")
+		measured(t, "stretch/"+name+"/pause-while-degraded", w.pause(t))
+		begun := time.Now()
+		end()
+		c.untilReason(t, "StretchDegraded", "")
+		measured(t, "stretch/"+name+"/recovery", time.Since(begun))
+		measured(t, "stretch/"+name+"/pause-on-return", w.pause(t))
+		measured(t, "stretch/"+name+"/writes-verified", w.verify(t))
+		testlab.Until(t, stepTimeout, "the cluster is Ready", c.ready)
+		if _, after, err := c.quorum(t.Context()); err != nil || !maps.Equal(before, after) {
+			t.Errorf("the mons were %v and are %v: %v", before, after, err)
+		}
+	}
+	_ = t.Run("a data zone loses power", func(t *testing.T) {
+		power := func(verb string) {
+			for _, node := range east {
+				c.lab.Node(t, node, verb)
+			}
+		}
+		outage(t, "zone-lost", func() func() {
+			power(control.Stop)
+			return func() { power(control.Start) }
+		})
+	}) && t.Run("the data zones are split", func(t *testing.T) {
+		outage(t, "split", func() func() { return c.lab.Split(t, west, east) })
+	}) && t.Run("the arbiter is lost and replaced", func(t *testing.T) { testArbiterReplaced(t, c, arbiter) })
+}
+
+// prepareStretch labels the nodes, and installs the operator and the toolbox on the remaining one.
+func (c *cluster) prepareStretch(t *testing.T, zones map[string][]string) {
+	for zone, nodes := range zones {
+		c.lab.MustKubectl(t, append(append([]string{"label", "node"}, nodes...), corev1.LabelTopologyZone+"="+zone)...)
+	}
+	c.lab.MustKubectl(t, "cordon", "-l", corev1.LabelTopologyZone)
+	noError(t, c.ceph.Install(stepContext(t)))
+	c.lab.MustKubectl(t, "-n", ceph.Namespace, "wait", "--for=condition=Available", "--timeout=2m", "deployment/rook-ceph-operator")
+	c.lab.MustKubectl(t, "uncordon", "-l", corev1.LabelTopologyZone)
+	c.lab.MustKubectl(t, "taint", "node", "node1", zones["arbiter"][0], "arbiter:NoSchedule")
+	var example struct {
+		Spec struct{ Mon, Placement json.RawMessage }
+	}
+	noError(t, yaml.Unmarshal([]byte(readExample(t, "cluster-stretch.yaml")), &example))
+	c.ceph.Patch = fmt.Sprintf(`{"spec":{"mon":%s,"placement":%s,"healthCheck":{"daemonHealth":{"mon":{"interval":"5s","timeout":"60s"}}}}}`, example.Spec.Mon, example.Spec.Placement)
+}
+
+func testArbiterReplaced(t *testing.T, c *cluster, node string) {
+	type monmap struct {
+		Tiebreaker   string `json:"tiebreaker_mon"`
+		Mons, Quorum []any
+	}
+	var before, after monmap
+	noError(t, c.cephJSON(t.Context(), &before, "mon", "dump"))
+	w := c.startObjectWriter(t)
+	c.lab.Node(t, node, control.Stop)
+	c.untilReason(t, "StretchDegraded", "ArbiterDown")
+	begun := time.Now()
+	c.lab.MustKubectl(t, "label", "node", "node1", corev1.LabelTopologyZone+"=arbiter")
+	c.lab.MustKubectl(t, "delete", "node", node)
+	testlab.Until(t, stepTimeout, "five mons are in quorum with a new tiebreaker", func(ctx context.Context) error {
+		if err := c.ready(ctx); err != nil {
+			return err
+		}
+		err := c.cephJSON(ctx, &after, "mon", "dump")
+		if err == nil && (after.Tiebreaker == before.Tiebreaker || len(after.Mons) != 5 || len(after.Quorum) != 5) {
+			err = fmt.Errorf("tiebreaker %s, %d of %d mons", after.Tiebreaker, len(after.Quorum), len(after.Mons))
+		}
+		return err
+	})
+	measured(t, "stretch/arbiter/replacement", time.Since(begun))
+	measured(t, "stretch/arbiter/pause", w.pause(t))
+	measured(t, "stretch/arbiter/writes-verified", w.verify(t))
+}
+
+// untilReason waits until a condition of the CephCluster has the reason; "" means that it is absent.
+func (c *cluster) untilReason(t *testing.T, condition, reason string) {
+	t.Helper()
+	testlab.Until(t, stepTimeout, fmt.Sprintf("%s has the reason %q", condition, reason), func(ctx context.Context) error {
+		s, err := c.state(ctx)
+		have, message := "", ""
+		for _, x := range s.Status.Conditions {
+			if x.Type == condition {
+				have, message = x.Reason, x.Message
+			}
+		}
+		if err == nil && have != reason {
+			err = fmt.Errorf("it has %q: %s", have, message)
+		}
+		return err
+	})
+}
+
+// writeObjects writes ten objects a second and prints the seconds that each took. When its input
+// ends, it reads all of them back.
+const writeObjects = `
+import hashlib, rados, select, sys, time
+content = lambda name: hashlib.sha256(name.encode()).digest() * 128
+with rados.Rados(conffile="") as cluster, cluster.open_ioctx("replicapool") as pool:
+    names = []
+    while not select.select([sys.stdin], [], [], 0.1)[0]:
+        name, begun = "%s-%d" % (sys.argv[1], len(names)), time.monotonic()
+        pool.write_full(name, content(name))
+        names.append(name)
+        print(time.monotonic() - begun, flush=True)
+    for name in names:
+        assert pool.read(name) == content(name), name
+`
+
+// objectWriter runs writeObjects in the toolbox. Unlike a writer on a volume, it reaches every PG.
+type objectWriter struct {
+	stop    io.Closer
+	done    chan error
+	mu      sync.Mutex
+	writes  int
+	longest time.Duration
+}
+
+func (c *cluster) startObjectWriter(t *testing.T) *objectWriter {
+	stdin, stop := io.Pipe()
+	output, stdout := io.Pipe()
+	w := &objectWriter{stop: stop, done: make(chan error, 1)}
+	go func() {
+		var stderr bytes.Buffer
+		err := c.ceph.Exec(t.Context(), stdin, stdout, &stderr, "python3", "-c", writeObjects, uniqueName("object"))
+		if err != nil {
+			err = fmt.Errorf("%w: %s", err, &stderr)
+		}
+		w.done <- errors.Join(err, stdout.Close())
+	}()
+	go func() {
+		for lines := bufio.NewScanner(output); lines.Scan(); {
+			seconds, _ := strconv.ParseFloat(lines.Text(), 64) // it prints nothing else
+			w.mu.Lock()
+			w.writes, w.longest = w.writes+1, max(w.longest, time.Duration(seconds*float64(time.Second)))
+			w.mu.Unlock()
+		}
+	}()
+	w.pause(t)
+	return w
+}
+
+// pause waits for 30 more writes, and returns the slowest since the previous call.
+func (w *objectWriter) pause(t *testing.T) (longest time.Duration) {
+	t.Helper()
+	goal := 0
+	testlab.Until(t, stepTimeout, "writes succeed", func(context.Context) error {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if len(w.done) > 0 {
+			t.Fatalf("the writer has ended: %v", <-w.done)
+		}
+		if goal = cmp.Or(goal, w.writes+30); w.writes < goal {
+			return fmt.Errorf("stalled after %d writes", w.writes)
+		}
+		longest, w.longest = w.longest, 0
+		return nil
+	})
+	return longest
+}
+
+// verify stops the writer, fails if an acknowledged write is lost, and returns their number.
+func (w *objectWriter) verify(t *testing.T) int {
+	t.Helper()
+	noError(t, w.stop.Close())
+	select {
+	case err := <-w.done:
+		noError(t, err)
+	case <-stepContext(t).Done():
+		t.Fatal("the objects cannot be read back")
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.writes
+}
