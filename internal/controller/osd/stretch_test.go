@@ -6,12 +6,16 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 // Ceph 20.2.4 answers ok-to-stop with yes even for all OSDs of a zone, and I/O then stops.
@@ -44,14 +48,23 @@ func TestRestartsInStretchMode(t *testing.T) {
 }
 
 func TestOSDsOnlyInDataZones(t *testing.T) {
-	var spec cephv1.ClusterSpec
-	spec.Mon.StretchCluster = &cephv1.StretchClusterSpec{Zones: []cephv1.MonZoneSpec{{Name: "arbiter", Arbiter: true}, {Name: "west"}, {Name: "east"}}}
+	var cluster cephv1.ClusterSpec
+	cluster.Mon.StretchCluster = &cephv1.StretchClusterSpec{Zones: []cephv1.MonZoneSpec{{Name: "arbiter", Arbiter: true}, {Name: "west"}, {Name: "east"}}}
 	nodes := make([]corev1.Node, 3)
 	for i, zone := range []string{"west", "arbiter", ""} {
 		nodes[i].Name, nodes[i].Labels = "n"+zone, map[string]string{corev1.LabelHostname: "n" + zone, corev1.LabelTopologyZone: zone}
-		spec.Storage.Nodes = append(spec.Storage.Nodes, cephv1.Node{Name: "n" + zone})
+		cluster.Storage.Nodes = append(cluster.Storage.Nodes, cephv1.Node{Name: "n" + zone})
 	}
-	if r := selection.Resolve(&spec, nodes, corev1.LabelHostname); len(r.Nodes) != 1 || len(r.Problems) != 2 || r.Problems[0].Field != "spec.storage.nodes[1].name" {
+	if r := selection.Resolve(&cluster, nodes, corev1.LabelHostname); len(r.Nodes) != 1 || len(r.Problems) != 2 || r.Problems[0].Field != "spec.storage.nodes[1].name" {
 		t.Errorf("%+v", r)
+	}
+	job, err := spec.PVCJob(podspec.Cluster{}, &cluster, &cephv1.StorageClassDeviceSet{}, &wire.Volumes{}, wire.PreparePVC{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range nodes {
+		if fits, _ := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: job.Spec.Template.Spec}).Match(&nodes[i]); fits != (i == 0) {
+			t.Errorf("a PVC may be prepared on %s: %v", nodes[i].Name, fits)
+		}
 	}
 }

@@ -26,6 +26,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -241,7 +242,7 @@ func place(c podspec.Cluster, pod *corev1.PodSpec, m Mon, u podspec.User) {
 	podspec.Place(pod, u.Placement)
 	podspec.AddAntiAffinity(pod, map[string]string{"app": App, "rook_cluster": c.Namespace}, corev1.LabelHostname, !m.AllowMultiplePerNode || m.HostNetwork)
 	if m.Zone != "" {
-		requireNode(pod, m.ZoneLabel, m.Zone)
+		zones.Require(pod, m.ZoneLabel, m.Zone)
 	}
 }
 
@@ -259,26 +260,6 @@ func placePinned(c podspec.Cluster, pod *corev1.PodSpec, m Mon, u podspec.User) 
 		u.Placement = cephv1.Placement{Tolerations: tolerations}
 	}
 	place(c, pod, m, u)
-}
-
-// requireNode adds a label requirement to every node selector term, so that it applies regardless
-// of the user's terms.
-func requireNode(pod *corev1.PodSpec, label, value string) {
-	req := corev1.NodeSelectorRequirement{Key: label, Operator: corev1.NodeSelectorOpIn, Values: []string{value}}
-	if pod.Affinity == nil {
-		pod.Affinity = &corev1.Affinity{}
-	}
-	if pod.Affinity.NodeAffinity == nil {
-		pod.Affinity.NodeAffinity = &corev1.NodeAffinity{}
-	}
-	na := pod.Affinity.NodeAffinity
-	if na.RequiredDuringSchedulingIgnoredDuringExecution == nil || len(na.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms) == 0 {
-		na.RequiredDuringSchedulingIgnoredDuringExecution = &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{}}}
-	}
-	terms := na.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
-	for i := range terms {
-		terms[i].MatchExpressions = append(terms[i].MatchExpressions, req)
-	}
 }
 
 // NonexistentConfigMap is never created. Canaries mount it so that the kubelet never starts them:

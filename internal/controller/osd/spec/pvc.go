@@ -13,6 +13,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -172,6 +173,9 @@ func PVCJob(c podspec.Cluster, cluster *cephv1.ClusterSpec, set *cephv1.StorageC
 		placement = cephv1.Placement{Tolerations: placement.Tolerations}
 	}
 	podspec.Place(&pod, placement)
+	if l := zones.Of(cluster); l != nil {
+		zones.Require(&pod, l.Label, l.Data...)
+	}
 	main := &pod.Containers[0]
 	main.TerminationMessagePath = wire.ReportFile
 	main.VolumeMounts = append(main.VolumeMounts, corev1.VolumeMount{Name: "osd-key", MountPath: wire.KeyDir, ReadOnly: true})
