@@ -50,6 +50,7 @@ nav:
       - guides/nvmeof.md
       - guides/osd-provisioning.md
       - guides/discovery.md
+      - guides/stretch-cluster.md
       - guides/csi-drivers.md
       - guides/csi-replication.md
       - guides/dashboard.md
