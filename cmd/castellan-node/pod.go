@@ -158,7 +158,7 @@ func execProgram(command []string) error {
 	if err != nil {
 		return fmt.Errorf("finding %s: %w", command[0], err)
 	}
-	if err := syscall.Exec(path, command, os.Environ()); err != nil { //nolint:gosec // fixed by the pod's spec, no shell
+	if err := syscall.Exec(path, command, daemonEnv(command, os.Environ())); err != nil { //nolint:gosec // fixed by the pod's spec, no shell
 		return fmt.Errorf("starting %s: %w", path, err)
 	}
 	return nil
@@ -212,4 +212,15 @@ func cephUser() (uid, gid int, err error) {
 func inPath(name string) bool {
 	_, err := exec.LookPath(name)
 	return err == nil
+}
+
+// daemonEnv passes a mgr's mon addresses on to the tools that its modules run, such as
+// radosgw-admin for the dashboard's list of buckets.
+func daemonEnv(command, env []string) []string {
+	for _, arg := range command {
+		if command[0] == "ceph-mgr" && strings.HasPrefix(arg, "--mon-host=") {
+			return append(env, "CEPH_ARGS="+arg)
+		}
+	}
+	return env
 }
