@@ -3,12 +3,18 @@ package main
 import (
 	"context"
 	"crypto/tls"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/filters"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
+
+	"github.com/castellan-storage/castellan/internal/controller/rbdmirror"
+	"github.com/castellan-storage/castellan/internal/kit"
+	statusmetrics "github.com/castellan-storage/castellan/internal/metrics"
 )
 
 // metricsOptions holds the flags of the metrics endpoint.
@@ -29,6 +35,24 @@ func (o metricsOptions) server() metricsserver.Options {
 		}}
 	}
 	return opts
+}
+
+// exportStatus serves metrics about the primary resources of the running controllers.
+func exportStatus(mgr manager.Manager, cache client.Client, running []entry) error {
+	if slices.Contains(names(running), "pool-mirroring") {
+		if err := mgr.Add(export(rbdmirror.Metrics{Cache: cache})); err != nil {
+			return err
+		}
+	}
+	var kinds []kit.Object
+	for _, e := range running {
+		kinds = append(kinds, e.Primary)
+	}
+	status, err := statusmetrics.NewStatus(cache, kinds)
+	if err != nil {
+		return err
+	}
+	return mgr.Add(export(status))
 }
 
 // export serves a collector's metrics while its manager runs and is the leader.

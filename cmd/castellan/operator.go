@@ -362,10 +362,8 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 	if err := register(ctx, mgr, env, set, list, missing); err != nil {
 		return err
 	}
-	if slices.Contains(names(list), "pool-mirroring") {
-		if err := mgr.Add(export(rbdmirror.Metrics{Cache: env.Client})); err != nil {
-			return err
-		}
+	if err := exportStatus(mgr, env.Client, list); err != nil {
+		return err
 	}
 	// Without a controller of CephClusters, their CRD may not be installed.
 	if !slices.ContainsFunc(list, func(e entry) bool { return kit.KindOf(e.Primary) == "CephCluster" }) {
