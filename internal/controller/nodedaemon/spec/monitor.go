@@ -29,16 +29,18 @@ const managedByLabel = "rook.io/managedBy"
 
 // ServiceMonitor builds a ServiceMonitor for the named port of Service app.
 func ServiceMonitor(c podspec.Cluster, app, port string, interval *metav1.Duration, labels cephv1.Labels) *unstructured.Unstructured {
-	endpoint := map[string]any{"port": port, "path": "/metrics"}
+	setLabel := func(name, value string) any {
+		return map[string]any{"action": "replace", "targetLabel": name, "replacement": value}
+	}
+	// Ceph's labels are honored because they name a daemon's node in "instance". RBD metrics also
+	// replace "namespace" with the RADOS namespace, so only "cluster" identifies their cluster.
+	relabelings := []any{setLabel("cluster", c.Namespace)}
+	if by := labels[managedByLabel]; by != "" {
+		relabelings = append(relabelings, setLabel("managedBy", by))
+	}
+	endpoint := map[string]any{"port": port, "path": "/metrics", "honorLabels": true, "relabelings": relabelings}
 	if interval != nil && interval.Duration > 0 {
 		endpoint["interval"] = promDuration(interval.Duration)
-	}
-	if by := labels[managedByLabel]; by != "" {
-		endpoint["relabelings"] = []any{map[string]any{"action": "replace", "targetLabel": "managedBy", "replacement": by}}
-	}
-	if app == ExporterApp {
-		// The exporter names the daemon's node itself.
-		endpoint["honorLabels"] = true
 	}
 	u := &unstructured.Unstructured{Object: map[string]any{
 		"spec": map[string]any{

@@ -20,6 +20,9 @@ spec:
     port: ceph-exporter-http-metrics
     relabelings:
     - action: replace
+      replacement: rook-ceph
+      targetLabel: cluster
+    - action: replace
       replacement: east
       targetLabel: managedBy
   namespaceSelector:

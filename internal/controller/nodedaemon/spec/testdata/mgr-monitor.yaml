@@ -12,8 +12,13 @@ metadata:
     uid: "1"
 spec:
   endpoints:
-  - path: /metrics
+  - honorLabels: true
+    path: /metrics
     port: http-metrics
+    relabelings:
+    - action: replace
+      replacement: rook-ceph
+      targetLabel: cluster
   namespaceSelector:
     matchNames:
     - rook-ceph
