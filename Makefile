@@ -82,7 +82,11 @@ kubectl-plugin: ## bin/kubectl-castellan, the kubectl plugin
 
 generate: $(TOOLS)/controller-gen $(TOOLS)/crd-ref-docs ## generate deepcopy code, CRDs, manifests and the API reference
 	go run ./hack/generate -controller-gen $(TOOLS)/controller-gen -crd-ref-docs $(TOOLS)/crd-ref-docs
-	@$(MAKE) -s manifests
+	@$(MAKE) -s manifests dashboards
+
+.PHONY: dashboards
+dashboards: ## generate the Grafana dashboards in deploy/monitoring
+	cd tools && go run ./dashboards ../deploy/monitoring/dashboards
 
 .PHONY: manifests
 manifests: ## generate the charts' values schemas, and the manifests in deploy/ from the charts
@@ -174,6 +178,7 @@ lint: export GOLANGCI_LINT_CACHE = $(ROOT)/bin/lint-cache
 lint: $(TOOLS)/golangci-lint ## golangci-lint, including go vet, on all modules
 	$(TOOLS)/golangci-lint run ./...
 	cd lab && $(TOOLS)/golangci-lint run --config ../.golangci.yml ./...
+	cd tools && $(TOOLS)/golangci-lint run --config ../.golangci.yml ./...
 	cd test/csidriver && $(TOOLS)/golangci-lint run --build-tags pacific --config ../../.golangci.yml ./...
 
 tools: $(TOOLS)/golangci-lint $(TOOLS)/controller-gen $(TOOLS)/crd-ref-docs ## install the pinned tools into the cache
