@@ -59,6 +59,7 @@ nav:
       - guides/operator.md
   - Operations:
       - operations/troubleshooting.md
+      - operations/alerts.md
       - operations/kubectl-plugin.md
       - operations/osd-replacement.md
       - operations/osd-removal.md

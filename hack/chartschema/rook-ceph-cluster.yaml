@@ -45,6 +45,7 @@ values:
     +: crd:cephclusters.monitoring
     createPrometheusRules: boolean
     rulesNamespaceOverride: string
+    runbookURL: string
     prometheusRule: $metadata
     prometheusRuleOverrides:
       "*": {+: *metadata, disabled: boolean, alert: string, expr: string, for: string, keep_firing_for: string}

@@ -55,7 +55,9 @@ values:
   obcProvisionerNamePrefix: string
   enableOBCWatchOperatorNamespace: boolean
   obcAllowAdditionalConfigFields: string
-  monitoring: {enabled: boolean}
+  monitoring:
+    enabled: boolean
+    serviceMonitor: {enabled: boolean, labels: $labels, interval: string, tlsConfig: object}
   csi!:
     # templates/validate.yaml rejects other keys, and says where they moved.
     "*": any

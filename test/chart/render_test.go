@@ -98,6 +98,10 @@ var cases = map[string]renderCase{
 		PrometheusRule/prometheus-ceph-rules .metadata.labels {"prometheus":"rook-prometheus","role":"mine"}
 		PrometheusRule/prometheus-ceph-rules ..rules[?(@.alert=="CephPGImbalance")]
 		PrometheusRule/prometheus-ceph-rules ..rules[?(@.alert=="CephOSDDown")]['for','labels'] 1h {"namespace":"rook-ceph","severity":"critical","type":"ceph_default"}`},
+	"plain metrics": {operator, `{operatorMetricsBindAddress: ":8080", monitoring: {serviceMonitor: {enabled: true, labels: {release: mine}}}}`, "", `
+		ServiceMonitor/rook-ceph-operator .spec.endpoints [{"interval":"30s","port":"http-metrics"}]
+		ServiceMonitor/rook-ceph-operator .metadata.labels.release mine
+		Secret/castellan-metrics-scraper absent`},
 	"external cluster": {cluster, `{cephClusterSpec: {external: {enable: true}}, cephBlockPools: {}, cephFileSystems: {}, cephObjectStores: {}, monitoring: {createPrometheusRules: true}}`, "", `
 		CephBlockPool/ceph-blockpool absent
 		PrometheusRule/prometheus-ceph-rules .spec.groups[*].name volumes`},
@@ -209,6 +213,23 @@ func TestChartAgreesWithOperator(t *testing.T) {
 		if builtIn := layout.BuiltInImages()[key]; image != builtIn {
 			t.Errorf("the chart has %s, the operator %s", image, builtIn)
 		}
+	}
+}
+
+func TestEveryAlertLinksToItsRunbookEntry(t *testing.T) {
+	runbook := readFile(t, "../../docs/operations/alerts.md")
+	var links []string
+	for _, values := range []string{"", "cephClusterSpec: {external: {enable: true}}"} {
+		rules := render(t, cluster, values, "--set=monitoring.createPrometheusRules=true,monitoring.runbookURL=page", "--show-only=templates/prometheusrules.yaml")[0]
+		links = append(links, strings.Fields(field(t, rules, "..runbook_url"))...)
+	}
+	for _, link := range links {
+		if !strings.Contains(strings.ToLower(runbook), "\n### "+strings.TrimPrefix(link, "page#")+"\n") {
+			t.Errorf("the runbook has no entry for %s", link)
+		}
+	}
+	if entries := strings.Count(runbook, "\n### "); entries != len(links) {
+		t.Errorf("%d entries for %d alerts", entries, len(links))
 	}
 }
 

@@ -1,8 +1,13 @@
 # Alerts by group, for templates/prometheusrules.yaml. An alert has either "check", a regular
 # expression for Ceph health codes, or "expr". The severity is "warning" unless "critical" is set.
 #
-# The template limits every selector of the form ceph_*{...} or up{...} to the cluster's namespace.
-# Aggregate away the pod's labels, so that a mgr failover neither restarts nor duplicates an alert.
+# "describe" names the resource to inspect. Each alert needs an entry in docs/operations/alerts.md.
+#
+# The template limits every selector of the form ceph_*{...}, castellan_*{...} or up{...} to the cluster.
+#
+# When the mgr or the operator fails over, its series vanish and later return from another pod, which
+# would resolve all alerts and restart their timers. So the template drops the pod's labels and keeps
+# each last value for two minutes, except in expressions with a range and in rbdmirror and nvmeof.
 cluster:
   CephHealthError: {expr: "max(ceph_health_status{}) == 2", for: 5m, critical: true, summary: Ceph reports HEALTH_ERR}
   CephHealthWarning: {expr: "max(ceph_health_status{}) == 1", for: 15m, summary: Ceph reports HEALTH_WARN}
@@ -39,7 +44,7 @@ mon:
 mgr:
   CephMgrModuleCrash: {check: RECENT_MGR_MODULE_CRASH, for: 5m, critical: true, summary: A mgr module crashed}
   CephMgrPrometheusModuleInactive: {expr: 'max(up{job="rook-ceph-mgr"}) == 0', for: 1m, critical: true, summary: No mgr answers scrapes}
-  PrometheusJobMissing: {expr: 'absent(up{job="rook-ceph-mgr"})', for: 30s, critical: true, summary: Prometheus has no mgr to scrape}
+  PrometheusJobMissing: {expr: 'absent_over_time(up{job="rook-ceph-mgr"}[1m])', for: 30s, critical: true, summary: Prometheus has no mgr to scrape}
   PrometheusJobExporterMissing: {expr: 'absent(up{job="rook-ceph-exporter"})', for: 30s, critical: true, summary: Prometheus has no ceph-exporter to scrape}
 osd:
   CephOSDDownHigh: {expr: "avg(max by (ceph_daemon) (ceph_osd_up{})) <= 0.9", critical: true, summary: At least 10% of the OSDs are down}
@@ -56,7 +61,7 @@ osd:
   CephDeviceFailurePredicted: {check: DEVICE_HEALTH, for: 1m, summary: A disk is expected to fail}
   CephDeviceFailurePredictionTooHigh: {check: DEVICE_HEALTH_TOOMANY, for: 1m, critical: true, summary: More disks are expected to fail than can be drained}
   CephDeviceFailureRelocationIncomplete: {check: DEVICE_HEALTH_IN_USE, for: 1m, summary: A disk that is expected to fail still holds data}
-  CephOSDFlapping: {expr: "max by (ceph_daemon) (changes(ceph_osd_up{}[5m])) > 5", summary: "{{ $labels.ceph_daemon }} keeps going down and up"}
+  CephOSDFlapping: {expr: "changes(max by (ceph_daemon) (ceph_osd_up{})[5m:10s]) > 5", summary: "{{ $labels.ceph_daemon }} keeps going down and up"}
   CephPGImbalance:
     # PGs per byte, so that disks of different sizes raise no alarm.
     expr: >-
@@ -128,6 +133,126 @@ hardware:
   HardwareNetworkError: {check: HARDWARE_NETWORK, for: 30s, critical: true, summary: A host reports a network adapter fault}
   HardwarePowerError: {check: HARDWARE_POWER, for: 30s, critical: true, summary: A host reports a power supply fault}
   HardwareFanError: {check: HARDWARE_FANS, for: 30s, critical: true, summary: A host reports a fan fault}
+operator:
+  CastellanOperatorMetricsMissing:
+    expr: absent(castellan_resources{kind="CephCluster"})
+    for: 10m
+    summary: The operator is down, is not scraped or does not manage this cluster
+  CastellanResourceBlocked:
+    expr: max by (kind, name) (castellan_resource_blocked{})
+    for: 15m
+    describe: &resource "{{ $labels.kind }} {{ $labels.name }}"
+    summary: "{{ $labels.kind }} {{ $labels.name }} is blocked"
+  CastellanClusterDegraded: {expr: "max by (name) (castellan_cluster_degraded{})", for: 1h, summary: "CephCluster {{ $labels.name }} needs attention"}
+  CastellanRolloutStalled:
+    expr: time() - max by (kind, name) (castellan_rollout_last_progress_timestamp_seconds{}) > 25 * 60
+    for: 5m
+    describe: *resource
+    summary: "The rollout of {{ $labels.kind }} {{ $labels.name }} has not advanced for {{ $value | humanizeDuration }}"
+  CastellanDiskReadyForSwap:
+    expr: max by (ceph_daemon, hostname, serial) (castellan_osd_operation{operation="Replace",phase="ReadyForSwap"})
+    summary: "The disk of {{ $labels.ceph_daemon }} on {{ $labels.hostname }} can be swapped{{ with $labels.serial }} (serial {{ . }}){{ end }}"
+  CastellanMirrorLagHigh:
+    # Right after a snapshot the lag equals the schedule's interval, so it must persist.
+    expr: max by (kind, name) (castellan_rbd_mirror_lag_seconds{}) > 15 * 60
+    for: 30m
+    describe: *resource
+    summary: "The mirror of {{ $labels.kind }} {{ $labels.name }} is {{ $value | humanizeDuration }} behind"
+  CastellanMirrorUnhealthy:
+    expr: min by (kind, name) (castellan_rbd_mirror_healthy{}) == 0
+    for: 15m
+    critical: true
+    describe: *resource
+    summary: "Mirroring of {{ $labels.kind }} {{ $labels.name }} is unhealthy"
+# From ceph-exporter. These series use "namespace" for the RADOS namespace and are selected by "cluster".
+rbdmirror:
+  CephRBDMirrorImagesPerDaemonHigh:
+    expr: count by (ceph_daemon) (ceph_rbd_mirror_snapshot_image_snapshots{}) > 100
+    for: 1m
+    critical: true
+    describe: cephrbdmirror
+    summary: "{{ $labels.ceph_daemon }} replicates {{ $value }} images"
+  CephRBDMirrorImagesNotInSync:
+    expr: count by (pool, image) (ceph_rbd_mirror_snapshot_image_local_timestamp{} != ceph_rbd_mirror_snapshot_image_remote_timestamp{})
+    for: 1m
+    critical: true
+    describe: cephblockpool
+    summary: "The newest snapshot of {{ $labels.pool }}/{{ $labels.image }} has not been copied"
+  CephRBDMirrorImagesNotInSyncVeryHigh:
+    expr: >-
+      avg(ceph_rbd_mirror_snapshot_image_local_timestamp{} != bool ceph_rbd_mirror_snapshot_image_remote_timestamp{}) > 0.1
+    for: 1m
+    critical: true
+    describe: cephblockpool
+    summary: "{{ $value | humanizePercentage }} of the mirrored images are behind"
+  CephRBDMirrorImageTransferBandwidthHigh:
+    # 80% of 1 Gbit/s. No metric has the capacity of the link between the sites.
+    expr: sum by (ceph_daemon) (rate(ceph_rbd_mirror_journal_replay_bytes{}[30m])) > 100e6
+    for: 1m
+    describe: cephrbdmirror
+    summary: "{{ $labels.ceph_daemon }} replays {{ $value | humanize }}B/s"
+# From the gateways, scraped by deploy/monitoring/nvmeof.yaml. All gateways of a group report its subsystems.
+nvmeof:
+  NVMeoFSubsystemNamespaceLimit:
+    expr: max by (nqn) (ceph_nvmeof_subsystem_namespace_count{} >= ceph_nvmeof_subsystem_namespace_limit{})
+    for: 1m
+    summary: "{{ $labels.nqn }} cannot take more namespaces"
+  NVMeoFMultipleNamespacesOfRBDImage:
+    expr: >-
+      count by (pool_name, rados_namespace_name, rbd_name) (group by (pool_name, rados_namespace_name, rbd_name, nqn, nsid)
+      (ceph_nvmeof_subsystem_namespace_metadata{} * on (pod, instance, bdev_name) group_left (pool_name, rbd_name) ceph_nvmeof_bdev_metadata{})) > 1
+    for: 1m
+    summary: "{{ $labels.pool_name }}/{{ $labels.rbd_name }} backs {{ $value }} namespaces"
+  NVMeoFTooManyGateways: {expr: "count(group by (name) (ceph_nvmeof_gateway_info{})) > 32", for: 1m, summary: The cluster has more than 32 gateways}
+  NVMeoFMaxGatewayGroupSize:
+    expr: count by (group) (group by (group, name) (ceph_nvmeof_gateway_info{})) > 8
+    for: 1m
+    summary: "Group {{ $labels.group }} has more than 8 gateways"
+  NVMeoFMaxGatewayGroups: {expr: "count(group by (group) (ceph_nvmeof_gateway_info{})) > 4", for: 1m, summary: The cluster has more than 4 gateway groups}
+  NVMeoFSingleGateway:
+    expr: count by (group) (group by (group, name) (ceph_nvmeof_gateway_info{})) == 1
+    for: 5m
+    summary: "Group {{ $labels.group }} has no gateway to fail over to"
+  NVMeoFVersionMismatch: {expr: "count(group by (version) (ceph_nvmeof_gateway_info{})) > 1", for: 1h, summary: The gateways run different versions}
+  NVMeoFTooManySubsystems: {expr: "count by (pod) (ceph_nvmeof_subsystem_metadata{}) >= 128", for: 1m, summary: "{{ $labels.pod }} serves {{ $value }} subsystems"}
+  NVMeoFTooManyNamespaces: {expr: "sum by (pod) (ceph_nvmeof_subsystem_namespace_count{}) >= 4096", for: 1m, summary: "{{ $labels.pod }} serves {{ $value }} namespaces"}
+  NVMeoFHighClientCount: {expr: "max by (nqn) (ceph_nvmeof_subsystem_host_count{}) > 128", for: 1m, summary: "{{ $labels.nqn }} has {{ $value }} hosts"}
+  NVMeoFHostKeepAliveTimeout:
+    expr: max by (nqn, host_nqn) (max_over_time(ceph_nvmeof_host_keepalive_timeout{}[1d])) > 0
+    for: 1m
+    summary: "{{ $labels.host_nqn }} timed out on {{ $labels.nqn }} within the last day"
+  NVMeoFGatewayOpenSecurity: {expr: 'max by (nqn) (ceph_nvmeof_subsystem_metadata{allow_any_host="yes"})', for: 5m, summary: "Any host may connect to {{ $labels.nqn }}"}
+  NVMeoFHighReadLatency:
+    expr: sum by (pod) (rate(ceph_nvmeof_bdev_read_seconds_total{}[2m])) / (sum by (pod) (rate(ceph_nvmeof_bdev_reads_completed_total{}[2m])) > 0) > 0.01
+    for: 5m
+    summary: "Reads through {{ $labels.pod }} take {{ $value | humanizeDuration }}"
+  NVMeoFHighWriteLatency:
+    expr: sum by (pod) (rate(ceph_nvmeof_bdev_write_seconds_total{}[2m])) / (sum by (pod) (rate(ceph_nvmeof_bdev_writes_completed_total{}[2m])) > 0) > 0.02
+    for: 5m
+    summary: "Writes through {{ $labels.pod }} take {{ $value | humanizeDuration }}"
+  NVMeoFHighGatewayCPU:
+    expr: avg by (pod) (rate(ceph_nvmeof_reactor_seconds_total{mode="busy"}[2m])) >= 0.8
+    for: 10m
+    summary: "The I/O threads of {{ $labels.pod }} are at least 80% busy"
+  NVMeoFHighHostCPU:
+    expr: >-
+      avg by (nodename) (group by (instance, nodename) (node_uname_info) * on (instance) group_left () avg by (instance) (rate(node_cpu_seconds_total{mode="idle"}[5m]))) <= 0.2
+      and on (nodename) ceph_nvmeof_gateway_info{}
+    for: 10m
+    summary: "The gateway node {{ $labels.nodename }} is at least 80% busy"
+  NVMeoFMissingListener:
+    expr: max by (pod, nqn) (ceph_nvmeof_subsystem_listener_count{}) == 0 and on (nqn) ceph_nvmeof_subsystem_listener_count{} > 0
+    for: 10m
+    summary: "{{ $labels.nqn }} has no listener on {{ $labels.pod }}"
+  NVMeoFZeroListenerSubsystem: {expr: "max by (nqn) (ceph_nvmeof_subsystem_listener_count{}) == 0", for: 10m, summary: "{{ $labels.nqn }} has no listener"}
+  NVMeoFInterfaceDown:
+    expr: max by (pod, device) (ceph_nvmeof_subsystem_listener_iface_info{operstate="down"})
+    for: 30s
+    summary: "{{ $labels.device }} of {{ $labels.pod }} is down"
+  NVMeoFInterfaceDuplex:
+    expr: max by (pod, device) (ceph_nvmeof_subsystem_listener_iface_info{duplex="half"})
+    for: 30s
+    summary: "{{ $labels.device }} of {{ $labels.pod }} runs at half duplex"
 # The only group for an external cluster, and not used for others.
 volumes:
   PersistentVolumeUsageNearFull:

@@ -91,6 +91,8 @@ monitoring:
     annotations: {}
   # By alert name: {disabled: true}, or fields to merge into the rule, such as {for: 10m}.
   prometheusRuleOverrides: {}
+  # The page that alerts link to, with the alert's name in lower case as the anchor. Empty: Castellan's.
+  runbookURL: ""
 
 # A pod with the Ceph CLI and the admin key.
 toolbox:

@@ -112,6 +112,13 @@ obcAllowAdditionalConfigFields: maxObjects,maxSize
 monitoring:
   # Required for csi.serviceMonitor. The cluster chart configures the monitoring of Ceph.
   enabled: false
+  # Scrape the operator. The cluster chart's Castellan* alerts need its metrics.
+  serviceMonitor:
+    enabled: false
+    labels: {}
+    interval: 30s
+    # Empty: do not verify the operator's certificate, which is self-signed by default.
+    tlsConfig: {}
 
 ## CSI. The chart ceph-csi-drivers configures the drivers.
 

@@ -1,4 +1,4 @@
-# Input for "promtool test rules". The mgr fails over from a to b after three minutes, with an
+# Input for "promtool test rules". In the first test, the mgr fails over after three minutes with an
 # overlap, while an OSD and a mon are down. Another cluster is in HEALTH_ERR.
 rule_files: [rules.yaml]
 tests:
@@ -16,8 +16,119 @@ tests:
       - {series: 'ceph_mon_quorum_status{namespace="rook-ceph",ceph_daemon="mon.c",pod="b"}', values: 0+0x8}
       - {series: 'ceph_health_status{namespace="other"}', values: 2+0x8}
     promql_expr_test:
-      - expr: count by (alertname, alertstate, namespace) (ALERTS)
+      - expr: count by (alertname, alertstate, namespace) (ALERTS{alertname!~"Castellan.*"})
         eval_time: 6m
         exp_samples:
           - {labels: '{alertname="CephOSDDown",alertstate="firing",namespace="rook-ceph"}', value: 1}
           - {labels: '{alertname="CephMonDownQuorumAtRisk",alertstate="firing",namespace="rook-ceph"}', value: 1}
+
+  - name: a gap between two mgrs neither resolves an alert nor revives one
+    interval: 1m
+    input_series:
+      - {series: 'ceph_health_detail{namespace="rook-ceph",name="OSD_DOWN",pod="a"}', values: 1+0x6 stale}
+      - {series: 'ceph_health_detail{namespace="rook-ceph",name="OSD_DOWN",pod="b"}', values: _x8 1 1 0}
+      - {series: 'ceph_health_detail{namespace="rook-ceph",name="POOL_BACKFILLFULL",pod="a"}', values: 1+0x5 0 stale}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname=~"Ceph.*",alertstate="firing",namespace="rook-ceph"})
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{alertname="CephOSDDown"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertname=~"Ceph.*",alertstate="firing",namespace="rook-ceph"})
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{alertname="CephOSDDown"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertname=~"Ceph.*",alertstate="firing",namespace="rook-ceph"})
+        eval_time: 10m
+        exp_samples: []
+
+  - name: operator
+    interval: 1m
+    input_series:
+      - {series: 'castellan_resources{cluster_namespace="rook-ceph",kind="CephCluster"}', values: 1+0x40 stale}
+      - {series: 'castellan_resource_blocked{cluster_namespace="rook-ceph",name="p",reason="A",pod="a"}', values: 1+0x25 stale}
+      - {series: 'castellan_resource_blocked{cluster_namespace="rook-ceph",name="p",reason="B",pod="b"}', values: _x27 1+0x10}
+      - {series: 'castellan_resource_blocked{cluster_namespace="other",name="q"}', values: 1+0x40}
+      - {series: 'castellan_cluster_degraded{cluster_namespace="rook-ceph"}', values: 1+0x60}
+      - {series: 'castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph",name="stuck"}', values: 0+0x40}
+      - {series: 'castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph",name="advancing"}', values: 0+60x40}
+      - {series: 'castellan_osd_operation{cluster_namespace="rook-ceph",ceph_daemon="osd.1",operation="Replace",phase="ReadyForSwap"}', values: 1+0x40}
+      - {series: 'castellan_osd_operation{cluster_namespace="rook-ceph",ceph_daemon="osd.2",operation="Migrate",phase="ReadyForSwap"}', values: 1+0x40}
+      - {series: 'castellan_rbd_mirror_lag_seconds{cluster_namespace="rook-ceph",name="behind"}', values: 1000+60x40}
+      - {series: 'castellan_rbd_mirror_lag_seconds{cluster_namespace="rook-ceph",name="daily"}', values: 0+0x30 86400+0x5 0}
+      - {series: 'castellan_rbd_mirror_healthy{cluster_namespace="rook-ceph",name="behind"}', values: 0+0x40}
+      - {series: 'castellan_rbd_mirror_healthy{cluster_namespace="rook-ceph",name="daily"}', values: 1+0x40}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname=~"Castellan.*",alertstate="firing",namespace="rook-ceph"})
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="CastellanResourceBlocked"}', value: 1}
+          - {labels: '{alertname="CastellanRolloutStalled"}', value: 1}
+          - {labels: '{alertname="CastellanDiskReadyForSwap"}', value: 1}
+          - {labels: '{alertname="CastellanMirrorLagHigh"}', value: 1}
+          - {labels: '{alertname="CastellanMirrorUnhealthy"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertname=~"Castellan.*",alertstate="firing",namespace="rook-ceph"})
+        eval_time: 60m
+        exp_samples:
+          - {labels: '{alertname="CastellanOperatorMetricsMissing"}', value: 1}
+          - {labels: '{alertname="CastellanClusterDegraded"}', value: 1}
+
+  - name: one image name in two RADOS namespaces
+    interval: 1m
+    input_series:
+      - {series: 'ceph_rbd_mirror_snapshot_image_local_timestamp{cluster="rook-ceph",image="i"}', values: 1+0x30}
+      - {series: 'ceph_rbd_mirror_snapshot_image_remote_timestamp{cluster="rook-ceph",image="i"}', values: 1+0x9 2+0x20}
+      - {series: 'ceph_rbd_mirror_snapshot_image_local_timestamp{cluster="rook-ceph",image="i",namespace="tenant"}', values: 1+0x30}
+      - {series: 'ceph_rbd_mirror_snapshot_image_remote_timestamp{cluster="rook-ceph",image="i",namespace="tenant"}', values: 1+0x9 2+0x20}
+      - {series: 'ceph_rbd_mirror_journal_replay_bytes{cluster="rook-ceph"}', values: 0+9e9x30}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname=~"Ceph.*",alertstate="firing",namespace="rook-ceph"})
+        eval_time: 5m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertname=~"Ceph.*",alertstate="firing",namespace="rook-ceph"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="CephRBDMirrorImagesNotInSync"}', value: 1}
+          - {labels: '{alertname="CephRBDMirrorImagesNotInSyncVeryHigh"}', value: 1}
+          - {labels: '{alertname="CephRBDMirrorImageTransferBandwidthHigh"}', value: 1}
+
+  - name: two NVMe-oF gateways, healthy for 15 minutes
+    interval: 1m
+    input_series:
+      - {series: 'ceph_nvmeof_gateway_info{namespace="rook-ceph",name="a",group="g",nodename="n"}', values: 1+0x35}
+      - {series: 'ceph_nvmeof_gateway_info{namespace="rook-ceph",name="b",group="g"}', values: 1+0x15}
+      - {series: 'ceph_nvmeof_bdev_metadata{namespace="rook-ceph",pod="a",bdev_name="1",rbd_name="i"}', values: 1+0x35}
+      - {series: 'ceph_nvmeof_bdev_metadata{namespace="rook-ceph",pod="b",bdev_name="1",rbd_name="i"}', values: 1+0x35}
+      - {series: 'ceph_nvmeof_bdev_metadata{namespace="rook-ceph",pod="a",bdev_name="2",rbd_name="i"}', values: _x16 1+0x20}
+      - {series: 'ceph_nvmeof_subsystem_namespace_metadata{namespace="rook-ceph",pod="a",bdev_name="1",nsid="1"}', values: 1+0x35}
+      - {series: 'ceph_nvmeof_subsystem_namespace_metadata{namespace="rook-ceph",pod="b",bdev_name="1",nsid="1"}', values: 1+0x35}
+      - {series: 'ceph_nvmeof_subsystem_namespace_metadata{namespace="rook-ceph",pod="a",bdev_name="2",nsid="2"}', values: _x16 1+0x20}
+      - {series: 'ceph_nvmeof_subsystem_namespace_count{namespace="rook-ceph",nqn="s"}', values: 1+0x15 2+0x20}
+      - {series: 'ceph_nvmeof_subsystem_namespace_limit{namespace="rook-ceph",nqn="s"}', values: 2+0x35}
+      - {series: 'ceph_nvmeof_subsystem_listener_count{namespace="rook-ceph",pod="a",nqn="s"}', values: 1+0x35}
+      - {series: 'ceph_nvmeof_subsystem_listener_count{namespace="rook-ceph",pod="b",nqn="s"}', values: 1+0x15 0+0x20}
+      - {series: 'ceph_nvmeof_subsystem_listener_count{namespace="rook-ceph",pod="a",nqn="t"}', values: 1+0x15 0+0x20}
+      - {series: 'ceph_nvmeof_bdev_read_seconds_total{namespace="rook-ceph"}', values: 0+1x15 30+15x20}
+      - {series: 'ceph_nvmeof_bdev_reads_completed_total{namespace="rook-ceph"}', values: 0+1000x35}
+      - {series: 'ceph_nvmeof_bdev_write_seconds_total{namespace="rook-ceph"}', values: 0+15x15 250+25x20}
+      - {series: 'ceph_nvmeof_bdev_writes_completed_total{namespace="rook-ceph"}', values: 0+1000x35}
+      - {series: 'ceph_nvmeof_reactor_seconds_total{namespace="rook-ceph",mode="busy"}', values: 0+1x15 70+55x20}
+      - {series: 'ceph_nvmeof_host_keepalive_timeout{namespace="rook-ceph"}', values: 0+0x15 1 0+0x20}
+      - {series: 'node_uname_info{instance="x",nodename="n"}', values: 1+0x35}
+      - {series: 'node_cpu_seconds_total{instance="x",mode="idle"}', values: 0+50x15 751+1x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertname=~"NVMe.*",alertstate="firing",namespace="rook-ceph"})
+        eval_time: 15m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertname=~"NVMe.*",alertstate="firing",namespace="rook-ceph"})
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="NVMeoFSingleGateway"}', value: 1}
+          - {labels: '{alertname="NVMeoFMultipleNamespacesOfRBDImage"}', value: 1}
+          - {labels: '{alertname="NVMeoFSubsystemNamespaceLimit"}', value: 1}
+          - {labels: '{alertname="NVMeoFMissingListener"}', value: 1}
+          - {labels: '{alertname="NVMeoFZeroListenerSubsystem"}', value: 1}
+          - {labels: '{alertname="NVMeoFHighReadLatency"}', value: 1}
+          - {labels: '{alertname="NVMeoFHighWriteLatency"}', value: 1}
+          - {labels: '{alertname="NVMeoFHighGatewayCPU"}', value: 1}
+          - {labels: '{alertname="NVMeoFHostKeepAliveTimeout"}', value: 1}
+          - {labels: '{alertname="NVMeoFHighHostCPU"}', value: 1}

@@ -15,7 +15,7 @@
 {{- $_ := set $metadata "annotations" (set ($metadata.annotations | default dict) "castellan.ceph.io/default-image" $ceph.image) }}
 {{- end }}
 
-{{- $monitoring := omit (.Values.monitoring | default dict) "createPrometheusRules" "rulesNamespaceOverride" "prometheusRule" "prometheusRuleOverrides" }}
+{{- $monitoring := omit (.Values.monitoring | default dict) "createPrometheusRules" "rulesNamespaceOverride" "runbookURL" "prometheusRule" "prometheusRuleOverrides" }}
 {{- $_ := set $spec "monitoring" (mergeOverwrite (deepCopy $monitoring) ($spec.monitoring | default dict)) }}
 
 {{- /* Rook's default changed in 1.21, so no fixed default would leave every cluster as it is. */}}

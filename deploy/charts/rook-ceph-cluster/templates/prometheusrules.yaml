@@ -9,14 +9,19 @@
 {{- $rules := list }}
 {{- range $name, $alert := $alerts }}
 {{- $expr := .expr | default (printf "max(ceph_health_detail{name=~%q}) == 1" .check) }}
-{{- $scoped := regexReplaceAll `\b(ceph_\w+|up)\{` $expr (printf "${1}{namespace=%q," $namespace) | replace ",}" "}" }}
+{{- $scoped := regexReplaceAll `\b(ceph_\w+|up)\{` $expr (printf "${1}{%s=%q," (eq $group "rbdmirror" | ternary "cluster" "namespace") $namespace) }}
+{{- $scoped = regexReplaceAll `\bcastellan_\w+\{` $scoped (printf "${0}cluster_namespace=%q," $namespace) | replace ",}" "}" }}
+{{- if not (or (contains "[" $expr) (has $group (list "rbdmirror" "nvmeof"))) }}
+{{- $scoped = regexReplaceAll `\b(ceph|castellan)_\w+\{.*?\}` $scoped "last_over_time(max without (instance, pod) (${0})[2m:10s])" }}
+{{- end }}
 {{- $labels := dict "type" "ceph_default" "severity" (empty .critical | ternary "warning" "critical") }}
 {{- $description := print .summary "." }}
 {{- if ne $scoped $expr }}
 {{- $_ := set $labels "namespace" $namespace }}
-{{- $description = printf "%s For details, run: kubectl -n %s describe cephcluster" $description $namespace }}
+{{- $description = printf "%s For details, run: kubectl -n %s describe %s" $description $namespace (.describe | default (eq $group "nvmeof" | ternary "cephnvmeofgateway" "cephcluster")) }}
 {{- end }}
-{{- $rule := dict "alert" $name "expr" $scoped "labels" $labels "annotations" (dict "summary" .summary "description" $description) }}
+{{- $runbook := printf "%s#%s" ($v.runbookURL | default (print (first $.Chart.Sources) "/blob/main/docs/operations/alerts.md")) (lower $name) }}
+{{- $rule := dict "alert" $name "expr" $scoped "labels" $labels "annotations" (dict "summary" .summary "description" $description "runbook_url" $runbook) }}
 {{- $override := get $overrides $name | default dict }}
 {{- $_ := unset $overrides $name }}
 {{- if not $override.disabled }}{{ $rules = append $rules (mergeOverwrite $rule (pick . "for") (omit $override "disabled")) }}{{ end }}
@@ -24,10 +29,7 @@
 {{- if and $rules (eq $external (eq $group "volumes")) }}{{ $groups = append $groups (dict "name" $group "rules" $rules) }}{{ end }}
 {{- end }}
 {{- range $name, $_ := $overrides }}
-{{- /* Rook has alerts with these prefixes, which this chart lacks. */}}
-{{- if not (regexMatch "^(NVMeoF|CephRBDMirror)" $name) }}
 {{- fail (printf "monitoring.prometheusRuleOverrides.%s: there is no such alert" $name) }}
-{{- end }}
 {{- end -}}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule

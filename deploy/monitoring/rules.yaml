@@ -1,0 +1,1303 @@
+# Generated from deploy/charts/rook-ceph-cluster by hack/manifests; do not edit.
+#
+# Alerts for the cluster in the namespace rook-ceph. See docs/guides/monitoring.md for other namespaces.
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: prometheus-ceph-rules
+  namespace: "rook-ceph"
+  labels:
+    prometheus: rook-prometheus
+    role: alert-rules
+spec:
+  groups:
+    - name: cluster
+      rules:
+      - alert: CephCertificateError
+        annotations:
+          description: 'A certificate is invalid. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephcertificateerror
+          summary: A certificate is invalid
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"CEPHADM_CERT_ERROR"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephCertificateWarning
+        annotations:
+          description: 'A certificate expires soon. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephcertificatewarning
+          summary: A certificate expires soon
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"CEPHADM_CERT_WARNING"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephDaemonCrash
+        annotations:
+          description: 'A daemon crashed and its report is not archived. For details,
+            run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdaemoncrash
+          summary: A daemon crashed and its report is not archived
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"RECENT_CRASH"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephDaemonSlowOps
+        annotations:
+          description: '{{ $labels.ceph_daemon }} has slow requests. For details, run:
+            kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdaemonslowops
+          summary: '{{ $labels.ceph_daemon }} has slow requests'
+        expr: max by (ceph_daemon) (last_over_time(max without (instance, pod) (ceph_daemon_health_metrics{namespace="rook-ceph",type="SLOW_OPS"})[2m:10s]))
+          > 0
+        for: 30s
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephHealthError
+        annotations:
+          description: 'Ceph reports HEALTH_ERR. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephhealtherror
+          summary: Ceph reports HEALTH_ERR
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_status{namespace="rook-ceph"})[2m:10s]))
+          == 2
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephHealthWarning
+        annotations:
+          description: 'Ceph reports HEALTH_WARN. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephhealthwarning
+          summary: Ceph reports HEALTH_WARN
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_status{namespace="rook-ceph"})[2m:10s]))
+          == 1
+        for: 15m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephObjectMissing
+        annotations:
+          description: 'Objects are unfound although all OSDs are up. For details, run:
+            kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephobjectmissing
+          summary: Objects are unfound although all OSDs are up
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="OBJECT_UNFOUND"})[2m:10s]))
+          == 1 and min(last_over_time(max without (instance, pod) (ceph_osd_up{namespace="rook-ceph"})[2m:10s]))
+          == 1
+        for: 30s
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephSlowOps
+        annotations:
+          description: '{{ $value }} requests are slow. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephslowops
+          summary: '{{ $value }} requests are slow'
+        expr: max(last_over_time(max without (instance, pod) (ceph_healthcheck_slow_ops{namespace="rook-ceph"})[2m:10s]))
+          > 0
+        for: 30s
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+    - name: hardware
+      rules:
+      - alert: HardwareFanError
+        annotations:
+          description: 'A host reports a fan fault. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarefanerror
+          summary: A host reports a fan fault
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_FANS"})[2m:10s]))
+          == 1
+        for: 30s
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: HardwareMemoryError
+        annotations:
+          description: 'A host reports a memory fault. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarememoryerror
+          summary: A host reports a memory fault
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_MEMORY"})[2m:10s]))
+          == 1
+        for: 30s
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: HardwareNetworkError
+        annotations:
+          description: 'A host reports a network adapter fault. For details, run: kubectl
+            -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarenetworkerror
+          summary: A host reports a network adapter fault
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_NETWORK"})[2m:10s]))
+          == 1
+        for: 30s
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: HardwarePowerError
+        annotations:
+          description: 'A host reports a power supply fault. For details, run: kubectl
+            -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarepowererror
+          summary: A host reports a power supply fault
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_POWER"})[2m:10s]))
+          == 1
+        for: 30s
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: HardwareProcessorError
+        annotations:
+          description: 'A host reports a processor fault. For details, run: kubectl -n
+            rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwareprocessorerror
+          summary: A host reports a processor fault
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_PROCESSOR"})[2m:10s]))
+          == 1
+        for: 30s
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: HardwareStorageError
+        annotations:
+          description: 'A host reports a storage fault. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarestorageerror
+          summary: A host reports a storage fault
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_STORAGE"})[2m:10s]))
+          == 1
+        for: 30s
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+    - name: mds
+      rules:
+      - alert: CephFilesystemDamaged
+        annotations:
+          description: 'A filesystem has damaged metadata. For details, run: kubectl -n
+            rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemdamaged
+          summary: A filesystem has damaged metadata
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_DAMAGE"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephFilesystemDegraded
+        annotations:
+          description: 'An MDS rank has failed or is recovering. For details, run: kubectl
+            -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemdegraded
+          summary: An MDS rank has failed or is recovering
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"FS_DEGRADED"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephFilesystemFailureNoStandby
+        annotations:
+          description: 'No standby can replace a failed MDS. For details, run: kubectl
+            -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemfailurenostandby
+          summary: No standby can replace a failed MDS
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"FS_WITH_FAILED_MDS"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephFilesystemInsufficientStandby
+        annotations:
+          description: 'A filesystem has too few standbys. For details, run: kubectl -n
+            rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesysteminsufficientstandby
+          summary: A filesystem has too few standbys
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_INSUFFICIENT_STANDBY"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephFilesystemMDSRanksLow
+        annotations:
+          description: 'A filesystem has fewer active ranks than configured. For details,
+            run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemmdsrankslow
+          summary: A filesystem has fewer active ranks than configured
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_UP_LESS_THAN_MAX"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephFilesystemOffline
+        annotations:
+          description: 'A filesystem has no active MDS. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemoffline
+          summary: A filesystem has no active MDS
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_ALL_DOWN"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephFilesystemReadOnly
+        annotations:
+          description: 'A filesystem has become read-only. For details, run: kubectl -n
+            rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemreadonly
+          summary: A filesystem has become read-only
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_READ_ONLY|MDS_HEALTH_READ_ONLY"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+    - name: mgr
+      rules:
+      - alert: CephMgrModuleCrash
+        annotations:
+          description: 'A mgr module crashed. For details, run: kubectl -n rook-ceph describe
+            cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmgrmodulecrash
+          summary: A mgr module crashed
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"RECENT_MGR_MODULE_CRASH"})[2m:10s]))
+          == 1
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephMgrPrometheusModuleInactive
+        annotations:
+          description: 'No mgr answers scrapes. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmgrprometheusmoduleinactive
+          summary: No mgr answers scrapes
+        expr: max(up{namespace="rook-ceph",job="rook-ceph-mgr"}) == 0
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: PrometheusJobExporterMissing
+        annotations:
+          description: 'Prometheus has no ceph-exporter to scrape. For details, run: kubectl
+            -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#prometheusjobexportermissing
+          summary: Prometheus has no ceph-exporter to scrape
+        expr: absent(up{namespace="rook-ceph",job="rook-ceph-exporter"})
+        for: 30s
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: PrometheusJobMissing
+        annotations:
+          description: 'Prometheus has no mgr to scrape. For details, run: kubectl -n
+            rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#prometheusjobmissing
+          summary: Prometheus has no mgr to scrape
+        expr: absent_over_time(up{namespace="rook-ceph",job="rook-ceph-mgr"}[1m])
+        for: 30s
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+    - name: mon
+      rules:
+      - alert: CephMonClockSkew
+        annotations:
+          description: 'The clocks of the mons'' nodes disagree. For details, run: kubectl
+            -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmonclockskew
+          summary: The clocks of the mons' nodes disagree
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MON_CLOCK_SKEW"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephMonDiskspaceCritical
+        annotations:
+          description: 'A mon''s filesystem is almost full. For details, run: kubectl
+            -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmondiskspacecritical
+          summary: A mon's filesystem is almost full
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MON_DISK_CRIT"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephMonDiskspaceLow
+        annotations:
+          description: 'A mon''s filesystem is filling up. For details, run: kubectl -n
+            rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmondiskspacelow
+          summary: A mon's filesystem is filling up
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MON_DISK_LOW"})[2m:10s]))
+          == 1
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephMonDown
+        annotations:
+          description: 'A mon is out of quorum. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmondown
+          summary: A mon is out of quorum
+        expr: sum(max by (ceph_daemon) (last_over_time(max without (instance, pod) (ceph_mon_quorum_status{namespace="rook-ceph"})[2m:10s])))
+          > floor(count(max by (ceph_daemon) (last_over_time(max without (instance, pod)
+          (ceph_mon_quorum_status{namespace="rook-ceph"})[2m:10s]))) / 2) + 1 and min(last_over_time(max
+          without (instance, pod) (ceph_mon_quorum_status{namespace="rook-ceph"})[2m:10s]))
+          == 0
+        for: 30s
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephMonDownQuorumAtRisk
+        annotations:
+          description: 'Losing one more mon would stop all I/O. For details, run: kubectl
+            -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmondownquorumatrisk
+          summary: Losing one more mon would stop all I/O
+        expr: sum(max by (ceph_daemon) (last_over_time(max without (instance, pod) (ceph_mon_quorum_status{namespace="rook-ceph"})[2m:10s])))
+          <= floor(count(max by (ceph_daemon) (last_over_time(max without (instance, pod)
+          (ceph_mon_quorum_status{namespace="rook-ceph"})[2m:10s]))) / 2) + 1 and min(last_over_time(max
+          without (instance, pod) (ceph_mon_quorum_status{namespace="rook-ceph"})[2m:10s]))
+          == 0
+        for: 30s
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+    - name: nodes
+      rules:
+      - alert: CephNodeDiskspaceWarning
+        annotations:
+          description: '{{ $labels.mountpoint }} on {{ $labels.instance }} will be full
+            within five days at its current growth.'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephnodediskspacewarning
+          summary: '{{ $labels.mountpoint }} on {{ $labels.instance }} will be full within
+            five days at its current growth'
+        expr: predict_linear(node_filesystem_avail_bytes{device=~"/.*"}[2d], 5 * 86400)
+          < 0 and node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.4
+        labels:
+          severity: warning
+          type: ceph_default
+      - alert: CephNodeInconsistentMTU
+        annotations:
+          description: The MTU of {{ $labels.device }} on {{ $labels.instance }} differs
+            from other nodes.
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephnodeinconsistentmtu
+          summary: The MTU of {{ $labels.device }} on {{ $labels.instance }} differs from
+            other nodes
+        expr: (node_network_mtu_bytes and node_network_up == 1) != on (device) group_left
+          () quantile by (device) (0.5, node_network_mtu_bytes and node_network_up ==
+          1)
+        labels:
+          severity: warning
+          type: ceph_default
+      - alert: CephNodeNetworkBondDegraded
+        annotations:
+          description: A link of {{ $labels.master }} on {{ $labels.instance }} is down.
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephnodenetworkbonddegraded
+          summary: A link of {{ $labels.master }} on {{ $labels.instance }} is down
+        expr: node_bonding_active < node_bonding_slaves
+        labels:
+          severity: warning
+          type: ceph_default
+      - alert: CephNodeNetworkPacketDrops
+        annotations:
+          description: '{{ $labels.device }} on {{ $labels.instance }} drops packets.'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephnodenetworkpacketdrops
+          summary: '{{ $labels.device }} on {{ $labels.instance }} drops packets'
+        expr: rate(node_network_receive_drop_total{device!="lo"}[2m]) + rate(node_network_transmit_drop_total[2m])
+          >= clamp_min(0.005 * (rate(node_network_receive_packets_total[2m]) + rate(node_network_transmit_packets_total[2m])),
+          10)
+        labels:
+          severity: warning
+          type: ceph_default
+      - alert: CephNodeNetworkPacketErrors
+        annotations:
+          description: '{{ $labels.device }} on {{ $labels.instance }} has packet errors.'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephnodenetworkpacketerrors
+          summary: '{{ $labels.device }} on {{ $labels.instance }} has packet errors'
+        expr: (rate(node_network_receive_errs_total{device!="lo"}[2m]) + rate(node_network_transmit_errs_total[2m])
+          > 0) >= clamp_max(0.0001 * (rate(node_network_receive_packets_total[2m]) + rate(node_network_transmit_packets_total[2m])),
+          10)
+        labels:
+          severity: warning
+          type: ceph_default
+      - alert: CephNodeRootFilesystemFull
+        annotations:
+          description: Less than 5% of the root filesystem of {{ $labels.instance }} is
+            free.
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephnoderootfilesystemfull
+          summary: Less than 5% of the root filesystem of {{ $labels.instance }} is free
+        expr: node_filesystem_avail_bytes{mountpoint="/"} / node_filesystem_size_bytes
+          < 0.05 unless node_filesystem_readonly == 1
+        for: 5m
+        labels:
+          severity: critical
+          type: ceph_default
+    - name: nvmeof
+      rules:
+      - alert: NVMeoFGatewayOpenSecurity
+        annotations:
+          description: 'Any host may connect to {{ $labels.nqn }}. For details, run: kubectl
+            -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofgatewayopensecurity
+          summary: Any host may connect to {{ $labels.nqn }}
+        expr: max by (nqn) (ceph_nvmeof_subsystem_metadata{namespace="rook-ceph",allow_any_host="yes"})
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFHighClientCount
+        annotations:
+          description: '{{ $labels.nqn }} has {{ $value }} hosts. For details, run: kubectl
+            -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofhighclientcount
+          summary: '{{ $labels.nqn }} has {{ $value }} hosts'
+        expr: max by (nqn) (ceph_nvmeof_subsystem_host_count{namespace="rook-ceph"}) >
+          128
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFHighGatewayCPU
+        annotations:
+          description: 'The I/O threads of {{ $labels.pod }} are at least 80% busy. For
+            details, run: kubectl -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofhighgatewaycpu
+          summary: The I/O threads of {{ $labels.pod }} are at least 80% busy
+        expr: avg by (pod) (rate(ceph_nvmeof_reactor_seconds_total{namespace="rook-ceph",mode="busy"}[2m]))
+          >= 0.8
+        for: 10m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFHighHostCPU
+        annotations:
+          description: 'The gateway node {{ $labels.nodename }} is at least 80% busy.
+            For details, run: kubectl -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofhighhostcpu
+          summary: The gateway node {{ $labels.nodename }} is at least 80% busy
+        expr: avg by (nodename) (group by (instance, nodename) (node_uname_info) * on
+          (instance) group_left () avg by (instance) (rate(node_cpu_seconds_total{mode="idle"}[5m])))
+          <= 0.2 and on (nodename) ceph_nvmeof_gateway_info{namespace="rook-ceph"}
+        for: 10m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFHighReadLatency
+        annotations:
+          description: 'Reads through {{ $labels.pod }} take {{ $value | humanizeDuration
+            }}. For details, run: kubectl -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofhighreadlatency
+          summary: Reads through {{ $labels.pod }} take {{ $value | humanizeDuration }}
+        expr: sum by (pod) (rate(ceph_nvmeof_bdev_read_seconds_total{namespace="rook-ceph"}[2m]))
+          / (sum by (pod) (rate(ceph_nvmeof_bdev_reads_completed_total{namespace="rook-ceph"}[2m]))
+          > 0) > 0.01
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFHighWriteLatency
+        annotations:
+          description: 'Writes through {{ $labels.pod }} take {{ $value | humanizeDuration
+            }}. For details, run: kubectl -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofhighwritelatency
+          summary: Writes through {{ $labels.pod }} take {{ $value | humanizeDuration
+            }}
+        expr: sum by (pod) (rate(ceph_nvmeof_bdev_write_seconds_total{namespace="rook-ceph"}[2m]))
+          / (sum by (pod) (rate(ceph_nvmeof_bdev_writes_completed_total{namespace="rook-ceph"}[2m]))
+          > 0) > 0.02
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFHostKeepAliveTimeout
+        annotations:
+          description: '{{ $labels.host_nqn }} timed out on {{ $labels.nqn }} within the
+            last day. For details, run: kubectl -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofhostkeepalivetimeout
+          summary: '{{ $labels.host_nqn }} timed out on {{ $labels.nqn }} within the last
+            day'
+        expr: max by (nqn, host_nqn) (max_over_time(ceph_nvmeof_host_keepalive_timeout{namespace="rook-ceph"}[1d]))
+          > 0
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFInterfaceDown
+        annotations:
+          description: '{{ $labels.device }} of {{ $labels.pod }} is down. For details,
+            run: kubectl -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofinterfacedown
+          summary: '{{ $labels.device }} of {{ $labels.pod }} is down'
+        expr: max by (pod, device) (ceph_nvmeof_subsystem_listener_iface_info{namespace="rook-ceph",operstate="down"})
+        for: 30s
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFInterfaceDuplex
+        annotations:
+          description: '{{ $labels.device }} of {{ $labels.pod }} runs at half duplex.
+            For details, run: kubectl -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofinterfaceduplex
+          summary: '{{ $labels.device }} of {{ $labels.pod }} runs at half duplex'
+        expr: max by (pod, device) (ceph_nvmeof_subsystem_listener_iface_info{namespace="rook-ceph",duplex="half"})
+        for: 30s
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFMaxGatewayGroupSize
+        annotations:
+          description: 'Group {{ $labels.group }} has more than 8 gateways. For details,
+            run: kubectl -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofmaxgatewaygroupsize
+          summary: Group {{ $labels.group }} has more than 8 gateways
+        expr: count by (group) (group by (group, name) (ceph_nvmeof_gateway_info{namespace="rook-ceph"}))
+          > 8
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFMaxGatewayGroups
+        annotations:
+          description: 'The cluster has more than 4 gateway groups. For details, run:
+            kubectl -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofmaxgatewaygroups
+          summary: The cluster has more than 4 gateway groups
+        expr: count(group by (group) (ceph_nvmeof_gateway_info{namespace="rook-ceph"}))
+          > 4
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFMissingListener
+        annotations:
+          description: '{{ $labels.nqn }} has no listener on {{ $labels.pod }}. For details,
+            run: kubectl -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofmissinglistener
+          summary: '{{ $labels.nqn }} has no listener on {{ $labels.pod }}'
+        expr: max by (pod, nqn) (ceph_nvmeof_subsystem_listener_count{namespace="rook-ceph"})
+          == 0 and on (nqn) ceph_nvmeof_subsystem_listener_count{namespace="rook-ceph"}
+          > 0
+        for: 10m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFMultipleNamespacesOfRBDImage
+        annotations:
+          description: '{{ $labels.pool_name }}/{{ $labels.rbd_name }} backs {{ $value
+            }} namespaces. For details, run: kubectl -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofmultiplenamespacesofrbdimage
+          summary: '{{ $labels.pool_name }}/{{ $labels.rbd_name }} backs {{ $value }}
+            namespaces'
+        expr: count by (pool_name, rados_namespace_name, rbd_name) (group by (pool_name,
+          rados_namespace_name, rbd_name, nqn, nsid) (ceph_nvmeof_subsystem_namespace_metadata{namespace="rook-ceph"}
+          * on (pod, instance, bdev_name) group_left (pool_name, rbd_name) ceph_nvmeof_bdev_metadata{namespace="rook-ceph"}))
+          > 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFSingleGateway
+        annotations:
+          description: 'Group {{ $labels.group }} has no gateway to fail over to. For
+            details, run: kubectl -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofsinglegateway
+          summary: Group {{ $labels.group }} has no gateway to fail over to
+        expr: count by (group) (group by (group, name) (ceph_nvmeof_gateway_info{namespace="rook-ceph"}))
+          == 1
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFSubsystemNamespaceLimit
+        annotations:
+          description: '{{ $labels.nqn }} cannot take more namespaces. For details, run:
+            kubectl -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofsubsystemnamespacelimit
+          summary: '{{ $labels.nqn }} cannot take more namespaces'
+        expr: max by (nqn) (ceph_nvmeof_subsystem_namespace_count{namespace="rook-ceph"}
+          >= ceph_nvmeof_subsystem_namespace_limit{namespace="rook-ceph"})
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFTooManyGateways
+        annotations:
+          description: 'The cluster has more than 32 gateways. For details, run: kubectl
+            -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeoftoomanygateways
+          summary: The cluster has more than 32 gateways
+        expr: count(group by (name) (ceph_nvmeof_gateway_info{namespace="rook-ceph"}))
+          > 32
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFTooManyNamespaces
+        annotations:
+          description: '{{ $labels.pod }} serves {{ $value }} namespaces. For details,
+            run: kubectl -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeoftoomanynamespaces
+          summary: '{{ $labels.pod }} serves {{ $value }} namespaces'
+        expr: sum by (pod) (ceph_nvmeof_subsystem_namespace_count{namespace="rook-ceph"})
+          >= 4096
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFTooManySubsystems
+        annotations:
+          description: '{{ $labels.pod }} serves {{ $value }} subsystems. For details,
+            run: kubectl -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeoftoomanysubsystems
+          summary: '{{ $labels.pod }} serves {{ $value }} subsystems'
+        expr: count by (pod) (ceph_nvmeof_subsystem_metadata{namespace="rook-ceph"}) >=
+          128
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFVersionMismatch
+        annotations:
+          description: 'The gateways run different versions. For details, run: kubectl
+            -n rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofversionmismatch
+          summary: The gateways run different versions
+        expr: count(group by (version) (ceph_nvmeof_gateway_info{namespace="rook-ceph"}))
+          > 1
+        for: 1h
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: NVMeoFZeroListenerSubsystem
+        annotations:
+          description: '{{ $labels.nqn }} has no listener. For details, run: kubectl -n
+            rook-ceph describe cephnvmeofgateway'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofzerolistenersubsystem
+          summary: '{{ $labels.nqn }} has no listener'
+        expr: max by (nqn) (ceph_nvmeof_subsystem_listener_count{namespace="rook-ceph"})
+          == 0
+        for: 10m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+    - name: operator
+      rules:
+      - alert: CastellanClusterDegraded
+        annotations:
+          description: 'CephCluster {{ $labels.name }} needs attention. For details, run:
+            kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellanclusterdegraded
+          summary: CephCluster {{ $labels.name }} needs attention
+        expr: max by (name) (last_over_time(max without (instance, pod) (castellan_cluster_degraded{cluster_namespace="rook-ceph"})[2m:10s]))
+        for: 1h
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CastellanDiskReadyForSwap
+        annotations:
+          description: 'The disk of {{ $labels.ceph_daemon }} on {{ $labels.hostname }}
+            can be swapped{{ with $labels.serial }} (serial {{ . }}){{ end }}. For details,
+            run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellandiskreadyforswap
+          summary: The disk of {{ $labels.ceph_daemon }} on {{ $labels.hostname }} can
+            be swapped{{ with $labels.serial }} (serial {{ . }}){{ end }}
+        expr: max by (ceph_daemon, hostname, serial) (last_over_time(max without (instance,
+          pod) (castellan_osd_operation{cluster_namespace="rook-ceph",operation="Replace",phase="ReadyForSwap"})[2m:10s]))
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CastellanMirrorLagHigh
+        annotations:
+          description: 'The mirror of {{ $labels.kind }} {{ $labels.name }} is {{ $value
+            | humanizeDuration }} behind. For details, run: kubectl -n rook-ceph describe
+            {{ $labels.kind }} {{ $labels.name }}'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellanmirrorlaghigh
+          summary: The mirror of {{ $labels.kind }} {{ $labels.name }} is {{ $value |
+            humanizeDuration }} behind
+        expr: max by (kind, name) (last_over_time(max without (instance, pod) (castellan_rbd_mirror_lag_seconds{cluster_namespace="rook-ceph"})[2m:10s]))
+          > 15 * 60
+        for: 30m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CastellanMirrorUnhealthy
+        annotations:
+          description: 'Mirroring of {{ $labels.kind }} {{ $labels.name }} is unhealthy.
+            For details, run: kubectl -n rook-ceph describe {{ $labels.kind }} {{ $labels.name
+            }}'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellanmirrorunhealthy
+          summary: Mirroring of {{ $labels.kind }} {{ $labels.name }} is unhealthy
+        expr: min by (kind, name) (last_over_time(max without (instance, pod) (castellan_rbd_mirror_healthy{cluster_namespace="rook-ceph"})[2m:10s]))
+          == 0
+        for: 15m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CastellanOperatorMetricsMissing
+        annotations:
+          description: 'The operator is down, is not scraped or does not manage this cluster.
+            For details, run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellanoperatormetricsmissing
+          summary: The operator is down, is not scraped or does not manage this cluster
+        expr: absent(last_over_time(max without (instance, pod) (castellan_resources{cluster_namespace="rook-ceph",kind="CephCluster"})[2m:10s]))
+        for: 10m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CastellanResourceBlocked
+        annotations:
+          description: '{{ $labels.kind }} {{ $labels.name }} is blocked. For details,
+            run: kubectl -n rook-ceph describe {{ $labels.kind }} {{ $labels.name }}'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellanresourceblocked
+          summary: '{{ $labels.kind }} {{ $labels.name }} is blocked'
+        expr: max by (kind, name) (last_over_time(max without (instance, pod) (castellan_resource_blocked{cluster_namespace="rook-ceph"})[2m:10s]))
+        for: 15m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CastellanRolloutStalled
+        annotations:
+          description: 'The rollout of {{ $labels.kind }} {{ $labels.name }} has not advanced
+            for {{ $value | humanizeDuration }}. For details, run: kubectl -n rook-ceph
+            describe {{ $labels.kind }} {{ $labels.name }}'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellanrolloutstalled
+          summary: The rollout of {{ $labels.kind }} {{ $labels.name }} has not advanced
+            for {{ $value | humanizeDuration }}
+        expr: time() - max by (kind, name) (last_over_time(max without (instance, pod)
+          (castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph"})[2m:10s]))
+          > 25 * 60
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+    - name: osd
+      rules:
+      - alert: CephDeviceFailurePredicted
+        annotations:
+          description: 'A disk is expected to fail. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdevicefailurepredicted
+          summary: A disk is expected to fail
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephDeviceFailurePredictionTooHigh
+        annotations:
+          description: 'More disks are expected to fail than can be drained. For details,
+            run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdevicefailurepredictiontoohigh
+          summary: More disks are expected to fail than can be drained
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH_TOOMANY"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephDeviceFailureRelocationIncomplete
+        annotations:
+          description: 'A disk that is expected to fail still holds data. For details,
+            run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdevicefailurerelocationincomplete
+          summary: A disk that is expected to fail still holds data
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH_IN_USE"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephOSDBackfillFull
+        annotations:
+          description: 'An OSD is too full to accept backfill. For details, run: kubectl
+            -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdbackfillfull
+          summary: An OSD is too full to accept backfill
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_BACKFILLFULL"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephOSDDown
+        annotations:
+          description: 'An OSD is down. For details, run: kubectl -n rook-ceph describe
+            cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosddown
+          summary: An OSD is down
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_DOWN"})[2m:10s]))
+          == 1
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephOSDDownHigh
+        annotations:
+          description: 'At least 10% of the OSDs are down. For details, run: kubectl -n
+            rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosddownhigh
+          summary: At least 10% of the OSDs are down
+        expr: avg(max by (ceph_daemon) (last_over_time(max without (instance, pod) (ceph_osd_up{namespace="rook-ceph"})[2m:10s])))
+          <= 0.9
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephOSDFlapping
+        annotations:
+          description: '{{ $labels.ceph_daemon }} keeps going down and up. For details,
+            run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdflapping
+          summary: '{{ $labels.ceph_daemon }} keeps going down and up'
+        expr: changes(max by (ceph_daemon) (ceph_osd_up{namespace="rook-ceph"})[5m:10s])
+          > 5
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephOSDFull
+        annotations:
+          description: 'A full OSD blocks writes. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdfull
+          summary: A full OSD blocks writes
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_FULL"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephOSDHostDown
+        annotations:
+          description: 'All OSDs of a host are down. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdhostdown
+          summary: All OSDs of a host are down
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_HOST_DOWN"})[2m:10s]))
+          == 1
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephOSDInternalDiskSizeMismatch
+        annotations:
+          description: 'An OSD''s recorded size differs from its device. For details,
+            run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdinternaldisksizemismatch
+          summary: An OSD's recorded size differs from its device
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"BLUESTORE_DISK_SIZE_MISMATCH"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephOSDNearFull
+        annotations:
+          description: 'An OSD is nearly full. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdnearfull
+          summary: An OSD is nearly full
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_NEARFULL"})[2m:10s]))
+          == 1
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephOSDReadErrors
+        annotations:
+          description: 'An OSD''s reads succeed only when retried. For details, run: kubectl
+            -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdreaderrors
+          summary: An OSD's reads succeed only when retried
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"BLUESTORE_SPURIOUS_READ_ERRORS"})[2m:10s]))
+          == 1
+        for: 30s
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephOSDTimeoutsClusterNetwork
+        annotations:
+          description: 'OSD heartbeats are slow on the cluster network. For details, run:
+            kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdtimeoutsclusternetwork
+          summary: OSD heartbeats are slow on the cluster network
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_SLOW_PING_TIME_BACK"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephOSDTimeoutsPublicNetwork
+        annotations:
+          description: 'OSD heartbeats are slow on the public network. For details, run:
+            kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdtimeoutspublicnetwork
+          summary: OSD heartbeats are slow on the public network
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_SLOW_PING_TIME_FRONT"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephOSDTooManyRepairs
+        annotations:
+          description: 'An OSD has repaired many failed reads. For details, run: kubectl
+            -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdtoomanyrepairs
+          summary: An OSD has repaired many failed reads
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_TOO_MANY_REPAIRS"})[2m:10s]))
+          == 1
+        for: 30s
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephPGImbalance
+        annotations:
+          description: 'The PG count of {{ $labels.ceph_daemon }} is more than 30% off
+            for its size and class. For details, run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgimbalance
+          summary: The PG count of {{ $labels.ceph_daemon }} is more than 30% off for
+            its size and class
+        expr: abs( (max by (ceph_daemon, device_class) (last_over_time(max without (instance,
+          pod) (ceph_osd_metadata{namespace="rook-ceph"})[2m:10s])) * on (ceph_daemon)
+          group_left () max by (ceph_daemon) ((last_over_time(max without (instance, pod)
+          (ceph_osd_numpg{namespace="rook-ceph"})[2m:10s]) > 0) / (last_over_time(max
+          without (instance, pod) (ceph_osd_stat_bytes{namespace="rook-ceph"})[2m:10s])
+          > 0))) / on (device_class) group_left () avg by (device_class) (max by (ceph_daemon,
+          device_class) (last_over_time(max without (instance, pod) (ceph_osd_metadata{namespace="rook-ceph"})[2m:10s]))
+          * on (ceph_daemon) group_left () max by (ceph_daemon) ((last_over_time(max without
+          (instance, pod) (ceph_osd_numpg{namespace="rook-ceph"})[2m:10s]) > 0) / (last_over_time(max
+          without (instance, pod) (ceph_osd_stat_bytes{namespace="rook-ceph"})[2m:10s])
+          > 0))) - 1) > 0.3
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+    - name: pgs
+      rules:
+      - alert: CephPGBackfillAtRisk
+        annotations:
+          description: 'Full OSDs block backfill. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgbackfillatrisk
+          summary: Full OSDs block backfill
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_BACKFILL_FULL"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephPGNotDeepScrubbed
+        annotations:
+          description: 'Deep scrubs are overdue. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgnotdeepscrubbed
+          summary: Deep scrubs are overdue
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_NOT_DEEP_SCRUBBED"})[2m:10s]))
+          == 1
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephPGNotScrubbed
+        annotations:
+          description: 'Scrubs are overdue. For details, run: kubectl -n rook-ceph describe
+            cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgnotscrubbed
+          summary: Scrubs are overdue
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_NOT_SCRUBBED"})[2m:10s]))
+          == 1
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephPGRecoveryAtRisk
+        annotations:
+          description: 'Full OSDs block recovery. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgrecoveryatrisk
+          summary: Full OSDs block recovery
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_RECOVERY_FULL"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephPGUnavailableBlockingIO
+        annotations:
+          description: 'PGs are unavailable although no OSD is down. For details, run:
+            kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgunavailableblockingio
+          summary: PGs are unavailable although no OSD is down
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="PG_AVAILABILITY"})[2m:10s]))
+          == 1 unless max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="OSD_DOWN"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephPGsDamaged
+        annotations:
+          description: 'A scrub found inconsistent data. For details, run: kubectl -n
+            rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgsdamaged
+          summary: A scrub found inconsistent data
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_DAMAGED|OSD_SCRUB_ERRORS"})[2m:10s]))
+          == 1
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephPGsHighPerOSD
+        annotations:
+          description: 'The OSDs hold too many PGs. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgshighperosd
+          summary: The OSDs hold too many PGs
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"TOO_MANY_PGS"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephPGsInactive
+        annotations:
+          description: '{{ $value }} PGs of pool {{ $labels.pool_id }} serve no I/O. For
+            details, run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgsinactive
+          summary: '{{ $value }} PGs of pool {{ $labels.pool_id }} serve no I/O'
+        expr: max by (pool_id) (last_over_time(max without (instance, pod) (ceph_pg_total{namespace="rook-ceph"})[2m:10s])
+          - last_over_time(max without (instance, pod) (ceph_pg_active{namespace="rook-ceph"})[2m:10s]))
+          > 0
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephPGsUnclean
+        annotations:
+          description: '{{ $value }} PGs of pool {{ $labels.pool_id }} are not clean.
+            For details, run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgsunclean
+          summary: '{{ $value }} PGs of pool {{ $labels.pool_id }} are not clean'
+        expr: max by (pool_id) (last_over_time(max without (instance, pod) (ceph_pg_total{namespace="rook-ceph"})[2m:10s])
+          - last_over_time(max without (instance, pod) (ceph_pg_clean{namespace="rook-ceph"})[2m:10s]))
+          > 0
+        for: 15m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+    - name: pools
+      rules:
+      - alert: CephPoolBackfillFull
+        annotations:
+          description: 'A pool is too full for backfill. For details, run: kubectl -n
+            rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpoolbackfillfull
+          summary: A pool is too full for backfill
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"POOL_BACKFILLFULL"})[2m:10s]))
+          == 1
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephPoolFull
+        annotations:
+          description: 'A full pool blocks writes. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpoolfull
+          summary: A full pool blocks writes
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"POOL_FULL"})[2m:10s]))
+          == 1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephPoolGrowthWarning
+        annotations:
+          description: 'Pool {{ $labels.pool_id }} will be full within five days at its
+            current growth. For details, run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpoolgrowthwarning
+          summary: Pool {{ $labels.pool_id }} will be full within five days at its current
+            growth
+        expr: predict_linear(max by (pool_id) (ceph_pool_percent_used{namespace="rook-ceph"})[2d:10m],
+          5 * 86400) >= 0.95
+        for: 1h
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephPoolNearFull
+        annotations:
+          description: 'A pool is nearly full. For details, run: kubectl -n rook-ceph
+            describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpoolnearfull
+          summary: A pool is nearly full
+        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"POOL_NEAR_FULL|POOL_NEARFULL"})[2m:10s]))
+          == 1
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+    - name: rbdmirror
+      rules:
+      - alert: CephRBDMirrorImageTransferBandwidthHigh
+        annotations:
+          description: '{{ $labels.ceph_daemon }} replays {{ $value | humanize }}B/s.
+            For details, run: kubectl -n rook-ceph describe cephrbdmirror'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephrbdmirrorimagetransferbandwidthhigh
+          summary: '{{ $labels.ceph_daemon }} replays {{ $value | humanize }}B/s'
+        expr: sum by (ceph_daemon) (rate(ceph_rbd_mirror_journal_replay_bytes{cluster="rook-ceph"}[30m]))
+          > 100e6
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CephRBDMirrorImagesNotInSync
+        annotations:
+          description: 'The newest snapshot of {{ $labels.pool }}/{{ $labels.image }}
+            has not been copied. For details, run: kubectl -n rook-ceph describe cephblockpool'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephrbdmirrorimagesnotinsync
+          summary: The newest snapshot of {{ $labels.pool }}/{{ $labels.image }} has not
+            been copied
+        expr: count by (pool, image) (ceph_rbd_mirror_snapshot_image_local_timestamp{cluster="rook-ceph"}
+          != ceph_rbd_mirror_snapshot_image_remote_timestamp{cluster="rook-ceph"})
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephRBDMirrorImagesNotInSyncVeryHigh
+        annotations:
+          description: '{{ $value | humanizePercentage }} of the mirrored images are behind.
+            For details, run: kubectl -n rook-ceph describe cephblockpool'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephrbdmirrorimagesnotinsyncveryhigh
+          summary: '{{ $value | humanizePercentage }} of the mirrored images are behind'
+        expr: avg(ceph_rbd_mirror_snapshot_image_local_timestamp{cluster="rook-ceph"}
+          != bool ceph_rbd_mirror_snapshot_image_remote_timestamp{cluster="rook-ceph"})
+          > 0.1
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CephRBDMirrorImagesPerDaemonHigh
+        annotations:
+          description: '{{ $labels.ceph_daemon }} replicates {{ $value }} images. For
+            details, run: kubectl -n rook-ceph describe cephrbdmirror'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephrbdmirrorimagesperdaemonhigh
+          summary: '{{ $labels.ceph_daemon }} replicates {{ $value }} images'
+        expr: count by (ceph_daemon) (ceph_rbd_mirror_snapshot_image_snapshots{cluster="rook-ceph"})
+          > 100
+        for: 1m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
