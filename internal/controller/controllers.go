@@ -5,6 +5,7 @@ package controller
 import (
 	"io"
 	"net/http"
+	"slices"
 
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
@@ -61,7 +62,7 @@ func Ceph(d Deps) []kit.Definition {
 	r, write := d.Access, d.Env.Client
 	peers := &rbdmirror.Peers{Dial: d.Peers}
 	stores := &objectstore.Opener{Cache: r.Cache, Live: r.Live, Transport: d.Gateways}
-	return []kit.Definition{
+	return fenceProviders([]kit.Definition{
 		kit.Define(lifecycle.Releaser{Controller: &lifecycle.Controller{Reader: r, Random: d.Random}, Write: write}, lifecycle.Options()),
 		kit.Define(&mon.Controller{Reader: r}, mon.Options()),
 		kit.Define(&mgr.Controller{Reader: r, Write: write, Random: d.Random}, mgr.Options()),
@@ -102,11 +103,22 @@ func Ceph(d Deps) []kit.Definition {
 		rgwstore.DefineZoneGroup(r),
 		rgwstore.DefineZone(r, stores),
 		rgwstore.Define(r, stores),
+	})
+}
+
+// fenceProviders keeps every controller of CephClusters away from external ones, except those listed
+// here. These can only query a provider: see access.Reader.ReadingProviders.
+func fenceProviders(all []kit.Definition) []kit.Definition {
+	for i, d := range all {
+		if !slices.Contains([]string{"cluster", "status", "csi-users", "csi-pool-mapping"}, d.Options.Name) {
+			all[i] = access.ManagedOnly(d)
+		}
 	}
+	return all
 }
 
 // CSI returns the controllers of the csi.ceph.io kinds. They need the indexes of publish.AddIndexes.
 func CSI(d Deps, files *store.Store, opt csi.Options) []kit.Definition {
-	pools := local.Lister{Access: d.Access, Namespace: d.Access.Operator.Namespace}
+	pools := local.Lister{Access: d.Access.ReadingProviders(), Namespace: d.Access.Operator.Namespace}
 	return append(csi.Definitions(d.Env, files, opt), kit.Define(replication.Parts(d.Env, files, pools)))
 }

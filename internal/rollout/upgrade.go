@@ -40,7 +40,8 @@ func (s *State) observeGates(ctx context.Context, g Group) error {
 	if g.Ceph == nil || g.NoQuorum || g.Cluster.Spec.SkipUpgradeChecks {
 		return nil
 	}
-	if g.Type != release.Mon && (upgrade || s.has((*member).missing)) {
+	// A provider may be ahead of the image, and is never behind an accepted one.
+	if g.Type != release.Mon && !g.Cluster.Spec.IsExternal() && (upgrade || s.has((*member).missing)) {
 		running, err := Running(ctx, g.Ceph)
 		if err != nil {
 			return err

@@ -105,6 +105,9 @@ var cases = map[string]renderCase{
 	"external cluster": {cluster, `{cephClusterSpec: {external: {enable: true}}, cephBlockPools: {}, cephFileSystems: {}, cephObjectStores: {}, monitoring: {createPrometheusRules: true}}`, "", `
 		CephBlockPool/ceph-blockpool absent
 		PrometheusRule/prometheus-ceph-rules .spec.groups[*].name volumes`},
+	"external values": {cluster, "", "--values=" + cluster + "/values-external.yaml", `
+		StorageClass/ceph-block absent
+		CephCluster/rook-ceph .spec['external','mon','mgr','storage','dashboard','security'] {"enable":true}`},
 	"from Rook 1.18": {cluster, `{rookDefaults: v1.18, cephClusterSpec: {cephVersion: {image: "ceph@sha256:1"}}, toolbox: {enabled: true}}`, "", `
 		CephCluster/rook-ceph .spec.cephVersion.image ceph@sha256:1
 		CephCluster/rook-ceph .metadata.annotations

@@ -69,7 +69,6 @@ var exempt = []string{
 	"ClientProfile.spec.nfs",
 	// Details of a feature that is reported as unsupported. Remove the line when implementing it.
 	"CephCluster.spec.mon.floatingMon.*",
-	"CephCluster.spec.monitoring.externalMgrPrometheusPort",
 	"CephCluster.spec.network.multiClusterService.*",
 	"CephCluster.spec.security.keyRotation.*",
 	"CephCluster.spec.security.kms.*",

@@ -211,6 +211,12 @@ type link struct {
 	isClosed  bool
 }
 
+// Causes, in ceph.UnreachableError.Err, of a failure to connect to mons that respond.
+var (
+	ErrKeyRejected  = errors.New("authentication failed")
+	ErrWrongCluster = errors.New("wrong fsid")
+)
+
 var (
 	errClosed = errors.New("the connection is closed")
 	errFull   = fmt.Errorf("%d commands are already in flight", maxInFlight)
@@ -378,7 +384,7 @@ func (c *Cluster) connect(a *attempt, which int) {
 	if err == nil && c.cfg.FSID != "" {
 		var got string
 		if got, err = h.fsid(); err == nil && got != c.cfg.FSID {
-			err = fmt.Errorf("cluster %s answered instead of %s", got, c.cfg.FSID)
+			err = fmt.Errorf("%w: cluster %s answered instead of %s", ErrWrongCluster, got, c.cfg.FSID)
 		}
 		if err != nil {
 			h.close()

@@ -68,6 +68,9 @@ func dialRados(cfg Config, unbounded bool) (handle, error) {
 	}
 	// A handle that does not connect is freed by go-ceph's finalizer.
 	if err := c.Connect(); err != nil {
+		if errno, _ := errnoOf(err); errno == syscall.EACCES || errno == syscall.EPERM {
+			err = fmt.Errorf("%w: %w", ErrKeyRejected, err)
+		}
 		return nil, fmt.Errorf("connecting to %s as %s: %w", cfg.MonHost, cfg.User, err)
 	}
 	return radosHandle{c}, nil

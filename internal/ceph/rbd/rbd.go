@@ -64,6 +64,17 @@ func (c Client) CreateNamespace(ctx context.Context, at images.Location) error {
 	return ignore(err, syscall.EEXIST)
 }
 
+// NewNamespace is Client.CreateNamespace as an action.
+type NewNamespace struct{ At images.Location }
+
+// String describes the action.
+func (a NewNamespace) String() string { return "creating RADOS namespace " + a.At.String() }
+
+// Do creates the namespace.
+func (a NewNamespace) Do(ctx context.Context, c ceph.Commander) error {
+	return New(c).CreateNamespace(ctx, a.At)
+}
+
 // RemoveNamespace removes a namespace if it exists. EBUSY: it has images.
 func (c Client) RemoveNamespace(ctx context.Context, at images.Location) error {
 	_, err := c.run(ctx, at, metadataTimeout, "namespace", "remove")

@@ -63,6 +63,8 @@ type Reader struct {
 	Operator    pods.Operator
 	// Settings returns the current operator settings.
 	Settings func(ctx context.Context) (settings.Settings, error)
+
+	providers providerAccess
 }
 
 // Cluster is an opened cluster.
@@ -100,6 +102,8 @@ type Cluster struct {
 	Ceph ceph.Commander
 	// Objects reads and writes RADOS objects. It is nil without mons.
 	Objects ceph.Objects
+	// Import is set only for an external cluster.
+	Import Import
 }
 
 // HasMons reports whether the identity and at least one mon endpoint exist.
@@ -141,7 +145,7 @@ func (r Reader) Uncached() Reader {
 }
 
 func (r Reader) open(ctx context.Context, from client.Reader, cl *cephv1.CephCluster) (Cluster, error) {
-	c, err := r.read(ctx, from, cl.Namespace)
+	c, err := r.read(ctx, from, cl.Namespace, cl)
 	if err != nil {
 		return Cluster{}, err
 	}
@@ -209,15 +213,19 @@ func (r Reader) Ceph(ctx context.Context, namespace, doing string) (ceph.Command
 // Read reads the identity and mon endpoints live, for Do and Confirm. It leaves Object, Pods and
 // Settings empty.
 func (r Reader) Read(ctx context.Context, namespace string) (Cluster, error) {
-	return r.read(ctx, r.Live, namespace)
+	return r.read(ctx, r.Live, namespace, nil)
 }
 
-func (r Reader) read(ctx context.Context, from client.Reader, namespace string) (Cluster, error) {
+// read is the only way to a Ceph connection. cl is nil if the caller does not have it.
+func (r Reader) read(ctx context.Context, from client.Reader, namespace string, cl *cephv1.CephCluster) (Cluster, error) {
 	c := Cluster{List: endpoints.Empty(), Ceph: ceph.Func(noMons)}
-	var secret corev1.Secret
-	found, err := kube.Get(ctx, from, types.NamespacedName{Namespace: namespace, Name: identity.Secret}, &secret)
+	secret, err := kube.Lookup[corev1.Secret](ctx, from, types.NamespacedName{Namespace: namespace, Name: identity.Secret})
 	if err != nil {
 		return Cluster{}, fmt.Errorf("reading the cluster's identity: %w", err)
+	}
+	found := secret != nil
+	if cl != nil && cl.Spec.IsExternal() || found && identity.Imported(secret.Annotations, secret.Data) {
+		return r.readProvider(ctx, from, namespace, cl, secret)
 	}
 	if c.Bootstrapped = found; found {
 		c.Sources = append(c.Sources, &corev1.Secret{ObjectMeta: secret.ObjectMeta})
@@ -245,11 +253,15 @@ func (r Reader) read(ctx context.Context, from client.Reader, namespace string) 
 		c.Sources = append(c.Sources, &corev1.ConfigMap{ObjectMeta: cm.ObjectMeta})
 		c.CSI, c.ListVersion = cm.Data["csi-cluster-config-json"], cm.ResourceVersion
 	}
+	r.connect(namespace, &c)
+	return c, nil
+}
+
+func (r Reader) connect(namespace string, c *Cluster) {
 	if c.HasMons() {
 		c.Ceph = r.Dial(namespace, conn.Config{
 			FSID: c.Identity.FSID, MonHost: c.List.MonHost(), User: c.Identity.User, Key: c.Identity.Key,
 		})
 		c.Objects = ceph.ObjectsOf(c.Ceph)
 	}
-	return c, nil
 }

@@ -54,7 +54,7 @@ func unmanaged(cl *cephv1.CephCluster) *kit.Wait {
 	switch {
 	case cl.Spec.External.Enable:
 		w.Reason = ReasonExternal
-		w.Message += " is external, which is not supported yet"
+		w.Message += " is external"
 	case !cl.DeletionTimestamp.IsZero():
 		w.Message += " is being deleted"
 	case cl.Spec.CleanupPolicy.HasDataDirCleanPolicy():
@@ -70,12 +70,19 @@ func (c Cluster) Blocked() *kit.Wait {
 	if c.Object == nil {
 		return &kit.Wait{Reason: ReasonNoCluster, Message: "there is no CephCluster in namespace " + c.Pods.Namespace, Blocked: true, For: time.Minute}
 	}
+	if c.External() {
+		return c.ProviderReadOnly()
+	}
 	return cmp.Or(unmanaged(c.Object), c.Starting())
 }
 
 // Starting returns the wait for an existing cluster's identity, Ceph version and first mon, or nil.
 func (c Cluster) Starting() *kit.Wait {
 	switch {
+	case c.Import.Problem != nil:
+		w := *c.Import.Problem
+		w.For = time.Minute // only the CephCluster polls for the import
+		return &w
 	case !c.Bootstrapped || !pods.Bootstrapped(c.Object):
 		return pods.NotBootstrapped()
 	case !c.HasMons():

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -56,6 +57,10 @@ type Standalone[T kit.Object] interface {
 	Standalone(obj T) bool
 }
 
+// ProfileOnly marks a kind that, in an external cluster, only tells CSI about storage that the provider
+// has created. It is reconciled there with any credentials, and cannot change Ceph.
+type ProfileOnly interface{ ProfileOnlyIfExternal() }
+
 // ReasonUnreachable is the reason of the wait for a Ceph cluster that does not respond.
 const ReasonUnreachable = "CephUnreachable"
 
@@ -88,6 +93,11 @@ func Define[T kit.Object, S any](r access.Reader, ctl Controller[T, S], opt kit.
 		kit.Watch{Object: &corev1.Secret{}, Map: kube.OnlyNamed(identity.Secret, children), When: kube.Changed()},
 		kit.Watch{Object: &corev1.ConfigMap{}, Map: kube.OnlyNamed(endpoints.ConfigMap, children), When: kube.Changed()},
 	)
+	if _, ok := ctl.(ProfileOnly); ok {
+		r = r.ReadingProviders()
+	} else {
+		r = r.ChangingProviders()
+	}
 	return kit.Define(base[T, S]{r, ctl}, opt)
 }
 
@@ -115,7 +125,7 @@ func (b base[T, S]) New() T { return b.ctl.New() }
 
 // Observe implements kit.Controller.
 func (b base[T, S]) Observe(ctx context.Context, obj T) (s state[S], err error) {
-	if s.cluster, err = b.open(ctx, obj); err == nil && b.standalone(obj) {
+	if s.cluster, err = b.open(ctx, obj); err == nil && b.standalone(obj, s.cluster) {
 		s.observed, err = b.ctl.Observe(ctx, obj, s.cluster)
 		return s, err
 	}
@@ -128,10 +138,13 @@ func (b base[T, S]) Observe(ctx context.Context, obj T) (s state[S], err error) 
 	if err = probe(ctx, s.cluster); err == nil {
 		s.observed, err = b.ctl.Observe(ctx, obj, s.cluster)
 	}
-	return s, awaitCeph(err)
+	return s, awaitCeph(s.cluster, err)
 }
 
-func (b base[T, S]) standalone(obj T) bool {
+func (b base[T, S]) standalone(obj T, c access.Cluster) bool {
+	if _, ok := b.ctl.(ProfileOnly); ok && c.External() {
+		return deleting(obj) || c.Starting() == nil
+	}
 	s, ok := b.ctl.(Standalone[T])
 	return ok && s.Standalone(obj)
 }
@@ -159,12 +172,12 @@ func usable(obj kit.Object, c access.Cluster) error {
 	return nil
 }
 
-// gone reports whether there is nothing to tear down in Ceph: the cluster is absent, external, being
-// destroyed, or has never run.
+// gone reports whether there is nothing to tear down in Ceph: the cluster is absent, being
+// destroyed, has never run, or is external and may not be changed.
 func gone(c access.Cluster) bool {
 	cl := c.Object
-	if cl == nil || cl.Spec.External.Enable {
-		return true
+	if cl == nil || c.External() {
+		return cl == nil || c.ProviderReadOnly() != nil
 	}
 	neverRan := cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == ""
 	if deleting(cl) {
@@ -184,8 +197,11 @@ func probe(ctx context.Context, c access.Cluster) error {
 	return cmp.Or(err, r.err)
 }
 
-// awaitCeph turns a missing reply into a wait.
-func awaitCeph(err error) error {
+// awaitCeph turns a missing reply, or a provider's denial, into a wait.
+func awaitCeph(c access.Cluster, err error) error {
+	if c.External() && ceph.Errno(err) == syscall.EACCES {
+		return kit.Waiting(*c.ProviderFailed(err))
+	}
 	if !ceph.Unreachable(err) {
 		return err
 	}
@@ -194,17 +210,20 @@ func awaitCeph(err error) error {
 
 // Plan implements kit.Controller.
 func (b base[T, S]) Plan(obj T, s state[S]) kit.Plan {
-	if gone(s.cluster) && !b.standalone(obj) {
+	if gone(s.cluster) && !b.standalone(obj, s.cluster) {
 		return kit.Plan{} // with PlanWhileBlocked
 	}
 	p := b.ctl.Plan(obj, s.cluster, s.observed)
+	if _, ok := b.ctl.(ProfileOnly); ok && s.cluster.External() {
+		p.Next = access.ImportPoll
+	}
 	p.Next = cmp.Or(p.Next, resync)
 	return p
 }
 
 // Teardown implements kit.Controller.
 func (b base[T, S]) Teardown(obj T, s state[S]) kit.Plan {
-	if !gone(s.cluster) || b.standalone(obj) {
+	if !gone(s.cluster) || b.standalone(obj, s.cluster) {
 		return b.ctl.Teardown(obj, s.cluster, s.observed)
 	}
 	if r, ok := b.ctl.(Releaser[T]); ok {
@@ -217,7 +236,7 @@ func (b base[T, S]) Teardown(obj T, s state[S]) kit.Plan {
 func (b base[T, S]) Do(ctx context.Context, obj T, action kit.Action) error {
 	cluster, err := b.open(ctx, obj)
 	_, needsCeph := action.(access.Action)
-	if d, ok := b.ctl.(Doer[T]); ok && err == nil && !needsCeph && b.standalone(obj) {
+	if d, ok := b.ctl.(Doer[T]); ok && err == nil && !needsCeph && b.standalone(obj, cluster) {
 		return d.Do(ctx, obj, cluster, action)
 	}
 	if err = cmp.Or(err, usable(obj, cluster)); err != nil {
@@ -226,10 +245,10 @@ func (b base[T, S]) Do(ctx context.Context, obj T, action kit.Action) error {
 	// The action may change Ceph through RADOS or a tool, which the Commander does not see.
 	defer cluster.Recent().Invalidate()
 	if a, ok := action.(access.Action); ok {
-		return awaitCeph(a.Do(ctx, cluster.Ceph))
+		return awaitCeph(cluster, a.Do(ctx, cluster.Ceph))
 	}
 	if d, ok := b.ctl.(Doer[T]); ok {
-		return awaitCeph(d.Do(ctx, obj, cluster, action))
+		return awaitCeph(cluster, d.Do(ctx, obj, cluster, action))
 	}
 	return fmt.Errorf("unknown action %T", action)
 }
@@ -237,7 +256,7 @@ func (b base[T, S]) Do(ctx context.Context, obj T, action kit.Action) error {
 // Confirm implements kit.Confirmer.
 func (b base[T, S]) Confirm(ctx context.Context, obj T, check kit.Check) (*kit.Wait, error) {
 	cluster, err := b.reader.Uncached().OpenFor(ctx, ClusterNamespace(obj))
-	if err == nil && !b.standalone(obj) {
+	if err == nil && !b.standalone(obj, cluster) {
 		err = usable(obj, cluster)
 	}
 	if err != nil {
@@ -251,5 +270,5 @@ func (b base[T, S]) Confirm(ctx context.Context, obj T, check kit.Check) (*kit.W
 	} else {
 		err = fmt.Errorf("unknown check %T", check)
 	}
-	return w, awaitCeph(err)
+	return w, awaitCeph(cluster, err)
 }

@@ -224,6 +224,8 @@ func (l List) MonHost() string {
 		v2 := "v2:" + netip.AddrPortFrom(a.Addr(), PortV2).String()
 		if a.Port() == PortV2 {
 			hosts = append(hosts, "["+v2+"]")
+		} else if a.Port() != PortV1 && slices.Contains(l.External, id) {
+			hosts = append(hosts, a.String()) // Ceph tries both protocols
 		} else {
 			hosts = append(hosts, "["+v2+",v1:"+netip.AddrPortFrom(a.Addr(), PortV1).String()+"]")
 		}
@@ -241,10 +243,9 @@ func (l List) Data(csi string) (map[string]string, error) {
 		return nil, fmt.Errorf("refusing to write empty mon endpoints")
 	}
 	nodes := map[string]*Place{}
-	var pairs, out []string
+	var out []string
 	for _, id := range l.IDs() {
 		m := l.Mons[id]
-		pairs = append(pairs, id+"="+m.Addr.String())
 		nodes[id] = m.Place
 		if m.OutOfQuorum {
 			out = append(out, id)
@@ -255,7 +256,7 @@ func (l List) Data(csi string) (map[string]string, error) {
 		return nil, fmt.Errorf("encoding the placements of the mons: %w", err)
 	}
 	data := map[string]string{
-		"data": strings.Join(pairs, ","), "maxMonId": strconv.Itoa(l.MaxID), "mapping": string(mapping),
+		"data": l.Pairs(), "maxMonId": strconv.Itoa(l.MaxID), "mapping": string(mapping),
 		"outOfQuorum": strings.Join(out, ","), "externalMons": strings.Join(l.External, ","),
 	}
 	// An absent key means "not recorded", which differs from an empty list.

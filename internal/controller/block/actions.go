@@ -28,14 +28,6 @@ func (a initPool) Do(ctx context.Context, c ceph.Commander) error {
 	return err
 }
 
-type createNamespace struct{ At images.Location }
-
-func (a createNamespace) String() string { return "creating RADOS namespace " + a.At.String() }
-
-func (a createNamespace) Do(ctx context.Context, c ceph.Commander) error {
-	return rbd.New(c).CreateNamespace(ctx, a.At)
-}
-
 type removeNamespace struct{ At images.Location }
 
 func (a removeNamespace) String() string { return "removing RADOS namespace " + a.At.String() }

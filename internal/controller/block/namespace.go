@@ -1,7 +1,6 @@
 package block
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/ceph/rbd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
@@ -33,12 +33,6 @@ const (
 	ReasonPoolNotReady = "PoolNotReady"
 )
 
-const (
-	// Annotations by which a Secret replaces the default CSI Secret in the profiles of namespaces.
-	provisionerAnnotation = "csi.rook.io/RBDProvisionerSecret"
-	nodeAnnotation        = "csi.rook.io/RBDNodeSecret"
-)
-
 type radosNamespace = cephv1.CephBlockPoolRadosNamespace
 
 // DefineNamespace returns the CephBlockPoolRadosNamespace controller.
@@ -51,7 +45,7 @@ func DefineNamespace(r access.Reader) kit.Definition {
 			return n.ClusterID() == p.GetName()
 		})},
 		{Object: &corev1.Secret{}, When: kube.Changed(), Map: toNamespaces(func(n *radosNamespace, s kit.Object) bool {
-			return n.Namespace == s.GetNamespace() && s.GetAnnotations()[provisionerAnnotation]+s.GetAnnotations()[nodeAnnotation] != ""
+			return n.Namespace == s.GetNamespace() && s.GetAnnotations()[clientprofile.RBDProvisionerAnnotation]+s.GetAnnotations()[clientprofile.RBDNodeAnnotation] != ""
 		})},
 	}})
 }
@@ -78,8 +72,7 @@ type namespaceState struct {
 	Pool    *cephv1.CephBlockPool
 	Detail  pool.Detail
 	Profile *csiv1.ClientProfile
-	// Secrets maps each of the two annotations to the Secret that has it.
-	Secrets map[string]string
+	Secrets clientprofile.Secrets
 
 	// Set during deletion. What another object also refers to is not removed.
 	RemoveNamespace, RemoveProfile bool
@@ -94,6 +87,9 @@ func serves(p *csiv1.ClientProfile, obj *radosNamespace) bool {
 
 func (namespaceController) New() *radosNamespace { return &radosNamespace{} }
 
+// ProfileOnlyIfExternal implements child.ProfileOnly.
+func (namespaceController) ProfileOnlyIfExternal() {}
+
 func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, cluster access.Cluster) (s namespaceState, err error) {
 	if s.Pool, err = kube.Lookup[cephv1.CephBlockPool](ctx, c.reader.Cache, kit.Key{Namespace: obj.Namespace, Name: obj.Spec.BlockPoolName}); err != nil {
 		return s, err
@@ -106,9 +102,11 @@ func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, c
 	if s.Profile, err = kube.Lookup[csiv1.ClientProfile](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), profile); err != nil {
 		return s, err
 	}
-	all, err := pool.Recent(ctx, cluster.Recent())
-	if err != nil {
-		return s, err
+	var all pool.Map
+	if !cluster.External() {
+		if all, err = pool.Recent(ctx, cluster.Recent()); err != nil {
+			return s, err
+		}
 	}
 	// Until the object is bound, the pool may be inactive and a read would hang.
 	if s.Detail = all.Pools[s.At.Pool]; s.Detail.Type == pool.TypeReplicated && obj.Status.Info[blocknames.InfoClusterID] != "" {
@@ -124,25 +122,8 @@ func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, c
 		err = c.observeDeletion(ctx, obj, cluster, &s)
 		return s, err
 	}
-	s.Secrets, err = ceph.Shared(ctx, cluster.Recent(), "rbd secrets", func(ctx context.Context, _ ceph.Commander) (map[string]string, error) {
-		return c.annotatedSecrets(ctx, obj.Namespace)
-	})
+	s.Secrets, err = c.reader.SecretNames(ctx, cluster)
 	return s, err
-}
-
-// annotatedSecrets reads live, because the cache omits the Secrets of users.
-func (c namespaceController) annotatedSecrets(ctx context.Context, namespace string) (map[string]string, error) {
-	list := &metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "SecretList"}}
-	err := c.reader.Live.List(ctx, list, client.InNamespace(namespace))
-	found := map[string]string{}
-	for i := range list.Items {
-		for _, key := range []string{provisionerAnnotation, nodeAnnotation} {
-			if list.Items[i].Annotations[key] == "true" {
-				found[key] = cmp.Or(found[key], list.Items[i].Name)
-			}
-		}
-	}
-	return found, err
 }
 
 func (c namespaceController) observeDeletion(ctx context.Context, obj *radosNamespace, cluster access.Cluster, s *namespaceState) error {
@@ -190,6 +171,7 @@ func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, s
 		return kit.Plan{Err: kit.Terminal("spec.clusterID", "volumes refer to clusterID %s, which cannot change; restore the value", id)}
 	case id == obj.Namespace || s.Profile != nil && !serves(s.Profile, obj):
 		return child.Conflict("spec.clusterID", "ClientProfile %s already leads to other storage", id)
+	case cluster.External(): // the pool and the namespace are the provider's
 	case s.Detail.Type == pool.TypeErasure:
 		return kit.Plan{Err: kit.Terminal("spec.blockPoolName", "pool %s is erasure coded; use the replicated pool that holds the images' metadata", s.At.Pool)}
 	case s.Pool == nil:
@@ -200,14 +182,14 @@ func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, s
 	status := obj.DeepCopy()
 	status.Status.Info = labels.Merge(obj.Status.Info, labels.Set{blocknames.InfoClusterID: id, blocknames.InfoNamespace: obj.NameOrImplicit()})
 	if obj.Status.Info[blocknames.InfoClusterID] == "" {
-		return child.Record(status, createNamespace{s.At}.String())
+		return child.Record(status, rbd.NewNamespace{At: s.At}.String())
 	}
 	p := kit.Plan{Status: status}
-	if !s.Exists {
-		p.Do = append(p.Do, createNamespace{s.At})
+	if !s.Exists && !cluster.External() {
+		p.Do = append(p.Do, rbd.NewNamespace{At: s.At})
 	}
 	p.Do = append(p.Do, kit.Apply{Object: clientprofile.Of(cluster.Object, c.reader.Operator.Namespace).
-		RadosNamespace(id, s.At.Namespace, s.Secrets[provisionerAnnotation], s.Secrets[nodeAnnotation])})
+		RadosNamespace(id, s.At.Namespace, s.Secrets.Annotated(clientprofile.RBDProvisionerAnnotation, s.At.Namespace), s.Secrets.Annotated(clientprofile.RBDNodeAnnotation, s.At.Namespace))})
 	return p
 }
 

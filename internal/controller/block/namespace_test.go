@@ -14,6 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
@@ -49,7 +50,7 @@ func TestNamespaceLifecycle(t *testing.T) {
 	withCrashes(t,
 		childtest.Create(n), childtest.Expect(n, "Ready", ReasonNoPool, "spec.blockPoolName"), childtest.Gone(profile(id)),
 		childtest.Create(p), ready(n), namespacesOf(p.Name, n.Name), profileHas(id, n.Name, "rook-csi-rbd-node"),
-		childtest.Create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "own", Annotations: map[string]string{nodeAnnotation: "true"}}}),
+		childtest.Create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "own", Annotations: map[string]string{clientprofile.RBDNodeAnnotation: "true"}}}),
 		profileHas(id, n.Name, "own"),
 		runRBD("create --pool=replicapool --namespace=namespace-a --image=a", "create --pool=replicapool --image=a"),
 		childtest.Delete(p), blocked(p, kit.ReasonHasDependents, n.Name),

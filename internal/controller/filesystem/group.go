@@ -86,6 +86,8 @@ type groupState struct {
 	// the same clusterID. Objects that are being deleted do not count.
 	twin     *group
 	sharedID bool
+	// imported is read only in an external cluster.
+	imported clientprofile.Secrets
 	groupContents
 }
 
@@ -96,8 +98,17 @@ func older(a, b *group) bool { return child.Precedes(a, b, false, false) }
 
 func (*groupController) New() *group { return &group{} }
 
+// ProfileOnlyIfExternal implements child.ProfileOnly.
+func (*groupController) ProfileOnlyIfExternal() {}
+
 func (c *groupController) Observe(ctx context.Context, g *group, cluster access.Cluster) (s groupState, err error) {
 	if err := c.readObjects(ctx, g, &s); err != nil {
+		return s, err
+	}
+	if cluster.External() {
+		if s.imported, err = c.reader.SecretNames(ctx, cluster); err == nil && deleting(g) {
+			s.pvs, err = c.volumesOf(ctx, g)
+		}
 		return s, err
 	}
 	if s.records, err = readRecords(ctx, cluster, recordName(g), &s.record); err != nil {
@@ -221,9 +232,14 @@ func notServing(g *group) *kit.Wait {
 }
 
 func (c *groupController) Plan(g *group, cluster access.Cluster, s groupState) kit.Plan {
+	ref := clientprofile.Of(cluster.Object, c.reader.Operator.Namespace)
 	switch err := cmp.Or(validateIdentity(g), s.validate(g)); {
 	case err != nil:
 		return child.Invalid(err)
+	case cluster.External():
+		updated := g.DeepCopy()
+		updated.Status.Info = map[string]string{infoClusterID: g.ClusterID(), infoName: g.GroupName()}
+		return kit.Plan{Apply: s.desiredProfile(g, ref.Imported(cluster.List, s.imported)), Status: updated}
 	case s.parent == nil:
 		return kit.Plan{Wait: child.Blocked(ReasonNotFound, fmt.Sprintf("spec.filesystemName: there is no CephFilesystem %s in namespace %s", g.Spec.FilesystemName, g.Namespace), "")}
 	case s.fs == nil || !s.fs.MDSMap.Serving():
@@ -240,15 +256,8 @@ func (c *groupController) Plan(g *group, cluster access.Cluster, s groupState) k
 	if s.twin == nil || older(g, s.twin) {
 		p = s.planSettings(g)
 	}
-	// A profile that also serves RBD has another author.
-	if len(p.Do) == 0 && (s.profile == nil || s.profile.Spec.Rbd == nil) {
-		profile := clientprofile.Of(cluster.Object, c.reader.Operator.Namespace).SubVolumeGroup(g.ClusterID(), g.GroupName(), g.Spec.CSIMetadataRadosNamespace, "")
-		if s.profile != nil {
-			have := s.profile.Spec.CephFs
-			profile.Spec.CephFs.RadosNamespace = have.RadosNamespace // immutable, and "" if Rook wrote it
-			profile.Spec.CephFs.CephCsiSecrets = cmp.Or(have.CephCsiSecrets, profile.Spec.CephFs.CephCsiSecrets)
-		}
-		p.Apply = append(p.Apply, profile)
+	if len(p.Do) == 0 {
+		p.Apply = append(p.Apply, s.desiredProfile(g, ref)...)
 	}
 	updated := g.DeepCopy()
 	updated.Status.Info = map[string]string{
@@ -257,6 +266,23 @@ func (c *groupController) Plan(g *group, cluster access.Cluster, s groupState) k
 	}
 	p.Status, p.Next = updated, pollUsage
 	return p
+}
+
+// desiredProfile returns the group's profile, unless that also serves RBD and so has another author.
+func (s *groupState) desiredProfile(g *group, ref clientprofile.Cluster) []kit.Object {
+	if s.profile != nil && s.profile.Spec.Rbd != nil {
+		return nil
+	}
+	secret := s.imported.Annotated(clientprofile.CephFSProvisionerAnnotation, g.Spec.FilesystemName)
+	profile := ref.SubVolumeGroup(g.ClusterID(), g.GroupName(), g.Spec.CSIMetadataRadosNamespace, secret)
+	if s.profile != nil {
+		have := s.profile.Spec.CephFs
+		profile.Spec.CephFs.RadosNamespace = have.RadosNamespace // immutable, and "" if Rook wrote it
+		if secret == "" {
+			profile.Spec.CephFs.CephCsiSecrets = cmp.Or(have.CephCsiSecrets, profile.Spec.CephFs.CephCsiSecrets)
+		}
+	}
+	return []kit.Object{profile}
 }
 
 func (s *groupState) planSettings(g *group) (p kit.Plan) {

@@ -16,8 +16,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
@@ -283,23 +281,14 @@ func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster, observ
 }
 
 // monitors checks whether the ServiceMonitor CRD is installed and which ServiceMonitors the
-// operator owns. A missing CRD is not an error. With monitoring disabled, Forbidden means that the
-// operator owns none.
+// operator owns.
 func (c *Controller) monitors(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, name := range []string{spec.MgrMonitor, spec.ExporterMonitor} {
-		type monitor struct{ installed, ours bool }
-		m, err := kit.Unwatched(ctx, name, func() (monitor, error) {
-			u := spec.MonitorRef(cl.Namespace, name)
-			found, err := kube.Get(ctx, c.Live, client.ObjectKeyFromObject(u), u)
-			if meta.IsNoMatchError(err) || apierrors.IsForbidden(err) && !cl.Spec.Monitoring.Enabled {
-				return monitor{}, nil
-			}
-			return monitor{true, found && u.GetLabels()[kube.OwnedLabel] == "true"}, err
-		})
+		m, err := c.LookupOptional(ctx, spec.MonitorRef(cl.Namespace, name), cl.Spec.Monitoring.Enabled)
 		if err != nil {
 			return fmt.Errorf("looking for ServiceMonitors: %w", err)
 		}
-		observed.Monitors, observed.OurMonitors[name] = m.installed, m.ours
+		observed.Monitors, observed.OurMonitors[name] = m.Installed, m.Ours
 	}
 	return nil
 }

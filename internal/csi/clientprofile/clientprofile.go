@@ -48,6 +48,8 @@ type Cluster struct {
 	// Owner refers to the CephCluster, for garbage collection. It is nil if the connection and
 	// profile are in another namespace.
 	Owner *metav1.OwnerReference
+
+	imported Secrets
 }
 
 // Of takes what is needed from a CephCluster. drivers is the operator's namespace.
@@ -184,10 +186,10 @@ func (c Cluster) Default() *csiv1.ClientProfile {
 	p := c.profile(c.Namespace)
 	p.Spec.CephFs = &csiv1.CephFsConfigSpec{
 		KernelMountOptions: c.Kernel, FuseMountOptions: c.Fuse,
-		CephCsiSecrets: &csiv1.CephCsiSecretsSpec{ControllerPublishSecret: c.secret(SecretCephFSProvisioner)},
+		CephCsiSecrets: &csiv1.CephCsiSecretsSpec{ControllerPublishSecret: c.defaultSecret(SecretCephFSProvisioner, CephFSProvisionerAnnotation)},
 	}
 	p.Spec.Rbd = &csiv1.RbdConfigSpec{CephCsiSecrets: &csiv1.CephCsiSecretsSpec{
-		ControllerPublishSecret: c.secret(SecretRBDProvisioner), NodePublishSecret: c.secret(SecretRBDNode),
+		ControllerPublishSecret: c.defaultSecret(SecretRBDProvisioner, RBDProvisionerAnnotation), NodePublishSecret: c.defaultSecret(SecretRBDNode, RBDNodeAnnotation),
 	}}
 	return p
 }

@@ -92,7 +92,7 @@ func (f Files) desired() (conf, keyring string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	list, err := endpoints.Parse(map[string]string{"data": data})
+	list, err := endpoints.ParseImported(data)
 	if err != nil {
 		return "", "", fmt.Errorf("reading the mon endpoints from %s: %w", f.Endpoints, err)
 	}

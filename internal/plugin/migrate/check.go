@@ -128,7 +128,10 @@ func (in *Installation) Check() Report {
 
 func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 	if cl.Spec.External.Enable {
-		f.add(cl, true, "spec.external.enable: external clusters are not supported yet")
+		for _, path := range unhandled.External(&cl.Spec) {
+			f.add(cl, false, "%s: it has no effect on this external cluster", path)
+		}
+		return
 	}
 	for _, field := range unhandled.Fields(&cl.Spec) {
 		f.add(cl, field.Bootstrapping, "%s", field)
@@ -206,6 +209,7 @@ func checkDifferences(obj client.Object, f *findings) {
 
 func (in *Installation) checkIdentity(cl *cephv1.CephCluster, f *findings) {
 	if cl.Spec.External.Enable {
+		in.checkImport(cl, f)
 		return
 	}
 	if s := named[*corev1.Secret](in, cl.Namespace, identity.Secret); s == nil {
@@ -223,6 +227,30 @@ func (in *Installation) checkIdentity(cl *cephv1.CephCluster, f *findings) {
 		f.add(cl, true, "ConfigMap %s lists %d mons, and the spec asks for %d; let Rook finish", endpoints.ConfigMap, have, want)
 	} else if out := data["outOfQuorum"]; out != "" {
 		f.add(cl, true, "mon %s is out of quorum; repair it or let Rook replace it", out)
+	}
+}
+
+func (in *Installation) checkImport(cl *cephv1.CephCluster, f *findings) {
+	if cl.Status.Phase != cephv1.ConditionConnected {
+		f.add(cl, true, "spec.external.enable is set and its phase is %q (%s); wait until it is Connected", cl.Status.Phase, cl.Status.Message)
+	}
+	if _, err := endpoints.ParseImported(in.data(cl.Namespace, endpoints.ConfigMap)["data"]); err != nil {
+		f.add(cl, true, "ConfigMap %s: %v", endpoints.ConfigMap, err)
+	}
+	secret := func(name string) map[string][]byte {
+		return ptr.Deref(named[*corev1.Secret](in, cl.Namespace, name), corev1.Secret{}).Data
+	}
+	id, err := identity.ParseImported(secret(identity.Secret), secret(identity.OperatorCredentials))
+	if err != nil {
+		f.add(cl, true, "%v", err)
+	}
+	for _, d := range all[*appsv1.Deployment](in, cl.Namespace) {
+		switch app := d.Labels["app"]; {
+		case app == "rook-ceph-crashcollector" || app == "rook-ceph-exporter":
+			f.add(d, false, "Castellan runs none for an external cluster; delete it after the migration")
+		case err == nil && d.Labels["ceph_daemon_type"] != "" && id.User != identity.AdminUser:
+			f.add(d, true, "Castellan manages daemons of an external cluster only as %s, and Secret %s has %s", identity.AdminUser, identity.Secret, id.User)
+		}
 	}
 }
 

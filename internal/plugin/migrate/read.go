@@ -115,7 +115,7 @@ func (in *Installation) readNamespace(ctx context.Context, c client.Client, name
 		}
 		in.objects = append(in.objects, list...)
 	}
-	for _, name := range []string{identity.Secret, rotatorSecret} {
+	for _, name := range []string{identity.Secret, identity.OperatorCredentials, rotatorSecret} {
 		if s, err := kube.Lookup[corev1.Secret](ctx, c, kit.Key{Namespace: namespace, Name: name}); err != nil {
 			return err
 		} else if s != nil {

@@ -75,7 +75,7 @@ func network(spec *cephv1.ClusterSpec, add, addBlocking adder) {
 	n := &spec.Network
 	addBlocking(n.Provider == cephv1.NetworkProviderMultus, "spec.network.provider", "multus is not supported yet; daemons would get no additional interface")
 	addBlocking(n.MultiClusterService.Enabled, "spec.network.multiClusterService", "Services are not exported to other Kubernetes clusters yet, and mons would have addresses that these cannot reach")
-	add(len(spec.Monitoring.ExternalMgrEndpoints) > 0, "spec.monitoring.externalMgrEndpoints", "it applies to external clusters, which are not supported yet")
+	add(!spec.IsExternal() && len(spec.Monitoring.ExternalMgrEndpoints) > 0, "spec.monitoring.externalMgrEndpoints", "it applies only to external clusters")
 }
 
 func storage(s *cephv1.StorageScopeSpec, add adder) {

@@ -7,6 +7,8 @@
 // Objects that cannot be recreated (identity, mon endpoints, mon Services and PVCs) have no owner.
 // They outlive the CephCluster unless its data is destroyed, and the next one adopts them. If the
 // identity's fsid differs from the recorded one, no key is distributed and no host is wiped.
+//
+// For an external cluster it validates the import instead, and follows the provider's mons and mgrs.
 package lifecycle
 
 import (
@@ -113,6 +115,8 @@ type Observed struct {
 	Deletion *Deletion
 	// Fresh is a newly generated identity, used only if bootstrap is allowed.
 	Fresh *identity.Identity
+	// Provider is set for an external cluster.
+	Provider Provider
 }
 
 // New implements kit.Controller.
@@ -123,6 +127,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	observed := Observed{Now: kit.Now(ctx)}
 	if !cl.DeletionTimestamp.IsZero() {
 		return c.observeDeletion(ctx, cl)
+	}
+	if cl.Spec.IsExternal() {
+		return c.observeExternal(ctx, cl)
 	}
 	var err error
 	open := c.Open
@@ -186,7 +193,7 @@ func olderCluster(ctx context.Context, from client.Reader, cl *cephv1.CephCluste
 // exempt. One that adopts a retained cluster is not, because the other may have started using the
 // directory since.
 func (c *Controller) findDataDirConflict(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	if pods.Bootstrapped(cl) || cl.Spec.External.Enable {
+	if pods.Bootstrapped(cl) {
 		return nil
 	}
 	list, err := kube.List(ctx, c.Cache, &cephv1.CephClusterList{})
@@ -318,7 +325,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return kit.Plan{Err: kit.Terminal("metadata.namespace", "CephCluster %s already exists in this namespace; only one cluster per namespace is supported", observed.Other)}
 	}
 	if cl.Spec.External.Enable {
-		return kit.Plan{Err: kit.Terminal("spec.external.enable", "external clusters are not handled yet")}
+		return planExternal(cl, observed)
 	}
 	if err := check(cl); err != nil {
 		return kit.Plan{Err: err}

@@ -47,6 +47,9 @@ func (r Releaser) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit
 
 // Do implements kit.Doer.
 func (r Releaser) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.Action) error {
+	if m, ok := action.(markImported); ok {
+		return m.do(ctx, r.Write)
+	}
 	h, ok := action.(Retain)
 	if !ok {
 		return fmt.Errorf("%s: no such action", action)

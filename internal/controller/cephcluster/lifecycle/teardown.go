@@ -95,7 +95,7 @@ func (c *Controller) observeDeletion(ctx context.Context, cl *cephv1.CephCluster
 			return Observed{}, err
 		}
 	}
-	if destroys(cl) {
+	if destroys(cl) && !l.imported() {
 		if err := c.findHosts(ctx, cl, cmp.Or(fsid, l.StoredFSID), l); err != nil {
 			return Observed{}, err
 		}
@@ -294,6 +294,8 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Pla
 		return kit.Plan{Wait: &kit.Wait{Reason: "Deleting", Message: "the cluster is being deleted", For: time.Second}}
 	case l.Other != "":
 		return kit.Plan{} // nothing was ever made for this one
+	case cl.Spec.IsExternal() || l.imported():
+		return disconnect(cl, observed)
 	case destroys(cl):
 		return destroy(cl, observed)
 	}

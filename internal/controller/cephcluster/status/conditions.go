@@ -25,14 +25,16 @@ var optional = [...]string{"NodeDaemonsRunning", "DisruptionBudgetsAtRest", "OSD
 var problemWhen = map[cephv1.ConditionType]corev1.ConditionStatus{
 	"OSDsUp": "False", "MgrModules": "False", "CSIConnected": "False", "CSIPoolMapping": "False", "OSDReplacement": "False",
 	"OSDRemoval": "False", "OSDMigration": "False",
-	"StretchDegraded":  "True",
+	"StretchDegraded":   "True",
+	"CephImageAccepted": "False", "ExternalMetrics": "False",
 	"MgrUnschedulable": "True", "MonListDeleted": "True", "MonMessengerV1": "True", "IdentityDeleted": "True",
 }
 
-// obsolete reports whether only Rook or an earlier release writes a condition.
+// obsolete reports whether only Rook or an earlier release writes a condition, or
+// reportConnection, which overrides the removal.
 func obsolete(t cephv1.ConditionType) bool {
 	switch t {
-	case "FoundationReady", "SpecHandled", cephv1.ConditionFailure, cephv1.ConditionConnecting, cephv1.ConditionConnected:
+	case "FoundationReady", "SpecHandled", cephv1.ConditionFailure, cephv1.ConditionConnecting, cephv1.ConditionConnected, "FieldsIgnored":
 		return true
 	}
 	return t != cephv1.ConditionProgressing && strings.HasSuffix(string(t), "Progressing")
@@ -76,7 +78,7 @@ func assess(cl *cephv1.CephCluster, observed Observed) (work, problems []finding
 	for _, name := range observed.Paused {
 		problems = append(problems, finding{kit.ReasonSkipped, "Deployment " + name + " is not reconciled while it has the label " + kube.SkipLabel})
 	}
-	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
+	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() && !cl.Spec.IsExternal() {
 		problems = append(problems, finding{kit.ReasonSkipped, "nothing is reconciled while spec.cleanupPolicy.confirmation is set"})
 	}
 	switch {
@@ -123,7 +125,7 @@ func summarize(cl *cephv1.CephCluster, observed Observed, wait *kit.Wait) (strin
 		}
 	}
 	if wait == nil {
-		return ready.Message + healthNote(observed.Health), append(conditions, ready, progressing, degraded)
+		return ready.Message + healthNote(observed.Health, cl.Spec.IsExternal()), append(conditions, ready, progressing, degraded)
 	}
 	// The first blocker decides, because later components usually just wait for it.
 	progressing.Status, progressing.Reason, progressing.Message = metav1.ConditionTrue, wait.Reason, wait.Message
@@ -140,12 +142,12 @@ func summarize(cl *cephv1.CephCluster, observed Observed, wait *kit.Wait) (strin
 }
 
 // healthNote mentions Ceph's warnings, and explains those that the default key type causes.
-func healthNote(h cephstatus.Health) string {
+func healthNote(h cephstatus.Health, external bool) string {
 	if h.Status != cephstatus.HealthWarn {
 		return ""
 	}
 	note := "; Ceph reports " + h.Status
-	if _, ok := details(h)["AUTH_INSECURE_KEYS_ALLOWED"]; ok {
+	if _, ok := details(h)["AUTH_INSECURE_KEYS_ALLOWED"]; ok && !external {
 		note += ". The AUTH_INSECURE warnings mean that aes keys are allowed, which CSI needs below Linux 7.0 or ceph-csi 3.17.1: " +
 			"mute them in spec.healthCheck.muteHealthWarning, or move to aes256k (docs/operations/cephx-keys.md)"
 	}

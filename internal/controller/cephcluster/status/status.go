@@ -93,12 +93,16 @@ func subjects(cl *cephv1.CephCluster) []Subject {
 			others = append(others, name)
 		}
 	}
-	if cl.Spec.IsStretchCluster() && !cl.Spec.External.Enable && !slices.Contains(others, "Stretch") {
+	if cl.Spec.IsStretchCluster() && !slices.Contains(others, "Stretch") {
 		others = append(others, "Stretch")
 	}
 	slices.Sort(others)
+	required := slices.Concat(expected[:], others)
+	if cl.Spec.IsExternal() {
+		required = []string{lifecycleSubject, "CSI"}
+	}
 	var out []Subject
-	for _, name := range slices.Concat(expected[:], others, optional[:]) {
+	for _, name := range slices.Concat(required, optional[:]) {
 		s := Subject{Name: name, Reason: notReported, Message: "not reported yet", Optional: slices.Contains(optional[:], name)}
 		if c := cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(s.condition())); c != nil {
 			s.Ready, s.Reason, s.Message = c.Status == "True", string(c.Reason), c.Message
@@ -169,7 +173,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err := c.observePods(ctx, cl.Namespace, &observed); err != nil {
 		return Observed{}, err
 	}
-	cluster, err := c.Open(ctx, cl)
+	cluster, err := c.ReadingProviders().Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
@@ -223,6 +227,9 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		st.State = cephv1.ClusterStateError
 	}
 	st.Message, p.Conditions = summarize(cl, observed, p.Wait)
+	if cl.Spec.IsExternal() {
+		reportConnection(cl, st, &p)
+	}
 	return p
 }
 
@@ -327,6 +334,9 @@ func health(cl *cephv1.CephCluster, observed Observed, st *cephv1.ClusterStatus)
 		next.Versions = versions(observed.Versions)
 		capacity(&next.Capacity, observed, now)
 		st.Mon = &cephv1.MonStatus{InQuorum: len(observed.Ceph.QuorumNames), Wanted: cl.Spec.Mon.EffectiveCount() + len(cl.Spec.Mon.ExternalMonIDs)}
+		if cl.Spec.IsExternal() {
+			st.Mon.Wanted = observed.Ceph.Monmap.NumMons
+		}
 		st.Mon.Summary = fmt.Sprintf("%d/%d", st.Mon.InQuorum, st.Mon.Wanted)
 		m := observed.Ceph.OSDMap
 		st.OSD = &cephv1.OSDSummary{Up: m.NumUp, In: m.NumIn, Total: m.NumOSDs, Summary: fmt.Sprintf("%d/%d/%d", m.NumUp, m.NumIn, m.NumOSDs)}

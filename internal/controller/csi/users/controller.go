@@ -106,6 +106,9 @@ type Observed struct {
 	// Mirrors is the number of rbd-mirror daemons, 0 for none.
 	Mirrors int
 	Drivers Drivers
+	// Imported and ProviderFailure are set only for an external cluster.
+	Imported        clientprofile.Secrets
+	ProviderFailure *kit.Wait
 }
 
 // New implements kit.Controller.
@@ -113,23 +116,14 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller. It reads nothing until the cluster is bootstrapped.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	if !bootstrapped(cl) {
+	if !pods.Bootstrapped(cl) {
 		return Observed{}, nil
 	}
-	cluster, err := c.Open(ctx, cl)
+	cluster, err := c.ReadingProviders().Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
 	observed := Observed{Cluster: cluster.Pods, Mons: cluster.List}
-	for _, u := range Users() {
-		s, err := kube.Lookup[corev1.Secret](ctx, kube.CacheFirst(c.Cache, c.Live), types.NamespacedName{Namespace: cl.Namespace, Name: u.Secret})
-		if err != nil {
-			return Observed{}, fmt.Errorf("reading the Secret of user %s: %w", u.Name, err)
-		}
-		if s != nil {
-			observed.Secrets = append(observed.Secrets, *s)
-		}
-	}
 	if observed.Missing, err = c.missing(ctx); err != nil {
 		return Observed{}, err
 	}
@@ -138,6 +132,18 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	if observed.Mirrors, err = c.mirrors(ctx, cl.Namespace); err != nil {
 		return Observed{}, err
+	}
+	if cluster.External() {
+		return c.observeImport(ctx, cluster, observed)
+	}
+	for _, u := range Users() {
+		s, err := kube.Lookup[corev1.Secret](ctx, kube.CacheFirst(c.Cache, c.Live), types.NamespacedName{Namespace: cl.Namespace, Name: u.Secret})
+		if err != nil {
+			return Observed{}, fmt.Errorf("reading the Secret of user %s: %w", u.Name, err)
+		}
+		if s != nil {
+			observed.Secrets = append(observed.Secrets, *s)
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -182,17 +188,15 @@ func (c *Controller) mirrors(ctx context.Context, namespace string) (int, error)
 	return first.Spec.Count, nil
 }
 
-// bootstrapped reports whether the cluster is bootstrapped. External clusters always are.
-func bootstrapped(cl *cephv1.CephCluster) bool {
-	return cl.Spec.External.Enable || pods.Bootstrapped(cl)
-}
-
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	if cl.Spec.IsExternal() && pods.Bootstrapped(cl) {
+		return c.planExternal(cl, observed)
+	}
 	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return kit.Plan{}
 	}
-	if !bootstrapped(cl) {
+	if !pods.Bootstrapped(cl) {
 		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
 	p := kit.Plan{Next: resyncInterval}
@@ -207,7 +211,6 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	p.Conditions = []kit.Condition{c.connect(cl, observed, version, &p), observed.Drivers.condition()}
 	switch {
-	case cl.Spec.External.Enable: // its users come with the import
 	case cl.Spec.CSI.SkipUserCreation:
 		p.Delete = append(p.Delete, ownedSecrets(observed.Secrets, observed.Cluster.Owner)...)
 	case observed.Unreachable != "":
@@ -284,6 +287,9 @@ func (c *Controller) connect(cl *cephv1.CephCluster, observed Observed, version 
 		return kit.Condition{Type: ConditionConnected} // MonReady reports it
 	}
 	ref := clientprofile.Of(cl, c.Operator.Namespace)
+	if cl.Spec.IsExternal() {
+		ref = ref.Imported(observed.Mons, observed.Imported)
+	}
 	affinity, withheld := clientprofile.ReadAffinity(cl.Spec.CSI.ReadAffinity, version)
 	msgr2 := !cl.Spec.External.Enable && cl.Spec.Network.RequiresMsgr2()
 	p.Apply = append(p.Apply, ref.Connection(clientprofile.Monitors(observed.Mons, msgr2), affinity, observed.Mirrors), ref.Default())

@@ -30,6 +30,8 @@ type Drivers struct {
 	None bool
 	// Problems describes, sorted, the cluster's StorageClasses whose driver is missing or has failed.
 	Problems []string
+	// Secrets names, sorted, the Secrets in the cluster's namespace that StorageClasses refer to.
+	Secrets []string
 }
 
 func driverWatches() []kit.Watch {
@@ -80,6 +82,11 @@ func (c *Controller) drivers(ctx context.Context, namespace string) (Drivers, er
 	for _, class := range classes.Items {
 		// The clusterID of a RADOS namespace or subvolume group is a hash, but its Secrets are the cluster's.
 		ours := class.Parameters["clusterID"] == namespace || class.Parameters["csi.storage.k8s.io/provisioner-secret-namespace"] == namespace
+		for key, name := range class.Parameters {
+			if strings.HasSuffix(key, "-secret-name") && class.Parameters[key+"space"] == namespace && !strings.Contains(name, "$") && !slices.Contains(state.Secrets, name) {
+				state.Secrets = append(state.Secrets, name)
+			}
+		}
 		problem, installed := failures[class.Provisioner]
 		if !installed {
 			problem = "is not installed"
@@ -88,6 +95,7 @@ func (c *Controller) drivers(ctx context.Context, namespace string) (Drivers, er
 			state.Problems = append(state.Problems, fmt.Sprintf("driver %s of StorageClass %s %s", class.Provisioner, class.Name, problem))
 		}
 	}
+	slices.Sort(state.Secrets)
 	slices.Sort(state.Problems)
 	return state, nil
 }

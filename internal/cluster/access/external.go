@@ -1,0 +1,214 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"syscall"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// An external cluster, the provider, belongs to someone else. A Reader therefore refuses to open one
+// unless its user opts in with ReadingProviders or ChangingProviders. A provider is recognized by the
+// spec and also by its Secret, so that removing or forgetting spec.external.enable opens nothing.
+type providerAccess int
+
+const (
+	refuseProviders providerAccess = iota
+	readProviders
+	changeProviders
+)
+
+// Reasons of the waits for an external cluster.
+const (
+	ReasonImportMissing = "ImportMissing"
+	ReasonImportInvalid = "ImportInvalid"
+	ReasonNoProvider    = "ProviderUnreachable"
+	ReasonPermissions   = "InsufficientPermissions"
+)
+
+const (
+	// ProviderTimeout bounds a reconcile's queries to a provider. It covers one mon election.
+	ProviderTimeout = 5 * time.Second
+	// ImportPoll is the period for noticing new CSI Secrets, which are not watched.
+	ImportPoll = 30 * time.Second
+
+	importHint = "apply the output of `castellan external export`; see docs/guides/external-cluster.md"
+)
+
+// ReadingProviders returns a Reader that also opens external clusters, with a connection that sends
+// only queries and has no RADOS objects or tools.
+func (r Reader) ReadingProviders() Reader {
+	r.providers = readProviders
+	return r
+}
+
+// ChangingProviders is ReadingProviders, but gives a full connection if the admin key was imported. It
+// is for resources by which a user asks for something in the provider, never for a CephCluster.
+func (r Reader) ChangingProviders() Reader {
+	r.providers = changeProviders
+	return r
+}
+
+// ManagedOnly makes a controller skip external CephClusters, and report no condition on them.
+func ManagedOnly(d kit.Definition) kit.Definition {
+	next, condition := d.Options.Gate, d.Options.Report.Ready
+	d.Options.Gate = func(obj kit.Object) *kit.Plan {
+		if cl, ok := obj.(*cephv1.CephCluster); ok && cl.Spec.IsExternal() {
+			return &kit.Plan{Conditions: []kit.Condition{{Type: condition}}}
+		}
+		if next == nil {
+			return nil
+		}
+		return next(obj)
+	}
+	return d
+}
+
+// External reports whether the CephCluster exists and is external.
+func (c Cluster) External() bool { return c.Object != nil && c.Object.Spec.IsExternal() }
+
+// Import is what the namespace of an external cluster says about it.
+type Import struct {
+	// Secret and Endpoints are nil if they do not exist.
+	Secret    *corev1.Secret
+	Endpoints *corev1.ConfigMap
+	// Problem is set if they cannot be used. The Cluster then has neither identity nor mons.
+	Problem *kit.Wait
+}
+
+// readProvider is read for an external cluster. cl and secret may be nil.
+func (r Reader) readProvider(ctx context.Context, from client.Reader, namespace string, cl *cephv1.CephCluster, secret *corev1.Secret) (c Cluster, err error) {
+	if r.providers == refuseProviders || cl != nil && !cl.Spec.IsExternal() {
+		return c, kit.Waiting(kit.Wait{
+			Reason: ReasonExternal, Blocked: true, For: time.Minute,
+			Message: "Secret " + identity.Secret + " describes an external cluster, which the operator does not manage",
+			Hint:    "set spec.external.enable in the CephCluster, or restore the Secret if an import has overwritten it",
+		})
+	}
+	c = Cluster{List: endpoints.Empty(), Ceph: ceph.Func(noMons), Import: Import{Secret: secret}}
+	if c.Import.Endpoints, err = kube.Lookup[corev1.ConfigMap](ctx, from, kit.Key{Namespace: namespace, Name: endpoints.ConfigMap}); err != nil {
+		return Cluster{}, err
+	}
+	var credentials corev1.Secret
+	if secret != nil && identity.NeedsCredentials(secret.Data) {
+		if _, err := kube.Get(ctx, from, kit.Key{Namespace: namespace, Name: identity.OperatorCredentials}, &credentials); err != nil {
+			return Cluster{}, err
+		}
+	}
+	if c.Import.Problem = c.parseImport(cl, credentials.Data); c.Import.Problem != nil {
+		return c, nil
+	}
+	r.connect(namespace, &c)
+	if r.providers != changeProviders || c.Identity.User != identity.AdminUser {
+		c.Ceph, c.Objects = queriesOnly(c.Ceph), nil
+	}
+	return c, nil
+}
+
+func (c *Cluster) parseImport(cl *cephv1.CephCluster, credentials map[string][]byte) *kit.Wait {
+	// Until the operator has labelled them, imported objects are not in the cache and trigger no watch.
+	problem := func(reason, format string, args ...any) *kit.Wait {
+		return &kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), Hint: importHint, Blocked: true, For: time.Second}
+	}
+	secret, cm := c.Import.Secret, c.Import.Endpoints
+	if secret == nil {
+		return problem(ReasonImportMissing, "Secret %s does not exist", identity.Secret)
+	}
+	if cm == nil {
+		return problem(ReasonImportMissing, "ConfigMap %s does not exist", endpoints.ConfigMap)
+	}
+	id, err := identity.ParseImported(secret.Data, credentials)
+	if err != nil {
+		return problem(ReasonImportInvalid, "%v", err)
+	}
+	list, err := endpoints.ParseImported(cm.Data["data"])
+	if err != nil {
+		return problem(ReasonImportInvalid, "ConfigMap %s: %v", endpoints.ConfigMap, err)
+	}
+	if cl != nil && cl.Status.CephStatus != nil && cmp.Or(cl.Status.CephStatus.FSID, id.FSID) != id.FSID {
+		return problem(ReasonImportInvalid, "fsid in Secret %s is %s, but this CephCluster and its volumes belong to %s", identity.Secret, id.FSID, cl.Status.CephStatus.FSID)
+	}
+	c.Bootstrapped, c.Identity, c.HasEndpoints, c.List = true, id, true, list
+	return nil
+}
+
+func queriesOnly(c ceph.Commander) ceph.Commander {
+	return ceph.Func(func(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+		if !cmd.ReadOnly {
+			return ceph.Reply{}, fmt.Errorf("ceph %s: refusing to change an external cluster", cmd.Prefix)
+		}
+		return ceph.Do(ctx, c, to, cmd)
+	})
+}
+
+// ProviderFailed returns the wait for a failed request to an external cluster, or nil if err is nil.
+func (c Cluster) ProviderFailed(err error) *kit.Wait {
+	if err == nil || c.Import.Problem != nil {
+		return c.Import.Problem
+	}
+	w := &kit.Wait{Reason: ReasonImportInvalid, Hint: importHint, Blocked: true, For: ProviderTimeout}
+	switch unreachable, ok := errors.AsType[*ceph.UnreachableError](err); {
+	case ceph.Errno(err) == syscall.EACCES:
+		w.Reason, w.Message, w.Hint = ReasonPermissions, c.Identity.User+" lacks a capability: "+err.Error(), "see `ceph auth get "+c.Identity.User+"` on the provider"
+	case !ok:
+		w.Reason, w.Message, w.Hint = kit.ReasonFailed, err.Error(), ""
+	case errors.Is(unreachable.Err, conn.ErrKeyRejected):
+		secret := identity.Secret
+		if identity.NeedsCredentials(c.Import.Secret.Data) {
+			secret = identity.OperatorCredentials
+		}
+		w.Message = fmt.Sprintf("the mons reject the key of %s in Secret %s", c.Identity.User, secret)
+	case errors.Is(unreachable.Err, conn.ErrWrongCluster):
+		w.Message = fmt.Sprintf("fsid in Secret %s: %v", identity.Secret, unreachable.Err)
+	default:
+		// The cause alternates between timeouts and refused connections, which would rewrite the status.
+		w.Reason, w.Message = ReasonNoProvider, fmt.Sprintf("the mons in ConfigMap %s do not answer: %s", endpoints.ConfigMap, c.List.Pairs())
+		w.Hint = "check their quorum and the route from the operator's pod; if all have moved, import again"
+	}
+	return w
+}
+
+// ProviderReadOnly returns why no resource may change the external cluster, or nil.
+func (c Cluster) ProviderReadOnly() *kit.Wait {
+	w := &kit.Wait{Message: "CephCluster " + c.Object.Name, Blocked: true, For: time.Minute}
+	switch starting := c.Starting(); {
+	case !c.Object.DeletionTimestamp.IsZero():
+		w.Reason = ReasonDeleting
+		w.Message += " is being deleted"
+	case starting != nil:
+		return starting
+	case c.Identity.User != identity.AdminUser:
+		w.Reason, w.Hint = ReasonPermissions, "create this on the provider, or put "+identity.AdminUser+" in Secret "+identity.Secret
+		w.Message += " is external and connects as " + c.Identity.User + ", which may not change it"
+	case c.Object.Status.CephVersion.Image == "":
+		w.Reason, w.Hint = ReasonExternal, "see its spec.cephVersion.image and its condition CephImageAccepted"
+		w.Message += " is external and has no accepted Ceph image"
+	default:
+		return nil
+	}
+	return w
+}
+
+// SecretNames returns the metadata of all Secrets in the cluster's namespace, which must not be
+// modified. It reads live, because the cache omits the Secrets of users.
+func (r Reader) SecretNames(ctx context.Context, c Cluster) ([]metav1.PartialObjectMetadata, error) {
+	return ceph.Shared(ctx, c.Recent(), "secrets", func(ctx context.Context, _ ceph.Commander) ([]metav1.PartialObjectMetadata, error) {
+		list := &metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "SecretList"}}
+		err := r.Live.List(ctx, list, client.InNamespace(c.Pods.Namespace))
+		return list.Items, err
+	})
+}

@@ -1,0 +1,27 @@
+package access
+
+import (
+	"context"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Optional says whether an object's kind is installed, and whether the operator has applied the object.
+type Optional struct{ Installed, Ours bool }
+
+// LookupOptional reads an unwatched object of a third party's kind into obj. A missing CRD is not an
+// error. If the object is not wanted, Forbidden means that the operator owns none.
+func (r Reader) LookupOptional(ctx context.Context, obj kit.Object, wanted bool) (Optional, error) {
+	return kit.Unwatched(ctx, kit.Name(obj), func() (Optional, error) {
+		found, err := kube.Get(ctx, r.Live, client.ObjectKeyFromObject(obj), obj)
+		if meta.IsNoMatchError(err) || apierrors.IsForbidden(err) && !wanted {
+			return Optional{}, nil
+		}
+		return Optional{true, found && obj.GetLabels()[kube.OwnedLabel] == "true"}, err
+	})
+}

@@ -1,0 +1,58 @@
+package endpoints
+
+import (
+	"errors"
+	"net/netip"
+	"slices"
+	"strings"
+
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+)
+
+// ParseImported parses "name=address:port,..." for mons that the operator does not manage, which may
+// have any name and port. An empty list is an error.
+func ParseImported(pairs string) (List, error) {
+	var names []string
+	for _, pair := range split(pairs) {
+		name, _, _ := strings.Cut(pair, "=")
+		names = append(names, name)
+	}
+	if len(names) == 0 {
+		return List{}, errors.New("data: no mon is listed")
+	}
+	return Parse(map[string]string{"data": pairs, "externalMons": strings.Join(names, ",")})
+}
+
+// Pairs is the inverse of ParseImported.
+func (l List) Pairs() string {
+	var pairs []string
+	for _, id := range l.IDs() {
+		pairs = append(pairs, id+"="+l.Mons[id].Addr.String())
+	}
+	return strings.Join(pairs, ",")
+}
+
+// OnPortV2 reports whether any mon is listed with the port of messenger v2.
+func (l List) OnPortV2() bool {
+	return slices.ContainsFunc(l.IDs(), func(id string) bool { return l.Mons[id].Addr.Port() == PortV2 })
+}
+
+// FromMonmap lists the mons of an external cluster. All get the same protocol, because a kernel client
+// cannot mix them: v2 if that is preferred and offered, or reaches more mons, and otherwise v1.
+func FromMonmap(monmap cephmon.Map, preferV2 bool) (l List, v2 bool, err error) {
+	pairs := map[string][]string{}
+	for _, m := range monmap.Mons {
+		for _, protocol := range []string{"v1", "v2"} {
+			// An initial member that has never joined has a blank address.
+			if addr, err := netip.ParseAddrPort(m.PublicAddrs.Of(protocol)); err == nil && !addr.Addr().IsUnspecified() {
+				pairs[protocol] = append(pairs[protocol], m.Name+"="+addr.String())
+			}
+		}
+	}
+	chosen := pairs["v1"]
+	if v2 = len(pairs["v2"]) > len(chosen) || preferV2 && len(pairs["v2"]) > 0; v2 {
+		chosen = pairs["v2"]
+	}
+	l, err = ParseImported(strings.Join(chosen, ","))
+	return l, v2, err
+}

@@ -1,0 +1,239 @@
+package lifecycle
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/rollout"
+)
+
+// providerPoll is the default interval at which an external cluster's mons and mgrs are read.
+const providerPoll = 15 * time.Second
+
+// Provider is the observed state of an external cluster.
+type Provider struct {
+	// Local names what shows that the namespace holds a cluster of the operator's own.
+	Local []string
+	// Failure is why the provider could not be read. The remaining fields are valid only if it is nil.
+	Failure *kit.Wait
+	Monmap  mon.Map
+	// Version is that of the oldest mon.
+	Version release.Version
+	// Mgrs is read only with spec.monitoring.enabled.
+	Mgrs mgr.Map
+	// Slice is the EndpointSlice named metricsService, or nil.
+	Slice *discoveryv1.EndpointSlice
+	// Monitor describes the ServiceMonitor, unless MonitorErr is set.
+	Monitor    access.Optional
+	MonitorErr error
+}
+
+func (c *Controller) observeExternal(ctx context.Context, cl *cephv1.CephCluster) (observed Observed, err error) {
+	if err := c.findOlderCluster(ctx, cl, &observed); err != nil || observed.Other != "" {
+		return observed, err
+	}
+	if observed.Stored, err = c.ReadingProviders().Open(ctx, cl); err != nil || observed.Stored.Import.Problem != nil {
+		return observed, err
+	}
+	observed.Cluster = observed.Stored.Pods
+	observed.Cluster.CephImage, observed.Cluster.CephVersion = pods.DesiredImage(cl), ""
+	p := &observed.Provider
+	if p.Local, err = c.findLocalCluster(ctx, observed.Stored.Import.Secret); err != nil || len(p.Local) > 0 {
+		return observed, err
+	}
+	p.Failure = observed.Stored.ProviderFailed(p.query(ctx, observed.Stored.Ceph, cl.Spec.Monitoring.Enabled))
+	err = c.observeMetrics(ctx, cl, p)
+	if err == nil && runsDaemons(observed.Stored) {
+		err = c.version(ctx, cl, &observed)
+	}
+	return observed, err
+}
+
+func (p *Provider) query(ctx context.Context, c ceph.Commander, mgrs bool) error {
+	ctx, cancel := context.WithTimeout(ctx, access.ProviderTimeout)
+	defer cancel()
+	quorum, err := mon.New(c).QuorumStatus(ctx)
+	if err != nil {
+		return err
+	}
+	running, err := rollout.Running(ctx, c)
+	if p.Monmap, p.Version = quorum.Monmap, running.Oldest(release.Mon); err == nil && mgrs {
+		p.Mgrs, err = mgr.New(c).Dump(ctx)
+	}
+	return err
+}
+
+// findLocalCluster looks for a managed or retained cluster before the Secret is first used as an import.
+func (c *Controller) findLocalCluster(ctx context.Context, secret *corev1.Secret) (names []string, err error) {
+	if secret.Annotations[identity.ImportedAnnotation] != "" {
+		return nil, nil
+	}
+	if secret.Annotations[identity.BootstrappedForAnnotation] != "" {
+		return []string{"annotation " + identity.BootstrappedForAnnotation + " of Secret " + secret.Name}, nil
+	}
+	retained, err := c.listRetained(ctx, secret.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	for _, obj := range slices.DeleteFunc(retained, protected) {
+		names = append(names, kit.Name(obj))
+	}
+	mons, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(secret.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"})
+	for i := range mons.Items {
+		names = append(names, kit.Name(&mons.Items[i]))
+	}
+	return names, err
+}
+
+// runsDaemons reports whether child resources may run daemons against the provider. The Helm chart
+// always sets an image, so an image alone is no reason to pull and check it.
+func runsDaemons(c access.Cluster) bool {
+	return c.Identity.User == identity.AdminUser && c.Object.Spec.CephVersion.Image != ""
+}
+
+func planExternal(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	imported, provider := observed.Stored.Import, observed.Provider
+	switch {
+	case imported.Problem != nil:
+		return kit.Plan{Wait: imported.Problem}
+	case len(provider.Local) > 0:
+		return child.Invalid(kit.Terminal("spec.external.enable", "this namespace holds a cluster that is not external (%s); unset the field, or use another namespace", kit.Few(provider.Local)))
+	}
+	p := kit.Plan{Wait: provider.Failure, Next: cl.Spec.HealthCheck.DaemonHealth.Monitor.EffectiveInterval(providerPoll)}
+	if s := imported.Secret; s.Annotations[identity.ImportedAnnotation] == "" || s.Labels[kube.OwnedLabel] == "" {
+		p.Do = []kit.Action{markImported{&corev1.Secret{ObjectMeta: s.ObjectMeta}}}
+	}
+	if p.Wait != nil || len(p.Do) > 0 {
+		return p
+	}
+	return kit.Join(p, followMons(cl, observed), planMetrics(cl, observed), planImage(cl, observed))
+}
+
+// markImported keeps the operator from ever managing the Secret's cluster, and brings the Secret into
+// the cache. It is a patch, because the content remains the user's.
+type markImported struct{ Secret *corev1.Secret }
+
+func (m markImported) String() string { return "marking " + kit.Name(m.Secret) + " as imported" }
+
+func (m markImported) do(ctx context.Context, w Writer) error {
+	marked := m.Secret.DeepCopy()
+	metav1.SetMetaDataAnnotation(&marked.ObjectMeta, identity.ImportedAnnotation, "true")
+	metav1.SetMetaDataLabel(&marked.ObjectMeta, kube.OwnedLabel, "true")
+	return w.Patch(ctx, marked, client.MergeFromWithOptions(m.Secret, client.MergeFromWithOptimisticLock{}))
+}
+
+// followMons replaces the imported mon endpoints with the monmap. Mons out of quorum stay listed, since
+// they may be the only ones left later.
+func followMons(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
+	list, monmap, live := observed.Stored.List, observed.Provider.Monmap, observed.Stored.Import.Endpoints
+	data := maps.Clone(live.Data)
+	if !cl.Spec.HealthCheck.DaemonHealth.Monitor.Disabled {
+		v2 := cl.Spec.Network.RequiresMsgr2() || list.OnPortV2() || slices.ContainsFunc(monmap.Mons, func(m mon.Mon) bool {
+			return m.PublicAddrs.Of("v2") == list.Mons[m.Name].Addr.String()
+		})
+		if list, _, p.Err = endpoints.FromMonmap(monmap, v2); p.Err != nil {
+			return p
+		}
+	}
+	if pairs := list.Pairs(); pairs != observed.Stored.List.Pairs() {
+		data["data"], p.Events = pairs, []kit.Event{{Reason: "MonsChanged", Message: "the provider's mons are " + pairs}}
+	}
+	p.Apply = []kit.Object{&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: live.Namespace, Name: live.Name, ResourceVersion: live.ResourceVersion}, Data: data}}
+	// Daemons that were started with the admin key keep running after it is withdrawn.
+	if cl.Spec.CephVersion.Image != "" {
+		p.Apply = append(p.Apply, keyring.Opaque(observed.Cluster, endpoints.Secret, map[string][]byte{"mon_host": []byte(list.MonHost()), "mon_initial_members": []byte(list.Members())}))
+	}
+	return p
+}
+
+// planImage sets status.version: to the image for local daemons once that is accepted, and otherwise to
+// the provider's version. A bad image never blocks the connection.
+func planImage(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
+	next, provider := cl.DeepCopy(), observed.Provider.Version
+	if v := cl.Status.CephVersion; v == nil || v.Image == "" || !runsDaemons(observed.Stored) {
+		next.Status.CephVersion = &cephv1.ClusterVersion{Version: provider.Label()}
+	}
+	p.Status, p.Conditions = next, []kit.Condition{{Type: "CephImageAccepted"}}
+	refuse := func(reason, message string) {
+		c := &p.Conditions[0]
+		c.Status, c.Reason, c.Message = metav1.ConditionFalse, reason, message
+	}
+	if runsDaemons(observed.Stored) {
+		p.Create = append(p.Create, override(cl, observed.Cluster))
+	}
+	detected, undetected := release.Parse(observed.JobOutput)
+	switch verdict, invalid := release.Supported(detected, cl.Spec.CephVersion.AllowUnsupported), check(cl); {
+	case !runsDaemons(observed.Stored) || !imageChanged(cl):
+		p.Delete = append(p.Delete, jobRef(cl))
+	case invalid != nil:
+		refuse(kit.ReasonInvalidSpec, invalid.Error())
+	case undetected != nil:
+		detectVersion(cl, observed, &p)
+		if refuse(p.Wait.Reason, p.Wait.Message); !p.Wait.Blocked {
+			p.Conditions[0].Status = metav1.ConditionUnknown
+		}
+		p.Wait = nil
+	case !verdict.OK():
+		refuse(kit.ReasonInvalidSpec, "spec.cephVersion.image: "+verdict.Refusal)
+	case !provider.AtLeast(release.V(detected.Major, detected.Minor, detected.Patch)):
+		refuse(kit.ReasonInvalidSpec, fmt.Sprintf("spec.cephVersion.image: Ceph %s is newer than the provider's %s; upgrade the provider first", detected, provider))
+	default:
+		next.Status.CephVersion = &cephv1.ClusterVersion{Image: pods.DesiredImage(cl), Version: detected.Label()}
+	}
+	return p
+}
+
+// imported reports whether the namespace's identity is that of an external cluster.
+func (l *Deletion) imported() bool {
+	return slices.ContainsFunc(l.Retained, func(obj kit.Object) bool {
+		s, ok := obj.(*corev1.Secret)
+		return ok && identity.Imported(s.Annotations, s.Data)
+	})
+}
+
+// disconnect deletes the import, and touches neither Ceph nor hosts. It keeps everything if any of it
+// may belong to a cluster that is not external.
+func disconnect(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	l := observed.Deletion
+	p := kit.Plan{Delete: slices.Clone(l.Leftovers)}
+	if !cl.Spec.IsExternal() || slices.ContainsFunc(l.Retained, func(obj kit.Object) bool {
+		s, isSecret := obj.(*corev1.Secret)
+		return !protected(obj) || isSecret && identity.HasMonKey(s.Data)
+	}) {
+		releaseRetained(cl, observed, &p)
+		p.Events = nil
+		return p
+	}
+	p.Delete = append(p.Delete, override(cl, observed.Cluster))
+	for _, name := range []string{
+		identity.OperatorCredentials, endpoints.Secret,
+		clientprofile.SecretRBDNode, clientprofile.SecretRBDProvisioner, clientprofile.SecretCephFSNode, clientprofile.SecretCephFSProvisioner,
+	} {
+		p.Delete = append(p.Delete, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: name}})
+	}
+	deleteRetained(l, &p)
+	return p
+}

@@ -1,0 +1,104 @@
+package lifecycle
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/mgr"
+	daemonspec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// The Service that leads to the mgrs of an external cluster, and its port, named as in Rook.
+const (
+	metricsService = "rook-ceph-mgr-external"
+	metricsPort    = "http-external-metrics"
+)
+
+func (c *Controller) observeMetrics(ctx context.Context, cl *cephv1.CephCluster, p *Provider) (err error) {
+	p.Monitor, p.MonitorErr = c.LookupOptional(ctx, daemonspec.MonitorRef(cl.Namespace, daemonspec.MgrMonitor), cl.Spec.Monitoring.Enabled)
+	if cl.Spec.Monitoring.Enabled {
+		p.Slice, err = kube.Lookup[discoveryv1.EndpointSlice](ctx, kube.CacheFirst(c.Cache, c.Live), kit.Key{Namespace: cl.Namespace, Name: metricsService})
+	}
+	return err
+}
+
+// activeMgr returns where the active mgr serves metrics, or the zero Addr.
+func activeMgr(m mgr.Map) netip.Addr {
+	if u, err := url.Parse(m.Services["prometheus"]); err == nil {
+		if addr, _ := netip.ParseAddr(u.Hostname()); addr.IsGlobalUnicast() {
+			return addr
+		}
+	}
+	addr, _ := netip.ParseAddrPort(cmp.Or(m.ActiveAddrs.Of("v2"), m.ActiveAddrs.Of("v1")))
+	return addr.Addr()
+}
+
+// planMetrics publishes the active mgr, followed by those of the spec, in one slice per IP family.
+func planMetrics(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
+	spec := &cl.Spec.Monitoring
+	meta := func(name string) metav1.ObjectMeta {
+		return metav1.ObjectMeta{Namespace: cl.Namespace, Name: name, OwnerReferences: []metav1.OwnerReference{observed.Cluster.Owner},
+			Labels: map[string]string{"app": "rook-ceph-mgr", "rook_cluster": cl.Namespace}}
+	}
+	want := func(obj kit.Object, needed bool) {
+		if spec.Enabled && needed {
+			p.Apply = append(p.Apply, obj)
+		} else {
+			p.Delete = append(p.Delete, obj)
+		}
+	}
+	addrs, valid := []netip.Addr{activeMgr(observed.Provider.Mgrs)}, kit.Condition{Type: "ExternalMetrics"}
+	switch monitor, err := observed.Provider.Monitor, observed.Provider.MonitorErr; {
+	case spec.Enabled && (err != nil || !monitor.Installed):
+		valid.Status, valid.Reason = metav1.ConditionFalse, "NoServiceMonitors"
+		valid.Message = "spec.monitoring.enabled: " + cmp.Or(err, errors.New("the ServiceMonitor CRD is not installed")).Error()
+	case spec.Enabled || monitor.Ours:
+		want(daemonspec.ServiceMonitor(observed.Cluster, daemonspec.MgrMonitor, metricsPort, spec.Interval, cl.Spec.Labels.ForDaemon(cephv1.KeyMonitoring)), true)
+	}
+	for i, e := range spec.ExternalMgrEndpoints {
+		if addr, _ := netip.ParseAddr(e.IP); !addr.IsGlobalUnicast() || addr.Zone() != "" || addr.Is4In6() {
+			valid.Status, valid.Reason = metav1.ConditionFalse, kit.ReasonInvalidSpec
+			valid.Message = fmt.Sprintf("spec.monitoring.externalMgrEndpoints[%d].ip: %q is not a routable IP address", i, e.IP)
+		} else if !slices.Contains(addrs, addr) {
+			addrs = append(addrs, addr)
+		}
+	}
+	p.Conditions = []kit.Condition{valid}
+	want(&corev1.Service{ObjectMeta: meta(metricsService), Spec: corev1.ServiceSpec{
+		Ports: []corev1.ServicePort{{Name: metricsPort, Port: cephv1.DefaultMetricsPort, Protocol: corev1.ProtocolTCP}},
+	}}, true)
+	// The family of a slice is immutable, and Rook's may be either.
+	first := discoveryv1.AddressTypeIPv4
+	if s := observed.Provider.Slice; s != nil {
+		first = s.AddressType
+	}
+	for _, family := range []discoveryv1.AddressType{discoveryv1.AddressTypeIPv4, discoveryv1.AddressTypeIPv6} {
+		slice := &discoveryv1.EndpointSlice{ObjectMeta: meta(metricsService + "-" + strings.ToLower(string(family))), AddressType: family,
+			Ports: []discoveryv1.EndpointPort{{Name: new(metricsPort), Port: new(int32(spec.EffectiveExternalPort())), Protocol: new(corev1.ProtocolTCP)}}}
+		slice.Labels[discoveryv1.LabelServiceName] = metricsService
+		if family == first {
+			want(slice.DeepCopy(), false)
+			slice.Name = metricsService
+		}
+		for _, addr := range addrs {
+			if addr.IsGlobalUnicast() && addr.Is4() == (family == discoveryv1.AddressTypeIPv4) {
+				slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{Addresses: []string{addr.String()}, Conditions: discoveryv1.EndpointConditions{Ready: new(true)}})
+			}
+		}
+		want(slice, len(slice.Endpoints) > 0)
+	}
+	return p
+}

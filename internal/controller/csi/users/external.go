@@ -1,0 +1,40 @@
+package users
+
+import (
+	"context"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+func (c *Controller) observeImport(ctx context.Context, cluster access.Cluster, observed Observed) (_ Observed, err error) {
+	if observed.Imported, err = c.SecretNames(ctx, cluster); err != nil {
+		return Observed{}, err
+	}
+	_, err = cluster.Ceph.Mon(ctx, ceph.Query("fsid").WithTimeout(access.ProviderTimeout))
+	observed.ProviderFailure = cluster.ProviderFailed(err)
+	return observed, nil
+}
+
+// planExternal publishes only mons that have answered as the right cluster, so that a bad import does
+// not cut the drivers off. The users come with the import.
+func (c *Controller) planExternal(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	if observed.ProviderFailure != nil {
+		return kit.Plan{Wait: &kit.Wait{Reason: ReasonMonsNotReady, Message: "the drivers keep their mon endpoints until the provider answers", For: access.ProviderTimeout}}
+	}
+	p := kit.Plan{Next: access.ImportPoll}
+	version, _ := release.ParseLabel(cl.Status.CephVersion.Version) // an unknown version withholds nothing
+	connected := c.connect(cl, observed, version, &p)
+	if missing := slices.DeleteFunc(slices.Clone(observed.Drivers.Secrets), observed.Imported.Has); len(missing) > 0 {
+		connected.Status, connected.Reason = metav1.ConditionFalse, access.ReasonImportMissing
+		connected.Message = "StorageClasses name Secrets that have not been imported: " + kit.Few(missing)
+	}
+	p.Conditions = []kit.Condition{connected, observed.Drivers.condition()}
+	return p
+}
