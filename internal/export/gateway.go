@@ -1,0 +1,137 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+const (
+	storeName         = "external-store"
+	certificateSecret = "ceph-rgw-tls-cert"
+	// adminCaps are those of Rook's export. Accounts exist since Ceph 19.
+	adminCaps       = "buckets=*;users=*;usage=read;metadata=read;zone=read;info=read"
+	accountsRelease = 19
+)
+
+func (e *export) planGateway(ctx context.Context) (err error) {
+	if e.Gateway == "" {
+		return nil
+	}
+	if err := e.addStore(); err != nil {
+		return err
+	}
+	if e.site, err = e.findSite(ctx); err != nil {
+		return err
+	}
+	admin, err := e.site.User(ctx, e.ceph, objectstore.AdminUser)
+	if admin == nil {
+		caps := adminCaps
+		if e.monmap.MinMonRelease >= accountsRelease {
+			caps += ";accounts=*"
+		}
+		e.changes = append(e.changes, e.site.Command("user create", "--uid="+objectstore.AdminUser, "--display-name=RGW Admin Ops User", "--caps="+caps))
+	}
+	e.addClass("ceph-bucket", e.Namespace+".ceph.rook.io/bucket", object{"objectStoreName": storeName, "objectStoreNamespace": e.Namespace})
+	return err
+}
+
+func (e *export) addStore() error {
+	address := e.Gateway
+	if !strings.Contains(address, "://") {
+		if address = "http://" + e.Gateway; e.Certificate != "" {
+			address = "https://" + e.Gateway
+		}
+	}
+	invalid := fmt.Errorf("--rgw-endpoint: %q is not of the form http[s]://host[:port]; a certificate needs https", e.Gateway)
+	u, err := url.Parse(address)
+	if err != nil || u.Hostname() == "" || len(u.Path) > 1 || u.Scheme != "https" && (u.Scheme != "http" || e.Certificate != "") {
+		return invalid
+	}
+	hostField, portField, defaultPort := "hostname", "port", "80"
+	if net.ParseIP(u.Hostname()) != nil {
+		hostField = "ip"
+	}
+	if u.Scheme == "https" {
+		portField, defaultPort = "securePort", "443"
+	}
+	port, err := strconv.ParseUint(cmp.Or(u.Port(), defaultPort), 10, 16)
+	if err != nil || port == 0 {
+		return invalid
+	}
+	gateway := object{portField: port, "externalRgwEndpoints": []object{{hostField: u.Hostname()}}}
+	if e.Certificate != "" {
+		if strings.Contains(e.Certificate, "PRIVATE KEY") {
+			return errors.New("--rgw-tls-cert-path: the file has a private key; pass only certificates")
+		}
+		gateway["sslCertificateRef"] = certificateSecret
+		e.objects = append(e.objects, e.secret(certificateSecret, map[string]string{"cert": e.Certificate}))
+	}
+	e.addResource("CephObjectStore", storeName, object{"gateway": gateway})
+	text, err := json.Marshal(e.objects[len(e.objects)-1])
+	return cmp.Or(err, json.Unmarshal(text, &e.store))
+}
+
+// findSite takes the zone from the running gateways. For any other, even reading a user would create
+// pools.
+func (e *export) findSite(ctx context.Context) (rgw.Site, error) {
+	dump, err := ceph.MgrJSON[struct {
+		Services struct {
+			RGW struct{ Daemons map[string]json.RawMessage }
+		}
+	}](ctx, e.ceph, ceph.Query("service dump"))
+	if err != nil {
+		return rgw.Site{}, err
+	}
+	sites := map[string]rgw.Site{}
+	for _, raw := range dump.Services.RGW.Daemons {
+		var daemon struct{ Metadata map[string]string }
+		if json.Unmarshal(raw, &daemon) == nil { // the entry "summary" is a string
+			m := daemon.Metadata
+			sites[m["zone_name"]] = rgw.Site{Realm: m["realm_name"], Group: m["zonegroup_name"], Zone: m["zone_name"]}
+		}
+	}
+	for zone, site := range sites {
+		if zone == e.Zone || e.Zone == "" && len(sites) == 1 {
+			return site, nil
+		}
+	}
+	if len(sites) == 0 {
+		return rgw.Site{}, errors.New("--rgw-endpoint: no gateway runs in this cluster; see `ceph status`")
+	}
+	return rgw.Site{}, fmt.Errorf("--rgw-zone-name: choose one of %s", kit.Few(slices.Sorted(maps.Keys(sites))))
+}
+
+// gatewaySecrets tries the keys at the endpoint, which proves that it belongs to this cluster's realm.
+func (e *export) gatewaySecrets(ctx context.Context) ([]object, error) {
+	if e.store == nil {
+		return nil, nil
+	}
+	admin, err := e.site.User(ctx, e.ceph, objectstore.AdminUser)
+	if admin == nil || len(admin.Keys) == 0 {
+		return nil, cmp.Or(err, fmt.Errorf("user %s has no key; add one with `radosgw-admin key create`", objectstore.AdminUser))
+	}
+	key := admin.Keys[0]
+	store, err := (&objectstore.Opener{Transport: e.Transport}).Connect(e.store,
+		objectstore.Connection{URL: objectstore.Direct(e.store).URL(), AccessKey: key.Access, SecretKey: key.Secret, Trust: e.Certificate})
+	if err == nil {
+		err = store.Ping(ctx)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("--rgw-endpoint: %s does not serve zone %s to %s: %w", e.Gateway, e.site.Zone, objectstore.AdminUser, err)
+	}
+	return []object{e.secret(objectstore.AdminUser, map[string]string{"accessKey": key.Access.Reveal(), "secretKey": key.Secret.Reveal()})}, nil
+}

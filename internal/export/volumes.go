@@ -1,0 +1,188 @@
+package export
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/ceph/rbd"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// The capabilities in this file follow ceph-csi's docs/capabilities.md. Provisioners also fence nodes.
+const mayFence = ", allow command 'osd blocklist'"
+
+// addVolumeClass adds a StorageClass of the driver "rbd" or "cephfs".
+func (e *export) addVolumeClass(name, driver string, parameters object) object {
+	for use, role := range map[string]string{"provisioner": "provisioner", "controller-expand": "provisioner", "controller-publish": "provisioner", "node-stage": "node"} {
+		parameters["csi.storage.k8s.io/"+use+"-secret-name"] = "rook-csi-" + driver + "-" + role
+		parameters["csi.storage.k8s.io/"+use+"-secret-namespace"] = e.Namespace
+	}
+	class := e.addClass(name, strings.TrimPrefix(e.DriverPrefix+"."+driver+".csi.ceph.com", "."), parameters)
+	class["allowVolumeExpansion"] = true
+	return class
+}
+
+func (e *export) planBlock(ctx context.Context) error {
+	names := slices.Concat(e.Pools, e.TopologyPools, strings.Fields(e.MetadataPool))
+	if len(names) == 0 {
+		return nil
+	}
+	all, err := pool.Recent(ctx, ceph.Recently(e.ceph))
+	if err != nil {
+		return err
+	}
+	slices.Sort(names)
+	var grants []string
+	for _, name := range slices.Compact(names) {
+		if err := e.planPool(ctx, name, all.Pools[name]); err != nil {
+			return err
+		}
+		grants = append(grants, strings.TrimSuffix("profile rbd pool="+name+" namespace="+e.RadosNamespace, " namespace="))
+	}
+	grant := strings.Join(grants, ", ")
+	e.users = append(e.users,
+		user{"csi-rbd-provisioner", auth.Caps{"mon": "profile rbd" + mayFence, "osd": grant, "mgr": grant}},
+		user{"csi-rbd-node", auth.Caps{"mon": "profile rbd", "osd": grant, "mgr": grant}})
+	for i, name := range e.Pools {
+		class, parameters := strings.TrimSuffix("ceph-rbd-"+e.RadosNamespace, "-"), e.blockParameters(name)
+		if all.Pools[name].Type == pool.TypeErasure {
+			parameters = e.blockParameters(e.MetadataPool)
+			parameters["dataPool"] = name
+		}
+		if i > 0 {
+			class += "-" + name
+		}
+		e.addVolumeClass(class, "rbd", parameters)
+	}
+	return e.planTopology()
+}
+
+func (e *export) planPool(ctx context.Context, name string, have pool.Detail) error {
+	switch erasure := have.Type == pool.TypeErasure; {
+	case have.Name == "":
+		return fmt.Errorf("pool %q does not exist", name)
+	case !have.HasApplication("rbd"):
+		return fmt.Errorf("pool %s is not for RBD; if it should be, run `rbd pool init %[1]s`", name)
+	case erasure && (e.MetadataPool == "" || e.MetadataPool == name || slices.Contains(e.TopologyPools, name)):
+		return fmt.Errorf("pool %s is erasure coded: it can only be in --rbd-data-pool-name, with a replicated pool in --rbd-metadata-ec-pool-name", name)
+	case erasure && !have.HasFlag("ec_overwrites"):
+		return fmt.Errorf("pool %s needs `ceph osd pool set %[1]s allow_ec_overwrites true`", name)
+	case e.RadosNamespace == "":
+		return nil
+	}
+	// The first image of a pool writes this object, which a user confined to a namespace may not do.
+	info, err := ceph.ObjectsOf(e.ceph).ReadObject(ctx, ceph.Object{Pool: name, Name: "rbd_info"}, 1024)
+	if err != nil && !ceph.NotFound(err) {
+		return fmt.Errorf("reading pool %s: %w", name, err)
+	}
+	if string(info) != "overwrite validated" {
+		e.changes = append(e.changes, initPool(name))
+	}
+	if have.Type == pool.TypeErasure {
+		return nil
+	}
+	existing, err := images.New(ceph.ObjectsOf(e.ceph)).Namespaces(ctx, name)
+	if !slices.Contains(existing, e.RadosNamespace) {
+		e.changes = append(e.changes, rbd.NewNamespace{At: images.Location{Pool: name, Namespace: e.RadosNamespace}})
+	}
+	e.addResource("CephBlockPoolRadosNamespace", name+"-"+e.RadosNamespace, object{"blockPoolName": name, "name": e.RadosNamespace})
+	return err
+}
+
+type initPool string
+
+func (p initPool) String() string { return "initializing pool " + string(p) + " for RBD" }
+
+func (p initPool) Do(ctx context.Context, c ceph.Commander) error {
+	return rbd.New(c).InitPool(ctx, string(p))
+}
+
+func (e *export) blockParameters(poolName string) object {
+	parameters := object{"clusterID": e.Namespace, "pool": poolName, "imageFormat": "2", "imageFeatures": "layering", "csi.storage.k8s.io/fstype": "ext4"}
+	if e.RadosNamespace != "" {
+		var n cephv1.CephBlockPoolRadosNamespace
+		n.Namespace, n.Spec.BlockPoolName, n.Spec.Name = e.Namespace, poolName, e.RadosNamespace
+		parameters["clusterID"] = n.ClusterID()
+	}
+	if e.V2 {
+		parameters["mapOptions"] = "krbd:ms_mode=prefer-crc"
+	}
+	return parameters
+}
+
+func (e *export) planTopology() error {
+	if len(e.TopologyPools) == 0 {
+		return nil
+	}
+	var constraints []object
+	for i, name := range e.TopologyPools {
+		constraints = append(constraints, object{"poolName": name, "domainSegments": []object{{"domainLabel": e.TopologyLabel, "value": e.TopologyValues[i]}}})
+	}
+	text, err := json.Marshal(constraints)
+	parameters := e.blockParameters(e.TopologyPools[0])
+	parameters["topologyConstrainedPools"] = string(text)
+	e.addVolumeClass("ceph-rbd-topology", "rbd", parameters)["volumeBindingMode"] = "WaitForFirstConsumer"
+	return err
+}
+
+func (e *export) planFile(ctx context.Context) error {
+	if e.Filesystem == "" {
+		return nil
+	}
+	if err := e.checkFilesystem(ctx); err != nil {
+		return err
+	}
+	group := fs.Group{FS: e.Filesystem, Name: cmp.Or(e.Group, "csi")}
+	info, err := group.Info(ctx, e.ceph)
+	if err != nil {
+		return err
+	}
+	if info == nil { // an existing group keeps its owner, mode and pin
+		e.changes = append(e.changes, group.Create(), group.Pin("distributed", "1"))
+	}
+	mons := "allow r fsname=" + group.FS
+	mds := fmt.Sprintf("allow r fsname=%s path=/volumes, allow rws fsname=%[1]s path=/volumes/%s", group.FS, group.Name)
+	osds := fmt.Sprintf("allow rwx tag cephfs metadata=%s, allow rw tag cephfs data=%[1]s", group.FS) // x: the locks of encrypted volumes
+	e.users = append(e.users,
+		user{"csi-cephfs-provisioner", auth.Caps{"mon": mons + mayFence, "mgr": "allow rw", "mds": mds, "osd": "allow rw tag cephfs metadata=" + group.FS}},
+		user{"csi-cephfs-node", auth.Caps{"mon": mons, "mgr": "allow rw", "mds": mds, "osd": osds}})
+	parameters := object{"clusterID": e.Namespace, "fsName": group.FS}
+	if e.FilesystemPool != "" {
+		parameters["pool"] = e.FilesystemPool
+	}
+	if e.Group != "" {
+		var g cephv1.CephFilesystemSubVolumeGroup
+		g.Namespace, g.Spec.FilesystemName, g.Spec.Name = e.Namespace, group.FS, group.Name
+		parameters["clusterID"] = g.ClusterID()
+		e.addResource("CephFilesystemSubVolumeGroup", group.FS+"-"+group.Name, object{"filesystemName": group.FS, "name": group.Name})
+	}
+	e.addVolumeClass("cephfs-"+e.Group, "cephfs", parameters)
+	return nil
+}
+
+func (e *export) checkFilesystem(ctx context.Context) error {
+	list, err := fs.New(e.ceph).List(ctx)
+	switch i := slices.IndexFunc(list, func(f fs.FS) bool { return f.Name == e.Filesystem }); {
+	case err != nil:
+		return err
+	case i < 0:
+		return fmt.Errorf("--cephfs-filesystem-name: filesystem %s does not exist", e.Filesystem)
+	case e.FilesystemPool != "" && !slices.Contains(list[i].DataPools, e.FilesystemPool):
+		return fmt.Errorf("--cephfs-data-pool-name: the data pools of %s are %s", e.Filesystem, kit.Few(list[i].DataPools))
+	}
+	current, err := fs.New(e.ceph).Get(ctx, e.Filesystem)
+	if err == nil && !current.MDSMap.Serving() {
+		err = fmt.Errorf("not all ranks of filesystem %s are active; see `ceph fs status`", e.Filesystem)
+	}
+	return err
+}
