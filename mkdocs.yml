@@ -48,6 +48,7 @@ nav:
       - guides/object-multisite.md
       - guides/cosi.md
       - guides/nvmeof.md
+      - guides/external-cluster.md
       - guides/osd-provisioning.md
       - guides/discovery.md
       - guides/stretch-cluster.md
