@@ -173,12 +173,14 @@ func TestPVCCases(t *testing.T) {
 		"cancelled":      {pinned, []kittest.Act{bs.holdData(), bs.setCount(3, 3), bs.osds(4, 3), bs.setCount(4), bs.asBefore(3), bs.pvcs(8, 0)}},
 		"marked":         {pinned, []kittest.Act{mark, bs.annotate(spec.PreserveAnnotation, "true", 1), bs.setCount(3, 1), bs.removed(1), bs.osds(3, 3), bs.pvcs(8, 0)}},
 		"count is kept":  {pinned, []kittest.Act{bs.remove(1), bs.osds(4, 4), bs.podHas(1, "set-data-4"), bs.pvcs(8, 0)}},
+		"node removed":   {pinned, []kittest.Act{bs.holdData(), bs.request(spec.Remove, spec.NodeConfirmation("n2"), 1), bs.setCount(3), bs.moveData(), bs.removed(1), bs.osds(3, 3), bs.pvcs(6, 0)}},
+		"failed":         {pinned, []kittest.Act{bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true }), bs.fail(1), bs.minute(), data(sim.ExhaustedClass, "10Gi"), bs.outForAnHour(1), bs.minute(), bs.removed(1)}},
 		"portable":       {portable, []kittest.Act{bs.replace(1), bs.done(1), bs.pvcs(8, 0)}},
 		"PVC lost":       {pinned, []kittest.Act{lose, bs.reports("is missing"), bs.pvcs(7, 0), bs.replace(1), bs.done(1), bs.pvcs(8, 0)}},
 		"node lost":      {pinned, []kittest.Act{loseNode, bs.replace(1), bs.osds(4, 4), bs.podHas(1, "host=n1"), bs.pvcs(8, 0)}},
 		"prepare killed": {pinned, []kittest.Act{hold, bs.replace(1), bs.is(1, cephv1.OSDReplacementProvisioning, "waiting for the new OSD"), kill, bs.done(1), bs.pvcs(8, 0)}},
 		"abandoned":      {pinned, []kittest.Act{data(sim.ExhaustedClass, "10Gi"), bs.replace(1), bs.annotate(spec.AbandonAnnotation, spec.AbandonConfirmation(1), 1), bs.removed(1)}},
-		"drain":          {portable, []kittest.Act{evict, bs.reports("set-data-1")}},
+		"drain":          {portable, []kittest.Act{evict, bs.reports("is being drained")}},
 	} {
 		t.Run(name, func(t *testing.T) { bs.play(t, s.o, s.acts...) })
 	}

@@ -82,6 +82,7 @@ func TestSurplus(t *testing.T) {
 		"531": func([]Member) {},
 		"053": func(m []Member) { m[0].PVC.Annotations[FirstAnnotation] = "true" },
 		"251": func(m []Member) { m[2].Deployment.Annotations[spec.RemoveAnnotation] = spec.Remove.Confirmation(2) },
+		"153": func(m []Member) { m[1].Deployment.Spec.Replicas = new(int32) },
 		"431": func(m []Member) { m[4].Deployment = nil },
 		"":    func(m []Member) { m[0].CountedBy = "an earlier CephCluster" },
 	} {

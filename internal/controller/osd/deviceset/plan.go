@@ -161,6 +161,9 @@ func (p *planner) planSet(set Set) {
 		p.do(kit.Create{Object: set.pvc(p.Cluster, r, device.RoleBlock, r.Volumes.Data)})
 		p.Busy = append(p.Busy, fmt.Sprintf("set %s: creating the PVCs of index %d", set.Name, next+i))
 	}
+	for _, m := range surplus {
+		p.differ("%s.count: PVC %s is to be removed with its OSD", set.field, m.Volumes.Data)
+	}
 	if len(members) > set.Count && len(surplus) == 0 {
 		p.differ("%s.count: the set had more OSDs than that when it was adopted, so none is removed; set it to %d, and lower it again if you want fewer", set.field, len(members))
 	}

@@ -5,13 +5,15 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/utils/ptr"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 )
 
 // Surplus returns the members of a set beyond its count, in the order in which they go: those that are
-// leaving anyway, those without a Deployment, those with FirstAnnotation, then those of the zone and
-// node with the most members, highest index first.
+// leaving anyway, those without a Deployment, those that are stopped or have FirstAnnotation, then
+// those of the zone and node with the most members, highest index first.
 //
 // It returns none for an invalid set, or one whose count has not included all members since this
 // CephCluster adopted them.
@@ -57,7 +59,7 @@ func (m Member) priority() int {
 		return 4
 	case spec.Shrinking(d) && spec.Replacing(d.Annotations):
 		return 3
-	case m.PVC == nil || m.PVC.Annotations[FirstAnnotation] == "true":
+	case m.PVC == nil || m.PVC.Annotations[FirstAnnotation] == "true" || ptr.Deref(d.Spec.Replicas, 1) == 0 && !spec.Replacing(d.Annotations):
 		return 1
 	}
 	return 0
