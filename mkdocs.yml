@@ -50,6 +50,7 @@ nav:
       - guides/nvmeof.md
       - guides/external-cluster.md
       - guides/osd-provisioning.md
+      - guides/osds-on-pvcs.md
       - guides/discovery.md
       - guides/stretch-cluster.md
       - guides/csi-drivers.md

@@ -147,7 +147,7 @@ type Device struct {
 type StorageClassDeviceSet struct {
 	// Name of the set. It becomes part of the names of the PVCs.
 	Name string `json:"name"`
-	// Count is the number of OSDs. A lower count does not remove OSDs.
+	// Count is the number of OSDs. Lowering it drains and removes OSDs, and deletes their PVCs.
 	//
 	// +kubebuilder:validation:Minimum=1
 	Count int `json:"count"`
@@ -167,7 +167,7 @@ type StorageClassDeviceSet struct {
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
 	PreparePlacement *Placement `json:"preparePlacement,omitempty"`
-	// Config are settings of new OSDs of this set.
+	// Config has no effect, as in Rook.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
@@ -176,8 +176,8 @@ type StorageClassDeviceSet struct {
 	// They must use volumeMode Block. The crushDeviceClass, crushInitialWeight and
 	// crushPrimaryAffinity annotations on `data` set the OSD's CRUSH properties.
 	VolumeClaimTemplates []VolumeClaimTemplate `json:"volumeClaimTemplates"`
-	// Portable lets an OSD move to another node with its volume; its place in the CRUSH map is
-	// then the zone rather than a host. Default: false.
+	// Portable lets an OSD move to another node in its zone with its volume; its CRUSH host is
+	// then named after its PVC. Default: false.
 	Portable bool `json:"portable,omitempty"`
 	// TuneSlowDeviceClass tunes the OSDs for slow disks. Default: false.
 	TuneSlowDeviceClass bool `json:"tuneDeviceClass,omitempty"`
