@@ -2660,13 +2660,13 @@ spec:
                         config:
                           additionalProperties:
                             type: string
-                          description: Config are settings of new OSDs of this set.
+                          description: Config has no effect, as in Rook.
                           nullable: true
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         count:
-                          description: Count is the number of OSDs. A lower count
-                            does not remove OSDs.
+                          description: Count is the number of OSDs. Lowering it drains
+                            and removes OSDs, and deletes their PVCs.
                           minimum: 1
                           type: integer
                         encrypted:
@@ -3204,8 +3204,8 @@ spec:
                           x-kubernetes-preserve-unknown-fields: true
                         portable:
                           description: |-
-                            Portable lets an OSD move to another node with its volume; its place in the CRUSH map is
-                            then the zone rather than a host. Default: false.
+                            Portable lets an OSD move to another node in its zone with its volume; its CRUSH host is
+                            then named after its PVC. Default: false.
                           type: boolean
                         preparePlacement:
                           description: |-

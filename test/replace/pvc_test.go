@@ -150,6 +150,10 @@ func TestPVCCases(t *testing.T) {
 		cl.Spec.CleanupPolicy.Confirmation = cephv1.DeleteDataDirOnHostsConfirmation
 	})
 	deleteCluster := bs.act("delete the CephCluster", func(ctx context.Context, b *fixture) error { return b.c.Delete(ctx, b.cluster(ctx)) })
+	restore := bs.act("restore it with a lower count", func(ctx context.Context, b *fixture) error {
+		lower := options{change: func(cl *cephv1.CephCluster) { pinned.change(cl); cl.Spec.Storage.StorageClassDeviceSets[0].Count = 3 }}
+		return bs.begin(lower)[0].Do(ctx, &kittest.World{Data: b})
+	})
 	left := func(n int) kittest.Act {
 		return bs.expect("the cluster is gone", func(ctx context.Context, b *fixture) error {
 			pvcs, clusters := corev1.PersistentVolumeClaimList{}, cephv1.CephClusterList{}
@@ -166,7 +170,7 @@ func TestPVCCases(t *testing.T) {
 		"pending":        {pinned, []kittest.Act{second(sim.ExhaustedClass), bs.setCount(5), bs.osds(5, 5), bs.reports("PVC other-data-0"), bs.pvcs(11, 1), second("fast"), bs.osds(6, 6), bs.pvcs(11, 0)}},
 		"never bound":    {pinned, []kittest.Act{second(sim.ExhaustedClass), dropSet, bs.pvcs(8, 0)}},
 		"foreign data":   {pinned, []kittest.Act{second(sim.UsedClass), bs.reports("Has a FileSystem"), bs.osds(4, 4), confirm, deleteCluster, left(1)}},
-		"retained":       {pinned, []kittest.Act{deleteCluster, left(8)}},
+		"retained":       {pinned, []kittest.Act{deleteCluster, left(8), restore, bs.osds(4, 4), bs.podHas(3, "set-data-3"), bs.reports("when it was adopted"), bs.pvcs(8, 0)}},
 		"migrate":        {pinned, []kittest.Act{reshape, bs.reports("osd.1 keeps its earlier portable and volumeClaimTemplates"), notRestarted, bs.pvcs(8, 0), bs.request(spec.Migrate, "", 1), bs.podHas(1, "osd-wal"), bs.osds(4, 4), bs.pvcs(9, 0)}},
 		"set removed":    {portable, []kittest.Act{dropSet, bs.reports("not in the spec"), notRestarted, bs.replace(2), bs.is(2, cephv1.OSDReplacementRefused, "no set"), bs.remove(1), bs.removed(1), bs.pvcs(6, 0)}},
 		"too few":        {pinned, []kittest.Act{bs.setCount(2), bs.is(2, cephv1.OSDReplacementRefused, "only 2 are left"), bs.osds(4, 4), bs.setCount(3, 3), bs.removed(3), bs.osds(3, 3)}},
