@@ -53,6 +53,8 @@ type Deps struct {
 	Peers rbdmirror.Dial
 	// Gateways carries the requests to object stores. Nil means the network.
 	Gateways http.RoundTripper
+	// WrapGateways lets a dry run filter those requests. It may be nil.
+	WrapGateways func(http.RoundTripper) http.RoundTripper
 	// Namespaces are those whose clusters the operator manages. Empty means all.
 	Namespaces []string
 }
@@ -61,7 +63,7 @@ type Deps struct {
 func Ceph(d Deps) []kit.Definition {
 	r, write := d.Access, d.Env.Client
 	peers := &rbdmirror.Peers{Dial: d.Peers}
-	stores := &objectstore.Opener{Cache: r.Cache, Live: r.Live, Transport: d.Gateways}
+	stores := &objectstore.Opener{Cache: r.Cache, Live: r.Live, Transport: d.Gateways, Wrap: d.WrapGateways}
 	return fenceProviders([]kit.Definition{
 		kit.Define(lifecycle.Releaser{Controller: &lifecycle.Controller{Reader: r, Random: d.Random}, Write: write}, lifecycle.Options()),
 		kit.Define(&mon.Controller{Reader: r}, mon.Options()),

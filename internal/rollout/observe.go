@@ -44,7 +44,7 @@ func Observe(ctx context.Context, g Group) (State, error) {
 		s.members = append(s.members, m)
 	}
 	if !s.has(func(m *member) bool { return m.outdated || m.restarted() || m.missing() }) {
-		return s, nil
+		return s, s.forecast(ctx, g)
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
@@ -53,7 +53,7 @@ func Observe(ctx context.Context, g Group) (State, error) {
 			return State{}, fmt.Errorf("rolling out %s daemons: %w", g.Type, err)
 		}
 	}
-	return s, nil
+	return s, s.forecast(ctx, g)
 }
 
 func (s *State) newMember(d Daemon, nodeImage string) *member {
@@ -236,14 +236,8 @@ func (s *State) observeBatch(ctx context.Context, g Group) error {
 	if next := s.next(); len(next.batch)+len(next.ask) == 0 {
 		return nil
 	}
-	if g.Domains != nil {
-		domains, err := g.Domains(ctx)
-		if err != nil {
-			return err
-		}
-		for _, m := range s.members {
-			m.domain = cmp.Or(domains[m.Name], m.Name)
-		}
+	if err := s.observeDomains(ctx, g); err != nil {
+		return err
 	}
 	later, err := labels.Parse(fmt.Sprintf("%s>%d", stepLabel, s.step))
 	if err != nil {
@@ -272,6 +266,17 @@ func (s *State) observeBatch(ctx context.Context, g Group) error {
 		s.refusal = cmp.Or(s.refusal, refusal)
 	}
 	return nil
+}
+
+func (s *State) observeDomains(ctx context.Context, g Group) error {
+	if g.Domains == nil {
+		return nil
+	}
+	domains, err := g.Domains(ctx)
+	for _, m := range s.members {
+		m.domain = cmp.Or(domains[m.Name], m.Name)
+	}
+	return err
 }
 
 func unanswered(what string, err error) *kit.Wait {

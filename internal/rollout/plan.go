@@ -257,10 +257,7 @@ func (s State) inService() bool {
 
 // batches returns one batch per failure domain, of a single daemon until a canary is back.
 func (s State) batches(list []*member) [][]*member {
-	limit := 1
-	if s.proven() {
-		limit = s.limit
-	}
+	limit := s.batchLimit()
 	var out [][]*member
 	index := map[string]int{}
 	for _, m := range list {
@@ -271,6 +268,13 @@ func (s State) batches(list []*member) [][]*member {
 		}
 	}
 	return out
+}
+
+func (s State) batchLimit() int {
+	if s.proven() {
+		return s.limit
+	}
+	return 1
 }
 
 func restart(batch []*member) decision {

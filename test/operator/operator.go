@@ -124,10 +124,13 @@ type Parts struct {
 }
 
 // Controllers returns the operator's Ceph controllers.
-func (p Parts) Controllers(env kit.Env) []kit.Definition {
+func (p Parts) Controllers(env kit.Env) []kit.Definition { return controller.Ceph(p.Deps(env)) }
+
+// Deps returns what those controllers are built from.
+func (p Parts) Deps(env kit.Env) controller.Deps {
 	r := p.Access
 	r.Cache, r.Operator, r.Settings = env.Client, p.Operator, p.Settings
-	return controller.Ceph(controller.Deps{Env: env, Access: r, Random: p.Random, Peers: noPeers})
+	return controller.Deps{Env: env, Access: r, Random: p.Random, Peers: noPeers}
 }
 
 // noPeers is a peer dialer that panics: these tests have no mirrored pool.

@@ -94,6 +94,9 @@ func (o *Opener) clientFor(key kit.Key, p policy) *httpClient {
 	if o.Transport == nil {
 		h.client.Transport = p.transport()
 	}
+	if o.Wrap != nil {
+		h.client.Transport = o.Wrap(h.client.Transport)
+	}
 	if o.clients == nil {
 		o.clients = map[kit.Key]*httpClient{}
 	}

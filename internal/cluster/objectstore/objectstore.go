@@ -139,6 +139,8 @@ type Opener struct {
 	Cache, Live client.Reader
 	// Transport replaces the network if it is set.
 	Transport http.RoundTripper
+	// Wrap, if set, wraps the transport of every store.
+	Wrap func(http.RoundTripper) http.RoundTripper
 
 	mu      sync.Mutex
 	clients map[kit.Key]*httpClient

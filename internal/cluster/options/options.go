@@ -252,6 +252,21 @@ func (s Apply) String() string {
 	return strings.Join(parts, ", ")
 }
 
+// Steps lists the commands for a dry run.
+func (s Apply) Steps() (steps kit.Each) {
+	for _, x := range s.Set {
+		value := ceph.Redacted
+		if !x.Value.FromSecret {
+			value = x.Value.Text.Reveal()
+		}
+		steps = append(steps, cephconfig.Set(x.Option.Who, x.Option.Name, value, false))
+	}
+	for _, x := range s.Remove {
+		steps = append(steps, cephconfig.Remove(x.Option.Who, x.Option.Name))
+	}
+	return steps
+}
+
 // Kind is the metric label.
 func (Apply) Kind() string { return "config" }
 

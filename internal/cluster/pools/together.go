@@ -46,6 +46,14 @@ type together [][]ceph.Change
 // String implements kit.Action.
 func (t together) String() string { return fmt.Sprintf("configuring %d pools", len(t)) }
 
+// Steps lists the changes for a dry run.
+func (t together) Steps() (steps kit.Each) {
+	for _, c := range slices.Concat(t...) {
+		steps = append(steps, c)
+	}
+	return steps
+}
+
 // Do returns the error of the first sequence that has one.
 func (t together) Do(ctx context.Context, c ceph.Commander) error {
 	var wg sync.WaitGroup
