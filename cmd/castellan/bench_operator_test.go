@@ -32,7 +32,7 @@ func runBenchOperator(dir string) error {
 	ctx := context.Background()
 	p, err := newProcess(ctx, flags{
 		kubeconfig: filepath.Join(dir, "kubeconfig"), namespace: benchNamespace, controllers: "all", health: "0",
-		metrics: metricsOptions{address: "0"}, log: os.Stderr,
+		metrics: metricsOptions{address: "0"}, log: os.Stderr, pluginSocket: filepath.Join(dir, "plugin"),
 	})
 	if err != nil {
 		return err
@@ -54,6 +54,7 @@ func runBenchOperator(dir string) error {
 	if err := serveRPC(filepath.Join(dir, "probe"), probe); err != nil {
 		return err
 	}
+	p.servePlugin(ctx)
 	return p.manage(ctx)
 }
 

@@ -71,6 +71,7 @@ func BenchmarkScale(b *testing.B) {
 		},
 		"idle":    func() { time.Sleep(time.Minute - quietPeriod) },
 		"restart": func() {}, // see measure
+		"plugin":  r.plugin,
 		"roll": func() {
 			r.patch(`{"spec":{"resources":{"osd":{"requests":{"cpu":"123m"}}}}}`)
 			r.awaitReady(nodes * osdsPerNode)

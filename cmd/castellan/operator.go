@@ -11,6 +11,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -41,6 +42,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/plugin/preview/dryrun"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
@@ -113,6 +115,8 @@ type process struct {
 	pool     *conn.Pool
 	dial     access.Dial
 	lease    *lease
+	// planner belongs to the current manager.
+	planner atomic.Pointer[dryrun.Planner]
 }
 
 func newProcess(ctx context.Context, f flags) (*process, error) {
@@ -223,6 +227,7 @@ func (p *process) manage(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	defer p.planner.Store(nil)
 	if err := p.setupManager(ctx, mgr, got, func(data map[string]string) {
 		if p.scopeChanged(ctx, got, scopeOf(p.operator.Namespace, data, os.Getenv)) {
 			cancel(errScope)
@@ -359,6 +364,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 	if list, err = p.unlessConflict(ctx, s, list, func() { restart(errConflict) }); err != nil {
 		return err
 	}
+	p.planner.Store(newPlanner(deps, names(list)))
 	if err := register(ctx, mgr, env, set, list, missing); err != nil {
 		return err
 	}

@@ -90,12 +90,7 @@ func (s *operatorSettings) parsed(cm *corev1.ConfigMap) settings.Settings {
 	if s.memo != nil && s.memo.version == version {
 		return s.memo.value
 	}
-	env := map[string]string{}
-	for _, pair := range os.Environ() {
-		name, value, _ := strings.Cut(pair, "=")
-		env[name] = value
-	}
-	value, problems := settings.Parse(settings.Merge(data, env))
+	value, problems := settings.Parse(settings.Merge(data, environment()))
 	if s.memo == nil || !reflect.DeepEqual(problems, s.memo.problems) {
 		for _, p := range problems {
 			s.log.Info("a setting has no effect", "configMap", s.key.String(), "key", p.Key, "why", p.Message)
@@ -103,6 +98,15 @@ func (s *operatorSettings) parsed(cm *corev1.ConfigMap) settings.Settings {
 	}
 	s.memo = &settingsMemo{version, value, problems}
 	return value
+}
+
+func environment() map[string]string {
+	env := map[string]string{}
+	for _, pair := range os.Environ() {
+		name, value, _ := strings.Cut(pair, "=")
+		env[name] = value
+	}
+	return env
 }
 
 // OnChange watches the ConfigMap. At startup and on every change, it updates the log level and

@@ -79,6 +79,7 @@ func root() *cobra.Command {
 	f.StringVar(&c.cluster, "ceph-cluster", "", "name of the CephCluster, if the namespace has several")
 	f.StringVar(&c.operatorNamespace, "operator-namespace", "", "namespace of the operator (default: detect it)")
 	cmd.AddCommand(toolCmds(c)...)
+	cmd.AddCommand(whyCmd(c), planCmd(c), healthCmd(c), bundleCmd(c))
 	cmd.AddCommand(statusCmd(c), osdCmd(c), nodeCmd(c), csiCmd(c), migrateCmd(c), drCmd(c))
 	rejectUnknown(cmd)
 	return cmd
@@ -160,12 +161,13 @@ func (c *connection) runE(do run) func(*cobra.Command, []string) error {
 }
 
 func statusCmd(c *connection) *cobra.Command {
-	return &cobra.Command{
+	var format plugin.Format
+	return withOutput(&format, &cobra.Command{
 		Use: "status", Short: "Show cluster health, blockers, OSD replacements and why disks are unused", Args: cobra.NoArgs,
 		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) error {
-			return p.Status(ctx, w)
+			return p.Status(ctx, w, format)
 		}),
-	}
+	})
 }
 
 func csiCmd(c *connection) *cobra.Command {

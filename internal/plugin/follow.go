@@ -158,7 +158,7 @@ func (s *screen) show(v Progress) error {
 	if err := clearLine(s.out); err != nil {
 		return err
 	}
-	_, err := fmt.Fprint(s.out, oneLine(text))
+	_, err := fmt.Fprint(s.out, OneLine(text))
 	return err
 }
 

@@ -279,7 +279,7 @@ func (p *Plugin) Replacements(ctx context.Context, w Target, format string) erro
 }
 
 // Status prints a cluster's health, its blockers, and why disks are unused.
-func (p *Plugin) Status(ctx context.Context, w Target) error {
+func (p *Plugin) Status(ctx context.Context, w Target, format Format) error {
 	c, err := p.Cluster(ctx, w)
 	if err != nil {
 		return err
@@ -305,7 +305,8 @@ func (p *Plugin) Status(ctx context.Context, w Target) error {
 		v.Problems = append(v.Problems, "listing CSI drivers: "+err.Error())
 	}
 	v.Drivers = drivers.Items
-	return RenderStatus(p.Out, v, p.Now())
+	c.ManagedFields = nil
+	return format.Print(p.Out, v, func(out io.Writer) error { return RenderStatus(out, v, p.Now()) })
 }
 
 // nodeOf returns a report's node name. It prefers the status, available if the node has an OSD,

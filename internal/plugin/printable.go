@@ -36,8 +36,8 @@ func clearLine(w io.Writer) error {
 	return err
 }
 
-// oneLine keeps a value from forging a row or column of its own.
-func oneLine(s string) string {
+// OneLine keeps a value from forging a row or column of its own.
+func OneLine(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsSpace(r) {
 			return ' '

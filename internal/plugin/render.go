@@ -20,17 +20,17 @@ import (
 
 // View holds the data that the status command prints.
 type View struct {
-	Cluster *cephv1.CephCluster
-	Nodes   []NodeDevices
-	Drivers []csiv1.Driver
+	Cluster *cephv1.CephCluster `json:"cluster"`
+	Nodes   []NodeDevices       `json:"nodes"`
+	Drivers []csiv1.Driver      `json:"drivers"`
 	// Problems are read errors.
-	Problems []string
+	Problems []string `json:"problems,omitempty"`
 }
 
 // NodeDevices lists the disks that a node has reported.
 type NodeDevices struct {
-	Node    string
-	Devices []wire.Device
+	Node    string        `json:"node"`
+	Devices []wire.Device `json:"devices"`
 }
 
 // table writes rows with aligned columns.
@@ -44,7 +44,7 @@ func newTable(out io.Writer) *table { return &table{w: tabwriter.NewWriter(out, 
 func (t *table) row(cells ...string) {
 	cells = slices.Clone(cells)
 	for i := range cells {
-		cells[i] = oneLine(cells[i])
+		cells[i] = OneLine(cells[i])
 	}
 	if t.err == nil {
 		_, t.err = fmt.Fprintln(t.w, strings.TrimRight(strings.Join(cells, "\t"), "\t"))
@@ -127,7 +127,7 @@ func renderCluster(out io.Writer, c *cephv1.CephCluster, now time.Time) error {
 			t.row("", code+": "+h.Details[code].Message)
 		}
 		if cap := h.Capacity; cap.TotalBytes > 0 {
-			t.row("Capacity", fmt.Sprintf("%s of %s used, %s free", size(cap.UsedBytes), size(cap.TotalBytes), size(cap.AvailableBytes)))
+			t.row("Capacity", fmt.Sprintf("%s of %s used, %s free", Size(cap.UsedBytes), Size(cap.TotalBytes), Size(cap.AvailableBytes)))
 		}
 	}
 	if s.CephVersion != nil {
@@ -205,7 +205,7 @@ func deviceRows(nodes []NodeDevices) [][]string {
 			if d.Use {
 				used = "yes"
 			}
-			rows = append(rows, []string{n.Node, d.Path, size(d.Size), dash(string(d.Type)), used, string(d.Reason), d.Message})
+			rows = append(rows, []string{n.Node, d.Path, Size(d.Size), dash(string(d.Type)), used, string(d.Reason), d.Message})
 		}
 	}
 	return rows
@@ -237,8 +237,8 @@ func age(now, t time.Time) string { return duration.HumanDuration(now.Sub(t)) }
 
 func dash(s string) string { return cmp.Or(s, "-") }
 
-// size formats bytes in binary units.
-func size(b uint64) string {
+// Size formats bytes in binary units.
+func Size(b uint64) string {
 	if b == 0 {
 		return "-"
 	}

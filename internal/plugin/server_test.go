@@ -317,7 +317,7 @@ func TestStatus(t *testing.T) {
 		Data:       map[string]string{"devices": string(devices)},
 	})
 	w.report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementDraining, Progress: "1%"})
-	if err := w.plugin.Status(t.Context(), w.where()); err != nil {
+	if err := w.plugin.Status(t.Context(), w.where(), ""); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{w.ns + "/rook-ceph", "is the operator running?", "osd.5", "Draining", "worker-1", "/dev/sdb", "1 TiB", "HasData", "it has an ext4 file system"} {

@@ -47,6 +47,8 @@ type CephResult struct {
 type Server struct {
 	// Ceph returns the connection to the cluster in a namespace.
 	Ceph func(ctx context.Context, namespace string) (ceph.Commander, error)
+	// Preview plans as if the API server held the given objects, and changes nothing.
+	Preview func(ctx context.Context, objects []json.RawMessage) (Preview, error)
 }
 
 // Listen serves a socket, which only this user may open, until ctx is done. It does not block.

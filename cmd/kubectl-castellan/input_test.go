@@ -1,0 +1,24 @@
+package main
+
+import (
+	"io"
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestBadInputIsOneLine(t *testing.T) {
+	for line, want := range map[string]string{
+		"staus": "unknown command", "osd repalce 1": "unknown command", "why": "arg(s)", "why service/x": "cannot explain", "health -o xml": "expected text, json or yaml",
+		"plan": "filename", "plan -f absent.yaml": "absent.yaml", "plan -f -": "document 1 needs", "plan -f " + os.DevNull: "no object", "support-bundle --tail=-1": "negative",
+		"-n mine ceph -n client.admin -s": "in namespace mine: ", // the flags after ceph are not the plugin's
+	} {
+		cmd := root()
+		cmd.SetIn(strings.NewReader("a: b"))
+		cmd.SetOut(io.Discard)
+		cmd.SetArgs(strings.Fields("--server http://127.0.0.1:1 --kubeconfig " + os.DevNull + " " + line))
+		if err := cmd.ExecuteContext(t.Context()); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+}

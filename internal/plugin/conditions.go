@@ -1,0 +1,63 @@
+package plugin
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// IsOwnGroup reports whether the operator reconciles the kinds of an API group.
+func IsOwnGroup(group string) bool {
+	return group == "ceph.rook.io" || group == "csi.ceph.io" || group == "objectbucket.io"
+}
+
+// OwnKinds returns the scheme's kinds that the operator reconciles, sorted by name.
+func OwnKinds(s *runtime.Scheme) (kinds []schema.GroupVersionKind) {
+	for gvk := range s.AllKnownTypes() {
+		if IsOwnGroup(gvk.Group) && s.Recognizes(gvk.GroupVersion().WithKind(gvk.Kind+"List")) {
+			kinds = append(kinds, gvk)
+		}
+	}
+	slices.SortFunc(kinds, func(a, b schema.GroupVersionKind) int { return strings.Compare(a.Kind, b.Kind) })
+	return kinds
+}
+
+// Conditions returns status.conditions of any kind.
+func Conditions(obj client.Object) []metav1.Condition {
+	var view struct {
+		Status struct{ Conditions []metav1.Condition }
+	}
+	if data, err := json.Marshal(obj); err != nil || json.Unmarshal(data, &view) != nil {
+		return nil
+	}
+	return view.Status.Conditions
+}
+
+// IsProblem reports whether a condition with this status needs attention or is unfinished.
+func IsProblem(condition string, status metav1.ConditionStatus) bool {
+	switch condition {
+	case "Degraded", "DeletionIsBlocked", "OperatorConflict", "MgrUnschedulable", "MonListDeleted", "IdentityDeleted",
+		"PlacementPending", "RedundancyReduced", "AutoscalerBlocked", "PoolSettingsIgnored", "Warning", "StretchDegraded", "Suspicious":
+		return status == metav1.ConditionTrue
+	case "Progressing", "CSIDriversInstalled", "Deleting", "Connecting", "PoolDeletionIsBlocked", "RadosNamespaceDeletionIsBlocked":
+		return false
+	}
+	return status == metav1.ConditionFalse
+}
+
+// NodePressure names the resources that a node is short of, or returns "".
+func NodePressure(n *corev1.Node) string {
+	var found []string
+	for _, c := range n.Status.Conditions {
+		if c.Status == corev1.ConditionTrue && (strings.HasSuffix(string(c.Type), "Pressure") || c.Type == corev1.NodeNetworkUnavailable) {
+			found = append(found, string(c.Type))
+		}
+	}
+	return strings.Join(found, ", ")
+}

@@ -1,0 +1,97 @@
+package dryrun
+
+import (
+	"context"
+	"path"
+	"slices"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/node/choice"
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
+)
+
+// disks applies the node's own selection to its latest device report.
+func (c *reconciliation) disks(ctx context.Context) error {
+	if len(c.scans) == 0 {
+		return nil
+	}
+	maps, err := reports.StatusMaps(ctx, c.deps.Env.Client, c.key.Namespace)
+	if err != nil {
+		return err
+	}
+	wipe, before := c.primary.(*cephv1.CephCluster).Spec.CleanupPolicy.WipeDevicesFromOtherClusters, len(c.out.Disks)
+	var nodes []string
+	for _, req := range c.scans {
+		nodes = append(nodes, req.Node)
+		var report []wire.Device
+		if cm := maps[req.ConfigMap]; cm != nil {
+			if report, err = reports.Devices(cm); err != nil {
+				return err
+			}
+		}
+		disks, err := formatted(req, report, wipe)
+		if err != nil {
+			return err
+		}
+		c.out.Disks = append(c.out.Disks, disks...)
+		if req.Selection.PathFilter != "" {
+			note(&c.out.Unforeseen, "devicePathFilter may match more disks: the device report has only some of their links")
+		}
+	}
+	if len(c.out.Disks) > before {
+		c.out.DataMoves = append(c.out.DataMoves, remote.DataMove{Pool: "*", Cause: "rebalancing onto new OSDs"})
+	}
+	note(&c.out.Unforeseen, "a new device scan of %s also formats the selected disks that were attached, wiped or left blank since the last one", kit.Few(nodes))
+	return nil
+}
+
+// formatted returns the devices that a request may format. A report does not say whether an unselected
+// device is blank, so each is taken to be.
+func formatted(req wire.Provision, report []wire.Device, wipe bool) (disks []remote.Disk, _ error) {
+	if len(report) == 0 {
+		use := "not scanned yet: every selected disk that is blank"
+		if wipe {
+			use += " or HOLDS ANOTHER CLUSTER'S OSD"
+		}
+		return []remote.Disk{{Node: req.Node, Device: "*", Use: use}}, nil
+	}
+	selection, err := choice.Compile(req.Selection)
+	if err != nil {
+		return nil, err
+	}
+	report = slices.DeleteFunc(report, func(d wire.Device) bool { return d.Reason == wire.NoSuchDevice || d.Reason == wire.NamedTwice })
+	devices := make([]device.Device, len(report))
+	for i, d := range report {
+		devices[i] = device.Device{Name: path.Base(d.Path), Path: d.Path, Type: d.Type, Size: d.Size, HasNode: true, Inventory: &device.Inventory{Available: true}}
+		if d.ByID != "" {
+			devices[i].Links = append(devices[i].Links, d.ByID)
+		}
+		if d.Slot != "" {
+			devices[i].Links = append(devices[i].Links, "/dev/disk/by-path/"+d.Slot)
+		}
+	}
+	for i, v := range choice.Choose(devices, selection, choice.Facts{AllowLoop: req.AllowLoop, Reserved: req.Reserved}) {
+		if v.Reason == wire.NoSuchDevice {
+			disks = append(disks, remote.Disk{Node: req.Node, Device: v.Ref, Use: "OSD, if it exists and is blank: the last scan has no device of this name"})
+		}
+		// NoMetadata may only mean that the report lacks the link by which that device is named.
+		use := map[wire.DeviceReason]string{wire.Selected: "OSD", wire.NoMetadata: "OSD (needs its metadata device)", wire.MetadataOnly: "metadata device"}[v.Reason]
+		if use == "" {
+			continue
+		}
+		switch was := report[i].Reason; {
+		case was == wire.ForeignOSD && wipe:
+			use += ", after WIPING ANOTHER CLUSTER'S OSD"
+		case slices.Contains([]wire.DeviceReason{wire.NotSelected, wire.MustBeNamed, wire.NoMetadata, wire.MetadataOnly, wire.NotInspected}, was):
+			use += ", if it is blank"
+		default:
+			continue
+		}
+		disks = append(disks, remote.Disk{Node: req.Node, Device: v.Device.Path, Serial: report[i].Serial, Bytes: v.Device.Size, Use: use})
+	}
+	return disks, nil
+}

@@ -1,0 +1,255 @@
+// Package dryrun is the operator's side of "kubectl castellan plan". It runs new instances of the real
+// controllers on the operator's cache, with edited objects laid over it.
+//
+// Two things keep it from changing anything. kit's Explain executes no effect. And the controllers get
+// clients that cannot write: API writes are dry runs, and the connections to Ceph, its peers and object
+// stores pass on only reads.
+package dryrun
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/settings"
+)
+
+const (
+	timeout = time.Minute
+	workers = 8
+)
+
+// Planner previews edits.
+type Planner struct {
+	// Deps are those of the running controllers, and Controllers builds the same set again.
+	Deps        controller.Deps
+	Controllers func(controller.Deps) []kit.Definition
+	// Environment is the operator's, which supplies defaults for its settings.
+	Environment map[string]string
+
+	// busy admits one preview at a time, because each builds every Deployment of a cluster.
+	busy sync.Mutex
+}
+
+// run is one preview.
+type run struct {
+	deps  controller.Deps
+	edits edits
+	out   remote.Preview
+}
+
+// Preview implements remote.Server.Preview.
+func (p *Planner) Preview(ctx context.Context, objects []json.RawMessage) (_ remote.Preview, err error) {
+	defer recovered(&err)
+	p.busy.Lock()
+	defer p.busy.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	r := &run{}
+	r.deps = p.guarded(ctx, &r.edits)
+	decoder := serializer.NewCodecFactory(p.Deps.Env.Client.Scheme()).UniversalDeserializer()
+	for _, raw := range objects {
+		obj, _, err := decoder.Decode(raw, nil, nil)
+		if err != nil {
+			return r.out, errors.New("the operator cannot decode an object; use the plugin of its version") // the cause may quote a Secret
+		}
+		if err := r.add(ctx, obj.(client.Object), p.Environment); err != nil {
+			return r.out, err
+		}
+	}
+	var all []*reconciliation
+	for _, def := range p.Controllers(r.deps) {
+		keys, err := r.affected(ctx, def)
+		if err != nil {
+			return r.out, fmt.Errorf("listing the objects of controller %s: %w", def.Options.Name, err)
+		}
+		for _, key := range keys {
+			all = append(all, &reconciliation{run: r, def: def, key: key})
+		}
+	}
+	var group errgroup.Group
+	group.SetLimit(workers)
+	for _, c := range all {
+		group.Go(func() error { return c.explain(ctx) })
+	}
+	if err := group.Wait(); err != nil {
+		return r.out, err
+	}
+	for _, c := range all {
+		if err := c.describe(ctx); err != nil {
+			note(&r.out.Failed, "%s: %v", c.owner(), err)
+		}
+	}
+	for _, obj := range r.edits.objects {
+		if !isConfiguration(obj) && !slices.ContainsFunc(all, func(c *reconciliation) bool { return c.owner() == kit.Name(obj) && c.effects != nil }) {
+			note(&r.out.Unforeseen, "%s is not reconciled by itself: it is labeled do-not-reconcile, or no controller runs for its kind", kit.Name(obj))
+		}
+	}
+	return r.out, nil
+}
+
+// recovered keeps a defect in a preview from ending the operator.
+func recovered(err *error) {
+	if v := recover(); v != nil {
+		*err = fmt.Errorf("internal error: %v", v)
+	}
+}
+
+// note adds a line to a list unless it is there.
+func note(list *[]string, format string, args ...any) {
+	if line := fmt.Sprintf(format, args...); !slices.Contains(*list, line) {
+		*list = append(*list, line)
+	}
+}
+
+// guarded returns dependencies that see the edits and cannot write. Connections to peers end with ctx.
+func (p *Planner) guarded(ctx context.Context, e *edits) controller.Deps {
+	d, env, dry := p.Deps, p.Deps.Env, client.NewDryRunClient(p.Deps.Env.Client)
+	d.Env = kit.Env{Client: overlay{dry, env.Client, e}, Live: overlay{dry, env.Live, e}, Served: env.Served, Clock: env.Clock}
+	d.Access.Cache, d.Access.Live = d.Env.Client, d.Env.Live
+	var clusters sync.Map
+	d.Access.Dial = func(namespace string, _ conn.Config) ceph.Commander {
+		// The given config may come from an edit, and would replace the operator's own connection.
+		open, _ := clusters.LoadOrStore(namespace, sync.OnceValue(func() ceph.Commander {
+			c, err := p.Deps.Access.ChangingProviders().Ceph(ctx, namespace, "connecting")
+			if err != nil {
+				return ceph.Func(func(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) {
+					return ceph.Reply{}, &ceph.UnreachableError{Err: err}
+				})
+			}
+			return readOnly(c)
+		}))
+		return open.(func() ceph.Commander)()
+	}
+	d.Peers = func(cfg conn.Config) (ceph.Commander, func()) {
+		c, done := p.Deps.Peers(cfg)
+		done = sync.OnceFunc(done)
+		context.AfterFunc(ctx, done)
+		return readOnly(c), done
+	}
+	d.WrapGateways = func(next http.RoundTripper) http.RoundTripper { return readOnlyHTTP{next} }
+	return d
+}
+
+// add records an edited object, and what its planners will not show.
+func (r *run) add(ctx context.Context, obj client.Object, environment map[string]string) error {
+	if namespace := child.ClusterNamespace(obj); obj.GetObjectKind().GroupVersionKind().Group == cephv1.SchemeGroupVersion.Group {
+		if len(r.deps.Namespaces) > 0 && !slices.Contains(r.deps.Namespaces, namespace) {
+			return fmt.Errorf("%s: the operator does not watch namespace %s", kit.Name(obj), namespace)
+		}
+		cluster, err := r.deps.Access.ReadingProviders().OpenFor(ctx, namespace)
+		if err == nil && cluster.HasMons() {
+			_, err = cluster.Ceph.Mon(ctx, ceph.Query("fsid").WithTimeout(plugin.QuorumTimeout))
+		}
+		if err != nil {
+			return fmt.Errorf("cannot plan without Ceph's current state (see kubectl castellan -n %s why cluster): %w", namespace, err)
+		}
+	}
+	if obj.GetResourceVersion() == "" && !isConfiguration(obj) {
+		note(&r.out.Unforeseen, "%s is new: only the first step of its creation is shown", kit.Name(obj))
+	}
+	switch obj := obj.(type) {
+	case *cephv1.CephCluster:
+		r.assumeImage(obj)
+		if obj.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
+			note(&r.out.Warnings, "%s: spec.cleanupPolicy.confirmation is set: reconciliation stops, and deleting it DESTROYS ALL DATA", kit.Name(obj))
+		}
+		if obj.Spec.Storage.Migration.Confirmation != "" {
+			note(&r.out.Unforeseen, "spec.storage.migration is confirmed: every OSD that differs from the spec is drained and reformatted in turn; only the next step is shown")
+		}
+	case *corev1.ConfigMap:
+		if obj.Name == podspec.ConfigOverride {
+			note(&r.out.Unforeseen, "daemons read %s when they next start; its effect on them is not shown", kit.Name(obj))
+		}
+		if obj.Name == settings.ConfigMap && obj.Namespace == r.deps.Access.Operator.Namespace {
+			value, problems := settings.Parse(settings.Merge(obj.Data, environment))
+			r.deps.Access.Settings = func(context.Context) (settings.Settings, error) { return value, nil }
+			for _, p := range problems {
+				note(&r.out.Warnings, "%s: %s: %s", kit.Name(obj), p.Key, p.Message)
+			}
+		}
+	}
+	r.edits.put(obj)
+	return nil
+}
+
+var versionInTag = regexp.MustCompile(`:v(\d+\.\d+\.\d+)[^/]*$`)
+
+// assumeImage accepts a new Ceph image, as the operator would after running it in a Job.
+func (r *run) assumeImage(cl *cephv1.CephCluster) {
+	accepted, image := cl.Status.CephVersion, pods.DesiredImage(cl)
+	if accepted == nil || accepted.Image == image {
+		return
+	}
+	if m := versionInTag.FindStringSubmatch(image); m != nil {
+		from, _ := release.ParseLabel(accepted.Version)
+		to, _ := release.ParseLabel(m[1] + "-0")
+		if verdict := release.Change(from, to, cl.Spec.CephVersion.AllowUnsupported); !verdict.OK() {
+			note(&r.out.Refused, "%s: spec.cephVersion.image, judging by its tag: %s", kit.Name(cl), verdict.Refusal)
+			return
+		}
+		accepted.Version = to.Label()
+	}
+	accepted.Image = image
+	note(&r.out.Unforeseen, "image %s has not been run: it is assumed to exist and to hold Ceph %s. Crash collectors and exporters restart too", image, accepted.Version)
+}
+
+func isConfiguration(obj client.Object) bool {
+	return slices.Contains([]string{"ConfigMap", "Secret", "StorageClass"}, kit.KindOf(obj))
+}
+
+// affected returns the keys of a controller whose plans the edits may change.
+func (r *run) affected(ctx context.Context, def kit.Definition) (keys []kit.Key, _ error) {
+	cache, primary := r.deps.Env.Client, kit.KindOf(def.Primary)
+	// There may be thousands of these, each with requests to a gateway.
+	tenant := slices.Contains([]string{"CephObjectStoreUser", "CephObjectStoreAccount", "CephBucketTopic", "ObjectBucketClaim"}, primary)
+	for _, obj := range r.edits.objects {
+		kind := kit.KindOf(obj)
+		if tenant && (kind == "CephCluster" || kind == "CephObjectStore") {
+			continue
+		}
+		if kind == primary && !isConfiguration(obj) && (!def.Keyed || tenant) {
+			keys = append(keys, client.ObjectKeyFromObject(obj))
+		}
+		for _, w := range def.Options.Watches {
+			if kit.KindOf(w.Object) == kind {
+				keys = append(keys, w.Map(ctx, cache, obj)...)
+			}
+		}
+		// Users' Secrets and ConfigMaps are polled, so no watch says who reads them.
+		if kind == "Secret" || kind == "ConfigMap" && !tenant {
+			all, err := def.Keys(ctx, cache, cache.Scheme())
+			if err != nil {
+				return nil, err
+			}
+			keys = append(keys, slices.DeleteFunc(all, func(k kit.Key) bool {
+				return k.Namespace != obj.GetNamespace() && (kind == "Secret" || obj.GetNamespace() != r.deps.Access.Operator.Namespace)
+			})...)
+		}
+	}
+	slices.SortFunc(keys, func(a, b kit.Key) int { return strings.Compare(a.String(), b.String()) })
+	return slices.Compact(keys), nil
+}

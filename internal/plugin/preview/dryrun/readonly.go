@@ -1,0 +1,122 @@
+package dryrun
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
+)
+
+var errWrite = errors.New("refused in a dry run")
+
+// readOnlyCeph passes on only what is known to change nothing. It embeds nothing, so that a method
+// added to a connection is not passed on by accident.
+type readOnlyCeph struct {
+	commander ceph.Commander
+	backend   rgw.Backend
+}
+
+var _ interface {
+	rgw.Backend
+	ceph.Filesystems
+} = readOnlyCeph{}
+
+// readOnly guards a connection. Its shared reads never expire, so all planners see the same state.
+func readOnly(c ceph.Commander) ceph.Commander {
+	backend, ok := ceph.ObjectsOf(c).(rgw.Backend)
+	guard := readOnlyCeph{c, backend}
+	shared := ceph.NewSharing(guard)
+	if !ok {
+		shared = ceph.NewSharing(ceph.Func(guard.do))
+	}
+	now := time.Now()
+	shared.Now = func() time.Time { return now }
+	return shared
+}
+
+func (r readOnlyCeph) do(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+	if !cmd.ReadOnly {
+		return ceph.Reply{}, fmt.Errorf("ceph %s: %w", cmd.Prefix, errWrite)
+	}
+	return ceph.Do(ctx, r.commander, to, cmd)
+}
+
+func (r readOnlyCeph) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+	return r.do(ctx, ceph.ToMon, cmd)
+}
+
+func (r readOnlyCeph) Mgr(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+	return r.do(ctx, ceph.ToMgr, cmd)
+}
+
+func (r readOnlyCeph) Tell(ctx context.Context, daemon string, cmd ceph.Command) (ceph.Reply, error) {
+	return r.do(ctx, ceph.Target(daemon), cmd)
+}
+
+func (r readOnlyCeph) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
+	verb, _, _ := strings.Cut(call.String(), " -")
+	if !slices.Contains([]string{
+		"rbd status", "rbd snap list", "radosgw-admin realm get", "radosgw-admin period get",
+		"radosgw-admin zonegroup get", "radosgw-admin zone get", "radosgw-admin user info",
+	}, verb) {
+		return tool.Output{}, fmt.Errorf("%s: %w", verb, errWrite)
+	}
+	return r.backend.Run(ctx, call)
+}
+
+func (r readOnlyCeph) Mount(ctx context.Context, name string, read func(ceph.Tree) error) error {
+	return ceph.FilesystemsOf(r.commander).Mount(ctx, name, read)
+}
+
+func (r readOnlyCeph) ReadObject(ctx context.Context, at ceph.Object, limit int) ([]byte, error) {
+	return r.backend.ReadObject(ctx, at, limit)
+}
+
+func (r readOnlyCeph) Omap(ctx context.Context, at ceph.Object) (map[string][]byte, error) {
+	return r.backend.Omap(ctx, at)
+}
+
+func (r readOnlyCeph) ListObjects(ctx context.Context, pool string, limit int, skip func(string) bool) ([]ceph.Object, error) {
+	return r.backend.ListObjects(ctx, pool, limit, skip)
+}
+
+func (r readOnlyCeph) ListNamespace(ctx context.Context, pool, namespace string, limit int, skip func(string) bool) ([]ceph.Object, error) {
+	return r.backend.ListNamespace(ctx, pool, namespace, limit, skip)
+}
+
+func (readOnlyCeph) WriteObject(context.Context, ceph.Object, []byte) error        { return errWrite }
+func (readOnlyCeph) RemoveObject(context.Context, ceph.Object) error               { return errWrite }
+func (readOnlyCeph) SetOmap(context.Context, ceph.Object, map[string][]byte) error { return errWrite }
+func (readOnlyCeph) RemoveOmapKey(context.Context, ceph.Object, string, ceph.Rewrite) error {
+	return errWrite
+}
+
+// readOnlyHTTP guards the requests to object stores.
+type readOnlyHTTP struct{ next http.RoundTripper }
+
+func (r readOnlyHTTP) RoundTrip(req *http.Request) (*http.Response, error) {
+	if req.Method == http.MethodGet || req.Method == http.MethodHead {
+		return r.next.RoundTrip(req)
+	}
+	if req.Body != nil {
+		body, err := io.ReadAll(req.Body)
+		_ = req.Body.Close()
+		// The SNS API reads with POST.
+		if form, _ := url.ParseQuery(string(body)); err == nil && req.Method == http.MethodPost && slices.Contains([]string{"GetTopic", "GetTopicAttributes", "ListTopics"}, form.Get("Action")) {
+			req = req.Clone(req.Context())
+			req.Body = io.NopCloser(bytes.NewReader(body))
+			return r.next.RoundTrip(req)
+		}
+	}
+	return nil, errWrite
+}

@@ -1,0 +1,304 @@
+package why
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+const fullRemedy = "add disks or delete data; kubectl castellan -n %s ceph osd df shows the full OSDs"
+
+// tags is the application metadata of a pool.
+type tags = map[string]map[string]string
+
+// cephState is what one cluster says about itself.
+type cephState struct {
+	// failure, if set, explains why the other fields are empty. noQuorum means that Ceph itself is why.
+	failure  *Finding
+	noQuorum bool
+
+	status status.Status
+	pools  []pool.Detail
+	rules  []crush.Rule
+	tree   map[string]osd.Node
+	byID   map[int]osd.Node
+	pgs    func() ([]pg.PG, error)
+}
+
+func (q *inquiry) ceph(namespace string) *cephState {
+	if s, ok := q.memo["ceph "+namespace]; ok {
+		return s.(*cephState)
+	}
+	f := about("Ceph")
+	// Explaining a failure comes back here, and must not make that failure depend on itself.
+	s := &cephState{failure: about("Ceph").is(Unknown, "unreachable")}
+	q.memo["ceph "+namespace] = s
+	operator, err := q.Connect(q.ctx, namespace)
+	if err != nil {
+		s.failure = f.is(Unknown, "%v", err).needs(slices.Concat(q.down(namespace, "mon"), q.down(namespace, "osd"))...)
+		return s
+	}
+	q.close = append(q.close, operator.Close)
+	c := ceph.Func(func(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+		ctx, cancel := context.WithTimeout(ctx, plugin.QuorumTimeout+time.Second)
+		defer cancel()
+		return ceph.Do(ctx, operator.Ceph(namespace), to, cmd.WithTimeout(plugin.QuorumTimeout))
+	})
+	s.status, err = status.New(c).Status(q.ctx)
+	if s.noQuorum = ceph.Unreachable(err); s.noQuorum {
+		s.failure = f.is(Problem, "the mons do not answer: %v", err).do("check the network to the mons, their clocks and their logs").needs(q.down(namespace, "mon")...)
+		if cl := q.cephCluster(namespace); cl != nil && len(f.DependsOn) == 0 && cl.Status.Phase != cephv1.ConditionReady {
+			f.Message += "; the CephCluster reports: " + cl.Status.Message
+		}
+		return s
+	}
+	if err == nil {
+		err = s.read(q.ctx, c)
+	}
+	if s.failure = nil; err != nil {
+		s.failure = f.is(Unknown, "%v", err)
+	}
+	return s
+}
+
+func (s *cephState) read(ctx context.Context, c ceph.Commander) (err error) {
+	if s.pools, err = pool.New(c).List(ctx); err != nil {
+		return err
+	}
+	if s.rules, err = crush.New(c).Rules(ctx); err != nil {
+		return err
+	}
+	tree, err := osd.New(c).Tree(ctx)
+	s.tree, s.byID = map[string]osd.Node{}, map[int]osd.Node{}
+	for _, n := range slices.Concat(tree.Nodes, tree.Stray) {
+		s.tree[n.Name], s.byID[n.ID] = n, n
+	}
+	s.pgs = sync.OnceValues(func() ([]pg.PG, error) {
+		if s.status.PGMap.AllClean() {
+			return nil, nil // the list is large
+		}
+		return pg.New(c).Dump(ctx)
+	})
+	return err
+}
+
+// osdsOf returns the IDs of the OSDs that a pool's rule can choose.
+func (s *cephState) osdsOf(p pool.Detail) map[string]bool {
+	ids := map[string]bool{}
+	var walk func(n osd.Node, class string)
+	walk = func(n osd.Node, class string) {
+		if n.Type == "osd" && (class == "" || n.DeviceClass == class) {
+			ids[strconv.Itoa(n.ID)] = true
+		}
+		for _, child := range n.Children {
+			walk(s.byID[child], class)
+		}
+	}
+	for _, rule := range s.rules {
+		for _, step := range rule.Steps {
+			if root, class, _ := strings.Cut(step.ItemName, "~"); rule.ID == p.CrushRule && step.Op == "take" {
+				walk(s.tree[root], class)
+			}
+		}
+	}
+	return ids
+}
+
+// outage lists the daemons of one type that are down, by ID. unread holds a failed read.
+type outage struct {
+	ids    []string
+	unread Finding
+}
+
+// outage asks both Kubernetes and Ceph: with too few peers left, Ceph takes 15 minutes to notice a dead OSD.
+func (q *inquiry) outage(namespace, kind string) outage {
+	return once(q, "outage "+namespace+"/"+kind, func() (o outage) {
+		var list appsv1.DeploymentList
+		q.list(&o.unread, &list, client.InNamespace(namespace), client.MatchingLabels{"app": "rook-ceph-" + kind})
+		for _, d := range list.Items {
+			id := d.Labels["ceph_daemon_id"]
+			if d.Name == "rook-ceph-"+kind+"-"+id && (d.Status.ReadyReplicas == 0 || q.downInCeph(namespace, kind, id) != "") {
+				o.ids = append(o.ids, id)
+			}
+		}
+		for _, n := range q.ceph(namespace).tree {
+			if kind == "osd" && n.Status == "down" {
+				o.ids = append(o.ids, strconv.Itoa(n.ID))
+			}
+		}
+		slices.Sort(o.ids)
+		o.ids = slices.Compact(o.ids)
+		return o
+	})
+}
+
+// down explains the daemons of a type that are down.
+func (q *inquiry) down(namespace, kind string) []*Finding {
+	o := q.outage(namespace, kind)
+	return append(follow(o.ids, func(id string) *Finding { return q.daemon(namespace, kind, id) }), o.unread.DependsOn...)
+}
+
+// downInCeph returns a daemon's state if Ceph is known to consider it out of service.
+func (q *inquiry) downInCeph(namespace, kind, id string) string {
+	switch c := q.ceph(namespace); {
+	case c.failure != nil:
+	case kind == "osd" && c.tree["osd."+id].Status != "up":
+		return cmp.Or(c.tree["osd."+id].Status, "not in the OSD map")
+	case kind == "mon" && !slices.Contains(c.status.QuorumNames, id):
+		return "out of quorum"
+	}
+	return ""
+}
+
+func (q *inquiry) daemon(namespace, kind, id string) *Finding {
+	name := "rook-ceph-" + kind + "-" + id
+	f, deployment, c := about(kind+"."+id), q.deployment(namespace, name), q.ceph(namespace)
+	if cl := q.cephCluster(namespace); kind == "osd" && cl != nil && cl.Status.CephStorage != nil {
+		for _, r := range cl.Status.CephStorage.Replacements {
+			if strconv.Itoa(r.ID) == id {
+				return f.is(Problem, "being replaced or removed: %s: %s", r.Phase, r.WaitingFor).do("kubectl castellan -n %s osd replace status", namespace)
+			}
+		}
+	}
+	node, inTree := c.tree[f.Subject]
+	switch state := q.downInCeph(namespace, kind, id); {
+	case deployment.absent && !inTree:
+		f.absent = true
+		return f.is(Problem, "does not exist in namespace %s", namespace)
+	case deployment.absent && state == "":
+		return f.is(OK, "up, and not run by the operator")
+	case deployment.absent:
+		return f.is(Problem, "%s, and it has no Deployment", state).do("check its host and its disk")
+	case state != "" || deployment.State == Problem:
+		f.is(Problem, "%s", cmp.Or(state, "not running")).do("check its network, and kubectl -n %s logs deployment/%s", namespace, name)
+	case c.noQuorum:
+		f.needs(c.failure)
+	case c.failure != nil:
+		f.is(Unknown, "%s", c.failure.Message)
+	case inTree && node.Reweight == 0:
+		f.is(Warning, "up but out, so it gets no data").do("kubectl castellan -n %s ceph osd in %s, unless that is intended", namespace, id)
+	}
+	return f.needs(deployment)
+}
+
+// mgr returns a problem if no mgr is active, or else nil.
+func (q *inquiry) mgr(namespace string) *Finding {
+	if c := q.ceph(namespace); c.failure != nil || c.status.MgrMap.Available {
+		return nil
+	}
+	return about("mgr").is(Problem, "none is active").do("kubectl -n %s logs -l app=rook-ceph-mgr", namespace).needs(q.down(namespace, "mgr")...)
+}
+
+// pools explains the matching pools that exist and have something to report.
+func (q *inquiry) pools(namespace string, match func(name string, t tags) bool) (findings []*Finding) {
+	if q.cephCluster(namespace) == nil {
+		return nil
+	}
+	c := q.ceph(namespace)
+	if c.failure != nil {
+		return []*Finding{c.failure}
+	}
+	for _, p := range c.pools {
+		if match(p.Name, p.Applications) {
+			findings = append(findings, q.pool(namespace, p.Name).unlessOK())
+		}
+	}
+	return findings
+}
+
+func (q *inquiry) pool(namespace, name string) *Finding {
+	f, c := about("pool "+name), q.ceph(namespace)
+	i := slices.IndexFunc(c.pools, func(p pool.Detail) bool { return p.Name == name })
+	switch {
+	case c.noQuorum:
+		return f.is(Problem, "unavailable").needs(q.cluster(namespace))
+	case c.failure != nil:
+		return f.is(Unknown, "not checked").needs(cmp.Or(q.blockPool(f, namespace, name), c.failure))
+	case i < 0:
+		var names []string
+		for _, p := range c.pools {
+			names = append(names, p.Name)
+		}
+		f.absent = true
+		return f.is(Problem, "does not exist; Ceph has %s", cmp.Or(kit.Few(names), "no pools")).
+			do("create the pool, for example as a CephBlockPool in namespace %s, or recreate the StorageClass with another pool", namespace).needs(q.blockPool(f, namespace, name))
+	}
+	switch flags := strings.Split(c.pools[i].FlagsNames, ","); {
+	case slices.Contains(flags, "full_quota"):
+		return f.is(Problem, "has reached its quota, so writes block").do("raise the quotas in the pool's spec")
+	case slices.Contains(flags, "full"):
+		return f.is(Problem, "has a full OSD, so writes block").do(fullRemedy, namespace)
+	case strings.Contains(c.status.Health.Checks["OSDMAP_FLAGS"].Summary.Message, "pause"):
+		return f.is(Problem, "all I/O is paused").do("kubectl castellan -n %s ceph osd unpause", namespace)
+	}
+	return q.placementGroups(f, namespace, c.pools[i])
+}
+
+// blockPool explains the CephBlockPool of a pool, or returns nil if there is none.
+func (q *inquiry) blockPool(f *Finding, namespace, name string) *Finding {
+	var list cephv1.CephBlockPoolList
+	q.list(f, &list, client.InNamespace(namespace))
+	for i := range list.Items {
+		if blocknames.Pool(&list.Items[i]) == name {
+			return q.resource("CephBlockPool", namespace, list.Items[i].Name)
+		}
+	}
+	return nil
+}
+
+func (q *inquiry) placementGroups(f *Finding, namespace string, p pool.Detail) *Finding {
+	c, o := q.ceph(namespace), q.outage(namespace, "osd")
+	osds := c.osdsOf(p)
+	down := slices.DeleteFunc(slices.Clone(o.ids), func(id string) bool { return !osds[id] })
+	f.needs(follow(down, func(id string) *Finding { return q.daemon(namespace, "osd", id) })...).needs(o.unread.DependsOn...)
+	if mgr := q.mgr(namespace); mgr != nil {
+		return f.is(Unknown, "only a mgr knows the state of its PGs").needs(mgr.tolerated())
+	}
+	pgs, err := c.pgs()
+	if err != nil {
+		return f.is(Unknown, "%v", err)
+	}
+	inactive, unclean, states, prefix := 0, 0, map[string]bool{}, fmt.Sprintf("%d.", p.ID)
+	for _, g := range pgs {
+		switch {
+		case !strings.HasPrefix(g.ID, prefix):
+		case !g.Has("active") || g.Has("stale") || g.Has("laggy"):
+			inactive++
+			states[g.State] = true
+		case !pg.Clean(g.State):
+			unclean++
+		}
+	}
+	const placement = "if this lasts, check that there are %d failure domains with OSDs for it: kubectl castellan -n %s ceph osd tree"
+	switch {
+	case len(osds) == 0:
+		return f.is(Problem, "its CRUSH rule matches no OSD").do("add OSDs, or correct the pool's deviceClass and crushRoot; kubectl castellan -n %s status shows why disks are unused", namespace)
+	case inactive > 0:
+		return f.is(Problem, "%d of %d PGs serve no I/O: %s", inactive, p.PGNum, kit.Few(slices.Sorted(maps.Keys(states)))).do(placement, p.Size, namespace)
+	case slices.ContainsFunc(down, func(id string) bool { return q.downInCeph(namespace, "osd", id) == "" }):
+		return f.is(Problem, "I/O may block: Ceph still counts on OSDs whose pods are not ready")
+	case unclean > 0 || len(down) > 0:
+		return f.is(Warning, "serves I/O; %d of %d PGs are degraded or moving", unclean, p.PGNum).do(placement, p.Size, namespace)
+	}
+	return f.is(OK, "all PGs are active and clean")
+}

@@ -1,0 +1,141 @@
+package why
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// cluster explains the CephCluster of a namespace: its conditions and Ceph's health checks.
+func (q *inquiry) cluster(namespace string) *Finding {
+	return once(q, "cluster "+namespace, func() *Finding {
+		cl := q.cephCluster(namespace)
+		if cl == nil {
+			return about("CephCluster").is(Unknown, "found none in namespace %s", namespace)
+		}
+		f := about(kit.Name(cl)).is(OK, "%s", cl.Status.Phase)
+		if !q.unattended(f, cl) {
+			f.needs(q.operator(namespace).unlessOK())
+		}
+		if s := cl.Status.CephStatus; s != nil && s.FSID != "" { // otherwise it has never had a quorum
+			if f.needs(q.health(namespace)); q.ceph(namespace).noQuorum {
+				return f.is(Problem, "unavailable") // the conditions follow from that
+			}
+		}
+		var summaries []*Finding
+		for _, c := range plugin.Conditions(cl) {
+			if !plugin.IsProblem(c.Type, c.Status) || awaitsCluster(c.Reason) {
+				continue
+			}
+			finding := about("condition "+c.Type).is(Problem, "%s: %s", c.Reason, c.Message)
+			if c.Reason == kit.ReasonInvalidSpec {
+				finding.do("kubectl -n %s edit cephcluster %s", namespace, cl.Name)
+			} else {
+				q.conditionCauses(finding, cl, c.Type, c.Reason)
+			}
+			if c.Type == "Ready" {
+				f.State = Problem
+			}
+			if c.Type == "Ready" || c.Type == "Degraded" && c.Reason != "FieldsWithoutEffect" {
+				summaries = append(summaries, finding)
+			} else {
+				f.needs(finding)
+			}
+		}
+		if len(summaries) > 0 && len(about("").needs(f.DependsOn...).roots(false)) == 0 {
+			f.needs(summaries[0])
+		}
+		return f
+	})
+}
+
+func (q *inquiry) conditionCauses(f *Finding, cl *cephv1.CephCluster, condition, reason string) {
+	switch namespace := cl.Namespace; {
+	case reason == "NoOSDs":
+		q.unusedDisks(f, namespace)
+	case reason == "NoStorageNodes":
+		f.do("set spec.storage.useAllNodes, or list nodes by their kubernetes.io/hostname label")
+	case reason == "DaemonNotBack", strings.HasPrefix(reason, "MonStore"): // the message says more than the pod
+	case condition == "MonReady":
+		f.needs(q.down(namespace, "mon")...)
+	case condition == "MgrReady", condition == "MgrUnschedulable":
+		f.needs(q.down(namespace, "mgr")...)
+	case reason == "OSDDestroyed", reason == "OSDPurged":
+	case condition == "OSDReady", condition == "OSDsUp", condition == "DisruptionBudgetsAtRest":
+		f.needs(q.down(namespace, "osd")...)
+	case condition == "NodeDaemonsRunning":
+		f.State = Warning
+	case reason == "PodNotRunning":
+		var pods corev1.PodList
+		q.list(f, &pods, client.InNamespace(namespace), client.HasLabels{"ceph_daemon_type"})
+		f.needs(follow(unready(pods.Items), q.pod)...)
+	}
+}
+
+func (q *inquiry) unusedDisks(f *Finding, namespace string) {
+	all, err := reports.StatusMaps(q.ctx, q.Client, namespace)
+	if err != nil {
+		f.needs(about("device reports").is(Unknown, "%v", err))
+	}
+	f.needs(follow(slices.Sorted(maps.Keys(all)), func(name string) *Finding {
+		node := about("disks of " + all[name].Labels["node"])
+		devices, err := reports.Devices(all[name])
+		if err != nil {
+			return node.is(Unknown, "%v", err)
+		}
+		reasons := []string{"none is used"}
+		for _, d := range devices {
+			if d.Use || d.Reason == wire.InUse {
+				return nil
+			}
+			if d.Reason != wire.NeverUsed && d.Reason != wire.NoDeviceNode {
+				reasons = append(reasons, d.Path+": "+d.Message)
+			}
+		}
+		return node.is(Problem, "%s", kit.FewOf(reasons, "; ")).do("attach a blank disk, or select one in spec.storage")
+	})...)
+}
+
+// health explains Ceph's health checks.
+func (q *inquiry) health(namespace string) *Finding {
+	c := q.ceph(namespace)
+	if c.failure != nil {
+		return c.failure
+	}
+	f := about("Ceph").is(OK, "%s", c.status.Health.Status)
+	for _, code := range slices.Sorted(maps.Keys(c.status.Health.Checks)) {
+		check := c.status.Health.Checks[code]
+		if check.Muted {
+			continue
+		}
+		finding := about(code).is(Warning, "%s", check.Summary.Message)
+		if check.Severity == status.HealthErr || slices.Contains([]string{"PG_AVAILABILITY", "POOL_FULL", "MGR_DOWN"}, code) {
+			finding.State = Problem
+		}
+		switch kind, _, _ := strings.Cut(code, "_"); {
+		case code == "PG_AVAILABILITY", code == "PG_DEGRADED", kind == "OSD" && strings.HasSuffix(code, "_DOWN"):
+			finding.needs(q.down(namespace, "osd")...)
+		case strings.HasSuffix(code, "_DOWN"), code == "MDS_INSUFFICIENT_STANDBY", code == "MDS_UP_LESS_THAN_MAX":
+			finding.needs(q.down(namespace, strings.ToLower(kind))...)
+		case code == "POOL_FULL":
+			finding.needs(q.pools(namespace, func(string, tags) bool { return true })...)
+		case kind == "OSD" && strings.HasSuffix(code, "FULL"):
+			finding.do(fullRemedy, namespace)
+		}
+		if f.needs(finding); f.State != Problem {
+			f.State = finding.State
+		}
+		finding.do("kubectl castellan -n %s ceph health detail; see https://docs.ceph.com/en/latest/rados/operations/health-checks/#%s", namespace, strings.ReplaceAll(strings.ToLower(code), "_", "-"))
+	}
+	return f
+}

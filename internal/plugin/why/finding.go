@@ -1,0 +1,153 @@
+package why
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// State is the verdict on one subject.
+type State string
+
+// A Warning does not keep what depends on the subject from working. Unknown means that a read failed.
+const (
+	OK      State = "ok"
+	Warning State = "warning"
+	Problem State = "problem"
+	Unknown State = "unknown"
+)
+
+// Finding is the state of a subject and of what it depends on.
+type Finding struct {
+	Subject   string     `json:"subject"`
+	State     State      `json:"state"`
+	Message   string     `json:"message,omitempty"`
+	Remedy    string     `json:"remedy,omitempty"`
+	DependsOn []*Finding `json:"dependsOn,omitempty"`
+
+	// absent means that the subject does not exist.
+	absent bool
+}
+
+func about(subject string) *Finding { return &Finding{Subject: subject, State: OK} }
+
+// hint matches the advice with which conditions and package diagnose end a message.
+var hint = regexp.MustCompile(`(?s)^(.*) \(((?:add|apply|check|fix|for a|free|if|install|label|raise|remove|restore|see|set) [^()]*)\)$`)
+
+// is sets the verdict. Advice at the end of the message becomes the remedy.
+func (f *Finding) is(state State, format string, args ...any) *Finding {
+	f.State, f.Message = state, fmt.Sprintf(format, args...)
+	if m := hint.FindStringSubmatch(f.Message); m != nil {
+		f.Message, f.Remedy = m[1], m[2]
+	}
+	return f
+}
+
+// do sets the remedy, unless the message came with one.
+func (f *Finding) do(format string, args ...any) *Finding {
+	f.Remedy = cmp.Or(f.Remedy, fmt.Sprintf(format, args...))
+	return f
+}
+
+// needs adds dependencies, except nil.
+func (f *Finding) needs(others ...*Finding) *Finding {
+	f.DependsOn = append(f.DependsOn, slices.DeleteFunc(slices.Clone(others), func(o *Finding) bool { return o == nil })...)
+	return f
+}
+
+// unlessOK returns nil if there is nothing to report.
+func (f *Finding) unlessOK() *Finding {
+	if f.State == OK && !slices.ContainsFunc(f.DependsOn, func(d *Finding) bool { return d.unlessOK() != nil }) {
+		return nil
+	}
+	return f
+}
+
+// tolerated returns a copy that is at most a warning, for a subject that has working peers.
+func (f *Finding) tolerated() *Finding {
+	c := *f
+	if c.State == Problem {
+		c.State = Warning
+	}
+	return &c
+}
+
+// roots returns the deepest problems. It passes through warnings, and includes them, only if asked to.
+func (f *Finding) roots(warnings bool) (roots []Finding) {
+	if f.State == Warning && !warnings {
+		return nil
+	}
+	for _, d := range f.DependsOn {
+		for _, r := range d.roots(warnings) {
+			if !slices.ContainsFunc(roots, func(o Finding) bool { return o.Subject == r.Subject }) {
+				roots = append(roots, r)
+			}
+		}
+	}
+	if len(roots) == 0 && (f.State == Problem || f.State == Warning) {
+		return []Finding{{Subject: f.Subject, State: f.State, Message: f.Message, Remedy: f.Remedy}}
+	}
+	return roots
+}
+
+func (f *Finding) complete() bool {
+	return f.State != Unknown && !slices.ContainsFunc(f.DependsOn, func(d *Finding) bool { return !d.complete() })
+}
+
+// Answer is the output of the command.
+type Answer struct {
+	Chain *Finding `json:"chain"`
+	// State is Problem or Warning if there are RootCauses, and otherwise OK or Unknown.
+	State      State     `json:"state"`
+	RootCauses []Finding `json:"rootCauses"`
+}
+
+func answer(f *Finding) Answer {
+	for _, state := range []State{Problem, Warning} {
+		if roots := f.roots(state == Warning); len(roots) > 0 {
+			return Answer{f, state, roots}
+		}
+	}
+	if !f.complete() {
+		return Answer{f, Unknown, []Finding{}}
+	}
+	return Answer{f, OK, []Finding{}}
+}
+
+// Render writes the chain as an indented list, then the root causes with their remedies.
+func (a Answer) Render(out io.Writer) error {
+	var b strings.Builder
+	shown := map[[2]string]bool{}
+	var write func(f *Finding, indent string)
+	write = func(f *Finding, indent string) {
+		key, message := [2]string{f.Subject, f.Message}, f.Message
+		if shown[key] {
+			message = "see above"
+		}
+		fmt.Fprintf(&b, "%-8s %s%s\n", f.State, indent, plugin.OneLine(strings.TrimSuffix(f.Subject+": "+message, ": ")))
+		if !shown[key] {
+			shown[key] = true
+			for _, d := range f.DependsOn {
+				write(d, indent+"  ")
+			}
+		}
+	}
+	write(a.Chain, "")
+	b.WriteString(map[State]string{OK: "\nNo problem found.\n", Warning: "\nIt works, but there are warnings.\n"}[a.State])
+	for _, r := range a.RootCauses {
+		fmt.Fprintf(&b, "\nCause: %s\n", plugin.OneLine(r.Subject+": "+r.Message))
+		if r.Remedy != "" {
+			fmt.Fprintf(&b, "Do:    %s\n", plugin.OneLine(r.Remedy))
+		}
+	}
+	if !a.Chain.complete() {
+		b.WriteString("\nThe lines marked unknown could not be checked, and may hide a cause.\n")
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}

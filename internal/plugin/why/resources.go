@@ -1,0 +1,144 @@
+package why
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// awaitsCluster reports whether a condition's reason only follows from the state of the CephCluster.
+func awaitsCluster(reason string) bool {
+	return slices.Contains([]string{"NotBootstrapped", "MonsNotReady", "CephUnreachable", "WaitingForOSDs", "ClusterDeleting", "CephUnhealthy"}, reason)
+}
+
+// cephCluster returns the cluster of a namespace, or nil if there is none or it is unreadable.
+func (q *inquiry) cephCluster(namespace string) *cephv1.CephCluster {
+	return once(q, "cephcluster "+namespace, func() *cephv1.CephCluster {
+		cluster, _ := q.Cluster(q.ctx, plugin.Target{Namespace: namespace, Explicit: true, Name: q.target.Name})
+		return cluster
+	})
+}
+
+// home returns namespace if it has a CephCluster, and otherwise that of the only one.
+func (q *inquiry) home(namespace string) string {
+	if cluster, err := q.Cluster(q.ctx, plugin.Target{Namespace: namespace, Name: q.target.Name}); err == nil {
+		return cluster.Namespace
+	}
+	return namespace
+}
+
+// unattended reports whether the operator has not seen an object's current spec, and says so in f.
+func (q *inquiry) unattended(f *Finding, obj client.Object) bool {
+	if kube.Skipped(obj) {
+		f.is(Problem, "is labeled %s", kube.SkipLabel).do("remove the label to let the operator reconcile it")
+		return true
+	}
+	if slices.ContainsFunc(plugin.Conditions(obj), func(c metav1.Condition) bool { return c.ObservedGeneration >= obj.GetGeneration() }) {
+		return false
+	}
+	remedy := "read the operator's log, and check that it watches namespace " + obj.GetNamespace()
+	if kit.KindOf(obj) == "ObjectBucketClaim" {
+		remedy = "apply deploy/bucket-claims.yaml, and check that the StorageClass's provisioner is <cluster namespace>." + bucketProvisioner
+	}
+	f.is(Problem, "the operator has not reconciled it").do("%s", remedy).needs(q.operator(q.home(obj.GetNamespace())))
+	return true
+}
+
+// resource explains an object of one of the operator's kinds, other than CephCluster.
+func (q *inquiry) resource(kind, namespace, name string) *Finding {
+	gvk, _ := kindOf(q.Plugin, kind)
+	obj := &unstructured.Unstructured{}
+	obj.SetGroupVersionKind(gvk)
+	f, found := q.get(kind, namespace, name, obj)
+	if !found {
+		return f
+	}
+	field := func(path string) string {
+		value, _, _ := unstructured.NestedString(obj.Object, strings.Split(path, ".")...)
+		return value
+	}
+	home, conditions := cmp.Or(field("spec.clusterNamespace"), field("spec.objectStoreNamespace"), namespace), plugin.Conditions(obj)
+	state := meta.FindStatusCondition(conditions, "Ready")
+	if meta.IsStatusConditionTrue(conditions, "DeletionIsBlocked") {
+		state = meta.FindStatusCondition(conditions, "DeletionIsBlocked")
+	}
+	switch {
+	case q.unattended(f, obj):
+	case state == nil || !plugin.IsProblem(state.Type, state.Status):
+		f.is(OK, "ready")
+	case state.Reason == kit.ReasonInvalidSpec:
+		return f.is(Problem, "%s", state.Message).do("kubectl -n %s edit %s %s", namespace, strings.ToLower(kind), name)
+	case awaitsCluster(state.Reason) && q.cephCluster(home) != nil:
+		return f.is(Problem, "%s: %s", state.Reason, state.Message).needs(q.cluster(home))
+	default:
+		f.is(Problem, "%s: %s", state.Reason, state.Message).do("kubectl -n %s describe %s %s", namespace, strings.ToLower(kind), name)
+	}
+	for _, c := range conditions {
+		if c.Type != "Ready" && c.Type != "DeletionIsBlocked" && plugin.IsProblem(c.Type, c.Status) {
+			f.needs(about("condition "+c.Type).is(Warning, "%s", c.Message))
+		}
+	}
+	for _, parent := range [][2]string{
+		{"spec.blockPoolName", "CephBlockPool"}, {"spec.filesystemName", "CephFilesystem"}, {"spec.store", "CephObjectStore"}, {"spec.objectStoreName", "CephObjectStore"},
+		{"spec.zone.name", "CephObjectZone"}, {"spec.zoneGroup", "CephObjectZoneGroup"}, {"spec.realm", "CephObjectRealm"}, {"spec.topic", "CephBucketTopic"},
+	} {
+		// In an external cluster, a parent may exist only in Ceph.
+		if name := field(parent[0]); name != "" {
+			if p := q.resource(parent[1], home, name); !p.absent || f.State != OK {
+				f.needs(p)
+			}
+		}
+	}
+	switch kind {
+	case "ObjectBucketClaim":
+		f.needs(q.class(field("spec.storageClassName")))
+	case "CephBlockPool":
+		pool := cmp.Or(field("status.info.poolName"), field("spec.name"), name)
+		f.needs(q.pools(home, func(p string, _ tags) bool { return p == pool })...)
+	case "CephFilesystem":
+		q.workloads(f, obj).needs(q.pools(home, func(_ string, t tags) bool { return t["cephfs"]["data"] == name || t["cephfs"]["metadata"] == name })...)
+	case "CephObjectStore", "CephObjectZone":
+		q.workloads(f, obj).needs(q.pools(home, func(p string, _ tags) bool {
+			return strings.HasPrefix(p, name+".rgw.") || p == field("spec.sharedPools.metadataPoolName") || p == field("spec.sharedPools.dataPoolName")
+		})...)
+	case "Driver":
+		var pods corev1.PodList
+		q.list(f, &pods, client.InNamespace(namespace), client.MatchingLabels{"app": name + "-nodeplugin"})
+		q.workloads(f, obj).needs(follow(unready(pods.Items), q.pod)...)
+	case "CephNFS", "CephNVMeOFGateway", "CephRBDMirror", "CephFilesystemMirror", "CephCOSIDriver":
+		q.workloads(f, obj)
+	}
+	return f
+}
+
+// workloads adds the Deployments of a resource.
+func (q *inquiry) workloads(f *Finding, owner client.Object) *Finding {
+	var list appsv1.DeploymentList
+	few, _ := labels.Parse("app notin (rook-ceph-osd, rook-ceph-crashcollector, rook-ceph-exporter)") // a constant
+	q.list(f, &list, client.InNamespace(owner.GetNamespace()), client.MatchingLabelsSelector{Selector: few})
+	owned := slices.DeleteFunc(list.Items, func(d appsv1.Deployment) bool {
+		return !slices.ContainsFunc(d.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == owner.GetUID() })
+	})
+	serving := f.State == OK && slices.ContainsFunc(owned, func(d appsv1.Deployment) bool { return d.Status.ReadyReplicas > 0 })
+	for _, d := range owned {
+		if finding := q.deployment(d.Namespace, d.Name); serving {
+			f.needs(finding.tolerated())
+		} else {
+			f.needs(finding)
+		}
+	}
+	return f
+}

@@ -1,0 +1,187 @@
+package why
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+const (
+	driverSuffix      = "csi.ceph.com"
+	bucketProvisioner = "ceph.rook.io/bucket"
+)
+
+// pvc explains a PVC that is mounted on node, or nowhere if that is "".
+func (q *inquiry) pvc(namespace, name, node string) *Finding {
+	var pvc corev1.PersistentVolumeClaim
+	f, found := q.get("PersistentVolumeClaim", namespace, name, &pvc)
+	class := ptr.Deref(pvc.Spec.StorageClassName, "")
+	switch {
+	case !found:
+		return f
+	case pvc.DeletionTimestamp != nil:
+		return f.is(Problem, "terminating, held by %s", kit.Few(pvc.Finalizers)).do("delete the pods that use it: kubectl -n %s describe pvc %s", namespace, name)
+	case pvc.Status.Phase == corev1.ClaimBound:
+		return f.is(OK, "Bound").needs(q.pv(pvc.Spec.VolumeName, node))
+	}
+	f.is(Problem, "%s", strings.TrimSuffix(string(pvc.Status.Phase)+": "+q.lastWarning(f, &pvc), ": "))
+	switch {
+	case pvc.Spec.VolumeName != "":
+		return f.do("compare its size, access modes and class with the volume's").needs(q.pv(pvc.Spec.VolumeName, node))
+	case class == "":
+		return f.is(Problem, "Pending: it has no StorageClass").do("set spec.storageClassName, or make a class the default")
+	}
+	var sc storagev1.StorageClass
+	if _, found := q.get("StorageClass", "", class, &sc); found && ptr.Deref(sc.VolumeBindingMode, "") == storagev1.VolumeBindingWaitForFirstConsumer &&
+		pvc.Annotations["volume.kubernetes.io/selected-node"] == "" {
+		if f.is(Warning, "Pending until a pod that uses it is scheduled").do("create that pod, or ask why it is not scheduled"); len(q.class(class).roots(false)) > 0 {
+			f.State = Problem
+		}
+	}
+	return f.do("see kubectl -n %s describe pvc %s, and the log of the provisioner %s", namespace, name, sc.Provisioner).needs(q.class(class))
+}
+
+func (q *inquiry) pv(name, node string) *Finding {
+	var pv corev1.PersistentVolume
+	f, found := q.get("PersistentVolume", "", name, &pv)
+	csi := pv.Spec.CSI
+	if !found {
+		return f
+	}
+	if f.is(OK, "%s", pv.Status.Phase); pv.Status.Phase == corev1.VolumeFailed || pv.Status.Phase == corev1.VolumeReleased && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete {
+		f.is(Problem, "%s", strings.TrimSuffix("released but not deleted: "+q.lastWarning(f, &pv), ": ")).do("kubectl describe pv %s", name)
+	}
+	if csi == nil || !strings.HasSuffix(csi.Driver, driverSuffix) {
+		return f.is(f.State, "%s; not a Ceph volume", f.Message)
+	}
+	return q.volume(f, csi.Driver, csi.VolumeAttributes, ptr.Deref(csi.NodeStageSecretRef, corev1.SecretReference{}), node)
+}
+
+func (q *inquiry) class(name string) *Finding {
+	return once(q, "class "+name, func() *Finding {
+		var sc storagev1.StorageClass
+		f, found := q.get("StorageClass", "", name, &sc)
+		if !found {
+			return f
+		}
+		f.is(OK, "provisioner %s", sc.Provisioner)
+		switch prefix, buckets := strings.CutSuffix(sc.Provisioner, bucketProvisioner); {
+		case buckets && sc.Parameters["objectStoreName"] == "":
+			return f.is(Problem, "has no parameter objectStoreName").do("recreate it with that parameter")
+		case buckets:
+			namespace := cmp.Or(sc.Parameters["objectStoreNamespace"], strings.TrimSuffix(prefix, "."), q.home(q.target.Namespace))
+			return f.needs(q.resource("CephObjectStore", namespace, sc.Parameters["objectStoreName"]))
+		case !strings.HasSuffix(sc.Provisioner, driverSuffix):
+			return f.is(Unknown, "its provisioner %s is not one of Ceph's", sc.Provisioner)
+		}
+		const secret = "csi.storage.k8s.io/provisioner-secret-name"
+		return q.volume(f, sc.Provisioner, sc.Parameters, corev1.SecretReference{Name: sc.Parameters[secret], Namespace: sc.Parameters[secret+"space"]}, "")
+	})
+}
+
+// volume adds what a StorageClass or PersistentVolume needs.
+func (q *inquiry) volume(f *Finding, driver string, parameters map[string]string, secret corev1.SecretReference, node string) *Finding {
+	id := parameters["clusterID"]
+	driverFinding, driverNamespace := q.driver(driver, node)
+	if f.needs(driverFinding); id == "" {
+		return f.is(Problem, "has no parameter clusterID").do("recreate it with the namespace of the CephCluster as its clusterID")
+	}
+	namespace := q.clusterOf(id, secret.Namespace)
+	var setup []*Finding
+	if driverNamespace != "" {
+		setup = append(setup, q.profile(driverNamespace, id))
+	}
+	if secret.Name != "" && !strings.Contains(secret.Name+secret.Namespace, "${") {
+		s, _ := q.get("Secret", secret.Namespace, secret.Name, &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"}})
+		setup = append(setup, s)
+	}
+	if f.needs(setup...); namespace == "" {
+		return f.needs(about("Ceph").is(Unknown, "found no CephCluster for clusterID %s", id))
+	}
+	cluster := q.cephCluster(namespace)
+	if c := cephv1.FindCondition(cluster.Status.Conditions, "CSIReady"); c == nil || c.Status != corev1.ConditionTrue {
+		for _, s := range setup {
+			if s.absent { // the operator has yet to create it
+				s.needs(q.cluster(namespace))
+			}
+		}
+	}
+	if name := parameters["fsName"]; name != "" && !cluster.Spec.External.Enable {
+		f.needs(q.resource("CephFilesystem", namespace, name), q.mgr(namespace))
+	}
+	if name := parameters["nfsCluster"]; name != "" {
+		f.needs(q.resource("CephNFS", namespace, name))
+	}
+	for _, key := range []string{"pool", "dataPool"} {
+		if name := parameters[key]; name != "" {
+			f.needs(q.pool(namespace, name))
+		}
+	}
+	return f
+}
+
+// clusterOf returns the first of the namespaces that has a CephCluster, or "".
+func (q *inquiry) clusterOf(namespaces ...string) string {
+	for _, namespace := range namespaces {
+		if namespace != "" && q.cephCluster(namespace) != nil {
+			return namespace
+		}
+	}
+	return ""
+}
+
+func (q *inquiry) profile(namespace, id string) *Finding {
+	f := q.resource("ClientProfile", namespace, id)
+	if !f.absent {
+		return f
+	}
+	var cm corev1.ConfigMap
+	if config, found := q.get("ConfigMap", namespace, clusterconfig.ConfigMapName, &cm); found && strings.Contains(cm.Data[clusterconfig.ConfigKey], `"`+id+`"`) {
+		return config.is(OK, "has clusterID %s", id)
+	}
+	f.Remedy = "recreate the StorageClass with a clusterID from kubectl -n " + namespace + " get clientprofiles"
+	return f
+}
+
+// driver explains the pods of a driver that a volume on node needs, and returns their namespace.
+func (q *inquiry) driver(name, node string) (*Finding, string) {
+	f := about("CSI driver " + name)
+	var drivers csiv1.DriverList
+	if !q.list(f, &drivers) {
+		return f.is(Unknown, "not checked"), ""
+	}
+	i := slices.IndexFunc(drivers.Items, func(d csiv1.Driver) bool { return d.Name == name })
+	if i < 0 {
+		if registered, _ := q.get("CSIDriver", "", name, &storagev1.CSIDriver{}); !registered.absent {
+			return f.is(Unknown, "not managed by Castellan"), ""
+		}
+		var names []string
+		for _, d := range drivers.Items {
+			names = append(names, d.Name)
+		}
+		return f.is(Problem, "is not installed; installed are: %s", cmp.Or(kit.Few(names), "none")).do("create a Driver of this name, or recreate the StorageClass with another provisioner"), ""
+	}
+	namespace := drivers.Items[i].Namespace
+	controller := q.deployment(namespace, name+"-ctrlplugin")
+	if controller.absent {
+		return f.is(Problem, "has no controller plugin").needs(q.resource("Driver", namespace, name)), namespace
+	}
+	var pods corev1.PodList
+	if f.needs(controller.unlessOK()); node != "" && q.list(f, &pods, client.InNamespace(namespace), client.MatchingLabels{"app": name + "-nodeplugin"}, client.MatchingFields{"spec.nodeName": node}) {
+		if f.needs(follow(unready(pods.Items), q.pod)...); len(pods.Items) == 0 {
+			f.is(Problem, "has no node plugin on %s", node).do("check the affinity and tolerations in spec.nodePlugin of Driver %s/%s", namespace, name)
+		}
+	}
+	return f, namespace
+}

@@ -1,0 +1,198 @@
+// Package why implements "kubectl castellan why". It follows an object's dependencies through Kubernetes
+// and Ceph to the deepest problems. It only reads, and goes on without what the caller may not read.
+package why
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// maxFollowed limits the daemons or pods that are followed from one subject.
+const maxFollowed = 8
+
+// inquiry is one run of the command.
+type inquiry struct {
+	ctx context.Context
+	*plugin.Plugin
+	target plugin.Target
+	memo   map[string]any
+	close  []func()
+}
+
+// once returns compute's result from the first call with this key.
+func once[T any](q *inquiry, key string, compute func() T) T {
+	if _, ok := q.memo[key]; !ok {
+		q.memo[key] = compute()
+	}
+	return q.memo[key].(T)
+}
+
+func daemonTypes() []string { return []string{"mon", "mgr", "osd", "mds"} }
+
+// kindOf resolves a kind, its plural or its short name.
+func kindOf(p *plugin.Plugin, word string) (schema.GroupVersionKind, bool) {
+	word, _, _ = strings.Cut(strings.ToLower(word), ".")
+	word = cmp.Or(map[string]string{
+		"pvc": "persistentvolumeclaim", "pv": "persistentvolume", "sc": "storageclass", "obc": "objectbucketclaim", "po": "pod", "no": "node", "deploy": "deployment",
+		"cephbp": "cephblockpool", "cephfs": "cephfilesystem", "cephos": "cephobjectstore", "ceph": "cephcluster",
+	}[word], word)
+	core := corev1.SchemeGroupVersion.WithKind
+	for _, gvk := range append(plugin.OwnKinds(p.Client.Scheme()), core("PersistentVolumeClaim"), core("PersistentVolume"), core("Pod"), core("Node"),
+		appsv1.SchemeGroupVersion.WithKind("Deployment"), storagev1.SchemeGroupVersion.WithKind("StorageClass")) {
+		if kind := strings.ToLower(gvk.Kind); kind != "objectbucket" && slices.Contains([]string{word, strings.TrimSuffix(word, "s"), strings.TrimSuffix(word, "es"), "ceph" + word}, kind) {
+			return gvk, true
+		}
+	}
+	return schema.GroupVersionKind{}, false
+}
+
+// namespaceFor returns where to look for a kind. Without -n, Ceph's objects are in the cluster's namespace.
+func namespaceFor(ctx context.Context, p *plugin.Plugin, w plugin.Target, gvk schema.GroupVersionKind) string {
+	if !w.Explicit && (gvk.Group == "ceph.rook.io" || gvk.Group == "csi.ceph.io") {
+		if cluster, err := p.Cluster(ctx, w); err == nil {
+			return cluster.Namespace
+		}
+	}
+	return w.Namespace
+}
+
+// Ask explains a subject: KIND/NAME, pool/NAME, a daemon such as osd.3, or "cluster". It fails if the
+// subject itself is absent or unreadable.
+func Ask(ctx context.Context, p *plugin.Plugin, w plugin.Target, subject string) (Answer, error) {
+	q := &inquiry{ctx: ctx, Plugin: p, target: w, memo: map[string]any{}}
+	f, err := q.start(subject)
+	for _, done := range q.close {
+		done()
+	}
+	switch {
+	case cmp.Or(err, ctx.Err()) != nil:
+		return Answer{}, cmp.Or(err, ctx.Err())
+	case len(f.DependsOn) == 0 && (f.absent || f.State == Unknown):
+		return Answer{}, errors.New(f.Subject + ": " + f.Message)
+	}
+	return answer(f), nil
+}
+
+func (q *inquiry) start(subject string) (*Finding, error) {
+	word, name, ok := strings.Cut(subject, "/")
+	if !ok {
+		word, name, _ = strings.Cut(subject, ".")
+	}
+	gvk, known := kindOf(q.Plugin, word)
+	inCeph := word == "pool" || slices.Contains(daemonTypes(), word)
+	if !known && !inCeph || name == "" && gvk.Kind != "CephCluster" {
+		return nil, fmt.Errorf("cannot explain %q: expected cluster, a daemon such as osd.3, or KIND/NAME for a pvc, obc, pod, pv, storageclass, node, deployment, pool, or Ceph or CSI resource", subject)
+	}
+	if gvk.Kind == "CephCluster" {
+		q.target.Name = cmp.Or(name, q.target.Name)
+	}
+	if inCeph || gvk.Kind == "CephCluster" {
+		cluster, err := q.Cluster(q.ctx, q.target)
+		switch {
+		case err != nil:
+			return nil, err
+		case word == "pool":
+			return q.pool(cluster.Namespace, name), nil
+		case inCeph:
+			return q.daemon(cluster.Namespace, word, name), nil
+		}
+		return q.cluster(cluster.Namespace), nil
+	}
+	namespace := namespaceFor(q.ctx, q.Plugin, q.target, gvk)
+	switch gvk.Kind {
+	case "PersistentVolumeClaim":
+		return q.pvc(namespace, name, ""), nil
+	case "PersistentVolume":
+		return q.pv(name, ""), nil
+	case "StorageClass":
+		return q.class(name), nil
+	case "Node":
+		return q.nodeAndPods(name), nil
+	case "Deployment":
+		return q.deployment(namespace, name), nil
+	case "Pod":
+		var pod corev1.Pod
+		if f, found := q.get("Pod", namespace, name, &pod); !found {
+			return f, nil
+		}
+		return q.pod(&pod), nil
+	}
+	return q.resource(gvk.Kind, namespace, name), nil
+}
+
+// get reads an object and starts its finding, which is final unless the object was found.
+func (q *inquiry) get(kind, namespace, name string, into client.Object) (f *Finding, found bool) {
+	f = about(kind + " " + strings.TrimPrefix(namespace+"/"+name, "/"))
+	err := q.Client.Get(q.ctx, client.ObjectKey{Namespace: namespace, Name: name}, into)
+	if f.absent = apierrors.IsNotFound(err) || meta.IsNoMatchError(err); f.absent {
+		f.is(Problem, "does not exist").do("create it, or correct the name that refers to it")
+	} else if err != nil {
+		f.is(Unknown, "%v", err)
+	}
+	return f, err == nil
+}
+
+// list fills a list, or marks f as incomplete and returns false.
+func (q *inquiry) list(f *Finding, into client.ObjectList, opts ...client.ListOption) bool {
+	err := q.Client.List(q.ctx, into, opts...)
+	if err != nil && !meta.IsNoMatchError(err) {
+		f.needs(about("Kubernetes").is(Unknown, "%v", err))
+		return false
+	}
+	return true
+}
+
+// follow explains the first few items, and counts the others.
+func follow[T any](items []T, explain func(T) *Finding) (findings []*Finding) {
+	for _, item := range items[:min(len(items), maxFollowed)] {
+		findings = append(findings, explain(item))
+	}
+	if more := len(items) - maxFollowed; more > 0 {
+		findings = append(findings, about(fmt.Sprintf("%d more", more)).is(Unknown, "not followed"))
+	}
+	return findings
+}
+
+// Complete returns the subjects, or the beginnings of subjects, that start with prefix.
+func Complete(ctx context.Context, p *plugin.Plugin, w plugin.Target, prefix string) []string {
+	all := []string{"cluster", "pvc/", "obc/", "pod/", "pv/", "storageclass/", "node/", "pool/", "mon.", "mgr.", "osd.", "mds."}
+	for _, gvk := range plugin.OwnKinds(p.Client.Scheme()) {
+		if _, ok := kindOf(p, gvk.Kind); ok {
+			all = append(all, strings.ToLower(gvk.Kind)+"/")
+		}
+	}
+	if at := strings.IndexAny(prefix, "/."); at > 0 {
+		word, trim, selector := prefix[:at], "", client.MatchingLabels{}
+		gvk, ok := kindOf(p, word)
+		if word == "pool" || slices.Contains(daemonTypes(), word) {
+			gvk, ok = kindOf(p, "cephblockpool")
+		}
+		namespace := namespaceFor(ctx, p, w, gvk)
+		if slices.Contains(daemonTypes(), word) {
+			gvk, trim, selector["app"] = appsv1.SchemeGroupVersion.WithKind("Deployment"), "rook-ceph-"+word+"-", "rook-ceph-"+word
+		}
+		list := &metav1.PartialObjectMetadataList{}
+		list.SetGroupVersionKind(gvk.GroupVersion().WithKind(gvk.Kind + "List"))
+		if all = nil; ok && p.Client.List(ctx, list, client.InNamespace(namespace), selector) == nil {
+			for _, item := range list.Items {
+				all = append(all, prefix[:at+1]+strings.TrimPrefix(item.Name, trim))
+			}
+		}
+	}
+	return slices.DeleteFunc(all, func(s string) bool { return !strings.HasPrefix(s, prefix) })
+}

@@ -1,0 +1,200 @@
+package why
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/diagnose"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// node explains a node. A cordon matters only to a pod that has yet to be scheduled.
+func (q *inquiry) node(name string, scheduling bool) *Finding {
+	var n corev1.Node
+	f, found := q.get("Node", "", name, &n)
+	if !found {
+		return f
+	}
+	if !kube.NodeReady(&n) {
+		return f.is(Problem, "not ready").do("start the machine, or check its kubelet and network: kubectl describe node %s", name)
+	}
+	if pressure := plugin.NodePressure(&n); pressure != "" {
+		return f.is(Problem, "has %s", pressure).do("kubectl describe node %s", name)
+	}
+	if scheduling && n.Spec.Unschedulable {
+		return f.is(Problem, "cordoned").do("kubectl uncordon %s, when its maintenance is over", name)
+	}
+	return f.is(OK, "ready")
+}
+
+// nodeAndPods explains a node's Ceph pods or, if it is cordoned, what keeps them from being evicted.
+func (q *inquiry) nodeAndPods(name string) *Finding {
+	f := q.node(name, true)
+	var pods corev1.PodList
+	if f.State != OK && f.Message != "cordoned" || !q.list(f, &pods, client.HasLabels{"rook_cluster"}, client.MatchingFields{"spec.nodeName": name}) {
+		return f
+	}
+	if f.State == OK {
+		return f.needs(follow(unready(pods.Items), q.pod)...)
+	}
+	for _, pod := range pods.Items {
+		budgets := once(q, "budgets "+pod.Namespace, func() (list policyv1.PodDisruptionBudgetList) {
+			q.list(f, &list, client.InNamespace(pod.Namespace))
+			return list
+		})
+		for _, b := range budgets.Items {
+			if s, err := metav1.LabelSelectorAsSelector(b.Spec.Selector); err == nil && s.Matches(labels.Set(pod.Labels)) && b.Status.DisruptionsAllowed == 0 {
+				f.needs(about("PodDisruptionBudget "+b.Name).is(Problem, "blocks the eviction of pod %s", pod.Name).
+					do("wait until Ceph has recovered from the previous disruption").needs(q.cluster(pod.Namespace)))
+			}
+		}
+	}
+	return f
+}
+
+func unready(pods []corev1.Pod) (found []*corev1.Pod) {
+	for i := range pods {
+		if p := &pods[i]; !plugin.PodReady(p) && p.Status.Phase != corev1.PodSucceeded {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+// lastWarning returns the message of an object's latest warning event, or "".
+func (q *inquiry) lastWarning(f *Finding, obj client.Object) (message string) {
+	var events corev1.EventList
+	q.list(f, &events, client.InNamespace(obj.GetNamespace()), client.MatchingFields{"involvedObject.uid": string(obj.GetUID())})
+	var latest time.Time
+	for _, e := range events.Items {
+		if at := cmp.Or(e.LastTimestamp.Time, e.CreationTimestamp.Time); e.Type == corev1.EventTypeWarning && !at.Before(latest) {
+			latest, message = at, e.Message
+		}
+	}
+	return message
+}
+
+func (q *inquiry) pod(p *corev1.Pod) *Finding {
+	f := about("Pod "+p.Namespace+"/"+p.Name).is(OK, "%s", p.Status.Phase)
+	if q.memo[f.Subject] == true {
+		return f.is(Unknown, "depends on itself") // a daemon on a volume of its own cluster
+	}
+	q.memo[f.Subject] = true
+	defer delete(q.memo, f.Subject)
+	if !plugin.PodReady(p) && p.Status.Phase != corev1.PodSucceeded {
+		q.podProblem(f, p)
+	}
+	for _, v := range p.Spec.Volumes {
+		if v.PersistentVolumeClaim != nil {
+			f.needs(q.pvc(p.Namespace, v.PersistentVolumeClaim.ClaimName, p.Spec.NodeName))
+		} else if v.Ephemeral != nil {
+			f.needs(q.pvc(p.Namespace, p.Name+"-"+v.Name, p.Spec.NodeName))
+		}
+	}
+	return f
+}
+
+func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
+	verb := "logs --all-containers --ignore-errors"
+	switch why := strings.TrimPrefix(diagnose.Pod(p), "pod "+p.Name+" "); {
+	case p.DeletionTimestamp != nil:
+		verb = "describe"
+		f.is(Problem, "terminating")
+	case why == "":
+		verb = "describe"
+		f.is(Problem, "%s", strings.TrimSuffix("not ready: "+q.lastWarning(f, p), ": "))
+	case p.Labels["rook_cluster"] == "" && !strings.Contains(p.Labels["app"], driverSuffix):
+		verb = "describe"
+		f.is(Problem, "%s", why).Remedy = "" // the advice names fields of Ceph resources
+	default:
+		f.is(Problem, "%s", why)
+	}
+	f.do("kubectl -n %s %s pod/%s", p.Namespace, verb, p.Name)
+	if id := p.Labels[osdspec.IDLabel]; id != "" && strings.HasPrefix(f.Message, "failed in container") {
+		f.Remedy += "; if the disk is missing, reattach it; if it has failed: kubectl castellan -n " + p.Namespace + " osd replace " + id
+	}
+	var nodes corev1.NodeList
+	switch host := p.Spec.NodeSelector[corev1.LabelHostname]; {
+	case p.Spec.NodeName != "":
+		f.needs(q.node(p.Spec.NodeName, false).unlessOK())
+	case host == "" || !q.list(f, &nodes, client.MatchingLabels{corev1.LabelHostname: host}):
+	case len(nodes.Items) == 0:
+		f.needs(about("Node "+host).is(Problem, "does not exist").do("add it again; if it is gone for good and had OSDs: kubectl castellan node remove %s", host))
+	default:
+		f.needs(q.node(nodes.Items[0].Name, true).unlessOK())
+	}
+}
+
+func (q *inquiry) deployment(namespace, name string) *Finding {
+	return once(q, "deployment "+namespace+"/"+name, func() *Finding {
+		var d appsv1.Deployment
+		f, found := q.get("Deployment", namespace, name, &d)
+		want, ready := ptr.Deref(d.Spec.Replicas, 1), d.Status.ReadyReplicas
+		switch {
+		case !found:
+			return f
+		case want == 0:
+			return q.stopped(f, &d)
+		case ready >= want:
+			return f.is(OK, "%d of %d pods ready", ready, want)
+		}
+		if denied := diagnose.Deployment(&d, nil); denied != "" {
+			f.is(Problem, "%s", denied)
+		} else {
+			var pods corev1.PodList
+			q.list(f, &pods, client.InNamespace(namespace), client.MatchingLabels(d.Spec.Selector.MatchLabels))
+			list := unready(pods.Items)
+			slices.SortFunc(list, func(a, b *corev1.Pod) int { return b.CreationTimestamp.Compare(a.CreationTimestamp.Time) })
+			list = list[:min(len(list), int(want-ready))] // evicted pods are kept after they have been replaced
+			f.is(Problem, "%d of %d pods ready", ready, want).do("kubectl -n %s describe deployment %s", namespace, name).needs(follow(list, q.pod)...)
+		}
+		if ready > 0 {
+			return f.tolerated()
+		}
+		return f
+	})
+}
+
+// stopped advises starting a Deployment only if nothing else explains why it was stopped.
+func (q *inquiry) stopped(f *Finding, d *appsv1.Deployment) *Finding {
+	maintenance, found := q.get("Deployment", d.Namespace, d.Name+"-maintenance", &appsv1.Deployment{})
+	switch {
+	case found:
+		return f.is(Problem, "stopped for maintenance").do("kubectl castellan -n %s maintenance stop %s, when the work is done", d.Namespace, d.Name)
+	case osdspec.Replacing(d.Annotations):
+		return f.is(Problem, "stopped for a replacement or removal").do("kubectl castellan -n %s osd replace status", d.Namespace)
+	case d.Annotations[monspec.LeavingAnnotation] != "":
+		return f.is(Problem, "stopped for a mon failover").do("see the condition MonReady of the CephCluster")
+	case kube.Skipped(d) || !maintenance.absent:
+		return f.is(Problem, "scaled to 0, possibly for a repair").do("finish the repair before you start it")
+	}
+	return f.is(Problem, "scaled to 0").do("kubectl -n %s scale deployment %s --replicas=1", d.Namespace, d.Name)
+}
+
+// operator explains the operator of the cluster in namespace.
+func (q *inquiry) operator(namespace string) *Finding {
+	_, err := q.OperatorPod(q.ctx, namespace)
+	none, ok := errors.AsType[*plugin.NoPodError](err)
+	switch f := about("operator"); {
+	case ok && !q.deployment(none.Namespace, plugin.OperatorName).absent:
+		return f.is(Problem, "not running, so every status may be out of date").do("%s", none.Hint).needs(q.deployment(none.Namespace, plugin.OperatorName))
+	case err != nil:
+		return f.is(Unknown, "%v", err)
+	default:
+		return f.is(OK, "running")
+	}
+}

@@ -1,0 +1,146 @@
+package diagnose_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/health"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
+)
+
+// why checks the verdict and the root causes, "state|subject: message => remedy|...", or the error.
+func (w *world) why(subject, want string) {
+	w.Helper()
+	var a why.Answer
+	var err error
+	w.readOnly(func() { a, err = why.Ask(w.Context(), w.plugin, plugin.Target{Namespace: "shop"}, subject) })
+	var text strings.Builder
+	got := fmt.Sprint("error: ", err)
+	if err == nil {
+		w.must(a.Render(&text))
+		got = string(a.State)
+	}
+	for _, r := range a.RootCauses {
+		got += "|" + r.Subject + ": " + r.Message + " => " + r.Remedy
+	}
+	if !regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(want), `\*`, `[^|]*`) + "$").MatchString(got) {
+		w.Errorf("why %s:\n got %s\nwant %s\n%s", subject, got, want, &text)
+	}
+}
+
+// health checks the results that are not ok.
+func (w *world) health(want string) {
+	w.Helper()
+	var got []string
+	var r health.Report
+	w.readOnly(func() { r = health.Run(w.Context(), w.plugin, w.cluster()) })
+	for _, c := range r.Checks {
+		if c.Status != health.OK {
+			got = append(got, c.Name+" "+c.Status)
+		}
+	}
+	if !regexp.MustCompile(want).MatchString(strings.Join(got, ", ")) {
+		w.Errorf("health: %q does not match %q: %+v", got, want, r)
+	}
+}
+
+// pvc creates a pending PVC and its StorageClass.
+func (w *world) pvc(name, driver, clusterID, pool string) {
+	w.create(fmt.Sprintf(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: %s, namespace: shop}, spec: {storageClassName: %[1]s}}
+---
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: %[1]s}, provisioner: %s.csi.ceph.com, parameters: {clusterID: %s, pool: %s}}`, name, driver, clusterID, pool))
+}
+
+// react lets pods and Ceph follow a failure, without the operator.
+func (w *world) react() {
+	for range 5 {
+		_, err := w.sim.Step(w.Context())
+		w.must(err)
+	}
+	w.ceph.Tick(2)
+}
+
+func TestWhyAndHealth(t *testing.T) {
+	w := newWorld(t)
+	w.create(`{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: rbd.csi.ceph.com, namespace: csi}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}
+---
+{apiVersion: ceph.rook.io/v1, kind: CephBlockPool, metadata: {name: fast, namespace: rook-ceph}, spec: {replicated: {size: 3}, parameters: {pg_num: many}}}
+---
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: buckets}, provisioner: rook-ceph.ceph.rook.io/bucket, parameters: {objectStoreName: s3}}
+---
+{apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucketClaim, metadata: {name: b, namespace: shop}, spec: {storageClassName: buckets, generateBucketName: b}}`)
+	controller := w.parse(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: rbd.csi.ceph.com-ctrlplugin, namespace: csi}}`)[0]
+	w.must(w.c.Create(t.Context(), controller))
+	w.must(w.c.Status().Patch(t.Context(), controller, client.RawPatch(types.MergePatchType, []byte(`{"status":{"readyReplicas":1}}`))))
+	w.why("cephblockpool/fast", "problem|CephBlockPool rook-ceph/fast: the operator has not reconciled it*")
+	w.settle()
+	w.health("^Pods warning$") // the simulation leaves the pods of finished Jobs without a phase
+	w.must(w.c.DeleteAllOf(t.Context(), &corev1.Pod{}, client.InNamespace(ns), client.MatchingLabels{"app": "rook-ceph-osd-prepare"}))
+	w.health("^$")
+	w.pvc("data", "rbd", ns, "vms")
+	w.pvc("driver", "typo", ns, "vms")
+	w.pvc("profile", "rbd", "typo", "vms")
+	w.pvc("pool", "rbd", ns, "typo")
+	w.pvc("spec", "rbd", ns, "fast")
+	for subject, want := range map[string]string{
+		"cluster": "ok", "osd.0": "ok", "mon/a": "ok", "cephbp/vms": "ok", "sc/data": "ok",
+		"pvc/driver":  "problem|CSI driver typo.csi.ceph.com: is not installed; installed are: rbd.csi.ceph.com*",
+		"pvc/profile": "problem|ClientProfile csi/typo: does not exist*",
+		"pvc/pool":    "problem|pool typo: does not exist*vms*",
+		"pvc/spec":    "problem|CephBlockPool rook-ceph/fast: *pg_num* => *edit*",
+		"obc/b":       "problem|CephObjectStore rook-ceph/s3: does not exist*",
+		"pvc/none":    "error: PersistentVolumeClaim shop/none: does not exist",
+		"osd.99":      "error: osd.99: does not exist*",
+		"pvc/":        "error: cannot explain*", "": "error: cannot explain*", "service/x": "error: cannot explain*",
+	} {
+		w.why(subject, want)
+	}
+
+	scale := func(replicas int, ids ...int) {
+		for _, id := range ids {
+			d := w.parse(fmt.Sprintf(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: rook-ceph-osd-%d, namespace: rook-ceph}}`, id))[0]
+			w.must(w.c.Patch(t.Context(), d, client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, replicas))))
+		}
+		w.react()
+	}
+	scale(0, 0)
+	w.why("sc/data", "warning|Deployment rook-ceph/rook-ceph-osd-0: scaled to 0 => *--replicas=1")
+	w.why("pvc/data", "problem|PersistentVolumeClaim shop/data*") // a degraded pool is not to blame
+	w.health("^Health warning, OSDs warning, Placement groups warning$")
+
+	w.sim.Kill("n3")
+	w.react()
+	const both = "problem|Deployment rook-ceph/rook-ceph-osd-0: *|Node n3: not ready*"
+	w.why("pvc/data", both)
+	w.health("Mon quorum warning.*Placement groups critical.*Nodes critical")
+
+	w.sim.Kill("n2")
+	w.react()
+	w.why("pvc/data", "problem|Node n*: not ready*|Node n*: not ready*")
+	w.health("^Mon quorum critical, Health error")
+	cl := w.cluster()
+	cl.APIVersion, cl.Kind = "ceph.rook.io/v1", "CephCluster"
+	raw, err := json.Marshal(cl)
+	w.must(err)
+	if _, err := w.planner.Preview(t.Context(), []json.RawMessage{raw}); err == nil || !strings.Contains(err.Error(), "cannot plan without Ceph") {
+		t.Errorf("plan without quorum: %v", err)
+	}
+
+	w.plugin.Exec = func(context.Context, *corev1.Pod, string, []string, plugin.Streams) error {
+		return errors.New("forbidden")
+	}
+	w.why("osd.5", "problem|Node n3: not ready*")
+	w.why("osd.1", "unknown")
+}

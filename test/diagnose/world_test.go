@@ -1,0 +1,173 @@
+// Package diagnose_test runs the plugin's why, plan, health and support-bundle against the real
+// controllers, simulated nodes and the fake Ceph.
+package diagnose_test
+
+import (
+	"context"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-logr/logr"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller"
+	"github.com/castellan-storage/castellan/internal/envtestx"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/preview"
+	"github.com/castellan-storage/castellan/internal/plugin/preview/dryrun"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
+	"github.com/castellan-storage/castellan/test/operator"
+	"github.com/castellan-storage/castellan/test/sim"
+)
+
+const ns = "rook-ceph"
+
+var api envtestx.Server
+
+func TestMain(m *testing.M) {
+	log.SetLogger(logr.Discard())
+	os.Exit(envtestx.Main(m, &api))
+}
+
+// world is a cluster with two OSDs and a spare disk on each of three nodes, and the pool "vms".
+type world struct {
+	*testing.T
+	c       client.Client
+	store   *kittest.Store
+	ceph    *cephtest.Cluster
+	sim     *sim.World
+	run     *kittest.World
+	plugin  *plugin.Plugin
+	planner *dryrun.Planner
+}
+
+// connection adds the one method that the fake lacks of a real connection.
+type connection struct{ sim.Bootstrapped }
+
+func (connection) ListNamespace(context.Context, string, string, int, func(string) bool) ([]ceph.Object, error) {
+	panic("there are no object stores in these tests")
+}
+
+func newWorld(t *testing.T) *world {
+	store, err := kittest.NewStore(operator.Scheme(t))
+	w := &world{T: t, store: store, ceph: cephtest.New(t, cephtest.StrictReads())}
+	w.must(err)
+	w.c = store.Client()
+	w.sim = sim.InMemory(t, w.c, ns, w.ceph, "n1", "n2", "n3")
+	for _, node := range []string{"n1", "n2", "n3"} {
+		for _, disk := range []string{"sdb", "sdc", "sdd"} {
+			w.sim.AddDisk(node, disk)
+		}
+	}
+	parts := operator.Parts{
+		Access: access.Reader{Live: w.c, Dial: func(_ string, cfg conn.Config) ceph.Commander {
+			return connection{sim.Bootstrapped{Cluster: w.ceph, As: cfg.FSID}}
+		}},
+		Operator: pods.Operator{Image: "castellan:test", Namespace: ns, Version: "test"}, Settings: operator.DefaultSettings,
+	}
+	w.run = &kittest.World{Env: kit.Env{Client: w.c, Live: w.c}, Drivers: parts.Drivers(), Time: store.Clock}
+	w.run.Step = func(ctx context.Context) (bool, error) {
+		defer w.ceph.Tick(20) // PGs that are still recovering would make a rollout split its batches
+		return w.sim.Step(ctx)
+	}
+	w.planner = &dryrun.Planner{Deps: parts.Deps(w.run.Env), Controllers: controller.Ceph}
+	w.plugin = connect(t, w.c, "operators", remote.Server{Preview: w.planner.Preview, Ceph: func(context.Context, string) (ceph.Commander, error) { return w.ceph, nil }})
+	w.create(`
+apiVersion: ceph.rook.io/v1
+kind: CephCluster
+metadata: {name: rook-ceph, namespace: rook-ceph}
+spec:
+  cephVersion: {image: "quay.io/ceph/ceph:v20.2.4"}
+  dataDirHostPath: /var/lib/rook
+  mon: {count: 3}
+  crashCollector: {disable: true}
+  monitoring: {metricsDisabled: true}
+  storage: {useAllNodes: true, deviceFilter: "^sd[bc]"}
+---
+apiVersion: ceph.rook.io/v1
+kind: CephBlockPool
+metadata: {name: vms, namespace: rook-ceph}
+spec: {replicated: {size: 3}}`)
+	w.settle()
+	return w
+}
+
+// connect returns a plugin whose exec into the operator's pod reaches server.
+func connect(t *testing.T, c client.Client, namespace string, server remote.Server) *plugin.Plugin {
+	pod := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: "operator", Namespace: namespace, Labels: map[string]string{"app": plugin.OperatorName}},
+		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: plugin.OperatorName, Image: "castellan:test"}}},
+	}
+	w := world{T: t}
+	w.must(c.Create(t.Context(), pod))
+	pod.Status = corev1.PodStatus{Phase: corev1.PodRunning, ContainerStatuses: []corev1.ContainerStatus{{Name: plugin.OperatorName}}}
+	w.must(c.Status().Update(t.Context(), pod))
+	return &plugin.Plugin{Client: c, Now: time.Now, OperatorNamespace: namespace, Exec: func(ctx context.Context, _ *corev1.Pod, _ string, _ []string, s plugin.Streams) error {
+		server.Serve(ctx, s.In, s.Out)
+		return nil
+	}}
+}
+
+func (w *world) must(err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w *world) parse(manifests string) []*unstructured.Unstructured {
+	w.Helper()
+	objects, err := preview.Read(strings.NewReader("---\n" + manifests))
+	w.must(err)
+	return objects
+}
+
+func (w *world) create(manifests string) {
+	w.Helper()
+	for _, obj := range w.parse(manifests) {
+		w.must(w.c.Create(w.Context(), obj))
+	}
+}
+
+// settle runs the controllers until they have nothing left to do.
+func (w *world) settle() {
+	w.Helper()
+	w.run.Env.Hook = nil
+	_, err := kittest.Play(w, kittest.Scenario{
+		World: func(testing.TB) *kittest.World { return w.run }, Settle: 35 * time.Second,
+		Acts: []kittest.Act{{Name: "run", Do: func(context.Context, *kittest.World) error { return nil }}},
+	}, 0, kittest.Before)
+	w.must(err)
+	w.run.Start, w.planner.Deps.Env.Clock = w.run.Env.Clock.Now(), w.run.Env.Clock
+}
+
+func (w *world) cluster() *cephv1.CephCluster {
+	cl, err := w.plugin.Cluster(w.Context(), plugin.Target{Namespace: ns})
+	w.must(err)
+	return cl
+}
+
+// readOnly fails the test if do changes Kubernetes or Ceph.
+func (w *world) readOnly(do func()) {
+	w.Helper()
+	revision := w.store.Revision()
+	w.ceph.Reset()
+	do()
+	if w.store.Revision() != revision || w.ceph.Counters().Mutations > 0 {
+		w.Errorf("%d writes to Kubernetes and %d to Ceph", w.store.Revision()-revision, w.ceph.Counters().Mutations)
+	}
+}
