@@ -63,6 +63,7 @@ nav:
       - operations/troubleshooting.md
       - operations/alerts.md
       - operations/kubectl-plugin.md
+      - operations/plan.md
       - operations/osd-replacement.md
       - operations/osd-removal.md
       - operations/osd-migration.md
