@@ -1,0 +1,148 @@
+package kms
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net"
+	"net/url"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Config is everything needed to connect to a service. The zero value means Kubernetes Secrets.
+type Config struct {
+	// Details is spec.security.kms.connectionDetails.
+	Details map[string]string `json:"details,omitempty"`
+	// Token is a Vault token or an IBM API key.
+	Token string `json:"token,omitempty"`
+	// CA, Cert and Key are PEM. For Azure, Cert includes the key and may be PKCS #12.
+	CA   []byte `json:"ca,omitempty"`
+	Cert []byte `json:"cert,omitempty"`
+	Key  []byte `json:"key,omitempty"`
+}
+
+// Provider returns one of the provider constants.
+func (c Config) Provider() string { return cmp.Or(c.Details["KMS_PROVIDER"], Secrets) }
+
+// String names the service and omits the credentials.
+func (c Config) String() string {
+	address, ok := map[string]string{Vault: "VAULT_ADDR", KMIP: "KMIP_ENDPOINT", Azure: "AZURE_VAULT_URL", IBM: "IBM_KP_SERVICE_INSTANCE_ID"}[c.Provider()]
+	if !ok {
+		return "Kubernetes Secrets"
+	}
+	return c.Provider() + " " + c.Details[address]
+}
+
+// Equal reports whether the settings and the credentials are the same.
+func (c Config) Equal(o Config) bool { return reflect.DeepEqual(c, o) }
+
+// Resolve validates spec.security.kms and adds the credentials. secret returns the data of a Secret,
+// or nil if it does not exist. Errors name the field.
+func Resolve(details map[string]string, tokenSecret string, secret func(name string) (map[string][]byte, error)) (Config, error) {
+	if len(details) == 0 {
+		return Config{}, nil
+	}
+	c := Config{Details: maps.Clone(details)}
+	for k, v := range c.Details {
+		c.Details[k] = strings.TrimSpace(v)
+	}
+	r := resolver{details: c.Details, secret: secret}
+	credential := func(key string) []byte { return r.read("tokenSecretName", tokenSecret, key) }
+	r.require("KMS_PROVIDER")
+	r.oneOf("KMS_PROVIDER", Vault, KMIP, Azure, IBM)
+	switch c.Provider() {
+	case Vault:
+		r.require("VAULT_ADDR")
+		r.url("VAULT_ADDR")
+		r.oneOf("VAULT_SECRET_ENGINE", "kv")
+		r.oneOf("VAULT_BACKEND", "v1", "v2")
+		r.oneOf("VAULT_AUTH_METHOD", "token", "kubernetes")
+		r.check("VAULT_CAPATH", "is not supported; use VAULT_CACERT", func(string) bool { return false })
+		r.check("VAULT_SKIP_VERIFY", "must be true or false", func(v string) bool { _, err := strconv.ParseBool(v); return err == nil })
+		if c.Details["VAULT_AUTH_METHOD"] == "kubernetes" && tokenSecret == "" {
+			r.require("VAULT_AUTH_KUBERNETES_ROLE")
+		} else {
+			c.Token = strings.TrimSpace(string(credential("token")))
+		}
+		c.CA, c.Cert, c.Key = r.named("VAULT_CACERT", "cert"), r.named("VAULT_CLIENT_CERT", "cert"), r.named("VAULT_CLIENT_KEY", "key")
+	case KMIP:
+		r.require("KMIP_ENDPOINT")
+		r.check("KMIP_ENDPOINT", "must be host:port", func(v string) bool { _, _, err := net.SplitHostPort(v); return err == nil })
+		for _, key := range []string{"READ_TIMEOUT", "WRITE_TIMEOUT"} {
+			r.check(key, "must be 1 to 255 seconds", func(v string) bool { n, err := strconv.ParseUint(v, 10, 8); return err == nil && n > 0 })
+		}
+		c.CA, c.Cert, c.Key = credential("CA_CERT"), credential("CLIENT_CERT"), credential("CLIENT_KEY")
+	case Azure:
+		r.require("AZURE_VAULT_URL", "AZURE_CLIENT_ID", "AZURE_TENANT_ID", "AZURE_CERT_SECRET_NAME")
+		r.url("AZURE_VAULT_URL")
+		c.Cert = r.named("AZURE_CERT_SECRET_NAME", "CLIENT_CERT")
+	case IBM:
+		r.require("IBM_KP_SERVICE_INSTANCE_ID")
+		r.url("IBM_KP_BASE_URL")
+		r.url("IBM_KP_TOKEN_URL")
+		c.Token = strings.TrimSpace(string(credential("IBM_KP_SERVICE_API_KEY")))
+	}
+	return c, r.err
+}
+
+// resolver keeps the first error.
+type resolver struct {
+	details map[string]string
+	secret  func(string) (map[string][]byte, error)
+	err     error
+}
+
+func (r *resolver) fail(field, problem string) {
+	r.err = cmp.Or(r.err, fmt.Errorf("spec.security.kms.%s: %s", field, problem))
+}
+
+func (r *resolver) require(keys ...string) {
+	for _, key := range keys {
+		if r.details[key] == "" {
+			r.fail("connectionDetails."+key, "is required")
+		}
+	}
+}
+
+// check validates a setting if it is present.
+func (r *resolver) check(key, problem string, valid func(string) bool) {
+	if v := r.details[key]; v != "" && !valid(v) {
+		r.fail("connectionDetails."+key, problem)
+	}
+}
+
+func (r *resolver) oneOf(key string, allowed ...string) {
+	r.check(key, "must be "+strings.Join(allowed, " or "), func(v string) bool { return slices.Contains(allowed, v) })
+}
+
+func (r *resolver) url(key string) {
+	r.check(key, "must be an http or https URL without a password", func(v string) bool {
+		u, err := url.Parse(v)
+		return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" && u.User == nil
+	})
+}
+
+// named reads the Secret that an optional setting names.
+func (r *resolver) named(setting, key string) []byte {
+	if r.details[setting] == "" {
+		return nil
+	}
+	return r.read("connectionDetails."+setting, r.details[setting], key)
+}
+
+func (r *resolver) read(field, name, key string) []byte {
+	if name == "" {
+		r.fail(field, "is required")
+		return nil
+	}
+	data, err := r.secret(name)
+	if err != nil {
+		r.fail(field, err.Error())
+	} else if strings.TrimSpace(string(data[key])) == "" {
+		r.fail(field, fmt.Sprintf("Secret %q does not exist or has no key %q", name, key))
+	}
+	return data[key]
+}

@@ -1,0 +1,90 @@
+package provider
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
+	"github.com/Azure/azure-sdk-for-go/sdk/azcore/policy"
+	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
+	"github.com/Azure/azure-sdk-for-go/sdk/security/keyvault/azsecrets"
+
+	"github.com/castellan-storage/castellan/internal/kms"
+)
+
+// azure keeps each key in a Key Vault secret.
+type azure struct {
+	client      *azsecrets.Client
+	certificate kms.Validity
+	// loginErr keeps a session from repeating a failed login for every key.
+	loginErr error
+}
+
+func dialAzure(c kms.Config, transport *http.Client) (kms.Store, error) {
+	certs, key, err := azidentity.ParseCertificates(c.Cert, nil)
+	if err != nil {
+		return nil, fmt.Errorf("loading CLIENT_CERT: %w", err)
+	}
+	options := azcore.ClientOptions{Transport: transport, Retry: policy.RetryOptions{MaxRetries: -1}}
+	credential, err := azidentity.NewClientCertificateCredential(c.Details["AZURE_TENANT_ID"], c.Details["AZURE_CLIENT_ID"], certs, key,
+		&azidentity.ClientCertificateCredentialOptions{ClientOptions: options})
+	if err != nil {
+		return nil, err
+	}
+	client, err := azsecrets.NewClient(c.Details["AZURE_VAULT_URL"], credential, &azsecrets.ClientOptions{ClientOptions: options})
+	if err != nil {
+		return nil, err
+	}
+	return &azure{client: client, certificate: kms.Validity{From: certs[0].NotBefore, Until: certs[0].NotAfter}}, nil
+}
+
+var entraCode = regexp.MustCompile(`AADSTS\d+[^."]*`)
+
+// shorten drops the response bodies, which have timestamps and trace IDs, from the library's errors.
+func (a *azure) shorten(err error) error {
+	if e, ok := errors.AsType[*azcore.ResponseError](err); ok {
+		if e.ErrorCode == "SecretNotFound" {
+			return kms.ErrNotFound
+		}
+		return fmt.Errorf("HTTP %d: %s", e.StatusCode, e.ErrorCode)
+	}
+	if e, ok := errors.AsType[*azidentity.AuthenticationFailedError](err); ok {
+		if code := entraCode.FindString(e.Error()); code != "" {
+			err = errors.New("logging in: " + code)
+		}
+		a.loginErr = err
+	}
+	return err
+}
+
+func (a *azure) Get(ctx context.Context, ref kms.Ref) (key, id string, err error) {
+	if a.loginErr != nil {
+		return "", "", a.loginErr
+	}
+	got, err := a.client.GetSecret(ctx, kms.Prefix+ref.Name, "", nil)
+	if err != nil {
+		return "", "", a.shorten(err)
+	}
+	if got.Value == nil || *got.Value == "" {
+		return "", "", errors.New("the secret is empty")
+	}
+	return *got.Value, "", nil
+}
+
+func (a *azure) Put(ctx context.Context, name, key string) error {
+	_, err := a.client.SetSecret(ctx, kms.Prefix+name, azsecrets.SetSecretParameters{Value: &key}, nil)
+	return a.shorten(err)
+}
+
+// Delete leaves purging to the vault's retention policy.
+func (a *azure) Delete(ctx context.Context, ref kms.Ref) error {
+	_, err := a.client.DeleteSecret(ctx, kms.Prefix+ref.Name, nil)
+	return ignoreNotFound(a.shorten(err))
+}
+
+func (a *azure) Validity(context.Context) kms.Validity { return a.certificate }
+
+func (*azure) Close(context.Context) {}

@@ -1,0 +1,129 @@
+package provider
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ovh/kmip-go"
+	"github.com/ovh/kmip-go/kmipclient"
+
+	"github.com/castellan-storage/castellan/internal/kms"
+)
+
+// kmipStore registers symmetric keys with a name, so that a key is found again if the operator
+// stops before it has saved the ID.
+type kmipStore struct {
+	client      *kmipclient.Client
+	certificate kms.Validity
+}
+
+func dialKMIP(ctx context.Context, c kms.Config) (kms.Store, error) {
+	config, certificate, err := tlsConfig(c, c.Details["TLS_SERVER_NAME"])
+	if err != nil {
+		return nil, err
+	}
+	// A request is one write and one read, and the library has one deadline for both.
+	var limit time.Duration
+	for _, key := range []string{"WRITE_TIMEOUT", "READ_TIMEOUT"} {
+		d, _ := time.ParseDuration(c.Details[key] + "s")
+		limit += cmp.Or(d, timeout)
+	}
+	exchange := func(next kmipclient.Next, ctx context.Context, req *kmip.RequestMessage) (*kmip.ResponseMessage, error) {
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		resp, err := next(ctx, req)
+		if err == nil && len(resp.BatchItem) == 1 && resp.BatchItem[0].ResultReason == kmip.ResultReasonItemNotFound {
+			return nil, kms.ErrNotFound
+		}
+		return resp, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	client, err := kmipclient.DialContext(ctx, c.Details["KMIP_ENDPOINT"],
+		kmipclient.WithTlsConfig(config), kmipclient.EnforceVersion(kmip.V1_4), kmipclient.WithMiddlewares(exchange))
+	if err != nil {
+		return nil, err
+	}
+	return &kmipStore{client, certificate}, nil
+}
+
+// locate returns the IDs of the keys with a name. The library repeats a request whose connection
+// broke, so there may be duplicates.
+func (k *kmipStore) locate(ctx context.Context, name string) ([]string, error) {
+	found, err := k.client.Locate().WithName(kms.Prefix + name).ExecContext(ctx)
+	if err != nil {
+		return nil, ignoreNotFound(err)
+	}
+	return slices.Sorted(slices.Values(found.UniqueIdentifier)), nil
+}
+
+func ignoreNotFound(err error) error {
+	if errors.Is(err, kms.ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+func (k *kmipStore) Get(ctx context.Context, ref kms.Ref) (key, id string, err error) {
+	if ref.ID == "" {
+		ids, err := k.locate(ctx, ref.Name)
+		if err != nil || len(ids) == 0 {
+			return "", "", cmp.Or(err, kms.ErrNotFound)
+		}
+		ref.ID = ids[0]
+	}
+	got, err := k.client.Get(ref.ID).ExecContext(ctx)
+	if err != nil {
+		return "", "", err
+	}
+	symmetric, ok := got.Object.(*kmip.SymmetricKey)
+	if !ok || symmetric.KeyBlock.KeyValue == nil {
+		return "", "", fmt.Errorf("object %s is not an exportable symmetric key", ref.ID)
+	}
+	material, err := symmetric.KeyBlock.GetBytes()
+	return passphrase(material), ref.ID, err
+}
+
+func (k *kmipStore) Put(ctx context.Context, name, key string) error {
+	material, err := base64.StdEncoding.DecodeString(key)
+	if err != nil {
+		return err
+	}
+	_, err = k.client.Register().WithKeyFormat(kmipclient.RAW).
+		SymmetricKey(kmip.CryptographicAlgorithmAES, kmip.CryptographicUsageExport, material).WithName(kms.Prefix + name).ExecContext(ctx)
+	return err
+}
+
+func (k *kmipStore) Delete(ctx context.Context, ref kms.Ref) (err error) {
+	ids := []string{ref.ID}
+	if ref.ID == "" {
+		ids, err = k.locate(ctx, ref.Name)
+	}
+	for _, id := range ids {
+		// Some servers activate keys on their own, and an active key cannot be destroyed. For any
+		// other key this fails.
+		_, _ = k.client.Revoke(id).WithRevocationReasonCode(kmip.RevocationReasonCodeCessationOfOperation).ExecContext(ctx)
+		if _, err := k.client.Destroy(id).ExecContext(ctx); ignoreNotFound(err) != nil && !k.destroyed(ctx, id) {
+			return err
+		}
+	}
+	return err
+}
+
+// destroyed reports whether only the metadata of a key is left, which a server may keep.
+func (k *kmipStore) destroyed(ctx context.Context, id string) bool {
+	got, err := k.client.GetAttributes(id, kmip.AttributeNameState).ExecContext(ctx)
+	return err == nil && len(got.Attribute) == 1 && got.Attribute[0].AttributeValue == kmip.StateDestroyed
+}
+
+func (k *kmipStore) Validity(context.Context) kms.Validity { return k.certificate }
+
+func (k *kmipStore) Close(context.Context) {
+	defer func() { _ = recover() }() // after a failed reconnect, kmip-go v0.3.3 closes a nil connection
+	_ = k.client.Close()
+}

@@ -1,0 +1,385 @@
+package provider
+
+import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/base64"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"math/big"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/vault/api"
+
+	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/testlevel"
+)
+
+func must[T any](v T, err error) T {
+	check(err)
+	return v
+}
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func newKey(size int) string {
+	b := make([]byte, size)
+	_, _ = rand.Read(b)
+	return base64.StdEncoding.EncodeToString(b)
+}
+
+func wantError(t *testing.T, err error, part string) {
+	t.Helper()
+	if err == nil || errors.Is(err, kms.ErrNotFound) || !strings.Contains(err.Error(), part) || strings.Contains(err.Error(), "\n") {
+		t.Errorf("got %v, want one line with %q", err, part)
+	}
+}
+
+// contract checks what kms.Store promises. It leaves the key "kept" and returns it.
+func contract(t *testing.T, s kms.Store) string {
+	t.Helper()
+	ctx, ref := t.Context(), kms.Ref{Name: "set1-data-0abcde"}
+	expect := func(ref kms.Ref, want string) string {
+		t.Helper()
+		got, id, err := s.Get(ctx, ref)
+		if got != want || (want == "") != errors.Is(err, kms.ErrNotFound) {
+			t.Fatalf("%+v is %q, %v; want %q", ref, got, err, want)
+		}
+		return id
+	}
+	key, kept := newKey(32), newKey(32)
+	check(s.Put(ctx, "kept", kept))
+	expect(ref, "")
+	check(s.Put(ctx, ref.Name, key))
+	if ref.ID = expect(ref, key); ref.ID == "" {
+		key = newKey(128)
+		check(s.Put(ctx, ref.Name, key))
+	}
+	expect(ref, key)
+	for _, r := range []kms.Ref{ref, ref, {Name: ref.Name}} {
+		check(s.Delete(ctx, r))
+		expect(r, "")
+	}
+	expect(kms.Ref{Name: "kept"}, kept)
+	return kept
+}
+
+// certificate returns a self-signed certificate for clients and servers, and a directory that holds
+// it as cert and key.
+func certificate(t *testing.T) (c kms.Config, dir string) {
+	return certificateFor(t, must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))) // with RSA, PyKMIP offers only weak ciphers
+}
+
+func certificateFor(t *testing.T, key crypto.Signer) (c kms.Config, dir string) {
+	template := &x509.Certificate{
+		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "kms"}, DNSNames: []string{"kms"}, IsCA: true, BasicConstraintsValid: true,
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(48 * time.Hour),
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
+	}
+	c.Cert = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))})
+	c.CA, c.Key, dir = c.Cert, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))}), t.TempDir()
+	write(dir, "cert", string(c.Cert))
+	write(dir, "key", string(c.Key))
+	return c, dir
+}
+
+func write(dir, name, content string) string {
+	check(os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+	return filepath.Join(dir, name)
+}
+
+func freeAddress() string {
+	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	defer func() { _ = l.Close() }()
+	return l.Addr().String()
+}
+
+// serve runs a server until the test ends.
+func serve(t *testing.T, argv ...string) {
+	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
+	var log strings.Builder
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &log, &log, &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	check(cmd.Start())
+	t.Cleanup(func() {
+		if _ = cmd.Wait(); t.Failed() {
+			t.Log(log.String())
+		}
+	})
+}
+
+func eventually(t *testing.T, f func() error) {
+	t.Helper()
+	for end := time.Now().Add(90 * time.Second); ; time.Sleep(200 * time.Millisecond) {
+		if err := f(); err == nil {
+			return
+		} else if time.Now().After(end) {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestRealVault(t *testing.T) {
+	testlevel.Slow(t)
+	ctx, plain, secure := t.Context(), freeAddress(), freeAddress()
+	base, dir := certificate(t)
+	bin := strings.TrimSpace(string(must(exec.CommandContext(ctx, "../../../hack/conda-env", "vault=1.21.4").Output())))
+	serve(t, bin+"/vault", "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=root", "-log-level=error", "-dev-listen-address="+plain, "-config="+write(dir, "config.hcl", fmt.Sprintf(`
+listener "tcp" {
+  address = %q
+  tls_cert_file = "%[2]s/cert"
+  tls_key_file = "%[2]s/key"
+  tls_client_ca_file = "%[2]s/cert"
+  tls_require_and_verify_client_cert = true
+}`, secure, dir)))
+	root := must(api.NewClient(&api.Config{Address: "http://" + plain}))
+	root.SetToken("root")
+	eventually(t, func() error {
+		_, err := root.Logical().Write("secret/config", map[string]any{"cas_required": true})
+		return err
+	})
+	check(root.Sys().Mount("rook", &api.MountInput{Type: "kv"}))
+	check(root.Sys().PutPolicy("osd", `
+path "rook/*" { capabilities = ["create", "read", "update", "delete"] }
+path "secret/data/*" { capabilities = ["create", "read", "update"] }
+path "secret/metadata/*" { capabilities = ["delete"] }`))
+	issue := func(ttl string) string {
+		return must(root.Auth().Token().Create(&api.TokenCreateRequest{Policies: []string{"osd"}, TTL: ttl})).Auth.ClientToken
+	}
+	token, shortLived := issue("1h"), issue("1s")
+	t.Setenv("VAULT_TOKEN", "root") // must never be used
+	dial := func(token string, details ...string) (kms.Store, error) {
+		c := base
+		c.Token, c.Details = token, map[string]string{"VAULT_ADDR": "https://" + secure, "VAULT_TLS_SERVER_NAME": "kms"}
+		for pair := range slices.Chunk(details, 2) {
+			c.Details[pair[0]] = pair[1]
+		}
+		return dialVault(ctx, c, filepath.Join(dir, "jwt"))
+	}
+
+	const name = "rook-ceph-osd-encryption-key-kept"
+	for _, c := range []struct{ path, version, stored string }{
+		{"", "", "secret/data/"}, {"secret/", "v2", "secret/data/"}, {"secret/a/b", "", "secret/data/a/b/"}, {"rook", "", "rook/"}, {"rook/a", "v1", "rook/a/"},
+	} {
+		key := contract(t, must(dial(token, "VAULT_BACKEND_PATH", c.path, "VAULT_BACKEND", c.version)))
+		if got := fmt.Sprint(must(root.Logical().Read(c.stored + name)).Data); !strings.Contains(got, "map["+name+":"+key+"]") {
+			t.Errorf("%+v: Vault holds %s", c, got)
+		}
+	}
+	if v := must(dial(token)).Validity(ctx); v.EndsSoon(time.Now()) || !v.EndsSoon(time.Now().Add(50*time.Minute)) {
+		t.Errorf("a token for one hour is valid %+v", v)
+	}
+
+	// Vault is real; the API server that reviews the token is not.
+	reviews := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write([]byte(`{"status":{"authenticated":true,"user":{"username":"system:serviceaccount:ns:rook-ceph-osd","uid":"1"}}}`))
+	}))
+	defer reviews.Close()
+	check(root.Sys().EnableAuthWithOptions("k8s", &api.EnableAuthOptions{Type: "kubernetes"}))
+	must(root.Logical().Write("auth/k8s/config", map[string]any{"kubernetes_host": reviews.URL, "kubernetes_ca_cert": string(base.CA), "disable_local_ca_jwt": true}))
+	must(root.Logical().Write("auth/k8s/role/osd", map[string]any{"bound_service_account_names": "rook-ceph-osd", "bound_service_account_namespaces": "ns", "policies": "osd"}))
+	encode := func(s string) string { return base64.RawURLEncoding.EncodeToString([]byte(s)) }
+	write(dir, "jwt", encode(`{"alg":"RS256"}`)+"."+encode(fmt.Sprintf(`{"iat":%d,"kubernetes.io":{"namespace":"ns","serviceaccount":{"name":"rook-ceph-osd","uid":"1"}}}`, time.Now().Unix()))+"."+encode("signature"))
+	session := must(dial("", "VAULT_AUTH_MOUNT_PATH", "k8s", "VAULT_AUTH_KUBERNETES_ROLE", "osd"))
+	contract(t, session)
+	session.Close(ctx)
+
+	get := func(s kms.Store, err error) error {
+		if err == nil {
+			_, _, err = s.Get(ctx, kms.Ref{Name: "kept"})
+		}
+		return err
+	}
+	wantError(t, get(session, nil), "permission denied")
+	wantError(t, get(dial("", "VAULT_AUTH_MOUNT_PATH", "k8s", "VAULT_AUTH_KUBERNETES_ROLE", "other")), `role "other"`)
+	time.Sleep(2 * time.Second)
+	wantError(t, get(dial(shortLived)), "expired")
+	wantError(t, get(dial(shortLived, "VAULT_BACKEND", "v2")), "expired")
+	wantError(t, get(dial(token, "VAULT_ADDR", "https://"+freeAddress())), "connection refused")
+	wantError(t, get(dial(token, "VAULT_TLS_SERVER_NAME", "other")), "certificate")
+	check(get(dial(token, "VAULT_TLS_SERVER_NAME", "other", "VAULT_SKIP_VERIFY", "true")))
+	wantError(t, get(dial(token, "VAULT_BACKEND_PATH", "cubbyhole")), "not in a KV")
+	wantError(t, get(dial("root", "VAULT_BACKEND", "v1")), "VAULT_BACKEND is wrong")
+	must(root.Logical().Delete("secret/data/" + name))
+	wantError(t, get(dial(token)), "latest version is deleted")
+	check(root.Sys().Seal())
+	wantError(t, get(dial(token)), "sealed")
+}
+
+func TestRealKMIP(t *testing.T) {
+	testlevel.Slow(t)
+	c, dir := certificate(t)
+	ctx, address := t.Context(), freeAddress()
+	c.Details = map[string]string{"KMS_PROVIDER": kms.KMIP, "KMIP_ENDPOINT": address, "TLS_SERVER_NAME": "kms"}
+	// hack/packages installs it.
+	serve(t, "pykmip-server", "-l", dir+"/log", "-f", write(dir, "server.conf", fmt.Sprintf(`[server]
+hostname=127.0.0.1
+port=%s
+certificate_path=%[2]s/cert
+key_path=%[2]s/key
+ca_path=%[2]s/cert
+auth_suite=TLS1.2
+policy_path=%[2]s
+database_path=%[2]s/db
+`, strings.TrimPrefix(address, "127.0.0.1:"), dir)))
+	var s kms.Store
+	eventually(t, func() (err error) { s, err = Dial(ctx, c); return err })
+	defer s.Close(ctx)
+	key := contract(t, s)
+	_, id, err := s.Get(ctx, kms.Ref{Name: "kept"})
+	check(err)
+	if got, _, err := s.Get(ctx, kms.Ref{Name: "unnamed", ID: id}); got != key {
+		t.Errorf("by ID alone, as for Rook's keys: %q, %v", got, err)
+	}
+	must(s.(*kmipStore).client.Activate(id).Exec())
+	check(s.Delete(ctx, kms.Ref{Name: "kept"}))
+	if _, _, err := s.Get(ctx, kms.Ref{ID: id}); !errors.Is(err, kms.ErrNotFound) {
+		t.Errorf("an active key was not destroyed: %v", err)
+	}
+}
+
+func TestKMIPServerHangs(t *testing.T) {
+	c, _ := certificate(t)
+	l := must(tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{must(tls.X509KeyPair(c.Cert, c.Key))}}))
+	defer func() { _ = l.Close() }()
+	go func() {
+		if conn, err := l.Accept(); err == nil {
+			_ = conn.(*tls.Conn).Handshake()
+			<-t.Context().Done()
+			_ = conn.Close()
+		}
+	}()
+	c.Details = map[string]string{"KMIP_ENDPOINT": l.Addr().String(), "TLS_SERVER_NAME": "kms", "READ_TIMEOUT": "1", "WRITE_TIMEOUT": "1"}
+	s := must(dialKMIP(t.Context(), c))
+	defer s.Close(t.Context())
+	// The request is too large for the socket buffers, so its write blocks.
+	wantError(t, s.Put(t.Context(), "a", newKey(16<<20)), "deadline")
+}
+
+func TestPassphraseOfRookKey(t *testing.T) {
+	key := newKey(128)
+	for _, material := range [][]byte{[]byte(key), must(base64.StdEncoding.DecodeString(key))} {
+		if got := passphrase(material); got != key {
+			t.Errorf("%d bytes give %q", len(material), got)
+		}
+	}
+}
+
+// fakeService answers requests to any host in memory, with a status and a JSON body.
+type fakeService func(r *http.Request) (int, string)
+
+func (f fakeService) RoundTrip(r *http.Request) (*http.Response, error) {
+	status, body := f(r)
+	w := httptest.NewRecorder()
+	w.Header().Set("Content-Type", "application/json")
+	if status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", `Bearer authorization="https://login.microsoftonline.com/tenant", resource="https://vault.azure.net"`)
+	}
+	w.WriteHeader(status)
+	_, _ = w.WriteString(body)
+	resp := w.Result()
+	resp.Request = r
+	return resp, nil
+}
+
+const accessToken = `{"access_token":"access","token_type":"Bearer","expires_in":3600}`
+
+func TestFakeAzure(t *testing.T) {
+	secrets := map[string]string{}
+	client := &http.Client{Transport: fakeService(func(r *http.Request) (int, string) {
+		name := strings.Trim(strings.TrimPrefix(r.URL.Path, "/secrets/"), "/")
+		switch login := r.URL.Host == "login.microsoftonline.com"; {
+		case login && r.Method == http.MethodGet:
+			return 200, strings.ReplaceAll(`{"tenant_discovery_endpoint":"@/v2.0/.well-known/openid-configuration","issuer":"@/v2.0",
+"token_endpoint":"@/oauth2/v2.0/token","authorization_endpoint":"@/oauth2/v2.0/authorize"}`, "@", "https://login.microsoftonline.com/tenant")
+		case login && r.FormValue("client_id") == "app" && r.FormValue("client_assertion") != "":
+			return 200, accessToken
+		case login:
+			return 400, `{"error":"unauthorized_client","error_description":"AADSTS700016: Application not found. Trace ID: 1"}`
+		case r.Header.Get("Authorization") != "Bearer access":
+			return 401, "{}"
+		case r.Method == http.MethodPut:
+			var body struct{ Value string }
+			check(json.NewDecoder(r.Body).Decode(&body))
+			secrets[name] = body.Value
+		case secrets[name] == "":
+			return 404, `{"error":{"code":"SecretNotFound"}}`
+		case r.Method == http.MethodDelete:
+			delete(secrets, name)
+		}
+		return 200, fmt.Sprintf(`{"value":%q}`, secrets[name])
+	})}
+	c, _ := certificateFor(t, must(rsa.GenerateKey(rand.Reader, 2048)))
+	c.Cert, c.Details = slices.Concat(c.Cert, c.Key), map[string]string{"AZURE_VAULT_URL": "https://ceph.vault.azure.net", "AZURE_TENANT_ID": "tenant", "AZURE_CLIENT_ID": "app"}
+	if key := contract(t, must(dialAzure(c, client))); secrets["rook-ceph-osd-encryption-key-kept"] != key || len(secrets) != 1 {
+		t.Errorf("the vault holds %v", secrets)
+	}
+	c.Details["AZURE_CLIENT_ID"] = "other"
+	_, _, err := must(dialAzure(c, client)).Get(t.Context(), kms.Ref{Name: "kept"})
+	wantError(t, err, "AADSTS700016")
+}
+
+func TestFakeIBM(t *testing.T) {
+	payloads := map[string]string{}
+	client := &http.Client{Transport: fakeService(func(r *http.Request) (int, string) {
+		name := strings.TrimPrefix(r.URL.Path, "/api/v2/keys/")
+		switch {
+		case r.URL.Host == "iam.cloud.ibm.com" && r.FormValue("apikey") == "sesame" && r.FormValue("grant_type") == "urn:ibm:params:oauth:grant-type:apikey":
+			return 200, accessToken
+		case r.Header.Get("Authorization") != "Bearer access" || r.Header.Get("Bluemix-Instance") != "instance":
+			return 401, "{}"
+		case r.Method == http.MethodPost:
+			var body struct {
+				Resources [1]struct {
+					Aliases     [1]string
+					Payload     string
+					Extractable bool
+				}
+			}
+			check(json.NewDecoder(r.Body).Decode(&body))
+			k := body.Resources[0]
+			if payloads[k.Aliases[0]] != "" || !k.Extractable {
+				return 409, "{}"
+			}
+			payloads[k.Aliases[0]] = k.Payload
+			return 201, "{}"
+		case r.Method == http.MethodDelete && strings.HasPrefix(name, "id-"):
+			delete(payloads, name[3:])
+			return 204, ""
+		case payloads[name] == "":
+			return 404, "{}"
+		}
+		return 200, fmt.Sprintf(`{"resources":[{"id":"id-%s","state":1,"payload":%q}]}`, name, payloads[name])
+	})}
+	c := kms.Config{Token: "sesame", Details: map[string]string{"IBM_KP_SERVICE_INSTANCE_ID": "instance"}}
+	if key := contract(t, must(dialIBM(t.Context(), c, client))); payloads["kept"] != key || len(payloads) != 1 {
+		t.Errorf("the instance holds %v", payloads)
+	}
+	c.Details["IBM_KP_SERVICE_INSTANCE_ID"] = "other"
+	wantError(t, must(dialIBM(t.Context(), c, client)).Delete(t.Context(), kms.Ref{Name: "kept"}), "401")
+	c.Token = "wrong"
+	_, err := dialIBM(t.Context(), c, client)
+	wantError(t, err, "IBM_KP_SERVICE_API_KEY")
+}

@@ -1,0 +1,169 @@
+package provider
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/vault/api"
+
+	"github.com/castellan-storage/castellan/internal/kms"
+)
+
+// vault keeps each key in a KV secret with one field of the same name.
+type vault struct {
+	client *api.Client
+	// mount and dir together are VAULT_BACKEND_PATH.
+	mount, dir   string
+	v2, loggedIn bool
+	certificate  kms.Validity
+}
+
+func dialVault(ctx context.Context, c kms.Config, jwtFile string) (kms.Store, error) {
+	d := c.Details
+	config, certificate, err := tlsConfig(c, d["VAULT_TLS_SERVER_NAME"])
+	if err != nil {
+		return nil, err
+	}
+	config.InsecureSkipVerify, _ = strconv.ParseBool(d["VAULT_SKIP_VERIFY"])
+	client, err := api.NewClient(&api.Config{Address: d["VAULT_ADDR"], HttpClient: httpClient(config), ReadYourWrites: true})
+	if err != nil {
+		return nil, err
+	}
+	client.AddHeader(api.HeaderInconsistent, "forward-active-node") // a performance standby may lag behind
+	// NewClient has taken a token and a namespace from the environment.
+	client.SetToken(c.Token)
+	client = client.WithNamespace(d["VAULT_NAMESPACE"])
+	v := &vault{client: client, mount: strings.Trim(cmp.Or(d["VAULT_BACKEND_PATH"], "secret"), "/"), v2: d["VAULT_BACKEND"] == "v2", certificate: certificate}
+	if c.Token == "" {
+		if err := v.login(ctx, d, jwtFile); err != nil {
+			return nil, fmt.Errorf("logging in with role %q: %w", d["VAULT_AUTH_KUBERNETES_ROLE"], vaultError(err))
+		}
+	}
+	if d["VAULT_BACKEND"] == "" {
+		if err := v.findMount(ctx); err != nil {
+			v.Close(ctx)
+			return nil, fmt.Errorf("looking up VAULT_BACKEND_PATH %q: %w", v.mount, vaultError(err))
+		}
+	}
+	return v, nil
+}
+
+func (v *vault) login(ctx context.Context, d map[string]string, jwtFile string) error {
+	jwt, err := os.ReadFile(jwtFile) //nolint:gosec // the pod's ServiceAccount token
+	if err != nil {
+		return err
+	}
+	s, err := v.client.Logical().WriteWithContext(ctx, path.Join("auth", cmp.Or(d["VAULT_AUTH_MOUNT_PATH"], "kubernetes"), "login"),
+		map[string]any{"role": d["VAULT_AUTH_KUBERNETES_ROLE"], "jwt": string(jwt)})
+	if err != nil || s == nil || s.Auth == nil {
+		return cmp.Or(err, errors.New("the reply has no token"))
+	}
+	v.client.SetToken(s.Auth.ClientToken)
+	v.loggedIn = true
+	return nil
+}
+
+// findMount detects the KV version as Vault's CLI does, which needs no permission on sys/mounts.
+func (v *vault) findMount(ctx context.Context) error {
+	s, err := v.client.Logical().ReadWithContext(ctx, "sys/internal/ui/mounts/"+v.mount)
+	// A cubbyhole would accept keys, and lose them with the token.
+	if err != nil || s == nil || s.Data["type"] != "kv" && s.Data["type"] != "generic" {
+		return cmp.Or(err, errors.New("it is not in a KV secrets engine"))
+	}
+	options, _ := s.Data["options"].(map[string]any)
+	v.v2 = options["version"] == "2"
+	mount, _ := s.Data["path"].(string)
+	if dir, ok := strings.CutPrefix(v.mount, mount); ok && mount != "" {
+		v.mount, v.dir = mount, dir
+	}
+	return nil
+}
+
+// vaultError shortens the library's multi-line errors.
+func vaultError(err error) error {
+	e, ok := errors.AsType[*api.ResponseError](err)
+	if !ok {
+		return err
+	}
+	if e.StatusCode == http.StatusForbidden {
+		return errors.New("permission denied: the token has expired, is invalid or lacks the policy")
+	}
+	return fmt.Errorf("HTTP %d: %.200s", e.StatusCode, strings.Join(strings.Fields(strings.Join(e.Errors, "; ")), " "))
+}
+
+// path returns the API path of a key. endpoint applies only to KV version 2.
+func (v *vault) path(endpoint, name string) string {
+	if !v.v2 {
+		endpoint = ""
+	}
+	return path.Join(v.mount, endpoint, v.dir, kms.Prefix+name)
+}
+
+func (v *vault) Get(ctx context.Context, ref kms.Ref) (key, id string, err error) {
+	s, err := v.client.Logical().ReadWithContext(ctx, v.path("data", ref.Name))
+	if err != nil || s == nil {
+		return "", "", cmp.Or(vaultError(err), kms.ErrNotFound)
+	}
+	data := s.Data
+	if v.v2 {
+		data, _ = data["data"].(map[string]any)
+	}
+	if key, _ = data[kms.Prefix+ref.Name].(string); key == "" {
+		return "", "", errors.New("the secret has no field of its own name: its latest version is deleted, or VAULT_BACKEND is wrong")
+	}
+	return key, "", nil
+}
+
+func (v *vault) Put(ctx context.Context, name, key string) error {
+	body := map[string]any{kms.Prefix + name: key}
+	if v.v2 {
+		// With check-and-set, a request that timed out cannot overwrite a later one.
+		old, err := v.client.Logical().ReadWithContext(ctx, v.path("data", name))
+		if err != nil {
+			return vaultError(err)
+		}
+		options := map[string]any{"cas": 0}
+		if old != nil {
+			metadata, _ := old.Data["metadata"].(map[string]any)
+			options["cas"] = metadata["version"]
+		}
+		body = map[string]any{"data": body, "options": options}
+	}
+	_, err := v.client.Logical().WriteWithContext(ctx, v.path("data", name), body)
+	return vaultError(err)
+}
+
+func (v *vault) Delete(ctx context.Context, ref kms.Ref) error {
+	_, err := v.client.Logical().DeleteWithContext(ctx, v.path("metadata", ref.Name))
+	return vaultError(err)
+}
+
+func (v *vault) Validity(ctx context.Context) kms.Validity {
+	if v.loggedIn {
+		return v.certificate
+	}
+	s, err := v.client.Auth().Token().LookupSelfWithContext(ctx)
+	if err != nil || s == nil {
+		return v.certificate // a token without the default policy cannot look itself up
+	}
+	until, err := time.Parse(time.RFC3339, fmt.Sprint(s.Data["expire_time"]))
+	if err != nil || !v.certificate.Until.IsZero() && v.certificate.Until.Before(until) {
+		return v.certificate
+	}
+	ttl, _ := time.ParseDuration(fmt.Sprint(s.Data["creation_ttl"]) + "s")
+	return kms.Validity{From: until.Add(-ttl), Until: until}
+}
+
+func (v *vault) Close(ctx context.Context) {
+	if v.loggedIn {
+		_ = v.client.Auth().Token().RevokeSelfWithContext(ctx, "") // otherwise it expires
+	}
+}
