@@ -50,6 +50,6 @@ func root() *cobra.Command {
 	cmd.AddCommand(pauseCmd(), rotateLogsCmd(), toolboxCmd(), rotate.Command(), substituteCmd(), socketCmd())
 	cmd.AddCommand(holdFlappingCmd(), networkCmd(), closeCmd(), watchCmd(), replaceCmd(), zapCmd())
 	cmd.AddCommand(collectCrashesCmd(), imageFactsCmd(), discoverCmd(), makeMonCmd())
-	cmd.AddCommand(gatewayCmd(), mirrorProgressCmd())
+	cmd.AddCommand(gatewayCmd(), mirrorProgressCmd(), luksCmd())
 	return cmd
 }

@@ -149,6 +149,9 @@ func activateCmd() *cobra.Command {
 				return activate.Run(cmd.Context(), node, runner, osd)
 			}
 			volumes, err := pvc.Find(sharedDir, *req.PVCs)
+			if err == nil && req.Encrypted {
+				volumes, err = pvc.Unlock(cmd.Context(), luksHost(), volumes)
+			}
 			if err != nil {
 				return err
 			}

@@ -53,7 +53,7 @@ func preparePVC(ctx context.Context, req wire.PreparePVC) (report string, err er
 		return "", err
 	}
 	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}
-	p := pvc.Preparer{Inventory: inspect.Node{Root: "/", Run: runner}.Inventory, Volumes: volumes, Key: string(key)}
+	p := pvc.Preparer{Inventory: inspect.Node{Root: "/", Run: runner}.Inventory, Volumes: volumes, Key: string(key), Crypt: luksHost()}
 	p.Make = (&rawosd.Maker{Run: runner, Root: "/", FSID: req.FSID, UID: uid, GID: gid, CheckBlank: p.CheckBlank}).MakeStore
 	osd, err := p.Prepare(ctx, req)
 	if err != nil {

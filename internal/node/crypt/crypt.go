@@ -1,4 +1,4 @@
-// Package crypt finds and closes the dm-crypt mappings of an OSD's volumes.
+// Package crypt encrypts the PVCs of OSDs, and finds and closes the dm-crypt mappings of host OSDs.
 //
 // A mapping left open can lose an encrypted OSD permanently: ceph-volume skips formatting, keeps
 // the old key and reports success. Closing is therefore verified in /sys, not by exit code.

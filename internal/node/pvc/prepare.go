@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/castellan-storage/castellan/internal/node/crypt"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/label"
 	"github.com/castellan-storage/castellan/internal/node/rawosd"
@@ -23,6 +24,7 @@ type Preparer struct {
 	// Volumes is the result of Find. Key is the cephx key of the new OSD.
 	Volumes []Volume
 	Key     string
+	Crypt   crypt.Host
 }
 
 // Prepare returns the OSD on the volumes, and creates it if there is none. Nothing is written unless
@@ -32,6 +34,9 @@ func (p Preparer) Prepare(ctx context.Context, req wire.PreparePVC) (wire.OSD, e
 	l, _, err := data.Read()
 	if err != nil {
 		return wire.OSD{}, err
+	}
+	if req.Encrypted && (l == nil || !l.Ready || !req.Adopt) { // an adopted OSD stays as it is
+		return p.prepareEncrypted(ctx, req)
 	}
 	if l == nil || !l.Ready || l.FSID != req.FSID || l.UUID != req.UUID && !req.Adopt {
 		if err := p.create(ctx, req); err != nil {
@@ -72,6 +77,9 @@ func (p Preparer) create(ctx context.Context, req wire.PreparePVC) error {
 // CheckBlank is the check for rawosd.Maker. A volume may be any type of device, and only the data
 // volume has a minimum size.
 func (p Preparer) CheckBlank(ctx context.Context, d device.Device) error {
+	if slices.ContainsFunc(p.Volumes, func(v Volume) bool { return v.LUKS().Plaintext() == d.Path }) {
+		return nil // only this OSD's key opens it, and its random bytes can look like a partition table
+	}
 	inventory, err := p.Inventory(ctx, d.Path)
 	if err != nil {
 		return err

@@ -2,8 +2,10 @@ package sanitize
 
 import (
 	"context"
+	"errors"
 	"slices"
 
+	"github.com/castellan-storage/castellan/internal/node/crypt"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 )
@@ -17,7 +19,11 @@ func (h Host) volumes(ctx context.Context, req task.Request, m method) []task.It
 		case err != nil:
 			item.Message = err.Error()
 		case l == nil:
-			item.Outcome, item.Message = task.Absent, "it has no BlueStore label"
+			if item.Outcome, err = h.encryptedVolume(ctx, req, v.LUKS(), m); err != nil {
+				item.Outcome, item.Message = task.Failed, err.Error()
+			} else if item.Outcome == task.Absent {
+				item.Message = "it has no BlueStore label or LUKS header"
+			}
 		case !slices.ContainsFunc(req.OSDs, func(o task.OSD) bool { return o.UUID == l.UUID }):
 			item.Message = "it holds another OSD, " + l.UUID // success would delete the PVC
 		default:
@@ -26,4 +32,23 @@ func (h Host) volumes(ctx context.Context, req task.Request, m method) []task.It
 		items = append(items, item)
 	}
 	return items
+}
+
+// encryptedVolume wipes a volume whose LUKS header names the cluster. That needs no key.
+func (h Host) encryptedVolume(ctx context.Context, req task.Request, v crypt.Volume, m method) (task.Outcome, error) {
+	luks := crypt.Host{Root: h.Dev + "/", Run: h.Run}
+	header, err := luks.Header(v.Path)
+	if header == nil {
+		return task.Absent, err
+	} else if header.FSID != req.FSID {
+		return task.Failed, errors.New("its LUKS header does not name this cluster")
+	}
+	if err := luks.Lock(ctx, v.Mapping()); err != nil {
+		return task.Failed, err
+	}
+	d, err := open(h.Dev + v.Path)
+	if err != nil {
+		return task.Failed, err
+	}
+	return task.Cleaned, errors.Join(d.wipe(ctx, "", m), d.close())
 }

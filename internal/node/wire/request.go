@@ -69,6 +69,8 @@ type Activate struct {
 	Mode    string `json:"mode"`
 	// PVCs is set if the OSD is on the block volumes of the pod.
 	PVCs *PVCs `json:"pvcs,omitempty"`
+	// Encrypted means that the PVCs open with a key in LUKSKeyDir.
+	Encrypted bool `json:"encrypted,omitempty"`
 }
 
 // Encode returns the value of Env. The same request gives the same bytes.

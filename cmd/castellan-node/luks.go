@@ -1,0 +1,28 @@
+package main
+
+import (
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/castellan-storage/castellan/internal/node/crypt"
+	"github.com/castellan-storage/castellan/internal/node/run"
+)
+
+func luksHost() crypt.Host {
+	return crypt.Host{Root: "/", Run: run.Exec{Log: os.Stderr, Env: volumeEnv(false)}}
+}
+
+func luksCmd() *cobra.Command {
+	cmd := &cobra.Command{Use: "luks", Short: "Commands for encrypted OSDs on PVCs"}
+	cmd.AddCommand(&cobra.Command{
+		Use: "hold MAPPING...", Short: "Close dm-crypt mappings when the pod stops", Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return luksHost().LockWhenDone(cmd.Context(), args) },
+	}, &cobra.Command{
+		Use: "rotate FINGERPRINT MAPPING...", Short: "Replace the current key with the next on the volumes of open mappings", Args: cobra.MinimumNArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return luksHost().Rotate(cmd.Context(), args[0], args[1:])
+		},
+	})
+	return cmd
+}

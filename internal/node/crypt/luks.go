@@ -1,0 +1,277 @@
+package crypt
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/castellan-storage/castellan/internal/node/run"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// This file encrypts the PVCs of an OSD. cryptsetup reads the keys from wire.LUKSKeyDir, which is in memory.
+
+// Volume is a PVC of an encrypted OSD.
+type Volume struct {
+	// Role is block, db or wal. Path is the encrypted device.
+	PVC, Role, Path string
+}
+
+// Mapping returns the name of the volume's mapping.
+func (v Volume) Mapping() string { return wire.MappingName(v.PVC, v.Role) }
+
+// Plaintext returns the device of the volume's mapping.
+func (v Volume) Plaintext() string { return "/dev/mapper/" + v.Mapping() }
+
+// label is cut to the 47 bytes that a LUKS2 header has room for.
+func (v Volume) label() string { return fmt.Sprintf("%.47s", "pvc_name="+v.PVC) }
+
+// cheapKDF skips key stretching. It adds nothing to a random key, and the default needs seconds and
+// up to 1 GiB of the pod's memory limit.
+var cheapKDF = []string{"--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000"}
+
+// Header is part of a LUKS header.
+type Header struct {
+	UUID string
+	// Label and FSID are empty in LUKS1.
+	Label, FSID string
+	// Keyless means that there is no key slot, as after an interrupted luksFormat.
+	Keyless bool
+}
+
+// For reports whether the header was written for a volume of a cluster.
+func (h Header) For(v Volume, fsid string) bool { return h.FSID == fsid && h.Label == v.label() }
+
+// Header returns the LUKS header of a device, or nil if it has none. The offsets are from the LUKS2
+// On-Disk Format Specification, section 2.1.
+func (h Host) Header(path string) (*Header, error) {
+	f, err := os.Open(filepath.Join(h.Root, path)) //nolint:gosec // a volume of this pod
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	b := make([]byte, 8192)
+	if _, err := f.ReadAt(b, 0); err != nil || !bytes.HasPrefix(b, []byte("LUKS\xba\xbe")) {
+		return nil, err
+	}
+	text := func(at, size int) string { return unix.ByteSliceToString(b[at : at+size]) }
+	header := &Header{UUID: text(168, 40)}
+	if b[7] == 2 {
+		header.Label, header.FSID = text(24, 48), strings.TrimPrefix(text(208, 48), "ceph_fsid=")
+		header.Keyless = bytes.HasPrefix(b[4096:], []byte(`{"keyslots":{},`))
+	}
+	return header, nil
+}
+
+func (h Host) keyFile(name string) string { return filepath.Join(h.Root, wire.LUKSKeyDir, name) }
+
+func (h Host) cryptsetup(ctx context.Context, args ...string) error {
+	_, err := h.Run.Run(ctx, "cryptsetup", args...)
+	return err
+}
+
+// Format overwrites a volume with a LUKS2 header. The header names the PVC and the cluster from the
+// start, so that an interrupted attempt is not mistaken for foreign data.
+func (h Host) Format(ctx context.Context, v Volume, fsid string) error {
+	return h.cryptsetup(ctx, slices.Concat([]string{
+		"luksFormat", filepath.Join(h.Root, v.Path), "--batch-mode", "--type", "luks2", "--key-size", "512",
+		"--label", v.label(), "--subsystem", "ceph_fsid=" + fsid, "--key-file", h.keyFile(wire.CurrentKey),
+	}, cheapKDF)...)
+}
+
+// accepts reports whether a key exists and opens a device.
+func (h Host) accepts(ctx context.Context, device, key string) (bool, error) {
+	if _, err := os.Stat(h.keyFile(key)); errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	const wrongKey = 2 // cryptsetup(8), RETURN CODES
+	err := h.cryptsetup(ctx, "open", device, "--test-passphrase", "--key-file", h.keyFile(key))
+	if run.Exit(err) == wrongKey {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// mapping returns the open mapping with a name, or nil.
+func (h Host) mapping(name string) (*dm, error) {
+	all, err := h.list()
+	if i := slices.IndexFunc(all, func(d dm) bool { return d.name == name }); i >= 0 {
+		return &all[i], nil
+	}
+	return nil, err
+}
+
+// maps reports whether m is a mapping of the volume as it is attached now.
+func (h Host) maps(m *dm, v Volume, header *Header) bool {
+	var st unix.Stat_t
+	if len(m.slaves) != 1 || unix.Stat(filepath.Join(h.Root, v.Path), &st) != nil {
+		return false
+	}
+	number, _ := os.ReadFile(filepath.Join(h.Root, "sys/block", m.kernel, "slaves", m.slaves[0], "dev"))
+	return string(number) == fmt.Sprintf("%d:%d\n", unix.Major(st.Rdev), unix.Minor(st.Rdev)) &&
+		strings.Contains(m.uuid, strings.ReplaceAll(header.UUID, "-", ""))
+}
+
+// Unlock opens a volume at its full size and returns the path of the plaintext. The key is tested
+// even if the mapping is open, so that a wrong key shows now and not after a power failure.
+func (h Host) Unlock(ctx context.Context, v Volume) (string, error) {
+	if err := h.unlock(ctx, v); err != nil {
+		return "", fmt.Errorf("unlocking PVC %s: %w", v.PVC, err)
+	}
+	return v.Plaintext(), nil
+}
+
+func (h Host) unlock(ctx context.Context, v Volume) error {
+	lease, err := h.lease(v.Mapping())
+	if err != nil {
+		return err
+	}
+	defer func() { _ = lease.Close() }()
+	header, err := h.Header(v.Path)
+	if err != nil {
+		return err
+	} else if header == nil {
+		return errors.New("it has no LUKS header")
+	}
+	device := filepath.Join(h.Root, v.Path)
+	key, err := h.acceptedKey(ctx, device)
+	if err != nil {
+		return err
+	}
+	m, err := h.mapping(v.Mapping())
+	if err != nil {
+		return err
+	}
+	if m != nil && h.maps(m, v, header) {
+		return h.cryptsetup(ctx, "resize", m.name, "--key-file", key)
+	}
+	if err := h.Lock(ctx, v.Mapping()); err != nil { // left from an earlier attachment
+		return err
+	}
+	return h.cryptsetup(ctx, "open", device, v.Mapping(), "--disable-keyring", "--allow-discards", "--key-file", key)
+}
+
+func (h Host) acceptedKey(ctx context.Context, device string) (file string, err error) {
+	for _, key := range []string{wire.CurrentKey, wire.NextKey} {
+		if ok, err := h.accepts(ctx, device, key); ok || err != nil {
+			return h.keyFile(key), err
+		}
+	}
+	return "", errors.New("the stored key does not open it; restore the key, then delete this pod to fetch it again")
+}
+
+// Lock closes a mapping if it is open. The kernel refuses while it is in use.
+func (h Host) Lock(ctx context.Context, name string) error {
+	if m, err := h.mapping(name); m == nil {
+		return err
+	}
+	return h.cryptsetup(ctx, "close", name)
+}
+
+// lease takes the shared lock that keeps other pods from closing a mapping.
+func (h Host) lease(name string) (*os.File, error) {
+	dir := filepath.Join(h.Root, wire.CryptLockDir)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	f, err := os.Create(filepath.Join(dir, "castellan-"+name)) //nolint:gosec // named after a PVC
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_SH); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// LockWhenDone closes mappings when ctx ends, so that their volumes can be detached. It leaves those that
+// another pod needs: the successor of a deleted pod starts before that pod has stopped.
+func (h Host) LockWhenDone(ctx context.Context, names []string) error {
+	leases := map[string]*os.File{}
+	for _, name := range names {
+		f, err := h.lease(name)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = f.Close() }()
+		leases[name] = f
+	}
+	<-ctx.Done()
+	var errs []error
+	for name, f := range leases {
+		if unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
+			errs = append(errs, h.Lock(context.WithoutCancel(ctx), name))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Rotate makes the volumes under open mappings accept the next key, which must have the given
+// fingerprint, and no longer the current one. Other key slots are left alone. It can be interrupted
+// and repeated: the current key is removed only after every volume has accepted the next.
+func (h Host) Rotate(ctx context.Context, fingerprint string, names []string) error {
+	current, currentErr := os.ReadFile(h.keyFile(wire.CurrentKey))
+	next, err := os.ReadFile(h.keyFile(wire.NextKey))
+	if err := errors.Join(err, currentErr); err != nil {
+		return err
+	}
+	if wire.Fingerprint(string(next)) != fingerprint {
+		return errors.New("the next key is not the one that this rotation is for")
+	}
+	var devices []string
+	for _, name := range names {
+		m, err := h.mapping(name)
+		if err != nil {
+			return err
+		} else if m == nil || len(m.slaves) != 1 {
+			return fmt.Errorf("%s is not open on this node", name)
+		}
+		device := filepath.Join(h.Root, "dev", m.slaves[0])
+		if err := h.addNext(ctx, device); err != nil {
+			return fmt.Errorf("adding the next key to %s: %w", name, err)
+		}
+		devices = append(devices, device)
+	}
+	if bytes.Equal(current, next) {
+		return nil // the operator has already made it the current key
+	}
+	for _, device := range devices {
+		if err := h.removeCurrent(ctx, device); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (h Host) addNext(ctx context.Context, device string) error {
+	if ok, err := h.accepts(ctx, device, wire.NextKey); ok || err != nil {
+		return err
+	}
+	if err := h.cryptsetup(ctx, append([]string{"luksAddKey", device, h.keyFile(wire.NextKey), "--batch-mode", "--key-file", h.keyFile(wire.CurrentKey)}, cheapKDF...)...); err != nil {
+		return err
+	}
+	if ok, err := h.accepts(ctx, device, wire.NextKey); ok || err != nil {
+		return err
+	}
+	return errors.New("the volume does not accept it afterwards")
+}
+
+// removeCurrent loops because an interrupted rotation by Rook leaves the key in two slots.
+func (h Host) removeCurrent(ctx context.Context, device string) error {
+	for {
+		if ok, err := h.accepts(ctx, device, wire.CurrentKey); !ok {
+			return err
+		}
+		if err := h.cryptsetup(ctx, "luksRemoveKey", device, "--batch-mode", "--key-file", h.keyFile(wire.CurrentKey)); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,174 @@
+//go:build lab
+
+package noderun_test
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/castellan-storage/castellan/lab/guest/guesttest"
+)
+
+// pvcNode runs the containers of an encrypted OSD on PVCs. The volumes are LVs, so that they can grow.
+type pvcNode struct{ *node }
+
+const (
+	pvcUUID     = "5d1f0c3e-7a52-4b7e-9c11-2f6a8e4d9b30"
+	pvcMappings = "meta-db-dmcrypt data-block-dmcrypt"
+)
+
+func startPVCs(t *testing.T, name string) pvcNode {
+	n := pvcNode{start(t, name, 1)}
+	n.sh(`vgcreate pvs /dev/ubdb; lvcreate -y -L 5G -n block pvs; lvcreate -y -L 1G -n db pvs
+mkdir -p /castellan /castellan-keys /etc/castellan/osd; ` + nodeBin + ` copy /castellan /dev/pvs/block /dev/pvs/db
+head -c 128 /dev/urandom | base64 -w0 >/castellan-keys/current
+ceph-authtool --gen-print-key | tr -d '\n' >/etc/castellan/osd/key`)
+	return n
+}
+
+func (n pvcNode) sh(script string) string {
+	n.t.Helper()
+	return strings.TrimSpace(guesttest.Must(n.t, n.g, "bash", "-ec", script))
+}
+
+// command returns a command line of castellan-node. fields are added to its request.
+func (n pvcNode) command(command, fields string) string {
+	return fmt.Sprintf(`ROOK_CEPH_MON_HOST='%s' CASTELLAN_REQUEST='{"fsid":%q,"pvcs":{"data":"data","db":"meta"},%s}' %s %s`, n.monHost, n.c.FSID, fields, nodeBin, command)
+}
+
+func (n pvcNode) prepareCommand(adopt bool) string {
+	return n.command("prepare-pvc", fmt.Sprintf(`"id":-1,"uuid":%q,"encrypted":true,"adopt":%v`, pvcUUID, adopt))
+}
+
+func (n pvcNode) activateCommand(o osd) string {
+	return n.command("activate", fmt.Sprintf(`"id":%d,"uuid":%q,"mode":"raw","encrypted":true`, o.ID, o.UUID))
+}
+
+func (n pvcNode) prepare(adopt bool) (o osd) {
+	n.t.Helper()
+	n.ok(json.Unmarshal([]byte(n.sh(n.prepareCommand(adopt)+"; cat /castellan-report")), &o))
+	if n.expectOpen(0); !o.Encrypted {
+		n.t.Fatalf("%+v", o)
+	}
+	return o
+}
+
+// refused checks that a command fails with a message and leaves the heads of the volumes alone.
+func (n pvcNode) refused(command, message string) {
+	n.t.Helper()
+	const heads = "head -c 1M /dev/pvs/block /dev/pvs/db | md5sum"
+	before := n.sh(heads)
+	if out := n.sh("! " + command + " 2>&1"); !strings.Contains(out, message) || n.sh(heads) != before {
+		n.t.Fatalf("want %q and no write:\n%s", message, out)
+	}
+}
+
+func (n pvcNode) expectOpen(mappings int) {
+	n.t.Helper()
+	if out := n.sh("dmsetup ls --target crypt"); strings.Count(out, "-dmcrypt") != mappings {
+		n.t.Fatalf("want %d mappings: %s", mappings, out)
+	}
+}
+
+func (n pvcNode) startOSD(o osd) {
+	n.t.Helper()
+	n.sh(fmt.Sprintf("rm -rf /var/lib/ceph/osd/*; mkdir /var/lib/ceph/osd/ceph-%[2]d; %[1]s; ceph-osd -i %[2]d --setuser ceph --setgroup ceph", n.activateCommand(o), o.ID))
+}
+
+// rotate returns the command that installs a new key.
+func (n pvcNode) rotate() string {
+	sum := sha256.Sum256([]byte(n.sh("head -c 128 /dev/urandom | base64 -w0 | tee /castellan-keys/next")))
+	return fmt.Sprintf("%s luks rotate %x %s", nodeBin, sum[:8], pvcMappings)
+}
+
+// stopSidecar starts and stops the container that closes the mappings.
+func (n pvcNode) stopSidecar() {
+	n.t.Helper()
+	n.sh(nodeBin + " luks hold " + pvcMappings + ` & until ls -l /proc/$!/fd | grep -q data-block; do sleep .1; done; kill $!; wait $!`)
+}
+
+func (n pvcNode) fill() {
+	n.t.Helper()
+	n.ok(n.c.CreatePool(n.t.Context(), "rbd", "rbd"))
+	n.write()
+}
+
+// TestEncryptedPVCs creates an OSD, rotates its key while it runs, grows it and wipes it.
+func TestEncryptedPVCs(t *testing.T) {
+	n := startPVCs(t, "lukspvc")
+	const format = "cryptsetup -q luksFormat /dev/pvs/block --key-file /etc/passwd"
+	n.sh("mkswap /dev/pvs/block")
+	n.refused(n.prepareCommand(false), "PVC data is not used")
+	n.sh(format)
+	n.refused(n.prepareCommand(false), "encrypted already")
+	// An interrupted luksFormat has written the header but no key slot.
+	n.sh(format + " --label pvc_name=data --subsystem ceph_fsid=" + n.c.FSID + "; cryptsetup -q erase /dev/pvs/block")
+	o := n.prepare(false)
+	n.startOSD(o)
+	n.fill()
+	n.phase("created")
+
+	// Each attempt is killed a little later than the one before, together with its cryptsetup.
+	kills := n.sh(`opens() { cryptsetup open --test-passphrase /dev/pvs/$1 --key-file /castellan-keys/$2; }
+ms=10 kills=0
+until timeout -s KILL ${ms}e-3 unshare --pid --fork --kill-child ` + n.rotate() + `; do
+  test $? = 137
+  for v in block db; do opens $v current || opens $v next; done
+  ms=$((ms * 5 / 4)) kills=$((kills + 1))
+done; echo $kills`)
+	n.read()
+	n.phase("rotated after " + kills + " kills")
+
+	n.ok(n.c.StopOSD(t.Context(), o.ID, false))
+	n.sh("mv /castellan-keys/next /tmp/next")
+	n.refused(n.activateCommand(o), "does not open it")
+	n.expectOpen(2)
+	n.sh("mv /tmp/next /castellan-keys/next; lvextend -L +1G pvs/block; lvextend -L +1G pvs/db")
+	n.startOSD(o)
+	n.read()
+	for device, gib := range map[string]int{"data-block": 6, "meta-db": 2} {
+		n.sh(fmt.Sprintf(`ceph-bluestore-tool show-label --dev /dev/mapper/%s-dmcrypt | tee /dev/stderr | grep '"size": %d'`, device, gib<<30-16<<20))
+	}
+	n.phase("grown under open mappings")
+
+	n.ok(n.c.StopOSD(t.Context(), o.ID, false))
+	n.stopSidecar()
+	n.expectOpen(0)
+	if again := n.prepare(false); again.ID != o.ID || again.UUID != o.UUID {
+		t.Errorf("%+v became %+v", o, again)
+	}
+	n.sh("mv /castellan-keys/next /castellan-keys/current; dmsetup create data-block-dmcrypt --table '0 8 error'") // a detached volume's
+	n.startOSD(o)
+	n.read()
+	n.ok(n.c.StopOSD(t.Context(), o.ID, false))
+	n.phase("restarted over a stale mapping")
+
+	cleanup := n.command("cleanup --data-dir /tmp/host --report /tmp/report", `"namespace":"ns","dataDir":"/var/lib/rook","method":"quick","source":"zero","iterations":1`)
+	n.sh("mkdir /tmp/host; rm /castellan-keys/*")
+	n.refused(strings.ReplaceAll(cleanup, n.c.FSID, pvcUUID), "does not name this cluster")
+	n.sh(cleanup + "; cmp -n 16M /dev/pvs/block /dev/zero; cmp -n 16M /dev/pvs/db /dev/zero")
+	n.expectOpen(0)
+}
+
+// TestAdoptEncryptedPVCs runs and rotates an OSD that ceph-volume created with Rook's arguments.
+func TestAdoptEncryptedPVCs(t *testing.T) {
+	n := startPVCs(t, "luksrook")
+	n.sh(`CEPH_VOLUME_DMCRYPT_SECRET=$(cat /castellan-keys/current) unshare --mount ceph-volume raw prepare --bluestore --dmcrypt --data /dev/pvs/block --block.db /dev/pvs/db
+dmsetup ls --target crypt | cut -f1 | xargs -n1 cryptsetup close`)
+	o := n.prepare(true)
+	if o.UUID == pvcUUID {
+		t.Fatal("the OSD was recreated")
+	}
+	// Rook's pod leaves its mappings open.
+	n.sh("cryptsetup luksOpen --disable-keyring --allow-discards --key-file /castellan-keys/current /dev/pvs/block data-block-dmcrypt")
+	n.startOSD(o)
+	n.fill()
+	n.sh(n.rotate() + "; mv /castellan-keys/next /castellan-keys/current")
+	n.ok(n.c.StopOSD(t.Context(), o.ID, false))
+	n.stopSidecar()
+	n.startOSD(o)
+	n.read()
+}
