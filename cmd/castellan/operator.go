@@ -41,6 +41,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/rbdmirror"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/kms/provider"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/plugin/preview/dryrun"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
@@ -335,7 +336,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 	if err != nil {
 		return err
 	}
-	deps := controller.Deps{Env: env, Namespaces: s.namespaces, Peers: rbdmirror.DialRados, Access: access.Reader{
+	deps := controller.Deps{Env: env, Namespaces: s.namespaces, Peers: rbdmirror.DialRados, KMS: provider.Dial, Access: access.Reader{
 		Cache: env.Client, Live: env.Live, Operator: p.operator, Settings: set.Get,
 		Dial: p.dial,
 	}}

@@ -1,5 +1,3 @@
-# NOT SUPPORTED YET: encrypted, security.kms and security.keyRotation. See docs/status.md.
-#
 # A cluster whose mons and OSDs keep their data on PersistentVolumeClaims, for
 # clouds and for storage that other systems provide.
 apiVersion: ceph.rook.io/v1

@@ -34,6 +34,7 @@ import (
 	rgwstore "github.com/castellan-storage/castellan/internal/controller/object/store"
 	objectuser "github.com/castellan-storage/castellan/internal/controller/object/user"
 	"github.com/castellan-storage/castellan/internal/controller/osd"
+	"github.com/castellan-storage/castellan/internal/controller/osd/encryption"
 	"github.com/castellan-storage/castellan/internal/controller/osd/osdsettings"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/overview"
@@ -41,6 +42,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/rbdmirror"
 	"github.com/castellan-storage/castellan/internal/controller/stretch"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kms"
 )
 
 // Deps holds what the controllers are built from.
@@ -51,6 +53,8 @@ type Deps struct {
 	Random io.Reader
 	// Peers connects to the peers of mirrored pools.
 	Peers rbdmirror.Dial
+	// KMS connects to the services that hold the keys of encrypted OSDs.
+	KMS kms.Dial
 	// Gateways carries the requests to object stores. Nil means the network.
 	Gateways http.RoundTripper
 	// WrapGateways lets a dry run filter those requests. It may be nil.
@@ -70,6 +74,7 @@ func Ceph(d Deps) []kit.Definition {
 		kit.Define(&mgr.Controller{Reader: r, Write: write, Random: d.Random}, mgr.Options()),
 		kit.Define(&osd.Provisioner{Reader: r, Write: write, Random: d.Random}, osd.ProvisionOptions()),
 		kit.Define(&osd.Daemons{Reader: r}, osd.DaemonOptions()),
+		kit.Define(&encryption.Controller{Reader: r, Write: write, KMS: d.KMS, Random: d.Random}, encryption.Options()),
 		kit.Define(&replace.Controller{Reader: r, Write: write}, replace.Options()),
 		kit.Define(&overview.Controller{Reader: r}, overview.Options()),
 		kit.Define(&policy.Controller{Reader: r, Write: write}, policy.Options()),

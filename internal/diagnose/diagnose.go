@@ -111,7 +111,7 @@ func container(p *corev1.Pod, s *corev1.ContainerStatus) string {
 	f := fieldsOf(p.Labels)
 	image := f.image
 	switch s.Name {
-	case "copy-castellan-node":
+	case "copy-castellan-node", "encryption-kms-get-kek":
 		image = "the operator's image"
 	case "log-collector":
 		f.resources = "spec.resources.logcollector"

@@ -36,6 +36,8 @@ func AdoptionRestart(want corev1.Container, live *appsv1.Deployment) string {
 		return fmt.Sprintf("it runs %s, and the spec asks for %s", have.Image, want.Image)
 	case !equality.Semantic.DeepEqual(have.Resources, want.Resources):
 		return "its resource requests or limits differ from the spec"
+	case slices.ContainsFunc(live.Spec.Template.Spec.InitContainers, func(c corev1.Container) bool { return c.Name == "encryption-kms-get-kek" }):
+		return "it needs Rook's RBAC to fetch its key from the KMS, and could not start again"
 	}
 	return ""
 }

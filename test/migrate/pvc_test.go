@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	batchv1 "k8s.io/api/batch/v1"
@@ -66,4 +67,20 @@ func TestAdoptPVCsWithoutDeployment(t *testing.T) {
 	f.expectReady()
 	f.equal("PVC", "set-data-0x7k2p", get(f, daemon("osd-3")).Labels[osdspec.PVCLabel])
 	f.expectOwnPods("rook-ceph-osd-3", `"db":"set-metadata-0x7k2p"`)
+}
+
+func TestAdoptEncryptedOSDsOnPVCs(t *testing.T) {
+	testlevel.Slow(t)
+	f := withSet(t, 2)
+	f.patch(cluster(), strings.Replace(deviceSets(2), "portable", "encrypted: true, portable", 1))
+	// The keys of both are in Secrets here; package encryption tests adoption from a KMS.
+	f.EncryptedPVCOSD(0, "encryption-open")
+	f.EncryptedPVCOSD(1, "encryption-kms-get-kek", "encryption-open")
+	before := f.workloads()
+	f.reconcile()
+	f.expectReady()
+	f.equal("restarted", "osd-4", f.restarted(before))
+	f.expectOwnPods("rook-ceph-osd-4", "set-metadata-1x7k2p-db-dmcrypt")
+	key := get(f, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "rook-ceph-osd-encryption-key-set-data-0x7k2p"}})
+	f.equal("key, owners, finalizers", "key 0 1", fmt.Sprintf("%s %d %d", key.Data["dmcrypt-key"], len(key.OwnerReferences), len(key.Finalizers)))
 }

@@ -70,8 +70,6 @@ var exempt = []string{
 	// Details of a feature that is reported as unsupported. Remove the line when implementing it.
 	"CephCluster.spec.mon.floatingMon.*",
 	"CephCluster.spec.network.multiClusterService.*",
-	"CephCluster.spec.security.keyRotation.*",
-	"CephCluster.spec.security.kms.*",
 	"CephObjectStore.spec.security.keyRotation.*",
 	"*.spec.*Pool*.mirroring.*",
 	"*.spec.*Pool*.statusCheck.*",

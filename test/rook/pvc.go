@@ -54,5 +54,17 @@ func (b *Builder) PVCOSD(index int, change func(*appsv1.Deployment)) *appsv1.Dep
 	return d
 }
 
+// EncryptedPVCOSD is PVCOSD with a key Secret and further init containers.
+func (b *Builder) EncryptedPVCOSD(index int, initContainers ...string) {
+	b.PVCOSD(index, func(d *appsv1.Deployment) {
+		pod, pvc := &d.Spec.Template.Spec, d.Labels["ceph.rook.io/pvc"]
+		d.Labels["encrypted"] = "true"
+		for _, name := range initContainers {
+			pod.InitContainers = append(pod.InitContainers, corev1.Container{Name: name, Image: pod.Containers[0].Image})
+		}
+		b.ownedBy(b.Cluster).object("v1 Secret rook-ceph-osd-encryption-key-"+pvc, `metadata: {labels: {pvc_name: %s}}, type: kubernetes.io/rook, data: {dmcrypt-key: a2V5}`, pvc)
+	})
+}
+
 // BlockVolume is the spec of the PVCs of PVCOSD.
 const BlockVolume = `{volumeMode: Block, accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Gi}}}`

@@ -13,6 +13,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -20,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
@@ -83,6 +85,8 @@ type DaemonObserved struct {
 	Rollout   rollout.State
 	// Unchecked is an ok-to-stop refusal that the spec overrides, or "".
 	Unchecked string
+	// Unlockable is the result of osdkey.Available.
+	Unlockable sets.Set[string]
 	// Expected is the number of OSDs in the node reports.
 	Expected int
 }
@@ -138,6 +142,9 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	}
 	if err := observed.classes(ctx, cluster.Ceph); err != nil {
 		return DaemonObserved{}, fmt.Errorf("querying OSD device classes: %w", err)
+	}
+	if observed.Unlockable, err = osdkey.Available(ctx, c.Cache, cl.Namespace); err != nil {
+		return DaemonObserved{}, err
 	}
 	observed.build(cl)
 	err = c.observeRollout(ctx, cl, cluster.Ceph, &observed)

@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
@@ -46,6 +47,9 @@ func (c *Provisioner) deviceSets(ctx context.Context, cl *cephv1.CephCluster, cl
 		return observed, fmt.Errorf("listing nodes: %w", err)
 	}
 	observed.Nodes = nodes.Items
+	if observed.Unlockable, err = osdkey.Available(ctx, c.Cache, cl.Namespace); err != nil {
+		return observed, err
+	}
 	classes, err := kube.List(ctx, c.Cache, &storagev1.StorageClassList{})
 	if err != nil {
 		return observed, fmt.Errorf("listing StorageClasses: %w", err)
@@ -118,8 +122,11 @@ func (c *Provisioner) generate(observed *deviceset.Observed, bootstrap *corev1.S
 
 // Do implements kit.Doer.
 func (c *Provisioner) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
-	if p, ok := action.(deviceset.Patch); ok {
-		return p.Send(ctx, c.Write)
+	switch a := action.(type) {
+	case deviceset.Patch:
+		return a.Send(ctx, c.Write)
+	case osdkey.Discard:
+		return a.Send(ctx, c.Write)
 	}
 	return c.Reader.Do(ctx, cl, action)
 }
@@ -127,8 +134,8 @@ func (c *Provisioner) Do(ctx context.Context, cl *cephv1.CephCluster, action kit
 // onPVCs completes the inputs of an OSD on PVCs.
 func (s *DaemonObserved) onPVCs(cl *cephv1.CephCluster, in *daemonInputs) (err error) {
 	r := in.osd.Record
-	if r.Encrypted {
-		return errors.New("encrypted OSDs on PVCs are not supported yet")
+	if r.Encrypted && !s.Unlockable.Has(r.Volumes.Data) {
+		return errors.New("it is not started or updated while " + osdkey.Unavailable)
 	}
 	in.osd.Set = spec.SetPodOf(&cl.Spec, r.Volumes.Set, in.osd.DeviceClass, s.Live[r.ID])
 	in.user.Placement, in.user.Resources = cephv1.Placement{}, in.osd.Set.Resources

@@ -8,6 +8,7 @@ package unhandled
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -65,6 +66,11 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 	addBlocking(mon.FloatingMon != nil, "spec.mon.floatingMon", "a floating mon needs DRBD and is not supported; run the third mon on another machine and list it in spec.mon.externalMonIDs")
 	network(spec, add, addBlocking)
 	storage(&spec.Storage, add)
+	if !slices.ContainsFunc(spec.Storage.StorageClassDeviceSets, func(s cephv1.StorageClassDeviceSet) bool { return s.Encrypted }) {
+		const onlySets = "it applies only to storageClassDeviceSets with encrypted: true; encrypted OSDs on host devices keep their keys in the mons"
+		add(spec.Security.KeyManagementService.IsEnabled(), "spec.security.kms", onlySets)
+		add(spec.Security.KeyRotation.Enabled, "spec.security.keyRotation", onlySets)
+	}
 	security(&spec.Security, add)
 	return append(out, unknownKeys(spec)...)
 }
@@ -107,8 +113,6 @@ func config(m map[string]string, path string, add adder) {
 }
 
 func security(s *cephv1.ClusterSecuritySpec, add adder) {
-	add(s.KeyManagementService.IsEnabled(), "spec.security.kms", "keys of encrypted OSDs on host devices are stored in the mons, not in a key management service")
-	add(s.KeyRotation.Enabled, "spec.security.keyRotation", "the keys of encrypted disks are not rotated yet")
 	add(s.CephX.Daemon.KeyRotationPolicy == cephv1.KeyGenerationCephxKeyRotationPolicy, "spec.security.cephx.daemon", "the cephx keys of daemons are not rotated yet; those of CSI users are, by spec.security.cephx.csi")
 	add(s.CephX.RBDMirrorPeer.KeyRotationPolicy == cephv1.KeyGenerationCephxKeyRotationPolicy, "spec.security.cephx.rbdMirrorPeer", "the keys of mirroring peers are not rotated yet")
 }

@@ -8,6 +8,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
@@ -15,7 +16,7 @@ import (
 // Writer is the part of the API client that Releaser needs.
 type Writer interface {
 	Create(ctx context.Context, obj client.Object, opts ...client.CreateOption) error
-	Patch(ctx context.Context, obj client.Object, patch client.Patch, opts ...client.PatchOption) error
+	osdkey.Writer
 }
 
 // Releaser extends Controller with the write access needed to execute Retain.
@@ -49,6 +50,9 @@ func (r Releaser) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit
 func (r Releaser) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.Action) error {
 	if m, ok := action.(markImported); ok {
 		return m.do(ctx, r.Write)
+	}
+	if d, ok := action.(osdkey.Discard); ok {
+		return d.Send(ctx, r.Write)
 	}
 	h, ok := action.(Retain)
 	if !ok {

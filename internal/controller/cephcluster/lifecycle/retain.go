@@ -19,17 +19,20 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 // Retained objects are those that cannot be recreated: the identity, the mon endpoints with their
-// node assignments, the mon Services, the PVCs of mons and OSDs, and the per-node OSD reports. They have no owner
+// node assignments, the mon Services, the PVCs of mons and OSDs, the keys of those PVCs, and the
+// per-node OSD reports. They have no owner
 // reference, because Kubernetes would garbage-collect them on foreground deletion, even while
 // deletion is blocked, or when the owner is restored from backup with a new UID. They are deleted
 // only together with the cluster's data.
@@ -97,7 +100,7 @@ func (r Releaser) retain(ctx context.Context, h Retain) error {
 func isRetained(obj client.Object) bool {
 	switch obj.(type) {
 	case *corev1.Secret:
-		return obj.GetName() == identity.Secret
+		return obj.GetName() == identity.Secret || isOSDKey(obj)
 	case *corev1.ConfigMap:
 		return obj.GetName() == endpoints.ConfigMap || obj.GetLabels()["app"] == osdspec.App && obj.GetLabels()["status"] == "provisioning"
 	case *corev1.Service, *corev1.PersistentVolumeClaim:
@@ -106,6 +109,8 @@ func isRetained(obj client.Object) bool {
 	}
 	return false
 }
+
+func isOSDKey(obj client.Object) bool { return strings.HasPrefix(obj.GetName(), kms.Prefix) }
 
 func isOSDVolume(obj client.Object) bool { return obj.GetLabels()[deviceset.IDLabel] != "" }
 
@@ -137,6 +142,13 @@ func (c *Controller) listRetained(ctx context.Context, namespace string) ([]kit.
 	if err != nil {
 		return nil, fmt.Errorf("listing PVCs: %w", err)
 	}
+	keys, err := kube.List(ctx, c.Live, &corev1.SecretList{}, client.InNamespace(namespace), client.HasLabels{osdkey.PVCLabel})
+	if err != nil {
+		return nil, fmt.Errorf("listing the keys of encrypted OSDs: %w", err)
+	}
+	for i := range keys.Items {
+		all = append(all, &keys.Items[i])
+	}
 	for i := range services.Items {
 		all = append(all, &services.Items[i])
 	}
@@ -154,7 +166,7 @@ func (c *Controller) listRetained(ctx context.Context, namespace string) ([]kit.
 }
 
 func sortRank(o kit.Object) int {
-	if _, secret := o.(*corev1.Secret); secret {
+	if _, secret := o.(*corev1.Secret); secret && !isOSDKey(o) {
 		return 1
 	}
 	return 0
@@ -162,7 +174,7 @@ func sortRank(o kit.Object) int {
 
 // protected reports whether an object carries the finalizer while the CephCluster exists.
 func protected(o kit.Object) bool {
-	return o.GetName() == identity.Secret || o.GetName() == endpoints.ConfigMap
+	return o.GetName() == identity.Secret || o.GetName() == endpoints.ConfigMap || isOSDKey(o)
 }
 
 // findOwned finds retained objects with owner references from a previous operator. The Secret is
@@ -193,6 +205,9 @@ func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster
 	for _, o := range l.Retained {
 		switch o := o.(type) {
 		case *corev1.Secret:
+			if isOSDKey(o) {
+				continue
+			}
 			fsid = strings.TrimSpace(string(o.Data["fsid"]))
 			l.Ran = l.Ran || o.Annotations[identity.BootstrappedForAnnotation] != string(cl.UID)
 		case *corev1.ConfigMap:
@@ -267,7 +282,7 @@ func deleteRetained(l *Deletion, p *kit.Plan) {
 		if _, _, ok := h.desiredMetadata(o); !ok {
 			p.Do = append(p.Do, h)
 		}
-		if !isOSDVolume(o) { // see deleteOSDVolumes
+		if !isOSDVolume(o) && !isOSDKey(o) { // see deleteOSDVolumes
 			p.Do = append(p.Do, kit.Delete{Object: o})
 		}
 	}
@@ -279,9 +294,26 @@ func deleteOSDVolumes(in deviceset.Inventory, wiped cleanup.Hosts) (actions []ki
 	for _, m := range in.Members {
 		for _, pvc := range in.Remaining(m.OSD) {
 			if wiped[m.Volumes.Data].Volumes != nil || pvc.Spec.VolumeName == "" {
-				actions = append(actions, confirmed(kit.Delete{Object: pvc}))
+				actions = append(actions, confirmed(osdkey.DeletePVC(pvc)))
 			}
 		}
 	}
 	return actions
+}
+
+// keysToDelete returns the Secrets of the keys that are discarded, or will be by the actions of
+// deleteOSDVolumes. The encryption controller deletes them, and needs the CephCluster for that.
+func keysToDelete(l *Deletion, actions []kit.Action) (names []string) {
+	for _, a := range actions {
+		c, _ := a.(kit.Confirmed)
+		if d, ok := c.Then.(osdkey.Discard); ok {
+			names = append(names, osdkey.SecretName(d.PVC.Name))
+		}
+	}
+	for _, o := range l.Retained {
+		if isOSDKey(o) && osdkey.Discarded(o) && !slices.Contains(names, o.GetName()) {
+			names = append(names, o.GetName())
+		}
+	}
+	return names
 }

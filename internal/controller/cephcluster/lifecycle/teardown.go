@@ -23,6 +23,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
@@ -525,8 +526,12 @@ func clean(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.P
 		}
 	}
 	if len(busy)+len(failing) == 0 {
-		end := finishDeletion(cl, observed)
-		end.Do = append(deleteOSDVolumes(l.Sets, hosts), end.Do...)
+		end, deletions := finishDeletion(cl, observed), deleteOSDVolumes(l.Sets, hosts)
+		if keys := keysToDelete(l, deletions); len(keys) > 0 {
+			end, done = blocked("DeletingKeys", "the encryption keys are being deleted: "+joinNames(keys),
+				"see the condition EncryptionKeysAvailable; to leave a key behind, remove the annotation "+osdkey.DiscardAnnotation+" from its Secret", 2*time.Second, false), nil
+		}
+		end.Do = append(deletions, end.Do...)
 		end.Delete = append(end.Delete, p.Delete...)
 		if len(done) > 0 {
 			end.Events = []kit.Event{{Reason: "HostsCleaned", Message: strings.Join(done, "; ")}}

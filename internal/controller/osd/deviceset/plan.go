@@ -15,6 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -44,6 +45,8 @@ type Observed struct {
 	Secrets []corev1.Secret
 	// Expandable holds the names of the StorageClasses that allow volume expansion.
 	Expandable map[string]bool
+	// Unlockable is the result of osdkey.Available.
+	Unlockable sets.Set[string]
 	// Seed is random. Keys has a new cephx key for each unprepared member, by data PVC.
 	Seed string
 	Keys map[string]ceph.Secret
@@ -180,6 +183,11 @@ func (p *planner) discard(m Member) bool {
 		return false
 	}
 	for _, pvc := range pvcs {
+		// A replacement recreates its PVC under the same name, and uses the same key.
+		if discard, ok := osdkey.DeletePVC(pvc).(osdkey.Discard); ok && p.deployments[m.Replaces] == nil {
+			p.do(discard)
+			continue
+		}
 		p.Delete = append(p.Delete, pvc) // its resourceVersion spares one that was bound since
 	}
 	return true

@@ -15,6 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/diagnose"
@@ -36,10 +37,6 @@ func (p *planner) prepare(set Set, m Member) {
 	name := m.PVC.Name
 	report := func(list *[]string, format string, args ...any) {
 		*list = append(*list, "PVC "+name+": "+fmt.Sprintf(format, args...))
-	}
-	if m.Encrypted {
-		report(&p.Broken, "encrypted OSDs on PVCs are not supported yet")
-		return
 	}
 	var job *batchv1.Job
 	if i := slices.IndexFunc(p.Jobs, func(j batchv1.Job) bool { return j.Labels[spec.PVCLabel] == name }); i >= 0 {
@@ -76,6 +73,8 @@ func (p *planner) prepare(set Set, m Member) {
 		report(&p.Broken, "%v", err)
 	case job == nil && (active || !complete), job != nil && job.DeletionTimestamp != nil:
 		report(&p.Busy, "waiting for its other PVCs, or for an earlier prepare pod to stop")
+	case job == nil && m.Encrypted && !p.Unlockable.Has(name):
+		report(&p.Busy, osdkey.Unavailable)
 	case job == nil:
 		p.do(kit.Create{Object: want})
 		report(&p.Busy, "its OSD is being prepared")

@@ -146,6 +146,9 @@ func AttachPVCs(pod *corev1.PodSpec, pvcs wire.PVCs) {
 func onPVCs(c podspec.Cluster, pod *corev1.PodSpec, o OSD) {
 	v, daemon := o.Record.Volumes, &pod.Containers[0]
 	AttachPVCs(pod, v.PVCs)
+	if o.Record.Encrypted {
+		Encrypt(c, pod, v.PVCs)
+	}
 	pod.NodeSelector, pod.SchedulerName = nodeSelector(v), o.Set.Scheduler
 	daemon.Args = append(daemon.Args, o.Set.Flags...)
 	daemon.Env = append(daemon.Env, corev1.EnvVar{Name: "ROOK_PVC_BACKED_OSD", Value: "true"})
@@ -159,7 +162,7 @@ func onPVCs(c podspec.Cluster, pod *corev1.PodSpec, o OSD) {
 }
 
 // PVCJob builds the Job that creates an OSD on the volumes v. It reads the OSD's key from the Secret
-// of its own name, and has no API token. RequestLabel holds the hash of its pod.
+// of its own name, and does not use the API. RequestLabel holds the hash of its pod.
 func PVCJob(c podspec.Cluster, cluster *cephv1.ClusterSpec, set *cephv1.StorageClassDeviceSet, v *wire.Volumes, req wire.PreparePVC) (*batchv1.Job, error) {
 	user, name := podspec.UserOf(cluster, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD), JobName(v.Data)
 	pod, err := preparePod(c, "prepare-pvc", req, user)
@@ -167,6 +170,9 @@ func PVCJob(c podspec.Cluster, cluster *cephv1.ClusterSpec, set *cephv1.StorageC
 		return nil, err
 	}
 	AttachPVCs(&pod, v.PVCs)
+	if req.Encrypted {
+		AddKeys(c, &pod, v.Data, pod.Containers[0].Name)
+	}
 	pod.NodeSelector, pod.SchedulerName = nodeSelector(v), set.SchedulerName
 	placement := setPlacement(cluster, set.Name, ptr.Deref(set.PreparePlacement, set.Placement))
 	if v.Host != "" {

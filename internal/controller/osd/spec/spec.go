@@ -226,7 +226,7 @@ func Deployment(c podspec.Cluster, o OSD, u podspec.User) *appsv1.Deployment {
 	d := Daemon(c, o)
 	request := wire.Activate{ID: o.Record.ID, UUID: o.Record.UUID, FSID: c.FSID, Mode: o.Record.Mode}
 	if v := o.Record.Volumes; v != nil {
-		request.PVCs = &v.PVCs
+		request.PVCs, request.Encrypted = &v.PVCs, o.Record.Encrypted
 	}
 	value, err := wire.Encode(request)
 	if err != nil {

@@ -22,6 +22,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -112,6 +113,8 @@ func (d Doer) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action)
 	case Patch:
 		return d.patch(ctx, a)
 	case deviceset.Patch:
+		return a.Send(ctx, d.Write)
+	case osdkey.Discard:
 		return a.Send(ctx, d.Write)
 	case Command:
 		return d.command(ctx, cl, a)

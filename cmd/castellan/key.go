@@ -1,0 +1,19 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
+	"github.com/castellan-storage/castellan/internal/kms/provider"
+)
+
+// fetchKeyCmd is here and not in castellan-node, which every probe starts, because the KMS clients
+// are large.
+func fetchKeyCmd() *cobra.Command {
+	return &cobra.Command{
+		Use: "fetch-key SECRET_DIR KEY_DIR", Short: "Write the keys of an encrypted OSD to a directory of its pod", Args: cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return osdkey.Fetch(cmd.Context(), provider.Dial, args[0], args[1])
+		},
+	}
+}

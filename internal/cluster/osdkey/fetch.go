@@ -1,0 +1,68 @@
+package osdkey
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// Keys returns the keys that a Secret's data leads to, by wire.CurrentKey and wire.NextKey. There
+// is at least one.
+func Keys(ctx context.Context, dial kms.Dial, data map[string][]byte) (map[string]string, error) {
+	r, err := Parse(data)
+	if err != nil {
+		return nil, err
+	}
+	failed := func(err error) error {
+		return fmt.Errorf("reading the key %s from %s: %w", kms.Prefix+r.Current.Name, r.KMS, err)
+	}
+	store, err := r.Open(ctx, dial, data)
+	if err != nil {
+		return nil, failed(err)
+	}
+	defer store.Close(ctx)
+	keys := map[string]string{}
+	// In this order a rotation that ends meanwhile is harmless: the next key is deleted only after
+	// it has become the current one.
+	files := []string{wire.NextKey, wire.CurrentKey}
+	for i, ref := range []*kms.Ref{r.Next, &r.Current} {
+		if ref == nil {
+			continue
+		}
+		if key, _, err := store.Get(ctx, *ref); err == nil {
+			keys[files[i]] = key
+		} else if !errors.Is(err, kms.ErrNotFound) && (ref != r.Next || r.NextFingerprint != "") {
+			return nil, failed(err)
+		}
+	}
+	if len(keys) == 0 {
+		return nil, failed(kms.ErrNotFound)
+	}
+	return keys, nil
+}
+
+// Fetch writes the Keys of a mounted Secret to keyDir.
+func Fetch(ctx context.Context, dial kms.Dial, secretDir, keyDir string) error {
+	// The kubelet updates a mounted Secret by replacing the directory that its files link to.
+	record, err := filepath.EvalSymlinks(filepath.Join(secretDir, RecordField))
+	if err != nil {
+		return fmt.Errorf("the operator has not set up the key's Secret yet: %w", err)
+	}
+	data := map[string][]byte{}
+	for _, field := range []string{NextField, KeyField, RecordField} {
+		if data[field], err = fs.ReadFile(os.DirFS(filepath.Dir(record)), field); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	keys, err := Keys(ctx, dial, data)
+	for name, key := range keys {
+		err = errors.Join(err, os.WriteFile(filepath.Join(keyDir, name), []byte(key), 0o600))
+	}
+	return err
+}

@@ -1,0 +1,138 @@
+// Package osdkey defines the Secret that tracks the key of an encrypted OSD on PVCs, and delivers
+// the key to the OSD's pods. Package controller/osd/encryption maintains the Secret.
+//
+// The Secret holds either the key or the last KMS settings that returned it. Pods use only the
+// Secret, so an edit of spec.security.kms neither restarts an OSD nor separates it from its key.
+package osdkey
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Fields of the Secret.
+const (
+	// KeyField holds the key, or its ID in a KMIP server. It is part of the compatibility contract.
+	KeyField = "dmcrypt-key"
+	// NextField holds the next key during a rotation without a KMS.
+	NextField = "dmcrypt-key-next"
+	// RecordField holds the Record as JSON.
+	RecordField = "castellan-record"
+)
+
+// Labels and annotations of the Secret.
+const (
+	PVCLabel      = "pvc_name"
+	ProviderLabel = "castellan.ceph.io/kms"
+	// StateLabel is one of the states below, or the reason why the key is unavailable.
+	StateLabel = "castellan.ceph.io/key-state"
+	// FingerprintAnnotation identifies the current key. Removing it accepts whatever key is stored.
+	FingerprintAnnotation = "castellan.ceph.io/key-fingerprint"
+)
+
+// Values of StateLabel.
+const (
+	Pending  = "Pending"
+	Ready    = "Ready"
+	Rotating = "Rotating"
+	Orphaned = "Orphaned"
+)
+
+// SecretName returns the name of the Secret for an OSD's data PVC.
+func SecretName(pvc string) string { return kms.Prefix + pvc }
+
+// Record says where the keys of an OSD are. A key is named here before it is stored, and until
+// after it is deleted, so no crash orphans one. Pods keep their operator image across updates, so
+// earlier releases must be able to read it.
+type Record struct {
+	KMS     kms.Config `json:"kms,omitzero"`
+	Current kms.Ref    `json:"current"`
+	// New permits generating the current key, because no volume depends on it yet.
+	New bool `json:"new,omitempty"`
+	// Next is the key that a rotation introduces. NextFingerprint is set once it is stored, and
+	// NextInstalled once the volumes accept it in place of the current key.
+	Next            *kms.Ref `json:"next,omitempty"`
+	NextFingerprint string   `json:"nextFingerprint,omitempty"`
+	NextInstalled   bool     `json:"nextInstalled,omitempty"`
+	// Retired is what a finished rotation has yet to delete.
+	Retired *kms.Ref `json:"retired,omitempty"`
+	// Since is when the latest rotation began, or else when the record was created.
+	Since time.Time `json:"since"`
+}
+
+// Parse returns the Record in a Secret's data.
+func Parse(data map[string][]byte) (Record, error) {
+	var r Record
+	if json.Unmarshal(data[RecordField], &r) != nil || r.Current.Name == "" {
+		return Record{}, fmt.Errorf("the field %s is missing or invalid", RecordField) // the cause may quote credentials
+	}
+	return r, nil
+}
+
+// Open connects to the store of a record's keys. Without a KMS, it reads and modifies data.
+func (r Record) Open(ctx context.Context, dial kms.Dial, data map[string][]byte) (kms.Store, error) {
+	if r.KMS.Provider() == kms.Secrets {
+		return inline{data, r.Current.Name}, nil
+	}
+	return dial(ctx, r.KMS)
+}
+
+// inline keeps keys in the data of the Secret itself.
+type inline struct {
+	data    map[string][]byte
+	current string
+}
+
+func (s inline) field(name string) string {
+	if name == s.current {
+		return KeyField
+	}
+	return NextField
+}
+
+func (s inline) Get(_ context.Context, ref kms.Ref) (key, id string, err error) {
+	if key = string(s.data[s.field(ref.Name)]); key == "" {
+		err = kms.ErrNotFound
+	}
+	return key, "", err
+}
+
+func (s inline) Put(_ context.Context, name, key string) error {
+	s.data[s.field(name)] = []byte(key)
+	return nil
+}
+
+func (s inline) Delete(_ context.Context, ref kms.Ref) error {
+	delete(s.data, s.field(ref.Name))
+	return nil
+}
+
+func (inline) Validity(context.Context) kms.Validity { return kms.Validity{} }
+
+func (inline) Close(context.Context) {}
+
+// Unavailable is the message for an OSD that waits for its key.
+const Unavailable = "its encryption key is not available (see the condition EncryptionKeysAvailable)"
+
+// Available returns the data PVCs whose keys could be read at the latest check. No other may be
+// formatted, or have its OSD restarted.
+func Available(ctx context.Context, from client.Reader, namespace string) (sets.Set[string], error) {
+	secrets, err := kube.List(ctx, from, &corev1.SecretList{}, client.InNamespace(namespace), client.HasLabels{StateLabel})
+	pvcs := sets.New[string]()
+	for _, s := range secrets.Items {
+		if state := s.Labels[StateLabel]; (state == Ready || state == Rotating) && !Discarded(&s) {
+			pvcs.Insert(strings.TrimPrefix(s.Name, kms.Prefix))
+		}
+	}
+	return pvcs, err
+}

@@ -1,0 +1,234 @@
+package encryption
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// Key sizes in bytes. keySize is Rook's; KMIP servers accept only sizes that AES has.
+const (
+	keySize        = 128
+	encodedKeySize = (keySize + 2) / 3 * 4
+	kmipKeySize    = 32
+)
+
+// change is the action that runs op, if any, and then writes the Secret. It does nothing if the
+// Secret has changed since it was observed.
+type change struct {
+	what, pvc string
+	secret    *corev1.Secret
+	record    osdkey.Record
+	op        operation
+}
+
+func (a change) String() string { return a.what + " the key of PVC " + a.pvc }
+
+// erase is the action that deletes a discarded key and its Secret.
+type erase struct{ change }
+
+func (a erase) String() string { return "deleting the key of PVC " + a.pvc }
+
+// operation changes the store, and then the record in memory. It must be idempotent.
+type operation func(ctx context.Context, t *transaction) error
+
+type transaction struct {
+	*change
+	store  kms.Store
+	random io.Reader
+}
+
+// put stores a key and reads it back.
+func (t *transaction) put(ctx context.Context, ref kms.Ref, key string) (id string, err error) {
+	if err := kit.Step(ctx, "kms", "storing "+ref.Name, func(ctx context.Context) error { return t.store.Put(ctx, ref.Name, key) }); err != nil {
+		return "", err
+	}
+	_, id, err = get(ctx, t.store, ref, wire.Fingerprint(key))
+	return id, err
+}
+
+// ensure returns a stored key's fingerprint and completes its ref. An existing key is never replaced.
+func (t *transaction) ensure(ctx context.Context, ref *kms.Ref, generate bool) (fingerprint string, err error) {
+	key, id, err := t.store.Get(ctx, *ref)
+	if generate && errors.Is(err, kms.ErrNotFound) {
+		raw := make([]byte, keySize)
+		if t.record.KMS.Provider() == kms.KMIP {
+			raw = raw[:kmipKeySize]
+		}
+		if _, err := io.ReadFull(t.random, raw); err != nil {
+			return "", err
+		}
+		key = base64.StdEncoding.EncodeToString(raw)
+		id, err = t.put(ctx, *ref, key)
+	}
+	ref.ID = id
+	return wire.Fingerprint(key), err
+}
+
+// setCurrent records the fingerprint of the current key, and its ID where Rook looks for it.
+func (t *transaction) setCurrent(fingerprint string) {
+	t.record.New = false
+	metav1.SetMetaDataAnnotation(&t.secret.ObjectMeta, osdkey.FingerprintAnnotation, fingerprint)
+	if id := t.record.Current.ID; id != "" {
+		t.secret.Data[osdkey.KeyField] = []byte(id)
+	}
+}
+
+func (t *transaction) delete(ctx context.Context, refs ...*kms.Ref) error {
+	for _, ref := range slices.DeleteFunc(refs, func(r *kms.Ref) bool { return r == nil }) {
+		if err := kit.Step(ctx, "kms", "deleting "+ref.Name, func(ctx context.Context) error { return t.store.Delete(ctx, *ref) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func storeCurrent(ctx context.Context, t *transaction) error {
+	fingerprint, err := t.ensure(ctx, &t.record.Current, t.record.New)
+	t.setCurrent(fingerprint)
+	return err
+}
+
+// move checks that the record's new settings return the same keys, and drops the Secret's own copy.
+func move(ctx context.Context, t *transaction) error {
+	if err := verify(ctx, t.store, t.secret, t.record); err != nil || t.record.Next != nil {
+		return err
+	}
+	fingerprint, err := t.ensure(ctx, &t.record.Current, false)
+	if t.record.KMS.Provider() != kms.Secrets && wire.Fingerprint(string(t.secret.Data[osdkey.KeyField])) == fingerprint {
+		delete(t.secret.Data, osdkey.KeyField)
+	}
+	t.setCurrent(fingerprint)
+	return err
+}
+
+func storeNext(ctx context.Context, t *transaction) (err error) {
+	t.record.Next = new(*t.record.Next)
+	t.record.NextFingerprint, err = t.ensure(ctx, t.record.Next, true)
+	return err
+}
+
+// promote makes the next key the current one: by ID, or else by copying it to the usual name.
+func promote(ctx context.Context, t *transaction) error {
+	r := &t.record
+	key, _, err := get(ctx, t.store, *r.Next, r.NextFingerprint)
+	if err != nil {
+		return err
+	}
+	if r.Next.ID != "" {
+		r.Retired, r.Current = new(r.Current), *r.Next
+	} else {
+		r.Retired = r.Next
+		_, err = t.put(ctx, r.Current, key)
+	}
+	t.setCurrent(r.NextFingerprint)
+	r.Next, r.NextFingerprint, r.NextInstalled = nil, "", false
+	return err
+}
+
+func deleteRetired(ctx context.Context, t *transaction) error {
+	if err := verify(ctx, t.store, t.secret, t.record); err != nil {
+		return err
+	}
+	retired := t.record.Retired
+	t.record.Retired = nil
+	return t.delete(ctx, retired)
+}
+
+func deleteAll(ctx context.Context, t *transaction) error {
+	// A different key under this name or ID is someone else's.
+	if err := verify(ctx, t.store, t.secret, t.record); errors.Is(err, errChanged) {
+		return err
+	}
+	t.secret.Finalizers = slices.DeleteFunc(t.secret.Finalizers, func(f string) bool { return f == identity.Finalizer })
+	return t.delete(ctx, t.record.Retired, t.record.Next, &t.record.Current)
+}
+
+// Do implements kit.Doer.
+func (c *Controller) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.Action) error {
+	switch a := action.(type) {
+	case change:
+		return c.change(ctx, a)
+	case erase:
+		return c.erase(ctx, a.change)
+	}
+	return fmt.Errorf("%s: no such action", action)
+}
+
+func (c *Controller) erase(ctx context.Context, a change) error {
+	claim, claimErr := c.liveClaim(ctx, a.secret.Namespace, a.pvc)
+	osds, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(a.secret.Namespace), client.MatchingLabels{spec.PVCLabel: a.pvc})
+	if err := errors.Join(claimErr, err); err != nil || claim != nil || len(osds.Items) > 0 {
+		return cmp.Or(err, kit.Waiting(kit.Wait{Reason: kit.ReasonTerminating, Message: "the key of PVC " + a.pvc + " is kept until that PVC and its Deployments are deleted", For: probePeriod}))
+	}
+	a.op = deleteAll
+	if err := c.change(ctx, a); err != nil {
+		return err
+	}
+	return kit.Step(ctx, "delete", "deleting "+kit.Name(a.secret), func(ctx context.Context) error {
+		return client.IgnoreNotFound(c.Write.Delete(ctx, a.secret.DeepCopy(), client.Preconditions{UID: &a.secret.UID}))
+	})
+}
+
+// change patches instead of applying, so that no field ownership can ever remove a key.
+func (c *Controller) change(ctx context.Context, a change) error {
+	var live corev1.Secret
+	found, err := kube.Get(ctx, c.Live, client.ObjectKeyFromObject(a.secret), &live)
+	if err != nil || live.ResourceVersion != a.secret.ResourceVersion {
+		return cmp.Or[error](err, apierrors.NewConflict(corev1.Resource("secrets"), a.secret.Name, errors.New("it has changed since it was read")))
+	}
+	a.secret = a.secret.DeepCopy()
+	a.secret.TypeMeta, a.secret.ManagedFields = live.TypeMeta, live.ManagedFields
+	if a.secret.Data == nil {
+		a.secret.Data = map[string][]byte{}
+	}
+	if err := c.operate(ctx, &a); err != nil {
+		if _, crashed := errors.AsType[*kit.CrashError](err); crashed {
+			return err
+		}
+		f := failure(a.record.KMS, err)
+		w := problem{f.Reason, f.Message}.wait(a.pvc)
+		w.Hint = "the credential must permit creating, reading, updating and deleting keys"
+		return kit.Waiting(*w)
+	}
+	if a.secret.Data[osdkey.RecordField], err = json.Marshal(a.record); err != nil {
+		return err
+	}
+	if found {
+		return c.Write.Patch(ctx, a.secret, client.MergeFromWithOptions(&live, client.MergeFromWithOptimisticLock{}), client.FieldOwner(kube.FieldOwner))
+	}
+	return c.Write.Create(ctx, a.secret, client.FieldOwner(kube.FieldOwner))
+}
+
+func (c *Controller) operate(ctx context.Context, a *change) error {
+	if a.op == nil {
+		return nil
+	}
+	store, err := a.record.Open(ctx, c.KMS, a.secret.Data)
+	if err != nil {
+		return err
+	}
+	defer store.Close(ctx)
+	return a.op(ctx, &transaction{a, store, cmp.Or(c.Random, rand.Reader)})
+}

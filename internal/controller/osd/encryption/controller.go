@@ -1,0 +1,222 @@
+// Package encryption creates, checks, rotates and deletes the keys of encrypted OSDs on PVCs. Its
+// state is one Secret per OSD: see package osdkey.
+//
+// A rotation stores the next key beside the current one, has a Job install it on the volumes, makes
+// it the current key and deletes the leftover. Pods try both keys, so an OSD can start at any point.
+package encryption
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// Controller manages the keys of a cluster.
+type Controller struct {
+	access.Reader
+	Write client.Client
+	KMS   kms.Dial
+	// Random generates keys. Nil means crypto/rand.
+	Random io.Reader
+}
+
+// Options returns the controller's options for kit.Register.
+func Options() kit.Options {
+	toAll := kube.ToAll(&cephv1.CephClusterList{})
+	ifEncrypted := func(ctx context.Context, cache client.Reader, obj kit.Object) []kit.Key {
+		if obj.GetLabels()["encrypted"] != "true" {
+			return nil
+		}
+		return toAll(ctx, cache, obj)
+	}
+	return kit.Options{
+		Name: "osd-encryption", When: access.When(), Report: kit.Report{Ready: "EncryptionKeysAvailable", Shared: true},
+		Gate: func(obj kit.Object) *kit.Plan {
+			if obj.GetDeletionTimestamp() != nil {
+				return nil // the deletion waits for discarded keys
+			}
+			return access.IfBootstrapped(obj)
+		},
+		Owns: []kit.Object{&corev1.Secret{}, &batchv1.Job{}}, OwnsNamed: kube.Named(kms.Prefix, spec.RotationApp+"-"),
+		Watches: []kit.Watch{
+			{Object: &corev1.PersistentVolumeClaim{}, Map: ifEncrypted, When: kube.Changed()},
+			{Object: &appsv1.Deployment{}, Map: ifEncrypted, When: kube.SpecChanged()},
+		},
+	}
+}
+
+// key is the observed state of one OSD's key. Any of the objects may be nil.
+type key struct {
+	PVC    string
+	Secret *corev1.Secret
+	Claim  *corev1.PersistentVolumeClaim
+	OSD    *appsv1.Deployment
+	// Record is nil unless the Secret has a valid one.
+	Record *osdkey.Record
+	// Stored is the result of reading the key as recorded. Moved is the result with the settings in
+	// the spec, or nil if they are the same or invalid.
+	Stored reading
+	Moved  *reading
+}
+
+// Observed holds the inputs of one reconcile.
+type Observed struct {
+	Now     time.Time
+	Cluster podspec.Cluster
+	// Desired is spec.security.kms, unless Invalid says what is wrong with that.
+	Desired kms.Config
+	Invalid string
+	Keys    []*key
+	// Jobs and Pods rotate keys. CronJobs are Rook's.
+	Jobs     []batchv1.Job
+	Pods     []corev1.Pod
+	CronJobs []batchv1.CronJob
+}
+
+// New implements kit.Controller.
+func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
+
+// Observe implements kit.Controller. It does not depend on Ceph.
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	o := Observed{Now: kit.Now(ctx)}
+	if active, err := access.Active(ctx, c.Cache, cl.Namespace); err != nil || active == nil || active.UID != cl.UID {
+		return o, err
+	}
+	if err := c.findKeys(ctx, cl, &o); err != nil || len(o.Keys) == 0 {
+		return o, err
+	}
+	settings := cl.Spec.Security.KeyManagementService
+	desired, err := kit.Unwatched(ctx, "credentials", func() (kms.Config, error) {
+		return kms.Resolve(settings.ConnectionDetails, settings.TokenSecretName, func(name string) (map[string][]byte, error) {
+			var s corev1.Secret
+			_, err := kube.Get(ctx, c.Live, kit.Key{Namespace: cl.Namespace, Name: name}, &s)
+			return s.Data, err
+		})
+	})
+	if o.Desired = desired; err != nil {
+		o.Invalid = err.Error()
+	}
+	c.readKeys(ctx, &o)
+	if cl.DeletionTimestamp != nil {
+		return o, nil
+	}
+	rotations := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.RotationApp}}
+	jobs, jobsErr := kube.List(ctx, c.Cache, &batchv1.JobList{}, rotations...)
+	pods, podsErr := kube.List(ctx, c.Cache, &corev1.PodList{}, rotations...)
+	cluster, err := c.Open(ctx, cl)
+	o.Jobs, o.Pods, o.Cluster = jobs.Items, pods.Items, cluster.Pods
+	return o, errors.Join(jobsErr, podsErr, err)
+}
+
+// inventory holds the objects that refer to keys.
+type inventory struct {
+	secrets     corev1.SecretList
+	deployments appsv1.DeploymentList
+	cronJobs    batchv1.CronJobList
+}
+
+// list reads the objects with kube.OwnedLabel, or those without.
+func list(ctx context.Context, from client.Reader, namespace string, owned bool) (in inventory, err error) {
+	ownership := kube.OwnedLabel
+	if !owned {
+		ownership = "!" + ownership
+	}
+	read := func(into client.ObjectList, also string) error {
+		selector, err := labels.Parse(ownership + also)
+		if err == nil {
+			_, err = kube.List(ctx, from, into, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: selector})
+		}
+		return err
+	}
+	err = errors.Join(read(&in.secrets, ","+osdkey.PVCLabel), read(&in.deployments, ",app="+spec.App+","+spec.PVCLabel))
+	if err == nil && !owned {
+		err = read(&in.cronJobs, "")
+	}
+	return in, err
+}
+
+// liveClaim returns a PVC, or nil if it is absent or being deleted. A finished pod can delay the
+// deletion indefinitely.
+func (c *Controller) liveClaim(ctx context.Context, namespace, name string) (*corev1.PersistentVolumeClaim, error) {
+	claim, err := kube.Lookup[corev1.PersistentVolumeClaim](ctx, c.Live, kit.Key{Namespace: namespace, Name: name})
+	if claim == nil || claim.DeletionTimestamp != nil {
+		return nil, err
+	}
+	return claim, nil
+}
+
+func (c *Controller) findKeys(ctx context.Context, cl *cephv1.CephCluster, o *Observed) error {
+	claims, claimsErr := kube.List(ctx, c.Cache, &corev1.PersistentVolumeClaimList{}, client.InNamespace(cl.Namespace), client.HasLabels{deviceset.IDLabel})
+	own, err := list(ctx, c.Cache, cl.Namespace, true)
+	if err := errors.Join(claimsErr, err); err != nil || len(cl.Spec.Storage.StorageClassDeviceSets)+len(claims.Items)+len(own.secrets.Items) == 0 {
+		return err
+	}
+	rook, err := kit.Unwatched(ctx, "Rook's objects", func() (inventory, error) { return list(ctx, c.Live, cl.Namespace, false) })
+	if err != nil {
+		return err
+	}
+	keys := map[string]*key{}
+	of := func(pvc string) *key {
+		if keys[pvc] == nil {
+			keys[pvc] = &key{PVC: pvc}
+		}
+		return keys[pvc]
+	}
+	for _, s := range slices.Concat(rook.secrets.Items, own.secrets.Items) {
+		if pvc, ok := strings.CutPrefix(s.Name, kms.Prefix); ok {
+			of(pvc).Secret = &s
+		}
+	}
+	for _, claim := range claims.Items {
+		if r, ok := deviceset.RecordOf(&claim); ok && r.Encrypted {
+			of(claim.Name).Claim = &claim
+		}
+	}
+	for _, d := range slices.Concat(rook.deployments.Items, own.deployments.Items) {
+		if id, err := spec.IDOf(&d); err == nil && d.Name == spec.Name(id) && (d.Labels["encrypted"] == "true" || keys[d.Labels[spec.PVCLabel]] != nil) {
+			of(d.Labels[spec.PVCLabel]).OSD = &d
+		}
+	}
+	for _, pvc := range slices.Sorted(maps.Keys(keys)) {
+		k := keys[pvc]
+		if k.Secret == nil { // it may have been restored without labels
+			if k.Secret, err = kube.Lookup[corev1.Secret](ctx, c.Live, kit.Key{Namespace: cl.Namespace, Name: osdkey.SecretName(pvc)}); err != nil {
+				return err
+			}
+		}
+		if k.Secret == nil || osdkey.Discarded(k.Secret) {
+			if k.Claim, err = c.liveClaim(ctx, cl.Namespace, pvc); err != nil {
+				return err
+			}
+		}
+		if k.Secret != nil || k.Claim != nil {
+			o.Keys = append(o.Keys, k)
+		}
+	}
+	for _, cron := range rook.cronJobs.Items {
+		if strings.HasPrefix(cron.Name, spec.RotationApp+"-") {
+			o.CronJobs = append(o.CronJobs, cron)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,265 @@
+package encryption
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/kms"
+)
+
+var providers = []string{kms.Secrets, kms.Vault, kms.KMIP}
+
+func create(w *world) { w.addPVC("0") }
+
+// idle lets two minutes pass.
+func idle(*world) {}
+
+func osd0() *appsv1.Deployment { return &appsv1.Deployment{ObjectMeta: meta(spec.Name(0))} }
+
+func pvc0() *corev1.PersistentVolumeClaim {
+	return &corev1.PersistentVolumeClaim{ObjectMeta: meta("0")}
+}
+
+// settled checks that exactly one key exists, where Rook would look for it.
+func settled(w *world) {
+	w.t.Helper()
+	w.expect(kit.ReasonSucceeded, "")
+	s := w.secret("0")
+	w.want(s.Labels[osdkey.StateLabel] == osdkey.Ready && s.Labels[spec.IDLabel] == "0" && len(s.Finalizers) == 1 && len(s.OwnerReferences) == 0, "%+v", s.ObjectMeta)
+	held := string(s.Data[osdkey.KeyField])
+	if s.Labels[osdkey.ProviderLabel] == kms.Secrets {
+		w.want(held == w.volumes["0"] && len(s.Data) == 2, "the Secret holds %s", s.Data)
+		return
+	}
+	w.want(len(w.keys) == 1 && w.keys[0].value == w.volumes["0"] && w.keys[0].id == held && (held != "" || w.keys[0].name == "0"), "the KMS holds %v, the Secret %q", w.keys, held)
+}
+
+func rotated(w *world) {
+	w.t.Helper()
+	settled(w)
+	w.want(w.volumes["0"] != w.first["0"], "the key was not rotated")
+}
+
+func lifecycle(provider string) kittest.Scenario {
+	return scenario(provider, create, func(w *world) {
+		settled(w)
+		w.rotateSoon()
+	}, func(w *world) {
+		rotated(w)
+		w.discard("0", false) // the Deployment alone keeps the key
+	}, func(w *world) {
+		delete(w.volumes, "0")
+		w.remove(osd0())
+	}, func(w *world) {
+		w.want(len(w.keys) == 0 && len(w.store.All()) == 2, "left: %v, %v", w.keys, w.store.All())
+	})
+}
+
+func TestLifecycle(t *testing.T) {
+	for _, provider := range providers {
+		t.Run(provider, func(t *testing.T) { t.Log(kittest.Run(t, lifecycle(provider)).Runs, "crashes") })
+	}
+}
+
+func TestStaleCache(t *testing.T) {
+	for seed := range kittest.Random(t, 6) {
+		s := lifecycle(providers[seed%3])
+		fresh := s.World
+		s.World = func(t testing.TB) *kittest.World {
+			w := fresh(t)
+			w.Cache = w.Data.(*world).store.Cache(uint64(seed), 4)
+			w.Env.Client, w.KeyReader = w.Cache.Client(), w.Env.Live
+			return w
+		}
+		if res, err := kittest.Play(t, s, 0, kittest.Before); err != nil {
+			t.Fatal(seed, err, res.Trace())
+		}
+	}
+}
+
+func TestKeysOutliveEverythingUnlessDiscarded(t *testing.T) {
+	play(t, kms.Vault, create, func(w *world) { w.discard("0", true) }, func(w *world) {
+		w.remove(osd0(), pvc0(), &cephv1.CephCluster{ObjectMeta: meta("c")}, &corev1.Secret{ObjectMeta: meta("credential")})
+	}, func(w *world) {
+		edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { s.Annotations[osdkey.DiscardAnnotation] = "yes" })
+	}, func(w *world) {
+		w.want(len(w.keys) == 1 && w.secret("0").Labels[osdkey.StateLabel] == osdkey.Orphaned, "%v", w.secret("0"))
+		w.ok(w.c.Create(w.t.Context(), pvc0())) // without labels, as when it was preserved
+		w.discard("0", true)
+	}, func(w *world) {
+		w.want(len(w.keys) == 1, "the key of an existing PVC was deleted")
+		delete(w.volumes, "0")
+		w.discard("0", false)
+		w.down = true
+	}, func(w *world) {
+		w.want(w.secret("0") != nil, "the key was forgotten while the KMS was down")
+		w.down = false
+	}, func(w *world) {
+		w.want(len(w.keys) == 0 && w.secret("0") == nil, "the key is left")
+	})
+}
+
+func TestKMSProblems(t *testing.T) {
+	play(t, kms.Vault, func(w *world) {
+		w.useKMS("aws")
+		create(w)
+	}, func(w *world) {
+		w.expect(kit.ReasonInvalidSpec, "spec.security.kms.connectionDetails.KMS_PROVIDER")
+		w.useKMS(kms.KMIP)
+		w.down = true
+	}, func(w *world) {
+		w.expect(reasonUnavailable, "kmip:5696")
+		w.want(len(w.volumes) == 0, "a volume was formatted")
+		w.useKMS(kms.Vault)
+		w.down = false
+	}, func(w *world) {
+		settled(w)
+		w.validity = kms.Validity{From: w.now().Add(-24 * time.Hour), Until: w.now().Add(time.Hour)}
+	}, func(w *world) {
+		w.expect(reasonExpiring, "expires at")
+		w.want(!w.blocked("0"), "a warning blocks restarts")
+		w.token, w.validity = "second canary", kms.Validity{}
+		w.rotateSoon()
+	}, func(w *world) {
+		w.expect(reasonUnavailable, "PVC 0: vault https://vault: the token has expired")
+		w.want(w.blocked("0"), "the OSD may be restarted")
+		edit(w, "credential", func(s *corev1.Secret) { s.Data = credential(w.token) })
+	}, func(w *world) {
+		rotated(w)
+		edit(w, "credential", func(s *corev1.Secret) { s.Data = credential("typo") })
+	}, func(w *world) {
+		w.expect(reasonRefused, "expired")
+		w.want(!w.blocked("0"), "the working token was replaced")
+		w.schedule("TZ=")
+	}, func(w *world) {
+		w.expect(kit.ReasonInvalidSpec, "spec.security.keyRotation.schedule")
+	})
+}
+
+func TestLostKeyIsNotRegenerated(t *testing.T) {
+	var saved storedKey
+	play(t, kms.Vault, create, func(w *world) {
+		saved, w.keys, w.sabotaged = w.keys[0], nil, true
+	}, func(w *world) {
+		w.expect(reasonNotFound, "PVC 0")
+		w.keys = append(w.keys, storedKey{saved.service, "0", "", "another key"})
+	}, func(w *world) {
+		w.expect(reasonChanged, "PVC 0")
+		w.want(w.blocked("0"), "the OSD may be restarted")
+		w.keys = []storedKey{saved}
+		w.remove(w.secret("0"))
+	}, func(w *world) {
+		w.expect(reasonSecret, "finalizer")
+		w.keys = nil
+		edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { s.Finalizers = nil })
+	}, func(w *world) {
+		w.expect(reasonNotFound, "PVC 0")
+		w.keys = append(w.keys, saved)
+	}, settled)
+}
+
+func TestProviderChangeNeedsACopy(t *testing.T) {
+	for provider, id := range map[string]string{kms.Vault: "", kms.KMIP: "17"} {
+		play(t, kms.Secrets, create, func(w *world) { w.useKMS(provider) }, func(w *world) {
+			w.expect(reasonRefused, "does not exist")
+			w.keys = append(w.keys, storedKey{serviceOf(provider), "0", id, w.volumes["0"] + "\n"})
+		}, func(w *world) {
+			w.expect(reasonRefused, "not the one")
+			w.keys[0].value = w.volumes["0"]
+		}, func(w *world) {
+			settled(w)
+			w.useKMS(kms.Secrets)
+		}, func(w *world) {
+			w.expect(reasonRefused, "Kubernetes Secrets")
+			w.want(!w.blocked("0") && w.secret("0").Labels[osdkey.ProviderLabel] == provider, "%v", w.secret("0").Labels)
+		})
+	}
+}
+
+func TestFailedRotationIsRetried(t *testing.T) {
+	play(t, kms.Vault, create, func(w *world) {
+		w.jobsFail = true
+		w.rotateSoon()
+	}, func(w *world) {
+		w.expect(reasonRotation, "Job rook-ceph-osd-key-rotation-0-")
+		w.jobsFail = false
+		edit(w, "c", func(cl *cephv1.CephCluster) { cl.Spec.Security.KeyRotation.Enabled = false })
+	}, idle, idle, rotated)
+}
+
+func TestManyKeys(t *testing.T) {
+	const n = 8
+	play(t, kms.Vault, func(w *world) {
+		for i := range n {
+			w.addPVC(strconv.Itoa(i))
+		}
+	}, (*world).rotateSoon, func(w *world) {
+		all := slices.AppendSeq(slices.Collect(maps.Values(w.first)), maps.Values(w.volumes))
+		slices.Sort(all)
+		w.want(len(slices.Compact(all)) == 2*n && len(w.keys) == n, "not every OSD has had two keys of its own")
+		w.gets = 0
+	}, func(w *world) {
+		w.want(w.gets >= 4 && w.gets < 2*n, "%d reads in two idle minutes", w.gets)
+		w.down = true
+	}, func(w *world) {
+		w.expect(reasonUnavailable, "PVC 0, 1, 2, 3, 4, 5, 6, 7: ")
+	})
+}
+
+func TestAdoptFromRook(t *testing.T) {
+	key := strings.Repeat("R", encodedKeySize)
+	for provider, held := range map[string]string{kms.Secrets: key, kms.Vault: "", kms.KMIP: "17"} {
+		t.Run(provider, func(t *testing.T) {
+			kittest.Run(t, scenario(provider, func(w *world) {
+				ctx := w.t.Context()
+				w.addOSD("0", key, true)
+				w.ok(w.c.Create(ctx, pvc0()))
+				w.ok(w.c.Create(ctx, &batchv1.CronJob{ObjectMeta: meta("rook-ceph-osd-key-rotation-0")}))
+				w.ok(w.c.Create(ctx, &batchv1.CronJob{ObjectMeta: meta("backup")}))
+				if w.keys = []storedKey{{serviceOf(provider), "0", held, key}}; held != "" {
+					s := &corev1.Secret{ObjectMeta: meta(osdkey.SecretName("0")), Data: map[string][]byte{"dmcrypt-key": []byte(held)}}
+					s.Labels, w.keys[0].name = map[string]string{"pvc_name": "0"}, ""
+					edit(w, "c", func(cl *cephv1.CephCluster) {
+						s.OwnerReferences = []metav1.OwnerReference{{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Name: "c", UID: cl.UID}}
+					})
+					w.ok(w.c.Create(ctx, s))
+				}
+				edit(w, "c", func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 1 }) // Rook's objects are not watched
+			}, settled, (*world).rotateSoon, func(w *world) {
+				w.expect(reasonRotation, "Rook's pod")
+				var crons batchv1.CronJobList
+				w.ok(w.c.List(w.t.Context(), &crons))
+				w.want(len(crons.Items) == 1 && crons.Items[0].Name == "backup", "CronJobs %v", crons.Items)
+				w.want(w.volumes["0"] == key, "the key of an OSD with Rook's pod template was rotated")
+				w.remove(osd0())
+				w.addOSD("0", key, false)
+			}, rotated))
+		})
+	}
+}
+
+func TestKeyStaysInTheSecretThatRookPodMounts(t *testing.T) {
+	play(t, kms.Secrets, create, func(w *world) {
+		w.remove(osd0())
+		w.addOSD("0", w.volumes["0"], true)
+		w.keys = []storedKey{{serviceOf(kms.Vault), "0", "", w.volumes["0"]}}
+		w.useKMS(kms.Vault)
+	}, func(w *world) {
+		w.expect(reasonRefused, "Rook's pod")
+		w.want(string(w.secret("0").Data[osdkey.KeyField]) == w.volumes["0"], "the key has left the Secret")
+	})
+}

@@ -1,0 +1,340 @@
+package encryption
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/robfig/cron/v3"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/diagnose"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/rollout"
+)
+
+// Reasons of EncryptionKeysAvailable.
+const (
+	reasonUnavailable = "KMSUnavailable"
+	reasonNotFound    = "KeyNotFound"
+	reasonChanged     = "KeyChanged"
+	reasonRefused     = "KMSChangeRefused"
+	reasonSecret      = "KeySecretDamaged"
+	reasonRotation    = "KeyRotationBlocked"
+	reasonExpiring    = "CredentialExpiring"
+)
+
+// bySeverity orders the problems of a reconcile.
+var bySeverity = []string{reasonNotFound, reasonChanged, reasonUnavailable, reasonSecret, reasonRefused, reasonRotation, reasonExpiring}
+
+var hints = map[string]string{
+	reasonUnavailable: "running OSDs stay up, but none of these can start until the KMS and its credential work",
+	reasonNotFound:    "do not restart these OSDs before the keys are restored",
+	reasonChanged:     "restore the key, or accept it by removing the annotation " + osdkey.FingerprintAnnotation + " from its Secret",
+	reasonRefused:     "the previous settings stay in use; revert the change, or copy the keys as described in docs/guides/osd-encryption.md",
+	reasonExpiring:    "renew it, or put a new one in its Secret; no encrypted OSD can start without it",
+}
+
+// retryAfter is how long a failed rotation Job is kept.
+const retryAfter = 5 * time.Minute
+
+type problem struct{ reason, message string }
+
+// planner takes at most one step per key.
+type planner struct {
+	Observed
+	cluster *cephv1.CephCluster
+	// schedule is nil if rotation is off. busy means that a rotation is under way.
+	schedule cron.Schedule
+	busy     bool
+	// problems holds the PVCs that have each problem.
+	problems map[problem][]string
+}
+
+// Teardown implements kit.Controller. It keeps credentials current and deletes discarded keys.
+// Deleting the CephCluster does not by itself discard any.
+func (c *Controller) Teardown(cl *cephv1.CephCluster, o Observed) kit.Plan { return c.Plan(cl, o) }
+
+// Plan implements kit.Controller.
+func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
+	if len(o.Keys) == 0 {
+		return kit.Plan{}
+	}
+	plan, p := kit.Plan{Next: probePeriod}, planner{Observed: o, cluster: cl, problems: map[problem][]string{}}
+	// An invalid spec is not terminal: existing keys are still checked, and a missing Secret may appear.
+	if invalid := cmp.Or(o.Invalid, p.parseSchedule()); invalid != "" {
+		plan.Await(&kit.Wait{Reason: kit.ReasonInvalidSpec, Message: invalid, Blocked: true, For: probePeriod})
+	}
+	var steps kit.Each
+	for i := range o.CronJobs {
+		steps = append(steps, remove(&o.CronJobs[i]))
+		plan.Await(&kit.Wait{Reason: kit.ReasonTerminating, Message: "Rook's key rotation CronJobs are being deleted", For: 5 * time.Second})
+	}
+	for i, job := range o.Jobs {
+		if !slices.ContainsFunc(o.Keys, func(k *key) bool { return k.jobName() == job.Name }) {
+			steps = append(steps, remove(&o.Jobs[i]))
+		}
+	}
+	// The oldest key is first in line for a rotation.
+	for _, k := range slices.SortedStableFunc(slices.Values(o.Keys), func(a, b *key) int { return a.since().Compare(b.since()) }) {
+		if step := p.next(k); step != nil && (k.Secret == nil || !kube.Skipped(k.Secret)) {
+			steps = append(steps, step)
+		}
+	}
+	if len(steps) > 0 {
+		plan.Do = []kit.Action{steps}
+	}
+	for _, pr := range slices.SortedFunc(maps.Keys(p.problems), func(a, b problem) int {
+		return cmp.Or(slices.Index(bySeverity, a.reason)-slices.Index(bySeverity, b.reason), strings.Compare(a.message, b.message))
+	}) {
+		plan.Await(pr.wait(p.problems[pr]...))
+	}
+	return plan
+}
+
+func (pr problem) wait(pvcs ...string) *kit.Wait {
+	slices.Sort(pvcs)
+	return &kit.Wait{Reason: pr.reason, Message: "the key of PVC " + kit.Few(pvcs) + ": " + pr.message, Hint: hints[pr.reason], Blocked: true, For: probePeriod}
+}
+
+func (p *planner) report(k *key, reason, message string) {
+	p.problems[problem{reason, message}] = append(p.problems[problem{reason, message}], k.PVC)
+}
+
+// remove deletes a Job or CronJob. Rook's CronJob remains until its pods, which change keys, are gone.
+func remove(obj kit.Object) kit.Action {
+	meta := metav1.ObjectMeta{Namespace: obj.GetNamespace(), Name: obj.GetName(), UID: obj.GetUID()}
+	if _, ok := obj.(*batchv1.CronJob); ok {
+		return kit.Delete{Object: &batchv1.CronJob{ObjectMeta: meta}, Propagation: metav1.DeletePropagationForeground}
+	}
+	return kit.Delete{Object: &batchv1.Job{ObjectMeta: meta}}
+}
+
+// parseSchedule returns what is wrong with the schedule, or "". Keys rotate one at a time, but a
+// stuck rotation does not hold up the others.
+func (p *planner) parseSchedule() string {
+	rotation := p.cluster.Spec.Security.KeyRotation
+	if !rotation.Enabled {
+		return ""
+	}
+	schedule, err := cron.ParseStandard("TZ=UTC " + rotation.EffectiveSchedule())
+	if err != nil || schedule.Next(p.Now).IsZero() {
+		return fmt.Sprintf("spec.security.keyRotation.schedule: %q is not a cron schedule that ever occurs, such as \"@weekly\" or \"0 3 * * 0\"", rotation.Schedule)
+	}
+	p.schedule = schedule
+	p.busy = slices.ContainsFunc(p.Keys, func(k *key) bool {
+		return k.Record != nil && k.Record.Next != nil && p.Now.Sub(k.since()) < spec.RotationDeadline
+	})
+	return ""
+}
+
+func (k *key) since() time.Time { return cmp.Or(k.Record, &osdkey.Record{}).Since }
+
+func (k *key) inUse() bool { return k.Claim != nil || k.OSD != nil }
+
+func (k *key) unverified() bool { return k.Secret.Annotations[osdkey.FingerprintAnnotation] == "" }
+
+// jobName returns the name of the Job that the key's rotation needs now, or "".
+func (k *key) jobName() string {
+	if k.Record == nil || k.OSD == nil || k.Record.NextFingerprint == "" || k.Record.NextInstalled {
+		return ""
+	}
+	return spec.RotationJobName(k.OSD, k.Record.NextFingerprint)
+}
+
+// rookPod reports whether the OSD has Rook's pod template, which knows only the current key and its
+// original place.
+func (k *key) rookPod() bool { return k.OSD != nil && len(spec.Mappings(k.OSD)) == 0 }
+
+const rookPodMessage = "the OSD still runs Rook's pod; remove the annotation " + rollout.AdoptedAnnotation + " from its Deployment to have it restarted"
+
+// running reports whether the OSD runs with a pod template that tries both keys.
+func (k *key) running() bool {
+	d := k.OSD
+	return d != nil && !k.rookPod() && !kube.Skipped(d) &&
+		d.Status.ObservedGeneration >= d.Generation && d.Status.UpdatedReplicas > 0 && d.Status.ReadyReplicas > 0
+}
+
+func (k *key) state() string {
+	switch {
+	case k.Record == nil || k.Record.New && k.inUse():
+		return osdkey.Pending
+	case !k.inUse():
+		return osdkey.Orphaned
+	case k.Stored.Reason != "":
+		return k.Stored.Reason
+	case k.Record.Next != nil:
+		return osdkey.Rotating
+	}
+	return osdkey.Ready
+}
+
+// change returns an action that runs op and saves the record, with the Secret's desired metadata.
+func (p *planner) change(k *key, r osdkey.Record, what string, op operation) change {
+	s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: p.cluster.Namespace, Name: osdkey.SecretName(k.PVC)}, Type: "kubernetes.io/rook"}
+	if k.Secret != nil {
+		s = k.Secret.DeepCopy()
+	}
+	s.Labels = labels.Merge(s.Labels, labels.Set{
+		kube.OwnedLabel: "true", osdkey.PVCLabel: naming.LabelValue(k.PVC), osdkey.ProviderLabel: r.KMS.Provider(), osdkey.StateLabel: k.state(),
+	})
+	if delete(s.Labels, spec.IDLabel); k.OSD != nil {
+		s.Labels[spec.IDLabel] = k.OSD.Labels[spec.IDLabel]
+	}
+	if k.Claim != nil && k.Claim.ResourceVersion != s.Annotations[osdkey.DiscardVersionAnnotation] {
+		delete(s.Annotations, osdkey.DiscardAnnotation)
+		delete(s.Annotations, osdkey.DiscardVersionAnnotation)
+	}
+	s.OwnerReferences = nil
+	if p.cluster.DeletionTimestamp == nil && s.DeletionTimestamp == nil && !slices.Contains(s.Finalizers, identity.Finalizer) {
+		s.Finalizers = append(s.Finalizers, identity.Finalizer)
+	}
+	return change{what: what, pvc: k.PVC, secret: s, record: r, op: op}
+}
+
+// next reports a key's problems and returns its next step, or nil.
+func (p *planner) next(k *key) kit.Action {
+	if k.Record == nil {
+		return p.track(k)
+	}
+	r, readable := *k.Record, k.Stored.Reason == ""
+	p.check(k)
+	labelled := p.change(k, r, "labelling", nil)
+	switch discarded := osdkey.Discarded(k.Secret); {
+	case readable && k.unverified() && r.Next == nil:
+		return p.change(k, r, "recording", storeCurrent)
+	case k.Moved != nil && k.Moved.Reason == "":
+		return p.change(k, k.movedTo(p.Desired), "updating the KMS settings of", move)
+	case p.nothingToMove(k):
+		return p.change(k, k.movedTo(p.Desired), "updating the KMS settings of", nil)
+	case discarded && !k.inUse() && !k.Stored.Down && k.Stored.Reason != reasonChanged:
+		return kit.WithEvent{Event: kit.Event{Reason: "KeyDeleted", Message: "deleted the key of PVC " + k.PVC + " from " + r.KMS.String()}, Then: erase{labelled}}
+	case !reflect.DeepEqual(labelled.secret.ObjectMeta, k.Secret.ObjectMeta):
+		return labelled
+	case discarded || p.cluster.DeletionTimestamp != nil:
+	case r.New && k.inUse() && k.Stored.Reason == reasonNotFound && p.followsSpec(k):
+		return p.change(k, r, "generating", storeCurrent)
+	case readable && len(p.CronJobs) == 0:
+		return p.rotate(k)
+	}
+	return nil
+}
+
+func (p *planner) followsSpec(k *key) bool { return p.Invalid == "" && k.Record.KMS.Equal(p.Desired) }
+
+// nothingToMove reports whether the settings in the spec apply although they do not return the key:
+// it is not generated yet, or only the credential differs and the previous one does no better.
+func (p *planner) nothingToMove(k *key) bool {
+	return k.Moved != nil && k.Stored.Reason != "" &&
+		(k.Record.New || k.Moved.Reason != reasonUnavailable && maps.Equal(k.Record.KMS.Details, p.Desired.Details))
+}
+
+// track creates the record of a new key, or of one of Rook's.
+func (p *planner) track(k *key) kit.Action {
+	data := cmp.Or(k.Secret, &corev1.Secret{}).Data
+	r := osdkey.Record{KMS: p.Desired, Current: kms.Ref{Name: k.PVC}, Since: p.Now.UTC()}
+	switch held := string(data[osdkey.KeyField]); {
+	case data[osdkey.RecordField] != nil:
+		p.report(k, reasonSecret, "the field "+osdkey.RecordField+" of its Secret is invalid; restore it from a backup")
+		return nil
+	case len(p.CronJobs) > 0:
+		return nil // they may still change the key
+	case held != "" && (p.Desired.Provider() != kms.KMIP || len(held) == encodedKeySize):
+		r.KMS = kms.Config{} // whatever the spec says, the key is here
+	case p.Invalid != "":
+		return nil
+	default:
+		osd, _ := deviceset.RecordOf(k.Claim)
+		r.Current.ID, r.New = held, k.Secret == nil && k.OSD == nil && osd.UUID == ""
+	}
+	if r.New && p.cluster.DeletionTimestamp != nil {
+		return nil
+	}
+	return p.change(k, r, "tracking", nil)
+}
+
+// check reports what keeps an OSD from its key, now or soon.
+func (p *planner) check(k *key) {
+	discarded := osdkey.Discarded(k.Secret)
+	if !k.inUse() && !discarded {
+		return
+	}
+	if s := k.Stored; s.Reason != "" && (s.Reason != reasonNotFound || !k.Record.New && !discarded) {
+		p.report(k, s.Reason, s.Message)
+	}
+	if k.Moved != nil && k.Moved.Reason != "" && !p.nothingToMove(k) {
+		p.report(k, reasonRefused, "spec.security.kms or its credential has changed, and cannot be used: "+k.Moved.Message)
+	}
+	if v := k.Stored.Validity; v.EndsSoon(p.Now) {
+		p.report(k, reasonExpiring, fmt.Sprintf("the token or certificate for %s expires at %s", k.Record.KMS, v.Until.UTC().Format(time.RFC3339)))
+	}
+	if k.Secret.DeletionTimestamp != nil && !discarded {
+		p.report(k, reasonSecret, "its Secret has been deleted and only a finalizer keeps it; back it up and recreate it")
+	}
+}
+
+// rotate returns the next step of a rotation; the cases are in reverse order. One that has begun is
+// finished even if rotation is turned off.
+func (p *planner) rotate(k *key) kit.Action {
+	switch r := *k.Record; {
+	case r.Retired != nil:
+		return p.change(k, r, "deleting the leftover of", deleteRetired)
+	case r.NextInstalled:
+		return kit.WithEvent{Event: kit.Event{Reason: "KeyRotated", Message: "rotated the key of PVC " + k.PVC}, Then: p.change(k, r, "replacing", promote)}
+	case k.OSD == nil:
+	case r.NextFingerprint != "":
+		return p.install(k)
+	case r.Next != nil:
+		return p.change(k, r, "generating the successor of", storeNext)
+	case p.schedule == nil || p.schedule.Next(r.Since).After(p.Now):
+	case k.rookPod():
+		p.report(k, reasonRotation, rookPodMessage)
+	case !p.busy && k.running() && p.followsSpec(k):
+		p.busy = true
+		// Azure reserves the name of a deleted secret, so each rotation needs its own.
+		r.Next, r.Since = &kms.Ref{Name: fmt.Sprintf("%s-%d", k.PVC, p.Now.Unix())}, p.Now.UTC()
+		return p.change(k, r, "rotating", nil)
+	}
+	return nil
+}
+
+// install runs the rotation Job until it succeeds.
+func (p *planner) install(k *key) kit.Action {
+	r := *k.Record
+	i := slices.IndexFunc(p.Jobs, func(j batchv1.Job) bool { return j.Name == k.jobName() })
+	if i < 0 && !k.running() {
+		p.report(k, reasonRotation, "its rotation continues when the OSD runs")
+		return nil
+	} else if i < 0 {
+		user := podspec.UserOf(&p.cluster.Spec, cephv1.KeyRotation, cephv1.ResourcesKeyPrepareOSD)
+		return kit.Create{Object: spec.RotationJob(p.Cluster, k.OSD, r.NextFingerprint, user)}
+	}
+	job := &p.Jobs[i]
+	at, succeeded, ended := kube.JobEnd(job)
+	switch why := diagnose.Job(job, p.Pods); {
+	case succeeded:
+		r.NextInstalled = true
+		return p.change(k, r, "recording the installed successor of", nil)
+	case ended && p.Now.Sub(at) >= retryAfter:
+		return remove(job)
+	case ended || why != "":
+		p.report(k, reasonRotation, "Job "+job.Name+" has not succeeded and will be retried: "+cmp.Or(why, "see its events"))
+	}
+	return nil
+}

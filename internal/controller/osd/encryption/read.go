@@ -1,0 +1,173 @@
+package encryption
+
+import (
+	"context"
+	"errors"
+	"net"
+	"regexp"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// One key per KMS is read every probePeriod and the others every auditPeriod, because some services
+// charge per request. After a failure all are read. Actions do not rely on these results.
+const (
+	probePeriod = 30 * time.Second
+	auditPeriod = 10 * time.Minute
+)
+
+var errChanged = errors.New("the stored key is not the one that the volumes were encrypted with")
+
+// reading is the result of reading an OSD's keys. Reason is empty on success.
+type reading struct {
+	Reason, Message string
+	// Down means that the whole service failed.
+	Down     bool
+	Validity kms.Validity
+}
+
+// get reads a key and checks its fingerprint, unless that is "".
+func get(ctx context.Context, store kms.Store, ref kms.Ref, fingerprint string) (key, id string, err error) {
+	key, id, err = store.Get(ctx, ref)
+	if err == nil && fingerprint != "" && wire.Fingerprint(key) != fingerprint {
+		return "", "", errChanged
+	}
+	return key, id, err
+}
+
+// verify reads every key that the volumes may depend on.
+func verify(ctx context.Context, store kms.Store, s *corev1.Secret, r osdkey.Record) (err error) {
+	if !r.NextInstalled {
+		_, _, err = get(ctx, store, r.Current, s.Annotations[osdkey.FingerprintAnnotation])
+	}
+	if err == nil && r.Next != nil && r.NextFingerprint != "" {
+		_, _, err = get(ctx, store, *r.Next, r.NextFingerprint)
+	}
+	return err
+}
+
+// session reads keys from one KMS during one reconcile. It connects on first use.
+type session struct {
+	config         kms.Config
+	store          kms.Store
+	validity       kms.Validity
+	down           error
+	probed, failed bool
+}
+
+func (s *session) verify(ctx context.Context, dial kms.Dial, secret *corev1.Secret, r osdkey.Record) error {
+	if s.down != nil {
+		return s.down
+	}
+	first := s.store == nil
+	if first {
+		if s.store, s.down = r.Open(ctx, dial, secret.Data); s.down != nil {
+			return s.down
+		}
+	}
+	err := verify(ctx, s.store, secret, r)
+	if _, network := errors.AsType[net.Error](err); network {
+		s.down = err // one timeout is enough
+	} else if first {
+		s.validity = s.store.Validity(ctx)
+	}
+	return err
+}
+
+func (s *session) read(ctx context.Context, dial kms.Dial, purpose string, secret *corev1.Secret, r osdkey.Record) reading {
+	period := probePeriod
+	if s.probed {
+		period = auditPeriod
+	}
+	fresh := func() (kms.Validity, error) {
+		err := s.verify(ctx, dial, secret, r)
+		return s.validity, err
+	}
+	var validity kms.Validity
+	var err error
+	if s.failed || osdkey.Discarded(secret) {
+		validity, err = fresh()
+	} else {
+		validity, err = kit.Memo(ctx, purpose+secret.Name, []any{secret.ResourceVersion, r, kit.Now(ctx).Truncate(period).Unix()}, fresh)
+	}
+	if !r.New { // its absence says nothing about the others
+		s.probed, s.failed = true, s.failed || err != nil
+	}
+	if err == nil {
+		if s.store == nil && period == probePeriod {
+			s.validity = validity // the latest, so that a renewal clears the warning for all keys
+		}
+		return reading{Validity: s.validity}
+	}
+	result := failure(r.KMS, err)
+	result.Down = s.down != nil
+	return result
+}
+
+// localAddress differs in every network error, and would cause a status write each time.
+var localAddress = regexp.MustCompile(`\S+:\d+->`)
+
+func failure(c kms.Config, err error) reading {
+	r := reading{Reason: reasonUnavailable, Message: c.String() + ": " + localAddress.ReplaceAllString(err.Error(), "")}
+	if errors.Is(err, kms.ErrNotFound) {
+		r.Reason = reasonNotFound
+	} else if errors.Is(err, errChanged) {
+		r.Reason = reasonChanged
+	}
+	return r
+}
+
+// readKeys sets Record, Stored and Moved of each key.
+func (c *Controller) readKeys(ctx context.Context, o *Observed) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute) // to leave time for the report
+	defer cancel()
+	var sessions []*session
+	read := func(purpose string, secret *corev1.Secret, r osdkey.Record) reading {
+		s := &session{config: r.KMS}
+		if i := slices.IndexFunc(sessions, func(s *session) bool { return s.config.Equal(r.KMS) }); i >= 0 {
+			s = sessions[i]
+		} else if r.KMS.Provider() != kms.Secrets {
+			sessions = append(sessions, s)
+		}
+		return s.read(ctx, c.KMS, purpose, secret, r)
+	}
+	for _, k := range o.Keys {
+		if k.Secret == nil {
+			continue
+		}
+		r, err := osdkey.Parse(k.Secret.Data)
+		if err != nil {
+			continue
+		}
+		k.Record, k.Stored = &r, read("stored ", k.Secret, r)
+		// A rotation ends with the provider that it began with.
+		if o.Invalid == "" && !r.KMS.Equal(o.Desired) && (r.KMS.Provider() == o.Desired.Provider() || r.Next == nil && r.Retired == nil) {
+			k.Moved = new(read("moved ", k.Secret, k.movedTo(o.Desired)))
+			if r.KMS.Provider() == kms.Secrets && k.rookPod() {
+				k.Moved = &reading{Reason: reasonRefused, Message: rookPodMessage}
+			}
+		}
+	}
+	for _, s := range sessions {
+		if s.store != nil {
+			s.store.Close(ctx)
+		}
+	}
+}
+
+// movedTo returns the key's record with other KMS settings.
+func (k *key) movedTo(c kms.Config) osdkey.Record {
+	r := *k.Record
+	if r.KMS.Provider() != c.Provider() {
+		r.Current = kms.Ref{Name: k.PVC}
+	}
+	r.KMS = c
+	return r
+}

@@ -1,0 +1,330 @@
+package encryption
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+const ns = "rook-ceph"
+
+type storedKey struct{ service, name, id, value string }
+
+// world has the KMS and the volumes, and stands in for the pods and the OSD controllers.
+type world struct {
+	t     testing.TB
+	store *kittest.Store
+	c     client.Client
+	now   func() time.Time
+
+	keys       []storedKey
+	puts, gets int
+	token      string
+	validity   kms.Validity
+	down       bool
+
+	// volumes holds the key that each formatted PVC accepts, and first the one it was formatted with.
+	volumes, first map[string]string
+	// jobsFail makes rotation Jobs fail after they have changed the volume.
+	jobsFail bool
+	// sabotaged is set while the test itself has taken a key away.
+	sabotaged bool
+}
+
+type fakeStore struct {
+	*world
+	config kms.Config
+}
+
+func (w *world) dial(_ context.Context, c kms.Config) (kms.Store, error) {
+	if w.down {
+		return nil, &net.OpError{Op: "read", Source: &net.TCPAddr{IP: net.IPv6loopback, Port: int(w.now().Unix())}, Addr: &net.TCPAddr{}, Err: errors.New("connection reset")}
+	} else if c.Token+string(c.Key) != w.token {
+		return nil, errors.New("the token has expired")
+	}
+	return fakeStore{w, c}, nil
+}
+
+func (s fakeStore) is(ref kms.Ref) func(storedKey) bool {
+	return func(k storedKey) bool {
+		return k.service == s.config.String() && (ref.ID == "" && k.name == ref.Name || ref.ID != "" && k.id == ref.ID)
+	}
+}
+
+func (s fakeStore) Get(_ context.Context, ref kms.Ref) (key, id string, err error) {
+	s.gets++
+	if i := slices.IndexFunc(s.keys, s.is(ref)); i >= 0 {
+		return s.keys[i].value, s.keys[i].id, nil
+	}
+	return "", "", kms.ErrNotFound
+}
+
+// Put registers a new object each time, as KMIP does, or replaces a key in two steps, as IBM's does.
+func (s fakeStore) Put(ctx context.Context, name, key string) error {
+	k := storedKey{service: s.config.String(), name: name, value: key}
+	if s.puts++; s.config.Provider() == kms.KMIP {
+		k.id = strconv.Itoa(s.puts)
+	} else if err := kit.Step(ctx, "kms", "making room for "+name, func(ctx context.Context) error { return s.Delete(ctx, kms.Ref{Name: name}) }); err != nil {
+		return err
+	}
+	s.keys = append(s.keys, k)
+	return nil
+}
+
+func (s fakeStore) Delete(_ context.Context, ref kms.Ref) error {
+	s.keys = slices.DeleteFunc(s.keys, s.is(ref))
+	return nil
+}
+
+func (s fakeStore) Validity(context.Context) kms.Validity { return s.validity }
+
+func (fakeStore) Close(context.Context) {}
+
+func meta(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: ns, Name: name} }
+
+func settingsOf(provider string) cephv1.KeyManagementServiceSpec {
+	if provider == kms.Secrets {
+		return cephv1.KeyManagementServiceSpec{}
+	}
+	return cephv1.KeyManagementServiceSpec{TokenSecretName: "credential", ConnectionDetails: map[string]string{
+		"KMS_PROVIDER": provider, "VAULT_ADDR": "https://vault", "KMIP_ENDPOINT": "kmip:5696",
+	}}
+}
+
+func serviceOf(provider string) string {
+	return kms.Config{Details: settingsOf(provider).ConnectionDetails}.String()
+}
+
+func credential(token string) map[string][]byte {
+	return map[string][]byte{"token": []byte(token), "CLIENT_KEY": []byte(token), "CLIENT_CERT": {1}, "CA_CERT": {1}}
+}
+
+func scenario(provider string, acts ...func(*world)) kittest.Scenario {
+	s := kittest.Scenario{Extra: 30, World: func(t testing.TB) *kittest.World {
+		w := &world{t: t, token: "canary", volumes: map[string]string{}, first: map[string]string{}}
+		scheme, cl := runtime.NewScheme(), &cephv1.CephCluster{ObjectMeta: meta("c")}
+		w.ok(errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme)))
+		cl.Finalizers, cl.Spec.Security.KeyManagementService = []string{"example.com/hold"}, settingsOf(provider)
+		cl.Spec.Storage.StorageClassDeviceSets = []cephv1.StorageClassDeviceSet{{Name: "set1", Encrypted: true}}
+		cl.Status.CephVersion = &cephv1.ClusterVersion{Version: "20.2.4-0"}
+		var err error
+		w.store, err = kittest.NewStore(scheme, cl, &corev1.Secret{ObjectMeta: meta("credential"), Data: credential(w.token)})
+		w.ok(err)
+		w.c = w.store.Client()
+		controller := func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
+			r := accesstest.Reader(w.c, nil, pods.Operator{Image: "castellan"})
+			r.Cache = env.Client
+			return &Controller{Reader: r, Write: w.c, KMS: w.dial}
+		}
+		return &kittest.World{
+			Env: kit.Env{Client: w.c, Live: w.c}, Data: w, Step: w.step, Check: w.invariants, Time: func(now func() time.Time) { w.now = now },
+			Drivers: []kittest.Driver{kittest.Drive(controller, Options(), kittest.KeysOf(&cephv1.CephClusterList{}, ns))},
+			Digest:  func(context.Context) (string, error) { return fmt.Sprint(len(w.keys), len(w.store.All())), nil },
+		}
+	}}
+	for i, act := range acts {
+		s.Acts = append(s.Acts, kittest.Act{Name: strconv.Itoa(i), Do: func(_ context.Context, w *kittest.World) error { act(w.Data.(*world)); return nil }})
+	}
+	return s
+}
+
+func play(t *testing.T, provider string, acts ...func(*world)) {
+	t.Helper()
+	if res, err := kittest.Play(t, scenario(provider, acts...), 0, kittest.Before); err != nil {
+		t.Fatal(err, res.Trace())
+	}
+}
+
+func (w *world) ok(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *world) want(ok bool, format string, args ...any) {
+	w.t.Helper()
+	if !ok {
+		w.t.Fatalf(format, args...)
+	}
+}
+
+// edit changes an object.
+func edit[T any, P interface {
+	*T
+	client.Object
+}](w *world, name string, f func(P)) {
+	obj := P(new(T))
+	w.ok(w.c.Get(w.t.Context(), kit.Key{Namespace: ns, Name: name}, obj))
+	f(obj)
+	w.ok(w.c.Update(w.t.Context(), obj))
+}
+
+func (w *world) useKMS(provider string) {
+	edit(w, "c", func(cl *cephv1.CephCluster) { cl.Spec.Security.KeyManagementService = settingsOf(provider) })
+}
+
+func (w *world) schedule(schedule string) {
+	edit(w, "c", func(cl *cephv1.CephCluster) {
+		cl.Spec.Security.KeyRotation = cephv1.KeyRotationSpec{Enabled: true, Schedule: schedule}
+	})
+}
+
+// rotateSoon schedules a daily rotation for the next minute.
+func (w *world) rotateSoon() { w.schedule(w.now().UTC().Add(time.Minute).Format("4 15 * * *")) }
+
+func (w *world) secret(pvc string) *corev1.Secret {
+	s, err := kube.Lookup[corev1.Secret](w.t.Context(), w.c, kit.Key{Namespace: ns, Name: osdkey.SecretName(pvc)})
+	w.ok(err)
+	return s
+}
+
+func (w *world) blocked(pvc string) bool {
+	available, err := osdkey.Available(w.t.Context(), w.c, ns)
+	w.ok(err)
+	return !available.Has(pvc)
+}
+
+func (w *world) expect(reason, part string) {
+	w.t.Helper()
+	var cl cephv1.CephCluster
+	w.ok(w.c.Get(w.t.Context(), kit.Key{Namespace: ns, Name: "c"}, &cl))
+	c := cephv1.FindCondition(cl.Status.Conditions, "EncryptionKeysAvailable")
+	w.want(c != nil && string(c.Reason) == reason && strings.Contains(c.Message, part), "condition %+v, want %s with %q", c, reason, part)
+}
+
+// addPVC adds the PVC of an OSD. It is named after the OSD's id.
+func (w *world) addPVC(pvc string) {
+	claim := &corev1.PersistentVolumeClaim{ObjectMeta: meta(pvc)}
+	claim.Labels = map[string]string{deviceset.IDLabel: "set1", "encrypted": "true"}
+	claim.Annotations = map[string]string{deviceset.RecordAnnotation: `{"encrypted":true,"volumes":{"data":"` + pvc + `"}}`}
+	w.ok(w.c.Create(w.t.Context(), claim))
+}
+
+func (w *world) addOSD(pvc, key string, byRook bool) {
+	w.volumes[pvc], w.first[pvc] = key, key
+	d := &appsv1.Deployment{ObjectMeta: meta(spec.App + "-" + pvc)}
+	d.Labels = map[string]string{"app": spec.App, spec.IDLabel: pvc, spec.PVCLabel: pvc, "encrypted": "true"}
+	d.Spec.Template.Spec = corev1.PodSpec{InitContainers: []corev1.Container{{Name: "activate"}}, Containers: []corev1.Container{{Name: "osd"}}}
+	if !byRook {
+		d.Labels[kube.OwnedLabel] = "true"
+		spec.Encrypt(podspec.Cluster{}, &d.Spec.Template.Spec, wire.PVCs{Data: pvc})
+	}
+	w.ok(w.c.Create(w.t.Context(), d))
+	d.Status = appsv1.DeploymentStatus{ObservedGeneration: d.Generation, UpdatedReplicas: 1, ReadyReplicas: 1}
+	w.ok(w.c.Status().Update(w.t.Context(), d))
+}
+
+func (w *world) remove(objs ...client.Object) {
+	for _, obj := range objs {
+		w.ok(w.c.Delete(w.t.Context(), obj))
+	}
+}
+
+// discard deletes a PVC as the OSD controllers do. If it is stale, only the key is marked.
+func (w *world) discard(pvc string, stale bool) {
+	var claim corev1.PersistentVolumeClaim
+	w.ok(w.c.Get(w.t.Context(), kit.Key{Namespace: ns, Name: pvc}, &claim))
+	if stale {
+		edit(w, pvc, func(c *corev1.PersistentVolumeClaim) { c.Spec.VolumeName = "bound-meanwhile" })
+	}
+	err := osdkey.Discard{PVC: &claim}.Send(w.t.Context(), w.c)
+	w.want((err != nil) == stale, "discarding: %v", err)
+}
+
+// fetch runs the pod's init container.
+func (w *world) fetch(pvc, file string) (string, error) {
+	dir := w.t.TempDir()
+	for name, value := range w.secret(pvc).Data {
+		w.ok(os.WriteFile(filepath.Join(dir, name), value, 0o600))
+	}
+	fetchErr := osdkey.Fetch(w.t.Context(), w.dial, dir, dir)
+	key, err := os.ReadFile(filepath.Join(dir, file))
+	return string(key), errors.Join(fetchErr, err)
+}
+
+// step formats one PVC or finishes one Job.
+func (w *world) step(ctx context.Context) (bool, error) {
+	var claims corev1.PersistentVolumeClaimList
+	var jobs batchv1.JobList
+	w.ok(errors.Join(w.c.List(ctx, &claims), w.c.List(ctx, &jobs)))
+	for _, claim := range claims.Items {
+		if w.volumes[claim.Name] == "" && !w.blocked(claim.Name) {
+			key, err := w.fetch(claim.Name, wire.CurrentKey)
+			w.addOSD(claim.Name, key, false)
+			return true, err
+		}
+	}
+	for _, job := range jobs.Items {
+		if len(job.Status.Conditions) > 0 {
+			continue
+		}
+		args := job.Spec.Template.Spec.Containers[0].Args
+		pvc, result := strings.TrimSuffix(args[1], "-block-dmcrypt"), batchv1.JobFailed
+		if key, err := w.fetch(pvc, wire.NextKey); err == nil && wire.Fingerprint(key) == args[0] {
+			if w.volumes[pvc] = key; !w.jobsFail {
+				result = batchv1.JobComplete
+			}
+		}
+		job.Status.Conditions = []batchv1.JobCondition{{Type: result, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(w.now())}}
+		return true, errors.Join(w.c.Status().Update(ctx, &job), w.invariants(ctx, kit.Effect{}))
+	}
+	return false, nil
+}
+
+// invariants checks that a pod would get a key that opens each volume, given a working KMS, and
+// that no key or credential is anywhere else.
+func (w *world) invariants(ctx context.Context, e kit.Effect) error {
+	public := e.What
+	for _, obj := range w.store.All() {
+		delete(obj.Object, "data")
+		public += fmt.Sprint(obj)
+	}
+	for pvc, key := range w.volumes {
+		if strings.Contains(public, key) || strings.Contains(public, w.token) {
+			return errors.New("a key or credential has leaked")
+		}
+		s := w.secret(pvc)
+		if w.sabotaged {
+			continue
+		} else if s == nil || s.Data[osdkey.RecordField] == nil { // still Rook's
+			w.want(s != nil || slices.ContainsFunc(w.keys, func(k storedKey) bool { return k.value == key }), "the key of PVC %s is gone after %s", pvc, e)
+			continue
+		}
+		keys, err := osdkey.Keys(ctx, func(_ context.Context, c kms.Config) (kms.Store, error) { return fakeStore{w, c}, nil }, s.Data)
+		if !slices.Contains(slices.Collect(maps.Values(keys)), key) {
+			return errors.Join(fmt.Errorf("no stored key opens PVC %s", pvc), err)
+		}
+	}
+	return nil
+}
