@@ -51,6 +51,7 @@ nav:
       - guides/external-cluster.md
       - guides/osd-provisioning.md
       - guides/osds-on-pvcs.md
+      - guides/osd-encryption.md
       - guides/discovery.md
       - guides/stretch-cluster.md
       - guides/csi-drivers.md
