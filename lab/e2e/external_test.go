@@ -78,7 +78,7 @@ func (c consumer) helm(t *testing.T, args ...string) {
 // TestExternalCluster follows docs/guides/external-cluster.md. Its subtests depend on each other.
 func TestExternalCluster(t *testing.T) {
 	c := consumer{start(t, "e2eexternal", 3)}
-	c.ceph.Helm = true
+	c.ceph.Helm, c.ceph.Patch = true, `{"spec":{"mon":{"allowMultiplePerNode":true}}}` // set later, it would restart the mons
 	c.up(t)
 	c.apply(t, readExample(t, "object-store-minimal.yaml", "my-store", "provider", "instances: 2", "instances: 1", "size: 3", "{size: 1, requireSafeReplicaSize: false}"))
 	noError(t, c.ceph.ApplyExamples(t.Context(), "filesystem.yaml"))
@@ -116,9 +116,11 @@ func (c consumer) testVolumes(t *testing.T) {
 	blockWriter, fileWriter := c.startWriter(t, block, "node1"), c.startWriter(t, file, "node2")
 	c.toolboxScript(t, `ceph auth get client.csi-rbd-node-east.1 >/tmp/east; rbd --id csi-rbd-node-east.1 -k /tmp/east ls replicapool 2>&1 || true`, "not permitted")
 
-	begun := time.Now()
 	c.failOverFrozenMon(t) // the old address must leave every entry of config.json
-	measured(t, "external/mon-frozen-to-csi", time.Since(begun))
+	followed := time.Now()
+	var monmap struct{ Modified time.Time }
+	noError(t, c.cephJSON(t.Context(), &monmap, "mon", "dump"))
+	measured(t, "external/monmap-to-csi", followed.Sub(monmap.Modified))
 	c.shows(t, "configmap/rook-ceph-mon-endpoints", ",d=")
 
 	active := c.toolboxScript(t, `ceph mgr fail; until ceph mgr stat | jq -e .available >/dev/null; do sleep 1; done; ceph mgr dump | jq -j '.active_addr | split(":")[0]'`)

@@ -2,20 +2,26 @@ package external
 
 import (
 	"context"
+	"errors"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
@@ -182,6 +188,45 @@ func TestMonAddresses(t *testing.T) {
 		list, _, err := endpoints.FromMonmap(mon.Map{Mons: []mon.Mon{{Name: "pve1", PublicAddrs: both}, {Name: "pve2", PublicAddrs: tt.second}}}, tt.v2)
 		if err != nil || list.MonHost() != tt.want {
 			t.Errorf("got %s, %v; want %s", list.MonHost(), err, tt.want)
+		}
+	}
+}
+
+func TestHungProviderDelaysNoOther(t *testing.T) {
+	f := imported(t)
+	hung := *f.rook
+	hung.Cluster = cluster()
+	hung.Cluster.Namespace = "hung"
+	hung.Import()
+	must(0, errors.Join(f.Client.Create(t.Context(), cluster()), f.Client.Create(t.Context(), hung.Cluster)))
+	r, asked, answer := f.Reader(), make(chan struct{}), make(chan struct{})
+	r.Dial = func(name string, cfg conn.Config) ceph.Commander {
+		if name == ns {
+			return f.dial(name, cfg)
+		}
+		return ceph.Func(func(ctx context.Context, _ ceph.Target, _ ceph.Command) (ceph.Reply, error) {
+			if deadline, _ := ctx.Deadline(); time.Until(deadline) > access.ProviderTimeout {
+				t.Error("a hung provider can occupy a worker for too long")
+			}
+			close(asked)
+			<-answer
+			return ceph.Reply{}, &ceph.UnreachableError{Err: context.DeadlineExceeded}
+		})
+	}
+	lifecycle := operator.Parts{Access: r, Operator: r.Operator, Settings: r.Settings}.Drivers()[0](f.World.Env).Reconcile
+	run := func(cl kit.Object) {
+		must(lifecycle.Reconcile(t.Context(), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(cl)}))
+	}
+	var waiting sync.WaitGroup
+	waiting.Go(func() { run(hung.Cluster) })
+	<-asked
+	run(cluster())
+	run(cluster())
+	close(answer)
+	waiting.Wait()
+	for cl, reason := range map[kit.Object]string{cluster(): kit.ReasonSucceeded, hung.Cluster: access.ReasonNoProvider} {
+		if err := childtest.Expect(cl, "LifecycleReady", reason).Do(t.Context(), f.World); err != nil {
+			t.Error(err)
 		}
 	}
 }
