@@ -55,6 +55,10 @@ rules:
   - apiGroups: [storage.k8s.io]
     resources: [csidrivers]
     verbs: [get, list, watch, create, patch, delete]
+  # spec.network.selectors may name any namespace.
+  - apiGroups: [k8s.cni.cncf.io]
+    resources: [network-attachment-definitions]
+    verbs: [get]
   # Detect a running Rook or ceph-csi-operator in any namespace.
   - apiGroups: [apps]
     resources: [deployments]
@@ -192,6 +196,10 @@ rules:
   - apiGroups: [monitoring.coreos.com]
     resources: [servicemonitors]
     verbs: [get, create, patch, delete]
+  # For spec.network.multiClusterService.
+  - apiGroups: [multicluster.x-k8s.io]
+    resources: [serviceexports]
+    verbs: [get, list, create, delete]
   # Only an event says why a Job's pod was denied or a volume cannot be mounted.
   - apiGroups: [""]
     resources: [events]

@@ -13,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/cephclient"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/config"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/lifecycle"
+	"github.com/castellan-storage/castellan/internal/controller/cephcluster/networks"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/status"
 	"github.com/castellan-storage/castellan/internal/controller/csi"
 	"github.com/castellan-storage/castellan/internal/controller/csi/poolmapping"
@@ -59,6 +60,8 @@ type Deps struct {
 	Gateways http.RoundTripper
 	// WrapGateways lets a dry run filter those requests. It may be nil.
 	WrapGateways func(http.RoundTripper) http.RoundTripper
+	// Net is the operator's view of routes and DNS. Nil means the real network.
+	Net networks.Net
 	// Namespaces are those whose clusters the operator manages. Empty means all.
 	Namespaces []string
 }
@@ -70,6 +73,7 @@ func Ceph(d Deps) []kit.Definition {
 	stores := &objectstore.Opener{Cache: r.Cache, Live: r.Live, Transport: d.Gateways, Wrap: d.WrapGateways}
 	return fenceProviders([]kit.Definition{
 		kit.Define(lifecycle.Releaser{Controller: &lifecycle.Controller{Reader: r, Random: d.Random}, Write: write}, lifecycle.Options()),
+		networks.Define(r, d.Net),
 		kit.Define(&mon.Controller{Reader: r}, mon.Options()),
 		kit.Define(&mgr.Controller{Reader: r, Write: write, Random: d.Random}, mgr.Options()),
 		kit.Define(&osd.Provisioner{Reader: r, Write: write, Random: d.Random}, osd.ProvisionOptions()),

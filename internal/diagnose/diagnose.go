@@ -58,7 +58,7 @@ func fieldsOf(labels map[string]string) fields {
 	case key == "rbd-mirror" || key == "fs-mirror":
 		of := " of the " + map[string]string{"rbd-mirror": "CephRBDMirror", "fs-mirror": "CephFilesystemMirror"}[key]
 		return fields{"spec.placement" + of, "spec.resources" + of, "the spec" + of, "the daemon's log", cephImage}
-	case key == "detect-version" || key == "image-facts":
+	case key == "detect-version" || key == "image-facts" || key == "network-check":
 		key, resources = "cmdreporter", "cmd-reporter"
 	case strings.HasPrefix(key, "osd-"):
 		key, resources = "prepareosd", "prepareosd"

@@ -8,6 +8,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
@@ -82,4 +84,13 @@ func TestFloatingTagDoesNotBlockNewDaemons(t *testing.T) {
 			t.Errorf("b was not created with mons at %s", version)
 		}
 	}
+}
+
+func TestNothingRestartsWithoutItsNetwork(t *testing.T) {
+	w := newWorld(t, release.OSD, "a b c")
+	w.Cluster.Status.Conditions = []cephv1.Condition{{Type: network.Condition, Reason: network.ReasonNoAttachment}}
+	w.setImage("v2")
+	w.expect("", network.ReasonNoAttachment)
+	w.Cluster.Status.Conditions = nil
+	w.expect("a b c", "")
 }

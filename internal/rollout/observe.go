@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -32,6 +33,7 @@ const (
 // controller's Observe, so that MayStop is answered immediately before the restart.
 func Observe(ctx context.Context, g Group) (State, error) {
 	s := State{kind: g.Type, now: kit.Now(ctx), limit: max(g.Limit, 1), noQuorum: g.NoQuorum, paused: Paused(g.Cluster)}
+	s.detached = network.Detached(g.Cluster)
 	if v := g.Cluster.Status.CephVersion; v != nil {
 		s.image = v.Image
 		s.version, _ = release.ParseLabel(v.Version)

@@ -30,6 +30,8 @@ type State struct {
 	// step is the number of the latest batch. stale means that the API server has a later one.
 	step, limit, dryRuns    int
 	paused, noQuorum, stale bool
+	// detached is set while no new pod can get its networks.
+	detached *kit.Wait
 	// approved is the batch that MayStop allowed, and refusal its first refusal.
 	approved []*member
 	refusal  *kit.Wait
@@ -110,7 +112,7 @@ func (s State) Plan() Result {
 			wait = cmp.Or(wait, &kit.Wait{Reason: ReasonRestarting, Message: "updating Deployments", For: time.Second})
 		}
 	}
-	r.Upgrading = !s.paused && s.has(func(m *member) bool { return m.newImage && s.gate(m) == nil })
+	r.Upgrading = !s.paused && s.detached == nil && s.has(func(m *member) bool { return m.newImage && s.gate(m) == nil })
 	r.InFlight = len(next.batch) > 0 || s.stale || s.has((*member).awaited) || s.has((*member).unsettled)
 	r.CanaryFailed = s.has(func(m *member) bool { return m.awaited() && m.casualty() }) && !s.inService()
 	if wait = cmp.Or(wait, s.unmanaged()); wait != nil {
@@ -140,6 +142,8 @@ func (s State) next() decision {
 	case s.paused:
 		return decision{wait: &kit.Wait{Reason: ReasonPaused, Message: "the rollout is paused", Blocked: true, For: pollBlocked,
 			Hint: "remove the annotation " + PauseAnnotation + " from the CephCluster to resume"}}
+	case s.detached != nil:
+		return decision{wait: s.detached}
 	case s.stale:
 		return decision{wait: &kit.Wait{Reason: ReasonRestarting, Message: "a restart has just begun", For: time.Second}}
 	}

@@ -191,7 +191,7 @@ func (b *fixture) step(ctx context.Context) (bool, error) {
 func (b *fixture) parts() operator.Parts {
 	return operator.Parts{
 		Access:   access.Reader{Live: b.c, Dial: func(string, conn.Config) ceph.Commander { return b.ceph }},
-		Operator: b.op, Settings: operator.DefaultSettings, Random: operator.FixedRandom{},
+		Operator: b.op, Settings: operator.DefaultSettings, Random: operator.FixedRandom{}, Net: b.sim,
 	}
 }
 

@@ -47,7 +47,9 @@ func TestCheck(t *testing.T) {
 		ready  bool
 		want   string
 	}{
-		{respec(`network: {provider: multus}`), false, "spec.network.provider"},
+		{respec(`network: {provider: multus, selectors: {public: net}}`), true, "useOperatorHostNetwork"},
+		{respec(`network: {provider: multus, selectors: {public: "a,b"}}`), false, "spec.network.selectors.public"},
+		{respec(`network: {dualStack: true}`), false, "spec.network.dualStack"},
 		{respec(`external: {enable: true}`), false, "spec.external.enable"},
 		{respec(`storage: {storageClassDeviceSets: [{name: s}]}`), false, "spec.storage.storageClassDeviceSets"},
 		{respec(`storage: {config: {storeType: bluestore-rdr}}`), true, "spec.storage.config[storeType]"},

@@ -69,7 +69,6 @@ var exempt = []string{
 	"ClientProfile.spec.nfs",
 	// Details of a feature that is reported as unsupported. Remove the line when implementing it.
 	"CephCluster.spec.mon.floatingMon.*",
-	"CephCluster.spec.network.multiClusterService.*",
 	"CephObjectStore.spec.security.keyRotation.*",
 	"*.spec.*Pool*.mirroring.*",
 	"*.spec.*Pool*.statusCheck.*",

@@ -32,6 +32,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller"
+	"github.com/castellan-storage/castellan/internal/controller/cephcluster/networks"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -121,6 +122,8 @@ type Parts struct {
 	Settings func(ctx context.Context) (settings.Settings, error)
 	// Random is nil for real randomness.
 	Random io.Reader
+	// Net is required for a cluster with dedicated networks or exported Services.
+	Net networks.Net
 }
 
 // Controllers returns the operator's Ceph controllers.
@@ -130,7 +133,7 @@ func (p Parts) Controllers(env kit.Env) []kit.Definition { return controller.Cep
 func (p Parts) Deps(env kit.Env) controller.Deps {
 	r := p.Access
 	r.Cache, r.Operator, r.Settings = env.Client, p.Operator, p.Settings
-	return controller.Deps{Env: env, Access: r, Random: p.Random, Peers: noPeers}
+	return controller.Deps{Env: env, Access: r, Random: p.Random, Net: p.Net, Peers: noPeers}
 }
 
 // noPeers is a peer dialer that panics: these tests have no mirrored pool.

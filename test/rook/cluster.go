@@ -24,6 +24,7 @@ func (b *Builder) Core(disks ...string) {
 	b.create(cl.Name, cl)
 	own := b.ownedBy(cl)
 	own.mons()
+	own.detectedRanges()
 	own.csiUsers()
 	own.mgrs()
 	for i, node := range cl.Spec.Storage.Nodes {

@@ -77,6 +77,9 @@ func (b *Builder) create(name string, obj client.Object) {
 	if kind := obj.GetObjectKind().GroupVersionKind().Kind; !strings.Contains("|CSIDriver|StorageClass|ObjectBucket|", "|"+kind+"|") {
 		obj.SetNamespace(b.ns())
 	}
+	if d, ok := obj.(*appsv1.Deployment); ok {
+		b.attach(d)
+	}
 	if b.owner != nil {
 		obj.SetOwnerReferences([]metav1.OwnerReference{*b.owner})
 	}

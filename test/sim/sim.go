@@ -355,6 +355,8 @@ func (w *World) step(ctx context.Context) error {
 			if err := w.schedule(ctx, p, podList.Items); err != nil {
 				return err
 			}
+		} else if err := w.networkCheck(ctx, p); err != nil {
+			return err
 		}
 	}
 	for i := range deps.Items {

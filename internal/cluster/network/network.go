@@ -141,3 +141,13 @@ func Exported(cl *cephv1.CephCluster, service string) (addr netip.Addr) {
 	}
 	return addr
 }
+
+// Detached returns a wait if a network in use has lost its definition, or nil. A daemon that stopped
+// then could not start again.
+func Detached(cl *cephv1.CephCluster) *kit.Wait {
+	c := cephv1.FindCondition(cl.Status.Conditions, Condition)
+	if c == nil || c.Reason != ReasonNoAttachment || Pending(cl) {
+		return nil
+	}
+	return &kit.Wait{Reason: ReasonNoAttachment, Message: c.Message, Blocked: true, For: 15 * time.Second}
+}

@@ -28,6 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
@@ -137,6 +138,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			return Observed{}, err
 		}
 	}
+	observed.followExports(cl)
 	observed.ZoneError = observed.assignZones(cl)
 	observed.State.Frozen = observed.ZoneError != nil
 	observed.markStaleCanaries(cl)
@@ -179,7 +181,7 @@ func planSpec(cl *cephv1.CephCluster, set settings.Settings, hostNetwork bool) p
 	if health.Disabled {
 		s.OutTimeout = 0
 	}
-	if cl.Spec.Network.RequiresMsgr2() {
+	if network.Effective(cl).RequiresMsgr2() {
 		s.Port = endpoints.PortV2
 	}
 	return s

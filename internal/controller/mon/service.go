@@ -12,6 +12,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -28,6 +29,23 @@ func (c *Controller) services(ctx context.Context, cl *cephv1.CephCluster, obser
 		return nil
 	}
 	return servicesFrom(ctx, c.Live, cl.Namespace, observed)
+}
+
+// exporting reports whether mons must have their Services' addresses in the cluster set.
+func exporting(cl *cephv1.CephCluster) bool { return network.Effective(cl).MultiClusterService.Enabled }
+
+// followExports gives new mons their exported address, and marks for replacement those that lack it,
+// or that still have it after the export was turned off.
+func (s *Observed) followExports(cl *cephv1.CephCluster) {
+	for id, svc := range s.Services {
+		exported := network.Exported(cl, svc.Name)
+		s.set(id, func(m *plan.Mon) {
+			if exporting(cl) && (m.Listed || m.Canary.Exists) { // any other Service is left over
+				m.Address = exported
+			}
+			m.WrongNetwork = m.WrongNetwork || m.Listed && exported.IsValid() && m.Address.IsValid() && m.Addr.Addr() != m.Address
+		})
+	}
 }
 
 func servicesFrom(ctx context.Context, from client.Reader, ns string, observed *Observed) error {
@@ -73,12 +91,12 @@ func (s *Observed) onHost(id string) bool {
 // deleteMisaddressed deletes Services whose address is not their mon's, as after a restore that
 // drops clusterIP. recreateServices then creates them with the right one.
 func deleteMisaddressed(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
-	if cl.Spec.Network.MultiClusterService.Enabled {
+	if exporting(cl) {
 		return // mons have the exported addresses
 	}
 	for _, id := range observed.State.List.IDs() {
 		m, s := observed.State.Mons[id], observed.Services[id]
-		if s == nil || m.InQuorum || m.Skipped || observed.onHost(id) || slices.Contains(observed.State.External, id) {
+		if s == nil || network.Exported(cl, s.Name).IsValid() || m.InQuorum || m.Skipped || observed.onHost(id) || slices.Contains(observed.State.External, id) {
 			continue
 		}
 		if want := m.Addr.Addr().String(); s.Spec.ClusterIP != want && !slices.Contains(s.Spec.ClusterIPs, want) {
@@ -111,7 +129,7 @@ func service(observed Observed, id string) *corev1.Service {
 	switch {
 	case observed.Cluster.IPv6:
 		families = []corev1.IPFamily{corev1.IPv6Protocol}
-	case observed.Cluster.DualStack:
+	case observed.Cluster.DualStack, observed.Cluster.Network.SelectPodIP:
 		families = []corev1.IPFamily{corev1.IPv4Protocol}
 	}
 	v2only := observed.State.Spec.Port == endpoints.PortV2

@@ -70,6 +70,7 @@ func (s *Observed) build(cl *cephv1.CephCluster, id string) spec.Mon {
 	if s.State.Spec.Stretch != nil {
 		b.Bucket = zones.Bucket(b.Zone)
 	}
+	b.Exported = exporting(cl)
 	b.Preserve(s.Live[id])
 	if !b.Addr.IsValid() {
 		b.Addr = netipPort(s.State.Spec.Port)
@@ -277,6 +278,10 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 	case plan.Expose:
 		for _, id := range a.IDs {
 			p.Apply = append(p.Apply, service(observed, id))
+		}
+		if exporting(cl) {
+			p.Await(&kit.Wait{Reason: "PlacingMon", Message: "mon " + join(a.IDs) + " has no exported address yet", For: waitFor(observed),
+				Hint: "check spec.network.multiClusterService.clusterID and the condition NetworkReady"})
 		}
 	case plan.Record, plan.RecordJoined, plan.Reserve, plan.RebuildStore:
 		return store(observed, a, p)

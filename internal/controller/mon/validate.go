@@ -11,6 +11,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
@@ -92,7 +93,7 @@ func advisoryConditions(cl *cephv1.CephCluster, observed Observed) []kit.Conditi
 
 // msgr1Mons returns the mons that accept msgr1 although the spec requires msgr2.
 func msgr1Mons(cl *cephv1.CephCluster, l endpoints.List) []string {
-	if !cl.Spec.Network.RequiresMsgr2() {
+	if !network.Effective(cl).RequiresMsgr2() {
 		return nil
 	}
 	return slices.DeleteFunc(l.IDs(), func(id string) bool {

@@ -63,7 +63,7 @@ func Options() kit.Options {
 			{Object: &corev1.Node{}, When: kube.Gone(), Map: toAll},
 		},
 		// The first start waits for the cluster's own daemons.
-		When: predicate.Or(kube.SpecChanged(), firstReady()),
+		When: predicate.Or(access.When(), firstReady()),
 	}
 }
 

@@ -354,7 +354,7 @@ func (s *DaemonObserved) inputs(cl *cephv1.CephCluster, d plan.Decision, entries
 	user.Resources = spec.Resources(&cl.Spec, class, s.specNodeName(d.Record))
 	return &daemonInputs{user: user, unscanned: d.Record.Unscanned, osd: spec.OSD{
 		Record: d.Record.OSD, Host: d.Record.Host, Location: location, DeviceClass: class,
-		InitialWeight: conf.Device.InitialWeight, FlappingHours: cl.Spec.Storage.FlappingRestartIntervalHours,
+		InitialWeight: conf.Device.InitialWeight, Exported: spec.DesiredExport(cl, s.Live[d.ID]), FlappingHours: cl.Spec.Storage.FlappingRestartIntervalHours,
 		Startup: cl.Spec.HealthCheck.StartupProbe[cephv1.KeyOSD], Liveness: cl.Spec.HealthCheck.LivenessProbe[cephv1.KeyOSD],
 	}}, nil
 }

@@ -19,6 +19,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	cosispec "github.com/castellan-storage/castellan/internal/controller/object/cosi/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
@@ -149,6 +150,7 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 	if err := zones.Validate(&cl.Spec); err != nil {
 		f.add(cl, true, "%v", err)
 	}
+	checkNetwork(cl, f)
 	if cl.Spec.RemoveOSDsIfOutAndSafeToRemove {
 		f.add(cl, false, "spec.removeOSDsIfOutAndSafeToRemove: Castellan purges such OSDs from Ceph, where Rook only deletes their Deployments")
 	}
@@ -167,6 +169,18 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 	}
 	if cm := named[*corev1.ConfigMap](in, cl.Namespace, "rook-ceph-osd-env-override"); cm != nil && len(cm.Data) > 0 {
 		f.add(cm, false, "OSDs lose these environment variables at their next update")
+	}
+}
+
+func checkNetwork(cl *cephv1.CephCluster, f *findings) {
+	n := &cl.Spec.Network
+	if _, err := network.Attachments(n, cl.Namespace); err != nil {
+		f.add(cl, true, "%v", err)
+	} else if n.IsMultus() && n.Selectors[cephv1.CephNetworkPublic] != "" {
+		f.add(cl, false, "spec.network.selectors.public: Castellan's operator connects to the OSDs itself; if pods cannot reach this network through their node, set the chart value useOperatorHostNetwork")
+	}
+	if n.DualStack && !n.IsHost() && !cl.Spec.External.Enable {
+		f.add(cl, true, "spec.network.dualStack: OSDs would not come up after their next update; remove it and set spec.network.ipFamily")
 	}
 }
 

@@ -64,7 +64,7 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 	}
 	mon := &spec.Mon
 	addBlocking(mon.FloatingMon != nil, "spec.mon.floatingMon", "a floating mon needs DRBD and is not supported; run the third mon on another machine and list it in spec.mon.externalMonIDs")
-	network(spec, add, addBlocking)
+	add(!spec.IsExternal() && len(spec.Monitoring.ExternalMgrEndpoints) > 0, "spec.monitoring.externalMgrEndpoints", "it applies only to external clusters")
 	storage(&spec.Storage, add)
 	if !slices.ContainsFunc(spec.Storage.StorageClassDeviceSets, func(s cephv1.StorageClassDeviceSet) bool { return s.Encrypted }) {
 		const onlySets = "it applies only to storageClassDeviceSets with encrypted: true; encrypted OSDs on host devices keep their keys in the mons"
@@ -76,13 +76,6 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 }
 
 type adder func(set bool, path, instead string)
-
-func network(spec *cephv1.ClusterSpec, add, addBlocking adder) {
-	n := &spec.Network
-	addBlocking(n.Provider == cephv1.NetworkProviderMultus, "spec.network.provider", "multus is not supported yet; daemons would get no additional interface")
-	addBlocking(n.MultiClusterService.Enabled, "spec.network.multiClusterService", "Services are not exported to other Kubernetes clusters yet, and mons would have addresses that these cannot reach")
-	add(!spec.IsExternal() && len(spec.Monitoring.ExternalMgrEndpoints) > 0, "spec.monitoring.externalMgrEndpoints", "it applies only to external clusters")
-}
 
 func storage(s *cephv1.StorageScopeSpec, add adder) {
 	config(s.Config, "spec.storage.config", add)

@@ -16,8 +16,6 @@ var cases = []struct {
 	{"spec.mon.floatingMon", true, func(s *cephv1.ClusterSpec) {
 		s.Mon.FloatingMon = &cephv1.FloatingMonSpec{Name: "c", ConfigMapName: "m"}
 	}},
-	{"spec.network.provider", true, func(s *cephv1.ClusterSpec) { s.Network.Provider = cephv1.NetworkProviderMultus }},
-	{"spec.network.multiClusterService", true, func(s *cephv1.ClusterSpec) { s.Network.MultiClusterService.Enabled = true }},
 	{"spec.monitoring.externalMgrEndpoints", false, func(s *cephv1.ClusterSpec) {
 		s.Monitoring.ExternalMgrEndpoints = []corev1.EndpointAddress{{IP: "192.0.2.1"}}
 	}},

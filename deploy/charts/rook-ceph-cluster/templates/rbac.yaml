@@ -4,4 +4,4 @@
 {{- $network := (.Values.cephClusterSpec).network | default dict }}
 {{ include "castellan.scc" (dict "root" . "name" (print "rook-cluster-" .Release.Namespace) "keep" true
   "accounts" (include "castellan.serviceAccounts" . | fromYaml | keys)
-  "hostNetwork" (or $network.hostNetwork (eq (toString $network.provider) "host"))) }}
+  "hostNetwork" (or $network.hostNetwork (has (toString $network.provider) (list "host" "multus")))) }}

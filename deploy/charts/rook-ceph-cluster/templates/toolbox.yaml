@@ -34,6 +34,9 @@ spec:
     metadata:
       annotations:
         kubectl.kubernetes.io/default-container: rook-ceph-tools
+        {{- with and (eq (toString $network.provider) "multus") ($network.selectors).public }}
+        k8s.v1.cni.cncf.io/networks: {{ ternary (printf "[%s]" .) . (hasPrefix "{" (trim .)) | quote }}
+        {{- end }}
       labels: {{- $labels | nindent 8 }}
     spec:
       serviceAccountName: rook-ceph-default

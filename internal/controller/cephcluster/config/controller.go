@@ -84,7 +84,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err != nil {
 		return Observed{}, err
 	}
-	observed.Want, observed.Problems = merge(desiredOptions(&cl.Spec, secrets), nodes), append(problems, more...)
+	observed.Want, observed.Problems = merge(desiredOptions(cl, secrets), nodes), append(problems, more...)
 	var record corev1.Secret
 	found, err := kube.Get(ctx, kube.CacheFirst(c.Cache, c.Live), types.NamespacedName{Namespace: cl.Namespace, Name: RecordSecret}, &record)
 	if err != nil {
@@ -101,6 +101,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if observed.Have, err = cephconfig.Recent(ctx, cluster.Recent()); err != nil {
 		observed.Unreachable = err.Error()
 		return observed, nil
+	}
+	if err := c.adoptRanges(ctx, cl, &observed); err != nil {
+		return Observed{}, err
 	}
 	if observed.Mutes, err = muted(ctx, cl, cluster.Ceph); err != nil {
 		return Observed{}, err

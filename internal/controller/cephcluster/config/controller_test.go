@@ -30,7 +30,7 @@ func TestOptionsSettle(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := c.Plan(cl, Observed{Ready: true, Want: desiredOptions(&cl.Spec, values), Have: d.dump(), Record: record})
+		p := c.Plan(cl, Observed{Ready: true, Want: desiredOptions(cl, values), Have: d.dump(), Record: record})
 		for _, action := range p.Do {
 			switch a := action.(type) {
 			case options.Apply:

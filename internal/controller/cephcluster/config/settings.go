@@ -11,7 +11,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -20,58 +19,25 @@ import (
 )
 
 // base returns the default settings of every cluster. User settings override them.
-func base(spec *cephv1.ClusterSpec) map[options.Option]options.Value {
+func base(cl *cephv1.CephCluster) map[options.Option]options.Value {
 	opts := map[options.Option]options.Value{
 		{Who: "global", Name: "mon_allow_pool_delete"}:              options.Plain("true"),
 		{Who: "global", Name: "mon_allow_pool_size_one"}:            options.Plain("true"),
 		{Who: "global", Name: "mon_cluster_log_file"}:               options.Plain(""),
 		{Who: "mon", Name: "auth_allow_insecure_global_id_reclaim"}: options.Plain("false"),
 	}
-	if spec.LogCollector.Enabled {
+	if cl.Spec.LogCollector.Enabled {
 		opts[options.Option{Who: "global", Name: "log_to_file"}] = options.Plain("true")
 	}
-	k := spec.Network.Connections
-	encrypted := k != nil && k.Encryption != nil && k.Encryption.Enabled
-	switch {
-	case encrypted:
-		for _, o := range []string{"ms_cluster_mode", "ms_service_mode", "ms_client_mode"} {
-			opts[options.Option{Who: "global", Name: o}] = options.Plain("secure")
-		}
-		opts[options.Option{Who: "global", Name: "rbd_default_map_options"}] = options.Plain("ms_mode=secure")
-	case spec.Network.RequiresMsgr2():
-		// Kernel clients default to msgr1, which is disabled.
-		opts[options.Option{Who: "global", Name: "rbd_default_map_options"}] = options.Plain("ms_mode=prefer-crc")
-	}
-	if k != nil && k.Compression != nil && k.Compression.Enabled {
-		opts[options.Option{Who: "global", Name: "ms_osd_compress_mode"}] = options.Plain("force")
-	}
-	networks(&spec.Network, opts)
+	networkOptions(cl, opts)
 	return opts
-}
-
-// networks selects the addresses that host-network daemons use. On the pod network a daemon has a
-// single address, which may be outside the ranges.
-func networks(n *cephv1.NetworkSpec, opts map[options.Option]options.Value) {
-	if n.AddressRanges == nil || !n.IsHost() {
-		return
-	}
-	for name, ranges := range map[string]cephv1.CIDRList{"public_network": n.AddressRanges.Public, "cluster_network": n.AddressRanges.Cluster} {
-		if len(ranges) == 0 {
-			continue
-		}
-		list := make([]string, len(ranges))
-		for i, r := range ranges {
-			list[i] = string(r)
-		}
-		opts[options.Option{Who: "global", Name: name}] = options.Value{Text: ceph.NewSecret(strings.Join(list, ",")), From: "spec.network.addressRanges"}
-	}
 }
 
 // desiredOptions overlays the user's settings on base. secrets holds the resolved
 // cephConfigFromSecret values.
-func desiredOptions(spec *cephv1.ClusterSpec, secrets map[options.Option]options.Value) map[options.Option]options.Value {
-	opts := base(spec)
-	for who, m := range spec.CephConfig {
+func desiredOptions(cl *cephv1.CephCluster, secrets map[options.Option]options.Value) map[options.Option]options.Value {
+	opts := base(cl)
+	for who, m := range cl.Spec.CephConfig {
 		for k, v := range m {
 			opts[options.Option{Who: who, Name: options.Normalize(k)}] = options.Value{Text: ceph.NewSecret(v), From: fmt.Sprintf("spec.cephConfig[%s][%s]", who, k)}
 		}

@@ -15,6 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -69,6 +70,10 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 	if w := healthGate(cl, observed, accepted, detected); w != nil {
 		p.Await(w)
 		return accepted, true
+	}
+	if w := network.AwaitFirst(cl); w != nil && accepted.IsZero() {
+		p.Await(w) // the first accepted version starts all other controllers
+		return accepted, false
 	}
 	status := cl.DeepCopy()
 	status.Status.CephVersion = &cephv1.ClusterVersion{Image: pods.DesiredImage(cl), Version: detected.Label()}

@@ -22,6 +22,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
 	mgrspec "github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -276,6 +277,9 @@ func waitFor(observed Observed) *kit.Wait {
 // tolerated reports whether the subject's problem leaves the cluster ready, though degraded: a
 // dead disk, a cordoned node or a broken dashboard must not make it look as if it never came up.
 func (s Subject) tolerated() bool {
+	if s.condition() == network.Condition {
+		return s.Reason == network.ReasonUnreachable || s.Reason == network.ReasonNoAttachment || s.Reason == "PodDenied"
+	}
 	return s.Name == "Provisioning" && (s.Reason == spec.ReasonDeviceMissing || s.Reason == spec.ReasonNodeAway) || s.Reason == mgrspec.ReasonModuleFailed
 }
 

@@ -65,6 +65,8 @@ type Mon struct {
 	Place *endpoints.Place
 	// HostNetwork mons bind to the node's own address.
 	HostNetwork bool
+	// Exported makes the canary run, because a Service is exported only once it has a ready pod.
+	Exported bool
 	// ZoneLabel and Zone are set if mons are spread across zones.
 	ZoneLabel, Zone string
 	// Bucket is the zone's name in the mon's CRUSH location; "" means Zone.
@@ -285,6 +287,9 @@ func Canary(c podspec.Cluster, m Mon, u podspec.User) *corev1.Pod {
 		Volumes: []corev1.Volume{{Name: "never-there", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
 			LocalObjectReference: corev1.LocalObjectReference{Name: NonexistentConfigMap},
 		}}}},
+	}
+	if m.Exported {
+		pod.Volumes, pod.Containers[0].VolumeMounts, pod.ActiveDeadlineSeconds = nil, nil, nil
 	}
 	if m.Claim != nil && m.bound() {
 		// The mon is pinned to the canary's node, so the volume must be reachable there. The

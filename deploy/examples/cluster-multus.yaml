@@ -1,0 +1,29 @@
+# A cluster with dedicated, encrypted networks for clients and for replication.
+#
+# It needs Multus, the two NetworkAttachmentDefinitions named below, and an address
+# on the public network for every node: see docs/guides/networking.md.
+apiVersion: ceph.rook.io/v1
+kind: CephCluster
+metadata:
+  name: rook-ceph
+  namespace: rook-ceph
+spec:
+  cephVersion:
+    image: quay.io/ceph/ceph:v20.2.4
+  dataDirHostPath: /var/lib/rook
+  mon:
+    count: 3
+  mgr:
+    count: 2
+  network:
+    provider: multus
+    selectors:
+      public: rook-ceph/ceph-public
+      cluster: rook-ceph/ceph-cluster
+    connections:
+      # Kernel clients need Linux 5.11 for it.
+      encryption:
+        enabled: true
+  storage:
+    useAllNodes: true
+    useAllDevices: true

@@ -1,0 +1,56 @@
+package network
+
+import (
+	"encoding/json"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+)
+
+const (
+	// CheckApp is the app label of check pods, and the name of the ConfigMap with their Results.
+	CheckApp = "rook-ceph-network-check"
+	// RecheckAnnotation on a CephCluster repeats all checks whenever its value changes.
+	RecheckAnnotation = "castellan.ceph.io/check-network"
+	// SkipAnnotation on a CephCluster accepts a valid spec.network without checks. Its value must be
+	// metadata.generation, so that it covers only one change.
+	SkipAnnotation = "castellan.ceph.io/skip-network-check"
+
+	resultsKey = "results"
+)
+
+// Results are the outcomes of a cluster's network checks.
+type Results struct {
+	// Completed is the value of RecheckAnnotation once all checks have an outcome.
+	Completed string `json:"completed,omitempty"`
+	// Checks is keyed by what was checked: "node worker-1".
+	Checks map[string]Result `json:"checks"`
+}
+
+// Result is the outcome of one check.
+type Result struct {
+	// Input is a hash of what the outcome depends on, and Targets the number of addresses tried.
+	Input   string `json:"input,omitempty"`
+	Targets int    `json:"targets,omitempty"`
+	// Problem continues the key of the check. It is empty, like Started, if the check passed.
+	Problem string    `json:"problem,omitempty"`
+	Started time.Time `json:"started,omitzero"`
+}
+
+// ResultsOf decodes the ConfigMap, which may be nil. Damaged results count as none, so the checks
+// run again.
+func ResultsOf(cm *corev1.ConfigMap) (r Results) {
+	if cm == nil || json.Unmarshal([]byte(cm.Data[resultsKey]), &r) != nil {
+		return Results{}
+	}
+	return r
+}
+
+// Data encodes the results for the ConfigMap.
+func (r Results) Data() map[string]string {
+	text, err := json.Marshal(r)
+	if err != nil {
+		panic("encoding network check results: " + err.Error()) // plain values always encode
+	}
+	return map[string]string{resultsKey: string(text)}
+}

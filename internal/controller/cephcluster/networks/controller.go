@@ -1,0 +1,222 @@
+// Package networks decides when a change of spec.network reaches the daemons, reports the nodes that
+// cannot reach the public network, and exports Services to a cluster set.
+//
+// A change is tried in check pods and then copied to status.network, which the other controllers
+// follow (see package network). A cluster on the default network runs no check.
+package networks
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"strconv"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/node/netcheck"
+)
+
+// Requeue delays. NetworkAttachmentDefinitions, routes and DNS records send no events.
+const (
+	pollSteady  = time.Minute
+	pollBlocked = 15 * time.Second
+	pollRunning = 3 * time.Second
+	// handoverTime keeps the cluster from being Ready between accepting a change and the first restart.
+	handoverTime = 5 * time.Second
+	// queryTimeout limits a query to Ceph or DNS.
+	queryTimeout = 5 * time.Second
+)
+
+const guide = "see docs/guides/networking.md"
+
+// Net is the network as the operator's own pod sees it.
+type Net interface {
+	// Reach is netcheck.Reach.
+	Reach(ctx context.Context, targets []netcheck.Target) string
+	// LookupNetIP is that of net.Resolver.
+	LookupNetIP(ctx context.Context, family, host string) ([]netip.Addr, error)
+}
+
+type system struct{ *net.Resolver }
+
+func (system) Reach(ctx context.Context, targets []netcheck.Target) string {
+	return netcheck.Reach(ctx, targets)
+}
+
+type controller struct {
+	access.Reader
+	net Net
+}
+
+// Define returns the controller. A nil n means the real network.
+func Define(r access.Reader, n Net) kit.Definition {
+	return kit.Define(&controller{r, cmp.Or[Net](n, system{net.DefaultResolver})}, kit.Options{
+		Name: "network", Gate: access.IfManaged, Report: kit.SubjectReport("Network"), When: access.When(), AdoptFrom: pods.FormerOperators(),
+		Owns: []kit.Object{&corev1.Pod{}, &corev1.ConfigMap{}}, OwnsNamed: kube.Named(network.CheckApp, network.CheckApp+"-"),
+		Watches: []kit.Watch{
+			{Object: &corev1.Node{}, Map: concerned, When: nodeChanged()},
+			{Object: &appsv1.Deployment{}, Map: kube.OnlyApp(osdspec.App, concerned), When: kube.Changed()},
+			{Object: &corev1.Service{}, Map: kube.OnlyApp(osdspec.App, concerned), When: kube.Changed()},
+			{Object: &corev1.Service{}, Map: kube.OnlyApp(monspec.App, concerned), When: kube.Changed()},
+		},
+	})
+}
+
+// concerned maps an object to the clusters that have something to check or export.
+func concerned(ctx context.Context, cache client.Reader, obj client.Object) (keys []kit.Key) {
+	list, _ := kube.List(ctx, cache, &cephv1.CephClusterList{}, client.InNamespace(obj.GetNamespace())) // polling makes up for a failure
+	for i := range list.Items {
+		if cl := &list.Items[i]; network.Dedicated(network.Effective(cl)) || exporting(cl) {
+			keys = append(keys, client.ObjectKeyFromObject(cl))
+		}
+	}
+	return keys
+}
+
+func nodeChanged() predicate.Predicate {
+	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+		a, okA := e.ObjectOld.(*corev1.Node)
+		b, okB := e.ObjectNew.(*corev1.Node)
+		return !okA || !okB || kube.NodeReady(a) != kube.NodeReady(b) || a.Status.NodeInfo.BootID != b.Status.NodeInfo.BootID || hasDriver(a) != hasDriver(b)
+	}}
+}
+
+// state is the input to Plan.
+type state struct {
+	// inactive marks a second CephCluster in the namespace.
+	inactive bool
+	cluster  access.Cluster
+	// changing means that the spec is not accepted yet, and skip that the user has waived the checks.
+	changing, skip bool
+	// ipv6First means that a node's primary address, and so that of its pods, is IPv6.
+	ipv6First bool
+	// invalid is the terminal error of the spec, and blockers are other reasons not to accept it.
+	invalid  error
+	blockers []kit.Wait
+	checks   checks
+	exports  exports
+}
+
+// New implements kit.Controller.
+func (*controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
+
+// Observe implements kit.Controller.
+func (c *controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (*state, error) {
+	active, err := access.Active(ctx, c.Cache, cl.Namespace)
+	if err != nil || active != nil && access.Precedes(active, cl) {
+		return &state{inactive: true}, err
+	}
+	s := &state{skip: cl.Annotations[network.SkipAnnotation] == strconv.FormatInt(cl.Generation, 10)}
+	if s.cluster, err = c.Open(ctx, cl); err != nil {
+		return nil, err
+	}
+	if first := cl.Status.Network == nil; first && !pods.Bootstrapped(cl) || !first && network.Pending(cl) {
+		if s.ipv6First, err = c.ipv6First(ctx); err != nil {
+			return nil, err
+		}
+		s.changing, s.invalid = network.Pending(cl) || s.ipv6First, validate(cl, s.cluster)
+	}
+	for _, observe := range []func(context.Context, *cephv1.CephCluster, *state) error{c.observeChecks, c.observeExports, c.observeClients} {
+		if err := observe(ctx, cl, s); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// verifying reports whether a change has to pass the checks.
+func (s *state) verifying() bool { return s.changing && s.invalid == nil && !s.skip }
+
+// validate adds the rules that depend on the running cluster to network.Validate.
+func validate(cl *cephv1.CephCluster, cluster access.Cluster) error {
+	from, to := network.Accepted(cl), network.Desired(cl)
+	for _, id := range cluster.List.IDs() {
+		if addr := cluster.List.Mons[id].Addr.Addr(); from.IPFamily != to.IPFamily && addr.Is6() != (to.IPFamily == cephv1.IPv6) {
+			return kit.Terminal("spec.network.ipFamily", "it cannot change to %s, because mon %s has the address %s", to.IPFamily, id, addr)
+		}
+	}
+	if was, now := from.MultiClusterService, to.MultiClusterService; was.Enabled && now.Enabled && was != now && cluster.HasMons() {
+		return kit.Terminal("spec.network.multiClusterService.clusterID", "it cannot change from %q while the Services are exported; disable the export first", was.ClusterID)
+	}
+	return network.Validate(cl, cluster.Settings.EnforceHostNetwork)
+}
+
+// Plan implements kit.Controller.
+func (*controller) Plan(cl *cephv1.CephCluster, s *state) kit.Plan {
+	if s.inactive {
+		return kit.Plan{}
+	}
+	p := kit.Join(s.checks.plan(s.cluster.Pods), s.exports.plan(cl))
+	if network.Dedicated(network.Effective(cl)) || exporting(cl) {
+		p.Next = pollSteady
+	}
+	if s.checks.running > 0 {
+		p.Next = pollRunning
+	}
+	for _, w := range s.blockers {
+		p.Await(&w)
+	}
+	p.Await(s.checkWait(cl))
+	p.Err = s.invalid
+
+	next := cl.DeepCopy()
+	status := ptr.Deref(next.Status.Network, cephv1.NetworkStatus{Inherited: network.Pending(cl)})
+	status.ExportedAddresses = s.exports.addresses
+	desired := network.Desired(cl)
+	handover := &kit.Wait{Reason: "NetworkAccepted", Message: "spec.network is accepted and is being rolled out", For: handoverTime}
+	switch {
+	case !s.changing:
+		status.Accepted = cephv1.AcceptedNetwork(*desired)
+		if c := cephv1.FindCondition(cl.Status.Conditions, network.Condition); c != nil && string(c.Reason) == handover.Reason && s.checks.now.Sub(c.LastTransitionTime.Time).Abs() < handoverTime {
+			p.Wait = handover
+		}
+	case p.Err == nil && (p.Wait == nil || s.skip):
+		status.Accepted, status.Inherited = cephv1.AcceptedNetwork(*desired), false
+		status.SelectPodIP = status.SelectPodIP || s.ipv6First || desired.IPFamily == cephv1.IPv6
+		p.Wait = handover
+	case cl.Status.Network == nil:
+		return p
+	}
+	next.Status.Network, p.Status = &status, next
+	return p
+}
+
+// checkWait reports the outcome of the checks. Those of an accepted network hold nothing back.
+func (s *state) checkWait(cl *cephv1.CephCluster) *kit.Wait {
+	problems := kit.FewOf(s.checks.problems, "; ")
+	switch {
+	case len(s.checks.problems) > 0 && s.changing:
+		return refusal(cl, "NetworkCheckFailed", problems, guide)
+	case len(s.checks.problems) > 0:
+		return &kit.Wait{Reason: network.ReasonUnreachable, Message: problems, Blocked: true, For: pollBlocked,
+			Hint: "to mount volumes, a node needs an address on the public network, a route to the daemons and a route back; " + guide}
+	case s.checks.running > 0 && s.changing:
+		return &kit.Wait{Reason: "CheckingNetwork", Message: "spec.network is being checked by the pods with app=" + network.CheckApp, For: pollRunning}
+	}
+	return nil
+}
+
+// refusal explains why a change is not applied, and how to apply it regardless.
+func refusal(cl *cephv1.CephCluster, reason, problem, remedy string) *kit.Wait {
+	return &kit.Wait{Reason: reason, Message: "spec.network is not applied: " + problem, Blocked: true, For: pollBlocked,
+		Hint: fmt.Sprintf("%s; to apply it anyway, annotate the CephCluster with %s=%d", remedy, network.SkipAnnotation, cl.Generation)}
+}
+
+// Teardown implements kit.Controller. All objects are garbage-collected with their owners.
+func (*controller) Teardown(*cephv1.CephCluster, *state) kit.Plan { return kit.Plan{} }

@@ -1,0 +1,210 @@
+package networks
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/util/workqueue"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/node/netcheck"
+	"github.com/castellan-storage/castellan/internal/rollout"
+)
+
+// exportAPI is the Multi-Cluster Services API (KEP-1645).
+const exportAPI = "multicluster.x-k8s.io/v1alpha1"
+
+// exports is the state of the exported Services. All maps are keyed by Service name.
+type exports struct {
+	// wanted holds the Services to export, with the OSD's Deployment, or nil for a mon.
+	wanted   map[string]*appsv1.Deployment
+	services map[string]*corev1.Service
+	// existing holds the ServiceExports in the namespace.
+	existing map[string]types.UID
+	// addresses is the new status. It has a key for every export that may need to be removed later.
+	addresses map[string]string
+}
+
+// exporting reports whether a cluster has, or is to get, exported Services.
+func exporting(cl *cephv1.CephCluster) bool {
+	return cl.Spec.Network.MultiClusterService.Enabled || network.Accepted(cl).MultiClusterService.Enabled || len(recorded(cl)) > 0
+}
+
+func recorded(cl *cephv1.CephCluster) map[string]string {
+	return ptr.Deref(cl.Status.Network, cephv1.NetworkStatus{}).ExportedAddresses
+}
+
+func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster, s *state) (err error) {
+	if !exporting(cl) {
+		return nil
+	}
+	// An export in use continues until it is turned off. A new one is tried before it is accepted.
+	e, n := &s.exports, network.Accepted(cl)
+	trial := !n.MultiClusterService.Enabled && s.changing
+	if !n.MultiClusterService.Enabled && s.invalid == nil {
+		n = network.Desired(cl)
+	}
+	enabled := n.MultiClusterService.Enabled
+	e.existing, err = kit.Unwatched(ctx, "exports", func() (map[string]types.UID, error) { return c.listExports(ctx, cl.Namespace) })
+	if meta.IsNoMatchError(err) {
+		if err = nil; cl.Spec.Network.MultiClusterService.Enabled {
+			s.blockers = append(s.blockers, kit.Wait{Reason: "ServiceExportNotInstalled", Blocked: true, For: pollBlocked,
+				Message: "spec.network.multiClusterService: the kind ServiceExport of " + exportAPI + " is not installed", Hint: "install an implementation such as Submariner"})
+		}
+	}
+	if err = cmp.Or(err, c.exportedServices(ctx, cl, s, enabled)); err != nil {
+		return err
+	}
+	e.addresses = map[string]string{}
+	for name, addr := range recorded(cl) {
+		if _, wanted := e.wanted[name]; wanted && !(trial && enabled && !inUse(cl, s, name)) {
+			e.addresses[name] = addr
+		} else if e.existing[name] != "" {
+			e.addresses[name] = ""
+		}
+	}
+	if !enabled || e.existing == nil {
+		return nil
+	}
+	unresolved := c.resolveExports(ctx, cl.Namespace, n, e)
+	// Before bootstrap, no pod backs a retained Service. Other changes do not depend on the addresses.
+	if !pods.Bootstrapped(cl) || s.changing && !trial {
+		return nil
+	}
+	if len(unresolved) > 0 {
+		s.blockers = append(s.blockers, kit.Wait{Reason: "ExportNotResolved", Message: "waiting for the DNS records " + kit.Few(unresolved), For: pollRunning,
+			Hint: "check spec.network.multiClusterService.clusterID and the status of the ServiceExports"})
+	} else if trial {
+		var targets []netcheck.Target
+		for _, id := range s.cluster.List.IDs() {
+			if addr, err := netip.ParseAddr(e.addresses[monspec.Name(id)]); err == nil {
+				targets = append(targets, netcheck.Target{Name: "the export of mon " + id, Addr: netip.AddrPortFrom(addr, endpoints.PortV2)})
+			}
+		}
+		c.tryOperator(ctx, &s.checks, targets, " (spec.network.multiClusterService)")
+	}
+	return nil
+}
+
+func (c *controller) listExports(ctx context.Context, namespace string) (map[string]types.UID, error) {
+	list := &unstructured.UnstructuredList{Object: map[string]any{"apiVersion": exportAPI, "kind": "ServiceExportList"}}
+	if err := c.Live.List(ctx, list, client.InNamespace(namespace)); err != nil {
+		return nil, fmt.Errorf("listing ServiceExports: %w", err)
+	}
+	out := map[string]types.UID{}
+	for _, u := range list.Items {
+		out[u.GetName()] = u.GetUID()
+	}
+	return out, nil
+}
+
+// exportedServices finds the Services to export: all of mons and OSDs or, once the export is turned
+// off, those whose daemon still announces the exported address.
+func (c *controller) exportedServices(ctx context.Context, cl *cephv1.CephCluster, s *state, enabled bool) error {
+	services, serviceErr := kube.List(ctx, c.Cache, &corev1.ServiceList{}, client.InNamespace(cl.Namespace))
+	osds, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": osdspec.App})
+	e := &s.exports
+	e.wanted, e.services = map[string]*appsv1.Deployment{}, map[string]*corev1.Service{}
+	for i := range services.Items {
+		svc := &services.Items[i]
+		if e.services[svc.Name] = svc; svc.Name == monspec.Name(svc.Labels["mon"]) {
+			e.wanted[svc.Name] = nil
+		}
+	}
+	for i := range osds.Items {
+		if d := &osds.Items[i]; d.Name == osdspec.App+"-"+d.Labels[osdspec.IDLabel] && d.DeletionTimestamp == nil {
+			e.wanted[d.Name] = d
+		}
+	}
+	maps.DeleteFunc(e.wanted, func(name string, _ *appsv1.Deployment) bool { return !enabled && !inUse(cl, s, name) })
+	return cmp.Or(serviceErr, err)
+}
+
+// inUse reports whether the daemon behind a wanted Service may depend on its export.
+func inUse(cl *cephv1.CephCluster, s *state, name string) bool {
+	exported := network.Exported(cl, name)
+	if d := s.exports.wanted[name]; d != nil {
+		return osdspec.ExportedOf(d) != "" || exported.IsValid() && d.Status.Replicas > 0 && !rollout.RolledOut(d)
+	}
+	svc := s.exports.services[name]
+	return exported.IsValid() && s.cluster.List.Mons[svc.Labels["mon"]].Addr.Addr() == exported && exported.String() != svc.Spec.ClusterIP
+}
+
+// parallelLookups limits the concurrent DNS queries.
+const parallelLookups = 16
+
+// resolveExports updates the addresses, and returns the DNS names that running daemons wait for. A
+// record disappears while its pod restarts, so a failed lookup keeps the last address.
+func (c *controller) resolveExports(ctx context.Context, namespace string, n *cephv1.NetworkSpec, e *exports) (unresolved []string) {
+	family := map[cephv1.IPFamilyType]string{cephv1.IPv4: "ip4", cephv1.IPv6: "ip6"}[n.IPFamily]
+	record := func(service string) string {
+		return fmt.Sprintf("%s.%s.%s.svc.clusterset.local", n.MultiClusterService.ClusterID, service, namespace)
+	}
+	refresh := false
+	_, _ = kit.Unwatched(ctx, "refresh", func() (bool, error) { refresh = true; return true, nil })
+	names := slices.Sorted(maps.Keys(e.wanted))
+	answers := make([][]netip.Addr, len(names))
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	workqueue.ParallelizeUntil(ctx, parallelLookups, len(names), func(i int) {
+		if name := names[i]; e.existing[name] != "" && (refresh || e.addresses[name] == "") {
+			answers[i], _ = c.net.LookupNetIP(ctx, family, record(name)+".")
+		}
+	})
+	for i, name := range names {
+		addr := e.addresses[name]
+		if len(answers[i]) > 0 && !slices.ContainsFunc(answers[i], func(a netip.Addr) bool { return a.Unmap().String() == addr }) {
+			addr = slices.MinFunc(answers[i], netip.Addr.Compare).Unmap().String()
+		}
+		e.addresses[name] = addr
+		if d := e.wanted[name]; addr == "" && (d == nil || d.Status.ReadyReplicas > 0) {
+			unresolved = append(unresolved, record(name))
+		}
+	}
+	return unresolved
+}
+
+func (e *exports) plan(cl *cephv1.CephCluster) (p kit.Plan) {
+	for _, name := range slices.Sorted(maps.Keys(e.addresses)) {
+		export := &unstructured.Unstructured{Object: map[string]any{
+			"apiVersion": exportAPI, "kind": "ServiceExport", "metadata": map[string]any{"namespace": cl.Namespace, "name": name},
+		}}
+		svc := e.services[name]
+		d, wanted := e.wanted[name]
+		if d != nil {
+			p.Apply = append(p.Apply, osdspec.Service(d, network.Effective(cl).IPFamily))
+		}
+		switch {
+		case !wanted:
+			if svc != nil && svc.Labels["app"] == osdspec.App {
+				p.Delete = append(p.Delete, svc)
+			}
+			export.SetUID(e.existing[name])
+			p.Delete = append(p.Delete, export)
+		case svc != nil && e.existing != nil && e.existing[name] == "":
+			// A mon's export is part of its address, and is retained together with its Service.
+			export.SetOwnerReferences([]metav1.OwnerReference{{APIVersion: "v1", Kind: "Service", Name: name, UID: svc.UID}})
+			p.Create = append(p.Create, export)
+		}
+	}
+	return p
+}

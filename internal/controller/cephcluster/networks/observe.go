@@ -1,0 +1,286 @@
+package networks
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/node/netcheck"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// observeChecks evaluates the checks of new addresses, or else those of the network in use.
+func (c *controller) observeChecks(ctx context.Context, cl *cephv1.CephCluster, s *state) error {
+	k, desired := &s.checks, network.Desired(cl)
+	if err := c.loadChecks(ctx, cl, k); err != nil {
+		return err
+	}
+	change := s.verifying() && (network.Readdresses(network.Accepted(cl), desired) || cl.Status.Network == nil && s.ipv6First)
+	if !change && (s.changing || !network.Dedicated(desired)) {
+		return nil
+	}
+	configs, err := c.definitions(ctx, cl, s)
+	if err != nil || len(s.blockers) > 0 || s.invalid != nil || !change && s.cluster.Pods.Network.Public.IsZero() {
+		return err
+	}
+	input, err := json.Marshal([]any{change, desired, configs, k.user})
+	if err != nil {
+		return err
+	}
+	k.input = string(input)
+	t, err := c.topology(ctx, cl, s)
+	if err != nil {
+		return err
+	}
+	public := t.osds
+	if change {
+		public = k.tryChange(cl, s.cluster.Pods, s.cluster.Settings.EnforceHostNetwork, t)
+	} else {
+		k.tryClients(s.cluster.Pods, t, public)
+	}
+	var targets []netcheck.Target
+	for _, e := range public {
+		targets = append(targets, e.target(e.public))
+	}
+	c.tryOperator(ctx, k, targets, " (it manages pools and buckets through the OSDs; set useOperatorHostNetwork or attach its pod)")
+	return nil
+}
+
+// tryOperator checks the operator's own routes.
+func (c *controller) tryOperator(ctx context.Context, k *checks, targets []netcheck.Target, remedy string) {
+	if len(targets) == 0 {
+		return
+	}
+	// A failure takes seconds, so a burst of events must not repeat it.
+	problem, _ := kit.Memo(ctx, "operator", []any{targets, k.request, k.now.Truncate(startTimeout)}, func() (string, error) {
+		return c.net.Reach(ctx, targets), nil
+	})
+	if problem != "" {
+		problem += remedy
+	}
+	k.record("the operator", network.Result{Problem: problem})
+}
+
+// maxEventReads bounds the live reads of one reconcile.
+const maxEventReads = 3
+
+func (c *controller) loadChecks(ctx context.Context, cl *cephv1.CephCluster, k *checks) error {
+	cm, err := kube.Lookup[corev1.ConfigMap](ctx, c.Cache, kit.Key{Namespace: cl.Namespace, Name: network.CheckApp})
+	if err != nil {
+		return err
+	}
+	*k = checks{
+		now: kit.Now(ctx), request: cl.Annotations[network.RecheckAnnotation], stored: network.ResultsOf(cm),
+		user: podspec.UserOf(&cl.Spec, cephv1.KeyCmdReporter, cephv1.ResourcesKeyCmdReporter),
+		pods: map[string]*corev1.Pod{}, stuck: map[string]string{}, results: map[string]network.Result{}, keep: map[string]bool{},
+	}
+	k.user.Placement = cl.Spec.Placement.ForDaemon(cephv1.KeyOSD)
+	if sets := cl.Spec.Storage.StorageClassDeviceSets; len(sets) > 0 {
+		k.user.Placement = k.user.Placement.Merge(sets[0].Placement)
+	}
+	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": network.CheckApp})
+	for i := range list.Items {
+		k.pods[list.Items[i].Name] = &list.Items[i]
+	}
+	for _, p := range slices.SortedFunc(maps.Values(k.pods), func(a, b *corev1.Pod) int { return cmp.Compare(a.Spec.NodeName+a.Name, b.Spec.NodeName+b.Name) }) {
+		if _, ended := outcome(p); !ended && k.now.Sub(p.CreationTimestamp.Time) >= startTimeout && len(k.stuck) < maxEventReads {
+			k.stuck[p.Name] = c.sandboxError(ctx, p)
+		}
+	}
+	return err
+}
+
+// sandboxNoise matches what container runtimes and Multus put around the error of a CNI plugin.
+var sandboxNoise = regexp.MustCompile(`(?s)^.*(for sandbox "\w+": |error adding container to )|\s*': StdinData.*`)
+
+// sandboxError returns why a pod gets no network, or "". Only an event has the reason.
+func (c *controller) sandboxError(ctx context.Context, p *corev1.Pod) string {
+	events, err := kube.List(ctx, c.Live, &corev1.EventList{}, client.InNamespace(p.Namespace), client.MatchingFields{"involvedObject.uid": string(p.UID)})
+	if err != nil {
+		return fmt.Sprintf("pod %s has not started, and its events cannot be read: %v", p.Name, err)
+	}
+	for _, e := range slices.Backward(events.Items) {
+		if e.Reason == "FailedCreatePodSandBox" {
+			return fmt.Sprintf("%.300s", sandboxNoise.ReplaceAllString(e.Message, ""))
+		}
+	}
+	return ""
+}
+
+// definitions returns the specs of the selected NetworkAttachmentDefinitions, and reports missing ones.
+func (c *controller) definitions(ctx context.Context, cl *cephv1.CephCluster, s *state) (configs []any, _ error) {
+	var attachments map[cephv1.CephNetworkType]network.Attachment
+	attachments, s.invalid = network.Attachments(network.Desired(cl), cl.Namespace)
+	for _, t := range slices.Sorted(maps.Keys(attachments)) {
+		key := kit.Key{Namespace: attachments[t].Namespace, Name: attachments[t].Name}
+		config, err := kit.Unwatched(ctx, key.String()+s.checks.request, func() (any, error) {
+			u := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "k8s.cni.cncf.io/v1", "kind": "NetworkAttachmentDefinition"}}
+			err := c.Live.Get(ctx, key, u)
+			return u.Object["spec"], err
+		})
+		w := kit.Wait{Reason: network.ReasonNoAttachment, Blocked: true, For: pollBlocked, Hint: "create it or correct the selector; no daemon can start without it",
+			Message: fmt.Sprintf("spec.network.selectors.%s: NetworkAttachmentDefinition %s does not exist", t, key)}
+		switch {
+		case meta.IsNoMatchError(err):
+			w.Hint = "its kind is unknown; install Multus"
+			fallthrough
+		case apierrors.IsNotFound(err):
+			s.blockers = append(s.blockers, w)
+		case err != nil:
+			return nil, fmt.Errorf("reading NetworkAttachmentDefinition %s: %w", key, err)
+		}
+		configs = append(configs, config)
+	}
+	return configs, nil
+}
+
+func (c *controller) ipv6First(ctx context.Context) (bool, error) {
+	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
+	return slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool {
+		i := slices.IndexFunc(n.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Type == corev1.NodeInternalIP })
+		return i >= 0 && strings.Contains(n.Status.Addresses[i].Address, ":")
+	}), err
+}
+
+// hasDriver reports whether a Ceph CSI driver has registered with a node's kubelet.
+func hasDriver(n *corev1.Node) bool {
+	return strings.Contains(n.Annotations["csi.volume.kubernetes.io/nodeid"], ".csi.ceph.com")
+}
+
+// clientNodes returns the nodes with a CSI driver or, until one is installed, those that run any pod.
+func clientNodes(ready map[string]*corev1.Node) []*corev1.Node {
+	nodes := slices.SortedFunc(maps.Values(ready), func(a, b *corev1.Node) int { return cmp.Compare(a.Name, b.Name) })
+	installed := slices.ContainsFunc(nodes, hasDriver)
+	return slices.DeleteFunc(nodes, func(n *corev1.Node) bool {
+		return !hasDriver(n) && (installed || len(n.Spec.Taints) > 0 || n.Labels[corev1.LabelOSStable] == "windows")
+	})
+}
+
+func (c *controller) topology(ctx context.Context, cl *cephv1.CephCluster, s *state) (topology, error) {
+	nodes, nodeErr := kube.List(ctx, c.Cache, &corev1.NodeList{})
+	daemons, podErr := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.HasLabels{"ceph_daemon_type"})
+	deployments, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(c.Operator.Namespace))
+	if err = cmp.Or(nodeErr, podErr, err); err != nil {
+		return topology{}, err
+	}
+	ready := map[string]*corev1.Node{}
+	for i := range nodes.Items {
+		if n := &nodes.Items[i]; kube.NodeReady(n) {
+			ready[n.Name] = n
+		}
+	}
+	t := topology{daemons: map[string]bool{}, clients: clientNodes(ready)}
+	t.provisioners = slices.ContainsFunc(deployments.Items, func(d appsv1.Deployment) bool {
+		return strings.HasSuffix(d.Name, ".csi.ceph.com-ctrlplugin") && !d.Spec.Template.Spec.HostNetwork && d.Spec.Template.Annotations[podspec.NetworksAnnotation] == ""
+	})
+	if s.changing {
+		for _, n := range selection.Resolve(&cl.Spec, nodes.Items, cmp.Or(s.cluster.Settings.HostnameLabel, corev1.LabelHostname)).Nodes {
+			t.daemons[n.Name] = true
+		}
+	}
+	osdNodes := map[string]string{}
+	for i := range daemons.Items {
+		p := &daemons.Items[i]
+		node, kind := p.Spec.NodeName, p.Labels["ceph_daemon_type"]
+		// On the host network, only these daemons need an address in the ranges.
+		if kind == "osd" || kind == "mds" || kind == "mgr" || !cl.Spec.Network.IsHost() {
+			t.daemons[node] = t.daemons[node] || kind == "osd"
+		}
+		if kind == "osd" && ready[node] != nil && p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil {
+			osdNodes[p.Labels[osdspec.IDLabel]] = node
+		}
+	}
+	maps.DeleteFunc(t.daemons, func(node string, _ bool) bool { return ready[node] == nil })
+	// The status controller reports an unreachable Ceph. The last results stand meanwhile.
+	if t.osds, err = runningOSDs(ctx, s.cluster.Ceph, osdNodes); err != nil && s.changing {
+		s.blockers = append(s.blockers, *refusal(cl, "MonsNotReady", "the addresses of the OSDs cannot be read: "+err.Error(), "restore the quorum"))
+	}
+	return t, nil
+}
+
+// runningOSDs returns one OSD of each node, sorted by node. nodes is keyed by OSD ID.
+func runningOSDs(ctx context.Context, commander ceph.Commander, nodes map[string]string) ([]endpoint, error) {
+	if len(nodes) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	m, err := cephosd.New(commander).Dump(ctx)
+	byNode := map[string]endpoint{}
+	for _, o := range slices.Backward(m.OSDs) {
+		if node, public := nodes[strconv.Itoa(o.ID)], host(o.PublicAddrs.Of("v2")); node != "" && bool(o.Up) && public.IsValid() {
+			byNode[node] = endpoint{ceph.OSDName(o.ID) + " on " + node, node, public, host(o.ClusterAddrs.Of("v2"))}
+		}
+	}
+	return slices.SortedFunc(maps.Values(byNode), func(a, b endpoint) int { return cmp.Compare(a.node, b.node) }), err
+}
+
+func host(hostPort string) netip.Addr {
+	addr, _ := netip.ParseAddrPort(hostPort)
+	return addr.Addr()
+}
+
+// observeClients holds back encryption while clients use msgr1. That protocol is never encrypted, and
+// such clients hang once the mons that serve it have been replaced.
+func (c *controller) observeClients(ctx context.Context, cl *cephv1.CephCluster, s *state) error {
+	if !s.verifying() || !cl.Spec.Network.IsEncrypted() || network.Accepted(cl).IsEncrypted() || !s.cluster.HasMons() || !pods.Bootstrapped(cl) {
+		return nil
+	}
+	const field = "spec.network.connections.encryption: "
+	switch clients, count, err := msgr1Clients(ctx, cephmon.New(s.cluster.Ceph)); {
+	case err != nil:
+		s.blockers = append(s.blockers, *refusal(cl, "MonsNotReady", field+"the clients cannot be listed: "+err.Error(), "restore the quorum"))
+	case count > 0:
+		s.blockers = append(s.blockers, *refusal(cl, "ClientsUseMsgr1", fmt.Sprintf(field+"%d connections use msgr1, which cannot be encrypted: %s", count, kit.Few(clients)),
+			"new mounts already use msgr2, so drain these nodes one by one"))
+	}
+	return nil
+}
+
+func msgr1Clients(ctx context.Context, mons cephmon.Client) (clients []string, count int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	quorum, err := mons.QuorumStatus(ctx)
+	found := sets.New[string]()
+	for _, m := range quorum.Monmap.Mons {
+		if !quorum.In(m.Name) || m.PublicAddrs.Of("v1") == "" {
+			continue
+		}
+		sessions, err := mons.Sessions(ctx, m.Name)
+		if err != nil {
+			return nil, 0, err
+		}
+		for _, s := range sessions {
+			if s.Type == "client" && s.Addr.Type == "v1" {
+				found.Insert(s.Entity + " at " + host(s.Addr.Addr).String())
+				count++
+			}
+		}
+	}
+	return sets.List(found), count, err
+}

@@ -1,0 +1,119 @@
+package networks
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
+	"github.com/castellan-storage/castellan/internal/node/netcheck"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// probePort is in the port range of Ceph's daemons, so firewalls treat it like theirs. Nothing needs
+// to listen on it.
+const probePort = 6800
+
+// topology is who has to reach whom. It contains only ready nodes.
+type topology struct {
+	// daemons holds the nodes with Ceph daemons, and whether each has or will get OSDs.
+	daemons map[string]bool
+	// clients are the nodes that may mount volumes, by name.
+	clients []*corev1.Node
+	// osds holds one running OSD of each node, by node name.
+	osds []endpoint
+	// provisioners means that a CSI controller plugin has only the pod network.
+	provisioners bool
+}
+
+// endpoint is an OSD, or a pod that stands in for a daemon. cluster may be invalid.
+type endpoint struct {
+	name, node      string
+	public, cluster netip.Addr
+}
+
+func (e endpoint) target(addr netip.Addr) netcheck.Target {
+	return netcheck.Target{Name: e.name, Addr: netip.AddrPortFrom(addr, probePort)}
+}
+
+// allTargets returns the addresses that an OSD connects to.
+func allTargets(list []endpoint) (out []netcheck.Target) {
+	for _, e := range list {
+		out = append(out, e.target(e.public))
+		if e.cluster.IsValid() && e.cluster != e.public {
+			e.name = "the cluster network of " + e.name
+			out = append(out, e.target(e.cluster))
+		}
+	}
+	return out
+}
+
+// clientTargets returns a public address on node and one on the next node. The two fail for
+// different reasons: a host cannot reach the macvlan interfaces of its own pods through their parent.
+func clientTargets(list []endpoint, node string) (out []netcheck.Target) {
+	i, local := slices.BinarySearchFunc(list, node, func(e endpoint, node string) int { return strings.Compare(e.node, node) })
+	count := 1
+	if local {
+		count = 2
+	}
+	for j := range min(count, len(list)) {
+		e := list[(i+j)%len(list)]
+		out = append(out, e.target(e.public))
+	}
+	return out
+}
+
+// tryChange runs the checks for new addresses in stages: pods get them, they reach each other and
+// the running OSDs, and the clients reach them. It returns the endpoints that the operator must
+// reach too.
+func (c *checks) tryChange(cl *cephv1.CephCluster, current podspec.Cluster, enforceHost bool, t topology) []endpoint {
+	desired, next := network.Desired(cl), current
+	next.HostNetwork, next.IPv6 = desired.IsHost() || enforceHost, desired.IPFamily == cephv1.IPv6
+	next.Network.Public, next.Network.Cluster = network.Links(desired, cl.Namespace)
+	if len(t.daemons) == 0 {
+		c.run(check{name: "a node for OSDs", from: next, osd: true, hold: true})
+		return nil
+	}
+	var held []endpoint
+	origin := ""
+	for _, node := range slices.Sorted(maps.Keys(t.daemons)) {
+		osd := t.daemons[node]
+		found := c.run(check{name: "storage node " + node, node: node, from: next, osd: osd, hold: true, input: fmt.Sprint(osd)})
+		held = append(held, endpoint{"a test pod on " + node, node, found.Public, found.Cluster})
+		if !t.daemons[origin] {
+			origin = node
+		}
+	}
+	if !c.passed() || !network.Dedicated(desired) && !network.Dedicated(network.Accepted(cl)) {
+		return nil
+	}
+	for _, target := range allTargets(held) {
+		c.input += target.Addr.String()
+	}
+	c.run(check{name: "an updated daemon on " + origin, node: origin, from: next, osd: t.daemons[origin], targets: allTargets(slices.Concat(held, t.osds))})
+	if len(t.osds) == 0 {
+		return nil // nothing is in use yet, so clients are checked once OSDs run
+	}
+	// During the rollout, old and new OSDs replicate to each other.
+	c.run(check{name: "an OSD that is not updated yet", node: t.osds[0].node, from: current, osd: true, targets: allTargets(held)})
+	c.tryClients(current, t, held)
+	return held
+}
+
+// tryClients checks the routes of the CSI drivers to the public network.
+func (c *checks) tryClients(from podspec.Cluster, t topology, to []endpoint) {
+	from.Network, from.HostNetwork = podspec.Network{}, true
+	for _, n := range t.clients {
+		// An interface that was added by hand is gone after a reboot.
+		c.run(check{name: "node " + n.Name, node: n.Name, from: from, targets: clientTargets(to, n.Name), input: n.Status.NodeInfo.BootID})
+	}
+	if from.HostNetwork = false; t.provisioners && len(t.clients) > 0 {
+		node := t.clients[0].Name
+		c.run(check{name: "a CSI controller plugin without spec.controllerPlugin.hostNetwork", node: node, from: from, targets: clientTargets(to, node)})
+	}
+}
