@@ -80,7 +80,7 @@ func root() *cobra.Command {
 	f.StringVar(&c.operatorNamespace, "operator-namespace", "", "namespace of the operator (default: detect it)")
 	cmd.AddCommand(toolCmds(c)...)
 	cmd.AddCommand(whyCmd(c), planCmd(c), healthCmd(c), bundleCmd(c))
-	cmd.AddCommand(statusCmd(c), osdCmd(c), nodeCmd(c), csiCmd(c), migrateCmd(c), drCmd(c))
+	cmd.AddCommand(statusCmd(c), osdCmd(c), nodeCmd(c), csiCmd(c), migrateCmd(c), drCmd(c), multusCmd(c))
 	rejectUnknown(cmd)
 	return cmd
 }

@@ -1,0 +1,63 @@
+package plugin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// CheckNetwork has the operator repeat its network checks, and prints the results. It returns an
+// error if a check fails, if there is nothing to check, or if ctx ends first.
+func (p *Plugin) CheckNetwork(ctx context.Context, w Target) error {
+	cl, err := p.Cluster(ctx, w)
+	if err != nil {
+		return err
+	}
+	if cl.Spec.External.Enable {
+		return errors.New("the network of an external cluster is not checked")
+	}
+	patch, request := client.MergeFrom(cl.DeepCopy()), p.Now().UTC().Format(time.RFC3339Nano)
+	metav1.SetMetaDataAnnotation(&cl.ObjectMeta, network.RecheckAnnotation, request)
+	if err := p.Client.Patch(ctx, cl, patch); err != nil {
+		return Explain(err, "requesting the network check")
+	}
+	var results network.Results
+	err = wait.PollUntilContextCancel(ctx, cmp.Or(p.PollInterval, time.Second), false, func(ctx context.Context) (bool, error) {
+		cm, err := kube.Lookup[corev1.ConfigMap](ctx, p.Client, client.ObjectKey{Namespace: cl.Namespace, Name: network.CheckApp})
+		results = network.ResultsOf(cm)
+		return results.Completed == request, cmp.Or(err, p.Client.Get(ctx, client.ObjectKeyFromObject(cl), cl))
+	})
+	if c := cephv1.FindCondition(cl.Status.Conditions, network.Condition); (err != nil || len(results.Checks) == 0) && c != nil && c.Status != corev1.ConditionTrue {
+		return errors.New(c.Message)
+	}
+	if err != nil {
+		return Explain(err, "waiting for the results, which need a running operator and an OSD that is up")
+	}
+	if len(results.Checks) == 0 {
+		return errors.New("nothing to check: spec.network selects no public network")
+	}
+	var failure error
+	for _, name := range slices.Sorted(maps.Keys(results.Checks)) {
+		line := "ok      " + name
+		if problem := results.Checks[name].Problem; problem != "" {
+			line, failure = "FAILED  "+name+" "+problem, errors.New("the network check failed; see docs/guides/networking.md")
+		}
+		if _, err := fmt.Fprintln(p.Out, line); err != nil {
+			return err
+		}
+	}
+	return failure
+}

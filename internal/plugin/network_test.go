@@ -1,0 +1,39 @@
+package plugin_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+func TestCheckNetwork(t *testing.T) {
+	const request = "1970-01-01T00:00:00Z"
+	for want, results := range map[string]network.Results{
+		"ok node a <nil>": {Completed: request, Checks: map[string]network.Result{"node a": {}}},
+		"FAILED node a has no route the network check failed": {Completed: request, Checks: map[string]network.Result{"node a": {Problem: "has no route"}}},
+		"nothing to check":        {Completed: request},
+		"waiting for the results": {Completed: "earlier", Checks: map[string]network.Result{"node a": {}}},
+	} {
+		f, out, timeout := childtest.New(t), &strings.Builder{}, time.Minute
+		if results.Completed != request {
+			timeout = 50 * time.Millisecond
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		t.Cleanup(cancel)
+		if err := f.Client.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: network.CheckApp}, Data: results.Data()}); err != nil {
+			t.Fatal(err)
+		}
+		p := &plugin.Plugin{Client: f.Client, Out: out, PollInterval: time.Millisecond, Now: func() time.Time { return time.Unix(0, 0) }}
+		err := p.CheckNetwork(ctx, plugin.Target{Namespace: childtest.Namespace})
+		contains(t, fmt.Sprint(out, err), want)
+	}
+}
