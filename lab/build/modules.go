@@ -188,6 +188,14 @@ func cniPart(src string) (*part, error) {
 	}.part(partCNI, "CNI plugins "+versionCNI)
 }
 
+// multusPart enables cgo, and pins the operator's versions, to share its compiled packages.
+func multusPart(src string) (*part, error) {
+	return goModule{
+		dir:      filepath.Join(src, "modules", partMultus),
+		packages: []string{"tool"}, sub: "cni", ldflags: "-s -w", cgo: true,
+	}.part(partMultus, "Multus and macvlan")
+}
+
 func corednsPart(src string) (*part, error) {
 	if usePrebuilt() {
 		return prebuiltCoreDNSPart(), nil

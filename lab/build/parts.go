@@ -6,6 +6,7 @@ const (
 	partContainerd = "containerd"
 	partRunc       = "runc"
 	partCNI        = "cni"
+	partMultus     = "multus"
 	partCoreDNS    = "coredns"
 	partSidecars   = "sidecars"
 	partBin        = "bin"
@@ -22,11 +23,14 @@ func PartsCluster() []string { return []string{partBin, partGolden} }
 // PartsGuest returns the parts needed to run a storage guest.
 func PartsGuest() []string { return []string{partGuest} }
 
+// PartsMultus returns the parts needed for additional pod networks.
+func PartsMultus() []string { return []string{partMultus} }
+
 // labParts returns all parts in dependency order. Within a lane, quick parts come first so that
 // failures show early.
 func labParts(src string, loaded []LoadedImage) ([]*part, error) {
 	var out []*part
-	for _, f := range []func(string) (*part, error){containerdPart, runcPart, cniPart, corednsPart, sidecarsPart, kubernetesPart} {
+	for _, f := range []func(string) (*part, error){containerdPart, runcPart, cniPart, multusPart, corednsPart, sidecarsPart, kubernetesPart} {
 		p, err := f(src)
 		if err != nil {
 			return nil, err
@@ -39,7 +43,7 @@ func labParts(src string, loaded []LoadedImage) ([]*part, error) {
 // PartNames returns the names of all parts.
 func PartNames() []string {
 	return []string{
-		partKubernetes, partContainerd, partRunc, partCNI, partCoreDNS, partSidecars, partBin,
+		partKubernetes, partContainerd, partRunc, partCNI, partMultus, partCoreDNS, partSidecars, partBin,
 		partCeph, partGuest, partImages, partBase, partGolden,
 	}
 }

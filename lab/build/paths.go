@@ -13,6 +13,8 @@ type Paths struct {
 	Containerd string
 	// CNI holds the plugins bridge, host-local and loopback.
 	CNI string
+	// Multus holds the plugins multus and macvlan.
+	Multus string
 	// Assets can be used as KUBEBUILDER_ASSETS: etcd, kube-apiserver, kubectl.
 	Assets string
 	// Images is an OCI image layout with the images named below.

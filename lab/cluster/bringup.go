@@ -31,7 +31,7 @@ func (s *supervisor) bringUp(ctx context.Context) error {
 		return fmt.Errorf("creating the log directory: %w", err)
 	}
 	s.step("starting etcd and the API server")
-	for _, c := range []component{etcd(s.dir), apiServer(s.dir, s.Port)} {
+	for _, c := range []component{etcd(s.dir), apiServer(s.dir, s.Port, s.Options.DualStack)} {
 		if err := s.startComponent(c); err != nil {
 			return err
 		}

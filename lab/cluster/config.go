@@ -34,6 +34,8 @@ type Options struct {
 	Disks    int    `json:"disks"`    // per node
 	DiskSize int64  `json:"diskSize"` // bytes
 	Paths    Paths  `json:"paths"`
+	// DualStack gives nodes, pods and Services a second, IPv6 address.
+	DualStack bool `json:"dualStack"`
 	// Serving, if set, is called with the admin kubeconfig once the API server is ready, while
 	// nodes are still starting. Up waits for it and returns its error.
 	Serving func(ctx context.Context, kubeconfig string) error `json:"-"`

@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"net/netip"
 	"os"
 	"path/filepath"
 
@@ -34,6 +33,10 @@ func files(s Spec) []file {
 	}
 	secret := func(path string, data []byte) file { return file{path, 0o600, data} }
 	ip := s.Addr.Addr()
+	ipv6Range, ipv6Route := "", ""
+	if s.DualStack {
+		ipv6Range, ipv6Route = fmt.Sprintf(`, [{"subnet": "%s"}]`, network.IPv6(s.PodCIDR)), `, {"dst": "::/0"}`
+	}
 	return []file{
 		text("/etc/hostname", "%s\n", s.Name),
 		text("/etc/hosts", "127.0.0.1 localhost\n%s %s\n", ip, s.Name),
@@ -44,7 +47,7 @@ func files(s Spec) []file {
 		// after a zone label change) kube-proxy then takes its own Service entries for
 		// stale ones and deletes them.
 		text("/etc/protocols", "icmp 1 ICMP\ntcp 6 TCP\nudp 17 UDP\nsctp 132 SCTP\n"),
-		text("/etc/cni/net.d/10-lab.conflist", cniFormat, s.PodCIDR),
+		text("/etc/cni/net.d/10-lab.conflist", cniFormat, s.PodCIDR, ipv6Range, ipv6Route),
 		text(containerdConfig, containerdFormat, containerdSocket, s.Pause),
 		text("/etc/kubernetes/ca.crt", "%s", s.CA),
 		text("/etc/kubernetes/kubelet.crt", "%s", s.Kubelet.Cert),
@@ -52,12 +55,12 @@ func files(s Spec) []file {
 		secret(kubeletKubeconfig, pki.Kubeconfig("lab", s.Server, s.CA, s.Kubelet)),
 		text(kubeletConfig, kubeletFormat, network.DNSIP, containerdSocket),
 		secret(proxyKubeconfig, pki.Kubeconfig("lab", s.Server, s.CA, s.Proxy)),
-		text(proxyConfig, proxyFormat, network.PodCIDR, s.Name, proxyKubeconfig),
+		text(proxyConfig, proxyFormat, network.Families(network.PodCIDR, s.DualStack), s.Name, proxyKubeconfig),
 	}
 }
 
-// cniFormat takes the pod CIDR. IP allocations are stored in /run, so they are dropped when the
-// node stops.
+// cniFormat takes the pod CIDR, and any further range and route. IP allocations are stored in /run,
+// so they are dropped when the node stops.
 const cniFormat = `{
   "cniVersion": "1.0.0",
   "name": "lab",
@@ -70,8 +73,8 @@ const cniFormat = `{
       "ipMasq": false,
       "ipam": {
         "type": "host-local",
-        "ranges": [[{"subnet": "%s"}]],
-        "routes": [{"dst": "0.0.0.0/0"}],
+        "ranges": [[{"subnet": "%s"}]%s],
+        "routes": [{"dst": "0.0.0.0/0"}%s],
         "dataDir": "/run/cni"
       }
     }
@@ -175,10 +178,14 @@ func tunables() map[string]string {
 }
 
 // programs returns a node's commands in start order.
-func programs(name string, ip netip.Addr) [][]string {
+func programs(s Spec) [][]string {
+	ips := s.Addr.Addr().String()
+	if s.DualStack {
+		ips += "," + network.IPv6(s.Addr).Addr().String()
+	}
 	return [][]string{
 		{"containerd", "--config", containerdConfig},
-		{"kubelet", "--config=" + kubeletConfig, "--kubeconfig=" + kubeletKubeconfig, "--hostname-override=" + name, "--node-ip=" + ip.String(), "--v=2"},
+		{"kubelet", "--config=" + kubeletConfig, "--kubeconfig=" + kubeletKubeconfig, "--hostname-override=" + s.Name, "--node-ip=" + ips, "--v=2"},
 		{"kube-proxy", "--config=" + proxyConfig},
 	}
 }

@@ -78,6 +78,11 @@ func run(ctx context.Context, s Spec, report *json.Encoder) error {
 	if err := network.SetupNode(s.Addr, s.Routes); err != nil {
 		return err
 	}
+	if s.DualStack {
+		if err := network.SetupNodeIPv6(s.Addr, s.Routes); err != nil {
+			return err
+		}
+	}
 	group, err := proc.NewGroup()
 	if err != nil {
 		return err
@@ -98,7 +103,7 @@ func run(ctx context.Context, s Spec, report *json.Encoder) error {
 func startPrograms(ctx context.Context, s Spec, group *proc.Group, report *json.Encoder) error {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
-	for i, args := range programs(s.Name, s.Addr.Addr()) {
+	for i, args := range programs(s) {
 		if i == 1 {
 			if err := waitContainerd(ctx); err != nil {
 				return err

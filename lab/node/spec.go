@@ -32,6 +32,7 @@ type Spec struct {
 	Dir       string             `json:"dir"`       // what the node keeps over a restart
 	Addr      netip.Prefix       `json:"addr"`
 	PodCIDR   netip.Prefix       `json:"podCIDR"`
+	DualStack bool               `json:"dualStack"`
 	Routes    []network.Route    `json:"routes"`
 	Server    string             `json:"server"` // URL of the API server, as nodes reach it
 	Bin       string             `json:"bin"`    // Kubernetes and containerd, on the machine

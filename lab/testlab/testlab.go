@@ -85,9 +85,10 @@ func Main(m *testing.M) {
 
 // Options configures a test lab.
 type Options struct {
-	Nodes    int    // 0 means 3
-	Disks    int    // per node
-	DiskSize string // "" means 10Gi
+	Nodes     int    // 0 means 3
+	Disks     int    // per node
+	DiskSize  string // "" means 10Gi
+	DualStack bool   // IPv6 beside IPv4
 }
 
 // Lab is a running lab.
@@ -161,7 +162,7 @@ func start(t testing.TB, name string, o Options) state.Lab {
 		unavailable(t, err)
 	}
 	l, err := cluster.Up(t.Context(), cluster.Options{
-		Name: name, Nodes: o.Nodes, Disks: o.Disks, DiskSize: size,
+		Name: name, Nodes: o.Nodes, Disks: o.Disks, DiskSize: size, DualStack: o.DualStack,
 		Paths: cluster.Paths{Bin: p.Bin, CNI: p.CNI, Golden: p.Golden, Pause: build.ImagePause},
 	}, func(step string) { t.Logf("lab %s: %s", name, step) })
 	if errors.Is(err, disk.ErrNoLoop) {

@@ -34,6 +34,7 @@ With --deploy, the operator is installed while the nodes start.`,
 	name := labName(c)
 	c.Flags().IntVar(&o.Nodes, "nodes", 3, "number of nodes")
 	c.Flags().IntVar(&o.Disks, "disks", 1, "number of disks per node")
+	c.Flags().BoolVar(&o.DualStack, "dual-stack", false, "give nodes, pods and Services IPv6 addresses too")
 	c.Flags().StringVar(&size, "disk-size", "10Gi", "size of each disk (sparse)")
 	c.Flags().StringVar(&deploy, "deploy", "", "install the operator from the charts in this directory")
 	c.Flags().StringVar(&bin, "bin", "bin", "the directory with the operator's binaries, for --deploy")
