@@ -53,6 +53,7 @@ nav:
       - guides/osds-on-pvcs.md
       - guides/osd-encryption.md
       - guides/discovery.md
+      - guides/networking.md
       - guides/stretch-cluster.md
       - guides/csi-drivers.md
       - guides/csi-replication.md
