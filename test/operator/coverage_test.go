@@ -63,6 +63,8 @@ var exempt = []string{
 	// They apply only to mons or filesystems, which share the type. See docs/status.md.
 	"*.spec.statusCheck.mirror.timeout",
 	"CephBlockPool*.snapshotSchedules.path",
+	// Upstream Ceph has one store, so there is nothing to update.
+	"CephCluster.spec.storage.store.updateStore",
 	// The operator writes it.
 	"ObjectBucketClaim.spec.objectBucketName",
 	// It has no fields.
