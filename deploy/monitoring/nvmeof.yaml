@@ -1,7 +1,4 @@
-# Scrapes the NVMe-oF gateways. In the CephNVMeOFGateway, also set:
-#
-#   nvmeofConfig:
-#     gateway: {prometheus_exporter_ssl: "False"}
+# Scrapes the NVMe-oF gateways.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:

@@ -71,6 +71,8 @@ func defaults() options {
 			"state_update_notify": "True", "state_update_interval_sec": "5", "rebalance_period_sec": "7", "max_gws_in_grp": fmt.Sprint(nvmegw.MaxGateways),
 			// A listener is stored with a host name and an address, which must survive a move to another node.
 			"override_hostname": placeholderName, "verify_listener_ip": "False",
+			// The default needs the certificates of the section mtls.
+			"prometheus_exporter_ssl": "False",
 		},
 		"gateway-logs": {"log_files_enabled": "False"},
 		"discovery":    {"addr": placeholderIP},
