@@ -58,7 +58,8 @@ type Entity struct {
 	// Name is e.g. client.admin or osd.3.
 	Name string      `json:"entity"`
 	Key  ceph.Secret `json:"key"`
-	// PendingKey replaces Key at its first use, if there is one.
+	// PendingKey, if there is one, is valid too and replaces Key within five seconds of its first
+	// use. List and Recent omit it.
 	PendingKey ceph.Secret `json:"pending_key,omitzero"`
 	Caps       Caps        `json:"caps"`
 }
@@ -84,6 +85,31 @@ func (c Client) List(ctx context.Context) ([]Entity, error) {
 func Recent(ctx context.Context, r ceph.Recent) ([]Entity, error) {
 	list, err := ceph.RecentMonJSON[entities](ctx, r, ceph.Query("auth ls"))
 	return list.Dump, err
+}
+
+// Export is List with the pending keys.
+func (c Client) Export(ctx context.Context) ([]Entity, error) {
+	return ceph.MonJSON[[]Entity](ctx, c.c, ceph.Query("auth export"))
+}
+
+// RecentExport is like Export, but the result may be up to ceph.RecentAge old.
+func RecentExport(ctx context.Context, r ceph.Recent) ([]Entity, error) {
+	return ceph.RecentMonJSON[[]Entity](ctx, r, ceph.Query("auth export"))
+}
+
+// CreatePending gives an entity a pending key of Ceph's default type, unless it has one.
+func CreatePending(entity string) ceph.Change {
+	return ceph.Change{What: "creating the next key of " + entity, Command: ceph.Cmd("auth get-or-create-pending", "entity", entity)}
+}
+
+// CommitPending replaces an entity's key with its pending key, if it has one.
+func CommitPending(entity string) ceph.Change {
+	return ceph.Change{What: "revoking the old key of " + entity, Command: ceph.Cmd("auth commit-pending", "entity", entity)}
+}
+
+// ClearPending discards an entity's pending key, if it has one.
+func ClearPending(entity string) ceph.Change {
+	return ceph.Change{What: "discarding the next key of " + entity, Command: ceph.Cmd("auth clear-pending", "entity", entity)}
 }
 
 // entities is the output of `auth ls`.
@@ -152,9 +178,14 @@ func Remove(entity string) ceph.Change {
 }
 
 // Rotate replaces an entity's key immediately; clients that use the old key lose access. ENOENT:
-// no such entity; EINVAL: Ceph is older than 20.
+// no such entity; EINVAL: Ceph is older than 19.2.3. Every call makes another key.
+func Rotate(entity, keyType string) ceph.Change {
+	return ceph.Change{What: "rotating the key of " + entity, Command: Client{keyType: keyType}.typed(ceph.Cmd("auth rotate", "entity", entity))}
+}
+
+// Rotate executes the change [Rotate] and returns the entity.
 func (c Client) Rotate(ctx context.Context, entity string) (Entity, error) {
-	return c.one(ctx, c.typed(ceph.Cmd("auth rotate", "entity", entity)))
+	return c.one(ctx, Rotate(entity, c.keyType).Command)
 }
 
 func (c Client) one(ctx context.Context, cmd ceph.Command) (Entity, error) {

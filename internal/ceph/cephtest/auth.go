@@ -15,6 +15,13 @@ import (
 type entity struct {
 	key  string
 	caps map[string]string
+	// pending replaces key at the first tick after it was used.
+	pending string
+	used    bool
+	// stored is the key in an OSD's label.
+	stored string
+	// connected is the mon with which a client has a session.
+	connected string
 }
 
 func (c *Cluster) initAuth() {
@@ -66,7 +73,11 @@ func (c *Cluster) Key(name string) string {
 
 func (c *Cluster) entityJSON(name string) obj {
 	e := c.entities[name]
-	return obj{"entity": name, "key": e.key, "caps": e.caps}
+	out := obj{"entity": name, "key": e.key, "caps": e.caps}
+	if e.pending != "" {
+		out["pending_key"] = e.pending
+	}
+	return out
 }
 
 // capsArg reads type, cap, type, cap.
@@ -98,8 +109,9 @@ func authCommands() map[string]*spec {
 		"auth ls": entry(0, "", func(c *Cluster, _ args) reply {
 			out := []obj{}
 			for _, n := range slices.Sorted(maps.Keys(c.entities)) {
-				if n != "mon." {
-					out = append(out, c.entityJSON(n))
+				if e := c.entityJSON(n); n != "mon." {
+					delete(e, "pending_key")
+					out = append(out, e)
 				}
 			}
 			return jsonReply(obj{"auth_dump": out})

@@ -56,9 +56,9 @@ func TestSignaturesAreThoseOfRealCeph(t *testing.T) {
 		col := strings.Split(sc.Text(), "\t")
 		real[col[0]] = append(real[col[0]], sig{col[1], col[2], params(col[3])})
 	}
-	// Not in the recording: the dashboard is a package of its own.
+	// Not in the recording: the dashboard, which is a package of its own, and the commands of OSDs.
 	for name, sp := range commands {
-		if strings.HasPrefix(name, "dashboard ") {
+		if strings.HasPrefix(name, "dashboard ") || sp.tell == "osd." {
 			continue
 		}
 		var close []string

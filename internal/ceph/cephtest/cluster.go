@@ -196,6 +196,7 @@ func (c *Cluster) Tick(n int) {
 
 func (c *Cluster) tick() {
 	c.now = c.now.Add(TickLength)
+	c.tickAuth()
 	c.tickMgr()
 	c.tickOSDs()
 	c.tickFS()
@@ -318,7 +319,7 @@ func (c *Cluster) Mgr(ctx context.Context, cmd ceph.Command) (ceph.Reply, error)
 	return c.do(ctx, ceph.ToMgr, cmd)
 }
 
-// Tell sends cmd to one daemon; no command is known yet.
+// Tell sends cmd to one daemon.
 func (c *Cluster) Tell(ctx context.Context, daemon string, cmd ceph.Command) (ceph.Reply, error) {
 	return c.do(ctx, ceph.Target(daemon), cmd)
 }
@@ -420,11 +421,7 @@ func (c *Cluster) reachable(to ceph.Target, sp *spec) bool {
 }
 
 func (c *Cluster) run(to ceph.Target, sp *spec, cmd ceph.Command, wire []byte) reply {
-	if to != ceph.ToMon && to != ceph.ToMgr {
-		c.t.Errorf("cephtest: no commands of single daemons are known: %s to %s", cmd, to)
-		return fail(syscall.EINVAL, "command not known")
-	}
-	if sp.mgr != (to == ceph.ToMgr) {
+	if kind := to[:strings.Index(string(to), ".")+1]; sp.mgr != (to == ceph.ToMgr) || sp.tell != string(kind) {
 		c.t.Errorf("cephtest: %s sent to the wrong daemon (%s)", cmd, to)
 		return fail(syscall.EINVAL, "command not known")
 	}
@@ -433,7 +430,7 @@ func (c *Cluster) run(to ceph.Target, sp *spec, cmd ceph.Command, wire []byte) r
 		c.t.Errorf("cephtest: %s: %v", cmd, err)
 		return fail(syscall.EINVAL, "%v", err)
 	}
-	a.in = cmd.In
+	a.in, a.to = cmd.In, string(to)
 	return sp.run(c, a)
 }
 

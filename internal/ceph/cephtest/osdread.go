@@ -312,7 +312,7 @@ func (c *Cluster) newOSD(uuid string, id int, s osdSecrets) (int, reply) {
 	c.osd.byID[o.id] = o
 	c.osd.maxOSD = max(c.osd.maxOSD, o.id+1)
 	if s.CephxSecret != "" {
-		c.entities[ceph.OSDName(o.id)] = &entity{key: s.CephxSecret,
+		c.entities[ceph.OSDName(o.id)] = &entity{key: s.CephxSecret, stored: s.CephxSecret,
 			caps: map[string]string{"mon": "allow profile osd", "mgr": "allow profile osd", "osd": "allow *"}}
 	}
 	if s.DmcryptKey != "" {

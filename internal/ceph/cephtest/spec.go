@@ -12,6 +12,8 @@ import (
 type spec struct {
 	// mgr: it is answered by the mgr.
 	mgr bool
+	// tell is "mon." or "osd." for a command to one daemon.
+	tell string
 	// mutates: its permission is rw.
 	mutates bool
 	// readsPGs is set if the reply depends on PGs.
@@ -31,6 +33,7 @@ type param struct {
 type args struct {
 	m  map[string]any
 	in []byte
+	to string
 }
 
 func (a args) str(name string) string    { s, _ := a.m[name].(string); return s }
@@ -134,7 +137,7 @@ func entry(flags int, sig string, run func(*Cluster, args) reply) *spec {
 // commands is every command that is known, with the argument types of Ceph's own
 // descriptions.
 var commands = tables(monCommands(), mgrCommands(), osdCommands(), crushCommands(), pgCommands(), nvmeCommands(),
-	poolCommands(), authCommands(), configCommands(), statusCommands(), fsCommands(), groupCommands(), subvolumeCommands(),
+	poolCommands(), authCommands(), rotationCommands(), configCommands(), statusCommands(), fsCommands(), groupCommands(), subvolumeCommands(),
 	rbdMirrorCommands(), nfsCommands(), fsMirrorCommands(), fsScheduleCommands())
 
 func tables(ts ...map[string]*spec) map[string]*spec {

@@ -98,6 +98,16 @@ func (q Quorum) In(name string) bool {
 	return false
 }
 
+// Absent returns the mons that are out of quorum, as "mon.a".
+func (q Quorum) Absent() (names []string) {
+	for _, m := range q.Monmap.Mons {
+		if !q.In(m.Name) {
+			names = append(names, "mon."+m.Name)
+		}
+	}
+	return names
+}
+
 // QuorumStatus reads the quorum and the monmap. Without quorum it returns an
 // *ceph.UnreachableError. A reply with an empty monmap or quorum is a *ceph.DecodeError: it cannot
 // be correct, and acting on it could remove every mon.
@@ -188,6 +198,7 @@ func (c Client) Remove(ctx context.Context, name string) error {
 const (
 	AllowedCiphers  = "auth_allowed_ciphers"
 	PreferredCipher = "auth_preferred_cipher"
+	ServiceCipher   = "auth_service_cipher"
 )
 
 // SetCiphers changes a cipher setting, which starts an election. Ceph does not check whether the

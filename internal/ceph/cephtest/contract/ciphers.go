@@ -1,10 +1,12 @@
 package contract
 
 import (
+	"slices"
 	"syscall"
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
 )
 
 func (s *suite) ciphers(t *testing.T) {
@@ -24,4 +26,38 @@ func (s *suite) ciphers(t *testing.T) {
 	}
 	s.monOK(t, allow("aes256k")) // Ceph does not protect client.aes
 	s.monOK(t, ceph.Cmd("auth rm", "entity", "client.aes"))
+}
+
+func (s *suite) pendingKeys(t *testing.T) {
+	const name = "client.pending"
+	users := auth.New(s.c)
+	find := func(list []auth.Entity, err error) auth.Entity {
+		if err != nil {
+			t.Fatal(err)
+		}
+		return list[slices.IndexFunc(list, func(e auth.Entity) bool { return e.Name == name })]
+	}
+	after := func(change ceph.Change) auth.Entity {
+		s.monOK(t, change.Command)
+		return find(users.Export(t.Context()))
+	}
+	s.refused(t, syscall.ENOENT, auth.CreatePending(name).Command)
+	old := after(auth.Create(name, auth.Caps{"mon": "allow r"}, "")).Key
+	after(auth.CreatePending(name))
+	if e := after(auth.ClearPending(name)); !e.Key.Equal(old) || !e.PendingKey.IsZero() {
+		t.Error("clear-pending did not restore the entity")
+	}
+	next := after(auth.CreatePending(name)).PendingKey
+	if e := after(auth.CreatePending(name)); !e.Key.Equal(old) || !e.PendingKey.Equal(next) {
+		t.Error("get-or-create-pending is not idempotent")
+	}
+	if !find(users.List(t.Context())).PendingKey.IsZero() {
+		t.Error("auth ls shows pending keys")
+	}
+	for range 2 {
+		if e := after(auth.CommitPending(name)); !e.Key.Equal(next) || !e.PendingKey.IsZero() {
+			t.Error("commit-pending did not replace the key")
+		}
+	}
+	s.monOK(t, auth.Remove(name).Command)
 }

@@ -56,7 +56,7 @@ func Run(t *testing.T, c ceph.Commander, o Options) {
 		name string
 		run  func(*testing.T)
 	}{
-		{"status", s.status}, {"mon", s.mon}, {"mgr", s.mgr}, {"config", s.config}, {"auth", s.auth}, {"ciphers", s.ciphers}, {"nvmeof", s.nvmeof},
+		{"status", s.status}, {"mon", s.mon}, {"mgr", s.mgr}, {"config", s.config}, {"auth", s.auth}, {"ciphers", s.ciphers}, {"pending keys", s.pendingKeys}, {"nvmeof", s.nvmeof},
 		{"osd", s.osd}, {"crush", s.crush}, {"pool", s.pool}, {"pg", s.pg}, {"objects", s.objects}, {"fs", s.fs}, {"mds", s.mds}, {"strict", s.strict},
 		{"custom rules", s.customRules}, {"pool settings", s.poolSettings}, {"rbd", s.rbd}, {"rbd mirror", s.rbdMirror},
 		{"new", s.newOSD}, {"replace", s.replace}, {"remove mon", s.monRemove},
