@@ -14,8 +14,10 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/node/monmap"
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
@@ -102,7 +104,8 @@ func checkMkfs(id, dir, joinedFile string) (exists bool, err error) {
 }
 
 // checkStoreOwner fails if the store in dir belongs to another cluster. Mons that have joined are
-// checked too: another cluster may have reused the wiped directory before this one was adopted.
+// checked too: another cluster may have reused the wiped directory before this one was adopted. A store
+// of this cluster gets the current key.
 func checkStoreOwner(ctx context.Context, r run.Runner, id, fsid, dir, joinedFile string, command []string) error {
 	joined, err := readJoined(joinedFile)
 	if err != nil {
@@ -127,10 +130,33 @@ func checkStoreOwner(ctx context.Context, r run.Runner, id, fsid, dir, joinedFil
 		return nil
 	}
 	other := fsidOf(ctx, r, command)
+	if other == fsid {
+		return updateMonKey(dir, cephconf.Keys(string(given))["mon."])
+	}
 	if !monmap.Foreign(id, joined, other, fsid) {
 		return nil
 	}
 	return monmap.StoreForeign{ID: id, Joined: slices.Contains(joined, id), FSID: other, Node: os.Getenv("NODE_NAME")}
+}
+
+// updateMonKey replaces the keyring in a mon's directory after a rotation. Mons accept this key from
+// their peers in addition to the one in their database.
+func updateMonKey(dir, key string) error {
+	path := filepath.Join(dir, "keyring")
+	var old unix.Stat_t
+	if err := unix.Stat(path, &old); err != nil {
+		return fmt.Errorf("updating the mon's key: %w", err)
+	}
+	f, err := os.CreateTemp(dir, "keyring-")
+	if err != nil {
+		return fmt.Errorf("updating the mon's key: %w", err)
+	}
+	defer func() { _ = os.Remove(f.Name()) }()
+	_, err = f.WriteString(cephconf.Keyring("mon.", key) + "\tcaps mon = \"allow *\"\n")
+	if err = errors.Join(err, f.Chown(int(old.Uid), int(old.Gid)), f.Sync(), f.Close()); err != nil {
+		return fmt.Errorf("updating the mon's key: %w", err)
+	}
+	return os.Rename(f.Name(), path)
 }
 
 // fsidOf returns the fsid in the mon's store, or "" if it is unreadable. command is the mkfs

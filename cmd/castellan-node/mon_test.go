@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/castellan-storage/castellan/internal/node/monmap"
 )
 
 // The mon that wins elections starts after its peers, or after a timeout.
@@ -166,6 +168,11 @@ func TestAMonDoesNotTakeTheStoreOfAnotherCluster(t *testing.T) {
 			write(filepath.Join(journal, "joined"), c.joinedFile)
 			t.Setenv("NODE_NAME", "n7")
 			err := checkStoreOwner(t.Context(), c.fsid, "b", "ours", dir, filepath.Join(journal, "joined"), []string{"ceph-mon", "--keyring=" + given, "--id=b", "--mkfs"})
+			now, _ := os.ReadFile(filepath.Join(dir, "keyring"))
+			want, _ := os.ReadFile(given)
+			if own := c.fsid == "ours"; own && monmap.OtherKey(string(now), string(want)) || !own && c.stored != none && string(now) != c.stored {
+				t.Errorf("the mon's keyring is %q", now)
+			}
 			code := 0
 			if err != nil {
 				code = exitCode(fmt.Errorf("wrapped: %w", err))

@@ -141,8 +141,12 @@ func activateCmd() *cobra.Command {
 			}
 			runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}
 			node := activate.Host{Node: inspect.Node{Root: "/", Run: runner, SkipLVM: req.Mode != "lvm"}, Host: crypt.Host{Root: "/", Run: runner}}
+			rotated, err := os.ReadFile(filepath.Join(cephconf.OSDKeyDir, "keyring"))
+			if err != nil && !errors.Is(err, os.ErrNotExist) {
+				return err
+			}
 			osd := activate.Request{
-				ID: req.ID, UUID: req.UUID, FSID: req.FSID, Mode: req.Mode,
+				ID: req.ID, UUID: req.UUID, FSID: req.FSID, Mode: req.Mode, Keys: cephconf.Keys(string(rotated)),
 				Dir: filepath.Join("/var/lib/ceph/osd", "ceph-"+strconv.Itoa(req.ID)), UID: uid, GID: gid,
 			}
 			if req.PVCs == nil {

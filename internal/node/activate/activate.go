@@ -32,6 +32,8 @@ type Request struct {
 	Dir string
 	// UID and GID identify the image's ceph user, who must own the OSD's files and devices.
 	UID, GID int
+	// Keys holds rotated keys by entity. They take precedence over those on the disk.
+	Keys map[string]string
 }
 
 // Node lists the disks and the open dm-crypt mappings of volumes, and opens one for

@@ -425,3 +425,19 @@ func TestFailures(t *testing.T) {
 		})
 	}
 }
+
+func TestRotatedKeys(t *testing.T) {
+	n := newNode(t)
+	n.encrypted, n.tags, n.fail = true, strings.Replace(n.tags, lockbox, "revoked", 1), "lvm "
+	req := n.request()
+	req.Keys = map[string]string{"osd.2": "rotated", "client.osd-lockbox." + uuid: lockbox}
+	if err := Run(t.Context(), n, n, req); err != nil {
+		t.Fatal(err)
+	}
+	if b, err := os.ReadFile(filepath.Join(n.dir, "keyring")); string(b) != "[osd.2]\nkey = rotated\n" {
+		t.Errorf("keyring %q, %v", b, err)
+	}
+	if !strings.Contains(n.fed[0], "--addtag ceph.cephx_lockbox_secret="+lockbox) || strings.Contains(fmt.Sprint(n.ran), lockbox) {
+		t.Errorf("the tag must be updated through stdin: %q, %q", n.ran, n.fed)
+	}
+}

@@ -59,10 +59,16 @@ func lvm(ctx context.Context, node Node, runner Runner, req Request, observed in
 	if err := activateLVs(ctx, runner, pieces); err != nil {
 		return err
 	}
+	if key := req.Keys[cephconf.Lockbox(req.UUID)]; key != "" && key != lockbox {
+		// The OSD can start without the tag, for example in a VG that is read-only because it has
+		// lost a disk. LVM logs why, and the next start tries again.
+		_, _ = runner.Feed(ctx, volume.LockboxScript(data.VG+"/"+data.LV, lockbox, key), "lvm", "/dev/stdin")
+		lockbox = key
+	}
 	if tags["ceph.with_tpm"] == "1" {
 		// Only ceph-volume can fetch the key from the TPM.
 		_, err := runner.Run(ctx, "ceph-volume", "lvm", "activate", "--no-systemd", "--no-tmpfs", "--bluestore", strconv.Itoa(req.ID), req.UUID)
-		return err
+		return errors.Join(err, req.writeKey())
 	}
 	paths := map[device.Role]string{}
 	for _, p := range pieces {
@@ -274,7 +280,7 @@ func fetchKey(ctx context.Context, runner Runner, dir, uuid, lockbox string) (st
 	if lockbox == "" {
 		return "", errors.New("the OSD is encrypted, and its data volume does not carry the key to its lockbox")
 	}
-	user := "client.osd-lockbox." + uuid
+	user := cephconf.Lockbox(uuid)
 	ring, err := os.CreateTemp(dir, "lockbox-")
 	if err != nil {
 		return "", fmt.Errorf("writing the key of %s: %w", user, err)
@@ -310,6 +316,14 @@ func prime(node Node, req Request, paths map[device.Role]string) error {
 		if err := relink(path, filepath.Join(req.Dir, links()[role])); err != nil {
 			return err
 		}
+	}
+	return req.writeKey()
+}
+
+// writeKey replaces the key from the label with the rotated one, if there is one.
+func (req Request) writeKey() error {
+	if key := req.Keys["osd."+strconv.Itoa(req.ID)]; key != "" {
+		return label.WriteKeyring(req.Dir, req.ID, key)
 	}
 	return nil
 }

@@ -9,6 +9,9 @@ import (
 	"strings"
 )
 
+// OSDKeyDir is where an OSD's pod mounts the Secret with its rotated keys, if it has one.
+const OSDKeyDir = "/etc/castellan/keys"
+
 // Compose returns override with fsid and mon_host appended; ceph-volume reads the fsid only from
 // this file. They go last, in their own section, because the last value wins: an override cannot
 // redirect a tool to another cluster.
@@ -26,3 +29,19 @@ func Compose(override, fsid, monHost string) string {
 func Keyring(entity, key string) string {
 	return fmt.Sprintf("[%s]\n\tkey = %s\n", entity, key)
 }
+
+// Keys parses a keyring file into keys by entity. The result is a secret.
+func Keys(keyring string) map[string]string {
+	keys, entity := map[string]string{}, ""
+	for line := range strings.Lines(keyring) {
+		if line = strings.TrimSpace(line); strings.HasPrefix(line, "[") {
+			entity = strings.Trim(line, "[]")
+		} else if name, value, ok := strings.Cut(line, "="); ok && strings.TrimSpace(name) == "key" {
+			keys[entity] = strings.TrimSpace(value)
+		}
+	}
+	return keys
+}
+
+// Lockbox returns the entity that fetches the dm-crypt key of an OSD.
+func Lockbox(uuid string) string { return "client.osd-lockbox." + uuid }

@@ -33,7 +33,12 @@ func WriteDir(dev io.ReaderAt, dir string, own func(Label) error) error {
 			return err
 		}
 	}
-	return write(dir, "keyring", fmt.Sprintf("[osd.%d]\nkey = %s", l.ID, key))
+	return WriteKeyring(dir, l.ID, key)
+}
+
+// WriteKeyring writes the keyring in an OSD's directory.
+func WriteKeyring(dir string, id int, key string) error {
+	return write(dir, "keyring", fmt.Sprintf("[osd.%d]\nkey = %s", id, key))
 }
 
 // write replaces a file atomically, without following a symlink at its path.

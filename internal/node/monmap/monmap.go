@@ -16,6 +16,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph/monhost"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/node/cephconf"
 )
 
 // Exit codes for refusing to create or use a mon store. The operator reads them from the pod
@@ -79,7 +80,7 @@ func (StoreForeign) ExitCode() int { return ExitStoreForeign }
 // OtherKey reports whether the stored and given keyrings have different mon keys. The stored one
 // may be an older key of this cluster.
 func OtherKey(stored, given string) bool {
-	a, b := monKey(stored), monKey(given)
+	a, b := cephconf.Keys(stored)["mon."], cephconf.Keys(given)["mon."]
 	return a != "" && b != "" && a != b
 }
 
@@ -91,22 +92,6 @@ func Foreign(id string, joined []string, fsid, ours string) bool {
 		return joined != nil && !slices.Contains(joined, id)
 	}
 	return fsid != ours
-}
-
-// monKey returns the key of mons in a keyring, "" for none.
-func monKey(keyring string) string {
-	section := ""
-	for line := range strings.Lines(keyring) {
-		line = strings.TrimSpace(line)
-		if strings.HasPrefix(line, "[") {
-			section = line
-			continue
-		}
-		if name, value, ok := strings.Cut(line, "="); ok && section == "[mon.]" && strings.TrimSpace(name) == "key" {
-			return strings.TrimSpace(value)
-		}
-	}
-	return ""
 }
 
 // FSID reads the fsid from what monmaptool prints of a map, "" for none.

@@ -268,3 +268,9 @@ func mangle(s string) string { return strings.ReplaceAll(s, "-", "--") }
 
 // MangledIs reports whether a device-mapper name refers to the volume lv, in any group.
 func MangledIs(dm, lv string) bool { return strings.HasSuffix(dm, "-"+mangle(lv)) }
+
+// LockboxScript returns an lvm script that replaces the lockbox key of a volume ("vg/lv"). Unlike
+// arguments, a script does not show the keys in the process list.
+func LockboxScript(lv, old, key string) []byte {
+	return fmt.Appendf(nil, "#!lvm\nlvchange --addtag %[1]s=%[2]s --deltag %[1]s=%[3]s %[4]s\n", secretTag, key, old, lv)
+}

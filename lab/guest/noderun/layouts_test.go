@@ -45,3 +45,16 @@ func TestLayouts(t *testing.T) {
 	n.read()
 	n.phase("activated, up, clean, data read")
 }
+
+// TestRotatedKeys starts an encrypted OSD with new keys from a Secret, and then from its disk alone.
+func TestRotatedKeys(t *testing.T) {
+	n := start(t, "rotated", 1)
+	o := n.provisionNamed([]map[string]any{{"ref": "/dev/ubdb", "config": map[string]any{"Encrypted": true}}})[0]
+	n.reboot(o)
+	guesttest.Must(t, n.g, "sh", "-ec", `mkdir -p /etc/castellan/keys
+for user in osd.0 client.osd-lockbox.$0; do ceph auth rotate $user; done >/etc/castellan/keys/keyring`, o.UUID)
+	n.up(o)
+	guesttest.Must(t, n.g, "sh", "-ec", "ceph auth get-key osd.0 | ceph tell osd.0 rotate-stored-key -i -; rm -r /etc/castellan/keys")
+	n.restart(o)
+	n.up(o)
+}
