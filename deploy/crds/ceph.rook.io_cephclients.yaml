@@ -126,8 +126,8 @@ spec:
                         type: string
                       keyType:
                         description: |-
-                          KeyType is the cipher for new keys. It takes effect at the next rotation and does not
-                          trigger one. Default: the newest cipher that the running Ceph release generates by default.
+                          KeyType is the cipher for new keys. Changing it rotates the CSI keys and, with the policy
+                          KeyGeneration, those of peers and clients. Daemons get it at their next rotation.
                         enum:
                         - aes
                         - aes256k

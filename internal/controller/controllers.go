@@ -12,6 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/block"
 	"github.com/castellan-storage/castellan/internal/controller/cephclient"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/config"
+	"github.com/castellan-storage/castellan/internal/controller/cephcluster/keys"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/lifecycle"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/networks"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/status"
@@ -52,7 +53,7 @@ type Deps struct {
 	Access access.Reader
 	// Random generates keys and passwords. Nil means crypto/rand.
 	Random io.Reader
-	// Peers connects to the peers of mirrored pools.
+	// Peers connects to the peers of mirrored pools, and verifies new keys.
 	Peers rbdmirror.Dial
 	// KMS connects to the services that hold the keys of encrypted OSDs.
 	KMS kms.Dial
@@ -84,6 +85,7 @@ func Ceph(d Deps) []kit.Definition {
 		kit.Define(&policy.Controller{Reader: r, Write: write}, policy.Options()),
 		kit.Define(&stretch.Controller{Reader: r}, stretch.Options()),
 		kit.Define(&config.Controller{Reader: r}, config.Options()),
+		kit.Define(&keys.Controller{Reader: r, Write: write, Login: d.Peers}, keys.Options()),
 		kit.Define(&nodedaemon.Controller{Reader: r}, nodedaemon.Options()),
 		kit.Define(&disruption.Controller{Reader: r}, disruption.Options()),
 		kit.Define(&osdsettings.Controller{Reader: r}, osdsettings.Options()),

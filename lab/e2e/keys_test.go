@@ -5,6 +5,8 @@ package e2e
 import (
 	"bytes"
 	"context"
+	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/lab/ceph"
 	"github.com/castellan-storage/castellan/lab/guest"
 	"github.com/castellan-storage/castellan/lab/guest/guesttest"
+	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
 // TestKernelMount maps an RBD image in the guest kernel with the CSI users that the operator
@@ -87,4 +90,52 @@ func TestKernelMount(t *testing.T) {
 	run("umount", "/mnt")
 	rbd("node", "unmap", device)
 	t.Logf("mounted %s on Linux %s", device, run("uname", "-r"))
+}
+
+// TestKeyRotation rotates every key under I/O and kills the operator in each stage. The daemons go
+// to aes, and then to aes256k as they do after a Ceph upgrade.
+func TestKeyRotation(t *testing.T) {
+	s := &soak{cluster: start(t, "e2ekeys", 3)}
+	writers, verify := s.startWriters(t)
+	defer verify()
+	keys := func() map[string]string {
+		var list []struct{ Entity, Key string }
+		testlab.Until(t, stepTimeout, "the toolbox has the admin key", func(ctx context.Context) error { return s.cephJSON(ctx, &list, "auth", "export") })
+		all := map[string]string{}
+		for _, e := range list {
+			all[e.Entity] = e.Key
+		}
+		return all
+	}
+	for i, keyType := range []string{"aes", "aes256k"} {
+		before, generation, begun := keys(), strconv.Itoa(i+2), time.Now()
+		policy := `"keyRotationPolicy":"KeyGeneration","keyGeneration":` + generation
+		s.patch(t, fmt.Sprintf(`{"spec":{"security":{"cephx":{"daemon":{%s,"keyType":%q},"csi":{%[1]s}}}}}`, policy, keyType))
+		for _, group := range []string{"admin", "mon", "mgr", "osd"} {
+			s.restartOperator(t, true)
+			s.waitForField(t, ceph.Namespace, "cephcluster/rook-ceph", ".status.cephx."+group+".keyGeneration", generation)
+		}
+		for _, object := range []string{"cephfilesystem/myfs", "cephobjectstore/my-store"} {
+			s.waitForField(t, ceph.Namespace, object, ".status.cephx.daemon.keyGeneration", generation)
+		}
+		s.kubectl(t, "wait", "cephcluster/rook-ceph", "--for=condition=CephxKeysRotated", "--timeout=3m")
+		measured(t, "rotation/"+keyType, time.Since(begun))
+		after := keys()
+		for name, key := range after {
+			if !strings.HasPrefix(name, "client.csi-") && (key == before[name] || len(key) != 40+20*i) {
+				t.Errorf("%s has no new %s key", name, keyType)
+			}
+		}
+		if after["client.csi-rbd-node.1"] == "" || after["client.csi-cephfs-node.1"] == "" {
+			t.Error("the key of a mounted volume was deleted")
+		}
+		if progressOf(t, writers); keyType == "aes" {
+			s.toolboxScript(t, "ceph mon set auth_service_cipher aes")
+		}
+	}
+	testlab.Until(t, stepTimeout, "tickets use aes256k and only the mounted CSI keys are left", func(context.Context) error {
+		monmap := s.toolboxScript(t, "ceph mon dump -f json")
+		return unless(strings.Contains(monmap, `"auth_service_cipher":{"name":"aes256k"`) && keys()["client.csi-rbd-node.2"] == "", "%s", monmap)
+	})
+	s.searchSecrets(t)
 }

@@ -51,21 +51,7 @@ func TestSoak(t *testing.T) {
 	duration, err := time.ParseDuration(os.Getenv(envSoak))
 	noError(t, err)
 	s := &soak{cluster: start(t, "soak", 3, "node2"), random: seeded(t), edits: 1}
-	s.up(t)
-	s.kubectl(t, "patch", "deployment", "rook-ceph-tools", "-p", `{"spec":{"template":{"spec":{"nodeName":"`+clientNode+`"}}}}`)
-	for _, example := range []string{"object-store-minimal.yaml", "storageclass-bucket.yaml", "object-bucket-claim.yaml"} {
-		s.lab.Apply(t, readExample(t, example))
-	}
-	s.blockStorage(t)
-	s.fileStorage(t)
-	s.waitForField(t, "default", "obc/app-bucket", ".status.phase", "Bound")
-	s.kubectl(t, "rollout", "status", "deployment", "rook-ceph-tools")
-	s.converge(t)
-
-	block, file := s.createPVC(t, "pvc-rbd.yaml"), s.createPVC(t, "pvc-cephfs.yaml")
-	writers := []*writer{s.startWriter(t, block, clientNode), s.startWriter(t, file, clientNode)}
-	bucket := tenants{cluster: s.cluster, t: t}.env("default", "app-bucket")
-	s.toolboxScript(t, bucket+s3Writer)
+	writers, verify := s.startWriters(t)
 
 	var queue []disruption
 	var slowest time.Duration
@@ -88,14 +74,37 @@ func TestSoak(t *testing.T) {
 	measured(t, "soak/faults", faults)
 	measured(t, "soak/longest-time-to-converge", slowest)
 	memory(t, "soak/operator-peak", s.peak)
+	verify()
+}
 
+// startWriters creates the cluster and writes to block, file and object storage until verify is called.
+func (s *soak) startWriters(t *testing.T) (writers []*writer, verify func()) {
+	s.up(t)
+	s.kubectl(t, "patch", "deployment", "rook-ceph-tools", "-p", `{"spec":{"template":{"spec":{"nodeName":"`+clientNode+`"}}}}`)
+	for _, example := range []string{"object-store-minimal.yaml", "storageclass-bucket.yaml", "object-bucket-claim.yaml"} {
+		s.lab.Apply(t, readExample(t, example))
+	}
+	s.blockStorage(t)
+	s.fileStorage(t)
+	s.waitForField(t, "default", "obc/app-bucket", ".status.phase", "Bound")
+	s.kubectl(t, "rollout", "status", "deployment", "rook-ceph-tools")
+	s.converge(t)
+
+	block, file := s.createPVC(t, "pvc-rbd.yaml"), s.createPVC(t, "pvc-cephfs.yaml")
+	writers = []*writer{s.startWriter(t, block, clientNode), s.startWriter(t, file, clientNode)}
+	bucket := tenants{cluster: s.cluster, t: t}.env("default", "app-bucket")
+	s.toolboxScript(t, bucket+s3Writer)
+	return writers, func() { s.verifyWriters(t, writers, block, file, bucket) }
+}
+
+func (s *soak) verifyWriters(t *testing.T, writers []*writer, block, file ceph.PVC, bucket string) {
 	for i, pvc := range []ceph.PVC{block, file} {
 		r := writers[i].stop(t)
 		s.verify(t, pvc, "node2", r)
 		measured(t, "soak/"+pvc.Name, fmt.Sprintf("all %d acknowledged writes verified, longest pause %.1fs", r.Writes, r.LongestPause.Seconds()))
 	}
 	var writes, lost, pause int
-	_, err = fmt.Sscan(s.toolboxScript(t, bucket+s3Verifier), &writes, &lost, &pause)
+	_, err := fmt.Sscan(s.toolboxScript(t, bucket+s3Verifier), &writes, &lost, &pause)
 	noError(t, err)
 	measured(t, "soak/s3", fmt.Sprintf("%d of %d acknowledged writes lost, longest pause %ds", lost, writes, pause))
 	if lost > 0 || writes == 0 {

@@ -24,6 +24,7 @@ import (
 	cephconfig "github.com/castellan-storage/castellan/internal/ceph/config"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
@@ -116,6 +117,9 @@ func (b *fixture) normalize(o runtime.Object) (*unstructured.Unstructured, error
 	case *corev1.ConfigMap:
 		if o.Name == "kube-root-ca.crt" {
 			return nil, nil
+		}
+		if o.Name == cephx.RotationMap {
+			o.Data[cephx.RotationKey] = regexp.MustCompile(`[0-9a-f]{16}`).ReplaceAllString(o.Data[cephx.RotationKey], "HASH")
 		}
 	case *batchv1.Job:
 		// What the API server and a Job's controller add differs between the two servers.

@@ -131,7 +131,7 @@ func (i *invariants) identity(ctx context.Context) error {
 		return err
 	}
 	got := string(s.Data["fsid"])
-	if i.fsid == "" {
+	if rotated := string(s.Data["mon-secret"]) == i.b.ceph.Key("mon."); i.fsid == "" || rotated && strings.HasPrefix(i.fsid, got) {
 		i.fsid = got + string(s.Data["mon-secret"])
 	}
 	switch {

@@ -172,6 +172,7 @@ func (f *fixture) reconcile() {
 		Cache: inNamespace{w.Env.Client}, Live: f.operator, Settings: operator.DefaultSettings, Operator: pods.Operator{Namespace: ns, Image: "castellan:test", Version: "test"},
 		Dial: func(string, conn.Config) ceph.Commander { return f.ceph },
 	}}
+	deps.Peers = func(cfg conn.Config) (ceph.Commander, func()) { return f.ceph.As(cfg.User, cfg.Key), func() {} }
 	// The other CSI controllers need a manager's indexes; their own package tests their adoption.
 	drivers := slices.DeleteFunc(csi.Definitions(w.Env, store.Direct(f.operator, f.operator), csi.Options{OperatorNamespace: ns, OperatorImage: "castellan:test"}),
 		func(d kit.Definition) bool { return d.Options.Name != "csi-driver" })

@@ -133,11 +133,9 @@ func (p Parts) Controllers(env kit.Env) []kit.Definition { return controller.Cep
 func (p Parts) Deps(env kit.Env) controller.Deps {
 	r := p.Access
 	r.Cache, r.Operator, r.Settings = env.Client, p.Operator, p.Settings
-	return controller.Deps{Env: env, Access: r, Random: p.Random, Net: p.Net, Peers: noPeers}
+	dial := func(cfg conn.Config) (ceph.Commander, func()) { return r.Dial("", cfg), func() {} }
+	return controller.Deps{Env: env, Access: r, Random: p.Random, Net: p.Net, Peers: dial}
 }
-
-// noPeers is a peer dialer that panics: these tests have no mirrored pool.
-func noPeers(conn.Config) (ceph.Commander, func()) { panic("there are no peers in these tests") }
 
 // Register registers all controllers with a manager.
 func (p Parts) Register(t testing.TB, m ctrl.Manager, env kit.Env) {

@@ -97,6 +97,8 @@ type World struct {
 	writes *counting
 	// stores are the mons' stores that have been in use.
 	stores map[string]bool
+	// logins holds the keys that pods started with, by entity. It is nil without CheckKeys.
+	logins map[types.UID]map[string]string
 	// lostStores tracks lost mon stores.
 	lostStores lostStores
 	// monPods are the pods that the running mons are in.
@@ -370,7 +372,7 @@ func (w *World) step(ctx context.Context) error {
 		}
 	}
 	w.daemons(podList.Items)
-	return nil
+	return w.logIn(ctx, podList.Items)
 }
 
 // collect is the garbage collector: pods without their owner go, and a pod that

@@ -43,8 +43,8 @@ type CephxConfig struct {
 	// +kubebuilder:validation:Maximum=4294967295
 	// +kubebuilder:validation:XValidation:rule="self >= oldSelf",message="keyGeneration cannot decrease: use the current generation or a higher one"
 	KeyGeneration uint32 `json:"keyGeneration,omitempty"`
-	// KeyType is the cipher for new keys. It takes effect at the next rotation and does not
-	// trigger one. Default: the newest cipher that the running Ceph release generates by default.
+	// KeyType is the cipher for new keys. Changing it rotates the CSI keys and, with the policy
+	// KeyGeneration, those of peers and clients. Daemons get it at their next rotation.
 	//
 	// +kubebuilder:validation:Enum=aes;aes256k
 	KeyType CephxKeyType `json:"keyType,omitempty"`

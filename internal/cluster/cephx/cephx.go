@@ -1,13 +1,16 @@
-// Package cephx decides which cephx key types a cluster uses. It is pure.
+// Package cephx decides which cephx keys and key types a cluster uses. It is pure.
 //
 // Every client can use an aes key. An aes256k key needs Linux 7.0 for kernel mounts and ceph-csi
 // 3.17.1, yet it is the only type that a new Ceph cluster allows.
 package cephx
 
 import (
+	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -26,12 +29,41 @@ func TypeOf(key ceph.Secret) cephv1.CephxKeyType {
 	return ""
 }
 
+// Created returns the creation time that is encoded in a key, or the zero time.
+func Created(key ceph.Secret) time.Time {
+	b, err := base64.StdEncoding.DecodeString(key.Reveal())
+	if err != nil || len(b) < 6 {
+		return time.Time{}
+	}
+	return time.Unix(int64(binary.LittleEndian.Uint32(b[2:])), 0)
+}
+
 // FirstStatus returns current, or the status of generation 1 if key is the first to be reported.
 func FirstStatus(current cephv1.CephxStatus, key ceph.Secret, cephVersion string) cephv1.CephxStatus {
 	if current.KeyGeneration > 0 || key.IsZero() {
 		return current
 	}
 	return cephv1.CephxStatus{KeyGeneration: 1, KeyCephVersion: cephVersion, KeyType: TypeOf(key)}
+}
+
+// Enabled reports whether the policy allows rotation.
+func Enabled(spec cephv1.CephxConfig) bool {
+	return spec.KeyRotationPolicy == cephv1.KeyGenerationCephxKeyRotationPolicy
+}
+
+// ClientRotationWanted reports whether a client's key, which may be empty, is of an older generation
+// or another type than the spec asks for.
+func ClientRotationWanted(cl *cephv1.CephCluster, spec cephv1.CephxConfig, current cephv1.CephxStatus, key ceph.Secret) bool {
+	t := TypeOf(key)
+	return spec.RotationWanted(current) || Enabled(spec) && Selectable(cl) && t != "" && spec.KeyType != "" && t != spec.KeyType
+}
+
+// DaemonKeyType returns the type of new daemon keys, or "" to keep Ceph's default.
+func DaemonKeyType(spec cephv1.ClusterCephxConfig) cephv1.CephxKeyType {
+	if spec.Daemon.KeyType == "" && Enabled(spec.Daemon) && Permitted(spec, cephv1.CephxKeyTypeAES256K) {
+		return cephv1.CephxKeyTypeAES256K
+	}
+	return spec.Daemon.KeyType
 }
 
 // Selectable reports whether the accepted version and every running daemon know key types. Until

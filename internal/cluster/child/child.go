@@ -89,7 +89,7 @@ func Define[T kit.Object, S any](r access.Reader, ctl Controller[T, S], opt kit.
 	opt.Concurrency = cmp.Or(opt.Concurrency, 4*opt.PerNamespace)
 	children := toChildren(ctl.New())
 	opt.Watches = append(slices.Clone(opt.Watches),
-		kit.Watch{Object: &cephv1.CephCluster{}, Map: children, When: predicate.Or(access.When(), becameReady())},
+		kit.Watch{Object: &cephv1.CephCluster{}, Map: children, When: predicate.Or(access.When(), becameReady(), peerKeyRotated())},
 		kit.Watch{Object: &corev1.Secret{}, Map: kube.OnlyNamed(identity.Secret, children), When: kube.Changed()},
 		kit.Watch{Object: &corev1.ConfigMap{}, Map: kube.OnlyNamed(endpoints.ConfigMap, children), When: kube.Changed()},
 	)
@@ -99,6 +99,14 @@ func Define[T kit.Object, S any](r access.Reader, ctl Controller[T, S], opt kit.
 		r = r.ChangingProviders()
 	}
 	return kit.Define(base[T, S]{r, ctl}, opt)
+}
+
+func peerKeyRotated() predicate.Predicate {
+	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+		a, okA := e.ObjectOld.(*cephv1.CephCluster)
+		b, okB := e.ObjectNew.(*cephv1.CephCluster)
+		return okA && okB && access.PeerKeyStatus(a) != access.PeerKeyStatus(b)
+	}}
 }
 
 func becameReady() predicate.Predicate {

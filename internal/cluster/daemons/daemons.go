@@ -81,14 +81,15 @@ type State struct {
 
 	set             Set
 	cluster         podspec.Cluster
-	entities        []auth.Entity
+	keys            cephx.Keys
 	secrets         sets.Set[string]
 	desired, excess []string
 }
 
-// Watches returns the watches of the Deployments, pods and Secrets with the label app, and of the
-// kinds of Set.Objects.
-func Watches(app string, toOwner kube.MapFunc, further ...kit.Object) (watches []kit.Watch) {
+// Watches returns the watches of the Deployments, pods and Secrets with the label app, of the
+// kinds of Set.Objects, and of key rotations. owners is an empty list of the owner's kind.
+func Watches(app string, owners client.ObjectList, toOwner kube.MapFunc, further ...kit.Object) []kit.Watch {
+	watches := []kit.Watch{access.WatchKeys(owners)}
 	for _, kind := range append([]kit.Object{&appsv1.Deployment{}, &corev1.Pod{}, &corev1.Secret{}}, further...) {
 		watches = append(watches, kit.Watch{Object: kind, Map: kube.OnlyApp(app, toOwner), When: kube.Changed()})
 	}
@@ -118,7 +119,7 @@ func Observe(ctx context.Context, r access.Reader, cluster access.Cluster, set S
 	if err != nil {
 		return s, err
 	}
-	if s.entities, err = auth.Recent(ctx, cluster.Recent()); err != nil {
+	if s.keys, err = r.DaemonKeys(ctx, cluster.Object, cluster.Recent()); err != nil {
 		return s, err
 	}
 	group := rollout.Group{
@@ -173,8 +174,8 @@ func (s *State) read(ctx context.Context, from client.Reader) error {
 
 func (s State) key(id string) ceph.Secret {
 	name := s.set.User(id).Entity
-	if i := slices.IndexFunc(s.entities, func(e auth.Entity) bool { return e.Name == name }); i >= 0 {
-		return s.entities[i].Key
+	if i := slices.IndexFunc(s.keys.Entities, func(e auth.Entity) bool { return e.Name == name }); i >= 0 {
+		return s.keys.Entities[i].Key
 	}
 	return ceph.Secret{}
 }
@@ -198,7 +199,7 @@ func (s State) Plan() kit.Plan {
 	step := s.Rollout.Plan()
 	p := kit.Plan{Apply: step.Apply, Wait: step.Wait}
 	for _, id := range s.desired {
-		_, ensure := keyring.Plan(s.cluster, s.entities, []keyring.User{s.set.User(id)})
+		_, ensure := keyring.Plan(s.cluster, s.keys.Entities, []keyring.User{s.set.User(id)})
 		if p.Do = append(p.Do, ensure...); s.key(id).IsZero() {
 			continue
 		}
@@ -263,8 +264,9 @@ func (s State) planRemoval(id string) kit.Plan {
 
 // KeyStatus returns the new value of status.cephx.daemon.
 func (s State) KeyStatus(current cephv1.CephxStatus) cephv1.CephxStatus {
-	if len(s.desired) == 0 {
-		return current
+	var users []string
+	for _, id := range s.desired {
+		users = append(users, s.set.User(id).Entity)
 	}
-	return cephx.FirstStatus(current, s.key(s.desired[0]), s.cluster.CephVersion)
+	return s.keys.Status(current, s.cluster.CephVersion, users...)
 }

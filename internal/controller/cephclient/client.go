@@ -8,7 +8,6 @@ package cephclient
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -26,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -59,6 +59,8 @@ type state struct {
 	Rival string
 	// Shared is true if another CephClient also holds this object's user.
 	Shared bool
+	// Mounted is why volumes may depend on the held key. It is read only if that is to be revoked.
+	Mounted string
 }
 
 func (s state) user(name string) (auth.Entity, bool) {
@@ -110,8 +112,11 @@ func (c controller) Observe(ctx context.Context, obj *cephv1.CephClient, cluster
 		}
 	}
 	name := obj.ClientName()
-	if e, _ := s.user(name); held(obj) == name && maps.Equal(e.Caps, obj.Spec.Caps) && obj.DeletionTimestamp == nil &&
-		!obj.Spec.Security.CephX.RotationWanted(obj.Status.Cephx) {
+	if e, _ := s.user(name); held(obj) != name || obj.DeletionTimestamp != nil || rotationWanted(obj, cluster, e) {
+		if s.Mounted, err = c.mounted(ctx, obj, cluster); err != nil {
+			return s, err
+		}
+	} else if maps.Equal(e.Caps, obj.Spec.Caps) {
 		return s, nil // Ceph will not be changed, so the other clients do not matter
 	}
 	list, err := kube.List(ctx, c.reader.Cache, &cephv1.CephClientList{}, client.InNamespace(obj.Namespace), client.UnsafeDisableDeepCopy)
@@ -126,6 +131,30 @@ func (c controller) Observe(ctx context.Context, obj *cephv1.CephClient, cluster
 		s.Shared = s.Shared || held(other) == held(obj) && other.ClientName() == held(obj) && other.DeletionTimestamp == nil
 	}
 	return s, err
+}
+
+func rotationWanted(obj *cephv1.CephClient, cluster access.Cluster, user auth.Entity) bool {
+	return cephx.ClientRotationWanted(cluster.Object, obj.Spec.Security.CephX, obj.Status.Cephx, user.Key)
+}
+
+// mounted ignores the sessions of a user that no volume names: an application's key may have leaked.
+func (c controller) mounted(ctx context.Context, obj *cephv1.CephClient, cluster access.Cluster) (string, error) {
+	if held(obj) == "" {
+		return "", nil
+	}
+	key := volumes.Key{Entity: "client." + held(obj), Secret: corev1.SecretReference{Namespace: obj.Namespace, Name: cmp.Or(obj.Status.Info[infoSecret], obj.SecretName())}}
+	if pvs, err := volumes.MountedWith(ctx, c.reader.Live, key.Secret); len(pvs) == 0 {
+		return "", err
+	}
+	return volumes.KeysInUse(ctx, c.reader.Live, cluster.Ceph, key)[key.Entity], nil
+}
+
+// revoke plans a change that invalidates the held key.
+func (s state) revoke(change ceph.Change) kit.Plan {
+	if s.Mounted != "" {
+		return kit.Plan{Wait: child.Blocked("KeyInUse", change.What+" would hang mounted volumes: "+s.Mounted, "stop the pods that use them")}
+	}
+	return kit.Plan{Do: []kit.Action{child.IfStillPlanned(change)}}
 }
 
 func validate(obj *cephv1.CephClient, cluster access.Cluster, nameField string) error {
@@ -163,7 +192,7 @@ func (c controller) Plan(obj *cephv1.CephClient, cluster access.Cluster, s state
 	next.Status.Info = labels.Merge(obj.Status.Info, labels.Set{infoUser: name})
 	user, exists := s.user(name)
 	if held(obj) != name {
-		if p := c.Teardown(obj, cluster, s); len(p.Do) > 0 {
+		if p := c.Teardown(obj, cluster, s); len(p.Do) > 0 || p.Wait != nil {
 			return p
 		}
 		delete(next.Status.Info, infoRotating)
@@ -218,21 +247,21 @@ func keyType(obj *cephv1.CephClient, cluster access.Cluster, s state) string {
 // planKey plans the next step of a key rotation and updates the status of next.
 func planKey(next *cephv1.CephClient, cluster access.Cluster, s state, user auth.Entity) (p kit.Plan) {
 	status, hash := &next.Status, naming.Hash(user.Key.Reveal())[:12]
-	rotate := ceph.Change{What: fmt.Sprintf("rotating the key of %s (spec.security.cephx)", user.Name), Command: ceph.Cmd("auth rotate", "entity", user.Name)}
+	rotate := auth.Rotate(user.Name, keyType(next, cluster, s))
+	rotate.What += " (spec.security.cephx)"
 	switch from := status.Info[infoRotating]; {
-	case !next.Spec.Security.CephX.RotationWanted(status.Cephx):
+	case from != "" && from != hash:
+		delete(status.Info, infoRotating)
+		previous := status.Cephx.KeyGeneration
+		status.Cephx = newKey(next, cluster)
+		status.Cephx.KeyGeneration = max(status.Cephx.KeyGeneration, previous+1)
+	case !rotationWanted(next, cluster, user):
 		delete(status.Info, infoRotating)
 	case from == "":
 		status.Info[infoRotating] = hash
 		p = child.Record(next, rotate.What)
-	case from == hash:
-		if t := keyType(next, cluster, s); t != "" {
-			rotate.Command.Args["key_type"] = t
-		}
-		p.Do = append(p.Do, child.IfStillPlanned(rotate))
 	default:
-		delete(status.Info, infoRotating)
-		status.Cephx = newKey(next, cluster)
+		p = s.revoke(rotate)
 	}
 	status.Cephx.KeyType = cephx.TypeOf(user.Key)
 	return p
@@ -268,7 +297,7 @@ func planSecret(next *cephv1.CephClient, s state, user auth.Entity) (p kit.Plan)
 func (controller) Teardown(obj *cephv1.CephClient, cluster access.Cluster, s state) kit.Plan {
 	name := held(obj)
 	if user, exists := s.user(name); exists && name != "" && !s.Shared && !reserved(name, cluster) {
-		return kit.Plan{Do: []kit.Action{child.IfStillPlanned(auth.Remove(user.Name))}}
+		return s.revoke(auth.Remove(user.Name))
 	}
 	return kit.Plan{}
 }

@@ -14,6 +14,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -128,4 +129,32 @@ func TestAdoptionKeepsTheKey(t *testing.T) {
 	if n := f.Ceph.Counters().Mutations; n > 0 {
 		t.Errorf("%d changes in Ceph", n)
 	}
+}
+
+func TestMountedKeyIsNotRevoked(t *testing.T) {
+	f, c := childtest.New(t, Define), newClient("app", "")
+	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
+	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{NodeStageSecretRef: &corev1.SecretReference{Namespace: c.Namespace, Name: c.SecretName()}}
+	connect := func(mon string) kittest.Act {
+		return kittest.Act{Name: "connect", Do: func(context.Context, *kittest.World) error {
+			f.Ceph.Connect("client.app", mon)
+			f.Ceph.Tick(10)
+			return nil
+		}}
+	}
+	if err := cephmon.New(f.Ceph).SetCiphers(t.Context(), cephmon.AllowedCiphers, "aes", "aes256k"); err != nil {
+		t.Fatal(err)
+	}
+	f.Play(t, childtest.Create(c), childtest.Create(pv), connect("mon.b"),
+		childtest.Edit(c, func(c *cephv1.CephClient) {
+			c.Spec.Security.CephX = cephv1.CephxConfig{KeyRotationPolicy: "KeyGeneration", KeyType: "aes"}
+		}),
+		childtest.Expect(c, "Ready", "KeyInUse", "192.0.2.9"), sent("auth rotate", 0), connect(""), sent("auth rotate", 1),
+		childtest.Verify(c, func(c *cephv1.CephClient) error {
+			if s := c.Status.Cephx; s.KeyGeneration != 2 || s.KeyType != "aes" {
+				return fmt.Errorf("%+v", s)
+			}
+			return nil
+		}),
+		connect("mon.a"), childtest.Delete(c), sent("auth rm", 0), connect(""), childtest.Gone(c))
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
@@ -54,7 +53,7 @@ const defaultGroup = "csi"
 
 // Define returns the CephFilesystem controller.
 func Define(r access.Reader) kit.Definition {
-	watches := []kit.Watch{{Object: &cephv1.CephFilesystemSubVolumeGroup{}, Map: toFilesystem, When: kube.Gone()}}
+	watches := []kit.Watch{{Object: &cephv1.CephFilesystemSubVolumeGroup{}, Map: toFilesystem, When: kube.Gone()}, access.WatchKeys(&cephv1.CephFilesystemList{})}
 	for _, kind := range []kit.Object{&appsv1.Deployment{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}} {
 		watches = append(watches, kit.Watch{Object: kind, Map: kube.ToLabel(spec.FilesystemLabel), When: kube.Changed()})
 	}
@@ -187,7 +186,11 @@ func (*controller) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s stat
 func (s *state) planStatus(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
 	p := kit.Plan{Next: pollReady}
 	updated := f.DeepCopy()
-	updated.Status.Cephx.Daemon = cephx.FirstStatus(f.Status.Cephx.Daemon, s.users[s.ids[0]].Key, cluster.Pods.CephVersion)
+	var users []string
+	for _, id := range s.ids {
+		users = append(users, spec.User(id).Entity)
+	}
+	updated.Status.Cephx.Daemon = s.keys.Status(f.Status.Cephx.Daemon, cluster.Pods.CephVersion, users...)
 	p.Status = updated
 	return p
 }

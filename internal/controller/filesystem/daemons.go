@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
@@ -35,6 +36,7 @@ type mdsState struct {
 	pods        map[string][]corev1.Pod
 	secrets     []corev1.Secret
 	hasBudget   bool
+	keys        cephx.Keys
 	users       map[string]auth.Entity
 	mds         map[string]fs.MDS
 
@@ -71,8 +73,8 @@ func (c *controller) observeDaemons(ctx context.Context, f *cephv1.CephFilesyste
 		id := pod.Labels[spec.IDLabel]
 		s.pods[id] = append(s.pods[id], pod)
 	}
-	entities, err := auth.Recent(ctx, cluster.Recent())
-	for _, e := range entities {
+	s.keys, err = c.reader.DaemonKeys(ctx, cluster.Object, cluster.Recent())
+	for _, e := range s.keys.Entities {
 		if id, ok := strings.CutPrefix(e.Name, "mds."); ok {
 			s.users[id] = e
 		}

@@ -27,7 +27,7 @@ const (
 
 // DefineMirrorDaemon returns the CephFilesystemMirror controller.
 func DefineMirrorDaemon(r access.Reader) kit.Definition {
-	return child.Define(r, &mirrorDaemon{r}, kit.Options{Watches: daemons.Watches(mirrorApp, kube.ToAll(&cephv1.CephFilesystemMirrorList{}))})
+	return child.Define(r, &mirrorDaemon{r}, kit.Options{Watches: daemons.Watches(mirrorApp, &cephv1.CephFilesystemMirrorList{}, kube.ToAll(&cephv1.CephFilesystemMirrorList{}))})
 }
 
 type mirrorDaemon struct{ reader access.Reader }

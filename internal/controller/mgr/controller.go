@@ -55,7 +55,7 @@ func Options() kit.Options {
 		Owns:      []kit.Object{&appsv1.Deployment{}, &corev1.Service{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}},
 		OwnsNamed: access.Named(spec.App, spec.App+"-", PasswordSecret),
 		// Only pod labels matter here; readiness comes from the Deployment and Ceph.
-		Watches: []kit.Watch{{Object: &corev1.Pod{}, When: kube.SpecChanged(), Map: kube.OnlyApp(spec.App, kube.ToAll(&cephv1.CephClusterList{}))}},
+		Watches: []kit.Watch{{Object: &corev1.Pod{}, When: kube.SpecChanged(), Map: kube.OnlyApp(spec.App, kube.ToAll(&cephv1.CephClusterList{}))}, access.WatchKeys(&cephv1.CephClusterList{})},
 	}
 }
 
@@ -153,8 +153,8 @@ func deployments(ctx context.Context, from client.Reader, observed *Observed, ma
 func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	var err error
-	if observed.Users, err = auth.Recent(ctx, ceph.Recently(commander)); err != nil {
+	keys, err := c.DaemonKeys(ctx, cl, ceph.Recently(commander))
+	if observed.Users = keys.Entities; err != nil {
 		observed.Unreachable = err.Error()
 		return nil
 	}

@@ -58,6 +58,7 @@ func Options() kit.Options {
 		Watches: []kit.Watch{
 			{Object: &corev1.Pod{}, Map: kube.OnlyApp(spec.App, byLabel), When: podChanged()},
 			{Object: &corev1.Node{}, Map: byLabel, When: nodeChanged()},
+			access.WatchKeys(&cephv1.CephClusterList{}),
 		},
 	}
 }
@@ -96,6 +97,8 @@ type Observed struct {
 	External []endpoints.Mon
 	// ZoneError is the result of assignZones.
 	ZoneError error
+	// KeyVersion is as in spec.Mon.
+	KeyVersion string
 }
 
 // New implements kit.Controller.
@@ -113,6 +116,11 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if observed.HasKeyring, err = c.hasKeyring(ctx, cl.Namespace); err != nil {
 		return Observed{}, err
 	}
+	rotation, _, err := access.Rotation(ctx, c.Cache, cl.Namespace)
+	if err != nil {
+		return Observed{}, err
+	}
+	observed.KeyVersion = rotation.MonKeyring
 	observed.State = plan.State{
 		Now: observed.Now, List: observed.Stored.List, Mons: map[string]plan.Mon{}, External: cl.Spec.Mon.ExternalMonIDs,
 		Spec: planSpec(cl, cluster.Settings, observed.Cluster.HostNetwork),

@@ -71,6 +71,7 @@ func (s *Observed) build(cl *cephv1.CephCluster, id string) spec.Mon {
 		b.Bucket = zones.Bucket(b.Zone)
 	}
 	b.Exported = exporting(cl)
+	b.KeyVersion = s.KeyVersion
 	b.Preserve(s.Live[id])
 	if !b.Addr.IsValid() {
 		b.Addr = netipPort(s.State.Spec.Port)

@@ -53,7 +53,7 @@ const (
 
 // Define returns the CephNVMeOFGateway controller.
 func Define(r access.Reader) kit.Definition {
-	return child.Define(r, controller{r}, kit.Options{Watches: daemons.Watches(app, kube.ToLabel(ownerLabel), &corev1.Service{}, &corev1.ConfigMap{})})
+	return child.Define(r, controller{r}, kit.Options{Watches: daemons.Watches(app, &cephv1.CephNVMeOFGatewayList{}, kube.ToLabel(ownerLabel), &corev1.Service{}, &corev1.ConfigMap{})})
 }
 
 type controller struct{ reader access.Reader }

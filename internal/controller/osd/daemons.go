@@ -48,6 +48,7 @@ func DaemonOptions() kit.Options {
 			{Object: &corev1.ConfigMap{}, Map: kube.OnlyApp("rook-ceph-osd", toAll), When: kube.Changed()},
 			{Object: &corev1.Node{}, Map: toAll, When: NodeChanged()},
 			deviceset.Watch(toAll),
+			access.WatchKeys(&cephv1.CephClusterList{}),
 		},
 	}
 }
@@ -67,6 +68,9 @@ type DaemonObserved struct {
 	Lingering map[int]string
 	// Classes holds the device classes queried from Ceph, by OSD ID.
 	Classes map[int]string
+	// Keys holds the rotated keys by OSD ID, and Keyrings the changes to their Secrets.
+	Keys     map[int]spec.Keys
+	Keyrings kit.Plan
 	// Stranded are OSDs that need a new pod to start again.
 	Stranded []Stranded
 	// Nodes is keyed by name. HostLabel is the label that spec.storage.nodes refers to; "" means
@@ -144,6 +148,9 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 		return DaemonObserved{}, fmt.Errorf("querying OSD device classes: %w", err)
 	}
 	if observed.Unlockable, err = osdkey.Available(ctx, c.Cache, cl.Namespace); err != nil {
+		return DaemonObserved{}, err
+	}
+	if err := c.observeKeys(ctx, cl, cluster, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
 	observed.build(cl)
@@ -311,7 +318,7 @@ func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
 		if d.Action == plan.Rebuild {
 			live = nil
 		}
-		want.cluster = &cluster
+		want.cluster, want.keys = &cluster, s.Keys[d.ID]
 		s.Desired[d.ID] = &rollout.Recipe{Inputs: want, Build: func() *appsv1.Deployment { return want.deployment(live) }}
 	}
 }
@@ -321,6 +328,7 @@ type daemonInputs struct {
 	cluster *podspec.Cluster
 	osd     spec.OSD
 	user    podspec.User
+	keys    spec.Keys
 	// unscanned is as in plan.Record.
 	unscanned bool
 }
@@ -329,6 +337,7 @@ type daemonInputs struct {
 func (in *daemonInputs) deployment(live *appsv1.Deployment) *appsv1.Deployment {
 	want := spec.Deployment(*in.cluster, in.osd, in.user)
 	spec.AddRookRecord(want, in.osd, live)
+	spec.AddKeyring(want, in.keys)
 	pods.Stamp(want, in.cluster.NodeImage)
 	if in.unscanned {
 		delete(want.Annotations, spec.RecordAnnotation) // a replacement must not rely on it
@@ -452,7 +461,7 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 		p.Await(&kit.Wait{Reason: "OSDProblem", Message: kit.FewOf(asked, "; "), Blocked: true, For: time.Minute})
 	}
 	roll(observed, &p)
-	return p
+	return kit.Join(observed.Keyrings, p)
 }
 
 // starting returns a wait for OSDs that have never been up. OSDs that went down later are reported

@@ -27,7 +27,7 @@ const ConditionIgnored = "SettingsIgnored"
 
 // DefineDaemons returns the CephRBDMirror controller.
 func DefineDaemons(r access.Reader) kit.Definition {
-	return child.Define(r, daemonController{r}, kit.Options{Watches: daemons.Watches(app, kube.ToAll(&cephv1.CephRBDMirrorList{}))})
+	return child.Define(r, daemonController{r}, kit.Options{Watches: daemons.Watches(app, &cephv1.CephRBDMirrorList{}, kube.ToAll(&cephv1.CephRBDMirrorList{}))})
 }
 
 type daemonController struct{ reader access.Reader }

@@ -71,6 +71,10 @@ func (s state) report(obj kit.Object, cluster access.Cluster) kit.Plan {
 	f, check := fieldsOf(next), s.Pool.Spec.StatusCheck.Mirror
 	if pool, ok := next.(*cephv1.CephBlockPool); ok && !s.peerKey().IsZero() && f.managed() {
 		pool.Status.Info = labels.Merge(pool.Status.Info, labels.Set{blocknames.InfoToken: s.tokenSecret()})
+		if shared := access.PeerKeyStatus(cluster.Object); shared.KeyGeneration > pool.Status.Cephx.PeerToken.KeyGeneration {
+			shared.KeyType = cephx.TypeOf(s.peerKey())
+			pool.Status.Cephx.PeerToken = shared
+		}
 		pool.Status.Cephx.PeerToken = cephx.FirstStatus(pool.Status.Cephx.PeerToken, s.peerKey(), cluster.Pods.CephVersion)
 	}
 	update(f.info, s.info(f.lastInfo().Remote), s.Now, func(v *cephv1.MirroringInfoSpec, t string) { v.LastChecked, v.LastChanged = t, t })

@@ -18,6 +18,8 @@ func External(spec *cephv1.ClusterSpec) (paths []string) {
 		"monitoring.externalMgrEndpoints": !spec.Monitoring.Enabled && len(spec.Monitoring.ExternalMgrEndpoints) > 0,
 		"removeOSDsIfOutAndSafeToRemove":  spec.RemoveOSDsIfOutAndSafeToRemove,
 		"security.cephx.csi":              spec.Security.CephX.CSI,
+		"security.cephx.daemon":           spec.Security.CephX.Daemon.KeyGeneration,
+		"security.cephx.rbdMirrorPeer":    spec.Security.CephX.RBDMirrorPeer.KeyGeneration,
 		"security.keyRotation":            spec.Security.KeyRotation.Enabled,
 		"security.kms":                    spec.Security.KeyManagementService.IsEnabled(),
 	} {

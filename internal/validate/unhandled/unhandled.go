@@ -71,7 +71,6 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 		add(spec.Security.KeyManagementService.IsEnabled(), "spec.security.kms", onlySets)
 		add(spec.Security.KeyRotation.Enabled, "spec.security.keyRotation", onlySets)
 	}
-	security(&spec.Security, add)
 	return append(out, unknownKeys(spec)...)
 }
 
@@ -103,9 +102,4 @@ func devices(list []cephv1.Device, path string, add adder) {
 func config(m map[string]string, path string, add adder) {
 	given, _ := storageconfig.Parse(m)
 	add(given.StoreType != "" && given.StoreType != string(cephv1.StoreTypeBlueStore), path+"["+storageconfig.StoreType+"]", "upstream Ceph has no such store; OSDs are created with bluestore")
-}
-
-func security(s *cephv1.ClusterSecuritySpec, add adder) {
-	add(s.CephX.Daemon.KeyRotationPolicy == cephv1.KeyGenerationCephxKeyRotationPolicy, "spec.security.cephx.daemon", "the cephx keys of daemons are not rotated yet; those of CSI users are, by spec.security.cephx.csi")
-	add(s.CephX.RBDMirrorPeer.KeyRotationPolicy == cephv1.KeyGenerationCephxKeyRotationPolicy, "spec.security.cephx.rbdMirrorPeer", "the keys of mirroring peers are not rotated yet")
 }

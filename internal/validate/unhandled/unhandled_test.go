@@ -31,8 +31,6 @@ var cases = []struct {
 		s.Security.KeyManagementService.ConnectionDetails = map[string]string{"KMS_PROVIDER": "vault"}
 	}},
 	{"spec.security.keyRotation", false, func(s *cephv1.ClusterSpec) { s.Security.KeyRotation.Enabled = true }},
-	{"spec.security.cephx.daemon", false, func(s *cephv1.ClusterSpec) { s.Security.CephX.Daemon.KeyRotationPolicy = "KeyGeneration" }},
-	{"spec.security.cephx.rbdMirrorPeer", false, func(s *cephv1.ClusterSpec) { s.Security.CephX.RBDMirrorPeer.KeyRotationPolicy = "KeyGeneration" }},
 }
 
 func TestUnsupportedFieldsAreReported(t *testing.T) {

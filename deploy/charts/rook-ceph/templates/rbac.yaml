@@ -35,6 +35,10 @@ rules:
   - apiGroups: [""]
     resources: [persistentvolumes]
     verbs: [list]
+  # Attached volumes block the removal of their cephx key.
+  - apiGroups: [storage.k8s.io]
+    resources: [volumeattachments]
+    verbs: [list]
   # Bound bucket claims block the deletion of their object store.
   - apiGroups: [objectbucket.io]
     resources: [objectbuckets]

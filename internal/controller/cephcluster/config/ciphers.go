@@ -36,11 +36,11 @@ func readCiphers(ctx context.Context, commander ceph.Commander, restricted bool)
 	if c.Monmap, err = cephmon.New(commander).Dump(ctx); err != nil {
 		return Ciphers{}, err
 	}
-	if c.Entities, err = auth.New(commander).List(ctx); err != nil {
+	if c.Entities, err = auth.New(commander).Export(ctx); err != nil {
 		return Ciphers{}, err
 	}
-	mons, err := auth.New(commander).Get(ctx, "mon.") // `auth ls` omits it
-	c.Entities = append(c.Entities, mons)
+	mons, err := auth.New(commander).Get(ctx, "mon.") // listed only after its first rotation
+	c.Entities = append(slices.DeleteFunc(c.Entities, func(e auth.Entity) bool { return e.Name == mons.Name }), mons)
 	return c, err
 }
 
@@ -75,6 +75,14 @@ func (c Ciphers) lockout(cipher string) string {
 	return ""
 }
 
+// weakTickets reports whether service tickets use aes although every daemon has shown, by its key,
+// that it knows aes256k.
+func (c Ciphers) weakTickets() bool {
+	return c.Monmap.ServiceCipher.Name == string(cephv1.CephxKeyTypeAES) && !slices.ContainsFunc(c.Entities, func(e auth.Entity) bool {
+		return !strings.HasPrefix(e.Name, "client.") && cephx.TypeOf(e.Key) != cephv1.CephxKeyTypeAES256K
+	})
+}
+
 // plan returns the next cipher change, and the parts of the spec that cannot be applied. It adds
 // ciphers first, then moves the default for new keys, and removes a cipher last. Without
 // allowedCiphers it removes none.
@@ -90,7 +98,7 @@ func (c Ciphers) plan(spec *cephv1.ClusterSpec) (do []kit.Action, problems []str
 	if len(want) == 0 {
 		want = have.Clone()
 	}
-	keyTypes := map[string]cephv1.CephxKeyType{"csi": x.CSI.KeyType, "daemon": x.Daemon.KeyType, "rbdMirrorPeer": x.RBDMirrorPeer.KeyType}
+	keyTypes := map[string]cephv1.CephxKeyType{"csi": x.CSI.KeyType, "daemon": cephx.DaemonKeyType(x), "rbdMirrorPeer": x.RBDMirrorPeer.KeyType}
 	if !spec.CSI.SkipUserCreation {
 		keyTypes["csi"] = cephx.CSIKeyType(x, c.Entities)
 	}
@@ -113,15 +121,17 @@ func (c Ciphers) plan(spec *cephv1.ClusterSpec) (do []kit.Action, problems []str
 		}
 	}
 	preferred := c.Monmap.PreferredCipher.Name
-	switch t := string(x.Daemon.KeyType); {
-	case want.Has(t) && cephx.Permitted(x, x.Daemon.KeyType):
-		preferred = t
+	switch t := keyTypes["daemon"]; {
+	case want.Has(string(t)) && cephx.Permitted(x, t):
+		preferred = string(t)
 	case !want.Has(preferred):
 		preferred = slices.Max(sets.List(want))
 	}
 	switch {
 	case preferred != c.Monmap.PreferredCipher.Name:
 		do = append(do, SetCiphers{cephmon.PreferredCipher, []string{preferred}})
+	case keyTypes["daemon"] == cephv1.CephxKeyTypeAES256K && c.weakTickets():
+		do = append(do, SetCiphers{cephmon.ServiceCipher, []string{string(cephv1.CephxKeyTypeAES256K)}})
 	case !have.Equal(want):
 		do = append(do, SetCiphers{cephmon.AllowedCiphers, sets.List(want)})
 	}

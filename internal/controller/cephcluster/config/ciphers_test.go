@@ -70,5 +70,19 @@ func TestCiphers(t *testing.T) {
 	converge("[aes aes256k] aes", "mon.")
 	_, err = users.WithKeyType("aes256k").Rotate(ctx, "mon.")
 	must(err)
+	must(auth.CreatePending("osd.0").Do(ctx, fake))
+	converge("[aes aes256k] aes", "osd.0")
+	must(auth.ClearPending("osd.0").Do(ctx, fake))
+	must(cephmon.New(fake).SetCiphers(ctx, cephmon.ServiceCipher, "aes"))
+	converge("[aes aes256k] aes", "service tickets")
+
+	// With rotation, new keys get aes256k at once, and tickets after the last daemon.
+	must(auth.Rotate("osd.0", "aes").Do(ctx, fake))
+	x.Daemon.KeyRotationPolicy = cephv1.KeyGenerationCephxKeyRotationPolicy
+	converge("[aes aes256k] aes256k", "osd.0")
+	if m, err := cephmon.New(fake).Dump(ctx); err != nil || m.ServiceCipher.Name != "aes" {
+		t.Fatalf("tickets use %v: %v", m.ServiceCipher, err)
+	}
+	must(auth.Rotate("osd.0", "").Do(ctx, fake))
 	converge("[aes256k] aes256k", "")
 }

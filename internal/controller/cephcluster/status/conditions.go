@@ -18,7 +18,7 @@ import (
 
 // optional lists the conditions of the components that a cluster can serve data without. Every
 // other component has a condition named <Name>Ready.
-var optional = [...]string{"NodeDaemonsRunning", "DisruptionBudgetsAtRest", "OSDSettingsApplied", "EncryptionKeysAvailable"}
+var optional = [...]string{"NodeDaemonsRunning", "DisruptionBudgetsAtRest", "OSDSettingsApplied", "EncryptionKeysAvailable", "CephxKeysRotated"}
 
 // problemWhen maps the conditions that exist only in a special situation to the status in which
 // they make the cluster Degraded.

@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -29,6 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -39,6 +41,9 @@ import (
 // ConditionConnected exists, as False, while the CephConnection or ClientProfile is not as specified,
 // or a StorageClass of the cluster has no working driver.
 const ConditionConnected = "CSIConnected"
+
+// ConditionKeysInUse exists while mounts keep more old users than keepPriorKeyCountMax.
+const ConditionKeysInUse = "CSIPriorKeysInUse"
 
 // Reasons of the conditions.
 const (
@@ -99,6 +104,8 @@ type Observed struct {
 	Unreachable string
 	Entities    []auth.Entity
 	Monmap      cephmon.Map
+	// Mounted is as in Keys.
+	Mounted map[string]string
 	// Secrets of the users that exist.
 	Secrets []corev1.Secret
 	// Missing names the kind of csi.ceph.io that is not installed, "" if all are.
@@ -145,13 +152,16 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			observed.Secrets = append(observed.Secrets, *s)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	brief, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	if observed.Entities, err = auth.Recent(ctx, cluster.Recent()); err == nil {
-		observed.Monmap, err = cephmon.Recent(ctx, cluster.Recent())
+	if observed.Entities, err = auth.Recent(brief, cluster.Recent()); err == nil {
+		observed.Monmap, err = cephmon.Recent(brief, cluster.Recent())
 	}
 	if err != nil {
 		observed.Unreachable = err.Error()
+	} else if expired := Decide(observed.keys(cl)).Expired; len(expired) > 0 {
+		// This is live and last, because the removal follows at once.
+		observed.Mounted = volumes.KeysInUse(ctx, c.Live, cluster.Ceph, expired...)
 	}
 	return observed, nil
 }
@@ -210,6 +220,12 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		}
 	}
 	p.Conditions = []kit.Condition{c.connect(cl, observed, version, &p), observed.Drivers.condition()}
+	inUse := kit.Condition{Type: ConditionKeysInUse}
+	if len(observed.Mounted) > 0 {
+		inUse.Status, inUse.Reason, p.Next = metav1.ConditionTrue, "VolumesMounted", 30*time.Second
+		inUse.Message = "old keys are kept until their volumes are remounted: " + kit.FewOf(slices.Sorted(maps.Values(observed.Mounted)), "; ")
+	}
+	p.Conditions = append(p.Conditions, inUse)
 	switch {
 	case cl.Spec.CSI.SkipUserCreation:
 		p.Delete = append(p.Delete, ownedSecrets(observed.Secrets, observed.Cluster.Owner)...)
@@ -221,18 +237,25 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return p
 }
 
+func (o Observed) keys(cl *cephv1.CephCluster) Keys {
+	k := Keys{Cluster: o.Cluster, Entities: o.Entities, Mounted: o.Mounted, InUse: map[string]string{}, Spec: cl.Spec.Security.CephX.CSI}
+	for i := range o.Secrets {
+		k.InUse[o.Secrets[i].Name] = string(o.Secrets[i].Data["userID"])
+	}
+	if !cephx.Selectable(cl) {
+		k.Spec.KeyType = ""
+	}
+	return k
+}
+
 // users adds the changes to users and Secrets to the plan.
 func users(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
-	k := Keys{Cluster: observed.Cluster, Entities: observed.Entities, InUse: map[string]string{}, Spec: cl.Spec.Security.CephX.CSI}
-	for i := range observed.Secrets {
-		k.InUse[observed.Secrets[i].Name] = string(observed.Secrets[i].Data["userID"])
-	}
+	k := observed.keys(cl)
 	switch x := cl.Spec.Security.CephX; {
 	case !cephx.Selectable(cl):
-		if k.Spec.KeyType == cephv1.CephxKeyTypeAES256K {
+		if x.CSI.KeyType == cephv1.CephxKeyTypeAES256K {
 			p.Await(&kit.Wait{Reason: ReasonCipherNotAllowed, For: time.Minute, Message: "spec.security.cephx.csi.keyType: aes256k needs Ceph 19.2.6 or 20.2.4 on every daemon"})
 		}
-		k.Spec.KeyType = ""
 	case k.Spec.KeyType != "" && !cephx.Permitted(x, k.Spec.KeyType):
 		p.Err = kit.Terminal("spec.security.cephx.csi.keyType", "%s is not in spec.security.cephx.allowedCiphers", k.Spec.KeyType)
 		return

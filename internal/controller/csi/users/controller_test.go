@@ -3,14 +3,17 @@ package users
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -75,6 +78,7 @@ func newFixture(t testing.TB, ns string, change ...func(*cephv1.CephCluster)) *f
 	if err != nil {
 		t.Fatal(err)
 	}
+	b.ceph.Tick(10) // clients have reconnected since the election
 	b.store, err = kittest.NewStore(testScheme(t), cl,
 		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: identity.Secret, Namespace: ns}, Data: map[string][]byte{
 			"fsid": []byte(b.ceph.FSID()), "mon-secret": []byte("m"), "ceph-username": []byte("client.admin"), "ceph-secret": []byte("k")}},
@@ -411,4 +415,44 @@ func TestKeyTypeChange(t *testing.T) {
 			t.Fatalf("%+v: got %s", step, got)
 		}
 	}
+}
+
+func TestMountedKeysAreKept(t *testing.T) {
+	const old = "client.csi-rbd-node.1"
+	b := newFixture(t, clusterNS)
+	c, ctx := b.store.Client(), t.Context()
+	after := func(want string, errs ...error) {
+		t.Helper()
+		_, err := kittest.Play(t, kittest.Scenario{
+			World: func(testing.TB) *kittest.World { return b.world(clusterNS) },
+			Acts:  []kittest.Act{{Name: "change", Do: func(context.Context, *kittest.World) error { return errors.Join(errs...) }}},
+		}, 0, kittest.Before)
+		state, digestErr := b.world(clusterNS).Digest(ctx)
+		if gone := b.ceph.Key(old) == ""; errors.Join(err, digestErr) != nil || gone != (want == "") || !strings.Contains(state, want) {
+			t.Fatalf("want %q, got %v, %v:\n%s", want, err, digestErr, state)
+		}
+	}
+	after(old)
+	b.ceph.Connect(old, "mon.c")
+	after(old+" is connected from 192.0.2.9", b.change(ctx, clusterNS, func(cl *cephv1.CephCluster) { cl.Spec.Security.CephX.CSI = rotation("KeyGeneration", 2, 0) }))
+	if b.ceph.Key("client.csi-cephfs-node.1") != "" {
+		t.Error("an unused key is kept")
+	}
+	b.ceph.Connect(old, "")
+	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
+	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{NodeStageSecretRef: &corev1.SecretReference{Namespace: clusterNS, Name: "rook-csi-rbd-node"}}
+	attachment := func() *storagev1.VolumeAttachment {
+		return &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "a"},
+			Spec: storagev1.VolumeAttachmentSpec{NodeName: "n1", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &pv.Name}}}
+	}
+	after("pv on n1", c.Create(ctx, pv), c.Create(ctx, attachment()))
+	remove := b.ceph.Inject(cephtest.Fault{Prefix: "sessions", Errno: syscall.EIO})
+	after("cannot tell", c.Delete(ctx, attachment()))
+	remove()
+	b.ceph.StopMon("c")
+	after("mon.c is out of quorum")
+	b.ceph.BootMon("c", cephtest.MonAddrs("10.0.0.3", true))
+	after("reconnecting")
+	b.ceph.Tick(10)
+	after("")
 }

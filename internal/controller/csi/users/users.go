@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -70,6 +71,8 @@ type Keys struct {
 	Spec  cephv1.CSICephxConfig
 	// NewKeyType is the type of new keys; "" is Ceph's default.
 	NewKeyType cephv1.CephxKeyType
+	// Mounted is the result of volumes.KeysInUse for Decision.Expired.
+	Mounted map[string]string
 }
 
 // Decision holds the planned changes to users and Secrets.
@@ -78,6 +81,8 @@ type Decision struct {
 	Do    []kit.Action
 	// Generation is the lowest key generation in the desired Secrets.
 	Generation uint32
+	// Expired are the keys beyond keepPriorKeyCountMax.
+	Expired []volumes.Key
 	// Prior counts the previous generations that stay valid.
 	Prior uint8
 	// KeyType is the cipher of the keys in use, "" if they differ in it.
@@ -87,9 +92,9 @@ type Decision struct {
 }
 
 // Decide compares users and Secrets with the desired state. Keys are never changed: each
-// generation is a new user. An older user is removed only if rotation is enabled and the Secret
-// already refers to the new one. A key missing from its Secret is read back from Ceph, not
-// recreated.
+// generation is a new user. An older user is removed only if rotation is enabled, the Secret
+// already refers to the new one, and no mount uses it. A key missing from its Secret is read back
+// from Ceph, not recreated.
 func Decide(k Keys) Decision {
 	d := Decision{Complete: true}
 	byName := map[string]auth.Entity{}
@@ -116,15 +121,24 @@ func Decide(k Keys) Decision {
 		}
 		types[string(cephx.TypeOf(e.Key))] = true
 		d.Apply = append(d.Apply, keyring.Secret(k.Cluster, keyring.User{Entity: e.Name, Secret: u.Secret, KeyOnly: true}, e.Key))
-		prior := u.former(k.Entities, want)
+		prior, mounted := u.former(k.Entities, want), 0
 		// A change of type alone revokes nothing: mounted volumes still use the old keys.
 		if k.rotates() && k.Spec.KeyGeneration >= want && k.InUse[u.Secret] == strings.TrimPrefix(e.Name, "client.") {
 			for len(prior) > int(k.Spec.KeepPriorKeyCountMax) {
-				d.Do = append(d.Do, auth.Remove(u.Entity(prior[0])))
-				prior = prior[1:]
+				old, successor := u.Entity(prior[0]), e
+				if prior = prior[1:]; len(prior) > 0 {
+					successor = byName[u.Entity(prior[0])]
+				}
+				secret := corev1.SecretReference{Namespace: k.Cluster.Namespace, Name: u.Secret}
+				d.Expired = append(d.Expired, volumes.Key{Entity: old, Secret: secret, Replaced: cephx.Created(successor.Key)})
+				if k.Mounted[old] != "" {
+					mounted++
+				} else {
+					d.Do = append(d.Do, auth.Remove(old))
+				}
 			}
 		}
-		d.Prior = max(d.Prior, uint8(min(len(prior), 255)))
+		d.Prior = max(d.Prior, uint8(min(len(prior)+mounted, 255)))
 	}
 	if len(types) == 1 {
 		for t := range types {
@@ -140,9 +154,7 @@ func (k Keys) wrongType(e auth.Entity) bool {
 	return t != "" && k.Spec.KeyType != "" && t != k.Spec.KeyType
 }
 
-func (k Keys) rotates() bool {
-	return k.Spec.KeyRotationPolicy == cephv1.KeyGenerationCephxKeyRotationPolicy
-}
+func (k Keys) rotates() bool { return cephx.Enabled(k.Spec.CephxConfig) }
 
 // desired returns the generation for a user's Secret: the current one, or a higher one from the
 // spec. Without a Secret it is the newest in Ceph.

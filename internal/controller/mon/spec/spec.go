@@ -61,6 +61,8 @@ const (
 type Mon struct {
 	ID   string
 	Addr netip.AddrPort
+	// KeyVersion restarts the mon after a key rotation. It is empty until the first one.
+	KeyVersion string
 	// Place is the node that the mon is pinned to, or nil.
 	Place *endpoints.Place
 	// HostNetwork mons bind to the node's own address.
@@ -112,7 +114,7 @@ func CanaryName(id string) string { return Name(id) + "-canary" }
 // Daemon describes a mon for podspec.
 func Daemon(c podspec.Cluster, m Mon) podspec.Daemon {
 	d := podspec.Daemon{
-		Type: "mon", ID: m.ID, App: App, Name: Name(m.ID), Key: cephv1.KeyMon, Keyring: identity.MonsKeyring,
+		Type: "mon", ID: m.ID, App: App, Name: Name(m.ID), Key: cephv1.KeyMon, Keyring: identity.MonsKeyring, KeyringVersion: m.KeyVersion,
 	}
 	if m.Claim != nil {
 		d.Data = &corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: Name(m.ID)}}

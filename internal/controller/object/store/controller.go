@@ -26,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
@@ -80,6 +81,7 @@ func Define(r access.Reader, stores *objectstore.Opener) kit.Definition {
 		opt.Watches = append(opt.Watches, kit.Watch{Object: kind, Map: kube.OnlyApp(spec.App, kube.ToLabel(spec.IDLabel)), When: kube.Changed()})
 	}
 	opt.Watches = append(opt.Watches, kit.Watch{Object: &cephv1.CephObjectZone{}, Map: kube.ToAll(&cephv1.CephObjectStoreList{}), When: kube.Changed(), Optional: true})
+	opt.Watches = append(opt.Watches, access.WatchKeys(&cephv1.CephObjectStoreList{}))
 	return child.Define(r, &controller{r, stores}, opt)
 }
 
@@ -101,6 +103,7 @@ type state struct {
 	keysRejected bool
 
 	entities []auth.Entity
+	keys     cephx.Keys
 	// users has an entry for each internal user that was read; it is nil if the user is missing.
 	users map[string]*rgw.User
 	// rollout is nil until gateways can run.
@@ -182,7 +185,7 @@ func (c *controller) Observe(ctx context.Context, store *cephv1.CephObjectStore,
 		return s, err
 	}
 	for _, observe := range []func(context.Context, *state, access.Cluster) error{
-		observeMembership, observeKey, observeContents, observeRealm, observeUsers, c.observeMasterAdmin, c.observeRollout,
+		observeMembership, c.observeKey, observeContents, observeRealm, observeUsers, c.observeMasterAdmin, c.observeRollout,
 	} {
 		if err := observe(ctx, &s, cluster); err != nil {
 			return s, err

@@ -20,7 +20,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
@@ -33,9 +32,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
-func observeKey(ctx context.Context, s *state, cluster access.Cluster) error {
-	entities, err := auth.Recent(ctx, cluster.Recent())
-	name := spec.User(s.Store).Entity
+func (c *controller) observeKey(ctx context.Context, s *state, cluster access.Cluster) (err error) {
+	s.keys, err = c.reader.DaemonKeys(ctx, cluster.Object, cluster.Recent())
+	entities, name := s.keys.Entities, spec.User(s.Store).Entity
 	if i := slices.IndexFunc(entities, func(e auth.Entity) bool { return e.Name == name }); i >= 0 {
 		s.entities, s.Key = entities[i:i+1], entities[i].Key
 	}
@@ -244,7 +243,7 @@ func (s state) status() *cephv1.CephObjectStore {
 		hosts = []string{store.ServiceDomainName()}
 		status.Replicas, status.Selector = s.deployment.Status.Replicas, labels.Set(spec.Selector(store)).String()
 	}
-	status.Cephx.Daemon = cephx.FirstStatus(status.Cephx.Daemon, s.Key, s.Cluster.CephVersion)
+	status.Cephx.Daemon = s.keys.Status(status.Cephx.Daemon, s.Cluster.CephVersion, spec.User(store).Entity)
 	if len(hosts) == 0 || len(s.Config.Problems) > 0 {
 		return store
 	}

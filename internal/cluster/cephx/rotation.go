@@ -1,0 +1,102 @@
+package cephx
+
+import (
+	"slices"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+)
+
+// RotationMap is the ConfigMap that holds a Rotation, as JSON under RotationKey. It exists from the
+// first rotation on.
+const (
+	RotationMap = "rook-ceph-cephx-rotation"
+	RotationKey = "rotation"
+)
+
+// Rotation is the state of the latest key rotation. It holds no key.
+type Rotation struct {
+	// Generation is that of the new daemon keys, and CephVersion the version that creates them.
+	Generation  uint32 `json:"generation,omitempty"`
+	CephVersion string `json:"cephVersion,omitempty"`
+	// Retired holds every key that existed when the rotation began. Replacing exactly those makes
+	// each key rotate once, however often the operator restarts.
+	Retired Fingerprints `json:"retired,omitempty"`
+	// Verified holds the new keys with which the operator has logged in.
+	Verified Fingerprints `json:"verified,omitempty"`
+	// Remaining counts the unfinished keys. Its changes tell other controllers to update their status.
+	Remaining int `json:"remaining,omitempty"`
+	// WithMons is true if the rotation includes the key of the mons. They restart when MonKeyring,
+	// the version of their Secret, changes.
+	WithMons   bool   `json:"withMons,omitempty"`
+	MonKeyring string `json:"monKeyring,omitempty"`
+	// PeerGeneration and PeerRetired are Generation and Retired for the key of RBD mirroring peers.
+	PeerGeneration uint32       `json:"peerGeneration,omitempty"`
+	PeerRetired    Fingerprints `json:"peerRetired,omitempty"`
+}
+
+// Fingerprints is a set of keys, as sorted hashes.
+type Fingerprints []string
+
+func fingerprint(key ceph.Secret) string { return naming.Hash(key.Reveal())[:16] }
+
+// Has reports whether key is in the set.
+func (f Fingerprints) Has(key ceph.Secret) bool {
+	if key.IsZero() {
+		return false
+	}
+	_, found := slices.BinarySearch(f, fingerprint(key))
+	return found
+}
+
+// With returns a copy of the set with the keys that are not empty.
+func (f Fingerprints) With(keys ...ceph.Secret) Fingerprints {
+	f = slices.Clone(f)
+	for _, key := range keys {
+		if !key.IsZero() {
+			f = append(f, fingerprint(key))
+		}
+	}
+	slices.Sort(f)
+	return slices.Compact(f)
+}
+
+// Key returns the key that a daemon must start with: the pending one, once it is verified.
+func (r Rotation) Key(e auth.Entity) ceph.Secret {
+	if r.Verified.Has(e.PendingKey) {
+		return e.PendingKey
+	}
+	return e.Key
+}
+
+// Keys is what a controller of daemons needs to take part in a rotation. It delivers each key in a
+// Secret and restarts the daemon when the key changes.
+type Keys struct {
+	// Entities have the Key of Rotation.Key. They are shared and must not be modified.
+	Entities []auth.Entity
+	Rotation Rotation
+	// First is the generation of new keys in a cluster without a Rotation, or 0.
+	First uint32
+}
+
+// Status returns the new status of the named entities' keys. A generation is reached when all of
+// their older keys are revoked.
+func (k Keys) Status(current cephv1.CephxStatus, cephVersion string, names ...string) cephv1.CephxStatus {
+	var key ceph.Secret
+	generation := k.Rotation.Generation
+	if current.KeyGeneration == 0 {
+		generation = max(generation, k.First)
+	}
+	rotated := generation > current.KeyGeneration
+	for _, e := range k.Entities {
+		if slices.Contains(names, e.Name) {
+			key, rotated = e.Key, rotated && e.PendingKey.IsZero() && !k.Rotation.Retired.Has(e.Key)
+		}
+	}
+	if rotated && !key.IsZero() {
+		return cephv1.CephxStatus{KeyGeneration: generation, KeyCephVersion: cephVersion, KeyType: TypeOf(key)}
+	}
+	return FirstStatus(current, key, cephVersion)
+}

@@ -1,0 +1,101 @@
+package volumes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// reconnectSeconds is how long after an election clients may still be looking for a mon.
+const reconnectSeconds = 30
+
+// Key is a cephx key that is to be revoked.
+type Key struct {
+	Entity string
+	// Secret delivered the key to the CSI drivers until Replaced, which is zero if it still does.
+	Secret   corev1.SecretReference
+	Replaced time.Time
+}
+
+// MountedWith returns the PersistentVolumes that take their key from a Secret.
+func MountedWith(ctx context.Context, live client.Reader, secret corev1.SecretReference) ([]string, error) {
+	return Find(ctx, live, func(pv *corev1.PersistentVolume) bool {
+		return pv.Spec.CSI != nil && ptr.Equal(pv.Spec.CSI.NodeStageSecretRef, &secret)
+	})
+}
+
+// KeysInUse returns, by entity, why a mount may depend on a key. A check that fails counts as a use.
+// The mons' sessions miss a node that is cut off, and VolumeAttachments miss drivers that do not
+// attach, so both are read.
+func KeysInUse(ctx context.Context, live client.Reader, commander ceph.Commander, keys ...Key) map[string]string {
+	uses := map[string]string{}
+	clients, sessionErr := sessions(ctx, cephmon.New(commander))
+	for _, k := range keys {
+		if addrs := clients[k.Entity]; len(addrs) > 0 {
+			slices.Sort(addrs)
+			uses[k.Entity] = k.Entity + " is connected from " + kit.Few(slices.Compact(addrs))
+		} else if names, err := attached(ctx, live, k); len(names) > 0 {
+			uses[k.Entity] = k.Entity + " may be used by the attached volumes " + kit.Few(names)
+		} else if err = cmp.Or(sessionErr, err); err != nil {
+			uses[k.Entity] = fmt.Sprintf("cannot tell whether %s is used: %v", k.Entity, err)
+		}
+	}
+	return uses
+}
+
+// sessions returns the addresses of all clients by entity.
+func sessions(ctx context.Context, mons cephmon.Client) (map[string][]string, error) {
+	q, err := mons.QuorumStatus(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(q.Absent()) > 0:
+		return nil, fmt.Errorf("%s is out of quorum", q.Absent()[0])
+	case q.Age < reconnectSeconds:
+		return nil, errors.New("clients may be reconnecting after a mon election")
+	}
+	clients := map[string][]string{}
+	for _, name := range q.Names {
+		list, err := mons.Sessions(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range list {
+			clients[s.Entity] = append(clients[s.Entity], strings.TrimSuffix(s.Addr.Addr, ":0"))
+		}
+	}
+	return clients, nil
+}
+
+func attached(ctx context.Context, live client.Reader, k Key) (names []string, err error) {
+	pvs, err := MountedWith(ctx, live, k.Secret)
+	if len(pvs) == 0 {
+		return nil, err
+	}
+	list, err := kube.List(ctx, live, &storagev1.VolumeAttachmentList{})
+	if err != nil {
+		return nil, err
+	}
+	for i := range list.Items {
+		a := &list.Items[i]
+		pv := ptr.Deref(a.Spec.Source.PersistentVolumeName, "")
+		if _, ours := slices.BinarySearch(pvs, pv); ours && (k.Replaced.IsZero() || !a.CreationTimestamp.After(k.Replaced)) {
+			names = append(names, pv+" on "+a.Spec.NodeName)
+		}
+	}
+	return names, nil
+}

@@ -1,0 +1,148 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// verify logs in with a key.
+type verify struct {
+	Entity string
+	Key    ceph.Secret
+}
+
+func (a verify) String() string { return "verifying the new key of " + a.Entity }
+
+// saveIdentity writes the admin or mon key to the identity Secret.
+type saveIdentity struct {
+	Entity string
+	Key    ceph.Secret
+}
+
+func (a saveIdentity) String() string {
+	return "saving the new key of " + a.Entity + " in Secret " + identity.Secret
+}
+
+// storeOnDisk makes a running OSD write its key to its BlueStore label, so that the disk remains
+// usable without the Secret.
+type storeOnDisk struct {
+	OSD             string
+	Key             ceph.Secret
+	Secret, Version string
+}
+
+func (a storeOnDisk) String() string { return "storing the key of " + a.OSD + " on its disk" }
+
+// Do implements kit.Doer.
+func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
+	cluster, err := c.Read(ctx, cl.Namespace)
+	if err != nil {
+		return err
+	}
+	patch := func(ctx context.Context, name string, changes corev1.Secret) error {
+		changes.Namespace, changes.Name = cl.Namespace, name
+		return c.Write.Patch(ctx, &changes, client.MergeFrom(&corev1.Secret{}), client.FieldOwner(kube.FieldOwner))
+	}
+	switch a := action.(type) {
+	case verify:
+		return c.verify(ctx, cluster, a)
+	case saveIdentity:
+		if err := accepted(ctx, cluster.Ceph, a.Entity, a.Key); err != nil {
+			return err
+		}
+		id := cluster.Identity
+		if a.Entity == monUser {
+			id.Mon = a.Key
+		} else {
+			id.Key = a.Key
+		}
+		return patch(ctx, identity.Secret, corev1.Secret{ObjectMeta: metav1.ObjectMeta{ResourceVersion: cluster.Sources[0].GetResourceVersion()}, Data: id.Data()})
+	case storeOnDisk:
+		if err := accepted(ctx, cluster.Ceph, a.OSD, a.Key); err != nil {
+			return err
+		}
+		if _, err := cluster.Ceph.Tell(ctx, a.OSD, ceph.Cmd("rotate-stored-key").WithIn([]byte(a.Key.Reveal()))); err != nil {
+			return err
+		}
+		return kit.Step(ctx, "patch", "annotating Secret "+a.Secret, func(ctx context.Context) error {
+			return patch(ctx, a.Secret, corev1.Secret{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{storedAnnotation: a.Version}}})
+		})
+	case ceph.Change:
+		return a.Do(ctx, cluster.Ceph)
+	}
+	return fmt.Errorf("unknown action %T", action)
+}
+
+// accepted checks live that a key is still the user's, before it overwrites another copy.
+func accepted(ctx context.Context, commander ceph.Commander, entity string, key ceph.Secret) error {
+	e, err := auth.New(commander).Get(ctx, entity)
+	if err == nil && !key.Equal(e.Key) && !key.Equal(e.PendingKey) {
+		return kit.Waiting(*rotating("the key of %s has just changed", entity))
+	}
+	return err
+}
+
+func (c *Controller) verify(ctx context.Context, cluster access.Cluster, a verify) error {
+	probe := auth.Entity{Name: probeUser, Key: a.Key, Caps: auth.Caps{"mon": "allow r"}}
+	if err := auth.New(cluster.Ceph).Import(ctx, probe.Keyring()); err != nil {
+		return err
+	}
+	session, done := c.Login(conn.Config{FSID: cluster.Identity.FSID, MonHost: cluster.List.MonHost(), User: probeUser, Key: a.Key})
+	defer done()
+	var err error
+	for range 3 { // another mon may not know the user yet
+		if _, err = cephmon.New(session).Dump(ctx); err == nil {
+			return nil
+		}
+	}
+	return kit.Waiting(kit.Wait{
+		Reason: ReasonRejected, Message: fmt.Sprintf("the new %s key of %s is not used, because a login with it failed: %v", cephx.TypeOf(a.Key), a.Entity, err),
+		Hint: "if this persists, update the operator or change spec.security.cephx.daemon.keyType", Blocked: true, For: pollHeld,
+	})
+}
+
+// fullQuorum is the check that no mon would miss a change.
+type fullQuorum struct{}
+
+func (fullQuorum) String() string { return "all mons are in quorum" }
+
+func (fullQuorum) Confirm(ctx context.Context, commander ceph.Commander) (*kit.Wait, error) {
+	q, err := cephmon.New(commander).QuorumStatus(ctx)
+	return awaitMons(q), err
+}
+
+// delivered is the check that a Secret has a key.
+type delivered struct {
+	Secret, Entity string
+	Key            ceph.Secret
+}
+
+func (d delivered) String() string { return "Secret " + d.Secret + " has the new key" }
+
+// Confirm implements kit.Confirmer.
+func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
+	d, ok := check.(delivered)
+	if !ok {
+		return c.Reader.Confirm(ctx, cl, check)
+	}
+	secret, err := kube.Lookup[corev1.Secret](ctx, c.Live, kit.Key{Namespace: cl.Namespace, Name: d.Secret})
+	if err != nil || holds(secret, d.Entity, d.Key) {
+		return nil, err
+	}
+	return rotating("waiting for the new key in Secret %s", d.Secret), nil
+}

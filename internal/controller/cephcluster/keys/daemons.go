@@ -1,0 +1,186 @@
+package keys
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	nodespec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/node/cephconf"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/rollout"
+)
+
+// storedAnnotation on an OSD's Secret is the version whose key the OSD has written to its label.
+const storedAnnotation = "castellan.ceph.io/stored-on-disk"
+
+// planDaemons advances the keys of the OSDs, those in the operator's keyring Secrets, and Ceph's
+// unused bootstrap keys. All other users are somebody else's.
+func (p *planner) planDaemons() {
+	var waits []*kit.Wait
+	unfinished, sample := map[group]bool{}, map[group]ceph.Secret{}
+	add := func(g group, e auth.Entity, step func() *kit.Wait) {
+		if e.Name == "" {
+			return
+		}
+		changes, verifications, verified := p.changes, p.verifications, p.next.Verified
+		if w := step(); w != nil {
+			waits, unfinished[g] = append(waits, w), true
+		}
+		if sample[g] = e.Key; len(changes)+len(verifications) >= batch {
+			p.changes, p.verifications, p.next.Verified = changes, verifications, verified
+		}
+	}
+	secrets := p.secretsByUser()
+	for _, name := range slices.Sorted(maps.Keys(secrets)) {
+		add(groupOf(name), p.users[name], func() *kit.Wait { return p.planUser(p.users[name], secrets[name]) })
+	}
+	for _, o := range p.osds {
+		add(osds, p.users[ceph.OSDName(o.ID)], func() *kit.Wait { return p.planOSD(o) })
+	}
+	for _, g := range []group{mgrs, osds, crashCollectors, exporters} {
+		if !unfinished[g] {
+			p.reached(g, sample[g])
+		}
+	}
+	if p.rotation.Generation > 0 {
+		p.next.Remaining = len(waits)
+	}
+	if len(waits) == 0 {
+		return
+	}
+	// Name one wait of each kind: there may be thousands.
+	for _, blocked := range []bool{false, true} {
+		if i := slices.IndexFunc(waits, func(w *kit.Wait) bool { return w.Blocked == blocked }); i >= 0 {
+			w := *waits[i]
+			w.Message += fmt.Sprintf(" (keys left: %d)", len(waits))
+			p.plan.Await(&w)
+		}
+	}
+}
+
+// secretsByUser returns the users other than the admin, mons and OSDs. An unused one has no Secret.
+func (p *planner) secretsByUser() map[string]*corev1.Secret {
+	out := map[string]*corev1.Secret{}
+	for _, kind := range []string{"mds", "mgr", "rbd", "rbd-mirror", "rgw"} {
+		out["client.bootstrap-"+kind] = nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.secrets)) {
+		if s := p.secrets[name]; s.Labels["app"] != osdspec.KeyringApp {
+			for user := range cephconf.Keys(string(s.Data["keyring"])) {
+				out[user] = s
+			}
+		}
+	}
+	delete(out, monUser)
+	delete(out, p.cluster.Identity.User)
+	return out
+}
+
+func groupOf(user string) group {
+	switch {
+	case strings.HasPrefix(user, "mgr."):
+		return mgrs
+	case user == nodespec.CrashUser().Entity:
+		return crashCollectors
+	case user == nodespec.ExporterUser().Entity:
+		return exporters
+	}
+	return ungrouped
+}
+
+// planUser returns what a user's key waits for, or nil if it is done.
+func (p *planner) planUser(e auth.Entity, secret *corev1.Secret) *kit.Wait {
+	if secret == nil {
+		if !p.rotation.Retired.Has(e.Key) {
+			return nil
+		}
+		return p.unlessHeld(e.Name, p.defaultType())
+	}
+	key, pods := p.rotation.Key(e), slices.Clone(p.pods[secret.Name])
+	// These users log in only now and then, and their controllers write the Secret only once.
+	occasional := slices.Contains([]string{nodespec.CrashSecret, nodespec.ExporterSecret, osdspec.BootstrapSecret}, secret.Name)
+	if occasional {
+		version := keyring.Version(secret)
+		pods = slices.DeleteFunc(pods, func(pod *corev1.Pod) bool {
+			return pod.Status.Phase != corev1.PodRunning || pod.DeletionTimestamp != nil || pod.Annotations[podspec.KeyAnnotation] == version
+		})
+	}
+	slices.SortFunc(pods, func(a, b *corev1.Pod) int { return cmp.Compare(a.Name, b.Name) })
+	switch {
+	case p.needsKey(e) && secret.Name == osdspec.BootstrapSecret && len(pods) > 0:
+		return rotating("%s waits for pod %s to finish", e.Name, pods[0].Name)
+	case p.needsKey(e) && p.typeFor(e.Name) != p.defaultType():
+		return p.unlessHeld(e.Name, p.typeFor(e.Name))
+	case p.needsKey(e):
+		return p.issue(e)
+	case occasional && !holds(secret, e.Name, key):
+		return p.change(kit.Apply{Object: keyring.Secret(p.cluster.Pods, keyring.User{Entity: e.Name, Secret: secret.Name}, key)})
+	case !holds(secret, e.Name, key):
+		return rotating("waiting for the new key in Secret %s", secret.Name)
+	case key.Equal(e.Key):
+		return nil
+	case len(pods) > 0:
+		return rotating("waiting for %s (pod %s) to restart and log in with the new key", e.Name, pods[0].Name)
+	}
+	return p.change(kit.Confirmed{Check: delivered{secret.Name, e.Name, key}, Then: auth.CommitPending(e.Name)})
+}
+
+func (p *planner) unlessHeld(entity string, t cephv1.CephxKeyType) *kit.Wait {
+	if p.hold != nil {
+		return p.hold
+	}
+	return p.replace(entity, t)
+}
+
+// typeFor returns the type of a user's next key. NVMe-oF gateways bring their own Ceph libraries.
+func (p *planner) typeFor(user string) cephv1.CephxKeyType {
+	if p.defaultType() != "" && strings.HasPrefix(user, "client.nvmeof.") {
+		return cephx.CSIKeyType(p.spec(), slices.Collect(maps.Values(p.users)))
+	}
+	return p.defaultType()
+}
+
+// planOSD returns what an OSD's keys wait for, or nil if they are done.
+func (p *planner) planOSD(o cephosd.OSD) *kit.Wait {
+	e, lockbox := p.users[ceph.OSDName(o.ID)], p.users[cephconf.Lockbox(o.UUID)]
+	d, secret, verified := p.deployments[osdspec.Name(o.ID)], p.secrets[osdspec.KeyringName(o.UUID)], p.rotation.Verified
+	unissued := slices.DeleteFunc([]auth.Entity{lockbox, e}, func(e auth.Entity) bool { return !p.needsKey(e) })
+	pending := verified.Has(e.PendingKey) || verified.Has(lockbox.PendingKey)
+	switch {
+	case len(unissued) == 0 && !pending && (secret == nil || secret.Annotations[storedAnnotation] == keyring.Version(secret)):
+		return nil
+	case d == nil || kube.Skipped(d):
+		return held("remove the label "+kube.SkipLabel+" if it is set, or purge the OSD", "%s is not managed by the operator", e.Name)
+	case len(unissued) > 0 && !pending:
+		// Both keys are published together, so that the OSD restarts once.
+		if i := slices.IndexFunc(unissued, func(e auth.Entity) bool { return e.PendingKey.IsZero() }); i >= 0 {
+			return p.issue(unissued[i])
+		}
+		var w *kit.Wait
+		for _, user := range unissued {
+			w = p.issue(user)
+		}
+		return w
+	case !bool(o.Up) || !rollout.RolledOut(d):
+		return rotating("waiting for %s to be up", e.Name)
+	case !holds(secret, e.Name, e.Key) || verified.Has(e.PendingKey) || pending && (!holds(secret, lockbox.Name, lockbox.PendingKey) || !runsWith(d, secret)):
+		return rotating("waiting for %s to restart and log in with the new key", e.Name)
+	case pending: // the lockbox is used only if the disk is locked
+		return p.change(kit.Confirmed{Check: delivered{secret.Name, lockbox.Name, lockbox.PendingKey}, Then: auth.CommitPending(lockbox.Name)})
+	}
+	return p.change(storeOnDisk{e.Name, e.Key, secret.Name, keyring.Version(secret)})
+}

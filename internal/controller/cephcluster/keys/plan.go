@@ -1,0 +1,291 @@
+package keys
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/node/cephconf"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/rollout"
+)
+
+const (
+	// Ceph sends no event when a key is used.
+	poll     = 3 * time.Second
+	pollHeld = 30 * time.Second
+	resync   = 10 * time.Minute
+	// batch limits the keys per reconcile. Each change to a key takes the mons up to a second.
+	batch = 10
+)
+
+// planner builds the plan of one reconcile.
+type planner struct {
+	Observed
+	plan kit.Plan
+	// next is the rotation as it is saved after the verifications.
+	next cephx.Rotation
+	// changes are independent of each other and of the verifications.
+	changes, verifications []kit.Action
+	// hold is why no new daemon key may be issued, or nil.
+	hold *kit.Wait
+}
+
+// Plan implements kit.Controller.
+func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	p := &planner{Observed: observed, next: observed.rotation}
+	if p.status = maps.Clone(p.status); p.users != nil {
+		p.hold = p.holdDaemons()
+		p.planPeers()
+		if p.due() {
+			p.begin()
+		}
+		if p.next.Generation == p.rotation.Generation && p.planAdmin() && p.planMons() {
+			p.planDaemons()
+		}
+		p.finish()
+	}
+	p.plan.Status = withStatus(cl, p.status)
+	return p.plan
+}
+
+func (p *planner) finish() {
+	p.plan.Next, p.plan.Do, p.plan.IfUnchanged = resync, p.verifications, slices.Clone(p.cluster.Sources)
+	data, err := json.Marshal(p.next)
+	p.plan.Err = err
+	record := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: p.cluster.Pods.Namespace, Name: cephx.RotationMap, OwnerReferences: []metav1.OwnerReference{p.cluster.Pods.Owner}},
+		Data:       map[string]string{cephx.RotationKey: string(data)},
+	}
+	if p.record != nil {
+		record.ResourceVersion, p.plan.IfUnchanged = p.record.ResourceVersion, append(p.plan.IfUnchanged, p.record)
+		if !maps.Equal(record.Data, p.record.Data) {
+			p.plan.Do = append(p.plan.Do, kit.Apply{Object: record})
+		}
+	} else if string(data) != "{}" {
+		p.plan.Do = append(p.plan.Do, kit.Create{Object: record})
+	}
+	if _, left := p.users[probeUser]; left && p.record != nil || len(p.verifications) > 0 {
+		p.plan.Do = append(p.plan.Do, auth.Remove(probeUser))
+	}
+	if len(p.changes) > 0 {
+		p.plan.Do = append(p.plan.Do, kit.Each(p.changes))
+	}
+}
+
+func rotating(format string, args ...any) *kit.Wait {
+	return &kit.Wait{Reason: ReasonRotating, Message: fmt.Sprintf(format, args...), For: poll}
+}
+
+func held(hint, format string, args ...any) *kit.Wait {
+	return &kit.Wait{Reason: ReasonHeld, Message: fmt.Sprintf(format, args...), Hint: hint, Blocked: true, For: pollHeld}
+}
+
+// holdFor returns why the keys of a field of spec.security.cephx cannot be rotated now, or nil.
+func (p *planner) holdFor(field string, spec cephv1.CephxConfig) *kit.Wait {
+	field = "spec.security.cephx." + field
+	version, _ := release.ParseLabel(p.cluster.Pods.CephVersion)
+	switch t := spec.KeyType; {
+	case !cephx.Enabled(spec):
+		return held("set it to KeyGeneration to finish", "%s.keyRotationPolicy was disabled during a rotation", field)
+	case !version.Has(release.AuthRotate):
+		return held("upgrade Ceph", "%s: rotation needs Ceph 19.2.3", field)
+	case t != "" && !cephx.Permitted(p.spec(), t):
+		return held("change one of them", "%s.keyType: %s is not in spec.security.cephx.allowedCiphers", field, t)
+	case t == cephv1.CephxKeyTypeAES256K && !version.Has(release.AES256K):
+		return held("upgrade Ceph", "%s.keyType: %s needs Ceph 19.2.6 or 20.2.4", field, t)
+	case version.Has(release.AES256K) && (!cephx.Selectable(p.cluster.Object) || p.defaultType() == ""):
+		return &kit.Wait{Reason: rollout.ReasonOrder, Message: "keys are rotated once all daemons run Ceph " + version.String(), For: pollHeld}
+	}
+	return nil
+}
+
+func (p *planner) holdDaemons() *kit.Wait {
+	if w := p.holdFor("daemon", p.spec().Daemon); w != nil {
+		return w
+	}
+	if rollout.Paused(p.cluster.Object) {
+		return held("remove the annotation "+rollout.PauseAnnotation, "keys are not rotated while restarts are paused")
+	}
+	have := p.defaultType()
+	if want := cmp.Or(cephx.DaemonKeyType(p.spec()), have); have != "" && (want != have || !p.allowed(want)) {
+		return rotating("waiting for the mons to create and accept %s keys; see the condition ConfigReady", want)
+	}
+	return nil
+}
+
+// defaultType returns the type of pending keys, or "" if Ceph knows only one.
+func (p *planner) defaultType() cephv1.CephxKeyType {
+	return cephv1.CephxKeyType(p.quorum.Monmap.PreferredCipher.Name)
+}
+
+func (p *planner) allowed(t cephv1.CephxKeyType) bool {
+	return slices.Contains(p.quorum.Monmap.AllowedCiphers, cephmon.Cipher{Name: string(t)})
+}
+
+// begin retires every key, even the pending ones of an unfinished rotation.
+func (p *planner) begin() {
+	if p.plan.Await(cmp.Or(p.hold, rotating("starting the rotation"))); p.hold != nil {
+		return
+	}
+	var all []ceph.Secret
+	for _, e := range p.users {
+		all = append(all, e.Key, e.PendingKey)
+	}
+	r := &p.next
+	r.Generation, r.CephVersion = p.spec().Daemon.KeyGeneration, p.cluster.Pods.CephVersion
+	r.WithMons = cephx.Selectable(p.cluster.Object) // older mons read their key only from a file
+	r.Retired = cephx.Fingerprints{}.With(all...)
+	r.Verified = cephx.Fingerprints{}.With(slices.DeleteFunc(all, func(key ceph.Secret) bool { return !p.rotation.Verified.Has(key) })...)
+	p.plan.Events = append(p.plan.Events, kit.Event{Reason: ReasonRotating, Message: fmt.Sprintf("rotating the daemon keys to generation %d", r.Generation)})
+}
+
+// reached reports a group's keys as rotated. key is any of them.
+func (p *planner) reached(g group, key ceph.Secret) {
+	if p.rotation.Generation > p.status[g].KeyGeneration {
+		p.status[g] = cephv1.CephxStatus{KeyGeneration: p.rotation.Generation, KeyCephVersion: p.rotation.CephVersion, KeyType: cephx.TypeOf(key)}
+	}
+}
+
+func (p *planner) change(a kit.Action) *kit.Wait {
+	p.changes = append(p.changes, a)
+	return rotating("%s", a)
+}
+
+func (p *planner) verify(entity string, key ceph.Secret) *kit.Wait {
+	a := verify{entity, key}
+	p.verifications, p.next.Verified = append(p.verifications, a), p.next.Verified.With(key)
+	return rotating("%s", a)
+}
+
+// needsKey reports whether a user's next key is yet to be created or verified.
+func (p *planner) needsKey(e auth.Entity) bool {
+	return p.rotation.Retired.Has(e.Key) && !p.rotation.Verified.Has(e.PendingKey)
+}
+
+// issue plans the next step for a user that needsKey.
+func (p *planner) issue(e auth.Entity) *kit.Wait {
+	switch {
+	case p.hold != nil:
+		return p.hold
+	case e.PendingKey.IsZero():
+		return p.change(auth.CreatePending(e.Name))
+	case p.defaultType() != "" && cephx.TypeOf(e.PendingKey) != p.defaultType():
+		return p.change(auth.ClearPending(e.Name))
+	}
+	return p.verify(e.Name, e.PendingKey)
+}
+
+// planAdmin reports whether the admin key is done. Both keys are valid when the Secret changes, so
+// the operator is never locked out.
+func (p *planner) planAdmin() bool {
+	e := p.users[p.cluster.Identity.User]
+	switch key := p.rotation.Key(e); {
+	case p.needsKey(e):
+		p.plan.Await(p.issue(e))
+	case p.rotation.Verified.Has(key) && !key.Equal(p.cluster.Identity.Key):
+		p.plan.Await(p.change(saveIdentity{e.Name, key}))
+	case !key.Equal(e.Key):
+		p.plan.Await(p.change(auth.CommitPending(e.Name)))
+	default:
+		p.reached(admin, key)
+		return true
+	}
+	return false
+}
+
+// planMons reports whether the mons are done. They use no pending key, but each mon in quorum learns
+// the new one from their database. They restart before other keys change, because a gateway whose
+// shared key was revoked works only until it has to reconnect.
+func (p *planner) planMons() bool {
+	if !p.rotation.WithMons || p.status[mons].KeyGeneration >= p.rotation.Generation {
+		return true
+	}
+	var w *kit.Wait
+	switch key, secret := p.users[monUser].Key, p.secrets[identity.MonsKeyring]; {
+	case p.rotation.Retired.Has(key):
+		if w = cmp.Or(p.hold, awaitMons(p.quorum)); w == nil {
+			w = p.change(kit.Confirmed{Check: fullQuorum{}, Then: auth.Rotate(monUser, string(p.defaultType()))})
+		}
+	case !key.Equal(p.cluster.Identity.Mon):
+		w = p.change(saveIdentity{monUser, key})
+	case !p.rotation.Verified.Has(key):
+		w = p.verify(monUser, key)
+	case !holds(secret, monUser, key):
+		w = rotating("waiting for the new key in Secret %s", identity.MonsKeyring)
+	default:
+		p.next.MonKeyring = keyring.Version(secret)
+		for _, m := range p.quorum.Monmap.Mons {
+			if d := p.deployments["rook-ceph-mon-"+m.Name]; d != nil && !runsWith(d, secret) {
+				w = cmp.Or(w, rotating("waiting for mon.%s to restart with the new key", m.Name))
+			}
+		}
+		if w = cmp.Or(w, awaitMons(p.quorum)); w == nil {
+			p.reached(mons, key)
+		}
+	}
+	p.plan.Await(w)
+	return w == nil
+}
+
+func awaitMons(q cephmon.Quorum) *kit.Wait {
+	if absent := q.Absent(); len(absent) > 0 {
+		return rotating("waiting for %s to join the quorum", kit.Few(absent))
+	}
+	return nil
+}
+
+func holds(secret *corev1.Secret, entity string, key ceph.Secret) bool {
+	return secret != nil && key.Equal(ceph.NewSecret(cephconf.Keys(string(secret.Data["keyring"]))[entity]))
+}
+
+func runsWith(d *appsv1.Deployment, secret *corev1.Secret) bool {
+	return d.Spec.Template.Annotations[podspec.KeyAnnotation] == keyring.Version(secret) && rollout.RolledOut(d)
+}
+
+// planPeers replaces the key of RBD mirroring peers at once. It keeps its type by default, because
+// the peer may run an older Ceph.
+func (p *planner) planPeers() {
+	spec, key, status := p.spec().RBDMirrorPeer, p.users[peerUser].Key, p.status[peers]
+	begun, hold := p.rotation.PeerGeneration > status.KeyGeneration, p.holdFor("rbdMirrorPeer", spec)
+	keyType := cmp.Or(spec.KeyType, cephx.TypeOf(key))
+	if p.defaultType() == "" {
+		keyType = ""
+	}
+	switch {
+	case begun && !p.rotation.PeerRetired.Has(key):
+		p.status[peers] = cephv1.CephxStatus{KeyGeneration: p.rotation.PeerGeneration, KeyCephVersion: p.cluster.Pods.CephVersion, KeyType: cephx.TypeOf(key)}
+	case !cephx.ClientRotationWanted(p.cluster.Object, spec, status, key):
+	case hold != nil:
+		p.plan.Await(hold)
+	case !begun:
+		p.next.PeerGeneration, p.next.PeerRetired = max(spec.KeyGeneration, status.KeyGeneration+1), cephx.Fingerprints{}.With(key)
+		p.plan.Await(rotating("starting the rotation"))
+	default:
+		p.plan.Await(p.replace(peerUser, keyType))
+	}
+}
+
+// replace rotates a key without a pending one, whose type cannot be chosen.
+func (p *planner) replace(entity string, t cephv1.CephxKeyType) *kit.Wait {
+	if t != "" && !p.allowed(t) {
+		return rotating("waiting for the mons to accept %s keys for %s; see the condition ConfigReady", t, entity)
+	}
+	return p.change(auth.Rotate(entity, string(t)))
+}

@@ -1,0 +1,78 @@
+package keys
+
+import (
+	"cmp"
+
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+)
+
+// group is a field of status.cephx.
+type group int
+
+const (
+	ungrouped group = iota
+	admin
+	mons
+	mgrs
+	osds
+	crashCollectors
+	exporters
+	peers
+)
+
+func fields(s *cephv1.ClusterCephxStatus) map[group]**cephv1.CephxStatus {
+	return map[group]**cephv1.CephxStatus{
+		admin: &s.Admin, mons: &s.Mon, mgrs: &s.Mgr, osds: &s.OSD, crashCollectors: &s.CrashCollector, exporters: &s.CephExporter, peers: &s.RBDMirrorPeer,
+	}
+}
+
+// isNew reports whether the cluster's first keys are being created.
+func isNew(c access.Cluster) bool {
+	status := &c.Object.Status
+	return c.BootstrappedFor == c.Object.UID && status.ObservedGeneration == 0 && (status.Cephx == nil || status.Cephx.Admin == nil)
+}
+
+// currentStatus completes status.cephx. The keys of a new cluster have the generation of the spec at
+// once, and those of unknown origin have generation 0.
+func currentStatus(c access.Cluster) map[group]cephv1.CephxStatus {
+	out, x := map[group]cephv1.CephxStatus{}, c.Object.Spec.Security.CephX
+	for g, field := range fields(cmp.Or(c.Object.Status.Cephx, &cephv1.ClusterCephxStatus{})) {
+		if *field != nil || c.BootstrappedFor != c.Object.UID {
+			out[g] = ptr.Deref(*field, cephv1.CephxStatus{})
+			continue
+		}
+		first, spec := cephv1.CephxStatus{KeyGeneration: 1, KeyCephVersion: c.Pods.CephVersion}, x.Daemon
+		switch g {
+		case admin, mons:
+			first.KeyType = cephx.TypeOf(c.Identity.Key)
+		case peers:
+			spec = x.RBDMirrorPeer
+		}
+		if isNew(c) && spec.RotationWanted(first) {
+			first.KeyGeneration = spec.KeyGeneration
+		}
+		out[g] = first
+	}
+	return out
+}
+
+func withStatus(cl *cephv1.CephCluster, status map[group]cephv1.CephxStatus) *cephv1.CephCluster {
+	cl = cl.DeepCopy()
+	for g, value := range status {
+		if value.KeyGeneration > 0 {
+			cl.Status.Cephx = cmp.Or(cl.Status.Cephx, &cephv1.ClusterCephxStatus{})
+			*fields(cl.Status.Cephx)[g] = &value
+		}
+	}
+	return cl
+}
+
+// due reports whether the spec asks for a rotation of the daemon keys that has not begun.
+func (s *Observed) due() bool {
+	reached := min(s.status[admin].KeyGeneration, s.status[mgrs].KeyGeneration, s.status[osds].KeyGeneration)
+	return s.spec().Daemon.RotationWanted(cephv1.CephxStatus{KeyGeneration: max(reached, s.rotation.Generation)})
+}

@@ -1,0 +1,98 @@
+package osd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/node/cephconf"
+	"github.com/castellan-storage/castellan/internal/rollout"
+)
+
+// observeKeys finds the OSDs with rotated keys and plans their Secrets. It asks Ceph only in a
+// cluster that may have such OSDs.
+func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, s *DaemonObserved) error {
+	rotation, _, err := access.Rotation(ctx, c.Cache, cl.Namespace)
+	if err != nil {
+		return err
+	}
+	list, err := kube.List(ctx, c.Cache, &corev1.SecretList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.KeyringApp})
+	if err != nil {
+		return err
+	}
+	versions := s.keyrings(list.Items)
+	everRotated := cl.Spec.Security.CephX.Daemon.KeyGeneration > 0
+	hasKeyring := func(d plan.Decision) bool {
+		name, live := spec.KeyringName(d.Record.UUID), s.Live[d.ID]
+		switch {
+		case versions[name] != "":
+			return true
+		case live == nil:
+			return everRotated && s.State.Known[d.ID].Booted
+		case rollout.Foreign(live): // Rook may rotate a key without updating the disk
+			return everRotated || spec.KeyGeneration(live) > 1
+		}
+		return live.Annotations[spec.KeyringAnnotation] == name
+	}
+	if len(rotation.Verified) == 0 && !slices.ContainsFunc(s.Decisions, hasKeyring) {
+		return nil
+	}
+	keys, err := c.DaemonKeys(ctx, cl, cluster.Recent())
+	if err != nil {
+		return fmt.Errorf("reading the keys of the OSDs: %w", err)
+	}
+	users := map[string]auth.Entity{}
+	for _, e := range keys.Entities {
+		users[e.Name] = e
+	}
+	s.Keys = map[int]spec.Keys{}
+	for _, d := range s.Decisions {
+		uuid, verified := d.Record.UUID, keys.Rotation.Verified
+		osd, lockbox := users[ceph.OSDName(d.ID)], users[cephconf.Lockbox(uuid)]
+		if known := s.State.Known[d.ID]; known.UUID != uuid || known.Destroyed || !hasKeyring(d) && !verified.Has(osd.Key) && !verified.Has(lockbox.Key) {
+			continue
+		}
+		k := spec.Keys{Secret: spec.KeyringName(uuid)}
+		// If the user was removed from Ceph, the Secret keeps the last good key.
+		if k.Version = versions[k.Secret]; !osd.Key.IsZero() {
+			secret := spec.Keyring(s.Cluster, d.ID, uuid, osd.Key, lockbox.Key)
+			if k.Version = keyring.Version(secret); k.Version != versions[k.Secret] {
+				s.Keyrings.Apply = append(s.Keyrings.Apply, secret)
+			}
+		}
+		if verified.Has(osd.Key) && !keys.Rotation.Retired.Has(osd.Key) {
+			k.Status = cephv1.CephxStatus{KeyGeneration: keys.Rotation.Generation, KeyCephVersion: keys.Rotation.CephVersion}
+		}
+		if k.Version != "" {
+			s.Keys[d.ID] = k
+		}
+	}
+	return nil
+}
+
+// keyrings returns the versions of the Secrets by name, and plans to delete those of former OSDs.
+func (s *DaemonObserved) keyrings(secrets []corev1.Secret) map[string]string {
+	versions := map[string]string{}
+	for i := range secrets {
+		secret := &secrets[i]
+		id, err := strconv.Atoi(secret.Labels["osd"])
+		if known := s.State.Known[id]; err == nil && (known.Destroyed || spec.KeyringName(known.UUID) != secret.Name) {
+			s.Keyrings.Delete = append(s.Keyrings.Delete, secret)
+		} else {
+			versions[secret.Name] = keyring.Version(secret)
+		}
+	}
+	return versions
+}

@@ -1,0 +1,74 @@
+package spec
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/node/cephconf"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// An OSD starts with the keys on its disk. From its first rotation on, it gets them from a Secret
+// instead, so that it does not depend on when the disk is updated.
+
+const (
+	// KeyringApp labels those Secrets.
+	KeyringApp = App + "-keyring"
+	// KeyringAnnotation names the Secret on the Deployment, whose pods may still be Rook's.
+	KeyringAnnotation = "castellan.ceph.io/keyring"
+)
+
+// KeyringName returns the name of an OSD's Secret. Unlike the ID, the uuid is never reused.
+func KeyringName(uuid string) string { return App + "-" + uuid + "-keyring" }
+
+// Keyring builds an OSD's Secret. lockbox may be empty.
+func Keyring(c podspec.Cluster, id int, uuid string, key, lockbox ceph.Secret) *corev1.Secret {
+	file := cephconf.Keyring(ceph.OSDName(id), key.Reveal())
+	if !lockbox.IsZero() {
+		file += cephconf.Keyring(cephconf.Lockbox(uuid), lockbox.Reveal())
+	}
+	s := keyring.Opaque(c, KeyringName(uuid), map[string][]byte{"keyring": []byte(file)})
+	s.Labels = map[string]string{"app": KeyringApp, "osd": strconv.Itoa(id)}
+	return s
+}
+
+// Keys describes the rotated keys of an OSD. The zero value means that it has none.
+type Keys struct {
+	// Version is the keyring.Version of Secret.
+	Secret, Version string
+	// Status, if set, replaces CephxAnnotation.
+	Status cephv1.CephxStatus
+}
+
+// AddKeyring makes an OSD start with the keys in its Secret.
+func AddKeyring(dep *appsv1.Deployment, k Keys) {
+	if k.Secret == "" {
+		return
+	}
+	pod := &dep.Spec.Template
+	dep.Annotations[KeyringAnnotation], pod.Annotations[podspec.KeyAnnotation] = k.Secret, k.Version
+	if k.Status.KeyGeneration > 0 {
+		pod.Annotations[CephxAnnotation] = fmt.Sprintf(`{"keyGeneration":%d,"keyCephVersion":%q}`, k.Status.KeyGeneration, k.Status.KeyCephVersion)
+	}
+	pod.Spec.Volumes = append(pod.Spec.Volumes, podspec.KeyringVolume(k.Secret))
+	for i := range pod.Spec.InitContainers {
+		if c := &pod.Spec.InitContainers[i]; c.Name == "activate" {
+			c.VolumeMounts = append(slices.Clip(c.VolumeMounts), corev1.VolumeMount{Name: podspec.VolumeKeyring, MountPath: cephconf.OSDKeyDir, ReadOnly: true})
+		}
+	}
+}
+
+// KeyGeneration returns the generation in CephxAnnotation, or 0.
+func KeyGeneration(d *appsv1.Deployment) uint32 {
+	var status cephv1.CephxStatus
+	_ = json.Unmarshal([]byte(d.Spec.Template.Annotations[CephxAnnotation]), &status)
+	return status.KeyGeneration
+}
