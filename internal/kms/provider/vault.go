@@ -33,11 +33,17 @@ func dialVault(ctx context.Context, c kms.Config, jwtFile string) (kms.Store, er
 		return nil, err
 	}
 	config.InsecureSkipVerify, _ = strconv.ParseBool(d["VAULT_SKIP_VERIFY"])
-	client, err := api.NewClient(&api.Config{Address: d["VAULT_ADDR"], HttpClient: httpClient(config), ReadYourWrites: true})
+	client, err := api.NewClient(&api.Config{
+		Address: d["VAULT_ADDR"], HttpClient: httpClient(config),
+		// A performance standby answers 412 until it has caught up with this session's writes.
+		ReadYourWrites: true, MaxRetries: 2,
+		CheckRetry: func(_ context.Context, resp *http.Response, _ error) (bool, error) {
+			return resp != nil && resp.StatusCode == http.StatusPreconditionFailed, nil
+		},
+	})
 	if err != nil {
 		return nil, err
 	}
-	client.AddHeader(api.HeaderInconsistent, "forward-active-node") // a performance standby may lag behind
 	// NewClient has taken a token and a namespace from the environment.
 	client.SetToken(c.Token)
 	client = client.WithNamespace(d["VAULT_NAMESPACE"])
