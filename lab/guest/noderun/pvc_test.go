@@ -149,7 +149,7 @@ done; echo $kills`)
 	cleanup := n.command("cleanup --data-dir /tmp/host --report /tmp/report", `"namespace":"ns","dataDir":"/var/lib/rook","method":"quick","source":"zero","iterations":1`)
 	n.sh("mkdir /tmp/host; rm /castellan-keys/*")
 	n.refused(strings.ReplaceAll(cleanup, n.c.FSID, pvcUUID), "does not name this cluster")
-	n.sh(cleanup + "; cmp -n 16M /dev/pvs/block /dev/zero; cmp -n 16M /dev/pvs/db /dev/zero")
+	n.sh("devices=$(realpath -e /dev/pvs/{block,db}); " + cleanup + "; for d in $devices; do cmp -n 16M $d /dev/zero; done")
 	n.expectOpen(0)
 }
 
