@@ -1,12 +1,16 @@
 package testlab
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/lab/disk"
 )
@@ -44,6 +48,16 @@ func (l *Lab) AddBlockVolume(t testing.TB, class, size string, nodes ...string) 
 		l.MustExec(t, n, "mknod", "/dev/"+d.Name(), "b", "7", strconv.Itoa(d.Number))
 	}
 	l.Apply(t, fmt.Sprintf(blockVolume, class, d.Name(), size, strings.Join(nodes, ", ")))
+	// The scheduler can miss a volume that becomes available just after it is created, and then retries a
+	// waiting pod only after five minutes, or at the next change.
+	Until(t, time.Minute, d.Name()+" is available", func(ctx context.Context) error {
+		pv, err := l.kube.CoreV1().PersistentVolumes().Get(ctx, d.Name(), metav1.GetOptions{})
+		if err == nil && pv.Status.Phase == corev1.VolumePending {
+			err = errors.New("it is pending")
+		}
+		return err
+	})
+	l.MustKubectl(t, "annotate", "pv/"+d.Name(), "castellan.ceph.io/lab=offered")
 	return d
 }
 
