@@ -39,7 +39,23 @@ func TestImportsPointDownwards(t *testing.T) {
 	if err != nil || !controllers["controller/mon"] {
 		t.Fatalf("found the controllers %v: %v", controllers, err)
 	}
+	// The plugin is also built for Windows, which has no process groups.
+	var portable func(pkg, via string)
+	seen := map[string]bool{}
+	portable = func(pkg, via string) {
+		if seen[pkg] = true; pkg == "ceph/tool" {
+			t.Errorf("the plugin does not compile on Windows: %s", via)
+		}
+		for edge := range imports {
+			if edge[0] == pkg && !seen[edge[1]] {
+				portable(edge[1], via+" imports "+edge[1])
+			}
+		}
+	}
 	for edge := range imports {
+		if from := edge[0]; strings.HasPrefix(from, "plugin") && from != "plugin/preview/dryrun" && !seen[from] {
+			portable(from, from)
+		}
 		switch from, to := edge[0], edge[1]; {
 		case from == "controller" || !strings.HasPrefix(to, "controller/"):
 		case controllers[to]:

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -52,7 +52,7 @@ func (p *planner) adopt() sets.Set[string] {
 		change := patch("adopting", pvc)
 		describe(change.To, r)
 		change.To.Labels[kube.OwnedLabel] = "true"
-		change.To.OwnerReferences = slices.DeleteFunc(change.To.OwnerReferences, access.IsCluster)
+		change.To.OwnerReferences = slices.DeleteFunc(change.To.OwnerReferences, func(r metav1.OwnerReference) bool { return r.Kind == "CephCluster" })
 		p.do(change)
 	}
 	return pending
