@@ -3,9 +3,11 @@ package kit
 import (
 	"context"
 	"reflect"
+	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 )
 
 // Memo returns compute(), or its result from the previous reconcile of the same key if inputs is
@@ -15,11 +17,16 @@ import (
 //
 // Use it in Observe for work that is repeated per OSD or node. Errors are not remembered.
 func Memo[T any](ctx context.Context, name string, inputs any, compute func() (T, error)) (T, error) {
+	id := memoID{name, reflect.TypeFor[T]()}
+	if m, ok := ctx.Value(borrowedKey{}).(*memo); ok {
+		if e := m.peek(id); e.value != nil && reflect.DeepEqual(e.inputs, inputs) {
+			return *e.value.(*T), nil
+		}
+	}
 	m, ok := ctx.Value(memoKey{}).(*memo)
 	if !ok {
 		return compute()
 	}
-	id := memoID{name, reflect.TypeFor[T]()}
 	e := m.entries[id]
 	if e == nil || !reflect.DeepEqual(e.inputs, inputs) {
 		value, err := compute()
@@ -27,9 +34,10 @@ func Memo[T any](ctx context.Context, name string, inputs any, compute func() (T
 			return value, err
 		}
 		e = &memoEntry{value: &value}
-		m.entries[id] = e
 	}
-	e.inputs, e.used = inputs, true
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.entries[id], e.inputs, e.used = e, inputs, true
 	return *e.value.(*T), nil
 }
 
@@ -47,14 +55,32 @@ func Unwatched[T any](ctx context.Context, name string, read func() (T, error)) 
 	return Memo(ctx, name, [3]int64{m.generation, m.changes, Now(ctx).Truncate(pollPeriod).Unix()}, read)
 }
 
-type memoKey struct{}
+// A reconcile has its memo under memoKey. A dry run has the running controller's under borrowedKey, and
+// only reads it; Unwatched does not, because the dry run may see other objects.
+type (
+	memoKey     struct{}
+	borrowedKey struct{}
+)
 
-// memo holds the remembered values of one key. Reconciles of a key never overlap, so it has no lock.
+// Memos holds what the controllers of one process remember with Memo. The zero value is usable.
+type Memos struct {
+	all sync.Map // boardKey to *memo
+}
+
+// memo holds the remembered values of one key.
 type memo struct {
+	// mu guards changes to entries against dry runs. Reconciles of a key never overlap.
+	mu  sync.Mutex
 	uid types.UID
 	// generation is that of the primary resource; changes counts the reconciles with effects.
 	generation, changes int64
 	entries             map[memoID]*memoEntry
+}
+
+func (m *memo) peek(id memoID) memoEntry {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return ptr.Deref(m.entries[id], memoEntry{})
 }
 
 type memoID struct {
@@ -69,7 +95,8 @@ type memoEntry struct {
 
 // workWithMemo is work with the key's memo. Afterwards it drops the values that were not used.
 func (p *run) workWithMemo(ctx context.Context) runResult {
-	stored, _ := p.memos.LoadAndDelete(p.key)
+	key := boardKey{p.opt.Name, p.key}
+	stored, _ := p.env.Memos.all.Load(key)
 	m, ok := stored.(*memo)
 	if !ok || m.uid != p.obj.GetUID() {
 		m = &memo{uid: p.obj.GetUID(), entries: map[memoID]*memoEntry{}}
@@ -79,6 +106,8 @@ func (p *run) workWithMemo(ctx context.Context) runResult {
 	if p.effects > 0 {
 		m.changes++
 	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	for id, e := range m.entries {
 		if !e.used {
 			delete(m.entries, id)
@@ -86,7 +115,9 @@ func (p *run) workWithMemo(ctx context.Context) runResult {
 		e.used = false
 	}
 	if len(m.entries) > 0 {
-		p.memos.Store(p.key, m)
+		p.env.Memos.all.Store(key, m)
+	} else {
+		p.env.Memos.all.Delete(key)
 	}
 	return result
 }

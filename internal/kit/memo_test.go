@@ -59,6 +59,15 @@ func TestMemoAndUnwatched(t *testing.T) {
 			t.Errorf("%s: computed %d, read %d, error %v", step.name, computed, read, err)
 		}
 	}
+	// A dry run reuses computed values but not reads, and leaves nothing behind.
+	for _, input = range []int{1, 2, 1} {
+		if _, _, err := b.r.(*kit.Reconciler).Explain(t.Context(), key("ns", "a")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if computed != 4 || read != 6 {
+		t.Errorf("after three dry runs: computed %d, read %d", computed, read)
+	}
 }
 
 func TestIfUnchangedStopsAPlanFromStaleInput(t *testing.T) {

@@ -36,6 +36,8 @@ type Env struct {
 	Metrics *Metrics
 	// Board may be nil.
 	Board *Board
+	// Memos lets dry runs reuse the work of the running controllers. If nil, a reconciler has its own.
+	Memos *Memos
 	// Writers serializes status writes per object. If nil, they run concurrently.
 	Writers *Writers
 }

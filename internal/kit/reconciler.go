@@ -40,7 +40,6 @@ type Reconciler struct {
 	again   workqueue.TypedRateLimiter[Key]
 	sent    *sentEvents
 	limiter *namespaceLimiter
-	memos   sync.Map // Key to *memo
 }
 
 // NewReconciler returns a reconciler without a manager, for tests and dry runs. Use Register for
@@ -55,6 +54,9 @@ func newReconciler(ctl untyped, env Env, opt Options) *Reconciler {
 	}
 	if env.Live == nil {
 		env.Live = env.Client
+	}
+	if env.Memos == nil {
+		env.Memos = &Memos{}
 	}
 	if opt.Timeout == 0 {
 		opt.Timeout = 2 * time.Minute
@@ -187,7 +189,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 // forget drops the backoff state and board entry of a key.
 func (r *Reconciler) forget(key Key) reconcile.Result {
 	r.again.Forget(key)
-	r.memos.Delete(key)
+	r.env.Memos.all.Delete(boardKey{r.opt.Name, key})
 	r.env.Board.drop(r.opt.Name, key)
 	return reconcile.Result{}
 }
@@ -484,6 +486,9 @@ func (r *Reconciler) Explain(ctx context.Context, key types.NamespacedName) ([]E
 	}
 	if !found || kube.Skipped(p.obj) {
 		return nil, Plan{}, nil
+	}
+	if m, ok := r.env.Memos.all.Load(boardKey{r.opt.Name, key}); ok && m.(*memo).uid == p.obj.GetUID() {
+		ctx = context.WithValue(ctx, borrowedKey{}, m)
 	}
 	e := p.work(ctx)
 	if e.outcome == waiting && e.plan.Wait == nil {

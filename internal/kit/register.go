@@ -40,6 +40,7 @@ func EnvOf(mgr ctrl.Manager) (Env, error) {
 		Metrics:  m,
 		Board:    NewBoard(),
 		Writers:  NewWriters(),
+		Memos:    &Memos{},
 	}, nil
 }
 
