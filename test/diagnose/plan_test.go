@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/envtestx"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/preview"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
@@ -152,6 +153,7 @@ func TestPlanMatchesWhatHappens(t *testing.T) {
 		}
 	}
 
+	w.planner.Deps.KMS = func(context.Context, kms.Config) (kms.Store, error) { return nil, nil }
 	w.planner.Controllers = func(d controller.Deps) []kit.Definition {
 		return []kit.Definition{kit.Define(vandal{t, d}, kit.Options{})}
 	}
@@ -179,7 +181,8 @@ func (v vandal) Observe(ctx context.Context, cl *cephv1.CephCluster) (bool, erro
 	}
 	_, toolErr := c.Objects.(tool.Runner).Run(ctx, tool.Call{Program: "rbd", Args: []string{"namespace", "create", "--pool=vms", "--namespace=x"}})
 	_, httpErr := v.WrapGateways(nil).RoundTrip(httptest.NewRequest(http.MethodPost, "/", strings.NewReader("Action=DeleteTopic")))
-	for i, err := range []error{toolErr, httpErr, ceph.Discard(c.Ceph.Mon(ctx, ceph.Cmd("osd set", "key", "noout"))), c.Objects.WriteObject(ctx, ceph.Object{Pool: "vms", Name: "x"}, nil)} {
+	keys, _ := v.KMS(ctx, kms.Config{})
+	for i, err := range []error{keys.Put(ctx, "k", "v"), keys.Delete(ctx, kms.Ref{}), toolErr, httpErr, ceph.Discard(c.Ceph.Mon(ctx, ceph.Cmd("osd set", "key", "noout"))), c.Objects.WriteObject(ctx, ceph.Object{Pool: "vms", Name: "x"}, nil)} {
 		if err == nil || !strings.Contains(err.Error(), "refused in a dry run") {
 			v.t.Errorf("write %d: %v", i, err)
 		}

@@ -79,7 +79,7 @@ func newWorld(t *testing.T) *world {
 		}},
 		Operator: pods.Operator{Image: "castellan:test", Namespace: ns, Version: "test"}, Settings: operator.DefaultSettings,
 	}
-	w.run = &kittest.World{Env: kit.Env{Client: w.c, Live: w.c}, Drivers: parts.Drivers(), Time: store.Clock}
+	w.run = &kittest.World{Env: kit.Env{Client: w.c, Live: w.c, Memos: &kit.Memos{}}, Drivers: parts.Drivers(), Time: store.Clock}
 	w.run.Step = func(ctx context.Context) (bool, error) {
 		defer w.ceph.Tick(20) // PGs that are still recovering would make a rollout split its batches
 		return w.sim.Step(ctx)

@@ -66,9 +66,11 @@ func (q *inquiry) ceph(namespace string) *cephState {
 	})
 	s.status, err = status.New(c).Status(q.ctx)
 	if s.noQuorum = ceph.Unreachable(err); s.noQuorum {
-		s.failure = f.is(Problem, "the mons do not answer: %v", err).do("check the network to the mons, their clocks and their logs").needs(q.down(namespace, "mon")...)
+		s.failure = f.is(Problem, "the mons do not answer the operator").do("check the network to the mons, their clocks and their logs").needs(q.down(namespace, "mon")...)
 		if cl := q.cephCluster(namespace); cl != nil && len(f.DependsOn) == 0 && cl.Status.Phase != cephv1.ConditionReady && cl.Status.Phase != cephv1.ConditionConnected {
-			f.Message += "; the CephCluster reports: " + cl.Status.Message
+			f.Message += ": " + cl.Status.Message
+		} else if len(f.DependsOn) == 0 {
+			f.Message += ": " + err.Error()
 		}
 		return s
 	}

@@ -2,8 +2,8 @@
 // controllers on the operator's cache, with edited objects laid over it.
 //
 // Two things keep it from changing anything. kit's Explain executes no effect. And the controllers get
-// clients that cannot write: API writes are dry runs, and the connections to Ceph, its peers and object
-// stores pass on only reads.
+// clients that cannot write: API writes are dry runs, and the connections to Ceph, its peers, object
+// stores and key management services pass on only reads.
 package dryrun
 
 import (
@@ -30,6 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -128,7 +129,7 @@ func note(list *[]string, format string, args ...any) {
 // guarded returns dependencies that see the edits and cannot write. Connections to peers end with ctx.
 func (p *Planner) guarded(ctx context.Context, e *edits) controller.Deps {
 	d, env, dry := p.Deps, p.Deps.Env, client.NewDryRunClient(p.Deps.Env.Client)
-	d.Env = kit.Env{Client: overlay{dry, env.Client, e}, Live: overlay{dry, env.Live, e}, Served: env.Served, Clock: env.Clock}
+	d.Env = kit.Env{Client: overlay{dry, env.Client, e}, Live: overlay{dry, env.Live, e}, Served: env.Served, Clock: env.Clock, Memos: env.Memos}
 	d.Access.Cache, d.Access.Live = d.Env.Client, d.Env.Live
 	var clusters sync.Map
 	d.Access.Dial = func(namespace string, _ conn.Config) ceph.Commander {
@@ -149,6 +150,13 @@ func (p *Planner) guarded(ctx context.Context, e *edits) controller.Deps {
 		done = sync.OnceFunc(done)
 		context.AfterFunc(ctx, done)
 		return readOnly(c), done
+	}
+	d.KMS = func(ctx context.Context, cfg kms.Config) (kms.Store, error) {
+		store, err := p.Deps.KMS(ctx, cfg)
+		if err != nil {
+			return nil, err
+		}
+		return readOnlyKMS{store}, nil
 	}
 	d.WrapGateways = func(next http.RoundTripper) http.RoundTripper { return readOnlyHTTP{next} }
 	return d

@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
+	"github.com/castellan-storage/castellan/internal/kms"
 )
 
 var errWrite = errors.New("refused in a dry run")
@@ -100,6 +101,11 @@ func (readOnlyCeph) SetOmap(context.Context, ceph.Object, map[string][]byte) err
 func (readOnlyCeph) RemoveOmapKey(context.Context, ceph.Object, string, ceph.Rewrite) error {
 	return errWrite
 }
+
+type readOnlyKMS struct{ kms.Store }
+
+func (readOnlyKMS) Put(context.Context, string, string) error { return errWrite }
+func (readOnlyKMS) Delete(context.Context, kms.Ref) error     { return errWrite }
 
 // readOnlyHTTP guards the requests to object stores.
 type readOnlyHTTP struct{ next http.RoundTripper }
