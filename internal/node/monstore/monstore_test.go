@@ -1,0 +1,115 @@
+package monstore
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// printed is the output of monmaptool 20.2.4, shortened.
+const printed = `monmaptool: monmap file mm
+epoch 3
+fsid ours
+0: [v2:127.0.0.1:3300/0,v1:127.0.0.1:6789/0] mon.a; crush_location {zone=x}
+1: v2:127.0.0.1:3301/0 mon.b
+2: v2:127.0.0.1:3302/0 mon.ext-1
+`
+
+// tools stands in for Ceph's programs, which overwrite CURRENT in the store that they open.
+type tools struct {
+	monmap string
+	ran    []string
+}
+
+func (f *tools) Run(_ context.Context, name string, args ...string) ([]byte, error) {
+	f.ran = append(f.ran, name+" "+strings.Join(args, " "))
+	if i := max(slices.Index(args, "--mon-data"), slices.Index(args, "--mon-store-path")); i >= 0 {
+		return nil, setStore(args[i+1], "new")
+	}
+	if slices.Contains(args, "dump-super") {
+		return []byte(`{"cluster_fsid":"ours","current_epoch":29}`), errors.New("exit status 94")
+	}
+	return []byte(f.monmap), nil
+}
+
+func setStore(dir, content string) error {
+	_ = os.Mkdir(filepath.Join(dir, database), 0o700)
+	return os.WriteFile(filepath.Join(dir, database, "CURRENT"), []byte(content), 0o600)
+}
+
+func storeIn(dir ...string) string {
+	content, _ := os.ReadFile(filepath.Join(append(dir, database, "CURRENT")...))
+	return string(content)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func newMon(t *testing.T, f *tools) Mon {
+	m := Mon{Dir: t.TempDir(), Runner: f, MonStore: wire.MonStore{ID: "a", FSID: "ours"}}
+	must(t, setStore(m.Dir, "old"))
+	return m
+}
+
+func TestTheOldStoreSurvivesRepeatedSteps(t *testing.T) {
+	for _, interrupted := range []bool{false, true} {
+		f := &tools{monmap: printed}
+		m := newMon(t, f)
+		must(t, m.Isolate(t.Context()))
+		must(t, m.Isolate(t.Context()))
+		if ran := strings.Join(f.ran, "\n"); storeIn(m.Dir) != "old" || !strings.Contains(ran, "monmap --rm b --rm ext-1\n") {
+			t.Fatalf("the store is %s after\n%s", storeIn(m.Dir), ran)
+		}
+		if interrupted { // between the two renames
+			must(t, os.Mkdir(m.sub("backup"), 0o700))
+			must(t, os.Rename(filepath.Join(m.Dir, database), filepath.Join(m.sub("backup"), database)))
+		}
+		for range 2 {
+			if backup, err := m.Commit(); err != nil || storeIn(m.Dir) != "new" || storeIn(m.Dir, backup) != "old" {
+				t.Fatalf("store %q, backup %q: %v", storeIn(m.Dir), storeIn(m.Dir, backup), err)
+			}
+		}
+	}
+}
+
+func TestUnfitStoresAreNotStaged(t *testing.T) {
+	for from, to := range map[string]string{"ours": "theirs", "epoch 3": "epoch 0", "mon.a": "mon.aa"} {
+		m := newMon(t, &tools{monmap: strings.Replace(printed, from, to, 1)})
+		staging := m.Isolate(t.Context())
+		if _, err := m.Commit(); staging == nil || err == nil || storeIn(m.Dir) != "old" {
+			t.Errorf("%s: %v, %v", to, staging, err)
+		}
+	}
+}
+
+func TestInspectIgnoresTheExitCode(t *testing.T) {
+	o := OSD{t.TempDir(), &tools{}}
+	must(t, os.WriteFile(filepath.Join(o.Dir, "keyring"), []byte("key"), 0o600))
+	if got, err := o.Inspect(t.Context()); err != nil || got != (wire.StoppedOSD{FSID: "ours", Epoch: 29, Keyring: "key"}) {
+		t.Error(got, err)
+	}
+}
+
+func TestRebuildNeedsTheWholeExport(t *testing.T) {
+	var archive bytes.Buffer
+	m := Mon{Dir: t.TempDir(), Runner: &tools{}}
+	must(t, OSD{Runner: m.Runner}.Export(t.Context(), &archive))
+	if m.Rebuild(t.Context(), bytes.NewReader(archive.Bytes()[:1024])) == nil {
+		t.Error("an archive that ends after its first file was accepted")
+	}
+	must(t, m.Rebuild(t.Context(), &archive))
+	if backup, err := m.Commit(); err != nil || backup != "" || storeIn(m.Dir) != "new" {
+		t.Errorf("store %q, backup %q: %v", storeIn(m.Dir), backup, err)
+	}
+}

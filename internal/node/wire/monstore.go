@@ -1,0 +1,21 @@
+package wire
+
+// MonStore asks castellan-node mon-store to replace a mon's store. It travels on standard input.
+type MonStore struct {
+	ID, FSID string
+	// Stamp is the start of the repair in Unix milliseconds, and names its directories.
+	Stamp int64
+	// The remaining fields are for a rebuild. Addrs is the mon's address vector. Keyring holds all users
+	// and MonKeyring only "mon."; both are secret. Ciphers are flags for a monmaptool that has them.
+	Addrs, Keyring, MonKeyring string
+	Ciphers                    []string
+}
+
+// StoppedOSD is what a rebuild needs from each OSD. The names are those of the OSD's superblock.
+type StoppedOSD struct {
+	FSID string `json:"cluster_fsid"`
+	// Epoch is that of its newest OSD map.
+	Epoch int `json:"current_epoch"`
+	// Keyring is a secret.
+	Keyring string `json:"keyring"`
+}
