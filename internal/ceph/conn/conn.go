@@ -68,13 +68,16 @@ type Config struct {
 	Key  ceph.Secret
 	// Options are further options of Ceph, e.g. ms_client_mode.
 	Options map[string]string
+	// Store changes when the mons get a new store. Its maps start again at epoch 1, so an existing
+	// connection would ignore them.
+	Store string
 	// ConnectTimeout and OpTimeout are the defaults above when 0.
 	ConnectTimeout, OpTimeout time.Duration
 }
 
 // Equal compares two configs, keys included.
 func (c Config) Equal(o Config) bool {
-	return c.FSID == o.FSID && c.MonHost == o.MonHost && c.User == o.User &&
+	return c.FSID == o.FSID && c.Store == o.Store && c.MonHost == o.MonHost && c.User == o.User &&
 		c.Key.Equal(o.Key) && maps.Equal(c.Options, o.Options) &&
 		c.ConnectTimeout == o.ConnectTimeout && c.OpTimeout == o.OpTimeout
 }

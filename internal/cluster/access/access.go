@@ -104,6 +104,8 @@ type Cluster struct {
 	Objects ceph.Objects
 	// Import is set only for an external cluster.
 	Import Import
+
+	store string
 }
 
 // HasMons reports whether the identity and at least one mon endpoint exist.
@@ -145,6 +147,9 @@ func (r Reader) Uncached() Reader {
 }
 
 func (r Reader) open(ctx context.Context, from client.Reader, cl *cephv1.CephCluster) (Cluster, error) {
+	if w := underRepair(cl); w != nil {
+		return Cluster{}, kit.Waiting(*w)
+	}
 	c, err := r.read(ctx, from, cl.Namespace, cl)
 	if err != nil {
 		return Cluster{}, err
@@ -252,6 +257,7 @@ func (r Reader) read(ctx context.Context, from client.Reader, namespace string, 
 		}
 		c.Sources = append(c.Sources, &corev1.ConfigMap{ObjectMeta: cm.ObjectMeta})
 		c.CSI, c.ListVersion = cm.Data["csi-cluster-config-json"], cm.ResourceVersion
+		c.store = cm.Annotations[endpoints.StoreAnnotation]
 	}
 	r.connect(namespace, &c)
 	return c, nil
@@ -260,7 +266,7 @@ func (r Reader) read(ctx context.Context, from client.Reader, namespace string, 
 func (r Reader) connect(namespace string, c *Cluster) {
 	if c.HasMons() {
 		c.Ceph = r.Dial(namespace, conn.Config{
-			FSID: c.Identity.FSID, MonHost: c.List.MonHost(), User: c.Identity.User, Key: c.Identity.Key,
+			FSID: c.Identity.FSID, MonHost: c.List.MonHost(), User: c.Identity.User, Key: c.Identity.Key, Store: c.store,
 		})
 		c.Objects = ceph.ObjectsOf(c.Ceph)
 	}

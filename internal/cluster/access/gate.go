@@ -10,6 +10,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
@@ -21,6 +22,7 @@ const (
 	ReasonDeleting  = "ClusterDeleting"
 	ReasonNoMons    = "MonsNotReady"
 	ReasonUnhealthy = "CephUnhealthy"
+	ReasonMonRepair = "MonRepair"
 )
 
 // IfManaged is a kit.Options.Gate for the components of a CephCluster. It skips a cluster that is
@@ -63,6 +65,17 @@ func unmanaged(cl *cephv1.CephCluster) *kit.Wait {
 		return nil
 	}
 	return w
+}
+
+// underRepair pauses a cluster whose mons are being recovered. Until that is done, Ceph may deny the
+// existence of users and filesystems.
+func underRepair(cl *cephv1.CephCluster) *kit.Wait {
+	command := cl.Annotations[endpoints.RepairAnnotation]
+	if command == "" {
+		return nil
+	}
+	return &kit.Wait{Reason: ReasonMonRepair, Message: "paused while the mons are being repaired", Blocked: true, For: 15 * time.Second,
+		Hint: "if the repair was interrupted, run kubectl castellan -n " + cl.Namespace + " mons " + command}
 }
 
 // Blocked returns why nothing can be created in the cluster, or nil. It does not query Ceph.

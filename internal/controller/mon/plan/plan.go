@@ -201,7 +201,7 @@ func Next(s State) Action {
 	if !s.Quorum {
 		if lost := s.lost(); lost != "" {
 			return await(ReasonStoreGone, true, "the mons have no quorum: %s; %s; the stores will not be recreated, because that would replace the cluster with an empty one: "+
-				"restore the node's dataDirHostPath or the volume, or restore the mons' store from the OSDs", orUnknown(s.Unreachable), lost)
+				"restore the node's dataDirHostPath or the volume, or run kubectl castellan mons restore-quorum, or as a last resort mons rebuild to restore the mons' store from the OSDs", orUnknown(s.Unreachable), lost)
 		}
 		if foreign := s.foreign(); foreign != "" {
 			return await(ReasonStoreForeign, true, "the mons have no quorum: %s", foreign)
