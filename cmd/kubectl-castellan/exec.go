@@ -71,6 +71,9 @@ func toolCmds(c *connection) (cmds []*cobra.Command) {
 				"Put the plugin's own flags, such as -n, before " + name + ". Use - in place of a local file.",
 		}
 		cmd.RunE = c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
+			if handled, err := listAllImages(ctx, p, w, append([]string{name}, args...)); handled {
+				return err
+			}
 			cluster, err := p.Cluster(ctx, w)
 			if err != nil {
 				return err

@@ -40,6 +40,7 @@ func main() {
 	log.SetLogger(logr.Discard())
 	klog.SetLogger(logr.Discard())
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop) // a second signal also ends a prompt
 	cmd := root()
 	// kubectl completes a plugin's arguments by running a program of this name.
 	if strings.HasPrefix(filepath.Base(os.Args[0]), "kubectl_complete-") {
@@ -62,6 +63,7 @@ type connection struct {
 	overrides         clientcmd.ConfigOverrides
 	cluster           string
 	operatorNamespace string
+	consumers         []string
 }
 
 func root() *cobra.Command {
@@ -78,6 +80,9 @@ func root() *cobra.Command {
 	clientcmd.BindOverrideFlags(&c.overrides, f, clientcmd.RecommendedConfigOverrideFlags(""))
 	f.StringVar(&c.cluster, "ceph-cluster", "", "name of the CephCluster, if the namespace has several")
 	f.StringVar(&c.operatorNamespace, "operator-namespace", "", "namespace of the operator (default: detect it)")
+	f.StringSliceVar(&c.consumers, "consumer-context", nil, "for subvolume and cephfs-snap: kubeconfig contexts of other clusters that use the storage")
+	cmd.AddCommand(monsCmd(c), maintenanceCmd(c), restoreDeletedCmd(c), destroyCmd(c), operatorCmd(c), rookCmd(c))
+	cmd.AddCommand(subvolumeCmd(c), snapshotCmd(c), flattenCmd(c))
 	cmd.AddCommand(toolCmds(c)...)
 	cmd.AddCommand(whyCmd(c), planCmd(c), healthCmd(c), bundleCmd(c))
 	cmd.AddCommand(statusCmd(c), osdCmd(c), nodeCmd(c), csiCmd(c), migrateCmd(c), drCmd(c), multusCmd(c))

@@ -38,8 +38,7 @@ func removeCmd(c *connection, node bool) *cobra.Command {
 		})
 	}
 	cmd := &cobra.Command{Use: "remove " + operand, Short: "Drain and purge " + what, Args: args, RunE: run(false)}
-	cmd.Flags().StringVar(&r.Confirm, "confirm", "", "the confirmation that the prompt asks for, for non-interactive use")
-	watched(cmd, &r.Watch)
+	watched(confirmed(&r.Confirm, cmd), &r.Watch)
 	cmd.AddCommand(replaceStatusCmd(c), &cobra.Command{Use: "cancel " + operand, Short: "Cancel the removal of " + what + " before the purge", Args: args, RunE: run(true)})
 	return cmd
 }

@@ -168,3 +168,15 @@ func withStderr(err error, stderr *bytes.Buffer) error {
 	text := strings.TrimSpace(stderr.String())
 	return fmt.Errorf("%w: %s", err, text[strings.LastIndexByte(text, '\n')+1:])
 }
+
+// Run is Exec in a pod's first container. An error ends with the last line of standard error.
+func (p *Plugin) Run(ctx context.Context, pod *corev1.Pod, in io.Reader, out io.Writer, command ...string) error {
+	var stderr bytes.Buffer
+	return withStderr(p.Exec(ctx, pod, pod.Spec.Containers[0].Name, command, Streams{in, out, &stderr}), &stderr)
+}
+
+// ToolNotFound reports whether ToolOutput failed with ENOENT. rados exits with 1 for every error.
+func ToolNotFound(err error) bool {
+	_, exited := errors.AsType[ExitCode](err)
+	return exited && strings.HasSuffix(err.Error(), "(2) No such file or directory")
+}

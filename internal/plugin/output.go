@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"sigs.k8s.io/yaml"
 )
@@ -50,4 +51,30 @@ func (p *Plugin) Progress(format string, args ...any) {
 	if p.Err != nil {
 		_, _ = fmt.Fprintf(p.Err, format+"\n", args...)
 	}
+}
+
+// Outcome is the result of a command that changes something.
+type Outcome struct {
+	Message string `json:"message"`
+	// Notes say what is left for the user to know or do.
+	Notes []string `json:"notes,omitempty"`
+}
+
+// Done returns an Outcome without notes.
+func Done(format string, args ...any) Outcome { return Outcome{Message: fmt.Sprintf(format, args...)} }
+
+// Render writes the outcome as text.
+func (o Outcome) Render(out io.Writer) error {
+	_, err := fmt.Fprintln(out, strings.Join(append([]string{o.Message}, o.Notes...), "\n- "))
+	return err
+}
+
+// Table writes one row per item, below the space-separated column names in header.
+func Table[T any](out io.Writer, header string, items []T, row func(T) []string) error {
+	t := newTable(out)
+	t.row(strings.Fields(header)...)
+	for _, item := range items {
+		t.row(row(item)...)
+	}
+	return t.end()
 }

@@ -44,6 +44,8 @@ type Plugin struct {
 	// Now is the clock; PollInterval is the interval used by Follow.
 	Now          func() time.Time
 	PollInterval time.Duration
+	// Timeout limits each Await; 0 means no limit.
+	Timeout time.Duration
 }
 
 // Target selects a CephCluster.
@@ -70,6 +72,8 @@ func (p *Plugin) Cluster(ctx context.Context, w Target) (*cephv1.CephCluster, er
 	return choose(list.Items, w)
 }
 
+var errNoCluster = errors.New("there is no CephCluster")
+
 func choose(list []cephv1.CephCluster, w Target) (*cephv1.CephCluster, error) {
 	var names []string
 	var found []*cephv1.CephCluster
@@ -86,7 +90,7 @@ func choose(list []cephv1.CephCluster, w Target) (*cephv1.CephCluster, error) {
 	case len(list) == 0 && w.Explicit:
 		return nil, fmt.Errorf("there is no CephCluster in namespace %s", w.Namespace)
 	case len(list) == 0:
-		return nil, errors.New("there is no CephCluster")
+		return nil, errNoCluster
 	case len(found) == 0:
 		return nil, fmt.Errorf("there is no CephCluster %s; there are %s", w.Name, strings.Join(names, ", "))
 	}
@@ -202,7 +206,7 @@ func (p *Plugin) Confirm(what, word, given string) error {
 	if !p.Interactive {
 		return fmt.Errorf("%s: confirm it with --confirm %s", what, word)
 	}
-	if _, err := fmt.Fprintf(p.Out, "%s\nType %s to confirm: ", what, word); err != nil {
+	if _, err := fmt.Fprintf(cmp.Or(p.Err, p.Out), "%s\nType %s to confirm: ", what, word); err != nil {
 		return err
 	}
 	text, err := bufio.NewReader(p.In).ReadString('\n')

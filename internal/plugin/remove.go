@@ -63,6 +63,8 @@ type Removal struct {
 	Confirm string
 	// Cancel withdraws the requests instead. Watch follows them until they end.
 	Cancel, Watch bool
+	// OnlyStopped refuses a running OSD. PreservePVCs keeps the PVCs of those in IDs.
+	OnlyStopped, PreservePVCs bool
 }
 
 // Remove requests or cancels removals. It changes nothing if any of the OSDs is unknown or cannot
@@ -83,8 +85,14 @@ func (p *Plugin) Remove(ctx context.Context, w Target, r Removal) error {
 			return cancelRemoval(o)
 		case r.Host != "":
 			return requestRemoval(o, spec.NodeConfirmation(r.Host))
+		case r.OnlyStopped && o.Deployment.Status.ReadyReplicas > 0:
+			return Request{}, fmt.Errorf("osd.%d is running: use kubectl castellan osd remove", o.ID)
 		}
-		return requestRemoval(o, spec.Remove.Confirmation(o.ID))
+		req, err := requestRemoval(o, spec.Remove.Confirmation(o.ID))
+		if err == nil && r.PreservePVCs {
+			req.Set[spec.PreserveAnnotation] = "true"
+		}
+		return req, err
 	}
 	var ids []string
 	var submitted Request

@@ -1,0 +1,91 @@
+package main
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/repair"
+)
+
+const repairTimeout = 10 * time.Minute
+
+func monsCmd(c *connection) *cobra.Command {
+	var opt repair.MonRepair
+	complete := c.completeFirst(func(ctx context.Context, p *plugin.Plugin, w plugin.Target) (names []string, _ error) {
+		mons, err := repair.ListMons(ctx, p, w)
+		for _, m := range mons {
+			names = append(names, m.Name)
+		}
+		return names, err
+	})
+	restore := verb(c, &cobra.Command{Use: "restore-quorum MON", Short: "Regain quorum from one surviving mon", Args: cobra.ExactArgs(1), ValidArgsFunction: complete},
+		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+			opt.Mon, opt.Confirm = strings.TrimPrefix(args[0], "mon."), orSkipped(opt.Confirm, repair.ConfirmRestore)
+			return repair.RepairMons(ctx, p, w, opt)
+		})
+	rebuild := verb(c, &cobra.Command{Use: "rebuild [MON]", Short: "Rebuild the mons from the OSDs when all their stores are lost", Args: cobra.MaximumNArgs(1), ValidArgsFunction: complete},
+		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+			opt.Mon, opt.Rebuild = strings.TrimPrefix(append(args, "")[0], "mon."), true
+			return repair.RepairMons(ctx, p, w, opt)
+		})
+	rebuild.Flags().StringVar(&opt.Node, "node", "", "hostname label of the node to move the mon to")
+	rebuild.Flags().IntSliceVar(&opt.Skip, "skip-osd", nil, "IDs of OSDs that are lost for good")
+	abort := verb(c, &cobra.Command{Use: "abort", Short: "Give up an unfinished repair and resume the operator", Args: cobra.NoArgs},
+		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plugin.Outcome, error) {
+			return repair.AbortMons(ctx, p, w)
+		})
+	cmd := verb(c, &cobra.Command{Use: "mons", Short: "Print the mons' addresses, or repair the mons", Args: cobra.NoArgs},
+		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (repair.Mons, error) {
+			return repair.ListMons(ctx, p, w)
+		})
+	for _, sub := range []*cobra.Command{confirmed(&opt.Confirm, restore), confirmed(&opt.Confirm, rebuild), abort} {
+		cmd.AddCommand(waiting(repairTimeout, sub))
+	}
+	return cmd
+}
+
+func maintenanceCmd(c *connection) *cobra.Command {
+	var opt repair.Maintenance
+	complete := c.completeFirst(repair.Daemons)
+	start := verb(c, &cobra.Command{
+		Use: "start DAEMON", Short: "Stop a mon or OSD and start an idle pod with its store", Args: cobra.ExactArgs(1), ValidArgsFunction: complete,
+		Example: "  kubectl castellan maintenance start osd.3\n  kubectl castellan maintenance start rook-ceph-mon-a",
+	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+		return repair.StartMaintenance(ctx, p, w, args[0], opt)
+	})
+	start.Flags().StringVar(&opt.Image, "alternate-image", "", "image of the pod (default: the daemon's)")
+	start.Flags().BoolVar(&opt.SkipInit, "skip-init", false, "omit the init containers, for an OSD that cannot be activated")
+	stop := verb(c, &cobra.Command{Use: "stop DAEMON", Short: "Remove that pod and start the daemon", Args: cobra.ExactArgs(1), ValidArgsFunction: complete},
+		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+			return repair.StopMaintenance(ctx, p, w, args[0])
+		})
+	cmd := &cobra.Command{Use: "maintenance", Short: "Work on the store of a stopped mon or OSD"}
+	cmd.AddCommand(waiting(repairTimeout, confirmed(&opt.Confirm, start)), waiting(repairTimeout, stop))
+	return cmd
+}
+
+func restoreDeletedCmd(c *connection) *cobra.Command {
+	var confirm string
+	return waiting(repairTimeout, confirmed(&confirm, verb(c, &cobra.Command{
+		Use: "restore-deleted RESOURCE [NAME]", Short: "Undo the deletion of a resource that a finalizer still holds", Args: cobra.RangeArgs(1, 2),
+		Example: "  kubectl castellan restore-deleted cephblockpools replicapool", ValidArgsFunction: c.completeFirst(cephResources),
+	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+		return repair.RestoreDeleted(ctx, p, w, args[0], append(args, "")[1], orSkipped(confirm, repair.ConfirmRestoreDeleted))
+	})))
+}
+
+func destroyCmd(c *connection) *cobra.Command {
+	var confirm string
+	return waiting(0, confirmed(&confirm, verb(c, &cobra.Command{
+		Use: "destroy-cluster", Short: "Delete a cluster with all its data, and wait until its disks are wiped", Args: cobra.NoArgs,
+	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plugin.Outcome, error) {
+		if !w.Explicit { // never search: a second run would find another cluster
+			w.Namespace, w.Explicit = "rook-ceph", true
+		}
+		return repair.Destroy(ctx, p, w, orSkipped(confirm, repair.ConfirmDestroy))
+	})))
+}

@@ -1,0 +1,69 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+type result interface{ Render(io.Writer) error }
+
+// verb makes cmd print the result of do in the format of -o.
+func verb[R result](c *connection, cmd *cobra.Command, do func(context.Context, *plugin.Plugin, plugin.Target, []string) (R, error)) *cobra.Command {
+	var format plugin.Format
+	if cmd.ValidArgsFunction == nil {
+		cmd.ValidArgsFunction = cobra.NoFileCompletions
+	}
+	cmd.RunE = c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
+		p.Timeout, _ = cmd.Flags().GetDuration("timeout") // no limit without the flag
+		r, err := do(ctx, p, w, args)
+		if err != nil {
+			return err
+		}
+		return format.Print(p.Out, r, r.Render)
+	})
+	return withOutput(&format, cmd)
+}
+
+// waiting adds the flag --timeout to a verb.
+func waiting(limit time.Duration, cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().Duration("timeout", limit, "how long each wait may take, 0 for no limit; running the command again continues it")
+	return cmd
+}
+
+// confirmed adds the flag --confirm.
+func confirmed(word *string, cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().StringVar(word, "confirm", "", "the confirmation that the prompt asks for, for non-interactive use")
+	return cmd
+}
+
+// orSkipped answers the prompts of Rook's plugin for scripts that were written for it.
+func orSkipped(given, word string) string {
+	if os.Getenv("ROOK_PLUGIN_SKIP_PROMPTS") == "true" {
+		return cmp.Or(given, word)
+	}
+	return given
+}
+
+// completeFirst completes a command's first argument.
+func (c *connection) completeFirst(list func(context.Context, *plugin.Plugin, plugin.Target) ([]string, error)) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
+		if p, w, err := c.open(cmd); err == nil && len(args) == 0 {
+			names, _ = list(cmd.Context(), p, w)
+		}
+		return names, cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+func cephResources(_ context.Context, p *plugin.Plugin, _ plugin.Target) (names []string, _ error) {
+	for _, kind := range p.CephKinds() {
+		names = append(names, plugin.Resource(kind).Resource)
+	}
+	return names, nil
+}

@@ -1,0 +1,273 @@
+// Package repair implements the plugin's commands for a broken cluster: maintenance pods, recovering
+// the mons, restoring a resource that is being deleted, and destroying a cluster.
+//
+// The operator keeps running: labels and annotations tell it what to leave alone. Each command checks
+// its input and the caller's permissions first, and keeps its progress in the API server, so that running
+// it again continues it.
+package repair
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/retry"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
+	"github.com/castellan-storage/castellan/internal/diagnose"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+const (
+	// heldAnnotation marks a Deployment that the plugin has stopped. It lists what to preserve.
+	heldAnnotation = "castellan.ceph.io/held"
+	wasStopped     = "stopped"
+	wasLabeled     = "labeled"
+	// copySuffix ends the name of a maintenance Deployment, as with Rook's plugin.
+	copySuffix = "-maintenance"
+	// parallel limits concurrent requests.
+	parallel = 16
+)
+
+// cluster is a CephCluster that the operator runs itself.
+type cluster struct {
+	*plugin.Plugin
+	object    *cephv1.CephCluster
+	namespace string
+}
+
+func open(ctx context.Context, p *plugin.Plugin, w plugin.Target) (cluster, error) {
+	c, err := p.Cluster(ctx, w)
+	if err != nil {
+		return cluster{}, err
+	}
+	if c.Spec.IsExternal() {
+		return cluster{}, fmt.Errorf("the CephCluster %s/%s is external: run this command on its provider", c.Namespace, c.Name)
+	}
+	return cluster{p, c, c.Namespace}, nil
+}
+
+func (c cluster) meta(name string) metav1.ObjectMeta {
+	return metav1.ObjectMeta{Namespace: c.namespace, Name: name}
+}
+
+func (c cluster) key(name string) client.ObjectKey {
+	return client.ObjectKey{Namespace: c.namespace, Name: name}
+}
+
+// edit reads obj again and patches it with optimistic locking.
+func edit[T client.Object](ctx context.Context, c client.Client, obj T, change func(T) error) error {
+	return retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+		if err := c.Get(ctx, client.ObjectKeyFromObject(obj), obj); err != nil {
+			return err
+		}
+		before, _ := obj.DeepCopyObject().(client.Object)
+		if err := change(obj); err != nil {
+			return err
+		}
+		return c.Patch(ctx, obj, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
+	})
+}
+
+func each[T any](items []T, do func(T) error) error {
+	var g errgroup.Group
+	g.SetLimit(parallel)
+	for _, item := range items {
+		g.Go(func() error { return do(item) })
+	}
+	return g.Wait()
+}
+
+// deploymentOf returns the name of the Deployment of the daemon that a pod or a maintenance copy runs.
+func deploymentOf(obj client.Object) string {
+	return obj.GetLabels()["app"] + "-" + obj.GetLabels()["ceph_daemon_id"]
+}
+
+// daemons lists the Deployments with one of the app labels, without maintenance copies.
+func (c cluster) daemons(ctx context.Context, apps ...string) (found []*appsv1.Deployment, _ error) {
+	for _, app := range apps {
+		var list appsv1.DeploymentList
+		if err := c.Client.List(ctx, &list, client.InNamespace(c.namespace), client.MatchingLabels{"app": app}); err != nil {
+			return nil, plugin.Explain(err, "listing Deployments in namespace "+c.namespace)
+		}
+		for i := range list.Items {
+			if d := &list.Items[i]; d.Name == deploymentOf(d) {
+				found = append(found, d)
+			}
+		}
+	}
+	return found, nil
+}
+
+// pods returns the unfinished pods of Ceph daemons by the name of their Deployment.
+func (c cluster) pods(ctx context.Context) (map[string][]corev1.Pod, error) {
+	var list corev1.PodList
+	if err := c.Client.List(ctx, &list, client.InNamespace(c.namespace), client.HasLabels{"ceph_daemon_id"}); err != nil {
+		return nil, plugin.Explain(err, "listing pods in namespace "+c.namespace)
+	}
+	pods := map[string][]corev1.Pod{}
+	for _, pod := range list.Items {
+		name := deploymentOf(&pod)
+		if strings.HasPrefix(pod.Name, name+copySuffix+"-") {
+			name += copySuffix
+		}
+		if pod.Status.Phase != corev1.PodFailed && pod.Status.Phase != corev1.PodSucceeded && pod.Labels[monspec.CanaryLabel] == "" {
+			pods[name] = append(pods[name], pod)
+		}
+	}
+	return pods, nil
+}
+
+func held(d *appsv1.Deployment) bool { return metav1.HasAnnotation(d.ObjectMeta, heldAnnotation) }
+
+func stopped(d *appsv1.Deployment) bool { return ptr.Deref(d.Spec.Replicas, 1) == 0 }
+
+// hold stops daemons and keeps the operator away from them, in one write each.
+func (c cluster) hold(ctx context.Context, daemons ...*appsv1.Deployment) error {
+	return each(daemons, func(d *appsv1.Deployment) error {
+		return edit(ctx, c.Client, d, func(d *appsv1.Deployment) error {
+			var was []string
+			if stopped(d) {
+				was = append(was, wasStopped)
+			}
+			if metav1.HasLabel(d.ObjectMeta, kube.SkipLabel) {
+				was = append(was, wasLabeled)
+			}
+			if !held(d) {
+				metav1.SetMetaDataAnnotation(&d.ObjectMeta, heldAnnotation, strings.Join(was, ","))
+			}
+			d.Labels[kube.SkipLabel], d.Spec.Replicas = "true", new(int32(0))
+			return nil
+		})
+	})
+}
+
+// asBefore is the argument of release that starts only daemons that hold has stopped.
+func asBefore(d *appsv1.Deployment) bool {
+	return held(d) && !strings.Contains(d.Annotations[heldAnnotation], wasStopped)
+}
+
+func always(*appsv1.Deployment) bool { return true }
+
+// release undoes hold, and starts the daemons that start selects once their maintenance pods are gone.
+func (c cluster) release(ctx context.Context, start func(*appsv1.Deployment) bool, daemons ...*appsv1.Deployment) error {
+	if err := c.deleteCopies(ctx, daemons...); err != nil {
+		return err
+	}
+	starting := slices.DeleteFunc(slices.Clone(daemons), func(d *appsv1.Deployment) bool { return !start(d) })
+	if err := c.awaitGone(ctx, copySuffix, starting...); err != nil {
+		return err
+	}
+	return each(daemons, func(d *appsv1.Deployment) error {
+		return edit(ctx, c.Client, d, func(d *appsv1.Deployment) error {
+			if start(d) {
+				d.Spec.Replicas = new(int32(1))
+			}
+			if held(d) && !strings.Contains(d.Annotations[heldAnnotation], wasLabeled) {
+				delete(d.Labels, kube.SkipLabel)
+			}
+			delete(d.Annotations, heldAnnotation)
+			return nil
+		})
+	})
+}
+
+func (c cluster) deleteCopies(ctx context.Context, daemons ...*appsv1.Deployment) error {
+	return each(daemons, func(d *appsv1.Deployment) error {
+		return client.IgnoreNotFound(c.Client.Delete(ctx, &appsv1.Deployment{ObjectMeta: c.meta(d.Name + copySuffix)}))
+	})
+}
+
+// awaitGone waits until the daemons, or with copySuffix their copies, have no pods.
+func (c cluster) awaitGone(ctx context.Context, suffix string, daemons ...*appsv1.Deployment) error {
+	return c.Await(ctx, func(ctx context.Context) (string, error) {
+		pods, err := c.pods(ctx)
+		var left []string
+		hint := ""
+		for _, d := range daemons {
+			for _, pod := range pods[d.Name+suffix] {
+				left = append(left, pod.Name)
+				if pod.DeletionTimestamp != nil && c.Now().After(pod.DeletionTimestamp.Time) {
+					hint = fmt.Sprintf(" (if node %s is powered off, delete its pods with --force)", pod.Spec.NodeName)
+				}
+			}
+		}
+		return pending("pods to stop"+hint, left), err
+	})
+}
+
+// pending formats the answer to Await.
+func pending(what string, names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	return what + ": " + kit.Few(names)
+}
+
+// maintenanceCopy returns a Deployment with a daemon's volumes and placement whose main container sleeps.
+func maintenanceCopy(d *appsv1.Deployment) *appsv1.Deployment {
+	m := &appsv1.Deployment{
+		ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: d.Name + copySuffix, Labels: maps.Clone(d.Labels), OwnerReferences: d.OwnerReferences},
+		Spec:       *d.Spec.DeepCopy(),
+	}
+	m.Labels[kube.SkipLabel], m.Spec.Replicas = "true", new(int32(1))
+	pod := &m.Spec.Template.Spec
+	// A ready pod would count as a working daemon in the disruption budgets.
+	pod.ReadinessGates = []corev1.PodReadinessGate{{ConditionType: "castellan.ceph.io/serving"}}
+	pod.ShareProcessNamespace = new(!pod.HostPID) // as PID 1, sleep would ignore SIGTERM
+	// This one refuses a lost store or, in Rook's pods, creates an empty one.
+	pod.InitContainers = slices.DeleteFunc(pod.InitContainers, func(c corev1.Container) bool { return c.Name == monspec.StoreContainer })
+	pod.Containers = pod.Containers[:1]
+	main := &pod.Containers[0]
+	main.Command, main.Args = []string{"sleep", "infinity"}, nil
+	main.StartupProbe, main.LivenessProbe, main.ReadinessProbe = nil, nil, nil
+	return m
+}
+
+// enter starts the maintenance pods of held daemons once their own pods are gone, and returns them by
+// the name of the daemon's Deployment. It fails as soon as an init container has failed twice.
+func (c cluster) enter(ctx context.Context, adjust func(*corev1.PodSpec), daemons ...*appsv1.Deployment) (map[string]*corev1.Pod, error) {
+	if err := c.awaitGone(ctx, "", daemons...); err != nil {
+		return nil, err
+	}
+	if err := each(daemons, func(d *appsv1.Deployment) error {
+		m := maintenanceCopy(d)
+		adjust(&m.Spec.Template.Spec)
+		return client.IgnoreAlreadyExists(c.Client.Create(ctx, m))
+	}); err != nil {
+		return nil, err
+	}
+	running := map[string]*corev1.Pod{}
+	return running, c.Await(ctx, func(ctx context.Context) (string, error) {
+		pods, err := c.pods(ctx)
+		var left []string
+		for _, d := range daemons {
+			state := d.Name
+			for _, pod := range pods[d.Name+copySuffix] {
+				switch state = cmp.Or(diagnose.Pod(&pod), state); {
+				case pod.DeletionTimestamp != nil:
+				case pod.Status.Phase == corev1.PodRunning:
+					running[d.Name] = &pod
+				case slices.ContainsFunc(pod.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool { return s.RestartCount > 0 && s.State.Waiting != nil }):
+					return "", fmt.Errorf("the maintenance pod cannot start: %s", state)
+				}
+			}
+			if running[d.Name] == nil {
+				left = append(left, state)
+			}
+		}
+		return pending("maintenance pods", left), err
+	})
+}

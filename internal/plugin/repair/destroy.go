@@ -1,0 +1,99 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+const clusterKind = "CephCluster"
+
+// members lists the CephClusters of a namespace and the resources there that live in them.
+func members(ctx context.Context, p *plugin.Plugin, namespace string) ([]*unstructured.Unstructured, error) {
+	all, err := p.Objects(ctx, namespace, p.CephKinds()...)
+	return slices.DeleteFunc(all, func(o *unstructured.Unstructured) bool {
+		user, _, _ := unstructured.NestedString(o.Object, "spec", "clusterNamespace")
+		topic, _, _ := unstructured.NestedString(o.Object, "spec", "objectStoreNamespace")
+		return cmp.Or(user, topic, namespace) != namespace || o.GetKind() == "CephCOSIDriver"
+	}), err
+}
+
+func describe(o *unstructured.Unstructured) string { return o.GetKind() + " " + o.GetName() }
+
+// Destroy deletes a cluster with its resources and data, and returns when its hosts are clean. It removes
+// no finalizer: the operator releases the CephCluster only after the cleanup.
+func Destroy(ctx context.Context, p *plugin.Plugin, w plugin.Target, confirm string) (none plugin.Outcome, _ error) {
+	c, err := open(ctx, p, w)
+	if err != nil {
+		return none, err
+	}
+	all, err := members(ctx, p, c.namespace)
+	if err = cmp.Or(err, c.noRepair(), c.mayDestroy(ctx, all)); err != nil {
+		return none, err
+	}
+	what := fmt.Sprintf("CephCluster %s/%s and its %d resources will be deleted, its disks wiped and ALL ITS DATA LOST", c.namespace, c.object.Name, len(all)-1)
+	if err := p.Confirm(what, ConfirmDestroy, confirm); err != nil {
+		return none, err
+	}
+	if err := edit(ctx, p.Client, c.object, func(cl *cephv1.CephCluster) error {
+		cl.Spec.CleanupPolicy.Confirmation = "yes-really-destroy-data"
+		return nil
+	}); err != nil {
+		return none, err
+	}
+	// Once the cluster is being deleted, its resources are released without a teardown in Ceph.
+	doomed := []client.Object{&appsv1.Deployment{ObjectMeta: c.meta("rook-ceph-tools")}, c.object}
+	for _, o := range all {
+		doomed = append(doomed, o)
+	}
+	for _, o := range doomed {
+		if err := p.Client.Delete(ctx, o); client.IgnoreNotFound(err) != nil {
+			return none, err
+		}
+	}
+	done := plugin.Done("CephCluster %s/%s is destroyed and the cleanup of its hosts has finished.", c.namespace, c.object.Name)
+	done.Notes = []string{"The operator, the CSI drivers, StorageClasses, the CRDs and the namespace remain; see the uninstall guide."}
+	return done, p.Await(ctx, func(ctx context.Context) (string, error) {
+		all, err := members(ctx, p, c.namespace)
+		var left []string
+		for _, o := range all {
+			state := describe(o)
+			if b := meta.FindStatusCondition(plugin.Conditions(o), "DeletionIsBlocked"); b != nil && b.Status == metav1.ConditionTrue {
+				state += " (" + b.Message + ")"
+			}
+			left = append(left, state)
+		}
+		return pending("the operator to delete", left), err
+	})
+}
+
+func (c cluster) mayDestroy(ctx context.Context, all []*unstructured.Unstructured) error {
+	permissions := []string{"patch cephclusters.ceph.rook.io", "delete deployments.apps"}
+	for _, o := range all {
+		if o.GetKind() == clusterKind && o.GetName() != c.object.Name {
+			return fmt.Errorf("namespace %s also has %s: delete the unused one with kubectl first", c.namespace, describe(o))
+		}
+		permissions = append(permissions, "delete "+plugin.Resource(o.GroupVersionKind()).String())
+	}
+	ids, err := c.ClusterIDs(ctx, c.namespace)
+	if err = cmp.Or(err, c.Require(ctx, c.namespace, slices.Compact(permissions)...)); err != nil || c.object.Spec.CleanupPolicy.AllowUninstallWithVolumes {
+		return err
+	}
+	used, err := volumes.Using(ctx, c.Client, func(v volumes.Volume) bool { return ids.Has(v.ClusterID) })
+	if len(used) > 0 {
+		return fmt.Errorf("the cluster still has PersistentVolumes (%s): delete them, or set spec.cleanupPolicy.allowUninstallWithVolumes", kit.Few(used))
+	}
+	return err
+}

@@ -1,0 +1,156 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
+	"github.com/castellan-storage/castellan/internal/csi/handle"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// unsafeRecovery is a reason to leave a filesystem to an expert.
+type unsafeRecovery string
+
+// Error implements error.
+func (u unsafeRecovery) Error() string { return string(u) }
+
+// recoverFilesystems follows "Recovering the file system after catastrophic Monitor store loss" in
+// Ceph's documentation. The pools still name their filesystem, because tags are in the OSD map.
+func (r *monRepair) recoverFilesystems(ctx context.Context) error {
+	var resources cephv1.CephFilesystemList
+	pools, err := pool.New(r.ceph).List(ctx)
+	ids, idErr := r.filesystemIDs(ctx)
+	if err = cmp.Or(err, idErr, r.Client.List(ctx, &resources, client.InNamespace(r.namespace))); err != nil {
+		return err
+	}
+	slices.SortFunc(pools, func(a, b pool.Detail) int { return a.ID - b.ID })
+	taken, next := map[int64]bool{}, int64(1)
+	for _, id := range ids {
+		taken[id] = true
+	}
+	for _, metadata := range pools {
+		name := metadata.Applications[fs.Application]["metadata"]
+		if name == "" {
+			continue
+		}
+		for ; ids[name] == 0; next++ { // Ceph numbers filesystems in their order of creation
+			if !taken[next] {
+				ids[name] = next
+			}
+		}
+		err = unsafeRecovery("it has no CephFilesystem")
+		if slices.ContainsFunc(resources.Items, func(f cephv1.CephFilesystem) bool { return f.Name == name }) {
+			data := slices.DeleteFunc(slices.Clone(pools), func(p pool.Detail) bool { return p.Applications[fs.Application]["data"] != name })
+			err = r.recoverFilesystem(ctx, name, ids[name], metadata.Name, data)
+		}
+		if why, ok := errors.AsType[unsafeRecovery](err); ok {
+			r.note("Filesystem %s (fscid %d) was NOT recovered, because %s. Its pools are untouched; see Ceph's guide to CephFS after a mon store loss.", name, ids[name], why)
+		} else if err != nil {
+			return fmt.Errorf("recovering filesystem %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// filesystemIDs returns the IDs by which the handles of CSI volumes refer to filesystems.
+func (r *monRepair) filesystemIDs(ctx context.Context) (map[string]int64, error) {
+	ids, newest := map[string]int64{}, map[string]time.Time{}
+	own, err := r.ClusterIDs(ctx, r.namespace)
+	if err != nil {
+		return nil, err
+	}
+	_, err = volumes.Find(ctx, r.Client, func(pv *corev1.PersistentVolume) bool {
+		v, _ := volumes.Of(pv)
+		if name := v.Attributes["fsName"]; name != "" && own.Has(v.ClusterID) && !pv.CreationTimestamp.Time.Before(newest[name]) {
+			if h, err := handle.Parse(pv.Spec.CSI.VolumeHandle); err == nil {
+				ids[name], newest[name] = h.Pool, pv.CreationTimestamp.Time
+			}
+		}
+		return false
+	})
+	return ids, err
+}
+
+// rados reads an object of a pool whose PGs may still be peering.
+func (r *monRepair) rados(ctx context.Context, pool string, args ...string) (out []byte, found bool, _ error) {
+	err := r.Await(ctx, func(ctx context.Context) (_ string, err error) {
+		out, err = r.ToolOutput(ctx, r.namespace, append([]string{"rados", "--rados-osd-op-timeout=15", "--pool", pool}, args...)...)
+		if found = err == nil; found || plugin.ToolNotFound(err) {
+			return "", nil
+		}
+		return fmt.Sprintf("pool %s: %v", pool, err), nil
+	})
+	return out, found, err
+}
+
+// checkFilesystem returns an unsafeRecovery unless Ceph's procedure applies, with data[0] as the default
+// data pool.
+func (r *monRepair) checkFilesystem(ctx context.Context, metadata string, data []pool.Detail) error {
+	if _, found, err := r.rados(ctx, metadata, "stat", "mds1_inotable"); found || err != nil {
+		return cmp.Or[error](err, unsafeRecovery("it has had several active MDS ranks, and Ceph's procedure recovers only one"))
+	}
+	const poolOffset = 18 // in the root directory's file_layout_t
+	layout, _, err := r.rados(ctx, metadata, "getxattr", "1.00000000", "layout")
+	if err == nil && (len(data) == 0 || len(layout) < poolOffset+8 || binary.LittleEndian.Uint64(layout[poolOffset:]) != uint64(data[0].ID)) {
+		return unsafeRecovery("its root directory is missing or does not use its oldest data pool, so the default data pool is uncertain")
+	}
+	return err
+}
+
+func (r *monRepair) recoverFilesystem(ctx context.Context, name string, id int64, metadata string, data []pool.Detail) error {
+	current, err := fs.New(r.ceph).Dump(ctx)
+	if err == nil {
+		err = r.checkFilesystem(ctx, metadata, data)
+	}
+	if err != nil {
+		return err
+	}
+	var changes []ceph.Change
+	attached := []int{data[0].ID}
+	if f := current.Find(name); f != nil {
+		attached = f.MDSMap.DataPools
+	} else {
+		create := fs.Create(name, metadata, data[0].Name)
+		// Without recover, the first MDS would write an empty filesystem over the metadata.
+		create.What, create.Command.Args["recover"], create.Command.Args["force"], create.Command.Args["fscid"] = "recovering filesystem "+name, true, true, id
+		changes = append(changes, create)
+	}
+	// Attaching a pool requires removing its tag, so remember the pools first.
+	if r.DataPools[name] == nil {
+		if r.DataPools == nil {
+			r.DataPools = map[string]map[int]string{}
+		}
+		r.DataPools[name] = map[int]string{}
+		for _, p := range data {
+			r.DataPools[name][p.ID] = p.Name
+		}
+		if err := r.save(ctx, r.Step); err != nil {
+			return err
+		}
+	}
+	for poolID, poolName := range r.DataPools[name] {
+		if !slices.Contains(attached, poolID) {
+			changes = append(changes, fs.UntagDataPool(poolName), fs.AddDataPool(name, poolName))
+		}
+	}
+	for _, change := range append(changes, fs.Set(name, "joinable", true)) {
+		r.Progress("  %s", change)
+		if err := change.Do(ctx, r.ceph); err != nil {
+			return err
+		}
+	}
+	return nil
+}

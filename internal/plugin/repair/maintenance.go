@@ -1,0 +1,172 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// Maintenance holds the flags of maintenance start.
+type Maintenance struct {
+	Image, Confirm string
+	SkipInit       bool
+}
+
+// Daemons returns the names of the mons' and OSDs' Deployments.
+func Daemons(ctx context.Context, p *plugin.Plugin, w plugin.Target) ([]string, error) {
+	c, err := open(ctx, p, w)
+	if err != nil {
+		return nil, err
+	}
+	all, err := c.daemons(ctx, monspec.App, osdspec.App)
+	return names(all), err
+}
+
+func names(daemons []*appsv1.Deployment) (list []string) {
+	for _, d := range daemons {
+		list = append(list, d.Name)
+	}
+	return list
+}
+
+// maintained is a mon or OSD. copied is its maintenance Deployment, or nil.
+type maintained struct {
+	cluster
+	daemon, copied *appsv1.Deployment
+}
+
+// find accepts the name of a Deployment, or one such as osd.3.
+func find(ctx context.Context, p *plugin.Plugin, w plugin.Target, name string) (m maintained, err error) {
+	if m.cluster, err = open(ctx, p, w); err != nil {
+		return m, err
+	}
+	all, err := m.daemons(ctx, monspec.App, osdspec.App)
+	if err = cmp.Or(err, m.noRepair()); err != nil {
+		return m, err
+	}
+	i := slices.Index(names(all), "rook-ceph-"+strings.NewReplacer("rook-ceph-", "", copySuffix, "", ".", "-").Replace(name))
+	if i < 0 {
+		return m, fmt.Errorf("there is no mon or OSD %q in namespace %s; there are %s", name, m.namespace, cmp.Or(kit.Few(names(all)), "none"))
+	}
+	m.daemon = all[i]
+	m.copied, err = kube.Lookup[appsv1.Deployment](ctx, p.Client, m.key(m.daemon.Name+copySuffix))
+	return m, cmp.Or(err, p.Require(ctx, m.namespace, "create,patch,delete deployments.apps", "list pods"))
+}
+
+func (c cluster) noRepair() error {
+	if command := c.object.Annotations[endpoints.RepairAnnotation]; command != "" {
+		return fmt.Errorf("the repair `mons %s` is unfinished: run it again, or run `mons abort`", command)
+	}
+	return nil
+}
+
+// StartMaintenance replaces a daemon's pod with one that has its store and runs nothing. Stopping a
+// running daemon needs a confirmation unless Ceph says that it is safe.
+func StartMaintenance(ctx context.Context, p *plugin.Plugin, w plugin.Target, name string, opt Maintenance) (none plugin.Outcome, _ error) {
+	m, err := find(ctx, p, w, name)
+	if err != nil {
+		return none, err
+	}
+	d := m.daemon
+	if osdspec.Replacing(d.Annotations) {
+		return none, fmt.Errorf("%s is being replaced or removed: finish or cancel that first", name)
+	}
+	if err := m.okToStop(ctx); err != nil {
+		if err := p.Confirm(fmt.Sprintf("stopping %s may interrupt I/O (%v)", name, err), "yes-really-stop", opt.Confirm); err != nil {
+			return none, err
+		}
+	}
+	adjust := func(pod *corev1.PodSpec) {
+		if pod.Containers[0].Image = cmp.Or(opt.Image, pod.Containers[0].Image); opt.SkipInit {
+			pod.InitContainers = nil
+		}
+	}
+	p.Progress("Stopping %s", d.Name)
+	err = m.hold(ctx, d)
+	if err == nil && m.outdated(opt) {
+		if err = m.deleteCopies(ctx, d); err == nil {
+			err = m.awaitGone(ctx, copySuffix, d)
+		}
+	}
+	if err != nil {
+		return none, err
+	}
+	pods, err := m.enter(ctx, adjust, d)
+	if err != nil {
+		return none, fmt.Errorf("%w; run this again, with --skip-init if the store cannot be activated, or run `maintenance stop %s`", err, name)
+	}
+	return plugin.Outcome{Message: d.Name + " is in maintenance", Notes: []string{
+		fmt.Sprintf("Enter it with kubectl -n %s exec -it %s -- bash", m.namespace, pods[d.Name].Name),
+		fmt.Sprintf("End it with kubectl castellan -n %s maintenance stop %s", m.namespace, d.Name),
+	}}, nil
+}
+
+// outdated reports whether any earlier maintenance pod must go first. Somebody may be working in it, so
+// only an explicit flag replaces it.
+func (m maintained) outdated(opt Maintenance) bool {
+	if m.copied == nil {
+		return true
+	}
+	pod := m.copied.Spec.Template.Spec
+	return opt.SkipInit && len(pod.InitContainers) > 0 || opt.Image != "" && opt.Image != pod.Containers[0].Image
+}
+
+func (m maintained) okToStop(ctx context.Context) error {
+	if stopped(m.daemon) || m.daemon.Status.ReadyReplicas == 0 {
+		return nil
+	}
+	operator, err := m.Connect(ctx, m.namespace)
+	if err != nil {
+		return err
+	}
+	defer operator.Close()
+	ctx, cancel := context.WithTimeout(ctx, plugin.QuorumTimeout)
+	defer cancel()
+	if id, isMon := strings.CutPrefix(m.daemon.Name, monspec.App+"-"); isMon {
+		if v, err := mon.New(operator.Ceph(m.namespace)).OkToStop(ctx, id); !v.OK {
+			return cmp.Or(err, errors.New(v.Why))
+		}
+	} else if v, err := osd.New(operator.Ceph(m.namespace)).OkToStop(ctx, 0, osdID(m.daemon)); !v.OK {
+		return cmp.Or(err, errors.New("some PGs would be inactive"))
+	}
+	return nil
+}
+
+// osdID returns -1 for a Deployment that is not an OSD's.
+func osdID(d *appsv1.Deployment) int {
+	id, err := osdspec.IDOf(d)
+	if err != nil {
+		return -1
+	}
+	return id
+}
+
+// StopMaintenance removes a maintenance pod, also one of Rook's plugin, and then starts the daemon.
+func StopMaintenance(ctx context.Context, p *plugin.Plugin, w plugin.Target, name string) (none plugin.Outcome, _ error) {
+	m, err := find(ctx, p, w, name)
+	if err != nil {
+		return none, err
+	}
+	if m.copied == nil && !held(m.daemon) {
+		return plugin.Done("%s is not in maintenance", m.daemon.Name), nil
+	}
+	if err := m.hold(ctx, m.daemon); err != nil { // Rook's plugin labels only the copy
+		return none, err
+	}
+	return plugin.Done("%s is starting", m.daemon.Name), m.release(ctx, always, m.daemon)
+}

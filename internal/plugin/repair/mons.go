@@ -1,0 +1,464 @@
+package repair
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// progressAnnotation on the CephCluster holds a progress.
+const progressAnnotation = endpoints.RepairAnnotation + "-progress"
+
+// MonRepair holds the arguments of restore-quorum and rebuild.
+type MonRepair struct {
+	// Mon is the mon to keep. A rebuild chooses one if it is "".
+	Mon     string `json:"mon"`
+	Rebuild bool   `json:"rebuild,omitempty"`
+	// Node moves the rebuilt mon. Skip lists the OSDs that a rebuild does without.
+	Node    string `json:"node,omitempty"`
+	Skip    []int  `json:"skip,omitempty"`
+	Confirm string `json:"-"`
+}
+
+func (m MonRepair) command() string {
+	if m.Rebuild {
+		return "rebuild"
+	}
+	return "restore-quorum " + m.Mon
+}
+
+// progress is the saved state of a repair.
+type progress struct {
+	MonRepair
+	// Stamp is the start in Unix milliseconds, and Step the name of the step to run.
+	Stamp int64  `json:"stamp"`
+	Step  string `json:"step"`
+	// Epoch is that of the OSD map that a rebuild starts from.
+	Epoch int      `json:"epoch,omitempty"`
+	Notes []string `json:"notes,omitempty"`
+	// DataPools holds the names of data pools by filesystem and pool ID.
+	DataPools map[string]map[int]string `json:"dataPools,omitempty"`
+}
+
+// monRepair is a running repair. Both kinds leave one mon, to which the operator then adds new ones.
+type monRepair struct {
+	cluster
+	progress
+	list     endpoints.List
+	identity identity.Identity
+	// kept is the Deployment of Mon, and others those of the other mons.
+	kept         *appsv1.Deployment
+	others, osds []*appsv1.Deployment
+	// tools has the image that provides castellan-node. A daemon's own copy may be old or missing.
+	tools podspec.Cluster
+	ceph  ceph.Commander
+}
+
+// The steps that Abort and save distinguish.
+const (
+	stepStage   = "stage"
+	stepCommit  = "commit"
+	stepDaemons = "daemons"
+	stepAbort   = "abort"
+)
+
+type step struct {
+	name, title string
+	run         func(context.Context) error
+}
+
+func (r *monRepair) steps() []step {
+	steps := []step{
+		{stepStage, "Stopping the mons and preparing the store of mon " + r.Mon, r.stageIsolated},
+		{stepCommit, "Backing up the old store and installing the new one", r.commit},
+		{"discard", "Removing the other mons", r.discard},
+		{"quorum", "Starting mon " + r.Mon, r.startMon},
+	}
+	if !r.Rebuild {
+		return steps
+	}
+	steps[0] = step{stepStage, "Stopping the mons and OSDs, and building a store for mon " + r.Mon, r.stageRebuilt}
+	return append(steps, step{"osds", "Starting the mgrs and OSDs", r.startOSDs},
+		step{"filesystems", "Recovering filesystems", r.recoverFilesystems},
+		step{stepDaemons, "Resuming the operator and restarting the other daemons", r.restartClients})
+}
+
+// loadRepair reads the cluster's mons and OSDs and any unfinished repair.
+func loadRepair(ctx context.Context, p *plugin.Plugin, w plugin.Target) (r *monRepair, err error) {
+	r = &monRepair{}
+	if r.cluster, err = open(ctx, p, w); err != nil {
+		return nil, err
+	}
+	if saved := r.object.Annotations[progressAnnotation]; saved != "" {
+		if err := json.Unmarshal([]byte(saved), &r.progress); err != nil {
+			return nil, fmt.Errorf("reading the annotation %s of the CephCluster: %w", progressAnnotation, err)
+		}
+	}
+	if err := p.Require(ctx, r.namespace, "patch cephclusters.ceph.rook.io", "get,create,patch,delete deployments.apps", "list,delete pods", "create pods/exec",
+		"patch configmaps", "list,patch secrets", "delete services", "get,create persistentvolumeclaims"); err != nil {
+		return nil, err
+	}
+	var secret corev1.Secret
+	if err := p.Client.Get(ctx, r.key(identity.Secret), &secret); err != nil {
+		return nil, plugin.Explain(err, "reading the cluster's identity")
+	}
+	var errs [4]error
+	r.identity, errs[0] = identity.Parse(secret.Data)
+	r.list, errs[1] = readEndpoints(ctx, p, r.object)
+	r.others, errs[2] = r.daemons(ctx, monspec.App)
+	r.osds, errs[3] = r.daemons(ctx, osdspec.App)
+	return r, cmp.Or(errs[:]...)
+}
+
+// keep separates the Deployment of Mon from the others.
+func (r *monRepair) keep() error {
+	i := slices.Index(names(r.others), monspec.Name(r.Mon))
+	if _, listed := r.list.Mons[r.Mon]; !listed || i < 0 {
+		return fmt.Errorf("there is no mon %q with a Deployment; the mons are %s", r.Mon, r.list.Members())
+	}
+	r.kept = r.others[i]
+	r.others = slices.Delete(r.others, i, i+1)
+	return nil
+}
+
+// RepairMons starts or continues restore-quorum or rebuild.
+func RepairMons(ctx context.Context, p *plugin.Plugin, w plugin.Target, want MonRepair) (none plugin.Outcome, _ error) {
+	r, err := loadRepair(ctx, p, w)
+	if err != nil {
+		return none, err
+	}
+	for _, id := range want.Skip {
+		if !slices.Contains(names(r.osds), osdspec.Name(id)) {
+			return none, fmt.Errorf("--skip-osd: osd.%d has no Deployment in namespace %s", id, r.namespace)
+		}
+	}
+	disconnect, err := r.connect(ctx)
+	if err != nil {
+		return none, err
+	}
+	defer disconnect()
+	if r.Step == "" {
+		err = r.begin(ctx, want)
+	} else {
+		err = r.resume(ctx, want)
+	}
+	if err != nil {
+		return none, err
+	}
+	steps := r.steps()
+	first := slices.IndexFunc(steps, func(s step) bool { return s.name == r.Step })
+	if first < 0 {
+		return none, fmt.Errorf("the repair cannot continue from the step %q: run `mons abort`", r.Step)
+	}
+	for i, s := range steps[first:] {
+		p.Progress("[%d/%d] %s", first+i+1, len(steps), s.title)
+		if err = r.save(ctx, s.name); err == nil {
+			err = s.run(ctx)
+		}
+		if err != nil {
+			return none, fmt.Errorf("%w; run `mons %s` to continue, or `mons abort`", err, r.command())
+		}
+	}
+	done := plugin.Done("mon %s has quorum. The operator now brings the number of mons to %d.", r.Mon, r.object.Spec.Mon.EffectiveCount())
+	done.Notes = r.Notes
+	return done, r.save(ctx, "")
+}
+
+func (r *monRepair) connect(ctx context.Context) (disconnect func(), _ error) {
+	pod, err := r.OperatorPod(ctx, r.namespace)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range pod.Spec.Containers {
+		if c.Name == plugin.OperatorName {
+			r.tools.NodeImage, r.tools.PullPolicy = c.Image, c.ImagePullPolicy
+		}
+	}
+	operator, err := r.Connect(ctx, r.namespace)
+	if err != nil {
+		return nil, err
+	}
+	r.ceph = operator.Ceph(r.namespace)
+	return operator.Close, nil
+}
+
+func (r *monRepair) resume(ctx context.Context, want MonRepair) error {
+	if want.Rebuild != r.Rebuild || cmp.Or(want.Mon, r.Mon) != r.Mon || cmp.Or(want.Node, r.Node) != r.Node {
+		return fmt.Errorf("the repair `mons %s` of mon %s is unfinished: run it again, or run `mons abort`", r.command(), r.Mon)
+	}
+	r.Skip = slices.Compact(slices.Sorted(slices.Values(append(r.Skip, want.Skip...))))
+	if err := r.keep(); err != nil || r.Step != stepStage || held(r.kept) {
+		return err
+	}
+	if err := r.needed(ctx); err != nil { // the mons have not been stopped yet
+		return fmt.Errorf("%w; `mons abort` ends the unfinished repair", err)
+	}
+	return nil
+}
+
+// save records the next step, or with "" the end. It fails if another run has saved its own since.
+func (r *monRepair) save(ctx context.Context, next string) error {
+	previous := r.object.Annotations[progressAnnotation]
+	r.Step = next
+	return edit(ctx, r.Client, r.object, func(c *cephv1.CephCluster) error {
+		if c.Annotations[progressAnnotation] != previous {
+			return errors.New("another run of the plugin is repairing the mons")
+		}
+		text, err := json.Marshal(r.progress)
+		metav1.SetMetaDataAnnotation(&c.ObjectMeta, progressAnnotation, string(text))
+		c.Annotations[endpoints.RepairAnnotation] = r.command()
+		if next == "" || next == stepDaemons {
+			delete(c.Annotations, endpoints.RepairAnnotation)
+		}
+		if next == "" {
+			delete(c.Annotations, progressAnnotation)
+		}
+		return err
+	})
+}
+
+func (r *monRepair) note(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(r.Notes, text) {
+		r.Notes = append(r.Notes, text)
+	}
+}
+
+const toolsDir = "/castellan-repair"
+
+// addTools gives a maintenance pod the operator's castellan-node.
+func (r *monRepair) addTools(pod *corev1.PodSpec) {
+	main, provide, mount := &pod.Containers[0], podspec.CopyBin(r.tools), corev1.VolumeMount{Name: "repair", MountPath: toolsDir}
+	provide.Name, provide.VolumeMounts[0].Name, provide.Resources = "copy-repair-tool", mount.Name, main.Resources
+	pod.InitContainers, main.VolumeMounts = append(pod.InitContainers, provide), append(main.VolumeMounts, mount)
+	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: mount.Name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})
+	if s := main.SecurityContext; s != nil && s.RunAsNonRoot != nil {
+		main.SecurityContext = podspec.ChownSecurityContext(r.tools) // a new volume belongs to root
+	}
+	if main.Name == "mon" {
+		r.move(pod)
+		if pod.Affinity != nil {
+			pod.Affinity.PodAntiAffinity = nil // against other mons, whose pods may linger on lost nodes
+		}
+	}
+}
+
+func (r *monRepair) move(pod *corev1.PodSpec) {
+	if r.Node != "" {
+		pod.NodeSelector = map[string]string{corev1.LabelHostname: r.Node}
+	}
+}
+
+func (r *monRepair) request() wire.MonStore {
+	return wire.MonStore{ID: r.Mon, FSID: r.identity.FSID, Stamp: r.Stamp}
+}
+
+// stream runs a step of castellan-node mon-store in a maintenance pod.
+func (r *monRepair) stream(ctx context.Context, pod *corev1.Pod, verb string, req wire.MonStore, in io.Reader, out io.Writer) error {
+	kind, id := strings.TrimPrefix(pod.Labels["app"], "rook-ceph-"), pod.Labels["ceph_daemon_id"]
+	head, err := json.Marshal(req)
+	if err == nil {
+		err = r.Run(ctx, pod, io.MultiReader(bytes.NewReader(head), in), out, toolsDir+"/castellan-node", "mon-store", verb, "/var/lib/ceph/"+kind+"/ceph-"+id)
+	}
+	if err != nil {
+		return fmt.Errorf("%s.%s: %w", kind, id, err)
+	}
+	return nil
+}
+
+// call is stream for a step with a JSON result, or with none if result is nil.
+func (r *monRepair) call(ctx context.Context, pod *corev1.Pod, verb string, result any) error {
+	var out bytes.Buffer
+	if err := r.stream(ctx, pod, verb, r.request(), &bytes.Buffer{}, &out); err != nil || result == nil {
+		return err
+	}
+	return json.Unmarshal(out.Bytes(), result)
+}
+
+// inMon stops all mons and calls a step on the store of the kept one.
+func (r *monRepair) inMon(ctx context.Context, verb string, result any) error {
+	if err := r.hold(ctx, append(slices.Clone(r.others), r.kept)...); err != nil {
+		return err
+	}
+	pods, err := r.enter(ctx, r.addTools, r.kept)
+	if err != nil {
+		return err
+	}
+	return r.call(ctx, pods[r.kept.Name], verb, result)
+}
+
+func (r *monRepair) stageIsolated(ctx context.Context) error { return r.inMon(ctx, "isolate", nil) }
+
+func (r *monRepair) commit(ctx context.Context) error {
+	var backup string
+	err := r.inMon(ctx, "commit", &backup)
+	if backup != "" {
+		r.note("The old store of mon %s is in /var/lib/ceph/mon/ceph-%[1]s/%s of its pod.", r.Mon, backup)
+	}
+	if len(r.others) > 0 {
+		r.note("Any stores of %s remain on their hosts or PVCs. Never start them again.", strings.Join(names(r.others), ", "))
+	}
+	return err
+}
+
+// discard makes the kept mon the only one. The others keep their stores, and their IDs stay used.
+func (r *monRepair) discard(ctx context.Context) error {
+	err := edit(ctx, r.Client, &corev1.ConfigMap{ObjectMeta: r.meta(endpoints.ConfigMap)}, func(cm *corev1.ConfigMap) error {
+		list, err := endpoints.Parse(cm.Data)
+		for _, id := range list.IDs() {
+			if id != r.Mon && err == nil {
+				list, err = list.Without(id)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		kept := list.Mons[r.Mon]
+		if kept.OutOfQuorum = false; r.Node != "" {
+			kept.Place = &endpoints.Place{Name: r.Node, Hostname: r.Node}
+		}
+		list.Mons[r.Mon], list.Joined, list.External = kept, []string{r.Mon}, nil
+		r.list = list
+		metav1.SetMetaDataAnnotation(&cm.ObjectMeta, endpoints.StoreAnnotation, strconv.FormatInt(r.Stamp, 10))
+		cm.Data, err = list.Data(cm.Data["csi-cluster-config-json"])
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := edit(ctx, r.Client, &corev1.Secret{ObjectMeta: r.meta(endpoints.Secret)}, func(s *corev1.Secret) error {
+		s.Data = map[string][]byte{"mon_host": []byte(r.list.MonHost()), "mon_initial_members": []byte(r.Mon)}
+		return nil
+	}); err != nil {
+		return err
+	}
+	if err := edit(ctx, r.Client, r.kept, func(d *appsv1.Deployment) error {
+		r.move(&d.Spec.Template.Spec)
+		for _, a := range []string{monspec.LeavingAnnotation, monspec.OutSinceAnnotation, monspec.VacatedAnnotation} {
+			delete(d.Annotations, a)
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	return each(r.others, func(d *appsv1.Deployment) error {
+		if err := r.Client.Delete(ctx, &corev1.Service{ObjectMeta: r.meta(d.Name)}); client.IgnoreNotFound(err) != nil {
+			return err
+		}
+		return client.IgnoreNotFound(r.Client.Delete(ctx, d))
+	})
+}
+
+func (r *monRepair) startMon(ctx context.Context) error {
+	if err := r.release(ctx, always, r.kept); err != nil {
+		return err
+	}
+	return r.Await(ctx, func(ctx context.Context) (string, error) {
+		if _, err := r.DaemonPod(ctx, r.namespace, "mon."+r.Mon); err != nil {
+			return "the mon: " + err.Error(), nil
+		}
+		if q, err := mon.New(r.ceph).QuorumStatus(ctx); err != nil || !q.In(r.Mon) {
+			return fmt.Sprint("a quorum: ", err), nil
+		}
+		return "", nil
+	})
+}
+
+// AbortMons ends an unfinished repair. Once the new store may be in place, the other mons are discarded
+// all the same, because they would form a second quorum.
+func AbortMons(ctx context.Context, p *plugin.Plugin, w plugin.Target) (none plugin.Outcome, _ error) {
+	r, err := loadRepair(ctx, p, w)
+	if err != nil || r.Step == "" {
+		return plugin.Done("No repair is in progress."), err
+	}
+	done, daemons := plugin.Done("The repair is aborted."), slices.Concat(r.others, r.osds)
+	if r.Step != stepStage && r.Step != stepAbort {
+		if err = r.keep(); err == nil {
+			err = r.discard(ctx)
+		}
+		daemons = append(r.osds, r.kept)
+		r.note("Only mon %s is left, because its store may already have been replaced.", r.Mon)
+		if r.Rebuild {
+			r.note("Restart all other daemons, and check `ceph fs ls` for filesystems that you must recover by hand.")
+		}
+	}
+	if err == nil {
+		err = r.save(ctx, stepAbort)
+	}
+	if err == nil {
+		// restore-quorum holds no OSD: those are in a maintenance of their own.
+		start := func(d *appsv1.Deployment) bool { return asBefore(d) && r.used(d) }
+		err = r.release(ctx, start, slices.DeleteFunc(daemons, func(d *appsv1.Deployment) bool { return !held(d) || !r.Rebuild && osdID(d) >= 0 })...)
+	}
+	if err != nil {
+		return none, err
+	}
+	done.Notes = r.Notes
+	return done, r.save(ctx, "")
+}
+
+func readEndpoints(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster) (endpoints.List, error) {
+	var cm corev1.ConfigMap
+	if err := p.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: endpoints.ConfigMap}, &cm); err != nil {
+		return endpoints.List{}, plugin.Explain(err, "reading the mon endpoints")
+	}
+	if c.Spec.IsExternal() {
+		return endpoints.ParseImported(cm.Data["data"])
+	}
+	return endpoints.Parse(cm.Data)
+}
+
+// Mon is a mon's name and its address with port.
+type Mon struct {
+	Name    string `json:"name"`
+	Address string `json:"address"`
+}
+
+// Mons are a cluster's mons, oldest first.
+type Mons []Mon
+
+// Render writes the addresses, separated by commas.
+func (m Mons) Render(out io.Writer) error {
+	var addresses []string
+	for _, one := range m {
+		addresses = append(addresses, one.Address)
+	}
+	_, err := fmt.Fprintln(out, strings.Join(addresses, ","))
+	return err
+}
+
+// ListMons reads the mon endpoints. It needs no quorum.
+func ListMons(ctx context.Context, p *plugin.Plugin, w plugin.Target) (Mons, error) {
+	c, err := p.Cluster(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	mons := Mons{}
+	list, err := readEndpoints(ctx, p, c)
+	for _, id := range list.IDs() {
+		mons = append(mons, Mon{id, list.Mons[id].Addr.String()})
+	}
+	return mons, err
+}

@@ -1,0 +1,159 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
+	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// begin checks that a new repair is needed, possible and confirmed. It changes nothing.
+func (r *monRepair) begin(ctx context.Context, want MonRepair) error {
+	r.progress = progress{MonRepair: want, Stamp: r.Now().UnixMilli(), Step: stepStage}
+	switch {
+	case r.object.DeletionTimestamp != nil:
+		return errors.New("the CephCluster is being deleted: run `restore-deleted cephclusters` first")
+	case zones.Of(&r.object.Spec) != nil:
+		return errors.New("a stretch cluster cannot run with a single mon, so this repair does not support it: bring back a second zone")
+	case r.Rebuild && len(r.sources()) == 0:
+		return errors.New("there is no OSD Deployment to rebuild the mons from")
+	}
+	for _, d := range slices.Concat(r.others, r.osds) {
+		if (r.Rebuild || osdID(d) < 0) && stopped(d) {
+			if found, err := kube.Get(ctx, r.Client, r.key(d.Name+copySuffix), &appsv1.Deployment{}); found || err != nil {
+				return cmp.Or(err, fmt.Errorf("%s is in maintenance: run `maintenance stop %[1]s` first", d.Name))
+			}
+		}
+	}
+	if err := r.choose(ctx); err != nil {
+		return err
+	}
+	if r.Rebuild {
+		if err := cmp.Or(r.Require(ctx, "", "list persistentvolumes"), r.Require(ctx, r.namespace, "list cephfilesystems.ceph.rook.io")); err != nil {
+			return err
+		}
+	} else if r.behind(r.kept) {
+		return fmt.Errorf("mon %s was out of quorum while the others went on, so its store is outdated: choose another mon, or run `mons rebuild`", r.Mon)
+	}
+	if err := r.needed(ctx); err != nil {
+		return err
+	}
+	if err := r.confirm(); err != nil || want.Confirm != "" {
+		return err
+	}
+	return r.needed(ctx) // the prompt may have been open for long
+}
+
+// behind reports whether the operator has seen a quorum without this mon, and none with it since.
+func (r *monRepair) behind(d *appsv1.Deployment) bool {
+	return d.Annotations[monspec.OutSinceAnnotation] != "" || r.list.Mons[d.Labels["mon"]].OutOfQuorum
+}
+
+// choose settles which mon to keep, and checks that its pod has a node.
+func (r *monRepair) choose(ctx context.Context) error {
+	var nodes corev1.NodeList
+	if err := r.Client.List(ctx, &nodes); err != nil {
+		return plugin.Explain(err, "listing nodes")
+	}
+	usable := map[string]bool{"": true}
+	for _, n := range nodes.Items {
+		if kube.NodeReady(&n) && !n.Spec.Unschedulable {
+			usable[n.Labels[corev1.LabelHostname]] = true
+		}
+	}
+	host := func(d *appsv1.Deployment) string { return d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname] }
+	for _, d := range r.others {
+		if _, listed := r.list.Mons[d.Labels["mon"]]; r.Rebuild && listed && (r.Node != "" || usable[host(d)]) {
+			r.Mon = cmp.Or(r.Mon, d.Labels["mon"])
+		}
+	}
+	if r.Rebuild && r.Mon == "" {
+		return errors.New("no mon is on a ready, schedulable node: name one with --node")
+	}
+	if err := r.keep(); err != nil {
+		return err
+	}
+	switch on := cmp.Or(r.Node, host(r.kept)); {
+	case r.Node != "" && (r.kept.Spec.Template.Spec.HostNetwork || host(r.kept) == ""):
+		return fmt.Errorf("--node: mon %s cannot be moved, because it uses the host network or a PVC", r.Mon)
+	case !usable[on]:
+		return fmt.Errorf("mon %s needs node %s, which is missing, cordoned or not ready", r.Mon, on)
+	}
+	return nil
+}
+
+// needed refuses a cluster that has quorum, and a rebuild while a mon has an up-to-date store. It also
+// asks the mons themselves, because the operator may merely be cut off from them.
+func (r *monRepair) needed(ctx context.Context) error {
+	asking, cancel := context.WithTimeout(ctx, plugin.QuorumTimeout)
+	defer cancel()
+	quorum := errors.New("the mons have quorum, so there is nothing to repair: the operator replaces failed mons by itself")
+	switch m, err := osd.New(r.ceph).Dump(asking); {
+	case err == nil && r.Rebuild && len(m.OSDs) == 0:
+		return nil // Rook's pods replace lost stores with empty ones
+	case !ceph.Unreachable(err):
+		return cmp.Or(err, quorum)
+	}
+	return each(append(slices.Clone(r.others), r.kept), func(d *appsv1.Deployment) error {
+		if d.Status.ReadyReplicas == 0 {
+			return nil
+		}
+		asking, cancel := context.WithTimeout(ctx, 3*plugin.QuorumTimeout)
+		defer cancel()
+		var status struct {
+			State  string
+			Monmap struct{ Epoch int }
+		}
+		id := d.Labels["mon"]
+		out, err := r.ToolOutput(asking, r.namespace, "ceph", "daemon", "mon."+id, "mon_status")
+		switch err = cmp.Or(err, json.Unmarshal(out, &status)); {
+		case err != nil:
+			return fmt.Errorf("the pod of mon %s is ready, but its state is unknown; try again: %w", id, err)
+		case status.State == "leader" || status.State == "peon":
+			return quorum
+		case r.Rebuild && status.Monmap.Epoch > 0 && status.State != "synchronizing" && !r.behind(d):
+			return fmt.Errorf("mon %s still has its store: run `mons restore-quorum %[1]s`, which loses nothing", id)
+		}
+		return nil
+	})
+}
+
+func (r *monRepair) confirm() error {
+	discarded := slices.DeleteFunc(r.list.IDs(), func(id string) bool { return id == r.Mon })
+	what := fmt.Sprintf("mon %s will be kept and the others (%s) permanently removed; their nodes must be reachable or powered off", r.Mon, cmp.Or(strings.Join(discarded, ", "), "none"))
+	if !r.Rebuild {
+		return r.Plugin.Confirm(what, ConfirmRestore, r.MonRepair.Confirm)
+	}
+	what += "; all daemons will restart, volumes must be remounted, and users and settings that were made by hand are lost"
+	r.note("Remount every volume, and restart other Ceph clients. Recreate users, settings and mirroring peers that were made by hand.")
+	if lvm := slices.DeleteFunc(slices.Clone(r.osds), func(d *appsv1.Deployment) bool {
+		return d.Labels["encrypted"] != "true" || d.Labels[osdspec.PVCLabel] != ""
+	}); len(lvm) > 0 {
+		warning := "DO NOT REBOOT the nodes of " + kit.Few(names(lvm)) + " until these OSDs are replaced, because their dm-crypt keys were in the lost store"
+		what += "; " + warning
+		r.note("%s.", warning)
+	}
+	return r.Plugin.Confirm(what, "yes-really-rebuild", r.MonRepair.Confirm)
+}
+
+// The confirmations that Rook's plugin also has.
+const (
+	ConfirmRestore        = "yes-really-restore"
+	ConfirmRestoreDeleted = "yes"
+	ConfirmDestroy        = "yes-really-destroy-cluster"
+)

@@ -1,0 +1,261 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+const (
+	// savedLabel holds the kind on the ConfigMap of an unfinished restoration, whose savedKey has the data.
+	savedLabel = "castellan.ceph.io/restoring"
+	savedKey   = "restoration"
+	// restoring is the value of kube.SkipLabel on the resource meanwhile.
+	restoring = "restoring"
+)
+
+// restoration recreates a resource, since Kubernetes cannot cancel a deletion.
+type restoration struct {
+	Old *unstructured.Unstructured `json:"object"`
+	// Owned holds the flags controller and blockOwnerDeletion of its dependents, by kind and name.
+	Owned map[string][2]bool `json:"owned"`
+
+	p     *plugin.Plugin
+	saved *corev1.ConfigMap
+}
+
+// restorations returns the unfinished restorations of a kind, and one for each other object that is
+// being deleted.
+func restorations(ctx context.Context, p *plugin.Plugin, namespace string, kind schema.GroupVersionKind) (map[string]*restoration, error) {
+	var saved corev1.ConfigMapList
+	objects, err := p.Objects(ctx, namespace, kind)
+	if err = cmp.Or(err, p.Client.List(ctx, &saved, client.InNamespace(namespace), client.MatchingLabels{savedLabel: kind.Kind})); err != nil {
+		return nil, err
+	}
+	found := map[string]*restoration{}
+	for _, o := range objects {
+		if o.GetDeletionTimestamp() != nil {
+			found[o.GetName()] = &restoration{p: p, Old: o, Owned: map[string][2]bool{}}
+		}
+	}
+	for _, cm := range saved.Items {
+		r := &restoration{p: p, saved: &cm}
+		if json.Unmarshal([]byte(cm.Data[savedKey]), r) != nil || r.Old == nil || r.Old.GroupVersionKind() != kind || r.Old.GetNamespace() != namespace {
+			return nil, fmt.Errorf("the ConfigMap %s does not hold a %s of its namespace", cm.Name, kind.Kind)
+		}
+		if again := found[r.Old.GetName()]; again != nil && again.Old.GetUID() != r.Old.GetUID() {
+			return nil, fmt.Errorf("the ConfigMap %s is left from an earlier restoration: delete it", cm.Name)
+		}
+		found[r.Old.GetName()] = r
+	}
+	return found, nil
+}
+
+// RestoreDeleted replaces a resource that is being deleted with a copy that has its status and owns what
+// it owned. name may be "" if only one is being deleted.
+func RestoreDeleted(ctx context.Context, p *plugin.Plugin, w plugin.Target, resource, name, confirm string) (none plugin.Outcome, _ error) {
+	kind, err := p.CephKind(resource)
+	if err != nil {
+		return none, err
+	}
+	namespace, err := p.Namespace(ctx, w)
+	if err != nil {
+		return none, err
+	}
+	found, err := restorations(ctx, p, namespace, kind)
+	candidates := sets.List(sets.KeySet(found))
+	r := found[cmp.Or(name, strings.Join(candidates, ","))]
+	switch {
+	case err != nil:
+		return none, err
+	case name == "" && len(found) > 1:
+		return none, fmt.Errorf("several are being deleted; name one of %s", kit.Few(candidates))
+	case r == nil:
+		return none, fmt.Errorf("no %s is being deleted in namespace %s", strings.TrimSpace(kind.Kind+" "+name), namespace)
+	case r.saved == nil:
+		if err := r.begin(ctx, confirm); err != nil {
+			return none, err
+		}
+	}
+	for _, step := range []func(context.Context) error{r.removeOld, r.createNew} {
+		if err := step(ctx); err != nil {
+			return none, fmt.Errorf("%w; a copy is in ConfigMap %s: run this command again with -n %s", err, r.saved.Name, namespace)
+		}
+	}
+	done := plugin.Done("%s is restored.", describe(r.Old))
+	if kind.Kind == "CephObjectStoreAccount" {
+		done.Notes = []string{"The account gets a new root user, which is named after the resource's UID. The old one remains."}
+	}
+	return done, p.Client.Delete(ctx, r.saved)
+}
+
+// candidates lists the kinds that the operator gives owners.
+func (r *restoration) candidates(ctx context.Context) ([]*unstructured.Unstructured, error) {
+	kinds := slices.DeleteFunc(plugin.OwnKinds(r.p.Client.Scheme()), func(k schema.GroupVersionKind) bool { return k.Group == "objectbucket.io" })
+	for group, names := range map[string]string{
+		"": "ConfigMap Secret Service PersistentVolumeClaim", "apps": "Deployment DaemonSet", "batch": "Job CronJob",
+		"policy": "PodDisruptionBudget", "discovery.k8s.io": "EndpointSlice",
+	} {
+		for name := range strings.FieldsSeq(names) {
+			kinds = append(kinds, schema.GroupVersionKind{Group: group, Version: "v1", Kind: name})
+		}
+	}
+	return r.p.Objects(ctx, r.Old.GetNamespace(), kinds...)
+}
+
+func (r *restoration) isOld(ref metav1.OwnerReference) bool { return ref.UID == r.Old.GetUID() }
+
+// begin checks that the resource can be restored, and saves it.
+func (r *restoration) begin(ctx context.Context, confirm string) error {
+	all, err := r.candidates(ctx)
+	if err != nil {
+		return err
+	}
+	namespace, resource := r.Old.GetNamespace(), plugin.Resource(r.Old.GroupVersionKind()).String()
+	permissions := []string{"get,create,patch,delete " + resource, "update " + resource + "/status", "create,delete configmaps"}
+	for _, o := range all {
+		switch {
+		case r.Old.GetKind() != clusterKind || o.GetKind() == clusterKind:
+		case describe(o) == "ConfigMap "+cleanup.ConfigMap:
+			return errors.New("the cluster's disks may already be wiped; to stop that, remove spec.cleanupPolicy.confirmation")
+		case o.GetDeletionTimestamp() != nil && o.GroupVersionKind().Group == r.Old.GroupVersionKind().Group:
+			// It would be released during the moment without a cluster.
+			return fmt.Errorf("%s is also being deleted: restore it first", describe(o))
+		}
+		if i := slices.IndexFunc(o.GetOwnerReferences(), r.isOld); i >= 0 {
+			ref := o.GetOwnerReferences()[i]
+			r.Owned[describe(o)] = [2]bool{ptr.Deref(ref.Controller, false), ptr.Deref(ref.BlockOwnerDeletion, false)}
+			permissions = append(permissions, "get,patch "+plugin.Resource(o.GroupVersionKind()).String())
+		}
+	}
+	if err := r.p.Require(ctx, namespace, slices.Compact(permissions)...); err != nil {
+		return err
+	}
+	if err := r.p.Client.Create(ctx, r.successor(), client.DryRunAll); client.IgnoreAlreadyExists(err) != nil {
+		return fmt.Errorf("%s could not be created again: %w", describe(r.Old), err)
+	}
+	if err := r.p.Confirm(describe(r.Old)+" in namespace "+namespace+" will be replaced by a copy that is not being deleted", ConfirmRestoreDeleted, confirm); err != nil {
+		return err
+	}
+	r.Old.SetManagedFields(nil)
+	text, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	r.saved = &corev1.ConfigMap{Data: map[string]string{savedKey: string(text)}, ObjectMeta: metav1.ObjectMeta{
+		Namespace: namespace, Name: naming.Fit("restoring-%s", strings.ToLower(r.Old.GetKind())+"-"+r.Old.GetName(), 253), Labels: map[string]string{savedLabel: r.Old.GetKind()},
+	}}
+	return r.p.Client.Create(ctx, r.saved)
+}
+
+func pause(o *unstructured.Unstructured) error {
+	o.SetLabels(labels.Merge(o.GetLabels(), labels.Set{kube.SkipLabel: restoring}))
+	return nil
+}
+
+// successor returns the resource to create. It stays paused until it has the status, which records what
+// it holds in Ceph.
+func (r *restoration) successor() *unstructured.Unstructured {
+	o := r.Old.DeepCopy()
+	for _, field := range []string{"uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "managedFields"} {
+		unstructured.RemoveNestedField(o.Object, "metadata", field)
+	}
+	unstructured.RemoveNestedField(o.Object, "spec", "cleanupPolicy", "confirmation")
+	unstructured.RemoveNestedField(o.Object, "metadata", "annotations", "rook.io/force-deletion")
+	unstructured.RemoveNestedField(o.Object, "status", "observedGeneration")
+	if conditions, ok, _ := unstructured.NestedSlice(o.Object, "status", "conditions"); ok {
+		_ = unstructured.SetNestedSlice(o.Object, slices.DeleteFunc(conditions, func(c any) bool { // the path exists
+			fields, _ := c.(map[string]any)
+			delete(fields, "observedGeneration")
+			return strings.Contains(fmt.Sprint(fields["type"]), "Delet")
+		}), "status", "conditions")
+	}
+	o.SetFinalizers(slices.DeleteFunc(o.GetFinalizers(), func(f string) bool {
+		return f == metav1.FinalizerOrphanDependents || f == metav1.FinalizerDeleteDependents
+	}))
+	_ = pause(o)
+	return o
+}
+
+// removeOld lets the old resource go. The finalizer "orphan" has the garbage collector detach its
+// dependents first, whatever their kind.
+func (r *restoration) removeOld(ctx context.Context) error {
+	return r.p.Await(ctx, func(ctx context.Context) (string, error) {
+		o := r.Old.DeepCopy()
+		if err := r.p.Client.Get(ctx, client.ObjectKeyFromObject(o), o); err != nil || o.GetUID() != r.Old.GetUID() {
+			return "", client.IgnoreNotFound(err)
+		}
+		const what = "Kubernetes to detach the dependents"
+		if o.GetLabels()[kube.SkipLabel] != restoring {
+			return what, edit(ctx, r.p.Client, o, pause)
+		}
+		err := r.p.Client.Delete(ctx, o, client.PropagationPolicy(metav1.DeletePropagationOrphan), client.Preconditions{UID: new(o.GetUID())})
+		if err == nil {
+			err = edit(ctx, r.p.Client, o, func(o *unstructured.Unstructured) error {
+				all, err := r.candidates(ctx)
+				attached := slices.ContainsFunc(all, func(d *unstructured.Unstructured) bool { return slices.ContainsFunc(d.GetOwnerReferences(), r.isOld) })
+				if !attached && o.GetUID() == r.Old.GetUID() {
+					o.SetFinalizers(slices.DeleteFunc(o.GetFinalizers(), func(f string) bool { return f != metav1.FinalizerOrphanDependents }))
+				}
+				return err
+			})
+		}
+		return what, client.IgnoreNotFound(err)
+	})
+}
+
+func (r *restoration) createNew(ctx context.Context) error {
+	c, o := r.p.Client, r.successor()
+	status := o.Object["status"]
+	if err := cmp.Or(client.IgnoreAlreadyExists(c.Create(ctx, r.successor())), c.Get(ctx, client.ObjectKeyFromObject(o), o)); err != nil {
+		return err
+	}
+	// Without the label, this step has already run or a GitOps tool was faster.
+	if o.Object["status"] = status; status != nil && o.GetLabels()[kube.SkipLabel] == restoring {
+		if err := c.Status().Update(ctx, o); err != nil {
+			return err
+		}
+	}
+	all, err := r.candidates(ctx)
+	if err = cmp.Or(err, each(all, func(dependent *unstructured.Unstructured) error { return r.reown(ctx, dependent, o) })); err != nil {
+		return err
+	}
+	return edit(ctx, c, o, func(o *unstructured.Unstructured) error {
+		o.SetLabels(r.Old.GetLabels())
+		return nil
+	})
+}
+
+func (r *restoration) reown(ctx context.Context, dependent, owner *unstructured.Unstructured) error {
+	flags, owned := r.Owned[describe(dependent)]
+	if !owned {
+		return nil
+	}
+	ref := metav1.OwnerReference{APIVersion: owner.GetAPIVersion(), Kind: owner.GetKind(), Name: owner.GetName(), UID: owner.GetUID(), Controller: &flags[0], BlockOwnerDeletion: &flags[1]}
+	return client.IgnoreNotFound(edit(ctx, r.p.Client, dependent, func(d *unstructured.Unstructured) error {
+		d.SetOwnerReferences(append(slices.DeleteFunc(d.GetOwnerReferences(), func(o metav1.OwnerReference) bool { return r.isOld(o) || o.UID == ref.UID }), ref))
+		if uid, _, _ := unstructured.NestedString(d.Object, "data", "uid"); uid == string(r.Old.GetUID()) { // a zone's record
+			return unstructured.SetNestedField(d.Object, string(ref.UID), "data", "uid")
+		}
+		return nil
+	}))
+}

@@ -1,0 +1,348 @@
+package volume
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// The states of subvolumes and snapshots.
+const (
+	InUse             = "in-use"
+	Stale             = "stale"
+	StaleWithSnapshot = "stale-with-snapshot"
+	Cloning           = "cloning"
+	Bound             = "bound"
+	Orphaned          = "orphaned"
+	// Unmanaged means that CSI did not choose the name.
+	Unmanaged = "unmanaged"
+	// retained is Ceph's state of a deleted subvolume that has snapshots.
+	retained = "snapshot-retained"
+)
+
+// Scope says where to look.
+type Scope struct {
+	// Filesystem may be "" for all. RadosNamespace holds CSI's journal.
+	Filesystem, Group, RadosNamespace string
+	// Consumers are further Kubernetes clusters that use the storage.
+	Consumers []*plugin.Plugin
+}
+
+// Entry is a subvolume, or one of its snapshots.
+type Entry struct {
+	Filesystem string `json:"filesystem"`
+	Group      string `json:"group"`
+	Subvolume  string `json:"subvolume"`
+	Snapshot   string `json:"snapshot,omitempty"`
+	State      string `json:"state"`
+	UsedBy     string `json:"usedBy,omitempty"`
+}
+
+func (e Entry) group() fs.Group { return fs.Group{FS: e.Filesystem, Name: e.Group} }
+
+func (e Entry) name() string { return strings.TrimSuffix(e.Subvolume+"@"+e.Snapshot, "@") }
+
+// Entries is a listing.
+type Entries []Entry
+
+// Render writes a table.
+func (l Entries) Render(out io.Writer) error {
+	if len(l) > 0 && l[0].Snapshot != "" {
+		return plugin.Table(out, "FILESYSTEM SUBVOLUME GROUP SNAPSHOT STATE", l, func(e Entry) []string { return []string{e.Filesystem, e.Subvolume, e.Group, e.Snapshot, e.State} })
+	}
+	return plugin.Table(out, "FILESYSTEM SUBVOLUME GROUP STATE", l, func(e Entry) []string { return []string{e.Filesystem, e.Subvolume, e.Group, e.State} })
+}
+
+// CephFS is a connection to the filesystems in a Scope.
+type CephFS struct {
+	Scope
+	// Close ends the connection.
+	Close       func()
+	p           *plugin.Plugin
+	cluster     *cephv1.CephCluster
+	ceph        ceph.Commander
+	filesystems []fs.FS
+}
+
+// OpenCephFS fails if the scope has no filesystem.
+func OpenCephFS(ctx context.Context, p *plugin.Plugin, w plugin.Target, scope Scope) (*CephFS, error) {
+	cluster, err := p.Cluster(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	operator, err := p.Connect(ctx, cluster.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	c := &CephFS{Scope: scope, Close: operator.Close, p: p, cluster: cluster, ceph: operator.Ceph(cluster.Namespace)}
+	all, err := fs.New(c.ceph).List(ctx)
+	if c.filesystems = slices.DeleteFunc(all, func(f fs.FS) bool { return cmp.Or(scope.Filesystem, f.Name) != f.Name }); len(c.filesystems) == 0 {
+		c.Close()
+		return nil, cmp.Or(err, errors.New(strings.TrimSpace("there is no filesystem "+scope.Filesystem)))
+	}
+	return c, nil
+}
+
+func (c *CephFS) references(ctx context.Context) (*references, error) {
+	return readReferences(ctx, append([]*plugin.Plugin{c.p}, c.Consumers...))
+}
+
+func (c *CephFS) subvolumes(ctx context.Context) (all Entries, _ error) {
+	found := false
+	for _, f := range c.filesystems {
+		names, err := fs.Group{FS: f.Name, Name: c.Group}.Subvolumes(ctx, c.ceph)
+		if err != nil && !ceph.NotFound(err) {
+			return nil, err
+		}
+		found = found || err == nil
+		for _, name := range names {
+			all = append(all, Entry{Filesystem: f.Name, Group: c.Group, Subvolume: name})
+		}
+	}
+	if !found {
+		return nil, fmt.Errorf("there is no subvolume group %q", c.Group)
+	}
+	return all, nil
+}
+
+// unusedState returns the state of a subvolume that nothing refers to. ENOENT: it does not exist.
+func (c *CephFS) unusedState(ctx context.Context, e Entry) (string, error) {
+	snapshots, err := e.group().Snapshots(ctx, c.ceph, e.Subvolume)
+	if ceph.Again(err) {
+		return Cloning, nil
+	} else if len(snapshots) == 0 {
+		return Stale, err
+	}
+	info, err := ceph.MgrJSON[struct{ State string }](ctx, c.ceph, ceph.Query("fs subvolume info", "vol_name", e.Filesystem, "sub_name", e.Subvolume, "group_name", e.Group))
+	if info.State == retained {
+		return retained, err
+	}
+	return StaleWithSnapshot, err
+}
+
+// Subvolumes lists the subvolumes, except deleted ones that remain for their snapshots.
+func (c *CephFS) Subvolumes(ctx context.Context, onlyStale bool) (Entries, error) {
+	all, err := c.subvolumes(ctx)
+	refs, refErr := c.references(ctx) // last, so that a new volume does not look stale
+	if err = cmp.Or(err, refErr); err != nil {
+		return nil, err
+	}
+	list := Entries{}
+	for _, e := range all {
+		if e.UsedBy = refs.userOf(e.group(), e.Subvolume); e.UsedBy != "" {
+			e.State = InUse
+		} else if uuidOf(e.Subvolume) == "" {
+			e.State = Unmanaged
+		} else if e.State, err = c.unusedState(ctx, e); ceph.NotFound(err) {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		if e.State != retained && (!onlyStale || e.State == Stale || e.State == StaleWithSnapshot) {
+			list = append(list, e)
+		}
+	}
+	return list, nil
+}
+
+// Snapshots lists the snapshots of all subvolumes.
+func (c *CephFS) Snapshots(ctx context.Context, onlyOrphaned bool) (Entries, error) {
+	all, err := c.subvolumes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	list := Entries{}
+	for _, e := range all {
+		names, err := e.group().Snapshots(ctx, c.ceph, e.Subvolume)
+		if err != nil && !ceph.Again(err) && !ceph.NotFound(err) {
+			return nil, err
+		}
+		for _, e.Snapshot = range names {
+			list = append(list, e)
+		}
+	}
+	refs, err := c.references(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for i := range list {
+		e := &list[i]
+		if e.State, e.UsedBy = Orphaned, refs.byUUID[uuidOf(e.Snapshot)]; e.UsedBy != "" {
+			e.State = Bound
+		} else if uuidOf(e.Snapshot) == "" {
+			e.State = Unmanaged
+		}
+	}
+	return slices.DeleteFunc(list, func(e Entry) bool { return onlyOrphaned && e.State != Orphaned }), nil
+}
+
+// journal runs rados on CSI's journal. A missing object or key gives "".
+func (c *CephFS) journal(ctx context.Context, args ...string) (string, error) {
+	out, err := c.p.ToolOutput(ctx, c.cluster.Namespace, append([]string{"rados", "--pool", c.filesystems[0].MetadataPool, "--namespace", c.RadosNamespace}, args...)...)
+	if plugin.ToolNotFound(err) {
+		return "", nil
+	}
+	return string(out), err
+}
+
+func (c *CephFS) journalValue(ctx context.Context, object, key string) (string, error) {
+	if keys, err := c.journal(ctx, "listomapkeys", object); !slices.Contains(strings.Fields(keys), key) {
+		return "", err
+	}
+	return c.journal(ctx, "getomapval", object, key, "-")
+}
+
+// Delete removes a stale subvolume or, if snapshot is not "", an orphaned snapshot of it. Its journal
+// entry goes last, so that an interrupted deletion can be repeated.
+func (c *CephFS) Delete(ctx context.Context, subvolume, snapshot, confirm string) (none plugin.Outcome, _ error) {
+	if len(c.filesystems) > 1 {
+		return none, errors.New("there are several filesystems: name one with --filesystem")
+	}
+	e, name := Entry{Filesystem: c.filesystems[0].Name, Group: c.Group, Subvolume: subvolume, Snapshot: snapshot}, cmp.Or(snapshot, subvolume)
+	prefix, directory, requestKey, remove := "csi.snap.", "csi.snaps.default", "csi.snapname", e.group().RemoveSnapshot(subvolume, snapshot)
+	if snapshot == "" {
+		prefix, directory, requestKey, remove = "csi.volume.", "csi.volumes.default", "csi.volname", e.group().RemoveSubvolume(subvolume)
+		remove.Command.Args["retain_snapshots"] = true
+	}
+	object := prefix + uuidOf(name)
+	request, err := c.journalValue(ctx, object, requestKey)
+	if err = cmp.Or(err, c.checkUnused(ctx, e, request)); err != nil {
+		return none, err
+	}
+	if err := c.checkJournal(ctx, e, object); err != nil {
+		return none, err
+	}
+	what := fmt.Sprintf("%s (%s) will be deleted with its data; %d Kubernetes cluster(s) were searched for users", e.name(), request, 1+len(c.Consumers))
+	if err = c.p.Confirm(what, "yes-really-delete", confirm); err == nil && confirm == "" {
+		err = c.checkUnused(ctx, e, request) // the prompt may have been open for long
+	}
+	if err == nil {
+		err = c.removeExport(ctx, object)
+	}
+	if err == nil {
+		err = remove.Do(ctx, c.ceph)
+	}
+	if err == nil {
+		_, err = c.journal(ctx, "rmomapkey", directory, prefix+request)
+	}
+	if err == nil {
+		_, err = c.journal(ctx, "rm", object)
+	}
+	return plugin.Done("%s is deleted.", e.name()), err
+}
+
+// checkJournal fails unless the journal object describes e. Ceph reports success for a wrong name or
+// group, after which the real subvolume would have no entry.
+func (c *CephFS) checkJournal(ctx context.Context, e Entry, object string) error {
+	want := map[string]string{"csi.imagename": e.Subvolume}
+	if e.Snapshot != "" {
+		want = map[string]string{"csi.imagename": e.Snapshot, "csi.source": e.Subvolume}
+	}
+	for key, value := range want {
+		if got, err := c.journalValue(ctx, object, key); got != value {
+			return cmp.Or(err, fmt.Errorf("%s is not in CSI's journal in RADOS namespace %q: it is already deleted, or this cluster's CSI did not create it", e.name(), c.RadosNamespace))
+		}
+	}
+	groups, err := ceph.MgrJSON[[]struct{ Name string }](ctx, c.ceph, ceph.Query("fs subvolumegroup ls", "vol_name", e.Filesystem))
+	for _, g := range groups {
+		if names, err := (fs.Group{FS: e.Filesystem, Name: g.Name}).Subvolumes(ctx, c.ceph); err != nil || g.Name != e.Group && slices.Contains(names, e.Subvolume) {
+			return cmp.Or(err, fmt.Errorf("%s is in group %s, not %s", e.Subvolume, g.Name, e.Group))
+		}
+	}
+	return err
+}
+
+// checkUnused fails if anything may use e. request is the name under which Kubernetes asked for it.
+func (c *CephFS) checkUnused(ctx context.Context, e Entry, request string) error {
+	refs, err := c.references(ctx)
+	if err = cmp.Or(err, c.checkConsumers(ctx)); err != nil {
+		return err
+	}
+	user := refs.userOf(e.group(), e.Subvolume)
+	if e.Snapshot != "" {
+		user = refs.byUUID[uuidOf(e.Snapshot)]
+		for _, uuid := range refs.readOnly {
+			backing, err := c.journalValue(ctx, "csi.volume."+uuid, "csi.volume.backingsnapshotid")
+			if err != nil {
+				return err
+			}
+			if backing != "" && uuidOf(backing) == uuidOf(e.Snapshot) {
+				user = refs.byUUID[uuid]
+			}
+		}
+	}
+	if user = cmp.Or(user, refs.byUUID[uuidOf(request)]); user != "" {
+		return fmt.Errorf("%s is used by %s", e.name(), user)
+	}
+	if e.Snapshot != "" {
+		return nil
+	}
+	return c.checkUnmounted(ctx, e)
+}
+
+// checkConsumers fails if the cluster is shared and no other consumer was named.
+func (c *CephFS) checkConsumers(ctx context.Context) error {
+	if len(c.Consumers) > 0 {
+		return nil
+	}
+	users, err := auth.New(c.ceph).List(ctx)
+	if c.cluster.Spec.IsExternal() || slices.ContainsFunc(users, func(u auth.Entity) bool { return strings.Contains(u.Name, "healthchecker") }) {
+		return errors.New("this Ceph cluster is exported to other Kubernetes clusters: name every one with --consumer-context")
+	}
+	return err
+}
+
+// checkUnmounted asks the MDS, which also knows the clients of consumers that were not named.
+func (c *CephFS) checkUnmounted(ctx context.Context, e Entry) error {
+	f, err := fs.New(c.ceph).Get(ctx, e.Filesystem)
+	for _, rank := range f.MDSMap.In {
+		out, err := c.p.ToolOutput(ctx, c.cluster.Namespace, "ceph", "tell", "mds."+e.Filesystem+":"+strconv.Itoa(rank), "session", "ls", "--format=json")
+		if err != nil {
+			return err
+		}
+		sessions, err := ceph.Decode[[]struct {
+			Client struct {
+				Root, Hostname string
+				User           string `json:"entity_id"`
+			} `json:"client_metadata"`
+		}]("session ls", out)
+		if err != nil {
+			return err
+		}
+		for _, s := range sessions {
+			// An NFS server mounts every export, used or not.
+			if strings.HasPrefix(s.Client.Root+"/", path.Join("/volumes", e.Group, e.Subvolume)+"/") && !strings.HasPrefix(s.Client.User, "nfs.") {
+				return fmt.Errorf("%s is mounted on %s", e.Subvolume, s.Client.Hostname)
+			}
+		}
+	}
+	return err
+}
+
+// removeExport removes the export of an NFS volume, whose pseudo path ends with the volume's handle.
+func (c *CephFS) removeExport(ctx context.Context, object string) error {
+	server, err := c.journalValue(ctx, object, "csi.nfs.cluster")
+	if server == "" {
+		return err
+	}
+	exports, err := ceph.MgrJSON[[]string](ctx, c.ceph, ceph.Query("nfs export ls", "cluster_id", server))
+	if i := slices.IndexFunc(exports, func(pseudo string) bool { return uuidOf(pseudo) == uuidOf(object) }); i >= 0 {
+		_, err = c.ceph.Mgr(ctx, ceph.Cmd("nfs export rm", "cluster_id", server, "pseudo_path", exports[i]))
+	}
+	if ceph.NotFound(err) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,163 @@
+// Package volume implements the plugin's commands for the images, subvolumes and snapshots behind CSI
+// volumes. Listing sends only queries. A failed read is an error, and never makes anything look unused.
+package volume
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+func rbd[T any](ctx context.Context, p *plugin.Plugin, namespace string, args ...string) (v T, _ error) {
+	out, err := p.ToolOutput(ctx, namespace, append(append([]string{"rbd"}, args...), "--format=json")...)
+	if err == nil {
+		err = json.Unmarshal(out, &v)
+	}
+	return v, err
+}
+
+// Image is an RBD image. Namespace is its RADOS namespace, "" for the default one.
+type Image struct {
+	Pool      string `json:"pool"`
+	Name      string `json:"image"`
+	Namespace string `json:"namespace"`
+}
+
+// Images is the result of ListImages.
+type Images []Image
+
+// Render writes a table.
+func (l Images) Render(out io.Writer) error {
+	return plugin.Table(out, "POOL IMAGE NAMESPACE", l, func(i Image) []string { return []string{i.Pool, i.Name, cmp.Or(i.Namespace, "-")} })
+}
+
+// ListImages lists the images in all RADOS namespaces of all CephBlockPools.
+func ListImages(ctx context.Context, p *plugin.Plugin, w plugin.Target) (Images, error) {
+	c, err := p.Cluster(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	var pools cephv1.CephBlockPoolList
+	if err := p.Client.List(ctx, &pools, client.InNamespace(c.Namespace)); err != nil {
+		return nil, plugin.Explain(err, "listing CephBlockPools")
+	}
+	images := Images{}
+	for i := range pools.Items {
+		pool := blocknames.Pool(&pools.Items[i])
+		if pools.Items[i].Spec.IsErasureCoded() {
+			continue // it holds only the data of other pools' images
+		}
+		namespaces, err := rbd[[]struct{ Name string }](ctx, p, c.Namespace, "namespace", "ls", "--pool", pool)
+		if plugin.ToolNotFound(err) {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		for _, n := range append([]struct{ Name string }{{}}, namespaces...) {
+			names, err := rbd[[]string](ctx, p, c.Namespace, "ls", path.Join(pool, n.Name))
+			if err != nil {
+				return nil, err
+			}
+			for _, name := range names {
+				images = append(images, Image{pool, name, n.Name})
+			}
+		}
+	}
+	return images, nil
+}
+
+// imageOf returns the image of a PVC and the namespace of its cluster.
+func imageOf(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (image Image, cluster string, _ error) {
+	var pvc corev1.PersistentVolumeClaim
+	var pv corev1.PersistentVolume
+	var clusters cephv1.CephClusterList
+	if err := p.Client.Get(ctx, key, &pvc); err != nil {
+		return image, "", plugin.Explain(err, "reading PVC "+key.String())
+	}
+	if pvc.Status.Phase != corev1.ClaimBound {
+		return image, "", fmt.Errorf("PVC %s is not bound", key)
+	}
+	if err := cmp.Or(p.Client.Get(ctx, client.ObjectKey{Name: pvc.Spec.VolumeName}, &pv), p.Client.List(ctx, &clusters)); err != nil {
+		return image, "", plugin.Explain(err, "finding the volume of PVC "+key.String())
+	}
+	v, _ := volumes.Of(&pv)
+	if image = (Image{v.Attributes["pool"], v.Attributes["imageName"], v.Attributes["radosNamespace"]}); v.Driver != volumes.RBD || image.Name == "" {
+		return image, "", fmt.Errorf("PVC %s was not provisioned by the RBD driver", key)
+	}
+	for _, c := range clusters.Items {
+		operator, err := p.OperatorNamespaceOf(ctx, c.Namespace)
+		if err != nil {
+			return image, "", err
+		}
+		profile, err := kube.Lookup[csiv1.ClientProfile](ctx, p.Client, client.ObjectKey{Namespace: operator, Name: v.ClusterID})
+		if err != nil {
+			return image, "", err
+		}
+		if profile != nil && profile.Spec.CephConnectionRef.Name == c.Namespace {
+			if profile.Spec.Rbd != nil && profile.Spec.Rbd.RadosNamespace != nil {
+				image.Namespace = cmp.Or(image.Namespace, *profile.Spec.Rbd.RadosNamespace)
+			}
+			return image, c.Namespace, nil
+		}
+	}
+	return image, "", fmt.Errorf("the clusterID %q of PVC %s leads to no CephCluster", v.ClusterID, key)
+}
+
+// Flatten detaches the image of a PVC from its parent, and then removes the intermediate image that CSI
+// creates for a clone. The mgr does the copying, which continues if the plugin ends.
+func Flatten(ctx context.Context, p *plugin.Plugin, pvc client.ObjectKey, allowInUse bool) (none plugin.Outcome, _ error) {
+	image, cluster, err := imageOf(ctx, p, pvc)
+	if err != nil {
+		return none, err
+	}
+	spec := path.Join(image.Pool, image.Namespace, image.Name)
+	pending := func(ctx context.Context) (string, error) {
+		if info, err := rbd[struct{ Parent *struct{} }](ctx, p, cluster, "info", spec); info.Parent == nil {
+			return "", err
+		}
+		return "the mgr to flatten " + spec + " (see ceph rbd task list)", nil
+	}
+	cloned, err := pending(ctx)
+	if err != nil {
+		return none, err
+	}
+	siblings, err := rbd[[]string](ctx, p, cluster, "ls", path.Dir(spec))
+	temp := slices.Contains(siblings, image.Name+"-temp")
+	if err != nil || cloned == "" && !temp {
+		return none, cmp.Or(err, fmt.Errorf("PVC %s is not a clone, or is already flat", pvc))
+	}
+	if cloned != "" {
+		status, err := rbd[struct{ Watchers []struct{ Address string } }](ctx, p, cluster, "status", spec)
+		if len(status.Watchers) > 0 && !allowInUse {
+			return none, fmt.Errorf("PVC %s is in use by %s, and flattening slows it down: stop its pod, or pass --allow-in-use", pvc, status.Watchers[0].Address)
+		}
+		if err == nil {
+			_, err = p.ToolOutput(ctx, cluster, "ceph", "rbd", "task", "add", "flatten", spec)
+		}
+		if err == nil {
+			err = p.Await(ctx, pending)
+		}
+		if err != nil {
+			return none, err
+		}
+	}
+	if temp { // Ceph refuses this while anything depends on it
+		p.Progress("Removing %s-temp", spec)
+		_, err = p.ToolOutput(ctx, cluster, "rbd", "rm", "--no-progress", spec+"-temp")
+	}
+	return plugin.Done("PVC %s is flat.", pvc), err
+}

@@ -1,0 +1,85 @@
+package volume
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+var uuidPattern = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+
+// uuidOf returns the UUID that ends every name and handle that CSI makes, or "".
+func uuidOf(name string) string { return uuidPattern.FindString(name[max(len(name)-36, 0):]) }
+
+// references records what Kubernetes objects refer to. It ignores drivers and clusterIDs, which differ
+// between consumers: a UUID is unique anyway.
+type references struct {
+	// byUUID names the object that mentions a UUID, and byPath the static volume of a filesystem and path.
+	byUUID map[string]string
+	byPath map[[2]string]string
+	// readOnly holds the UUIDs of the volumes that may be backed by a snapshot.
+	readOnly []string
+}
+
+func (r *references) add(object string, texts ...any) {
+	for _, uuid := range uuidPattern.FindAllString(fmt.Sprintln(texts...), -1) {
+		r.byUUID[uuid] = object
+	}
+}
+
+func (r *references) addVolume(pv *corev1.PersistentVolume) bool {
+	name := "PersistentVolume " + pv.Name
+	r.add(name, pv.Spec.PersistentVolumeSource.String())
+	if v, ok := volumes.Of(pv); ok && v.Driver != volumes.RBD {
+		if root := v.Attributes["rootPath"]; root != "" {
+			r.byPath[[2]string{v.Attributes["fsName"], path.Join("/", root)}] = name
+		} else if slices.Contains(pv.Spec.AccessModes, corev1.ReadOnlyMany) {
+			r.readOnly = append(r.readOnly, uuidOf(pv.Spec.CSI.VolumeHandle))
+		}
+	}
+	return false
+}
+
+func readReferences(ctx context.Context, consumers []*plugin.Plugin) (*references, error) {
+	r := &references{byUUID: map[string]string{}, byPath: map[[2]string]string{}}
+	for _, p := range consumers {
+		// Until a volume or snapshot has a handle, only the name of the request in the journal leads to it.
+		objects, err := p.Objects(ctx, "", corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"),
+			schema.GroupVersionKind{Group: "snapshot.storage.k8s.io", Version: "v1", Kind: "VolumeSnapshotContent"})
+		for _, o := range objects {
+			created, _, _ := unstructured.NestedString(o.Object, "status", "snapshotHandle")
+			imported, _, _ := unstructured.NestedString(o.Object, "spec", "source", "snapshotHandle")
+			request, _, _ := unstructured.NestedString(o.Object, "spec", "volumeSnapshotRef", "uid")
+			r.add(o.GetKind()+" "+path.Join(o.GetNamespace(), o.GetName()), o.GetUID(), created, imported, request)
+		}
+		if err == nil {
+			_, err = volumes.Find(ctx, p.Client, r.addVolume)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return r, nil
+}
+
+// userOf names an object that uses a subvolume, or returns "".
+func (r *references) userOf(g fs.Group, subvolume string) string {
+	user := r.byUUID[uuidOf(subvolume)]
+	for at, name := range r.byPath {
+		if cmp.Or(at[0], g.FS) == g.FS && fs.Nested(at[1], path.Join("/volumes", g.Name, subvolume)) {
+			user = cmp.Or(user, name)
+		}
+	}
+	return user
+}

@@ -1,0 +1,61 @@
+package plugin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	authorizationv1 "k8s.io/api/authorization/v1"
+)
+
+// Await polls until pending returns "" or an error, or p.Timeout has passed. Otherwise pending says
+// what is missing, which is printed as progress when it changes, and every 30 seconds.
+func (p *Plugin) Await(ctx context.Context, pending func(context.Context) (string, error)) error {
+	if p.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, p.Timeout, fmt.Errorf("timed out after %v", p.Timeout))
+		defer cancel()
+	}
+	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
+	defer tick.Stop()
+	last, shown := "an answer", time.Time{}
+	for {
+		if what, err := pending(ctx); ctx.Err() == nil {
+			if what == "" || err != nil {
+				return err
+			}
+			if what = OneLine(what); what != last || time.Since(shown) > 30*time.Second {
+				last, shown = what, time.Now()
+				p.Progress("  waiting for %s", what)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("waiting for %s: %w", last, context.Cause(ctx))
+		case <-tick.C:
+		}
+	}
+}
+
+// Require fails unless the caller has all the permissions, so that a repair does not stop halfway. Each
+// has the form "VERB,VERB RESOURCE[.GROUP][/SUBRESOURCE]".
+func (p *Plugin) Require(ctx context.Context, namespace string, permissions ...string) error {
+	for _, permission := range permissions {
+		verbs, object, _ := strings.Cut(permission, " ")
+		a := authorizationv1.ResourceAttributes{Namespace: namespace}
+		a.Resource, a.Subresource, _ = strings.Cut(object, "/")
+		a.Resource, a.Group, _ = strings.Cut(a.Resource, ".")
+		for a.Verb = range strings.SplitSeq(verbs, ",") {
+			review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{ResourceAttributes: a.DeepCopy()}}
+			if err := p.Client.Create(ctx, review); err != nil {
+				return Explain(err, "checking permissions")
+			}
+			if !review.Status.Allowed {
+				return fmt.Errorf("permission denied: this command must %s %s in namespace %s; ask the cluster administrator", a.Verb, object, cmp.Or(namespace, "*"))
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,223 @@
+//go:build lab
+
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/castellan-storage/castellan/lab/ceph"
+	"github.com/castellan-storage/castellan/lab/testlab"
+)
+
+// repairs is a cluster with two OSDs on hosts and one on a PVC.
+type repairs struct{ diagnosis }
+
+func (r repairs) kubectl(t *testing.T, args ...string) string {
+	t.Helper()
+	return r.lab.MustKubectl(t, append([]string{"-n", ceph.Namespace}, args...)...)
+}
+
+// TestRepairs follows docs/operations/mons.md and repairs.md. Its steps depend on each other.
+func TestRepairs(t *testing.T) {
+	r := repairs{diagnosis{startWith(t, "e2erepair", testlab.Options{Nodes: 3}, "node1", "node2")}}
+	if !r.preexisting {
+		localVolumes(t, r.lab, "mons", "node1", "node2", "node3")
+		r.lab.AddBlockVolume(t, "fast", "10Gi", "node3")
+		r.ceph.OSDs = 3
+		r.ceph.Patch = `{"spec":{"mgr":{"count":1},"storage":{"useAllNodes":false,"nodes":[{"name":"node1"},{"name":"node2"}],"storageClassDeviceSets":[{"name":"set","count":1,
+			"volumeClaimTemplates":[{"metadata":{"name":"data"},"spec":{"storageClassName":"fast","volumeMode":"Block","accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"10Gi"}}}}]}]}}}`
+	}
+	r.up(t)
+	for _, step := range []struct {
+		name string
+		run  func(*testing.T)
+	}{
+		{"fill", r.fill}, {"restore-quorum", r.restoreQuorum}, {"rebuild", r.rebuild},
+		{"restore-deleted", r.restoreDeleted}, {"maintenance", r.maintenance}, {"volumes", r.volumes}, {"operator", r.operator},
+	} {
+		if !t.Run(step.name, func(t *testing.T) { step.run(t); r.readBack(t) }) {
+			return
+		}
+	}
+	t.Run("destroy", func(t *testing.T) {
+		r.expect(t, "", "destroy-cluster --confirm yes-really-destroy-cluster", 1, "still has PersistentVolumes")
+		r.patch(t, `{"spec":{"cleanupPolicy":{"allowUninstallWithVolumes":true}}}`)
+		r.expect(t, "", "destroy-cluster", 1, "confirm it with")
+		fmt.Print(r.expect(t, "", "destroy-cluster --confirm yes-really-destroy-cluster", 0, "is destroyed"))
+		noError(t, r.unwiped(t, false))
+	})
+}
+
+const repairUUID = "11111111-2222-3333-4444-555555555555"
+
+var repairFile = ceph.PVC{Namespace: "default", Name: "cephfs-pvc"}
+
+func (r repairs) fill(t *testing.T) {
+	const pool = `{replicated: {size: 3}, parameters: {pg_num: "1", pg_autoscale_mode: "off"}}`
+	r.lab.Apply(t, cephManifest("CephBlockPool", "images", pool)+cephManifest("CephObjectStore", "e2e-store", "{metadataPool: "+pool+", dataPool: "+pool+"}"))
+	r.fileStorage(t)
+	r.createExample(t, repairFile.Namespace, "pvc-cephfs.yaml")
+	r.runOnVolume(t, repairFile, "node1", "sh", "-ec", "head -c 1M /dev/urandom >data; sha256sum data >sum; sync data sum .")
+	r.kubectl(t, "wait", "--for=condition=Ready", "--timeout=5m", "cephblockpool,cephobjectstore", "--all")
+	r.toolboxScript(t, s3Prelude+`touch ca.crt; head -c 1M /dev/urandom >data; rbd import data images/data
+echo access=a secret=s >keys; . ./keys; admin user create --uid=u --display-name=u --access-key=a --secret=s
+s3 -X PUT $host/bucket; s3 -X PUT -H Content-Type:a/b --data-binary @data $host/bucket/data`)
+}
+
+// verify reads the image, the file and the S3 object, and writes again.
+func (r repairs) verify(t *testing.T) {
+	t.Helper()
+	r.runOnVolume(t, repairFile, "node2", "sh", "-ec", "sha256sum -c sum; date >>log; sync log")
+	r.toolboxScript(t, s3Prelude+`rbd export images/data - | cmp - data
+s3 --retry 20 --retry-delay 3 --retry-all-errors $host/bucket/data | cmp - data; s3 -X PUT $host/bucket-$(date +%s)`)
+}
+
+// damage runs a command in the directory of each mon, and restarts them.
+func (r repairs) damage(t *testing.T, commands map[string]string) {
+	t.Helper()
+	var ids []string
+	for id, command := range commands {
+		ids = append(ids, id)
+		r.kubectl(t, "exec", "deploy/rook-ceph-mon-"+id, "-c", "mon", "--", "sh", "-ec", "cd /var/lib/ceph/mon/ceph-"+id+"; "+command)
+	}
+	r.kubectl(t, "delete", "pod", "--grace-period=1", "-l", "mon in ("+strings.Join(ids, ",")+")")
+}
+
+// repair kills the plugin once it has printed interruptAt, and runs it again.
+func (r repairs) repair(t *testing.T, line, confirm, interruptAt string, mons ...string) {
+	t.Helper()
+	testlab.Until(t, time.Minute, "the plugin asks for a confirmation", func(ctx context.Context) error {
+		_, err := r.try(ctx, "", line, 1, "^error: .*confirm it with --confirm "+confirm+"\n$")
+		return err
+	})
+	operator, err := r.operatorProcess(t.Context())
+	noError(t, err)
+	begun := time.Now()
+	for _, until := range []string{interruptAt, "The old store of mon"} {
+		cmd, out := (&replacements{cluster: r.cluster}).plugin(t, strings.Fields(line+" --confirm "+confirm)...)
+		printed := 0
+		testlab.Until(t, 2*stepTimeout, until, func(context.Context) error {
+			text := out.String()
+			fmt.Print(text[printed:])
+			if printed = len(text); strings.Contains("\n"+text, "\nerror:") || strings.Contains(text, "no caps yet") {
+				t.FailNow()
+			}
+			return unless(strings.Contains(text, until), "not yet")
+		})
+		_, _ = cmd.Process.Kill(), cmd.Wait()
+		if until == interruptAt {
+			fmt.Print(r.expect(t, "", "status", 0, "mons are being repaired"))
+		}
+	}
+	measured(t, line, time.Since(begun))
+	testlab.Until(t, stepTimeout, "there are three mons again", func(ctx context.Context) error {
+		in, _, err := r.quorum(ctx)
+		return errors.Join(err, unless(slices.Equal(in, mons), "%v", in), r.ready(ctx))
+	})
+	if now, err := r.operatorProcess(t.Context()); err != nil || now.pid != operator.pid {
+		t.Errorf("the operator has restarted: %v", err)
+	}
+	r.kubectl(t, "exec", "deploy/rook-ceph-mon-"+mons[0], "-c", "mon", "--", "sh", "-ec", "ls /var/lib/ceph/mon/*/backup-*/store.db/CURRENT")
+	r.verify(t)
+}
+
+// restoreQuorum keeps a mon on a host, and gets new ones on PVCs.
+func (r repairs) restoreQuorum(t *testing.T) {
+	r.expect(t, "", "mons restore-quorum b --confirm yes-really-restore", 1, "^error: the mons have quorum")
+	r.patch(t, `{"spec":{"mon":{"volumeClaimTemplate":{"spec":{"storageClassName":"mons","resources":{"requests":{"storage":"5Gi"}}}}}}}`)
+	r.damage(t, map[string]string{"a": "echo bad >store.db/CURRENT", "c": "echo bad >store.db/CURRENT"})
+	r.repair(t, "mons restore-quorum b", "yes-really-restore", "[2/4]", "b", "d", "e")
+}
+
+// rebuild keeps a mon on a PVC.
+func (r repairs) rebuild(t *testing.T) {
+	keys := r.keys(t)
+	r.patch(t, `{"spec":{"mon":{"volumeClaimTemplate":null}}}`)
+	r.damage(t, map[string]string{"b": "rm -r store.db", "d": "echo bad >store.db/CURRENT", "e": "echo bad >store.db/CURRENT"})
+	r.repair(t, "mons rebuild d", "yes-really-rebuild", "copying the maps", "d", "f", "g")
+	for name, key := range r.keys(t) {
+		if strings.Contains(name, "csi") && keys[name] != key {
+			t.Errorf("the key %s has changed", name)
+		}
+	}
+	r.kubectl(t, "wait", "--for=condition=Ready", "--timeout=2m", "cephfs,cephblockpool,cephobjectstore", "--all")
+	fmt.Print(r.expect(t, "", "ceph status", 0, "3 up"))
+}
+
+func (r repairs) restoreDeleted(t *testing.T) {
+	owners := []string{"get", "deployments,secrets", "-o", `jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} {.metadata.ownerReferences[?(@.kind=="CephCluster")].name}{"\n"}{end}`}
+	before := r.kubectl(t, owners...)
+	r.expect(t, "", "restore-deleted cephclusters rook-ceph --confirm yes", 1, "no CephCluster rook-ceph is being deleted")
+	r.kubectl(t, "delete", "--wait=false", "cephcluster/rook-ceph", "cephfs/myfs", "cephblockpool/images")
+	r.expect(t, "", "restore-deleted cephclusters --confirm yes", 1, "restore it first")
+	for _, kind := range []string{"cephblockpools", "cephfilesystems", "cephclusters"} {
+		fmt.Print(r.expect(t, "", "restore-deleted --confirm yes "+kind, 0, "is restored"))
+	}
+	testlab.Until(t, stepTimeout, "the cluster is Ready", r.ready)
+	r.kubectl(t, "wait", "--for=condition=Ready", "--timeout=2m", "cephfs,cephblockpool", "--all")
+	if after := r.kubectl(t, owners...); after != before {
+		t.Errorf("before:\n%safter:\n%s", before, after)
+	}
+}
+
+func (r repairs) maintenance(t *testing.T) {
+	fmt.Print(r.expect(t, "", "maintenance start osd.1", 0, "is in maintenance"))
+	r.kubectl(t, "exec", "deploy/rook-ceph-osd-1-maintenance", "--", "ceph-objectstore-tool", "--no-mon-config", "--data-path", "/var/lib/ceph/osd/ceph-1", "--op", "list-pgs")
+	r.expect(t, "", "maintenance start osd.2", 1, "may interrupt I/O")
+	r.expect(t, "", "maintenance stop rook-ceph-osd-1 -o json", 0, `"message": "rook-ceph-osd-1 is starting"`)
+	r.kubectl(t, "rollout", "status", "deploy/rook-ceph-osd-1")
+}
+
+// volumes makes a clone and journal entries as ceph-csi does, because the lab's driver has neither.
+func (r repairs) volumes(t *testing.T) {
+	r.toolboxScript(t, "u="+repairUUID+`; j="rados -p myfs-metadata -N csi setomapval"
+ceph fs subvolume create myfs csi-vol-$u --group_name csi; ceph fs subvolume snapshot create myfs csi-vol-$u csi-snap-$u csi
+$j csi.volume.$u csi.volname pvc-1; $j csi.volume.$u csi.imagename csi-vol-$u; $j csi.volumes.default csi.volume.pvc-1 $u
+$j csi.snap.$u csi.snapname snapshot-1; $j csi.snap.$u csi.imagename csi-snap-$u; $j csi.snap.$u csi.source csi-vol-$u
+clone() { rbd snap create $1@s; rbd clone --rbd-default-clone-format=2 $1@s $2; rbd snap rm $1@s; }
+rbd namespace create images/n; clone images/data images/n/copy-temp; clone images/n/copy-temp images/n/copy`)
+	subvolume := "csi-vol-" + repairUUID
+	fmt.Print(r.expect(t, "", "subvolume ls", 0, repairUUID+" +csi +stale-with-snapshot"))
+	used := "csi-vol-" + r.volumeOf(t, repairFile).VolumeHandle[len(r.volumeOf(t, repairFile).VolumeHandle)-36:]
+	r.expect(t, "", "subvolume delete myfs "+used+" --confirm yes-really-delete", 1, "is used by PersistentVolume")
+	r.expect(t, "", "subvolume delete myfs "+subvolume+" --confirm yes-really-delete", 0, "is deleted")
+	r.expect(t, "", "subvolume ls --stale -o json", 0, `\[\]`)
+	r.expect(t, "", "cephfs-snap ls --orphaned", 0, repairUUID+" +orphaned")
+	r.expect(t, "", "cephfs-snap delete "+subvolume+" csi-snap-"+repairUUID+" --confirm yes-really-delete", 0, "is deleted")
+	r.expect(t, "", "rados -p myfs-metadata -N csi ls", 0, "^csi.volumes.default\n$")
+
+	r.lab.Apply(t, `
+apiVersion: v1
+kind: PersistentVolume
+metadata: {name: copy}
+spec:
+  {accessModes: [ReadWriteOnce], capacity: {storage: 1Mi}, csi: {driver: rbd.csi.ceph.com, volumeHandle: copy, volumeAttributes: {clusterID: rook-ceph, pool: images, radosNamespace: "n", imageName: copy}}}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: copy, namespace: default}
+spec: {accessModes: [ReadWriteOnce], storageClassName: "", volumeName: copy, resources: {requests: {storage: 1Mi}}}`)
+	r.waitForField(t, "default", "pvc/copy", ".status.phase", "Bound")
+	fmt.Print(r.expect(t, "", "flatten-rbd-pvc copy", 0, "is flat"))
+	r.expect(t, "", "flatten-rbd-pvc copy", 1, "not a clone")
+	r.expect(t, "", "rbd ls", 0, "images +data +-\nimages +copy +n\n$")
+	r.toolboxScript(t, "rbd export images/n/copy - | cmp - /tmp/s3/data")
+}
+
+func (r repairs) operator(t *testing.T) {
+	r.expect(t, "", "mons", 0, `^[\d.:]+,[\d.:]+,[\d.:]+\n$`)
+	r.expect(t, "", "rook version", 0, `operator: \S`)
+	r.expect(t, "", "rook status all --json", 0, `"kind": "CephFilesystem"`)
+	r.expect(t, "", "rook purge-osd 0,1 --force", 1, "osd.0 is running")
+	r.expect(t, "", "__complete maintenance start r", 0, "rook-ceph-osd-2")
+	r.expect(t, "", "operator logs --tail 1", 0, "^.+\n$")
+	r.expect(t, "", "operator set ROOK_LOG_LEVEL INFO", 0, "is \"INFO\"")
+	r.expect(t, "", "operator restart", 0, "is restarting")
+	r.kubectl(t, "rollout", "status", "deploy/rook-ceph-operator")
+}

@@ -1,0 +1,238 @@
+package repair
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/repair"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+func mons(opt repair.MonRepair) command {
+	return func(w *world) (plugin.Outcome, error) { return repair.RepairMons(w.t.Context(), w.p, target, opt) }
+}
+
+var (
+	restoreQuorum = mons(repair.MonRepair{Mon: "a", Confirm: "yes-really-restore"})
+	rebuild       = mons(repair.MonRepair{Rebuild: true, Confirm: "yes-really-rebuild"})
+)
+
+func abort(w *world) (plugin.Outcome, error) { return repair.AbortMons(w.t.Context(), w.p, target) }
+
+// withoutQuorum has a filesystem with two data pools, a CSI user and a peer's key.
+func withoutQuorum(t *testing.T) *world {
+	w := newWorld(t)
+	w.answers = map[string]string{
+		"quorum_status": `{"quorum":[0],"quorum_names":["a"],"monmap":{"epoch":1,"fsid":"x","mons":[{"name":"a"}]}}`, "osd dump": `{"epoch":99,"fsid":"x","osds":[{"osd":0,"up":1,"up_from":99},{"osd":1,"up":1,"up_from":99}]}`,
+		"osd pool ls": `[{"pool_id":3,"pool_name":"m","application_metadata":{"cephfs":{"metadata":"f"}}},
+			{"pool_id":5,"pool_name":"d2","application_metadata":{"cephfs":{"data":"f"}}},{"pool_id":4,"pool_name":"d","application_metadata":{"cephfs":{"data":"f"}}}]`,
+		"fs dump":           `{"epoch":1,"filesystems":[]}`,
+		"1.00000000 layout": strings.Repeat("\x00", 18) + "\x04" + strings.Repeat("\x00", 11),
+	}
+	c := podspec.Cluster{Namespace: ns, Owner: naming.Owner(get[cephv1.CephCluster](w, "c"), cephv1.SchemeGroupVersion.WithKind("CephCluster"))}
+	peer := keyring.Secret(c, keyring.User{Entity: "client.peer", Secret: "peer"}, w.id.Key)
+	peer.OwnerReferences = nil
+	w.add(&cephv1.CephFilesystem{ObjectMeta: named("f")}, pv(uuid, nil), peer, keyring.Secret(c, keyring.User{Entity: "client.csi", Secret: "csi", KeyOnly: true}, w.id.Key))
+	return w
+}
+
+// expectDaemons checks the replicas of all daemons, and that no trace of a repair is left.
+func (w *world) expectDaemons(want string) {
+	w.t.Helper()
+	var list appsv1.DeploymentList
+	var got []string
+	w.must(w.List(w.t.Context(), &list))
+	for _, d := range list.Items {
+		if got = append(got, fmt.Sprint(strings.TrimPrefix(d.Name, "rook-ceph-"), "=", *d.Spec.Replicas)); kube.Skipped(&d) || len(d.Annotations) > 0 {
+			w.t.Errorf("%s is still held", d.Name)
+		}
+	}
+	if slices.Sort(got); strings.Join(got, " ") != want || w.repairing() {
+		w.t.Errorf("want %s, got %v; repairing: %v", want, got, w.repairing())
+	}
+	w.runPods()
+}
+
+func (w *world) repairing() bool { return len(get[cephv1.CephCluster](w, "c").Annotations) > 0 }
+
+const (
+	allDaemons = "mon-a=1 mon-b=1 operator=1 osd-0=1 osd-1=1"
+	oneMon     = "mon-a=1 operator=1 osd-0=1 osd-1=1"
+)
+
+func TestMonRepairsResume(t *testing.T) {
+	for name, run := range map[string]command{"isolate": restoreQuorum, "maps of osd.1": rebuild} {
+		interrupted(t, withoutQuorum, run, func(w *world) {
+			if w.repairing() {
+				w.contains(w.succeeds(run), "backup-1")
+			}
+			w.expectDaemons(oneMon)
+			w.contains(get[corev1.ConfigMap](w, endpoints.ConfigMap).Data, "data:a=127.0.0.1:6789 ", "joinedMons:a ", "maxMonId:1")
+			w.contains(string(get[corev1.Secret](w, endpoints.Secret).Data["mon_host"]), "127.0.0.1", "!127.0.0.2")
+			w.contains(w.changes, name+" commit", "!commit "+name)
+			if get[corev1.Service](w, "rook-ceph-mon-b") != nil {
+				t.Error("mon b still has its address")
+			}
+			if name != "isolate" {
+				w.contains(w.rebuilt.Keyring, "[mon.]", "[client.admin]", "[osd.0]", "[osd.1]", "[client.csi]", "![client.peer]", "![client.]")
+				w.contains(w.changes, `"data":"d"`, `"fscid":7`, `"recover":true`, `"pool":"d2","prefix":"fs add_data_pool"`, "joinable")
+			}
+		})
+	}
+}
+
+func TestAbortNeverLeavesTwoQuorums(t *testing.T) {
+	interrupted(t, withoutQuorum, rebuild, func(w *world) {
+		switch w.succeeds(abort); {
+		case slices.Contains(w.changes, "commit"):
+			w.expectDaemons(oneMon)
+		case len(w.changes) == 0:
+			w.expectDaemons(allDaemons)
+		}
+	})
+}
+
+func TestMonRepairRefusals(t *testing.T) {
+	w := withoutQuorum(t)
+	w.refuses("confirm it with", mons(repair.MonRepair{Mon: "a"}))
+	w.refuses("is incorrect", mons(repair.MonRepair{Rebuild: true, Confirm: "yes-really-restore"}))
+	w.refuses("the mons are a,b", mons(repair.MonRepair{Mon: "z"}))
+	w.refuses("osd.9 has no Deployment", mons(repair.MonRepair{Rebuild: true, Skip: []int{9}}))
+	w.patch(get[appsv1.Deployment](w, "rook-ceph-osd-0"), `{"metadata":{"labels":{"encrypted":"true"}}}`)
+	w.refuses("DO NOT REBOOT the nodes of rook-ceph-osd-0", mons(repair.MonRepair{Rebuild: true}))
+	w.patch(get[appsv1.Deployment](w, "rook-ceph-mon-b"), `{"status":{"readyReplicas":1}}`)
+	w.refuses("state is unknown", rebuild)
+	w.answers["mon_status"] = `{"state":"probing","monmap":{"epoch":2}}`
+	w.refuses("mon b still has its store", rebuild)
+	w.answers["mon_status"] = `{"state":"peon"}`
+	w.refuses("have quorum", restoreQuorum)
+	w.quorum, w.answers["mon_status"] = true, ""
+	w.refuses("have quorum", rebuild)
+	w.patch(get[corev1.ConfigMap](w, endpoints.ConfigMap), `{"data":{"outOfQuorum":"a"}}`)
+	w.refuses("its store is outdated", restoreQuorum)
+	w.denied = "services"
+	w.refuses("must delete services", restoreQuorum)
+}
+
+func TestRebuildWithoutANodeAnOSDAndAFilesystem(t *testing.T) {
+	w := withoutQuorum(t)
+	w.answers["fsid of osd.1"], w.answers["stat mds1_inotable"] = "other", "size 34"
+	w.add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "new", Labels: map[string]string{corev1.LabelHostname: "new"}},
+		Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}})
+	w.patch(get[appsv1.Deployment](w, "rook-ceph-mon-a"), `{"spec":{"template":{"spec":{"nodeSelector":{"kubernetes.io/hostname":"lost"}}}}}`)
+	w.refuses("needs node lost", restoreQuorum)
+	_, err := mons(repair.MonRepair{Rebuild: true, Node: "new", Confirm: "yes-really-rebuild"})(w)
+	w.contains(err, "osd.1", "--skip-osd")
+	w.refuses("is unfinished", restoreQuorum)
+	w.refuses("is unfinished", maintain("osd.0", ""))
+
+	var dialed conn.Config
+	operator := access.Reader{Cache: w, Live: w, Dial: func(_ string, c conn.Config) ceph.Commander { dialed = c; return ceph.Func(w.ceph) }}
+	_, err = operator.OpenFor(t.Context(), ns)
+	w.contains(err, "mons are being repaired")
+
+	w.contains(w.succeeds(mons(repair.MonRepair{Rebuild: true, Skip: []int{1}})), "took no part: osd.1", "f (fscid 7) was NOT recovered")
+	w.contains(w.changes, "maps of osd.0", "!fs new")
+	w.expectDaemons("mon-a=1 operator=1 osd-0=1 osd-1=0")
+	w.contains(get[appsv1.Deployment](w, "rook-ceph-mon-a").Spec.Template.Spec.NodeSelector, "hostname:new")
+	w.contains(get[corev1.ConfigMap](w, endpoints.ConfigMap).Data, `"Hostname":"new"`)
+	_, err = operator.Read(t.Context(), ns)
+	old := dialed
+	if old.Store = ""; err != nil || old.Equal(dialed) {
+		t.Errorf("the operator keeps its connection to the old store: %v", err)
+	}
+}
+
+func maintain(daemon, confirm string) command {
+	return func(w *world) (plugin.Outcome, error) {
+		return repair.StartMaintenance(w.t.Context(), w.p, target, daemon, repair.Maintenance{Confirm: confirm, Image: "debug"})
+	}
+}
+
+func TestMaintenance(t *testing.T) {
+	stop := func(w *world) (plugin.Outcome, error) {
+		return repair.StopMaintenance(w.t.Context(), w.p, target, "rook-ceph-osd-1")
+	}
+	interrupted(t, newWorld, maintain("osd.1", ""), func(w *world) {
+		w.succeeds(maintain("osd.1", ""))
+		w.contains(get[corev1.Pod](w, "rook-ceph-osd-1-maintenance-x"), "sleep infinity", "Image:debug")
+		w.refuses("is in maintenance", rebuild)
+	})
+	interrupted(t, func(t *testing.T) *world { w := newWorld(t); w.succeeds(maintain("osd.1", "")); return w }, stop, func(w *world) {
+		w.succeeds(stop)
+		w.expectDaemons(allDaemons)
+	})
+	w := newWorld(t)
+	w.refuses("no mon or OSD", maintain("rook-ceph-operator", ""))
+	w.patch(get[appsv1.Deployment](w, "rook-ceph-osd-1"), `{"status":{"readyReplicas":1}}`)
+	w.refuses("may interrupt I/O", maintain("osd.1", ""))
+	w.succeeds(maintain("osd.1", "yes-really-stop"))
+	w.patch(get[corev1.Pod](w, "rook-ceph-osd-1-maintenance-x"), `{"status":{"phase":"Pending","initContainerStatuses":[{"name":"activate","restartCount":1,"state":{"waiting":{}}}]}}`)
+	_, err := maintain("osd.1", "")(w)
+	w.contains(err, "cannot start", "--skip-init")
+}
+
+func TestRestoreDeleted(t *testing.T) {
+	restore := func(w *world) (plugin.Outcome, error) {
+		return repair.RestoreDeleted(t.Context(), w.p, target, "cephclusters", "", "yes")
+	}
+	deleted := func(t *testing.T) *world {
+		w := newWorld(t)
+		c, mon := get[cephv1.CephCluster](w, "c"), get[appsv1.Deployment](w, "rook-ceph-mon-a")
+		w.patch(c, `{"metadata":{"finalizers":["a/b"]},"spec":{"cleanupPolicy":{"confirmation":"yes-really-destroy-data"}}}`)
+		w.patch(c, `{"status":{"ceph":{"fsid":"kept"},"conditions":[{"type":"DeletionIsBlocked"}]}}`)
+		mon.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(c, cephv1.SchemeGroupVersion.WithKind("CephCluster"))}
+		w.must(w.Update(t.Context(), mon))
+		w.refuses("no CephCluster is being deleted", restore)
+		w.must(w.Delete(t.Context(), c))
+		return w
+	}
+	interrupted(t, deleted, restore, func(w *world) {
+		if get[corev1.ConfigMap](w, "restoring-cephcluster-c") != nil {
+			w.succeeds(restore)
+		}
+		c, mon := get[cephv1.CephCluster](w, "c"), get[appsv1.Deployment](w, "rook-ceph-mon-a")
+		if c.DeletionTimestamp != nil || kube.Skipped(c) || len(c.Finalizers) != 1 || c.Spec.CleanupPolicy.HasDataDirCleanPolicy() ||
+			c.Status.CephStatus == nil || len(c.Status.Conditions) > 0 || mon == nil || !metav1.IsControlledBy(mon, c) {
+			t.Errorf("%+v owns %+v", c, mon)
+		}
+	})
+	w, pool := deleted(t), &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "p", Finalizers: []string{"a/b"}}}
+	w.add(pool)
+	w.must(w.Delete(t.Context(), pool))
+	w.refuses("CephBlockPool p is also being deleted", restore)
+}
+
+func TestDestroyWaitsForTheOperator(t *testing.T) {
+	w, volume, confirm := newWorld(t), pv(uuid, nil), ""
+	destroy := func(w *world) (plugin.Outcome, error) { return repair.Destroy(t.Context(), w.p, target, confirm) }
+	w.add(volume, &cephv1.CephNVMeOFGateway{ObjectMeta: named("own")}, &cephv1.CephObjectStoreUser{ObjectMeta: named("guest")})
+	w.patch(get[cephv1.CephObjectStoreUser](w, "guest"), `{"spec":{"clusterNamespace":"other"}}`)
+	w.patch(get[cephv1.CephCluster](w, "c"), `{"metadata":{"finalizers":["a/b"]}}`)
+	w.refuses("still has PersistentVolumes", destroy)
+	w.must(w.Delete(t.Context(), volume))
+	w.refuses("confirm it with", destroy)
+	confirm, w.p.Timeout = repair.ConfirmDestroy, 10*time.Millisecond
+	_, err := destroy(w)
+	w.contains(err, "timed out")
+	if c := get[cephv1.CephCluster](w, "c"); c.DeletionTimestamp == nil || !c.Spec.CleanupPolicy.HasDataDirCleanPolicy() ||
+		get[cephv1.CephNVMeOFGateway](w, "own") != nil || get[cephv1.CephObjectStoreUser](w, "guest") == nil {
+		t.Error(w.store.Writes())
+	}
+}

@@ -1,0 +1,128 @@
+package repair
+
+import (
+	"maps"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/volume"
+)
+
+const (
+	uuid      = "11111111-2222-3333-4444-555555555555"
+	snapUUID  = "22222222-2222-3333-4444-555555555555"
+	subvolume = "prefix-" + uuid
+	snapshot  = "csi-snap-" + snapUUID
+)
+
+func pv(uuid string, attributes map[string]string) *corev1.PersistentVolume {
+	v := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
+	v.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "x.cephfs.csi.ceph.com", VolumeHandle: "0001-0009-rook-ceph-0000000000000007-" + uuid,
+		VolumeAttributes: map[string]string{"clusterID": ns, "fsName": "f"}}
+	maps.Copy(v.Spec.CSI.VolumeAttributes, attributes)
+	return v
+}
+
+// withLeftovers has a stale NFS subvolume with an orphaned snapshot.
+func withLeftovers(t *testing.T) *world {
+	w := newWorld(t)
+	w.quorum, w.answers = true, map[string]string{
+		"fs ls": `[{"name":"f","metadata_pool":"m"}]`, "fs get": `{"mdsmap":{"in":[0]}}`, "session ls": "[]", "fs subvolumegroup ls": `[{"name":"csi"}]`,
+		"fs subvolume ls": `[{"name":"` + subvolume + `"},{"name":"mine"}]`, "fs subvolume snapshot ls": `[{"name":"` + snapshot + `"}]`,
+		"csi.volume." + uuid: "csi.volname csi.imagename csi.nfs.cluster csi.volume.backingsnapshotid", "csi.volname -": "pvc-1", "csi.volume." + uuid + " csi.imagename -": subvolume,
+		"csi.nfs.cluster -": "n", "nfs export ls": `["/other","/0001-` + uuid + `"]`, "csi.volume.backingsnapshotid -": "0001-" + snapUUID,
+		"csi.snap." + snapUUID: "csi.snapname csi.imagename csi.source", "csi.snapname -": "snapshot-1", "csi.snap." + snapUUID + " csi.imagename -": snapshot, "csi.source -": subvolume,
+	}
+	return w
+}
+
+func (w *world) cephFS(consumers ...*plugin.Plugin) *volume.CephFS {
+	fs, err := volume.OpenCephFS(w.t.Context(), w.p, target, volume.Scope{Group: "csi", RadosNamespace: "csi", Consumers: consumers})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.t.Cleanup(fs.Close)
+	return fs
+}
+
+func remove(subvolume, snapshot string, consumers ...*plugin.Plugin) command {
+	return func(w *world) (plugin.Outcome, error) {
+		return w.cephFS(consumers...).Delete(w.t.Context(), subvolume, snapshot, "yes-really-delete")
+	}
+}
+
+func TestListingNeverWrites(t *testing.T) {
+	w := withLeftovers(t)
+	list := func(l volume.Entries, err error) volume.Entries { w.must(err); return l }
+	w.contains(list(w.cephFS().Subvolumes(t.Context(), false)), "stale-with-snapshot", "mine  unmanaged")
+	w.contains(list(w.cephFS().Snapshots(t.Context(), true)), snapshot+" orphaned")
+	w.add(pv(uuid, nil))
+	w.contains(list(w.cephFS().Subvolumes(t.Context(), true)), "[]")
+	if w.budget != -1 {
+		t.Error(w.changes)
+	}
+}
+
+func TestDeletionKnowsEveryUser(t *testing.T) {
+	for want, arrange := range map[string]func(*world){
+		"is used by PersistentVolume pv": func(w *world) { w.add(pv(uuid, nil)) },
+		"used by PersistentVolume pv":    func(w *world) { w.add(pv("static", map[string]string{"rootPath": "/volumes/csi/"})) },
+		"--consumer-context":             func(w *world) { w.answers["auth ls"] = `{"auth_dump":[{"entity":"client.healthchecker"}]}` },
+		"forbidden":                      func(w *world) { w.denied = "VolumeSnapshotContent" },
+		"not in CSI's journal":           func(w *world) { delete(w.answers, "csi.volume."+uuid) },
+		"is in group other":              func(w *world) { w.answers["fs subvolumegroup ls"] = `[{"name":"other"}]` },
+		"mounted on far": func(w *world) {
+			w.answers["session ls"] = `[{"client_metadata":{"hostname":"far","root":"/volumes/csi/` + subvolume + `/x"}}]`
+		},
+	} {
+		w := withLeftovers(t)
+		arrange(w)
+		w.refuses(want, remove(subvolume, ""))
+	}
+	w, consumer, backed := withLeftovers(t), newWorld(t), pv(uuid, nil)
+	w.refuses("not in CSI's journal", remove("typo-"+uuid, snapshot))
+	w.refuses("confirm it with", func(w *world) (plugin.Outcome, error) { return w.cephFS().Delete(t.Context(), subvolume, "", "") })
+	backed.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany}
+	consumer.add(backed)
+	w.refuses("used by PersistentVolume", remove(subvolume, "", consumer.p))
+	w.refuses("used by PersistentVolume", remove(subvolume, snapshot, consumer.p))
+	w.answers["VolumeSnapshotContentList"] = `{"kind":"VolumeSnapshotContentList","items":[{"spec":{"source":{"snapshotHandle":"0001-` + snapUUID + `"}}}]}`
+	w.refuses("used by VolumeSnapshotContent", remove(subvolume, snapshot))
+}
+
+func TestDeletionRemovesTheJournalEntryLast(t *testing.T) {
+	w := withLeftovers(t)
+	w.succeeds(remove(subvolume, ""))
+	w.succeeds(remove(subvolume, snapshot))
+	want := []string{`"pseudo_path":"/0001-` + uuid, `"retain_snapshots":true`, "csi.volumes.default csi.volume.pvc-1", "rm csi.volume." + uuid,
+		"snapshot rm", "csi.snaps.default csi.snap.snapshot-1", "rm csi.snap." + snapUUID}
+	if len(w.changes) != len(want) {
+		t.Fatal(w.changes)
+	}
+	for i := range want {
+		w.contains(w.changes[i], want[i])
+	}
+}
+
+func TestFlatten(t *testing.T) {
+	w, v, profile := newWorld(t), pv(uuid, map[string]string{"pool": "p", "imageName": "i"}), &csiv1.ClientProfile{ObjectMeta: named(ns)}
+	flatten := func(w *world) (plugin.Outcome, error) {
+		return volume.Flatten(t.Context(), w.p, client.ObjectKey{Namespace: ns, Name: "pvc"}, false)
+	}
+	w.add(v, profile, &corev1.PersistentVolumeClaim{ObjectMeta: named("pvc"), Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "pv"}, Status: corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound}})
+	w.refuses("not provisioned by the RBD driver", flatten)
+	w.patch(v, `{"spec":{"csi":{"driver":"rbd.csi.ceph.com"}}}`)
+	w.patch(profile, `{"spec":{"cephConnectionRef":{"name":"rook-ceph"},"rbd":{"radosNamespace":"n"}}}`)
+	w.answers = map[string]string{"info p/n/i": `{"parent":{}}`, "ls p/n": `["i"]`, "status p/n/i": `{"watchers":[{"address":"node"}]}`}
+	w.refuses("in use by node", flatten)
+	w.answers["info p/n/i"] = "{}"
+	w.refuses("not a clone", flatten)
+	w.answers["ls p/n"] = `["i","i-temp"]` // after an interruption
+	w.succeeds(flatten)
+	w.contains(w.changes, "rm --no-progress p/n/i-temp", "!task")
+}

@@ -1,0 +1,305 @@
+// Package repair tests the plugin's repairs against an in-memory API server and scripted pods, with an
+// interruption after every write. TestRepairs in lab/e2e runs them on Ceph.
+package repair
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	authorizationv1 "k8s.io/api/authorization/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
+)
+
+const ns = "rook-ceph"
+
+var (
+	target    = plugin.Target{Namespace: ns, Explicit: true}
+	errKilled = errors.New("killed")
+	scheme    = sync.OnceValue(func() *runtime.Scheme {
+		s := runtime.NewScheme()
+		_, _, _ = clientgoscheme.AddToScheme(s), cephv1.AddToScheme(s), csiv1.AddToScheme(s)
+		return s
+	})
+)
+
+// world is the plugin's client. It also plays the kubelet, the garbage collector and Ceph.
+type world struct {
+	client.Client
+	t     *testing.T
+	store *kittest.Store
+	p     *plugin.Plugin
+	id    identity.Identity
+
+	mu sync.Mutex
+	// budget is the number of writes until the plugin is killed. The last one takes effect.
+	budget int
+	// denied is a resource that the caller has no permission for. quorum says whether Ceph answers.
+	denied string
+	quorum bool
+	// answers maps the end of a tool's command line, or a Ceph prefix, to its output. Other rados reads
+	// find nothing. changes records what was changed in Ceph or a mon's store.
+	answers map[string]string
+	changes []string
+	rebuilt wire.MonStore
+	// stopping holds the pods that have been seen once without a Deployment.
+	stopping map[string]bool
+}
+
+func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: ns, Name: name} }
+
+func newWorld(t *testing.T) *world {
+	w := &world{t: t, budget: -1, answers: map[string]string{}, stopping: map[string]bool{}}
+	w.store, _ = kittest.NewStore(scheme())
+	w.id, _ = identity.New(rand.Reader, identity.AES256K, time.Now())
+	w.Client = w.store.Client()
+	w.p = &plugin.Plugin{Client: w, Exec: w.exec, Out: io.Discard, Now: time.Now, PollInterval: time.Millisecond, Timeout: 20 * time.Second, OperatorNamespace: ns}
+	w.add(&cephv1.CephCluster{ObjectMeta: named("c")}, &corev1.Secret{ObjectMeta: named(identity.Secret), Data: w.id.Data()}, &corev1.Secret{ObjectMeta: named(endpoints.Secret)},
+		&corev1.ConfigMap{ObjectMeta: named(endpoints.ConfigMap), Data: map[string]string{"data": "a=127.0.0.1:6789,b=127.0.0.2:6789", "joinedMons": "a,b"}})
+	for _, name := range []string{"operator", "mon-a", "mon-b", "osd-0", "osd-1"} {
+		kind, id, _ := strings.Cut(name, "-")
+		d := &appsv1.Deployment{ObjectMeta: named("rook-ceph-" + name), Spec: appsv1.DeploymentSpec{Replicas: new(int32(1))}}
+		d.Labels = map[string]string{"app": "rook-ceph-" + kind, kind: id, "ceph_daemon_id": id, "ceph-" + kind + "-id": id}
+		d.Spec.Template.Labels, d.Spec.Template.Spec.Containers = d.Labels, []corev1.Container{{Name: kind}}
+		w.add(d, &corev1.Service{ObjectMeta: named(d.Name)})
+	}
+	w.runPods()
+	return w
+}
+
+func (w *world) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Error(err)
+	}
+}
+
+// add creates objects with their status.
+func (w *world) add(objects ...client.Object) {
+	for _, o := range objects {
+		full, _ := o.DeepCopyObject().(client.Object)
+		w.must(w.Client.Create(w.t.Context(), o))
+		full.SetResourceVersion(o.GetResourceVersion())
+		_ = w.Client.Status().Update(w.t.Context(), full) // not every kind has one
+	}
+}
+
+func get[T any, P interface {
+	*T
+	client.Object
+}](w *world, name string) P {
+	var o P = new(T)
+	if w.Get(w.t.Context(), client.ObjectKey{Namespace: ns, Name: name}, o) != nil {
+		return nil
+	}
+	return o
+}
+
+func (w *world) patch(o client.Object, patch string) {
+	if raw := client.RawPatch("application/merge-patch+json", []byte(patch)); strings.HasPrefix(patch, `{"status"`) {
+		w.must(w.Client.Status().Patch(w.t.Context(), o, raw))
+	} else {
+		w.must(w.Client.Patch(w.t.Context(), o, raw))
+	}
+}
+
+// runPods starts pods at once, stops them slowly, and checks that no two share a store.
+func (w *world) runPods() {
+	var deployments appsv1.DeploymentList
+	var pods corev1.PodList
+	w.must(cmp.Or(w.Client.List(w.t.Context(), &deployments), w.Client.List(w.t.Context(), &pods)))
+	wanted := map[string]bool{}
+	for _, d := range deployments.Items {
+		pod := &corev1.Pod{ObjectMeta: named(d.Name + "-x"), Spec: d.Spec.Template.Spec, Status: corev1.PodStatus{Phase: corev1.PodRunning}}
+		if pod.Labels, wanted[pod.Name] = d.Spec.Template.Labels, *d.Spec.Replicas > 0; wanted[pod.Name] && get[corev1.Pod](w, pod.Name) == nil {
+			w.add(pod)
+		}
+		if get[corev1.Pod](w, pod.Name) != nil && get[corev1.Pod](w, d.Name+"-maintenance-x") != nil {
+			w.t.Errorf("two pods have the store of %s", d.Name)
+		}
+	}
+	for _, pod := range pods.Items {
+		if w.stopping[pod.Name] {
+			w.must(w.Client.Delete(w.t.Context(), &pod))
+		}
+		w.stopping[pod.Name] = !wanted[pod.Name] && !w.stopping[pod.Name]
+	}
+}
+
+func (w *world) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch kind := list.GetObjectKind().GroupVersionKind().Kind; {
+	case kind == w.denied+"List":
+		return errors.New("forbidden")
+	case kind == "VolumeSnapshotContentList" && w.answers[kind] == "":
+		return &meta.NoKindMatchError{}
+	case kind == "VolumeSnapshotContentList":
+		return json.Unmarshal([]byte(w.answers[kind]), list)
+	}
+	if _, ok := list.(*corev1.PodList); ok {
+		w.runPods()
+	}
+	return w.Client.List(ctx, list, opts...)
+}
+
+func (w *world) write(do func() error) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.budget == 0 {
+		return errKilled
+	}
+	err := do()
+	if w.budget--; w.budget == 0 {
+		return errKilled
+	}
+	return err
+}
+
+func (w *world) change(what string) error {
+	return w.write(func() error {
+		w.changes, w.quorum = append(w.changes, what), w.quorum || what == "commit"
+		return nil
+	})
+}
+
+func (w *world) Create(ctx context.Context, o client.Object, opts ...client.CreateOption) error {
+	if review, ok := o.(*authorizationv1.SelfSubjectAccessReview); ok {
+		review.Status.Allowed = review.Spec.ResourceAttributes.Resource != w.denied
+		return nil
+	} else if len(opts) > 0 { // a dry run
+		return nil
+	}
+	return w.write(func() error { return w.Client.Create(ctx, o) })
+}
+
+func (w *world) Patch(ctx context.Context, o client.Object, patch client.Patch, _ ...client.PatchOption) error {
+	return w.write(func() error { return w.Client.Patch(ctx, o, patch) })
+}
+
+func (w *world) Delete(ctx context.Context, o client.Object, opts ...client.DeleteOption) error {
+	return w.write(func() error {
+		for _, dependent := range w.store.All() {
+			if slices.Contains(opts, client.DeleteOption(client.PropagationPolicy(metav1.DeletePropagationOrphan))) && metav1.IsControlledBy(dependent, o) {
+				w.patch(dependent.DeepCopy(), `{"metadata":{"ownerReferences":null}}`)
+			}
+		}
+		return w.Client.Delete(ctx, o)
+	})
+}
+
+func (w *world) ceph(_ context.Context, _ ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+	if !w.quorum {
+		return ceph.Reply{}, errors.New("timed out")
+	}
+	if text, _ := cmd.Wire(); !cmd.ReadOnly {
+		return ceph.Reply{}, w.change(string(text))
+	}
+	return ceph.Reply{Out: []byte(cmp.Or(w.answers[cmd.Prefix], "{}"))}, nil
+}
+
+func (w *world) exec(ctx context.Context, pod *corev1.Pod, _ string, command []string, s plugin.Streams) error {
+	line := strings.TrimSuffix(strings.Join(command, " "), " --format=json")
+	switch {
+	case line == "castellan plugin connect":
+		remote.Server{Ceph: func(context.Context, string) (ceph.Commander, error) { return ceph.Func(w.ceph), nil }}.Serve(ctx, s.In, s.Out)
+		return nil
+	case command[1] == "mon-store":
+		return w.monStore(pod, command[2], s)
+	case strings.Contains(line, " rm") || strings.Contains(line, " task add"):
+		return w.change(line)
+	}
+	for end, out := range w.answers {
+		if strings.HasSuffix(line, " "+end) {
+			_, err := io.WriteString(s.Out, out)
+			return err
+		}
+	}
+	_, _ = fmt.Fprintln(s.Err, line+": (2) No such file or directory")
+	return plugin.ExitCode(1)
+}
+
+func (w *world) monStore(pod *corev1.Pod, verb string, s plugin.Streams) error {
+	if get[cephv1.CephCluster](w, "c").Annotations[endpoints.RepairAnnotation] == "" || *get[appsv1.Deployment](w, "rook-ceph-mon-b").Spec.Replicas > 0 {
+		w.t.Errorf("%s runs while the operator or mon b does", verb)
+	}
+	switch id := pod.Labels["osd"]; verb {
+	case "inspect":
+		return json.NewEncoder(s.Out).Encode(wire.StoppedOSD{FSID: cmp.Or(w.answers["fsid of osd."+id], w.id.FSID), Epoch: int(id[0]), Keyring: "[osd." + id + "]\nkey = " + w.id.Key.Reveal()})
+	case "export":
+		return json.NewEncoder(s.Out).Encode("maps of osd." + id)
+	case "rebuild":
+		in := json.NewDecoder(s.In)
+		w.must(cmp.Or(in.Decode(&w.rebuilt), in.Decode(&verb)))
+	case "commit":
+		_, _ = io.WriteString(s.Out, `"backup-1"`)
+	}
+	return w.change(verb)
+}
+
+type command func(*world) (plugin.Outcome, error)
+
+// interrupted kills a command after each of its writes in turn, and calls finish.
+func interrupted(t *testing.T, setUp func(*testing.T) *world, run command, finish func(*world)) {
+	for n, killed := 1, true; killed && !t.Failed(); n++ {
+		w := setUp(t)
+		w.budget = n
+		_, err := run(w)
+		if killed, w.budget = w.budget == 0, -1; !killed && (err != nil || n == 1) {
+			t.Fatalf("after %d writes: %v", n-1, err)
+		}
+		if finish(w); t.Failed() {
+			t.Logf("killed after write %d: %v", n, err)
+		}
+	}
+}
+
+// refuses checks that a command fails with one line and writes nothing.
+func (w *world) refuses(want string, run command) {
+	w.t.Helper()
+	before := w.budget
+	if _, err := run(w); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") || w.budget != before {
+		w.t.Errorf("want %q, got %v after %d writes", want, err, before-w.budget)
+	}
+}
+
+func (w *world) succeeds(run command) plugin.Outcome {
+	w.t.Helper()
+	done, err := run(w)
+	w.must(err)
+	return done
+}
+
+func (w *world) contains(got any, parts ...string) {
+	w.t.Helper()
+	for _, part := range parts {
+		if absent, negated := strings.CutPrefix(part, "!"); strings.Contains(fmt.Sprint(got), absent) == negated {
+			w.t.Errorf("want %s in %v", part, got)
+		}
+	}
+}
