@@ -72,6 +72,7 @@ nav:
       - operations/upgrading.md
       - operations/drains.md
       - operations/mons.md
+      - operations/repairs.md
       - operations/key-rotation.md
       - operations/cephx-keys.md
       - operations/deletion.md
