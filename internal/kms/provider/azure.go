@@ -2,6 +2,7 @@ package provider
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -68,10 +69,18 @@ func (a *azure) Get(ctx context.Context, ref kms.Ref) (key, id string, err error
 	if err != nil {
 		return "", "", a.shorten(err)
 	}
-	if got.Value == nil || *got.Value == "" {
-		return "", "", errors.New("the secret is empty")
+	if got.Value != nil {
+		key = *got.Value
 	}
-	return *got.Value, "", nil
+	// The provider azure-kv of libopenstorage/secrets reads plain text, but writes a JSON object.
+	var fields map[string]any
+	if json.Unmarshal([]byte(key), &fields) == nil {
+		key, _ = fields[kms.Prefix+ref.Name].(string)
+	}
+	if key == "" {
+		return "", "", errors.New("the secret is empty, or is a JSON object without a field of its own name")
+	}
+	return key, "", nil
 }
 
 func (a *azure) Put(ctx context.Context, name, key string) error {

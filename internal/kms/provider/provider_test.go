@@ -336,8 +336,15 @@ func TestFakeAzure(t *testing.T) {
 	if key := contract(t, must(dialAzure(c, client))); secrets["rook-ceph-osd-encryption-key-kept"] != key || len(secrets) != 1 {
 		t.Errorf("the vault holds %v", secrets)
 	}
+	wrapped := `{"rook-ceph-osd-encryption-key-rook":"a+b/c="}`
+	secrets[kms.Prefix+"rook"], secrets[kms.Prefix+"misnamed"] = wrapped, wrapped
+	if key, _, err := must(dialAzure(c, client)).Get(t.Context(), kms.Ref{Name: "rook"}); key != "a+b/c=" {
+		t.Errorf("a key in JSON is %q, %v", key, err)
+	}
+	_, _, err := must(dialAzure(c, client)).Get(t.Context(), kms.Ref{Name: "misnamed"})
+	wantError(t, err, "its own name")
 	c.Details["AZURE_CLIENT_ID"] = "other"
-	_, _, err := must(dialAzure(c, client)).Get(t.Context(), kms.Ref{Name: "kept"})
+	_, _, err = must(dialAzure(c, client)).Get(t.Context(), kms.Ref{Name: "kept"})
 	wantError(t, err, "AADSTS700016")
 }
 
