@@ -40,7 +40,7 @@ func (c Config) String() string {
 func (c Config) Equal(o Config) bool { return reflect.DeepEqual(c, o) }
 
 // Resolve validates spec.security.kms and adds the credentials. secret returns the data of a Secret,
-// or nil if it does not exist. Errors name the field.
+// or nil if it does not exist. If secret is nil, only the settings are checked. Errors name the field.
 func Resolve(details map[string]string, tokenSecret string, secret func(name string) (map[string][]byte, error)) (Config, error) {
 	if len(details) == 0 {
 		return Config{}, nil
@@ -136,6 +136,9 @@ func (r *resolver) named(setting, key string) []byte {
 func (r *resolver) read(field, name, key string) []byte {
 	if name == "" {
 		r.fail(field, "is required")
+		return nil
+	}
+	if r.secret == nil {
 		return nil
 	}
 	data, err := r.secret(name)

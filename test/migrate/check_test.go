@@ -52,6 +52,7 @@ func TestCheck(t *testing.T) {
 		{respec(`network: {dualStack: true}`), false, "spec.network.dualStack"},
 		{respec(`external: {enable: true}`), false, "spec.external.enable"},
 		{respec(`storage: {storageClassDeviceSets: [{name: s}]}`), false, "spec.storage.storageClassDeviceSets"},
+		{respec(`storage: {storageClassDeviceSets: [{name: s, encrypted: true}]}, security: {kms: {connectionDetails: {KMS_PROVIDER: vault}}}`), false, "VAULT_ADDR: is required"},
 		{respec(`storage: {config: {storeType: bluestore-rdr}}`), true, "spec.storage.config[storeType]"},
 		{respec(`mgr: {modules: [{name: rook, enabled: true}]}`), true, "spec.mgr.modules[0]"},
 		{respec(`security: {cephx: {daemon: {keyRotationPolicy: KeyGeneration, keyGeneration: 2}}}`), false, "admin, mgr, osd"},

@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
@@ -140,6 +141,10 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 	for _, set := range cl.Spec.Storage.StorageClassDeviceSets {
 		if _, err := deviceset.Resolve(&cl.Spec, set.Name); err != nil {
 			f.add(cl, true, "%v", err)
+		}
+		service := cl.Spec.Security.KeyManagementService
+		if _, err := kms.Resolve(service.ConnectionDetails, service.TokenSecretName, nil); err != nil && set.Encrypted {
+			f.add(cl, true, "%v; the OSDs of set %s could not start", err, set.Name)
 		}
 	}
 	for _, d := range all[*appsv1.Deployment](in, cl.Namespace) {
