@@ -16,6 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
@@ -121,8 +123,20 @@ func (inline) Validity(context.Context) kms.Validity { return kms.Validity{} }
 
 func (inline) Close(context.Context) {}
 
+// Condition is on the CephCluster. ReasonKMSUnavailable is one of its reasons.
+const (
+	Condition            = "EncryptionKeysAvailable"
+	ReasonKMSUnavailable = "KMSUnavailable"
+)
+
+// KMSFailing reports whether the latest check found a KMS unusable, or its settings invalid.
+func KMSFailing(cl *cephv1.CephCluster) bool {
+	c := cephv1.FindCondition(cl.Status.Conditions, Condition)
+	return c != nil && (c.Reason == ReasonKMSUnavailable || c.Reason == kit.ReasonInvalidSpec)
+}
+
 // Unavailable is the message for an OSD that waits for its key.
-const Unavailable = "its encryption key is not available (see the condition EncryptionKeysAvailable)"
+const Unavailable = "its encryption key is not available (see the condition " + Condition + ")"
 
 // Available returns the data PVCs whose keys could be read at the latest check. No other may be
 // formatted, or have its OSD restarted.

@@ -8,7 +8,7 @@ import (
 // Files in memory that hold the LUKS passphrases of an OSD on PVCs. During a rotation both may
 // exist, and each volume accepts at least one.
 const (
-	LUKSKeyDir     = "/castellan-keys"
+	LUKSKeyDir = "/castellan-keys"
 	CurrentKey = "current"
 	NextKey    = "next"
 )

@@ -50,7 +50,7 @@ func Options() kit.Options {
 		return toAll(ctx, cache, obj)
 	}
 	return kit.Options{
-		Name: "osd-encryption", When: access.When(), Report: kit.Report{Ready: "EncryptionKeysAvailable", Shared: true},
+		Name: "osd-encryption", When: access.When(), Report: kit.Report{Ready: osdkey.Condition, Shared: true},
 		Gate: func(obj kit.Object) *kit.Plan {
 			if obj.GetDeletionTimestamp() != nil {
 				return nil // the deletion waits for discarded keys
@@ -87,6 +87,8 @@ type Observed struct {
 	Desired kms.Config
 	Invalid string
 	Keys    []*key
+	// Probe is the result of reading from a KMS that is about to get its first key; otherwise nil.
+	Probe *reading
 	// Jobs and Pods rotate keys. CronJobs are Rook's.
 	Jobs     []batchv1.Job
 	Pods     []corev1.Pod
@@ -102,10 +104,16 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if active, err := access.Active(ctx, c.Cache, cl.Namespace); err != nil || active == nil || active.UID != cl.UID {
 		return o, err
 	}
-	if err := c.findKeys(ctx, cl, &o); err != nil || len(o.Keys) == 0 {
+	if err := c.findKeys(ctx, cl, &o); err != nil {
 		return o, err
 	}
 	settings := cl.Spec.Security.KeyManagementService
+	if len(settings.ConnectionDetails) > 0 && cl.DeletionTimestamp == nil && !slices.ContainsFunc(o.Keys, (*key).inUse) &&
+		slices.ContainsFunc(cl.Spec.Storage.StorageClassDeviceSets, func(s cephv1.StorageClassDeviceSet) bool { return s.Encrypted }) {
+		o.Probe = &reading{}
+	} else if len(o.Keys) == 0 {
+		return o, nil
+	}
 	desired, err := kit.Unwatched(ctx, "credentials", func() (kms.Config, error) {
 		return kms.Resolve(settings.ConnectionDetails, settings.TokenSecretName, func(name string) (map[string][]byte, error) {
 			var s corev1.Secret

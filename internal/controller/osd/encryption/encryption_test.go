@@ -263,3 +263,63 @@ func TestKeyStaysInTheSecretThatRookPodMounts(t *testing.T) {
 		w.want(string(w.secret("0").Data[osdkey.KeyField]) == w.volumes["0"], "the key has left the Secret")
 	})
 }
+
+func TestAdoptionUsesTheKeyThatRookPodUses(t *testing.T) {
+	play(t, kms.Vault, func(w *world) {
+		w.addOSD("0", "rotated in Vault", true)
+		edit(w, spec.Name(0), func(d *appsv1.Deployment) { d.Spec.Template.Spec.InitContainers[0].Name = "encryption-kms-get-kek" })
+		w.keys = []storedKey{{serviceOf(kms.Vault), "0", "", w.volumes["0"]}}
+		w.restoreSecret("from before Vault")
+		create(w)
+		edit(w, "c", func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 1 }) // Rook's objects are not watched
+	}, func(w *world) {
+		w.expect(kit.ReasonSucceeded, "")
+		w.want(w.secret("0").Labels[osdkey.ProviderLabel] == kms.Vault, "%v", w.secret("0").Labels)
+	})
+}
+
+func (w *world) restoreSecret(key string) {
+	w.ok(w.c.Create(w.t.Context(), &corev1.Secret{ObjectMeta: meta(osdkey.SecretName("0")), Data: map[string][]byte{osdkey.KeyField: []byte(key)}}))
+}
+
+func TestVolumeRestoredBeforeItsKey(t *testing.T) {
+	play(t, kms.Secrets, func(w *world) {
+		create(w)
+		edit(w, "0", func(c *corev1.PersistentVolumeClaim) { c.Spec.VolumeName = "restored" })
+	}, func(w *world) {
+		w.expect(reasonNotFound, "PVC 0")
+		w.restoreSecret("from the backup")
+	}, settled)
+}
+
+func TestStuckCronJobDelaysOnlyItsOwnKey(t *testing.T) {
+	play(t, kms.Vault, func(w *world) {
+		cron := &batchv1.CronJob{ObjectMeta: meta(spec.RotationApp + "-1")}
+		cron.Finalizers = []string{"example.com/hold"}
+		w.ok(w.c.Create(w.t.Context(), cron))
+		w.addOSD("1", "stored by Rook", true)
+		w.keys = []storedKey{{serviceOf(kms.Vault), "1", "", w.volumes["1"]}}
+		w.addPVC("1")
+		create(w)
+		edit(w, "c", func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 1 }) // Rook's objects are not watched
+	}, func(w *world) {
+		w.expect(kit.ReasonTerminating, spec.RotationApp+"-1")
+		w.want(!w.blocked("0") && w.blocked("1"), "blocked: %t, %t", w.blocked("0"), w.blocked("1"))
+	})
+}
+
+func TestDeletedSecretIsNotRotated(t *testing.T) {
+	play(t, kms.Secrets, create, func(w *world) {
+		w.remove(w.secret("0"))
+		w.rotateSoon()
+	}, func(w *world) {
+		w.want(w.volumes["0"] == w.first["0"], "the user's copy of the Secret no longer opens the volume")
+	})
+}
+
+func TestKMSIsCheckedBeforeTheFirstKey(t *testing.T) {
+	play(t, kms.Vault, func(w *world) { w.down = true }, func(w *world) {
+		w.expect(reasonUnavailable, "https://vault")
+		w.down = false
+	}, func(w *world) { w.expect(kit.ReasonSucceeded, "") })
+}

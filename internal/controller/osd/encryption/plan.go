@@ -31,7 +31,7 @@ import (
 
 // Reasons of EncryptionKeysAvailable.
 const (
-	reasonUnavailable = "KMSUnavailable"
+	reasonUnavailable = osdkey.ReasonKMSUnavailable
 	reasonNotFound    = "KeyNotFound"
 	reasonChanged     = "KeyChanged"
 	reasonRefused     = "KMSChangeRefused"
@@ -73,7 +73,7 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, o Observed) kit.Plan { ret
 
 // Plan implements kit.Controller.
 func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
-	if len(o.Keys) == 0 {
+	if len(o.Keys) == 0 && o.Probe == nil {
 		return kit.Plan{}
 	}
 	plan, p := kit.Plan{Next: probePeriod}, planner{Observed: o, cluster: cl, problems: map[problem][]string{}}
@@ -81,10 +81,15 @@ func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
 	if invalid := cmp.Or(o.Invalid, p.parseSchedule()); invalid != "" {
 		plan.Await(&kit.Wait{Reason: kit.ReasonInvalidSpec, Message: invalid, Blocked: true, For: probePeriod})
 	}
+	if o.Probe != nil && o.Probe.Reason == reasonUnavailable {
+		plan.Await(&kit.Wait{Reason: reasonUnavailable, Message: o.Probe.Message, Blocked: true, For: probePeriod})
+	}
 	var steps kit.Each
 	for i := range o.CronJobs {
-		steps = append(steps, remove(&o.CronJobs[i]))
-		plan.Await(&kit.Wait{Reason: kit.ReasonTerminating, Message: "Rook's key rotation CronJobs are being deleted", For: 5 * time.Second})
+		if o.CronJobs[i].DeletionTimestamp == nil {
+			steps = append(steps, remove(&o.CronJobs[i]))
+		}
+		plan.Await(&kit.Wait{Reason: kit.ReasonTerminating, Message: "Rook's CronJob " + o.CronJobs[i].Name + " is being deleted with its pods", For: 5 * time.Second})
 	}
 	for i, job := range o.Jobs {
 		if !slices.ContainsFunc(o.Keys, func(k *key) bool { return k.jobName() == job.Name }) {
@@ -230,10 +235,23 @@ func (p *planner) next(k *key) kit.Action {
 	case discarded || p.cluster.DeletionTimestamp != nil:
 	case r.New && k.inUse() && k.Stored.Reason == reasonNotFound && p.followsSpec(k):
 		return p.change(k, r, "generating", storeCurrent)
-	case readable && len(p.CronJobs) == 0:
+	case readable && !p.rookRotates(k):
 		return p.rotate(k)
 	}
 	return nil
+}
+
+// rookRotates reports whether a CronJob of Rook may still change the key. One whose pod is on a dead
+// node remains indefinitely, so it must not hold up other keys.
+func (p *planner) rookRotates(k *key) bool {
+	return k.OSD != nil && slices.ContainsFunc(p.CronJobs, func(c batchv1.CronJob) bool { return c.Name == spec.RotationApp+"-"+k.OSD.Labels[spec.IDLabel] })
+}
+
+// needsKey reports whether no volume can depend on an earlier key. An adopted volume may hold an OSD
+// although none is recorded.
+func (k *key) needsKey() bool {
+	osd, ok := deviceset.RecordOf(k.Claim)
+	return ok && k.Secret == nil && k.OSD == nil && osd.UUID == "" && (osd.Template != "" || k.Claim.Spec.VolumeName == "")
 }
 
 func (p *planner) followsSpec(k *key) bool { return p.Invalid == "" && k.Record.KMS.Equal(p.Desired) }
@@ -248,20 +266,27 @@ func (p *planner) nothingToMove(k *key) bool {
 // track creates the record of a new key, or of one of Rook's.
 func (p *planner) track(k *key) kit.Action {
 	data := cmp.Or(k.Secret, &corev1.Secret{}).Data
-	r := osdkey.Record{KMS: p.Desired, Current: kms.Ref{Name: k.PVC}, Since: p.Now.UTC()}
-	switch held := string(data[osdkey.KeyField]); {
+	r := osdkey.Record{KMS: p.Desired, Current: kms.Ref{Name: k.PVC}, New: k.needsKey(), Since: p.Now.UTC()}
+	held, provider := string(data[osdkey.KeyField]), p.Desired.Provider()
+	if provider == kms.KMIP && len(held) != encodedKeySize {
+		r.Current.ID, held = held, ""
+	} else if provider != kms.Secrets && k.rookPod() && spec.FetchesKey(k.OSD) {
+		held = "" // it dates from before the KMS, where Rook may have rotated the key since
+	}
+	switch {
 	case data[osdkey.RecordField] != nil:
 		p.report(k, reasonSecret, "the field "+osdkey.RecordField+" of its Secret is invalid; restore it from a backup")
 		return nil
-	case len(p.CronJobs) > 0:
-		return nil // they may still change the key
-	case held != "" && (p.Desired.Provider() != kms.KMIP || len(held) == encodedKeySize):
+	case p.rookRotates(k):
+		return nil
+	case held != "":
 		r.KMS = kms.Config{} // whatever the spec says, the key is here
 	case p.Invalid != "":
 		return nil
-	default:
-		osd, _ := deviceset.RecordOf(k.Claim)
-		r.Current.ID, r.New = held, k.Secret == nil && k.OSD == nil && osd.UUID == ""
+	case provider == kms.Secrets && k.Secret == nil && !r.New:
+		// Backup tools do not restore a Secret that exists, so no empty one is created.
+		p.report(k, reasonNotFound, "its Secret does not exist, and spec.security.kms is not set")
+		return nil
 	}
 	if r.New && p.cluster.DeletionTimestamp != nil {
 		return nil
@@ -303,6 +328,7 @@ func (p *planner) rotate(k *key) kit.Action {
 	case r.Next != nil:
 		return p.change(k, r, "generating the successor of", storeNext)
 	case p.schedule == nil || p.schedule.Next(r.Since).After(p.Now):
+	case k.Secret.DeletionTimestamp != nil: // it is about to be recreated from a copy
 	case k.rookPod():
 		p.report(k, reasonRotation, rookPodMessage)
 	case !p.busy && k.running() && p.followsSpec(k):

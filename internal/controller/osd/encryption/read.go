@@ -124,7 +124,7 @@ func failure(c kms.Config, err error) reading {
 	return r
 }
 
-// readKeys sets Record, Stored and Moved of each key.
+// readKeys completes o.Probe, and sets Record, Stored and Moved of each key.
 func (c *Controller) readKeys(ctx context.Context, o *Observed) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute) // to leave time for the report
 	defer cancel()
@@ -137,6 +137,9 @@ func (c *Controller) readKeys(ctx context.Context, o *Observed) {
 			sessions = append(sessions, s)
 		}
 		return s.read(ctx, c.KMS, purpose, secret, r)
+	}
+	if o.Probe != nil && o.Invalid == "" {
+		*o.Probe = read("probe", &corev1.Secret{}, osdkey.Record{KMS: o.Desired, Current: kms.Ref{Name: "probe"}, New: true})
 	}
 	for _, k := range o.Keys {
 		if k.Secret == nil {

@@ -22,7 +22,8 @@ const (
 	// RotationDeadline limits a key rotation Job, which takes seconds.
 	RotationDeadline = 10 * time.Minute
 
-	holdContainer = "encryption-close"
+	holdContainer  = "encryption-close"
+	fetchContainer = "encryption-kms-get-kek"
 )
 
 // luksContainer runs a subcommand of castellan-node luks.
@@ -52,7 +53,7 @@ func AddKeys(c podspec.Cluster, pod *corev1.PodSpec, pvc, container string) {
 		corev1.Volume{Name: cryptLocks.Name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: wire.CryptLockDir, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}}},
 	)
 	pod.InitContainers = slices.Insert(pod.InitContainers, 1, corev1.Container{
-		Name: "encryption-kms-get-kek", Image: c.NodeImage, ImagePullPolicy: c.PullPolicy,
+		Name: fetchContainer, Image: c.NodeImage, ImagePullPolicy: c.PullPolicy,
 		Command: []string{"castellan", "fetch-key", secretDir, wire.LUKSKeyDir}, SecurityContext: podspec.RestrictedSecurityContext(c),
 		VolumeMounts: []corev1.VolumeMount{
 			{Name: "keys", MountPath: wire.LUKSKeyDir},
@@ -93,6 +94,11 @@ func Mappings(d *appsv1.Deployment) []string {
 		}
 	}
 	return nil
+}
+
+// FetchesKey reports whether an OSD's pod fetches its key. Rook's pods do so only from a KMS.
+func FetchesKey(d *appsv1.Deployment) bool {
+	return slices.ContainsFunc(d.Spec.Template.Spec.InitContainers, func(c corev1.Container) bool { return c.Name == fetchContainer })
 }
 
 // RotationJobName names the Job that installs the key with a fingerprint, so that its success

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
@@ -50,7 +51,7 @@ type Observed struct {
 // Collect observes the OSD with the given id. live reads objects that are not cached. Only
 // Kubernetes errors are returned.
 func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, id int, d *appsv1.Deployment) (Observed, error) {
-	s := facts{cluster: &cl.Spec, State: plan.State{ID: id, Answered: v.Unreachable == "", Unreachable: v.Unreachable}}
+	s := facts{cluster: &cl.Spec, kmsFailing: osdkey.KMSFailing(cl), State: plan.State{ID: id, Answered: v.Unreachable == "", Unreachable: v.Unreachable}}
 	s.readDeployment(d, v.Deployments)
 	if o, exists := v.OSDMap.Find(id); s.Answered {
 		s.Exists, s.Destroyed, s.New, s.Up, s.In, s.UUID, s.Weight = exists, o.Destroyed(), o.New(), bool(o.Up), bool(o.In), o.UUID, o.Weight
@@ -92,7 +93,8 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 // facts is the state under construction.
 type facts struct {
 	plan.State
-	cluster *cephv1.ClusterSpec
+	cluster    *cephv1.ClusterSpec
+	kmsFailing bool
 	// former is the saved state of the previous replacement, if a new one is requested after
 	// handover but before the OSD came up; otherwise nil.
 	former *plan.SavedState

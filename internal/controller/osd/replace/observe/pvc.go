@@ -3,6 +3,7 @@ package observe
 import (
 	appsv1 "k8s.io/api/apps/v1"
 
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
@@ -34,6 +35,10 @@ func (s *facts) pvcs(v *view.View, d *appsv1.Deployment, observed *Observed) {
 	if err != nil {
 		s.PVCs.SetProblem = err.Error()
 		return
+	}
+	// A replacement goes ahead, because it is the way to save the data when a KMS is lost.
+	if s.Operation == spec.Migrate && set.Encrypted && s.kmsFailing {
+		s.PVCs.SetProblem = osdkey.Unavailable
 	}
 	// Only a migration drops encryption.
 	old.DeviceClass, old.Encrypted = s.Saved.Before.Class, old.Encrypted && s.Operation != spec.Migrate
