@@ -28,6 +28,10 @@ func onEncryptedPVCs() options {
 // luksKeys asserts the number of keys, that each has its PVC, and that it has a finalizer exactly if
 // the CephCluster exists.
 func (bs fixtures) luksKeys(n, clusters int) kittest.Act {
+	return bs.luksKeysWith(n, clusters, clusters)
+}
+
+func (bs fixtures) luksKeysWith(n, clusters, finalizers int) kittest.Act {
 	return bs.expect(fmt.Sprint(n, " keys"), func(ctx context.Context, b *fixture) error {
 		keys, all := corev1.SecretList{}, cephv1.CephClusterList{}
 		err := errors.Join(b.c.List(ctx, &keys, client.HasLabels{osdkey.PVCLabel}), b.c.List(ctx, &all))
@@ -35,7 +39,7 @@ func (bs fixtures) luksKeys(n, clusters int) kittest.Act {
 			return fmt.Errorf("%d keys; %+v", len(keys.Items), all.Items)
 		}
 		for _, key := range keys.Items {
-			if len(key.Data[osdkey.KeyField]) == 0 || len(key.Finalizers) != clusters || osdkey.Discarded(&key) {
+			if len(key.Data[osdkey.KeyField]) == 0 || len(key.Finalizers) != finalizers || osdkey.Discarded(&key) {
 				return fmt.Errorf("%+v", key.ObjectMeta)
 			}
 			err = errors.Join(err, b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: key.Labels[osdkey.PVCLabel]}, &corev1.PersistentVolumeClaim{}))
@@ -85,11 +89,12 @@ func TestEncryptedPVCCases(t *testing.T) {
 		}).Do(ctx, &kittest.World{Data: b})
 	})
 	for name, s := range map[string]story{
-		"retained":    {encrypted, []kittest.Act{deleteCluster, bs.luksKeys(4, 0)}},
+		"retained":    {encrypted, []kittest.Act{deleteCluster, bs.luksKeysWith(4, 0, 1)}},
 		"destroyed":   {encrypted, []kittest.Act{confirm, deleteCluster, bs.luksKeys(0, 0)}},
 		"preserved":   {encrypted, []kittest.Act{bs.annotate(spec.PreserveAnnotation, "true", 3), bs.setCount(3, 3), bs.removed(3), confirm, deleteCluster, bs.luksKeys(1, 0)}},
 		"never bound": {encrypted, []kittest.Act{class(sim.ExhaustedClass), bs.setCount(5), bs.luksKeys(5, 1), bs.setCount(4), bs.luksKeys(4, 1)}},
 		"bad KMS":     {encrypted, []kittest.Act{badKMS, bs.setCount(5), bs.reports("VAULT_ADDR: is required"), bs.osds(4, 4), bs.luksKeys(4, 1)}},
+		"no KMS yet":  {onPVCs(false), []kittest.Act{badKMS, migrate, bs.reports("VAULT_ADDR: is required"), bs.osds(4, 4), bs.pvcs(8, 0)}},
 		"key lost":    {encrypted, []kittest.Act{loseKey, retune, bs.podHas(2, "--osd-delete-sleep=2"), bs.podHas(1, "--osd-delete-sleep=0"), bs.replace(1), bs.done(1), bs.luksKeys(4, 1)}},
 		"migration":   {onPVCs(false), []kittest.Act{migrate, bs.reports("4 of 4 OSDs are known to be encrypted"), bs.podHas(3, "fetch-key"), bs.luksKeys(4, 1), bs.pvcs(8, 0)}},
 	} {

@@ -221,16 +221,20 @@ func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster
 }
 
 // releaseRetained leaves the retained objects for a later CephCluster to adopt. It removes their
-// finalizers so that they do not block namespace deletion.
+// finalizers so that they do not block namespace deletion, except from a Secret with an OSD's key or
+// its ID: volumes can outlive the namespace, and nothing else could open them.
 func releaseRetained(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	var names []string
 	for _, o := range observed.Deletion.Retained {
 		names = append(names, kit.Name(o))
 		h := Retain{Object: o}
+		if s, ok := o.(*corev1.Secret); ok {
+			h.Protected = len(s.Data[osdkey.KeyField]) > 0
+		}
 		if _, _, ok := h.desiredMetadata(o); ok {
 			continue
 		}
-		if o.GetDeletionTimestamp().IsZero() {
+		if h.Protected || o.GetDeletionTimestamp().IsZero() {
 			p.Do = append(p.Do, h)
 		} else {
 			p.Do = append(p.Do, kit.Confirmed{Check: NamespaceTerminating{Object: o}, Then: h})
