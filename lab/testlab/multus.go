@@ -55,8 +55,7 @@ func (l *Lab) InstallMultus(t testing.TB) {
 			t.Fatal(err)
 		}
 		l.MustExec(t, n.Name, "sh", "-ec", `cp /opt/cni/bin/* $0; mount --bind $0 /opt/cni/bin; mkdir -p /etc/cni/multus/net.d
-printf '{"cniVersion": "1.0.0", "name": "multus", "type": "multus", "kubeconfig": "%s", "delegates": [%s]}' $0.kubeconfig "$(cat /etc/cni/net.d/10-lab.conflist)" >/etc/cni/new
-mv /etc/cni/new /etc/cni/net.d/00-multus.conf`, dir)
+printf '{"cniVersion": "1.0.0", "name": "multus", "type": "multus", "kubeconfig": "%s", "delegates": [%s]}' $0.kubeconfig "$(cat /etc/cni/net.d/10-lab.conflist)" >/etc/cni/net.d/00-multus.conf`, dir)
 	}
 }
 
