@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -47,7 +48,7 @@ func TestValidate(t *testing.T) {
 		`multiClusterService: {enabled: true}`:                                  "clusterID",
 		`hostNetwork: true, multiClusterService: {enabled: true, clusterID: a}`: "pod network",
 	} {
-		if got := fmt.Sprint(network.Validate(cluster(t, spec), false)); !strings.Contains(got, want) {
+		if got := fmt.Sprint(network.Validate(cluster(t, spec), endpoints.Empty(), false)); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", spec, got, want)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -76,7 +77,20 @@ func parseSelector(selector, namespace, device string) (Attachment, error) {
 
 // Validate returns a terminal error for the first invalid field of spec.network. enforceHost is the
 // operator setting ROOK_ENFORCE_HOST_NETWORK.
-func Validate(cl *cephv1.CephCluster, enforceHost bool) error {
+func Validate(cl *cephv1.CephCluster, mons endpoints.List, enforceHost bool) error {
+	from, to := Accepted(cl), Desired(cl)
+	for _, id := range mons.IDs() {
+		if addr := mons.Mons[id].Addr.Addr(); from.IPFamily != to.IPFamily && addr.Is6() != (to.IPFamily == cephv1.IPv6) {
+			return kit.Terminal("spec.network.ipFamily", "it cannot change to %s, because mon %s has the address %s", to.IPFamily, id, addr)
+		}
+	}
+	if was, now := from.MultiClusterService, to.MultiClusterService; was.Enabled && now.Enabled && was != now && len(mons.Mons) > 0 {
+		return kit.Terminal("spec.network.multiClusterService.clusterID", "it cannot change from %q while the Services are exported; disable the export first", was.ClusterID)
+	}
+	return validateFields(cl, enforceHost)
+}
+
+func validateFields(cl *cephv1.CephCluster, enforceHost bool) error {
 	n := Desired(cl)
 	attachments, err := Attachments(n, cl.Namespace)
 	switch export := n.MultiClusterService; {

@@ -130,7 +130,7 @@ func (c *controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (*stat
 		if s.ipv6First, err = c.ipv6First(ctx); err != nil {
 			return nil, err
 		}
-		s.changing, s.invalid = network.Pending(cl) || s.ipv6First, validate(cl, s.cluster)
+		s.changing, s.invalid = network.Pending(cl) || s.ipv6First, network.Validate(cl, s.cluster.List, s.cluster.Settings.EnforceHostNetwork)
 	}
 	for _, observe := range []func(context.Context, *cephv1.CephCluster, *state) error{c.observeChecks, c.observeExports, c.observeClients} {
 		if err := observe(ctx, cl, s); err != nil {
@@ -142,20 +142,6 @@ func (c *controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (*stat
 
 // verifying reports whether a change has to pass the checks.
 func (s *state) verifying() bool { return s.changing && s.invalid == nil && !s.skip }
-
-// validate adds the rules that depend on the running cluster to network.Validate.
-func validate(cl *cephv1.CephCluster, cluster access.Cluster) error {
-	from, to := network.Accepted(cl), network.Desired(cl)
-	for _, id := range cluster.List.IDs() {
-		if addr := cluster.List.Mons[id].Addr.Addr(); from.IPFamily != to.IPFamily && addr.Is6() != (to.IPFamily == cephv1.IPv6) {
-			return kit.Terminal("spec.network.ipFamily", "it cannot change to %s, because mon %s has the address %s", to.IPFamily, id, addr)
-		}
-	}
-	if was, now := from.MultiClusterService, to.MultiClusterService; was.Enabled && now.Enabled && was != now && cluster.HasMons() {
-		return kit.Terminal("spec.network.multiClusterService.clusterID", "it cannot change from %q while the Services are exported; disable the export first", was.ClusterID)
-	}
-	return network.Validate(cl, cluster.Settings.EnforceHostNetwork)
-}
 
 // Plan implements kit.Controller.
 func (*controller) Plan(cl *cephv1.CephCluster, s *state) kit.Plan {

@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -182,6 +183,9 @@ func (r *run) add(ctx context.Context, obj client.Object, environment map[string
 	switch obj := obj.(type) {
 	case *cephv1.CephCluster:
 		r.assumeImage(obj)
+		if err := r.assumeNetwork(ctx, obj); err != nil {
+			return err
+		}
 		if obj.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 			note(&r.out.Warnings, "%s: spec.cleanupPolicy.confirmation is set: reconciliation stops, and deleting it DESTROYS ALL DATA", kit.Name(obj))
 		}
@@ -223,6 +227,25 @@ func (r *run) assumeImage(cl *cephv1.CephCluster) {
 	}
 	accepted.Image = image
 	note(&r.out.Unforeseen, "image %s has not been run: it is assumed to exist and to hold Ceph %s. Crash collectors and exporters restart too", image, accepted.Version)
+}
+
+// assumeNetwork accepts a valid network change, as the operator would after checking it in pods. The
+// network controller's own plan shows the refusal of an invalid one.
+func (r *run) assumeNetwork(ctx context.Context, cl *cephv1.CephCluster) error {
+	status := cl.Status.Network
+	if status == nil || !network.Pending(cl) {
+		return nil
+	}
+	cluster, err := r.deps.Access.Open(ctx, cl)
+	if err != nil || network.Validate(cl, cluster.List, cluster.Settings.EnforceHostNetwork) != nil {
+		return err
+	}
+	if cl.Spec.Network.MultiClusterService.Enabled && !status.Accepted.MultiClusterService.Enabled {
+		note(&r.out.Unforeseen, "once their Services are exported, all OSDs restart and the mons may be replaced")
+	}
+	status.Accepted, status.Inherited = cephv1.AcceptedNetwork(*network.Desired(cl)), false
+	note(&r.out.Unforeseen, "spec.network is assumed to pass its checks; daemons keep their network until it does")
+	return nil
 }
 
 func isConfiguration(obj client.Object) bool {
