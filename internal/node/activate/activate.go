@@ -179,6 +179,11 @@ func chown(req Request) error {
 		var st unix.Stat_t
 		if unix.Stat(p, &st) == nil && st.Mode&unix.S_IFMT == unix.S_IFBLK {
 			paths = append(paths, p)
+			// The host's udev may later replace a node in /dev/mapper with a link to this one.
+			var dm unix.Stat_t
+			if node := fmt.Sprintf("/dev/dm-%d", unix.Minor(st.Rdev)); unix.Stat(node, &dm) == nil && dm.Rdev == st.Rdev {
+				paths = append(paths, node)
+			}
 		}
 	}
 	for _, p := range paths {

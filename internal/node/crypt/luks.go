@@ -28,9 +28,6 @@ type Volume struct {
 // Mapping returns the name of the volume's mapping.
 func (v Volume) Mapping() string { return wire.MappingName(v.PVC, v.Role) }
 
-// Plaintext returns the device of the volume's mapping.
-func (v Volume) Plaintext() string { return "/dev/mapper/" + v.Mapping() }
-
 // label is cut to the 47 bytes that a LUKS2 header has room for.
 func (v Volume) label() string { return fmt.Sprintf("%.47s", "pvc_name="+v.PVC) }
 
@@ -126,7 +123,12 @@ func (h Host) Unlock(ctx context.Context, v Volume) (string, error) {
 	if err := h.unlock(ctx, v); err != nil {
 		return "", fmt.Errorf("unlocking PVC %s: %w", v.PVC, err)
 	}
-	return v.Plaintext(), nil
+	// The host's udev may still replace the node in /dev/mapper, and its owner with it.
+	m, err := h.mapping(v.Mapping())
+	if m != nil && unix.Access(filepath.Join(h.Root, "dev", m.kernel), unix.F_OK) == nil {
+		return "/dev/" + m.kernel, nil
+	}
+	return "/dev/mapper/" + v.Mapping(), err
 }
 
 func (h Host) unlock(ctx context.Context, v Volume) error {

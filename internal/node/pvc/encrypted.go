@@ -20,6 +20,7 @@ func (v Volume) LUKS() crypt.Volume {
 func Unlock(ctx context.Context, h crypt.Host, volumes []Volume) (plain []Volume, err error) {
 	plain = slices.Clone(volumes)
 	for i, v := range volumes {
+		plain[i].Unlocked = true
 		if plain[i].Path, err = h.Unlock(ctx, v.LUKS()); err != nil {
 			return nil, err
 		}

@@ -77,8 +77,9 @@ func (p Preparer) create(ctx context.Context, req wire.PreparePVC) error {
 // CheckBlank is the check for rawosd.Maker. A volume may be any type of device, and only the data
 // volume has a minimum size.
 func (p Preparer) CheckBlank(ctx context.Context, d device.Device) error {
-	if slices.ContainsFunc(p.Volumes, func(v Volume) bool { return v.LUKS().Plaintext() == d.Path }) {
-		return nil // only this OSD's key opens it, and its random bytes can look like a partition table
+	if slices.ContainsFunc(p.Volumes, func(v Volume) bool { return v.PVC == d.Name && (v.Unlocked || v.Path != d.Path) }) {
+		// This is plaintext. Only this OSD's key opens it, and its random bytes can look like a partition table.
+		return nil
 	}
 	inventory, err := p.Inventory(ctx, d.Path)
 	if err != nil {

@@ -25,6 +25,8 @@ type Volume struct {
 	Role device.Role
 	// Path is the host's device node.
 	Path string
+	// Unlocked means that Path is the plaintext of an encrypted volume.
+	Unlocked bool
 }
 
 // Publish writes the numbers of block devices, which are named after their roles, into dir.

@@ -23,7 +23,8 @@ const (
 func startPVCs(t *testing.T, name string) pvcNode {
 	n := pvcNode{start(t, name, 1)}
 	n.sh(`vgcreate pvs /dev/ubdb; lvcreate -y -L 5G -n block pvs; lvcreate -y -L 1G -n db pvs
-mkdir -p /castellan /castellan-keys /etc/castellan/osd; ` + nodeBin + ` copy /castellan /dev/pvs/block /dev/pvs/db
+mkdir /volumes; for v in block db; do ln -s $(realpath -e /dev/pvs/$v) /volumes/$v; done # LVM's links do not survive the pod's lvm.conf
+mkdir -p /castellan /castellan-keys /etc/castellan/osd; ` + nodeBin + ` copy /castellan /volumes/block /volumes/db
 head -c 128 /dev/urandom | base64 -w0 >/castellan-keys/current
 ceph-authtool --gen-print-key | tr -d '\n' >/etc/castellan/osd/key`)
 	return n
@@ -59,7 +60,7 @@ func (n pvcNode) prepare(adopt bool) (o osd) {
 // refused checks that a command fails with a message and leaves the heads of the volumes alone.
 func (n pvcNode) refused(command, message string) {
 	n.t.Helper()
-	const heads = "head -c 1M /dev/pvs/block /dev/pvs/db | md5sum"
+	const heads = "set -o pipefail; head -c 1M /volumes/block /volumes/db | md5sum"
 	before := n.sh(heads)
 	if out := n.sh("! " + command + " 2>&1"); !strings.Contains(out, message) || n.sh(heads) != before {
 		n.t.Fatalf("want %q and no write:\n%s", message, out)
@@ -73,9 +74,11 @@ func (n pvcNode) expectOpen(mappings int) {
 	}
 }
 
+// startOSD delays udev until after the activation, as on a busy node.
 func (n pvcNode) startOSD(o osd) {
 	n.t.Helper()
-	n.sh(fmt.Sprintf("rm -rf /var/lib/ceph/osd/*; mkdir /var/lib/ceph/osd/ceph-%[2]d; %[1]s; ceph-osd -i %[2]d --setuser ceph --setgroup ceph", n.activateCommand(o), o.ID))
+	n.sh(fmt.Sprintf("rm -rf /var/lib/ceph/osd/*; mkdir /var/lib/ceph/osd/ceph-%[2]d; udevadm control --stop-exec-queue; %[1]s\n"+
+		"udevadm control --start-exec-queue; udevadm settle; ceph-osd -i %[2]d --setuser ceph --setgroup ceph", n.activateCommand(o), o.ID))
 }
 
 // rotate returns the command that installs a new key.
@@ -99,20 +102,20 @@ func (n pvcNode) fill() {
 // TestEncryptedPVCs creates an OSD, rotates its key while it runs, grows it and wipes it.
 func TestEncryptedPVCs(t *testing.T) {
 	n := startPVCs(t, "lukspvc")
-	const format = "cryptsetup -q luksFormat /dev/pvs/block --key-file /etc/passwd"
-	n.sh("mkswap /dev/pvs/block")
+	const format = "cryptsetup -q luksFormat /volumes/block --key-file /etc/passwd"
+	n.sh("mkswap /volumes/block")
 	n.refused(n.prepareCommand(false), "PVC data is not used")
 	n.sh(format)
 	n.refused(n.prepareCommand(false), "encrypted already")
 	// An interrupted luksFormat has written the header but no key slot.
-	n.sh(format + " --label pvc_name=data --subsystem ceph_fsid=" + n.c.FSID + "; cryptsetup -q erase /dev/pvs/block")
+	n.sh(format + " --label pvc_name=data --subsystem ceph_fsid=" + n.c.FSID + "; cryptsetup -q erase /volumes/block")
 	o := n.prepare(false)
 	n.startOSD(o)
 	n.fill()
 	n.phase("created")
 
 	// Each attempt is killed a little later than the one before, together with its cryptsetup.
-	kills := n.sh(`opens() { cryptsetup open --test-passphrase /dev/pvs/$1 --key-file /castellan-keys/$2; }
+	kills := n.sh(`opens() { cryptsetup open --test-passphrase /volumes/$1 --key-file /castellan-keys/$2; }
 ms=10 kills=0
 until timeout -s KILL ${ms}e-3 unshare --pid --fork --kill-child ` + n.rotate() + `; do
   test $? = 137
@@ -149,7 +152,7 @@ done; echo $kills`)
 	cleanup := n.command("cleanup --data-dir /tmp/host --report /tmp/report", `"namespace":"ns","dataDir":"/var/lib/rook","method":"quick","source":"zero","iterations":1`)
 	n.sh("mkdir /tmp/host; rm /castellan-keys/*")
 	n.refused(strings.ReplaceAll(cleanup, n.c.FSID, pvcUUID), "does not name this cluster")
-	n.sh("devices=$(realpath -e /dev/pvs/{block,db}); " + cleanup + "; for d in $devices; do cmp -n 16M $d /dev/zero; done")
+	n.sh(cleanup + "; cmp -n 16M /volumes/block /dev/zero; cmp -n 16M /volumes/db /dev/zero")
 	n.expectOpen(0)
 }
 
