@@ -383,11 +383,11 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 	}
 	byName, byHost, named := map[string]*corev1.Node{}, map[string]*corev1.Node{}, map[string][]string{}
 	zoneLabel := cl.Spec.Mon.EffectiveFailureDomainLabel()
-	observed.State.UsableZones = map[string]bool{}
+	observed.State.UsableNodes = map[string]int{}
 	for i := range list.Items {
 		n := &list.Items[i]
 		if !n.Spec.Unschedulable && kube.NodeReady(n) {
-			observed.State.UsableZones[n.Labels[zoneLabel]] = true
+			observed.State.UsableNodes[n.Labels[zoneLabel]]++
 		}
 		byName[n.Name] = n
 		named[n.Labels[corev1.LabelHostname]] = append(named[n.Labels[corev1.LabelHostname]], n.Name)

@@ -296,12 +296,7 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 	case plan.MarkOut, plan.MarkIn, plan.Vacate, plan.MarkLeave, plan.CancelRemoval:
 		annotate(observed, a, p)
 	case plan.Abandon:
-		for _, id := range a.IDs {
-			p.Delete = append(p.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: spec.CanaryName(id), Namespace: cl.Namespace}})
-			if !observed.State.Mons[id].Listed {
-				p.Delete = append(p.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(id), Namespace: cl.Namespace}})
-			}
-		}
+		return abandon(cl, observed, a, p)
 	case plan.RemoveFromMonmap:
 		id := a.IDs[0]
 		check := KeepsQuorum{Mon: id}
@@ -318,6 +313,30 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 		return fmt.Errorf("carrying out %s: no such step", a)
 	}
 	return nil
+}
+
+// abandon deletes canaries, and what else was prepared for mons that never started. A PVC or an
+// exported address can outlast its deletion, so the next mon must not get the same name.
+func abandon(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) error {
+	list := observed.State.List
+	onPVCs := cl.Spec.Mon.ClaimFor("") != nil ||
+		slices.ContainsFunc(cl.Spec.Mon.EffectiveZones(), func(z cephv1.MonZoneSpec) bool { return z.VolumeClaimTemplate != nil })
+	for _, id := range a.IDs {
+		m, meta := observed.State.Mons[id], metav1.ObjectMeta{Name: spec.Name(id), Namespace: cl.Namespace}
+		// A Service alone does not prove that the PVC is empty.
+		if onPVCs && observed.State.Quorum && !m.Listed && m.Canary.Exists {
+			p.Delete = append(p.Delete, &corev1.PersistentVolumeClaim{ObjectMeta: meta})
+		}
+		p.Delete = append(p.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: spec.CanaryName(id), Namespace: cl.Namespace}})
+		if !m.Listed {
+			p.Delete = append(p.Delete, &corev1.Service{ObjectMeta: meta})
+		}
+	}
+	if !slices.Contains(a.IDs, list.Placing) || !onPVCs && !exporting(cl) {
+		return nil
+	}
+	list.Placing, a.List = "", &list
+	return store(observed, a, p)
 }
 
 // store plans writing a step's mon endpoints.

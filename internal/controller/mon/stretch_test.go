@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -13,6 +14,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -69,5 +72,37 @@ func TestStretchPods(t *testing.T) {
 	}
 	if n := budget(observed).Spec.MaxUnavailable.IntValue(); n != 1 {
 		t.Errorf("%d mons may be evicted at once", n)
+	}
+}
+
+// Mon f was being placed for another zone when mon a failed.
+func TestAbandonedMonLeavesNothingToTheNext(t *testing.T) {
+	// An empty reservation is the state after a crash in the middle of the step.
+	for _, reserved := range []string{"f", ""} {
+		cl, observed, _ := observeStretched(t, func(s *cephv1.ClusterSpec) {
+			s.Mon.StretchCluster.Zones[2].VolumeClaimTemplate = &cephv1.VolumeClaimTemplate{}
+		})
+		s := &observed.State
+		s.List.Placing, s.List.MaxID, s.UsableNodes["eu.west"] = reserved, 5, 2
+		observed.set("a", func(m *plan.Mon) { m.InQuorum, m.OutSince = false, s.Now.Add(-time.Hour) })
+		observed.set("f", func(m *plan.Mon) { m.Canary = plan.Canary{Exists: true, Stale: true} })
+		var p kit.Plan
+		if err := step(cl, observed, plan.Next(*s), &p); err != nil {
+			t.Fatal(err)
+		}
+		for _, o := range p.Apply {
+			if cm, ok := o.(*corev1.ConfigMap); ok {
+				reserved = cm.Data[endpoints.PlacingKey]
+			}
+		}
+		if reserved != "" || len(p.Delete) != 3 || kit.KindOf(p.Delete[0]) != "PersistentVolumeClaim" {
+			t.Errorf("%q stays reserved after %s", reserved, p)
+		}
+		p = kit.Plan{}
+		observed.set("b", func(m *plan.Mon) { m.Canary.Exists = true })
+		observed.set("f", func(m *plan.Mon) { m.Canary.Exists = false })
+		if err := abandon(cl, observed, plan.Action{IDs: []string{"b", "f"}}, &p); err != nil || strings.Contains(p.String(), "PersistentVolumeClaim") {
+			t.Errorf("a PVC that may hold a store is deleted: %s, %v", p, err)
+		}
 	}
 }

@@ -120,8 +120,8 @@ type State struct {
 	Paused bool
 	// Tiebreaker is the mon that has this role in the monmap, or "".
 	Tiebreaker string
-	// UsableZones is the set of zones that have a ready, schedulable node.
-	UsableZones map[string]bool
+	// UsableNodes counts the ready, schedulable nodes of each zone.
+	UsableNodes map[string]int
 	// Frozen means that the spec contradicts the mons' zones, so that none may be added or removed.
 	Frozen bool
 }
@@ -144,7 +144,7 @@ const (
 	MarkOut          Kind = "MarkOut"          // set the out-since annotation on IDs
 	MarkIn           Kind = "MarkIn"           // remove the out-since annotation from IDs
 	Vacate           Kind = "Vacate"           // stop IDs so that the replacement can have the node
-	Abandon          Kind = "Abandon"          // delete canary and Service of IDs, which are no longer needed
+	Abandon          Kind = "Abandon"          // delete the canaries of IDs, and the other objects of unlisted ones
 	MarkLeave        Kind = "MarkLeave"        // mark IDs as leaving; they run until removed from the monmap
 	CancelRemoval    Kind = "CancelRemoval"    // remove the leaving annotation from IDs: they are needed again
 	RemoveFromMonmap Kind = "RemoveFromMonmap" // take IDs out of the monmap, only if the rest keeps a quorum
@@ -314,12 +314,14 @@ func addMons(s State, ids []string) Action {
 	return Action{Kind: Record, IDs: ids, List: &list}
 }
 
-// leftoverCanaries returns listed mons whose canary still exists. Anti-affinity keeps the mon off
-// its node until the canary is deleted.
+// leftoverCanaries returns listed or abandoned mons whose canary still exists. Anti-affinity keeps
+// mons off its node until the canary is deleted.
 func (s State) leftoverCanaries() []string {
 	var ids []string
-	for _, id := range s.List.IDs() {
-		if s.Mons[id].Canary.Exists {
+	for _, id := range s.ids() {
+		m := s.Mons[id]
+		abandoned := s.Quorum && id != s.List.Placing && !m.InMap && !m.Deployed
+		if m.Canary.Exists && (m.Listed || abandoned) {
 			ids = append(ids, id)
 		}
 	}
@@ -518,9 +520,14 @@ func (s State) nextToMove() string {
 func (s State) failed() (string, bool) {
 	worst := ""
 	ids := slices.DeleteFunc(s.List.IDs(), func(id string) bool { return !s.overdue(id) || s.failoverHold(id) != "" })
-	begun := slices.ContainsFunc(ids, s.surplus) // one zone's replacement ends before another's starts
+	// One zone's replacement ends before another's starts, and a full zone delays no other.
+	for _, first := range []func(string) bool{s.surplus, s.hasRoom} {
+		if slices.ContainsFunc(ids, first) {
+			ids = slices.DeleteFunc(ids, func(id string) bool { return !first(id) })
+		}
+	}
 	for _, id := range ids {
-		if s.surplus(id) == begun && (worst == "" || s.Mons[id].OutSince.Before(s.Mons[worst].OutSince)) {
+		if worst == "" || s.Mons[id].OutSince.Before(s.Mons[worst].OutSince) {
 			worst = id
 		}
 	}

@@ -74,6 +74,24 @@ func (s State) sibling(id string) string {
 	return ""
 }
 
+// hasRoom reports whether the zone of mon id may have a node for its replacement. Only the scheduler
+// knows for certain.
+func (s State) hasRoom(id string) bool {
+	if s.Spec.Stretch == nil || s.Spec.AllowMultiplePerNode && !s.Spec.HostNetwork {
+		return true
+	}
+	free := s.UsableNodes[s.Mons[id].Zone]
+	for _, other := range s.Siblings(id) {
+		if s.Mons[other].InQuorum {
+			free--
+		}
+	}
+	if s.Spec.HostNetwork && s.Mons[id].NodeFit {
+		free-- // see mayVacate
+	}
+	return free > 0
+}
+
 // failoverHold returns why no replacement may be started for mon id, or "".
 //
 // When the data zones are split, a new mon in the losing zone can still enter the monmap through
@@ -83,15 +101,17 @@ func (s State) failoverHold(id string) string {
 	if s.Spec.Stretch == nil || m.InQuorum || m.Skipped || s.surplus(id) {
 		return ""
 	}
-	if !s.UsableZones[m.Zone] {
+	if s.UsableNodes[m.Zone] == 0 {
 		return "the zone has no ready, schedulable node, and mons never move to another zone"
 	}
 	enlarged := s.members()
 	enlarged[""] = false
-	if m.NodeGone || s.sibling(id) != "" || HasMajorityWithout(enlarged, id) || !m.Ready && s.quota(m.Zone) == 1 {
+	// One deleted Node says nothing about the rest of the zone.
+	retired := !slices.ContainsFunc(s.inZone(m.Zone), func(other string) bool { return !s.Mons[other].NodeGone })
+	if retired || s.sibling(id) != "" || HasMajorityWithout(enlarged, id) || !m.Ready && s.quota(m.Zone) == 1 {
 		return ""
 	}
-	return "the zone may be cut off, and a new mon there could break the quorum; restore the zone, or delete the Nodes that will not return"
+	return "the zone may be cut off, and a new mon there could break the quorum; restore the zone, or delete the Nodes of all its mons if they will not return"
 }
 
 // awaitZone reports a failover that is held.

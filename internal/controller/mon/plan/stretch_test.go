@@ -14,7 +14,7 @@ import (
 // tiebreaker, - long out of quorum, r running nonetheless, x on a deleted node, n never joined and
 // l leaving.
 func stretchState(count int, mons string) State {
-	s := State{Now: time.Unix(1790000000, 0), Quorum: true, List: endpoints.Empty(), Mons: map[string]Mon{}, UsableZones: map[string]bool{"W": true, "E": true, "A": true},
+	s := State{Now: time.Unix(1790000000, 0), Quorum: true, List: endpoints.Empty(), Mons: map[string]Mon{}, UsableNodes: map[string]int{"W": 2, "E": 2, "A": 2},
 		Spec: Spec{Count: count, OutTimeout: time.Minute, Stretch: &zones.Layout{Arbiter: "A", Data: []string{"W", "E"}}}}
 	for i, text := range strings.Fields(mons) {
 		id, is := endpoints.ID(i), func(flag string) bool { return strings.Contains(text, flag) }
@@ -35,13 +35,16 @@ func stretchState(count int, mons string) State {
 
 func TestStretchSteps(t *testing.T) {
 	for _, c := range []struct {
-		name, mons, want, unusable string
-		count                      int
+		name, mons, want, unusable, oneNode string
+		count                               int
 	}{
 		{name: "steady", mons: "W E A* W E", want: "Nothing"},
 		{name: "failover stays in the zone", mons: "W E- A* W E", want: "Reserve f in E"},
 		{name: "a zone is lost", mons: "W E- A* W E-", want: "Await (mon b in zone E is out of quorum and is not replaced"},
 		{name: "a zone is given up", mons: "W E-x A* W E-x", want: "Reserve f in E"},
+		{name: "one Node is deleted during a split", mons: "W E-x A* W E-r", want: "Await (mon b in zone E"},
+		{name: "a full zone delays no other", mons: "W- E A*- W E", oneNode: "W", want: "Reserve f in A"},
+		{name: "a full zone still asks for a node", mons: "W- E A* W E", oneNode: "W", want: "Reserve f in W"},
 		{name: "a zone's only mon is cut off", count: 3, mons: "W E-r A*", want: "Await (mon b in zone E"},
 		{name: "a zone's only mon has failed", count: 3, mons: "W E- A*", want: "Reserve d in E"},
 		{name: "a lost arbiter zone delays no other", mons: "W E A*- W- E", unusable: "A", want: "Reserve f in W"},
@@ -57,7 +60,8 @@ func TestStretchSteps(t *testing.T) {
 		{name: "uneven zones", mons: "W W W E A*", want: "Reserve f in E"},
 	} {
 		s := stretchState(cmp.Or(c.count, 5), c.mons)
-		delete(s.UsableZones, c.unusable)
+		delete(s.UsableNodes, c.unusable)
+		s.UsableNodes[c.oneNode] = 1
 		if got := Next(s).String() + " in " + s.ZoneFor("z"); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
 		}
