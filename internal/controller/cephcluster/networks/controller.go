@@ -174,7 +174,7 @@ func (*controller) Plan(cl *cephv1.CephCluster, s *state) kit.Plan {
 		}
 	case p.Err == nil && (p.Wait == nil || s.skip):
 		status.Accepted, status.Inherited = cephv1.AcceptedNetwork(*desired), false
-		status.SelectPodIP = status.SelectPodIP || s.ipv6First || desired.IPFamily == cephv1.IPv6
+		status.SelectPodIP = status.SelectPodIP || s.readdresses(cl) && (s.ipv6First || desired.IPFamily == cephv1.IPv6)
 		p.Wait = handover
 	case cl.Status.Network == nil:
 		return p

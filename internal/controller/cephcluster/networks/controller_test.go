@@ -201,8 +201,43 @@ func TestEncryptionWaitsForMsgr1Clients(t *testing.T) {
 		do(func() { protocol = "any" }), reports(kit.ReasonSucceeded), has(`[{"connections":{"encryption"`))
 }
 
+// Such a cluster runs on IPv6 through its Ceph options, and its daemons would find no IPv4 address.
+func TestEncryptionKeepsTheAddresses(t *testing.T) {
+	f := newFixture(t)
+	f.play(t, ct.Step("IPv6 only", func(ctx context.Context, _ *ct.Fixture) error {
+		n := &corev1.Node{}
+		err := f.Client.Get(ctx, client.ObjectKey{Name: "n1"}, n)
+		n.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "fd00::1"}}
+		f.intercept = func(prefix string) (string, error) { return map[string]string{"sessions": "[]"}[prefix], nil }
+		return cmp.Or(err, f.Client.Status().Update(ctx, n))
+	}), set("connections: {encryption: {enabled: true}}"), has(`,{"accepted":{"connections":{"encryption":{"enabled":true}},"ipFamily":"IPv4"}}]`))
+}
+
+// monService is the Service of mon a, whose address in the monmap is 192.0.2.1.
+func monService(ip string) *corev1.Service {
+	return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon-a", Labels: map[string]string{"mon": "a"}}, Spec: corev1.ServiceSpec{ClusterIP: ip}}
+}
+
+func TestExportWaitsForClientNodes(t *testing.T) {
+	f := newFixture(t)
+	f.play(t, ct.Create(monService("192.0.2.1")), f.broken("host routes n2", true),
+		set("multiClusterService: {enabled: true, clusterID: east}"), reports(failed, "node n2 cannot reach the export of mon a"), has(unchanged),
+		f.broken("host routes n2", false), reports(kit.ReasonSucceeded), has("<0 pods>"))
+}
+
+// Correcting the clusterID of an adopted cluster means turning the export off first.
+func TestUnresolvedExportOfAMonIsKept(t *testing.T) {
+	export := &unstructured.Unstructured{Object: map[string]any{"apiVersion": exportAPI, "kind": "ServiceExport", "metadata": map[string]any{"name": "rook-ceph-mon-a"}}}
+	kept := ct.Verify(export, func(*unstructured.Unstructured) error { return nil })
+	newFixture(t).play(t, ct.Create(monService("10.96.0.1")), ct.Create(export),
+		set("multiClusterService: {enabled: true, clusterID: typo}"),
+		ct.Edit(ct.Cluster(), func(cl *cephv1.CephCluster) { cl.Annotations = map[string]string{network.SkipAnnotation: "2"} }),
+		set(""), has(unchanged, `"rook-ceph-mon-a":"192.0.2.1"`), kept,
+		ct.Edit(monService(""), func(s *corev1.Service) { s.Labels = nil }), kept)
+}
+
 func TestWrongClusterIDIsNotApplied(t *testing.T) {
-	newFixture(t).play(t, ct.Create(&corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon-a", Labels: map[string]string{"mon": "a"}}}),
+	newFixture(t).play(t, ct.Create(monService("192.0.2.1")),
 		set("multiClusterService: {enabled: true, clusterID: typo}"), reports("ExportNotResolved", "typo.rook-ceph-mon-a.rook-ceph.svc.clusterset.local"), has(unchanged),
 		set("multiClusterService: {enabled: true, clusterID: east}"), reports(kit.ReasonSucceeded), has(`"rook-ceph-mon-a":"242.0.0.97"`), ct.Steady(),
 		set("multiClusterService: {enabled: true, clusterID: west}"), reports(kit.ReasonInvalidSpec, "clusterID"), has("242.0.0.97"),

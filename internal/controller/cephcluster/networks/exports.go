@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/netcheck"
+	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
@@ -38,6 +39,8 @@ type exports struct {
 	// wanted holds the Services to export, with the OSD's Deployment, or nil for a mon.
 	wanted   map[string]*appsv1.Deployment
 	services map[string]*corev1.Service
+	// mons holds the addresses of the mons that are not known to use their Service's own.
+	mons map[string]netip.Addr
 	// existing holds the ServiceExports in the namespace.
 	existing map[string]types.UID
 	// addresses is the new status. It has a key for every export that may need to be removed later.
@@ -82,6 +85,12 @@ func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster,
 			e.addresses[name] = ""
 		}
 	}
+	// The address of an adopted mon is known even if its DNS record never resolves.
+	for name, addr := range e.mons {
+		if e.existing[name] != "" && e.addresses[name] == "" {
+			e.addresses[name] = addr.String()
+		}
+	}
 	if !enabled || e.existing == nil {
 		return nil
 	}
@@ -94,14 +103,29 @@ func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster,
 		s.blockers = append(s.blockers, kit.Wait{Reason: "ExportNotResolved", Message: "waiting for the DNS records " + kit.Few(unresolved), For: pollRunning,
 			Hint: "check spec.network.multiClusterService.clusterID and the status of the ServiceExports"})
 	} else if trial {
-		var targets []netcheck.Target
-		for _, id := range s.cluster.List.IDs() {
-			if addr, err := netip.ParseAddr(e.addresses[monspec.Name(id)]); err == nil {
-				targets = append(targets, netcheck.Target{Name: "the export of mon " + id, Addr: netip.AddrPortFrom(addr, endpoints.PortV2)})
-			}
-		}
-		c.tryOperator(ctx, &s.checks, targets, " (spec.network.multiClusterService)")
+		return c.tryExports(ctx, cl, s)
 	}
+	return nil
+}
+
+// tryExports checks that the operator and the nodes that mount volumes reach the exported mons.
+func (c *controller) tryExports(ctx context.Context, cl *cephv1.CephCluster, s *state) error {
+	var targets []netcheck.Target
+	for _, id := range s.cluster.List.IDs() {
+		if addr, err := netip.ParseAddr(s.exports.addresses[monspec.Name(id)]); err == nil {
+			targets = append(targets, netcheck.Target{Name: "the export of mon " + id, Addr: netip.AddrPortFrom(addr, endpoints.PortV2)})
+		}
+	}
+	t, err := c.topology(ctx, cl, s)
+	if err != nil || len(targets) == 0 {
+		return err
+	}
+	from := s.cluster.Pods
+	from.Network, from.HostNetwork = podspec.Network{}, true
+	for _, n := range t.clients {
+		s.checks.run(check{name: "client node " + n.Name, node: n.Name, from: from, targets: targets, input: fmt.Sprint(targets)})
+	}
+	c.tryOperator(ctx, &s.checks, targets, " (spec.network.multiClusterService)")
 	return nil
 }
 
@@ -130,6 +154,13 @@ func (c *controller) exportedServices(ctx context.Context, cl *cephv1.CephCluste
 			e.wanted[svc.Name] = nil
 		}
 	}
+	e.mons = map[string]netip.Addr{}
+	for id, m := range s.cluster.List.Mons {
+		name := monspec.Name(id)
+		if svc := e.services[name]; (e.existing[name] != "" || recorded(cl)[name] != "") && (svc == nil || svc.Spec.ClusterIP != m.Addr.Addr().String()) {
+			e.wanted[name], e.mons[name] = nil, m.Addr.Addr()
+		}
+	}
 	for i := range osds.Items {
 		if d := &osds.Items[i]; d.Name == osdspec.App+"-"+d.Labels[osdspec.IDLabel] && d.DeletionTimestamp == nil {
 			e.wanted[d.Name] = d
@@ -145,8 +176,7 @@ func inUse(cl *cephv1.CephCluster, s *state, name string) bool {
 	if d := s.exports.wanted[name]; d != nil {
 		return osdspec.ExportedOf(d) != "" || exported.IsValid() && d.Status.Replicas > 0 && !rollout.RolledOut(d)
 	}
-	svc := s.exports.services[name]
-	return exported.IsValid() && s.cluster.List.Mons[svc.Labels["mon"]].Addr.Addr() == exported && exported.String() != svc.Spec.ClusterIP
+	return s.exports.mons[name].IsValid()
 }
 
 // parallelLookups limits the concurrent DNS queries.

@@ -34,13 +34,18 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// readdresses reports whether a change affects how daemons choose their addresses.
+func (s *state) readdresses(cl *cephv1.CephCluster) bool {
+	return network.Readdresses(network.Accepted(cl), network.Desired(cl)) || cl.Status.Network == nil && s.ipv6First
+}
+
 // observeChecks evaluates the checks of new addresses, or else those of the network in use.
 func (c *controller) observeChecks(ctx context.Context, cl *cephv1.CephCluster, s *state) error {
 	k, desired := &s.checks, network.Desired(cl)
 	if err := c.loadChecks(ctx, cl, k); err != nil {
 		return err
 	}
-	change := s.verifying() && (network.Readdresses(network.Accepted(cl), desired) || cl.Status.Network == nil && s.ipv6First)
+	change := s.verifying() && s.readdresses(cl)
 	if !change && (s.changing || !network.Dedicated(desired)) {
 		return nil
 	}
