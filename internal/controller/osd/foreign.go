@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -44,17 +45,24 @@ func goneClusters(ctx context.Context, live client.Reader, fsids map[string]bool
 	if err != nil {
 		return nil, fmt.Errorf("listing the CephClusters of all namespaces: %w", err)
 	}
-	for i := range clusters.Items {
-		if s := clusters.Items[i].Status.CephStatus; s != nil {
-			delete(fsids, s.FSID)
-		}
-	}
 	secrets, err := kube.List(ctx, live, &corev1.SecretList{}, client.MatchingFields{"metadata.name": identity.Secret})
 	if err != nil {
 		return nil, fmt.Errorf("listing the Secrets %s of all namespaces: %w", identity.Secret, err)
 	}
+	known := map[string]bool{}
 	for i := range secrets.Items {
-		delete(fsids, string(secrets.Items[i].Data["fsid"]))
+		// A Secret that was restored by hand may spell it differently.
+		fsid := strings.ToLower(strings.TrimSpace(string(secrets.Items[i].Data["fsid"])))
+		known[secrets.Items[i].Namespace] = fsid != ""
+		delete(fsids, fsid)
+	}
+	for i := range clusters.Items {
+		cl := &clusters.Items[i]
+		if s := cl.Status.CephStatus; s != nil && s.FSID != "" {
+			delete(fsids, s.FSID)
+		} else if !known[cl.Namespace] {
+			return nil, fmt.Errorf("the disks may belong to CephCluster %s/%s, whose fsid is not known yet", cl.Namespace, cl.Name)
+		}
 	}
 	return slices.Sorted(maps.Keys(fsids)), nil
 }

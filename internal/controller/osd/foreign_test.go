@@ -23,11 +23,14 @@ func TestOnlyClustersThatAreGoneAreWiped(t *testing.T) {
 	for name, tc := range map[string]struct {
 		enabled, readable bool
 		want              []string
-	}{"enabled": {true, true, []string{"gone"}}, "disabled": {false, true, nil}, "failed read": {true, false, nil}} {
+	}{"enabled": {true, true, []string{"gone"}}, "disabled": {false, true, nil}, "failed read": {true, false, nil}, "being restored": {true, false, nil}} {
 		api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(
 			&cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "a"}, Status: cephv1.ClusterStatus{CephStatus: &cephv1.CephStatus{FSID: "running"}}},
-			&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "b", Name: "rook-ceph-mon"}, Data: map[string][]byte{"fsid": []byte("retained")}})
-		if tc.readable {
+			&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "b", Name: "rook-ceph-mon"}, Data: map[string][]byte{"fsid": []byte("Retained\n")}})
+		if name == "being restored" {
+			api.WithObjects(&cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "c", Name: "c"}})
+		}
+		if name != "failed read" {
 			api.WithIndex(&corev1.Secret{}, "metadata.name", func(o client.Object) []string { return []string{o.GetName()} })
 		}
 		var c Provisioner

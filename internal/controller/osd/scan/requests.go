@@ -1,7 +1,13 @@
 package scan
 
 import (
+	"reflect"
+	"slices"
+
+	batchv1 "k8s.io/api/batch/v1"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -15,4 +21,24 @@ func Outstanding(cl *cephv1.CephCluster, observed Observed) (requests []wire.Pro
 		}
 	}
 	return requests
+}
+
+// RequestOf returns the request of a node's prepare Job. It is empty for any other Job.
+func RequestOf(job *batchv1.Job) wire.Provision {
+	for _, c := range job.Spec.Template.Spec.Containers {
+		for _, e := range c.Env {
+			var req wire.Provision
+			if e.Name == wire.Env && wire.Decode(e.Value, &req) == nil {
+				return req
+			}
+		}
+	}
+	return wire.Provision{}
+}
+
+// wipeWithdrawn reports whether a Job may wipe disks that the current request spares.
+func wipeWithdrawn(job *batchv1.Job, current wire.Provision) bool {
+	req := RequestOf(job)
+	return len(req.Wipe) > 0 && job.Labels[spec.RequestLabel] != current.Labels[spec.RequestLabel] &&
+		(!slices.Equal(req.Wipe, current.Wipe) || !reflect.DeepEqual(req.Selection, current.Selection))
 }

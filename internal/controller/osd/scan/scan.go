@@ -256,6 +256,10 @@ func node(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Pl
 		// The precondition spares a Job whose pod has started since.
 		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: job.Name, Namespace: job.Namespace, UID: job.UID, ResourceVersion: job.ResourceVersion}})
 		return nodeBusy, "its prepare Job is being recreated with the new pod settings", nil
+	case job != nil && !ended(job) && rep.Request != job.Labels[spec.RequestLabel] && wipeWithdrawn(job, req):
+		// A Job wipes before its first report, and creates OSDs only after it.
+		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: job.Name, Namespace: job.Namespace, UID: job.UID}})
+		return nodeBusy, "its prepare Job is being deleted because the disks to wipe have changed", nil
 	case job != nil && !ended(job):
 		state, why := running(observed, n, hash, p)
 		return state, why, nil

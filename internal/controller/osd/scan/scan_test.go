@@ -164,3 +164,30 @@ func TestDeviceMissingReason(t *testing.T) {
 		}
 	}
 }
+
+// A Job that waits for its node must not wipe disks after the user has changed their mind.
+func TestWithdrawnWipe(t *testing.T) {
+	for change, deleted := range map[string]int{"none": 0, "hotplug": 0, "turned off": 1, "deselected": 1, "already wiped": 0} {
+		cl, n, p := &cephv1.CephCluster{}, selection.Node{Name: "n1", Host: "n1"}, kit.Plan{}
+		n.Selection.UseAll = true
+		observed := Observed{Gone: []string{"old"}, Reports: map[string]Report{"n1": {Foreign: []string{"old"}}}}
+		if _, _, err := node(cl, observed, n, &p); err != nil {
+			t.Fatal(err)
+		}
+		job := p.Create[0].(*batchv1.Job)
+		observed.Jobs, observed.Resolved.Waiting = map[string]*batchv1.Job{"n1": job}, map[string]string{"n1": "it is cordoned"}
+		switch change {
+		case "hotplug":
+			observed.Devices = map[string]string{"n1": "changed"}
+		case "turned off":
+			observed.Gone = nil
+		case "deselected":
+			n.Selection.UseAll = false
+		case "already wiped":
+			observed.Reports["n1"] = Report{Request: job.Labels[spec.RequestLabel]}
+		}
+		if _, _, err := node(cl, observed, n, &p); err != nil || len(p.Delete) != deleted {
+			t.Errorf("%s: %v %s", change, err, p)
+		}
+	}
+}
