@@ -10,10 +10,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-)
 
-// heldMarker makes probes pass while an OSD is kept down. It disappears with the container.
-const heldMarker = "/tmp/castellan-osd-held"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
 
 func holdFlappingCmd() *cobra.Command {
 	return &cobra.Command{
@@ -24,7 +23,7 @@ func holdFlappingCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return holdFlapping(cmd.Context(), delay, heldMarker, args[1:])
+			return holdFlapping(cmd.Context(), delay, wire.HeldMarker, args[1:])
 		},
 	}
 }

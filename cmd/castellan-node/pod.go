@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/asok"
 	"github.com/castellan-storage/castellan/internal/node/pvc"
 	"github.com/castellan-storage/castellan/internal/node/run"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // terminationLog is where Kubernetes reads a container's termination message.
@@ -95,7 +96,7 @@ func probe(args []string) (ok bool, err error) {
 	if len(args) != 3 || args[0] != "probe" || strings.HasPrefix(args[1], "-") || strings.HasPrefix(args[2], "-") {
 		return false, nil
 	}
-	if _, err := os.Stat(heldMarker); err == nil {
+	if _, err := os.Stat(wire.HeldMarker); err == nil {
 		return true, nil
 	}
 	return true, asok.Probe(args[1], args[2], probeTimeout)

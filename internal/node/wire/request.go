@@ -95,3 +95,7 @@ func Decode(value string, req any) error {
 	}
 	return nil
 }
+
+// HeldMarker is a file that exists in an OSD's container while it keeps a flapping OSD down. The
+// container is then alive, but not ready.
+const HeldMarker = "/tmp/castellan-osd-held"

@@ -317,7 +317,11 @@ func container(c podspec.Cluster, d podspec.Daemon, o OSD, env []corev1.EnvVar, 
 	args = append(args, podspec.BindFlags(c)...)
 	startup, liveness := podspec.Probes(d, 7200)
 	command := []string{"ceph-osd"}
+	var readiness *corev1.Probe
 	if o.FlappingHours > 0 {
+		// Disruption budgets count ready pods, and would let a drain stop a second copy.
+		notHeld := &corev1.ExecAction{Command: []string{"test", "!", "-e", wire.HeldMarker}}
+		readiness = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: notHeld}, PeriodSeconds: 5, TimeoutSeconds: 10, SuccessThreshold: 1, FailureThreshold: 2}
 		command = []string{podspec.Bin, "hold-flapping", strconv.Itoa(o.FlappingHours) + "h", "ceph-osd"}
 	}
 	return corev1.Container{
@@ -327,6 +331,6 @@ func container(c podspec.Cluster, d podspec.Daemon, o OSD, env []corev1.EnvVar, 
 			corev1.EnvVar{Name: "ROOK_CV_MODE", Value: o.Record.Mode},
 		),
 		VolumeMounts: mounts, WorkingDir: "/var/log/ceph", Resources: u.Resources, SecurityContext: privileged(),
-		StartupProbe: podspec.Override(startup, o.Startup), LivenessProbe: podspec.Override(liveness, o.Liveness),
+		StartupProbe: podspec.Override(startup, o.Startup), LivenessProbe: podspec.Override(liveness, o.Liveness), ReadinessProbe: readiness,
 	}
 }

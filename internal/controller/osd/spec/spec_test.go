@@ -1,6 +1,8 @@
 package spec
 
 import (
+	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -33,6 +35,21 @@ func TestTopologyLabels(t *testing.T) {
 			if diff := cmp.Diff(c.want, got); diff != "" {
 				t.Errorf("%s, %s (-want +got):\n%s", c.name, what, diff)
 			}
+		}
+	}
+}
+
+func TestHeldOSDIsNotReady(t *testing.T) {
+	probe := Deployment(podspec.Cluster{}, OSD{FlappingHours: 1}, podspec.User{}).Spec.Template.Spec.Containers[0].ReadinessProbe
+	if probe == nil {
+		t.Fatal("no readiness probe")
+	}
+	dir, argv := t.TempDir(), probe.Exec.Command
+	i := slices.Index(argv, wire.HeldMarker)
+	for marker, ready := range map[string]bool{dir: false, dir + "/absent": true} {
+		argv[i] = marker
+		if err := exec.CommandContext(t.Context(), argv[0], argv[1:]...).Run(); (err == nil) != ready {
+			t.Errorf("%v: %v", argv, err)
 		}
 	}
 }
