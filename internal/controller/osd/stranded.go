@@ -24,6 +24,11 @@ import (
 func (c *Daemons) stranded(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	down := map[string]int{}
 	for _, d := range observed.Decisions {
+		if v := d.Record.Volumes; v != nil {
+			if _, err := observed.Sets.Sizes(v.PVCs); err != nil {
+				continue // only its pod keeps a deleted PVC
+			}
+		}
 		if k, known := observed.State.Known[d.ID]; d.Action == plan.Keep && known && !k.Up && !k.Destroyed {
 			down[strconv.Itoa(d.ID)] = d.ID
 		}

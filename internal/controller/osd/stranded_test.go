@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // An OSD that ran and cannot start again gets a new pod, once: its disk may have another name.
@@ -37,6 +38,12 @@ func TestStrandedOSDGetsNewPod(t *testing.T) {
 			}},
 		}
 	}
+	onPVC := func(deleted *metav1.Time) func(*DaemonObserved) {
+		return func(s *DaemonObserved) {
+			s.Decisions[0].Record.Volumes = &wire.Volumes{PVCs: wire.PVCs{Data: "data"}}
+			s.Sets.PVCs = map[string]*corev1.PersistentVolumeClaim{"data": {ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: deleted}}}
+		}
+	}
 	const backoff = "CrashLoopBackOff"
 	for _, c := range []struct {
 		name   string
@@ -51,6 +58,8 @@ func TestStrandedOSDGetsNewPod(t *testing.T) {
 		{"runs", pod(corev1.ConditionTrue, 62, 61, ""), nil, false},
 		{"is up after all", pod(corev1.ConditionFalse, 60, 61, backoff), func(s *DaemonObserved) { s.State.Known[0] = plan.Known{UUID: "u", Up: true} }, false},
 		{"is being replaced", pod(corev1.ConditionFalse, 60, 61, backoff), func(s *DaemonObserved) { s.Decisions[0].Action = plan.Leave }, false},
+		{"is on a PVC", pod(corev1.ConditionFalse, 60, 61, backoff), onPVC(nil), true},
+		{"keeps a deleted PVC", pod(corev1.ConditionFalse, 60, 61, backoff), onPVC(new(at(30))), false},
 		{"its node does not answer", pod(corev1.ConditionFalse, 60, 61, backoff), func(s *DaemonObserved) { s.Nodes["n1"].Status.Conditions = nil }, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
