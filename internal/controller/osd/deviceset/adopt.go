@@ -40,7 +40,7 @@ func (p *planner) adopt() sets.Set[string] {
 		if !unadopted(pvc) {
 			continue
 		}
-		r, err := p.formerRecord(groups[key(pvc)])
+		r, err := p.formerRecord(pvc, groups[key(pvc)])
 		if err != nil {
 			pending.Insert(pvc.Labels[spec.SetLabel])
 			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s cannot be adopted: %v; to have it ignored, remove its label %s", name, err, IDLabel))
@@ -58,31 +58,31 @@ func (p *planner) adopt() sets.Set[string] {
 	return pending
 }
 
-// formerRecord returns the record for the PVCs of one index. Without a Deployment it is that of an
-// unprepared member, whose prepare Job finds the OSD if there is one.
-func (p *planner) formerRecord(group []*corev1.PersistentVolumeClaim) (Record, error) {
-	name := group[0].Labels[spec.SetLabel]
-	index, err := strconv.Atoi(group[0].Labels[indexLabel])
+// formerRecord returns the record that includes a PVC. group holds the PVCs of its index, which has
+// several OSDs if a template was renamed. Without a Deployment the record is that of an unprepared
+// member, whose prepare Job finds the OSD if there is one.
+func (p *planner) formerRecord(of *corev1.PersistentVolumeClaim, group []*corev1.PersistentVolumeClaim) (Record, error) {
+	name, taken := of.Labels[spec.SetLabel], sets.New[string]()
+	index, err := strconv.Atoi(of.Labels[indexLabel])
 	if err != nil {
 		return Record{}, fmt.Errorf("its label %s is not a number", indexLabel)
 	}
 	for _, pvc := range group {
-		if r, ok := RecordOf(pvc); ok {
+		r, ok := RecordOf(pvc)
+		if d := p.deployments[pvc.Name]; !ok && d != nil {
+			own, described := reports.OnDeployment(d)
+			if !described {
+				own.OSD, described = spec.RookRecord(d)
+			}
+			if !described || own.Volumes == nil {
+				return Record{}, fmt.Errorf("the Deployment %s does not describe an OSD in raw mode", d.Name)
+			}
+			own.FSID, own.Volumes.Index = p.Cluster.FSID, index
+			r, ok = Record{OSD: own.OSD}, true
+		}
+		if ok && taken.Insert(r.Volumes.Data, r.Volumes.DB, r.Volumes.WAL).Has(of.Name) {
 			return r, nil
 		}
-		d := p.deployments[pvc.Name]
-		if d == nil {
-			continue
-		}
-		own, ok := reports.OnDeployment(d)
-		if !ok {
-			own.OSD, ok = spec.RookRecord(d)
-		}
-		if !ok || own.Volumes == nil {
-			return Record{}, fmt.Errorf("the Deployment %s does not describe an OSD in raw mode", d.Name)
-		}
-		own.FSID, own.Volumes.Index = p.Cluster.FSID, index
-		return Record{OSD: own.OSD}, nil
 	}
 	set, err := Resolve(&p.cl.Spec, name)
 	if err != nil {
@@ -90,6 +90,9 @@ func (p *planner) formerRecord(group []*corev1.PersistentVolumeClaim) (Record, e
 	}
 	v := &wire.Volumes{Set: name, Index: index, Portable: set.Portable}
 	for _, pvc := range group {
+		if taken.Has(pvc.Name) || pvc.DeletionTimestamp != nil {
+			continue
+		}
 		into := &v.Data
 		for role, field := range map[device.Role]*string{device.RoleDB: &v.DB, device.RoleWAL: &v.WAL} {
 			if id := pvc.Labels[IDLabel]; id != set.id(device.RoleBlock, index) && strings.HasSuffix(id, fmt.Sprintf("-%s-%d", templateName(role), index)) {
@@ -102,7 +105,7 @@ func (p *planner) formerRecord(group []*corev1.PersistentVolumeClaim) (Record, e
 		*into = pvc.Name
 	}
 	if v.Data == "" {
-		return Record{}, errors.New("its index has no data PVC")
+		return Record{}, errors.New("no OSD uses it, and its index has no unused data PVC")
 	}
 	return Record{OSD: wire.OSD{ID: -1, Encrypted: set.Encrypted, Volumes: v}}, nil
 }

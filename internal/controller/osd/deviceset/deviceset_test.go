@@ -136,3 +136,19 @@ func TestRemainingSparesOtherOSDs(t *testing.T) {
 		t.Error("the PVC counts as that of another uuid")
 	}
 }
+
+func TestAdoptOSDsThatShareAnIndex(t *testing.T) {
+	cl := clusterWith(t, `{name: a, count: 3, $T: [{$B}]}`)
+	var pvcs []corev1.PersistentVolumeClaim
+	var deps []appsv1.Deployment
+	for _, m := range inventory(t, cl, "abc").Members {
+		m.PVC.Annotations, m.PVC.Labels[indexLabel] = nil, "0"
+		pvcs, deps = append(pvcs, *m.PVC), append(deps, *m.Deployment)
+	}
+	actions := Plan(cl, Observed{Inventory: NewInventory(pvcs, deps[:2])}).Do[0].(kit.Each)
+	for i, uuid := range []string{"uuid0", "uuid1", ""} {
+		if r, ok := RecordOf(actions[i].(Patch).To); !ok || r.UUID != uuid {
+			t.Errorf("%s: %+v", actions[i], r)
+		}
+	}
+}
