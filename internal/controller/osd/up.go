@@ -47,8 +47,8 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 		}
 	}
 	for _, m := range observed.Sets.Members {
-		if m.UUID != "" && m.Deployment == nil && s.MapRead && s.Known[m.ID].UUID != m.UUID {
-			add("OSDPurged", "PVC %s holds an osd.%d that Ceph no longer has: delete the OSD's PVCs to get a new OSD", m.Volumes.Data, m.ID)
+		if m.UUID != "" && m.FSID == observed.Cluster.FSID && m.Deployment == nil && s.MapRead && s.Known[m.ID].UUID != m.UUID {
+			add("OSDPurged", "PVC %s holds an osd.%d that Ceph no longer has: once all PGs are active+clean, delete the OSD's PVCs to get a new OSD", m.Volumes.Data, m.ID)
 		}
 	}
 	if more := len(parts) - 4; more > 0 {

@@ -64,6 +64,8 @@ func (p Preparer) create(ctx context.Context, req wire.PreparePVC) error {
 		case err != nil:
 		case l == nil:
 			err = p.CheckBlank(ctx, d)
+		case l.UUID != req.UUID && l.FSID == req.FSID: // a device scan may have taken the volume
+			err = fmt.Errorf("PVC %s is not used: it holds osd.%d of this cluster; do not wipe or delete it while `ceph osd dump` lists %s", v.PVC, l.ID, l.UUID)
 		case l.UUID != req.UUID || l.Ready:
 			err = fmt.Errorf("PVC %s is not used: it holds OSD %s of cluster %s", v.PVC, l.UUID, cmp.Or(l.FSID, "unknown"))
 		}

@@ -146,7 +146,7 @@ func (p *planner) planSet(set Set) {
 		switch {
 		case m.PVC == nil || m.PVC.DeletionTimestamp != nil: // the daemon controller reports it
 		case m.UUID != "" && m.FSID != p.Cluster.FSID:
-			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s holds an OSD of cluster %s; delete it, or remove its label %s to keep it", m.PVC.Name, m.FSID, IDLabel))
+			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s holds an OSD of another cluster, %s; if you need its data, restore that cluster's Secret rook-ceph-mon; to set it aside, remove its label %s", m.PVC.Name, m.FSID, IDLabel))
 		case (unwanted || m.Template != template) && p.discard(m):
 		case m.CountedBy != p.cl.UID && len(members) <= set.Count:
 			m.CountedBy = p.cl.UID
