@@ -43,7 +43,7 @@ type Host struct {
 	Dev  string
 	Node Scanner
 	Run  run.Runner
-	// Volumes, if set, are cleaned instead of the host's disks.
+	// Volumes, if set, are cleaned instead of the host's disks and directories.
 	Volumes []pvc.Volume
 }
 
@@ -56,6 +56,9 @@ func (h Host) Clean(ctx context.Context, req task.Request) (task.Report, error) 
 	}
 	if req.FSID == "" || req.Namespace == "" || !filepath.IsLocal(req.Namespace) || strings.ContainsRune(req.Namespace, '/') {
 		return task.Report{}, fmt.Errorf("reading the request: fsid %q, namespace %q", req.FSID, req.Namespace)
+	}
+	if len(h.Volumes) > 0 { // the pod may run on a host whose cleanup is skipped
+		return task.Report{Items: h.volumes(ctx, req, m)}, nil
 	}
 	items := h.disks(ctx, req, m)
 	items = append(items, h.directories(ctx, req)...)
@@ -82,9 +85,6 @@ func (p part) item(o task.Outcome, format string, args ...any) task.Item {
 
 // disks cleans all disks of the cluster.
 func (h Host) disks(ctx context.Context, req task.Request, m method) []task.Item {
-	if len(h.Volumes) > 0 {
-		return h.volumes(ctx, req, m)
-	}
 	observed, err := h.Node.Scan(ctx)
 	if err != nil {
 		return []task.Item{{What: "disks", Outcome: task.Failed, Message: err.Error()}}

@@ -277,3 +277,12 @@ func TestProgress(t *testing.T) {
 		})
 	}
 }
+
+func TestSkippedHostKeepsItsPVCs(t *testing.T) {
+	all := Hosts{"host": {Name: "host", Node: "node"}, "pinned": {Name: "pinned", Volumes: &wire.Volumes{Host: "host"}}, "portable": {Name: "portable", Volumes: &wire.Volumes{}}}
+	for annotation, want := range map[string]string{"": "host pinned portable", "host": "portable", "node": "portable", "pinned": "host portable"} {
+		if got := strings.Join(all.Without(annotation).Names(), " "); got != want {
+			t.Errorf("skipping %q cleans %s", annotation, got)
+		}
+	}
+}

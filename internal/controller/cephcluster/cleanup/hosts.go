@@ -206,12 +206,16 @@ func (hs Hosts) With(more Hosts) Hosts {
 // Names returns the sorted host names.
 func (hs Hosts) Names() []string { return slices.Sorted(maps.Keys(hs)) }
 
-// Without returns the hosts not listed, by host or node name, in a SkipAnnotation value.
+// Without returns the hosts not listed, by host or node name, in a SkipAnnotation value. Listing a host
+// also skips the PVCs of the OSDs that are pinned to it.
 func (hs Hosts) Without(annotation string) Hosts {
 	left := maps.Clone(hs)
 	for name := range strings.SplitSeq(annotation, ",") {
 		name = strings.TrimSpace(name)
-		maps.DeleteFunc(left, func(_ string, h Host) bool { return name != "" && (h.Name == name || h.Node == name) })
+		maps.DeleteFunc(left, func(_ string, h Host) bool {
+			pinned := h.Volumes != nil && (h.Volumes.Host == name || hs[h.Volumes.Host].Node == name)
+			return name != "" && (h.Name == name || h.Node == name || pinned)
+		})
 	}
 	return left
 }
