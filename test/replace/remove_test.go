@@ -11,6 +11,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -237,6 +238,24 @@ func TestRemovalCases(t *testing.T) {
 		}
 		return err
 	})
+	deselect := bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.Storage.Nodes = cl.Spec.Storage.Nodes[:3] })
+	scanKept := func(want bool) kittest.Act {
+		return bs.expect(fmt.Sprint("the report and Job of n4 exist: ", want), func(ctx context.Context, b *fixture) error {
+			for name, obj := range map[string]client.Object{spec.StatusMap("n4"): &corev1.ConfigMap{}, spec.JobName("n4"): &batchv1.Job{}} {
+				if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: name}, obj); (err == nil) != want {
+					return errors.Join(errors.New(name), err)
+				}
+			}
+			return nil
+		})
+	}
+	undeploy := bs.act("delete the Deployments of n4", func(ctx context.Context, b *fixture) (err error) {
+		for _, id := range []int{6, 7} {
+			b.asked[id] = true
+			err = errors.Join(err, b.c.Delete(ctx, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: b.ns, Name: spec.Name(id)}}))
+		}
+		return err
+	})
 	reuseID := do(func(b *fixture) {
 		b.tamper = func(ctx context.Context) {
 			if m, _, _ := b.places(ctx); len(m.OSDs) == 5 {
@@ -268,8 +287,10 @@ func TestRemovalCases(t *testing.T) {
 				b.sim.Break("osd.2", false)
 				b.asked[2] = false
 			}), bs.rescan(), refused(2, "earlier osd.2"), bs.osds(4, 4)}},
-		"a deleted node":          {sealed, []kittest.Act{do(func(b *fixture) { b.sim.Kill("n4"); b.sim.DeleteNode("n4") }), bs.request(spec.Remove, spec.NodeConfirmation("n4"), 6, 7), bs.minute(), bs.removed(6, 7)}},
-		"a deselected node stays": {two, []kittest.Act{policy, bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.Storage.Nodes = cl.Spec.Storage.Nodes[:3] }), bs.osds(8, 8)}},
+		"a deleted node":          {sealed, []kittest.Act{do(func(b *fixture) { b.sim.Kill("n4"); b.sim.DeleteNode("n4") }), bs.request(spec.Remove, spec.NodeConfirmation("n4"), 6, 7), bs.minute(), bs.removed(6, 7), scanKept(false)}},
+		"a removed node":          {two, []kittest.Act{bs.request(spec.Remove, spec.NodeConfirmation("n4"), 6, 7), bs.removed(6, 7), scanKept(true), deselect, scanKept(false)}},
+		"a node that may return":  {two, []kittest.Act{do(func(b *fixture) { b.sim.DeleteNode("n4") }), undeploy, deselect, scanKept(true)}},
+		"a deselected node stays": {two, []kittest.Act{policy, deselect, bs.osds(8, 8), scanKept(true)}},
 		"policy":                  {small, []kittest.Act{bs.fail(3), policy, bs.osds(6, 5), bs.outForAnHour(3), bs.removed(3)}},
 		"policy, not safe":        {small, []kittest.Act{bs.holdData(), bs.fail(3), policy, bs.outForAnHour(3), bs.osds(6, 5)}},
 		"policy, node offline":    {two, []kittest.Act{offline, bs.fail(2), bs.fail(3), policy, bs.outForAnHour(3), do(func(b *fixture) { b.sim.Revive("n2") }), bs.minute(), bs.osds(8, 6)}},

@@ -62,7 +62,7 @@ func ProvisionOptions() kit.Options {
 			{Object: &corev1.ConfigMap{}, Map: kube.OnlyApp("rook-discover", allClusters), When: kube.Changed()},
 			{Object: &corev1.Pod{}, Map: kube.OnlyApp(spec.PrepareApp, toAll), When: kube.Changed()},
 			{Object: &appsv1.Deployment{}, Map: onlyReplacing(toAll), When: kube.Changed()},
-			{Object: &appsv1.Deployment{}, Map: deviceset.OnlyMembers(toAll), When: kube.Gone()},
+			{Object: &appsv1.Deployment{}, Map: kube.OnlyApp(spec.App, toAll), When: kube.Gone()},
 			deviceset.Watch(toAll),
 		},
 	}
@@ -174,6 +174,9 @@ func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, clust
 		}
 	}
 	if err := c.slots(ctx, cl, cluster, observed); err != nil {
+		return err
+	}
+	if err := c.leftovers(ctx, cl, cluster, jobs.Items, maps, observed); err != nil {
 		return err
 	}
 	var key corev1.Secret

@@ -53,6 +53,8 @@ type Observed struct {
 	Jobs    map[string]*batchv1.Job
 	Stuck   map[string]string
 	Reports map[string]Report
+	// Leftovers are the reports and Jobs of removed nodes.
+	Leftovers []kit.Object
 	// Gone lists the fsids of other clusters whose disks are to be wiped, from a live read.
 	Gone []string
 	// Devices maps each node to a hash of the discovery daemon's latest device list.
@@ -121,7 +123,7 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if observed.Unreachable != "" {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
-	p := kit.Plan{}
+	p := kit.Plan{Delete: slices.Clone(observed.Leftovers)}
 	if !observed.HasKey {
 		p.Apply, p.Do = keyring.Plan(observed.Cluster, observed.Users, []keyring.User{spec.Bootstrap()})
 		return p

@@ -1,0 +1,82 @@
+package osd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
+	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// leftovers finds the reports, and then the prepare Jobs, of nodes that have no OSD any more and were
+// deleted or taken out of spec.storage.nodes. Such a report would block the cluster's cleanup.
+func (c *Provisioner) leftovers(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, jobs []batchv1.Job, maps map[string]*corev1.ConfigMap, observed *scan.Observed) error {
+	kept, err := c.nodesInUse(ctx, cl, cmp.Or(cluster.Settings.HostnameLabel, corev1.LabelHostname), observed)
+	if err != nil {
+		return err
+	}
+	keptMaps, keptJobs := sets.New[string](), sets.New[string]()
+	for _, node := range kept {
+		keptMaps.Insert(spec.StatusMap(node))
+		keptJobs.Insert(spec.JobName(node))
+	}
+	for i := range jobs {
+		j := &jobs[i]
+		if keptJobs.Has(j.Name) {
+			continue
+		}
+		report := scan.RequestOf(j).ConfigMap
+		if _, _, ended := kube.JobEnd(j); !ended {
+			keptMaps.Insert(report)
+		} else if report != "" && maps[report] == nil && j.DeletionTimestamp == nil {
+			observed.Leftovers = append(observed.Leftovers, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: j.Namespace, Name: j.Name, UID: j.UID}})
+		}
+	}
+	dump := sync.OnceValues(func() (cephosd.Map, string) { return osdMap(ctx, cluster) })
+	needed := func(r plan.Record) bool {
+		m, unreachable := dump()
+		o, _ := m.Find(r.ID)
+		return unreachable != "" || m.FSID != r.FSID || o.UUID == r.UUID
+	}
+	for _, name := range sets.List(sets.KeySet(maps).Difference(keptMaps)) {
+		// An unfinished scan may have created OSDs that it has not reported.
+		records, err := reports.Records(maps[name])
+		if err == nil && scan.ReadReport(maps[name]).State == "completed" && !slices.ContainsFunc(records, needed) {
+			observed.Leftovers = append(observed.Leftovers, maps[name].DeepCopy())
+		}
+	}
+	return nil
+}
+
+// nodesInUse names the nodes that have OSD Deployments, or that a mere change of taints or placement could
+// select. Without its report such a node would be scanned again, and its wiped disks provisioned.
+func (c *Provisioner) nodesInUse(ctx context.Context, cl *cephv1.CephCluster, hostLabel string, observed *scan.Observed) ([]string, error) {
+	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
+	if err != nil {
+		return nil, fmt.Errorf("listing nodes: %w", err)
+	}
+	names, listed := slices.Concat(sortedKeys(observed.Hosts), sortedKeys(observed.Slots)), sets.New[string]()
+	for _, n := range cl.Spec.Storage.Nodes {
+		listed.Insert(n.Name)
+	}
+	for i := range nodes.Items {
+		if n := &nodes.Items[i]; cl.Spec.Storage.UseAllNodes || listed.Has(n.Labels[hostLabel]) || observed.Hosts[n.Labels[corev1.LabelHostname]] {
+			names = append(names, n.Name)
+		}
+	}
+	return names, nil
+}
