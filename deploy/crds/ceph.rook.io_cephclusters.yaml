@@ -2398,8 +2398,8 @@ spec:
                     type: number
                   migration:
                     description: |-
-                      Migration recreates existing OSDs one at a time when their backend store or encryption
-                      setting changes.
+                      Migration recreates existing OSDs one at a time to encrypt them, if the spec asks for
+                      encryption. It never removes encryption or changes the store.
                     properties:
                       confirmation:
                         description: |-
@@ -3912,18 +3912,20 @@ spec:
                     nullable: true
                     type: array
                   store:
-                    description: Store selects the backend store of new OSDs.
+                    description: Store names the backend store of OSDs. Only bluestore
+                      is supported.
                     properties:
                       type:
-                        description: 'Type of store of new OSDs. Default: bluestore.'
+                        description: Type of store. OSDs always use bluestore; another
+                          value is reported in the Degraded condition.
                         enum:
                         - bluestore
                         - bluestore-rdr
                         type: string
                       updateStore:
                         description: |-
-                          UpdateStore set to yes-really-update-store recreates OSDs of a different store type, one at
-                          a time.
+                          UpdateStore is accepted for compatibility with Rook and has no effect, because upstream
+                          Ceph has only one store.
                         pattern: ^$|^yes-really-update-store$
                         type: string
                     type: object

@@ -41,10 +41,10 @@ type StorageScopeSpec struct {
 	// ScheduleAlways starts OSD pods also on nodes that are not ready or unschedulable. Default:
 	// false.
 	ScheduleAlways bool `json:"scheduleAlways,omitempty"`
-	// Store selects the backend store of new OSDs.
+	// Store names the backend store of OSDs. Only bluestore is supported.
 	Store OSDStore `json:"store,omitzero"`
-	// Migration recreates existing OSDs one at a time when their backend store or encryption
-	// setting changes.
+	// Migration recreates existing OSDs one at a time to encrypt them, if the spec asks for
+	// encryption. It never removes encryption or changes the store.
 	Migration Migration `json:"migration,omitzero"`
 	// FlappingRestartIntervalHours is the number of hours a flapping OSD stays down before its
 	// container restarts. 0 restarts it immediately.
@@ -201,21 +201,18 @@ const (
 	StoreTypeBlueStoreRDR StoreType = "bluestore-rdr"
 )
 
-// OSDStore selects the backend store of new OSDs.
+// OSDStore names the backend store of OSDs. Only bluestore is supported.
 type OSDStore struct {
-	// Type of store of new OSDs. Default: bluestore.
+	// Type of store. OSDs always use bluestore; another value is reported in the Degraded condition.
 	//
 	// +kubebuilder:validation:Enum=bluestore;bluestore-rdr
 	Type string `json:"type,omitempty"`
-	// UpdateStore set to yes-really-update-store recreates OSDs of a different store type, one at
-	// a time.
+	// UpdateStore is accepted for compatibility with Rook and has no effect, because upstream
+	// Ceph has only one store.
 	//
 	// +kubebuilder:validation:Pattern=`^$|^yes-really-update-store$`
 	UpdateStore string `json:"updateStore,omitempty"`
 }
-
-// UpdateStoreConfirmation is the confirmation string for storage.store.updateStore.
-const UpdateStoreConfirmation = "yes-really-update-store"
 
 // Migration controls the recreation of existing OSDs.
 type Migration struct {
@@ -228,19 +225,6 @@ type Migration struct {
 
 // MigrationConfirmation is the confirmation string for storage.migration.confirmation.
 const MigrationConfirmation = "yes-really-migrate-osds"
-
-// IsMigrationAllowed reports whether OSDs may be destroyed and recreated, by either confirmation.
-func (s *StorageScopeSpec) IsMigrationAllowed() bool {
-	return s.Migration.Confirmation == MigrationConfirmation || s.Store.UpdateStore == UpdateStoreConfirmation
-}
-
-// EffectiveStoreType returns the store of new OSDs or its default, bluestore.
-func (s *StorageScopeSpec) EffectiveStoreType() StoreType {
-	if s.Store.Type == "" {
-		return StoreTypeBlueStore
-	}
-	return StoreType(s.Store.Type)
-}
 
 // EffectiveOSDMaxUpdatesInParallel returns how many OSDs may restart at once.
 func (s *StorageScopeSpec) EffectiveOSDMaxUpdatesInParallel() int {

@@ -13,7 +13,6 @@ func FuzzDecodeCephCluster(f *testing.F) {
 		_, _, _ = s.Mon.EffectiveZones(), s.Mon.EffectiveFailureDomainLabel(), s.Mon.ArbiterZone()
 		_, _, _ = s.Mon.ClaimFor("a").ToPVC(), s.Mgr.EffectiveCount(), s.Mgr.IsHost(&s.Network)
 		_, _, _ = s.Network.RequiresMsgr2(), s.Network.IsMultus(), s.Network.EffectiveIPFamily()
-		_, _ = s.Storage.IsMigrationAllowed(), s.Storage.EffectiveStoreType()
 		_, _, _ = s.Dashboard.EffectivePort(), s.LogCollector.EffectivePeriodicity(), s.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
 		_, _, _ = s.Monitoring.EffectivePort(), s.Monitoring.EffectiveExternalPort(), s.Monitoring.EffectiveExporterPort()
 		_, _ = s.CleanupPolicy.HasDataDirCleanPolicy(), s.CleanupPolicy.SanitizeDisks.EffectiveIteration()
