@@ -62,7 +62,7 @@ func lvm(ctx context.Context, node Node, runner Runner, req Request, observed in
 	if key := req.Keys[cephconf.Lockbox(req.UUID)]; key != "" && key != lockbox {
 		// The OSD can start without the tag, for example in a VG that is read-only because it has
 		// lost a disk. LVM logs why, and the next start tries again.
-		_, _ = runner.Feed(ctx, volume.LockboxScript(data.VG+"/"+data.LV, lockbox, key), "lvm", "/dev/stdin")
+		_, _ = runner.Feed(ctx, volume.LockboxScript(data.VG+"/"+data.LV, lockbox, key), "lvm", "/proc/self/fd/0")
 		lockbox = key
 	}
 	if tags["ceph.with_tpm"] == "1" {

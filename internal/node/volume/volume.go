@@ -270,7 +270,8 @@ func mangle(s string) string { return strings.ReplaceAll(s, "-", "--") }
 func MangledIs(dm, lv string) bool { return strings.HasSuffix(dm, "-"+mangle(lv)) }
 
 // LockboxScript returns an lvm script that replaces the lockbox key of a volume ("vg/lv"). Unlike
-// arguments, a script does not show the keys in the process list.
+// arguments, a script does not show the keys in the process list. Its lines are limited to 255 bytes,
+// so it takes two commands; removing first never leaves two keys.
 func LockboxScript(lv, old, key string) []byte {
-	return fmt.Appendf(nil, "#!lvm\nlvchange --addtag %[1]s=%[2]s --deltag %[1]s=%[3]s %[4]s\n", secretTag, key, old, lv)
+	return fmt.Appendf(nil, "#!lvm\nlvchange --deltag %[1]s=%[3]s %[4]s\nlvchange --addtag %[1]s=%[2]s %[4]s\n", secretTag, key, old, lv)
 }
