@@ -16,6 +16,8 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -28,6 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	nodespec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -109,7 +112,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (s Obs
 	if err := s.readObjects(ctx, c.Cache); err != nil {
 		return s, err
 	}
-	err = s.readCeph(ctx)
+	if err = s.readCeph(ctx); err == nil {
+		err = s.readPods(ctx, c.Live)
+	}
 	if _, unreachable := errors.AsType[*ceph.UnreachableError](err); unreachable {
 		err = kit.Waiting(kit.Wait{Reason: access.ReasonNoMons, Message: "keys wait for the mons: " + err.Error(), For: poll})
 	}
@@ -140,8 +145,8 @@ func (s *Observed) readCeph(ctx context.Context) error {
 }
 
 func (s *Observed) readObjects(ctx context.Context, cache client.Reader) error {
-	secrets, deployments, pods := &corev1.SecretList{}, &appsv1.DeploymentList{}, &corev1.PodList{}
-	for _, list := range []client.ObjectList{secrets, deployments, pods} {
+	secrets, deployments := &corev1.SecretList{}, &appsv1.DeploymentList{}
+	for _, list := range []client.ObjectList{secrets, deployments} {
 		if _, err := kube.List(ctx, cache, list, client.InNamespace(s.cluster.Pods.Namespace)); err != nil {
 			return err
 		}
@@ -154,6 +159,33 @@ func (s *Observed) readObjects(ctx context.Context, cache client.Reader) error {
 	}
 	for i := range deployments.Items {
 		s.deployments[deployments.Items[i].Name] = &deployments.Items[i]
+	}
+	return nil
+}
+
+// readPods reads the pods of the users that are being rotated. It must be live and follow the
+// Secrets, because a key without pods is revoked. Cached pods have no volumes, either.
+func (s *Observed) readPods(ctx context.Context, live client.Reader) error {
+	active := sets.New[group]()
+	for name, secret := range s.secretsByUser() {
+		if e := s.users[name]; secret != nil && (!e.PendingKey.IsZero() || secret.Name == osdspec.BootstrapSecret && s.rotation.Retired.Has(e.Key)) {
+			active.Insert(groupOf(name))
+		}
+	}
+	if len(active) == 0 {
+		return nil
+	}
+	query := "rook_cluster,app!=" + osdspec.App
+	if !active.HasAny(crashCollectors, exporters) {
+		query += ",app!=" + nodespec.CrashApp + ",app!=" + nodespec.ExporterApp
+	}
+	selector, err := labels.Parse(query)
+	if err != nil {
+		return err
+	}
+	pods, err := kube.List(ctx, live, &corev1.PodList{}, client.InNamespace(s.cluster.Pods.Namespace), client.MatchingLabelsSelector{Selector: selector})
+	if err != nil {
+		return err
 	}
 	for i := range pods.Items {
 		if pod := &pods.Items[i]; pod.Status.Phase != corev1.PodSucceeded && pod.Status.Phase != corev1.PodFailed {

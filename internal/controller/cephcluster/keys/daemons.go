@@ -73,20 +73,20 @@ func (p *planner) planDaemons() {
 }
 
 // secretsByUser returns the users other than the admin, mons and OSDs. An unused one has no Secret.
-func (p *planner) secretsByUser() map[string]*corev1.Secret {
+func (s *Observed) secretsByUser() map[string]*corev1.Secret {
 	out := map[string]*corev1.Secret{}
 	for _, kind := range []string{"mds", "mgr", "rbd", "rbd-mirror", "rgw"} {
 		out["client.bootstrap-"+kind] = nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(p.secrets)) {
-		if s := p.secrets[name]; s.Labels["app"] != osdspec.KeyringApp {
-			for user := range cephconf.Keys(string(s.Data["keyring"])) {
-				out[user] = s
+	for _, name := range slices.Sorted(maps.Keys(s.secrets)) {
+		if secret := s.secrets[name]; secret.Labels["app"] != osdspec.KeyringApp {
+			for user := range cephconf.Keys(string(secret.Data["keyring"])) {
+				out[user] = secret
 			}
 		}
 	}
 	delete(out, monUser)
-	delete(out, p.cluster.Identity.User)
+	delete(out, s.cluster.Identity.User)
 	return out
 }
 

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -54,6 +55,16 @@ type world struct {
 	history map[string]sets.Set[string]
 }
 
+// withoutPods is a cache that is as useless for finding a Secret's pods as the operator's.
+type withoutPods struct{ client.Reader }
+
+func (r withoutPods) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	if _, pods := list.(*corev1.PodList); pods {
+		return nil
+	}
+	return r.Reader.List(ctx, list, opts...)
+}
+
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
@@ -73,6 +84,7 @@ func meta(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: n
 func newWorld(t testing.TB) *world {
 	w, ctx := &world{t: t, running: map[string]string{}, proven: sets.New[string](), history: map[string]sets.Set[string]{}}, t.Context()
 	w.Fixture = childtest.New(t, func(r access.Reader) kit.Definition {
+		r.Cache = withoutPods{r.Cache}
 		r.Dial = func(_ string, cfg conn.Config) ceph.Commander { return w.Ceph.As(cfg.User, cfg.Key) }
 		return kit.Define(&Controller{Reader: r, Write: w.Client, Login: w.login}, Options())
 	})
@@ -86,7 +98,8 @@ func newWorld(t testing.TB) *world {
 	}
 	w.proven.Insert(w.Ceph.Key("osd.0"))
 	w.putSecret(nodespec.CrashSecret, "", cephconf.Keyring("client.crash", w.Ceph.Key("client.crash")))
-	w.ok(w.Client.Create(ctx, &corev1.Pod{ObjectMeta: meta("mgr"), Spec: corev1.PodSpec{Volumes: []corev1.Volume{podspec.KeyringVolume("rook-ceph-mgr-a-keyring")}}}))
+	pod := metav1.ObjectMeta{Namespace: ns, Name: "mgr", Labels: map[string]string{"rook_cluster": ns}}
+	w.ok(w.Client.Create(ctx, &corev1.Pod{ObjectMeta: pod, Spec: corev1.PodSpec{Volumes: []corev1.Volume{podspec.KeyringVolume("rook-ceph-mgr-a-keyring")}}}))
 	w.World.Step, w.World.Check = w.step, w.check
 	w.World.Digest = func(context.Context) (string, error) { return w.summary(), nil }
 	must(w.step(ctx))
