@@ -133,9 +133,9 @@ func TestKeyRotation(t *testing.T) {
 			s.toolboxScript(t, "ceph mon set auth_service_cipher aes")
 		}
 	}
-	testlab.Until(t, stepTimeout, "tickets use aes256k and only the mounted CSI keys are left", func(context.Context) error {
+	testlab.Until(t, stepTimeout, "tickets use aes256k and unused CSI keys are deleted", func(context.Context) error {
 		monmap := s.toolboxScript(t, "ceph mon dump -f json")
-		return unless(strings.Contains(monmap, `"auth_service_cipher":{"name":"aes256k"`) && keys()["client.csi-rbd-node.2"] == "", "%s", monmap)
+		return unless(strings.Contains(monmap, `"auth_service_cipher":{"name":"aes256k"`) && keys()["client.csi-rbd-provisioner.2"] == "", "%s", monmap)
 	})
 	s.searchSecrets(t)
 }
