@@ -11,6 +11,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -55,6 +57,38 @@ func KeysInUse(ctx context.Context, live client.Reader, commander ceph.Commander
 		}
 	}
 	return uses
+}
+
+// AttachedWith names the attached volumes whose Secret has a copy of key. It misses those whose Secret
+// the operator may not read.
+func AttachedWith(ctx context.Context, live client.Reader, key ceph.Secret) (names []string, err error) {
+	refs := sets.New[corev1.SecretReference]()
+	if _, err := Find(ctx, live, func(pv *corev1.PersistentVolume) bool {
+		if _, ok := Of(pv); ok && pv.Spec.CSI.NodeStageSecretRef != nil {
+			refs.Insert(*pv.Spec.CSI.NodeStageSecretRef)
+		}
+		return false
+	}); err != nil {
+		return nil, err
+	}
+	for ref := range refs {
+		var secret corev1.Secret
+		if _, err := kube.Get(ctx, live, kit.Key{Namespace: ref.Namespace, Name: ref.Name}, &secret); err != nil && !apierrors.IsForbidden(err) {
+			return nil, err
+		}
+		has := func(field string) bool {
+			return key.Equal(ceph.NewSecret(strings.TrimSpace(string(secret.Data[field]))))
+		}
+		if has("userKey") || has("adminKey") {
+			more, err := attached(ctx, live, Key{Secret: ref})
+			if err != nil {
+				return nil, err
+			}
+			names = append(names, more...)
+		}
+	}
+	slices.Sort(names)
+	return names, nil
 }
 
 // sessions returns the addresses of all clients by entity.

@@ -3,6 +3,7 @@ package keys
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -16,8 +17,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // verify logs in with a key.
@@ -136,6 +139,9 @@ func (d delivered) String() string { return "Secret " + d.Secret + " has the new
 
 // Confirm implements kit.Confirmer.
 func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
+	if a, ok := check.(adminUnused); ok {
+		return a.confirm(ctx, c.Live, cl.Namespace)
+	}
 	d, ok := check.(delivered)
 	if !ok {
 		return c.Reader.Confirm(ctx, cl, check)
@@ -145,4 +151,27 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 		return nil, err
 	}
 	return rotating("waiting for the new key in Secret %s", d.Secret), nil
+}
+
+// adminUnused is the check that no I/O depends on the admin key.
+type adminUnused struct{ Key ceph.Secret }
+
+func (adminUnused) String() string { return "no volume or gateway uses the admin key" }
+
+func (a adminUnused) confirm(ctx context.Context, live client.Reader, namespace string) (*kit.Wait, error) {
+	gateways, err := kube.List(ctx, live, &corev1.PodList{}, client.InNamespace(namespace), client.MatchingLabels{"app": "rook-ceph-nvmeof"})
+	if err != nil {
+		return nil, err
+	}
+	for i := range gateways.Items {
+		// Rook's gateways copy the key when they start.
+		if pod := &gateways.Items[i]; pod.Status.Phase == corev1.PodRunning && slices.Contains(mountedSecrets(pod), identity.AdminKeyring) {
+			return held("remove the annotation "+rollout.AdoptedAnnotation+" from its Deployment; see docs/guides/nvmeof.md", "the NVMe-oF gateway in pod %s uses the admin key", pod.Name), nil
+		}
+	}
+	names, err := volumes.AttachedWith(ctx, live, a.Key)
+	if len(names) == 0 {
+		return nil, err
+	}
+	return held("stop their pods, then put the key of a CephClient in their nodeStageSecretRef", "volumes are mounted with the admin key: %s", kit.Few(names)), nil
 }

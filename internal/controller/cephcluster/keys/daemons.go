@@ -27,6 +27,9 @@ import (
 // storedAnnotation on an OSD's Secret is the version whose key the OSD has written to its label.
 const storedAnnotation = "castellan.ceph.io/stored-on-disk"
 
+// gatewayPrefix and the name of its Deployment form the user of an NVMe-oF gateway.
+const gatewayPrefix = "client.nvmeof."
+
 // planDaemons advances the keys of the OSDs, those in the operator's keyring Secrets, and Ceph's
 // unused bootstrap keys. All other users are somebody else's.
 func (p *planner) planDaemons() {
@@ -124,7 +127,7 @@ func (p *planner) planUser(e auth.Entity, secret *corev1.Secret) *kit.Wait {
 	case p.needsKey(e) && secret.Name == osdspec.BootstrapSecret && len(pods) > 0:
 		return rotating("%s waits for pod %s to finish", e.Name, pods[0].Name)
 	case p.needsKey(e) && p.typeFor(e.Name) != p.defaultType():
-		return p.unlessHeld(e.Name, p.typeFor(e.Name))
+		return p.replaceGateway(e.Name)
 	case p.needsKey(e):
 		return p.issue(e)
 	case occasional && !holds(secret, e.Name, key):
@@ -139,6 +142,18 @@ func (p *planner) planUser(e auth.Entity, secret *corev1.Secret) *kit.Wait {
 	return p.change(kit.Confirmed{Check: delivered{secret.Name, e.Name, key}, Then: auth.CommitPending(e.Name)})
 }
 
+// replaceGateway revokes the key of a running NVMe-oF gateway, so all others must be able to serve.
+func (p *planner) replaceGateway(entity string) *kit.Wait {
+	for _, name := range slices.Sorted(maps.Keys(p.deployments)) {
+		other, secret := p.users[gatewayPrefix+name], p.secrets[name+"-keyring"]
+		if other.Name != "" && other.Name != entity && (other.Name == p.gateway || !holds(secret, other.Name, other.Key) || !runsWith(p.deployments[name], secret)) {
+			return rotating("%s waits for Deployment %s to be ready with its current key", entity, name)
+		}
+	}
+	p.gateway = entity
+	return p.unlessHeld(entity, p.typeFor(entity))
+}
+
 func (p *planner) unlessHeld(entity string, t cephv1.CephxKeyType) *kit.Wait {
 	if p.hold != nil {
 		return p.hold
@@ -148,7 +163,7 @@ func (p *planner) unlessHeld(entity string, t cephv1.CephxKeyType) *kit.Wait {
 
 // typeFor returns the type of a user's next key. NVMe-oF gateways bring their own Ceph libraries.
 func (p *planner) typeFor(user string) cephv1.CephxKeyType {
-	if p.defaultType() != "" && strings.HasPrefix(user, "client.nvmeof.") {
+	if p.defaultType() != "" && strings.HasPrefix(user, gatewayPrefix) {
 		return cephx.CSIKeyType(p.spec(), slices.Collect(maps.Values(p.users)))
 	}
 	return p.defaultType()

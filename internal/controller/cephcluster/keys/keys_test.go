@@ -10,6 +10,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -326,5 +327,58 @@ func TestFirstGeneration(t *testing.T) {
 		if got := currentStatus(access.Cluster{Object: cl, BootstrappedFor: c.bootstrappedFor})[osds]; got.KeyGeneration != c.want {
 			t.Errorf("%+v: got %+v", c, got)
 		}
+	}
+}
+
+func (w *world) runPod(name, app, secret string) *corev1.Pod {
+	pod := &corev1.Pod{ObjectMeta: meta(name), Spec: corev1.PodSpec{Volumes: []corev1.Volume{podspec.KeyringVolume(secret)}}}
+	pod.Labels = map[string]string{"app": app}
+	w.ok(w.Client.Create(w.t.Context(), pod))
+	pod.Status.Phase = corev1.PodRunning
+	w.ok(w.Client.Status().Update(w.t.Context(), pod))
+	return pod
+}
+
+func TestAdminKeyInUse(t *testing.T) {
+	w := newWorld(t)
+	gateway := w.runPod("rooks-gateway", "rook-ceph-nvmeof", identity.AdminKeyring)
+	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "static"}}
+	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "cephfs.csi.ceph.com", NodeStageSecretRef: &corev1.SecretReference{Namespace: ns, Name: "copy"}}
+	attachment := &storagev1.VolumeAttachment{ObjectMeta: pv.ObjectMeta}
+	attachment.Spec.NodeName, attachment.Spec.Source.PersistentVolumeName = "node1", &pv.Name
+	secret := &corev1.Secret{ObjectMeta: meta("copy"), Data: map[string][]byte{"userKey": []byte(w.identity().Key.Reveal())}}
+	w.Play(t, childtest.Create(pv), childtest.Create(attachment), childtest.Create(secret), rotate(2), reports(ReasonHeld, gateway.Name),
+		childtest.Delete(gateway), reports(ReasonHeld, "static on node1"), do(func() { w.expect("admin=0/1 mon=0/1") }),
+		childtest.Delete(attachment), reports(kit.ReasonSucceeded))
+}
+
+func TestGatewaysLoseTheirKeysInTurn(t *testing.T) {
+	w, running := newWorld(t), map[string]string{}
+	const a, b = "rook-ceph-nvmeof-gw-a", "rook-ceph-nvmeof-gw-b"
+	restart := func(name string) {
+		running[name] = w.Ceph.Key(gatewayPrefix + name)
+		w.putDeployment(name, w.putSecret(name+"-keyring", "", cephconf.Keyring(gatewayPrefix+name, running[name])))
+	}
+	for _, name := range []string{a, b} {
+		w.ok(auth.Create(gatewayPrefix+name, auth.Caps{"mon": "allow r"}, "aes").Do(t.Context(), w.Ceph))
+		restart(name)
+	}
+	turn := func(revoked, serving string) kittest.Act {
+		return do(func() {
+			if w.Ceph.Login(gatewayPrefix+revoked, running[revoked]) || !w.Ceph.Login(gatewayPrefix+serving, running[serving]) {
+				t.Errorf("want only the key of %s revoked", revoked)
+			}
+			restart(revoked)
+		})
+	}
+	w.Play(t, rotate(2), turn(a, b), turn(b, a), reports(kit.ReasonSucceeded))
+}
+
+func TestRestoredMonKeyIsReplaced(t *testing.T) {
+	w := newWorld(t)
+	old := w.identity().Data()["mon-secret"]
+	w.Play(t, rotate(2), childtest.Edit(&corev1.Secret{ObjectMeta: meta(identity.Secret)}, func(s *corev1.Secret) { s.Data["mon-secret"] = old }))
+	if w.expect("mon=2/2"); w.identity().Mon.Reveal() != w.Ceph.Key(monUser) {
+		t.Error("new mons would start with the revoked key")
 	}
 }

@@ -45,6 +45,8 @@ type planner struct {
 	changes, verifications []kit.Action
 	// hold is why no new daemon key may be issued, or nil.
 	hold *kit.Wait
+	// gateway is the NVMe-oF user whose key this plan replaces, or "".
+	gateway string
 }
 
 // Plan implements kit.Controller.
@@ -197,10 +199,12 @@ func (p *planner) issue(e auth.Entity) *kit.Wait {
 func (p *planner) planAdmin() bool {
 	e := p.users[p.cluster.Identity.User]
 	switch key := p.rotation.Key(e); {
+	case p.needsKey(e) && p.hold == nil && e.PendingKey.IsZero():
+		p.plan.Await(p.change(kit.Confirmed{Check: adminUnused{e.Key}, Then: auth.CreatePending(e.Name)}))
 	case p.needsKey(e):
 		p.plan.Await(p.issue(e))
 	case p.rotation.Verified.Has(key) && !key.Equal(p.cluster.Identity.Key):
-		p.plan.Await(p.change(saveIdentity{e.Name, key}))
+		p.plan.Await(p.change(kit.Confirmed{Check: adminUnused{p.cluster.Identity.Key}, Then: saveIdentity{e.Name, key}}))
 	case !key.Equal(e.Key):
 		p.plan.Await(p.change(auth.CommitPending(e.Name)))
 	default:
@@ -214,7 +218,8 @@ func (p *planner) planAdmin() bool {
 // the new one from their database. They restart before other keys change, because a gateway whose
 // shared key was revoked works only until it has to reconnect.
 func (p *planner) planMons() bool {
-	if !p.rotation.WithMons || p.status[mons].KeyGeneration >= p.rotation.Generation {
+	// A restored backup may bring back an old key, with which no new mon could join.
+	if !p.rotation.WithMons || p.status[mons].KeyGeneration >= p.rotation.Generation && p.users[monUser].Key.Equal(p.cluster.Identity.Mon) {
 		return true
 	}
 	var w *kit.Wait
