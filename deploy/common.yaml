@@ -301,6 +301,41 @@ spec:
     - expression: oldObject == null || oldObject.metadata.?ownerReferences.orValue([]) == object.metadata.?ownerReferences.orValue([])
       message: the account rook-ceph-osd does not change owners
 ---
+# The import of an external cluster has objects of the same names as the identity of a managed one.
+# It is recognized by its placeholders.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: castellan-identity
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [UPDATE]
+        resources: [secrets, configmaps]
+        resourceNames: [rook-ceph-mon, rook-ceph-mon-endpoints]
+  variables:
+    - {name: before, expression: "dyn(oldObject).?data.orValue({})"}
+    - {name: after, expression: "dyn(object).?data.orValue({})"}
+    - {name: placeholder, expression: "'bW9uLXNlY3JldA=='"}
+  validations:
+    - expression: >-
+        variables.after[?'mon-secret'].orValue('') != variables.placeholder ||
+        variables.before[?'mon-secret'].orValue('') in ['', variables.placeholder] ||
+        'castellan.ceph.io/imported' in oldObject.metadata.?annotations.orValue({})
+      message: this would overwrite the keys of the Ceph cluster in this namespace; import the external cluster into another one
+    - expression: >-
+        variables.after[?'mapping'].orValue('') != '{}' ||
+        !variables.before[?'mapping'].orValue('').startsWith('{"node":{"')
+      message: this would overwrite the mons of the Ceph cluster in this namespace; import the external cluster into another one
+---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
@@ -312,6 +347,19 @@ metadata:
     app.kubernetes.io/part-of: rook-ceph-operator
 spec:
   policyName: castellan-node-reports
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: castellan-identity
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  policyName: castellan-identity
   validationActions: [Deny]
 ---
 apiVersion: v1

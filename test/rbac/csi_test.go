@@ -192,3 +192,12 @@ func TestOperatorCSIPermissions(t *testing.T) {
 		}
 	}
 }
+
+func TestDriversReadSecondCluster(t *testing.T) {
+	install(t, "common.yaml", "common-second-cluster.yaml")
+	for account, name := range map[string]string{"ceph-csi-rbd-ctrlplugin-sa": "rook-csi-rbd-provisioner", "ceph-csi-cephfs-nodeplugin-sa": "rook-csi-cephfs-node"} {
+		if err := as(t, account).Get(t.Context(), client.ObjectKey{Namespace: "rook-ceph-secondary", Name: name}, &corev1.Secret{}); !apierrors.IsNotFound(err) {
+			t.Errorf("%s: %v", account, err)
+		}
+	}
+}

@@ -149,7 +149,7 @@ func TestCheckFinds(t *testing.T) {
 func TestAccounts(t *testing.T) {
 	accounts, roles := map[string]bool{}, map[string]bool{}
 	token := map[string]bool{}
-	list := manifests(t, roleFiles(t)...)
+	list := manifests(t, append(roleFiles(t), csiFiles(t)...)...)
 	for _, u := range list {
 		switch u.GetKind() {
 		case "ServiceAccount":
@@ -456,5 +456,43 @@ func TestKustomization(t *testing.T) {
 	slices.Sort(list)
 	if diff := cmp.Diff(want, list); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+func TestImportKeepsManagedIdentity(t *testing.T) {
+	admin := install(t, "common.yaml")
+	secret := func(key string, annotations map[string]string) client.Object {
+		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon", Annotations: annotations}, StringData: map[string]string{"mon-secret": key}}
+	}
+	mons := func(mapping string) client.Object {
+		return &corev1.ConfigMap{ObjectMeta: named("rook-ceph-mon-endpoints"), Data: map[string]string{"mapping": mapping}}
+	}
+	for i, tt := range []struct {
+		before, after client.Object
+		denied        bool
+	}{
+		{secret("key", nil), secret("mon-secret", nil), true},
+		{mons(`{"node":{"a":null}}`), mons("{}"), true},
+		{secret("key", nil), secret("rotated", nil), false},
+		{secret("mon-secret", nil), secret("mon-secret", nil), false},
+		{secret("mon-secret", nil), secret("restored", nil), false},
+		{secret("copy", map[string]string{"castellan.ceph.io/imported": "true"}), secret("mon-secret", nil), false},
+		{mons(`{"node":{"a":null}}`), mons(`{"node":{"b":null}}`), false},
+		{mons(`{"node":{}}`), mons("{}"), false},
+		{&corev1.ConfigMap{ObjectMeta: named("rook-ceph-mon-endpoints")}, mons("{}"), false},
+	} {
+		tt.before.SetNamespace(server.Namespace(t))
+		tt.after.SetNamespace(tt.before.GetNamespace())
+		if err := admin.Create(t.Context(), tt.before); err != nil {
+			t.Fatal(err)
+		}
+		err := admin.Update(t.Context(), tt.after, client.DryRunAll)
+		// The policy takes effect shortly after it is created.
+		for deadline := time.Now().Add(30 * time.Second); tt.denied && err == nil && time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+			err = admin.Update(t.Context(), tt.after, client.DryRunAll)
+		}
+		if (err != nil) != tt.denied || err != nil && !strings.Contains(err.Error(), "would overwrite") {
+			t.Errorf("case %d: got %v", i, err)
+		}
 	}
 }

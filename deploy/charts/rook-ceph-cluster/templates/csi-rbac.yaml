@@ -26,7 +26,7 @@ subjects:
   {{- range without (list "rbd" "cephfs" "nfs" "nvmeof") (eq $user "node" | ternary "nfs" "") }}
   - kind: ServiceAccount
     name: {{ include "rook-ceph-cluster.driver" (list $ .) | lower | replace "." "-" }}-{{ $component }}-sa
-    namespace: {{ $.Values.operatorNamespace }}
+    namespace: {{ $.Values.operatorNamespace }} # namespace:operator
   {{- end }}
 {{- end }}
 {{- end }}
