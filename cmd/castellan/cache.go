@@ -24,6 +24,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
@@ -61,7 +62,7 @@ func cacheOptions(s scope) cache.Options {
 			&policyv1.PodDisruptionBudget{}, &discoveryv1.EndpointSlice{}, &networkingv1.NetworkPolicy{},
 		},
 		Selected: []kube.Selected{
-			{Object: &corev1.Pod{}, Label: ofClusters, Keep: slimPod},
+			{Object: &corev1.Pod{}, Label: ofClusters, Keep: controller.SlimPod},
 			{Object: &corev1.Node{}, Keep: slimNode},
 		},
 	})
@@ -71,20 +72,6 @@ func cacheOptions(s scope) cache.Options {
 func slimNode(obj client.Object) {
 	if n, ok := obj.(*corev1.Node); ok {
 		n.Status.Images, n.Status.VolumesInUse, n.Status.VolumesAttached = nil, nil, nil
-	}
-}
-
-// slimPod drops template fields; controllers read only a pod's placement and status.
-func slimPod(obj client.Object) {
-	p, ok := obj.(*corev1.Pod)
-	if !ok {
-		return
-	}
-	p.Spec.Volumes = nil
-	for _, list := range [][]corev1.Container{p.Spec.InitContainers, p.Spec.Containers} {
-		for i := range list {
-			list[i] = corev1.Container{Name: list[i].Name, Image: list[i].Image, Resources: list[i].Resources}
-		}
 	}
 }
 

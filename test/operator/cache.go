@@ -15,22 +15,22 @@ import (
 )
 
 // AsCached returns a client whose reads omit what a cache with the given options omits, such as the
-// objects of a former operator.
+// objects of a former operator and some fields of listed pods.
 func AsCached(c client.Client, options cache.Options) client.Client {
-	view := cached{c, map[reflect.Type]labels.Selector{}}
+	view := cached{c, map[reflect.Type]cache.ByObject{}}
 	for kind, by := range options.ByObject {
-		view.selectors[reflect.TypeOf(kind)] = by.Label
+		view.kinds[reflect.TypeOf(kind)] = by
 	}
 	return view
 }
 
 type cached struct {
 	client.Client
-	selectors map[reflect.Type]labels.Selector
+	kinds map[reflect.Type]cache.ByObject
 }
 
 func (c cached) omits(obj runtime.Object) bool {
-	selector := c.selectors[reflect.TypeOf(obj)]
+	selector := c.kinds[reflect.TypeOf(obj)].Label
 	return selector != nil && !selector.Matches(labels.Set(obj.(client.Object).GetLabels()))
 }
 
@@ -51,6 +51,15 @@ func (c cached) List(ctx context.Context, list client.ObjectList, opts ...client
 	items, err := meta.ExtractList(list)
 	if err != nil {
 		return err
+	}
+	for i, item := range items {
+		if transform := c.kinds[reflect.TypeOf(item)].Transform; transform != nil {
+			slim, err := transform(item.DeepCopyObject())
+			if err != nil {
+				return err
+			}
+			items[i] = slim.(runtime.Object)
+		}
 	}
 	return meta.SetList(list, slices.DeleteFunc(items, c.omits))
 }

@@ -82,7 +82,7 @@ func Cache(t testing.TB, namespace string) cache.Options {
 			&corev1.Secret{}, &corev1.ConfigMap{}, &corev1.Service{}, &corev1.PersistentVolumeClaim{}, &appsv1.Deployment{}, &appsv1.DaemonSet{},
 			&batchv1.Job{}, &batchv1.CronJob{}, &policyv1.PodDisruptionBudget{}, &discoveryv1.EndpointSlice{},
 		},
-		Selected: []kube.Selected{{Object: &corev1.Pod{}, Label: labels.NewSelector().Add(*req)}},
+		Selected: []kube.Selected{{Object: &corev1.Pod{}, Label: labels.NewSelector().Add(*req), Keep: controller.SlimPod}},
 	})
 }
 
