@@ -1,5 +1,5 @@
-// Package unhandled lists the CephCluster fields that are accepted for compatibility but not
-// implemented yet. Silently ignoring a field would mislead users, so each is reported along with
+// Package unhandled lists the fields that are accepted for compatibility but have no effect, at all
+// or in a given spec. Silently ignoring a field would mislead users, so each is reported along with
 // the actual behavior.
 //
 // The package is pure and is the only such list: remove a field when it is implemented. Validating
