@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/stopcheck"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
@@ -119,7 +120,7 @@ func (s *DaemonObserved) mayStop(ctx context.Context, cl *cephv1.CephCluster, co
 		// Ceph has lowered min_size to 1, so ok-to-stop would agree.
 		return &kit.Wait{Reason: "ZoneLost", Message: "running OSDs are not restarted until both zones have recovered, because writes would go to a single replica", For: okToStopInterval}, nil
 	}
-	answer, err := okToStop(ctx, commander, s.Map.StretchMode, ids)
+	answer, err := stopcheck.OkToStop(ctx, commander, s.Map.StretchMode, ids)
 	if err != nil || answer.OK {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/controller/osd/stopcheck"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -141,7 +142,13 @@ func (m maintained) okToStop(ctx context.Context) error {
 		if v, err := mon.New(operator.Ceph(m.namespace)).OkToStop(ctx, id); !v.OK {
 			return cmp.Or(err, errors.New(v.Why))
 		}
-	} else if v, err := osd.New(operator.Ceph(m.namespace)).OkToStop(ctx, 0, osdID(m.daemon)); !v.OK {
+		return nil
+	}
+	osds, err := osd.New(operator.Ceph(m.namespace)).Dump(ctx)
+	if err != nil || osds.StretchMode.Degraded > 0 {
+		return cmp.Or(err, errors.New("a zone is lost, so writes would go to a single replica"))
+	}
+	if v, err := stopcheck.OkToStop(ctx, operator.Ceph(m.namespace), osds.StretchMode, []int{osdID(m.daemon)}); !v.OK {
 		return cmp.Or(err, errors.New("some PGs would be inactive"))
 	}
 	return nil

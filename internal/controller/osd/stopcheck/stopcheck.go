@@ -1,4 +1,5 @@
-package osd
+// Package stopcheck tells the operator and the plugin whether Ceph can spare some OSDs.
+package stopcheck
 
 import (
 	"context"
@@ -9,9 +10,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 )
 
-// okToStop is `osd ok-to-stop`, which only counts replicas, plus the rule of stretch mode: a PG is
+// OkToStop is `osd ok-to-stop`, which only counts replicas, plus the rule of stretch mode: a PG is
 // inactive without a replica in each zone.
-func okToStop(ctx context.Context, c ceph.Commander, mode cephosd.Stretch, ids []int) (cephosd.StopAnswer, error) {
+func OkToStop(ctx context.Context, c ceph.Commander, mode cephosd.Stretch, ids []int) (cephosd.StopAnswer, error) {
 	answer, err := cephosd.New(c).OkToStop(ctx, 0, ids...)
 	if err != nil || !answer.OK || !mode.Enabled {
 		return answer, err
