@@ -481,8 +481,9 @@ func (c *Controller) quorum(ctx context.Context, _ *cephv1.CephCluster, observed
 			continue
 		}
 		observed.Down++
-		// Do not notify every client of a brief restart.
-		if !m.OutSince.IsZero() && observed.Now.Sub(m.OutSince) >= observed.State.Spec.CheckInterval {
+		// Do not notify every client of a brief restart. A mon in maintenance gets no OutSince, but
+		// restore-quorum must know that its store is outdated.
+		if m.Skipped && m.Stopped || !m.OutSince.IsZero() && observed.Now.Sub(m.OutSince) >= observed.State.Spec.CheckInterval {
 			missing = append(missing, id)
 		}
 	}

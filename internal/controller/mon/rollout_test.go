@@ -54,6 +54,22 @@ func TestMaintenanceCopyFencesItsMon(t *testing.T) {
 	}
 }
 
+func TestMonInMaintenanceIsListedAsOutOfQuorum(t *testing.T) {
+	cl, objs, ceph := running(t, "3300", "a", "b", "c")
+	ceph.StopMon("b")
+	for _, o := range objs {
+		if d, ok := o.(*appsv1.Deployment); ok && d.Name == spec.Name("b") {
+			d.Labels[kube.SkipLabel], d.Spec.Replicas = "true", ptr.To[int32](0)
+		}
+	}
+	if _, p := observeWith(t, newStores(t, objs...), cl, ceph); !slices.ContainsFunc(p.Apply, func(o kit.Object) bool {
+		cm, ok := o.(*corev1.ConfigMap)
+		return ok && cm.Data["outOfQuorum"] == "b"
+	}) {
+		t.Error(p)
+	}
+}
+
 func TestNotReadyBetweenSteps(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
 	cl.Spec.Mon.Count = 5
