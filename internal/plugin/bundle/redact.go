@@ -21,23 +21,27 @@ const minLiteral = 6
 
 // secretName matches the end of the name of a setting that holds a secret. A bare "key" does not, since
 // selectors and tolerations have one.
-const secretName = `(?i:passw(?:or)?d|passphrase|secret|token|credentials?|signature|authorization|[a-z0-9][_ -]key|(?:secret|access|api|private|user|admin)key|encryption_keys|(?:key|secret)[_-]?id)`
+const secretName = `(?i:passw(?:or)?d|passphrase|[_-]pass|[_-]pwd|bindpw|authtok|psk|secret|token|credentials?|signature|authorization|[a-z0-9][_ -]key|(?:secret|access|api|private|user|admin)key|encryption_keys|(?:key|secret)[_-]?id)`
 
 var (
 	isSecretName = regexp.MustCompile(secretName + `$`)
 	// mayHoldSecret are the words without which no inText pattern matches. The patterns are slow.
-	mayHoldSecret = []string{"pass", "secret", "token", "credential", "signature", "authorization", "key", "bearer", "://"}
+	mayHoldSecret = []string{"pass", "pw", "authtok", "psk", "secret", "token", "credential", "signature", "authorization", "key", "bearer", "://"}
 	// inText patterns match what precedes a secret as their first group, and then the secret.
 	inText = []*regexp.Regexp{
-		regexp.MustCompile(`(://)[^/\s@"]*:[^\s"]*@`),
+		regexp.MustCompile(`(://)[^/\s@"]*(?::[^\s"]*)?@`),
 		regexp.MustCompile(`(` + secretName + `\\*",\s*\\*"val(?:ue)?\\*":).*`), // a command in Ceph's audit log
 		regexp.MustCompile(`((?:` + secretName + `|--key|\.key)\\*["']?[ \t]*[=:]|--[\w-]*` + secretName + ` |(?i:bearer) ).*`),
-		regexp.MustCompile(`(config-key (?:set|put)).*`),
+		regexp.MustCompile(`(config-key (?:set|put)|config set \S+ \S*` + secretName + ` ).*`),
 	}
-	// byShape patterns match cephx keys, base64-encoded JSON (peer tokens, JWTs) and private keys.
+	// byShape patterns match cephx keys, base64-encoded JSON (peer tokens, JWTs), NVMe keys, Vault tokens
+	// and private keys.
 	byShape = []*regexp.Regexp{
 		regexp.MustCompile(`A[Qg][A-Za-z0-9+/]{36,}=*`),
 		regexp.MustCompile(`eyJ[\w+/.=-]{20,}`),
+		regexp.MustCompile(`DHHC-1:[\w+/=:]+`),
+		regexp.MustCompile(`NVMeTLSkey-1:[\w+/=:]+`),
+		regexp.MustCompile(`hv[sb]\.[\w-]{20,}`),
 		regexp.MustCompile(`-----BEGIN [A-Z ]*PRIVATE KEY-----(?s:.*?)(?:-----END [A-Z ]*-----|$)`),
 	}
 )
