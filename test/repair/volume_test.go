@@ -76,6 +76,9 @@ func TestDeletionKnowsEveryUser(t *testing.T) {
 		"forbidden":                      func(w *world) { w.denied = "VolumeSnapshotContent" },
 		"not in CSI's journal":           func(w *world) { delete(w.answers, "csi.volume."+uuid) },
 		"is in group other":              func(w *world) { w.answers["fs subvolumegroup ls"] = `[{"name":"other"}]` },
+		"mounted on ganesha": func(w *world) {
+			w.answers["session ls"] = `[{"client_metadata":{"hostname":"ganesha","entity_id":"nfs.by-hand.1","root":"/volumes/csi/` + subvolume + `/x"}}]`
+		},
 		"mounted on far": func(w *world) {
 			w.answers["session ls"] = `[{"client_metadata":{"hostname":"far","root":"/volumes/csi/` + subvolume + `/x"}}]`
 		},
@@ -97,6 +100,7 @@ func TestDeletionKnowsEveryUser(t *testing.T) {
 
 func TestDeletionRemovesTheJournalEntryLast(t *testing.T) {
 	w := withLeftovers(t)
+	w.answers["session ls"] = `[{"client_metadata":{"entity_id":"nfs.n.1","root":"/volumes/csi/` + subvolume + `/x"}}]`
 	w.succeeds(remove(subvolume, ""))
 	w.succeeds(remove(subvolume, snapshot))
 	want := []string{`"pseudo_path":"/0001-` + uuid, `"retain_snapshots":true`, "csi.volumes.default csi.volume.pvc-1", "rm csi.volume." + uuid,

@@ -306,6 +306,10 @@ func (c *CephFS) checkConsumers(ctx context.Context) error {
 
 // checkUnmounted asks the MDS, which also knows the clients of consumers that were not named.
 func (c *CephFS) checkUnmounted(ctx context.Context, e Entry) error {
+	server, err := c.journalValue(ctx, "csi.volume."+uuidOf(e.Subvolume), "csi.nfs.cluster")
+	if err != nil {
+		return err
+	}
 	f, err := fs.New(c.ceph).Get(ctx, e.Filesystem)
 	for _, rank := range f.MDSMap.In {
 		out, err := c.p.ToolOutput(ctx, c.cluster.Namespace, "ceph", "tell", "mds."+e.Filesystem+":"+strconv.Itoa(rank), "session", "ls", "--format=json")
@@ -322,8 +326,9 @@ func (c *CephFS) checkUnmounted(ctx context.Context, e Entry) error {
 			return err
 		}
 		for _, s := range sessions {
-			// An NFS server mounts every export, used or not.
-			if strings.HasPrefix(s.Client.Root+"/", path.Join("/volumes", e.Group, e.Subvolume)+"/") && !strings.HasPrefix(s.Client.User, "nfs.") {
+			// An NFS server mounts every export, used or not. Only CSI's own is known to be unused.
+			own := server != "" && strings.HasPrefix(s.Client.User, "nfs."+server+".")
+			if strings.HasPrefix(s.Client.Root+"/", path.Join("/volumes", e.Group, e.Subvolume)+"/") && !own {
 				return fmt.Errorf("%s is mounted on %s", e.Subvolume, s.Client.Hostname)
 			}
 		}
