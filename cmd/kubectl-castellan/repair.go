@@ -83,9 +83,6 @@ func destroyCmd(c *connection) *cobra.Command {
 	return waiting(0, confirmed(&confirm, verb(c, &cobra.Command{
 		Use: "destroy-cluster", Short: "Delete a cluster with all its data, and wait until its disks are wiped", Args: cobra.NoArgs,
 	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plugin.Outcome, error) {
-		if !w.Explicit { // never search: a second run would find another cluster
-			w.Namespace, w.Explicit = "rook-ceph", true
-		}
 		return repair.Destroy(ctx, p, w, orSkipped(confirm, repair.ConfirmDestroy))
 	})))
 }

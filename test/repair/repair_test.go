@@ -2,6 +2,7 @@ package repair
 
 import (
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -108,6 +109,13 @@ func TestAbortNeverLeavesTwoQuorums(t *testing.T) {
 	})
 }
 
+func TestAbortKeepsTheOperatorsNewMons(t *testing.T) {
+	w := newWorld(t) // mon b was added after the rebuild of mon a
+	w.patch(get[cephv1.CephCluster](w, "c"), `{"metadata":{"annotations":{"`+endpoints.RepairAnnotation+`-progress":"{\"mon\":\"a\",\"rebuild\":true,\"step\":\"daemons\"}"}}}`)
+	w.succeeds(abort)
+	w.expectDaemons(allDaemons)
+}
+
 func TestMonRepairRefusals(t *testing.T) {
 	w := withoutQuorum(t)
 	w.refuses("confirm it with", mons(repair.MonRepair{Mon: "a"}))
@@ -116,6 +124,7 @@ func TestMonRepairRefusals(t *testing.T) {
 	w.refuses("osd.9 has no Deployment", mons(repair.MonRepair{Rebuild: true, Skip: []int{9}}))
 	w.patch(get[appsv1.Deployment](w, "rook-ceph-osd-0"), `{"metadata":{"labels":{"encrypted":"true"}}}`)
 	w.refuses("DO NOT REBOOT the nodes of rook-ceph-osd-0", mons(repair.MonRepair{Rebuild: true}))
+	w.refuses("lose-dmcrypt-keys", rebuild)
 	w.patch(get[appsv1.Deployment](w, "rook-ceph-mon-b"), `{"status":{"readyReplicas":1}}`)
 	w.refuses("state is unknown", rebuild)
 	w.answers["mon_status"] = `{"state":"probing","monmap":{"epoch":2}}`
@@ -182,6 +191,13 @@ func TestMaintenance(t *testing.T) {
 	w.refuses("no mon or OSD", maintain("rook-ceph-operator", ""))
 	w.patch(get[appsv1.Deployment](w, "rook-ceph-osd-1"), `{"status":{"readyReplicas":1}}`)
 	w.refuses("may interrupt I/O", maintain("osd.1", ""))
+	w.quorum, w.answers = true, map[string]string{
+		"osd ok-to-stop": `{"ok_to_stop":true,"osds":[1]}`, "pg dump": `{"pg_ready":true,"pg_stats":[{"pgid":"1.0","acting":[0,1]}]}`,
+		"osd dump": `{"epoch":1,"fsid":"x","osds":[],"stretch_mode":{"stretch_mode_enabled":true,"stretch_mode_bucket":9}}`,
+		"osd tree": `{"nodes":[{"id":-1,"name":"west","type":"zone","type_id":9,"children":[0]},{"id":-2,"name":"east","type":"zone","type_id":9,"children":[1]},
+			{"id":0,"name":"osd.0","type":"osd","status":"up"},{"id":1,"name":"osd.1","type":"osd","status":"up"}]}`,
+	}
+	w.refuses("some PGs would be inactive", maintain("osd.1", ""))
 	w.succeeds(maintain("osd.1", "yes-really-stop"))
 	w.patch(get[corev1.Pod](w, "rook-ceph-osd-1-maintenance-x"), `{"status":{"phase":"Pending","initContainerStatuses":[{"name":"activate","restartCount":1,"state":{"waiting":{}}}]}}`)
 	_, err := maintain("osd.1", "")(w)
@@ -217,6 +233,65 @@ func TestRestoreDeleted(t *testing.T) {
 	w.add(pool)
 	w.must(w.Delete(t.Context(), pool))
 	w.refuses("CephBlockPool p is also being deleted", restore)
+}
+
+// withDeletedPool has a deleted cluster that only its deleted pool blocks.
+func withDeletedPool(t *testing.T) *world {
+	w := newWorld(t)
+	c, pool := get[cephv1.CephCluster](w, "c"), &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "p", Finalizers: []string{"a/b"}}}
+	w.add(pool)
+	w.patch(c, `{"metadata":{"finalizers":["a/b"]}}`)
+	w.must(w.Delete(t.Context(), pool))
+	w.must(w.Delete(t.Context(), c))
+	return w
+}
+
+func restorePool(confirm string) command {
+	return func(w *world) (plugin.Outcome, error) {
+		return repair.RestoreDeleted(w.t.Context(), w.p, target, "cephblockpools", "", confirm)
+	}
+}
+
+func TestRestoringAChildDoesNotReleaseItsCluster(t *testing.T) {
+	interrupted(t, withDeletedPool, restorePool("yes"), func(w *world) {
+		if get[cephv1.CephBlockPool](w, "p") == nil && !kube.Skipped(get[cephv1.CephCluster](w, "c")) {
+			t.Error("nothing blocks the cluster's deletion")
+		}
+		if get[corev1.ConfigMap](w, "restoring-cephblockpool-p") != nil {
+			w.succeeds(restorePool("yes"))
+		}
+		if kube.Skipped(get[cephv1.CephCluster](w, "c")) {
+			t.Error("the cluster is still paused")
+		}
+	})
+}
+
+// slowYes answers a prompt after something else has happened.
+type slowYes func()
+
+func (meanwhile slowYes) Read(p []byte) (int, error) {
+	meanwhile()
+	return copy(p, "yes\n"), io.EOF
+}
+
+func TestDeletionFinishesDuringThePrompt(t *testing.T) {
+	w := withDeletedPool(t)
+	w.p.Interactive, w.p.In = true, slowYes(func() { w.patch(get[cephv1.CephBlockPool](w, "p"), `{"metadata":{"finalizers":null}}`) })
+	w.refuses("has finished", restorePool(""))
+}
+
+func TestDestroyNeverGuessesTheCluster(t *testing.T) {
+	w := newWorld(t)
+	from := func(namespace string) command {
+		return func(w *world) (plugin.Outcome, error) {
+			return repair.Destroy(t.Context(), w.p, plugin.Target{Namespace: namespace}, "")
+		}
+	}
+	w.refuses("confirm it with", from("default"))
+	w.refuses("with -n", from("staging"))
+	w.add(&cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "staging", Name: "c"}})
+	w.refuses("with -n", from("staging"))
+	w.refuses("with -n", from("default"))
 }
 
 func TestDestroyWaitsForTheOperator(t *testing.T) {

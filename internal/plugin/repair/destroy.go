@@ -3,6 +3,7 @@ package repair
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -38,6 +39,11 @@ func Destroy(ctx context.Context, p *plugin.Plugin, w plugin.Target, confirm str
 	c, err := open(ctx, p, w)
 	if err != nil {
 		return none, err
+	}
+	// Without -n, Rook's plugin means rook-ceph, kubectl means the context's namespace, and a search may
+	// find another cluster on a second run. They must all agree.
+	if !w.Explicit && (c.namespace != "rook-ceph" || w.Namespace != c.namespace && w.Namespace != metav1.NamespaceDefault) {
+		return none, errors.New("name the namespace of the cluster to destroy with -n")
 	}
 	all, err := members(ctx, p, c.namespace)
 	if err = cmp.Or(err, c.noRepair(), c.mayDestroy(ctx, all)); err != nil {

@@ -394,6 +394,11 @@ func AbortMons(ctx context.Context, p *plugin.Plugin, w plugin.Target) (none plu
 		return plugin.Done("No repair is in progress."), err
 	}
 	done, daemons := plugin.Done("The repair is aborted."), slices.Concat(r.others, r.osds)
+	if r.Step == stepDaemons { // the operator has resumed, so any other mons are new members of the quorum
+		r.note("Only the last step was left: restart the gateways and all other daemons except mons, mgrs, OSDs and MDSs.")
+		done.Notes = r.Notes
+		return done, r.save(ctx, "")
+	}
 	if r.Step != stepStage && r.Step != stepAbort {
 		if err = r.keep(); err == nil {
 			err = r.discard(ctx)

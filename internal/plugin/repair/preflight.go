@@ -135,20 +135,24 @@ func (r *monRepair) needed(ctx context.Context) error {
 
 func (r *monRepair) confirm() error {
 	discarded := slices.DeleteFunc(r.list.IDs(), func(id string) bool { return id == r.Mon })
-	what := fmt.Sprintf("mon %s will be kept and the others (%s) permanently removed; their nodes must be reachable or powered off", r.Mon, cmp.Or(strings.Join(discarded, ", "), "none"))
+	what := fmt.Sprintf("in namespace %s, mon %s will be kept and the others (%s) permanently removed; their nodes must be reachable or powered off",
+		r.namespace, r.Mon, cmp.Or(strings.Join(discarded, ", "), "none"))
 	if !r.Rebuild {
 		return r.Plugin.Confirm(what, ConfirmRestore, r.MonRepair.Confirm)
 	}
 	what += "; all daemons will restart, volumes must be remounted, and users and settings that were made by hand are lost"
+	what += "; the stores of mons that do not run were NOT examined, and any intact one is better than a rebuild"
+	word := "yes-really-rebuild"
 	r.note("Remount every volume, and restart other Ceph clients. Recreate users, settings and mirroring peers that were made by hand.")
 	if lvm := slices.DeleteFunc(slices.Clone(r.osds), func(d *appsv1.Deployment) bool {
 		return d.Labels["encrypted"] != "true" || d.Labels[osdspec.PVCLabel] != ""
 	}); len(lvm) > 0 {
 		warning := "DO NOT REBOOT the nodes of " + kit.Few(names(lvm)) + " until these OSDs are replaced, because their dm-crypt keys were in the lost store"
 		what += "; " + warning
-		r.note("%s.", warning)
+		word += "-and-lose-dmcrypt-keys" // --confirm hides the warning
+		r.note("%s. Keep all old mon stores until then.", warning)
 	}
-	return r.Plugin.Confirm(what, "yes-really-rebuild", r.MonRepair.Confirm)
+	return r.Plugin.Confirm(what, word, r.MonRepair.Confirm)
 }
 
 // The confirmations that Rook's plugin also has.

@@ -96,7 +96,7 @@ func RestoreDeleted(ctx context.Context, p *plugin.Plugin, w plugin.Target, reso
 			return none, err
 		}
 	}
-	for _, step := range []func(context.Context) error{r.removeOld, r.createNew} {
+	for _, step := range []func(context.Context) error{r.holdDeletions, r.removeOld, r.createNew, r.resumeDeletions} {
 		if err := step(ctx); err != nil {
 			return none, fmt.Errorf("%w; a copy is in ConfigMap %s: run this command again with -n %s", err, r.saved.Name, namespace)
 		}
@@ -124,12 +124,22 @@ func (r *restoration) candidates(ctx context.Context) ([]*unstructured.Unstructu
 
 func (r *restoration) isOld(ref metav1.OwnerReference) bool { return ref.UID == r.Old.GetUID() }
 
-// begin checks that the resource can be restored, and saves it.
-func (r *restoration) begin(ctx context.Context, confirm string) error {
+// alsoDeleted reports whether o is another Ceph resource that is being deleted.
+func (r *restoration) alsoDeleted(o *unstructured.Unstructured) bool {
+	return o.GetDeletionTimestamp() != nil && o.GetUID() != r.Old.GetUID() && o.GroupVersionKind().Group == r.Old.GroupVersionKind().Group
+}
+
+// check fails unless the resource can be restored, and records its dependents.
+func (r *restoration) check(ctx context.Context) error {
 	all, err := r.candidates(ctx)
 	if err != nil {
 		return err
 	}
+	i := slices.IndexFunc(all, func(o *unstructured.Unstructured) bool { return o.GetUID() == r.Old.GetUID() })
+	if i < 0 {
+		return fmt.Errorf("the deletion of %s has finished, so it cannot be restored", describe(r.Old))
+	}
+	r.Old = all[i]
 	namespace, resource := r.Old.GetNamespace(), plugin.Resource(r.Old.GroupVersionKind()).String()
 	permissions := []string{"get,create,patch,delete " + resource, "update " + resource + "/status", "create,delete configmaps"}
 	for _, o := range all {
@@ -137,13 +147,15 @@ func (r *restoration) begin(ctx context.Context, confirm string) error {
 		case r.Old.GetKind() != clusterKind || o.GetKind() == clusterKind:
 		case describe(o) == "ConfigMap "+cleanup.ConfigMap:
 			return errors.New("the cluster's disks may already be wiped; to stop that, remove spec.cleanupPolicy.confirmation")
-		case o.GetDeletionTimestamp() != nil && o.GroupVersionKind().Group == r.Old.GroupVersionKind().Group:
+		case r.alsoDeleted(o):
 			// It would be released during the moment without a cluster.
 			return fmt.Errorf("%s is also being deleted: restore it first", describe(o))
 		}
 		if i := slices.IndexFunc(o.GetOwnerReferences(), r.isOld); i >= 0 {
 			ref := o.GetOwnerReferences()[i]
 			r.Owned[describe(o)] = [2]bool{ptr.Deref(ref.Controller, false), ptr.Deref(ref.BlockOwnerDeletion, false)}
+		}
+		if _, owned := r.Owned[describe(o)]; owned || r.alsoDeleted(o) {
 			permissions = append(permissions, "get,patch "+plugin.Resource(o.GroupVersionKind()).String())
 		}
 	}
@@ -153,8 +165,22 @@ func (r *restoration) begin(ctx context.Context, confirm string) error {
 	if err := r.p.Client.Create(ctx, r.successor(), client.DryRunAll); client.IgnoreAlreadyExists(err) != nil {
 		return fmt.Errorf("%s could not be created again: %w", describe(r.Old), err)
 	}
+	return nil
+}
+
+// begin saves the resource once its restoration is checked and confirmed.
+func (r *restoration) begin(ctx context.Context, confirm string) error {
+	if err := r.check(ctx); err != nil {
+		return err
+	}
+	namespace := r.Old.GetNamespace()
 	if err := r.p.Confirm(describe(r.Old)+" in namespace "+namespace+" will be replaced by a copy that is not being deleted", ConfirmRestoreDeleted, confirm); err != nil {
 		return err
+	}
+	if confirm == "" { // the deletion went on during the prompt
+		if err := r.check(ctx); err != nil {
+			return err
+		}
 	}
 	r.Old.SetManagedFields(nil)
 	text, err := json.Marshal(r)
@@ -165,6 +191,37 @@ func (r *restoration) begin(ctx context.Context, confirm string) error {
 		Namespace: namespace, Name: naming.Fit("restoring-%s", strings.ToLower(r.Old.GetKind())+"-"+r.Old.GetName(), 253), Labels: map[string]string{savedLabel: r.Old.GetKind()},
 	}}
 	return r.p.Client.Create(ctx, r.saved)
+}
+
+// holdValue is the value of kube.SkipLabel on the resources that wait for this restoration.
+func (r *restoration) holdValue() string { return restoring + "-" + string(r.Old.GetUID()) }
+
+// holdDeletions pauses the namespace's other deletions. The resource may be all that blocks that of its
+// cluster, filesystem or store, and it is about to be absent.
+func (r *restoration) holdDeletions(ctx context.Context) error {
+	return r.relabel(ctx, func(o *unstructured.Unstructured) bool { return r.alsoDeleted(o) && !kube.Skipped(o) },
+		func(l labels.Set) { l[kube.SkipLabel] = r.holdValue() })
+}
+
+func (r *restoration) resumeDeletions(ctx context.Context) error {
+	return r.relabel(ctx, func(o *unstructured.Unstructured) bool { return o.GetLabels()[kube.SkipLabel] == r.holdValue() },
+		func(l labels.Set) { delete(l, kube.SkipLabel) })
+}
+
+// relabel changes the labels of the matching Ceph resources.
+func (r *restoration) relabel(ctx context.Context, match func(*unstructured.Unstructured) bool, change func(labels.Set)) error {
+	all, err := r.p.Objects(ctx, r.Old.GetNamespace(), r.p.CephKinds()...)
+	return cmp.Or(err, each(all, func(o *unstructured.Unstructured) error {
+		if !match(o) {
+			return nil
+		}
+		return client.IgnoreNotFound(edit(ctx, r.p.Client, o, func(o *unstructured.Unstructured) error {
+			l := labels.Merge(o.GetLabels(), nil)
+			change(l)
+			o.SetLabels(l)
+			return nil
+		}))
+	}))
 }
 
 func pause(o *unstructured.Unstructured) error {
