@@ -128,7 +128,7 @@ func Run(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster) Report {
 	if cephErr == nil && !s.MgrMap.Available {
 		cephErr = errNotChecked // the statistics are stale
 	}
-	r.add("Ceph", "Placement groups", cephErr, placementGroups(s.PGMap))
+	r.add("Ceph", "Placement groups", cephErr, placementGroups(s))
 	r.add("Ceph", "Capacity", cephErr, result(used >= capacityCritical, used >= capacityWarning, "%.0f%% of %s used", 100*used, plugin.Size(uint64(s.PGMap.BytesTotal))))
 	r.add("Kubernetes", "CephCluster", nil, reconciled(cl))
 	if !cl.Spec.External.Enable {
@@ -160,9 +160,12 @@ func healthCodes(h status.Health) Check {
 	return c
 }
 
-func placementGroups(m status.PGMap) Check {
+func placementGroups(s status.Status) Check {
+	// Peering takes a moment, unless Ceph reports that it is stuck or OSDs are missing.
+	_, stuck := s.Health.Checks["PG_AVAILABILITY"]
+	m, stuck := s.PGMap, stuck || s.OSDMap.NumUp < s.OSDMap.NumIn
 	blocked, _ := m.Except(func(state string) bool {
-		return !slices.ContainsFunc([]string{"down", "incomplete", "stale", "peered", "inconsistent", "recovery_unfound", "backfill_unfound"}, func(s string) bool { return pg.HasState(state, s) })
+		return (!stuck || pg.HasState(state, "active")) && !slices.ContainsFunc([]string{"down", "incomplete", "stale", "peered", "inconsistent", "recovery_unfound", "backfill_unfound"}, func(s string) bool { return pg.HasState(state, s) })
 	})
 	unclean, clean := m.Except(pg.Clean)
 	if clean {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -42,6 +43,7 @@ func (q *inquiry) cluster(namespace string) *Finding {
 				finding.do("kubectl -n %s edit cephcluster %s", namespace, cl.Name)
 			} else {
 				q.conditionCauses(finding, cl, c.Type, c.Reason)
+				finding.do("the operator keeps trying, as it has since %s; if the message stays the same, remove the obstacle that it names", c.LastTransitionTime.UTC().Format(time.RFC3339))
 			}
 			if c.Type == "Ready" {
 				f.State = Problem

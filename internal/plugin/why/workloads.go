@@ -12,6 +12,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/duration"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -116,7 +117,7 @@ func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
 		f.is(Problem, "terminating")
 	case why == "":
 		verb = "describe"
-		f.is(Problem, "%s", strings.TrimSuffix("not ready: "+q.lastWarning(f, p), ": "))
+		f.is(Problem, "created %s ago and not ready: %s", duration.HumanDuration(q.Now().Sub(p.CreationTimestamp.Time)), cmp.Or(q.lastWarning(f, p), "no failure is reported"))
 	case p.Labels["rook_cluster"] == "" && !strings.Contains(p.Labels["app"], driverSuffix):
 		verb = "describe"
 		f.is(Problem, "%s", why).Remedy = "" // the advice names fields of Ceph resources
