@@ -38,6 +38,7 @@ func TestAdoptOSDsOnPVCs(t *testing.T) {
 	f.equal("PVCs", 4, len(pvcs))
 	for _, pvc := range pvcs {
 		f.equal("owners of "+pvc.Name, 0, len(pvc.OwnerReferences))
+		f.equal("finalizers of "+pvc.Name, []string{"ceph.rook.io/disaster-protection"}, pvc.Finalizers)
 	}
 	for _, job := range list(f, &batchv1.Job{}) {
 		f.equal("PVC held by "+job.Name, "", job.Labels[osdspec.PVCLabel])
@@ -50,6 +51,19 @@ func TestAdoptOSDsOnPVCs(t *testing.T) {
 		f.expectReady()
 		for _, text := range []string{newImage, `"db":"set-metadata-2x7k2p"`, "host=set-data-2x7k2p zone=a", "topology.kubernetes.io/zone: a", "topology.kubernetes.io/zone=a"} {
 			f.expectOwnPods("rook-ceph-osd-4", text)
+		}
+		// Go back to Rook as hack/prepare-rollback does, lower the count there, and return.
+		f.patch(cluster(), deviceSets(2))
+		f.reconcile()
+		before := f.workloads()
+		for _, pvc := range pvcs {
+			f.patch(pvc, `metadata: {finalizers: null, annotations: {castellan.ceph.io/pvc-record: null, castellan.ceph.io/data-pvc: null}}`)
+		}
+		f.patch(cluster(), deviceSets(1))
+		f.reconcile()
+		f.equal("restarted", "", f.restarted(before))
+		for _, pvc := range pvcs {
+			f.equal("finalizers of "+pvc.Name, 1, len(get(f, pvc).Finalizers))
 		}
 		for _, count := range []int{2, 1} {
 			f.patch(cluster(), deviceSets(count))

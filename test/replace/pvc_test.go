@@ -129,7 +129,13 @@ func TestPVCCases(t *testing.T) {
 		m.PVC.Annotations[deviceset.FirstAnnotation] = "true"
 		return b.c.Update(ctx, m.PVC)
 	})
-	lose := bs.member(1, "lose its PVC", func(ctx context.Context, b *fixture, m deviceset.Member) error { return b.c.Delete(ctx, m.PVC) })
+	lose := bs.member(1, "lose its PVC", func(ctx context.Context, b *fixture, m deviceset.Member) error {
+		m.PVC.Finalizers = nil
+		return errors.Join(b.c.Update(ctx, m.PVC), b.c.Delete(ctx, m.PVC))
+	})
+	deletePVCs := bs.member(1, "delete its PVCs", func(ctx context.Context, b *fixture, m deviceset.Member) error {
+		return errors.Join(b.c.Delete(ctx, m.PVC), b.c.Delete(ctx, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: b.ns, Name: m.Volumes.DB}}))
+	})
 	hold := bs.act("preparing hangs", func(_ context.Context, b *fixture) error { b.sim.Hold("n2", true); return nil })
 	kill := bs.act("kill the prepare Job", func(ctx context.Context, b *fixture) error {
 		b.sim.Hold("n2", false)
@@ -181,6 +187,8 @@ func TestPVCCases(t *testing.T) {
 		"failed":         {pinned, []kittest.Act{bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true }), bs.fail(1), bs.minute(), data(sim.ExhaustedClass, "10Gi"), bs.outForAnHour(1), bs.minute(), bs.removed(1)}},
 		"portable":       {portable, []kittest.Act{bs.replace(1), bs.done(1), bs.pvcs(8, 0)}},
 		"PVC lost":       {pinned, []kittest.Act{lose, bs.reports("is missing"), bs.pvcs(7, 0), bs.replace(1), bs.done(1), bs.pvcs(8, 0)}},
+		"PVC deleted":    {pinned, []kittest.Act{deletePVCs, bs.reports("keeps the deleted PVC set-data-1"), bs.pvcs(8, 0), notRestarted, bs.replace(1), bs.done(1), bs.pvcs(8, 0)}},
+		"both deleted":   {pinned, []kittest.Act{deletePVCs, deleteCluster, left(8)}},
 		"node lost":      {pinned, []kittest.Act{loseNode, bs.replace(1), bs.osds(4, 4), bs.podHas(1, "host=n1"), bs.pvcs(8, 0)}},
 		"prepare killed": {pinned, []kittest.Act{hold, bs.replace(1), bs.is(1, cephv1.OSDReplacementProvisioning, "waiting for the new OSD"), kill, bs.done(1), bs.pvcs(8, 0)}},
 		"abandoned":      {pinned, []kittest.Act{data(sim.ExhaustedClass, "10Gi"), bs.replace(1), bs.annotate(spec.AbandonAnnotation, spec.AbandonConfirmation(1), 1), bs.removed(1)}},

@@ -8,7 +8,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
@@ -37,7 +39,8 @@ func DeletePVC(pvc *corev1.PersistentVolumeClaim) kit.Action {
 	return Discard{pvc}
 }
 
-// Discard is the action that marks a key for deletion and deletes its data PVC.
+// Discard is the action that marks a key for deletion and deletes its data PVC. If that is deleted
+// already, it removes the finalizer.
 type Discard struct{ PVC *corev1.PersistentVolumeClaim }
 
 // String implements kit.Action.
@@ -58,6 +61,9 @@ func (d Discard) Send(ctx context.Context, c Writer) error {
 		return err
 	}
 	return kit.Step(ctx, "delete", "deleting "+kit.Name(pvc), func(ctx context.Context) error {
+		if pvc.DeletionTimestamp != nil && controllerutil.RemoveFinalizer(pvc, identity.Finalizer) {
+			return client.IgnoreNotFound(c.Patch(ctx, pvc, client.MergeFromWithOptions(d.PVC, client.MergeFromWithOptimisticLock{}), client.FieldOwner(kube.FieldOwner)))
+		}
 		return client.IgnoreNotFound(c.Delete(ctx, pvc, client.Preconditions{UID: &pvc.UID, ResourceVersion: &pvc.ResourceVersion}))
 	})
 }

@@ -26,7 +26,7 @@ func (c *Daemons) stranded(ctx context.Context, cl *cephv1.CephCluster, observed
 	for _, d := range observed.Decisions {
 		if v := d.Record.Volumes; v != nil {
 			if _, err := observed.Sets.Sizes(v.PVCs); err != nil {
-				continue // only its pod keeps a deleted PVC
+				continue // a new pod could not use a deleted PVC
 			}
 		}
 		if k, known := observed.State.Known[d.ID]; d.Action == plan.Keep && known && !k.Up && !k.Destroyed {

@@ -13,6 +13,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
@@ -30,6 +31,8 @@ func (q *inquiry) pvc(namespace, name, node string) *Finding {
 	switch {
 	case !found:
 		return f
+	case pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, identity.Finalizer):
+		return f.is(Problem, "deleted, and held for its OSD's data").do("recreate it or replace the OSD: see docs/guides/osds-on-pvcs.md")
 	case pvc.DeletionTimestamp != nil:
 		return f.is(Problem, "terminating, held by %s", kit.Few(pvc.Finalizers)).do("delete the pods that use it: kubectl -n %s describe pvc %s", namespace, name)
 	case pvc.Status.Phase == corev1.ClaimBound:

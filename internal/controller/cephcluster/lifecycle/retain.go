@@ -220,17 +220,22 @@ func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster
 	return fsid, nil
 }
 
+// guardsData reports whether an object keeps its finalizer unless the cleanup is confirmed: a protected
+// PVC of an OSD, or a Secret with an OSD's key or its ID, without which nothing could open the volume.
+func guardsData(o kit.Object) bool {
+	if s, ok := o.(*corev1.Secret); ok {
+		return len(s.Data[osdkey.KeyField]) > 0
+	}
+	return isOSDVolume(o) && slices.Contains(o.GetFinalizers(), identity.Finalizer)
+}
+
 // releaseRetained leaves the retained objects for a later CephCluster to adopt. It removes their
-// finalizers so that they do not block namespace deletion, except from a Secret with an OSD's key or
-// its ID: volumes can outlive the namespace, and nothing else could open them.
+// finalizers so that they do not block namespace deletion, except where guardsData.
 func releaseRetained(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	var names []string
 	for _, o := range observed.Deletion.Retained {
 		names = append(names, kit.Name(o))
-		h := Retain{Object: o}
-		if s, ok := o.(*corev1.Secret); ok {
-			h.Protected = len(s.Data[osdkey.KeyField]) > 0
-		}
+		h := Retain{Object: o, Protected: guardsData(o)}
 		if _, _, ok := h.desiredMetadata(o); ok {
 			continue
 		}
@@ -279,10 +284,10 @@ func (r Releaser) confirmNamespaceTerminating(ctx context.Context, n NamespaceTe
 }
 
 // deleteRetained deletes the retained objects once the data is destroyed, or if there never was
-// any.
+// any. A cluster that never ran may still have found the PVCs and keys of an earlier one.
 func deleteRetained(l *Deletion, p *kit.Plan) {
 	for _, o := range l.Retained {
-		h := Retain{Object: o}
+		h := Retain{Object: o, Protected: !l.Ran && guardsData(o)}
 		if _, _, ok := h.desiredMetadata(o); !ok {
 			p.Do = append(p.Do, h)
 		}
@@ -293,11 +298,11 @@ func deleteRetained(l *Deletion, p *kit.Plan) {
 }
 
 // deleteOSDVolumes deletes the PVCs that were wiped or never had a volume. Any other may hold data that
-// is not the cluster's.
+// is not the cluster's. deleteRetained then removes the finalizers.
 func deleteOSDVolumes(in deviceset.Inventory, wiped cleanup.Hosts) (actions []kit.Action) {
 	for _, m := range in.Members {
 		for _, pvc := range in.Remaining(m.OSD) {
-			if wiped[m.Volumes.Data].Volumes != nil || pvc.Spec.VolumeName == "" {
+			if pvc.DeletionTimestamp == nil && (wiped[m.Volumes.Data].Volumes != nil || pvc.Spec.VolumeName == "") {
 				actions = append(actions, confirmed(osdkey.DeletePVC(pvc)))
 			}
 		}

@@ -3,7 +3,7 @@
 //
 // An OSD's data PVC holds its Record: what the OSD was created with, and where. Everything that runs,
 // replaces or removes the OSD reads that record and not the set, so an edit never reinterprets a
-// volume. PVCs have no owner, and outlive the CephCluster.
+// volume. PVCs have no owner, and outlive the CephCluster. A finalizer holds those with data.
 package deviceset
 
 import (
@@ -101,7 +101,7 @@ func NewInventory(pvcs []corev1.PersistentVolumeClaim, deps []appsv1.Deployment)
 		if pvc.Labels[IDLabel] != "" {
 			in.PVCs[pvc.Name] = pvc
 		}
-		if r, ok := RecordOf(pvc); ok && (pvc.DeletionTimestamp == nil || d != nil) {
+		if r, ok := RecordOf(pvc); ok && (pvc.DeletionTimestamp == nil || held(pvc) || d != nil) {
 			in.Members = append(in.Members, Member{r, pvc, d})
 		}
 	}
@@ -152,7 +152,7 @@ func (in Inventory) Sizes(pvcs wire.PVCs) (string, error) {
 		case pvc == nil:
 			return "", fmt.Errorf("its PVC %s is missing, or has not been adopted yet; if it is lost, replace or remove the OSD", name)
 		case pvc.DeletionTimestamp != nil:
-			return "", fmt.Errorf("its PVC %s is being deleted, and will be gone when the OSD stops; replace or remove the OSD", name)
+			return "", fmt.Errorf("its PVC %s is being deleted; recreate it (see docs/guides/osds-on-pvcs.md), or replace or remove the OSD", name)
 		default:
 			sizes = append(sizes, string(role)+"="+pvc.Status.Capacity.Storage().String())
 		}
@@ -160,15 +160,15 @@ func (in Inventory) Sizes(pvcs wire.PVCs) (string, error) {
 	return strings.Join(sizes, ","), nil
 }
 
-// Remaining returns the PVCs of an OSD that are not being deleted, data last. It returns none if they
-// are recorded as another OSD's.
+// Remaining returns the PVCs of an OSD that are not deleted, or are still held, data last. It returns none
+// if they are recorded as another OSD's.
 func (in Inventory) Remaining(osd wire.OSD) []*corev1.PersistentVolumeClaim {
 	if r, ok := RecordOf(in.PVCs[osd.Volumes.Data]); in.PVCs[osd.Volumes.Data] != nil && (!ok || r.UUID != osd.UUID) {
 		return nil
 	}
 	var out []*corev1.PersistentVolumeClaim
 	for role, name := range osd.Volumes.All() {
-		if pvc := in.PVCs[name]; pvc != nil && pvc.DeletionTimestamp == nil && (role == device.RoleBlock || pvc.Annotations[dataAnnotation] == osd.Volumes.Data) {
+		if pvc := in.PVCs[name]; pvc != nil && (pvc.DeletionTimestamp == nil || held(pvc)) && (role == device.RoleBlock || pvc.Annotations[dataAnnotation] == osd.Volumes.Data) {
 			out = append(out, pvc)
 		}
 	}
@@ -191,12 +191,5 @@ func patch(what string, pvc *corev1.PersistentVolumeClaim) Patch {
 
 func (p Patch) annotate(key, value string) Patch {
 	metav1.SetMetaDataAnnotation(&p.To.ObjectMeta, key, value)
-	return p
-}
-
-// Release returns the patch after which a PVC is no longer the operator's.
-func Release(pvc *corev1.PersistentVolumeClaim) Patch {
-	p := patch("releasing", pvc)
-	delete(p.To.Labels, IDLabel)
 	return p
 }

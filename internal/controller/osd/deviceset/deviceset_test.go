@@ -152,3 +152,23 @@ func TestAdoptOSDsThatShareAnIndex(t *testing.T) {
 		}
 	}
 }
+
+func TestUncachedPVCsAreNotSurplus(t *testing.T) {
+	cl := clusterWith(t, `{name: a, count: 1, $T: [{$B}]}`)
+	in := inventory(t, cl, "ab")
+	in.Members[0].PVC, in.Members[1].PVC = nil, nil
+	if got := in.Requests(cl); len(got) > 0 {
+		t.Error(got)
+	}
+}
+
+func TestReleaseNeverCompletesADeletion(t *testing.T) {
+	cl := clusterWith(t, `{name: a, count: 1, $T: [{$B}]}`)
+	pvc := Plan(cl, Observed{Inventory: inventory(t, cl, "a")}).Do[0].(kit.Each)[0].(Patch).To
+	if len(pvc.Finalizers) != 1 || len(Release(pvc).To.Finalizers) != 0 {
+		t.Errorf("the finalizers %v become %v", pvc.Finalizers, Release(pvc).To.Finalizers)
+	}
+	if pvc.DeletionTimestamp = new(metav1.Now()); !held(Release(pvc).To) {
+		t.Error("a deleted PVC lost its finalizer")
+	}
+}

@@ -65,6 +65,8 @@ type planner struct {
 	cl      *cephv1.CephCluster
 	actions kit.Each
 	differs []string
+	// protecting holds the members, by data PVC, for which a second patch would conflict.
+	protecting sets.Set[string]
 }
 
 func (p *planner) do(a kit.Action) { p.actions = append(p.actions, a) }
@@ -78,6 +80,7 @@ func (p *planner) differ(format string, args ...any) {
 func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 	p := &planner{Observed: observed, cl: cl}
 	p.collect()
+	p.protect()
 	adopting, names := p.adopt(), sets.New[string]()
 	for _, set := range cl.Spec.Storage.StorageClassDeviceSets {
 		names.Insert(set.Name)
@@ -147,6 +150,7 @@ func (p *planner) planSet(set Set) {
 		case m.PVC == nil || m.PVC.DeletionTimestamp != nil: // the daemon controller reports it
 		case m.UUID != "" && m.FSID != p.Cluster.FSID:
 			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s holds an OSD of another cluster, %s; if you need its data, restore that cluster's Secret rook-ceph-mon; to set it aside, remove its label %s", m.PVC.Name, m.FSID, IDLabel))
+		case p.protecting.Has(m.Volumes.Data):
 		case (unwanted || m.Template != template) && p.discard(m):
 		case m.CountedBy != p.cl.UID && len(members) <= set.Count:
 			m.CountedBy = p.cl.UID

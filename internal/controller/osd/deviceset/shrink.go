@@ -39,8 +39,10 @@ func (in Inventory) Surplus(cl *cephv1.CephCluster, name string) []Member {
 	return surplus
 }
 
+// counted needs at least one PVC as evidence: the cache lacks those that are not adopted yet.
 func counted(cl *cephv1.CephCluster, members []Member) bool {
-	return !slices.ContainsFunc(members, func(m Member) bool { return m.PVC != nil && m.CountedBy != cl.UID })
+	return slices.ContainsFunc(members, func(m Member) bool { return m.PVC != nil }) &&
+		!slices.ContainsFunc(members, func(m Member) bool { return m.PVC != nil && m.CountedBy != cl.UID })
 }
 
 // zone returns the CRUSH levels below the root and above the host.

@@ -4,7 +4,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	need "github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
@@ -99,7 +98,7 @@ func steps() map[plan.Kind]step {
 		// Exchange PVCs.
 		plan.RecordDrained: {retired | need.Safe, save(func(b *builder) { b.saved.Drained = true }), none},
 		plan.CreatePVC:     {need.Stopped | need.Destroyed, createPVC, normal("OSDReplaceProvisioning")},
-		plan.DeletePVC:     {need.Stopped | need.UUIDGone | need.Disposable, func(b *builder) kit.Action { return osdkey.DeletePVC(b.observed.OldPVC) }, normal("OSDReplacePVCDeleted")},
+		plan.DeletePVC:     {need.Stopped | need.UUIDGone | need.Disposable, func(b *builder) kit.Action { return deviceset.Delete(b.observed.OldPVC) }, normal("OSDReplacePVCDeleted")},
 		plan.ReleasePVC:    {need.Stopped | need.UUIDGone, func(b *builder) kit.Action { return deviceset.Release(b.observed.OldPVC) }, warning("OSDReplacePVCKept")},
 
 		// Start.
