@@ -43,6 +43,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kms/provider"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cached"
 	"github.com/castellan-storage/castellan/internal/plugin/preview/dryrun"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/settings"
@@ -278,7 +279,7 @@ func (p *process) scope(ctx context.Context) (scope, error) {
 // manager creates a manager without controllers.
 func (p *process) manager(s scope) (ctrl.Manager, error) {
 	opts := ctrl.Options{
-		Scheme: p.scheme, Logger: p.log, Cache: cacheOptions(s),
+		Scheme: p.scheme, Logger: p.log, Cache: cached.Options(s.namespaces...),
 		MapperProvider: func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return p.mapper, nil },
 		Metrics:        p.flags.metrics.server(), HealthProbeBindAddress: p.flags.health,
 		LeaderElection: p.flags.leaderElection, LeaderElectionResourceLockInterface: p.lease,

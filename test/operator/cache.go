@@ -12,30 +12,32 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
 
 // AsCached returns a client whose reads omit what a cache with the given options omits, such as the
-// objects of a former operator and some fields of listed pods.
+// objects of a former operator, and the fields that the operator strips.
 func AsCached(c client.Client, options cache.Options) client.Client {
-	view := cached{c, map[reflect.Type]cache.ByObject{}}
+	view := selected{kittest.Stripped(c), map[reflect.Type]labels.Selector{}}
 	for kind, by := range options.ByObject {
-		view.kinds[reflect.TypeOf(kind)] = by
+		view.selectors[reflect.TypeOf(kind)] = by.Label
 	}
 	return view
 }
 
-type cached struct {
+type selected struct {
 	client.Client
-	kinds map[reflect.Type]cache.ByObject
+	selectors map[reflect.Type]labels.Selector
 }
 
-func (c cached) omits(obj runtime.Object) bool {
-	selector := c.kinds[reflect.TypeOf(obj)].Label
+func (c selected) omits(obj runtime.Object) bool {
+	selector := c.selectors[reflect.TypeOf(obj)]
 	return selector != nil && !selector.Matches(labels.Set(obj.(client.Object).GetLabels()))
 }
 
 // Get implements client.Reader.
-func (c cached) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
+func (c selected) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
 	if err := c.Client.Get(ctx, key, obj, opts...); err != nil || !c.omits(obj) {
 		return err
 	}
@@ -44,22 +46,13 @@ func (c cached) Get(ctx context.Context, key client.ObjectKey, obj client.Object
 }
 
 // List implements client.Reader.
-func (c cached) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+func (c selected) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
 	if err := c.Client.List(ctx, list, opts...); err != nil {
 		return err
 	}
 	items, err := meta.ExtractList(list)
 	if err != nil {
 		return err
-	}
-	for i, item := range items {
-		if transform := c.kinds[reflect.TypeOf(item)].Transform; transform != nil {
-			slim, err := transform(item.DeepCopyObject())
-			if err != nil {
-				return err
-			}
-			items[i] = slim.(runtime.Object)
-		}
 	}
 	return meta.SetList(list, slices.DeleteFunc(items, c.omits))
 }

@@ -8,19 +8,11 @@ import (
 	"io"
 	"testing"
 
-	appsv1 "k8s.io/api/apps/v1"
-	batchv1 "k8s.io/api/batch/v1"
-	corev1 "k8s.io/api/core/v1"
-	discoveryv1 "k8s.io/api/discovery/v1"
-	policyv1 "k8s.io/api/policy/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/selection"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	ctrlconfig "sigs.k8s.io/controller-runtime/pkg/config"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
@@ -35,7 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/networks"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cached"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
@@ -72,18 +64,7 @@ func DefaultSettings(context.Context) (settings.Settings, error) { return settin
 // server.
 func Cache(t testing.TB, namespace string) cache.Options {
 	t.Helper()
-	req, err := labels.NewRequirement("rook_cluster", selection.Exists, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return kube.CacheOptions(kube.CacheConfig{
-		Namespaces: []string{namespace},
-		OwnedOnly: []client.Object{
-			&corev1.Secret{}, &corev1.ConfigMap{}, &corev1.Service{}, &corev1.PersistentVolumeClaim{}, &appsv1.Deployment{}, &appsv1.DaemonSet{},
-			&batchv1.Job{}, &batchv1.CronJob{}, &policyv1.PodDisruptionBudget{}, &discoveryv1.EndpointSlice{},
-		},
-		Selected: []kube.Selected{{Object: &corev1.Pod{}, Label: labels.NewSelector().Add(*req), Keep: controller.SlimPod}},
-	})
+	return cached.Options(namespace)
 }
 
 // ManagerOptions are those of a manager that listens nowhere and may run beside others.

@@ -19,7 +19,7 @@ import (
 )
 
 func onEncryptedPVCs() options {
-	return options{nodes: 4, name: "encrypted PVCs", change: func(cl *cephv1.CephCluster) {
+	return options{nodes: 4, ownedOnly: true, name: "encrypted PVCs", change: func(cl *cephv1.CephCluster) {
 		onPVCs(false).change(cl)
 		cl.Spec.Storage.StorageClassDeviceSets[0].Encrypted = true
 	}}

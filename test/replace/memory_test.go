@@ -110,6 +110,8 @@ type options struct {
 	// lag is the maximum cache lag in writes, randomized by seed.
 	lag  int
 	seed uint64
+	// ownedOnly applies the selectors of the operator's cache.
+	ownedOnly bool
 }
 
 // settle exceeds the longest periodic requeue of any controller (one minute).
@@ -166,6 +168,9 @@ func (b *fixture) live(o options) *kittest.World {
 	if o.lag > 0 {
 		w.Cache = b.store.Cache(o.seed, o.lag)
 		w.Env.Client, w.Env.Live, w.KeyReader = w.Cache.Client(), b.operatorClient, nil
+	}
+	if o.ownedOnly {
+		w.Env.Client, w.Env.Live = operator.AsCached(w.Env.Client, operator.Cache(b.t, b.ns)), b.operatorClient
 	}
 	w.Fork = func(t testing.TB) *kittest.World { return b.fork(t).live(o) }
 	w.State = b.state

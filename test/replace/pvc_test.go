@@ -33,7 +33,7 @@ func template(name, class, size string) cephv1.VolumeClaimTemplate {
 
 // onPVCs is a cluster of four nodes and four OSDs, each with a data and a metadata PVC.
 func onPVCs(portable bool) options {
-	return options{nodes: 4, name: fmt.Sprint("PVCs ", portable), change: func(cl *cephv1.CephCluster) {
+	return options{nodes: 4, ownedOnly: true, name: fmt.Sprint("PVCs ", portable), change: func(cl *cephv1.CephCluster) {
 		cl.Spec.DisruptionManagement.ManagePodBudgets = true
 		cl.Spec.Storage = cephv1.StorageScopeSpec{StorageClassDeviceSets: []deviceSet{{
 			Name: "set", Count: 4, Portable: portable, TuneFastDeviceClass: true,

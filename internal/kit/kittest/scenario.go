@@ -674,8 +674,13 @@ func (r *running) boot() {
 		r.w.Cache.Restart()
 	}
 	r.runners, r.due, r.failing = nil, map[workItem]time.Time{}, map[workItem]string{}
+	env := r.w.Env
+	if env.Live == nil {
+		env.Live = env.Client
+	}
+	env.Client = Stripped(env.Client)
 	for _, d := range r.w.Drivers {
-		r.runners = append(r.runners, d(r.w.Env))
+		r.runners = append(r.runners, d(env))
 	}
 }
 

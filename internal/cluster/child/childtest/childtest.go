@@ -104,7 +104,7 @@ func Of(w *kittest.World) *Fixture { return w.Data.(*Fixture) }
 
 // Reader returns the reader that the controllers use. It is not safe for concurrent use.
 func (f *Fixture) Reader() access.Reader {
-	r := accesstest.Reader(f.World.Env.Client, nil, pods.Operator{Image: "castellan:test", Namespace: Namespace, Version: "test"})
+	r := accesstest.Reader(kittest.Stripped(f.World.Env.Client), nil, pods.Operator{Image: "castellan:test", Namespace: Namespace, Version: "test"})
 	r.Live = f.World.Env.Live
 	r.Dial = func(string, conn.Config) ceph.Commander {
 		if f.shared == nil {

@@ -1,0 +1,31 @@
+package kittest
+
+import (
+	"errors"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+func TestDriversSeePodVolumesOnlyLive(t *testing.T) {
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}, Spec: corev1.PodSpec{Volumes: []corev1.Volume{{Name: "key"}}}}
+	store, err := NewStore(clientgoscheme.Scheme, pod)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var env kit.Env
+	r := running{w: &World{Env: kit.Env{Client: store.Client()}, Drivers: []Driver{func(e kit.Env) Runner { env = e; return Runner{} }}}}
+	r.boot()
+	for want, from := range []client.Reader{env.Client, env.Live} {
+		got, list := &corev1.Pod{}, &corev1.PodList{}
+		err := errors.Join(from.Get(t.Context(), client.ObjectKeyFromObject(pod), got), from.List(t.Context(), list))
+		if err != nil || len(got.Spec.Volumes) != want || len(list.Items[0].Spec.Volumes) != want {
+			t.Errorf("want %d volumes: %v, %v, %v", want, got, list, err)
+		}
+	}
+}

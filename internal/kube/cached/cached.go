@@ -1,0 +1,55 @@
+// Package cached defines which objects and fields the operator's cache holds. Tests use the same
+// definition, so that they fail if a controller reads anything else from it.
+package cached
+
+import (
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Options limits the cache of common kinds to the operator's objects. Pods lack the owned label, so
+// they are selected by their cluster label. No namespaces means all.
+func Options(namespaces ...string) cache.Options {
+	ofClusters, err := labels.Parse("rook_cluster")
+	if err != nil {
+		panic("selecting pods: " + err.Error()) // the selector is a constant
+	}
+	return kube.CacheOptions(kube.CacheConfig{
+		Namespaces: namespaces,
+		OwnedOnly: []client.Object{
+			&corev1.Secret{}, &corev1.ConfigMap{}, &corev1.Service{}, &corev1.PersistentVolumeClaim{},
+			&appsv1.Deployment{}, &appsv1.DaemonSet{}, &batchv1.Job{}, &batchv1.CronJob{},
+			&policyv1.PodDisruptionBudget{}, &discoveryv1.EndpointSlice{}, &networkingv1.NetworkPolicy{},
+		},
+		Selected: []kube.Selected{
+			{Object: &corev1.Pod{}, Label: ofClusters, Keep: Strip},
+			{Object: &corev1.Node{}, Keep: Strip},
+		},
+	})
+}
+
+// Strip removes the fields that the cache omits: managedFields, a node's long lists, and a pod's volumes
+// and most of its containers' fields.
+func Strip(obj client.Object) {
+	obj.SetManagedFields(nil)
+	switch o := obj.(type) {
+	case *corev1.Node:
+		o.Status.Images, o.Status.VolumesInUse, o.Status.VolumesAttached = nil, nil, nil
+	case *corev1.Pod:
+		o.Spec.Volumes = nil
+		for _, list := range [][]corev1.Container{o.Spec.InitContainers, o.Spec.Containers} {
+			for i := range list {
+				list[i] = corev1.Container{Name: list[i].Name, Image: list[i].Image, Resources: list[i].Resources}
+			}
+		}
+	}
+}
