@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/operator"
+	"github.com/castellan-storage/castellan/test/rook"
 )
 
 // commands returns the shell commands under a heading of the guide.
@@ -136,6 +137,10 @@ func followGuide(t *testing.T, bin, method, install string) {
 	f.patch(cluster(), `spec: {cephVersion: {image: "ceph:held"}}`)
 	sh("(! hack/prepare-rollback rook-ceph 2>&1) | grep 'Rook would change it to ceph:held'")
 	f.patch(cluster(), fmt.Sprintf("spec: {cephVersion: {image: %q}}", image))
+	claim := `echo '{apiVersion: v1, kind: PersistentVolumeClaim, spec: ` + rook.BlockVolume + `, metadata: {name: %s, finalizers: [ceph.rook.io/disaster-protection], ` +
+		`labels: {ceph.rook.io/DeviceSet: a, ceph.rook.io/DeviceSetPVCId: a}, annotations: {castellan.ceph.io/pvc-record: a, castellan.ceph.io/data-pvc: a}}}' | sed '1i ---' | kubectl -n rook-ceph create -f -`
+	sh(fmt.Sprintf(claim, "kept"), fmt.Sprintf(claim, "deleted"), "kubectl -n rook-ceph delete pvc deleted --wait=false",
+		"(! hack/prepare-rollback rook-ceph 2>&1) | grep 'would be lost.*: deleted$'", "kubectl -n rook-ceph patch pvc deleted --type merge -p '{metadata: {finalizers: null}}'")
 	sh(commands(t, "Back to Rook's "+map[string]string{"Helm": "chart", "manifests": "manifests"}[method])...)
 	f.equal("former operators", 2, running())
 	f.equal("Rook's pod", rookPod, get(f, daemon("operator")).Spec.Template)
@@ -144,6 +149,7 @@ func followGuide(t *testing.T, bin, method, install string) {
 	for _, kind := range []kit.Object{&csiv1.Driver{}, &cephv1.CephObjectRealm{}, &cephv1.CephObjectZoneGroup{}, &cephv1.CephBucketNotification{}} {
 		f.equal("finalizers of "+kit.KindOf(kind), 0, len(list(f, kind)[0].GetFinalizers()))
 	}
+	sh("kubectl -n rook-ceph get pvc kept -o yaml | (! grep -E 'disaster-protection|castellan')")
 	f.expectRookCanRead()
 	sh("kubectl get clusterrole rook-ceph-global -o yaml | grep nodes/proxy", "! kubectl get validatingadmissionpolicybinding castellan-node-reports")
 }
