@@ -140,7 +140,7 @@ func followGuide(t *testing.T, bin, method, install string) {
 	claim := `echo '{apiVersion: v1, kind: PersistentVolumeClaim, spec: ` + rook.BlockVolume + `, metadata: {name: %s, finalizers: [ceph.rook.io/disaster-protection], ` +
 		`labels: {ceph.rook.io/DeviceSet: a, ceph.rook.io/DeviceSetPVCId: a}, annotations: {castellan.ceph.io/pvc-record: a, castellan.ceph.io/data-pvc: a}}}' | sed '1i ---' | kubectl -n rook-ceph create -f -`
 	sh(fmt.Sprintf(claim, "kept"), fmt.Sprintf(claim, "deleted"), "kubectl -n rook-ceph delete pvc deleted --wait=false",
-		"(! hack/prepare-rollback rook-ceph 2>&1) | grep 'would be lost.*: deleted$'", "kubectl -n rook-ceph patch pvc deleted --type merge -p '{metadata: {finalizers: null}}'")
+		"(! hack/prepare-rollback rook-ceph 2>&1) | grep 'would be lost.*: deleted$'", "kubectl -n rook-ceph patch pvc deleted --type merge -p 'metadata: {finalizers: null}'")
 	sh(commands(t, "Back to Rook's "+map[string]string{"Helm": "chart", "manifests": "manifests"}[method])...)
 	f.equal("former operators", 2, running())
 	f.equal("Rook's pod", rookPod, get(f, daemon("operator")).Spec.Template)
