@@ -24,11 +24,7 @@ func monStoreCmd() *cobra.Command {
 			if err := in.Decode(&mon.MonStore); err != nil {
 				return fmt.Errorf("reading the request: %w", err)
 			}
-			lock, err := monstore.Lock(args[1])
-			if err != nil {
-				return err
-			}
-			defer func() { _ = lock.Close() }()
+			var err error
 			var result any
 			switch args[0] {
 			case "export":

@@ -31,8 +31,9 @@ import (
 
 const database = "store.db"
 
-// Lock waits until no other process works in dir. A command outlives the plugin that started it.
-func Lock(dir string) (io.Closer, error) {
+// lock waits until no other process works in dir. A command outlives the plugin that started it, and may
+// then block on its streams forever, so it must not use them while it holds the lock.
+func lock(dir string) (unlock func(), _ error) {
 	f, err := os.Open(dir) //nolint:gosec // a daemon's own directory
 	if err != nil {
 		return nil, err
@@ -40,7 +41,7 @@ func Lock(dir string) (io.Closer, error) {
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return f, nil
+	return func() { _ = f.Close() }, nil
 }
 
 // OSD is the activated directory of a stopped OSD.
@@ -50,6 +51,11 @@ type OSD struct {
 }
 
 func (o OSD) tool(ctx context.Context, args ...string) ([]byte, error) {
+	unlock, err := lock(o.Dir)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
 	return o.Run(ctx, "ceph-objectstore-tool", append([]string{"--no-mon-config", "--data-path", o.Dir, "--op"}, args...)...)
 }
 
@@ -102,6 +108,11 @@ func (m Mon) sub(prefix string) string {
 // stage has build fill a new directory, which takes its final name only when it is complete. tmp is
 // for files that must not outlive the pod.
 func (m Mon) stage(build func(dir, tmp string) error) error {
+	unlock, err := lock(m.Dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	dir := filepath.Join(m.Dir, "staging")
 	tmp, err := os.MkdirTemp("", "mon-store")
 	if err != nil {
@@ -156,9 +167,17 @@ func (m Mon) Isolate(ctx context.Context) error {
 
 // Rebuild stages a new store from the output of Export.
 func (m Mon) Rebuild(ctx context.Context, archive io.Reader) error {
+	received, err := os.MkdirTemp("", "mon-store")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(received) }()
+	if err := extract(archive, received); err != nil {
+		return err
+	}
 	return m.stage(func(dir, tmp string) error {
 		db, file, keys, ids := filepath.Join(dir, database), filepath.Join(tmp, "monmap"), filepath.Join(tmp, "keyring"), filepath.Join(tmp, "ids")
-		if err := errors.Join(extract(archive, db), os.WriteFile(keys, []byte(m.Keyring), 0o600), os.WriteFile(ids, firstClientID(m.Stamp), 0o600),
+		if err := errors.Join(clone(received, db), os.WriteFile(keys, []byte(m.Keyring), 0o600), os.WriteFile(ids, firstClientID(m.Stamp), 0o600),
 			write(filepath.Join(dir, "keyring"), strings.NewReader(m.MonKeyring))); err != nil {
 			return err
 		}
@@ -196,6 +215,11 @@ func (m Mon) each(ctx context.Context, commands ...[]string) error {
 // Commit puts the staged store in place. It returns the name of the directory with the old store, or ""
 // if there was none.
 func (m Mon) Commit() (string, error) {
+	unlock, err := lock(m.Dir)
+	if err != nil {
+		return "", err
+	}
+	defer unlock()
 	staged, backup := m.sub("staged"), m.sub("backup")
 	if absent(staged) && absent(backup) {
 		return "", fmt.Errorf("%s is missing", staged)
@@ -215,7 +239,7 @@ func (m Mon) Commit() (string, error) {
 		}
 	}
 	// external_log_to is a position in the old store's cluster log.
-	err := errors.Join(os.RemoveAll(filepath.Join(m.Dir, "external_log_to")), os.RemoveAll(staged))
+	err = errors.Join(os.RemoveAll(filepath.Join(m.Dir, "external_log_to")), os.RemoveAll(staged))
 	if absent(filepath.Join(backup, database)) {
 		return "", err
 	}

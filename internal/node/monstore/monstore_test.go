@@ -2,13 +2,17 @@ package monstore
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -101,10 +105,29 @@ func TestInspectIgnoresTheExitCode(t *testing.T) {
 	}
 }
 
+// lostStream fails with io.ErrClosedPipe, or with EWOULDBLOCK if its directory is locked.
+type lostStream string
+
+func (s lostStream) Write(p []byte) (int, error) { return s.Read(p) }
+
+func (s lostStream) Read([]byte) (int, error) {
+	f, _ := os.Open(string(s))
+	return 0, cmp.Or(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), f.Close(), io.ErrClosedPipe)
+}
+
+func TestAStalledStreamHoldsNoLock(t *testing.T) {
+	m := newMon(t, &tools{})
+	for _, err := range []error{m.Rebuild(t.Context(), lostStream(m.Dir)), OSD{m.Dir, m.Runner}.Export(t.Context(), lostStream(m.Dir))} {
+		if !errors.Is(err, io.ErrClosedPipe) {
+			t.Error(err)
+		}
+	}
+}
+
 func TestRebuildNeedsTheWholeExport(t *testing.T) {
 	var archive bytes.Buffer
 	m := Mon{Dir: t.TempDir(), Runner: &tools{}}
-	must(t, OSD{Runner: m.Runner}.Export(t.Context(), &archive))
+	must(t, OSD{t.TempDir(), m.Runner}.Export(t.Context(), &archive))
 	if m.Rebuild(t.Context(), bytes.NewReader(archive.Bytes()[:1024])) == nil {
 		t.Error("an archive that ends after its first file was accepted")
 	}
