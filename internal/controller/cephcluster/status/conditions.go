@@ -11,6 +11,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
@@ -61,6 +62,7 @@ func assess(cl *cephv1.CephCluster, observed Observed) (work, problems []finding
 	for _, s := range observed.Subjects {
 		switch {
 		case s.Ready:
+		case s.Reason == access.ReasonMonRepair && slices.ContainsFunc(problems, func(f finding) bool { return f.reason == s.Reason }):
 		case s.Blocked, s.Reason == "RolloutPaused", s.tolerated(), s.Reason == kit.ReasonInvalidSpec:
 			problems = append(problems, finding{s.Reason, s.Message})
 		case kit.Stalled(s.Changed.Time, observed.Now):

@@ -22,6 +22,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	mgrspec "github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
@@ -174,7 +175,10 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err := c.observePods(ctx, cl.Namespace, &observed); err != nil {
 		return Observed{}, err
 	}
-	cluster, err := c.ReadingProviders().Open(ctx, cl)
+	// This controller only reads, and must report the outage while the others are paused for its repair.
+	unpaused := cl.DeepCopy()
+	delete(unpaused.Annotations, endpoints.RepairAnnotation)
+	cluster, err := c.ReadingProviders().Open(ctx, unpaused)
 	if err != nil {
 		return Observed{}, err
 	}
