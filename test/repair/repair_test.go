@@ -212,7 +212,7 @@ func TestRestoreDeleted(t *testing.T) {
 		w := newWorld(t)
 		c, mon := get[cephv1.CephCluster](w, "c"), get[appsv1.Deployment](w, "rook-ceph-mon-a")
 		w.patch(c, `{"metadata":{"finalizers":["a/b"]},"spec":{"cleanupPolicy":{"confirmation":"yes-really-destroy-data"}}}`)
-		w.patch(c, `{"status":{"ceph":{"fsid":"kept"},"conditions":[{"type":"DeletionIsBlocked"}]}}`)
+		w.patch(c, `{"status":{"ceph":{"fsid":"kept"},"conditions":[{"type":"DeletionIsBlocked"},{"type":"MonReady","observedGeneration":7}]}}`)
 		mon.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(c, cephv1.SchemeGroupVersion.WithKind("CephCluster"))}
 		w.must(w.Update(t.Context(), mon))
 		w.refuses("no CephCluster is being deleted", restore)
@@ -225,7 +225,7 @@ func TestRestoreDeleted(t *testing.T) {
 		}
 		c, mon := get[cephv1.CephCluster](w, "c"), get[appsv1.Deployment](w, "rook-ceph-mon-a")
 		if c.DeletionTimestamp != nil || kube.Skipped(c) || len(c.Finalizers) != 1 || c.Spec.CleanupPolicy.HasDataDirCleanPolicy() ||
-			c.Status.CephStatus == nil || len(c.Status.Conditions) > 0 || mon == nil || !metav1.IsControlledBy(mon, c) {
+			c.Status.CephStatus == nil || len(c.Status.Conditions) != 1 || c.Status.Conditions[0].ObservedGeneration != 1 || mon == nil || !metav1.IsControlledBy(mon, c) {
 			t.Errorf("%+v owns %+v", c, mon)
 		}
 	})

@@ -3,6 +3,7 @@ package repair
 import (
 	"maps"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -127,6 +128,9 @@ func TestFlatten(t *testing.T) {
 	w.answers["info p/n/i"] = "{}"
 	w.refuses("not a clone", flatten)
 	w.answers["ls p/n"] = `["i","i-temp"]` // after an interruption
+	w.answers["task list"], w.p.Timeout = `[{"message": "Flattening image p/n/i"}]`, 10*time.Millisecond
+	w.refuses("timed out", flatten)
+	w.answers["task list"], w.p.Timeout = "[]", time.Minute
 	w.succeeds(flatten)
 	w.contains(w.changes, "rm --no-progress p/n/i-temp", "!task")
 }

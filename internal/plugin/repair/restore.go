@@ -242,7 +242,9 @@ func (r *restoration) successor() *unstructured.Unstructured {
 	if conditions, ok, _ := unstructured.NestedSlice(o.Object, "status", "conditions"); ok {
 		_ = unstructured.SetNestedSlice(o.Object, slices.DeleteFunc(conditions, func(c any) bool { // the path exists
 			fields, _ := c.(map[string]any)
-			delete(fields, "observedGeneration")
+			if fields["observedGeneration"] != nil {
+				fields["observedGeneration"] = int64(1) // the operator would not rewrite a missing one
+			}
 			return strings.Contains(fmt.Sprint(fields["type"]), "Delet")
 		}), "status", "conditions")
 	}

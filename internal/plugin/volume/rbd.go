@@ -3,6 +3,7 @@
 package volume
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -156,6 +157,15 @@ func Flatten(ctx context.Context, p *plugin.Plugin, pvc client.ObjectKey, allowI
 		}
 	}
 	if temp { // Ceph refuses this while anything depends on it
+		// The task cleans up the parent after the image has lost it.
+		if err := p.Await(ctx, func(ctx context.Context) (string, error) {
+			if tasks, err := p.ToolOutput(ctx, cluster, "ceph", "rbd", "task", "list"); !bytes.Contains(tasks, []byte(spec+`"`)) {
+				return "", err
+			}
+			return "the mgr's task to end", nil
+		}); err != nil {
+			return none, err
+		}
 		p.Progress("Removing %s-temp", spec)
 		_, err = p.ToolOutput(ctx, cluster, "rbd", "rm", "--no-progress", spec+"-temp")
 	}
