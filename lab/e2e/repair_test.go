@@ -63,17 +63,18 @@ func (r repairs) fill(t *testing.T) {
 	r.lab.Apply(t, cephManifest("CephBlockPool", "images", pool)+cephManifest("CephObjectStore", "e2e-store", "{metadataPool: "+pool+", dataPool: "+pool+"}"))
 	r.fileStorage(t)
 	r.createExample(t, repairFile.Namespace, "pvc-cephfs.yaml")
-	r.runOnVolume(t, repairFile, "node1", "sh", "-ec", "head -c 1M /dev/urandom >data; sha256sum data >sum; sync data sum .")
+	r.runOnVolume(t, repairFile, "node1", "sh", "-ec", "seq 200000 >data; sync data .")
 	r.kubectl(t, "wait", "--for=condition=Ready", "--timeout=5m", "cephblockpool,cephobjectstore", "--all")
 	r.toolboxScript(t, s3Prelude+`touch ca.crt; head -c 1M /dev/urandom >data; rbd import data images/data
 echo access=a secret=s >keys; . ./keys; admin user create --uid=u --display-name=u --access-key=a --secret=s
 s3 -X PUT $host/bucket; s3 -X PUT -H Content-Type:a/b --data-binary @data $host/bucket/data`)
+	r.verify(t) // so that a later difference is due to a repair
 }
 
 // verify reads the image, the file and the S3 object, and writes again.
 func (r repairs) verify(t *testing.T) {
 	t.Helper()
-	r.runOnVolume(t, repairFile, "node2", "sh", "-ec", "sha256sum -c sum; date >>log; sync log")
+	r.runOnVolume(t, repairFile, "node2", "sh", "-ec", "seq 200000 | cmp - data; date >>log; sync log")
 	r.toolboxScript(t, s3Prelude+`rbd export images/data - | cmp - data
 s3 --retry 20 --retry-delay 3 --retry-all-errors $host/bucket/data | cmp - data; s3 -X PUT $host/bucket-$(date +%s)`)
 }
@@ -112,7 +113,10 @@ func (r repairs) repair(t *testing.T, line, confirm, interruptAt string, mons ..
 		})
 		_, _ = cmd.Process.Kill(), cmd.Wait()
 		if until == interruptAt {
-			fmt.Print(r.expect(t, "", "status", 0, "mons are being repaired"))
+			testlab.Until(t, time.Minute, "the status names the repair", func(ctx context.Context) error {
+				_, err := r.try(ctx, "", "status", 0, "mons are being repaired")
+				return err
+			})
 		}
 	}
 	measured(t, line, time.Since(begun))
