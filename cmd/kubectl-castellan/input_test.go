@@ -13,7 +13,7 @@ func TestBadInputIsOneLine(t *testing.T) {
 		"plan": "filename", "plan -f absent.yaml": "absent.yaml", "plan -f -": "document 1 needs", "plan -f " + os.DevNull: "no object", "support-bundle --tail=-1": "negative",
 		"mons restore-quorum": "arg(s)", "mons rebuidl": "unknown command", "mons rebuild --skip-osd x": "skip-osd", "restore-deleted pods": "not a resource",
 		"operator set ROOK_LOG_LEVEL LOUD": "was not set", "operator set TYPO 1": "not known", "rook purge-osd 1,x": "invalid OSD id", "rook status --json pods": "not a resource",
-		"subvolume ls --consumer-context absent": "--consumer-context absent", "destroy-cluster": "in namespace rook-ceph: ",
+		"subvolume ls --consumer-context absent": "--consumer-context absent", "destroy-cluster": "in namespace default: ",
 		"-n mine ceph -n client.admin -s": "in namespace mine: ", // the flags after ceph are not the plugin's
 	} {
 		cmd := root()
