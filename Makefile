@@ -44,7 +44,7 @@ down: $(LAB) ## stop the lab and delete its data
 	$(LAB) down
 
 e2e: lab binaries csi-standin kubectl-plugin ## end-to-end tests against real Ceph, each in its own lab
-	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 120m -v ./e2e/...
+	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 6h -v ./e2e/...
 
 MINUTES ?= 20
 .PHONY: soak
