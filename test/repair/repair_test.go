@@ -26,7 +26,7 @@ import (
 )
 
 func mons(opt repair.MonRepair) command {
-	return func(w *world) (plugin.Outcome, error) { return repair.RepairMons(w.t.Context(), w.p, target, opt) }
+	return func(w *world) (plugin.Outcome, error) { return repair.RecoverMons(w.t.Context(), w.p, target, opt) }
 }
 
 var (

@@ -19,8 +19,9 @@ const (
 	Field = "spec.mon.stretchCluster"
 	// Rule is the CRUSH rule of every pool. The name is Rook's.
 	Rule = "default_stretch_cluster_rule"
-	// Replicas is the size of every pool, and ReplicasPerZone the share of each data zone.
-	Replicas        = 4
+	// Replicas is the size of every pool.
+	Replicas = 4
+	// ReplicasPerZone is the share of each data zone.
 	ReplicasPerZone = 2
 )
 

@@ -51,7 +51,8 @@ type PreparePVC struct {
 // Paths in the container that runs PreparePVC.
 const (
 	// KeyDir has the new OSD's cephx key in KeyFile.
-	KeyDir, KeyFile = "/etc/castellan/osd", "key"
+	KeyDir  = "/etc/castellan/osd"
+	KeyFile = "key"
 	// ReportFile becomes the termination message. The default is in /dev, which is the host's.
 	ReportFile = "/castellan-report"
 )

@@ -144,8 +144,8 @@ func (r *monRepair) keep() error {
 	return nil
 }
 
-// RepairMons starts or continues restore-quorum or rebuild.
-func RepairMons(ctx context.Context, p *plugin.Plugin, w plugin.Target, want MonRepair) (none plugin.Outcome, _ error) {
+// RecoverMons starts or continues restore-quorum or rebuild.
+func RecoverMons(ctx context.Context, p *plugin.Plugin, w plugin.Target, want MonRepair) (none plugin.Outcome, _ error) {
 	r, err := loadRepair(ctx, p, w)
 	if err != nil {
 		return none, err

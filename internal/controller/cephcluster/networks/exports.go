@@ -79,7 +79,7 @@ func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster,
 	}
 	e.addresses = map[string]string{}
 	for name, addr := range recorded(cl) {
-		if _, wanted := e.wanted[name]; wanted && !(trial && enabled && !inUse(cl, s, name)) {
+		if _, wanted := e.wanted[name]; wanted && (!trial || !enabled || inUse(cl, s, name)) {
 			e.addresses[name] = addr
 		} else if e.existing[name] != "" {
 			e.addresses[name] = ""
