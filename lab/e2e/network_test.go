@@ -81,7 +81,7 @@ func (c *cluster) osdsUse(t *testing.T, public, cluster string) {
 }
 
 func (c *cluster) refusesPlainText(t *testing.T) {
-	c.toolboxScript(t, `rados lspools; rados --ms-mon-client-mode=crc lspools 2>&1 || echo mon refused
+	c.toolboxScript(t, `rados lspools; timeout 10 rados --ms-mon-client-mode=crc lspools 2>&1 || echo mon refused
 timeout 5 rados --ms-client-mode=crc -p lab ls 2>&1 || echo osd refused`, "lab", "mon refused", "osd refused")
 }
 

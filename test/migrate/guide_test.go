@@ -105,7 +105,8 @@ func followGuide(t *testing.T, bin, method, install string) {
 	}
 	sh(`ln -s "$ROOT/deploy" "$ROOT/hack" . && cp -r "$ROOT/test/migrate/testdata/rook" chart && ln -s chart/templates rook && kubectl create namespace rook-ceph`)
 	f.check(os.WriteFile(dir+"/rook/crds.yaml", rookCRDs(), 0o600))
-	sh(install, "kubectl wait crd --all --for=condition=Established")
+	// kubectl wait fails at once on a CRD that has no conditions yet.
+	sh(install, "timeout 120 sh -c 'until kubectl wait crd --all --for=condition=Established; do sleep 1; done'")
 	f.Everything("sdb")
 	rookPod, rookSettings, workloads := get(f, daemon("operator")).Spec.Template, f.settings(), f.workloads()
 
