@@ -13,11 +13,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/retry"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -69,7 +71,9 @@ func (c cluster) key(name string) client.ObjectKey {
 
 // edit reads obj again and patches it with optimistic locking.
 func edit[T client.Object](ctx context.Context, c client.Client, obj T, change func(T) error) error {
-	return retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+	// While a cluster recovers, the operator writes its status many times a second.
+	backoff := wait.Backoff{Steps: 50, Duration: 10 * time.Millisecond, Factor: 1.1, Jitter: 1}
+	return retry.RetryOnConflict(backoff, func() error {
 		if err := c.Get(ctx, client.ObjectKeyFromObject(obj), obj); err != nil {
 			return err
 		}

@@ -1,0 +1,25 @@
+package repair
+
+import (
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+)
+
+func TestEditOutlastsABurstOfWrites(t *testing.T) {
+	obj := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "busy"}}
+	c := fake.NewClientBuilder().WithObjects(obj).Build()
+	const burst = 10
+	tries := 0
+	err := edit(t.Context(), c, obj, func(cm *corev1.ConfigMap) error {
+		if tries++; tries <= burst {
+			return c.Update(t.Context(), cm.DeepCopy())
+		}
+		return nil
+	})
+	if err != nil || tries != burst+1 {
+		t.Errorf("%d tries: %v", tries, err)
+	}
+}
