@@ -48,6 +48,10 @@ func TestRepairs(t *testing.T) {
 	t.Run("destroy", func(t *testing.T) {
 		r.expect(t, "", "destroy-cluster --confirm yes-really-destroy-cluster", 1, "still has PersistentVolumes")
 		r.patch(t, `{"spec":{"cleanupPolicy":{"allowUninstallWithVolumes":true}}}`)
+		// As the repairs advise: cleanup keeps a store whose owner it cannot read.
+		for _, node := range []string{"node1", "node2", "node3"} {
+			r.lab.MustExec(t, node, "rm", "-rf", "/var/lib/rook/mon-a", "/var/lib/rook/mon-b", "/var/lib/rook/mon-c")
+		}
 		r.expect(t, "", "destroy-cluster", 1, "confirm it with")
 		fmt.Print(r.expect(t, "", "destroy-cluster --confirm yes-really-destroy-cluster", 0, "is destroyed"))
 		noError(t, r.unwiped(t, false))

@@ -111,7 +111,7 @@ func (h Host) mon(ctx context.Context, root *os.Root, req task.Request, id strin
 	switch {
 	case errors.Is(err, errEmpty):
 	case err != nil:
-		item.Message = "verifying the store's owner: " + err.Error()
+		item.Message = "remove the directory by hand if it is not needed; verifying the store's owner: " + err.Error()
 		return item
 	case fsid != req.FSID:
 		item.Outcome, item.Message = task.Left, "it belongs to cluster "+fsid
@@ -140,7 +140,7 @@ func (h Host) fsidOf(ctx context.Context, root *os.Root, id string) (string, err
 		if empty, err := noFiles(root, "mon-"+id); err != nil || empty {
 			return "", errors.Join(err, errEmpty)
 		}
-		return "", errors.New("there are files but no store; remove the directory by hand if it is not needed")
+		return "", errors.New("there are files but no store")
 	}
 	if err != nil {
 		return "", err

@@ -318,7 +318,7 @@ func (r *monRepair) commit(ctx context.Context) error {
 		r.note("The old store of mon %s is in /var/lib/ceph/mon/ceph-%[1]s/%s of its pod.", r.Mon, backup)
 	}
 	if len(r.others) > 0 {
-		r.note("Any stores of %s remain on their hosts or PVCs. Never start them again.", strings.Join(names(r.others), ", "))
+		r.note("Any stores of %s remain on their hosts or PVCs. Never start them again. Delete them once the cluster is healthy and its encrypted OSDs have restarted: a damaged store blocks the cleanup of its host.", strings.Join(names(r.others), ", "))
 	}
 	return err
 }
