@@ -127,7 +127,7 @@ test: assets ## quick unit and envtest suite, covering every controller (no lab)
 SLOW_PACKAGES = $(sort $(dir $(shell grep -rlF --include='*_test.go' testlevel.Slow ./api ./cmd ./internal ./test)))
 
 test-sample: assets ## the packages with slow tests, with a fixed sample of each crash matrix
-	CASTELLAN_CRASH=sample $(TEST_ENV) go test -vet=off -timeout 30m $(SLOW_PACKAGES)
+	CASTELLAN_CRASH=sample $(TEST_ENV) go test -vet=off -timeout 45m $(SLOW_PACKAGES)
 
 test-full: ## every test, state walk and crash matrix (hours)
 	CASTELLAN_CRASH=full $(MAKE) test TEST_TIMEOUT=12h

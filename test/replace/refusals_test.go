@@ -38,6 +38,7 @@ func refusedRequests() map[string][]func(*check.Request) {
 		"NoSuchOSD":        {func(r *check.Request) { r.Exists = false }},
 		"AlreadyDestroyed": {func(r *check.Request) { r.Destroyed = true }},
 		"OnPVC":            {func(r *check.Request) { r.PVC = "data-0" }},
+		"InvalidDeviceSet": {func(r *check.Request) { r.PVC, r.Record.Volumes = "data-0", &wire.Volumes{Set: "deleted"} }},
 		"ConflictingSetting": {
 			func(r *check.Request) { r.Spec.RemoveOSDsIfOutAndSafeToRemove = true },
 			func(r *check.Request) { r.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled = true },
