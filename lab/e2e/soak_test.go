@@ -75,7 +75,21 @@ func TestSoak(t *testing.T) {
 	measured(t, "soak/longest-time-to-converge", slowest)
 	memory(t, "soak/operator-peak", s.peak)
 	verify()
+	s.toolboxScript(t, deepScrub)
 }
+
+// deepScrub fails unless the replicas of every PG agree. Reads do not show that: they go to the primary.
+const deepScrub = `pgs() { ceph pg ls -f json >/tmp/pgs && jq -r --arg begun "$begun" ".pg_stats[] | select($1) | .pgid" /tmp/pgs; }
+ceph config set osd osd_max_scrubs 16
+begun=$(date -u +%FT%T.%6N)
+for try in $(seq 0 119); do
+  left=$(pgs '.last_deep_scrub_stamp < $begun'); [ -n "$left" ] || break
+  [ $((try%20)) != 0 ] || printf 'pg deep-scrub %s\n' $left | ceph >/dev/null 2>&1 || true
+  sleep 5
+done
+ceph config rm osd osd_max_scrubs
+bad=$(pgs '.stat_sum.num_scrub_errors > 0')
+echo "inconsistent PGs:" $bad "; not scrubbed in time:" $left; [ -z "$bad$left" ]`
 
 // startWriters creates the cluster and writes to block, file and object storage until verify is called.
 func (s *soak) startWriters(t *testing.T) (writers []*writer, verify func()) {
@@ -103,12 +117,12 @@ func (s *soak) verifyWriters(t *testing.T, writers []*writer, block, file ceph.P
 		s.verify(t, pvc, "node2", r)
 		measured(t, "soak/"+pvc.Name, fmt.Sprintf("all %d acknowledged writes verified, longest pause %.1fs", r.Writes, r.LongestPause.Seconds()))
 	}
-	var writes, lost, pause int
-	_, err := fmt.Sscan(s.toolboxScript(t, bucket+s3Verifier), &writes, &lost, &pause)
+	var writes, lost, listed, pause int
+	_, err := fmt.Sscan(s.toolboxScript(t, bucket+s3Verifier), &writes, &lost, &listed, &pause)
 	noError(t, err)
 	measured(t, "soak/s3", fmt.Sprintf("%d of %d acknowledged writes lost, longest pause %ds", lost, writes, pause))
-	if lost > 0 || writes == 0 {
-		t.Errorf("%d of %d objects are missing or damaged", lost, writes)
+	if lost > 0 || listed != writes || writes == 0 {
+		t.Errorf("%d of %d objects are missing or damaged, and the bucket lists %d", lost, writes, listed)
 	}
 }
 
@@ -121,10 +135,13 @@ const s3Writer = `rm -rf soak; mkdir soak; cd soak
   echo $(($(date +%s)-begun)) >>pauses; sha256sum <object | sed "s/-/$n/" >>sums; sleep 1
 done; touch stopped) </dev/null >log 2>&1 &`
 
-// s3Verifier stops s3Writer and prints its writes, the lost ones and the longest pause in seconds.
-const s3Verifier = `cd soak; touch stop; until [ -e stopped ]; do sleep 1; done
+// s3Verifier stops s3Writer and prints its writes, the lost ones, those in the bucket's index and the
+// longest pause in seconds.
+const s3Verifier = `cd soak; touch stop
+timeout 300 sh -c 'until [ -e stopped ]; do sleep 1; done' || { echo the S3 writer is stuck; tail log; exit 1; }
+: >keys; while s3 -f "$url/$BUCKET_NAME?marker=$(tail -1 keys)" | grep -o '<Key>[0-9]*' | grep -o '[0-9]*$' >>keys; do :; done
 n=$(wc -l <sums); s3 -o '#1' "$url/$BUCKET_NAME/[1-$n]"
-echo $n $((n-$(sha256sum -c sums | grep -c ': OK$'))) $(sort -n pauses | tail -1)`
+echo $n $((n-$(sha256sum -c sums | grep -c ': OK$'))) $(wc -l <keys) $(sort -n pauses | tail -1)`
 
 // seeded returns a generator with the seed in envSeed or a new one, which it logs.
 func seeded(t *testing.T) *rand.Rand {
