@@ -1,11 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/castellan-storage/castellan/internal/node/choice"
+	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/inspect"
 	"github.com/castellan-storage/castellan/internal/node/sanitize"
 )
@@ -19,7 +22,10 @@ func wipeForeign(ctx context.Context, node inspect.Node, sel choice.Selection, f
 			return err
 		}
 		osds := choice.Wipeable(observed.Devices, sel, facts)
-		if err := (sanitize.Host{Node: node, Run: node.Run}).Foreign(ctx, observed, fsid, osds); err != nil {
+		if err = checkNoPodVolume(ctx, node, observed.Devices, fsid); err == nil {
+			err = sanitize.Host{Node: node, Run: node.Run}.Foreign(ctx, observed, fsid, osds)
+		}
+		if err != nil {
 			errs = append(errs, fmt.Errorf("wiping the disks of cluster %s: %w", fsid, err))
 			continue
 		}
@@ -30,4 +36,18 @@ func wipeForeign(ctx context.Context, node inspect.Node, sel choice.Selection, f
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// checkNoPodVolume fails if a pod has an OSD of the cluster. A virtual machine can run one without
+// opening its volume exclusively.
+func checkNoPodVolume(ctx context.Context, node inspect.Node, devices []device.Device, fsid string) error {
+	for _, d := range devices {
+		if !slices.ContainsFunc(d.OSDs, func(o device.OSD) bool { return o.FSID == fsid }) {
+			continue
+		}
+		if used, err := node.UsedByPod(ctx, d); used || err != nil {
+			return cmp.Or(err, fmt.Errorf("%s: %s", d.Path, device.PodVolume))
+		}
+	}
+	return nil
 }

@@ -106,6 +106,21 @@ func (r onPVCs) destroyVolumes(t *testing.T) {
 	}
 }
 
+const podWithBlockVolume = `
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: app, namespace: default}
+spec: {storageClassName: app, volumeMode: Block, accessModes: [ReadWriteOnce], resources: {requests: {storage: 6Gi}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: app, namespace: default}
+spec:
+  terminationGracePeriodSeconds: 0
+  containers: [{name: app, image: %q, command: [sleep, infinity], volumeDevices: [{name: data, devicePath: /data}]}]
+  volumes: [{name: data, persistentVolumeClaim: {claimName: app}}]
+`
+
 // TestOSDsOnPVCs takes device sets through their lifecycle, with checksummed data and operator kills.
 func TestOSDsOnPVCs(t *testing.T) {
 	r := startOnPVCs(t, "e2epvc", 3, true)
@@ -196,6 +211,20 @@ func TestOSDsOnPVCs(t *testing.T) {
 			t.Error(left)
 		}
 		r.untilHealthy(t, stepTimeout, 4)
+	})
+	step("a scan skips the volume of an application", func(t *testing.T) {
+		name := r.lab.AddBlockVolume(t, "app", "6Gi", "node1").Name()
+		image := r.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "cephcluster", "rook-ceph", "-o", "jsonpath={.spec.cephVersion.image}")
+		r.lab.Apply(t, fmt.Sprintf(podWithBlockVolume, strings.TrimSpace(image)))
+		r.lab.MustKubectl(t, "-n", "default", "wait", "pod/app", "--for=condition=Ready", "--timeout=60s")
+		r.patch(t, fmt.Sprintf(`{"spec":{"storage":{"nodes":[{"name":"node1","devices":[{"name":%q}]}]}}}`, name))
+		testlab.Until(t, stepTimeout, "the device report has the reason", func(context.Context) error {
+			report := r.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "configmap", "rook-ceph-osd-node1-status", "--ignore-not-found", "-o", "jsonpath={.data.devices}")
+			return unless(strings.Contains(report, "block volume of a PVC"), "it has %s", report)
+		})
+		if at, err := notZero(name, 0, 1<<20); err != nil || at >= 0 {
+			t.Errorf("%s has data at byte %d: %v", name, at, err)
+		}
 	})
 	t.Run("destroy", r.destroyVolumes)
 }

@@ -285,6 +285,8 @@ func notBlank(d device.Device) (explanation, bool) {
 		return explanation{wire.TooSmall, fmt.Sprintf("it has %d bytes; an OSD needs %d (5 GiB)", d.Size, uint64(MinSize))}, true
 	case d.Inventory == nil:
 		return explanation{wire.NotInspected, "ceph-volume has not inspected it, and only devices verified blank are used"}, true
+	case slices.Contains(d.Inventory.Rejected, device.PodVolume):
+		return explanation{wire.Unavailable, "it is the block volume of a PVC, or otherwise used through a loop device"}, true
 	case !d.Inventory.Available:
 		msg := "ceph-volume reports it unavailable without a reason"
 		if len(d.Inventory.Rejected) > 0 {

@@ -66,6 +66,10 @@ const InsufficientSpace = "Insufficient space (<5GB)"
 // WrongType is ceph-volume's rejection reason for a type such as RAID or dm-crypt.
 const WrongType = "Device type is not acceptable. It should be raw device or partition"
 
+// PodVolume is the rejection reason for a device that the kubelet has given to a pod. ceph-volume has
+// no such check.
+const PodVolume = "Is the block volume of a PVC, or otherwise used through a loop device"
+
 // Device is one block device of a node.
 type Device struct {
 	// Name is the kernel's name (sdb, dm-3), without a directory.

@@ -42,6 +42,8 @@ type evidence struct {
 	busy bool
 	// usb is true if it is plugged in by USB.
 	usb bool
+	// pod is the result of UsedByPod.
+	pod bool
 }
 
 // Inventory checks whether a device can become an OSD, without using earlier scans. It covers the
@@ -91,6 +93,9 @@ func (n Node) evidence(ctx context.Context, path string) (evidence, error) {
 		}
 	}
 	if e.busy, err = n.busy(path); err != nil {
+		return e, err
+	}
+	if e.pod, err = n.UsedByPod(ctx, e.device); err != nil {
 		return e, err
 	}
 	e.signatures, err = n.probe(ctx, path)
@@ -184,6 +189,7 @@ func evaluate(e evidence) device.Inventory {
 	add(d.ReadOnly, "read-only")
 	add(e.usb, "id_bus")
 	add(e.busy, "locked")
+	add(e.pod, device.PodVolume)
 	add(len(d.Mounts) > 0, "Has a mounted FileSystem")
 	add(len(e.holders) > 0, "Has holders: "+strings.Join(e.holders, ", "))
 	add(len(d.Children) > 0, "Has partitions")

@@ -2,8 +2,13 @@
 
 package inspect
 
-import "io/fs"
+import (
+	"errors"
+	"io/fs"
+)
 
 // BlockNumber finds no block device. Nodes run Linux; elsewhere this package is only linked into
 // the kubectl plugin.
 func BlockNumber(fs.FileInfo) (string, bool) { return "", false }
+
+func loopBacking(string) (string, error) { return "", errors.ErrUnsupported }

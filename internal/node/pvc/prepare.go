@@ -88,7 +88,7 @@ func (p Preparer) CheckBlank(ctx context.Context, d device.Device) error {
 		return err
 	}
 	why := slices.DeleteFunc(inventory.Rejected, func(reason string) bool {
-		return reason == device.WrongType || reason == device.InsufficientSpace && d.Name != p.Volumes[len(p.Volumes)-1].PVC
+		return reason == device.PodVolume || reason == device.WrongType || reason == device.InsufficientSpace && d.Name != p.Volumes[len(p.Volumes)-1].PVC
 	})
 	if len(why) > 0 {
 		return fmt.Errorf("PVC %s is not used: %s", d.Name, strings.Join(why, "; "))

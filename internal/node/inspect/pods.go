@@ -1,0 +1,49 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+)
+
+// UsedByPod reports whether a device is a pod's block volume, a partition of one, or the loop device
+// over one. Such a volume need not be open or have a signature, but with every storage driver the
+// kubelet keeps a loop device on it while the pod runs (MapBlockVolume in pkg/volume/util).
+func (n Node) UsedByPod(ctx context.Context, d device.Device) (bool, error) {
+	numbers := []string{d.MajMin}
+	if d.Type == device.Partition {
+		// Not cleaned, so that ".." applies to the target of the link.
+		disk, err := os.ReadFile(filepath.Join(n.Root, "sys/class/block", d.Name) + "/../dev")
+		if err != nil {
+			return false, fmt.Errorf("finding the disk of the partition: %w", err)
+		}
+		numbers = append(numbers, strings.TrimSpace(string(disk)))
+	}
+	all, err := os.ReadDir(filepath.Join(n.Root, "sys/class/block"))
+	if err != nil {
+		return false, fmt.Errorf("listing loop devices: %w", err)
+	}
+	for _, entry := range all {
+		name := entry.Name()
+		if _, err := os.Stat(filepath.Join(n.Root, "sys/class/block", name, "loop")); errors.Is(err, fs.ErrNotExist) {
+			continue // not an attached loop device
+		}
+		below, err := WithTimeout(ctx, "querying it", readTimeout, func() (string, error) { return loopBacking(filepath.Join(n.Root, "dev", name)) }, nil)
+		switch {
+		case errors.Is(err, syscall.ENXIO), errors.Is(err, fs.ErrNotExist): // detached meanwhile, or not this node's
+		case err != nil:
+			return false, fmt.Errorf("finding the device below %s: %w", name, err)
+		case below != "" && (name == d.Name || slices.Contains(numbers, below)):
+			return true, nil
+		}
+	}
+	return false, nil
+}
