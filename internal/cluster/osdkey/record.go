@@ -30,6 +30,8 @@ const (
 	NextField = "dmcrypt-key-next"
 	// RecordField holds the Record as JSON.
 	RecordField = "castellan-record"
+	// ProposedField holds the Record with new KMS settings while a Job tests them.
+	ProposedField = "castellan-proposed"
 )
 
 // Labels and annotations of the Secret.

@@ -7,6 +7,7 @@ package encryption
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"maps"
@@ -77,6 +78,8 @@ type key struct {
 	// the spec, or nil if they are the same or invalid.
 	Stored reading
 	Moved  *reading
+	// Proposed is the moved record as JSON if a Job has to test it before pods depend on it.
+	Proposed []byte
 }
 
 // Observed holds the inputs of one reconcile.
@@ -89,7 +92,7 @@ type Observed struct {
 	Keys    []*key
 	// Probe is the result of reading from a KMS that is about to get its first key; otherwise nil.
 	Probe *reading
-	// Jobs and Pods rotate keys. CronJobs are Rook's.
+	// Jobs and Pods rotate keys and test KMS settings. CronJobs are Rook's.
 	Jobs     []batchv1.Job
 	Pods     []corev1.Pod
 	CronJobs []batchv1.CronJob
@@ -125,6 +128,13 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		o.Invalid = err.Error()
 	}
 	c.readKeys(ctx, &o)
+	for _, k := range o.Keys {
+		if k.needsTest(o.Desired) {
+			if k.Proposed, err = json.Marshal(k.movedTo(o.Desired)); err != nil {
+				return o, err
+			}
+		}
+	}
 	if cl.DeletionTimestamp != nil {
 		return o, nil
 	}

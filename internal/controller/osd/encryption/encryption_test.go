@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 var providers = []string{kms.Secrets, kms.Vault, kms.KMIP}
@@ -322,4 +323,21 @@ func TestKMSIsCheckedBeforeTheFirstKey(t *testing.T) {
 		w.expect(reasonUnavailable, "https://vault")
 		w.down = false
 	}, func(w *world) { w.expect(kit.ReasonSucceeded, "") })
+}
+
+func TestSettingsThatOnlyTheOperatorCanUse(t *testing.T) {
+	kittest.Run(t, scenario(kms.Secrets, create, func(w *world) {
+		w.keys, w.operatorOnly = []storedKey{{serviceOf(kms.Vault), "0", "", w.volumes["0"]}}, serviceOf(kms.Vault)
+		w.useKMS(kms.Vault)
+	}, func(w *world) {
+		key, err := w.fetch("0", wire.CurrentKey)
+		w.want(key == w.volumes["0"] && !w.blocked("0"), "the OSD cannot restart: %v", err)
+		w.expect(reasonRefused, "Job rook-ceph-osd-key-rotation-0-test-")
+		w.operatorOnly = ""
+	}, idle, idle, func(w *world) {
+		settled(w)
+		var jobs batchv1.JobList
+		w.ok(w.c.List(w.t.Context(), &jobs))
+		w.want(len(w.secret("0").Data) == 1 && len(jobs.Items) == 0, "left: %s, %v", w.secret("0").Data, jobs.Items)
+	}))
 }

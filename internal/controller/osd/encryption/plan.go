@@ -1,6 +1,7 @@
 package encryption
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -25,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
@@ -38,20 +40,21 @@ const (
 	reasonSecret      = "KeySecretDamaged"
 	reasonRotation    = "KeyRotationBlocked"
 	reasonExpiring    = "CredentialExpiring"
+	reasonTesting     = "TestingKMSChange"
 )
 
 // bySeverity orders the problems of a reconcile.
-var bySeverity = []string{reasonNotFound, reasonChanged, reasonUnavailable, reasonSecret, reasonRefused, reasonRotation, reasonExpiring}
+var bySeverity = []string{reasonNotFound, reasonChanged, reasonUnavailable, reasonSecret, reasonRefused, reasonRotation, reasonExpiring, reasonTesting}
 
 var hints = map[string]string{
 	reasonUnavailable: "running OSDs stay up, but none of these can start until the KMS and its credential work",
 	reasonNotFound:    "do not restart these OSDs before the keys are restored",
 	reasonChanged:     "restore the key, or accept it by removing the annotation " + osdkey.FingerprintAnnotation + " from its Secret",
-	reasonRefused:     "the previous settings stay in use; revert the change, or copy the keys as described in docs/guides/osd-encryption.md",
+	reasonRefused:     "the previous settings stay in use; revert the change, or copy the keys and let the operator and the OSDs read them; see docs/guides/osd-encryption.md",
 	reasonExpiring:    "renew it, or put a new one in its Secret; no encrypted OSD can start without it",
 }
 
-// retryAfter is how long a failed rotation Job is kept.
+// retryAfter is how long a failed Job is kept.
 const retryAfter = 5 * time.Minute
 
 type problem struct{ reason, message string }
@@ -92,7 +95,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
 		plan.Await(&kit.Wait{Reason: kit.ReasonTerminating, Message: "Rook's CronJob " + o.CronJobs[i].Name + " is being deleted with its pods", For: 5 * time.Second})
 	}
 	for i, job := range o.Jobs {
-		if !slices.ContainsFunc(o.Keys, func(k *key) bool { return k.jobName() == job.Name }) {
+		if !slices.ContainsFunc(o.Keys, func(k *key) bool { return k.jobName() == job.Name || k.testJobName() == job.Name }) {
 			steps = append(steps, remove(&o.Jobs[i]))
 		}
 	}
@@ -115,7 +118,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
 
 func (pr problem) wait(pvcs ...string) *kit.Wait {
 	slices.Sort(pvcs)
-	return &kit.Wait{Reason: pr.reason, Message: "the key of PVC " + kit.Few(pvcs) + ": " + pr.message, Hint: hints[pr.reason], Blocked: true, For: probePeriod}
+	return &kit.Wait{Reason: pr.reason, Message: "the key of PVC " + kit.Few(pvcs) + ": " + pr.message, Hint: hints[pr.reason], Blocked: pr.reason != reasonTesting, For: probePeriod}
 }
 
 func (p *planner) report(k *key, reason, message string) {
@@ -163,6 +166,14 @@ func (k *key) jobName() string {
 	return spec.RotationJobName(k.OSD, k.Record.NextFingerprint)
 }
 
+// testJobName returns the name of the Job that tests Proposed, or "".
+func (k *key) testJobName() string {
+	if k.Proposed == nil {
+		return ""
+	}
+	return spec.RotationJobName(k.OSD, "test-"+wire.Fingerprint(string(k.Proposed)))
+}
+
 // rookPod reports whether the OSD has Rook's pod template, which knows only the current key and its
 // original place.
 func (k *key) rookPod() bool { return k.OSD != nil && len(spec.Mappings(k.OSD)) == 0 }
@@ -206,6 +217,9 @@ func (p *planner) change(k *key, r osdkey.Record, what string, op operation) cha
 		delete(s.Annotations, osdkey.DiscardAnnotation)
 		delete(s.Annotations, osdkey.DiscardVersionAnnotation)
 	}
+	if delete(s.Data, osdkey.ProposedField); k.Proposed != nil {
+		s.Data[osdkey.ProposedField] = k.Proposed
+	}
 	s.OwnerReferences = nil
 	if p.cluster.DeletionTimestamp == nil && s.DeletionTimestamp == nil && !slices.Contains(s.Finalizers, identity.Finalizer) {
 		s.Finalizers = append(s.Finalizers, identity.Finalizer)
@@ -221,18 +235,21 @@ func (p *planner) next(k *key) kit.Action {
 	r, readable := *k.Record, k.Stored.Reason == ""
 	p.check(k)
 	labelled := p.change(k, r, "labelling", nil)
+	test, passed := p.test(k)
 	switch discarded := osdkey.Discarded(k.Secret); {
 	case readable && k.unverified() && r.Next == nil:
 		return p.change(k, r, "recording", storeCurrent)
-	case k.Moved != nil && k.Moved.Reason == "":
+	case k.Moved != nil && k.Moved.Reason == "" && passed:
 		return p.change(k, k.movedTo(p.Desired), "updating the KMS settings of", move)
 	case p.nothingToMove(k):
 		return p.change(k, k.movedTo(p.Desired), "updating the KMS settings of", nil)
 	case discarded && !k.inUse() && !k.Stored.Down && k.Stored.Reason != reasonChanged:
 		return kit.WithEvent{Event: kit.Event{Reason: "KeyDeleted", Message: "deleted the key of PVC " + k.PVC + " from " + r.KMS.String()}, Then: erase{labelled}}
-	case !reflect.DeepEqual(labelled.secret.ObjectMeta, k.Secret.ObjectMeta):
+	case !reflect.DeepEqual(labelled.secret.ObjectMeta, k.Secret.ObjectMeta) || !bytes.Equal(k.Proposed, k.Secret.Data[osdkey.ProposedField]):
 		return labelled
 	case discarded || p.cluster.DeletionTimestamp != nil:
+	case test != nil:
+		return test
 	case r.New && k.inUse() && k.Stored.Reason == reasonNotFound && p.followsSpec(k):
 		return p.change(k, r, "generating", storeCurrent)
 	case readable && !p.rookRotates(k):
@@ -342,25 +359,52 @@ func (p *planner) rotate(k *key) kit.Action {
 
 // install runs the rotation Job until it succeeds.
 func (p *planner) install(k *key) kit.Action {
-	r := *k.Record
-	i := slices.IndexFunc(p.Jobs, func(j batchv1.Job) bool { return j.Name == k.jobName() })
-	if i < 0 && !k.running() {
+	r, job := *k.Record, p.job(k.jobName())
+	if job == nil && !k.running() {
 		p.report(k, reasonRotation, "its rotation continues when the OSD runs")
 		return nil
-	} else if i < 0 {
-		user := podspec.UserOf(&p.cluster.Spec, cephv1.KeyRotation, cephv1.ResourcesKeyPrepareOSD)
-		return kit.Create{Object: spec.RotationJob(p.Cluster, k.OSD, r.NextFingerprint, user)}
+	} else if job == nil {
+		return kit.Create{Object: spec.RotationJob(p.Cluster, k.OSD, r.NextFingerprint, p.jobSettings())}
 	}
-	job := &p.Jobs[i]
+	if step, succeeded := p.await(k, job, reasonRotation); !succeeded {
+		return step
+	}
+	r.NextInstalled = true
+	return p.change(k, r, "recording the installed successor of", nil)
+}
+
+// test runs the Job for proposed settings, if there are any, until it succeeds.
+func (p *planner) test(k *key) (step kit.Action, passed bool) {
+	if k.Proposed == nil || p.cluster.DeletionTimestamp != nil {
+		return nil, k.Proposed == nil
+	}
+	p.report(k, reasonTesting, "the new spec.security.kms applies once a Job has read it on the OSD's node, as ServiceAccount "+spec.ServiceAccount)
+	if job := p.job(k.testJobName()); job != nil {
+		return p.await(k, job, reasonRefused)
+	}
+	return kit.Create{Object: spec.KMSTestJob(p.Cluster, k.OSD, k.testJobName(), p.jobSettings())}, false
+}
+
+func (p *planner) jobSettings() podspec.User {
+	return podspec.UserOf(&p.cluster.Spec, cephv1.KeyRotation, cephv1.ResourcesKeyPrepareOSD)
+}
+
+func (p *planner) job(name string) *batchv1.Job {
+	if i := slices.IndexFunc(p.Jobs, func(j batchv1.Job) bool { return j.Name == name }); i >= 0 {
+		return &p.Jobs[i]
+	}
+	return nil
+}
+
+// await reports a Job that is stuck or has failed, and deletes it when a retry is due.
+func (p *planner) await(k *key, job *batchv1.Job, reason string) (step kit.Action, succeeded bool) {
 	at, succeeded, ended := kube.JobEnd(job)
 	switch why := diagnose.Job(job, p.Pods); {
 	case succeeded:
-		r.NextInstalled = true
-		return p.change(k, r, "recording the installed successor of", nil)
 	case ended && p.Now.Sub(at) >= retryAfter:
-		return remove(job)
+		step = remove(job)
 	case ended || why != "":
-		p.report(k, reasonRotation, "Job "+job.Name+" has not succeeded and will be retried: "+cmp.Or(why, "see its events"))
+		p.report(k, reason, "Job "+job.Name+" has not succeeded and will be retried: "+cmp.Or(why, "see its events"))
 	}
-	return nil
+	return step, succeeded
 }

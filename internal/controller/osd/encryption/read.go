@@ -3,6 +3,7 @@ package encryption
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"regexp"
 	"slices"
@@ -173,4 +174,15 @@ func (k *key) movedTo(c kms.Config) osdkey.Record {
 	}
 	r.KMS = c
 	return r
+}
+
+// needsTest reports whether settings that work for the operator could fail for the OSD, which has another
+// ServiceAccount and network. A renewed credential is the same for both, and an OSD that is down for
+// lack of its key has nothing to lose.
+func (k *key) needsTest(c kms.Config) bool {
+	if k.Moved == nil || k.Moved.Reason != "" || k.OSD == nil || c.Provider() == kms.Secrets {
+		return false
+	}
+	renewed := maps.Equal(k.Record.KMS.Details, c.Details) && (k.Record.KMS.Token == "") == (c.Token == "")
+	return !renewed && (k.Stored.Reason == "" || k.OSD.Status.ReadyReplicas > 0)
 }

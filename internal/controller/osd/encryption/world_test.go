@@ -57,6 +57,8 @@ type world struct {
 	volumes, first map[string]string
 	// jobsFail makes rotation Jobs fail after they have changed the volume.
 	jobsFail bool
+	// operatorOnly is a KMS that pods cannot use.
+	operatorOnly string
 	// sabotaged is set while the test itself has taken a key away.
 	sabotaged bool
 }
@@ -263,9 +265,16 @@ func (w *world) discard(pvc string, stale bool) {
 }
 
 // fetch runs the pod's init container.
-func (w *world) fetch(pvc, file string) (string, error) {
+func (w *world) fetch(pvc, file string, fields ...corev1.KeyToPath) (string, error) {
 	dir := w.t.TempDir()
-	for name, value := range w.secret(pvc).Data {
+	data := w.secret(pvc).Data
+	if len(fields) > 0 {
+		data = map[string][]byte{fields[0].Path: data[fields[0].Key]}
+	}
+	if r, _ := osdkey.Parse(data); r.KMS.String() == w.operatorOnly {
+		return "", errors.New("permission denied")
+	}
+	for name, value := range data {
 		w.ok(os.WriteFile(filepath.Join(dir, name), value, 0o600))
 	}
 	fetchErr := osdkey.Fetch(w.t.Context(), w.dial, dir, dir)
@@ -289,9 +298,15 @@ func (w *world) step(ctx context.Context) (bool, error) {
 		if len(job.Status.Conditions) > 0 {
 			continue
 		}
-		args := job.Spec.Template.Spec.Containers[0].Args
-		pvc, result := strings.TrimSuffix(args[1], "-block-dmcrypt"), batchv1.JobFailed
-		if key, err := w.fetch(pvc, wire.NextKey); err == nil && wire.Fingerprint(key) == args[0] {
+		pod := job.Spec.Template.Spec
+		secret := pod.Volumes[slices.IndexFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Secret != nil })].Secret
+		args, pvc, result := pod.Containers[0].Args, strings.TrimPrefix(secret.SecretName, kms.Prefix), batchv1.JobFailed
+		w.want(pod.ServiceAccountName == spec.ServiceAccount && (len(args) == 0 || args[1] == wire.MappingName(pvc, "block")), "%v", pod)
+		if len(args) == 0 {
+			if _, err := w.fetch(pvc, wire.CurrentKey, secret.Items...); err == nil {
+				result = batchv1.JobComplete
+			}
+		} else if key, err := w.fetch(pvc, wire.NextKey); err == nil && wire.Fingerprint(key) == args[0] {
 			if w.volumes[pvc] = key; !w.jobsFail {
 				result = batchv1.JobComplete
 			}

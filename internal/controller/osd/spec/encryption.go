@@ -11,13 +11,15 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 const (
-	// RotationApp is the app label of key rotation Jobs, and starts their names and those of Rook's CronJobs.
+	// RotationApp is the app label of the Jobs that rotate keys or test KMS settings. It starts their names
+	// and those of Rook's CronJobs.
 	RotationApp = "rook-ceph-osd-key-rotation"
 	// RotationDeadline limits a key rotation Job, which takes seconds.
 	RotationDeadline = 10 * time.Minute
@@ -37,22 +39,20 @@ func luksContainer(c podspec.Cluster, name, command string, args []string) corev
 
 var cryptLocks = corev1.VolumeMount{Name: "crypt-locks", MountPath: wire.CryptLockDir}
 
-// AddKeys puts the keys of a data PVC in wire.LUKSKeyDir of one container. The pod is the same for every
-// KMS. Only the unprivileged container that fetches the keys sees credentials.
-func AddKeys(c podspec.Cluster, pod *corev1.PodSpec, pvc, container string) {
+// fetchKeys returns the container that fetches the keys of a data PVC, and its volumes. It sees the
+// given fields of the Secret, or else all.
+func fetchKeys(c podspec.Cluster, pvc string, fields ...corev1.KeyToPath) (corev1.Container, []corev1.Volume) {
 	const secretDir = "/castellan-key-secret"
-	pod.HostIPC = true // device-mapper waits for the host's udev on a semaphore
-	pod.Volumes = append(pod.Volumes,
-		corev1.Volume{Name: "keys", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}}},
-		corev1.Volume{Name: "key-secret", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: kms.Prefix + pvc, DefaultMode: ptr.To[int32](0o444)}}},
+	volumes := []corev1.Volume{
+		{Name: "keys", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}}},
+		{Name: "key-secret", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: kms.Prefix + pvc, Items: fields, DefaultMode: ptr.To[int32](0o444)}}},
 		// For Vault's Kubernetes auth.
-		corev1.Volume{Name: "kms-login", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{
+		{Name: "kms-login", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{
 			DefaultMode: ptr.To[int32](0o444),
 			Sources:     []corev1.VolumeProjection{{ServiceAccountToken: &corev1.ServiceAccountTokenProjection{Path: "token", ExpirationSeconds: ptr.To[int64](3600)}}},
 		}}},
-		corev1.Volume{Name: cryptLocks.Name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: wire.CryptLockDir, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}}},
-	)
-	pod.InitContainers = slices.Insert(pod.InitContainers, 1, corev1.Container{
+	}
+	return corev1.Container{
 		Name: fetchContainer, Image: c.NodeImage, ImagePullPolicy: c.PullPolicy,
 		Command: []string{"castellan", "fetch-key", secretDir, wire.LUKSKeyDir}, SecurityContext: podspec.RestrictedSecurityContext(c),
 		VolumeMounts: []corev1.VolumeMount{
@@ -60,7 +60,18 @@ func AddKeys(c podspec.Cluster, pod *corev1.PodSpec, pvc, container string) {
 			{Name: "key-secret", MountPath: secretDir, ReadOnly: true},
 			{Name: "kms-login", MountPath: "/var/run/secrets/kubernetes.io/serviceaccount", ReadOnly: true},
 		},
-	})
+	}, volumes
+}
+
+// AddKeys puts the keys of a data PVC in wire.LUKSKeyDir of one container. The pod is the same for every
+// KMS. Only the unprivileged container that fetches the keys sees credentials.
+func AddKeys(c podspec.Cluster, pod *corev1.PodSpec, pvc, container string) {
+	fetch, volumes := fetchKeys(c, pvc)
+	pod.HostIPC = true // device-mapper waits for the host's udev on a semaphore
+	pod.Volumes = append(slices.Concat(pod.Volumes, volumes),
+		corev1.Volume{Name: cryptLocks.Name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: wire.CryptLockDir, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}}},
+	)
+	pod.InitContainers = slices.Insert(pod.InitContainers, 1, fetch)
 	for _, list := range [][]corev1.Container{pod.InitContainers, pod.Containers} {
 		for i := range list {
 			if list[i].Name == container {
@@ -112,14 +123,26 @@ func RotationJob(c podspec.Cluster, osd *appsv1.Deployment, fingerprint string, 
 	rotate := luksContainer(c, "key-rotation", "rotate", append([]string{fingerprint}, Mappings(osd)...))
 	rotate.Resources = u.Resources
 	pod := corev1.PodSpec{
-		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: ServiceAccount, HostNetwork: c.HostNetwork,
 		InitContainers: []corev1.Container{podspec.CopyBin(c)}, Containers: []corev1.Container{rotate},
 		Volumes: append(deviceVolumes(), corev1.Volume{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}),
 	}
 	AddKeys(c, &pod, osd.Labels[PVCLabel], rotate.Name)
+	return jobBeside(c, osd, RotationJobName(osd, fingerprint), pod, u)
+}
+
+// KMSTestJob builds a Job that only fetches an OSD's key as its pod would with osdkey.ProposedField.
+func KMSTestJob(c podspec.Cluster, osd *appsv1.Deployment, name string, u podspec.User) *batchv1.Job {
+	fetch, volumes := fetchKeys(c, osd.Labels[PVCLabel], corev1.KeyToPath{Key: osdkey.ProposedField, Path: osdkey.RecordField})
+	fetch.Resources = u.Resources
+	return jobBeside(c, osd, name, corev1.PodSpec{Containers: []corev1.Container{fetch}, Volumes: volumes}, u)
+}
+
+// jobBeside builds a Job that runs on an OSD's node with its ServiceAccount.
+func jobBeside(c podspec.Cluster, osd *appsv1.Deployment, name string, pod corev1.PodSpec, u podspec.User) *batchv1.Job {
+	pod.RestartPolicy, pod.ServiceAccountName, pod.HostNetwork = corev1.RestartPolicyNever, ServiceAccount, c.HostNetwork
 	podspec.Place(&pod, cephv1.Placement{
 		Tolerations: slices.Concat(u.Placement.Tolerations, osd.Spec.Template.Spec.Tolerations),
 		PodAffinity: &corev1.PodAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{LabelSelector: osd.Spec.Selector, TopologyKey: corev1.LabelHostname}}},
 	})
-	return podspec.Job(c, RotationJobName(osd, fingerprint), map[string]string{"app": RotationApp, "rook_cluster": c.Namespace}, pod, u, 2, RotationDeadline)
+	return podspec.Job(c, name, map[string]string{"app": RotationApp, "rook_cluster": c.Namespace}, pod, u, 2, RotationDeadline)
 }
