@@ -42,6 +42,9 @@ const (
 	StateLabel = "castellan.ceph.io/key-state"
 	// FingerprintAnnotation identifies the current key. Removing it accepts whatever key is stored.
 	FingerprintAnnotation = "castellan.ceph.io/key-fingerprint"
+	// OwnerAnnotation is the UID of the Secret that may rotate and delete the key in its KMS. A copy of
+	// the Secret has another UID, and becomes the owner when the annotation is removed.
+	OwnerAnnotation = "castellan.ceph.io/key-owner"
 )
 
 // Values of StateLabel.

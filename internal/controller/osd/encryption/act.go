@@ -45,7 +45,7 @@ type change struct {
 
 func (a change) String() string { return a.what + " the key of PVC " + a.pvc }
 
-// erase is the action that deletes a discarded key and its Secret.
+// erase is the action that runs op, if any, and deletes the Secret of a discarded key.
 type erase struct{ change }
 
 func (a erase) String() string { return "deleting the key of PVC " + a.pvc }
@@ -161,7 +161,6 @@ func deleteAll(ctx context.Context, t *transaction) error {
 	if err := verify(ctx, t.store, t.secret, t.record); errors.Is(err, errChanged) {
 		return err
 	}
-	t.secret.Finalizers = slices.DeleteFunc(t.secret.Finalizers, func(f string) bool { return f == identity.Finalizer })
 	return t.delete(ctx, t.record.Retired, t.record.Next, &t.record.Current)
 }
 
@@ -182,7 +181,8 @@ func (c *Controller) erase(ctx context.Context, a change) error {
 	if err := errors.Join(claimErr, err); err != nil || claim != nil || len(osds.Items) > 0 {
 		return cmp.Or(err, kit.Waiting(kit.Wait{Reason: kit.ReasonTerminating, Message: "the key of PVC " + a.pvc + " is kept until that PVC and its Deployments are deleted", For: probePeriod}))
 	}
-	a.op = deleteAll
+	a.secret = a.secret.DeepCopy()
+	a.secret.Finalizers = slices.DeleteFunc(a.secret.Finalizers, func(f string) bool { return f == identity.Finalizer })
 	if err := c.change(ctx, a); err != nil {
 		return err
 	}

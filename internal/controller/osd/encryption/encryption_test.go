@@ -341,3 +341,27 @@ func TestSettingsThatOnlyTheOperatorCanUse(t *testing.T) {
 		w.want(len(w.secret("0").Data) == 1 && len(jobs.Items) == 0, "left: %s, %v", w.secret("0").Data, jobs.Items)
 	}))
 }
+
+func TestCloneLeavesTheKMSAlone(t *testing.T) {
+	clone := func(w *world) {
+		s := w.secret("0")
+		edit(w, s.Name, func(s *corev1.Secret) { s.Finalizers = nil })
+		w.remove(w.secret("0"))
+		s.UID, s.ResourceVersion, s.ManagedFields = "", "", nil
+		w.ok(w.c.Create(w.t.Context(), s))
+		w.rotateSoon()
+	}
+	play(t, kms.Vault, create, clone, func(w *world) {
+		w.expect(reasonRotation, osdkey.OwnerAnnotation)
+		w.want(!w.blocked("0"), "the OSD cannot start")
+		delete(w.volumes, "0")
+		w.discard("0", false)
+		w.remove(osd0())
+	}, func(w *world) {
+		w.want(len(w.keys) == 1 && w.keys[0].value == w.first["0"] && w.secret("0") == nil, "the KMS holds %v; Secret %v", w.keys, w.secret("0"))
+	})
+	play(t, kms.Vault, create, clone, func(w *world) {
+		edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { delete(s.Annotations, osdkey.OwnerAnnotation) })
+	}, rotated)
+	play(t, kms.Secrets, create, clone, rotated)
+}

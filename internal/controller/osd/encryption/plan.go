@@ -158,6 +158,15 @@ func (k *key) inUse() bool { return k.Claim != nil || k.OSD != nil }
 
 func (k *key) unverified() bool { return k.Secret.Annotations[osdkey.FingerprintAnnotation] == "" }
 
+// shared reports whether the key is in a KMS and its Secret is a copy. The original cluster may then
+// still depend on the key.
+func (k *key) shared() bool {
+	owner := k.Secret.Annotations[osdkey.OwnerAnnotation]
+	return k.Record.KMS.Provider() != kms.Secrets && owner != "" && owner != string(k.Secret.UID)
+}
+
+const sharedMessage = "its Secret was restored from a copy, so another cluster may use the same key"
+
 // jobName returns the name of the Job that the key's rotation needs now, or "".
 func (k *key) jobName() string {
 	if k.Record == nil || k.OSD == nil || k.Record.NextFingerprint == "" || k.Record.NextInstalled {
@@ -220,6 +229,9 @@ func (p *planner) change(k *key, r osdkey.Record, what string, op operation) cha
 	if delete(s.Data, osdkey.ProposedField); k.Proposed != nil {
 		s.Data[osdkey.ProposedField] = k.Proposed
 	}
+	if s.UID != "" && s.Annotations[osdkey.OwnerAnnotation] == "" {
+		metav1.SetMetaDataAnnotation(&s.ObjectMeta, osdkey.OwnerAnnotation, string(s.UID))
+	}
 	s.OwnerReferences = nil
 	if p.cluster.DeletionTimestamp == nil && s.DeletionTimestamp == nil && !slices.Contains(s.Finalizers, identity.Finalizer) {
 		s.Finalizers = append(s.Finalizers, identity.Finalizer)
@@ -243,8 +255,10 @@ func (p *planner) next(k *key) kit.Action {
 		return p.change(k, k.movedTo(p.Desired), "updating the KMS settings of", move)
 	case p.nothingToMove(k):
 		return p.change(k, k.movedTo(p.Desired), "updating the KMS settings of", nil)
+	case discarded && !k.inUse() && k.shared():
+		return kit.WithEvent{Event: kit.Event{Reason: "KeyKept", Message: "left the key of PVC " + k.PVC + " in " + r.KMS.String() + ": " + sharedMessage}, Then: erase{labelled}}
 	case discarded && !k.inUse() && !k.Stored.Down && k.Stored.Reason != reasonChanged:
-		return kit.WithEvent{Event: kit.Event{Reason: "KeyDeleted", Message: "deleted the key of PVC " + k.PVC + " from " + r.KMS.String()}, Then: erase{labelled}}
+		return kit.WithEvent{Event: kit.Event{Reason: "KeyDeleted", Message: "deleted the key of PVC " + k.PVC + " from " + r.KMS.String()}, Then: erase{p.change(k, r, "deleting", deleteAll)}}
 	case !reflect.DeepEqual(labelled.secret.ObjectMeta, k.Secret.ObjectMeta) || !bytes.Equal(k.Proposed, k.Secret.Data[osdkey.ProposedField]):
 		return labelled
 	case discarded || p.cluster.DeletionTimestamp != nil:
@@ -335,6 +349,10 @@ func (p *planner) check(k *key) {
 // finished even if rotation is turned off.
 func (p *planner) rotate(k *key) kit.Action {
 	switch r := *k.Record; {
+	case k.shared():
+		if k.inUse() && (p.schedule != nil || r.Next != nil || r.Retired != nil) {
+			p.report(k, reasonRotation, sharedMessage+"; if none does, remove the annotation "+osdkey.OwnerAnnotation+" from the Secret")
+		}
 	case r.Retired != nil:
 		return p.change(k, r, "deleting the leftover of", deleteRetired)
 	case r.NextInstalled:
