@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -97,4 +98,29 @@ func TestAdoptEncryptedOSDsOnPVCs(t *testing.T) {
 	f.expectOwnPods("rook-ceph-osd-4", "set-metadata-1x7k2p-db-dmcrypt")
 	key := get(f, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "rook-ceph-osd-encryption-key-set-data-0x7k2p"}})
 	f.equal("key, owners, finalizers", "key 0 1", fmt.Sprintf("%s %d %d", key.Data["dmcrypt-key"], len(key.OwnerReferences), len(key.Finalizers)))
+}
+
+func lvmMode(d *appsv1.Deployment) {
+	d.Spec.Template.Spec.Containers[0].Env[1] = corev1.EnvVar{Name: "ROOK_CV_MODE", Value: "lvm"}
+}
+
+func TestLVMModeOSDOnPVCsFailsTheCheck(t *testing.T) {
+	testlevel.Slow(t)
+	f := installed(t)
+	f.PVCOSD(0, lvmMode)
+	if r := f.report(); r.Ready || !strings.Contains(r.String(), "only raw-mode OSDs") {
+		t.Error(r)
+	}
+}
+
+func TestLVMModeOSDOnPVCsIsLeftRunning(t *testing.T) {
+	testlevel.Slow(t)
+	f := withSet(t, 1)
+	d := f.PVCOSD(0, lvmMode)
+	f.reconcile()
+	f.equal("Deployment", d.Spec, get(f, daemon("osd-3")).Spec)
+	f.equal("PVCs", 2, len(list(f, &corev1.PersistentVolumeClaim{})))
+	if got := fmt.Sprint(get(f, cluster()).Status.Conditions); !strings.Contains(got, "rook-ceph-osd-3 does not describe an OSD in raw mode") {
+		t.Error(got)
+	}
 }
