@@ -12,6 +12,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -196,4 +197,39 @@ func TestPVCCases(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { bs.play(t, s.o, s.acts...) })
 	}
+}
+
+// The steps are those of "Recover a deleted namespace" in docs/guides/osds-on-pvcs.md.
+func TestPVCRecoverNamespace(t *testing.T) {
+	testlevel.Slow(t)
+	bs, o := fixtures{}, onPVCs(false)
+	sets := o.change
+	o.name, o.change = "mons on PVCs", func(cl *cephv1.CephCluster) {
+		sets(cl)
+		cl.Spec.Mon.Count, cl.Spec.Mon.VolumeClaimTemplate = 3, &cephv1.VolumeClaimTemplate{}
+	}
+	deleteCluster := bs.act("delete the CephCluster", func(ctx context.Context, b *fixture) error { return b.c.Delete(ctx, b.cluster(ctx)) })
+	restore := bs.act("recreate only what has the finalizer", func(ctx context.Context, b *fixture) (err error) {
+		var saved []string
+		for _, kind := range []string{"PersistentVolumeClaim", "Secret", "ConfigMap", "Service"} {
+			list := &unstructured.UnstructuredList{}
+			list.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind(kind + "List"))
+			err = errors.Join(err, b.c.List(ctx, list, client.InNamespace(b.ns)))
+			for _, obj := range list.Items {
+				held := len(obj.GetFinalizers()) > 0
+				obj.SetFinalizers(nil)
+				if err = errors.Join(err, b.c.Update(ctx, &obj), b.c.Delete(ctx, &obj)); held {
+					obj.SetUID("")
+					obj.SetResourceVersion("")
+					obj.SetManagedFields(nil)
+					saved, err = append(saved, obj.GetName()), errors.Join(err, b.c.Create(ctx, &obj))
+				}
+			}
+		}
+		if len(saved) != 8+3+2 {
+			return errors.Join(err, fmt.Errorf("want the PVCs of OSDs and mons, the identity and the endpoints; got %v", saved))
+		}
+		return errors.Join(err, bs.begin(o)[0].Do(ctx, &kittest.World{Data: b}))
+	})
+	bs.play(t, o, deleteCluster, restore, bs.osds(4, 4), bs.podHas(3, "set-data-3"), bs.pvcs(11, 0))
 }

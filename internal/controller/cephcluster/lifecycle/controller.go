@@ -73,6 +73,7 @@ func Options() kit.Options {
 			// These have no owner.
 			{Object: &corev1.Secret{}, Map: kube.OnlyNamed(identity.Secret, kube.ToAll(&cephv1.CephClusterList{})), When: kube.Changed()},
 			{Object: &corev1.ConfigMap{}, Map: kube.OnlyNamed(endpoints.ConfigMap, kube.ToAll(&cephv1.CephClusterList{})), When: kube.Changed()},
+			{Object: &corev1.PersistentVolumeClaim{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: kube.Changed()},
 			// A second CephCluster becomes active when the first is deleted.
 			{Object: &cephv1.CephCluster{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: kube.Gone()},
 		},
@@ -110,6 +111,8 @@ type Observed struct {
 	MonVersions []release.Version
 	// Owned lists retained objects that still have an owner reference from a previous operator.
 	Owned []Retain
+	// MonPVCs lists the PVCs of mons whose finalizer is to be added or removed.
+	MonPVCs []Retain
 	// Deletion is set while the cluster is being deleted; the fields used only by Plan are then
 	// empty.
 	Deletion *Deletion
@@ -142,7 +145,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	// The version Job runs the desired image, not the accepted one.
 	observed.Cluster = observed.Stored.Pods
 	observed.Cluster.CephImage, observed.Cluster.CephVersion = pods.DesiredImage(cl), ""
-	for _, read := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.findOlderCluster, c.findDataDirConflict, c.traces, c.version, c.ceph, c.findOwned} {
+	for _, read := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.findOlderCluster, c.findDataDirConflict, c.traces, c.version, c.ceph, c.findOwned, c.findMonPVCs} {
 		if err := read(ctx, cl, &observed); err != nil {
 			return Observed{}, err
 		}
@@ -439,6 +442,13 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 	for _, h := range observed.Owned {
 		p.Do = append(p.Do, h)
 	}
+	for _, h := range observed.MonPVCs {
+		if h.Protected {
+			p.Do = append(p.Do, h)
+		} else {
+			p.Do = append(p.Do, kit.Confirmed{Check: NamespaceActive{Name: cl.Namespace}, Then: h})
+		}
+	}
 	lost := kit.Condition{Type: "IdentityDeleted"}
 	if observed.Stored.Deleted {
 		lost.Status, lost.Reason = metav1.ConditionTrue, "HeldByFinalizer"
@@ -448,7 +458,7 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 	if !observed.Stored.Protected && !observed.Stored.Deleted {
 		p.Do = append(p.Do, Retain{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}, Protected: true})
 	}
-	if !observed.Stored.Protected && observed.Stored.HasEndpoints && (cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == "") {
+	if (!observed.Stored.Protected || !pods.Bootstrapped(cl)) && observed.Stored.HasEndpoints && (cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == "") {
 		p.Events = append(p.Events, kit.Event{Reason: "ClusterAdopted", Message: fmt.Sprintf("adopted Ceph cluster %s, retained from a previous CephCluster", id.FSID)})
 	}
 }

@@ -30,6 +30,8 @@ type Releaser struct {
 func (r Releaser) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
 	switch check := check.(type) {
 	case Confirmed:
+	case NamespaceActive:
+		return nil, r.probeNamespace(ctx, check.Name)
 	case NamespaceTerminating:
 		return r.confirmNamespaceTerminating(ctx, check)
 	default:

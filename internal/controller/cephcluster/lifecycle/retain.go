@@ -114,6 +114,11 @@ func isOSDKey(obj client.Object) bool { return strings.HasPrefix(obj.GetName(), 
 
 func isOSDVolume(obj client.Object) bool { return obj.GetLabels()[deviceset.IDLabel] != "" }
 
+func isMonVolume(obj client.Object) bool {
+	_, pvc := obj.(*corev1.PersistentVolumeClaim)
+	return pvc && isRetained(obj) && !isOSDVolume(obj)
+}
+
 // listRetained reads a namespace's retained objects live. The Secret is last.
 func (c *Controller) listRetained(ctx context.Context, namespace string) ([]kit.Object, error) {
 	var all []kit.Object
@@ -195,6 +200,35 @@ func (c *Controller) findOwned(ctx context.Context, cl *cephv1.CephCluster, obse
 	return nil
 }
 
+// findMonPVCs protects the mons' stores from the deletion of the namespace if the OSDs' PVCs are
+// protected, which are of no use without them. A mon's PVC that is deleted by itself is released.
+func (c *Controller) findMonPVCs(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	cached, err := kube.List(ctx, c.Cache, &corev1.PersistentVolumeClaimList{}, client.InNamespace(cl.Namespace))
+	if err != nil {
+		return fmt.Errorf("listing PVCs: %w", err)
+	}
+	pvcs := cached.Items
+	guarded := slices.ContainsFunc(pvcs, func(p corev1.PersistentVolumeClaim) bool { return guardsData(&p) })
+	if guarded { // a previous operator's are not cached until they are protected
+		live, err := kit.Unwatched(ctx, "mon PVCs", func() (*corev1.PersistentVolumeClaimList, error) {
+			return kube.List(ctx, c.Live, &corev1.PersistentVolumeClaimList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": monspec.App})
+		})
+		if err != nil {
+			return fmt.Errorf("listing the mons' PVCs: %w", err)
+		}
+		pvcs = slices.Concat(pvcs, live.Items)
+	}
+	seen := map[string]bool{}
+	for _, pvc := range pvcs {
+		want := guarded && pvc.DeletionTimestamp == nil
+		if isMonVolume(&pvc) && !seen[pvc.Name] && want != slices.Contains(pvc.Finalizers, identity.Finalizer) {
+			observed.MonPVCs = append(observed.MonPVCs, Retain{Object: &pvc, Protected: want})
+		}
+		seen[pvc.Name] = true
+	}
+	return nil
+}
+
 // observeRetained reads the retained objects and determines whether the cluster may hold data. It
 // cannot if the identity was generated for this CephCluster and no mon was ever listed.
 func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) (fsid string, err error) {
@@ -230,12 +264,14 @@ func guardsData(o kit.Object) bool {
 }
 
 // releaseRetained leaves the retained objects for a later CephCluster to adopt. It removes their
-// finalizers so that they do not block namespace deletion, except where guardsData.
+// finalizers so that they do not block namespace deletion, except where guardsData. If that
+// holds for an OSD's PVC, everything else that a restore needs stays protected too.
 func releaseRetained(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	var names []string
+	guarded := slices.ContainsFunc(observed.Deletion.Retained, func(o kit.Object) bool { return isOSDVolume(o) && guardsData(o) })
 	for _, o := range observed.Deletion.Retained {
 		names = append(names, kit.Name(o))
-		h := Retain{Object: o, Protected: guardsData(o)}
+		h := Retain{Object: o, Protected: guardsData(o) || guarded && slices.Contains(o.GetFinalizers(), identity.Finalizer)}
 		if _, _, ok := h.desiredMetadata(o); ok {
 			continue
 		}
@@ -265,11 +301,19 @@ func (n NamespaceTerminating) String() string {
 	return kit.Name(n.Object) + " is being deleted with its namespace"
 }
 
-// confirmNamespaceTerminating detects a terminating namespace with a dry-run create.
+// NamespaceActive checks that a namespace is not being deleted.
+type NamespaceActive struct{ Name string }
+
+// String implements kit.Check.
+func (n NamespaceActive) String() string { return "namespace " + n.Name + " is not being deleted" }
+
+// probeNamespace makes a dry-run create, which fails in a terminating namespace.
+func (r Releaser) probeNamespace(ctx context.Context, name string) error {
+	return r.Write.Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: name, GenerateName: "rook-ceph-probe-"}}, client.DryRunAll)
+}
+
 func (r Releaser) confirmNamespaceTerminating(ctx context.Context, n NamespaceTerminating) (*kit.Wait, error) {
-	probe := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: n.Object.GetNamespace(), GenerateName: "rook-ceph-probe-"}}
-	err := r.Write.Create(ctx, probe, client.DryRunAll)
-	switch {
+	switch err := r.probeNamespace(ctx, n.Object.GetNamespace()); {
 	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
 		return nil, nil
 	case err != nil:

@@ -19,8 +19,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/release"
 )
 
 // retainedFixture is a bootstrapped cluster with a PVC-backed mon at the time its CephCluster is
@@ -193,4 +195,43 @@ func TestADeletedIdentityIsNotReleased(t *testing.T) {
 			t.Errorf("%s: %+v, %v", name, w, err)
 		}
 	}
+}
+
+func TestMonPVCIsKeptOnlyInADeletedNamespace(t *testing.T) {
+	l, ctx, cl := newRetainedFixture(t, func(client.Object) {}), t.Context(), cluster("u")
+	ok := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	mon := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-mon-a"}}
+	expect := func(when string, probe error, held bool) {
+		t.Helper()
+		var observed Observed
+		var p kit.Plan
+		observed.Stored.Bootstrapped, l.r.Write = true, writer{l.c, probe}
+		ok(l.r.findMonPVCs(ctx, cl, &observed))
+		planIdentity(cl, observed, release.Version{}, &p)
+		for _, a := range p.Do {
+			if c, is := a.(kit.Confirmed); !is {
+				ok(l.r.Do(ctx, cl, a))
+			} else if w, err := l.r.Confirm(ctx, cl, c.Check); w == nil && err == nil {
+				ok(l.r.Do(ctx, cl, c.Then))
+			}
+		}
+		var live corev1.PersistentVolumeClaim
+		ok(client.IgnoreNotFound(l.c.Get(ctx, client.ObjectKeyFromObject(mon), &live)))
+		if (len(live.Finalizers) > 0) != held {
+			t.Fatalf("%s: finalizers %v", when, live.Finalizers)
+		}
+	}
+	expect("with host OSDs", nil, false)
+	ok(l.c.Create(ctx, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+		Namespace: "ns", Name: "data", Labels: map[string]string{deviceset.IDLabel: "set"}, Finalizers: []string{identity.Finalizer},
+	}}))
+	expect("with an OSD on a PVC", nil, true)
+	ok(l.c.Delete(ctx, mon))
+	expect("deleted with its namespace", apierrors.NewForbidden(corev1.Resource("configmaps"), "x", nil), true)
+	expect("deleted by itself", nil, false)
 }
