@@ -103,6 +103,15 @@ func TestStretchArbiterFailover(t *testing.T) {
 	run(t, bs, stretchNodes("stretch"), setup(stretchCluster(bs)), loseArbiter(bs), expectReady(bs, 4, 5, monmapIs("a=west b=east d=west e=east f=arbiter*")))
 }
 
+// The zone has no spare node, so the replacement takes that of the failed mon.
+func TestStretchDataMonFailover(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	run(t, bs, stretchNodes("stretch"), setup(stretchCluster(bs)),
+		bs.act("break a mon", func(_ context.Context, b *fixture) error { b.sim.Break("mon.b", true); return nil }),
+		expectReady(bs, 4, 5, monmapIs("a=west c=arbiter* d=west e=east f=east")))
+}
+
 // The nodes of the lost zone stay ready, as in a split, and still nothing is replaced.
 func TestStretchZoneLost(t *testing.T) {
 	testlevel.Slow(t)

@@ -209,7 +209,7 @@ func Next(s State) Action {
 		return await("NoQuorum", false, "the mons have no quorum: %s; %s", orUnknown(s.Unreachable), s.notRunning())
 	}
 	steps := []func(State) (Action, bool){
-		recordJoined, trackQuorum, resolveUnlisted, continueRemoval, rebuildStore, replace, abandon, awaitZone, awaitFullQuorum, awaitRestart, shrink, grow, unknown,
+		recordJoined, trackQuorum, resolveUnlisted, continueRemoval, rebuildStore, removeFirst, replace, abandon, awaitZone, awaitFullQuorum, awaitRestart, shrink, grow, unknown,
 	}
 	if s.Frozen {
 		steps = []func(State) (Action, bool){recordJoined, trackQuorum, rebuildStore}
@@ -329,12 +329,12 @@ func (s State) leftoverCanaries() []string {
 }
 
 // idle returns listed mons that need starting. Mons that are leaving or have vacated their node
-// stay stopped.
+// stay stopped, and so does a replacement that waits for removeFirst.
 func (s State) idle() []string {
 	var ids []string
 	for _, id := range s.List.IDs() {
 		m := s.Mons[id]
-		if m.Skipped || m.Leaving || slices.Contains(s.External, id) {
+		if m.Skipped || m.Leaving || slices.Contains(s.External, id) || s.predecessor(id) != "" {
 			continue
 		}
 		if !m.Deployed || m.Stopped && !s.vacated(id) && !s.justStopped(m) {
@@ -542,7 +542,7 @@ func (s State) Replaced() string {
 }
 
 // replace adds a new mon for a failed one, and removes the failed mon once the new one is in
-// quorum.
+// quorum. See removeFirst for the exception.
 func replace(s State) (Action, bool) {
 	old, ok := s.failed()
 	if !ok {
