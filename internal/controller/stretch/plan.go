@@ -38,7 +38,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 		// Not earlier, so that a wrong subFailureDomain can still be corrected.
 		p.Do = []kit.Action{pools.AddRule{Rule: s.newRule(cmp.Or(cl.Spec.Storage.Config[storageconfig.CrushRoot], "default"))}}
 	case s.Map.StretchMode.Enabled:
-		if w := cmp.Or(s.outage(sites), topology, s.unbalanced(sites, tolerance), s.ruleDiffers(), s.unprotectedPool()); w != nil {
+		if w := cmp.Or(s.outage(sites), topology, s.unbalanced(sites, tolerance), s.ruleDiffers(), s.unprotectedPool(), s.externalMon(cl)); w != nil {
 			p.Conditions[0] = kit.Condition{Type: conditionDegraded, Status: metav1.ConditionTrue, Reason: w.Reason, Message: w.Message}
 		}
 	default:
@@ -46,7 +46,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 		if s.Version.Has(release.StretchWeightTolerance) {
 			allowed = tolerance
 		}
-		if p.Wait = cmp.Or(s.monsMissing(), topology, s.unbalanced(sites, allowed), s.poolBlocker()); p.Wait != nil {
+		if p.Wait = cmp.Or(s.externalMon(cl), s.monsMissing(), topology, s.unbalanced(sites, allowed), s.poolBlocker()); p.Wait != nil {
 			p.Wait.Message = "stretch mode is not on yet: " + p.Wait.Message
 		} else {
 			p.Do = []kit.Action{s.enable()}
@@ -83,6 +83,18 @@ func (s Observed) monsMissing() *kit.Wait {
 	}
 	return waiting("WaitingForMons", "of %d mons, the quorum has %d in %s, %d in %s and %d in %s; it needs all, one in the arbiter zone and the rest evenly in the data zones",
 		all, a, s.Data[0], b, s.Data[1], arbiters, s.Arbiter)
+}
+
+// externalMon reports a mon of spec.mon.externalMonIDs that has joined. The mon controller neither
+// removes it nor counts it towards a zone.
+func (s Observed) externalMon(cl *cephv1.CephCluster) *kit.Wait {
+	for _, id := range cl.Spec.Mon.ExternalMonIDs {
+		if _, joined := s.Quorum.Monmap.Find(id); joined {
+			return blocked("ExternalMon", "spec.mon.externalMonIDs: a stretch cluster does not support mon %s, because with an extra mon one data zone and the arbiter may be no majority; "+
+				"remove it from this field, and stop it once the operator has removed it from the monmap", id)
+		}
+	}
+	return nil
 }
 
 // site summarizes the OSDs of a data zone.

@@ -85,3 +85,19 @@ func TestDegraded(t *testing.T) {
 		}
 	}
 }
+
+func TestExternalMon(t *testing.T) {
+	s, cl := prepared(), &cephv1.CephCluster{}
+	cl.Spec.Mon.ExternalMonIDs = []string{"ext"}
+	if p := new(Controller).Plan(cl, s); len(p.Do) != 1 {
+		t.Errorf("before it joins: %s", p)
+	}
+	s.Quorum.Monmap.Mons = append(s.Quorum.Monmap.Mons, cephmon.Mon{Name: "ext"})
+	if p := new(Controller).Plan(cl, s); len(p.Do) > 0 || !strings.Contains(p.String(), "spec.mon.externalMonIDs") {
+		t.Errorf("before stretch mode: %s", p)
+	}
+	s.Map.StretchMode.Enabled = true
+	if p := new(Controller).Plan(cl, s); p.Wait != nil || p.Conditions[0].Reason != "ExternalMon" {
+		t.Errorf("in stretch mode: %s", p)
+	}
+}
