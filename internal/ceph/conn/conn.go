@@ -54,6 +54,12 @@ const (
 	// maxDraining limits replaced handles that cannot be shut down because calls are still in
 	// flight (about 2 MiB and a dozen threads each).
 	maxDraining = 8
+	// After maxFailures connection attempts in a row have failed, callers wait only for the first
+	// retryWait of an attempt and then get the previous error, while it continues in the background.
+	// Otherwise unreachable clusters would occupy every worker of a controller. Three attempts
+	// outlast an election or the start of new mons.
+	maxFailures = 3
+	retryWait   = 250 * time.Millisecond
 )
 
 // Config specifies how to reach a cluster. Two configs that are Equal share a connection.
@@ -182,6 +188,10 @@ type Cluster struct {
 	slots [3]slot
 	// draining holds links that were replaced while calls were in flight.
 	draining []*link
+	// failures counts the connection attempts since the last that succeeded, and lastErr is the
+	// error of the latest.
+	failures int
+	lastErr  error
 }
 
 // slot holds a handle, or the pending connection attempt that all waiters share.
@@ -198,9 +208,10 @@ const (
 )
 
 type attempt struct {
-	done chan struct{}
-	link *link
-	err  error
+	started time.Time
+	done    chan struct{}
+	link    *link
+	err     error
 }
 
 // link is a handle with a count of its in-flight calls.
@@ -369,12 +380,19 @@ func (c *Cluster) link(ctx context.Context, which int) (*link, error) {
 	}
 	a := ln.dialing
 	if a == nil {
-		a = &attempt{done: make(chan struct{})}
+		a = &attempt{started: time.Now(), done: make(chan struct{})}
 		ln.dialing = a
 		go c.connect(a, which)
 	}
+	var giveUp <-chan time.Time
+	if c.failures >= maxFailures {
+		giveUp = time.After(retryWait - time.Since(a.started))
+	}
+	lastErr := c.lastErr
 	c.mu.Unlock()
 	select {
+	case <-giveUp:
+		return nil, lastErr
 	case <-a.done:
 		return a.link, a.err
 	case <-ctx.Done():
@@ -398,13 +416,14 @@ func (c *Cluster) connect(a *attempt, which int) {
 	c.slots[which].dialing = nil
 	switch {
 	case err != nil:
-		a.err = err
+		a.err, c.lastErr = err, err
+		c.failures++
 	case c.closed:
 		a.err = errClosed
 		go h.close()
 	default:
 		a.link = &link{h: h}
-		c.slots[which].live = a.link
+		c.slots[which].live, c.failures = a.link, 0
 	}
 	close(a.done)
 }

@@ -372,3 +372,33 @@ func TestAnInactivePoolDoesNotBlockOthers(t *testing.T) {
 		}
 	})
 }
+
+func TestUnreachableClusterFailsFast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var back atomic.Bool
+		d := &fakeDialer{next: func() (*fakeHandle, error) {
+			if time.Sleep(DefaultConnectTimeout); !back.Load() {
+				return nil, errors.New("no route")
+			}
+			return &fakeHandle{}, nil
+		}}
+		c := newPool(d.dial).Cluster("ns", cfg)
+		start := time.Now()
+		for range 100 {
+			if _, err := c.Mon(t.Context(), ceph.Cmd("status")); !ceph.Unreachable(err) || !strings.Contains(err.Error(), "no route") {
+				t.Fatal(err)
+			}
+		}
+		if got, want := time.Since(start), maxFailures*DefaultConnectTimeout+retryWait; got != want {
+			t.Errorf("callers waited %v, want %v", got, want)
+		}
+		back.Store(true)
+		time.Sleep(DefaultConnectTimeout)
+		if d.count() != 1 {
+			t.Errorf("%d connections were made in the background", d.count())
+		}
+		if _, err := c.Mgr(t.Context(), ceph.Cmd("pg stat")); err != nil {
+			t.Errorf("a slow connection after the outage: %v", err)
+		}
+	})
+}
