@@ -29,7 +29,8 @@ func (r *monRepair) begin(ctx context.Context, want MonRepair) error {
 	case r.object.DeletionTimestamp != nil:
 		return errors.New("the CephCluster is being deleted: run `restore-deleted cephclusters` first")
 	case zones.Of(&r.object.Spec) != nil:
-		return errors.New("a stretch cluster cannot run with a single mon, so this repair does not support it: bring back a second zone")
+		return errors.New("this repair leaves a single mon and does not support stretch clusters; nothing was changed. Keep every mon's store, and start mons until a majority runs: " +
+			"one data zone and the arbiter suffice. If they are lost for good, see docs/guides/stretch-cluster.md#when-the-mons-have-no-quorum")
 	case r.Rebuild && len(r.sources()) == 0:
 		return errors.New("there is no OSD Deployment to rebuild the mons from")
 	}
