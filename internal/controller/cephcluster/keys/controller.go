@@ -91,6 +91,8 @@ type Observed struct {
 	deployments map[string]*appsv1.Deployment
 	// pods are keyed by the Secrets that they mount.
 	pods map[string][]*corev1.Pod
+	// unadopted names the daemon Deployments that are still Rook's. It is read only if a rotation is due.
+	unadopted []string
 }
 
 // New implements kit.Controller.
@@ -110,6 +112,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (s Obs
 		return s, err
 	}
 	if err := s.readObjects(ctx, c.Cache); err != nil {
+		return s, err
+	}
+	if err := s.readUnadopted(ctx, c.Live); err != nil {
 		return s, err
 	}
 	if err = s.readCeph(ctx); err == nil {
@@ -159,6 +164,23 @@ func (s *Observed) readObjects(ctx context.Context, cache client.Reader) error {
 	}
 	for i := range deployments.Items {
 		s.deployments[deployments.Items[i].Name] = &deployments.Items[i]
+	}
+	return nil
+}
+
+// readUnadopted finds the daemons that the cache lacks. A rotation would revoke the admin and mon keys
+// without restarting them, and would report their own keys as rotated.
+func (s *Observed) readUnadopted(ctx context.Context, live client.Reader) error {
+	selector, err := labels.Parse("rook_cluster,ceph_daemon_id,!" + kube.OwnedLabel)
+	if err != nil || !s.due() {
+		return err
+	}
+	list, err := kube.List(ctx, live, &appsv1.DeploymentList{}, client.InNamespace(s.cluster.Pods.Namespace), client.MatchingLabelsSelector{Selector: selector})
+	if err != nil {
+		return err
+	}
+	for i := range list.Items {
+		s.unadopted = append(s.unadopted, list.Items[i].Name)
 	}
 	return nil
 }

@@ -33,6 +33,7 @@ import (
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/rollout"
@@ -381,4 +382,13 @@ func TestRestoredMonKeyIsReplaced(t *testing.T) {
 	if w.expect("mon=2/2"); w.identity().Mon.Reveal() != w.Ceph.Key(monUser) {
 		t.Error("new mons would start with the revoked key")
 	}
+}
+
+func TestUnadoptedDaemon(t *testing.T) {
+	w := newWorld(t)
+	mds, toolbox := &appsv1.Deployment{ObjectMeta: meta("rook-ceph-mds-myfs-a")}, &appsv1.Deployment{ObjectMeta: meta("rook-ceph-tools")}
+	mds.Labels, toolbox.Labels = map[string]string{"rook_cluster": ns, "ceph_daemon_id": "myfs-a"}, map[string]string{"rook_cluster": ns}
+	w.Play(t, childtest.Create(mds), childtest.Create(toolbox), rotate(2), reports(ReasonHeld, mds.Name), do(func() { w.expect("admin=0/1 mon=0/1 mgr=0/1") }),
+		childtest.Edit(mds, func(d *appsv1.Deployment) { d.Labels[kube.OwnedLabel] = "true" }), reports(kit.ReasonSucceeded))
+	w.expect("admin=2/2 mon=2/2 mgr=2/2")
 }
