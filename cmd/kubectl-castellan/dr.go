@@ -13,12 +13,13 @@ import (
 
 func drCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "dr", Short: "Set up and inspect disaster recovery"}
-	cmd.AddCommand(peerCmd(c), &cobra.Command{
+	var format plugin.Format
+	cmd.AddCommand(peerCmd(c), withOutput(&format, &cobra.Command{
 		Use: "health", Short: "Show the link to the peer, the recovery point and the mappings; fail if there are problems", Args: cobra.NoArgs,
 		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) error {
-			return p.DRHealth(ctx, w)
+			return p.DRHealth(ctx, w, format)
 		}),
-	}, &cobra.Command{
+	}), &cobra.Command{
 		Use: "stale-handles", Short: "List the PersistentVolumes that still need a ClientProfileMapping", Args: cobra.NoArgs,
 		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, _ plugin.Target, _ []string) error {
 			return p.StaleHandles(ctx)

@@ -64,14 +64,13 @@ func rookCmd(c *connection) *cobra.Command {
 }
 
 func purgeCmd(c *connection) *cobra.Command {
-	r, force := plugin.Removal{Watch: true, OnlyStopped: true}, false
-	cmd := &cobra.Command{
-		Use: "purge-osd ID[,ID...]", Short: "Remove OSDs that are down, as osd remove --watch does", Args: cobra.ExactArgs(1),
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
+	r, force := plugin.Removal{}, false
+	cmd := verb(c, &cobra.Command{Use: "purge-osd ID[,ID...]", Short: "Remove OSDs that are down, as osd remove --watch does", Args: cobra.ExactArgs(1)},
+		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
 			for text := range strings.SplitSeq(args[0], ",") {
 				id, err := osdID(text)
 				if err != nil {
-					return err
+					return plugin.Outcome{}, err
 				}
 				r.IDs = append(r.IDs, id)
 			}
@@ -79,9 +78,8 @@ func purgeCmd(c *connection) *cobra.Command {
 				p.Progress("--force is ignored: an OSD is purged only when it is safe to destroy")
 			}
 			r.Confirm = orSkipped(r.Confirm, "yes-really-remove-osd-"+args[0])
-			return p.Remove(ctx, w, r)
-		}),
-	}
+			return p.RemoveStopped(ctx, w, r)
+		})
 	cmd.Flags().BoolVar(&force, "force", false, "ignored")
 	cmd.Flags().BoolVar(&r.PreservePVCs, "preserve-pvc", false, "keep the PVCs of the OSDs")
 	return confirmed(&r.Confirm, cmd)

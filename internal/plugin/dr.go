@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"slices"
 	"strconv"
@@ -52,16 +53,46 @@ func (s storage) clusterOf(profile string) string {
 	return ""
 }
 
-// drReport collects the rows of DRHealth.
+// drReport is the result of DRHealth.
 type drReport struct {
-	now                             time.Time
-	mirrored, directories, problems [][]string
+	Cluster     string        `json:"cluster"`
+	Healthy     bool          `json:"healthy"`
+	Mirrored    []drMirrored  `json:"mirrored,omitempty"`
+	Directories []drDirectory `json:"directories,omitempty"`
+	Mappings    []drMapping   `json:"mappings,omitempty"`
+	Problems    []drProblem   `json:"problems,omitempty"`
+}
+
+type drMirrored struct {
+	Name   string                     `json:"name"`
+	Peers  []string                   `json:"peers,omitempty"`
+	Link   string                     `json:"link"`
+	Status cephv1.MirroringStatusSpec `json:"status"`
+}
+
+type drDirectory struct {
+	Filesystem string `json:"filesystem"`
+	cephv1.MirroredDirectoryStatus
+}
+
+type drMapping struct {
+	Object string   `json:"object"`
+	Phase  string   `json:"phase"`
+	Local  string   `json:"local"`
+	Remote string   `json:"remote"`
+	Pools  []string `json:"pools,omitempty"`
+}
+
+type drProblem struct {
+	Name    string `json:"name"`
+	Reason  string `json:"reason"`
+	Message string `json:"message"`
 }
 
 func (r *drReport) addProblems(name string, conditions []cephv1.Condition, types ...cephv1.ConditionType) {
 	for _, c := range conditions {
 		if slices.Contains(types, c.Type) && c.Status != corev1.ConditionTrue {
-			r.problems = append(r.problems, []string{name, string(c.Reason), c.Message})
+			r.Problems = append(r.Problems, drProblem{name, string(c.Reason), c.Message})
 		}
 	}
 }
@@ -70,39 +101,61 @@ func (r *drReport) add(name string, enabled bool, conditions []cephv1.Condition,
 	ready := cephv1.FindCondition(conditions, conditionMirroring)
 	if ready == nil {
 		if enabled {
-			r.problems = append(r.problems, []string{name, "NoStatus", "the operator has not reported on its mirroring"})
+			r.Problems = append(r.Problems, drProblem{name, "NoStatus", "the operator has not reported on its mirroring"})
 		}
 		return
 	}
 	r.addProblems(name, conditions, conditionMirroring, "MirroringHealthy")
-	link, synced, lag, s := string(ready.Reason), "-", "-", ptr.Deref(status, cephv1.MirroringStatusSpec{})
+	m := drMirrored{Name: name, Link: string(ready.Reason), Status: ptr.Deref(status, cephv1.MirroringStatusSpec{})}
 	if ready.Status == corev1.ConditionTrue {
-		link = "Ready"
+		m.Link = "Ready"
 	}
-	if at, err := time.Parse(time.RFC3339, s.LastSyncedSnapshot); err == nil {
-		synced, lag = age(r.now, at)+" ago", (time.Duration(s.LagSeconds) * time.Second).String()
-	}
-	var peers []string
 	for _, peer := range ptr.Deref(info, cephv1.MirroringInfoSpec{}).Peers {
-		peers = append(peers, peer.SiteName)
+		m.Peers = append(m.Peers, peer.SiteName)
 	}
-	health := ptr.Deref(s.Summary, cephv1.PoolMirroringStatusSummary{}).Health
-	r.mirrored = append(r.mirrored, []string{name, dash(strings.Join(peers, ",")), link, dash(health), synced, lag, strconv.Itoa(s.UnsyncedImages)})
+	r.Mirrored = append(r.Mirrored, m)
 }
 
 func (r *drReport) addFilesystem(f *cephv1.CephFilesystem) {
 	r.addProblems("filesystem/"+f.Name, f.Status.Conditions, conditionMirroring)
 	for _, d := range ptr.Deref(f.Status.MirroringStatus, cephv1.FilesystemMirroringInfoSpec{}).Directories {
+		r.Directories = append(r.Directories, drDirectory{f.Name, d})
+	}
+}
+
+func (r *drReport) render(out io.Writer, now time.Time) error {
+	var mirrored, directories, mappings, problems [][]string
+	for _, m := range r.Mirrored {
+		synced, lag := "-", "-"
+		if at, err := time.Parse(time.RFC3339, m.Status.LastSyncedSnapshot); err == nil {
+			synced, lag = age(now, at)+" ago", (time.Duration(m.Status.LagSeconds) * time.Second).String()
+		}
+		health := ptr.Deref(m.Status.Summary, cephv1.PoolMirroringStatusSummary{}).Health
+		mirrored = append(mirrored, []string{m.Name, dash(strings.Join(m.Peers, ",")), m.Link, dash(health), synced, lag, strconv.Itoa(m.Status.UnsyncedImages)})
+	}
+	for _, d := range r.Directories {
 		lag := "-"
 		if d.LagSeconds != nil {
 			lag = (time.Duration(*d.LagSeconds) * time.Second).String()
 		}
-		r.directories = append(r.directories, []string{f.Name, d.Path, d.State, dash(d.LastSyncedSnapshot), lag})
+		directories = append(directories, []string{d.Filesystem, d.Path, d.State, dash(d.LastSyncedSnapshot), lag})
 	}
+	for _, m := range r.Mappings {
+		mappings = append(mappings, []string{m.Object, dash(m.Phase), m.Local, m.Remote, strings.Join(m.Pools, " ")})
+	}
+	for _, p := range r.Problems {
+		problems = append(problems, []string{p.Name, p.Reason, p.Message})
+	}
+	_, err := fmt.Fprintln(out, "CephCluster", r.Cluster)
+	return cmp.Or(err,
+		section(out, "Mirroring", []string{"NAME", "PEER", "LINK", "HEALTH", "LAST SYNCED", "LAG", "UNSYNCED"}, mirrored),
+		section(out, "Directories", []string{"FILESYSTEM", "PATH", "STATE", "LAST SYNCED", "LAG"}, directories),
+		section(out, "Mappings", []string{"OBJECT", "PHASE", "LOCAL", "REMOTE", "POOLS"}, mappings),
+		section(out, "Problems", []string{"NAME", "REASON", "MESSAGE"}, problems))
 }
 
 // DRHealth prints the mirroring of a cluster and its mappings. It returns an error if there are problems.
-func (p *Plugin) DRHealth(ctx context.Context, w Target) error {
+func (p *Plugin) DRHealth(ctx context.Context, w Target, format Format) error {
 	c, err := p.Cluster(ctx, w)
 	if err != nil {
 		return err
@@ -111,7 +164,7 @@ func (p *Plugin) DRHealth(ctx context.Context, w Target) error {
 	if err != nil {
 		return err
 	}
-	r := drReport{now: p.Now()}
+	r := drReport{Cluster: c.Namespace + "/" + c.Name, Mappings: s.mappingRows(c.Namespace)}
 	for _, o := range s.pools.Items {
 		if o.Namespace == c.Namespace {
 			r.add("pool/"+o.Name, o.Spec.Mirroring.Enabled, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
@@ -128,29 +181,24 @@ func (p *Plugin) DRHealth(ctx context.Context, w Target) error {
 		}
 	}
 	r.addProblems("cluster/"+c.Name, c.Status.Conditions, "CSIPoolMapping")
-	_, err = fmt.Fprintf(p.Out, "CephCluster %s/%s\n", c.Namespace, c.Name)
-	err = cmp.Or(err,
-		section(p.Out, "Mirroring", []string{"NAME", "PEER", "LINK", "HEALTH", "LAST SYNCED", "LAG", "UNSYNCED"}, r.mirrored),
-		section(p.Out, "Directories", []string{"FILESYSTEM", "PATH", "STATE", "LAST SYNCED", "LAG"}, r.directories),
-		section(p.Out, "Mappings", []string{"OBJECT", "PHASE", "LOCAL", "REMOTE", "POOLS"}, s.mappingRows(c.Namespace)),
-		section(p.Out, "Problems", []string{"NAME", "REASON", "MESSAGE"}, r.problems))
 	switch {
-	case len(r.problems) > 0:
-		return errors.New("mirroring is not healthy")
-	case len(r.mirrored)+len(r.directories) == 0:
-		return errors.New("nothing is mirrored")
+	case len(r.Problems) > 0:
+		err = errors.New("mirroring is not healthy")
+	case len(r.Mirrored)+len(r.Directories) == 0:
+		err = errors.New("nothing is mirrored")
 	}
-	return err
+	r.Healthy = err == nil
+	return cmp.Or(format.Print(p.Out, r, func(out io.Writer) error { return r.render(out, p.Now()) }), err)
 }
 
-func (s storage) mappingRows(cluster string) (rows [][]string) {
+func (s storage) mappingRows(cluster string) (rows []drMapping) {
 	for _, r := range s.replications.Items {
 		var ids []string
 		for _, m := range ptr.Deref(r.Spec.RBD, csiv1.RBDReplicationSpec{}).PoolMapping {
 			ids = append(ids, m.Name+"="+m.RemoteID)
 		}
 		if s.clusterOf(r.Spec.LocalClientProfile) == cluster {
-			rows = append(rows, []string{"replication/" + r.Name, dash(r.Status.Phase), r.Spec.LocalClientProfile, r.Spec.RemoteClientProfile, strings.Join(ids, " ")})
+			rows = append(rows, drMapping{"replication/" + r.Name, r.Status.Phase, r.Spec.LocalClientProfile, r.Spec.RemoteClientProfile, ids})
 		}
 	}
 	for _, o := range s.mappings.Items {
@@ -160,7 +208,7 @@ func (s storage) mappingRows(cluster string) (rows [][]string) {
 				ids = append(ids, strings.Join(pair, "="))
 			}
 			if s.clusterOf(m.LocalClientProfile) == cluster {
-				rows = append(rows, []string{"mapping/" + o.Name, dash(o.Status.Phase), m.LocalClientProfile, m.RemoteClientProfile, strings.Join(ids, " ")})
+				rows = append(rows, drMapping{"mapping/" + o.Name, o.Status.Phase, m.LocalClientProfile, m.RemoteClientProfile, ids})
 			}
 		}
 	}

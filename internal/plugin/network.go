@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"time"
@@ -21,7 +22,7 @@ import (
 
 // CheckNetwork has the operator repeat its network checks, and prints the results. It returns an
 // error if a check fails, if there is nothing to check, or if ctx ends first.
-func (p *Plugin) CheckNetwork(ctx context.Context, w Target) error {
+func (p *Plugin) CheckNetwork(ctx context.Context, w Target, format Format) error {
 	cl, err := p.Cluster(ctx, w)
 	if err != nil {
 		return err
@@ -49,15 +50,70 @@ func (p *Plugin) CheckNetwork(ctx context.Context, w Target) error {
 	if len(results.Checks) == 0 {
 		return errors.New("nothing to check: spec.network selects no public network")
 	}
+	var report networkReport
 	var failure error
 	for _, name := range slices.Sorted(maps.Keys(results.Checks)) {
-		line := "ok      " + name
-		if problem := results.Checks[name].Problem; problem != "" {
-			line, failure = "FAILED  "+name+" "+problem, errors.New("the network check failed; see docs/guides/networking.md")
+		problem := results.Checks[name].Problem
+		if problem != "" {
+			failure = errors.New("the network check failed; see docs/guides/networking.md")
 		}
-		if _, err := fmt.Fprintln(p.Out, line); err != nil {
+		report = append(report, networkCheck{name, problem == "", problem})
+	}
+	return cmp.Or(format.Print(p.Out, report, report.render), failure)
+}
+
+type networkCheck struct {
+	Name    string `json:"name"`
+	OK      bool   `json:"ok"`
+	Problem string `json:"problem,omitempty"`
+}
+
+type networkReport []networkCheck
+
+func (r networkReport) render(out io.Writer) error {
+	for _, c := range r {
+		line := "ok      " + c.Name
+		if !c.OK {
+			line = "FAILED  " + c.Name + " " + c.Problem
+		}
+		if _, err := fmt.Fprintln(out, line); err != nil {
 			return err
 		}
 	}
-	return failure
+	return nil
+}
+
+// NetworkConfig is the input of CheckNetwork: spec.network of the CephCluster.
+type NetworkConfig struct {
+	Network cephv1.NetworkSpec `json:"network"`
+}
+
+// Render writes the configuration as YAML.
+func (c NetworkConfig) Render(out io.Writer) error { return new(Format("yaml")).Print(out, c, nil) }
+
+// NetworkConfig returns what CheckNetwork would check.
+func (p *Plugin) NetworkConfig(ctx context.Context, w Target) (NetworkConfig, error) {
+	cl, err := p.Cluster(ctx, w)
+	if err != nil {
+		return NetworkConfig{}, err
+	}
+	return NetworkConfig{cl.Spec.Network}, nil
+}
+
+// DeleteNetworkChecks deletes the check pods. A running operator recreates those that it still needs.
+func (p *Plugin) DeleteNetworkChecks(ctx context.Context, w Target) (Outcome, error) {
+	cl, err := p.Cluster(ctx, w)
+	if err != nil {
+		return Outcome{}, err
+	}
+	var pods corev1.PodList
+	if err := p.Client.List(ctx, &pods, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": network.CheckApp}); err != nil {
+		return Outcome{}, Explain(err, "listing the network check pods")
+	}
+	for i := range pods.Items {
+		if err := p.Client.Delete(ctx, &pods.Items[i]); client.IgnoreNotFound(err) != nil {
+			return Outcome{}, Explain(err, "deleting pod "+pods.Items[i].Name)
+		}
+	}
+	return Done("network check pods deleted: %d", len(pods.Items)), nil
 }

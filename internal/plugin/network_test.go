@@ -2,6 +2,7 @@ package plugin_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -33,7 +35,28 @@ func TestCheckNetwork(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := &plugin.Plugin{Client: f.Client, Out: out, PollInterval: time.Millisecond, Now: func() time.Time { return time.Unix(0, 0) }}
-		err := p.CheckNetwork(ctx, plugin.Target{Namespace: childtest.Namespace})
+		err := p.CheckNetwork(ctx, plugin.Target{Namespace: childtest.Namespace}, "")
 		contains(t, fmt.Sprint(out, err), want)
+		if strings.HasPrefix(want, "FAILED") {
+			out.Reset()
+			contains(t, p.CheckNetwork(ctx, plugin.Target{Namespace: childtest.Namespace}, "json"), "failed")
+			contains(t, out, `[ { "name": "node a", "ok": false, "problem": "has no route" } ]`)
+		}
 	}
+}
+
+func TestNetworkConfigAndCleanup(t *testing.T) {
+	f, ctx, out := childtest.New(t), t.Context(), &strings.Builder{}
+	p, where := &plugin.Plugin{Client: f.Client}, plugin.Target{Namespace: childtest.Namespace}
+	err := childtest.Edit(childtest.Cluster(), func(cl *cephv1.CephCluster) { cl.Spec.Network.Provider = "host" }).Do(ctx, f.World)
+	for _, app := range []string{network.CheckApp, "rook-ceph-osd"} {
+		err = errors.Join(err, f.Client.Create(ctx, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: where.Namespace, Name: app, Labels: map[string]string{"app": app}}}))
+	}
+	config, readErr := p.NetworkConfig(ctx, where)
+	if err := errors.Join(err, readErr, config.Render(out)); err != nil {
+		t.Fatal(err)
+	}
+	contains(t, out, "provider: host")
+	contains(t, fmt.Sprint(p.DeleteNetworkChecks(ctx, where)), "deleted: 1")
+	contains(t, fmt.Sprint(p.DeleteNetworkChecks(ctx, where)), "deleted: 0")
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -128,6 +129,29 @@ func (p *Plugin) Remove(ctx context.Context, w Target, r Removal) error {
 		}
 	}
 	return err
+}
+
+// RemoveStopped removes the OSDs in r.IDs, which must not be running, and waits. Progress goes to Err.
+// It returns an error unless all are gone, so also if a removal is cancelled or ctx ends.
+func (p *Plugin) RemoveStopped(ctx context.Context, w Target, r Removal) (Outcome, error) {
+	c, err := p.Cluster(ctx, w)
+	if err != nil {
+		return Outcome{}, err
+	}
+	progress := *p
+	progress.Out, progress.Terminal = cmp.Or(p.Err, io.Discard), false
+	r.Watch, r.OnlyStopped = true, true
+	if err := cmp.Or(progress.Remove(ctx, w, r), ctx.Err()); err != nil {
+		return Outcome{}, err
+	}
+	var names []string
+	for _, id := range r.IDs {
+		if o, err := p.osd(ctx, c.Namespace, c.Name, id); err != nil || o.Deployment != nil {
+			return Outcome{}, cmp.Or(err, fmt.Errorf("osd.%d exists: its removal was cancelled, or a new OSD has taken its id", id))
+		}
+		names = append(names, "osd."+strconv.Itoa(id))
+	}
+	return Done("%s: removed", strings.Join(names, ", ")), nil
 }
 
 // onHost returns the sorted ids of a node's OSDs. Having none is an error.

@@ -89,3 +89,24 @@ func TestPurgeJob(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestRemoveStopped(t *testing.T) {
+	w := newWorld(t)
+	remove := func(meanwhile func() error) string {
+		w.plugin.Err = onWrite(func(line string) {
+			if strings.Contains(line, "requested") && w.annotations()[spec.RemoveAnnotation] != "" {
+				if err := meanwhile(); err != nil {
+					t.Fatal(err)
+				}
+			}
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		return fmt.Sprint(w.plugin.RemoveStopped(ctx, w.where(), plugin.Removal{IDs: []int{5}, Confirm: "yes-really-remove-osd-5"}))
+	}
+	contains(t, remove(func() error { delete(w.osd.Annotations, spec.RemoveAnnotation); return w.Update(t.Context(), w.osd) }), "was cancelled")
+	contains(t, remove(func() error { return w.Delete(t.Context(), w.osd) }), "osd.5: removed", "<nil>")
+	if out := w.out.String(); out != "" {
+		t.Errorf("progress would corrupt the JSON on standard output: %s", out)
+	}
+}
