@@ -94,12 +94,12 @@ spec:
           type: ceph_default
       - alert: CephObjectMissing
         annotations:
-          description: 'Objects are unfound although all OSDs are up. For details, run:
-            kubectl -n rook-ceph describe cephcluster'
+          description: 'Objects are unfound although all OSDs that are in are up. For
+            details, run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephobjectmissing
-          summary: Objects are unfound although all OSDs are up
+          summary: Objects are unfound although all OSDs that are in are up
         expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="OBJECT_UNFOUND"})[2m:10s]))
-          == 1 and min(last_over_time(max without (instance, pod) (ceph_osd_up{namespace="rook-ceph"})[2m:10s]))
+          == 1 unless max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="OSD_DOWN"})[2m:10s]))
           == 1
         for: 30s
         labels:
@@ -294,6 +294,21 @@ spec:
           type: ceph_default
     - name: mgr
       rules:
+      - alert: CastellanCephMetricsStale
+        annotations:
+          description: 'Ceph''s metrics have stopped updating, so the mons may have lost
+            quorum or I/O may be blocked. For details, run: kubectl -n rook-ceph describe
+            cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellancephmetricsstale
+          summary: Ceph's metrics have stopped updating, so the mons may have lost quorum
+            or I/O may be blocked
+        expr: max(up{namespace="rook-ceph",job="rook-ceph-mgr"}) == 1 unless max(changes(ceph_prometheus_collect_duration_seconds_count{namespace="rook-ceph",method="get_health"}[3m]))
+          > 0
+        for: 2m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
       - alert: CephMgrModuleCrash
         annotations:
           description: 'A mgr module crashed. For details, run: kubectl -n rook-ceph describe
@@ -843,9 +858,8 @@ spec:
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellanrolloutstalled
           summary: The rollout of {{ $labels.kind }} {{ $labels.name }} has not advanced
             for {{ $value | humanizeDuration }}
-        expr: time() - max by (kind, name) (last_over_time(max without (instance, pod)
-          (castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph"})[2m:10s]))
-          > 25 * 60
+        expr: time() - max by (kind, name) (max_over_time(castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph"}[1d]))
+          > 25 * 60 and on (kind, name) last_over_time(castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph"}[2m])
         for: 5m
         labels:
           namespace: rook-ceph
@@ -925,7 +939,9 @@ spec:
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosddownhigh
           summary: At least 10% of the OSDs are down
         expr: avg(max by (ceph_daemon) (last_over_time(max without (instance, pod) (ceph_osd_up{namespace="rook-ceph"})[2m:10s])))
-          <= 0.9
+          <= 0.9 unless time() - max(last_over_time(max without (instance, pod) (castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph",kind="CephCluster",reason="RollingOut"})[2m:10s]))
+          < 5 * 60
+        for: 1m
         labels:
           namespace: rook-ceph
           severity: critical
@@ -1170,8 +1186,9 @@ spec:
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgsinactive
           summary: '{{ $value }} PGs of pool {{ $labels.pool_id }} serve no I/O'
         expr: max by (pool_id) (last_over_time(max without (instance, pod) (ceph_pg_total{namespace="rook-ceph"})[2m:10s])
-          - last_over_time(max without (instance, pod) (ceph_pg_active{namespace="rook-ceph"})[2m:10s]))
-          > 0
+          - last_over_time(max without (instance, pod) (ceph_pg_active{namespace="rook-ceph"})[2m:10s])
+          > 0 or last_over_time(max without (instance, pod) (ceph_pg_stale{namespace="rook-ceph"})[2m:10s])
+          > 0)
         for: 5m
         labels:
           namespace: rook-ceph
@@ -1226,7 +1243,9 @@ spec:
           summary: Pool {{ $labels.pool_id }} will be full within five days at its current
             growth
         expr: predict_linear(max by (pool_id) (ceph_pool_percent_used{namespace="rook-ceph"})[2d:10m],
-          5 * 86400) >= 0.95
+          5 * 86400) >= 0.95 and on (pool_id) last_over_time(ceph_pool_percent_used{namespace="rook-ceph"}[5m])
+          and on (pool_id) last_over_time(ceph_pool_percent_used{namespace="rook-ceph"}[1h]
+          offset 12h)
         for: 1h
         labels:
           namespace: rook-ceph

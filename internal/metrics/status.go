@@ -32,7 +32,7 @@ var (
 	resourcesMetric = metric("resources", "Number of resources by state: ready, progressing or blocked.", "kind", "state")
 	blockedMetric   = metric("resource_blocked", "1 for each resource that is failing or needs intervention.", "kind", "name", "reason")
 	degradedMetric  = metric("cluster_degraded", "1 for each CephCluster whose Degraded condition is true.", "name", "reason")
-	rolloutMetric   = metric("rollout_last_progress_timestamp_seconds", "When an unfinished rollout last advanced.", "kind", "name", "reason")
+	rolloutMetric   = metric("rollout_last_progress_timestamp_seconds", "When an unfinished rollout last advanced or, while it waits, when it began.", "kind", "name", "reason")
 	operationMetric = metric("osd_operation", "1 for each OSD that is being replaced, removed or migrated.", "name", "ceph_daemon", "operation", "phase", "hostname", "serial")
 )
 
@@ -155,6 +155,9 @@ func stateOf(conditions []cephv1.Condition) (state, reason string) {
 	}
 	switch reason = string(c.Reason); {
 	case c.Status == corev1.ConditionTrue:
+		if m := cephv1.FindCondition(conditions, "MirroringReady"); m != nil && m.Status == corev1.ConditionFalse {
+			return blocked, string(m.Reason)
+		}
 		return ready, ""
 	case inRollout(reason), reason == rollout.ReasonOrder: // these have their own metric
 		return progressing, ""

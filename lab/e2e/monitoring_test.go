@@ -97,7 +97,7 @@ func TestMonitoring(t *testing.T) {
 		}
 		fired, err := p.query(t.Context(), `group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))`)
 		noError(t, err)
-		expected := regexp.MustCompile(`^(Castellan|CephOSDDown|CephPGImbalance|PrometheusJobExporterMissing)`)
+		expected := regexp.MustCompile(`^(Castellan(Resource|Cluster|Disk)|CephOSDDown|CephPGImbalance|PrometheusJobExporterMissing)`)
 		for _, alert := range fired {
 			if name := alert.Metric["alertname"]; !expected.MatchString(name) {
 				t.Errorf("false alarm: %s", name)

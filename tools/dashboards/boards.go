@@ -102,6 +102,7 @@ func pools() board {
 
 func operator() board {
 	const chosen = `{cluster_namespace="$cluster"}`
+	const progress = "castellan_rollout_last_progress_timestamp_seconds" + chosen
 	count := func(state string) string {
 		return fmt.Sprintf(`sum(max by (kind) (castellan_resources{cluster_namespace="$cluster",state=%q}))`, state)
 	}
@@ -117,7 +118,7 @@ func operator() board {
 		list("Degraded cluster", "name, reason", "castellan_cluster_degraded"+chosen),
 		list("OSD operations", "ceph_daemon, operation, phase, hostname, serial", "castellan_osd_operation"+chosen),
 		graph("Time since a rollout advanced", "s", "{{kind}} {{name}}: {{reason}}",
-			"time() - max by (kind, name, reason) (castellan_rollout_last_progress_timestamp_seconds"+chosen+")"),
+			"group by (kind, name, reason) ("+progress+") * on (kind, name) group_left () (time() - max by (kind, name) (max_over_time("+progress+"[1d])))"),
 		graph("Mirror lag", "s", "{{name}}", "max by (kind, name) (castellan_rbd_mirror_lag_seconds"+chosen+")"),
 		graph("Age of the recovery point", "s", "{{name}}", "time() - max by (kind, name) (castellan_rbd_mirror_last_synced_snapshot_timestamp_seconds"+chosen+")"),
 		graph("Reconciles (all clusters)", "ops", "{{end}}", process("end", "rate(castellan_passes_total[])")),

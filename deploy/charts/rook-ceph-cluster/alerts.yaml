@@ -18,10 +18,10 @@ cluster:
     for: 30s
     summary: "{{ $labels.ceph_daemon }} has slow requests"
   CephObjectMissing:
-    expr: max(ceph_health_detail{name="OBJECT_UNFOUND"}) == 1 and min(ceph_osd_up{}) == 1
+    expr: max(ceph_health_detail{name="OBJECT_UNFOUND"}) == 1 unless max(ceph_health_detail{name="OSD_DOWN"}) == 1
     for: 30s
     critical: true
-    summary: Objects are unfound although all OSDs are up
+    summary: Objects are unfound although all OSDs that are in are up
   CephCertificateError: {check: CEPHADM_CERT_ERROR, for: 1m, critical: true, summary: A certificate is invalid}
   CephCertificateWarning: {check: CEPHADM_CERT_WARNING, for: 1m, summary: A certificate expires soon}
 mon:
@@ -44,10 +44,23 @@ mon:
 mgr:
   CephMgrModuleCrash: {check: RECENT_MGR_MODULE_CRASH, for: 5m, critical: true, summary: A mgr module crashed}
   CephMgrPrometheusModuleInactive: {expr: 'max(up{job="rook-ceph-mgr"}) == 0', for: 1m, critical: true, summary: No mgr answers scrapes}
+  CastellanCephMetricsStale:
+    # Without a quorum, or while it cannot read an RBD pool, the mgr keeps serving its last values.
+    expr: max(up{job="rook-ceph-mgr"}) == 1 unless max(changes(ceph_prometheus_collect_duration_seconds_count{method="get_health"}[3m])) > 0
+    for: 2m
+    critical: true
+    summary: Ceph's metrics have stopped updating, so the mons may have lost quorum or I/O may be blocked
   PrometheusJobMissing: {expr: 'absent_over_time(up{job="rook-ceph-mgr"}[1m])', for: 30s, critical: true, summary: Prometheus has no mgr to scrape}
   PrometheusJobExporterMissing: {expr: 'absent(up{job="rook-ceph-exporter"})', for: 30s, critical: true, summary: Prometheus has no ceph-exporter to scrape}
 osd:
-  CephOSDDownHigh: {expr: "avg(max by (ceph_daemon) (ceph_osd_up{})) <= 0.9", critical: true, summary: At least 10% of the OSDs are down}
+  CephOSDDownHigh:
+    # A rollout stops whole failure domains. The delay lets the operator's metric arrive.
+    expr: >-
+      avg(max by (ceph_daemon) (ceph_osd_up{})) <= 0.9
+      unless time() - max(castellan_rollout_last_progress_timestamp_seconds{kind="CephCluster",reason="RollingOut"}) < 5 * 60
+    for: 1m
+    critical: true
+    summary: At least 10% of the OSDs are down
   CephOSDHostDown: {check: OSD_HOST_DOWN, for: 5m, summary: All OSDs of a host are down}
   CephOSDDown: {check: OSD_DOWN, for: 5m, summary: An OSD is down}
   CephOSDNearFull: {check: OSD_NEARFULL, for: 5m, summary: An OSD is nearly full}
@@ -81,7 +94,8 @@ mds:
   CephFilesystemMDSRanksLow: {check: MDS_UP_LESS_THAN_MAX, for: 1m, summary: A filesystem has fewer active ranks than configured}
   CephFilesystemInsufficientStandby: {check: MDS_INSUFFICIENT_STANDBY, for: 1m, summary: A filesystem has too few standbys}
 pgs:
-  CephPGsInactive: {expr: "max by (pool_id) (ceph_pg_total{} - ceph_pg_active{}) > 0", for: 5m, critical: true, summary: "{{ $value }} PGs of pool {{ $labels.pool_id }} serve no I/O"}
+  # A PG that loses all its OSDs at once stays "active", and becomes "stale".
+  CephPGsInactive: {expr: "max by (pool_id) (ceph_pg_total{} - ceph_pg_active{} > 0 or ceph_pg_stale{} > 0)", for: 5m, critical: true, summary: "{{ $value }} PGs of pool {{ $labels.pool_id }} serve no I/O"}
   CephPGsUnclean: {expr: "max by (pool_id) (ceph_pg_total{} - ceph_pg_clean{}) > 0", for: 15m, summary: "{{ $value }} PGs of pool {{ $labels.pool_id }} are not clean"}
   CephPGsDamaged: {check: PG_DAMAGED|OSD_SCRUB_ERRORS, for: 5m, critical: true, summary: A scrub found inconsistent data}
   CephPGRecoveryAtRisk: {check: PG_RECOVERY_FULL, for: 1m, critical: true, summary: Full OSDs block recovery}
@@ -97,7 +111,11 @@ pgs:
 pools:
   CephPoolGrowthWarning:
     # Despite its name, the metric is a ratio from 0 to 1.
-    expr: predict_linear(max by (pool_id) (ceph_pool_percent_used{})[2d:10m], 5 * 86400) >= 0.95
+    # The pool must still exist, and be old enough to have a trend.
+    expr: >-
+      predict_linear(max by (pool_id) (ceph_pool_percent_used{})[2d:10m], 5 * 86400) >= 0.95
+      and on (pool_id) last_over_time(ceph_pool_percent_used{}[5m])
+      and on (pool_id) last_over_time(ceph_pool_percent_used{}[1h] offset 12h)
     for: 1h
     summary: "Pool {{ $labels.pool_id }} will be full within five days at its current growth"
   CephPoolBackfillFull: {check: POOL_BACKFILLFULL, summary: A pool is too full for backfill}
@@ -145,7 +163,10 @@ operator:
     summary: "{{ $labels.kind }} {{ $labels.name }} is blocked"
   CastellanClusterDegraded: {expr: "max by (name) (castellan_cluster_degraded{})", for: 1h, summary: "CephCluster {{ $labels.name }} needs attention"}
   CastellanRolloutStalled:
-    expr: time() - max by (kind, name) (castellan_rollout_last_progress_timestamp_seconds{}) > 25 * 60
+    # Between two restarts, the metric falls back to the start of the rollout.
+    expr: >-
+      time() - max by (kind, name) (max_over_time(castellan_rollout_last_progress_timestamp_seconds{}[1d])) > 25 * 60
+      and on (kind, name) last_over_time(castellan_rollout_last_progress_timestamp_seconds{}[2m])
     for: 5m
     describe: *resource
     summary: "The rollout of {{ $labels.kind }} {{ $labels.name }} has not advanced for {{ $value | humanizeDuration }}"

@@ -132,3 +132,57 @@ tests:
           - {labels: '{alertname="NVMeoFHighGatewayCPU"}', value: 1}
           - {labels: '{alertname="NVMeoFHostKeepAliveTimeout"}', value: 1}
           - {labels: '{alertname="NVMeoFHighHostCPU"}', value: 1}
+
+  - name: the mgr fails over, serves old values from minute 12, and none from minute 20
+    interval: 1m
+    input_series:
+      - {series: 'up{namespace="rook-ceph",job="rook-ceph-mgr"}', values: 1+0x30}
+      - {series: 'ceph_prometheus_collect_duration_seconds_count{namespace="rook-ceph",method="get_health",pod="a"}', values: 1+4x5 stale}
+      - {series: 'ceph_prometheus_collect_duration_seconds_count{namespace="rook-ceph",method="get_health",pod="b"}', values: _x7 1+4x5 21+0x6 stale}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname=~"CastellanCephMetricsStale",alertstate="firing"})', eval_time: 8m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname=~"CastellanCephMetricsStale",alertstate="firing"})', eval_time: 12m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname=~"CastellanCephMetricsStale",alertstate="firing"})', eval_time: 18m, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: 'count(ALERTS{alertname=~"CastellanCephMetricsStale",alertstate="firing"})', eval_time: 30m, exp_samples: [{labels: '{}', value: 1}]}
+
+  - name: an OSD restarts in a rollout and does not return
+    interval: 1m
+    input_series:
+      - {series: 'ceph_osd_up{namespace="rook-ceph",ceph_daemon="osd.0"}', values: 0+0x10}
+      - {series: 'castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph",kind="CephCluster",reason="RollingOut"}', values: 0+0x10}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname=~"CephOSDDownHigh",alertstate="firing"})', eval_time: 3m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname=~"CephOSDDownHigh",alertstate="firing"})', eval_time: 7m, exp_samples: [{labels: '{}', value: 1}]}
+
+  - name: a rollout advances for 30 minutes, waits for 35 and ends
+    interval: 1m
+    input_series:
+      - {series: 'castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph",reason="RollingOut"}', values: 0+60x30 stale}
+      - {series: 'castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph",reason="PGsNotClean"}', values: _x31 0+0x34 stale}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname=~"CastellanRolloutStalled",alertstate="firing"})', eval_time: 45m, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname=~"CastellanRolloutStalled",alertstate="firing"})', eval_time: 62m, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: 'count(ALERTS{alertname=~"CastellanRolloutStalled",alertstate="firing"})', eval_time: 70m, exp_samples: []}
+
+  - name: unfound objects and stale PGs after a dead OSD was marked out
+    interval: 1m
+    input_series:
+      - {series: 'ceph_osd_up{namespace="rook-ceph",ceph_daemon="osd.0"}', values: 0+0x10}
+      - {series: 'ceph_health_detail{namespace="rook-ceph",name="OBJECT_UNFOUND"}', values: 1+0x10}
+      - {series: 'ceph_pg_total{namespace="rook-ceph",pool_id="1"}', values: 8+0x10}
+      - {series: 'ceph_pg_active{namespace="rook-ceph",pool_id="1"}', values: 8+0x10}
+      - {series: 'ceph_pg_stale{namespace="rook-ceph",pool_id="1"}', values: 2+0x10}
+      - {series: 'ceph_pg_total{namespace="rook-ceph",pool_id="2"}', values: 8+0x10}
+      - {series: 'ceph_pg_active{namespace="rook-ceph",pool_id="2"}', values: 8+0x10}
+      - {series: 'ceph_pg_stale{namespace="rook-ceph",pool_id="2"}', values: 0+0x10}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname=~"CephObjectMissing|CephPGsInactive",alertstate="firing"})', eval_time: 6m, exp_samples: [{labels: '{}', value: 2}]}
+
+  - name: a new pool grows for 14 hours and is deleted
+    interval: 2m
+    input_series:
+      - {series: 'ceph_pool_percent_used{namespace="rook-ceph",pool_id="1"}', values: 0+0.001x420 stale}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname=~"CephPoolGrowthWarning",alertstate="firing"})', eval_time: 2h, exp_samples: []}
+      - {expr: 'count(ALERTS{alertname=~"CephPoolGrowthWarning",alertstate="firing"})', eval_time: 14h, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: 'count(ALERTS{alertname=~"CephPoolGrowthWarning",alertstate="firing"})', eval_time: 14h10m, exp_samples: []}
