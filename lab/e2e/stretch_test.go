@@ -25,11 +25,11 @@ import (
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
-// TestStretch runs cluster-stretch.yaml on five nodes. A sixth, node1, runs the operator and the
-// client, and takes the arbiter's place at the end.
+// TestStretch runs cluster-stretch.yaml on five nodes. The operator and the client run on node1 and
+// node7, which take the replacements of mons at the end.
 func TestStretch(t *testing.T) {
 	arbiter, west, east := "node2", []string{"node3", "node4"}, []string{"node5", "node6"}
-	c := startWith(t, "e2estretch", testlab.Options{Nodes: 6}, west[0], west[1], east[0], east[1])
+	c := startWith(t, "e2estretch", testlab.Options{Nodes: 7}, west[0], west[1], east[0], east[1])
 	if !c.preexisting {
 		c.prepareStretch(t, map[string][]string{"arbiter": {arbiter}, "west": west, "east": east})
 	}
@@ -70,10 +70,12 @@ func TestStretch(t *testing.T) {
 		})
 	}) && t.Run("the data zones are split", func(t *testing.T) {
 		outage(t, "split", func() func() { return c.lab.Split(t, west, east) })
+	}) && t.Run("a mon of a data zone is replaced", func(t *testing.T) {
+		testDataMonReplaced(t, c, "west", west[0])
 	}) && t.Run("the arbiter is lost and replaced", func(t *testing.T) { testArbiterReplaced(t, c, arbiter) })
 }
 
-// prepareStretch labels the nodes, and installs the operator and the toolbox on the remaining one.
+// prepareStretch labels the nodes, and installs the operator and the toolbox on the remaining ones.
 func (c *cluster) prepareStretch(t *testing.T, zones map[string][]string) {
 	for zone, nodes := range zones {
 		c.lab.MustKubectl(t, append(append([]string{"label", "node"}, nodes...), corev1.LabelTopologyZone+"="+zone)...)
@@ -88,6 +90,38 @@ func (c *cluster) prepareStretch(t *testing.T, zones map[string][]string) {
 	}
 	noError(t, yaml.Unmarshal([]byte(readExample(t, "cluster-stretch.yaml")), &example))
 	c.ceph.Patch = fmt.Sprintf(`{"spec":{"mon":%s,"placement":%s,"healthCheck":{"daemonHealth":{"mon":{"interval":"5s","timeout":"60s"}}}}}`, example.Spec.Mon, example.Spec.Placement)
+}
+
+// testDataMonReplaced checks that the monmap never has six mons, of which no side of a split would
+// have a majority.
+func testDataMonReplaced(t *testing.T, c *cluster, zone, node string) {
+	type monmap struct {
+		Epoch        int
+		Mons, Quorum []any
+	}
+	var before, after monmap
+	noError(t, c.cephJSON(t.Context(), &before, "mon", "dump"))
+	w := c.startObjectWriter(t)
+	c.lab.MustKubectl(t, "label", "node", "node7", corev1.LabelTopologyZone+"="+zone)
+	c.lab.MustKubectl(t, "taint", "node", node, "broken:NoSchedule")
+	c.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", "app=rook-ceph-mon", "--field-selector", "spec.nodeName="+node)
+	testlab.Until(t, stepTimeout, "five mons are in quorum with a new one", func(ctx context.Context) error {
+		err := c.cephJSON(ctx, &after, "mon", "dump")
+		if err == nil && (after.Epoch == before.Epoch || len(after.Mons) != 5 || len(after.Quorum) != 5) {
+			err = fmt.Errorf("%d of %d mons in epoch %d", len(after.Quorum), len(after.Mons), after.Epoch)
+		}
+		return err
+	})
+	c.lab.MustKubectl(t, "taint", "node", node, "broken-")
+	testlab.Until(t, stepTimeout, "the cluster is Ready", c.ready)
+	for epoch := before.Epoch + 1; epoch < after.Epoch; epoch++ {
+		var m monmap
+		if noError(t, c.cephJSON(t.Context(), &m, "mon", "dump", strconv.Itoa(epoch))); len(m.Mons) > 5 {
+			t.Errorf("epoch %d has %d mons", epoch, len(m.Mons))
+		}
+	}
+	measured(t, "stretch/data-mon/pause", w.pause(t))
+	measured(t, "stretch/data-mon/writes-verified", w.verify(t))
 }
 
 func testArbiterReplaced(t *testing.T, c *cluster, node string) {
