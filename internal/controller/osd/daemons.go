@@ -471,7 +471,7 @@ func starting(observed DaemonObserved) *kit.Wait {
 	if len(never) == 0 {
 		return nil
 	}
-	w := &kit.Wait{Reason: "OSDsNotUp", Message: names(never) + " are not up yet", Object: names(never), For: 2 * time.Second}
+	w := &kit.Wait{Reason: "OSDsNotUp", Message: "waiting for " + names(never) + " to come up", Object: names(never), For: 2 * time.Second}
 	for _, id := range never {
 		if why := observed.fenced(id); why != "" {
 			w.Message += "; " + why

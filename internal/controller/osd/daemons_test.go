@@ -73,9 +73,9 @@ func TestSkipLabelReportedAsBlocker(t *testing.T) {
 		known plan.Known
 		want  string
 	}{
-		{"left over", live, plan.Known{UUID: "new"}, "osd.0 are not up yet; osd.0 is not reconciled because its Deployment has the label ceph.rook.io/do-not-reconcile, and is for uuid old, which is new now: remove the label to rebuild the Deployment for the new disk"},
-		{"of the same disk", live, plan.Known{UUID: "old"}, "osd.0 are not up yet; osd.0 is not reconciled because its Deployment has the label ceph.rook.io/do-not-reconcile"},
-		{"none", plan.Live{UUID: "new"}, plan.Known{UUID: "new"}, "osd.0 are not up yet"},
+		{"left over", live, plan.Known{UUID: "new"}, "waiting for osd.0 to come up; osd.0 is not reconciled because its Deployment has the label ceph.rook.io/do-not-reconcile, and is for uuid old, which is new now: remove the label to rebuild the Deployment for the new disk"},
+		{"of the same disk", live, plan.Known{UUID: "old"}, "waiting for osd.0 to come up; osd.0 is not reconciled because its Deployment has the label ceph.rook.io/do-not-reconcile"},
+		{"none", plan.Live{UUID: "new"}, plan.Known{UUID: "new"}, "waiting for osd.0 to come up"},
 		{"has run", live, plan.Known{UUID: "new", Booted: true}, ""},
 	} {
 		observed := DaemonObserved{

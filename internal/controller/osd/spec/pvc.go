@@ -74,7 +74,10 @@ func SetPodOf(cluster *cephv1.ClusterSpec, name, class string, live *appsv1.Depl
 		return setPodFrom(&live.Spec.Template.Spec)
 	}
 	set = cmp.Or(set, &cephv1.StorageClassDeviceSet{Name: name})
-	p := SetPod{Placement: setPlacement(cluster, name, set.Placement), Resources: set.Resources, Scheduler: cmp.Or(set.SchedulerName, corev1.DefaultSchedulerName)}
+	// Prepare pods, including its own, still count when an OSD is scheduled. Without this heavier term
+	// they would keep it off the very node that has no OSD.
+	osds := avoid(100, &metav1.LabelSelector{MatchLabels: map[string]string{"app": App, SetLabel: name}}, corev1.LabelHostname)
+	p := SetPod{Placement: setPlacement(cluster, name, set.Placement, osds), Resources: set.Resources, Scheduler: cmp.Or(set.SchedulerName, corev1.DefaultSchedulerName)}
 	if len(p.Resources.Requests)+len(p.Resources.Limits) == 0 {
 		p.Resources = cluster.Resources.ForOSD(class)
 	}
@@ -101,7 +104,7 @@ func setPodFrom(pod *corev1.PodSpec) SetPod {
 // setPlacement completes a set's placement. Unless the user spreads the pods, they prefer the zone
 // and then the node with the fewest OSDs of the set, and of all sets. That uses anti-affinity: soft
 // spread constraints ignore nodes without a zone, and their score fades as the counts grow.
-func setPlacement(cluster *cephv1.ClusterSpec, set string, p cephv1.Placement) cephv1.Placement {
+func setPlacement(cluster *cephv1.ClusterSpec, set string, p cephv1.Placement, more ...corev1.WeightedPodAffinityTerm) cephv1.Placement {
 	if !cluster.Storage.OnlyApplyOSDPlacement {
 		p = cluster.Placement[cephv1.KeyAll].Merge(p)
 	}
@@ -110,13 +113,14 @@ func setPlacement(cluster *cephv1.ClusterSpec, set string, p cephv1.Placement) c
 	}
 	own := &metav1.LabelSelector{MatchLabels: map[string]string{SetLabel: set}}
 	all := &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: SetLabel, Operator: metav1.LabelSelectorOpExists}}}
-	term := func(weight int32, pods *metav1.LabelSelector, key string) corev1.WeightedPodAffinityTerm {
-		return corev1.WeightedPodAffinityTerm{Weight: weight, PodAffinityTerm: corev1.PodAffinityTerm{LabelSelector: pods, TopologyKey: key}}
-	}
-	p.PodAntiAffinity = &corev1.PodAntiAffinity{PreferredDuringSchedulingIgnoredDuringExecution: []corev1.WeightedPodAffinityTerm{
-		term(100, own, corev1.LabelTopologyZone), term(25, own, corev1.LabelHostname), term(4, all, corev1.LabelTopologyZone), term(1, all, corev1.LabelHostname),
-	}}
+	p.PodAntiAffinity = &corev1.PodAntiAffinity{PreferredDuringSchedulingIgnoredDuringExecution: append([]corev1.WeightedPodAffinityTerm{
+		avoid(100, own, corev1.LabelTopologyZone), avoid(25, own, corev1.LabelHostname), avoid(4, all, corev1.LabelTopologyZone), avoid(1, all, corev1.LabelHostname),
+	}, more...)}
 	return p
+}
+
+func avoid(weight int32, pods *metav1.LabelSelector, key string) corev1.WeightedPodAffinityTerm {
+	return corev1.WeightedPodAffinityTerm{Weight: weight, PodAffinityTerm: corev1.PodAffinityTerm{LabelSelector: pods, TopologyKey: key}}
 }
 
 // nodeSelector returns the labels of the nodes that an OSD on PVCs may run on.
@@ -153,8 +157,13 @@ func onPVCs(c podspec.Cluster, pod *corev1.PodSpec, o OSD) {
 	daemon.Args = append(daemon.Args, o.Set.Flags...)
 	daemon.Env = append(daemon.Env, corev1.EnvVar{Name: "ROOK_PVC_BACKED_OSD", Value: "true"})
 	if !v.Portable {
-		// Any other constraint could only keep the pod off its node.
-		podspec.Place(pod, cephv1.Placement{Tolerations: o.Set.Placement.Tolerations})
+		// A constraint could only keep the pod off its node. Preferences stay, because the scheduler
+		// also applies them to new pods: without them an OSD would count half as much as a prepare pod.
+		p := cephv1.Placement{Tolerations: o.Set.Placement.Tolerations}
+		if terms := ptr.Deref(o.Set.Placement.PodAntiAffinity, corev1.PodAntiAffinity{}).PreferredDuringSchedulingIgnoredDuringExecution; len(terms) > 0 {
+			p.PodAntiAffinity = &corev1.PodAntiAffinity{PreferredDuringSchedulingIgnoredDuringExecution: terms}
+		}
+		podspec.Place(pod, p)
 		return
 	}
 	podspec.Place(pod, o.Set.Placement)

@@ -1,0 +1,59 @@
+package spec
+
+import (
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	k8slabels "k8s.io/apimachinery/pkg/labels"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// penalty is what the scheduler subtracts for two pods that share a topology: the weights of the
+// terms of each that select the other.
+func penalty(t *testing.T, key string, a, b corev1.PodTemplateSpec) (sum int32) {
+	t.Helper()
+	for _, pair := range [][2]corev1.PodTemplateSpec{{a, b}, {b, a}} {
+		affinity := pair[0].Spec.Affinity
+		if affinity == nil || affinity.PodAntiAffinity == nil {
+			continue
+		}
+		for _, term := range affinity.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution {
+			selector, err := metav1.LabelSelectorAsSelector(term.PodAffinityTerm.LabelSelector)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if term.PodAffinityTerm.TopologyKey == key && selector.Matches(k8slabels.Set(pair[1].Labels)) {
+				sum += term.Weight
+			}
+		}
+	}
+	return sum
+}
+
+func TestDefaultSpread(t *testing.T) {
+	c, cluster := podspec.Cluster{Namespace: "rook-ceph"}, &cephv1.ClusterSpec{}
+	osd := func(portable bool) corev1.PodTemplateSpec {
+		record := wire.OSD{Volumes: &wire.Volumes{Set: "set1", Portable: portable}}
+		return Deployment(c, OSD{Record: record, Set: SetPodOf(cluster, "set1", "", nil)}, podspec.User{}).Spec.Template
+	}
+	job, err := PVCJob(c, cluster, &cephv1.StorageClassDeviceSet{Name: "set1"}, &wire.Volumes{}, wire.PreparePVC{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	prepare := job.Spec.Template
+
+	if beside, preparing := penalty(t, corev1.LabelHostname, osd(true), osd(true)), penalty(t, corev1.LabelHostname, osd(true), prepare); beside <= 4*preparing {
+		t.Errorf("an OSD avoids another OSD (%d) no more than four prepare pods (%d each)", beside, preparing)
+	}
+	for _, key := range []string{corev1.LabelHostname, corev1.LabelTopologyZone} {
+		for _, portable := range []bool{true, false} {
+			if existing, future := penalty(t, key, prepare, osd(portable)), penalty(t, key, prepare, prepare); existing != future || future == 0 {
+				t.Errorf("%s, portable %t: an existing OSD counts %d, and one that is being prepared %d", key, portable, existing, future)
+			}
+		}
+	}
+}
