@@ -13,6 +13,7 @@ import (
 	"io"
 	"maps"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -92,8 +93,7 @@ func (c *cluster) prepareStretch(t *testing.T, zones map[string][]string) {
 	c.ceph.Patch = fmt.Sprintf(`{"spec":{"mon":%s,"placement":%s,"healthCheck":{"daemonHealth":{"mon":{"interval":"5s","timeout":"60s"}}}}}`, example.Spec.Mon, example.Spec.Placement)
 }
 
-// testDataMonReplaced checks that the monmap never has six mons, of which no side of a split would
-// have a majority.
+// testDataMonReplaced also checks that no mon crashes, as they do if the failed one is removed first.
 func testDataMonReplaced(t *testing.T, c *cluster, zone, node string) {
 	type monmap struct {
 		Epoch        int
@@ -101,7 +101,7 @@ func testDataMonReplaced(t *testing.T, c *cluster, zone, node string) {
 	}
 	var before, after monmap
 	noError(t, c.cephJSON(t.Context(), &before, "mon", "dump"))
-	w := c.startObjectWriter(t)
+	w, begun := c.startObjectWriter(t), time.Now()
 	c.lab.MustKubectl(t, "label", "node", "node7", corev1.LabelTopologyZone+"="+zone)
 	c.lab.MustKubectl(t, "taint", "node", node, "broken:NoSchedule")
 	c.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", "app=rook-ceph-mon", "--field-selector", "spec.nodeName="+node)
@@ -114,14 +114,13 @@ func testDataMonReplaced(t *testing.T, c *cluster, zone, node string) {
 	})
 	c.lab.MustKubectl(t, "taint", "node", node, "broken-")
 	testlab.Until(t, stepTimeout, "the cluster is Ready", c.ready)
-	for epoch := before.Epoch + 1; epoch < after.Epoch; epoch++ {
-		var m monmap
-		if noError(t, c.cephJSON(t.Context(), &m, "mon", "dump", strconv.Itoa(epoch))); len(m.Mons) > 5 {
-			t.Errorf("epoch %d has %d mons", epoch, len(m.Mons))
-		}
-	}
 	measured(t, "stretch/data-mon/pause", w.pause(t))
 	measured(t, "stretch/data-mon/writes-verified", w.verify(t))
+	for _, ended := range strings.Fields(c.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "pod", "-l", "app=rook-ceph-mon", "-o", "jsonpath={..containerStatuses..finishedAt}")) {
+		if at, err := time.Parse(time.RFC3339, ended); err != nil || at.After(begun) {
+			t.Errorf("a mon exited at %s", ended)
+		}
+	}
 }
 
 func testArbiterReplaced(t *testing.T, c *cluster, node string) {

@@ -37,10 +37,13 @@ func stretched(cl *cephv1.CephCluster) {
 }
 
 // stretchCluster asks for OSDs on all nodes, and for a pool before there is any.
-func stretchCluster(bs fixtures) kittest.Act {
+func stretchCluster(bs fixtures, edits ...func(*cephv1.CephCluster)) kittest.Act {
 	return bs.act("create", func(ctx context.Context, b *fixture) error {
 		cl, p := b.cluster(0, stretched), &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: b.ns, Name: "vms"}}
 		cl.Spec.Storage.UseAllNodes, p.Spec.Replicated.Size = true, 4
+		for _, edit := range edits {
+			edit(cl)
+		}
 		return errors.Join(b.c.Create(ctx, cl), b.c.Create(ctx, p))
 	})
 }
@@ -132,8 +135,10 @@ func TestStretchZoneLost(t *testing.T) {
 func TestStretchMonCount(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	run(t, bs, stretchNodes("stretch"), setup(stretchCluster(bs)),
-		count(bs, 3), expectReady(bs, 4, 3, monmapIs("a=west b=east c=arbiter*")), count(bs, 5), expectReady(bs, 4, 5, monmapIs("a=west b=east c=arbiter* f=west g=east")))
+	run(t, bs, stretchNodes(""), setup(stretchCluster(bs, func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 3 })),
+		count(bs, 5), expectReady(bs, 4, 5, monmapIs(initialMonmap)),
+		count(bs, 3), expectAll(bs, monmapIs(initialMonmap), reasonIs("MonReady", "InvalidSpec")),
+		count(bs, 5), expectReady(bs, 4, 5, monmapIs(initialMonmap)))
 }
 
 // Rook's stretch cluster is adopted without a restart, and can then be upgraded and lose its arbiter.

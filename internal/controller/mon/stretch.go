@@ -25,7 +25,7 @@ func (s *Observed) assignZones(cl *cephv1.CephCluster) error {
 		}
 		return nil
 	}
-	err := zones.Validate(&cl.Spec)
+	err, members := zones.Validate(&cl.Spec), map[string]int{}
 	for _, id := range slices.Sorted(maps.Keys(s.State.Mons)) {
 		m := s.State.Mons[id]
 		inMap, _ := s.Monmap.Find(id)
@@ -35,6 +35,9 @@ func (s *Observed) assignZones(cl *cephv1.CephCluster) error {
 		}
 		zone := l.Zone(bucket)
 		s.set(id, func(m *plan.Mon) { m.Zone = zone })
+		if m.Listed && m.InMap {
+			members[zone]++
+		}
 		switch {
 		case m.Listed && bucket == "":
 			err = cmp.Or(err, kit.Terminal(zones.Field, "mon %s was created without a location of type %s; an existing cluster cannot be stretched or get another failureDomainLabel: revert the change", id, l.Type))
@@ -43,6 +46,10 @@ func (s *Observed) assignZones(cl *cephv1.CephCluster) error {
 		case id == tiebreaker && zone != l.Arbiter:
 			err = cmp.Or(err, kit.Terminal(zones.Field+".zones", "the tiebreaker, mon %s, is in %s; the arbiter zone cannot be changed to %s", id, bucket, l.Arbiter))
 		}
+	}
+	// See plan.replace for why no mon is removed without a replacement.
+	if err == nil && s.State.Spec.Count < 5 && members[l.Data[0]] > 1 && members[l.Data[1]] > 1 {
+		return kit.Terminal("spec.mon.count", "it cannot be lowered in a stretch cluster, because removing mons can make the remaining ones crash (Ceph 20.2.4); set it to 5")
 	}
 	return err
 }

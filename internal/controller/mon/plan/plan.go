@@ -209,7 +209,7 @@ func Next(s State) Action {
 		return await("NoQuorum", false, "the mons have no quorum: %s; %s", orUnknown(s.Unreachable), s.notRunning())
 	}
 	steps := []func(State) (Action, bool){
-		recordJoined, trackQuorum, resolveUnlisted, continueRemoval, rebuildStore, removeFirst, replace, abandon, awaitZone, awaitFullQuorum, awaitRestart, shrink, grow, unknown,
+		recordJoined, trackQuorum, resolveUnlisted, continueRemoval, rebuildStore, replace, abandon, awaitZone, awaitFullQuorum, awaitRestart, shrink, grow, unknown,
 	}
 	if s.Frozen {
 		steps = []func(State) (Action, bool){recordJoined, trackQuorum, rebuildStore}
@@ -329,12 +329,12 @@ func (s State) leftoverCanaries() []string {
 }
 
 // idle returns listed mons that need starting. Mons that are leaving or have vacated their node
-// stay stopped, and so does a replacement that waits for removeFirst.
+// stay stopped.
 func (s State) idle() []string {
 	var ids []string
 	for _, id := range s.List.IDs() {
 		m := s.Mons[id]
-		if m.Skipped || m.Leaving || slices.Contains(s.External, id) || s.predecessor(id) != "" {
+		if m.Skipped || m.Leaving || slices.Contains(s.External, id) {
 			continue
 		}
 		if !m.Deployed || m.Stopped && !s.vacated(id) && !s.justStopped(m) {
@@ -464,20 +464,25 @@ func (s State) overdue(id string) bool {
 	if m.InQuorum || m.Skipped || m.Leaving || m.OutSince.IsZero() || s.Spec.OutTimeout <= 0 || slices.Contains(s.External, id) {
 		return false
 	}
-	limit := s.Spec.OutTimeout
-	switch {
-	case m.NodeGone:
-		limit = 0
-	case !m.Scheduled && !m.Stopped:
-		limit *= 2
-	}
 	if m.Zone != "" && !s.surplus(id) {
 		// When a zone returns, its second mon gets the full timeout to follow the first.
 		if other := s.Mons[s.sibling(id)]; other.Started.After(m.OutSince) && !other.Started.After(s.Now) {
 			m.OutSince = other.Started
 		}
 	}
-	return s.outFor(m) >= limit
+	return s.outFor(m) >= s.timeout(m)
+}
+
+// timeout returns how long a mon may be out of quorum. One that is not scheduled may be waiting
+// for the end of a drain.
+func (s State) timeout(m Mon) time.Duration {
+	switch {
+	case m.NodeGone:
+		return 0
+	case !m.Scheduled && !m.Stopped:
+		return 2 * s.Spec.OutTimeout
+	}
+	return s.Spec.OutTimeout
 }
 
 // outFor returns how long a mon has been missing from a quorum. A quorum is no older than a
@@ -542,7 +547,12 @@ func (s State) Replaced() string {
 }
 
 // replace adds a new mon for a failed one, and removes the failed mon once the new one is in
-// quorum. See removeFirst for the exception.
+// quorum.
+//
+// A stretch cluster depends on this order, although a split leaves neither side a majority of six
+// mons. After a removal, Ceph 20.2.4 often keeps the connection report of the former highest rank. If
+// that report lists its own rank, as those of the first mons do, every leader fails an assertion in
+// its netsplit check. The report of a mon that has just joined does not.
 func replace(s State) (Action, bool) {
 	old, ok := s.failed()
 	if !ok {
@@ -669,7 +679,7 @@ func awaitFullQuorum(s State) (Action, bool) {
 	if !m.OutSince.IsZero() {
 		msg += " since " + m.OutSince.UTC().Format(time.RFC3339)
 		if s.Spec.OutTimeout > 0 {
-			msg += fmt.Sprintf("; it is replaced after %v", s.Spec.OutTimeout)
+			msg += fmt.Sprintf("; it is replaced after %v", s.timeout(m))
 		} else {
 			msg += "; failover is disabled (timeout 0)"
 		}

@@ -92,48 +92,10 @@ func (s State) hasRoom(id string) bool {
 	return free > 0
 }
 
-// predecessor returns the failed mon that must be removed before the new mon id starts, or "". It
-// needs no quorum, because a split begins with an election.
-func (s State) predecessor(id string) string {
-	m := s.Mons[id]
-	if s.Spec.Stretch == nil || s.quota(m.Zone) == 1 || m.Deployed || m.InMap || s.List.HasJoined(id) || !s.surplus(id) {
-		return ""
-	}
-	// Newest first: it may be an earlier replacement that never had a store.
-	for _, other := range slices.Backward(s.Siblings(id)) {
-		if s.Mons[other].Leaving || s.overdue(other) {
-			return other
-		}
-	}
-	return ""
-}
-
-// removeFirst removes a failed mon of a data zone when its replacement has a node and an address,
-// but has not started. Three mons are a majority of four or five, but not of six, so with both in
-// the monmap neither side of a split would have quorum.
-//
-// A zone's only mon is removed last, as usual: Ceph refuses to remove the tiebreaker, and detects
-// the loss of a data zone by its mons.
-func removeFirst(s State) (Action, bool) {
-	if s.Spec.Stretch == nil || !slices.ContainsFunc(s.List.IDs(), s.overdue) {
-		return Action{}, false
-	}
-	for _, id := range slices.Backward(s.ownIDs()) {
-		if old := s.predecessor(id); old != "" && s.overdue(old) {
-			return Action{Kind: MarkLeave, IDs: []string{old}}, true
-		}
-		if m := s.Mons[id]; !m.InQuorum && !m.Skipped && !s.List.HasJoined(id) && !s.overdue(id) && !s.surplus(id) {
-			return await("MonJoining", false, "mon %s is joining the quorum; the next failed mon is replaced afterwards", id), true
-		}
-	}
-	return Action{}, false
-}
-
 // failoverHold returns why no replacement may be started for mon id, or "".
 //
 // When the data zones are split, a new mon in the losing zone can still enter the monmap through
-// the arbiter, but cannot join the quorum. It would displace an intact mon or, with one mon per
-// zone, cost the others their majority.
+// the arbiter. It could not join the quorum, and the others would no longer be a majority.
 func (s State) failoverHold(id string) string {
 	m := s.Mons[id]
 	if s.Spec.Stretch == nil || m.InQuorum || m.Skipped || s.surplus(id) {
@@ -149,7 +111,7 @@ func (s State) failoverHold(id string) string {
 	if retired || s.sibling(id) != "" || HasMajorityWithout(enlarged, id) || !m.Ready && s.quota(m.Zone) == 1 {
 		return ""
 	}
-	return "the zone may be cut off, and a new mon there could not join the quorum; restore the zone, or delete the Nodes of all its mons if they will not return"
+	return "the zone may be cut off, and a new mon there could break the quorum; restore the zone, or delete the Nodes of all its mons if they will not return"
 }
 
 // awaitZone reports a failover that is held.

@@ -11,11 +11,11 @@ import (
 )
 
 // stretchState parses mons a, b, ... Each is its zone (W, E or the arbiter A) and flags: * is the
-// tiebreaker, - long out of quorum, r running nonetheless, x on a deleted node, n never joined,
-// l leaving, u listed but not started and j just started.
+// tiebreaker, - long out of quorum, r running nonetheless, x on a deleted node, n never joined and
+// l leaving.
 func stretchState(count int, mons string) State {
 	s := State{Now: time.Unix(1790000000, 0), Quorum: true, List: endpoints.Empty(), Mons: map[string]Mon{}, UsableNodes: map[string]int{"W": 2, "E": 2, "A": 2},
-		Spec: Spec{Count: count, OutTimeout: time.Minute, CheckInterval: time.Second, Stretch: &zones.Layout{Arbiter: "A", Data: []string{"W", "E"}}}}
+		Spec: Spec{Count: count, OutTimeout: time.Minute, Stretch: &zones.Layout{Arbiter: "A", Data: []string{"W", "E"}}}}
 	for i, text := range strings.Fields(mons) {
 		id, is := endpoints.ID(i), func(flag string) bool { return strings.Contains(text, flag) }
 		m := Mon{Zone: text[:1], Listed: true, Deployed: true, Scheduled: true, InMap: true, InQuorum: !is("-"), Ready: is("r"), NodeGone: is("x"), Leaving: is("l")}
@@ -25,9 +25,7 @@ func stretchState(count int, mons string) State {
 		if is("*") {
 			s.Tiebreaker = id
 		}
-		if is("u") || is("j") {
-			m.Deployed, m.Created, m.InMap, m.InQuorum = is("j"), s.Now, false, false
-		} else if !is("n") {
+		if !is("n") {
 			s.List.Joined = append(s.List.Joined, id)
 		}
 		s.Mons[id], s.List.Mons[id], s.List.MaxID = m, endpoints.Mon{ID: id}, i
@@ -83,29 +81,12 @@ func TestReturningZoneGetsAFullTimeout(t *testing.T) {
 	}
 }
 
-func TestFailedMonLeavesBeforeItsReplacementStarts(t *testing.T) {
-	for mons, want := range map[string]string{
-		"W E- A* W E Eu":    "MarkLeave b",
-		"W E-l A* W E Eu":   "RemoveFromMonmap b",
-		"W A* W E Eu":       "Start e",
-		"W E A* W E Eu":     "Start f",
-		"W E A*- W E Au":    "Start f",
-		"W E-x A* W E-x Eu": "MarkLeave e",
-		"W E-x A* W Ej":     "Await (mon e is joining",
-		"W- E A* W Ej":      "Await (mon e is joining",
-		"W E A* W E-n":      "Reserve f",
-		"W E-x A* W E-n Eu": "MarkLeave e",
-	} {
-		if got := Next(stretchState(5, mons)).String(); !strings.HasPrefix(got, want) {
-			t.Errorf("%s: %s, want %s", mons, got, want)
-		}
-	}
-	s := stretchState(5, "W E- A* W E Eu")
-	for id, m := range s.Mons {
-		m.InMap, m.InQuorum = false, false
-		s.Mons[id] = m
-	}
-	if s.Quorum = false; Next(s).Reason != "NoQuorum" {
-		t.Errorf("during an election: %s", Next(s))
+func TestTimeoutOfUnscheduledMonIsReported(t *testing.T) {
+	s := stretchState(5, "W E- A* W E")
+	m := s.Mons["b"]
+	m.Scheduled, m.OutSince = false, s.Now.Add(-90*time.Second)
+	s.Mons["b"] = m
+	if got := Next(s).Message; !strings.HasSuffix(got, "it is replaced after 2m0s") {
+		t.Error(got)
 	}
 }
