@@ -250,6 +250,7 @@ func TestReplacement(t *testing.T) {
 	if err := o.DestroyUnchecked(ctx, 1); !ceph.Busy(err) {
 		t.Fatalf("destroying an OSD that is up: %v", err)
 	}
+	c.Settle()
 	c.StopOSD(1)
 	if err := o.Destroy(ctx, 1); err != nil {
 		t.Fatal(err)
@@ -295,6 +296,32 @@ func mustTree(t *testing.T, o osd.Client) osd.Tree {
 	return tr
 }
 
+// As on Ceph 20.2.4: see TestDisruptionBudget in lab/e2e.
+func TestRunningOSDIsSafeToDestroyBeforeItsDataHasMoved(t *testing.T) {
+	c, ctx := Healthy(t, 6, 1), t.Context()
+	withData(t, c)
+	pgs, err := pg.New(c).Dump(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	holders := pgs[len(pgs)-1].Acting
+	if err := osd.New(c).Out(ctx, holders...); err != nil {
+		t.Fatal(err)
+	}
+	for _, id := range holders {
+		if s, err := osd.New(c).Safety(ctx, id); err != nil || !s.Safe {
+			t.Fatalf("osd.%d: %+v, %v", id, s, err)
+		}
+	}
+	for _, id := range holders {
+		c.StopOSD(id)
+	}
+	c.Tick(20)
+	if stat, err := pg.New(c).Stat(ctx); err != nil || stat.UnfoundObjects == 0 {
+		t.Errorf("no object is unfound: %+v, %v", stat, err)
+	}
+}
+
 func TestSafety(t *testing.T) {
 	c := Healthy(t, 4, 1)
 	withData(t, c)
@@ -312,6 +339,7 @@ func TestSafety(t *testing.T) {
 		t.Fatal("never drained")
 	}
 	ask(1, osd.Safety{Exists: true, Up: true, Safe: true})
+	c.Settle()
 	c.StopOSD(1)
 	ask(1, osd.Safety{Exists: true, Safe: true})
 	if err := o.Destroy(t.Context(), 1); err != nil {

@@ -81,6 +81,8 @@ type Cluster struct {
 	crush crushState
 	pools []*poolInfo
 	pg    *pgmodel.Model
+	// frozenPGs is nil unless FreezePGStats has set it.
+	frozenPGs *pgReport
 
 	poolMax   int
 	profiles  map[string]map[string]string

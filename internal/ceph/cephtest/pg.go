@@ -1,6 +1,7 @@
 package cephtest
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -35,9 +36,32 @@ func (c *Cluster) syncPGs() {
 	c.pg.Sync(osds, pools)
 }
 
+// pgReport is what the OSDs have last told the mgr.
+type pgReport struct {
+	pgs   []pgmodel.PG
+	epoch int
+}
+
+// FreezePGStats keeps the mgr's PG statistics as they are now, or lets them follow again. Real ones lag
+// by about five seconds, and by any time if the mgr is overloaded.
+func (c *Cluster) FreezePGStats(frozen bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.frozenPGs = nil; frozen {
+		c.frozenPGs = &pgReport{c.pg.PGs(), c.osd.epoch}
+	}
+}
+
+func (c *Cluster) reportedPGs() []pgmodel.PG {
+	if c.frozenPGs != nil {
+		return c.frozenPGs.pgs
+	}
+	return c.pg.PGs()
+}
+
 func (c *Cluster) stateCounts() map[string]int {
 	n := map[string]int{}
-	for _, p := range c.pg.PGs() {
+	for _, p := range c.reportedPGs() {
 		n[p.State]++
 	}
 	return n
@@ -56,7 +80,7 @@ func hasWord(state, w string) bool { return slices.Contains(strings.Split(state,
 
 // byOSD counts, for an OSD, PGs it serves or should serve, and PGs it stores.
 func (c *Cluster) byOSD(id int) (mapped, stored int) {
-	for _, p := range c.pg.PGs() {
+	for _, p := range c.reportedPGs() {
 		if slices.Contains(p.Acting, id) || slices.Contains(p.Up, id) {
 			mapped++
 		}
@@ -108,7 +132,7 @@ func (c *Cluster) destroyVerdict(id int) verdict {
 		return safe
 	case !o.up:
 		return missingStats
-	case stored > 0:
+	case stored > 0 && o.weight > 0: // the mgr discards the statistics of an OSD that is out
 		return storedPGs
 	}
 	return safe
@@ -117,7 +141,7 @@ func (c *Cluster) destroyVerdict(id int) verdict {
 func pgCommands() map[string]*spec {
 	return map[string]*spec{
 		"pg stat": entry(onMgr|pgs, "", func(c *Cluster, _ args) reply {
-			s := obj{"num_pg_by_state": c.countsJSON("name", "num"), "num_pgs": len(c.pg.PGs())}
+			s := obj{"num_pg_by_state": c.countsJSON("name", "num"), "num_pgs": len(c.reportedPGs())}
 			total, used, _ := c.capacity()
 			var bytes int64
 			for _, p := range c.pools {
@@ -170,10 +194,11 @@ func (c *Cluster) countsJSON(name, num string) []obj {
 
 // addDegraded adds the fields that are only there when they are not zero.
 func (c *Cluster) addDegraded(s obj) {
-	var degraded, misplaced, total int64
-	for _, p := range c.pg.PGs() {
+	var degraded, misplaced, unfound, total int64
+	for _, p := range c.reportedPGs() {
 		degraded += p.Degraded
 		misplaced += p.Misplaced
+		unfound += p.Unfound
 		if pool := c.poolByID(p.Pool); pool != nil {
 			total += p.Objects * int64(pool.size)
 		}
@@ -181,6 +206,9 @@ func (c *Cluster) addDegraded(s obj) {
 	if degraded > 0 {
 		s["degraded_objects"], s["degraded_total"] = degraded, total
 		s["degraded_ratio"] = float64(degraded) / float64(total)
+	}
+	if unfound > 0 {
+		s["unfound_objects"] = unfound
 	}
 	if misplaced > 0 {
 		s["misplaced_objects"], s["misplaced_total"] = misplaced, total
@@ -211,7 +239,7 @@ func (c *Cluster) pgDump(a args) reply {
 		return fail(syscall.EINVAL, "not known")
 	}
 	out := []obj{}
-	for _, p := range c.pg.PGs() {
+	for _, p := range c.reportedPGs() {
 		out = append(out, pgJSON(p))
 	}
 	r := jsonReply(obj{"pg_ready": true, "pg_stats": out})
@@ -225,7 +253,7 @@ func (c *Cluster) pgStuck(a args) reply {
 		want = []string{"unclean"}
 	}
 	out := []obj{}
-	for _, p := range c.pg.PGs() {
+	for _, p := range c.reportedPGs() {
 		is := map[string]bool{
 			"inactive": !hasWord(p.State, "active"), "unclean": !hasWord(p.State, "clean"),
 			"stale": hasWord(p.State, "stale"), "undersized": hasWord(p.State, "undersized"),
@@ -246,9 +274,11 @@ func (c *Cluster) pgLsByOSD(a args) reply {
 		return fail(syscall.EAGAIN, "osd %d is not up", a.num("osd"))
 	}
 	out := []obj{}
-	for _, p := range c.pg.PGs() {
+	for _, p := range c.reportedPGs() {
 		if slices.Contains(p.Up, a.num("osd")) || slices.Contains(p.Acting, a.num("osd")) {
-			out = append(out, pgJSON(p))
+			row := pgJSON(p)
+			row["reported_epoch"] = cmp.Or(c.frozenPGs, &pgReport{epoch: c.osd.epoch}).epoch
+			out = append(out, row)
 		}
 	}
 	return jsonReply(obj{"pg_ready": true, "pg_stats": out})
@@ -261,7 +291,7 @@ type stopReport struct {
 // offline is the mgr's judgement of ok-to-stop for a set.
 func (c *Cluster) offline(set []int) stopReport {
 	var r stopReport
-	for _, p := range c.pg.PGs() {
+	for _, p := range c.reportedPGs() {
 		if p.State == "unknown" {
 			r.unknown = append(r.unknown, p.ID)
 			continue

@@ -5,6 +5,7 @@ package mgr
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
@@ -48,6 +49,11 @@ type Map struct {
 	Modules []string `json:"modules"`
 	// Services maps dashboard and prometheus to the URL of the active mgr's.
 	Services map[string]string `json:"services"`
+}
+
+// Runs reports whether a mgr is active and available, or stands by.
+func (m Map) Runs(id string) bool {
+	return m.Active == id && m.Available || slices.ContainsFunc(m.Standbys, func(s Standby) bool { return s.Name == id })
 }
 
 // Dump reads the mgrmap.

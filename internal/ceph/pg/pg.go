@@ -6,6 +6,7 @@ package pg
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -27,6 +28,8 @@ type PG struct {
 	Acting        []int `json:"acting"`
 	UpPrimary     int   `json:"up_primary"`
 	ActingPrimary int   `json:"acting_primary"`
+	// ReportedEpoch is the OSD map epoch of its last report. Only OnOSD sets it.
+	ReportedEpoch int `json:"reported_epoch"`
 }
 
 // Has reports whether a flag is in the PG's state.
@@ -46,6 +49,13 @@ func HasState(state, word string) bool {
 // wherever they are, and reported by an OSD that is alive.
 func Clean(state string) bool {
 	return HasState(state, "active") && HasState(state, "clean") && !HasState(state, "stale")
+}
+
+// Redundant reports whether a PG of that state is active and every object has all its copies. Unlike
+// Clean, it accepts a backfill that only moves them.
+func Redundant(state string) bool {
+	lacking := []string{"degraded", "undersized", "stale", "recovering", "recovery_wait", "recovery_toofull", "recovery_unfound", "backfill_unfound"}
+	return HasState(state, "active") && !slices.ContainsFunc(lacking, func(word string) bool { return HasState(state, word) })
 }
 
 // Count is how many PGs are in one state.
@@ -73,15 +83,30 @@ type Stat struct {
 }
 
 // AllClean reports whether there are PGs and every one is Clean.
-func (s Stat) AllClean() bool {
-	n := 0
+func (s Stat) AllClean() bool { return s.NumPGs > 0 && s.Except(Clean) == "" }
+
+// Except lists the states that good rejects, or returns "". It omits the counts, which change constantly.
+// PGs that no OSD has reported are "unknown".
+func (s Stat) Except(good func(state string) bool) string {
+	var bad []string
+	unreported := s.NumPGs
 	for _, c := range s.ByState {
-		if !Clean(c.Name) {
-			return false
+		if unreported -= c.Num; !good(c.Name) {
+			bad = append(bad, c.Name)
 		}
-		n += c.Num
 	}
-	return n > 0 && n == s.NumPGs
+	if unreported != 0 {
+		bad = append(bad, "unknown")
+	}
+	slices.Sort(bad)
+	return strings.Join(slices.Compact(bad), ", ")
+}
+
+// LacksData reports whether objects are unfound, or PGs wait for an OSD that may have their latest writes.
+func (s Stat) LacksData() bool {
+	return s.UnfoundObjects > 0 || slices.ContainsFunc(s.ByState, func(c Count) bool {
+		return slices.ContainsFunc([]string{"down", "incomplete", "recovery_unfound", "backfill_unfound"}, func(word string) bool { return HasState(c.Name, word) })
+	})
 }
 
 // errNotReady: the mgr has just started and has not heard of all PGs.

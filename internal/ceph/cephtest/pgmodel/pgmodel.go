@@ -55,6 +55,8 @@ type PG struct {
 	// Objects in this PG, and how many copies of objects are missing or in the
 	// wrong place.
 	Objects, Degraded, Misplaced int64
+	// Unfound counts the objects of which no running OSD has a copy.
+	Unfound int64
 }
 
 type pg struct {
@@ -63,6 +65,8 @@ type pg struct {
 	created bool
 	peering bool
 	lost    bool
+	// fromLog means that the acting OSDs lack the objects, and recover them from OSDs that have left.
+	fromLog bool
 	up      []int
 	acting  []int
 	have    map[int]bool
@@ -208,7 +212,7 @@ func (m *Model) Step(budget int, recovery bool) {
 // plan lists what has to be copied where.
 func (m *Model) plan(p *pg) {
 	p.moving = map[int]string{}
-	if len(p.acting) == 0 {
+	if len(m.live(p)) == 0 {
 		return
 	}
 	for _, o := range p.up {
@@ -247,7 +251,7 @@ func (m *Model) recover(p *pg, pool Pool, budget int) int {
 			p.moving[o] = "backfill_wait"
 		}
 	}
-	if len(p.up) == pool.Size && len(p.moving) == 0 {
+	if len(p.up) == pool.Size && len(p.moving) == 0 && len(m.live(p)) > 0 {
 		// All copies are where they belong: strays are removed.
 		p.have = map[int]bool{}
 		for _, o := range p.up {
@@ -276,12 +280,32 @@ func (m *Model) chooseActing(p *pg, pool Pool) []int {
 		}
 	}
 	sort.Ints(strays)
+	// A young PG's log reaches back to its creation, so a new OSD needs no backfill and joins at once.
+	// The OSD that it replaces leaves the acting set although it may have the only copy.
+	objects := perPG(pool.Objects, pool.PGNum, p.seed)
+	replaced := len(p.up) == pool.Size && len(acting) < pool.Size && (len(strays) > 0 || p.fromLog)
+	if p.fromLog = replaced && objects > 0 && objects <= logEntries; p.fromLog {
+		return slices.Clone(p.up)
+	}
 	for _, o := range strays {
 		if len(acting) < pool.Size {
 			acting = append(acting, o)
 		}
 	}
 	return acting
+}
+
+// logEntries is osd_min_pg_log_entries.
+const logEntries = 250
+
+// live returns the running OSDs that have a copy.
+func (m *Model) live(p *pg) (osds []int) {
+	for o := range p.have {
+		if m.osds[o].Up {
+			osds = append(osds, o)
+		}
+	}
+	return osds
 }
 
 // PGs returns all PGs, by pool and number.
@@ -301,7 +325,13 @@ func (m *Model) PGs() []PG {
 		sort.Ints(r.Copies)
 		if p.created && len(p.acting) > 0 {
 			r.Degraded = r.Objects * int64(max(pool.Size-len(p.acting), 0))
+			if len(m.live(p)) == 0 {
+				r.Unfound = r.Objects
+			}
 			for _, o := range p.acting {
+				if !p.have[o] {
+					r.Degraded += r.Objects
+				}
 				if !slices.Contains(p.up, o) {
 					r.Misplaced += r.Objects
 				}
@@ -332,6 +362,13 @@ func (m *Model) state(p *pg, pool Pool) string {
 		return p.last
 	case p.peering:
 		p.last = "peering"
+		return p.last
+	case p.fromLog:
+		if p.last = "active+recovering+degraded"; len(m.live(p)) == 0 {
+			p.last = "active+recovery_unfound+degraded"
+		} else if slices.Contains(values(p.moving), "backfill_toofull") {
+			p.last = "active+recovery_toofull+degraded"
+		}
 		return p.last
 	}
 	n := len(p.acting)

@@ -197,7 +197,8 @@ func TestClassAndDomainOSD(t *testing.T) {
 }
 
 func TestBackfillFullStops(t *testing.T) {
-	m := New()
+	m, three := New(), slices.Clone(three)
+	three[0].Objects = 16 * (logEntries + 1) // too many to recover from the log
 	o := hosts(4)
 	m.Sync(o, three)
 	settle(m, 2)
