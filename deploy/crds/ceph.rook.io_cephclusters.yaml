@@ -352,8 +352,8 @@ spec:
                   pgHealthyRegex:
                     description: |-
                       PGHealthyRegex is a regular expression (RE2) for states of placement
-                      groups that count as healthy when the end of a drain is decided. Default:
-                      active and clean, scrubbing or not.
+                      groups that count as healthy before another failure domain is drained. Default:
+                      active, with all copies of every object.
                     type: string
                 type: object
               external:
@@ -2060,7 +2060,8 @@ spec:
               removeOSDsIfOutAndSafeToRemove:
                 description: |-
                   RemoveOSDsIfOutAndSafeToRemove purges an OSD that has been down and out for an hour and is
-                  safe to destroy, and deletes its Deployment. Default: false.
+                  safe to destroy, and deletes its Deployment. It is ignored if it was true when Castellan first
+                  saw the cluster: set it to false and to true again. Default: false.
                 type: boolean
               resources:
                 additionalProperties:
@@ -4692,6 +4693,10 @@ spec:
                         progress:
                           description: Progress is how much of the draining is done,
                             for example "42% (118 of 281 PGs)".
+                          type: string
+                        reason:
+                          description: Reason is the CamelCase form of WaitingFor,
+                            such as Draining or PGsNotClean.
                           type: string
                         since:
                           description: Since is when this phase began.

@@ -104,6 +104,19 @@ func Pod(p *corev1.Pod) string {
 	return ""
 }
 
+// Misconfigured reports whether a pod fails for a reason that lies in its specification: it fits no node,
+// its image or a reference is missing, or it runs out of memory.
+func Misconfigured(p *corev1.Pod) bool {
+	unschedulable := slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable
+	})
+	return unschedulable || slices.ContainsFunc(slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses), func(s corev1.ContainerStatus) bool {
+		waiting := cmp.Or(s.State.Waiting, &corev1.ContainerStateWaiting{}).Reason
+		end := cmp.Or(s.State.Terminated, s.LastTerminationState.Terminated, &corev1.ContainerStateTerminated{})
+		return !s.Ready && (strings.Contains(waiting, "Image") || waiting == "CreateContainerConfigError" || end.Reason == "OOMKilled")
+	})
+}
+
 func container(p *corev1.Pod, s *corev1.ContainerStatus) string {
 	if s.Ready {
 		return ""

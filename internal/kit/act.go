@@ -295,7 +295,7 @@ func (p *run) apply(ctx context.Context, want Object, ask confirm) error {
 	}
 	if rv := want.GetResourceVersion(); rv != "" {
 		// want was derived from this resourceVersion, so use it as a precondition.
-		if live == nil || live.GetResourceVersion() != rv {
+		if live == nil && rv != kube.Absent || live != nil && live.GetResourceVersion() != rv {
 			return changedSinceRead(u)
 		}
 		u.SetResourceVersion(rv)

@@ -26,7 +26,7 @@ type Plan struct {
 	// Apply holds objects to server-side apply, with force, as kube.FieldOwner. Labels,
 	// annotations and fields set by others are preserved. A previously applied field that is now
 	// absent is removed. A resourceVersion, if set, is a precondition: a conflict ends the
-	// reconcile and requeues it.
+	// reconcile and requeues it. With kube.Absent, the object must not exist yet.
 	Apply []Object
 	// Delete holds objects that must not exist. A UID or resourceVersion that is
 	// set becomes a precondition. Propagation is background.

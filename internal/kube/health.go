@@ -1,6 +1,10 @@
 package kube
 
-import corev1 "k8s.io/api/core/v1"
+import (
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+)
 
 // NodeReady reports whether a node is ready.
 func NodeReady(n *corev1.Node) bool {
@@ -21,4 +25,11 @@ func Unschedulable(p *corev1.Pod) string {
 		}
 	}
 	return ""
+}
+
+// RolledOut reports whether all pods of a Deployment are ready and use its latest template.
+// ReadyReplicas alone counts old pods until the Deployment controller observes a change.
+func RolledOut(d *appsv1.Deployment) bool {
+	s := d.Status
+	return s.ObservedGeneration >= d.Generation && s.UpdatedReplicas == s.Replicas && s.ReadyReplicas >= max(ptr.Deref(d.Spec.Replicas, 1), 1)
 }

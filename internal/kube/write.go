@@ -17,9 +17,16 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
+// Absent is the resourceVersion of an object to apply that must not exist yet.
+const Absent = "absent"
+
 // ServerSideApply applies u (from ToApply) as FieldOwner, forcing conflicts. u is overwritten with
 // the response.
 func ServerSideApply(ctx context.Context, c client.Client, u *unstructured.Unstructured) error {
+	if u.GetResourceVersion() == Absent {
+		u.SetResourceVersion("")
+		return c.Create(ctx, u, client.FieldOwner(FieldOwner))
+	}
 	return c.Apply(ctx, client.ApplyConfigurationFromUnstructured(u), client.FieldOwner(FieldOwner), client.ForceOwnership)
 }
 

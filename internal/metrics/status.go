@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/rollout"
@@ -170,11 +171,11 @@ func stateOf(conditions []cephv1.Condition) (state, reason string) {
 // rolloutReasons omits ReasonOrder: later daemons may wait for hours while the OSDs make progress.
 var rolloutReasons = []string{
 	rollout.ReasonRestarting, rollout.ReasonNotBack, rollout.ReasonDown, rollout.ReasonCordoned,
-	rollout.ReasonPaused, rollout.ReasonHealth, rollout.ReasonUnmanaged, "PGsNotClean",
+	rollout.ReasonPaused, rollout.ReasonHealth, rollout.ReasonUnmanaged,
 }
 
 func inRollout(reason string) bool {
-	return slices.Contains(rolloutReasons, reason) || strings.HasSuffix(reason, "NotOkToStop")
+	return slices.Contains(rolloutReasons, reason) || budget.Refused(reason)
 }
 
 // rolloutProgress returns when any rollout of the resource last advanced, or zero if none is under way.

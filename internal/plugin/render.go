@@ -10,11 +10,13 @@ import (
 	"text/tabwriter"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -138,6 +140,9 @@ func renderCluster(out io.Writer, c *cephv1.CephCluster, now time.Time) error {
 	}
 	if s.OSD != nil {
 		t.row("OSDs", fmt.Sprintf("%d up, %d in, of %d", s.OSD.Up, s.OSD.In, s.OSD.Total))
+	}
+	if c := cephv1.FindCondition(s.Conditions, budget.Condition); c != nil && c.Status == corev1.ConditionFalse {
+		t.row("Disruptions", c.Message)
 	}
 	return t.end()
 }

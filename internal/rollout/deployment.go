@@ -35,12 +35,8 @@ const (
 	versionLabel = "ceph-version"
 )
 
-// RolledOut reports whether all pods of a Deployment are ready and use its latest template.
-// ReadyReplicas alone counts old pods until the Deployment controller observes a change.
-func RolledOut(d *appsv1.Deployment) bool {
-	s := d.Status
-	return s.ObservedGeneration >= d.Generation && s.UpdatedReplicas == s.Replicas && s.ReadyReplicas >= max(replicas(d), 1)
-}
+// Stopped reports whether a rollout that is not complete has stopped the Deployment's daemon.
+func Stopped(d *appsv1.Deployment) bool { return d.Annotations[stoppedAnnotation] != "" }
 
 // VersionOf returns the Ceph version of a Deployment's template, or zero if it is unknown.
 func VersionOf(d *appsv1.Deployment) release.Version {

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -45,6 +46,9 @@ func Observe(ctx context.Context, g Group) (State, error) {
 		}
 		s.members = append(s.members, m)
 	}
+	if err := s.observeFailure(ctx, g); err != nil {
+		return State{}, err
+	}
 	if !s.has(func(m *member) bool { return m.outdated || m.restarted() || m.missing() }) {
 		return s, s.forecast(ctx, g)
 	}
@@ -66,7 +70,7 @@ func (s *State) newMember(d Daemon, nodeImage string) *member {
 	}
 	m.step, _ = strconv.Atoi(d.Live.Labels[stepLabel])
 	s.step = max(s.step, m.step)
-	m.ready, m.scaledDown = RolledOut(d.Live), replicas(d.Live) == 0
+	m.ready, m.scaledDown = kube.RolledOut(d.Live), replicas(d.Live) == 0
 	m.up = m.ready
 	if !m.managed {
 		if m.ready {
@@ -253,19 +257,19 @@ func (s *State) observeBatch(ctx context.Context, g Group) error {
 		s.stale = s.stale || s.has(func(m *member) bool { return m.Live != nil && m.Live.Name == list.Items[i].Name })
 	}
 	for _, batch := range s.next().ask {
-		var refusal *kit.Wait
+		var answer budget.Answer
 		if g.MayStop != nil {
-			if refusal, err = g.MayStop(ctx, names(batch)); err != nil {
+			if answer, err = g.MayStop(ctx, budget.Request{Holder: Holder, Daemons: names(batch), AcceptOutage: true}); err != nil {
 				// No answer is a refusal, so that broken daemons can still be repaired.
-				s.refusal = unanswered("whether "+kit.Few(names(batch))+" may stop", err)
+				s.refusal = budget.Unanswered(kit.Few(names(batch)), err)
 				break
 			}
 		}
-		if refusal == nil {
-			s.approved = batch
+		if answer.Refusal == nil {
+			s.approved, s.claim = batch, answer.Claim
 			break
 		}
-		s.refusal = cmp.Or(s.refusal, refusal)
+		s.refusal = cmp.Or(s.refusal, answer.Refusal)
 	}
 	return nil
 }
@@ -282,5 +286,5 @@ func (s *State) observeDomains(ctx context.Context, g Group) error {
 }
 
 func unanswered(what string, err error) *kit.Wait {
-	return &kit.Wait{Reason: "CheckFailed", Message: fmt.Sprintf("cannot check %s: %v", what, err), For: pollRestart}
+	return &kit.Wait{Reason: budget.ReasonCheckFailed, Message: fmt.Sprintf("cannot check %s: %v", what, err), For: pollRestart}
 }

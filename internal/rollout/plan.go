@@ -14,7 +14,7 @@ import (
 
 // Requeue delays. Ceph sends no event when a daemon comes up or a check starts to pass.
 const (
-	pollRestart = 3 * time.Second
+	pollRestart = 2 * time.Second
 	pollBlocked = 15 * time.Second
 )
 
@@ -32,9 +32,11 @@ type State struct {
 	paused, noQuorum, stale bool
 	// detached is set while no new pod can get its networks.
 	detached *kit.Wait
-	// approved is the batch that MayStop allowed, and refusal its first refusal.
+	// approved is the batch that MayStop allowed with claim, and refusal its first refusal.
 	approved []*member
+	claim    []kit.Object
 	refusal  *kit.Wait
+	failure  failure
 }
 
 // member is the observed state of a Daemon.
@@ -96,6 +98,12 @@ func (s State) Plan() Result {
 	next := s.next()
 	r := Result{Restart: names(next.batch)}
 	wait := next.wait
+	if len(s.approved) > 0 && slices.Equal(next.batch, s.approved) {
+		for _, obj := range s.claim {
+			r.Apply = append(r.Apply, obj.DeepCopyObject().(kit.Object))
+		}
+	}
+	s.planFailure(&r)
 	for _, m := range s.where(func(m *member) bool { return m.managed }) {
 		r.Total++
 		if m.current() && (!m.stopped || !m.awaited()) {
@@ -196,6 +204,9 @@ func (s State) casualties(free []*member) []*member {
 func (s State) nextRunning(running []*member) decision {
 	if len(running) == 0 {
 		return decision{}
+	}
+	if w := s.failedBefore(); w != nil {
+		return decision{wait: w}
 	}
 	if s.noQuorum {
 		return decision{wait: &kit.Wait{Reason: ReasonDown, Message: "running daemons are not restarted without quorum", For: pollBlocked}}

@@ -3,7 +3,7 @@
 //
 // A controller describes its daemons as a Group, calls Observe at the end of its own Observe, and
 // adds the result of State.Plan, which is pure, to its plan. A daemon type supplies two answers:
-// Group.MayStop and Group.Up. All state is kept on the Deployments.
+// Group.MayStop and Group.Up. Its state is kept on the Deployments.
 package rollout
 
 import (
@@ -15,6 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/release"
 )
@@ -25,6 +26,9 @@ const PauseAnnotation = "castellan.ceph.io/pause-rollout"
 
 // Paused reports whether a cluster has PauseAnnotation.
 func Paused(cl *cephv1.CephCluster) bool { return cl.Annotations[PauseAnnotation] == "true" }
+
+// Holder names a rollout in the disruption budget.
+const Holder = "the rollout"
 
 // Wait reasons, in addition to those of Group.MayStop.
 const (
@@ -55,6 +59,8 @@ type Daemon struct {
 	// Version is the Ceph version that a daemon without Desired runs. It defaults to the
 	// ceph-version label of Live.
 	Version release.Version
+	// Retiring means that Live has the do-not-reconcile label from the operator, and not from the user.
+	Retiring bool
 }
 
 // Recipe is a desired Deployment that is built only when it must be compared or written.
@@ -86,20 +92,24 @@ type Group struct {
 	// Up returns the daemons that Ceph considers in service. A daemon is back when it is up and
 	// its new pod is ready. Nil relies on pod readiness alone.
 	Up func(ctx context.Context) (map[string]bool, error)
-	// MayStop returns nil if the named daemons may stop together now, or else the blocker. After a
-	// refusal it may be asked about other daemons. Nil allows every restart.
-	MayStop func(ctx context.Context, names []string) (*kit.Wait, error)
+	// MayStop asks the disruption budget about the named daemons. After a refusal it may be asked
+	// about others. Nil allows every restart.
+	MayStop func(ctx context.Context, r budget.Request) (budget.Answer, error)
 	// Domains returns each daemon's failure domain. After the canary, up to Limit daemons of one
 	// domain restart together. A daemon without a domain restarts alone.
 	Domains func(ctx context.Context) (map[string]string, error)
 	Limit   int
+	// FailureRecord optionally names the ConfigMap that remembers a failed template: see failure.go.
+	FailureRecord string
 }
 
 // Result is the next step of a rollout.
 type Result struct {
-	// Apply holds the Deployments to write: new ones, restarts, and changes that restart nothing.
-	// Add it to Plan.Apply. It is empty in steady state.
+	// Apply holds the Deployments to write: new ones, restarts, and changes that restart nothing. A
+	// restart comes with its budget.Answer.Claim. Add it to Plan.Apply. It is empty in steady state.
 	Apply []kit.Object
+	// Delete holds an obsolete Group.FailureRecord.
+	Delete []kit.Object
 	// Restart names the daemons that Apply restarts.
 	Restart []string
 	// Wait gives the progress and the blocker. It is nil when the rollout is complete.

@@ -15,7 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/testlevel"
@@ -171,7 +171,9 @@ func TestRefusedDomainDoesNotBlockOthers(t *testing.T) {
 	w.refused["b1"] = true
 	w.setImage("v2")
 	w.expect("a0 a1 b0 c0+c1", "because of b1")
-	w.MayStop = func(context.Context, []string) (*kit.Wait, error) { return nil, errors.New("no mgr") }
+	w.MayStop = func(context.Context, budget.Request) (budget.Answer, error) {
+		return budget.Answer{}, errors.New("no mgr")
+	}
 	w.expect("", "cannot check whether b1 may stop: no mgr")
 }
 
@@ -333,7 +335,7 @@ func TestRandomEditsAndReboots(t *testing.T) {
 func (w *world) damage() (domains, broken int) {
 	down := map[byte]bool{}
 	for _, d := range w.deployments() {
-		if !RolledOut(&d) {
+		if !kube.RolledOut(&d) {
 			down[d.Name[0]] = true
 		}
 		if w.crashes(&d) {

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
@@ -35,7 +36,9 @@ type world struct {
 	// off holds hosts; dead (crashes with any template), starting and refused (by MayStop) hold
 	// daemons.
 	off, dead, starting, refused map[string]bool
-	customize                    func(*appsv1.Deployment)
+	// retiring daemons are being replaced, and removed ones are gone.
+	retiring, removed map[string]bool
+	customize         func(*appsv1.Deployment)
 	// pods and nodes answer the lists that are not limited to one daemon.
 	pods  []corev1.Pod
 	nodes []corev1.Node
@@ -65,13 +68,14 @@ func worldOn(t *testing.T, api client.Client, ns string, kind release.Type, name
 		}
 		return out, nil
 	}
-	w.MayStop = func(_ context.Context, names []string) (*kit.Wait, error) {
+	w.MayStop = func(_ context.Context, r budget.Request) (budget.Answer, error) {
+		names := r.Daemons
 		for _, d := range w.deployments() {
-			if w.refused[d.Name] && slices.Contains(names, d.Name) || !RolledOut(&d) && !w.dead[d.Name] && d.Name[0] != names[0][0] {
-				return &kit.Wait{Reason: "NotOkToStop", Message: "because of " + d.Name}, nil
+			if w.refused[d.Name] && slices.Contains(names, d.Name) || !kube.RolledOut(&d) && !w.dead[d.Name] && d.Name[0] != names[0][0] {
+				return budget.Answer{Refusal: &kit.Wait{Reason: "NotOkToStop", Message: "because of " + d.Name}}, nil
 			}
 		}
-		return nil, nil
+		return budget.Answer{}, nil
 	}
 	w.setImage("v1")
 	w.settle()
@@ -167,8 +171,11 @@ func (w *world) reconcile() Result {
 	}
 	for _, name := range w.names {
 		d := Daemon{Name: name, Desired: w.desired(name)}
+		if d.Retiring = w.retiring[name]; w.removed[name] {
+			continue
+		}
 		if i := slices.IndexFunc(live, func(d appsv1.Deployment) bool { return d.Name == name }); i >= 0 {
-			if d.Live = &live[i]; RolledOut(d.Live) {
+			if d.Live = &live[i]; kube.RolledOut(d.Live) {
 				up[name] = true
 			}
 		}
@@ -191,7 +198,7 @@ func (w *world) reconcile() Result {
 	r := s.Plan()
 	var changed []string
 	for _, o := range r.Apply {
-		before := w.get(o.GetName())
+		before := w.get(o.GetName()) // nil for a ConfigMap
 		u, err := kube.ToApply(scheme.Scheme, o)
 		must(w.t, err)
 		must(w.t, kube.ServerSideApply(ctx, w.api, u))
@@ -199,6 +206,9 @@ func (w *world) reconcile() Result {
 		if before != nil && pods.Hash(before.Spec.Template, "") != pods.Hash(w.get(o.GetName()).Spec.Template, "") {
 			changed, w.starting[o.GetName()] = append(changed, o.GetName()), true
 		}
+	}
+	for _, o := range r.Delete {
+		must(w.t, w.api.Delete(ctx, o))
 	}
 	if len(changed) > 0 {
 		w.batches = append(w.batches, strings.Join(changed, "+"))

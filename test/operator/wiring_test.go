@@ -114,7 +114,9 @@ func TestWiring(t *testing.T) {
 		{"an OSD is asked to be replaced", osd, func(o client.Object) {
 			o.SetAnnotations(map[string]string{"osd.rook.io/replace": "yes-really-replace-osd-3"})
 		}, []string{"osd", "osd-replace", "osd-replacements"}, []string{"disruption", "config", "csi-users"}},
-		{"an OSD comes up", osd, func(o client.Object) { o.(*appsv1.Deployment).Status.ReadyReplicas = 1 }, []string{"osd", "disruption", "osd-settings"}, []string{"osd-replace", "osd-replacements", "mon", "mgr", "nodedaemon", "cluster"}},
+		{"an OSD comes up", osd, func(o client.Object) {
+			o.(*appsv1.Deployment).Status = appsv1.DeploymentStatus{ObservedGeneration: 1, ReadyReplicas: 1}
+		}, []string{"osd", "disruption", "osd-settings"}, []string{"osd-replace", "osd-replacements", "mon", "mgr", "nodedaemon", "cluster"}},
 		{"a mgr comes up", mgrs, func(o client.Object) { o.(*appsv1.Deployment).Status.ReadyReplicas = 1 }, []string{"mgr"}, []string{"mon", "osd", "nodedaemon", "cluster"}},
 		{"a mon comes up", mons, func(o client.Object) { o.(*appsv1.Deployment).Status.ReadyReplicas = 1 }, []string{"mon"}, []string{"mgr", "osd", "nodedaemon", "cluster"}},
 		{"a mon's pod is initialized", monPod, func(o client.Object) {

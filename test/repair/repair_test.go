@@ -189,15 +189,16 @@ func TestMaintenance(t *testing.T) {
 	})
 	w := newWorld(t)
 	w.refuses("no mon or OSD", maintain("rook-ceph-operator", ""))
-	w.patch(get[appsv1.Deployment](w, "rook-ceph-osd-1"), `{"status":{"readyReplicas":1}}`)
+	w.ready("osd-0", "osd-1")
 	w.refuses("may interrupt I/O", maintain("osd.1", ""))
 	w.quorum, w.answers = true, map[string]string{
 		"osd ok-to-stop": `{"ok_to_stop":true,"osds":[1]}`, "pg dump": `{"pg_ready":true,"pg_stats":[{"pgid":"1.0","acting":[0,1]}]}`,
-		"osd dump": `{"epoch":1,"fsid":"x","osds":[],"stretch_mode":{"stretch_mode_enabled":true,"stretch_mode_bucket":9}}`,
+		"pg stat": `{"pg_ready":true}`, "osd crush rule dump": `[]`,
+		"osd dump": `{"epoch":1,"fsid":"x","osds":[{"osd":0,"up":1,"in":1},{"osd":1,"up":1,"in":1}],"stretch_mode":{"stretch_mode_enabled":true,"stretch_mode_bucket":9}}`,
 		"osd tree": `{"nodes":[{"id":-1,"name":"west","type":"zone","type_id":9,"children":[0]},{"id":-2,"name":"east","type":"zone","type_id":9,"children":[1]},
 			{"id":0,"name":"osd.0","type":"osd","status":"up"},{"id":1,"name":"osd.1","type":"osd","status":"up"}]}`,
 	}
-	w.refuses("some PGs would be inactive", maintain("osd.1", ""))
+	w.refuses("pgs 1.0 would be inactive", maintain("osd.1", ""))
 	w.succeeds(maintain("osd.1", "yes-really-stop"))
 	w.patch(get[corev1.Pod](w, "rook-ceph-osd-1-maintenance-x"), `{"status":{"phase":"Pending","initContainerStatuses":[{"name":"activate","restartCount":1,"state":{"waiting":{}}}]}}`)
 	_, err := maintain("osd.1", "")(w)

@@ -192,7 +192,7 @@ func (w *world) Create(ctx context.Context, o client.Object, opts ...client.Crea
 	if review, ok := o.(*authorizationv1.SelfSubjectAccessReview); ok {
 		review.Status.Allowed = review.Spec.ResourceAttributes.Resource != w.denied
 		return nil
-	} else if len(opts) > 0 { // a dry run
+	} else if slices.Contains(opts, client.CreateOption(client.DryRunAll)) {
 		return nil
 	}
 	return w.write(func() error { return w.Client.Create(ctx, o) })

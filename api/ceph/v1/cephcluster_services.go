@@ -274,8 +274,8 @@ type DisruptionManagementSpec struct {
 	// PGHealthCheckTimeout is ignored. Deprecated: do not set it.
 	PGHealthCheckTimeout time.Duration `json:"pgHealthCheckTimeout,omitempty"`
 	// PGHealthyRegex is a regular expression (RE2) for states of placement
-	// groups that count as healthy when the end of a drain is decided. Default:
-	// active and clean, scrubbing or not.
+	// groups that count as healthy before another failure domain is drained. Default:
+	// active, with all copies of every object.
 	PGHealthyRegex string `json:"pgHealthyRegex,omitempty"`
 	// ManageMachineDisruptionBudgets is ignored. Deprecated: do not set it.
 	ManageMachineDisruptionBudgets bool `json:"manageMachineDisruptionBudgets,omitempty"`

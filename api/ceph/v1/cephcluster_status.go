@@ -265,6 +265,8 @@ type OSDReplacement struct {
 	Since metav1.Time `json:"since,omitempty"`
 	// WaitingFor specifies what must happen before the next phase, and who does it.
 	WaitingFor string `json:"waitingFor,omitempty"`
+	// Reason is the CamelCase form of WaitingFor, such as Draining or PGsNotClean.
+	Reason string `json:"reason,omitempty"`
 	// Disk is the disk to pull.
 	Disk *OSDDisk `json:"disk,omitempty"`
 	// Progress is how much of the draining is done, for example "42% (118 of 281 PGs)".

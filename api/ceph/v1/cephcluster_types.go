@@ -104,7 +104,8 @@ type ClusterSpec struct {
 	// +nullable
 	Storage StorageScopeSpec `json:"storage,omitzero"`
 	// RemoveOSDsIfOutAndSafeToRemove purges an OSD that has been down and out for an hour and is
-	// safe to destroy, and deletes its Deployment. Default: false.
+	// safe to destroy, and deletes its Deployment. It is ignored if it was true when Castellan first
+	// saw the cluster: set it to false and to true again. Default: false.
 	RemoveOSDsIfOutAndSafeToRemove bool `json:"removeOSDsIfOutAndSafeToRemove,omitempty"`
 
 	// --- network and security

@@ -24,6 +24,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -161,6 +162,11 @@ func (r Reader) open(ctx context.Context, from client.Reader, cl *cephv1.CephClu
 	c.Object, c.Pods = cl, pods.Cluster(cl, r.Operator, c.Settings, c.Identity.FSID, accepted.Version)
 	c.Pods.CephImage = cmp.Or(accepted.Image, c.Pods.CephImage)
 	return c, nil
+}
+
+// Budget returns the disruption budget of a cluster for the current reconcile.
+func (r Reader) Budget(ctx context.Context, cl *cephv1.CephCluster, c ceph.Commander) budget.Budget {
+	return budget.Budget{Cluster: cl, Cache: r.Cache, Live: r.Live, Ceph: c, Now: kit.Now(ctx)}
 }
 
 // Active returns the CephCluster that owns a namespace, or nil if there is none.

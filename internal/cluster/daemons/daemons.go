@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
@@ -68,7 +69,7 @@ type Set struct {
 	Register, Unregister func(id string) []kit.Action
 	// Up and MayStop are optional. They are those of rollout.Group, with IDs as names.
 	Up      func(ctx context.Context) (map[string]bool, error)
-	MayStop func(ctx context.Context, ids []string) (*kit.Wait, error)
+	MayStop func(ctx context.Context, r budget.Request) (budget.Answer, error)
 }
 
 // State is the observed state of a Set. The zero State plans nothing.
@@ -225,7 +226,7 @@ func (s State) notReady() *kit.Wait {
 	for _, id := range s.desired {
 		if d := s.Deployments[id]; d == nil {
 			problems = append(problems, fmt.Sprintf("creating %s daemon %s", s.set.Type, id))
-		} else if !rollout.RolledOut(d) {
+		} else if !kube.RolledOut(d) {
 			cause := diagnose.Deployment(d, s.Pods[id])
 			problems, w.Blocked = append(problems, cmp.Or(cause, "Deployment "+d.Name+" is not ready")), w.Blocked || cause != ""
 		}

@@ -1,16 +1,14 @@
-// Package disruption keeps data available during node drains. It manages the OSDs'
-// PodDisruptionBudget (PDB) and sets noout on the draining failure domain.
+// Package disruption makes node drains follow the disruption budget. It keeps the OSDs'
+// PodDisruptionBudget (PDB) as package budget decides, sets noout on the draining failure domain, and
+// reports who holds the budget and who waits for it.
 //
-// It never evicts or stops a pod. Package plan makes the decisions. Drain state is persisted in
-// the rook-ceph-pdbstatemap ConfigMap before it is acted on.
+// It never evicts or stops a pod. The flag is recorded in the rook-ceph-pdbstatemap ConfigMap before it is set.
 package disruption
 
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -19,45 +17,31 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/crush"
-	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/controller/disruption/plan"
-	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
-
-// Condition is false during a drain. It has no Ready suffix, so it does not affect the cluster's
-// phase.
-const Condition = "DisruptionBudgetsAtRest"
 
 // Names of objects and keys, part of the compatibility contract.
 const (
 	App      = "rook-ceph-osd"
 	StateMap = "rook-ceph-pdbstatemap"
 
-	keyDomain    = "draining-failure-domain"
-	keySince     = "draining-failure-domain-duration"
-	keyNoOut     = "set-no-out"
-	keyRecovered = "recovered-osds"
+	keyDomain = "draining-failure-domain"
+	keySince  = "draining-failure-domain-duration"
+	keyNoOut  = "set-no-out"
 )
 
-// idLabel holds the OSD ID on Deployments and pods.
-const idLabel = "ceph-osd-id"
-
-// healthy is the default pgHealthyRegex: the PG states in which all replicas are present.
-const healthy = `^active\+clean(\+(scrubbing|deep|snaptrim|snaptrim_wait|remapped))*$`
+// cephTimeout bounds the time for which a hung Ceph leaves the PDB open.
+const cephTimeout = 5 * time.Second
 
 // Controller reconciles the OSD PDBs of CephClusters.
 type Controller struct{ access.Reader }
@@ -65,29 +49,25 @@ type Controller struct{ access.Reader }
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
+	isKey := predicate.NewPredicateFuncs(func(o client.Object) bool { return o.GetLabels()[osdkey.StateLabel] != "" })
 	return kit.Options{
 		Name: "disruption", Gate: access.IfBootstrapped, AdoptFrom: pods.FormerOperators(),
-		Report: kit.Report{Ready: Condition, Shared: true},
+		Report: kit.Report{Ready: budget.Condition, Shared: true},
 		Owns:   []kit.Object{&policyv1.PodDisruptionBudget{}, &corev1.ConfigMap{}},
 		Watches: []kit.Watch{
 			{Object: &appsv1.Deployment{}, When: readyChanged(), Map: kube.OnlyApp(App, toAll)},
 			{Object: &corev1.Node{}, When: cordonChanged(), Map: toAll},
+			{Object: &corev1.Secret{}, When: isKey, Map: toAll},
 		},
 	}
 }
 
-// readyChanged matches changes to a Deployment's ready replicas.
 func readyChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*appsv1.Deployment)
 		b, okB := e.ObjectNew.(*appsv1.Deployment)
-		return !okA || !okB || a.Status.ReadyReplicas != b.Status.ReadyReplicas || noPod(a) != noPod(b)
+		return !okA || !okB || kube.RolledOut(a) != kube.RolledOut(b)
 	}}
-}
-
-// noPod reports whether a Deployment is scaled to 0 or its pod is denied.
-func noPod(d *appsv1.Deployment) bool {
-	return d.Spec.Replicas != nil && *d.Spec.Replicas == 0 || diagnose.Deployment(d, nil) != ""
 }
 
 func cordonChanged() predicate.Predicate {
@@ -103,13 +83,16 @@ func cordonChanged() predicate.Predicate {
 
 // Observed is the input to Plan.
 type Observed struct {
-	State plan.State
-	// Unreachable is the reason a Ceph query failed, or "".
-	Unreachable string
-	// Type is the pools' failure domain type, "host" by default.
-	Type string
-	// Budgets names the existing managed PDBs. HasStateMap reports whether StateMap exists.
-	Budgets     []string
+	Now time.Time
+	// Holders describes the current grants. Ledger holds them without those that have ended.
+	Holders []string
+	Ledger  []kit.Object
+	// Evictions is zero if the cluster has no OSDs, or if it has neither a PDB to manage nor a drain.
+	Evictions budget.Evictions
+	// Budgets names the existing PDBs of OSDs that the cluster owns.
+	Budgets []string
+	// Drain is the content of StateMap, which exists if HasStateMap is set.
+	Drain       drain
 	HasStateMap bool
 }
 
@@ -118,52 +101,40 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	observed := Observed{Type: "host", State: plan.State{Now: kit.Now(ctx), Timeout: cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()}}
-	if err := c.objects(ctx, cl, &observed); err != nil {
-		return Observed{}, err
-	}
-	if observed.State.Drain.Domain == "" && !slices.ContainsFunc(observed.State.OSDs, func(o plan.OSD) bool { return o.Down }) {
-		return observed, nil // no need to query Ceph
-	}
+	observed := Observed{Now: kit.Now(ctx)}
 	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
-	if err := observeCeph(ctx, cl, cluster.Ceph, &observed); err != nil {
-		observed.Unreachable, observed.State.Reachable = err.Error(), false
+	b := c.Budget(ctx, cl, cluster.Ceph)
+	grants, err := b.Grants(ctx)
+	if err != nil {
+		return Observed{}, err
+	}
+	observed.Holders, observed.Ledger = grants.Holders(), b.Save(grants)
+	if err := c.objects(ctx, cl, &observed); err != nil {
+		return Observed{}, err
+	}
+	draining := observed.Drain.Domain != ""
+	if !cl.Spec.DisruptionManagement.ManagePodBudgets && !draining {
+		return observed, nil
+	}
+	osds, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": App}, client.Limit(1))
+	if err != nil || len(osds.Items) == 0 {
+		return observed, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+	defer cancel()
+	var open bool
+	if observed.Evictions.Plan, open = b.StaysOpen(ctx); !open || draining {
+		observed.Evictions = b.Evictions(ctx)
 	}
 	return observed, nil
 }
 
-// objects reads OSDs, nodes, PDBs and the drain state. The last two are read live: a previous
-// operator's objects are not cached, and its drain must not be missed.
+// objects reads the PDBs and the drain state live: a previous operator's objects are not cached, and its
+// drain must not be missed.
 func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
-	if err != nil {
-		return fmt.Errorf("listing nodes: %w", err)
-	}
-	cordoned := map[string]bool{}
-	for _, n := range nodes.Items {
-		cordoned[n.Labels[corev1.LabelHostname]] = n.Spec.Unschedulable
-	}
-	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": App})
-	if err != nil {
-		return fmt.Errorf("listing the OSDs' Deployments: %w", err)
-	}
-	for _, d := range deps.Items {
-		id, err := strconv.Atoi(d.Labels[idLabel])
-		if err != nil {
-			continue // a user's copy of an OSD
-		}
-		o := plan.OSD{ID: id, Down: d.Status.ReadyReplicas < 1, NoPod: noPod(&d), Cordoned: cordoned[d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]]}
-		if o.Down && !o.NoPod && d.Labels["portable"] == "true" {
-			if o.Cordoned, err = c.evicted(ctx, &d, nodes.Items); err != nil {
-				return err
-			}
-		}
-		observed.State.OSDs = append(observed.State.OSDs, o)
-	}
-	slices.SortFunc(observed.State.OSDs, func(a, b plan.OSD) int { return a.ID - b.ID })
 	budgets, err := kit.Unwatched(ctx, "budgets", func() (*policyv1.PodDisruptionBudgetList, error) {
 		return kube.List(ctx, c.Live, &policyv1.PodDisruptionBudgetList{}, client.InNamespace(cl.Namespace))
 	})
@@ -183,106 +154,7 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 		return fmt.Errorf("reading the drain state: %w", err)
 	}
 	if cm != nil {
-		observed.HasStateMap = true
-		observed.State.Drain = parseDrain(cm.Data, observed.State.Now)
-		for text := range strings.SplitSeq(cm.Data[keyRecovered], ",") {
-			if id, err := strconv.Atoi(text); err == nil {
-				observed.State.Recovered = append(observed.State.Recovered, id)
-			}
-		}
+		observed.HasStateMap, observed.Drain = true, parseDrain(cm.Data, observed.Now)
 	}
 	return nil
-}
-
-// evicted reports whether a portable OSD that is down may have been evicted: a node that it can run on
-// is cordoned, and it is not failing on another.
-func (c *Controller) evicted(ctx context.Context, d *appsv1.Deployment, nodes []corev1.Node) (bool, error) {
-	affinity, cordoned := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: d.Spec.Template.Spec}), sets.New[string]()
-	for i := range nodes {
-		if ok, _ := affinity.Match(&nodes[i]); ok && nodes[i].Spec.Unschedulable {
-			cordoned.Insert(nodes[i].Name)
-		}
-	}
-	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(d.Namespace), client.MatchingLabels{"app": App, idLabel: d.Labels[idLabel]})
-	failing := slices.ContainsFunc(list.Items, func(p corev1.Pod) bool {
-		return p.Spec.NodeName != "" && !cordoned.Has(p.Spec.NodeName) && diagnose.Pod(&p) != ""
-	})
-	return len(cordoned) > 0 && !failing, err
-}
-
-// parseDrain decodes the drain state. An invalid start time is treated as now.
-func parseDrain(data map[string]string, now time.Time) plan.Drain {
-	d := plan.Drain{Domain: data[keyDomain], NoOut: data[keyNoOut] == "true"}
-	if d.Domain == "" {
-		return plan.Drain{}
-	}
-	var err error
-	if d.Since, err = time.Parse(time.RFC3339, data[keySince]); err != nil {
-		d.Since = now.UTC().Truncate(time.Second)
-	}
-	return d
-}
-
-// observeCeph reads each OSD's failure domain, the PG states and the noout flags.
-func observeCeph(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	good, err := regexp.Compile(pattern(cl))
-	if err != nil {
-		return err // Plan reports the invalid field
-	}
-	osds := cephosd.New(commander)
-	m, err := osds.Dump(ctx)
-	if err != nil {
-		return fmt.Errorf("reading the OSD map: %w", err)
-	}
-	tree, err := osds.Tree(ctx)
-	if err != nil {
-		return fmt.Errorf("reading the OSD tree: %w", err)
-	}
-	rules, err := crush.New(commander).Rules(ctx)
-	if err != nil {
-		return fmt.Errorf("reading the CRUSH rules: %w", err)
-	}
-	st, err := status.New(commander).Status(ctx)
-	if err != nil {
-		return fmt.Errorf("reading the state of the PGs: %w", err)
-	}
-	observed.Type = cephosd.FailureDomain(m.Pools, rules, tree)
-	observed.State.NoOut = flagged(m, observed.Type)
-	domains := tree.Buckets(observed.Type)
-	for i, o := range observed.State.OSDs {
-		observed.State.OSDs[i].Domain = domains[ceph.OSDName(o.ID)]
-	}
-	observed.State.Unclean, observed.State.Clean = st.PGMap.Except(good.MatchString)
-	for i, o := range observed.State.OSDs {
-		if o.Down {
-			entry, _ := m.Find(o.ID)
-			observed.State.OSDs[i].Out = !bool(entry.Up || entry.In)
-		}
-	}
-	observed.State.Reachable = true
-	return nil
-}
-
-// pattern returns the regular expression for healthy PG states.
-func pattern(cl *cephv1.CephCluster) string {
-	if p := cl.Spec.DisruptionManagement.PGHealthyRegex; p != "" {
-		return p
-	}
-	return healthy
-}
-
-// flagged returns which CRUSH buckets have noout set.
-func flagged(m cephosd.Map, domain string) map[string]bool {
-	out := map[string]bool{}
-	for name, flags := range m.CrushNodeFlags {
-		out[name] = slices.Contains(flags, "noout")
-	}
-	if domain == "osd" {
-		for _, o := range m.OSDs {
-			out[ceph.OSDName(o.ID)] = o.Is("noout")
-		}
-	}
-	return out
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
@@ -65,9 +67,10 @@ func newWorld(t testing.TB) *world {
 		if osd%2 == 0 {
 			objs = append(objs, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-" + w.host(osd), Labels: map[string]string{corev1.LabelHostname: w.host(osd)}}})
 		}
-		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-" + strconv.Itoa(osd), Namespace: ns, Labels: map[string]string{"app": App, idLabel: strconv.Itoa(osd)}}}
+		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-" + strconv.Itoa(osd), Namespace: ns, Labels: map[string]string{"app": App, "ceph-osd-id": strconv.Itoa(osd)}}}
 		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: w.host(osd)}
-		d.Status.ReadyReplicas = 1
+		d.Spec.Template.Labels = map[string]string{"app": App, "rook_cluster": ns, "ceph-osd-id": strconv.Itoa(osd)}
+		d.Status = appsv1.DeploymentStatus{ReadyReplicas: 1, ObservedGeneration: 1}
 		objs = append(objs, d)
 	}
 	for _, o := range objs {
@@ -126,7 +129,7 @@ func (w *world) check(ctx context.Context, _ kit.Effect) error {
 			if err != nil {
 				return err
 			}
-			covered = covered || sel.Matches(labelSet{"app": App, "rook_cluster": ns, idLabel: strconv.Itoa(osd)})
+			covered = covered || sel.Matches(labelSet{"app": App, "rook_cluster": ns, "ceph-osd-id": strconv.Itoa(osd)})
 		}
 		if !covered {
 			free[w.host(osd)] = true
@@ -297,19 +300,21 @@ func TestOff(t *testing.T) {
 	}
 }
 
-// A steady-state reconcile sends no Ceph commands.
-func TestSteadyStateSendsNoCephCommands(t *testing.T) {
+// Polling a healthy cluster costs one small query.
+func TestSteadyStateOnlyReadsThePGSummary(t *testing.T) {
 	var w *world
+	reset := kittest.Act{Name: "reset", Do: func(context.Context, *kittest.World) error { w.ceph.Reset(); return nil }}
 	if _, err := kittest.Play(t, kittest.Scenario{World: func(t testing.TB) *kittest.World {
 		w = newWorld(t)
 		w.Digest = func(context.Context) (string, error) { return "", nil } // it asks, too
-		w.ceph.Reset()
 		return w.World
-	}, Acts: []kittest.Act{create(true)}}, 0, kittest.Before); err != nil {
+	}, Acts: []kittest.Act{create(true), reset}}, 0, kittest.Before); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range w.ceph.Commands() {
-		t.Errorf("asked %v", c)
+		if c.Prefix != "pg stat" {
+			t.Errorf("asked %v", c)
+		}
 	}
 }
 
@@ -357,14 +362,14 @@ func TestCephUnreachableDuringDrain(t *testing.T) {
 func TestBadPattern(t *testing.T) {
 	cl := &cephv1.CephCluster{Spec: cephv1.ClusterSpec{DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: true, PGHealthyRegex: "("}}}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Version: "20.2.4-0"}
-	if bad, ok := kit.AsTerminal((&Controller{}).Plan(cl, Observed{}).Err); !ok || bad.Field != "spec.disruptionManagement.pgHealthyRegex" {
-		t.Errorf("%v", bad)
+	if w := (&Controller{}).Plan(cl, Observed{}).Wait; w == nil || !w.Blocked || !strings.Contains(w.Message, "spec.disruptionManagement.pgHealthyRegex") {
+		t.Errorf("%v", w)
 	}
 }
 
 // Ceph still reports clean PGs when a rollout or a crash has just stopped an OSD's pod.
 func TestStoppedOSDUsesUpTheBudget(t *testing.T) {
-	for replicas, want := range map[int32]string{1: "1", 0: "0"} {
+	for replicas, want := range map[int32]string{1: "0", 0: "0"} {
 		var w *world
 		stop := kittest.Act{Name: "stop", Do: func(ctx context.Context, _ *kittest.World) error {
 			var d appsv1.Deployment
@@ -384,5 +389,47 @@ func TestStoppedOSDUsesUpTheBudget(t *testing.T) {
 		if got := w.budgets(t)[App]; got != want {
 			t.Errorf("%d replicas: maxUnavailable %s, want %s", replicas, got, want)
 		}
+	}
+}
+
+func TestNoOutFlag(t *testing.T) {
+	now, flagged, unflagged := kittest.Epoch(), map[string]bool{"a": true}, map[string]bool{}
+	a, ours, late := []string{"a"}, drain{"a", now, true}, drain{"a", now.Add(-time.Hour), true}
+	for name, c := range map[string]struct {
+		before    drain
+		evictions budget.Evictions
+		after     drain
+		do        string
+	}{
+		"an OSD is down without a cordon": {drain{}, budget.Evictions{Down: a, NoOut: unflagged}, drain{}, ""},
+		"a drain begins":                  {drain{}, budget.Evictions{Down: a, Draining: a, NoOut: unflagged}, ours, "set"},
+		"the user has set the flag":       {drain{}, budget.Evictions{Down: a, Draining: a, NoOut: flagged}, drain{"a", now, false}, ""},
+		"setting it was interrupted":      {ours, budget.Evictions{Down: a, Draining: a, NoOut: unflagged}, ours, "set"},
+		"uncordoned, OSDs are starting":   {ours, budget.Evictions{Down: a, NoOut: flagged}, ours, ""},
+		"the timeout has passed":          {late, budget.Evictions{Down: a, Draining: a, NoOut: flagged}, late, "unset"},
+		"it is not set again":             {late, budget.Evictions{Down: a, Draining: a, NoOut: unflagged}, drain{"a", late.Since, false}, ""},
+		"the OSDs are back":               {ours, budget.Evictions{NoOut: flagged}, ours, "unset"},
+		"the flag is cleared":             {ours, budget.Evictions{NoOut: unflagged}, drain{}, ""},
+		"the user's flag stays":           {drain{"a", now, false}, budget.Evictions{NoOut: flagged}, drain{}, ""},
+		"Ceph is unreachable":             {ours, budget.Evictions{}, ours, ""},
+	} {
+		cl := &cephv1.CephCluster{Spec: cephv1.ClusterSpec{DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: true}}}
+		p := planDrain(cl, Observed{Now: now, Drain: c.before, HasStateMap: true}, c.evictions)
+		want := map[string][]kit.Action{"set": {cephosd.SetGroup("noout", "a")}, "unset": {cephosd.UnsetGroup("noout", "a")}}[c.do]
+		if diff := cmp.Diff(c.after, parseDrain(p.Apply[0].(*corev1.ConfigMap).Data, now)); diff != "" || fmt.Sprint(p.Do) != fmt.Sprint(want) {
+			t.Errorf("%s: %v; state (-want +got): %s", name, p.Do, diff)
+		}
+	}
+}
+
+func TestReportNamesHoldersAndWaiters(t *testing.T) {
+	cl := &cephv1.CephCluster{}
+	cl.Status.Conditions = []cephv1.Condition{{Type: "OSDReady", Reason: budget.ReasonHeld}, {Type: "MonReady", Reason: "RollingOut"}}
+	cl.Status.CephStorage = &cephv1.CephStorage{Replacements: []cephv1.OSDReplacement{{ID: 4, Reason: budget.ReasonNotClean}, {ID: 5, Reason: "Draining"}}}
+	e := budget.Evictions{Closed: &kit.Wait{Message: "PGs lack copies"}, Draining: []string{"a"}, Waiting: []string{"c"}}
+	const want = "held by the maintenance of mon.a (mon.a), the drain of a; " +
+		"waiting: the drain of node c, the update of the osd daemons, the replacement of osd.4; only OSDs of a may be evicted"
+	if w := report(cl, []string{"the maintenance of mon.a (mon.a)"}, e); w.Message != want {
+		t.Error(w)
 	}
 }

@@ -12,10 +12,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
@@ -48,13 +50,14 @@ func (c *controller) group(f *cephv1.CephFilesystem, cluster access.Cluster, s *
 			}
 			return up, s.readVersions(ctx, cluster)
 		},
-		MayStop: func(ctx context.Context, names []string) (*kit.Wait, error) {
-			id := strings.TrimPrefix(names[0], "mds.")
+		// Only daemons without a rank stop, so they need no share of the budget.
+		MayStop: func(ctx context.Context, r budget.Request) (a budget.Answer, err error) {
+			id := strings.TrimPrefix(r.Daemons[0], "mds.")
 			s.asked = append(s.asked, id)
-			if w := s.mayStop(id); w != nil {
-				return w, nil
+			if a.Refusal = s.mayStop(id); a.Refusal == nil {
+				a.Refusal, err = sameMap(s.fsmap.Epoch).Confirm(ctx, cluster.Ceph)
 			}
-			return sameMap(s.fsmap.Epoch).Confirm(ctx, cluster.Ceph)
+			return a, err
 		},
 	}
 	for _, id := range slices.Concat(s.byRole()) {
@@ -184,7 +187,7 @@ func (s *state) nextFailover(f *cephv1.CephFilesystem) (fs.MDS, bool) {
 	spares, _ := s.byRole()
 	spares = slices.DeleteFunc(spares, func(id string) bool { return !s.mds[id].Up() })
 	unfit := func(id string) bool {
-		return s.outdated(id) || s.deployments[id] == nil || !rollout.RolledOut(s.deployments[id])
+		return s.outdated(id) || s.deployments[id] == nil || !kube.RolledOut(s.deployments[id])
 	}
 	if !s.prepared() || !m.Serving() || m.Offline() || len(m.In) > m.MaxMDS || slices.ContainsFunc(spares, unfit) {
 		return fs.MDS{}, false

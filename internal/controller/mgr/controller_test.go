@@ -29,28 +29,6 @@ func TestActiveMgrRestartsLast(t *testing.T) {
 	}
 }
 
-// A just-updated Deployment still reports its old pod as ready.
-func TestAMgrWaitsForTheOneThatWasJustChanged(t *testing.T) {
-	for _, tc := range []struct {
-		name   string
-		status appsv1.DeploymentStatus
-		want   bool
-	}{
-		{"generation not observed yet", appsv1.DeploymentStatus{ObservedGeneration: 1, Replicas: 1, UpdatedReplicas: 1, ReadyReplicas: 1}, false},
-		{"the old pod runs", appsv1.DeploymentStatus{ObservedGeneration: 2, Replicas: 1, ReadyReplicas: 1}, false},
-		{"the old pod is gone", appsv1.DeploymentStatus{ObservedGeneration: 2}, false},
-		{"the new pod starts", appsv1.DeploymentStatus{ObservedGeneration: 2, Replicas: 1, UpdatedReplicas: 1}, false},
-		{"the new pod is ready", appsv1.DeploymentStatus{ObservedGeneration: 2, Replicas: 1, UpdatedReplicas: 1, ReadyReplicas: 1}, true},
-	} {
-		standby := deployment("b", 1)
-		standby.Generation, standby.Status = 2, tc.status
-		observed := Observed{Live: map[string]*appsv1.Deployment{"a": deployment("a", 1), "b": standby}}
-		if got := mayStop(observed, "mgr.a") == nil; got != tc.want {
-			t.Errorf("%s: the active mgr restarts: %v, want %v", tc.name, got, tc.want)
-		}
-	}
-}
-
 // A standby starts when a new cluster is ready, or after a timeout.
 func TestStandbyWaitsForTheClusterToBeReady(t *testing.T) {
 	made := time.Unix(1000, 0)

@@ -1,6 +1,7 @@
 package mgr
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -33,8 +34,8 @@ func TestUnschedulableStandbyDoesNotBlock(t *testing.T) {
 			Live: map[string]*appsv1.Deployment{"a": deployment("a", 1), "b": deployment("b", 0)}, Stat: mgr.Stat{Active: "a"},
 			Pods: []corev1.Pod{podOf("a", "n1"), podOf("b", node)},
 		}
-		if w := mayStop(observed, "mgr.a"); (w == nil) != want {
-			t.Errorf("mgr b on node %q: %v", node, w)
+		if ids := expected(observed); slices.Contains(ids, "b") == want {
+			t.Errorf("mgr b on node %q: the budget waits for %v", node, ids)
 		}
 		if c := unschedulableCondition(observed, 2); (c.Status == metav1.ConditionTrue) != (node == "") || node == "" && !strings.Contains(c.Message, "mgr b: 0/1 nodes") {
 			t.Errorf("mgr b on node %q: %+v", node, c)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/utils/ptr"
@@ -12,9 +11,9 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
-	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
@@ -41,12 +40,14 @@ func (c *Controller) group(cl *cephv1.CephCluster, commander ceph.Commander, obs
 	return rollout.Group{
 		Type: release.Mgr, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Daemons: slices.Concat(standbys, active),
 		Cache: c.Cache, Live: c.Live, Ceph: commander,
-		MayStop: func(_ context.Context, names []string) (*kit.Wait, error) { return mayStop(observed, names[0]), nil },
+		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {
+			return c.Budget(ctx, cl, commander).AskMgrs(ctx, expected(observed), r)
+		},
 		Up: func(ctx context.Context) (map[string]bool, error) {
 			m, err := cephmgr.New(commander).Dump(ctx)
-			up := map[string]bool{namePrefix + m.Active: m.Available}
-			for _, s := range m.Standbys {
-				up[namePrefix+s.Name] = true
+			up := map[string]bool{}
+			for id := range observed.Live {
+				up[namePrefix+id] = m.Runs(id)
 			}
 			return up, err
 		},
@@ -62,12 +63,9 @@ func desired(cl *cephv1.CephCluster, observed Observed, id string) *appsv1.Deplo
 	}, podspec.UserOf(&cl.Spec, cephv1.KeyMgr, cephv1.ResourcesKeyMgr))
 }
 
-// mayStop requires the other mgrs to be ready, except those that may never start.
-func mayStop(observed Observed, name string) *kit.Wait {
-	for _, id := range slices.Sorted(maps.Keys(observed.Live)) {
-		if d := observed.Live[id]; namePrefix+id != name && !rollout.RolledOut(d) && !kube.Skipped(d) && unschedulableReason(observed, id) == "" {
-			return &kit.Wait{Reason: "MgrNotOkToStop", Message: name + " is not ok to stop: mgr." + id + " is not ready", Object: namePrefix + id, For: 5 * time.Second}
-		}
-	}
-	return nil
+// expected returns the IDs of the mgrs, except those that may never start.
+func expected(observed Observed) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(observed.Live)), func(id string) bool {
+		return kube.Skipped(observed.Live[id]) || unschedulableReason(observed, id) != ""
+	})
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
@@ -74,6 +75,9 @@ type Observed struct {
 	// Live are the mons' Deployments by id.
 	Live    map[string]*appsv1.Deployment
 	Rollout rollout.State
+	// Evictions updates the PDB. Stop is the budget's answer if the next step stops a mon that is in quorum.
+	Evictions kit.Plan
+	Stop      budget.Answer
 	// Refused holds, by mon ID, the pods that refuse to recreate a lost store.
 	Refused map[string]*corev1.Pod
 	// Pending maps the mon ID of each unscheduled canary to its spec hash.
@@ -154,6 +158,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		if err := c.observeRollout(ctx, cl, &observed); err != nil {
 			return Observed{}, err
 		}
+	}
+	if err := c.observeBudget(ctx, cl, &observed); err != nil {
+		return Observed{}, err
 	}
 	// IDs are never reused, so check the API server before allocating one.
 	if plan.Next(observed.State).Kind == plan.Reserve {

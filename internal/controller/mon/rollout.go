@@ -3,16 +3,15 @@ package mon
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
-	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/release"
@@ -25,7 +24,13 @@ func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster,
 	up := map[string]bool{}
 	g := rollout.Group{
 		Type: release.Mon, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Cache: c.Cache, Live: c.Live,
-		Ceph: observed.Stored.Ceph, NoQuorum: !observed.State.Quorum, MayStop: observed.mayStop,
+		Ceph: observed.Stored.Ceph, NoQuorum: !observed.State.Quorum,
+		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {
+			if why := observed.State.MembershipChange(); why != "" {
+				return budget.Answer{Refusal: &kit.Wait{Reason: budget.ReasonMon, Message: "cannot stop " + r.Daemons[0] + ": " + why, For: 15 * time.Second}}, nil
+			}
+			return c.Budget(ctx, cl, observed.Stored.Ceph).AskMons(ctx, r)
+		},
 		Up: func(context.Context) (map[string]bool, error) { return up, nil },
 	}
 	for _, id := range observed.State.List.IDs() {
@@ -68,26 +73,29 @@ func (s *Observed) desired(cl *cephv1.CephCluster, id string) *appsv1.Deployment
 	return d
 }
 
-// mayStop accepts a brief outage with one or two mons, for which ok-to-stop never passes.
-func (s *Observed) mayStop(ctx context.Context, names []string) (*kit.Wait, error) {
-	id := strings.TrimPrefix(names[0], namePrefix)
-	if why := s.State.RestartBlocker(id); why != "" {
-		return notOkToStop(id, why), nil
+// observeBudget plans the PDB, and asks the budget if the next step stops a mon that is in quorum.
+func (c *Controller) observeBudget(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
+	b, inQuorum := c.Budget(ctx, cl, observed.Stored.Ceph), map[string]bool{}
+	for _, id := range observed.State.List.IDs() {
+		inQuorum[id] = observed.State.Mons[id].InQuorum
 	}
-	if !s.State.Redundant() {
-		return nil, nil
+	if len(inQuorum) == 0 {
+		return nil
 	}
-	return okToStop(ctx, s.Stored.Ceph, id)
-}
-
-func okToStop(ctx context.Context, commander ceph.Commander, id string) (*kit.Wait, error) {
-	v, err := cephmon.New(commander).OkToStop(ctx, id)
-	if err != nil || v.OK {
-		return nil, err
+	for _, m := range observed.External {
+		inQuorum[m.ID] = observed.State.Quorum && !m.OutOfQuorum
 	}
-	return notOkToStop(id, v.Why), nil
-}
-
-func notOkToStop(id, why string) *kit.Wait {
-	return &kit.Wait{Reason: "MonNotOkToStop", Message: "mon " + id + " is not ok to stop: " + why, Object: namePrefix + id, For: 15 * time.Second}
+	if observed.Evictions, err = b.MonEvictions(ctx, inQuorum, observed.State.Spec.Stretch != nil || observed.Monmap.StretchMode); err != nil {
+		return err
+	}
+	next := plan.Next(observed.State)
+	if next.Kind != plan.Vacate && next.Kind != plan.RemoveFromMonmap || !observed.State.Mons[next.IDs[0]].InQuorum {
+		return nil
+	}
+	name := namePrefix + next.IDs[0]
+	observed.Stop, err = b.AskMons(ctx, budget.Request{Holder: "the removal of " + name, Daemons: []string{name}, Permanent: next.Kind == plan.RemoveFromMonmap})
+	if err != nil {
+		observed.Stop.Refusal = budget.Unanswered(name, err)
+	}
+	return nil
 }

@@ -7,11 +7,9 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
-	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -77,35 +75,6 @@ func TestNotReadyBetweenSteps(t *testing.T) {
 	observed.Rollout, observed.State.Restarting = rollout.State{}, false
 	if p := (&Controller{}).Plan(cl, observed); p.Wait == nil || p.Wait.Reason != "MonsChanging" {
 		t.Errorf("3 of 5 mons: %s", p)
-	}
-}
-
-func TestBudgetCountsADeniedPod(t *testing.T) {
-	cl, objs, ceph := running(t, "3300", "a", "b", "c")
-	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
-	observed.Live["a"].Status.Conditions = []appsv1.DeploymentCondition{{Type: appsv1.DeploymentReplicaFailure, Status: corev1.ConditionTrue}}
-	if down := downFor(observed); down != 1 {
-		t.Errorf("%d mons count as down", down)
-	}
-}
-
-// Kubernetes subtracts unready pods from the budget itself, but cannot see the quorum.
-func TestBudgetWithAMonOutOfQuorum(t *testing.T) {
-	cl, objs, ceph := running(t, "3300", "a", "b", "c")
-	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
-	for name, c := range map[string]struct {
-		mon  plan.Mon
-		want int
-	}{
-		"unready pod": {plan.Mon{Deployed: true}, 1},
-		"ready pod":   {plan.Mon{Deployed: true, Ready: true}, 0},
-		"no pod":      {plan.Mon{Deployed: true, Stopped: true}, 0},
-	} {
-		observed.State.Mons["a"] = c.mon
-		b := spec.Budget(observed.Cluster, 3, downFor(observed)).Spec
-		if b.MaxUnavailable.IntValue() != c.want || ptr.Deref(b.UnhealthyPodEvictionPolicy, "") != policyv1.AlwaysAllow {
-			t.Errorf("%s: %v", name, b.String())
-		}
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
@@ -21,12 +20,12 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
-	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -150,9 +149,6 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	p := kit.Plan{Apply: steady(cl, observed), Next: observed.State.Spec.CheckInterval, Conditions: advisoryConditions(cl, observed)}
 	p.IfUnchanged = observed.Stored.Sources
-	if len(observed.State.List.Mons) > 0 && budget(observed) == nil {
-		p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: spec.BudgetName, Namespace: cl.Namespace}})
-	}
 	roll := observed.Rollout.Plan()
 	if observed.State.Frozen {
 		roll.Apply, roll.Restart, roll.Wait = nil, nil, nil // a restart would change the mon's location
@@ -161,11 +157,17 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	p.Apply = append(p.Apply, slices.DeleteFunc(roll.Apply, func(o kit.Object) bool { return o.GetResourceVersion() == "" })...)
 	// A restart excludes other steps, except that the new pod needs the joined list.
 	if next := plan.Next(observed.State); len(roll.Restart) == 0 || next.Kind == plan.RecordJoined {
-		p.Err = step(cl, observed, next, &p)
+		if p.Await(observed.Stop.Refusal); observed.Stop.Refusal == nil {
+			p.Apply = append(p.Apply, observed.Stop.Claim...)
+			p.Err = step(cl, observed, next, &p)
+		}
 		if next.Kind != plan.Nothing && p.Wait == nil && roll.Wait == nil && len(p.Do) == 0 {
 			// More steps may follow, so the mons are not ready yet.
 			p.Wait = &kit.Wait{Reason: "MonsChanging", Message: "the set of mons is changing", For: time.Second}
 		}
+	}
+	if closed := slices.ContainsFunc(p.Apply, func(o kit.Object) bool { return o.GetName() == budget.MonPDB }); !closed {
+		p.Apply, p.Delete = append(p.Apply, observed.Evictions.Apply...), append(p.Delete, observed.Evictions.Delete...)
 	}
 	p.Await(roll.Wait)
 	if image := pods.DesiredImage(cl); p.Wait == nil && image != observed.Cluster.CephImage {
@@ -214,41 +216,7 @@ func steady(cl *cephv1.CephCluster, observed Observed) []kit.Object {
 	for _, s := range spec.Slices(observed.Cluster, all) {
 		objs = append(objs, s)
 	}
-	if b := budget(observed); b != nil {
-		objs = append(objs, b)
-	}
 	return objs
-}
-
-// budget returns the mons' PDB, or nil.
-func budget(observed Observed) *policyv1.PodDisruptionBudget {
-	count := len(observed.State.List.Mons) + len(observed.External)
-	if observed.State.Spec.Stretch != nil || observed.Monmap.StretchMode {
-		count = min(count, 3) // one eviction at a time: two could be all the mons of a zone
-	}
-	return spec.Budget(observed.Cluster, count, downFor(observed))
-}
-
-// downFor returns the number of down mons that Kubernetes does not subtract from the PDB itself:
-// those with a ready pod or none. Without quorum all count as down, which blocks drains.
-func downFor(observed Observed) int {
-	if !observed.State.Quorum && len(observed.Live) > 0 {
-		return len(observed.State.List.Mons)
-	}
-	down := 0
-	for _, m := range observed.External {
-		if m.OutOfQuorum {
-			down++
-		}
-	}
-	for _, id := range observed.State.List.IDs() {
-		m := observed.State.Mons[id]
-		denied := observed.Live[id] != nil && diagnose.Deployment(observed.Live[id], nil) != ""
-		if m.Stopped || denied || !m.InQuorum && (m.Ready || !m.Deployed) {
-			down++
-		}
-	}
-	return down
 }
 
 // step turns the next step into a plan.
@@ -409,11 +377,7 @@ func annotate(observed Observed, a plan.Action, p *kit.Plan) {
 		case plan.CancelRemoval:
 			delete(d.Annotations, spec.LeavingAnnotation)
 		}
-		if p.Apply = without(p.Apply, d.Name); a.Kind == plan.Vacate && observed.State.Mons[id].InQuorum {
-			p.Do = append(p.Do, kit.Confirmed{Check: OkToStop{Mon: id}, Then: kit.Apply{Object: d}})
-		} else {
-			p.Apply = append(p.Apply, d)
-		}
+		p.Apply = append(without(p.Apply, d.Name), d)
 	}
 	if a.Kind == plan.MarkLeave {
 		p.Events = append(p.Events, kit.Event{Reason: "MonRemoving", Message: "mon " + join(a.IDs) + " is being removed"})
@@ -455,12 +419,6 @@ type KeepsQuorum struct {
 // String implements kit.Check.
 func (k KeepsQuorum) String() string { return "the other mons keep a quorum without mon " + k.Mon }
 
-// OkToStop checks that a mon can be stopped.
-type OkToStop struct{ Mon string }
-
-// String implements kit.Check.
-func (o OkToStop) String() string { return "mon " + o.Mon + " is ok to stop" }
-
 // StoreGone checks that a mon's pod still reports a lost store and, if Rebuild is set, that the
 // other mons have a majority.
 type StoreGone struct {
@@ -492,12 +450,6 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 		}
 	case StoreGone:
 		return c.confirmGone(ctx, cl, k)
-	case OkToStop:
-		commander, err := c.Ceph(ctx, cl.Namespace, fmt.Sprintf("checking whether %s", check))
-		if err != nil {
-			return nil, err
-		}
-		return okToStop(ctx, commander, k.Mon)
 	default:
 		return nil, fmt.Errorf("checking whether %s: no such check", check)
 	}

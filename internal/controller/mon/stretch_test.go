@@ -9,6 +9,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -32,6 +33,11 @@ func observeStretched(t *testing.T, edit func(*cephv1.ClusterSpec)) (*cephv1.Cep
 	} {
 		if err := change.Do(t.Context(), fake); err != nil {
 			t.Fatal(err)
+		}
+	}
+	for _, o := range objs {
+		if d, ok := o.(*appsv1.Deployment); ok {
+			d.Status = appsv1.DeploymentStatus{ObservedGeneration: 1, ReadyReplicas: 1}
 		}
 	}
 	cl.Spec.Mon.Count = 5
@@ -70,7 +76,7 @@ func TestStretchPods(t *testing.T) {
 			t.Errorf("mon %s: %s, want %s", id, got, want)
 		}
 	}
-	if n := budget(observed).Spec.MaxUnavailable.IntValue(); n != 1 {
+	if n := observed.Evictions.Apply[0].(*policyv1.PodDisruptionBudget).Spec.MaxUnavailable.IntValue(); n != 1 {
 		t.Errorf("%d mons may be evicted at once", n)
 	}
 }

@@ -95,7 +95,7 @@ func TestPDBIsDeletedOnScaleDown(t *testing.T) {
 func TestPDBExcludesCanaries(t *testing.T) {
 	cl, objs, ceph := running(t, "3300", "a", "b", "c")
 	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
-	selector, err := metav1.LabelSelectorAsSelector(spec.Budget(observed.Cluster, 3, 0).Spec.Selector)
+	selector, err := metav1.LabelSelectorAsSelector(observed.Evictions.Apply[0].(*policyv1.PodDisruptionBudget).Spec.Selector)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,13 +23,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/daemons"
 	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/release"
-	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // kerberosObject is where Rook keeps the Kerberos settings. If the index includes it, it stays in use,
@@ -149,7 +149,10 @@ func (c *controller) observeServers(ctx context.Context, s *state, cluster acces
 		Type: release.NFS, Owner: s.NFS, Labels: s.Labels(), IDLabel: spec.IDLabel, IDs: s.ids(), Remove: s.removing(),
 		User: s.User, Deployment: s.Deployment, Registered: registered,
 		Register: ifMember(false, s.Ganesha().AddMember), Unregister: ifMember(true, s.Ganesha().RemoveMember),
-		MayStop: func(ctx context.Context, stopping []string) (*kit.Wait, error) { return c.mayStop(ctx, s, stopping) },
+		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {
+			w, err := c.mayStop(ctx, s, r.Daemons)
+			return budget.Answer{Refusal: w}, err
+		},
 		Objects: func(id string) []kit.Object {
 			// A cluster IP survives a move to the host network, because clients have mounted it.
 			return []kit.Object{s.ConfigMap(id), s.Service(id, s.HostNetwork() && (s.services[id] == nil || headless(s.services[id])))}
@@ -166,7 +169,7 @@ func (c *controller) mayStop(ctx context.Context, s *state, stopping []string) (
 		if err != nil {
 			return nil, err
 		}
-		if !slices.Contains(stopping, id) && (d == nil || !rollout.RolledOut(d)) {
+		if !slices.Contains(stopping, id) && (d == nil || !kube.RolledOut(d)) {
 			return &kit.Wait{
 				Reason: ReasonServerDown, Message: fmt.Sprintf("server %s could not start again while server %s is down", kit.Few(stopping), id),
 				Hint: "repair Deployment " + s.Name(id), For: 5 * time.Second,

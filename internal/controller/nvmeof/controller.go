@@ -7,7 +7,6 @@ package nvmeof
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -23,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/daemons"
@@ -40,8 +40,6 @@ const (
 	ReasonImageUnknown   = "ImageUnknown"
 	ReasonConfigUnusable = "ConfigMapUnusable"
 	ReasonUnavailable    = "GatewayUnavailable"
-	ReasonLastPath       = "LastPath"
-	ReasonSwitching      = "FailoverInProgress"
 	ReasonInUse          = "GatewaysInUse"
 )
 
@@ -185,9 +183,13 @@ func (c controller) observeDaemons(ctx context.Context, s *state, cluster access
 		Type: release.NVMeOF, Owner: s.gw, Labels: s.labels(), IDs: ids, Remove: s.remove,
 		User: s.user, Deployment: s.deployment, Objects: s.objects, Register: s.register, Unregister: s.deregister,
 		Up: func(ctx context.Context) (map[string]bool, error) { return c.up(ctx, s, ids) },
-		MayStop: func(ctx context.Context, stopping []string) (*kit.Wait, error) {
-			group, err := groupOf(s.gw).Show(ctx, cluster.Ceph)
-			return mayStop(group, ids, stopping), err
+		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {
+			var deployments []string
+			for _, id := range ids {
+				deployments = append(deployments, nameOf(id))
+			}
+			r.Daemons = []string{budget.Gateway(nameOf(r.Daemons[0]))} // they restart one at a time
+			return c.reader.Budget(ctx, cluster.Object, cluster.Ceph).AskGateways(ctx, groupOf(s.gw), deployments, r)
 		},
 	})
 	for _, id := range ids {
@@ -254,7 +256,7 @@ func (controller) Plan(gw *cephv1.CephNVMeOFGateway, _ access.Cluster, s *state)
 		}
 	}
 	if len(s.held) > 0 {
-		p.Await(lastPath("remove", s.held))
+		p.Await(budget.LastPath("cannot remove gateway " + kit.Few(s.held) + ": "))
 	}
 	if p.Wait == nil && len(down) > 0 {
 		p.Wait = &kit.Wait{Reason: ReasonUnavailable, Message: "the mons get no beacons from " + strings.Join(down, ", "), Hint: "see the log of the pod", For: poll}
@@ -284,11 +286,4 @@ func (controller) Teardown(_ *cephv1.CephNVMeOFGateway, _ access.Cluster, s *sta
 	}
 	p.Wait = cmp.Or(s.inUse, p.Wait)
 	return p
-}
-
-func lastPath(verb string, ids []string) *kit.Wait {
-	return &kit.Wait{
-		Reason: ReasonLastPath, Message: fmt.Sprintf("cannot %s gateway %s: no other gateway is AVAILABLE, so I/O would stop", verb, kit.Few(ids)),
-		Hint: "repair the other gateways, and give each a listener", Blocked: true, For: poll,
-	}
 }

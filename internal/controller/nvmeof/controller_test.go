@@ -18,12 +18,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	ct "github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/rollout"
+	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 type gateway = cephv1.CephNVMeOFGateway
@@ -121,7 +122,7 @@ func invariants(ctx context.Context, f *ct.Fixture) error {
 		}
 	}
 	if n := len(slices.DeleteFunc(deployments.Items, func(d appsv1.Deployment) bool {
-		return d.Generation == 1 || rollout.RolledOut(&d) || d.Annotations["castellan.ceph.io/rollout-stopped"] == ""
+		return d.Generation == 1 || kube.RolledOut(&d) || d.Annotations["castellan.ceph.io/rollout-stopped"] == ""
 	})); n > 1 {
 		return fmt.Errorf("%d gateways restart at once", n)
 	}
@@ -170,7 +171,7 @@ func TestUpdateKeepsAPath(t *testing.T) {
 	f.Play(t,
 		setImage("broken"), ct.Runs(a, "broken"), ct.Runs(b, "gateway:1"),
 		setImage("gateway:2"), ct.Runs(a, "gateway:2"), ct.Runs(b, "gateway:1"),
-		beacon(cephtest.NVMeGateway{State: nvmegw.Available, Paths: " 1: OWNER_WAIT_FAILBACK_PREPARED "}, a), expect(ReasonSwitching, a), ct.Runs(b, "gateway:1"),
+		beacon(cephtest.NVMeGateway{State: nvmegw.Available, Paths: " 1: OWNER_WAIT_FAILBACK_PREPARED "}, a), expect(budget.ReasonSwitching, a), ct.Runs(b, "gateway:1"),
 		become(nvmegw.Available, a), ct.Runs(b, "gateway:2"), become(nvmegw.Available, b), ready(),
 		become(nvmegw.Unavailable, b), expect(ReasonUnavailable, b),
 		setImage("gateway:3"), ct.Runs(a, "gateway:2"),
@@ -180,7 +181,7 @@ func TestUpdateKeepsAPath(t *testing.T) {
 
 func TestScalingDownKeepsAPath(t *testing.T) {
 	newFixture(t).Play(t, ct.Create(newGateway()), become(nvmegw.Available, b),
-		edit(func(s *cephv1.NVMeOFGatewaySpec) { s.Instances = 1 }), expect(ReasonLastPath, "cannot remove gateway gw-b"), only(a, b),
+		edit(func(s *cephv1.NVMeOFGatewaySpec) { s.Instances = 1 }), expect(budget.ReasonLastPath, "cannot remove gateway gw-b"), only(a, b),
 		become(nvmegw.Available, a), ready(), only(a))
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // serving returns the gateways among ids that serve I/O.
@@ -33,25 +32,10 @@ func (c controller) up(ctx context.Context, s *state, ids []string) (map[string]
 			if err != nil {
 				return nil, err
 			}
-			up[id] = d != nil && rollout.RolledOut(d)
+			up[id] = d != nil && kube.RolledOut(d)
 		}
 	}
 	return up, nil
-}
-
-// mayStop allows a restart if another gateway can take over. A single gateway has to interrupt I/O.
-func mayStop(group nvmegw.Map, ids, stopping []string) *kit.Wait {
-	lost := len(serving(group, stopping))
-	if lost == 0 || len(ids) == 1 {
-		return nil
-	}
-	if lost == len(serving(group, ids)) {
-		return lastPath("restart", stopping)
-	}
-	if i := slices.IndexFunc(group.Gateways, nvmegw.Gateway.Switching); i >= 0 {
-		return &kit.Wait{Reason: ReasonSwitching, Message: "waiting for the failover or failback of " + group.Gateways[i].Name, For: poll}
-	}
-	return nil
 }
 
 // observeUse decides, from live state, whether a deletion may proceed. The mons count namespaces only

@@ -512,20 +512,6 @@ func notUp(observed DaemonObserved) (never, down []int) {
 	return never, down
 }
 
-func badPGs(a cephosd.StopAnswer) string {
-	bad := slices.Concat(a.BadInactive, a.BadAlready, a.Unknown)
-	slices.Sort(bad)
-	bad = slices.Compact(bad)
-	if len(bad) == 0 {
-		return "Ceph gives no reason"
-	}
-	more := ""
-	if len(bad) > 5 {
-		bad, more = bad[:5], fmt.Sprintf(" and %d more", len(bad)-5)
-	}
-	return "pgs " + strings.Join(bad, ", ") + more + " would be inactive"
-}
-
 func names(ids []int) string {
 	parts := make([]string, len(ids))
 	for i, id := range ids {

@@ -12,20 +12,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/ceph/pg"
-	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/stopcheck"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
-)
-
-// reasonNotOkToStop is the condition reason while the next OSDs cannot stop. okToStopInterval is
-// how often the check is repeated.
-const (
-	reasonNotOkToStop = "OSDNotOkToStop"
-	okToStopInterval  = 5 * time.Second
 )
 
 func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *DaemonObserved) error {
@@ -33,22 +25,25 @@ func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, co
 	if err != nil {
 		return err
 	}
-	ids, up := map[string]int{}, map[string]bool{}
+	up := map[string]bool{}
 	for _, d := range observed.Decisions {
-		ids[ceph.OSDName(d.ID)], up[ceph.OSDName(d.ID)] = d.ID, observed.State.Known[d.ID].Up
+		up[ceph.OSDName(d.ID)] = observed.State.Known[d.ID].Up
 	}
+	var state *budget.State // read once for all batches
 	observed.Rollout, err = rollout.Observe(ctx, rollout.Group{
 		Type: release.OSD, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Daemons: daemons, Cache: c.Cache, Live: c.Live, Ceph: commander,
 		Limit:   cl.Spec.Storage.EffectiveOSDMaxUpdatesInParallel(),
 		Up:      func(context.Context) (map[string]bool, error) { return up, nil },
 		Domains: func(ctx context.Context) (map[string]string, error) { return domains(ctx, commander, observed.Map) },
-		MayStop: func(ctx context.Context, names []string) (*kit.Wait, error) {
-			var batch []int
-			for _, name := range names {
-				batch = append(batch, ids[name])
+		MayStop: func(ctx context.Context, r budget.Request) (_ budget.Answer, err error) {
+			if state == nil {
+				if state, err = c.Budget(ctx, cl, commander).OSDs(ctx); err != nil {
+					return budget.Answer{}, err
+				}
 			}
-			return observed.mayStop(ctx, cl, commander, batch)
+			return observed.mayStop(ctx, cl, state, r)
 		},
+		FailureRecord: spec.FailedTemplateMap,
 	})
 	return err
 }
@@ -57,7 +52,7 @@ func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, co
 func (s *DaemonObserved) daemons(ctx context.Context, commander ceph.Commander) ([]rollout.Daemon, error) {
 	byID := map[int]rollout.Daemon{}
 	for _, d := range s.Decisions {
-		daemon := rollout.Daemon{Name: ceph.OSDName(d.ID), Live: s.Live[d.ID], Recipe: s.Desired[d.ID]}
+		daemon := rollout.Daemon{Name: ceph.OSDName(d.ID), Live: s.Live[d.ID], Recipe: s.Desired[d.ID], Retiring: s.State.Live[d.ID].Replacing}
 		if d.Action == plan.Rebuild {
 			daemon.Live = nil // it is for the old disk, so nothing runs
 		}
@@ -98,52 +93,23 @@ func domains(ctx context.Context, commander ceph.Commander, m cephosd.Map) (map[
 	return tree.Buckets(cephosd.FailureDomain(m.Pools, rules, tree)), nil
 }
 
-// mayStop runs the checks that the spec asks for. It records in Unchecked a refusal that the spec
-// overrides.
-func (s *DaemonObserved) mayStop(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, ids []int) (*kit.Wait, error) {
-	if cl.Spec.SkipUpgradeChecks {
-		return nil, nil
+// mayStop adds the spec's upgrade settings to a request. It records in Unchecked a refusal that they
+// override.
+func (s *DaemonObserved) mayStop(ctx context.Context, cl *cephv1.CephCluster, state *budget.State, r budget.Request) (budget.Answer, error) {
+	r.IgnorePGs, r.RequireClean = cl.Spec.SkipUpgradeChecks, cl.Spec.UpgradeOSDRequiresHealthyPGs
+	answer, err := state.Ask(ctx, r)
+	if w := answer.Refusal; w != nil && w.Reason == budget.ReasonOSD && len(r.Daemons) == 1 && continueAfterTimeout(cl, s.Now) {
+		s.Unchecked, r.IgnorePGs = w.Message, true
+		return state.Ask(ctx, r)
 	}
-	if cl.Spec.UpgradeOSDRequiresHealthyPGs {
-		now, err := cephstatus.New(commander).Status(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if bad, all := now.PGMap.Except(pg.Clean); !all {
-			return &kit.Wait{
-				Reason: "PGsNotClean", Message: "not all PGs are active and clean (" + cmp.Or(bad, "some have not been reported yet") + ")",
-				Hint: "spec.upgradeOSDRequiresHealthyPGs is set", For: okToStopInterval,
-			}, nil
-		}
-	}
-	if s.Map.StretchMode.Degraded > 0 {
-		// Ceph has lowered min_size to 1, so ok-to-stop would agree.
-		return &kit.Wait{Reason: "ZoneLost", Message: "running OSDs are not restarted until both zones have recovered, because writes would go to a single replica", For: okToStopInterval}, nil
-	}
-	answer, err := stopcheck.OkToStop(ctx, commander, s.Map.StretchMode, ids)
-	if err != nil || answer.OK {
-		return nil, err
-	}
-	if len(ids) == 1 && len(s.Map.OSDs) < 3 && !slices.ContainsFunc(s.Map.OSDs, func(o cephosd.OSD) bool { return !bool(o.Up) }) {
-		// Such a cluster may have no redundancy. Once its PGs are clean, waiting cannot help.
-		now, err := cephstatus.New(commander).Status(ctx)
-		if _, clean := now.PGMap.Except(pg.Clean); err != nil || clean {
-			return nil, err
-		}
-	}
-	why := "cannot stop " + names(ids) + ": " + badPGs(answer)
-	if len(ids) == 1 && continueAfterTimeout(cl, s.Now) {
-		s.Unchecked = why
-		return nil, nil
-	}
-	return &kit.Wait{Reason: reasonNotOkToStop, Message: why, Object: names(ids), For: okToStopInterval}, nil
+	return answer, err
 }
 
 // continueAfterTimeout reports whether ok-to-stop has failed for the configured timeout and the
 // spec allows the update to continue anyway. The elapsed time comes from the OSDReady condition.
 func continueAfterTimeout(cl *cephv1.CephCluster, now time.Time) bool {
 	c := cephv1.FindCondition(cl.Status.Conditions, "OSDReady")
-	return cl.Spec.ContinueUpgradeAfterChecksEvenIfNotHealthy && c != nil && string(c.Reason) == reasonNotOkToStop &&
+	return cl.Spec.ContinueUpgradeAfterChecksEvenIfNotHealthy && c != nil && string(c.Reason) == budget.ReasonOSD &&
 		!c.LastTransitionTime.IsZero() && now.Sub(c.LastTransitionTime.Time) >= cl.Spec.EffectiveOSDWait()
 }
 
@@ -151,7 +117,7 @@ func continueAfterTimeout(cl *cephv1.CephCluster, now time.Time) bool {
 // depends on the reason.
 func roll(observed DaemonObserved, p *kit.Plan) {
 	r := observed.Rollout.Plan()
-	p.Apply = append(p.Apply, r.Apply...)
+	p.Apply, p.Delete = append(p.Apply, r.Apply...), append(p.Delete, r.Delete...)
 	if observed.Unchecked != "" && len(r.Restart) > 0 {
 		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "OSDUpdatedUnchecked",
 			Message: observed.Unchecked + "; restarting it anyway because spec.continueUpgradeAfterChecksEvenIfNotHealthy is set"})

@@ -16,27 +16,21 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
 
-// degraded is a Ceph with unclean PGs that refuses every ok-to-stop.
+// degraded is a Ceph whose PGs lack copies.
 type degraded struct{ ceph.Commander }
 
-func (d degraded) Mgr(context.Context, ceph.Command) (ceph.Reply, error) {
-	return ceph.Reply{Out: []byte(`{"ok_to_stop":false,"bad_become_inactive":["2.1f"]}`)}, nil
-}
-
-func (d degraded) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
-	switch cmd.Prefix {
-	case "osd ok-to-stop":
-		return d.Mgr(ctx, cmd)
-	case "status":
-		return ceph.Reply{Out: []byte(`{"pgmap":{"num_pgs":3,"pgs_by_state":[{"state_name":"active+degraded","count":3}]}}`)}, nil
+func (d degraded) Mgr(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+	if cmd.Prefix == "pg stat" {
+		return ceph.Reply{Out: []byte(`{"pg_ready":true,"pg_summary":{"num_pgs":3,"num_pg_by_state":[{"name":"active+degraded","num":3}]}}`)}, nil
 	}
-	return d.Commander.Mon(ctx, cmd)
+	return d.Commander.Mgr(ctx, cmd)
 }
 
 func clusterAt(version string) *cephv1.CephCluster {
@@ -70,7 +64,7 @@ func runningOSD(labels map[string]string) DaemonObserved {
 
 // Every case has another OSD with a problem, which must not hide the rollout's reason.
 func TestChecksBeforeARestart(t *testing.T) {
-	const refused = "OSDNotOkToStop: 0 of 1 osd daemons updated; cannot stop osd.0: pgs 2.1f would be inactive"
+	const refused = "OSDNotOkToStop: 0 of 1 osd daemons updated; cannot stop osd.0: PGs lack copies (active+degraded)"
 	const restarted = "RollingOut: 0 of 1 osd daemons updated; restarting osd.0"
 	proceed := cephv1.ClusterSpec{ContinueUpgradeAfterChecksEvenIfNotHealthy: true}
 	for name, c := range map[string]struct {
@@ -81,10 +75,10 @@ func TestChecksBeforeARestart(t *testing.T) {
 		want           string
 	}{
 		"ok to stop":             {healthy: true, want: restarted},
-		"refused":                {reason: reasonNotOkToStop, since: time.Hour, want: refused},
-		"continue after timeout": {spec: proceed, reason: reasonNotOkToStop, since: 10 * time.Minute, want: restarted, event: true},
-		"before the timeout":     {spec: proceed, reason: reasonNotOkToStop, since: 9 * time.Minute, want: refused},
-		"longer timeout":         {spec: cephv1.ClusterSpec{ContinueUpgradeAfterChecksEvenIfNotHealthy: true, WaitTimeoutForHealthyOSDInMinutes: 30}, reason: reasonNotOkToStop, since: 29 * time.Minute, want: refused},
+		"refused":                {reason: budget.ReasonOSD, since: time.Hour, want: refused},
+		"continue after timeout": {spec: proceed, reason: budget.ReasonOSD, since: 10 * time.Minute, want: restarted, event: true},
+		"before the timeout":     {spec: proceed, reason: budget.ReasonOSD, since: 9 * time.Minute, want: refused},
+		"longer timeout":         {spec: cephv1.ClusterSpec{ContinueUpgradeAfterChecksEvenIfNotHealthy: true, WaitTimeoutForHealthyOSDInMinutes: 30}, reason: budget.ReasonOSD, since: 29 * time.Minute, want: refused},
 		"another wait":           {spec: proceed, reason: "RollingOut", since: time.Hour, want: refused},
 		"unclean PGs":            {spec: cephv1.ClusterSpec{UpgradeOSDRequiresHealthyPGs: true}, want: "PGsNotClean"},
 		"clean PGs":              {spec: cephv1.ClusterSpec{UpgradeOSDRequiresHealthyPGs: true}, healthy: true, want: restarted},
@@ -102,8 +96,8 @@ func TestChecksBeforeARestart(t *testing.T) {
 				commander = degraded{commander}
 			}
 			p := planRollout(t, cl, commander, observed)
-			if w := fmt.Sprint(p.Wait); !strings.HasPrefix(w, c.want) || !strings.Contains(w, "osd.9") || p.Wait.For > okToStopInterval ||
-				(len(p.Apply) == 1) != (c.want == restarted) || (len(p.Events) > 0) != c.event {
+			if w := fmt.Sprint(p.Wait); !strings.HasPrefix(w, c.want) || !strings.Contains(w, "osd.9") || p.Wait.For > budget.Poll ||
+				(len(p.Apply) == 2) != (c.want == restarted) || (len(p.Events) > 0) != c.event {
 				t.Errorf("%s\nevents: %v", p, p.Events)
 			}
 		})
@@ -132,34 +126,5 @@ func TestDomainsFollowTheCRUSHTree(t *testing.T) {
 	}
 	if err != nil || len(sizes) != 3 || sizes[got["osd.0"]] != 2 {
 		t.Errorf("%v: %v", got, err)
-	}
-}
-
-// unreplicated is a Ceph with clean PGs that refuses every ok-to-stop.
-type unreplicated struct{ degraded }
-
-func (u unreplicated) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
-	if cmd.Prefix == "status" {
-		return u.Commander.Mon(ctx, cmd)
-	}
-	return u.degraded.Mon(ctx, cmd)
-}
-
-func TestClusterTooSmallForRedundancy(t *testing.T) {
-	unclean, up := degraded{cephtest.Healthy(t, 3, 1)}, cephosd.OSD{Up: true}
-	for name, c := range map[string]struct {
-		osds  []cephosd.OSD
-		ceph  ceph.Commander
-		stops bool
-	}{
-		"one OSD":              {[]cephosd.OSD{up}, unreplicated{unclean}, true},
-		"two OSDs, recovering": {[]cephosd.OSD{up, up}, unclean, false},
-		"two OSDs, one down":   {[]cephosd.OSD{up, {}}, unreplicated{unclean}, false},
-		"three OSDs":           {[]cephosd.OSD{up, up, up}, unreplicated{unclean}, false},
-	} {
-		observed := DaemonObserved{Map: cephosd.Map{OSDs: c.osds}}
-		if w, err := observed.mayStop(t.Context(), &cephv1.CephCluster{}, c.ceph, []int{0}); err != nil || (w == nil) != c.stops {
-			t.Errorf("%s: %v, %v", name, w, err)
-		}
 	}
 }

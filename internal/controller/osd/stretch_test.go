@@ -1,8 +1,6 @@
 package osd
 
 import (
-	"context"
-	"encoding/json"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -18,28 +16,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// Ceph 20.2.4 answers ok-to-stop with yes even for all OSDs of a zone, and I/O then stops.
-func TestRestartsInStretchMode(t *testing.T) {
+func TestStretchedPoolsRestartOneOSDAtATime(t *testing.T) {
 	tree := cephosd.Tree{Nodes: []cephosd.Node{{ID: -1, Name: "west", Type: "zone", TypeID: 9, Children: []int{0, 1}}, {ID: -2, Name: "east", Type: "zone", TypeID: 9, Children: []int{2, 3}}}}
 	for id, status := range []string{"up", "up", "up", "down"} {
 		tree.Nodes = append(tree.Nodes, cephosd.Node{ID: id, Name: ceph.OSDName(id), Type: "osd", Status: status})
-	}
-	commander := ceph.Func(func(_ context.Context, _ ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
-		out, err := json.Marshal(map[string]any{
-			"osd tree": tree, "osd ok-to-stop": cephosd.StopAnswer{OK: true},
-			"pg dump": json.RawMessage(`{"pg_ready":true,"pg_stats":[{"pgid":"1.0","acting":[0,1,2,3]}]}`),
-		}[cmd.Prefix])
-		return ceph.Reply{Out: out}, err
-	})
-	for _, c := range []struct {
-		ids      []int
-		degraded int
-		ok       bool
-	}{{[]int{0}, 0, true}, {[]int{0, 1}, 0, false}, {[]int{2}, 0, false}, {[]int{0}, 1, false}} {
-		s := DaemonObserved{Map: cephosd.Map{OSDs: make([]cephosd.OSD, 4), StretchMode: cephosd.Stretch{Enabled: true, BucketType: 9, Degraded: c.degraded}}}
-		if wait, err := s.mayStop(t.Context(), &cephv1.CephCluster{}, commander, c.ids); err != nil || (wait == nil) != c.ok {
-			t.Errorf("%+v: %v, %v", c, wait, err)
-		}
 	}
 	rules := []crush.Rule{{Steps: []crush.Step{{Op: "choose_firstn", Type: "zone"}, {Op: "chooseleaf_firstn", Num: 2, Type: "osd"}}}}
 	if got := cephosd.FailureDomain([]cephosd.Pool{{PeeringBuckets: 2}}, rules, tree); got != "osd" {

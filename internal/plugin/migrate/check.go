@@ -157,7 +157,7 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 	}
 	checkNetwork(cl, f)
 	if cl.Spec.RemoveOSDsIfOutAndSafeToRemove {
-		f.add(cl, false, "spec.removeOSDsIfOutAndSafeToRemove: Castellan purges such OSDs from Ceph, where Rook only deletes their Deployments")
+		f.add(cl, false, "spec.removeOSDsIfOutAndSafeToRemove: it is ignored until you set it again, because Castellan purges such OSDs from Ceph, where Rook only deletes their Deployments")
 	}
 	if cl.Spec.Storage.Migration.Confirmation != "" {
 		f.add(cl, true, "spec.storage.migration.confirmation: Castellan does not continue a migration of Rook; remove it first")

@@ -10,13 +10,14 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/util/retry"
 
-	"github.com/castellan-storage/castellan/internal/ceph/mon"
-	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/stopcheck"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -77,7 +78,7 @@ func (c cluster) noRepair() error {
 }
 
 // StartMaintenance replaces a daemon's pod with one that has its store and runs nothing. Stopping a
-// running daemon needs a confirmation unless Ceph says that it is safe.
+// running daemon needs a confirmation unless the disruption budget allows it.
 func StartMaintenance(ctx context.Context, p *plugin.Plugin, w plugin.Target, name string, opt Maintenance) (none plugin.Outcome, _ error) {
 	m, err := find(ctx, p, w, name)
 	if err != nil {
@@ -87,7 +88,7 @@ func StartMaintenance(ctx context.Context, p *plugin.Plugin, w plugin.Target, na
 	if osdspec.Replacing(d.Annotations) {
 		return none, fmt.Errorf("%s is being replaced or removed: finish or cancel that first", name)
 	}
-	if err := m.okToStop(ctx); err != nil {
+	if err := m.claimBudget(ctx); err != nil {
 		if err := p.Confirm(fmt.Sprintf("stopping %s may interrupt I/O (%v)", name, err), "yes-really-stop", opt.Confirm); err != nil {
 			return none, err
 		}
@@ -127,31 +128,53 @@ func (m maintained) outdated(opt Maintenance) bool {
 	return opt.SkipInit && len(pod.InitContainers) > 0 || opt.Image != "" && opt.Image != pod.Containers[0].Image
 }
 
-func (m maintained) okToStop(ctx context.Context) error {
-	if stopped(m.daemon) || m.daemon.Status.ReadyReplicas == 0 {
+// claimBudget takes the disruption budget for a daemon that is not stopped, or returns why it cannot.
+func (m maintained) claimBudget(ctx context.Context) error {
+	if stopped(m.daemon) {
 		return nil
 	}
 	operator, err := m.Connect(ctx, m.namespace)
 	if err != nil {
-		return err
+		return m.unlessUnready(err)
 	}
 	defer operator.Close()
 	ctx, cancel := context.WithTimeout(ctx, plugin.QuorumTimeout)
 	defer cancel()
-	if id, isMon := strings.CutPrefix(m.daemon.Name, monspec.App+"-"); isMon {
-		if v, err := mon.New(operator.Ceph(m.namespace)).OkToStop(ctx, id); !v.OK {
-			return cmp.Or(err, errors.New(v.Why))
+	lostRace := func(err error) bool { return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) }
+	return retry.OnError(retry.DefaultBackoff, lostRace, func() error {
+		b := budget.Budget{Cluster: m.object, Cache: m.Client, Live: m.Client, Ceph: operator.Ceph(m.namespace), Now: m.Now()}
+		ask, name := b.AskOSDs, ceph.OSDName(osdID(m.daemon))
+		if id, isMon := strings.CutPrefix(m.daemon.Name, monspec.App+"-"); isMon {
+			ask, name = b.AskMons, "mon."+id
+		}
+		answer, err := ask(ctx, budget.Request{Holder: "the maintenance of " + name, Daemons: []string{name}})
+		if err != nil {
+			return m.unlessUnready(err)
+		}
+		if answer.Refusal != nil {
+			return errors.New(answer.Refusal.Message)
+		}
+		for _, obj := range answer.Claim {
+			u, err := kube.ToApply(m.Client.Scheme(), obj)
+			if err != nil {
+				return err
+			}
+			u.SetResourceVersion(obj.GetResourceVersion())
+			if err := kube.ServerSideApply(ctx, m.Client, u); err != nil {
+				return err
+			}
 		}
 		return nil
+	})
+}
+
+// unlessUnready drops the error of asking Ceph if the daemon has no ready pod either. A cluster that does
+// not answer is what maintenance is for.
+func (m maintained) unlessUnready(err error) error {
+	if m.daemon.Status.ReadyReplicas == 0 {
+		return nil
 	}
-	osds, err := osd.New(operator.Ceph(m.namespace)).Dump(ctx)
-	if err != nil || osds.StretchMode.Degraded > 0 {
-		return cmp.Or(err, errors.New("a zone is lost, so writes would go to a single replica"))
-	}
-	if v, err := stopcheck.OkToStop(ctx, operator.Ceph(m.namespace), osds.StretchMode, []int{osdID(m.daemon)}); !v.OK {
-		return cmp.Or(err, errors.New("some PGs would be inactive"))
-	}
-	return nil
+	return err
 }
 
 // osdID returns -1 for a Deployment that is not an OSD's.

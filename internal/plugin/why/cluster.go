@@ -11,6 +11,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -73,7 +74,7 @@ func (q *inquiry) conditionCauses(f *Finding, cl *cephv1.CephCluster, condition,
 	case condition == "MgrReady", condition == "MgrUnschedulable":
 		f.needs(q.down(namespace, "mgr")...)
 	case reason == "OSDDestroyed", reason == "OSDPurged":
-	case condition == "OSDReady", condition == "OSDsUp", condition == "DisruptionBudgetsAtRest":
+	case condition == "OSDReady", condition == "OSDsUp", condition == budget.Condition:
 		f.needs(q.down(namespace, "osd")...)
 	case condition == "NodeDaemonsRunning":
 		f.State = Warning

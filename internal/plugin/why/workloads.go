@@ -16,6 +16,8 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/diagnose"
@@ -59,12 +61,22 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 		})
 		for _, b := range budgets.Items {
 			if s, err := metav1.LabelSelectorAsSelector(b.Spec.Selector); err == nil && s.Matches(labels.Set(pod.Labels)) && b.Status.DisruptionsAllowed == 0 {
-				f.needs(about("PodDisruptionBudget "+b.Name).is(Problem, "blocks the eviction of pod %s", pod.Name).
+				f.needs(about("PodDisruptionBudget "+b.Name).is(Problem, "blocks the eviction of pod %s%s", pod.Name, q.budgetUse(pod.Namespace)).
 					do("wait until Ceph has recovered from the previous disruption").needs(q.cluster(pod.Namespace)))
 			}
 		}
 	}
 	return f
+}
+
+// budgetUse returns who holds a cluster's disruption budget and who waits for it, after a colon, or "".
+func (q *inquiry) budgetUse(namespace string) string {
+	if cl := q.cephCluster(namespace); cl != nil {
+		if c := cephv1.FindCondition(cl.Status.Conditions, budget.Condition); c != nil && c.Status == corev1.ConditionFalse {
+			return ": " + c.Message
+		}
+	}
+	return ""
 }
 
 func unready(pods []corev1.Pod) (found []*corev1.Pod) {

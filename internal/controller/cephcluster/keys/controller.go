@@ -28,6 +28,7 @@ import (
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	nodespec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
@@ -93,6 +94,8 @@ type Observed struct {
 	pods map[string][]*corev1.Pod
 	// unadopted names the daemon Deployments that are still Rook's. It is read only if a rotation is due.
 	unadopted []string
+	// gatewayStops holds the budget's answers for the NVMe-oF users whose key is retired.
+	gatewayStops map[string]budget.Answer
 }
 
 // New implements kit.Controller.
@@ -119,6 +122,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (s Obs
 	}
 	if err = s.readCeph(ctx); err == nil {
 		err = s.readPods(ctx, c.Live)
+	}
+	if err == nil {
+		s.askForGateways(ctx, c.Budget(ctx, cl, s.cluster.Ceph))
 	}
 	if _, unreachable := errors.AsType[*ceph.UnreachableError](err); unreachable {
 		err = kit.Waiting(kit.Wait{Reason: access.ReasonNoMons, Message: "keys wait for the mons: " + err.Error(), For: poll})

@@ -21,7 +21,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/podspec"
-	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // storedAnnotation on an OSD's Secret is the version whose key the OSD has written to its label.
@@ -142,8 +141,13 @@ func (p *planner) planUser(e auth.Entity, secret *corev1.Secret) *kit.Wait {
 	return p.change(kit.Confirmed{Check: delivered{secret.Name, e.Name, key}, Then: auth.CommitPending(e.Name)})
 }
 
-// replaceGateway revokes the key of a running NVMe-oF gateway, so all others must be able to serve.
+// replaceGateway revokes the key of a running NVMe-oF gateway. That is a stop, so it needs the budget. The
+// budget cannot see a gateway that still runs with a revoked key, so those must have restarted too.
 func (p *planner) replaceGateway(entity string) *kit.Wait {
+	answer := p.gatewayStops[entity]
+	if w := answer.Refusal; w != nil {
+		return &kit.Wait{Reason: w.Reason, Message: "the key of " + entity + " is kept: " + w.Message, Hint: w.Hint, Blocked: w.Blocked, For: poll}
+	}
 	for _, name := range slices.Sorted(maps.Keys(p.deployments)) {
 		other, secret := p.users[gatewayPrefix+name], p.secrets[name+"-keyring"]
 		if other.Name != "" && other.Name != entity && (other.Name == p.gateway || !holds(secret, other.Name, other.Key) || !runsWith(p.deployments[name], secret)) {
@@ -151,7 +155,12 @@ func (p *planner) replaceGateway(entity string) *kit.Wait {
 		}
 	}
 	p.gateway = entity
-	return p.unlessHeld(entity, p.typeFor(entity))
+	changes := len(p.changes)
+	w := p.unlessHeld(entity, p.typeFor(entity))
+	if len(p.changes) > changes {
+		p.plan.Apply = append(p.plan.Apply, answer.Claim...)
+	}
+	return w
 }
 
 func (p *planner) unlessHeld(entity string, t cephv1.CephxKeyType) *kit.Wait {
@@ -190,7 +199,7 @@ func (p *planner) planOSD(o cephosd.OSD) *kit.Wait {
 			w = p.issue(user)
 		}
 		return w
-	case !bool(o.Up) || !rollout.RolledOut(d):
+	case !bool(o.Up) || !kube.RolledOut(d):
 		return rotating("waiting for %s to be up", e.Name)
 	case !holds(secret, e.Name, e.Key) || verified.Has(e.PendingKey) || pending && (!holds(secret, lockbox.Name, lockbox.PendingKey) || !runsWith(d, secret)):
 		return rotating("waiting for %s to restart and log in with the new key", e.Name)

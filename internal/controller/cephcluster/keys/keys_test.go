@@ -23,8 +23,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
@@ -136,7 +138,7 @@ func (w *world) putDeployment(name, version string) {
 		d.Spec.Template.Annotations = map[string]string{podspec.KeyAnnotation: version}
 		return nil
 	}))
-	if !rollout.RolledOut(d) {
+	if !kube.RolledOut(d) {
 		d.Status = appsv1.DeploymentStatus{ObservedGeneration: d.Generation, ReadyReplicas: 1}
 		w.ok(w.Client.Status().Update(w.t.Context(), d))
 	}
@@ -311,7 +313,7 @@ func TestHolds(t *testing.T) {
 		c, cl := &Controller{Reader: newWorld(t).Reader()}, childtest.Cluster()
 		cl.UID, cl.Spec.Security.CephX.Daemon = "uid", generation(2)
 		change(cl)
-		if got := c.Plan(cl, must(c.Observe(t.Context(), cl))).String(); !strings.Contains(got, want) || strings.Contains(got, cephx.RotationMap) {
+		if got := c.Plan(cl, must(c.Observe(kit.WithRequest(t.Context(), kit.Request{}), cl))).String(); !strings.Contains(got, want) || strings.Contains(got, cephx.RotationMap) {
 			t.Errorf("want a wait with %q, got %s", want, got)
 		}
 	}
@@ -353,6 +355,38 @@ func TestAdminKeyInUse(t *testing.T) {
 		childtest.Delete(attachment), reports(kit.ReasonSucceeded))
 }
 
+// registerGateway puts a gateway into the group of a CephNVMeOFGateway.
+func (w *world) registerGateway(name, state string) {
+	gw := &cephv1.CephNVMeOFGateway{ObjectMeta: meta("gw"), Spec: cephv1.NVMeOFGatewaySpec{Group: "g"}}
+	w.ok(client.IgnoreAlreadyExists(w.Client.Create(w.t.Context(), gw)))
+	w.ok(nvmegw.Group{Pool: cephv1.NVMeOFPoolName, Name: "g"}.Register(name).Do(w.t.Context(), w.Ceph))
+	w.Ceph.NVMeBeacon(name, cephtest.NVMeGateway{State: state})
+}
+
+// The gateway that serves nothing gets its key first, and the other once that one is AVAILABLE.
+func TestUnavailableGatewayLosesItsKeyFirst(t *testing.T) {
+	w, running := newWorld(t), map[string]string{}
+	const a, b = "rook-ceph-nvmeof-gw-a", "rook-ceph-nvmeof-gw-b"
+	restart := func(name string) {
+		running[name] = w.Ceph.Key(gatewayPrefix + name)
+		w.putDeployment(name, w.putSecret(name+"-keyring", "", cephconf.Keyring(gatewayPrefix+name, running[name])))
+	}
+	for name, state := range map[string]string{a: nvmegw.Available, b: nvmegw.Unavailable} {
+		w.ok(auth.Create(gatewayPrefix+name, auth.Caps{"mon": "allow r"}, "aes").Do(t.Context(), w.Ceph))
+		restart(name)
+		w.registerGateway(name, state)
+	}
+	valid := func(name string, want bool) kittest.Act {
+		return do(func() {
+			if w.Ceph.Login(gatewayPrefix+name, running[name]) != want {
+				t.Errorf("the key of %s is valid: %v", name, !want)
+			}
+		})
+	}
+	w.Play(t, rotate(2), valid(b, false), do(func() { restart(b) }), valid(a, true), reports(budget.ReasonLastPath, "no other gateway is AVAILABLE"),
+		do(func() { w.registerGateway(b, nvmegw.Available) }), valid(a, false))
+}
+
 func TestGatewaysLoseTheirKeysInTurn(t *testing.T) {
 	w, running := newWorld(t), map[string]string{}
 	const a, b = "rook-ceph-nvmeof-gw-a", "rook-ceph-nvmeof-gw-b"
@@ -363,6 +397,7 @@ func TestGatewaysLoseTheirKeysInTurn(t *testing.T) {
 	for _, name := range []string{a, b} {
 		w.ok(auth.Create(gatewayPrefix+name, auth.Caps{"mon": "allow r"}, "aes").Do(t.Context(), w.Ceph))
 		restart(name)
+		w.registerGateway(name, nvmegw.Available)
 	}
 	turn := func(revoked, serving string) kittest.Act {
 		return do(func() {

@@ -266,7 +266,7 @@ func holds(secret *corev1.Secret, entity string, key ceph.Secret) bool {
 }
 
 func runsWith(d *appsv1.Deployment, secret *corev1.Secret) bool {
-	return d.Spec.Template.Annotations[podspec.KeyAnnotation] == keyring.Version(secret) && rollout.RolledOut(d)
+	return d.Spec.Template.Annotations[podspec.KeyAnnotation] == keyring.Version(secret) && kube.RolledOut(d)
 }
 
 // planPeers replaces the key of RBD mirroring peers at once. It keeps its type by default, because

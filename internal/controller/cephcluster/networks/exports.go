@@ -28,7 +28,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/netcheck"
 	"github.com/castellan-storage/castellan/internal/podspec"
-	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // exportAPI is the Multi-Cluster Services API (KEP-1645).
@@ -174,7 +173,7 @@ func (c *controller) exportedServices(ctx context.Context, cl *cephv1.CephCluste
 func inUse(cl *cephv1.CephCluster, s *state, name string) bool {
 	exported := network.Exported(cl, name)
 	if d := s.exports.wanted[name]; d != nil {
-		return osdspec.ExportedOf(d) != "" || exported.IsValid() && d.Status.Replicas > 0 && !rollout.RolledOut(d)
+		return osdspec.ExportedOf(d) != "" || exported.IsValid() && d.Status.Replicas > 0 && !kube.RolledOut(d)
 	}
 	return s.exports.mons[name].IsValid()
 }

@@ -33,9 +33,6 @@ func TestNoFailoverToAFailingTemplate(t *testing.T) {
 	if a := Next(s); a.Kind != Await {
 		t.Errorf("with a failing template: %s", a)
 	}
-	if why := s.RestartBlocker("b"); why != "mon a is not in quorum" {
-		t.Errorf("restart blocker: %q", why)
-	}
 }
 
 func TestPoweredOffTimeDoesNotCount(t *testing.T) {

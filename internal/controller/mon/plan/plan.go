@@ -694,13 +694,14 @@ func awaitRestart(s State) (Action, bool) {
 	return await(ReasonRestarting, false, "a mon is restarting"), s.Restarting && (short || len(s.List.Mons) != s.Spec.Count)
 }
 
-// RestartBlocker returns why mon id must not restart now, or "".
-func (s State) RestartBlocker(id string) string {
-	for _, other := range s.List.IDs() {
-		if m := s.Mons[other]; m.Leaving {
-			return "mon " + other + " is being removed"
-		} else if other != id && !m.InQuorum && !m.Skipped {
-			return "mon " + other + " is not in quorum"
+// MembershipChange describes a change of the monmap that is under way, or returns "". No mon restarts
+// meanwhile.
+func (s State) MembershipChange() string {
+	for _, id := range s.List.IDs() {
+		if m := s.Mons[id]; m.Leaving {
+			return "mon " + id + " is being removed"
+		} else if !m.InMap && !m.Skipped {
+			return "mon " + id + " has not joined the monmap"
 		}
 	}
 	// A stale cache may not show that this step has already been taken.
@@ -709,9 +710,6 @@ func (s State) RestartBlocker(id string) string {
 	}
 	return ""
 }
-
-// Redundant reports whether the monmap is large enough to keep a quorum during a restart.
-func (s State) Redundant() bool { return len(s.members()) > 2 }
 
 // shrink removes one surplus mon. It picks the newest, since clients are more likely to know the
 // oldest.

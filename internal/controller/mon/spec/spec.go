@@ -17,7 +17,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -367,36 +366,6 @@ func Claim(c podspec.Cluster, m Mon) *corev1.PersistentVolumeClaim {
 		pvc.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(DefaultClaimSize)}
 	}
 	return pvc
-}
-
-// BudgetName is the name of the mons' disruption budget.
-const BudgetName = App + "-pdb"
-
-// Budget builds a PDB that preserves quorum by allowing one eviction (two with five or more mons),
-// minus down. Unready pods can always be evicted. It returns nil for fewer than three mons.
-func Budget(c podspec.Cluster, count, down int) *policyv1.PodDisruptionBudget {
-	if count <= 2 {
-		return nil
-	}
-	allowed := 1
-	if count >= 5 {
-		allowed = 2
-	}
-	allowed = max(allowed-down, 0)
-	return &policyv1.PodDisruptionBudget{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
-		ObjectMeta: metav1.ObjectMeta{Name: BudgetName, Namespace: c.Namespace, OwnerReferences: []metav1.OwnerReference{c.Owner}},
-		Spec: policyv1.PodDisruptionBudgetSpec{
-			MaxUnavailable:             ptr.To(intstr.FromInt(allowed)),
-			UnhealthyPodEvictionPolicy: ptr.To(policyv1.AlwaysAllow),
-			Selector: &metav1.LabelSelector{
-				MatchLabels: map[string]string{"app": App, "rook_cluster": c.Namespace},
-				// Exclude canaries: they have no scalable controller, so Kubernetes could not
-				// compute the expected pod count and would deny every eviction.
-				MatchExpressions: []metav1.LabelSelectorRequirement{{Key: CanaryLabel, Operator: metav1.LabelSelectorOpDoesNotExist}},
-			},
-		},
-	}
 }
 
 // EndpointObjects builds the mon endpoints ConfigMap and the Secret that provides mon_host to

@@ -21,7 +21,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/rollout"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
@@ -90,7 +89,7 @@ func (c controller) Observe(ctx context.Context, d *cephv1.CephCOSIDriver) (s st
 	if s.unmet, err = c.prerequisites(ctx, d.Namespace); err != nil {
 		return s, err
 	}
-	if s.settings, err = r.Settings(ctx); err != nil || s.deployment == nil || rollout.RolledOut(s.deployment) {
+	if s.settings, err = r.Settings(ctx); err != nil || s.deployment == nil || kube.RolledOut(s.deployment) {
 		return s, err
 	}
 	list, err := kube.List(ctx, r.Live, &corev1.PodList{}, client.InNamespace(d.Namespace), client.MatchingLabels(s.deployment.Spec.Selector.MatchLabels))
@@ -130,7 +129,7 @@ func (c controller) Plan(d *cephv1.CephCOSIDriver, s state) kit.Plan {
 	p := kit.Plan{Wait: s.unmet, Next: resync}
 	if s.unmet == nil {
 		want := deployment(d, c.reader.Operator, s)
-		if p.Apply = []kit.Object{want}; s.deployment == nil || !pods.UpToDate(s.deployment, want) || !rollout.RolledOut(s.deployment) {
+		if p.Apply = []kit.Object{want}; s.deployment == nil || !pods.UpToDate(s.deployment, want) || !kube.RolledOut(s.deployment) {
 			p.Wait = &kit.Wait{Reason: ReasonNotReady, Message: cmp.Or(s.diagnosis, "Deployment "+d.Name+" is not ready"), Blocked: s.diagnosis != "", For: poll}
 		}
 	}

@@ -56,6 +56,8 @@ const (
 	LocationAnnotation = "castellan.ceph.io/crush-location"
 	// PVCLabel names the data PVC of an OSD.
 	PVCLabel = "ceph.rook.io/pvc"
+	// FailedTemplateMap is the ConfigMap that exists while the OSDs' new pod template is known to fail.
+	FailedTemplateMap = App + "-failed-template"
 	// RequestLabel on a status ConfigMap holds the hash of the request that produced it.
 	RequestLabel = "castellan.ceph.io/request"
 )

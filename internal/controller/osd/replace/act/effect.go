@@ -47,6 +47,9 @@ func Effect(cl *cephv1.CephCluster, observed observe.Observed, a plan.Action) ki
 		action = kit.Confirmed{Check: check, Then: action}
 	}
 	p := kit.Plan{Do: []kit.Action{action}, Events: b.events(b.event, b.message)}
+	if a.Kind == plan.Stop {
+		p.Apply = observed.Claim
+	}
 	for _, w := range b.warnings {
 		p.Events = append(p.Events, b.events(warning("OSDReplaceWarning"), w)...)
 	}
@@ -128,6 +131,8 @@ func (b *builder) unset(annotations ...string) {
 func unset(annotation string) func(*builder) { return func(b *builder) { b.unset(annotation) } }
 
 func scaleDown(b *builder) { b.patch.Replicas = new(int32(0)) }
+
+func scaleUp(b *builder) { b.patch.Replicas = new(b.saved.Before.Replicas) }
 
 func fence(b *builder) {
 	b.set(spec.InProgressAnnotation, "true")

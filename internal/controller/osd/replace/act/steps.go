@@ -55,6 +55,7 @@ func steps() map[plan.Kind]step {
 		plan.Out:                     {need.Requested | need.Intact | need.Turn, markOut, normal("OSDReplaceDraining")},
 		plan.ZeroCrushWeight:         {need.Requested | need.Intact | need.Out, func(b *builder) kit.Action { return b.crushWeight(0) }, none},
 		plan.Stop:                    {need.Requested | need.Intact | need.Out | need.Safe | need.SetOut | need.SetSafe, patch(scaleDown), normal("OSDReplaceDrained")},
+		plan.Restart:                 {need.Intact | need.NoSecondPod, patch(scaleUp), warning("OSDReplaceRestarted")},
 		plan.Down:                    {need.Requested | need.Intact | need.Stopped, mark("down", cephosd.Client.Down), none},
 		plan.StartCloseJob:           {need.Requested | need.ScaledDown, startJob(jobs.Close), none},
 		plan.RecordCryptCloseFailure: {0, save(closeFailure), warning("OSDReplaceFailed")},

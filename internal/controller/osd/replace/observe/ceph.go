@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
@@ -110,14 +111,35 @@ func (s *facts) draining(ctx context.Context, v *view.View) error {
 	if s.In {
 		return nil
 	}
-	s.safety(ctx, v)
-	if s.Safety != plan.Safe && s.Saved.Drain != nil && v.Now.Sub(s.Saved.Drain.Since) > stuckAfter {
-		if stat, err := pg.New(v.Stored.Ceph).Stat(ctx); err == nil {
-			s.Stuck = s.Safety == plan.Unsafe && s.Up && stat.AllClean()
-			s.Settled = view.Settled(stat)
-		}
+	if s.safety(ctx, v); s.Safety == plan.Safe {
+		s.askBudget(ctx, v)
+		return nil
+	}
+	overdue := s.Saved.Drain != nil && v.Now.Sub(s.Saved.Drain.Since) > stuckAfter
+	if !overdue && s.Replicas > 0 {
+		return nil
+	}
+	if stat, err := pg.New(v.Stored.Ceph).Stat(ctx); err == nil {
+		s.Stuck = overdue && s.Safety == plan.Unsafe && s.Up && stat.AllClean()
+		s.Settled, s.LacksData = overdue && view.Settled(stat), stat.LacksData()
 	}
 	return nil
+}
+
+// askBudget must follow safe-to-destroy, which shows that the PG statistics are newer than `osd out`.
+// For an OSD that is down, that command already requires clean PGs.
+func (s *facts) askBudget(ctx context.Context, v *view.View) {
+	if !s.Up || s.Replicas == 0 {
+		return
+	}
+	name := ceph.OSDName(s.ID)
+	answer, err := v.Budget.AskOSDs(ctx, budget.Request{Holder: "the " + s.Operation.Noun() + " of " + name, Daemons: []string{name}, Permanent: true})
+	if err != nil {
+		answer.Refusal = budget.Unanswered(name, err)
+	}
+	if s.claim = answer.Claim; answer.Refusal != nil {
+		s.StopRefused = &plan.Refusal{Reason: answer.Refusal.Reason, Message: answer.Refusal.Message}
+	}
 }
 
 // weigh reads the new OSD's CRUSH weight and size.

@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -46,6 +47,8 @@ type Observed struct {
 	OldPVC, NewPVC *corev1.PersistentVolumeClaim
 	// NewMembers are the siblings to add to the set, by id.
 	NewMembers map[int]*NewMember
+	// Claim takes the disruption budget for stopping the OSD.
+	Claim []kit.Object
 }
 
 // Collect observes the OSD with the given id. live reads objects that are not cached. Only
@@ -86,7 +89,7 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 	if observed.NewMembers, err = newMembers(ctx, live, v, &s); err != nil {
 		return Observed{}, err
 	}
-	observed.State = s.State
+	observed.State, observed.Claim = s.State, s.claim
 	return observed, nil
 }
 
@@ -98,6 +101,7 @@ type facts struct {
 	// former is the saved state of the previous replacement, if a new one is requested after
 	// handover but before the OSD came up; otherwise nil.
 	former *plan.SavedState
+	claim  []kit.Object
 }
 
 // again detects such a repeated request. Without it, an OSD whose new disk fails before it boots

@@ -26,6 +26,7 @@ const (
 	RecordDrainStart            Kind = "RecordDrainStart"            // save the amount of data to drain
 	Out                         Kind = "Out"                         // mark the OSD out
 	Stop                        Kind = "Stop"                        // scale to 0 after a live safe-to-destroy check
+	Restart                     Kind = "Restart"                     // scale a stopped OSD up again, because Ceph lacks data
 	StopDestroyedOSD            Kind = "StopDestroyedOSD"            // scale an already destroyed OSD to 0
 	Down                        Kind = "Down"                        // mark the stopped OSD down
 	StartCloseJob               Kind = "StartCloseJob"               // close the dm-crypt mappings
@@ -199,12 +200,22 @@ func (s State) whyLossNotAllowed() string {
 	return s.whyNotDead()
 }
 
+// mayHoldLackingData reports whether Ceph needs an OSD that this operation has stopped, and whose
+// device has not failed.
+func (s State) mayHoldLackingData() bool {
+	return s.LacksData && s.Safety != Safe && s.Saved.Before.Replicas > 0 && s.Saved.Dead == nil
+}
+
 // stopped plans for an OSD that is scaled down but not destroyed yet.
 func (s State) stopped(phase cephv1.OSDReplacementPhase) Action {
 	others := s.siblingNames(func(m Sibling) bool { return !m.Gone && !m.Stopped })
 	switch {
 	case len(s.Pods) > 0:
 		return s.waitPods(phase)
+	case s.mayHoldLackingData() && s.Close != NoJob && s.Close != Terminating:
+		return s.do(DeleteCloseJob, phase, "deleting the Job that closes dm-crypt mappings")
+	case s.mayHoldLackingData() && s.Close == NoJob:
+		return s.do(Restart, cephv1.OSDReplacementDraining, "Ceph lacks data that the stopped OSD may hold: starting it again")
 	case s.Up:
 		return s.do(Down, phase, "marking the stopped OSD down")
 	case others != "":
@@ -237,6 +248,9 @@ func (s State) destroy(phase cephv1.OSDReplacementPhase) Action {
 
 // drain waits until no data is on the OSD any more.
 func (s State) drain(phase cephv1.OSDReplacementPhase) Action {
+	if s.drained() && s.StopRefused != nil {
+		return s.wait(phase, s.StopRefused.Reason, "the OSD runs until all data has moved and no other daemon stops; "+s.StopRefused.Message).poll(PollData)
+	}
 	if s.drained() {
 		return s.do(Stop, cephv1.OSDReplacementDestroying, "the OSD is drained: stopping it")
 	}

@@ -139,6 +139,10 @@ type State struct {
 	PodReady bool
 	// Settled: no PG is moving, recovering or peering.
 	Settled bool
+	// StopRefused is the disruption budget's answer for a running OSD that is safe to destroy, or nil.
+	StopRefused *Refusal
+	// LacksData is true if objects are unfound, or PGs wait for an OSD that is down.
+	LacksData bool
 	// Turn explains why the OSD must wait before it is marked out; empty if it may proceed.
 	Turn string
 	// PGs and Bytes are the OSD's current usage, saved at the start of the drain.

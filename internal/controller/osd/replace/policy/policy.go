@@ -6,6 +6,7 @@
 package policy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -17,6 +18,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -25,17 +27,23 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/act"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // MigrationCondition reports the progress of spec.storage.migration.
 const MigrationCondition = "OSDMigration"
+
+// RemovalCondition reports whether spec.removeOSDsIfOutAndSafeToRemove is in effect.
+const RemovalCondition = "OSDAutoRemoval"
 
 const reasonInherited = "ConfirmationInherited"
 
@@ -68,6 +76,8 @@ type OSD struct {
 	// Intact is true if the OSD in the map is the one that the Deployment was made for.
 	Intact    bool
 	Encrypted bool
+	// Excuse is a reason other than its disk for which it may be down, or "".
+	Excuse string
 	// NodeReadySince is nil if its node is missing, not ready or cordoned.
 	NodeReadySince *time.Time
 	// Safe is true if it has been down and out for long enough and is safe to destroy.
@@ -87,6 +97,8 @@ type Observed struct {
 	OSDs []OSD
 	// Clean is true if all PGs are active+clean. It is only read while migrations are pending.
 	Clean bool
+	// Hold is why no OSD is removed or migrated automatically now, or "".
+	Hold string
 }
 
 // New implements kit.Controller.
@@ -96,11 +108,16 @@ func migrating(cl *cephv1.CephCluster) bool {
 	return cl.Spec.Storage.Migration.Confirmation == cephv1.MigrationConfirmation
 }
 
-// inherited reports whether the operator has never observed the cluster without the confirmation.
-// Rook does not encrypt host OSDs with it, so one left from Rook was given for something else.
-func inherited(cl *cephv1.CephCluster) bool {
-	c := cephv1.FindCondition(cl.Status.Conditions, MigrationCondition)
+// inherited reports whether the operator has never observed the cluster without the setting that a
+// condition reports. Rook neither encrypts host OSDs nor purges any with these settings, so one left from
+// Rook was given for something else.
+func inherited(cl *cephv1.CephCluster, condition cephv1.ConditionType) bool {
+	c := cephv1.FindCondition(cl.Status.Conditions, condition)
 	return c == nil || c.Reason == reasonInherited
+}
+
+func removing(cl *cephv1.CephCluster) bool {
+	return cl.Spec.RemoveOSDsIfOutAndSafeToRemove && !inherited(cl, RemovalCondition)
 }
 
 // Observe implements kit.Controller. It queries Ceph only if a policy is on or has left annotations.
@@ -128,8 +145,26 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	ctx, cancel := context.WithTimeout(ctx, view.CephTimeout)
 	defer cancel()
+	// Live, because the Deployment that showed the failure may have been deleted since.
+	failure, err := kube.Lookup[corev1.ConfigMap](ctx, c.Live, client.ObjectKey{Namespace: cl.Namespace, Name: spec.FailedTemplateMap})
+	if err != nil {
+		return Observed{}, err
+	}
+	if failure != nil {
+		observed.Hold = "the OSDs' new pod template has failed (see the condition OSDReady)"
+	}
+	unlockable, err := osdkey.Available(ctx, c.Cache, cl.Namespace)
+	if err != nil {
+		return Observed{}, err
+	}
 	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
 		o := read(cl, v, id)
+		if !bool(o.Up) {
+			o.Excuse = excuse(o.Deployment, v.Pods, unlockable)
+		}
+		if !bool(o.Up) && o.idle() && rollout.Stopped(o.Deployment) {
+			observed.Hold = cmp.Or(observed.Hold, ceph.OSDName(id)+" is not back after an update")
+		}
 		o.Shrink = shrink[o.Deployment.Name]
 		if since, ok := o.outSince(); ok && o.idle() && o.failed() && observed.Now.Sub(since) >= outFor {
 			safety, err := cephosd.New(v.Stored.Ceph).Safety(ctx, id)
@@ -176,10 +211,26 @@ func read(cl *cephv1.CephCluster, v *view.View, id int) OSD {
 	return o
 }
 
+// excuse returns a sign that an OSD is down because of the spec, Kubernetes or a key, or "".
+func excuse(d *appsv1.Deployment, pods []corev1.Pod, unlockable sets.Set[string]) string {
+	if pvc := osdkey.Needed(d.Labels); pvc != "" && !unlockable.Has(pvc) {
+		return osdkey.Unavailable
+	}
+	if denied := diagnose.Deployment(d, nil); denied != "" {
+		return denied
+	}
+	for i := range pods {
+		if p := &pods[i]; p.Labels["app"] == spec.App && p.Labels[spec.IDLabel] == d.Labels[spec.IDLabel] && diagnose.Misconfigured(p) {
+			return diagnose.Pod(p)
+		}
+	}
+	return ""
+}
+
 // failed reports whether the OSD is down and out although its node could run it. The disks of a node
 // that is merely away are sound, and purging would discard their keys.
 func (o OSD) failed() bool {
-	return o.Intact && !bool(o.Up) && !bool(o.In) && o.NodeReadySince != nil
+	return o.Intact && !bool(o.Up) && !bool(o.In) && o.NodeReadySince != nil && o.Excuse == ""
 }
 
 // idle reports whether the OSD is neither part of an operation nor paused or stopped by the user.
@@ -213,9 +264,9 @@ func (o OSD) obsolete(op spec.Operation, value string, wanted bool) bool {
 }
 
 // next returns the OSD's next change other than a migration request, or nil.
-func (o OSD) next(cl *cephv1.CephCluster, now time.Time) kit.Action {
+func (o OSD) next(cl *cephv1.CephCluster, now time.Time, hold bool) kit.Action {
 	d := o.Deployment
-	remove := cl.Spec.RemoveOSDsIfOutAndSafeToRemove && o.failed()
+	remove := removing(cl) && o.failed()
 	_, timed := o.outSince()
 	switch {
 	case kube.Skipped(d) && !spec.Replacing(d.Annotations):
@@ -233,7 +284,7 @@ func (o OSD) next(cl *cephv1.CephCluster, now time.Time) kit.Action {
 		}
 	case !timed:
 		return o.annotate("recording that it is down and out", spec.OutSinceAnnotation, new(fmt.Sprintf("%s %d", now.UTC().Format(time.RFC3339), o.UpFrom)))
-	case o.Safe:
+	case o.Safe && !hold:
 		return o.annotate("requesting its removal", spec.RemoveAnnotation, new(spec.AutoRemove))
 	}
 	return nil
@@ -242,9 +293,10 @@ func (o OSD) next(cl *cephv1.CephCluster, now time.Time) kit.Action {
 // Plan implements kit.Controller.
 func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	p := migration(cl, observed)
+	p.Conditions = append(p.Conditions, removal(cl, observed))
 	var changes kit.Each
 	for _, o := range observed.OSDs {
-		if a := o.next(cl, observed.Now); a != nil {
+		if a := o.next(cl, observed.Now, observed.Hold != ""); a != nil {
 			changes = append(changes, a)
 		}
 	}
@@ -255,6 +307,32 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		p.Next = time.Minute
 	}
 	return p
+}
+
+// removal reports why OSDs that are down and out are not removed.
+func removal(cl *cephv1.CephCluster, observed Observed) kit.Condition {
+	const field = "spec.removeOSDsIfOutAndSafeToRemove"
+	var kept []string
+	for _, o := range observed.OSDs {
+		if o.Intact && o.idle() && !bool(o.Up || o.In) && (o.Excuse != "" || observed.Hold != "" || !removing(cl)) {
+			kept = append(kept, strings.TrimSuffix(ceph.OSDName(o.ID)+": "+cmp.Or(observed.Hold, o.Excuse), ": "))
+		}
+	}
+	c := kit.Condition{Type: RemovalCondition, Status: metav1.ConditionTrue, Reason: "Enabled", Message: "OSDs that have been down and out for an hour are purged"}
+	switch {
+	case !cl.Spec.RemoveOSDsIfOutAndSafeToRemove:
+		c.Reason, c.Message = "NotRequested", field+" is not set"
+		return c
+	case !removing(cl):
+		c.Reason = reasonInherited
+		c.Message = field + " is ignored because it was set before Castellan managed the cluster, and unlike in Rook it purges OSDs; remove it, and set it again to allow that"
+	case len(kept) > 0:
+		c.Reason, c.Message = "RemovalHeld", "the disks may be sound"
+	}
+	if len(kept) > 0 {
+		c.Status, c.Message = metav1.ConditionFalse, c.Message+"; not removed: "+kit.FewOf(kept, "; ")
+	}
+	return c
 }
 
 // migration requests the next migration, lowest id first, and reports the overall progress.
@@ -287,7 +365,7 @@ func migration(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	switch {
 	case !migrating(cl):
 		c.Reason, c.Message = "NotRequested", "spec.storage.migration.confirmation is not set"
-	case inherited(cl):
+	case inherited(cl, MigrationCondition):
 		c.Reason = reasonInherited
 		c.Message += "spec.storage.migration.confirmation is ignored because it was set before Castellan managed the cluster; remove it, and set it again to recreate them"
 		if pending > 0 {
@@ -299,6 +377,8 @@ func migration(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		c.Message += "waiting for " + kit.Few(busy) + " (see status.storage.replacements)"
 	case len(ready) == 0:
 		c.Status, c.Reason, c.Message = metav1.ConditionFalse, "NotMigratable", c.Message+kit.FewOf(blocked, "; ")
+	case observed.Hold != "":
+		c.Message += "waiting, because " + observed.Hold
 	case !observed.Clean:
 		c.Message, p.Next = c.Message+"waiting for all PGs to be active+clean", 10*time.Second
 	default:

@@ -20,6 +20,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
@@ -56,6 +57,8 @@ type View struct {
 	// Stored holds the cluster's identity and Ceph connection, Cluster the inputs for its pods.
 	Stored  access.Cluster
 	Cluster podspec.Cluster
+	// Budget decides whether a running OSD may stop.
+	Budget budget.Budget
 	// Deployments maps OSD ids to their Deployments. All also includes any others with the OSD app
 	// label.
 	Deployments map[int]*appsv1.Deployment
@@ -84,7 +87,7 @@ func Read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster) (*View, 
 	if v.Stored, err = r.Open(ctx, cl); err != nil {
 		return nil, err
 	}
-	v.Settings, v.Cluster = v.Stored.Settings, v.Stored.Pods
+	v.Settings, v.Cluster, v.Budget = v.Stored.Settings, v.Stored.Pods, r.Budget(ctx, cl, v.Stored.Ceph)
 	if err := v.kubernetes(ctx, r.Cache); err != nil {
 		return nil, err
 	}

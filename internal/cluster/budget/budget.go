@@ -1,0 +1,145 @@
+// Package budget answers "may these daemons stop now?" for everything that stops a mon, mgr, OSD or
+// NVMe-oF gateway: rollouts, evictions, OSD replacement, mon failover, key rotation and the plugin.
+//
+// A caller passes a Request to one of the Ask methods of Budget. The decision, in decide.go, is a
+// pure function of Ceph's state and of the stops in flight. An unready pod only ever makes it stricter.
+//
+// A positive Answer holds objects that the caller applies before it stops anything: a grant in the
+// ConfigMap Ledger, and the closed PodDisruptionBudget (PDB). Each has the resourceVersion that the
+// decision was based on, and Kubernetes records an eviction in the PDB before it carries it out. Of two
+// callers, or of a caller and an eviction, one therefore fails with a conflict and decides again.
+package budget
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// Condition of a CephCluster is false while the budget is in use, and names who holds it and who waits
+// for it. It does not affect the cluster's phase.
+const Condition = "DisruptionBudgetsAtRest"
+
+// Reasons of a refusal.
+const (
+	ReasonHeld        = "DisruptionBudgetHeld"
+	ReasonOSD         = "OSDNotOkToStop"
+	ReasonMon         = "MonNotOkToStop"
+	ReasonMgr         = "MgrNotOkToStop"
+	ReasonNotClean    = "PGsNotClean"
+	ReasonZoneLost    = "ZoneLost"
+	ReasonKey         = "EncryptionKeyUnavailable"
+	ReasonLastPath    = "LastPath"
+	ReasonSwitching   = "FailoverInProgress"
+	ReasonCheckFailed = "CheckFailed"
+)
+
+// Refused reports whether a wait with this reason is a refusal of the budget.
+func Refused(reason string) bool {
+	switch reason {
+	case ReasonHeld, ReasonOSD, ReasonMon, ReasonMgr, ReasonNotClean, ReasonZoneLost, ReasonKey, ReasonLastPath, ReasonSwitching, ReasonCheckFailed:
+		return true
+	}
+	return false
+}
+
+// Poll is how soon a refused caller asks again. Ceph sends no event when the answer changes.
+const Poll = 2 * time.Second
+
+// Budget reads the state of one cluster's daemons.
+type Budget struct {
+	Cluster *cephv1.CephCluster
+	// Live serves the Ledger and the PDBs. Cache serves what grows with the cluster: the OSDs'
+	// Deployments, pods and keys, and the nodes.
+	Cache, Live client.Reader
+	Ceph        ceph.Commander
+	Now         time.Time
+}
+
+// Request asks to stop daemons of one type and one failure domain.
+type Request struct {
+	// Holder names the caller in messages: "the rollout".
+	Holder string
+	// Daemons are named as in Ceph: "osd.3", "mon.a", "mgr.a". See Gateway for the others.
+	Daemons []string
+	// Permanent means that the daemons will not return: an OSD that is out, or a mon that leaves the monmap.
+	Permanent bool
+	// AcceptOutage allows the stop in a cluster too small to avoid an outage, where waiting cannot help.
+	AcceptOutage bool
+	// RequireClean also waits for PGs that have all their copies, but not where they belong.
+	RequireClean bool
+	// IgnorePGs skips the checks of the PGs. Stops in other failure domains still block.
+	IgnorePGs bool
+
+	// eviction marks the request of a node drain.
+	eviction bool
+}
+
+// Answer is the reply to a Request.
+type Answer struct {
+	// Refusal is the blocker, or nil if the daemons may stop.
+	Refusal *kit.Wait
+	// Claim must be applied, in this order and in the same reconcile, before the daemons are stopped.
+	// Plan.Apply orders it before Deployments.
+	Claim []kit.Object
+}
+
+// Ask decides a request. It queries ok-to-stop, and changes nothing. After an error the answer is no.
+func (s *State) Ask(ctx context.Context, r Request) (Answer, error) {
+	refusal, err := s.refusal(ctx, r)
+	if refusal != nil || err != nil {
+		return Answer{Refusal: refusal}, err
+	}
+	return Answer{Claim: s.claim(r)}, nil
+}
+
+func (s *State) refusal(ctx context.Context, r Request) (*kit.Wait, error) {
+	if w := s.decide(r, nil); w != nil || s.kind != osds || r.IgnorePGs || s.question(r).servesNothing() {
+		return w, nil
+	}
+	answer, err := s.okToStop(ctx, r)
+	if err != nil {
+		return nil, fmt.Errorf("asking Ceph whether %s may stop: %w", kit.Few(r.Daemons), err)
+	}
+	return s.decide(r, &answer), nil
+}
+
+// Unanswered returns the refusal for a failed read or Ask.
+func Unanswered(daemons string, err error) *kit.Wait {
+	return &kit.Wait{Reason: ReasonCheckFailed, Message: fmt.Sprintf("cannot check whether %s may stop: %v", daemons, err), For: Poll}
+}
+
+// kind is a type of daemon. It is the prefix of their names.
+type kind string
+
+const (
+	osds     kind = "osd"
+	mons     kind = "mon"
+	mgrs     kind = "mgr"
+	gateways kind = "nvmeof"
+)
+
+const deploymentPrefix = "rook-ceph-"
+
+func (k kind) app() string { return deploymentPrefix + string(k) }
+
+// Gateway returns the name in a Request of the NVMe-oF gateway with this Deployment.
+func Gateway(deployment string) string {
+	return string(gateways) + "." + strings.TrimPrefix(deployment, gateways.app()+"-")
+}
+
+func deploymentOf(daemon string) string {
+	return deploymentPrefix + strings.Replace(daemon, ".", "-", 1)
+}
+
+func idOf(daemon string) string {
+	_, id, _ := strings.Cut(daemon, ".")
+	return id
+}

@@ -1,0 +1,339 @@
+package budget
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"sync"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
+	"github.com/castellan-storage/castellan/internal/diagnose"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// read reads Kubernetes' side. The order follows a stop, which shows in the PDB or the Ledger, then in
+// the Deployment, then in Ceph: whichever has just dropped it, a later read has it.
+func (b Budget) read(ctx context.Context, k kind, deployments client.Reader) (*State, error) {
+	s := &State{budget: b, kind: k, deployments: map[string]*appsv1.Deployment{}, covers: labels.Nothing(), locked: sets.New[string]()}
+	var err error
+	if k == mons || k == osds && b.Cluster.Spec.DisruptionManagement.ManagePodBudgets {
+		if s.pdb, err = kube.Lookup[policyv1.PodDisruptionBudget](ctx, b.Live, b.key(k.pdb())); err != nil {
+			return nil, fmt.Errorf("reading PodDisruptionBudget %s: %w", k.pdb(), err)
+		}
+	}
+	if s.ledger, err = b.readLedger(ctx, b.Live); err != nil {
+		return nil, err
+	}
+	list, err := kube.List(ctx, deployments, &appsv1.DeploymentList{}, client.InNamespace(b.Cluster.Namespace), client.MatchingLabels{"app": k.app()})
+	if err != nil {
+		return nil, fmt.Errorf("listing the Deployments of %s daemons: %w", k, err)
+	}
+	for i := range list.Items {
+		s.deployments[list.Items[i].Name] = &list.Items[i]
+	}
+	if s.pdb != nil {
+		s.readPDB()
+	}
+	if pattern := b.Cluster.Spec.DisruptionManagement.PGHealthyRegex; pattern != "" {
+		s.healthy, _ = regexp.Compile(pattern) // the disruption controller reports an invalid one
+	}
+	return s, s.readKeys(ctx)
+}
+
+// readPDB compares Kubernetes' count of healthy pods with the Deployments, which learn of an eviction later.
+func (s *State) readPDB() {
+	if selector, err := metav1.LabelSelectorAsSelector(s.pdb.Spec.Selector); err == nil {
+		s.covers = selector
+	}
+	var ready int32
+	for _, d := range s.deployments {
+		if kube.RolledOut(d) && s.covers.Matches(labels.Set(d.Spec.Template.Labels)) {
+			ready++
+		}
+	}
+	status := s.pdb.Status
+	counted, outdated := status.ObservedGeneration > 0, status.ObservedGeneration < s.pdb.Generation
+	s.evicting = len(status.DisruptedPods) > 0 || counted && (outdated || status.CurrentHealthy < ready)
+}
+
+// add completes Ceph's view of a daemon with that of Kubernetes.
+func (s *State) add(d daemon) {
+	deployment := s.deployments[deploymentOf(d.name)]
+	d.domain, d.skipped = cmp.Or(d.domain, d.name), deployment == nil || kube.Skipped(deployment)
+	if deployment != nil {
+		d.unready, d.locked = !kube.RolledOut(deployment), s.locked.Has(deployment.Name)
+		d.exempt = !s.covers.Matches(labels.Set(deployment.Spec.Template.Labels))
+	}
+	if g, ok := s.ledger.byDaemon[d.name]; ok {
+		if d.granted = g.pending(instanceOf(deployment), s.budget.Now); d.granted || d.unready {
+			d.holder = g.Holder
+		}
+	}
+	s.daemons = append(s.daemons, d)
+}
+
+// AskMons decides a request about the mons in the monmap.
+func (b Budget) AskMons(ctx context.Context, r Request) (Answer, error) {
+	s, err := b.read(ctx, mons, b.Live)
+	if err != nil {
+		return Answer{}, err
+	}
+	quorum, err := cephmon.New(b.Ceph).QuorumStatus(ctx)
+	if err != nil {
+		return Answer{}, err
+	}
+	for _, m := range quorum.Monmap.Mons {
+		s.add(daemon{name: string(mons) + "." + m.Name, up: quorum.In(m.Name), in: true})
+	}
+	return s.Ask(ctx, r)
+}
+
+// AskMgrs decides a request about the mgrs with these IDs. Leave out those that cannot be expected to run.
+func (b Budget) AskMgrs(ctx context.Context, ids []string, r Request) (Answer, error) {
+	s, err := b.read(ctx, mgrs, b.Live)
+	if err != nil {
+		return Answer{}, err
+	}
+	m, err := cephmgr.New(b.Ceph).Dump(ctx)
+	if err != nil {
+		return Answer{}, err
+	}
+	for _, id := range ids {
+		s.add(daemon{name: string(mgrs) + "." + id, up: m.Runs(id), in: true})
+	}
+	return s.Ask(ctx, r)
+}
+
+// AskGateways decides a request about the NVMe-oF gateways with these Deployments. Nil means the whole group.
+func (b Budget) AskGateways(ctx context.Context, group nvmegw.Group, deployments []string, r Request) (Answer, error) {
+	s, err := b.read(ctx, gateways, b.Live)
+	if err != nil {
+		return Answer{}, err
+	}
+	m, err := group.Show(ctx, b.Ceph)
+	if err != nil {
+		return Answer{}, err
+	}
+	for _, g := range m.Gateways {
+		if g.Switching() {
+			s.switching = g.Name
+		}
+		if slices.Contains(deployments, g.Name) || deployments == nil && m.Registered(g.Name) {
+			s.add(daemon{name: Gateway(g.Name), up: g.State == nvmegw.Available, in: true})
+		}
+	}
+	return s.Ask(ctx, r)
+}
+
+// AskOSDs decides a request about OSDs. To ask about several, use OSDs.
+func (b Budget) AskOSDs(ctx context.Context, r Request) (Answer, error) {
+	s, err := b.OSDs(ctx)
+	if err != nil {
+		return Answer{}, err
+	}
+	return s.Ask(ctx, r)
+}
+
+// OSDs reads the state of the OSDs in the OSD map.
+func (b Budget) OSDs(ctx context.Context) (*State, error) {
+	s, err := b.read(ctx, osds, b.Cache)
+	if err != nil {
+		return nil, err
+	}
+	for _, read := range []func(context.Context) error{s.readOSDMap, s.readCordons, s.readPGs} {
+		if err := read(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// readOSDMap adds the daemons in the order of osdMap.OSDs.
+func (s *State) readOSDMap(ctx context.Context) (err error) {
+	if s.osdMap, err = cephosd.New(s.budget.Ceph).Dump(ctx); err != nil {
+		return fmt.Errorf("reading the OSD map: %w", err)
+	}
+	if s.tree, err = cephosd.New(s.budget.Ceph).Tree(ctx); err != nil {
+		return fmt.Errorf("reading the OSD tree: %w", err)
+	}
+	rules, err := crush.New(s.budget.Ceph).Rules(ctx)
+	if err != nil {
+		return fmt.Errorf("reading the CRUSH rules: %w", err)
+	}
+	domains := s.tree.Buckets(cephosd.FailureDomain(s.osdMap.Pools, rules, s.tree))
+	for _, o := range s.osdMap.OSDs {
+		name := ceph.OSDName(o.ID)
+		s.add(daemon{name: name, domain: domains[name], up: bool(o.Up), in: bool(o.In)})
+	}
+	return nil
+}
+
+func (s *State) readCordons(ctx context.Context) error {
+	nodes, err := kube.List(ctx, s.budget.Cache, &corev1.NodeList{})
+	if err != nil {
+		return fmt.Errorf("listing nodes: %w", err)
+	}
+	var cordoned []*corev1.Node
+	byHostname := map[string]string{}
+	for i := range nodes.Items {
+		if n := &nodes.Items[i]; n.Spec.Unschedulable {
+			cordoned, byHostname[n.Labels[corev1.LabelHostname]] = append(cordoned, n), n.Name
+		}
+	}
+	for i, d := range s.daemons {
+		deployment := s.deployments[deploymentOf(d.name)]
+		if deployment == nil || len(cordoned) == 0 {
+			continue
+		}
+		if host := deployment.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; host != "" {
+			s.daemons[i].cordoned = byHostname[host]
+		} else if s.daemons[i].cordoned, err = s.cordonOfPortable(ctx, deployment, cordoned); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// cordonOfPortable returns the cordoned node that a portable OSD is on or may have been evicted from,
+// or "". One that fails on another node is not waiting for a drain.
+func (s *State) cordonOfPortable(ctx context.Context, d *appsv1.Deployment, cordoned []*corev1.Node) (string, error) {
+	ofOSD := client.MatchingLabels{"app": osds.app(), osdLabel: d.Labels[osdLabel]}
+	list, err := kube.List(ctx, s.budget.Cache, &corev1.PodList{}, client.InNamespace(d.Namespace), ofOSD)
+	if err != nil {
+		return "", fmt.Errorf("listing the pods of Deployment %s: %w", d.Name, err)
+	}
+	evicted := !kube.RolledOut(d) && diagnose.Deployment(d, nil) == "" && (d.Spec.Replicas == nil || *d.Spec.Replicas > 0)
+	for i := range list.Items {
+		p := &list.Items[i]
+		if slices.ContainsFunc(cordoned, func(n *corev1.Node) bool { return n.Name == p.Spec.NodeName }) {
+			return p.Spec.NodeName, nil
+		}
+		evicted = evicted && (p.Spec.NodeName == "" || diagnose.Pod(p) == "")
+	}
+	affinity := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: d.Spec.Template.Spec})
+	for _, n := range cordoned {
+		if fits, _ := affinity.Match(n); fits && evicted {
+			return n.Name, nil
+		}
+	}
+	return "", nil
+}
+
+// readKeys finds the OSDs whose encryption key is missing, or does not open their volumes.
+func (s *State) readKeys(ctx context.Context) error {
+	available := sync.OnceValues(func() (sets.Set[string], error) {
+		return osdkey.Available(ctx, s.budget.Cache, s.budget.Cluster.Namespace)
+	})
+	for name, d := range s.deployments {
+		if pvc := osdkey.Needed(d.Labels); pvc != "" {
+			keys, err := available()
+			if err != nil {
+				return fmt.Errorf("reading the state of the encryption keys: %w", err)
+			}
+			if !keys.Has(pvc) {
+				s.locked.Insert(name)
+			}
+		}
+	}
+	return nil
+}
+
+// checkedBoots is how many of the latest OSD starts are looked for in the PG statistics. Their PGs have
+// primaries all over the cluster, so earlier starts have been reported too.
+const checkedBoots = 3
+
+// readPGs reads the PG states. If they allow a stop, it verifies that they are current.
+func (s *State) readPGs(ctx context.Context) (err error) {
+	pgs := pg.New(s.budget.Ceph)
+	if s.pgs, err = pgs.Stat(ctx); err == nil && s.question(Request{}).redundant() {
+		if err = cmp.Or(s.findUnreportedStops(ctx), s.findUnreportedStarts(ctx)); err == nil {
+			s.pgs, err = pgs.Stat(ctx) // the first reply may be older than what was verified
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("reading the state of the PGs: %w", err)
+	}
+	return nil
+}
+
+// findUnreportedStops finds the OSDs that are down while the mgr still maps PGs to them.
+func (s *State) findUnreportedStops(ctx context.Context) error {
+	var down []int
+	for _, o := range s.osdMap.OSDs {
+		if !bool(o.Up) {
+			down = append(down, o.ID)
+		}
+	}
+	if len(down) == 0 {
+		return nil
+	}
+	answer, err := cephosd.New(s.budget.Ceph).SafeToDestroy(ctx, down...)
+	for i, o := range s.osdMap.OSDs {
+		s.daemons[i].unreported = s.daemons[i].unreported || slices.Contains(answer.Active, o.ID)
+	}
+	return err
+}
+
+// findUnreportedStarts finds the OSDs with PGs that were last reported before they started.
+func (s *State) findUnreportedStarts(ctx context.Context) error {
+	all := s.osdMap.OSDs
+	var up []int
+	for i, o := range all {
+		if bool(o.Up) {
+			up = append(up, i)
+		}
+	}
+	slices.SortStableFunc(up, func(a, b int) int { return all[b].UpFrom - all[a].UpFrom })
+	for _, i := range up[:min(len(up), checkedBoots)] {
+		pgs, err := pg.New(s.budget.Ceph).OnOSD(ctx, all[i].ID)
+		mgrHasItDown := ceph.Again(err)
+		if err != nil && !mgrHasItDown {
+			return err
+		}
+		s.daemons[i].unreported = mgrHasItDown || slices.ContainsFunc(pgs, func(p pg.PG) bool { return p.ReportedEpoch < all[i].UpFrom })
+	}
+	return nil
+}
+
+// okToStop asks about the requested OSDs together with those of their domain that Ceph may still count on.
+func (s *State) okToStop(ctx context.Context, r Request) (cephosd.StopAnswer, error) {
+	q := s.question(r)
+	if len(q.asked) < len(r.Daemons) {
+		return cephosd.StopAnswer{}, errors.New("the OSD map lacks one of them")
+	}
+	var ids []int
+	for _, d := range slices.Concat(q.asked, where(q.domain, func(d daemon) bool { return d.stopping() || d.unreported || !d.up })) {
+		id, _ := strconv.Atoi(idOf(d.name))
+		ids = append(ids, id)
+	}
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	answer, err := cephosd.New(s.budget.Ceph).OkToStop(ctx, 0, ids...)
+	if err != nil || !answer.OK || !s.osdMap.StretchMode.Enabled {
+		return answer, err
+	}
+	pgs, err := pg.New(s.budget.Ceph).Dump(ctx)
+	answer.BadInactive = lastInZone(s.tree, s.osdMap.StretchMode.BucketType, pgs, ids)
+	answer.OK = len(answer.BadInactive) == 0
+	return answer, err
+}

@@ -1,0 +1,179 @@
+package disruption
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// pollAtRest is how long an open PDB can miss an OSD that Ceph loses while its pod stays ready.
+const pollAtRest = 10 * time.Second
+
+// drain is the state of an ongoing drain. It only serves the noout flag: the PDB does not depend on it.
+type drain struct {
+	// Domain is "" if no drain is in progress.
+	Domain string
+	Since  time.Time
+	// NoOut reports whether the operator owns the domain's noout flag.
+	NoOut bool
+}
+
+// parseDrain decodes the drain state. A start time that is invalid or in the future is treated as now.
+func parseDrain(data map[string]string, now time.Time) drain {
+	d := drain{Domain: data[keyDomain], NoOut: data[keyNoOut] == "true"}
+	if d.Domain == "" {
+		return drain{}
+	}
+	var err error
+	if d.Since, err = time.Parse(time.RFC3339, data[keySince]); err != nil || d.Since.After(now) {
+		d.Since = now
+	}
+	return d
+}
+
+// Plan implements kit.Controller.
+func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	settings, e := cl.Spec.DisruptionManagement, observed.Evictions
+	var p kit.Plan
+	if settings.ManagePodBudgets {
+		p = kit.Join(e.Plan, kit.Plan{Next: pollAtRest})
+	} else {
+		e = budget.Evictions{NoOut: e.NoOut, Closed: unlessRead(e)}
+	}
+	for _, name := range observed.Budgets {
+		// The others are a previous operator's, one per failure domain.
+		if replaced := name != App && len(e.Plan.Apply) > 0; replaced || !settings.ManagePodBudgets {
+			p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: cl.Namespace}})
+		}
+	}
+	// Last, because a conflict with a new grant must not keep the PDB open.
+	for _, ledger := range observed.Ledger {
+		p.Do = append(p.Do, kit.Apply{Object: ledger})
+	}
+	p = kit.Join(p, planDrain(cl, observed, e))
+	p.Await(report(cl, observed.Holders, e))
+	if _, err := regexp.Compile(settings.PGHealthyRegex); err != nil {
+		// Not a terminal error, which would end the polling.
+		p.Await(&kit.Wait{Reason: kit.ReasonInvalidSpec, Message: "spec.disruptionManagement.pgHealthyRegex is ignored: " + err.Error(), Blocked: true, For: budget.Poll})
+	}
+	return p
+}
+
+// unlessRead returns the refusal of a failed read, or nil.
+func unlessRead(e budget.Evictions) *kit.Wait {
+	if e.NoOut != nil {
+		return nil
+	}
+	return e.Closed
+}
+
+// planDrain keeps Ceph from moving the data of a drained failure domain, until its OSDs are back or
+// osdMaintenanceTimeout has passed.
+func planDrain(cl *cephv1.CephCluster, observed Observed, e budget.Evictions) (p kit.Plan) {
+	d := observed.Drain
+	flagged := e.NoOut[d.Domain]
+	over := !slices.Contains(e.Down, d.Domain)
+	late := observed.Now.Sub(d.Since) >= cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
+	switch {
+	case d.Domain == "" && len(e.Draining) > 0:
+		// An existing flag is somebody else's.
+		d = drain{Domain: e.Draining[0], Since: observed.Now, NoOut: !e.NoOut[e.Draining[0]]}
+		p.Events = []kit.Event{{Reason: "DrainBegan", Message: "OSDs of " + d.Domain + " are being evicted; other failure domains wait until Ceph has recovered"}}
+		if d.NoOut {
+			p.Do = []kit.Action{cephosd.SetGroup("noout", d.Domain)}
+		}
+	case d.Domain == "" || e.NoOut == nil:
+	case d.NoOut && flagged && (over || late):
+		p.Do = []kit.Action{cephosd.UnsetGroup("noout", d.Domain)}
+	case over:
+		d, p.Events = drain{}, []kit.Event{{Reason: "DrainEnded", Message: "the drain of " + d.Domain + " is over"}}
+	case late:
+		d.NoOut = false // it is cleared; one that comes later is not ours
+	case d.NoOut && !flagged:
+		p.Do = []kit.Action{cephosd.SetGroup("noout", d.Domain)}
+	}
+	cm := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Name: StateMap, Namespace: cl.Namespace, OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)}},
+		Data:       map[string]string{keyDomain: "", keySince: "", keyNoOut: ""},
+	}
+	switch {
+	case d.Domain != "":
+		cm.Data = map[string]string{keyDomain: d.Domain, keySince: d.Since.UTC().Format(time.RFC3339), keyNoOut: strconv.FormatBool(d.NoOut)}
+		p.Apply = []kit.Object{cm}
+	case observed.HasStateMap && cl.Spec.DisruptionManagement.ManagePodBudgets:
+		p.Apply = []kit.Object{cm}
+	case observed.HasStateMap:
+		p.Delete = []kit.Object{cm}
+	}
+	return p
+}
+
+// report says who holds the budget and who waits for it. It returns nil at rest.
+func report(cl *cephv1.CephCluster, holders []string, e budget.Evictions) *kit.Wait {
+	w, waiting := kit.Wait{Reason: budget.ReasonHeld, For: budget.Poll}, waiters(cl, e)
+	for _, domain := range e.Draining {
+		holders, w.Reason = append(slices.Clip(holders), "the drain of "+domain), "Draining"
+	}
+	var parts []string
+	if len(holders) > 0 {
+		parts = append(parts, "held by "+kit.Few(holders))
+	}
+	if len(waiting) > 0 {
+		parts = append(parts, "waiting: "+kit.Few(waiting))
+	}
+	switch cause := cmp.Or(e.Blocked, e.Closed); {
+	case len(e.Draining) > 0 && e.Blocked == nil:
+		parts = append(parts, "only OSDs of "+e.Draining[0]+" may be evicted")
+	case cause != nil:
+		parts, w.Hint, w.Object, w.Blocked = append(parts, "no OSD may be evicted: "+cause.Message), cause.Hint, cause.Object, cause.Blocked
+		if len(holders) == 0 {
+			w.Reason = cause.Reason
+		}
+	}
+	if len(parts) == 0 {
+		return nil
+	}
+	if len(waiting) == 0 && len(holders) == 0 {
+		w.For = pollAtRest // a cordon triggers a reconcile, and a recovery can take days
+	}
+	w.Message = strings.Join(parts, "; ")
+	return &w
+}
+
+// waiters collects the refusals that the other controllers have reported, and the nodes that cannot be drained.
+func waiters(cl *cephv1.CephCluster, e budget.Evictions) (list []string) {
+	for _, node := range e.Waiting {
+		list = append(list, "the drain of node "+node)
+	}
+	for _, subject := range []string{"Mon", "Mgr", "OSD"} {
+		if c := cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(subject+"Ready")); c != nil && budget.Refused(string(c.Reason)) {
+			list = append(list, "the update of the "+strings.ToLower(subject)+" daemons")
+		}
+	}
+	if s := cl.Status.CephStorage; s != nil {
+		for _, r := range s.Replacements {
+			if budget.Refused(r.Reason) {
+				list = append(list, "the "+osdspec.Operation(r.Operation).Noun()+" of "+ceph.OSDName(r.ID))
+			}
+		}
+	}
+	return list
+}
+
+// Teardown implements kit.Controller. The PDBs and drain state are garbage-collected.
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }

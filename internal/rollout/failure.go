@@ -1,0 +1,90 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// A daemon that fails with its new template holds the rollout through an annotation on its Deployment.
+// That evidence is lost if the daemon is replaced or removed, or its Deployment is deleted, so the failure
+// is also recorded in a ConfigMap. Every daemon has a template of its own. The record therefore identifies
+// the change by the template that another daemon, the witness, is yet to get.
+
+// Keys of Group.FailureRecord.
+const (
+	failedKey   = "failed"
+	witnessKey  = "witness"
+	templateKey = "template"
+)
+
+// failure is the state of Group.FailureRecord.
+type failure struct {
+	// meta has no name if the group keeps no record. record is nil if there is none.
+	meta   metav1.ObjectMeta
+	record *corev1.ConfigMap
+}
+
+func (s *State) observeFailure(ctx context.Context, g Group) (err error) {
+	if g.FailureRecord == "" {
+		return nil
+	}
+	s.failure.meta = metav1.ObjectMeta{
+		Namespace: g.Cluster.Namespace, Name: g.FailureRecord, OwnerReferences: []metav1.OwnerReference{pods.Owner(g.Cluster)},
+	}
+	s.failure.record, err = kube.Lookup[corev1.ConfigMap](ctx, g.Cache, client.ObjectKey{Namespace: g.Cluster.Namespace, Name: g.FailureRecord})
+	return err
+}
+
+func (m *member) template() string { return m.want().Annotations[pods.HashAnnotation] }
+
+// failedBefore returns the wait for a recorded failure. It is nil once the template has changed, the daemon
+// works with it, or the user has excluded the daemon.
+func (s State) failedBefore() *kit.Wait {
+	record := s.failure.record
+	if record == nil {
+		return nil
+	}
+	failed := record.Data[failedKey]
+	unchanged := s.has(func(m *member) bool {
+		return m.Name == record.Data[witnessKey] && m.outdated && m.template() == record.Data[templateKey]
+	})
+	resolved := s.has(func(m *member) bool {
+		excluded := m.Live != nil && kube.Skipped(m.Live) && !m.Retiring
+		return m.Name == failed && (m.current() && m.back() || excluded)
+	})
+	if !unchanged || resolved {
+		return nil
+	}
+	return &kit.Wait{
+		Reason: ReasonNotBack, Message: failed + " did not come back with the new pod template", Object: failed, Blocked: true, For: pollBlocked,
+		Hint: fmt.Sprintf("fix or revert the spec; if %s failed for another reason, delete ConfigMap %s", failed, record.Name),
+	}
+}
+
+// planFailure records a failure, or deletes a record that no longer holds.
+func (s State) planFailure(r *Result) {
+	if s.failure.meta.Name == "" || s.failedBefore() != nil {
+		return
+	}
+	failed := s.where(func(m *member) bool { return m.awaited() && m.casualty() && (m.failing() || m.overdue) })
+	witnesses := s.where(func(m *member) bool { return m.outdated && m.running() })
+	switch {
+	case len(failed) > 0 && len(witnesses) > 0:
+		witness := witnesses[len(witnesses)-1]
+		r.Apply = slices.Insert(r.Apply, 0, kit.Object(&corev1.ConfigMap{
+			ObjectMeta: *s.failure.meta.DeepCopy(),
+			Data:       map[string]string{failedKey: failed[0].Name, witnessKey: witness.Name, templateKey: witness.template()},
+		}))
+	case s.failure.record != nil:
+		r.Delete = []kit.Object{s.failure.record.DeepCopy()}
+	}
+}

@@ -1,0 +1,59 @@
+package rollout
+
+import (
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/release"
+)
+
+func failedCanary(t *testing.T) (*world, *corev1.ConfigMap) {
+	w := newWorld(t, release.OSD, "a b c")
+	w.FailureRecord, w.MayStop = "failure", nil
+	w.setImage("bad")
+	w.expect("a", ReasonNotBack)
+	return w, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: w.FailureRecord}}
+}
+
+func TestFailedTemplateOutlivesItsCanary(t *testing.T) {
+	for name, erase := range map[string]func(*world){
+		"its Deployment is deleted": func(w *world) { must(t, w.api.Delete(t.Context(), w.get("a"))) },
+		"it is removed": func(w *world) {
+			must(t, w.api.Delete(t.Context(), w.get("a")))
+			w.removed = map[string]bool{"a": true}
+		},
+		"it is being replaced": func(w *world) {
+			w.edit("a", func(d *appsv1.Deployment) { d.Labels[kube.SkipLabel] = "true" })
+			w.retiring = map[string]bool{"a": true}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, record := failedCanary(t)
+			erase(w)
+			w.expect("", "a did not come back with the new pod template")
+			w.setImage("v2")
+			if w.settle(); imageOf(w.get("c")) != "v2" {
+				t.Errorf("another template is held too: %v", w.batches)
+			}
+			if w.api.Get(t.Context(), client.ObjectKeyFromObject(record), record) == nil {
+				t.Error("the record is left")
+			}
+		})
+	}
+}
+
+func TestUserOverridesAFailedTemplate(t *testing.T) {
+	w, _ := failedCanary(t)
+	w.edit("a", func(d *appsv1.Deployment) { d.Labels[kube.SkipLabel] = "true" })
+	w.expect("b", ReasonNotBack)
+
+	w, record := failedCanary(t)
+	w.removed = map[string]bool{"a": true}
+	must(t, w.api.Delete(t.Context(), record))
+	w.expect("b", ReasonNotBack)
+}
