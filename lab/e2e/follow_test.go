@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	_ "embed"
 	"encoding/json"
@@ -37,7 +38,9 @@ type cephSample struct {
 	// At is Ceph's clock in seconds, which is the machine's.
 	At    float64 `json:"t"`
 	Clean bool    `json:"clean"`
-	OSDs  map[string]struct {
+	// Harm lists the states of PGs that cannot serve, and hosts that lack an OSD at the same time.
+	Harm []string `json:"harm"`
+	OSDs map[string]struct {
 		UUID      string `json:"uuid"`
 		Up        bool   `json:"up"`
 		In        bool   `json:"in"`
@@ -121,6 +124,8 @@ type follower struct {
 	ceph cephSample
 	read time.Time
 	lost string
+	// harm holds when each entry of cephSample.Harm was first seen.
+	harm map[string]string
 	// milestones is keyed by OSD ID and has entries only for tracked OSDs.
 	milestones map[int]map[string]time.Time
 	uuid       map[int]string
@@ -130,7 +135,7 @@ type follower struct {
 // follow starts watching; it ends with the test.
 func (c *cluster) follow(t *testing.T) *follower {
 	t.Helper()
-	f := &follower{milestones: map[int]map[string]time.Time{}, uuid: map[int]string{}, pods: map[int]map[string]bool{}}
+	f := &follower{harm: map[string]string{}, milestones: map[int]map[string]time.Time{}, uuid: map[int]string{}, pods: map[int]map[string]bool{}}
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	t.Cleanup(func() { cancel(); wg.Wait() })
@@ -216,6 +221,16 @@ func (f *follower) queuedBehind(id, other int) {
 	f.milestones[id][turn] = f.milestones[other][upAndIn]
 }
 
+// expectNoHarm fails the test if a sample has shown harm, or if the probe does not report.
+func (f *follower) expectNoHarm(t *testing.T) {
+	t.Helper()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.harm) > 0 || time.Since(f.read) > 10*time.Second {
+		t.Errorf("Ceph has shown %v; the last sample is from %s (%s)", f.harm, f.read.Format(time.TimeOnly), f.lost)
+	}
+}
+
 // state handles a Ceph sample.
 func (f *follower) state(s cephSample) {
 	f.mu.Lock()
@@ -226,6 +241,9 @@ func (f *follower) state(s cephSample) {
 	}
 	f.ceph, f.read = s, time.Now()
 	at := time.UnixMicro(int64(s.At * 1e6))
+	for _, harm := range s.Harm {
+		f.harm[harm] = cmp.Or(f.harm[harm], at.Format(time.TimeOnly))
+	}
 	for id := range f.milestones {
 		o, there := s.OSDs[strconv.Itoa(id)]
 		if !there {

@@ -13,6 +13,19 @@ def ask(command, **args):
     return code, json.loads(reply) if reply else None, why
 
 
+def harm(ceph, osdmap, pgs):
+    """Lists PGs that cannot serve, and hosts that lack an OSD at the same time."""
+    bad = {'peered', 'down', 'incomplete', 'recovery_unfound', 'backfill_unfound'}
+    found = {p['state'] for p in pgs if bad & set(p['state'].split('+'))}
+    down = {o['osd'] for o in osdmap['osds'] if o['in'] and not o['up'] and 'new' not in o['state']}
+    if len(down) > 1:
+        _, tree, _ = ask(ceph.mon_command, prefix='osd tree')
+        hosts = sorted(n['name'] for n in tree['nodes'] if n['type'] == 'host' and down & set(n['children']))
+        if len(hosts) > 1:
+            found.add('OSDs down on ' + ' and '.join(hosts))
+    return sorted(found)
+
+
 def look(ceph):
     _, osdmap, _ = ask(ceph.mon_command, prefix='osd dump')
     _, dump, _ = ask(ceph.mgr_command, prefix='pg dump', dumpcontents=['pgs_brief'])
@@ -31,7 +44,7 @@ def look(ceph):
             'destroyed': 'destroyed' in o['state'], 'safe': i in safe,
             'pgs': sum(1 for p in pgs if i in p['up'] or i in p['acting']),
         }
-    return {'osds': osds, 'clean': all(p['state'] == 'active+clean' for p in pgs)}
+    return {'osds': osds, 'harm': harm(ceph, osdmap, pgs), 'clean': all(p['state'] == 'active+clean' for p in pgs)}
 
 
 def main():

@@ -1,0 +1,317 @@
+//go:build lab
+
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/castellan-storage/castellan/lab/ceph"
+	"github.com/castellan-storage/castellan/lab/cluster/control"
+	"github.com/castellan-storage/castellan/lab/testlab"
+)
+
+const (
+	managePodBudgets = `{"spec":{"disruptionManagement":{"managePodBudgets":true}}}`
+	pairPool         = `
+apiVersion: ceph.rook.io/v1
+kind: CephBlockPool
+metadata: {name: pair, namespace: rook-ceph}
+spec: {replicated: {size: 2}, parameters: {pg_num: "16", pg_autoscale_mode: "off"}}
+`
+)
+
+// budgetLab is six OSDs on three nodes. home has the toolbox and the writer, so it never loses power.
+type budgetLab struct {
+	*replacements
+	home   string
+	others []string
+	pvc    ceph.PVC
+}
+
+// TestDisruptionBudget overlaps the operations that stop daemons, under checksummed writes. No PG may
+// become inactive, other than by peering, no object unfound, and no two nodes may lack an OSD at once.
+func TestDisruptionBudget(t *testing.T) {
+	b := &budgetLab{replacements: replaceable(t)}
+	b.patch(t, managePodBudgets)
+	b.blockStorage(t)
+	b.home = b.nodeOf(t, "app=rook-ceph-tools")
+	b.others = slices.DeleteFunc([]string{"node1", "node2", "node3"}, func(n string) bool { return n == b.home })
+	for _, step := range []struct {
+		name string
+		run  func(*testing.T)
+	}{
+		{"drain during a rollout", b.drainDuringRollout},
+		{"drain during recovery", b.drainDuringRecovery},
+		{"two replacements in a pool of size 2", b.replaceTwoOfAPair},
+		{"all nodes in turn", b.drainAllNodes},
+		{"foreground deletion", b.deleteInForeground},
+	} {
+		ok := t.Run(step.name, func(t *testing.T) {
+			b.ceph.Out = lineWriter{t}
+			b.untilClean(t)
+			b.pvc = b.createPVC(t, "pvc-rbd.yaml")
+			w, begun := b.startWriter(t, b.pvc, b.home), time.Now()
+			b.seen = b.follow(t)
+			step.run(t)
+			name := "budget/" + strings.ReplaceAll(step.name, " ", "-")
+			measured(t, name+"/duration", time.Since(begun))
+			b.untilClean(t)
+			r := w.stop(t)
+			measured(t, name+"/longest-pause", r.LongestPause)
+			b.seen.expectNoHarm(t)
+			b.verify(t, b.pvc, b.others[0], r)
+			b.readAll(t)
+		})
+		if !ok {
+			return
+		}
+	}
+}
+
+// untilClean waits until Ceph has recovered and the budget is free.
+func (b *budgetLab) untilClean(t *testing.T) {
+	t.Helper()
+	testlab.Until(t, rolloutTimeout, "Ceph is healthy and the budget at rest", func(ctx context.Context) error {
+		s, err := b.state(ctx)
+		if status, message := s.condition("DisruptionBudgetsAtRest"); err == nil && status != "True" {
+			err = errors.New(message)
+		}
+		return errors.Join(err, b.healthy(ctx, b.ceph.OSDs))
+	})
+}
+
+// drain runs kubectl drain, sparing the pods that observe the test.
+func (b *budgetLab) drain(t *testing.T, node string, timeout time.Duration) error {
+	t.Helper()
+	r, err := b.lab.Kubectl(t.Context(), nil, "drain", node, "--pod-selector=app notin (volume-test,rook-ceph-tools)",
+		"--ignore-daemonsets", "--delete-emptydir-data", "--timeout="+timeout.String())
+	if err == nil && r.Code != 0 {
+		err = fmt.Errorf("draining %s: %s", node, r.Stderr[max(len(r.Stderr)-500, 0):])
+	}
+	return err
+}
+
+// podUIDs returns the UIDs of the pods that a selector matches and that are not terminating, by name.
+func (b *budgetLab) podUIDs(t *testing.T, selector string) map[string]types.UID {
+	t.Helper()
+	list, err := b.lab.Kube().CoreV1().Pods(ceph.Namespace).List(t.Context(), metav1.ListOptions{LabelSelector: selector})
+	noError(t, err)
+	uids := map[string]types.UID{}
+	for _, p := range list.Items {
+		if p.DeletionTimestamp == nil && p.Status.Phase == corev1.PodRunning {
+			uids[p.Name] = p.UID
+		}
+	}
+	return uids
+}
+
+// pluginShows waits until the output of a plugin command has all the words.
+func (b *budgetLab) pluginShows(t *testing.T, args []string, words ...string) {
+	t.Helper()
+	testlab.Until(t, time.Minute, fmt.Sprintf("%v shows %q", args, words), func(context.Context) error {
+		cmd, out := b.plugin(t, args...)
+		_ = cmd.Wait() // why exits with an error if it finds a problem
+		if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(out.String(), w) }) {
+			return errors.New(out.String())
+		}
+		t.Log(out.String())
+		return nil
+	})
+}
+
+// updateOSDs changes the OSDs' pods and returns the check that all have been updated.
+func (c *cluster) updateOSDs(t *testing.T) func(context.Context) error {
+	t.Helper()
+	value := uniqueName("edit")
+	c.patch(t, `{"spec":{"annotations":{"osd":{"example.com/edit":"`+value+`"}}}}`)
+	return func(ctx context.Context) error {
+		deployments, err := c.deployments(ctx)
+		for name, d := range deployments {
+			if d.Labels["app"] == "rook-ceph-osd" && (d.Spec.Template.Annotations["example.com/edit"] != value || d.Status.ReadyReplicas == 0) {
+				return fmt.Errorf("%s is not updated", name)
+			}
+		}
+		s, errState := c.state(ctx)
+		if status, message := s.condition("OSDReady"); status != "True" {
+			return errors.Join(errState, errors.New(message))
+		}
+		return err
+	}
+}
+
+// drainDuringRollout keeps the canary from coming up, as if it had a long log to replay.
+func (b *budgetLab) drainDuringRollout(t *testing.T) {
+	b.flags(t, "set", "noup")
+	updated, canary := b.updateOSDs(t), b.osd(t, 0)
+	testlab.Until(t, stepTimeout, "the canary is down", func(context.Context) error {
+		o, err := b.seen.osd(canary.id)
+		if err == nil && o.up {
+			err = errors.New("it is up")
+		}
+		return err
+	})
+	b.lab.MustKubectl(t, "-n", ceph.Namespace, "rollout", "status", "deployment/"+deployment(canary.id), "--timeout="+stepTimeout.String())
+	node := slices.DeleteFunc(slices.Clone(b.others), func(n string) bool { return n == canary.node })[0]
+	b.expectDrainToWait(t, node)
+	b.flags(t, "unset", "noup")
+	// From here on, the drain and the rollout compete for the budget.
+	noError(t, b.drain(t, node, rolloutTimeout))
+	b.pluginShows(t, []string{"status"}, "the drain of "+node)
+	time.Sleep(40 * time.Second) // longer than the canary's soak
+	b.lab.MustKubectl(t, "uncordon", node)
+	testlab.Until(t, rolloutTimeout, "all OSDs are updated", updated)
+}
+
+func (b *budgetLab) expectDrainToWait(t *testing.T, node string) {
+	t.Helper()
+	before := b.podUIDs(t, "app=rook-ceph-osd")
+	if b.drain(t, node, 20*time.Second) == nil || !maps.Equal(before, b.podUIDs(t, "app=rook-ceph-osd")) {
+		t.Fatalf("OSDs of %s were evicted", node)
+	}
+	b.pluginShows(t, []string{"status"}, "waiting: the drain of node "+node, "no OSD may be evicted")
+	b.pluginShows(t, []string{"why", "node", node}, "PodDisruptionBudget rook-ceph-osd", "no OSD may be evicted")
+}
+
+// drainDuringRecovery reboots a node without a cordon, and keeps its OSDs from catching up.
+func (b *budgetLab) drainDuringRecovery(t *testing.T) {
+	rebooted, drained := b.others[0], b.others[1]
+	b.flags(t, "set", "norecover")
+	b.lab.Node(t, rebooted, control.Stop)
+	b.bench(t, "lab", "write", "--no-cleanup")
+	b.lab.Node(t, rebooted, control.Start)
+	testlab.Until(t, stepTimeout, "all OSDs and mons are back", func(ctx context.Context) error {
+		s, err := b.state(ctx)
+		for id := range b.ceph.OSDs {
+			if o, _ := b.seen.osd(id); !o.up {
+				return fmt.Errorf("osd.%d is down", id)
+			}
+		}
+		if err == nil && (s.Status.Mon.InQuorum < 3 || len(b.podUIDs(t, "app=rook-ceph-osd")) < b.ceph.OSDs) {
+			err = errors.New("a mon or an OSD's pod is missing")
+		}
+		return err
+	})
+	b.expectDrainToWait(t, drained)
+	b.flags(t, "unset", "norecover")
+	noError(t, b.drain(t, drained, rolloutTimeout))
+	b.lab.MustKubectl(t, "uncordon", drained)
+	b.bench(t, "lab", "seq")
+}
+
+// bench writes 64 objects, or reads and verifies them.
+func (b *budgetLab) bench(t *testing.T, pool, mode string, flags ...string) {
+	t.Helper()
+	if mode == "write" {
+		flags = append(flags, "-b", "65536", "--max-objects", "64")
+	}
+	_, err := b.ceph.Tool(stepContext(t), nil, append([]string{"rados", "-p", pool, "bench", "120", mode}, flags...)...)
+	noError(t, err)
+}
+
+// replaceTwoOfAPair replaces both OSDs of a young PG. Ceph calls them safe to destroy before the PG has
+// recovered from its log.
+func (b *budgetLab) replaceTwoOfAPair(t *testing.T) {
+	b.lab.Apply(t, pairPool)
+	noError(t, b.ceph.WaitReady(stepContext(t), "cephblockpools.ceph.rook.io", "pair"))
+	b.bench(t, "pair", "write", "--no-cleanup")
+	b.untilClean(t)
+	var pgs struct {
+		Stats []struct {
+			Acting []int
+			Sum    struct {
+				Objects int `json:"num_objects"`
+			} `json:"stat_sum"`
+		} `json:"pg_stats"`
+	}
+	var pair []osd
+	testlab.Until(t, time.Minute, "a PG reports objects", func(ctx context.Context) error {
+		err := b.cephJSON(ctx, &pgs, "pg", "ls-by-pool", "pair")
+		for _, pg := range pgs.Stats {
+			if pg.Sum.Objects > 0 {
+				pair = []osd{b.osd(t, pg.Acting[0]), b.osd(t, pg.Acting[1])}
+				return nil
+			}
+		}
+		return errors.Join(err, errors.New("none does"))
+	})
+	b.flags(t, "set", "norecover")
+	for _, o := range pair {
+		b.annotate(t, o.id, replaceAnnotation, fmt.Sprintf("yes-really-replace-osd-%d", o.id))
+	}
+	for _, o := range pair {
+		testlab.Until(t, stepTimeout, fmt.Sprintf("osd.%d is safe to destroy and waits for the PGs", o.id), func(ctx context.Context) error {
+			_, waits, err := b.replacement(ctx, o.id)
+			if err == nil && !strings.Contains(waits, "not all PGs are active and clean") {
+				err = fmt.Errorf("it waits for %q", waits)
+			}
+			return err
+		})
+	}
+	b.pluginShows(t, []string{"status"}, "waiting: ", fmt.Sprintf("the replacement of osd.%d", pair[0].id))
+	b.flags(t, "unset", "norecover")
+	for _, o := range pair {
+		b.untilReady(t, o)
+	}
+	b.bench(t, "pair", "seq")
+	for _, o := range pair {
+		b.lab.SwapDisk(t, o.node, o.device, control.Swap{})
+	}
+}
+
+// drainAllNodes is an unattended node upgrade: each drain starts as soon as the previous node is uncordoned.
+func (b *budgetLab) drainAllNodes(t *testing.T) {
+	for _, node := range append([]string{b.home}, b.others...) {
+		noError(t, b.drain(t, node, rolloutTimeout))
+		if node != b.home {
+			b.lab.Node(t, node, control.Stop)
+			b.lab.Node(t, node, control.Start)
+		}
+		b.lab.MustKubectl(t, "uncordon", node)
+	}
+}
+
+// deleteInForeground prunes the CephCluster as Argo CD does. The budget must go on working.
+func (b *budgetLab) deleteInForeground(t *testing.T) {
+	const daemons = "app in (rook-ceph-mon,rook-ceph-mgr,rook-ceph-osd)"
+	before := b.podUIDs(t, daemons)
+	b.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "cephcluster", "rook-ceph", "--cascade=foreground", "--wait=false")
+	testlab.Until(t, time.Minute, "the deletion is blocked by the volume", func(ctx context.Context) error {
+		s, err := b.state(ctx)
+		if status, message := s.condition("DeletionIsBlocked"); err == nil && (status != "True" || !strings.Contains(message, "PersistentVolume")) {
+			err = fmt.Errorf("DeletionIsBlocked is %q: %s", status, message)
+		}
+		return err
+	})
+	time.Sleep(30 * time.Second) // the garbage collector needs less than a second
+	if after := b.podUIDs(t, daemons); !maps.Equal(before, after) {
+		t.Fatalf("the daemons' pods were %v, and are %v", before, after)
+	}
+	noError(t, b.drain(t, b.others[0], rolloutTimeout))
+	b.lab.MustKubectl(t, "uncordon", b.others[0])
+}
+
+// TestRollingUpdateTime is a benchmark: three rolling updates of six OSDs under writes.
+func TestRollingUpdateTime(t *testing.T) {
+	r := replaceable(t)
+	r.patch(t, managePodBudgets)
+	r.blockStorage(t)
+	w := r.startWriter(t, r.createPVC(t, "pvc-rbd.yaml"), "node1")
+	for range 3 {
+		r.untilHealthy(t, stepTimeout, r.ceph.OSDs)
+		begun := time.Now()
+		testlab.Until(t, rolloutTimeout, "all OSDs are updated", r.updateOSDs(t))
+		measured(t, "rolling-update/six-osds", time.Since(begun))
+	}
+	measured(t, "rolling-update/longest-pause", w.stop(t).LongestPause)
+}
