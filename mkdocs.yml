@@ -80,6 +80,7 @@ nav:
   - Reference:
       - reference/glossary.md
       - reference/conditions.md
+      - reference/disruption-budget.md
       - reference/charts.md
       - reference/benchmarks.md
       - reference/csi-behavior.md
