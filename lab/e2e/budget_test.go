@@ -153,7 +153,8 @@ func (c *cluster) updateOSDs(t *testing.T) func(context.Context) error {
 // drainDuringRollout keeps the canary from coming up, as if it had a long log to replay.
 func (b *budgetLab) drainDuringRollout(t *testing.T) {
 	b.flags(t, "set", "noup")
-	updated, canary := b.updateOSDs(t), b.osd(t, 0)
+	canary := b.osd(t, 0)
+	updated := b.updateOSDs(t)
 	testlab.Until(t, stepTimeout, "the canary is down", func(context.Context) error {
 		o, err := b.seen.osd(canary.id)
 		if err == nil && o.up {
