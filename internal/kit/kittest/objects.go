@@ -94,6 +94,6 @@ func (s *Store) Fork() *Store {
 	defer s.mu.Unlock()
 	return &Store{
 		scheme: s.scheme, objects: s.objects, history: slices.Clone(s.history), moment: s.moment, rv: s.rv, uids: s.uids,
-		applied: maps.Clone(s.applied), writes: slices.Clip(s.writes), decoded: s.decoded,
+		applied: maps.Clone(s.applied), writes: slices.Clip(s.writes), decoded: s.decoded, propagating: slices.Clone(s.propagating),
 	}
 }

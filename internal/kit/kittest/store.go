@@ -30,6 +30,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 )
@@ -55,6 +56,8 @@ type Store struct {
 	fault   func(verb, kind string, key types.NamespacedName) error
 	clock   func() time.Time
 	decoded *decoded
+	// propagating lists the foreground and orphan deletions in progress.
+	propagating []ident
 }
 
 type ident struct {
@@ -186,6 +189,7 @@ func (s *Store) begin(verb string, id ident, write bool) error {
 // put stores an object, handling resourceVersion, generation and finalizers. It returns nil if
 // that removed the object. The lock must be held.
 func (s *Store) put(id ident, old, obj *unstructured.Unstructured) *unstructured.Unstructured {
+	defer s.collect()
 	obj = obj.DeepCopy()
 	if old == nil {
 		s.uids++
@@ -209,52 +213,18 @@ func (s *Store) put(id ident, old, obj *unstructured.Unstructured) *unstructured
 		s.drop(id, obj)
 		return nil
 	}
-	s.rv++
-	obj.SetResourceVersion(strconv.FormatInt(s.rv, 10))
-	s.change(id, obj)
+	s.store(id, obj)
 	return obj
 }
 
-// drop removes an object and what it alone owned. The lock must be held.
-func (s *Store) drop(id ident, obj *unstructured.Unstructured) {
+// store gives an object its next resourceVersion. The lock must be held.
+func (s *Store) store(id ident, obj *unstructured.Unstructured) {
 	s.rv++
-	s.change(id, nil)
-	delete(s.applied, id)
-	for _, child := range s.objects.idents() {
-		o := s.objects.get(child)
-		if o == nil {
-			continue // it went with another one
-		}
-		refs := o.GetOwnerReferences()
-		left := slices.DeleteFunc(slices.Clone(refs), func(r metav1.OwnerReference) bool { return r.UID == obj.GetUID() })
-		if len(left) == len(refs) {
-			continue
-		}
-		if len(left) > 0 {
-			next := o.DeepCopy()
-			next.SetOwnerReferences(left)
-			s.put(child, o, next)
-			continue
-		}
-		s.remove(child, o)
+	obj.SetResourceVersion(strconv.FormatInt(s.rv, 10))
+	s.change(id, obj)
+	if propagating(obj) && !slices.Contains(s.propagating, id) {
+		s.propagating = append(s.propagating, id)
 	}
-}
-
-// remove deletes an object, or marks it if finalizers hold it. The lock must be held.
-func (s *Store) remove(id ident, obj *unstructured.Unstructured) {
-	if len(obj.GetFinalizers()) == 0 {
-		s.drop(id, obj)
-		return
-	}
-	if obj.GetDeletionTimestamp() != nil {
-		return
-	}
-	marked := obj.DeepCopy()
-	setMeta(marked, "deletionTimestamp", s.now())
-	marked.SetGeneration(obj.GetGeneration() + 1)
-	s.rv++
-	marked.SetResourceVersion(strconv.FormatInt(s.rv, 10))
-	s.change(id, marked)
 }
 
 // maxLag is how many writes a reader can be behind.
@@ -816,8 +786,7 @@ func (c *storeClient) applyConfiguration(ac runtime.ApplyConfiguration, manager 
 	return json.Unmarshal(data, ac)
 }
 
-// Delete implements client.Writer. Dependents go by the garbage collector at once,
-// whatever the propagation.
+// Delete implements client.Writer. The garbage collector has done its work when it returns.
 func (c *storeClient) Delete(_ context.Context, obj client.Object, opts ...client.DeleteOption) error {
 	id, err := c.ident(obj, client.ObjectKeyFromObject(obj))
 	if err != nil {
@@ -839,7 +808,8 @@ func (c *storeClient) Delete(_ context.Context, obj client.Object, opts ...clien
 			return conflict(id, "Precondition failed")
 		}
 	}
-	c.s.remove(id, u)
+	c.s.remove(id, u, ptr.Deref(do.PropagationPolicy, ""))
+	c.s.collect()
 	return nil
 }
 
@@ -857,7 +827,7 @@ func (c *storeClient) DeleteAllOf(ctx context.Context, obj client.Object, opts .
 		return err
 	}
 	for i := range list.Items {
-		if err := c.Delete(ctx, &list.Items[i]); client.IgnoreNotFound(err) != nil {
+		if err := c.Delete(ctx, &list.Items[i], &do.DeleteOptions); client.IgnoreNotFound(err) != nil {
 			return err
 		}
 	}
