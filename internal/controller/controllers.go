@@ -72,7 +72,7 @@ func Ceph(d Deps) []kit.Definition {
 	r, write := d.Access, d.Env.Client
 	peers := &rbdmirror.Peers{Dial: d.Peers}
 	stores := &objectstore.Opener{Cache: r.Cache, Live: r.Live, Transport: d.Gateways, Wrap: d.WrapGateways}
-	return fenceProviders([]kit.Definition{
+	return keepServing(fenceProviders([]kit.Definition{
 		kit.Define(lifecycle.Releaser{Controller: &lifecycle.Controller{Reader: r, Random: d.Random}, Write: write}, lifecycle.Options()),
 		networks.Define(r, d.Net),
 		kit.Define(&mon.Controller{Reader: r}, mon.Options()),
@@ -116,7 +116,18 @@ func Ceph(d Deps) []kit.Definition {
 		rgwstore.DefineZoneGroup(r),
 		rgwstore.DefineZone(r, stores),
 		rgwstore.Define(r, stores),
-	})
+	}))
+}
+
+// keepServing lets the components of a CephCluster ignore its deletion until the teardown starts. The
+// lifecycle controller, which has the finalizer, decides when.
+func keepServing(all []kit.Definition) []kit.Definition {
+	for i, d := range all {
+		if d.Options.Finalizer == "" {
+			all[i].Options.Serving = access.Serving
+		}
+	}
+	return all
 }
 
 // fenceProviders keeps every controller of CephClusters away from external ones, except those listed

@@ -136,17 +136,18 @@ func changedSinceRead(obj Object) error {
 
 // satisfied reports whether the cached object already has the fields of want. The comparison is
 // repeated only when either has changed.
-func (p *run) satisfied(ctx context.Context, want Object) (bool, error) {
+func (p *run) satisfied(ctx context.Context, want Object, owners []metav1.OwnerReference) (bool, error) {
 	scheme := p.env.Client.Scheme()
 	cached, err := p.read(ctx, p.env.Client, want)
 	if err != nil || cached == nil {
 		return false, err
 	}
-	return Memo(ctx, "apply "+Name(want), []any{cached.GetUID(), cached.GetResourceVersion(), want}, func() (bool, error) {
+	return Memo(ctx, "apply "+Name(want), []any{cached.GetUID(), cached.GetResourceVersion(), want, owners}, func() (bool, error) {
 		u, err := kube.ToApply(scheme, want)
 		if err != nil {
 			return false, err
 		}
+		setOwners(u, owners)
 		difference, err := kube.Changes(scheme, cached, u)
 		return difference == "" || kube.Skipped(cached), err
 	})
@@ -257,6 +258,14 @@ func (p *run) create(ctx context.Context, want Object, ask confirm) error {
 	if err := p.ask(ctx, ask); err != nil {
 		return err
 	}
+	owners, err := p.owners(ctx, want.GetNamespace(), want.GetOwnerReferences())
+	if err != nil {
+		return err
+	}
+	setOwners(u, owners)
+	if err := p.mayStart(ctx, u); err != nil {
+		return err
+	}
 	return p.effect(ctx, "create", "creating "+Name(u), func(ctx context.Context) error {
 		err := p.env.Client.Create(ctx, u, client.FieldOwner(kube.FieldOwner))
 		if KindOf(u) == "Pod" && (apierrors.IsForbidden(err) || apierrors.IsInvalid(err)) {
@@ -268,7 +277,11 @@ func (p *run) create(ctx context.Context, want Object, ask confirm) error {
 
 // apply applies an object if that changes anything.
 func (p *run) apply(ctx context.Context, want Object, ask confirm) error {
-	if ok, err := p.satisfied(ctx, want); err != nil || ok {
+	owners, err := p.owners(ctx, want.GetNamespace(), want.GetOwnerReferences())
+	if err != nil {
+		return err
+	}
+	if ok, err := p.satisfied(ctx, want, owners); err != nil || ok {
 		return err
 	}
 	scheme := p.env.Client.Scheme()
@@ -276,6 +289,7 @@ func (p *run) apply(ctx context.Context, want Object, ask confirm) error {
 	if err != nil {
 		return err
 	}
+	setOwners(u, owners)
 	name := Name(u)
 	difference := ""
 	// The cache may be stale, and omits objects that lack the owned label.
@@ -311,6 +325,8 @@ func (p *run) apply(ctx context.Context, want Object, ask confirm) error {
 			u.SetResourceVersion(live.GetResourceVersion()) // adoption advances it
 		}
 		log.FromContext(ctx).V(1).Info("differs", "object", name, "field", difference)
+	} else if err := p.mayStart(ctx, u); err != nil {
+		return err
 	}
 	kind := u.GetKind()
 	err = p.effect(ctx, "apply", "applying "+name, func(ctx context.Context) error {
@@ -392,6 +408,9 @@ func inOrder(objs []Object) []Object {
 	return sorted
 }
 
+// rankWorkloads is the lowest rank of the kinds that run pods.
+const rankWorkloads = 6
+
 // rank follows the order in which Helm installs kinds, where it matters here.
 func rank(obj Object) int {
 	switch KindOf(obj) {
@@ -406,9 +425,9 @@ func rank(obj Object) int {
 	case "Service", "EndpointSlice", "PodDisruptionBudget", "NetworkPolicy":
 		return 4
 	case "Deployment", "DaemonSet", "StatefulSet", "ReplicaSet", "Pod":
-		return 6
+		return rankWorkloads
 	case "Job", "CronJob":
-		return 7
+		return rankWorkloads + 1
 	}
 	return 5
 }

@@ -34,7 +34,10 @@ func (p *run) addFinalizer(ctx context.Context) error {
 }
 
 // removeFinalizer is the last effect on an object.
-func (p *run) removeFinalizer(ctx context.Context) error {
+func (p *run) removeFinalizer(ctx context.Context, heir *metav1.OwnerReference) error {
+	if err := p.releaseAnchor(ctx, heir); err != nil {
+		return err
+	}
 	return p.effect(ctx, "finalizer", "removing the finalizer", func(ctx context.Context) error {
 		err := p.setFinalizers(ctx, slices.DeleteFunc(slices.Clone(p.obj.GetFinalizers()), func(f string) bool {
 			return f == p.opt.Finalizer

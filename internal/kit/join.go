@@ -40,8 +40,8 @@ func sooner(a, b time.Duration) time.Duration {
 }
 
 // Join combines the plans of independent parts. Effects, conditions and events keep their order,
-// waits combine as in Await, errors as in Each, and the shortest Next applies. Status and Phase come
-// from the last part that sets them.
+// waits combine as in Await, errors as in Each, and the shortest Next applies. Status, Phase and Heir
+// come from the last part that sets them.
 func Join(parts ...Plan) Plan {
 	var p Plan
 	var errs []error
@@ -54,6 +54,7 @@ func Join(parts ...Plan) Plan {
 		p.Conditions = append(p.Conditions, part.Conditions...)
 		p.Events = append(p.Events, part.Events...)
 		p.Status, p.Phase = cmp.Or(part.Status, p.Status), cmp.Or(part.Phase, p.Phase)
+		p.Heir = cmp.Or(part.Heir, p.Heir)
 		p.Next = sooner(p.Next, part.Next)
 		p.Await(part.Wait)
 		errs = append(errs, part.Err)

@@ -63,6 +63,11 @@ type Options struct {
 	// PlanWhileBlocked keeps running Plan while dependents block the deletion, for objects whose
 	// daemons must keep serving those dependents.
 	PlanWhileBlocked bool
+	// Serving is for a controller without a Finalizer. While it returns true for an object that is being
+	// deleted, Plan runs instead of Teardown. It is pure.
+	Serving func(obj Object) bool
+	// Anchors keep owned objects from garbage collection until Teardown is complete.
+	Anchors Anchors
 	// Owns are kinds whose objects carry an owner reference to the primary resource (not
 	// for Keyed controllers).
 	Owns []Object

@@ -39,6 +39,10 @@ type Plan struct {
 	// reads them live and requeues if any has another resourceVersion.
 	IfUnchanged []Object
 
+	// Heir, in the last plan of Teardown, keeps the objects that the primary resource still owns until
+	// this other owner is gone.
+	Heir *metav1.OwnerReference
+
 	// Status is a copy of the primary resource with the desired status, or nil for no change. kit
 	// sets conditions, observedGeneration and phase in either case.
 	Status Object

@@ -148,6 +148,8 @@ type run struct {
 	terminating string
 	// dry collects effects instead of executing them.
 	dry *[]Effect
+	// anchors holds the owners that were looked up.
+	anchors map[types.UID]anchoring
 }
 
 // Reconcile implements reconcile.Reconciler.
@@ -230,8 +232,7 @@ func (p *run) work(ctx context.Context) (e runResult) {
 			e = runResult{outcome: panicked, err: err, deletion: e.deletion}
 		}
 	}()
-	deleting := !p.obj.GetDeletionTimestamp().IsZero()
-	if deleting {
+	if serving := p.opt.Serving; isDeleting(p.obj) && (serving == nil || !serving(p.obj)) {
 		return p.workDeleting(ctx)
 	}
 	if err := p.addFinalizer(ctx); err != nil {
@@ -241,7 +242,10 @@ func (p *run) work(ctx context.Context) (e runResult) {
 	if err != nil {
 		return p.classify(Plan{}, err)
 	}
-	return p.classify(plan, p.act(ctx, plan))
+	if err = p.act(ctx, plan); err == nil {
+		err = p.anchorExisting(ctx)
+	}
+	return p.classify(plan, err)
 }
 
 // workDeleting is work for an object that is being deleted.
@@ -283,7 +287,7 @@ func (p *run) workDeleting(ctx context.Context) runResult {
 		e.outcome = again
 		return e
 	}
-	if err := p.removeFinalizer(ctx); err != nil {
+	if err := p.removeFinalizer(ctx, plan.Heir); err != nil {
 		return p.classify(Plan{Err: err}, nil)
 	}
 	return runResult{outcome: gone}

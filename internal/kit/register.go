@@ -72,6 +72,7 @@ func register(mgr ctrl.Manager, env Env, ctl untyped, opt Options, installed fun
 		}
 		for _, owned := range opt.Owns {
 			b = b.Owns(owned, builder.MatchEveryOwner, builder.WithPredicates(opt.OwnsWhen()))
+			b = b.Watches(owned, mapped(env.Client, toAnchored(KindOf(ctl.New()))), builder.WithPredicates(opt.OwnsWhen()))
 			if free != nil {
 				b = b.Watches(owned, mapped(env.Client, free), builder.WithPredicates(opt.OwnsWhen()))
 			}

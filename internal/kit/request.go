@@ -69,5 +69,9 @@ func Edited(ctx context.Context) bool {
 func Unreconciled(obj Object) bool {
 	status, _ := statusOf(obj) // an unreadable status has no generation
 	observed, _ := status["observedGeneration"].(int64)
-	return observed > 0 && observed < obj.GetGeneration()
+	generation := obj.GetGeneration()
+	if isDeleting(obj) {
+		generation-- // a deletion counts as one, but is no edit
+	}
+	return observed > 0 && observed < generation
 }

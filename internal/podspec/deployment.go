@@ -112,16 +112,11 @@ func owners(c Cluster) []metav1.OwnerReference {
 	return []metav1.OwnerReference{c.Owner}
 }
 
-// ChildOwners returns the owners of what a child resource of the given kind runs. They include the
-// CephCluster. Otherwise a foreground deletion of the child, Argo CD's default, would collect its
-// daemons while the finalizer still blocks.
-func ChildOwners(c Cluster, kind string, child metav1.Object) []metav1.OwnerReference {
-	c.Owner.Controller, c.Owner.BlockOwnerDeletion = nil, nil
-	if !child.GetDeletionTimestamp().IsZero() {
-		return owners(c)
-	}
-	own := metav1.OwnerReference{APIVersion: cephv1.SchemeGroupVersion.String(), Kind: kind, Name: child.GetName(), UID: child.GetUID(), Controller: ptr.To(true)}
-	return append([]metav1.OwnerReference{own}, owners(c)...)
+// ChildOwners returns the owners of what a child resource of the given kind runs.
+func ChildOwners(kind string, child metav1.Object) []metav1.OwnerReference {
+	return []metav1.OwnerReference{{
+		APIVersion: cephv1.SchemeGroupVersion.String(), Kind: kind, Name: child.GetName(), UID: child.GetUID(), Controller: ptr.To(true),
+	}}
 }
 
 // addAbsent adds the user's labels that do not contradict ours.

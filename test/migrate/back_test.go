@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
@@ -54,7 +55,7 @@ func (f *fixture) expectRookCanRead() {
 	for _, d := range list(f, &appsv1.Deployment{}) {
 		if want, ok := selectors[strings.TrimPrefix(d.Labels["app"], "rook-ceph-")]; ok {
 			f.equal("selector of "+d.Name, want, keys(d.Spec.Selector.MatchLabels))
-			f.equal(d.Name+" belongs to the cluster", true, slices.ContainsFunc(d.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == cl.UID }))
+			f.equal(d.Name+" is controlled by its resource", "ceph.rook.io/v1", ptr.Deref(metav1.GetControllerOf(d), metav1.OwnerReference{}).APIVersion)
 		}
 	}
 	for _, o := range must(osd.New(f.ceph).Dump(f.T.Context())).OSDs {
@@ -134,7 +135,9 @@ func TestUnknownOSDOnPVCIsNotTouched(t *testing.T) {
 	f.patch(d, `metadata: {labels: {ceph.rook.io/pvc: set-0, ceph.rook.io/DeviceSet: set}}`)
 	f.patch(cluster(), `spec: {resources: {osd: {limits: {memory: 6Gi}}}}`)
 	f.reconcile()
-	for _, obj := range []kit.Object{d, pvc, key} {
+	anchored := get(f, daemon("osd-0")) // it only gains an owner
+	f.equal(d.Name, []any{d.Labels, d.Annotations, d.Spec}, []any{anchored.Labels, anchored.Annotations, anchored.Spec})
+	for _, obj := range []kit.Object{pvc, key} {
 		f.equal("version of "+kit.Name(obj), obj.GetResourceVersion(), get(f, obj).GetResourceVersion())
 	}
 }

@@ -186,7 +186,7 @@ func (c Cluster) ProviderFailed(err error) *kit.Wait {
 func (c Cluster) ProviderReadOnly() *kit.Wait {
 	w := &kit.Wait{Message: "CephCluster " + c.Object.Name, Blocked: true, For: time.Minute}
 	switch starting := c.Starting(); {
-	case !c.Object.DeletionTimestamp.IsZero():
+	case Stopping(c.Object):
 		w.Reason = ReasonDeleting
 		w.Message += " is being deleted"
 	case starting != nil:

@@ -25,8 +25,29 @@ const (
 	ReasonMonRepair = "MonRepair"
 )
 
+// TeardownAnnotation on a CephCluster holds its UID from the moment when nothing blocks its deletion.
+const TeardownAnnotation = "castellan.ceph.io/teardown"
+
+// Stopping reports whether the teardown of a cluster has started. Until then a deletion changes
+// nothing, because it may stay blocked for weeks. A cluster that has never run is not started any more.
+func Stopping(cl *cephv1.CephCluster) bool {
+	started, recorded := cl.Annotations[TeardownAnnotation]
+	return !cl.DeletionTimestamp.IsZero() && (recorded && started == string(cl.UID) || NeverRan(cl))
+}
+
+// NeverRan reports whether the cluster's mons have never answered.
+func NeverRan(cl *cephv1.CephCluster) bool {
+	return cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == ""
+}
+
+// Serving is the kit.Options.Serving of the components of a CephCluster.
+func Serving(obj kit.Object) bool {
+	cl, ok := obj.(*cephv1.CephCluster)
+	return ok && !Stopping(cl)
+}
+
 // IfManaged is a kit.Options.Gate for the components of a CephCluster. It skips a cluster that is
-// external, being deleted, or confirmed for destruction.
+// external, being torn down, or confirmed for destruction.
 func IfManaged(obj kit.Object) *kit.Plan {
 	if cl, ok := obj.(*cephv1.CephCluster); !ok || unmanaged(cl) != nil {
 		return &kit.Plan{}
@@ -57,7 +78,7 @@ func unmanaged(cl *cephv1.CephCluster) *kit.Wait {
 	case cl.Spec.External.Enable:
 		w.Reason = ReasonExternal
 		w.Message += " is external"
-	case !cl.DeletionTimestamp.IsZero():
+	case Stopping(cl):
 		w.Message += " is being deleted"
 	case cl.Spec.CleanupPolicy.HasDataDirCleanPolicy():
 		w.Message += " is paused because spec.cleanupPolicy.confirmation is set"

@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
@@ -181,13 +182,13 @@ func usable(obj kit.Object, c access.Cluster) error {
 }
 
 // gone reports whether there is nothing to tear down in Ceph: the cluster is absent, being
-// destroyed, has never run, or is external and may not be changed.
+// destroyed, has never run, or is external and is being deleted or may not be changed.
 func gone(c access.Cluster) bool {
 	cl := c.Object
 	if cl == nil || c.External() {
-		return cl == nil || c.ProviderReadOnly() != nil
+		return cl == nil || deleting(cl) || c.ProviderReadOnly() != nil
 	}
-	neverRan := cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == ""
+	neverRan := access.NeverRan(cl)
 	if deleting(cl) {
 		return neverRan || cl.Spec.CleanupPolicy.HasDataDirCleanPolicy()
 	}
@@ -218,7 +219,7 @@ func awaitCeph(c access.Cluster, err error) error {
 
 // Plan implements kit.Controller.
 func (b base[T, S]) Plan(obj T, s state[S]) kit.Plan {
-	if gone(s.cluster) && !b.standalone(obj, s.cluster) {
+	if deleting(obj) && gone(s.cluster) && !b.standalone(obj, s.cluster) {
 		return kit.Plan{} // with PlanWhileBlocked
 	}
 	p := b.ctl.Plan(obj, s.cluster, s.observed)
@@ -234,10 +235,15 @@ func (b base[T, S]) Teardown(obj T, s state[S]) kit.Plan {
 	if !gone(s.cluster) || b.standalone(obj, s.cluster) {
 		return b.ctl.Teardown(obj, s.cluster, s.observed)
 	}
+	var p kit.Plan
 	if r, ok := b.ctl.(Releaser[T]); ok {
-		return r.Release(obj)
+		p = r.Release(obj)
 	}
-	return kit.Plan{}
+	if cl := s.cluster.Object; cl != nil && cl.Namespace == obj.GetNamespace() {
+		// Volumes may still block the deletion of the cluster, and need the object's daemons.
+		p.Heir = new(naming.CoOwner(cl, cephv1.SchemeGroupVersion.WithKind("CephCluster")))
+	}
+	return p
 }
 
 // Do implements kit.Doer.

@@ -104,13 +104,17 @@ func TestDeletionFollowsTheCluster(t *testing.T) {
 	destroy := childtest.Edit(cl, func(cl *cephv1.CephCluster) {
 		cl.Spec.CleanupPolicy.Confirmation = cephv1.DeleteDataDirOnHostsConfirmation
 	})
+	teardown := childtest.Edit(cl, func(cl *cephv1.CephCluster) {
+		cl.Annotations = map[string]string{access.TeardownAnnotation: string(cl.UID)}
+	})
 	for name, c := range map[string]struct {
 		acts               []kittest.Act
 		reason             string
 		released, userKept bool
 	}{
 		"absent":          {[]kittest.Act{childtest.Delete(cl)}, access.ReasonNoCluster, true, true},
-		"being deleted":   {[]kittest.Act{hold, childtest.Delete(cl)}, access.ReasonDeleting, true, false},
+		"being deleted":   {[]kittest.Act{hold, childtest.Delete(cl)}, kit.ReasonSucceeded, true, false},
+		"being torn down": {[]kittest.Act{hold, childtest.Delete(cl), teardown}, access.ReasonDeleting, true, false},
 		"only confirmed":  {[]kittest.Act{destroy}, access.ReasonDeleting, true, false},
 		"being destroyed": {[]kittest.Act{hold, destroy, childtest.Delete(cl)}, access.ReasonDeleting, true, true},
 		"identity lost":   {[]kittest.Act{childtest.Delete(accesstest.Bootstrapped(t, childtest.Namespace)[0])}, "NotBootstrapped", false, true},

@@ -190,7 +190,7 @@ func (s State) secret(id string) *corev1.Secret {
 func (s State) own(id string, obj kit.Object) kit.Object {
 	obj.SetNamespace(s.cluster.Namespace)
 	obj.SetLabels(labels.Merge(labels.Merge(obj.GetLabels(), s.set.Labels), labels.Set{s.set.IDLabel: id}))
-	obj.SetOwnerReferences(podspec.ChildOwners(s.cluster, kit.KindOf(s.set.Owner), s.set.Owner))
+	obj.SetOwnerReferences(podspec.ChildOwners(kit.KindOf(s.set.Owner), s.set.Owner))
 	return obj
 }
 

@@ -92,7 +92,7 @@ func reserved(name string, cluster access.Cluster) bool {
 // owns compares names and not UIDs, so that objects restored from a backup keep their Secrets.
 func owns(obj *cephv1.CephClient, secret *corev1.Secret) bool {
 	return secret != nil && slices.ContainsFunc(secret.OwnerReferences, func(r metav1.OwnerReference) bool {
-		return r.Kind == "CephClient" && r.Name == obj.Name
+		return r.Kind == "CephClient" && r.Name == obj.Name || r.Name == naming.Anchor("CephClient", obj.Name)
 	})
 }
 

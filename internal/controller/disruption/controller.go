@@ -15,7 +15,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
@@ -27,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
@@ -142,7 +142,7 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 		return fmt.Errorf("listing disruption budgets: %w", err)
 	}
 	for _, b := range budgets.Items {
-		owned := slices.ContainsFunc(b.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == cl.UID })
+		owned := naming.OwnedBy(&b, "CephCluster", cl)
 		if owned && (b.Name == App || strings.HasPrefix(b.Name, App+"-")) {
 			observed.Budgets = append(observed.Budgets, b.Name)
 		}

@@ -127,7 +127,7 @@ func (s *mirrorState) planToken(f *cephv1.CephFilesystem, cluster access.Cluster
 	token := fs.Token{FSID: s.fsid, Site: s.fsid, Filesystem: f.Name, User: s.entities[i].Name, Key: s.entities[i].Key, MonHost: cluster.List.MonHost()}
 	secret := keyring.Opaque(cluster.Pods, tokenSecret(f).Name, map[string][]byte{"token": []byte(token.Encode().Reveal()), "fs": []byte(f.Name)})
 	secret.Labels = map[string]string{"app": tokenApp, spec.FilesystemLabel: f.Name}
-	secret.OwnerReferences = podspec.ChildOwners(cluster.Pods, "CephFilesystem", f)
+	secret.OwnerReferences = podspec.ChildOwners("CephFilesystem", f)
 	return kit.Plan{Apply: []kit.Object{secret}}
 }
 

@@ -288,7 +288,7 @@ func (s state) planToken(cluster access.Cluster) (p kit.Plan) {
 		return keyring.Opaque(cluster.Pods, name, map[string][]byte{"token": []byte(token.Encode().Reveal()), key: []byte(value)})
 	}
 	own := secret(s.tokenSecret(), "pool", s.Pool.Name)
-	own.OwnerReferences = podspec.ChildOwners(podspec.Cluster{}, "CephBlockPool", s.Pool)
+	own.OwnerReferences = podspec.ChildOwners("CephBlockPool", s.Pool)
 	p.Apply = []kit.Object{own, secret("cluster-peer-token-"+cluster.Object.Name, "cluster", cluster.Object.Name)}
 	return p
 }

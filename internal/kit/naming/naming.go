@@ -1,12 +1,13 @@
 // Package naming builds owner references, and names and label values that fit Kubernetes limits.
 // It is pure and imports no client, so spec builders can use it. It must not define any specific
-// object name.
+// object name but that of kit's anchors.
 package naming
 
 import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -67,4 +68,18 @@ func CoOwner(obj metav1.Object, gvk schema.GroupVersionKind) metav1.OwnerReferen
 	ref := *metav1.NewControllerRef(obj, gvk)
 	ref.Controller, ref.BlockOwnerDeletion = nil, nil
 	return ref
+}
+
+// Anchor returns the name of the ConfigMap that co-owns a resource's objects until its teardown is
+// complete. It does not depend on the UID, so that a recreated resource adopts them.
+func Anchor(kind, name string) string {
+	return Fit("castellan-anchor-"+strings.ToLower(kind)+"-%s", name, validation.DNS1123SubdomainMaxLength)
+}
+
+// OwnedBy reports whether obj belongs to owner, directly or through its anchor. Use it instead of
+// comparing UIDs: a foreground or orphan deletion removes the direct reference.
+func OwnedBy(obj metav1.Object, kind string, owner metav1.Object) bool {
+	return slices.ContainsFunc(obj.GetOwnerReferences(), func(r metav1.OwnerReference) bool {
+		return r.UID == owner.GetUID() || r.Kind == "ConfigMap" && r.Name == Anchor(kind, owner.GetName())
+	})
 }

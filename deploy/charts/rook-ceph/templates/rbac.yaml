@@ -83,11 +83,9 @@ rules:
     resources: [cephconnections, clientprofilemappings, clientprofilereplications, clientprofiles, drivers, operatorconfigs]
     verbs: [get, list, watch, patch]
   # CSI configuration and pool mappings derived from a CephCluster.
+  # OwnerReferencesPermissionEnforcement requires "delete" to change an object's owners.
   - apiGroups: [csi.ceph.io]
-    resources: [cephconnections]
-    verbs: [create]
-  - apiGroups: [csi.ceph.io]
-    resources: [clientprofilemappings, clientprofilereplications, clientprofiles]
+    resources: [cephconnections, clientprofilemappings, clientprofilereplications, clientprofiles]
     verbs: [create, delete]
   - apiGroups: [csi.ceph.io]
     resources:

@@ -25,11 +25,15 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
@@ -60,14 +64,18 @@ type Controller struct {
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
+	report := kit.SubjectReport("Lifecycle")
+	report.Teardown = true
 	return kit.Options{
-		Name:       "cluster",
-		Finalizer:  Finalizer,
-		Dependents: child.Dependents(),
-		Report:     kit.SubjectReport("Lifecycle"),
-		AdoptFrom:  pods.FormerOperators(),
-		Owns:       []kit.Object{&corev1.Secret{}, &corev1.ConfigMap{}, &batchv1.Job{}},
-		OwnsNamed:  func(name string) bool { return !kube.Named("rook-ceph-osd-", "local-device-")(name) },
+		Name:             "cluster",
+		Finalizer:        Finalizer,
+		Dependents:       child.Dependents(),
+		PlanWhileBlocked: true,
+		Anchors:          kit.Anchors{Existing: ownedKinds(), Except: isRetained},
+		Report:           report,
+		AdoptFrom:        pods.FormerOperators(),
+		Owns:             []kit.Object{&corev1.Secret{}, &corev1.ConfigMap{}, &batchv1.Job{}},
+		OwnsNamed:        func(name string) bool { return !kube.Named("rook-ceph-osd-", "local-device-")(name) },
 		Watches: []kit.Watch{
 			{Object: &corev1.Pod{}, Map: jobPods, When: kube.Changed()},
 			// These have no owner.
@@ -77,6 +85,15 @@ func Options() kit.Options {
 			// A second CephCluster becomes active when the first is deleted.
 			{Object: &cephv1.CephCluster{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: kube.Gone()},
 		},
+	}
+}
+
+// ownedKinds returns the kinds that the resources in a cluster's namespace own. PVCs are retained.
+func ownedKinds() []kit.Object {
+	return []kit.Object{
+		&appsv1.Deployment{}, &appsv1.DaemonSet{}, &batchv1.Job{}, &batchv1.CronJob{}, &corev1.Secret{}, &corev1.ConfigMap{},
+		&corev1.Service{}, &discoveryv1.EndpointSlice{}, &policyv1.PodDisruptionBudget{}, &networkingv1.NetworkPolicy{},
+		&csiv1.CephConnection{}, &csiv1.ClientProfile{}, &csiv1.ClientProfileMapping{}, &csiv1.ClientProfileReplication{},
 	}
 }
 
@@ -113,9 +130,11 @@ type Observed struct {
 	Owned []Retain
 	// MonPVCs lists the PVCs of mons whose finalizer is to be added or removed.
 	MonPVCs []Retain
-	// Deletion is set while the cluster is being deleted; the fields used only by Plan are then
-	// empty.
+	// Deletion is set once the teardown has started; the fields used only by Plan are then empty.
 	Deletion *Deletion
+	// Unreadable is why a cluster whose teardown has not started could not be observed. It fails Plan,
+	// but must not prevent the deletion.
+	Unreadable error
 	// Fresh is a newly generated identity, used only if bootstrap is allowed.
 	Fresh *identity.Identity
 	// Provider is set for an external cluster.
@@ -127,10 +146,18 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	observed := Observed{Now: kit.Now(ctx)}
-	if !cl.DeletionTimestamp.IsZero() {
+	if access.Stopping(cl) {
 		return c.observeDeletion(ctx, cl)
 	}
+	observed, err := c.observeRunning(ctx, cl)
+	if err != nil && !cl.DeletionTimestamp.IsZero() {
+		return Observed{Unreadable: err}, nil
+	}
+	return observed, err
+}
+
+func (c *Controller) observeRunning(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	observed := Observed{Now: kit.Now(ctx)}
 	if cl.Spec.IsExternal() {
 		return c.observeExternal(ctx, cl)
 	}
@@ -324,6 +351,9 @@ func imageChanged(cl *cephv1.CephCluster) bool {
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	if observed.Deletion != nil || observed.Unreadable != nil {
+		return kit.Plan{Err: observed.Unreadable}
+	}
 	if observed.Other != "" {
 		return kit.Plan{Err: kit.Terminal("metadata.namespace", "CephCluster %s already exists in this namespace; only one cluster per namespace is supported", observed.Other)}
 	}

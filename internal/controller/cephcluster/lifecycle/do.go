@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -30,6 +32,8 @@ type Releaser struct {
 func (r Releaser) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
 	switch check := check.(type) {
 	case Confirmed:
+	case Restorable:
+		return r.confirmRestorable(ctx, cl)
 	case NamespaceActive:
 		return nil, r.probeNamespace(ctx, check.Name)
 	case NamespaceTerminating:
@@ -48,8 +52,28 @@ func (r Releaser) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit
 	return nil, nil
 }
 
+// confirmRestorable runs the checks that the first step of the teardown would.
+func (r Releaser) confirmRestorable(ctx context.Context, cl *cephv1.CephCluster) (*kit.Wait, error) {
+	observed, err := r.observeDeletion(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	for _, action := range r.Teardown(cl, observed).Do {
+		guarded, _ := action.(kit.Confirmed)
+		if check, ok := guarded.Check.(NamespaceTerminating); ok {
+			return r.confirmNamespaceTerminating(ctx, check)
+		}
+	}
+	return nil, nil
+}
+
 // Do implements kit.Doer.
-func (r Releaser) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.Action) error {
+func (r Releaser) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
+	if _, ok := action.(StartTeardown); ok {
+		before := cl.DeepCopy()
+		metav1.SetMetaDataAnnotation(&cl.ObjectMeta, access.TeardownAnnotation, string(cl.UID))
+		return r.Write.Patch(ctx, cl, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
+	}
 	if m, ok := action.(markImported); ok {
 		return m.do(ctx, r.Write)
 	}

@@ -31,6 +31,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -222,7 +223,7 @@ func (c *Controller) daemons(ctx context.Context, cl *cephv1.CephCluster, l *Del
 }
 
 func ownedBy(obj client.Object, cl *cephv1.CephCluster) bool {
-	return slices.ContainsFunc(obj.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.UID == cl.UID })
+	return naming.OwnedBy(obj, "CephCluster", cl)
 }
 
 // isDaemon reports whether obj is one of the cluster's daemons, an OSD prepare Job, or a
@@ -291,8 +292,7 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Pla
 	l := observed.Deletion
 	switch {
 	case l == nil:
-		// The observation predates the deletion.
-		return kit.Plan{Wait: &kit.Wait{Reason: "Deleting", Message: "the cluster is being deleted", For: time.Second}}
+		return kit.Plan{Do: []kit.Action{kit.Confirmed{Check: Restorable{}, Then: StartTeardown{}}}}
 	case l.Other != "":
 		return kit.Plan{} // nothing was ever made for this one
 	case cl.Spec.IsExternal() || l.imported():
@@ -307,6 +307,19 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Pla
 	}
 	return p
 }
+
+// StartTeardown sets access.TeardownAnnotation, which stops the cluster's other controllers.
+type StartTeardown struct{}
+
+// String implements kit.Action.
+func (StartTeardown) String() string { return "starting the teardown" }
+
+// Restorable checks that no deleted retained object will block the teardown. The other controllers
+// keep running while one does.
+type Restorable struct{}
+
+// String implements kit.Check.
+func (Restorable) String() string { return "no retained object has been deleted" }
 
 // blocked returns a plan that waits and sets the DeletionIsBlocked condition.
 func blocked(reason, message, hint string, after time.Duration, stuck bool) kit.Plan {

@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"slices"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -14,8 +15,22 @@ const lifecycleSubject = "Lifecycle"
 // conditions. The Ceph status keeps its last known values because the daemons are being stopped.
 func (*Controller) Teardown(cl *cephv1.CephCluster, _ Observed) kit.Plan {
 	next := cl.DeepCopy()
-	st := &next.Status
-	st.Message, st.BlockedBy = "the cluster is being deleted", nil
+	next.Status.BlockedBy = nil
+	reportDeletion(cl, &next.Status)
+	return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: "Degraded"}}}
+}
+
+// planBlocked reports on a cluster whose teardown has not started as on any other, but puts the
+// deletion first. A blocked deletion does not make the cluster unready.
+func planBlocked(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	observed.Subjects = slices.DeleteFunc(slices.Clone(observed.Subjects), func(s Subject) bool { return s.Name == lifecycleSubject })
+	p := planRunning(cl, observed)
+	reportDeletion(cl, &p.Status.(*cephv1.CephCluster).Status)
+	return p
+}
+
+func reportDeletion(cl *cephv1.CephCluster, st *cephv1.ClusterStatus) {
+	st.Message = "the cluster is being deleted"
 	for _, s := range subjects(cl) {
 		if s.Name != lifecycleSubject || s.Ready || s.Reason == notReported {
 			continue
@@ -24,8 +39,8 @@ func (*Controller) Teardown(cl *cephv1.CephCluster, _ Observed) kit.Plan {
 		blocked := cephv1.FindCondition(cl.Status.Conditions, "DeletionIsBlocked")
 		if blocked != nil && blocked.Status == "True" {
 			st.Message = cmp.Or(blocked.Message, s.Message)
-			st.BlockedBy = []cephv1.BlockedBy{{Subject: "deletion", Reason: string(blocked.Reason), Message: st.Message, Since: blocked.LastTransitionTime}}
+			st.BlockedBy = slices.Insert(st.BlockedBy, 0,
+				cephv1.BlockedBy{Subject: "deletion", Reason: string(blocked.Reason), Message: st.Message, Since: blocked.LastTransitionTime})
 		}
 	}
-	return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: "Degraded"}}}
 }

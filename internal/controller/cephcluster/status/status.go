@@ -169,7 +169,7 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	observed := Observed{Now: kit.Now(ctx), Subjects: withObjects(subjects(cl), c.Board.Of(kit.Key{Namespace: cl.Namespace, Name: cl.Name})), Interval: cephv1.DefaultStatusInterval}
-	if cl.DeletionTimestamp != nil {
+	if access.Stopping(cl) {
 		return observed, nil
 	}
 	if err := c.observePods(ctx, cl.Namespace, &observed); err != nil {
@@ -209,6 +209,13 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	if cl.DeletionTimestamp != nil {
+		return planBlocked(cl, observed)
+	}
+	return planRunning(cl, observed)
+}
+
+func planRunning(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	next := cl.DeepCopy()
 	st := &next.Status
 	st.BlockedBy = blockers(cl, observed)

@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -190,7 +191,7 @@ func ownedSecrets(secrets []corev1.Secret, owner metav1.OwnerReference) []kit.Ob
 	var gone []kit.Object
 	for i := range secrets {
 		s := &secrets[i]
-		if slices.ContainsFunc(s.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == owner.UID }) {
+		if naming.OwnedBy(s, owner.Kind, &metav1.ObjectMeta{Name: owner.Name, UID: owner.UID}) {
 			gone = append(gone, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: s.Name, Namespace: s.Namespace, UID: s.UID}})
 		}
 	}

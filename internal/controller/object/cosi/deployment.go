@@ -65,7 +65,7 @@ func deployment(d *cephv1.CephCOSIDriver, operator pods.Operator, s state) *apps
 		selector = s.deployment.Spec.Selector // immutable
 	}
 	want := &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: d.Name, Labels: own, OwnerReferences: podspec.ChildOwners(c, "CephCOSIDriver", d)},
+		ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: d.Name, Labels: own, OwnerReferences: podspec.ChildOwners("CephCOSIDriver", d)},
 		Spec: appsv1.DeploymentSpec{
 			Replicas: new(int32(1)), RevisionHistoryLimit: s.settings.RevisionHistoryLimit, Selector: selector,
 			Strategy: appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType},

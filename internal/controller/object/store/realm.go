@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -30,6 +32,10 @@ type realmController struct {
 // DefineRealm returns the controller of CephObjectRealms.
 func DefineRealm(r access.Reader, stores *objectstore.Opener) kit.Definition {
 	return child.Define(r, &realmController{r, stores}, kit.Options{
+		// A former operator's realm has no finalizer yet when the cluster's objects are anchored.
+		Anchors: kit.Anchors{Existing: []kit.Object{&corev1.Secret{}}, Except: func(s kit.Object) bool {
+			return !slices.ContainsFunc(s.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.Kind == "CephObjectRealm" })
+		}},
 		Dependents: []kit.Dependent{dependent(&cephv1.CephObjectZoneGroup{}, false, func(g *cephv1.CephObjectZoneGroup) string { return g.Spec.Realm })},
 		Watches:    []kit.Watch{{Object: &cephv1.CephObjectZone{}, Map: kube.ToAll(&cephv1.CephObjectRealmList{}), When: kube.Gone()}},
 	})
@@ -165,7 +171,7 @@ func (*realmController) Plan(realm *cephv1.CephObjectRealm, cluster access.Clust
 		secret := keyring.Opaque(cluster.Pods, s.link.secretName(), map[string][]byte{
 			accessKeyName: []byte(s.newKey.Access.Reveal()), secretKeyName: []byte(s.newKey.Secret.Reveal()),
 		})
-		secret.OwnerReferences = podspec.ChildOwners(cluster.Pods, "CephObjectRealm", realm)
+		secret.OwnerReferences = podspec.ChildOwners("CephObjectRealm", realm)
 		p.Create = append(p.Create, secret)
 	case s.link.problem() != "" && pull:
 		return invalidSpec("spec.pull: " + s.link.problem() + "; copy it from the cluster of the master zone")
@@ -212,7 +218,7 @@ func (*realmController) Teardown(realm *cephv1.CephObjectRealm, _ access.Cluster
 		}
 		p.Do = s.setDashboardKey(rgw.Key{})
 	}
-	if secret := s.link.secret; secret != nil && slices.ContainsFunc(secret.OwnerReferences, func(o metav1.OwnerReference) bool { return o.UID == realm.UID }) {
+	if secret := s.link.secret; secret != nil && naming.OwnedBy(secret, "CephObjectRealm", realm) {
 		p.Delete = append(p.Delete, secret)
 	}
 	return p

@@ -64,6 +64,8 @@ func (b base[T]) inStore(ctx context.Context, list client.ObjectList, store kit.
 func (b base[T]) options(list client.ObjectList) kit.Options {
 	return kit.Options{
 		Owns: []kit.Object{&corev1.Secret{}}, PerNamespace: rgwuser.Workers, Concurrency: 2 * rgwuser.Workers,
+		// Elsewhere the namespace may be a tenant's.
+		Anchors: kit.Anchors{Off: func(obj kit.Object) bool { return b.storeOf(obj.(T)).Namespace != obj.GetNamespace() }},
 		Watches: objectstore.Watches(func(ctx context.Context, _ client.Reader, store kit.Key) (keys []kit.Key) {
 			objs, _ := b.inStore(ctx, list.DeepCopyObject().(client.ObjectList), store) // the initial sync enqueues every object
 			for _, obj := range objs {

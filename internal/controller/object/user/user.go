@@ -251,7 +251,12 @@ func (users) Teardown(u *cephv1.CephObjectStoreUser, _ access.Cluster, s userSta
 	case !established(u) && s.User.Email != marker(u):
 		return kit.Plan{} // it was never adopted
 	case len(s.buckets) > 0:
-		return s.awaitBuckets("delete them, or link them to another user")
+		p := s.awaitBuckets("delete them, or link them to another user")
+		if s.Published == nil { // without an anchor, a foreground deletion has collected it
+			keys, _ := s.Plan(s.secret(u, "user"))
+			p.Do = keys.Do
+		}
+		return p
 	}
 	return kit.Plan{Do: []kit.Action{rgwuser.Remove(u.Name)}}
 }

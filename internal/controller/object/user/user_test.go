@@ -1,6 +1,7 @@
 package user
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -18,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
 )
 
 const (
@@ -172,4 +175,19 @@ func TestUserCost(t *testing.T) {
 	if !slices.Equal(writes, []string{"PUT /admin/user"}) {
 		t.Errorf("requests other than reading the user: %q", writes)
 	}
+}
+
+// A tenant's namespace gets no anchor, because the operator could not delete it there.
+func TestBlockedUserOfATenantKeepsItsKey(t *testing.T) {
+	u := newUser("team-a", "ann", "")
+	anchor := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: u.Namespace, Name: naming.Anchor("CephObjectStoreUser", u.Name)}}
+	foreground := kittest.Act{Name: "delete in the foreground", Do: func(ctx context.Context, w *kittest.World) error {
+		return w.Env.Client.Delete(ctx, u.DeepCopy(), client.PropagationPolicy(metav1.DeletePropagationForeground))
+	}}
+	fixture(t).Play(t,
+		patch(store, `spec: {allowUsersInNamespaces: [team-a]}`), create(u), callAs(secretOf(u), "PUT /photos"), gone(anchor),
+		objectstoretest.Copy(secretOf(u), newSecret(ns, "old")),
+		foreground, expect(u, blocked, kit.ReasonHasDependents, "photos"), callAs(secretOf(u), "GET /"), callAs(newSecret(ns, "old"), "GET /"),
+		call("", "DELETE /admin/bucket?bucket=photos"), gone(u), gone(secretOf(u)),
+	)
 }

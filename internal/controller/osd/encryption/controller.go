@@ -53,7 +53,7 @@ func Options() kit.Options {
 	return kit.Options{
 		Name: "osd-encryption", When: access.When(), Report: kit.Report{Ready: osdkey.Condition, Shared: true},
 		Gate: func(obj kit.Object) *kit.Plan {
-			if obj.GetDeletionTimestamp() != nil {
+			if !access.Serving(obj) {
 				return nil // the deletion waits for discarded keys
 			}
 			return access.IfBootstrapped(obj)
@@ -111,7 +111,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return o, err
 	}
 	settings := cl.Spec.Security.KeyManagementService
-	if len(settings.ConnectionDetails) > 0 && cl.DeletionTimestamp == nil && !slices.ContainsFunc(o.Keys, (*key).inUse) &&
+	if len(settings.ConnectionDetails) > 0 && !access.Stopping(cl) && !slices.ContainsFunc(o.Keys, (*key).inUse) &&
 		slices.ContainsFunc(cl.Spec.Storage.StorageClassDeviceSets, func(s cephv1.StorageClassDeviceSet) bool { return s.Encrypted }) {
 		o.Probe = &reading{}
 	} else if len(o.Keys) == 0 {
@@ -135,7 +135,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			}
 		}
 	}
-	if cl.DeletionTimestamp != nil {
+	if access.Stopping(cl) {
 		return o, nil
 	}
 	rotations := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.RotationApp}}

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
@@ -233,7 +234,7 @@ func (p *planner) change(k *key, r osdkey.Record, what string, op operation) cha
 		metav1.SetMetaDataAnnotation(&s.ObjectMeta, osdkey.OwnerAnnotation, string(s.UID))
 	}
 	s.OwnerReferences = nil
-	if p.cluster.DeletionTimestamp == nil && s.DeletionTimestamp == nil && !slices.Contains(s.Finalizers, identity.Finalizer) {
+	if !access.Stopping(p.cluster) && s.DeletionTimestamp == nil && !slices.Contains(s.Finalizers, identity.Finalizer) {
 		s.Finalizers = append(s.Finalizers, identity.Finalizer)
 	}
 	return change{what: what, pvc: k.PVC, secret: s, record: r, op: op}
@@ -261,7 +262,7 @@ func (p *planner) next(k *key) kit.Action {
 		return kit.WithEvent{Event: kit.Event{Reason: "KeyDeleted", Message: "deleted the key of PVC " + k.PVC + " from " + r.KMS.String()}, Then: erase{p.change(k, r, "deleting", deleteAll)}}
 	case !reflect.DeepEqual(labelled.secret.ObjectMeta, k.Secret.ObjectMeta) || !bytes.Equal(k.Proposed, k.Secret.Data[osdkey.ProposedField]):
 		return labelled
-	case discarded || p.cluster.DeletionTimestamp != nil:
+	case discarded || access.Stopping(p.cluster):
 	case test != nil:
 		return test
 	case r.New && k.inUse() && k.Stored.Reason == reasonNotFound && p.followsSpec(k):
@@ -319,7 +320,7 @@ func (p *planner) track(k *key) kit.Action {
 		p.report(k, reasonNotFound, "its Secret does not exist, and spec.security.kms is not set")
 		return nil
 	}
-	if r.New && p.cluster.DeletionTimestamp != nil {
+	if r.New && access.Stopping(p.cluster) {
 		return nil
 	}
 	return p.change(k, r, "tracking", nil)
@@ -393,7 +394,7 @@ func (p *planner) install(k *key) kit.Action {
 
 // test runs the Job for proposed settings, if there are any, until it succeeds.
 func (p *planner) test(k *key) (step kit.Action, passed bool) {
-	if k.Proposed == nil || p.cluster.DeletionTimestamp != nil {
+	if k.Proposed == nil || access.Stopping(p.cluster) {
 		return nil, k.Proposed == nil
 	}
 	p.report(k, reasonTesting, "the new spec.security.kms applies once a Job has read it on the OSD's node, as ServiceAccount "+spec.ServiceAccount)

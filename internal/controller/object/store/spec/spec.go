@@ -95,7 +95,7 @@ func (b Builder) fingerprint(values ...any) string {
 }
 
 func (b Builder) meta(name string) metav1.ObjectMeta {
-	return metav1.ObjectMeta{Name: name, Namespace: b.Store.Namespace, Labels: Selector(b.Store), OwnerReferences: podspec.ChildOwners(b.Cluster, "CephObjectStore", b.Store)}
+	return metav1.ObjectMeta{Name: name, Namespace: b.Store.Namespace, Labels: Selector(b.Store), OwnerReferences: podspec.ChildOwners("CephObjectStore", b.Store)}
 }
 
 // Secret builds a Secret of the store.

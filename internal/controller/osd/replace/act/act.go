@@ -67,15 +67,6 @@ func (c Command) String() string { return c.What }
 // Kind is the metric label.
 func (c Command) Kind() string { return "ceph" }
 
-// StartJob creates a Job.
-type StartJob struct{ Job *batchv1.Job }
-
-// String implements kit.Action.
-func (s StartJob) String() string { return "creating Job " + s.Job.Name }
-
-// Kind is the metric label.
-func (StartJob) Kind() string { return "create" }
-
 // DeleteJob deletes a Job and its pods.
 type DeleteJob struct {
 	Namespace, Name string
@@ -118,10 +109,6 @@ func (d Doer) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action)
 		return a.Send(ctx, d.Write)
 	case Command:
 		return d.command(ctx, cl, a)
-	case StartJob:
-		job := a.Job.DeepCopy()
-		job.Labels[kube.OwnedLabel] = "true"
-		return d.Write.Create(ctx, job, client.FieldOwner(kube.FieldOwner))
 	case DeleteJob:
 		job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: a.Namespace, Name: a.Name}}
 		err := d.Write.Delete(ctx, job, client.Preconditions{UID: &a.UID}, client.PropagationPolicy(metav1.DeletePropagationBackground))

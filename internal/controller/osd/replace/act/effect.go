@@ -353,8 +353,8 @@ func (b *builder) ofEmptyOSD(format string, checked, unchecked osdCommand) Comma
 
 func startJob(build func(*cephv1.CephCluster, jobs.Inputs, plan.State) (*batchv1.Job, error)) effect {
 	return func(b *builder) kit.Action {
-		var start StartJob
-		start.Job, b.err = build(b.cl, b.observed.New, b.State)
+		var start kit.Create
+		start.Object, b.err = build(b.cl, b.observed.New, b.State)
 		return start
 	}
 }

@@ -153,7 +153,7 @@ func TestVerifyJob(t *testing.T) {
 		t.Fatal(p.Err)
 	}
 	c := p.Do[0].(kit.Confirmed)
-	job := c.Then.(StartJob).Job
+	job := c.Then.(kit.Create).Object.(*batchv1.Job)
 	if job.Name != spec.MakeName(5) || c.Check.(confirm.Precondition).For != plan.StartVerifyJob || !strings.Contains(job.Spec.Template.Spec.Containers[0].Env[0].Value, "/dev/disk/by-id/x") {
 		t.Errorf("%s, %+v, %v", job.Name, c.Check, job.Spec.Template.Spec.Containers[0].Env)
 	}
