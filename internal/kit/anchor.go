@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -50,7 +51,9 @@ type anchoring struct {
 func anchorOf(namespace, kind, name string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
 		Namespace: namespace, Name: naming.Anchor(kind, name), Labels: map[string]string{AnchorLabel: kind},
-		Annotations: map[string]string{"kubernetes.io/description": "Keeps the objects of " + kind + " " + name + " until its deletion is complete. Do not delete."},
+		Annotations: map[string]string{
+			"kubernetes.io/description": "Keeps the objects of " + kind + " " + name + " until its deletion is complete. Do not delete.",
+		},
 	}}
 }
 
@@ -112,20 +115,21 @@ func isDeleting(obj Object) bool { return !obj.GetDeletionTimestamp().IsZero() }
 
 // anchoredOwner returns the object that ref names if it needs an anchor, or nil.
 func (p *run) anchoredOwner(ctx context.Context, namespace string, ref metav1.OwnerReference) (owner Object, err error) {
-	gvk := schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind)
+	scheme, gvk := p.env.Client.Scheme(), schema.FromAPIVersionAndKind(ref.APIVersion, ref.Kind)
+	primary, err := apiutil.GVKForObject(p.obj, scheme)
 	switch {
-	case namespace == "" || !strings.Contains(gvk.Group, "."): // only custom resources have one
-		return nil, nil
+	case err != nil || namespace == "" || gvk.Group == "" || gvk.Group != primary.Group || !scheme.Recognizes(gvk):
+		return nil, err // the operator may not be allowed to read a third party's kind
 	case ref.UID == p.obj.GetUID():
 		if off := p.opt.Anchors.Off; off != nil && off(p.obj) {
 			return nil, nil
 		}
 		owner = p.obj
 	default:
-		empty, _ := p.env.Client.Scheme().New(gvk) // nil for a third party's kind
-		kind, ours := empty.(Object)
-		if !ours {
-			return nil, nil
+		empty, err := scheme.New(gvk)
+		kind, ok := empty.(Object)
+		if !ok {
+			return nil, err
 		}
 		kind.SetNamespace(namespace)
 		kind.SetName(ref.Name)

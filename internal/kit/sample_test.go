@@ -339,7 +339,7 @@ func keepDeployment(k *Keep) *appsv1.Deployment {
 func keepOptions() kit.Options {
 	return kit.Options{
 		Name:      "keep",
-		Finalizer: "keep.test.castellan.io",
+		Finalizer: "test.castellan.io/keep",
 		Phases:    kit.RookPhases(),
 		Dependents: []kit.Dependent{{Object: &corev1.ConfigMap{}, Parents: func(_ context.Context, _ client.Reader, o kit.Object) []kit.Key {
 			if name := o.GetAnnotations()["needs-keep"]; name != "" {
