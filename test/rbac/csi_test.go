@@ -163,8 +163,8 @@ func TestCSIPermissions(t *testing.T) {
 	}
 }
 
-// The operator can create the csi.ceph.io objects a CephCluster needs, and can delete only what it
-// could have created.
+// The operator can create the csi.ceph.io objects a CephCluster needs, and delete them, without which
+// OwnerReferencesPermissionEnforcement would not let it change their owners.
 func TestOperatorCSIPermissions(t *testing.T) {
 	install(t, "common.yaml")
 	op := as(t, "rook-ceph-system")
@@ -172,23 +172,19 @@ func TestOperatorCSIPermissions(t *testing.T) {
 	object := func(kind, name string, spec map[string]any) *unstructured.Unstructured {
 		return &unstructured.Unstructured{Object: map[string]any{"apiVersion": "csi.ceph.io/v1", "kind": kind, "metadata": map[string]any{"name": name, "namespace": ns}, "spec": spec}}
 	}
-	for _, tt := range []struct {
-		obj     *unstructured.Unstructured
-		deletes bool
-	}{
-		{object("CephConnection", "rights", map[string]any{"monitors": []any{"10.0.0.1:3300"}}), false},
-		{object("ClientProfile", "rights", map[string]any{"cephConnectionRef": map[string]any{"name": "rights"}}), true},
-		{object("ClientProfileMapping", "rights", map[string]any{"mappings": []any{}}), true},
-		{object("ClientProfileReplication", "rights", map[string]any{"localClientProfile": "rights", "remoteClientProfile": "x"}), true},
+	for _, obj := range []*unstructured.Unstructured{
+		object("CephConnection", "rights", map[string]any{"monitors": []any{"10.0.0.1:3300"}}),
+		object("ClientProfile", "rights", map[string]any{"cephConnectionRef": map[string]any{"name": "rights"}}),
+		object("ClientProfileMapping", "rights", map[string]any{"mappings": []any{}}),
+		object("ClientProfileReplication", "rights", map[string]any{"localClientProfile": "rights", "remoteClientProfile": "x"}),
 	} {
-		kind := tt.obj.GetKind()
-		if err := op.Apply(ctx, client.ApplyConfigurationFromUnstructured(tt.obj), client.FieldOwner("castellan"), client.ForceOwnership); err != nil {
+		kind := obj.GetKind()
+		if err := op.Apply(ctx, client.ApplyConfigurationFromUnstructured(obj), client.FieldOwner("castellan"), client.ForceOwnership); err != nil {
 			t.Errorf("applying %s: %v", kind, err)
 			continue
 		}
-		err := op.Delete(ctx, tt.obj)
-		if tt.deletes && err != nil || !tt.deletes && !apierrors.IsForbidden(err) {
-			t.Errorf("deleting %s: %v, allowed should be %v", kind, err, tt.deletes)
+		if err := op.Delete(ctx, obj); err != nil {
+			t.Errorf("deleting %s: %v", kind, err)
 		}
 	}
 }
