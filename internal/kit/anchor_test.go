@@ -57,6 +57,7 @@ func TestAnchorKeepsObjectsUntilTeardown(t *testing.T) {
 			}
 			b.settle()
 			b.must(b.c.Delete(t.Context(), dependent))
+			b.settle() // ends with the change in the depot, which is no write
 			b.settle()
 			for _, o := range b.store.All() {
 				t.Errorf("%s remains", kit.Name(o))
