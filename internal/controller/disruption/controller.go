@@ -8,7 +8,6 @@ package disruption
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
