@@ -55,6 +55,15 @@ func IfManaged(obj kit.Object) *kit.Plan {
 	return nil
 }
 
+// WhileRunning is IfManaged for the components that only protect a cluster. They go on when one that has
+// run is confirmed for destruction, because its deletion may be blocked for weeks, or never come.
+func WhileRunning(obj kit.Object) *kit.Plan {
+	if cl, ok := obj.(*cephv1.CephCluster); ok && !cl.Spec.External.Enable && !Stopping(cl) && !NeverRan(cl) {
+		return nil
+	}
+	return IfManaged(obj)
+}
+
 // IfBootstrapped is IfManaged, and also skips a cluster that has no accepted Ceph version.
 func IfBootstrapped(obj kit.Object) *kit.Plan {
 	if cl, ok := obj.(*cephv1.CephCluster); ok && !pods.Bootstrapped(cl) {

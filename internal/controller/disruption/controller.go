@@ -50,7 +50,7 @@ func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	isKey := predicate.NewPredicateFuncs(func(o client.Object) bool { return o.GetLabels()[osdkey.StateLabel] != "" })
 	return kit.Options{
-		Name: "disruption", Gate: access.IfBootstrapped, AdoptFrom: pods.FormerOperators(),
+		Name: "disruption", Gate: gate, AdoptFrom: pods.FormerOperators(),
 		Report: kit.Report{Ready: budget.Condition, Shared: true},
 		Owns:   []kit.Object{&policyv1.PodDisruptionBudget{}, &corev1.ConfigMap{}},
 		Watches: []kit.Watch{
@@ -59,6 +59,13 @@ func Options() kit.Options {
 			{Object: &corev1.Secret{}, When: isKey, Map: toAll},
 		},
 	}
+}
+
+func gate(obj kit.Object) *kit.Plan {
+	if cl, ok := obj.(*cephv1.CephCluster); ok && !pods.Bootstrapped(cl) {
+		return &kit.Plan{}
+	}
+	return access.WhileRunning(obj)
 }
 
 func readyChanged() predicate.Predicate {

@@ -51,7 +51,7 @@ func Options() kit.Options {
 		return kube.ToAll(&cephv1.CephClusterList{})(ctx, cache, obj)
 	}
 	return kit.Options{
-		Name: "mon", Gate: access.IfManaged,
+		Name: "mon", Gate: access.WhileRunning,
 		Report: kit.SubjectReport("Mon"), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns: []kit.Object{&appsv1.Deployment{}, &corev1.Service{}, &corev1.ConfigMap{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}, &discoveryv1.EndpointSlice{}},
 		// The identity, keyring, endpoints, Deployments, Services, PDB and client-facing objects.

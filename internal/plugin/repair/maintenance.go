@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/util/retry"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
@@ -155,17 +156,27 @@ func (m maintained) claimBudget(ctx context.Context) error {
 			return errors.New(answer.Refusal.Message)
 		}
 		for _, obj := range answer.Claim {
-			u, err := kube.ToApply(m.Client.Scheme(), obj)
-			if err != nil {
-				return err
-			}
-			u.SetResourceVersion(obj.GetResourceVersion())
-			if err := kube.ServerSideApply(ctx, m.Client, u); err != nil {
+			if err := m.apply(ctx, obj); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
+}
+
+// apply writes an object of the operator. It keeps the owners, to which the operator adds an anchor.
+func (m maintained) apply(ctx context.Context, obj kit.Object) error {
+	u, err := kube.ToApply(m.Client.Scheme(), obj)
+	if err != nil {
+		return err
+	}
+	live := u.DeepCopy()
+	if _, err := kube.Get(ctx, m.Client, client.ObjectKeyFromObject(obj), live); err != nil {
+		return err
+	}
+	u.SetResourceVersion(obj.GetResourceVersion())
+	u.SetOwnerReferences(live.GetOwnerReferences())
+	return kube.ServerSideApply(ctx, m.Client, u)
 }
 
 // unlessUnready drops the error of asking Ceph if the daemon has no ready pod either. A cluster that does

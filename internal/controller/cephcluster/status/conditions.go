@@ -81,7 +81,7 @@ func assess(cl *cephv1.CephCluster, observed Observed) (work, problems []finding
 		problems = append(problems, finding{kit.ReasonSkipped, "Deployment " + name + " is not reconciled while it has the label " + kube.SkipLabel})
 	}
 	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() && !cl.Spec.IsExternal() {
-		problems = append(problems, finding{kit.ReasonSkipped, "nothing is reconciled while spec.cleanupPolicy.confirmation is set"})
+		problems = append(problems, finding{kit.ReasonSkipped, "only mons and disruption budgets are reconciled while spec.cleanupPolicy.confirmation is set"})
 	}
 	switch {
 	case !observed.Reachable && cl.Status.ObservedGeneration > 0:

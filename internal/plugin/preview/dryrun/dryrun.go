@@ -187,7 +187,7 @@ func (r *run) add(ctx context.Context, obj client.Object, environment map[string
 			return err
 		}
 		if obj.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
-			note(&r.out.Warnings, "%s: spec.cleanupPolicy.confirmation is set: reconciliation stops, and deleting it DESTROYS ALL DATA", kit.Name(obj))
+			note(&r.out.Warnings, "%s: spec.cleanupPolicy.confirmation is set: most reconciliation stops, and deleting it DESTROYS ALL DATA", kit.Name(obj))
 		}
 		if obj.Spec.Storage.Migration.Confirmation != "" {
 			note(&r.out.Unforeseen, "spec.storage.migration is confirmed: every OSD that differs from the spec is drained and reformatted in turn; only the next step is shown")
