@@ -19,9 +19,14 @@ func luksCmd() *cobra.Command {
 		Use: "hold MAPPING...", Short: "Close dm-crypt mappings when the pod stops", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return luksHost().LockWhenDone(cmd.Context(), args) },
 	}, &cobra.Command{
-		Use: "rotate FINGERPRINT MAPPING...", Short: "Replace the current key with the next on the volumes of open mappings", Args: cobra.MinimumNArgs(2),
+		Use: "rotate FINGERPRINT MAPPING...", Short: "Install the next key on the volumes of open mappings", Args: cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return luksHost().Rotate(cmd.Context(), args[0], args[1:])
+		},
+	}, &cobra.Command{
+		Use: "check FINGERPRINT MAPPING...", Short: "Test the current key on the volumes of open mappings", Args: cobra.MinimumNArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return luksHost().Check(cmd.Context(), args[0], args[1:])
 		},
 	})
 	return cmd

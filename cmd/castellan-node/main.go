@@ -14,7 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/castellan-storage/castellan/internal/csi/rotate"
+	"github.com/castellan-storage/castellan/internal/node/crypt"
 	"github.com/castellan-storage/castellan/internal/node/monmap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 func main() {
@@ -37,6 +39,9 @@ func exitCode(err error) int {
 	}
 	if foreign := (monmap.StoreForeign{}); errors.As(err, &foreign) {
 		return foreign.ExitCode()
+	}
+	if errors.Is(err, crypt.ErrWrongKey) {
+		return wire.WrongKeyExitCode
 	}
 	return 1
 }

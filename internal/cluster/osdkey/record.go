@@ -42,6 +42,10 @@ const (
 	StateLabel = "castellan.ceph.io/key-state"
 	// FingerprintAnnotation identifies the current key. Removing it accepts whatever key is stored.
 	FingerprintAnnotation = "castellan.ceph.io/key-fingerprint"
+	// CheckedAnnotation is when the stored key was last tested on the volumes, in RFC 3339. Removing it
+	// requests a test. RejectedAnnotation is the fingerprint of the key if it did not open them.
+	CheckedAnnotation  = "castellan.ceph.io/key-checked"
+	RejectedAnnotation = "castellan.ceph.io/key-rejected"
 	// OwnerAnnotation is the UID of the Secret that may rotate and delete the key in its KMS. A copy of
 	// the Secret has another UID, and becomes the owner when the annotation is removed.
 	OwnerAnnotation = "castellan.ceph.io/key-owner"
@@ -67,14 +71,18 @@ type Record struct {
 	// New permits generating the current key, because no volume depends on it yet.
 	New bool `json:"new,omitempty"`
 	// Next is the key that a rotation introduces. NextFingerprint is set once it is stored, and
-	// NextInstalled once the volumes accept it in place of the current key.
+	// NextInstalled once the volumes accept it.
 	Next            *kms.Ref `json:"next,omitempty"`
 	NextFingerprint string   `json:"nextFingerprint,omitempty"`
 	NextInstalled   bool     `json:"nextInstalled,omitempty"`
+	// Previous is the key before the current one, if keys have IDs. Backups of the Secret refer to it.
+	Previous *kms.Ref `json:"previous,omitempty"`
 	// Retired is what a finished rotation has yet to delete.
 	Retired *kms.Ref `json:"retired,omitempty"`
 	// Since is when the latest rotation began, or else when the record was created.
 	Since time.Time `json:"since"`
+	// Rotated is when the latest rotation ended, or zero if there was none.
+	Rotated time.Time `json:"rotated,omitzero"`
 }
 
 // Parse returns the Record in a Secret's data.
@@ -143,8 +151,8 @@ func KMSFailing(cl *cephv1.CephCluster) bool {
 // Unavailable is the message for an OSD that waits for its key.
 const Unavailable = "its encryption key is not available (see the condition " + Condition + ")"
 
-// Available returns the data PVCs whose keys could be read at the latest check. No other may be
-// formatted, or have its OSD restarted.
+// Available returns the data PVCs whose keys could be read at the latest check, and were not rejected
+// by their volumes. No other may be formatted, or have its OSD restarted.
 func Available(ctx context.Context, from client.Reader, namespace string) (sets.Set[string], error) {
 	secrets, err := kube.List(ctx, from, &corev1.SecretList{}, client.InNamespace(namespace), client.HasLabels{StateLabel})
 	pvcs := sets.New[string]()

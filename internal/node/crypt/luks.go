@@ -84,13 +84,16 @@ func (h Host) Format(ctx context.Context, v Volume, fsid string) error {
 	}, cheapKDF)...)
 }
 
-// accepts reports whether a key exists and opens a device.
-func (h Host) accepts(ctx context.Context, device, key string) (bool, error) {
+// ErrWrongKey means that cryptsetup has read a volume's header, and that no key slot accepts the key.
+var ErrWrongKey = errors.New("the stored key does not open it")
+
+// accepts reports whether a key exists and opens a device. flags are for cryptsetup open.
+func (h Host) accepts(ctx context.Context, device, key string, flags ...string) (bool, error) {
 	if _, err := os.Stat(h.keyFile(key)); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
 	const wrongKey = 2 // cryptsetup(8), RETURN CODES
-	err := h.cryptsetup(ctx, "open", device, "--test-passphrase", "--key-file", h.keyFile(key))
+	err := h.cryptsetup(ctx, append([]string{"open", device, "--test-passphrase", "--key-file", h.keyFile(key)}, flags...)...)
 	if run.Exit(err) == wrongKey {
 		return false, nil
 	}
@@ -167,7 +170,7 @@ func (h Host) acceptedKey(ctx context.Context, device string) (file string, err 
 			return h.keyFile(key), err
 		}
 	}
-	return "", errors.New("the stored key does not open it; restore the key, then delete this pod to fetch it again")
+	return "", fmt.Errorf("%w; restore the key, then delete this pod to fetch it again", ErrWrongKey)
 }
 
 // Lock closes a mapping if it is open. The kernel refuses while it is in use.
@@ -214,66 +217,4 @@ func (h Host) LockWhenDone(ctx context.Context, names []string) error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// Rotate makes the volumes under open mappings accept the next key, which must have the given
-// fingerprint, and no longer the current one. Other key slots are left alone. It can be interrupted
-// and repeated: the current key is removed only after every volume has accepted the next.
-func (h Host) Rotate(ctx context.Context, fingerprint string, names []string) error {
-	current, currentErr := os.ReadFile(h.keyFile(wire.CurrentKey))
-	next, err := os.ReadFile(h.keyFile(wire.NextKey))
-	if err := errors.Join(err, currentErr); err != nil {
-		return err
-	}
-	if wire.Fingerprint(string(next)) != fingerprint {
-		return errors.New("the next key is not the one that this rotation is for")
-	}
-	var devices []string
-	for _, name := range names {
-		m, err := h.mapping(name)
-		if err != nil {
-			return err
-		} else if m == nil || len(m.slaves) != 1 {
-			return fmt.Errorf("%s is not open on this node", name)
-		}
-		device := filepath.Join(h.Root, "dev", m.slaves[0])
-		if err := h.addNext(ctx, device); err != nil {
-			return fmt.Errorf("adding the next key to %s: %w", name, err)
-		}
-		devices = append(devices, device)
-	}
-	if bytes.Equal(current, next) {
-		return nil // the operator has already made it the current key
-	}
-	for _, device := range devices {
-		if err := h.removeCurrent(ctx, device); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (h Host) addNext(ctx context.Context, device string) error {
-	if ok, err := h.accepts(ctx, device, wire.NextKey); ok || err != nil {
-		return err
-	}
-	if err := h.cryptsetup(ctx, append([]string{"luksAddKey", device, h.keyFile(wire.NextKey), "--batch-mode", "--key-file", h.keyFile(wire.CurrentKey)}, cheapKDF...)...); err != nil {
-		return err
-	}
-	if ok, err := h.accepts(ctx, device, wire.NextKey); ok || err != nil {
-		return err
-	}
-	return errors.New("the volume does not accept it afterwards")
-}
-
-// removeCurrent loops because an interrupted rotation by Rook leaves the key in two slots.
-func (h Host) removeCurrent(ctx context.Context, device string) error {
-	for {
-		if ok, err := h.accepts(ctx, device, wire.CurrentKey); !ok {
-			return err
-		}
-		if err := h.cryptsetup(ctx, "luksRemoveKey", device, "--batch-mode", "--key-file", h.keyFile(wire.CurrentKey)); err != nil {
-			return err
-		}
-	}
 }

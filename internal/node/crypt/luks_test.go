@@ -17,10 +17,10 @@ import (
 // These tests run the real cryptsetup (see hack/packages) on files. Mappings need the storage
 // guest: lab/guest/noderun.
 
-type runnerFunc func(args []string) error
+type runnerFunc func(args []string) ([]byte, error)
 
 func (f runnerFunc) Run(_ context.Context, _ string, args ...string) ([]byte, error) {
-	return nil, f(args)
+	return f(args)
 }
 
 type luksFixture struct {
@@ -75,47 +75,103 @@ func formatted(t *testing.T) luksFixture {
 	return f
 }
 
+// rotate stores two keys and rotates from one to the other.
+func (f luksFixture) rotate(with Host, current, next string) error {
+	f.write(wire.LUKSKeyDir+"/"+wire.CurrentKey, current)
+	f.write(wire.LUKSKeyDir+"/"+wire.NextKey, next)
+	return with.Rotate(f.t.Context(), wire.Fingerprint(next), f.names)
+}
+
+// expect checks which of the keys 0 to 3, and the user's own, open every volume. Key 0 is the first.
+func (f luksFixture) expect(want string) {
+	f.t.Helper()
+	for _, v := range f.volumes {
+		got := slices.DeleteFunc([]string{key0, "1", "2", "3", "the recovery key"}, func(key string) bool {
+			f.write(wire.LUKSKeyDir+"/probe", key)
+			ok, err := f.accepts(f.t.Context(), f.Root+v.Path, "probe")
+			f.ok(err)
+			return !ok
+		})
+		if text := strings.NewReplacer(key0, "0", "the recovery key", "own").Replace(strings.Join(got, " ")); text != want {
+			f.t.Fatalf("%s accepts %s, want %s", v.Path, text, want)
+		}
+	}
+}
+
+const key0 = "the current key"
+
 // Each attempt makes one change to a header and is then killed.
 func TestRotateInterruptedAfterEveryWrite(t *testing.T) {
 	f := formatted(t)
-	killed, writes := errors.New("killed"), 0
-	dying := Host{Root: f.Root, Run: runnerFunc(func(args []string) error {
-		if err := f.cryptsetup(t.Context(), args...); err != nil || args[0] == "open" {
-			return err
+	killed := errors.New("killed")
+	dying := Host{Root: f.Root, Run: runnerFunc(func(args []string) ([]byte, error) {
+		if out, err := f.Run.Run(t.Context(), "cryptsetup", args...); err != nil || args[0] == "open" || args[0] == "luksDump" {
+			return out, err
 		}
-		return killed
+		return nil, killed
 	})}
-	for ; writes < 10; writes++ {
-		err := dying.Rotate(t.Context(), wire.Fingerprint("the next key"), f.names)
-		keys := f.keys(f.volumes[0]) + ", " + f.keys(f.volumes[1])
-		if strings.Count(keys, wire.CurrentKey) < 2 && strings.Count(keys, wire.NextKey) < 2 {
-			t.Fatalf("no stored key opens both volumes: %s", keys)
+	for _, step := range []struct {
+		current, next, want string
+		writes              int
+	}{{key0, "1", "0 1 own", 6}, {"1", "2", "1 2 own", 12}} {
+		writes, err := 0, f.rotate(dying, step.current, step.next)
+		for ; errors.Is(err, killed) && writes < 20; writes++ {
+			f.ok(f.Check(t.Context(), wire.Fingerprint(step.current), f.names))
+			err = f.rotate(dying, step.current, step.next)
 		}
-		if !errors.Is(err, killed) {
-			if err != nil || keys != "next recovery, next recovery" {
-				t.Errorf("ended with %s: %v", keys, err)
-			}
-			break
+		if f.expect(step.want); err != nil || writes != step.writes {
+			t.Errorf("%d writes: %v", writes, err)
 		}
 	}
-	if writes != 6 {
-		t.Errorf("%d writes", writes)
+	// A Job that is repeated after the operator has stored the new key must remove nothing.
+	f.ok(f.rotate(f.Host, "2", "2"))
+	f.expect("1 2 own")
+	if m, err := f.metadata(t.Context(), f.Root+f.volumes[0].Path); err != nil || len(m.Tokens) != 1 {
+		t.Errorf("%+v, %v", m, err)
 	}
-	// A Job that is repeated after the operator has stored the new key must not remove it.
-	f.write(wire.LUKSKeyDir+"/"+wire.CurrentKey, "the next key")
-	f.ok(f.Rotate(t.Context(), wire.Fingerprint("the next key"), f.names))
-	if keys := f.keys(f.volumes[0]); keys != "current next recovery" {
-		t.Errorf("after a repetition: %s", keys)
+}
+
+func TestRotateAfterARestore(t *testing.T) {
+	f := formatted(t)
+	f.ok(f.rotate(f.Host, key0, "1"))
+	f.ok(f.rotate(f.Host, key0, "2")) // from before that rotation
+	f.expect("0 1 2 own")
+	f.ok(f.rotate(f.Host, "2", "3"))
+	f.expect("1 2 3 own")
+	f.ok(f.rotate(f.Host, key0, "2")) // from during the second, whose next key has been retired since
+	f.expect("1 2 3 own")
+	if err := f.rotate(f.Host, key0, "4"); err == nil {
+		t.Error("a removed key has authorized a rotation")
+	}
+	f.expect("1 2 3 own")
+}
+
+func TestCheck(t *testing.T) {
+	f := formatted(t)
+	f.ok(f.Check(t.Context(), wire.Fingerprint(key0), f.names))
+	for name, err := range map[string]error{
+		"another key":      f.Check(t.Context(), wire.Fingerprint("1"), f.names),
+		"a closed mapping": f.Check(t.Context(), wire.Fingerprint(key0), []string{"closed"}),
+	} {
+		if err == nil || errors.Is(err, ErrWrongKey) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	for range 2 {
+		f.ok(f.cryptsetup(t.Context(), "luksRemoveKey", f.Root+f.volumes[1].Path, "--key-file", f.keyFile(wire.CurrentKey)))
+	}
+	if err := f.Check(t.Context(), wire.Fingerprint(key0), f.names); !errors.Is(err, ErrWrongKey) {
+		t.Errorf("the second volume has lost the key: %v", err)
 	}
 }
 
 func TestRotateKeepsCurrentKeyUnlessNextWorks(t *testing.T) {
 	f := formatted(t)
-	lossy := Host{Root: f.Root, Run: runnerFunc(func(args []string) error {
+	lossy := Host{Root: f.Root, Run: runnerFunc(func(args []string) ([]byte, error) {
 		if args[0] == "luksAddKey" {
-			return nil
+			return nil, nil
 		}
-		return f.cryptsetup(t.Context(), args...)
+		return f.Run.Run(t.Context(), "cryptsetup", args...)
 	})}
 	for want, err := range map[string]error{
 		"not the one":     f.Rotate(t.Context(), wire.Fingerprint("another"), f.names),
@@ -143,7 +199,7 @@ func TestHeader(t *testing.T) {
 func TestLockWhenDoneLeavesMappingsToTheNextPod(t *testing.T) {
 	f := formatted(t)
 	var ran []string
-	f.Run = runnerFunc(func(args []string) error { ran = append(ran, args...); return nil })
+	f.Run = runnerFunc(func(args []string) ([]byte, error) { ran = append(ran, args...); return nil, nil })
 	successor, err := f.lease(f.names[0])
 	f.ok(err)
 	ctx, stop := context.WithCancel(t.Context())

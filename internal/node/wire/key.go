@@ -13,6 +13,9 @@ const (
 	NextKey    = "next"
 )
 
+// WrongKeyExitCode is that of castellan-node if a stored key does not open its volume.
+const WrongKeyExitCode = 89
+
 // CryptLockDir is cryptsetup's lock directory. Pods share the host's.
 const CryptLockDir = "/run/cryptsetup"
 

@@ -126,7 +126,11 @@ done; echo $kills`)
 	n.phase("rotated after " + kills + " kills")
 
 	n.ok(n.c.StopOSD(t.Context(), o.ID, false))
-	n.sh("mv /castellan-keys/next /tmp/next")
+	// The replaced key works until the next rotation.
+	const check = nodeBin + " luks check $(sha256sum /castellan-keys/current | cut -c-16) " + pvcMappings
+	n.sh(check + "; cp /castellan-keys/current /tmp/first; mv /castellan-keys/next /castellan-keys/current")
+	n.sh(n.rotate() + "; mv /tmp/first /castellan-keys/current; mv /castellan-keys/next /tmp/next")
+	n.sh(fmt.Sprintf("%s && exit 1; test $? = 89", check))
 	n.refused(n.activateCommand(o), "does not open it")
 	n.expectOpen(2)
 	n.sh("mv /tmp/next /castellan-keys/next; lvextend -L +1G pvs/block; lvextend -L +1G pvs/db")

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -57,6 +58,7 @@ type transaction struct {
 	*change
 	store  kms.Store
 	random io.Reader
+	now    time.Time
 }
 
 // put stores a key and reads it back.
@@ -88,6 +90,11 @@ func (t *transaction) ensure(ctx context.Context, ref *kms.Ref, generate bool) (
 
 // setCurrent records the fingerprint of the current key, and its ID where Rook looks for it.
 func (t *transaction) setCurrent(fingerprint string) {
+	if t.record.New {
+		setChecked(&t.secret.ObjectMeta, t.now) // the volumes will be formatted with it
+	} else if t.secret.Annotations[osdkey.FingerprintAnnotation] != fingerprint {
+		delete(t.secret.Annotations, osdkey.CheckedAnnotation)
+	}
 	t.record.New = false
 	metav1.SetMetaDataAnnotation(&t.secret.ObjectMeta, osdkey.FingerprintAnnotation, fingerprint)
 	if id := t.record.Current.ID; id != "" {
@@ -137,13 +144,14 @@ func promote(ctx context.Context, t *transaction) error {
 		return err
 	}
 	if r.Next.ID != "" {
-		r.Retired, r.Current = new(r.Current), *r.Next
+		r.Retired, r.Previous, r.Current = r.Previous, new(r.Current), *r.Next
 	} else {
 		r.Retired = r.Next
 		_, err = t.put(ctx, r.Current, key)
 	}
 	t.setCurrent(r.NextFingerprint)
-	r.Next, r.NextFingerprint, r.NextInstalled = nil, "", false
+	setChecked(&t.secret.ObjectMeta, r.Since) // by the rotation's Job
+	r.Next, r.NextFingerprint, r.NextInstalled, r.Rotated = nil, "", false, t.now.UTC()
 	return err
 }
 
@@ -161,7 +169,7 @@ func deleteAll(ctx context.Context, t *transaction) error {
 	if err := verify(ctx, t.store, t.secret, t.record); errors.Is(err, errChanged) {
 		return err
 	}
-	return t.delete(ctx, t.record.Retired, t.record.Next, &t.record.Current)
+	return t.delete(ctx, t.record.Retired, t.record.Previous, t.record.Next, &t.record.Current)
 }
 
 // Do implements kit.Doer.
@@ -230,5 +238,5 @@ func (c *Controller) operate(ctx context.Context, a *change) error {
 		return err
 	}
 	defer store.Close(ctx)
-	return a.op(ctx, &transaction{a, store, cmp.Or(c.Random, rand.Reader)})
+	return a.op(ctx, &transaction{a, store, cmp.Or(c.Random, rand.Reader), kit.Now(ctx)})
 }

@@ -3,6 +3,9 @@
 //
 // A rotation stores the next key beside the current one, has a Job install it on the volumes, makes
 // it the current key and deletes the leftover. Pods try both keys, so an OSD can start at any point.
+//
+// The replaced key opens the volumes until the next rotation, which waits for rotationInterval. So a
+// backup of the Secret works for at least that long.
 package encryption
 
 import (
@@ -92,7 +95,7 @@ type Observed struct {
 	Keys    []*key
 	// Probe is the result of reading from a KMS that is about to get its first key; otherwise nil.
 	Probe *reading
-	// Jobs and Pods rotate keys and test KMS settings. CronJobs are Rook's.
+	// Jobs and Pods rotate and check keys, and test KMS settings. CronJobs are Rook's.
 	Jobs     []batchv1.Job
 	Pods     []corev1.Pod
 	CronJobs []batchv1.CronJob

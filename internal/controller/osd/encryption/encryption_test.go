@@ -35,7 +35,7 @@ func pvc0() *corev1.PersistentVolumeClaim {
 	return &corev1.PersistentVolumeClaim{ObjectMeta: meta("0")}
 }
 
-// settled checks that exactly one key exists, where Rook would look for it.
+// settled checks that the key is where Rook would look for it. No other exists, except the previous one in KMIP.
 func settled(w *world) {
 	w.t.Helper()
 	w.expect(kit.ReasonSucceeded, "")
@@ -46,7 +46,12 @@ func settled(w *world) {
 		w.want(held == w.volumes["0"] && len(s.Data) == 2, "the Secret holds %s", s.Data)
 		return
 	}
-	w.want(len(w.keys) == 1 && w.keys[0].value == w.volumes["0"] && w.keys[0].id == held && (held != "" || w.keys[0].name == "0"), "the KMS holds %v, the Secret %q", w.keys, held)
+	keys := w.keys
+	if held != "" && w.volumes["0"] != w.first["0"] {
+		w.want(w.slots["0"][keys[0].value], "the KMS has lost the previous key: %v", keys)
+		keys = keys[1:]
+	}
+	w.want(len(keys) == 1 && keys[0].value == w.volumes["0"] && keys[0].id == held && (held != "" || keys[0].name == "0"), "the KMS holds %v, the Secret %q", w.keys, held)
 }
 
 func rotated(w *world) {
@@ -159,7 +164,7 @@ func TestLostKeyIsNotRegenerated(t *testing.T) {
 		w.expect(reasonNotFound, "PVC 0")
 		w.keys = append(w.keys, storedKey{saved.service, "0", "", "another key"})
 	}, func(w *world) {
-		w.expect(reasonChanged, "PVC 0")
+		w.expect(reasonRejected, "PVC 0")
 		w.want(w.blocked("0"), "the OSD may be restarted")
 		w.keys = []storedKey{saved}
 		w.remove(w.secret("0"))

@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
@@ -37,6 +38,8 @@ const (
 	reasonUnavailable = osdkey.ReasonKMSUnavailable
 	reasonNotFound    = "KeyNotFound"
 	reasonChanged     = "KeyChanged"
+	reasonRejected    = "KeyRejected"
+	reasonCheck       = "KeyCheckBlocked"
 	reasonRefused     = "KMSChangeRefused"
 	reasonSecret      = "KeySecretDamaged"
 	reasonRotation    = "KeyRotationBlocked"
@@ -45,18 +48,27 @@ const (
 )
 
 // bySeverity orders the problems of a reconcile.
-var bySeverity = []string{reasonNotFound, reasonChanged, reasonUnavailable, reasonSecret, reasonRefused, reasonRotation, reasonExpiring, reasonTesting}
+var bySeverity = []string{
+	reasonRejected, reasonNotFound, reasonChanged, reasonUnavailable, reasonSecret, reasonRefused, reasonRotation, reasonCheck, reasonExpiring, reasonTesting,
+}
 
 var hints = map[string]string{
 	reasonUnavailable: "running OSDs stay up, but none of these can start until the KMS and its credential work",
 	reasonNotFound:    "do not restart these OSDs before the keys are restored",
-	reasonChanged:     "restore the key, or accept it by removing the annotation " + osdkey.FingerprintAnnotation + " from its Secret",
-	reasonRefused:     "the previous settings stay in use; revert the change, or copy the keys and let the operator and the OSDs read them; see docs/guides/osd-encryption.md",
-	reasonExpiring:    "renew it, or put a new one in its Secret; no encrypted OSD can start without it",
+	reasonChanged: "do not overwrite it: it is accepted if it opens the volumes of its running OSD; to accept it untested, " +
+		"remove the annotation " + osdkey.FingerprintAnnotation + " from its Secret",
+	reasonRejected: "do not restart these OSDs or their nodes; save the stored key and put in the one from a newer backup, " +
+		"or replace the OSDs while they run; see docs/guides/osd-encryption.md",
+	reasonRefused:  "the previous settings stay in use; revert the change, or copy the keys and let the operator and the OSDs read them; see docs/guides/osd-encryption.md",
+	reasonExpiring: "renew it, or put a new one in its Secret; no encrypted OSD can start without it",
 }
 
 // retryAfter is how long a failed Job is kept.
 const retryAfter = 5 * time.Minute
+
+// rotationInterval is the least time between two rotations of a key. The second removes the key that the
+// first replaced, which yesterday's backup must no longer need.
+const rotationInterval = 48 * time.Hour
 
 type problem struct{ reason, message string }
 
@@ -67,6 +79,8 @@ type planner struct {
 	// schedule is nil if rotation is off. busy means that a rotation is under way.
 	schedule cron.Schedule
 	busy     bool
+	// checks counts the running check Jobs.
+	checks int
 	// problems holds the PVCs that have each problem.
 	problems map[problem][]string
 }
@@ -95,11 +109,16 @@ func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
 		}
 		plan.Await(&kit.Wait{Reason: kit.ReasonTerminating, Message: "Rook's CronJob " + o.CronJobs[i].Name + " is being deleted with its pods", For: 5 * time.Second})
 	}
+	needed := sets.New[string]()
+	for _, k := range o.Keys {
+		needed.Insert(k.jobName(), k.testJobName(), k.checkJobName(o.Now))
+	}
 	for i, job := range o.Jobs {
-		if !slices.ContainsFunc(o.Keys, func(k *key) bool { return k.jobName() == job.Name || k.testJobName() == job.Name }) {
+		if !needed.Has(job.Name) {
 			steps = append(steps, remove(&o.Jobs[i]))
 		}
 	}
+	p.checks = p.runningChecks()
 	// The oldest key is first in line for a rotation.
 	for _, k := range slices.SortedStableFunc(slices.Values(o.Keys), func(a, b *key) int { return a.since().Compare(b.since()) }) {
 		if step := p.next(k); step != nil && (k.Secret == nil || !kube.Skipped(k.Secret)) {
@@ -203,6 +222,8 @@ func (k *key) state() string {
 		return osdkey.Pending
 	case !k.inUse():
 		return osdkey.Orphaned
+	case k.rejected():
+		return reasonRejected
 	case k.Stored.Reason != "":
 		return k.Stored.Reason
 	case k.Record.Next != nil:
@@ -267,7 +288,11 @@ func (p *planner) next(k *key) kit.Action {
 		return test
 	case r.New && k.inUse() && k.Stored.Reason == reasonNotFound && p.followsSpec(k):
 		return p.change(k, r, "generating", storeCurrent)
-	case readable && !p.rookRotates(k):
+	case p.rookRotates(k):
+	default:
+		if step := p.checkVolumes(k); step != nil || !readable {
+			return step
+		}
 		return p.rotate(k)
 	}
 	return nil
@@ -299,6 +324,9 @@ func (p *planner) nothingToMove(k *key) bool {
 func (p *planner) track(k *key) kit.Action {
 	data := cmp.Or(k.Secret, &corev1.Secret{}).Data
 	r := osdkey.Record{KMS: p.Desired, Current: kms.Ref{Name: k.PVC}, New: k.needsKey(), Since: p.Now.UTC()}
+	if k.OSD != nil && !k.rookPod() {
+		r.Rotated = r.Since // its record was lost, so a rotation may have just ended
+	}
 	held, provider := string(data[osdkey.KeyField]), p.Desired.Provider()
 	if provider == kms.KMIP && len(held) != encodedKeySize {
 		r.Current.ID, held = held, ""
@@ -332,7 +360,9 @@ func (p *planner) check(k *key) {
 	if !k.inUse() && !discarded {
 		return
 	}
-	if s := k.Stored; s.Reason != "" && (s.Reason != reasonNotFound || !k.Record.New && !discarded) {
+	if k.rejected() {
+		p.report(k, reasonRejected, "it did not open the volumes at the latest check")
+	} else if s := k.Stored; s.Reason != "" && (s.Reason != reasonNotFound || !k.Record.New && !discarded) {
 		p.report(k, s.Reason, s.Message)
 	}
 	if k.Moved != nil && k.Moved.Reason != "" && !p.nothingToMove(k) {
@@ -364,6 +394,8 @@ func (p *planner) rotate(k *key) kit.Action {
 	case r.Next != nil:
 		return p.change(k, r, "generating the successor of", storeNext)
 	case p.schedule == nil || p.schedule.Next(r.Since).After(p.Now):
+	case p.Now.Sub(r.Rotated) < rotationInterval:
+	case k.rejected() || k.checkJobName(p.Now) != "": // the Job needs a key that works
 	case k.Secret.DeletionTimestamp != nil: // it is about to be recreated from a copy
 	case k.rookPod():
 		p.report(k, reasonRotation, rookPodMessage)

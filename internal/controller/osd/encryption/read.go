@@ -24,7 +24,7 @@ const (
 	auditPeriod = 10 * time.Minute
 )
 
-var errChanged = errors.New("the stored key is not the one that the volumes were encrypted with")
+var errChanged = errors.New("the stored key is not the one that its Secret has recorded")
 
 // reading is the result of reading an OSD's keys. Reason is empty on success.
 type reading struct {
@@ -32,6 +32,8 @@ type reading struct {
 	// Down means that the whole service failed.
 	Down     bool
 	Validity kms.Validity
+	// Current is the fingerprint of the key that pods get as the current one, or "" if that is unknown.
+	Current string
 }
 
 // get reads a key and checks its fingerprint, unless that is "".
@@ -105,10 +107,19 @@ func (s *session) read(ctx context.Context, dial kms.Dial, purpose string, secre
 		if s.store == nil && period == probePeriod {
 			s.validity = validity // the latest, so that a renewal clears the warning for all keys
 		}
-		return reading{Validity: s.validity}
+		result := reading{Validity: s.validity}
+		if !r.NextInstalled {
+			result.Current = secret.Annotations[osdkey.FingerprintAnnotation]
+		}
+		return result
 	}
 	result := failure(r.KMS, err)
 	result.Down = s.down != nil
+	if result.Reason != reasonUnavailable && !result.Down && !r.New {
+		if key, _, err := s.store.Get(ctx, r.Current); err == nil {
+			result.Current = wire.Fingerprint(key)
+		}
+	}
 	return result
 }
 
@@ -170,7 +181,7 @@ func (c *Controller) readKeys(ctx context.Context, o *Observed) {
 func (k *key) movedTo(c kms.Config) osdkey.Record {
 	r := *k.Record
 	if r.KMS.Provider() != c.Provider() {
-		r.Current = kms.Ref{Name: k.PVC}
+		r.Current, r.Previous = kms.Ref{Name: k.PVC}, nil
 	}
 	r.KMS = c
 	return r

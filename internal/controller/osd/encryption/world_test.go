@@ -53,10 +53,14 @@ type world struct {
 	validity   kms.Validity
 	down       bool
 
-	// volumes holds the key that each formatted PVC accepts, and first the one it was formatted with.
+	// volumes holds the newest key of each formatted PVC, and first the one it was formatted with.
 	volumes, first map[string]string
-	// jobsFail makes rotation Jobs fail after they have changed the volume.
-	jobsFail bool
+	// slots holds all keys that open a PVC, and whether they are retired.
+	slots map[string]map[string]bool
+	// checks counts the check Jobs that have ended.
+	checks int
+	// jobsFail makes Jobs fail after they have changed the volume. With jobsHang, they never start.
+	jobsFail, jobsHang bool
 	// operatorOnly is a KMS that pods cannot use.
 	operatorOnly string
 	// sabotaged is set while the test itself has taken a key away.
@@ -133,7 +137,7 @@ func credential(token string) map[string][]byte {
 
 func scenario(provider string, acts ...func(*world)) kittest.Scenario {
 	s := kittest.Scenario{Extra: 30, World: func(t testing.TB) *kittest.World {
-		w := &world{t: t, token: "canary", volumes: map[string]string{}, first: map[string]string{}}
+		w := &world{t: t, token: "canary", volumes: map[string]string{}, first: map[string]string{}, slots: map[string]map[string]bool{}}
 		scheme, cl := runtime.NewScheme(), &cephv1.CephCluster{ObjectMeta: meta("c")}
 		w.ok(errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme)))
 		cl.Finalizers, cl.Spec.Security.KeyManagementService = []string{"example.com/hold"}, settingsOf(provider)
@@ -234,7 +238,7 @@ func (w *world) addPVC(pvc string) {
 }
 
 func (w *world) addOSD(pvc, key string, byRook bool) {
-	w.volumes[pvc], w.first[pvc] = key, key
+	w.volumes[pvc], w.first[pvc], w.slots[pvc] = key, key, map[string]bool{key: false}
 	d := &appsv1.Deployment{ObjectMeta: meta(spec.App + "-" + pvc)}
 	d.Labels = map[string]string{"app": spec.App, spec.IDLabel: pvc, spec.PVCLabel: pvc, "encrypted": "true"}
 	d.Spec.Template.Spec = corev1.PodSpec{InitContainers: []corev1.Container{{Name: "activate"}}, Containers: []corev1.Container{{Name: "osd"}}}
@@ -295,26 +299,61 @@ func (w *world) step(ctx context.Context) (bool, error) {
 		}
 	}
 	for _, job := range jobs.Items {
-		if len(job.Status.Conditions) > 0 {
+		if len(job.Status.Conditions) > 0 || w.jobsHang {
 			continue
 		}
 		pod := job.Spec.Template.Spec
 		secret := pod.Volumes[slices.IndexFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Secret != nil })].Secret
 		args, pvc, result := pod.Containers[0].Args, strings.TrimPrefix(secret.SecretName, kms.Prefix), batchv1.JobFailed
 		w.want(pod.ServiceAccountName == spec.ServiceAccount && (len(args) == 0 || args[1] == wire.MappingName(pvc, "block")), "%v", pod)
+		reason := ""
 		if len(args) == 0 {
 			if _, err := w.fetch(pvc, wire.CurrentKey, secret.Items...); err == nil {
 				result = batchv1.JobComplete
 			}
-		} else if key, err := w.fetch(pvc, wire.NextKey); err == nil && wire.Fingerprint(key) == args[0] {
-			if w.volumes[pvc] = key; !w.jobsFail {
-				result = batchv1.JobComplete
-			}
+		} else if code := w.luks(pvc, pod.Containers[0].Command[2], args[0]); code == 0 {
+			result = batchv1.JobComplete
+		} else if policy := job.Spec.PodFailurePolicy; policy != nil && slices.Contains(policy.Rules[0].OnExitCodes.Values, code) {
+			reason = batchv1.JobReasonPodFailurePolicy
 		}
-		job.Status.Conditions = []batchv1.JobCondition{{Type: result, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(w.now())}}
+		job.Status.Conditions = []batchv1.JobCondition{{Type: result, Reason: reason, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(w.now())}}
 		return true, errors.Join(w.c.Status().Update(ctx, &job), w.invariants(ctx, kit.Effect{}))
 	}
 	return false, nil
+}
+
+func (w *world) opens(pvc, key string) bool {
+	_, ok := w.slots[pvc][key]
+	return ok
+}
+
+// luks returns the exit code of castellan-node luks. Package crypt tests the same rules with cryptsetup.
+func (w *world) luks(pvc, command, fingerprint string) int32 {
+	current, err := w.fetch(pvc, wire.CurrentKey)
+	if command == "check" {
+		if w.checks++; err != nil || w.jobsFail || wire.Fingerprint(current) != fingerprint {
+			return 1
+		} else if !w.opens(pvc, current) {
+			return wire.WrongKeyExitCode
+		}
+		return 0
+	}
+	next, nextErr := w.fetch(pvc, wire.NextKey)
+	if err != nil || nextErr != nil || wire.Fingerprint(next) != fingerprint || !w.opens(pvc, current) && !w.opens(pvc, next) {
+		return 1
+	}
+	slots := w.slots[pvc]
+	w.volumes[pvc], slots[next] = next, slots[next]
+	if current != next {
+		maps.DeleteFunc(slots, func(key string, retired bool) bool { return retired && key != current && key != next })
+		if w.opens(pvc, current) {
+			slots[current] = true
+		}
+	}
+	if w.jobsFail {
+		return 1
+	}
+	return 0
 }
 
 // invariants checks that a pod would get a key that opens each volume, given a working KMS, and

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// RotationApp is the app label of the Jobs that rotate keys or test KMS settings. It starts their names
-	// and those of Rook's CronJobs.
+	// RotationApp is the app label of the Jobs that rotate or check keys, or test KMS settings. It starts their
+	// names and those of Rook's CronJobs.
 	RotationApp = "rook-ceph-osd-key-rotation"
 	// RotationDeadline limits a key rotation Job, which takes seconds.
 	RotationDeadline = 10 * time.Minute
@@ -120,14 +120,33 @@ func RotationJobName(osd *appsv1.Deployment, fingerprint string) string {
 
 // RotationJob builds the Job that installs the next key on the volumes of a running OSD.
 func RotationJob(c podspec.Cluster, osd *appsv1.Deployment, fingerprint string, u podspec.User) *batchv1.Job {
-	rotate := luksContainer(c, "key-rotation", "rotate", append([]string{fingerprint}, Mappings(osd)...))
-	rotate.Resources = u.Resources
+	return jobBeside(c, osd, RotationJobName(osd, fingerprint), luksPod(c, osd, "key-rotation", "rotate", fingerprint, u), u)
+}
+
+// KeyCheckJob builds the Job that tests the current key on the volumes of a running OSD. It fails with
+// the reason PodFailurePolicy only if the key is wrong.
+func KeyCheckJob(c podspec.Cluster, osd *appsv1.Deployment, name, fingerprint string, u podspec.User) *batchv1.Job {
+	const container = "key-check"
+	job := jobBeside(c, osd, name, luksPod(c, osd, container, "check", fingerprint, u), u)
+	job.Spec.PodFailurePolicy = &batchv1.PodFailurePolicy{Rules: []batchv1.PodFailurePolicyRule{{
+		Action: batchv1.PodFailurePolicyActionFailJob,
+		OnExitCodes: &batchv1.PodFailurePolicyOnExitCodesRequirement{
+			ContainerName: ptr.To(container), Operator: batchv1.PodFailurePolicyOnExitCodesOpIn, Values: []int32{wire.WrongKeyExitCode},
+		},
+	}}}
+	return job
+}
+
+// luksPod runs a subcommand of castellan-node luks with an OSD's keys and mappings.
+func luksPod(c podspec.Cluster, osd *appsv1.Deployment, container, command, fingerprint string, u podspec.User) corev1.PodSpec {
+	main := luksContainer(c, container, command, append([]string{fingerprint}, Mappings(osd)...))
+	main.Resources = u.Resources
 	pod := corev1.PodSpec{
-		InitContainers: []corev1.Container{podspec.CopyBin(c)}, Containers: []corev1.Container{rotate},
+		InitContainers: []corev1.Container{podspec.CopyBin(c)}, Containers: []corev1.Container{main},
 		Volumes: append(deviceVolumes(), corev1.Volume{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}),
 	}
-	AddKeys(c, &pod, osd.Labels[PVCLabel], rotate.Name)
-	return jobBeside(c, osd, RotationJobName(osd, fingerprint), pod, u)
+	AddKeys(c, &pod, osd.Labels[PVCLabel], container)
+	return pod
 }
 
 // KMSTestJob builds a Job that only fetches an OSD's key as its pod would with osdkey.ProposedField.

@@ -1,0 +1,119 @@
+package encryption
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// This file checks stored keys against their volumes. A restored Secret is consistent in itself, and
+// disagrees with a KMS that was not restored, so only the volumes can tell whether a key is right.
+
+const (
+	// checkPeriod is below rotationInterval, so a Secret that is too old to work is checked as soon as
+	// it is restored.
+	checkPeriod = 24 * time.Hour
+	// maxChecks limits the check Jobs that run at once.
+	maxChecks = 4
+)
+
+// rejected reports whether the latest check found a key that does not open the volumes. Storing another
+// does not change that until it is checked too.
+func (k *key) rejected() bool {
+	return k.Stored.Current != "" && k.Secret.Annotations[osdkey.RejectedAnnotation] != ""
+}
+
+// checkJobName returns the name of the Job that checks the stored key, or "" if no check is due. Each
+// check has its own, so that no result counts twice.
+func (k *key) checkJobName(now time.Time) string {
+	if k.Stored.Current == "" || k.OSD == nil || k.rookPod() {
+		return ""
+	}
+	checked := k.Secret.Annotations[osdkey.CheckedAnnotation]
+	at, _ := time.Parse(time.RFC3339, checked)
+	due := now.Sub(at) >= checkPeriod || k.Stored.Reason != "" || k.rejected()
+	if k.Secret.Annotations[osdkey.RejectedAnnotation] == k.Stored.Current {
+		due = now.Sub(at) >= retryAfter
+	}
+	if !due {
+		return ""
+	}
+	return spec.RotationJobName(k.OSD, "check-"+wire.Fingerprint(k.Stored.Current+checked))
+}
+
+// checkVolumes runs the check Job if one is due, and records its result. A Job that fails for any
+// other reason than a wrong key blocks nothing.
+func (p *planner) checkVolumes(k *key) kit.Action {
+	name := k.checkJobName(p.Now)
+	job := p.job(name)
+	if job == nil {
+		if name == "" || !k.running() || kube.Skipped(k.Secret) || p.checks >= maxChecks {
+			return nil
+		}
+		p.checks++
+		return kit.Create{Object: spec.KeyCheckJob(p.Cluster, k.OSD, name, k.Stored.Current, p.jobSettings())}
+	}
+	at, _, _ := kube.JobEnd(job)
+	result := p.change(k, *k.Record, "recording the check of", nil)
+	setChecked(&result.secret.ObjectMeta, at)
+	if foundWrongKey(job) {
+		result.secret.Annotations[osdkey.RejectedAnnotation], result.secret.Labels[osdkey.StateLabel] = k.Stored.Current, reasonRejected
+		return result
+	}
+	if step, succeeded := p.await(k, job, reasonCheck); !succeeded {
+		return step
+	}
+	if k.Stored.Reason == "" {
+		return result
+	}
+	result.what, result.op = "accepting", accept(k.Stored.Current, at)
+	result.record.Rotated = p.Now.UTC() // a rotation that the record has missed may have just ended
+	message := "accepted the stored key of PVC " + k.PVC + ", because it opens the volumes"
+	return kit.WithEvent{Event: kit.Event{Reason: "KeyAccepted", Message: message}, Then: result}
+}
+
+// runningChecks counts the check Jobs that have not ended.
+func (p *planner) runningChecks() (n int) {
+	for _, k := range p.Keys {
+		job := p.job(k.checkJobName(p.Now))
+		if _, _, ended := kube.JobEnd(job); job != nil && !ended {
+			n++
+		}
+	}
+	return n
+}
+
+func foundWrongKey(job *batchv1.Job) bool {
+	_, _, ended := kube.JobEnd(job)
+	return ended && slices.ContainsFunc(job.Status.Conditions, func(c batchv1.JobCondition) bool {
+		return c.Reason == batchv1.JobReasonPodFailurePolicy
+	})
+}
+
+// setChecked records when the current key opened the volumes.
+func setChecked(secret *metav1.ObjectMeta, at time.Time) {
+	metav1.SetMetaDataAnnotation(secret, osdkey.CheckedAnnotation, at.UTC().Format(time.RFC3339))
+	delete(secret.Annotations, osdkey.RejectedAnnotation)
+}
+
+// accept makes the record follow a stored key that opens the volumes. It changes nothing in the store.
+func accept(fingerprint string, checked time.Time) operation {
+	return func(ctx context.Context, t *transaction) error {
+		r := &t.record
+		_, _, err := get(ctx, t.store, r.Current, fingerprint)
+		t.setCurrent(fingerprint)
+		setChecked(&t.secret.ObjectMeta, checked)
+		r.Next, r.NextFingerprint, r.NextInstalled = nil, "", false
+		delete(t.secret.Data, osdkey.NextField)
+		return err
+	}
+}

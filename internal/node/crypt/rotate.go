@@ -1,0 +1,183 @@
+package crypt
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// retiredToken is the type of the LUKS2 token on the key slot of a replaced key. cryptsetup detaches a
+// token when its slot is removed, so it never applies to another key.
+const retiredToken = "castellan-retired"
+
+// Check returns ErrWrongKey unless the current key, which must have the given fingerprint, opens the
+// volumes under open mappings. It changes nothing.
+func (h Host) Check(ctx context.Context, fingerprint string, names []string) error {
+	if current, err := os.ReadFile(h.keyFile(wire.CurrentKey)); err != nil {
+		return err
+	} else if wire.Fingerprint(string(current)) != fingerprint {
+		return errors.New("the stored key is not the one that this check is for")
+	}
+	for _, name := range names {
+		device, err := h.deviceUnder(name)
+		if err != nil {
+			return err
+		}
+		if ok, err := h.accepts(ctx, device, wire.CurrentKey); err != nil {
+			return err
+		} else if !ok {
+			return fmt.Errorf("%s: %w", name, ErrWrongKey)
+		}
+	}
+	return nil
+}
+
+func (h Host) deviceUnder(name string) (string, error) {
+	m, err := h.mapping(name)
+	if err != nil {
+		return "", err
+	} else if m == nil || len(m.slaves) != 1 {
+		return "", fmt.Errorf("%s is not open on this node", name)
+	}
+	return filepath.Join(h.Root, "dev", m.slaves[0]), nil
+}
+
+// Rotate makes the volumes under open mappings accept the next key, which must have the given
+// fingerprint. The current key is in backups, so it stays valid until the following rotation. Only
+// keys that an earlier rotation replaced are removed. Rotate can be interrupted and repeated.
+func (h Host) Rotate(ctx context.Context, fingerprint string, names []string) error {
+	current, currentErr := os.ReadFile(h.keyFile(wire.CurrentKey))
+	next, err := os.ReadFile(h.keyFile(wire.NextKey))
+	if err := errors.Join(err, currentErr); err != nil {
+		return err
+	}
+	if wire.Fingerprint(string(next)) != fingerprint {
+		return errors.New("the next key is not the one that this rotation is for")
+	}
+	var devices []string
+	for _, name := range names {
+		device, err := h.deviceUnder(name)
+		if err != nil {
+			return err
+		}
+		if err := h.addNext(ctx, device); err != nil {
+			return fmt.Errorf("adding the next key to %s: %w", name, err)
+		}
+		devices = append(devices, device)
+	}
+	if bytes.Equal(current, next) {
+		return nil // the operator has already made it the current key
+	}
+	for _, device := range devices {
+		if err := h.retire(ctx, device); err != nil {
+			return err
+		}
+		if err := h.removeDetachedTokens(ctx, device); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (h Host) addNext(ctx context.Context, device string) error {
+	if ok, err := h.accepts(ctx, device, wire.NextKey); ok || err != nil {
+		return err
+	}
+	add := []string{"luksAddKey", device, h.keyFile(wire.NextKey), "--batch-mode", "--key-file", h.keyFile(wire.CurrentKey)}
+	if err := h.cryptsetup(ctx, append(add, cheapKDF...)...); err != nil {
+		return err
+	}
+	if ok, err := h.accepts(ctx, device, wire.NextKey); ok || err != nil {
+		return err
+	}
+	return errors.New("the volume does not accept it afterwards")
+}
+
+// metadata is part of the JSON area of a LUKS2 header. The maps are keyed by ID.
+type metadata struct {
+	Keyslots map[string]struct{}
+	Tokens   map[string]struct {
+		Type     string
+		Keyslots []string
+	}
+}
+
+func (h Host) metadata(ctx context.Context, device string) (m metadata, _ error) {
+	out, err := h.Run.Run(ctx, "cryptsetup", "luksDump", device, "--dump-json-metadata")
+	if err != nil {
+		return m, fmt.Errorf("a rotation needs a LUKS2 header (see cryptsetup-convert): %w", err)
+	}
+	return m, json.Unmarshal(out, &m)
+}
+
+func (m metadata) retired(slot string) bool {
+	for _, t := range m.Tokens {
+		if t.Type == retiredToken && slices.Contains(t.Keyslots, slot) {
+			return true
+		}
+	}
+	return false
+}
+
+// retire marks the slots of the current key, and removes those that were marked before. After a
+// restore, a marked slot may hold a stored key again, and is then kept. An interrupted rotation by
+// Rook leaves the current key in two slots.
+func (h Host) retire(ctx context.Context, device string) error {
+	m, err := h.metadata(ctx, device)
+	if err != nil {
+		return err
+	}
+	for _, slot := range slices.Sorted(maps.Keys(m.Keyslots)) {
+		current, err := h.accepts(ctx, device, wire.CurrentKey, "--key-slot", slot)
+		switch {
+		case err != nil:
+		case current && !m.retired(slot):
+			err = h.markRetired(ctx, device, slot)
+		case !current && m.retired(slot):
+			err = h.removeUnlessNext(ctx, device, slot)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (h Host) markRetired(ctx context.Context, device, slot string) error {
+	f, err := os.CreateTemp("", "token")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.Remove(f.Name()) }()
+	_, err = fmt.Fprintf(f, `{"type":%q,"keyslots":[%q]}`, retiredToken, slot)
+	if err := errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	return h.cryptsetup(ctx, "token", "import", device, "--json-file", f.Name())
+}
+
+func (h Host) removeUnlessNext(ctx context.Context, device, slot string) error {
+	if next, err := h.accepts(ctx, device, wire.NextKey, "--key-slot", slot); next || err != nil {
+		return err
+	}
+	return h.cryptsetup(ctx, "luksKillSlot", device, slot, "--batch-mode", "--key-file", h.keyFile(wire.NextKey))
+}
+
+// removeDetachedTokens makes room: a header holds only 32 tokens.
+func (h Host) removeDetachedTokens(ctx context.Context, device string) error {
+	m, err := h.metadata(ctx, device)
+	for id, t := range m.Tokens {
+		if err == nil && t.Type == retiredToken && len(t.Keyslots) == 0 {
+			err = h.cryptsetup(ctx, "token", "remove", device, "--token-id", id)
+		}
+	}
+	return err
+}
