@@ -158,14 +158,16 @@ func (k Keys) wrongType(e auth.Entity) bool {
 func (k Keys) rotates() bool { return cephx.Enabled(k.Spec.CephxConfig) }
 
 // desired returns the generation for a user's Secret: the current one, or a higher one from the
-// spec. Without a Secret it is the newest in Ceph.
+// spec. Without a Secret it is the newest in Ceph, as it is for a restored Secret whose user is gone.
 func (u User) desired(k Keys) uint32 {
 	generation, ok := u.generation("client." + k.InUse[u.Secret])
-	if !ok {
+	switch existing := u.former(k.Entities, math.MaxUint32); {
+	case !ok && len(existing) == 0:
 		generation = 1
-		if existing := u.former(k.Entities, math.MaxUint32); len(existing) > 0 {
-			generation = slices.Max(existing)
-		}
+	case !ok:
+		generation = slices.Max(existing)
+	case !slices.Contains(existing, generation):
+		generation = slices.Max(append(existing, generation))
 	}
 	if k.rotates() {
 		generation = max(generation, k.Spec.KeyGeneration)

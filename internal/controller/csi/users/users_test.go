@@ -89,6 +89,7 @@ func TestDecide(t *testing.T) {
 		{name: "their first rotation", keys: Keys{Entities: entities(0, 1), InUse: inUse(1), Spec: rotation(by, 1, 1)}, apply: true, gen: 1, prior: 1, complete: true},
 		{name: "all there", keys: Keys{Entities: entities(1), InUse: inUse(1)}, apply: true, gen: 1, complete: true},
 		{name: "a Secret of a user that is gone", keys: Keys{InUse: inUse(1)}, do: []string{"creating user client.csi-rbd-node.1"}, gen: 1},
+		{name: "a Secret from before a rotation", keys: Keys{Entities: entities(3), InUse: inUse(1)}, apply: true, gen: 3, complete: true},
 		{name: "a foreign Secret", keys: Keys{Entities: entities(1), InUse: map[string]string{"rook-csi-rbd-node": "admin"}}, apply: true, gen: 1, complete: true},
 		{name: "no rotation by the number alone", keys: Keys{Entities: entities(1), InUse: inUse(1), Spec: rotation(off, 5, 0)}, apply: true, gen: 1, complete: true},
 		{name: "rotation begins", keys: Keys{Entities: entities(1), InUse: inUse(1), Spec: rotation(by, 3, 0)}, do: []string{"creating user client.csi-rbd-node.3"}, gen: 3},
