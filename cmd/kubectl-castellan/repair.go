@@ -38,11 +38,15 @@ func monsCmd(c *connection) *cobra.Command {
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plugin.Outcome, error) {
 			return repair.AbortMons(ctx, p, w)
 		})
+	keys := verb(c, &cobra.Command{Use: "recover-keys", Short: "Read the admin key from the mons after an old Secret was restored", Args: cobra.NoArgs},
+		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plugin.Outcome, error) {
+			return repair.RecoverKeys(ctx, p, w)
+		})
 	cmd := verb(c, &cobra.Command{Use: "mons", Short: "Print the mons' addresses, or repair the mons", Args: cobra.NoArgs},
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (repair.Mons, error) {
 			return repair.ListMons(ctx, p, w)
 		})
-	for _, sub := range []*cobra.Command{confirmed(&opt.Confirm, restore), confirmed(&opt.Confirm, rebuild), abort} {
+	for _, sub := range []*cobra.Command{confirmed(&opt.Confirm, restore), confirmed(&opt.Confirm, rebuild), abort, keys} {
 		cmd.AddCommand(waiting(repairTimeout, sub))
 	}
 	return cmd

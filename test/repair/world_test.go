@@ -229,6 +229,17 @@ func (w *world) exec(ctx context.Context, pod *corev1.Pod, _ string, command []s
 	case line == "castellan plugin connect":
 		remote.Server{Ceph: func(context.Context, string) (ceph.Commander, error) { return ceph.Func(w.ceph), nil }}.Serve(ctx, s.In, s.Out)
 		return nil
+	case command[0] == "tar":
+		for part := range slices.Chunk([]byte(w.answers["store of "+pod.Labels["mon"]]), 7) {
+			_, _ = s.Out.Write(part)
+		}
+		return plugin.ExitCode(1) // file changed as we read it
+	case strings.HasSuffix(line, "auth get-key mon."):
+		if key, _ := io.ReadAll(s.In); !w.quorum || string(key) != w.id.Key.Reveal() {
+			return plugin.ExitCode(13)
+		}
+		_, err := io.WriteString(s.Out, w.id.Mon.Reveal())
+		return err
 	case command[1] == "mon-store":
 		return w.monStore(pod, command[2], s)
 	case strings.Contains(line, " rm") || strings.Contains(line, " task add"):

@@ -3,14 +3,17 @@ package access
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
@@ -23,6 +26,7 @@ const (
 	ReasonNoMons    = "MonsNotReady"
 	ReasonUnhealthy = "CephUnhealthy"
 	ReasonMonRepair = "MonRepair"
+	ReasonLockedOut = "AdminKeyRejected"
 )
 
 // TeardownAnnotation on a CephCluster holds its UID from the moment when nothing blocks its deletion.
@@ -106,6 +110,18 @@ func underRepair(cl *cephv1.CephCluster) *kit.Wait {
 	}
 	return &kit.Wait{Reason: ReasonMonRepair, Message: "paused while the mons are being repaired", Blocked: true, For: 15 * time.Second,
 		Hint: "if the repair was interrupted, run kubectl castellan -n " + cl.Namespace + " mons " + command}
+}
+
+// LockedOut returns the wait for a request that failed because the mons reject the operator's key, or
+// nil. For an external cluster, see ProviderFailed.
+func (c Cluster) LockedOut(err error) *kit.Wait {
+	unreachable, ok := errors.AsType[*ceph.UnreachableError](err)
+	if !ok || !errors.Is(unreachable.Err, conn.ErrKeyRejected) || c.External() {
+		return nil
+	}
+	return &kit.Wait{Reason: ReasonLockedOut, Blocked: true, For: 5 * time.Second, Message: fmt.Sprintf(
+		"the mons reject the key of %s in Secret %s; if it was restored from before a key rotation, run kubectl castellan -n %s mons recover-keys",
+		c.Identity.User, identity.Secret, c.Pods.Namespace)}
 }
 
 // Blocked returns why nothing can be created in the cluster, or nil. It does not query Ceph.

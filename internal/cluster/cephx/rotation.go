@@ -10,7 +10,7 @@ import (
 )
 
 // RotationMap is the ConfigMap that holds a Rotation, as JSON under RotationKey. It exists from the
-// first rotation on.
+// first rotation on, and makes the operator compare all keyring Secrets with Ceph.
 const (
 	RotationMap = "rook-ceph-cephx-rotation"
 	RotationKey = "rotation"

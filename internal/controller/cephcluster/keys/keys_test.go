@@ -427,3 +427,14 @@ func TestUnadoptedDaemon(t *testing.T) {
 		childtest.Edit(mds, func(d *appsv1.Deployment) { d.Labels[kube.OwnedLabel] = "true" }), reports(kit.ReasonSucceeded))
 	w.expect("admin=2/2 mon=2/2 mgr=2/2")
 }
+
+// After a restore from before the first rotation, `mons recover-keys` leaves an empty record.
+func TestRestoredSecretIsRepaired(t *testing.T) {
+	w := newWorld(t)
+	w.ok(auth.Rotate("client.crash", "aes").Do(t.Context(), w.Ceph))
+	w.Play(t, childtest.Create(&corev1.ConfigMap{ObjectMeta: meta(cephx.RotationMap), Data: map[string]string{cephx.RotationKey: "{}"}}), reports(kit.ReasonSucceeded))
+	secret := must(kube.Lookup[corev1.Secret](t.Context(), w.Client, kit.Key{Namespace: ns, Name: nodespec.CrashSecret}))
+	if w.expect("admin=0/1 mon=0/1 mgr=0/1"); !holds(secret, "client.crash", ceph.NewSecret(w.Ceph.Key("client.crash"))) {
+		t.Error("the crash collectors keep a revoked key")
+	}
+}

@@ -155,10 +155,12 @@ type Observed struct {
 	// Reachable reports whether Ceph responded; otherwise Unreachable holds the reason.
 	Reachable   bool
 	Unreachable string
-	Ceph        cephstatus.Status
-	Health      cephstatus.Health
-	Versions    cephstatus.Versions
-	Classes     []string
+	// LockedOut is set if the mons of a local cluster reject the operator's key.
+	LockedOut *kit.Wait
+	Ceph      cephstatus.Status
+	Health    cephstatus.Health
+	Versions  cephstatus.Versions
+	Classes   []string
 	// Interval is the default polling interval for a healthy cluster.
 	Interval time.Duration
 }
@@ -189,7 +191,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	defer cancel()
 	ask := cephstatus.New(cluster.Ceph)
 	if observed.Ceph, err = ask.Status(ctx); err != nil {
-		observed.Unreachable = err.Error()
+		observed.Unreachable, observed.LockedOut = err.Error(), cluster.LockedOut(err)
 		return observed, nil
 	}
 	observed.Reachable = true
@@ -262,9 +264,12 @@ func pollInterval(observed Observed, ceph *cephv1.CephStatus, interval time.Dura
 	return min(interval, max(fastRequeue, observed.Now.Sub(since)/backoffDivisor))
 }
 
-// waitFor returns why the cluster is not ready (the first unready subject, unreachable mons or no
-// OSD up), or nil.
+// waitFor returns why the cluster is not ready (a rejected key, the first unready subject, unreachable
+// mons or no OSD up), or nil.
 func waitFor(observed Observed) *kit.Wait {
+	if observed.LockedOut != nil {
+		return observed.LockedOut // the subjects take it for a lost quorum
+	}
 	for _, s := range observed.Subjects {
 		if !s.Optional && (!s.Ready && !s.tolerated() || !s.Current) {
 			msg := s.Message

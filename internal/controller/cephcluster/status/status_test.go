@@ -1,6 +1,7 @@
 package status
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -10,7 +11,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
@@ -40,6 +44,18 @@ func planned(t *testing.T, cl *cephv1.CephCluster, observed Observed) *cephv1.Ce
 		t.Fatal("no status")
 	}
 	return next
+}
+
+func TestRejectedKeyNamesTheRemedy(t *testing.T) {
+	cl, observed := all(t)
+	cl.Status.Conditions[1].Status, cl.Status.Conditions[1].Reason = "False", "NoQuorum"
+	observed.Subjects, observed.Reachable = subjects(cl), false
+	for cause, want := range map[error]bool{conn.ErrKeyRejected: true, context.DeadlineExceeded: false} {
+		observed.LockedOut = access.Cluster{Object: cl}.LockedOut(&ceph.UnreachableError{Err: cause})
+		if message := planned(t, cl, observed).Status.Message; strings.Contains(message, "mons recover-keys") != want {
+			t.Errorf("%v: %s", cause, message)
+		}
+	}
 }
 
 func TestTimestampAloneCausesNoWrite(t *testing.T) {
