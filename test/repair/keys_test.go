@@ -25,11 +25,14 @@ func adminEntry(key ceph.Secret) string {
 	return "\x08\x00\x00\x00\x05\x00\x00\x00admin\x03\xff\xff\xff\xff\xff\xff\xff\xff" + string(raw) + "\x04\x00\x00\x00"
 }
 
-// rotatedSinceBackup has an old Secret, and a mon a that has missed the rotation. The store of mon b also has
-// many earlier keys, and a later one that was reverted.
+// rotatedSinceBackup has an old Secret, a crashing osd.1, and a mon a that has missed the rotation. The store
+// of mon b also has many earlier keys, and a later one that was reverted.
 func rotatedSinceBackup(t *testing.T) *world {
 	w := newWorld(t)
 	w.quorum, w.answers["store of a"] = true, adminEntry(w.id.Key)
+	for name, ready := range map[string]string{"rook-ceph-osd-0-x": "true", "rook-ceph-osd-1-x": "false"} {
+		w.patch(get[corev1.Pod](w, name), `{"status":{"containerStatuses":[{"name":"osd","ready":`+ready+`}]}}`)
+	}
 	for hours := range 10 {
 		id, err := identity.New(rand.Reader, identity.AES, time.Now().Add(time.Duration(hours)*time.Hour))
 		w.must(err)
@@ -50,7 +53,7 @@ func TestRecoverKeys(t *testing.T) {
 		if get[corev1.ConfigMap](w, cephx.RotationMap) == nil {
 			t.Error("the operator would not repair the Secrets that it writes only once")
 		}
-		w.budget = 0
+		w.contains(w.changes, "ceph osd down 1", "! 0")
 		w.contains(w.succeeds(recoverKeys), "already")
 	})
 }

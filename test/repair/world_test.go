@@ -242,7 +242,7 @@ func (w *world) exec(ctx context.Context, pod *corev1.Pod, _ string, command []s
 		return err
 	case command[1] == "mon-store":
 		return w.monStore(pod, command[2], s)
-	case strings.Contains(line, " rm") || strings.Contains(line, " task add"):
+	case strings.Contains(line, " rm") || strings.Contains(line, " task add") || strings.Contains(line, " osd down"):
 		return w.change(line)
 	}
 	for end, out := range w.answers {

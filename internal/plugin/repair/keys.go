@@ -20,13 +20,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 // RecoverKeys puts the admin and mon keys that Ceph has into the identity Secret, which an old backup
-// has replaced. It only reads from the mons, and saves no key that it has not logged in with. The
-// operator then repairs the other Secrets.
+// has replaced. It saves no key that it has not logged in with. The operator then repairs the other
+// Secrets.
 func RecoverKeys(ctx context.Context, p *plugin.Plugin, w plugin.Target) (none plugin.Outcome, _ error) {
 	c, err := open(ctx, p, w)
 	if err != nil {
@@ -47,20 +48,52 @@ func RecoverKeys(ctx context.Context, p *plugin.Plugin, w plugin.Target) (none p
 	if err != nil {
 		return none, fmt.Errorf("no key was recovered, and nothing was changed; a majority of the mons must run: %w", err)
 	}
-	if id.Key.Equal(stored.Key) && id.Mon.Equal(stored.Mon) {
-		return plugin.Done("Secret %s already has Ceph's keys.", identity.Secret), nil
+	done := plugin.Done("Secret %s already has Ceph's keys.", identity.Secret)
+	if !id.Key.Equal(stored.Key) || !id.Mon.Equal(stored.Mon) {
+		if err := c.saveKeys(ctx, secret, id); err != nil {
+			return none, err
+		}
+		done = plugin.Done("Secret %s has Ceph's keys again. The operator now repairs the other Secrets and restarts their daemons.", identity.Secret)
 	}
+	if err := c.markStoppedOSDsDown(ctx); err != nil {
+		done.Notes = append(done.Notes, fmt.Sprintf("Stopped OSDs may wait 15 minutes for their restart, unless you run this again: %v", err))
+	}
+	return done, nil
+}
+
+func (c cluster) saveKeys(ctx context.Context, secret *corev1.Secret, id identity.Identity) error {
 	// The backup may predate the first rotation, until which the operator trusts some Secrets.
 	record := &corev1.ConfigMap{ObjectMeta: c.meta(cephx.RotationMap), Data: map[string]string{cephx.RotationKey: "{}"}}
 	record.Labels = map[string]string{kube.OwnedLabel: "true"}
 	record.OwnerReferences = []metav1.OwnerReference{pods.Owner(c.object)}
-	if err := p.Client.Create(ctx, record); client.IgnoreAlreadyExists(err) != nil {
-		return none, err
+	if err := c.Client.Create(ctx, record); client.IgnoreAlreadyExists(err) != nil {
+		return err
 	}
 	before := secret.DeepCopy()
 	maps.Copy(secret.Data, id.Data())
-	err = p.Client.Patch(ctx, secret, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
-	return plugin.Done("Secret %s has Ceph's keys again. The operator now repairs the other Secrets and restarts their daemons.", identity.Secret), err
+	return c.Client.Patch(ctx, secret, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
+}
+
+// markStoppedOSDsDown tells Ceph about the OSDs whose containers are not ready. If all have stopped at once,
+// none is left to report the others, and the operator would not restart OSDs that Ceph counts on.
+func (c cluster) markStoppedOSDsDown(ctx context.Context) error {
+	var list corev1.PodList
+	if err := c.Client.List(ctx, &list, client.InNamespace(c.namespace), client.MatchingLabels{"app": osdspec.App}); err != nil {
+		return err
+	}
+	var ids []string
+	for _, pod := range list.Items {
+		// Unlike the pod's condition, this does not change when a node is merely unreachable.
+		stopped := slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == "osd" && !s.Ready })
+		if stopped && pod.Status.Phase != corev1.PodFailed && pod.Status.Phase != corev1.PodSucceeded {
+			ids = append(ids, pod.Labels[osdspec.IDLabel])
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	_, err := c.ToolOutput(ctx, c.namespace, append([]string{"ceph", "osd", "down"}, ids...)...)
+	return err
 }
 
 // findKeys tries one mon after another, because one may be down or have an outdated store.

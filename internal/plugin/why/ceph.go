@@ -67,7 +67,10 @@ func (q *inquiry) ceph(namespace string) *cephState {
 	s.status, err = status.New(c).Status(q.ctx)
 	if s.noQuorum = ceph.Unreachable(err); s.noQuorum {
 		s.failure = f.is(Problem, "the mons do not answer the operator").do("check the network to the mons, their clocks and their logs").needs(q.down(namespace, "mon")...)
-		if cl := q.cephCluster(namespace); cl != nil && len(f.DependsOn) == 0 && cl.Status.Phase != cephv1.ConditionReady && cl.Status.Phase != cephv1.ConditionConnected {
+		if cl := q.cephCluster(namespace); cl != nil && lockedOut(cl) {
+			f.is(Problem, "the mons reject the operator's key, as after restoring an old backup")
+			f.Remedy, f.DependsOn = "kubectl castellan -n "+namespace+" mons recover-keys", nil
+		} else if cl != nil && len(f.DependsOn) == 0 && cl.Status.Phase != cephv1.ConditionReady && cl.Status.Phase != cephv1.ConditionConnected {
 			f.Message += ": " + cl.Status.Message
 		} else if len(f.DependsOn) == 0 {
 			f.Message += ": " + err.Error()
@@ -81,6 +84,11 @@ func (q *inquiry) ceph(namespace string) *cephState {
 		s.failure = f.is(Unknown, "%v", err)
 	}
 	return s
+}
+
+func lockedOut(cl *cephv1.CephCluster) bool {
+	c := cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionReady)
+	return c != nil && c.Reason == "AdminKeyRejected"
 }
 
 func (s *cephState) read(ctx context.Context, c ceph.Commander) (err error) {
