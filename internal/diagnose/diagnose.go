@@ -117,6 +117,13 @@ func Misconfigured(p *corev1.Pod) bool {
 	})
 }
 
+// Started reports whether any container of a pod has ever run. Without its network or a volume, none does.
+func Started(p *corev1.Pod) bool {
+	return p.Status.Phase == corev1.PodRunning || slices.ContainsFunc(p.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool {
+		return s.State.Running != nil || s.State.Terminated != nil || s.LastTerminationState.Terminated != nil
+	})
+}
+
 func container(p *corev1.Pod, s *corev1.ContainerStatus) string {
 	if s.Ready {
 		return ""

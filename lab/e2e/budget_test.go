@@ -125,7 +125,6 @@ func (b *budgetLab) pluginShows(t *testing.T, args []string, words ...string) {
 		if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(out.String(), w) }) {
 			return errors.New(out.String())
 		}
-		t.Log(out.String())
 		return nil
 	})
 }
@@ -165,6 +164,7 @@ func (b *budgetLab) drainDuringRollout(t *testing.T) {
 	b.lab.MustKubectl(t, "-n", ceph.Namespace, "rollout", "status", "deployment/"+deployment(canary.id), "--timeout="+stepTimeout.String())
 	node := slices.DeleteFunc(slices.Clone(b.others), func(n string) bool { return n == canary.node })[0]
 	b.expectDrainToWait(t, node)
+	b.pluginShows(t, []string{"status"}, "held by the rollout")
 	b.flags(t, "unset", "noup")
 	// From here on, the drain and the rollout compete for the budget.
 	noError(t, b.drain(t, node, rolloutTimeout))

@@ -101,7 +101,13 @@ func (s *State) Ask(ctx context.Context, r Request) (Answer, error) {
 }
 
 func (s *State) refusal(ctx context.Context, r Request) (*kit.Wait, error) {
-	if w := s.decide(r, nil); w != nil || s.kind != osds || r.IgnorePGs || s.question(r).servesNothing() {
+	if s.kind != osds || r.IgnorePGs || s.question(r).servesNothing() {
+		return s.decide(r, nil), nil
+	}
+	if err := s.readPGs(ctx); err != nil {
+		return nil, err
+	}
+	if w := s.decide(r, nil); w != nil {
 		return w, nil
 	}
 	answer, err := s.okToStop(ctx, r)

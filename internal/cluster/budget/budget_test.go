@@ -221,6 +221,13 @@ func TestOSDs(t *testing.T) {
 	}
 	osd2, unchecked := request("osd.2"), with(func(r *Request) { r.IgnorePGs = true })
 	recovering := func(w *world) { w.command("osd set", "key", "norecover"); w.stop(0); w.start(0) }
+	lose := func(w *world, ids ...int) {
+		w.command("osd set", "key", "norecover")
+		for _, id := range ids {
+			w.stop(id)
+			w.markOut(id)
+		}
+	}
 	backfilling := func(w *world) {
 		for _, pool := range w.ceph.Pools() {
 			w.ceph.PutData(pool, 100_000, 2<<20)
@@ -245,7 +252,7 @@ func TestOSDs(t *testing.T) {
 		"down in the same domain":      {func(w *world) { w.stop(3) }, osd2, "", "0 except 3"},
 		"down here and elsewhere":      {func(w *world) { w.stop(3); w.stop(0) }, osd2, "while Ceph has osd.0 down", "0 except 0 3"},
 		"it is down itself":            {func(w *world) { w.stop(2); w.stop(0) }, osd2, "", "0 except 0 2"},
-		"recovering":                   {recovering, osd2, "PGs lack copies", "0"},
+		"recovering":                   {recovering, osd2, "PGs are not healthy", "0"},
 		"recovering, checks skipped":   {recovering, unchecked, "", "0"},
 		"recovering, one down here":    {func(w *world) { recovering(w); w.stop(3) }, osd2, "would be inactive", "0 except 3"},
 		"dead and recovered":           {func(w *world) { w.stop(0); w.markOut(0); w.ceph.Settle() }, osd2, "", "1 except 0"},
@@ -269,6 +276,32 @@ func TestOSDs(t *testing.T) {
 		}, osd2, "would be inactive", "0 except 2 3"},
 		"a stricter pgHealthyRegex": {func(w *world) { backfilling(w); w.Cluster.Spec.DisruptionManagement.PGHealthyRegex = `^active\+clean$` }, osd2, "", "0"},
 		"a looser pgHealthyRegex":   {func(w *world) { recovering(w); w.Cluster.Spec.DisruptionManagement.PGHealthyRegex = `^active` }, request("osd.1"), "", "1"},
+		"a looser pgHealthyRegex and a dead node": {func(w *world) {
+			lose(w, 0, 1)
+			w.Cluster.Spec.DisruptionManagement.PGHealthyRegex = `^active`
+		}, osd2, "would be inactive", "0 except 0 1"},
+		"out elsewhere and not recovered": {func(w *world) { lose(w, 0, 1); w.cordon("n1"); w.stop(3) }, osd2, "while Ceph has osd.0, osd.1 down", "0 except 0 1 3"},
+		"the node of a failed OSD drains": {func(w *world) { lose(w, 3); w.cordon("n1") }, osd2, "", "0 except 2 3"},
+		"a drain beside a recovered OSD": {func(w *world) {
+			w.stop(0)
+			w.markOut(0)
+			w.ceph.Settle()
+			w.evictions()
+			w.ceph.StopMon("a") // the record survives an outage of Ceph
+			w.ceph.StopMon("b")
+			w.evictions()
+			w.ceph.BootMon("a", ceph.Addrs{})
+			w.cordon("n1")
+			w.stop(3)
+		}, osd2, "", "0 except 0 2 3"},
+		"a purged OSD still has a pod": {func(w *world) {
+			w.stop(0)
+			w.ok(cephosd.New(w.ceph).PurgeUnchecked(t.Context(), 0))
+			w.ceph.Settle()
+			pod := metav1.ObjectMeta{Namespace: ns, Name: "pod", Labels: map[string]string{"app": osds.app(), osdLabel: "0"}}
+			w.ok(w.api.Create(t.Context(), &corev1.Pod{ObjectMeta: pod}))
+		}, osd2, "", "1 except 0"},
+		"no mgr, checks skipped": {func(w *world) { w.ceph.StopMgr("a"); w.ceph.StopMgr("b"); w.ceph.Tick(10) }, unchecked, "", "0"},
 		"an eviction is on its way": {func(w *world) {
 			w.editPDB(func(p *policyv1.PodDisruptionBudget) {
 				p.Status.DisruptedPods = map[string]metav1.Time{"pod": {Time: w.Now}}
@@ -365,7 +398,7 @@ func TestClusterTooSmallForRedundancy(t *testing.T) {
 	r.AcceptOutage = true
 	expect(t, w.ask(r), "")
 	w.stop(1)
-	expect(t, w.ask(r), "PGs lack copies")
+	expect(t, w.ask(r), "PGs are not healthy")
 	expect(t, worldOf(t, 3, 1).ask(r), "would be inactive")
 }
 

@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -40,7 +41,8 @@ type State struct {
 	// OSDs only.
 	osdMap cephosd.Map
 	tree   cephosd.Tree
-	pgs    pg.Stat
+	// pgs is valid once readPGs has run.
+	pgs *pg.Stat
 	// healthy is spec.disruptionManagement.pgHealthyRegex, or nil.
 	healthy *regexp.Regexp
 
@@ -52,8 +54,9 @@ type State struct {
 type daemon struct {
 	// domain is an OSD's failure domain. Other daemons are their own.
 	name, domain string
-	// up is Ceph's view: up, in quorum or AVAILABLE. in is false only for an OSD that is out.
-	up, in bool
+	// up is Ceph's view: up, in quorum or AVAILABLE. recovered means that an OSD is down, and that all
+	// PGs have had all their copies since.
+	up, recovered bool
 	// unready means that its Deployment lacks a ready pod with the current template. skipped means
 	// that it has no Deployment, or one that the operator leaves alone.
 	unready, skipped bool
@@ -72,8 +75,8 @@ type daemon struct {
 // stopping reports whether Ceph still counts on a daemon that is about to stop, or has stopped.
 func (d daemon) stopping() bool { return d.up && (d.granted || d.unready) }
 
-// missing reports whether a daemon that should serve does not.
-func (d daemon) missing() bool { return d.in && !d.up }
+// missing reports whether a daemon is down and Ceph has not made up for it. Marking an OSD out does not.
+func (d daemon) missing() bool { return !d.up && !d.recovered }
 
 // idle reports whether both Ceph and Kubernetes have the daemon down, so that its eviction is harmless.
 func (d daemon) idle() bool { return !d.up && d.unready }
@@ -206,7 +209,7 @@ func keysOpenVolumes(q question) *kit.Wait {
 // noDrainElsewhere also holds for a caller that ignores the PGs.
 func noDrainElsewhere(q question) *kit.Wait {
 	drained := where(q.elsewhere, func(d daemon) bool { return d.missing() && d.cordoned != "" })
-	if len(drained) == 0 || q.redundant() && !slices.ContainsFunc(drained, isUnreported) {
+	if len(drained) == 0 {
 		return nil
 	}
 	node := drained[0].cordoned
@@ -243,16 +246,18 @@ func cleanIfRequired(q question) *kit.Wait {
 func redundancyRestored(q question) *kit.Wait {
 	down := where(q.elsewhere, daemon.missing)
 	alreadyOpen := len(down) == 0 && slices.ContainsFunc(q.domain, daemon.missing)
-	if q.redundant() || alreadyOpen {
+	// The first eviction does not ask ok-to-stop, so pgHealthyRegex must not excuse a missing OSD.
+	unguarded := len(q.Daemons) == 0 && len(down) > 0 && q.pgs.Except(pg.Redundant) != ""
+	if q.redundant() && !unguarded || alreadyOpen {
 		return nil
 	}
-	w := &kit.Wait{Reason: ReasonOSD, Message: "PGs lack copies (" + q.pgs.Except(q.isHealthy) + ")"}
+	states := cmp.Or(q.pgs.Except(pg.Redundant), q.pgs.Except(q.isHealthy))
+	w := &kit.Wait{Reason: ReasonOSD, Message: "PGs are not healthy (" + states + ")"}
 	if len(down) > 0 {
 		w.Object, w.Message = down[0].name, w.Message+" while Ceph has "+describe(down)+" down"
-		w.Hint = "start or replace " + down[0].name + ", or wait until Ceph has marked it out and recovered"
+		w.Hint = "start or replace " + down[0].name + ", or wait until Ceph has recovered its data on other OSDs"
 	} else {
-		w.Hint = "wait for the recovery; if `ceph status` shows none, add OSDs, lower the pool's size, " +
-			"or accept these states in spec.disruptionManagement.pgHealthyRegex"
+		w.Hint = "wait for the recovery; if `ceph status` shows none, add OSDs until every pool has enough failure domains"
 	}
 	return w
 }
@@ -277,7 +282,7 @@ func pgsStayActive(q question) *kit.Wait {
 	if len(bad) == 0 {
 		return &kit.Wait{Reason: ReasonOSD, Message: "ok-to-stop refuses without naming a PG"}
 	}
-	tinyCluster := len(q.daemons) < 3 && len(where(q.daemons, isUp)) == len(q.daemons) && q.pgs.AllClean()
+	tinyCluster := len(q.osdMap.OSDs) < 3 && len(where(q.daemons, isUp)) == len(q.osdMap.OSDs) && q.pgs.AllClean()
 	if q.AcceptOutage && tinyCluster && len(q.asked) == 1 {
 		return nil
 	}

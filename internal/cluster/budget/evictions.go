@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -22,8 +23,36 @@ const (
 	MonPDB = "rook-ceph-mon-pdb"
 )
 
-// closedAnnotation on a PDB names the grant that has just closed it.
-const closedAnnotation = "castellan.ceph.io/closed-for"
+// Annotations of a PDB.
+const (
+	// closedAnnotation names the grant that has just closed it.
+	closedAnnotation = "castellan.ceph.io/closed-for"
+	// recoveredAnnotation lists the OSDs that are down and no longer missed, so that they are not blamed
+	// for the PGs that the next drain degrades.
+	recoveredAnnotation = "castellan.ceph.io/recovered-osds"
+)
+
+func (s *State) recoveredRecord() string {
+	if s.pdb == nil {
+		return ""
+	}
+	return s.pdb.Annotations[recoveredAnnotation]
+}
+
+// recovered returns the next value of recoveredAnnotation.
+func (s *State) recovered() string {
+	if s.pgs == nil {
+		return s.recoveredRecord()
+	}
+	var boots []string
+	for i, o := range s.osdMap.OSDs {
+		// Without a PDB, being out has stood in for it.
+		if s.daemons[i].recovered && (s.pdb != nil || s.pgs.Except(pg.Redundant) == "") {
+			boots = append(boots, lastBoot(o))
+		}
+	}
+	return strings.Join(boots, " ")
+}
 
 // Labels of pods, part of the compatibility contract.
 const (
@@ -43,6 +72,9 @@ func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDis
 	}
 	if s.pdb != nil {
 		pdb.ResourceVersion = s.pdb.ResourceVersion
+	}
+	if recovered := s.recovered(); recovered != "" {
+		metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, recoveredAnnotation, recovered)
 	}
 	ids := metav1.LabelSelectorRequirement{Key: osdLabel, Operator: metav1.LabelSelectorOpNotIn}
 	if s.kind == osds {
@@ -102,9 +134,13 @@ type Evictions struct {
 // domain, because some tools cordon all nodes before they drain any. The rest of that domain follows once
 // Ceph can spare it. A failed read is returned as a refusal.
 func (b Budget) Evictions(ctx context.Context) Evictions {
-	s, err := b.OSDs(ctx)
+	s, err := b.read(ctx, osds, b.Cache)
 	if err != nil {
 		s = &State{budget: b, kind: osds}
+	} else if err = s.readOSDs(ctx); err == nil {
+		err = s.readPGs(ctx)
+	}
+	if err != nil {
 		return Evictions{Plan: s.planPDB(0, nil), Closed: Unanswered("an OSD", err)}
 	}
 	e := Evictions{Closed: s.decide(Request{eviction: true}, nil), NoOut: s.noOut()}
@@ -115,7 +151,7 @@ func (b Budget) Evictions(ctx context.Context) Evictions {
 	}
 	down, cordoned := sets.New[string](), sets.New[string]()
 	for _, d := range s.daemons {
-		if d.missing() || d.in && d.unready {
+		if d.missing() || d.up && d.unready {
 			down.Insert(d.domain)
 		}
 		if d.cordoned != "" {
@@ -144,7 +180,8 @@ func (b Budget) Evictions(ctx context.Context) Evictions {
 func (b Budget) StaysOpen(ctx context.Context) (kit.Plan, bool) {
 	b.Live = b.Cache
 	s, err := b.read(ctx, osds, b.Cache)
-	if err != nil || s.allows() != 1 || len(s.ledger.byDaemon)+len(s.locked) > 0 {
+	if err != nil || s.allows() != 1 || s.pdb.Spec.Selector == nil || s.recoveredRecord() != "" ||
+		len(s.ledger.byDaemon)+len(s.locked)+len(s.pdb.Spec.Selector.MatchExpressions) > 0 {
 		return kit.Plan{}, false
 	}
 	for _, d := range s.deployments {
@@ -152,8 +189,8 @@ func (b Budget) StaysOpen(ctx context.Context) (kit.Plan, bool) {
 			return kit.Plan{}, false
 		}
 	}
-	s.pgs, err = pg.New(b.Ceph).Stat(ctx)
-	return s.planPDB(1, nil), err == nil && s.question(Request{eviction: true}).redundant()
+	stat, err := pg.New(b.Ceph).Stat(ctx)
+	return s.planPDB(1, nil), err == nil && stat.Except(pg.Redundant)+stat.Except(s.question(Request{eviction: true}).isHealthy) == ""
 }
 
 // allows returns the PDB's maxUnavailable, or -1.
@@ -194,7 +231,7 @@ func (b Budget) MonEvictions(ctx context.Context, inQuorum map[string]bool, stre
 			return kit.Plan{}, err
 		}
 		for _, id := range slices.Sorted(maps.Keys(inQuorum)) {
-			s.add(daemon{name: string(mons) + "." + id, up: inQuorum[id], in: true})
+			s.add(daemon{name: string(mons) + "." + id, up: inQuorum[id]})
 		}
 		if s.allows() >= s.spareMons(tolerated) {
 			break // only opening the PDB needs the latest grants

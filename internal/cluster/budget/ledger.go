@@ -134,6 +134,6 @@ func (s *State) claim(r Request) []kit.Object {
 	}
 	// The annotation forces a write, and so a conflict, even if the PDB is closed already.
 	pdb := s.desiredPDB(0, where(s.daemons, daemon.idle))
-	pdb.Annotations = map[string]string{closedAnnotation: fmt.Sprintf("%s (%s) at %s", r.Holder, kit.Few(r.Daemons), now.Format(time.RFC3339Nano))}
+	metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, closedAnnotation, fmt.Sprintf("%s (%s) at %s", r.Holder, kit.Few(r.Daemons), now.Format(time.RFC3339Nano)))
 	return append(claim, pdb)
 }

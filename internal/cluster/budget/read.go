@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -103,7 +104,7 @@ func (b Budget) AskMons(ctx context.Context, r Request) (Answer, error) {
 		return Answer{}, err
 	}
 	for _, m := range quorum.Monmap.Mons {
-		s.add(daemon{name: string(mons) + "." + m.Name, up: quorum.In(m.Name), in: true})
+		s.add(daemon{name: string(mons) + "." + m.Name, up: quorum.In(m.Name)})
 	}
 	return s.Ask(ctx, r)
 }
@@ -119,7 +120,7 @@ func (b Budget) AskMgrs(ctx context.Context, ids []string, r Request) (Answer, e
 		return Answer{}, err
 	}
 	for _, id := range ids {
-		s.add(daemon{name: string(mgrs) + "." + id, up: m.Runs(id), in: true})
+		s.add(daemon{name: string(mgrs) + "." + id, up: m.Runs(id)})
 	}
 	return s.Ask(ctx, r)
 }
@@ -139,7 +140,7 @@ func (b Budget) AskGateways(ctx context.Context, group nvmegw.Group, deployments
 			s.switching = g.Name
 		}
 		if slices.Contains(deployments, g.Name) || deployments == nil && m.Registered(g.Name) {
-			s.add(daemon{name: Gateway(g.Name), up: g.State == nvmegw.Available, in: true})
+			s.add(daemon{name: Gateway(g.Name), up: g.State == nvmegw.Available})
 		}
 	}
 	return s.Ask(ctx, r)
@@ -160,12 +161,19 @@ func (b Budget) OSDs(ctx context.Context) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, read := range []func(context.Context) error{s.readOSDMap, s.readCordons, s.readPGs} {
-		if err := read(ctx); err != nil {
-			return nil, err
-		}
+	if err := s.readOSDs(ctx); err != nil {
+		return nil, err
 	}
 	return s, nil
+}
+
+func (s *State) readOSDs(ctx context.Context) error {
+	for _, read := range []func(context.Context) error{s.readOSDMap, s.readCordons, s.readPurged} {
+		if err := read(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readOSDMap adds the daemons in the order of osdMap.OSDs.
@@ -180,10 +188,37 @@ func (s *State) readOSDMap(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("reading the CRUSH rules: %w", err)
 	}
+	recorded := sets.New(strings.Fields(s.recoveredRecord())...)
 	domains := s.tree.Buckets(cephosd.FailureDomain(s.osdMap.Pools, rules, s.tree))
 	for _, o := range s.osdMap.OSDs {
 		name := ceph.OSDName(o.ID)
-		s.add(daemon{name: name, domain: domains[name], up: bool(o.Up), in: bool(o.In)})
+		recovered := !bool(o.In) // without a PDB, nothing better is recorded
+		if s.pdb != nil {
+			recovered = recorded.Has(lastBoot(o))
+		}
+		s.add(daemon{name: name, domain: domains[name], up: bool(o.Up), recovered: recovered && !bool(o.Up)})
+	}
+	return nil
+}
+
+// lastBoot identifies an OSD until it starts again.
+func lastBoot(o cephosd.OSD) string { return fmt.Sprintf("%d@%d", o.ID, o.UpFrom) }
+
+// readPurged adds the OSDs that Ceph no longer has but that still have a pod. Kubernetes would count it
+// against the PDB forever.
+func (s *State) readPurged(ctx context.Context) error {
+	list, err := kube.List(ctx, s.budget.Cache, &corev1.PodList{}, client.InNamespace(s.budget.Cluster.Namespace), client.MatchingLabels{"app": osds.app()})
+	if err != nil {
+		return fmt.Errorf("listing the OSDs' pods: %w", err)
+	}
+	known, purged := sets.New(names(s.daemons)...), sets.New[string]()
+	for i := range list.Items {
+		if id, err := strconv.Atoi(list.Items[i].Labels[osdLabel]); err == nil && !known.Has(ceph.OSDName(id)) {
+			purged.Insert(ceph.OSDName(id))
+		}
+	}
+	for _, name := range sets.List(purged) {
+		s.daemons = append(s.daemons, daemon{name: name, domain: name, recovered: true, unready: true})
 	}
 	return nil
 }
@@ -262,16 +297,27 @@ func (s *State) readKeys(ctx context.Context) error {
 // primaries all over the cluster, so earlier starts have been reported too.
 const checkedBoots = 3
 
-// readPGs reads the PG states. If they allow a stop, it verifies that they are current.
-func (s *State) readPGs(ctx context.Context) (err error) {
+// readPGs reads the PG states once. If they allow a stop, it verifies that they are current.
+func (s *State) readPGs(ctx context.Context) error {
+	if s.pgs != nil {
+		return nil
+	}
 	pgs := pg.New(s.budget.Ceph)
-	if s.pgs, err = pgs.Stat(ctx); err == nil && s.question(Request{}).redundant() {
+	stat, err := pgs.Stat(ctx)
+	verified := err == nil && stat.Except(s.question(Request{}).isHealthy) == ""
+	if verified {
 		if err = cmp.Or(s.findUnreportedStops(ctx), s.findUnreportedStarts(ctx)); err == nil {
-			s.pgs, err = pgs.Stat(ctx) // the first reply may be older than what was verified
+			stat, err = pgs.Stat(ctx) // the first reply may be older than what was verified
 		}
 	}
 	if err != nil {
 		return fmt.Errorf("reading the state of the PGs: %w", err)
+	}
+	s.pgs = &stat
+	if verified && stat.Except(pg.Redundant) == "" {
+		for i, d := range s.daemons {
+			s.daemons[i].recovered = d.recovered || !d.up && !d.unreported
+		}
 	}
 	return nil
 }

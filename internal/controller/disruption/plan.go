@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // pollAtRest is how long an open PDB can miss an OSD that Ceph loses while its pod stays ready.
@@ -128,6 +129,10 @@ func report(cl *cephv1.CephCluster, holders []string, e budget.Evictions) *kit.W
 	w, waiting := kit.Wait{Reason: budget.ReasonHeld, For: budget.Poll}, waiters(cl, e)
 	for _, domain := range e.Draining {
 		holders, w.Reason = append(slices.Clip(holders), "the drain of "+domain), "Draining"
+	}
+	// Its grant ends with the ready pod, which is before Ceph has recovered.
+	if c := cephv1.FindCondition(cl.Status.Conditions, "OSDReady"); len(holders) == 0 && e.Closed != nil && c != nil && c.Reason == rollout.ReasonRestarting {
+		holders = []string{rollout.Holder}
 	}
 	var parts []string
 	if len(holders) > 0 {

@@ -159,7 +159,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
 		o := read(cl, v, id)
-		if !bool(o.Up) {
+		if !bool(o.Up) && ptr.Deref(o.Deployment.Spec.Replicas, 1) > 0 {
 			o.Excuse = excuse(o.Deployment, v.Pods, unlockable)
 		}
 		if !bool(o.Up) && o.idle() && rollout.Stopped(o.Deployment) {
@@ -219,12 +219,17 @@ func excuse(d *appsv1.Deployment, pods []corev1.Pod, unlockable sets.Set[string]
 	if denied := diagnose.Deployment(d, nil); denied != "" {
 		return denied
 	}
+	why := "its pod has not started, so nothing has tried its disk"
 	for i := range pods {
-		if p := &pods[i]; p.Labels["app"] == spec.App && p.Labels[spec.IDLabel] == d.Labels[spec.IDLabel] && diagnose.Misconfigured(p) {
+		switch p := &pods[i]; {
+		case p.Labels["app"] != spec.App || p.Labels[spec.IDLabel] != d.Labels[spec.IDLabel]:
+		case diagnose.Misconfigured(p):
 			return diagnose.Pod(p)
+		case diagnose.Started(p):
+			why = ""
 		}
 	}
-	return ""
+	return why
 }
 
 // failed reports whether the OSD is down and out although its node could run it. The disks of a node
