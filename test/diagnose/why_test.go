@@ -13,6 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/health"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
@@ -143,4 +145,19 @@ func TestWhyAndHealth(t *testing.T) {
 	}
 	w.why("osd.5", "problem|Node n3: not ready*")
 	w.why("osd.1", "unknown")
+}
+
+func TestWhyNamesAnOfflineFilesystem(t *testing.T) {
+	w := newWorld(t)
+	for _, name := range []string{"old-metadata", "old-data"} {
+		w.must(ceph.Discard(w.ceph.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", name))))
+	}
+	w.must(fs.Create("old", "old-metadata", "old-data").Do(t.Context(), w.ceph))
+	w.must(fs.Fail("old").Do(t.Context(), w.ceph))
+	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephFilesystem, metadata: {name: new, namespace: rook-ceph}, spec: {metadataServer: {activeCount: 1}}}`)
+	hung := `{"status":{"conditions":[{"type":"Ready","status":"False","reason":"CheckFailed","observedGeneration":1,
+		"message":"cannot check subvolume group csi: 4 earlier commands are hung"}]}}`
+	f := w.parse(`{apiVersion: ceph.rook.io/v1, kind: CephFilesystem, metadata: {name: new, namespace: rook-ceph}}`)[0]
+	w.must(w.c.Status().Patch(t.Context(), f, client.RawPatch(types.MergePatchType, []byte(hung))))
+	w.why("cephfs/new", "problem|filesystem old: is offline* => apply CephFilesystem old again*")
 }

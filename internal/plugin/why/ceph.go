@@ -17,6 +17,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
@@ -43,6 +44,7 @@ type cephState struct {
 	tree   map[string]osd.Node
 	byID   map[int]osd.Node
 	pgs    func() ([]pg.PG, error)
+	fsmap  func() (fs.Map, error)
 }
 
 func (q *inquiry) ceph(namespace string) *cephState {
@@ -103,6 +105,7 @@ func (s *cephState) read(ctx context.Context, c ceph.Commander) (err error) {
 	for _, n := range slices.Concat(tree.Nodes, tree.Stray) {
 		s.tree[n.Name], s.byID[n.ID] = n, n
 	}
+	s.fsmap = sync.OnceValues(func() (fs.Map, error) { return fs.New(c).Dump(ctx) })
 	s.pgs = sync.OnceValues(func() ([]pg.PG, error) {
 		if s.status.PGMap.AllClean() {
 			return nil, nil // the list is large
@@ -217,6 +220,31 @@ func (q *inquiry) mgr(namespace string) *Finding {
 		return nil
 	}
 	return about("mgr").is(Problem, "none is active").do("kubectl -n %s logs -l app=rook-ceph-mgr", namespace).needs(q.down(namespace, "mgr")...)
+}
+
+// offlineFilesystems returns a problem for each filesystem but own that has no MDS. The mgr's volumes module
+// runs one command at a time, and one for such a filesystem hangs for minutes.
+func (q *inquiry) offlineFilesystems(namespace, own string) (findings []*Finding) {
+	c := q.ceph(namespace)
+	if c.failure != nil {
+		return nil
+	}
+	fsmap, err := c.fsmap()
+	if err != nil {
+		return []*Finding{about("filesystems").is(Unknown, "%v", err)}
+	}
+	for _, other := range fsmap.Filesystems {
+		m := other.MDSMap
+		if m.FSName == own || len(m.Up) > 0 || m.NeverServed() && !m.Offline() {
+			continue
+		}
+		f := about("filesystem "+m.FSName).is(Problem, "is offline; requests for its volumes hang the mgr's volumes module for all filesystems")
+		if _, found := q.get("CephFilesystem", namespace, m.FSName, &cephv1.CephFilesystem{}); found {
+			f.do("kubectl castellan -n %s why cephfilesystem/%s", namespace, m.FSName)
+		}
+		findings = append(findings, f.do("apply CephFilesystem %s again, and delete its volumes before you delete it", m.FSName))
+	}
+	return findings
 }
 
 // pools explains the matching pools that exist and have something to report.

@@ -76,13 +76,18 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	if meta.IsStatusConditionTrue(conditions, "DeletionIsBlocked") {
 		state = meta.FindStatusCondition(conditions, "DeletionIsBlocked")
 	}
-	switch {
+	var offline []*Finding
+	usesVolumesModule := kind == "CephFilesystem" || kind == "CephFilesystemSubVolumeGroup"
+	if usesVolumesModule && state != nil && slices.Contains([]string{"CheckFailed", "CephUnreachable"}, state.Reason) {
+		offline = q.offlineFilesystems(home, cmp.Or(field("spec.filesystemName"), name))
+	}
+	switch f.needs(offline...); {
 	case q.unattended(f, obj):
 	case state == nil || !plugin.IsProblem(state.Type, state.Status):
 		f.is(OK, "ready")
 	case state.Reason == kit.ReasonInvalidSpec:
 		return f.is(Problem, "%s", state.Message).do("kubectl -n %s edit %s %s", namespace, strings.ToLower(kind), name)
-	case awaitsCluster(state.Reason) && q.cephCluster(home) != nil:
+	case awaitsCluster(state.Reason) && len(offline) == 0 && q.cephCluster(home) != nil:
 		return f.is(Problem, "%s: %s", state.Reason, state.Message).needs(q.cluster(home))
 	default:
 		f.is(Problem, "%s: %s", state.Reason, state.Message).do("kubectl -n %s describe %s %s", namespace, strings.ToLower(kind), name)

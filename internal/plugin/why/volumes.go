@@ -122,6 +122,9 @@ func (q *inquiry) volume(f *Finding, driver string, parameters map[string]string
 	}
 	if name := parameters["fsName"]; name != "" && !cluster.Spec.External.Enable {
 		f.needs(q.resource("CephFilesystem", namespace, name), q.mgr(namespace))
+		for _, other := range q.offlineFilesystems(namespace, name) {
+			f.needs(other.tolerated()) // mounted volumes keep working
+		}
 	}
 	if name := parameters["nfsCluster"]; name != "" {
 		f.needs(q.resource("CephNFS", namespace, name))
