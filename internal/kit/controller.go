@@ -24,7 +24,8 @@ type Key = types.NamespacedName
 //
 // Plan returns the desired changes for a live object, and Teardown for one being deleted. Both are
 // pure: they are deterministic, do no I/O and do not modify their arguments. Teardown is called
-// until its plan has no effects; kit then removes the finalizer.
+// until its plan has no effects; kit then removes the finalizer. While dependents exist, kit uses it
+// only to learn of further blockers.
 //
 // Also implement Doer to use custom actions in Plan.Do, Confirmer to use Confirmed, and Keyed to
 // reconcile keys other than the primary resource.
@@ -57,7 +58,7 @@ type Keyed[T Object] interface {
 }
 
 // DependentFinder adds dependents that Options.Dependents cannot express, such as objects of a kind
-// that is too large to cache. It must read live and returns names like "PersistentVolume pv-1".
+// that is too large to cache. It must read live.
 type DependentFinder[T Object] interface {
-	FindDependents(ctx context.Context, obj T) ([]string, error)
+	FindDependents(ctx context.Context, obj T) (Blockers, error)
 }

@@ -5,9 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"path"
 	"slices"
-	"strings"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -64,42 +63,17 @@ func (p *run) setFinalizers(ctx context.Context, finalizers []string) error {
 	return p.env.Client.Patch(ctx, p.obj, client.RawPatch(types.MergePatchType, body), client.FieldOwner(kube.FieldOwner))
 }
 
-// deletion lists the dependents that block an object's deletion.
+// deletion is the state of an object's deletion.
 type deletion struct {
-	blockers []string
-}
-
-// namedBlockers is the maximum number of dependents named in a message.
-const namedBlockers = 20
-
-func (d *deletion) wait() *Wait {
-	return &Wait{
-		Reason:  ReasonHasDependents,
-		Message: d.message(),
-		Hint:    "delete them, or keep this object",
-		For:     10 * time.Second,
-		Blocked: true,
-	}
-}
-
-func (d *deletion) message() string {
-	if len(d.blockers) == 0 {
-		return "no dependents remain"
-	}
-	named := d.blockers
-	more := ""
-	if len(named) > namedBlockers {
-		more = fmt.Sprintf(" and %d more", len(named)-namedBlockers)
-		named = named[:namedBlockers]
-	}
-	return "deletion waits for " + strings.Join(named, ", ") + more
+	// blocker names the dependents and the blockers of Teardown. It is nil if there are none.
+	blocker *Wait
 }
 
 func (d *deletion) condition() Condition {
-	if len(d.blockers) == 0 {
-		return Condition{Type: "DeletionIsBlocked", Status: metav1.ConditionFalse, Reason: ReasonNoDependents, Message: d.message()}
+	if d.blocker == nil {
+		return Condition{Type: "DeletionIsBlocked", Status: metav1.ConditionFalse, Reason: ReasonNoDependents, Message: "no dependents remain"}
 	}
-	return Condition{Type: "DeletionIsBlocked", Status: metav1.ConditionTrue, Reason: ReasonHasDependents, Message: d.message()}
+	return Condition{Type: "DeletionIsBlocked", Status: metav1.ConditionTrue, Reason: d.blocker.Reason, Message: d.blocker.text()}
 }
 
 // dependents finds the objects that depend on the primary resource. It returns nil if the
@@ -109,22 +83,56 @@ func (p *run) dependents(ctx context.Context) (*deletion, error) {
 	if len(p.opt.Dependents) == 0 && !finds && !p.opt.Report.Teardown {
 		return nil, nil
 	}
-	d := &deletion{}
+	var found Blockers
 	for _, dep := range p.opt.Dependents {
 		names, err := p.dependentsOf(ctx, dep)
 		if err != nil {
 			return nil, fmt.Errorf("listing dependents of kind %s: %w", KindOf(dep.Object), err)
 		}
-		d.blockers = append(d.blockers, names...)
+		found.Add(KindOf(dep.Object), names...)
 	}
 	if finds {
-		names, err := p.ctl.FindDependents(ctx, p.obj)
+		more, err := p.ctl.FindDependents(ctx, p.obj)
 		if err != nil {
 			return nil, err
 		}
-		d.blockers = append(d.blockers, names...)
+		found = append(found, more...)
 	}
-	return d, nil
+	return &deletion{found.Wait("delete them")}, nil
+}
+
+// workBlocked is work for an object whose deletion is blocked by dependents or by teardown, whose effects
+// it never runs. With PlanWhileBlocked it runs those of Plan. plan is nil if observeErr is set.
+func (p *run) workBlocked(ctx context.Context, del *deletion, teardown Plan, plan planner, observeErr error) runResult {
+	var report Plan
+	if del != nil {
+		report.Await(del.blocker)
+	}
+	if w := teardown.Wait; w != nil && w.Blocked {
+		report.Await(w)
+		report.Conditions = slices.DeleteFunc(slices.Clone(teardown.Conditions), func(c Condition) bool { return c.Type == "DeletionIsBlocked" })
+	}
+	if observeErr != nil {
+		report.Await(&Wait{Message: "cannot check for other blockers: " + observeErr.Error()})
+	}
+	if del != nil {
+		del.blocker = report.Wait
+	}
+	err := observeErr
+	if !p.opt.PlanWhileBlocked {
+		err = nil // the dependents are the reason, and the wait retries
+	} else if err == nil {
+		upkeep := plan(p.ctl.Plan)
+		upkeep.Phase = ""
+		if invalid, ok := AsTerminal(upkeep.Err); ok { // it would end the polling of the blockers
+			upkeep.Err = nil
+			upkeep.Await(&Wait{Message: invalid.Error()})
+		}
+		report, err = Join(report, upkeep), p.act(ctx, upkeep)
+	}
+	e := p.classify(report, err)
+	e.deletion = del
+	return e
 }
 
 // dependentsOf names the dependents of one kind. It reads live, because teardown is irreversible.
@@ -132,7 +140,7 @@ func (p *run) dependentsOf(ctx context.Context, dep Dependent) ([]string, error)
 	scheme, parent := p.env.Client.Scheme(), client.ObjectKeyFromObject(p.obj)
 	objs, err := kube.Objects(ctx, p.env.Live, scheme, dep.Object, client.InNamespace(parent.Namespace))
 	if err != nil {
-		if p.uninstalled(dep.Object, err) {
+		if Uninstalled(ctx, dep.Object, err) {
 			return nil, nil
 		}
 		return nil, err
@@ -149,24 +157,28 @@ func (p *run) dependentsOf(ctx context.Context, dep Dependent) ([]string, error)
 	var names []string
 	for _, obj := range objs {
 		if slices.Contains(dep.Parents(ctx, cache, obj), parent) {
-			names = append(names, Name(obj))
+			names = append(names, path.Join(obj.GetNamespace(), obj.GetName()))
 		}
 	}
 	slices.Sort(names)
 	return names, cache.err
 }
 
-// uninstalled reports whether a list failed because its kind does not exist. A CRD that was deleted
-// after its first use yields NotFound, but so can a proxy, so discovery must agree.
-func (p *run) uninstalled(kind Object, listErr error) bool {
-	if !apierrors.IsNotFound(listErr) || p.env.Served == nil {
+type envKey struct{}
+
+// Uninstalled reports whether a list failed because its kind does not exist. A CRD that was deleted
+// after its first use yields NotFound, but so can a proxy, so discovery must agree. That is asked only
+// while kit reconciles a deletion.
+func Uninstalled(ctx context.Context, kind Object, listErr error) bool {
+	env, ok := ctx.Value(envKey{}).(*Env)
+	if !apierrors.IsNotFound(listErr) || !ok || env.Served == nil {
 		return meta.IsNoMatchError(listErr)
 	}
-	gvk, err := apiutil.GVKForObject(kind, p.env.Client.Scheme())
+	gvk, err := apiutil.GVKForObject(kind, env.Client.Scheme())
 	if err != nil {
 		return false
 	}
-	served, err := p.env.Served(gvk)
+	served, err := env.Served(gvk)
 	return err == nil && !served
 }
 

@@ -13,15 +13,20 @@ import (
 
 // Await adds a wait to the plan; nil adds nothing. Of several waits, a blocked one gives the reason,
 // then the one that is due first, then the one added first. The others are listed in Wait.Also, and
-// the shortest delay applies.
+// the shortest delay applies. Waits that block a deletion come before all others, and merge into one.
 func (p *Plan) Await(w *Wait) {
 	if w == nil || p.Wait == nil {
 		p.Wait = cmp.Or(p.Wait, w)
 		return
 	}
 	kept, other := *p.Wait, *w
+	if kept.BlocksDeletion && other.BlocksDeletion {
+		p.Wait = new(mergeBlockers(kept, other))
+		return
+	}
 	delay := sooner(kept.For, other.For)
-	if other.Blocked && !kept.Blocked || other.Blocked == kept.Blocked && delay != kept.For {
+	moreUrgent := other.Blocked && !kept.Blocked || other.Blocked == kept.Blocked && delay != kept.For
+	if other.BlocksDeletion || moreUrgent && !kept.BlocksDeletion {
 		kept, other = other, kept
 	}
 	kept.For = delay

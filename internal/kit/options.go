@@ -60,8 +60,8 @@ type Options struct {
 	Keys func(ctx context.Context, cache client.Reader) ([]Key, error)
 	// Dependents block the deletion while they exist.
 	Dependents []Dependent
-	// PlanWhileBlocked keeps running Plan while dependents block the deletion, for objects whose
-	// daemons must keep serving those dependents.
+	// PlanWhileBlocked keeps running Plan while dependents or the Blockers of Teardown block the
+	// deletion, for objects whose daemons must keep serving them.
 	PlanWhileBlocked bool
 	// Serving is for a controller without a Finalizer. While it returns true for an object that is being
 	// deleted, Plan runs instead of Teardown. It is pure.

@@ -202,6 +202,9 @@ type Wait struct {
 	// Blocked is true if progress needs outside intervention, and false for a normal wait such as
 	// a starting pod.
 	Blocked bool
+	// BlocksDeletion marks a wait of Teardown that names what prevents the deletion; see Blockers. kit
+	// then runs none of that plan's effects, and adds the dependents to the message.
+	BlocksDeletion bool
 	// Also describes the other waits of the same reconcile. Plan.Await sets it.
 	Also string
 }

@@ -238,10 +238,11 @@ func (p *run) work(ctx context.Context) (e runResult) {
 	if err := p.addFinalizer(ctx); err != nil {
 		return p.classify(Plan{Err: err}, nil)
 	}
-	plan, err := p.observeAndPlan(ctx, p.ctl.Plan)
+	planWith, err := p.observe(ctx)
 	if err != nil {
 		return p.classify(Plan{}, err)
 	}
+	plan := planWith(p.ctl.Plan)
 	if err = p.act(ctx, plan); err == nil {
 		err = p.anchorExisting(ctx)
 	}
@@ -253,24 +254,19 @@ func (p *run) workDeleting(ctx context.Context) runResult {
 	if p.opt.Finalizer != "" && !p.hasFinalizer() {
 		return runResult{outcome: gone}
 	}
+	ctx = context.WithValue(ctx, envKey{}, &p.env)
 	del, err := p.dependents(ctx)
 	if err != nil {
 		return p.classify(Plan{Err: err}, nil)
 	}
-	if del != nil && len(del.blockers) > 0 {
-		plan := Plan{Wait: del.wait()}
-		if p.opt.PlanWhileBlocked {
-			var upkeep Plan
-			if upkeep, err = p.observeAndPlan(ctx, p.ctl.Plan); err == nil {
-				err = p.act(ctx, upkeep)
-			}
-			plan = Join(plan, upkeep)
-		}
-		e := p.classify(plan, err)
-		e.deletion = del
-		return e
+	var plan Plan
+	planWith, err := p.observe(ctx)
+	if err == nil {
+		plan = planWith(p.ctl.Teardown)
 	}
-	plan, err := p.observeAndPlan(ctx, p.ctl.Teardown)
+	if del != nil && del.blocker != nil || plan.Wait != nil && plan.Wait.BlocksDeletion {
+		return p.workBlocked(ctx, del, plan, planWith, err)
+	}
 	if err != nil && !p.opt.Report.Teardown {
 		return p.classify(Plan{}, err)
 	}
@@ -293,29 +289,34 @@ func (p *run) workDeleting(ctx context.Context) runResult {
 	return runResult{outcome: gone}
 }
 
-// observeAndPlan calls Observe and then plan, which is Plan or Teardown.
-func (p *run) observeAndPlan(ctx context.Context, plan func(Object, any) Plan) (Plan, error) {
+// planner calls Plan or Teardown with the observed state.
+type planner func(plan func(Object, any) Plan) Plan
+
+// observe calls Observe, unless the gate replaces it.
+func (p *run) observe(ctx context.Context) (planner, error) {
 	if p.opt.Gate != nil {
 		if instead := p.opt.Gate(p.obj); instead != nil {
-			return *instead, nil
+			return func(func(Object, any) Plan) Plan { return *instead }, nil
 		}
 	}
 	started := time.Now()
 	observed, err := p.ctl.Observe(context.WithValue(ctx, primaryKey{}, p.obj), p.obj)
 	p.env.Metrics.took(p.opt.Name, "observe", time.Since(started))
 	if err != nil {
-		return Plan{}, err
+		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
 		// If Observe ignored the timeout, its result may be incomplete.
-		return Plan{}, fmt.Errorf("observing: %w", err)
+		return nil, fmt.Errorf("observing: %w", err)
 	}
-	started = time.Now()
-	defer func() { p.env.Metrics.took(p.opt.Name, "plan", time.Since(started)) }()
-	if h, ok := p.env.Hook.(PlanHook); ok {
-		defer h.Planning(p.opt.Name, p.obj, observed)()
-	}
-	return plan(p.obj, observed), nil
+	return func(plan func(Object, any) Plan) Plan {
+		started := time.Now()
+		defer func() { p.env.Metrics.took(p.opt.Name, "plan", time.Since(started)) }()
+		if h, ok := p.env.Hook.(PlanHook); ok {
+			defer h.Planning(p.opt.Name, p.obj, observed)()
+		}
+		return plan(p.obj, observed)
+	}, nil
 }
 
 // classify derives the result from the plan and the error of Observe or an effect.

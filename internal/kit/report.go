@@ -62,7 +62,7 @@ func (p *run) conditions(e runResult, old []any) []Condition {
 	}
 	if e.deletion != nil && !p.opt.Report.None {
 		c := e.deletion.condition()
-		if p.opt.Report.Teardown && len(e.deletion.blockers) == 0 && e.outcome != done && e.outcome != again {
+		if p.opt.Report.Teardown && e.deletion.blocker == nil && e.outcome != done && e.outcome != again {
 			ready, _ := outcomeConditions(e)
 			c.Status, c.Reason, c.Message = metav1.ConditionTrue, ready.Reason, ready.Message
 		}

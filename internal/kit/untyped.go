@@ -14,7 +14,7 @@ type untyped struct {
 	Do             func(context.Context, Object, Action) error
 	Confirm        func(context.Context, Object, Check) (*Wait, error)
 	Fetch          func(context.Context, Key) (Object, error)
-	FindDependents func(context.Context, Object) ([]string, error)
+	FindDependents func(context.Context, Object) (Blockers, error)
 }
 
 // withoutTypes wraps ctl. The reconciler passes it only what New, Fetch and Observe returned.
@@ -40,7 +40,7 @@ func withoutTypes[T Object, S any](ctl Controller[T, S]) untyped {
 		u.Fetch = func(ctx context.Context, key Key) (Object, error) { return c.Fetch(ctx, key) }
 	}
 	if c, ok := ctl.(DependentFinder[T]); ok {
-		u.FindDependents = func(ctx context.Context, obj Object) ([]string, error) { return c.FindDependents(ctx, obj.(T)) }
+		u.FindDependents = func(ctx context.Context, obj Object) (Blockers, error) { return c.FindDependents(ctx, obj.(T)) }
 	}
 	return u
 }

@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/volumes"
+	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 )
 
 // CephKinds returns the kinds of ceph.rook.io.
@@ -84,11 +84,17 @@ func (p *Plugin) Statuses(ctx context.Context, w Target, resource string) (s Sta
 	return s, err
 }
 
-// ClusterIDs is volumes.ClusterIDs for the cluster in namespace.
-func (p *Plugin) ClusterIDs(ctx context.Context, namespace string) (sets.Set[string], error) {
+// Consumers returns the resolver of the cluster in namespace. It does not read NFS exports.
+func (p *Plugin) Consumers(ctx context.Context, namespace string) (consumers.Resolver, error) {
 	operator, err := p.OperatorNamespaceOf(ctx, namespace)
+	return consumers.Resolver{Live: p.Client, Namespace: namespace, OperatorNamespace: operator}, err
+}
+
+// ClusterIDs returns the clusterIDs that lead to the cluster in namespace.
+func (p *Plugin) ClusterIDs(ctx context.Context, namespace string) (sets.Set[string], error) {
+	resolver, err := p.Consumers(ctx, namespace)
 	if err != nil {
 		return nil, err
 	}
-	return volumes.ClusterIDs(ctx, p.Client, operator, namespace)
+	return resolver.ClusterIDs(ctx)
 }

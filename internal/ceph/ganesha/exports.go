@@ -70,11 +70,12 @@ func (e Export) Remove() ceph.Change {
 
 var (
 	exportFS     = regexp.MustCompile(`(?i)\bfilesystem\s*=\s*"?([^";\s]+)`)
+	exportPath   = regexp.MustCompile(`(?i)\bpath\s*=\s*"?([^";]+)`)
 	exportPseudo = regexp.MustCompile(`(?i)\bpseudo\s*=\s*"?([^";]+)`)
 )
 
-// StoredExports returns the ID, cluster, pseudo path and filesystem of the exports of all clusters. It
-// reads RADOS, so it also works while the mgr module is off.
+// StoredExports returns the ID, cluster, pseudo path, filesystem and path of the exports of all clusters.
+// It reads RADOS, so it also works while the mgr module is off.
 func StoredExports(ctx context.Context, objects ceph.Objects) ([]Export, error) {
 	const prefix = "export-"
 	all, err := list(ctx, objects, prefix)
@@ -91,6 +92,9 @@ func StoredExports(ctx context.Context, objects ceph.Objects) ([]Export, error) 
 		e.ID, _ = strconv.Atoi(strings.TrimPrefix(object.Name, prefix))
 		if m := exportFS.FindSubmatch(block); m != nil {
 			e.FSAL.Filesystem = string(m[1])
+		}
+		if m := exportPath.FindSubmatch(block); m != nil {
+			e.Path = string(m[1])
 		}
 		if m := exportPseudo.FindSubmatch(block); m != nil {
 			e.Pseudo = string(m[1])

@@ -3,6 +3,7 @@ package rgw
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"regexp"
@@ -182,11 +183,17 @@ func UsedByOtherZones(ctx context.Context, c ceph.Commander, zoneID string, pool
 			return nil, err
 		}
 		for _, name := range pools {
-			// The encoding has each name verbatim, after its length.
-			if regexp.MustCompile(`[^\w.-]` + regexp.QuoteMeta(name)).Match(data) {
+			if mentions(data, name) {
 				used = append(used, name)
 			}
 		}
 	}
 	return used, err
+}
+
+// mentions reports whether an encoded zone has the name, and not only a longer one. Names are verbatim
+// and follow their length. The next length can look like a letter, so delimiters alone would miss some.
+func mentions(data []byte, name string) bool {
+	withLength := append(binary.LittleEndian.AppendUint32(nil, uint32(len(name))), name...)
+	return bytes.Contains(data, withLength) || regexp.MustCompile(`[^\w.-]`+regexp.QuoteMeta(name)+`[^\w.-]`).Match(data)
 }

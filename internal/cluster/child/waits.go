@@ -3,9 +3,7 @@ package child
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -29,24 +27,6 @@ func Blocked(reason, message, hint string) *kit.Wait {
 // remedy may be in Ceph or in a Secret.
 func Invalid(err error) kit.Plan {
 	return kit.Plan{Wait: Blocked(kit.ReasonInvalidSpec, err.Error(), ""), Phase: string(cephv1.ConditionFailure)}
-}
-
-// Blockers collects what prevents a deletion, by kind.
-type Blockers []string
-
-// Add adds the named blockers, if any.
-func (b *Blockers) Add(kind string, names []string) {
-	if len(names) > 0 {
-		*b = append(*b, fmt.Sprintf("%s (%d): %s", kind, len(names), kit.Few(names)))
-	}
-}
-
-// Wait returns nil if there are no blockers.
-func (b Blockers) Wait(hint string) *kit.Wait {
-	if len(b) == 0 {
-		return nil
-	}
-	return Blocked(kit.ReasonHasDependents, "deletion is blocked by "+strings.Join(b, "; "), hint)
 }
 
 // RequireModules returns the plan that enables mgr modules. It has a wait until all are enabled.

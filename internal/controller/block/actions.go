@@ -36,7 +36,7 @@ func (a removeNamespace) Do(ctx context.Context, c ceph.Commander) error {
 	return rbd.New(c).RemoveNamespace(ctx, a.At)
 }
 
-// purge destroys groups and images, unless a client has one of the images open. Clients are not
+// purge destroys groups and images, except the images that a client has open. Clients are not
 // blocklisted, because that would break every other volume on their node.
 type purge struct {
 	Groups []group
@@ -49,17 +49,20 @@ func (a purge) String() string {
 
 func (a purge) Do(ctx context.Context, c ceph.Commander) error {
 	client := rbd.New(c)
+	var closed []images.Image
+	var open []string
 	for _, image := range a.Images {
-		if image.Trashed {
-			continue
-		}
-		watchers, err := client.Watchers(ctx, image)
-		if err != nil {
-			return err
+		var watchers []string
+		if !image.Trashed {
+			var err error
+			if watchers, err = client.Watchers(ctx, image); err != nil {
+				return err
+			}
 		}
 		if len(watchers) > 0 {
-			return kit.Waiting(kit.Wait{Reason: ReasonInUse, Message: fmt.Sprintf("image %s is open on %s", image, kit.Few(watchers)),
-				Hint: "unmap it or stop the client", Blocked: true, For: blockedFor})
+			open = append(open, fmt.Sprintf("image %s is open on %s", image, kit.Few(watchers)))
+		} else {
+			closed = append(closed, image)
 		}
 	}
 	for _, g := range a.Groups {
@@ -67,10 +70,14 @@ func (a purge) Do(ctx context.Context, c ceph.Commander) error {
 			return err
 		}
 	}
-	for _, image := range a.Images {
+	for _, image := range closed {
 		if err := kit.Step(ctx, "rbd", "removing image "+image.String(), func(ctx context.Context) error { return client.Destroy(ctx, image) }); err != nil {
 			return err
 		}
+	}
+	if len(open) > 0 {
+		return kit.Waiting(kit.Wait{Reason: ReasonInUse, Message: kit.FewOf(open, "; "),
+			Hint: "unmap the images or stop the clients", Blocked: true, For: blockedFor})
 	}
 	return nil
 }

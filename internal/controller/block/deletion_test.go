@@ -45,7 +45,7 @@ func TestForceDoesNotOverride(t *testing.T) {
 		setup           kittest.Act
 		images          int
 	}{
-		{kit.ReasonHasDependents, "1 PersistentVolume (pv-rook-ceph)", childtest.Create(volume("rook-ceph", "dataPool", "p")), 1},
+		{kit.ReasonHasDependents, "PersistentVolume pv-rook-ceph", childtest.Create(volume("rook-ceph", "dataPool", "p")), 1},
 		{ReasonInUse, "q/clone", runRBD("snap create --pool=p --image=a --snap=s", "clone --pool=p --image=a --snap=s --dest-pool=q --dest=clone"), 1},
 		{ReasonInUse, "q/unwritten", runRBD("remove --pool=p --image=a", "create --pool=q --image=unwritten --data-pool=p"), 0},
 		{ReasonProtected, "nodelete", setByHand("nodelete", "true"), 1},

@@ -20,8 +20,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
-	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -139,7 +139,12 @@ func (c namespaceController) observeDeletion(ctx context.Context, obj *radosName
 			s.RemoveProfile = s.RemoveProfile && blocknames.ClusterID(other) != blocknames.ClusterID(obj)
 		}
 	}
+	var places []consumers.Place
+	if s.RemoveProfile {
+		places = append(places, consumers.Profile(blocknames.ClusterID(obj)))
+	}
 	if s.RemoveNamespace {
+		places = append(places, consumers.RadosNamespace(s.At.Pool, s.At.Namespace))
 		state, err := pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec)
 		if err != nil {
 			return err
@@ -148,17 +153,7 @@ func (c namespaceController) observeDeletion(ctx context.Context, obj *radosName
 			return err
 		}
 	}
-	profiles, err := kube.List(ctx, c.reader.Live, &csiv1.ClientProfileList{}, client.InNamespace(c.reader.Operator.Namespace))
-	if err != nil {
-		return err
-	}
-	ids := map[string]bool{blocknames.ClusterID(obj): true}
-	for i := range profiles.Items {
-		ids[profiles.Items[i].Name] = serves(&profiles.Items[i], obj)
-	}
-	s.Usage.Volumes, err = volumes.Using(ctx, c.reader.Live, func(v volumes.Volume) bool {
-		return s.RemoveProfile && v.ClusterID == blocknames.ClusterID(obj) || s.RemoveNamespace && ids[v.ClusterID] && inPool(v, s.At.Pool)
-	})
+	s.Usage.Consumers, err = child.Consumers(c.reader, cluster).Find(ctx, places...)
 	return err
 }
 

@@ -18,8 +18,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
-	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
@@ -34,18 +34,7 @@ func DefinePool(r access.Reader) kit.Definition {
 		Parents: func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
 			return []kit.Key{{Namespace: obj.GetNamespace(), Name: obj.(*cephv1.CephBlockPoolRadosNamespace).Spec.BlockPoolName}}
 		},
-	}, {Object: &cephv1.CephNVMeOFGateway{}, Parents: gatewayPools}}})
-}
-
-// gatewayPools maps NVMe-oF gateways to the pool that holds their subsystems.
-func gatewayPools(ctx context.Context, cache client.Reader, gateway kit.Object) (keys []kit.Key) {
-	list, _ := kube.List(ctx, cache, &cephv1.CephBlockPoolList{}, client.InNamespace(gateway.GetNamespace()), client.UnsafeDisableDeepCopy) // kit sees a failed read
-	for i := range list.Items {
-		if blocknames.Pool(&list.Items[i]) == cephv1.NVMeOFPoolName {
-			keys = append(keys, client.ObjectKeyFromObject(&list.Items[i]))
-		}
-	}
-	return keys
+	}}})
 }
 
 type poolController struct{ reader access.Reader }
@@ -101,11 +90,10 @@ func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, 
 	if s.Usage, err = readUsage(ctx, cluster, s.State, images.Location{Pool: d.Name}, child.Forced(obj)); err != nil {
 		return s, err
 	}
-	ids, err := volumes.ClusterIDs(ctx, c.reader.Live, c.reader.Operator.Namespace, obj.Namespace)
-	if err != nil {
-		return s, err
+	s.Usage.Consumers, err = child.Consumers(c.reader, cluster).Find(ctx, consumers.Pool(d.Name))
+	if err == nil && len(s.Usage.Consumers) == 0 && have.HasApplication("rgw") {
+		err = s.Usage.readZones(ctx, cluster.Ceph, s.State, d.Name)
 	}
-	s.Usage.Volumes, err = volumes.Using(ctx, c.reader.Live, func(v volumes.Volume) bool { return ids.Has(v.ClusterID) && inPool(v, d.Name) })
 	return s, err
 }
 
@@ -126,10 +114,6 @@ func (c poolController) otherUser(ctx context.Context, obj *cephv1.CephBlockPool
 		}
 	}
 	return "", err
-}
-
-func inPool(v volumes.Volume, name string) bool {
-	return v.Attributes["pool"] == name || v.Attributes["dataPool"] == name || v.Attributes["journalPool"] == name
 }
 
 func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, s poolState) kit.Plan {

@@ -15,8 +15,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
@@ -47,9 +49,15 @@ type usage struct {
 	Total         string
 	PoolSnapshots []string
 
+	// LeftByStore means that the pool is for object stores, and none uses it.
+	LeftByStore bool
+
 	// These block even a forced deletion. Outside are images elsewhere with data or a parent here.
-	Volumes, Outside, Mirrored []string
-	Protection                 string
+	Consumers         consumers.List
+	Outside, Mirrored []string
+	Protection        string
+	// InZone means that a zone in Ceph refers to the pool, although no resource does.
+	InZone bool
 	// Leaves are the Images without clones. Like Outside, it is read only if the data may go.
 	Leaves []images.Image
 }
@@ -147,6 +155,16 @@ func (u *usage) readPool(ctx context.Context, objects ceph.Objects, s pools.Stat
 	return err
 }
 
+// readZones asks Ceph whether a zone uses the pool. One does while an edit of its spec.sharedPools is refused.
+func (u *usage) readZones(ctx context.Context, c ceph.Commander, s pools.State, name string) (err error) {
+	var used []string
+	if _, exists := s.Pool(rgw.RootPool); exists {
+		used, err = rgw.UsedByOtherZones(ctx, c, "", []string{name})
+	}
+	u.InZone, u.LeftByStore = len(used) > 0, len(used) == 0
+	return err
+}
+
 // readLinks reads the header of every image in the cluster. Nothing in a pool shows that it is the
 // data pool of an image that is unwritten, or whose data survives only in snapshots.
 func (u *usage) readLinks(ctx context.Context, r images.Reader, s pools.State, target images.Location) error {
@@ -232,14 +250,23 @@ func (u usage) teardown(subject string, force bool, remove []kit.Action, conditi
 	if contents != "" {
 		p.Conditions[0] = kit.Condition{Type: string(condition), Status: metav1.ConditionTrue, Reason: string(notEmpty), Message: subject + " holds " + contents}
 	}
-	for _, volumes := range count(u.Volumes, "PersistentVolume") {
-		block(kit.ReasonHasDependents, "is used by "+volumes, "delete them first")
+	p.Await(u.Consumers.Wait())
+	if u.InZone {
+		block(ReasonInUse, "belongs to an object storage zone in Ceph",
+			"restore spec.sharedPools of its store, or remove an abandoned zone with `radosgw-admin zone delete`")
 	}
 	for _, outside := range count(u.Outside, "other image") {
 		block(ReasonInUse, "holds the data or parent of "+outside, "delete, flatten or migrate them first")
 	}
-	if contents != "" && !force {
-		block(string(notEmpty), "holds "+contents, "remove the data, or set the annotation "+child.ForceAnnotation+"=true to destroy it")
+	const forceHint = "remove the data, or set the annotation " + child.ForceAnnotation + "=true to destroy it"
+	switch {
+	case contents == "" || force:
+	case len(u.Consumers) > 0 || u.InZone: // the data is theirs, and the annotation would not help
+		block(string(notEmpty), "holds "+contents, "")
+	case u.LeftByStore && len(u.Objects) > 0:
+		block(string(notEmpty), "holds "+contents+", which a deleted object store left", forceHint)
+	default:
+		block(string(notEmpty), "holds "+contents, forceHint)
 	}
 	for _, mirrored := range count(u.Mirrored, "mirrored image") {
 		block(ReasonInUse, "holds "+mirrored, "removing them would also remove the peer's copies, so they are never removed by force")

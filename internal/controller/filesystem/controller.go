@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -48,8 +49,7 @@ const (
 	pollReady    = 30 * time.Second
 )
 
-// defaultGroup is where ceph-csi puts volumes unless their ClientProfile names a group.
-const defaultGroup = "csi"
+const defaultGroup = consumers.DefaultGroup
 
 // Define returns the CephFilesystem controller.
 func Define(r access.Reader) kit.Definition {
@@ -57,7 +57,7 @@ func Define(r access.Reader) kit.Definition {
 	for _, kind := range []kit.Object{&appsv1.Deployment{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}} {
 		watches = append(watches, kit.Watch{Object: kind, Map: kube.ToLabel(spec.FilesystemLabel), When: kube.Changed()})
 	}
-	return child.Define(r, &controller{r}, kit.Options{Watches: watches})
+	return child.Define(r, &controller{r}, kit.Options{Watches: watches, PlanWhileBlocked: true})
 }
 
 func toFilesystem(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
@@ -163,6 +163,8 @@ func (*controller) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s stat
 	switch {
 	case !validName(f.Name):
 		return kit.Plan{Err: kit.Terminal("metadata.name", "must begin with a letter and have at most %d characters, because it is part of the MDS names", maxName)}
+	case deleting(f):
+		return s.planWhileBlocked(f, cluster)
 	case s.fs == nil:
 		return s.planCreation(f)
 	case s.mustRejoin():
@@ -228,7 +230,7 @@ func (c *controller) Confirm(ctx context.Context, f *cephv1.CephFilesystem, clus
 	case daemonRemoved:
 		return k.confirm(ctx, c.reader.Live, f.Namespace)
 	case poolDisposable:
-		return k.confirm(ctx, cluster)
+		return k.confirm(ctx, child.Consumers(c.reader, cluster), cluster)
 	}
 	return nil, fmt.Errorf("unknown check %T", check)
 }

@@ -107,7 +107,7 @@ func (c *groupController) Observe(ctx context.Context, g *group, cluster access.
 	}
 	if cluster.External() {
 		if s.imported, err = c.reader.SecretNames(ctx, cluster); err == nil && deleting(g) {
-			s.pvs, err = c.volumesOf(ctx, g)
+			err = c.readContents(ctx, g, cluster, &s)
 		}
 		return s, err
 	}

@@ -1,25 +1,18 @@
 package filesystem
 
 import (
-	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"syscall"
 
-	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
-	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/journal"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
-	"github.com/castellan-storage/castellan/internal/cluster/volumes"
+	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 // purgeBatch limits the subvolumes that one reconcile of a forced deletion works on.
@@ -27,17 +20,18 @@ const purgeBatch = 100
 
 // groupContents is observed only during a deletion.
 type groupContents struct {
-	pvs, subvolumes []string
+	consumers  consumers.List
+	subvolumes []string
 	// snapshots and incomplete (clones) describe the next subvolumes of a forced deletion.
 	snapshots  map[string][]string
 	incomplete map[string]bool
 }
 
 func (c *groupController) readContents(ctx context.Context, g *group, cluster access.Cluster, s *groupState) (err error) {
-	if s.pvs, err = c.volumesOf(ctx, g); err != nil || s.info == nil {
+	if s.consumers, err = child.Consumers(c.reader, cluster).Find(ctx, s.places(g)...); err != nil || s.info == nil {
 		return err
 	}
-	if s.subvolumes, err = groupOf(g).Subvolumes(ctx, cluster.Ceph); err != nil || !child.Forced(g) || len(s.pvs) > 0 {
+	if s.subvolumes, err = groupOf(g).Subvolumes(ctx, cluster.Ceph); err != nil || !child.Forced(g) || len(s.consumers) > 0 {
 		return err
 	}
 	s.snapshots, s.incomplete = map[string][]string{}, map[string]bool{}
@@ -50,24 +44,20 @@ func (c *groupController) readContents(ctx context.Context, g *group, cluster ac
 	return nil
 }
 
-// volumesOf returns the PersistentVolumes that reach the group through any ClientProfile or by path.
-func (c *groupController) volumesOf(ctx context.Context, g *group) ([]string, error) {
-	profiles, err := kube.List(ctx, c.reader.Live, &csiv1.ClientProfileList{}, client.InNamespace(c.reader.Operator.Namespace))
-	if err != nil && !meta.IsNoMatchError(err) {
-		return nil, err
+// removesProfile reports whether the ClientProfile belongs to this object alone.
+func (s *groupState) removesProfile() bool {
+	return s.profile != nil && s.profile.Spec.Rbd == nil && !s.sharedID
+}
+
+// places returns what only this object provides.
+func (s *groupState) places(g *group) (places []consumers.Place) {
+	if s.twin == nil {
+		places = append(places, consumers.Group(g.Spec.FilesystemName, g.GroupName()))
 	}
-	groupByID := map[string]string{g.ClusterID(): g.GroupName(), g.Namespace: defaultGroup}
-	for i := range profiles.Items {
-		if p := &profiles.Items[i]; p.Spec.CephConnectionRef.Name == g.Namespace {
-			groupByID[p.Name] = cmp.Or(ptr.Deref(p.Spec.CephFs, csiv1.CephFsConfigSpec{}).SubVolumeGroup, defaultGroup)
-		}
+	if s.removesProfile() {
+		places = append(places, consumers.Profile(g.ClusterID()))
 	}
-	return volumes.Using(ctx, c.reader.Live, func(v volumes.Volume) bool {
-		name, ours := groupByID[v.ClusterID]
-		path := cmp.Or(v.Attributes["rootPath"], v.Attributes["subvolumePath"])
-		return v.ClusterID == g.ClusterID() || ours && v.Attributes["fsName"] == g.Spec.FilesystemName &&
-			(name == g.GroupName() || strings.HasPrefix(path+"/", "/volumes/"+g.GroupName()+"/"))
-	})
+	return places
 }
 
 func (*groupController) Teardown(g *group, _ access.Cluster, s groupState) kit.Plan {
@@ -77,36 +67,39 @@ func (*groupController) Teardown(g *group, _ access.Cluster, s groupState) kit.P
 	if s.foreignProfile(g) {
 		return kit.Plan{}
 	}
-	var p kit.Plan
 	preserved := s.parent == nil || deleting(s.parent) && s.parent.PreservedOnDelete()
+	leavesCephAlone := preserved || s.twin != nil || s.fs == nil || s.fs.MDSMap.NeverServed()
+	blockers := s.consumers.Blockers()
+	if !leavesCephAlone && !child.Forced(g) {
+		blockers.Add("subvolume", s.subvolumes...)
+	}
+	p := kit.Plan{Wait: blockers.Wait("delete them, and the snapshots of the volumes")}
+	if !leavesCephAlone && !s.fs.MDSMap.Serving() {
+		p.Await(notServing(g))
+	}
+	ifUnused := func(a kit.Action) kit.Action { return kit.Confirmed{Check: groupUnused(s.places(g)), Then: a} }
 	switch {
-	case preserved || s.twin != nil || s.fs == nil || s.fs.MDSMap.NeverServed():
-	case !s.fs.MDSMap.Serving():
-		return kit.Plan{Wait: notServing(g)}
-	case len(s.pvs) > 0 || len(s.subvolumes) > 0 && !child.Forced(g):
-		var found child.Blockers
-		found.Add("PersistentVolumes", s.pvs)
-		found.Add("subvolumes", s.subvolumes)
-		return kit.Plan{Wait: found.Wait("delete the volumes and their snapshots")}
+	case p.Wait != nil:
+		return p
+	case leavesCephAlone:
 	case len(s.subvolumes) > 0:
-		return s.planPurge(g)
+		return kit.Plan{Do: []kit.Action{ifUnused(s.purge(g))}, Wait: waiting(kit.ReasonHasDependents, "deleting %d subvolumes", len(s.subvolumes))}
 	case s.info != nil && (g.GroupName() != defaultGroup || s.record.Created == s.info.Created):
 		// The filesystem recreates the default group. Only the one with our settings is removed.
-		return kit.Plan{Do: append([]kit.Action{child.Refusable{Change: groupOf(g).Remove(), Errno: syscall.ENOTEMPTY, Hint: "delete the files and snapshots in /volumes/" + g.GroupName()}},
-			removeRecords(s.records, recordName(g))...)}
+		remove := child.Refusable{Change: groupOf(g).Remove(), Errno: syscall.ENOTEMPTY, Hint: "delete the files and snapshots in /volumes/" + g.GroupName()}
+		return kit.Plan{Do: append([]kit.Action{ifUnused(remove)}, removeRecords(s.records, recordName(g))...)}
 	default:
 		p.Do = removeRecords(s.records, recordName(g))
 	}
-	if s.profile != nil && s.profile.Spec.Rbd == nil && !s.sharedID && len(s.pvs) == 0 {
-		p.Delete = append(p.Delete, s.profile)
+	if s.removesProfile() {
+		p.Do = append(p.Do, ifUnused(kit.Delete{Object: s.profile}))
 	}
 	return p
 }
 
-// planPurge deletes snapshots first and their subvolumes in a later reconcile.
-func (s *groupState) planPurge(g *group) kit.Plan {
-	var each kit.Each
-	add := func(a kit.Action) { each = append(each, kit.Confirmed{Check: noVolumes{}, Then: a}) }
+// purge deletes snapshots first and their subvolumes in a later reconcile.
+func (s *groupState) purge(g *group) (each kit.Each) {
+	add := func(a kit.Action) { each = append(each, a) }
 	at := groupOf(g)
 	for _, name := range slices.Sorted(maps.Keys(s.snapshots)) {
 		if s.incomplete[name] {
@@ -123,7 +116,7 @@ func (s *groupState) planPurge(g *group) kit.Plan {
 		}
 		add(at.RemoveSubvolume(name))
 	}
-	return kit.Plan{Do: []kit.Action{each}, Wait: waiting(kit.ReasonHasDependents, "deleting %d subvolumes", len(s.subvolumes))}
+	return each
 }
 
 // removeObject removes a RADOS object if it exists.
@@ -138,17 +131,20 @@ func (o removeObject) Do(ctx context.Context, c ceph.Commander) error {
 	return nil
 }
 
-// noVolumes is the check that the deletion is still forced and no PersistentVolume uses the group.
-type noVolumes struct{}
+// groupUnused is the check that the object is unchanged, so still forced if it was, and that its places
+// have no consumers.
+type groupUnused []consumers.Place
 
-func (noVolumes) String() string { return "no PersistentVolume uses the group" }
+func (groupUnused) String() string { return "nothing uses the group" }
 
-func (c *groupController) Confirm(ctx context.Context, g *group, _ access.Cluster, _ kit.Check) (*kit.Wait, error) {
+func (c *groupController) Confirm(ctx context.Context, g *group, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
+	places, ok := check.(groupUnused)
+	if !ok {
+		return nil, fmt.Errorf("unknown check %T", check)
+	}
 	if w, err := unchanged(ctx, c.reader.Live, g, c.New()); w != nil || err != nil {
 		return w, err
 	}
-	var found child.Blockers
-	pvs, err := c.volumesOf(ctx, g)
-	found.Add("PersistentVolumes", pvs)
-	return found.Wait("delete them"), err
+	found, err := child.Consumers(c.reader, cluster).Find(ctx, places...)
+	return found.Wait(), err
 }

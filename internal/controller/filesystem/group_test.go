@@ -68,7 +68,7 @@ func TestGroupLifecycle(t *testing.T) {
 		groupHas("Quota:0 ", "myfs-fast", "distributed:0 export:0"),
 		childtest.Edit(g, func(g *group) { g.Spec.DataPoolName = "" }), groupHas("myfs-data0"),
 		childtest.Edit(g, func(g *group) { g.Spec.Name = "renamed" }), refused(g, "spec.name"), childtest.Edit(g, func(g *group) { g.Spec.Name = "" }),
-		childtest.Delete(g), held(g, "subvolumes (1): v"),
+		childtest.Delete(g), held(g, "subvolume v"),
 		remove("/volumes/tenant/v"), childtest.Gone(g), childtest.Gone(profile), groupHas("absent <nil>"),
 	)
 }
@@ -116,4 +116,18 @@ func TestForcedDeletionOfDefaultGroup(t *testing.T) {
 			return fmt.Sprint(left, err, ceph.NotFound(entryErr))
 		}, "[] <nil> true"),
 	)
+}
+
+func TestMappedVolumeBlocksForcedGroupDeletion(t *testing.T) {
+	g := tenant(func(g *group) { g.Annotations = map[string]string{child.ForceAnnotation: "true"} })
+	mapping := &csiv1.ClientProfileMapping{ObjectMeta: named("dr"), Spec: csiv1.ClientProfileMappingSpec{
+		Mappings: []csiv1.MappingsSpec{{LocalClientProfile: g.ClusterID(), RemoteClientProfile: "there"}},
+	}}
+	volume := childtest.Create(pv("there"))
+	for name, appears := range map[string]kittest.Act{"before": volume, "during": before(t, "fs subvolume snapshot ls", volume)} {
+		t.Run(name, func(t *testing.T) {
+			play(t, twoPools(), childtest.Create(g), write("/volumes/tenant/v/data"), childtest.Create(mapping), appears,
+				childtest.Delete(g), held(g, "pv-there"), sent("fs subvolume rm", 0))
+		})
+	}
 }

@@ -176,7 +176,7 @@ func TestMirroringUnreachablePeer(t *testing.T) {
 	f, b := myfs(mirrors("/a", "1h", "24h", "b")), token("b", listen(t, false))
 	withCrashes(t, childtest.Create(secretOf("b", b)), childtest.Create(f), ready(f),
 		mirroringIs(ReasonPeerUnreachable, "secretNames[0]"), mirrorHas("peers=[] keys=0 dirs=[/a]"),
-		setup(byHand(mirror.AddPeer(b))), childtest.Delete(f), held(f, "mirroring peers (1): backup@b"),
+		setup(byHand(mirror.AddPeer(b))), childtest.Delete(f), held(f, "mirroring peer backup@b"),
 		childtest.Edit(f, mirrors("/a", "1h", "24h")), childtest.Gone(f), sent("fs snapshot mirror peer_remove", 0),
 		mirrorHas("user=false peers=[] keys=0"), childtest.Gone(tokenSecret(f)),
 	)

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
@@ -188,7 +189,15 @@ type dataPoolUnused string
 
 func (p dataPoolUnused) String() string { return "no file uses pool " + string(p) }
 
-func (*controller) confirmDetach(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, name string) (*kit.Wait, error) {
+func (c *controller) confirmDetach(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, name string) (*kit.Wait, error) {
+	users, err := child.Consumers(c.reader, cluster).Find(ctx, consumers.Pool(name))
+	if err != nil {
+		return nil, err
+	}
+	if len(users) > 0 {
+		message := fmt.Sprintf("spec.dataPools: cannot remove pool %s: it is used by %s", name, users.Blockers())
+		return child.Blocked(ReasonPoolInUse, message, "delete them, or put the pool back in the list"), nil
+	}
 	why, hint := "it holds file data", "move or delete the files, or put the pool back in the list"
 	empty, err := poolIsEmpty(ctx, cluster, name)
 	if err != nil {

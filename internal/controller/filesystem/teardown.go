@@ -1,7 +1,6 @@
 package filesystem
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,20 +9,17 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/util/sets"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
-	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
-	"github.com/castellan-storage/castellan/internal/cluster/volumes"
+	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 const hintPreserve = "set spec.preserveFilesystemOnDelete to keep the data in Ceph"
@@ -40,15 +36,19 @@ func (c *controller) observeDeletion(ctx context.Context, f *cephv1.CephFilesyst
 		return
 	}
 	names := sets.KeySet(s.record.Emptied).Insert(f.MetadataPoolName()).Insert(f.DataPoolNames()...)
+	users, err := child.Consumers(c.reader, cluster).Find(ctx, consumers.Pools(sets.List(names)...)...)
+	if err != nil {
+		s.blocker = checkFailed("whether the pools are in use", err)
+		return
+	}
 	for _, name := range sets.List(names) {
 		have, exists := s.pools.Pool(name)
-		if otherUser(f, have) != "" {
+		if otherUser(f, have) != "" || exists && users.Use(consumers.Pool(name)) {
 			continue
 		}
 		// Other pools are those of a failed creation, or of a filesystem that awaits recovery.
 		disposable := !exists || s.emptied(f, have)
 		if !disposable {
-			var err error
 			if disposable, err = poolIsEmpty(ctx, cluster, name); err != nil {
 				s.blocker = checkFailed("pool "+name, err)
 				s.blocker.Hint = hintPreserve
@@ -74,42 +74,36 @@ func (unused) String() string { return "nothing uses the filesystem" }
 // deletionBlocker queries live state and returns what blocks the deletion of an existing filesystem,
 // or nil. A failed query blocks.
 func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) *kit.Wait {
-	var found child.Blockers
-	hint := "delete them, or " + hintPreserve
-	current, err := fs.New(cluster.Ceph).Get(ctx, f.Name)
-	if err == nil {
-		err = c.findGroups(ctx, f, &found)
+	places := []consumers.Place{consumers.Filesystem(f.Name)}
+	if !f.PreservedOnDelete() {
+		places = append(places, consumers.Pools(append(f.DataPoolNames(), f.MetadataPoolName())...)...)
 	}
-	switch {
-	case err != nil:
-	case f.PreservedOnDelete():
-		hint, err = "delete the groups and stop the clients; the data is preserved", findClients(ctx, f, cluster, current.MDSMap, &found)
-	default:
-		found.Add("mirroring peers", peerNames(&current))
-		err = errors.Join(c.findConsumers(ctx, f, cluster, &found), findData(ctx, f, cluster, current.MDSMap, &found))
+	users, findErr := child.Consumers(c.reader, cluster).Find(ctx, places...)
+	found, hint := users.Blockers(), "delete them; the data is preserved"
+	current, err := fs.New(cluster.Ceph).Get(ctx, f.Name)
+	if !f.PreservedOnDelete() {
+		hint = "delete them; instead of deleting data, you can " + hintPreserve
+		if err == nil {
+			found.Add("mirroring peer", peerNames(&current)...)
+			err = findData(ctx, f, cluster, current.MDSMap, &found)
+		}
+	}
+	var mounts kit.Blockers
+	if err == nil {
+		err = findClients(ctx, f, cluster, current.MDSMap, &mounts)
 	}
 	p := kit.Plan{Wait: found.Wait(hint)}
-	if err != nil {
-		p.Await(checkFailed("whether the filesystem is in use", err))
+	p.Await(mounts.Wait("stop the clients"))
+	if err = errors.Join(findErr, err); err != nil {
+		failed := checkFailed("whether the filesystem is in use", err)
+		failed.BlocksDeletion = true
+		p.Await(failed)
 	}
 	return p.Wait
 }
 
-// findGroups takes the place of kit.Options.Dependents, which would suspend the care of the daemons.
-func (c *controller) findGroups(ctx context.Context, f *cephv1.CephFilesystem, found *child.Blockers) error {
-	groups, err := kube.List(ctx, c.reader.Live, &cephv1.CephFilesystemSubVolumeGroupList{}, client.InNamespace(f.Namespace))
-	var names []string
-	for i := range groups.Items {
-		if g := &groups.Items[i]; g.Spec.FilesystemName == f.Name {
-			names = append(names, g.Name)
-		}
-	}
-	found.Add("CephFilesystemSubVolumeGroups", names)
-	return err
-}
-
 // findClients finds the mounts that would hang without the daemons.
-func findClients(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, m fs.MDSMap, found *child.Blockers) error {
+func findClients(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, m fs.MDSMap, found *kit.Blockers) error {
 	switch {
 	case m.NeverServed() || m.Offline() && len(m.Up) == 0:
 		return nil
@@ -117,29 +111,11 @@ func findClients(ctx context.Context, f *cephv1.CephFilesystem, cluster access.C
 		return fmt.Errorf("not all ranks are active; to remove the daemons anyway, run `ceph fs fail %s`", f.Name)
 	}
 	clients, err := fs.Clients(ctx, ceph.FilesystemsOf(cluster.Ceph), f.Name)
-	found.Add("mounted clients", clients)
+	found.Add("mounted", clients...)
 	return err
 }
 
-func (c *controller) findConsumers(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, found *child.Blockers) error {
-	ids, err := volumes.ClusterIDs(ctx, c.reader.Live, c.reader.Operator.Namespace, f.Namespace)
-	if err != nil {
-		return err
-	}
-	pvs, pvErr := volumes.Using(ctx, c.reader.Live, func(v volumes.Volume) bool { return ids.Has(v.ClusterID) && v.Attributes["fsName"] == f.Name })
-	stored, err := ganesha.StoredExports(ctx, cluster.Objects)
-	var exports []string
-	for _, e := range stored {
-		if e.FSAL.Filesystem == f.Name {
-			exports = append(exports, string(e.Cluster)+":"+e.Pseudo)
-		}
-	}
-	found.Add("PersistentVolumes", pvs)
-	found.Add("NFS exports", exports)
-	return errors.Join(pvErr, err)
-}
-
-func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, m fs.MDSMap, found *child.Blockers) error {
+func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, m fs.MDSMap, found *kit.Blockers) error {
 	if m.NeverServed() {
 		return findObjects(ctx, f, cluster, found, func(string) bool { return false })
 	}
@@ -147,18 +123,18 @@ func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Clus
 		return errors.New("not all ranks are active; repair the daemons, or " + hintPreserve)
 	}
 	contents, err := fs.Inspect(ctx, ceph.FilesystemsOf(cluster.Ceph), f.Name)
-	found.Add("subvolumes", contents.Subvolumes)
-	found.Add("snapshots", contents.Snapshots)
-	found.Add("files", contents.Files)
-	if err != nil || len(*found) > 0 {
-		return err
+	found.Add("subvolume", contents.Subvolumes...)
+	found.Add("snapshot", contents.Snapshots...)
+	found.Add("file", contents.Files...)
+	if err != nil || len(contents.Subvolumes)+len(contents.Snapshots)+len(contents.Files) > 0 {
+		return err // the search below would list the objects of every file
 	}
-	// The objects of deleted files may not be purged yet. A client could still write a new file.
-	return cmp.Or(findObjects(ctx, f, cluster, found, fileObject.MatchString), findClients(ctx, f, cluster, m, found))
+	// The objects of deleted files may not be purged yet.
+	return findObjects(ctx, f, cluster, found, fileObject.MatchString)
 }
 
 // findObjects finds what was stored in the data pools directly.
-func findObjects(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, found *child.Blockers, skip func(string) bool) error {
+func findObjects(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, found *kit.Blockers, skip func(string) bool) error {
 	for _, name := range f.DataPoolNames() {
 		objects, err := cluster.Objects.ListObjects(ctx, name, 1, skip)
 		if err != nil && !ceph.NotFound(err) {
@@ -175,20 +151,8 @@ func (*controller) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s 
 	switch {
 	case !validName(f.Name):
 		return kit.Plan{}
-	case s.blocker != nil && s.fs == nil:
-		return kit.Plan{Wait: s.blocker}
-	case s.blocker != nil && s.mustRejoin() && !f.PreservedOnDelete():
-		// The removal was interrupted, and only a running filesystem can be checked again.
-		return rejoin(f)
 	case s.blocker != nil:
-		p := kit.Join(kit.Plan{Wait: s.blocker}, s.planDaemons(f, cluster))
-		wait := *p.Wait
-		wait.For = max(wait.For, pollWaiting) // every reconcile mounts the filesystem
-		p.Wait = &wait
-		if !s.fs.MDSMap.Offline() {
-			p.Do = append(s.saveRunning(f, s.record.DataPools), p.Do...)
-		}
-		return p
+		return kit.Plan{Wait: s.blocker}
 	case s.fs != nil && (!f.PreservedOnDelete() || !s.fs.MDSMap.Offline()):
 		return s.planStop(f)
 	}
@@ -199,6 +163,23 @@ func (*controller) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s 
 	p.Delete = append(p.Delete, spec.Budget(cluster.Pods, f), tokenSecret(f))
 	if s.fs == nil {
 		p.Do = append(p.Do, s.deletePools(f)...)
+	}
+	return p
+}
+
+// planWhileBlocked keeps the daemons running while the deletion is blocked.
+func (s *state) planWhileBlocked(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
+	// The removal was interrupted. Its consumers need the filesystem, and so does the check for data.
+	if s.mustRejoin() && (!f.PreservedOnDelete() || s.blocker.Reason == kit.ReasonHasDependents) {
+		return rejoin(f)
+	}
+	p := s.planDaemons(f, cluster)
+	if p.Wait != nil {
+		p.Wait = new(*p.Wait)
+		p.Wait.For = max(p.Wait.For, pollWaiting) // every reconcile mounts the filesystem
+	}
+	if !s.fs.MDSMap.Offline() {
+		p.Do = append(s.saveRunning(f, s.record.DataPools), p.Do...)
 	}
 	return p
 }
@@ -237,8 +218,8 @@ func (s *state) deletePools(f *cephv1.CephFilesystem) (do []kit.Action) {
 	return append(do, removeRecords(s.records, f.Name)...)
 }
 
-// poolDisposable is the check that a pool is still the same one and, unless its filesystem was found
-// empty, has no objects. Ceph itself refuses to delete a pool of an existing filesystem.
+// poolDisposable is the check that a pool is still the same one, has no consumers and, unless its
+// filesystem was found empty, no objects. Ceph itself refuses to delete a pool of an existing filesystem.
 type poolDisposable struct {
 	Name    string
 	ID      int
@@ -247,7 +228,10 @@ type poolDisposable struct {
 
 func (p poolDisposable) String() string { return "pool " + p.Name + " holds no data" }
 
-func (p poolDisposable) confirm(ctx context.Context, cluster access.Cluster) (*kit.Wait, error) {
+func (p poolDisposable) confirm(ctx context.Context, resolver consumers.Resolver, cluster access.Cluster) (*kit.Wait, error) {
+	if users, err := resolver.Find(ctx, consumers.Pool(p.Name)); err != nil || len(users) > 0 {
+		return users.Wait(), err
+	}
 	live, err := ceph.MonJSON[pool.Map](ctx, cluster.Ceph, ceph.Query("osd dump"))
 	ok := err == nil && live.Pools[p.Name].ID == p.ID
 	if ok && !p.Emptied {

@@ -9,6 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
@@ -26,16 +27,16 @@ func TestDeletionBlockers(t *testing.T) {
 	f := myfs(servers(1, 0, false))
 	export := `EXPORT { FSAL { name = "CEPH"; filesystem = "myfs"; } pseudo = "/share"; }`
 	for want, blocker := range map[string]kittest.Act{
-		"subvolumes (1): /volumes/csi/v":          write("/volumes/csi/v/data"),
-		"subvolumes (1): /volumes/_nogroup/v":     write("/volumes/_nogroup/v/data"),
-		"snapshots (1): /.snap/monday":            write("/.snap/monday/data"),
-		"files (1): /home":                        write("/home/user/data"),
-		"files (1): /volumes/csi/notes":           write("/volumes/csi/notes"),
-		"PersistentVolumes (1): pv-rook-ceph":     together(childtest.Create(pv(ns)), childtest.Create(pv("elsewhere"))),
-		"SubVolumeGroups (1): tenant":             childtest.Create(tenant()),
-		"NFS exports (1): nfs:/share":             together(createPool(".nfs"), putObject(ceph.Object{Pool: ".nfs", Namespace: "nfs", Name: "export-1"}, export)),
+		"subvolume /volumes/csi/v":                write("/volumes/csi/v/data"),
+		"subvolume /volumes/_nogroup/v":           write("/volumes/_nogroup/v/data"),
+		"snapshot /.snap/monday":                  write("/.snap/monday/data"),
+		"file /home":                              write("/home/user/data"),
+		"file /volumes/csi/notes":                 write("/volumes/csi/notes"),
+		"PersistentVolume pv-rook-ceph":           together(childtest.Create(pv(ns)), childtest.Create(pv("elsewhere"))),
+		"SubVolumeGroup rook-ceph/tenant":         childtest.Create(tenant()),
+		"NFS export nfs:/share":                   together(createPool(".nfs"), putObject(ceph.Object{Pool: ".nfs", Namespace: "nfs", Name: "export-1"}, export)),
 		"in pool myfs-data0, such as rbd_data.1a": putObject(ceph.Object{Pool: "myfs-data0", Name: "rbd_data.1a"}, "data"),
-		"mounted clients (1): client.1":           mounted("client.1 on n1"),
+		"mounted client.1":                        mounted("client.1 on n1"),
 	} {
 		t.Run(want, func(t *testing.T) {
 			play(t, childtest.Create(f), blocker, childtest.Delete(f), held(f, want), cephHas(intact), sent("fs fail", 0))
@@ -109,10 +110,45 @@ func TestPreserveAndRecreate(t *testing.T) {
 	f, g := myfs(preserve), tenant()
 	withCrashes(t, together(childtest.Create(f), childtest.Create(g)),
 		setup(together(write("/volumes/tenant/v/data"), childtest.Create(pv(g.ClusterID())), mounted("client.1 on n1"))),
-		together(childtest.Delete(g), childtest.Delete(f)), childtest.Gone(g), held(f, "client.1 on n1"), cephHas("active=1"),
+		together(childtest.Delete(g), childtest.Delete(f)), held(g, pv(g.ClusterID()).Name),
+		held(f, "SubVolumeGroup rook-ceph/tenant", pv(g.ClusterID()).Name, "client.1 on n1"),
+		childtest.Delete(pv(g.ClusterID())), childtest.Gone(g), held(f, "client.1 on n1"), cephHas("active=1"),
 		mounted(), childtest.Gone(f), cephHas("filesystems=1", "pools=[myfs-data0 myfs-metadata] users=0 active=0 replay=0 standby=0"),
 		together(childtest.Create(f), childtest.Create(g)), ready(f), ready(g), info(g, "bytesUsed:4194304"), sent("fs new", 1),
 	)
+}
+
+func TestConsumersBlockAPreservedFilesystem(t *testing.T) {
+	f := myfs(servers(1, 0, false), preserve)
+	t.Run("unmounted volume", func(t *testing.T) {
+		play(t, childtest.Create(f), childtest.Create(pv(ns)), childtest.Delete(f), held(f, "pv-rook-ceph"), cephHas(intact), sent("fs fail", 0),
+			childtest.Delete(pv(ns)), childtest.Gone(f), cephHas("filesystems=1"))
+	})
+	t.Run("before the last check", func(t *testing.T) {
+		play(t, childtest.Create(f), before(t, "config-key set", childtest.Create(pv(ns))), childtest.Delete(f), held(f, "pv-rook-ceph"), sent("fs fail", 0))
+	})
+	t.Run("after the last check", func(t *testing.T) {
+		play(t, childtest.Create(f), before(t, "fs fail", childtest.Create(pv(ns))), childtest.Delete(f), held(f, "pv-rook-ceph"), cephHas(intact))
+	})
+}
+
+func TestConsumersOfDataPools(t *testing.T) {
+	f := myfs(servers(1, 0, false), dataPools(replicated("", 3), replicated("fast", 3)))
+	store := &cephv1.CephObjectStore{ObjectMeta: named("s3")}
+	store.Spec.SharedPools.DataPoolName = "myfs-fast"
+	t.Run("deletion", func(t *testing.T) {
+		play(t, childtest.Create(f), childtest.Create(store), write("/home"), mounted("client.1 on n1"), childtest.Delete(f),
+			held(f, "CephObjectStore rook-ceph/s3", "file /home", "client.1 on n1"))
+	})
+	t.Run("late consumer", func(t *testing.T) {
+		play(t, childtest.Create(f), before(t, "osd pool rm", childtest.Create(store)), childtest.Delete(f), childtest.Gone(f), cephHas("pools=[myfs-fast]"))
+	})
+	t.Run("removal from the spec", func(t *testing.T) {
+		volume := pv(ns)
+		volume.Spec.CSI.VolumeAttributes["pool"] = "myfs-fast"
+		play(t, childtest.Create(f), childtest.Create(volume), childtest.Edit(f, dataPools(replicated("", 3))),
+			childtest.Expect(f, "Ready", ReasonPoolInUse, "pv-rook-ceph"), sent("fs rm_data_pool", 0))
+	})
 }
 
 func TestImpliedPreservation(t *testing.T) {

@@ -40,7 +40,8 @@ type controller struct {
 // Define returns the CephNFS controller. It uses write to force the deletion of pods on lost nodes.
 func Define(r access.Reader, write client.Writer) kit.Definition {
 	return child.Define(r, &controller{r, write}, kit.Options{
-		Watches: daemons.Watches(spec.App, &cephv1.CephNFSList{}, kube.ToLabel(spec.OwnerLabel), &corev1.Service{}, &corev1.ConfigMap{}),
+		PlanWhileBlocked: true,
+		Watches:          daemons.Watches(spec.App, &cephv1.CephNFSList{}, kube.ToLabel(spec.OwnerLabel), &corev1.Service{}, &corev1.ConfigMap{}),
 	})
 }
 

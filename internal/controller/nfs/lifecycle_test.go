@@ -114,7 +114,7 @@ func TestDeletionIsBlocked(t *testing.T) {
 	var heal func()
 	play(t, childtest.Create(n), childtest.ByHand(theirs.Apply()), user("client.nfs.my.1", "my"), user("client.nfs.my.x.1", "my.x"),
 		childtest.Create(csi(ns)), childtest.Create(csi("elsewhere")), childtest.Create(plain), childtest.Delete(n),
-		childtest.Expect(n, "DeletionIsBlocked", kit.ReasonHasDependents, "exports (1): /theirs", "PersistentVolumes (2): csi-rook-ceph, plain"),
+		childtest.Expect(n, "DeletionIsBlocked", kit.ReasonHasDependents, "PersistentVolume csi-rook-ceph, PersistentVolume plain; export /theirs"),
 		childtest.Delete(&appsv1.Deployment{ObjectMeta: named(serverA)}), childtest.Runs(serverA), cephHas("/a:"),
 		childtest.Delete(csi(ns)), childtest.Delete(plain),
 		childtest.Together(

@@ -3,11 +3,7 @@ package nfs
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
-
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -15,14 +11,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
-	"github.com/castellan-storage/castellan/internal/cluster/volumes"
+	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
 // deletion is the state that is read only during a deletion.
 type deletion struct {
-	blockers child.Blockers
+	blockers kit.Blockers
 	objects  []ceph.Object
 	// users are those of servers and exports, including any that a former operator left behind.
 	users []string
@@ -52,42 +48,34 @@ func (c *controller) observeDeletion(ctx context.Context, s *state, cluster acce
 			foreign = append(foreign, e.Pseudo)
 		}
 	}
-	clusterIDs, idErr := volumes.ClusterIDs(ctx, c.reader.Live, c.reader.Operator.Namespace, s.NFS.Namespace)
-	pvs, err := volumes.Find(ctx, c.reader.Live, func(pv *corev1.PersistentVolume) bool { return s.serves(pv, clusterIDs) })
-	s.blockers.Add("exports", foreign)
-	s.blockers.Add("PersistentVolumes", pvs)
-	return errors.Join(authErr, storedErr, idErr, err)
+	found, err := child.Consumers(c.reader, cluster).Find(ctx, s.places()...)
+	s.blockers = found.Blockers()
+	s.blockers.Add("export", foreign...)
+	return errors.Join(authErr, storedErr, err)
 }
 
-// serves reports whether ceph-csi provisioned a volume on the servers, or it mounts one of their Services.
-func (s *state) serves(pv *corev1.PersistentVolume, clusterIDs sets.Set[string]) bool {
-	var server string
-	switch v, _ := volumes.Of(pv); {
-	case v.Driver == volumes.NFS && clusterIDs.Has(v.ClusterID) && v.Attributes["nfsCluster"] == s.NFS.Name:
-		return true
-	case pv.Spec.NFS != nil:
-		server = pv.Spec.NFS.Server
-	case pv.Spec.CSI != nil:
-		server = pv.Spec.CSI.VolumeAttributes["server"]
-	}
+// places returns the names by which volumes refer to the servers.
+func (s *state) places() []consumers.Place {
+	places := []consumers.Place{consumers.NFSCluster(s.NFS.Name)}
 	for id, svc := range s.services {
-		if strings.HasPrefix(server+".", s.Name(id)+"."+s.NFS.Namespace+".") || svc != nil && slices.Contains(svc.Spec.ClusterIPs, strings.Trim(server, "[]")) {
-			return true
+		places = append(places, consumers.NFSHost(s.Name(id)+"."+s.NFS.Namespace))
+		if svc != nil {
+			for _, ip := range svc.Spec.ClusterIPs {
+				places = append(places, consumers.NFSHost(ip))
+			}
 		}
 	}
-	return false
+	return places
 }
 
 // Teardown removes the servers, then the declared exports, then all that is left in Ceph. The pool stays,
 // because all CephNFSes share it.
-func (c *controller) Teardown(n *cephv1.CephNFS, cluster access.Cluster, s state) kit.Plan {
+func (*controller) Teardown(n *cephv1.CephNFS, _ access.Cluster, s state) kit.Plan {
 	if spec.CheckName(n) != nil {
 		return kit.Plan{}
 	}
 	if !s.removing() {
-		p := kit.Join(kit.Plan{Wait: s.blockers.Wait("delete the volumes, and remove other exports with `ceph nfs export rm " + n.Name + " PATH`")}, c.Plan(n, cluster, s))
-		p.Phase = ""
-		return p
+		return kit.Plan{Wait: s.blockers.Wait("delete the volumes, and remove other exports with `ceph nfs export rm " + n.Name + " PATH`")}
 	}
 	p := kit.Join(s.planLostPods(), s.servers.Plan())
 	if p.Wait != nil {

@@ -40,7 +40,6 @@ const (
 	ReasonImageUnknown   = "ImageUnknown"
 	ReasonConfigUnusable = "ConfigMapUnusable"
 	ReasonUnavailable    = "GatewayUnavailable"
-	ReasonInUse          = "GatewaysInUse"
 )
 
 const (
@@ -51,7 +50,10 @@ const (
 
 // Define returns the CephNVMeOFGateway controller.
 func Define(r access.Reader) kit.Definition {
-	return child.Define(r, controller{r}, kit.Options{Watches: daemons.Watches(app, &cephv1.CephNVMeOFGatewayList{}, kube.ToLabel(ownerLabel), &corev1.Service{}, &corev1.ConfigMap{})})
+	return child.Define(r, controller{r}, kit.Options{
+		PlanWhileBlocked: true,
+		Watches:          daemons.Watches(app, &cephv1.CephNVMeOFGatewayList{}, kube.ToLabel(ownerLabel), &corev1.Service{}, &corev1.ConfigMap{}),
+	})
 }
 
 type controller struct{ reader access.Reader }
@@ -280,10 +282,9 @@ func (s *state) planGateways() kit.Plan {
 	return p
 }
 
-func (controller) Teardown(_ *cephv1.CephNVMeOFGateway, _ access.Cluster, s *state) (p kit.Plan) {
-	if s.remove || s.refusal == nil {
-		p = s.planGateways()
+func (controller) Teardown(_ *cephv1.CephNVMeOFGateway, _ access.Cluster, s *state) kit.Plan {
+	if !s.remove {
+		return kit.Plan{Wait: s.inUse} // nil if no gateway can exist
 	}
-	p.Wait = cmp.Or(s.inUse, p.Wait)
-	return p
+	return s.planGateways()
 }

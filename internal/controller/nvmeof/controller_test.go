@@ -194,10 +194,10 @@ func TestDeletionIsBlockedWhileInUse(t *testing.T) {
 		return pv
 	}
 	blocked := func(words string) kittest.Act {
-		return ct.Expect(newGateway(), "DeletionIsBlocked", ReasonInUse, words)
+		return ct.Expect(newGateway(), "DeletionIsBlocked", kit.ReasonHasDependents, words)
 	}
 	newFixture(t).Play(t, ct.Create(newGateway()), ct.Create(volume("ours", b)), ct.Create(volume("theirs", a+"-a")),
-		ct.Delete(newGateway()), blocked("PersistentVolumes ours"),
+		ct.Delete(newGateway()), blocked("PersistentVolume ours ("),
 		beacon(cephtest.NVMeGateway{State: nvmegw.Available, Namespaces: 3}, a), ct.Delete(volume("ours", "")), blocked("3 NVMe namespaces"),
 		ct.Delete(volume("theirs", "")), ct.Delete(&appsv1.Deployment{ObjectMeta: named(b)}), ct.Runs(b, "gateway:1"),
 		ct.Step("store", func(ctx context.Context, f *ct.Fixture) error {
@@ -205,7 +205,9 @@ func TestDeletionIsBlockedWhileInUse(t *testing.T) {
 			return errors.Join(f.Ceph.WriteObject(ctx, state, nil), f.Ceph.SetOmap(ctx, state, map[string][]byte{"subsystem_n": {1}, "namespace_n_1": {1}, "namespace_n_2": {1}}))
 		}),
 		become(nvmegw.Unavailable, a), blocked("2 NVMe namespaces"),
-		ct.Edit(newGateway(), func(gw *gateway) { gw.Annotations = map[string]string{child.ForceAnnotation: "true"} }), ct.Gone(newGateway()), only())
+		ct.Create(volume("ours", b)), blocked("PersistentVolume ours; 2 NVMe namespaces"),
+		ct.Edit(newGateway(), func(gw *gateway) { gw.Annotations = map[string]string{child.ForceAnnotation: "true"} }),
+		blocked("PersistentVolume ours ("), ct.Delete(volume("ours", "")), ct.Gone(newGateway()), only())
 }
 
 // untouched fails if acts change Ceph or a Deployment.

@@ -4,15 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
-	"github.com/castellan-storage/castellan/internal/cluster/volumes"
-	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
@@ -41,34 +39,34 @@ func (c controller) up(ctx context.Context, s *state, ids []string) (map[string]
 // observeUse decides, from live state, whether a deletion may proceed. The mons count namespaces only
 // while a gateway serves them, and a restart must not let a blocked deletion through.
 func (c controller) observeUse(ctx context.Context, s *state, cluster access.Cluster) error {
-	if s.remove = s.gw.DeletionTimestamp != nil; !s.remove || child.Forced(s.gw) {
+	if s.gw.DeletionTimestamp == nil {
 		return nil
 	}
-	clusterIDs, err := volumes.ClusterIDs(ctx, c.reader.Live, c.reader.Operator.Namespace, s.gw.Namespace)
+	var gateways []consumers.Place
+	for _, id := range s.allIDs() {
+		gateways = append(gateways, consumers.Gateway(nameOf(id)))
+	}
+	volumes, err := child.Consumers(c.reader, cluster).Find(ctx, gateways...)
 	if err != nil {
 		return err
 	}
-	users, err := volumes.Using(ctx, c.reader.Live, func(v volumes.Volume) bool {
-		return v.Driver == volumes.NVMeoF && clusterIDs.Has(v.ClusterID) && slices.ContainsFunc(s.allIDs(), func(id string) bool {
-			return strings.Contains(v.Attributes["listeners"], `"`+nameOf(id)+`"`) || strings.HasPrefix(v.Attributes["nvmeofGatewayAddress"]+".", nameOf(id)+".")
-		})
-	})
 	var namespaces int
-	if err == nil && slices.ContainsFunc(s.allIDs(), func(id string) bool { return s.group.Registered(nameOf(id)) }) {
+	registered := slices.ContainsFunc(s.allIDs(), func(id string) bool { return s.group.Registered(nameOf(id)) })
+	if registered && !child.Forced(s.gw) {
 		if namespaces = s.group.Namespaces; namespaces == 0 {
-			namespaces, err = groupOf(s.gw).StoredNamespaces(ctx, cluster.Objects)
+			if namespaces, err = groupOf(s.gw).StoredNamespaces(ctx, cluster.Objects); err != nil {
+				return err
+			}
 		}
 	}
-	var message string
-	switch {
-	case len(users) > 0:
-		message = "the gateways serve the PersistentVolumes " + kit.Few(users)
-	case namespaces > 0:
-		message = fmt.Sprintf("group %s exports %d NVMe namespaces", groupOf(s.gw).Name, namespaces)
-	default:
-		return err
+	blockers, hint := volumes.Blockers(), "delete them"
+	if namespaces > 0 {
+		blockers = append(blockers, fmt.Sprintf("%d NVMe namespaces of group %s", namespaces, groupOf(s.gw).Name))
 	}
-	s.remove, s.inUse = false, &kit.Wait{Reason: ReasonInUse, Message: message, Blocked: true, For: 2 * poll,
-		Hint: "delete them, or set the annotation " + child.ForceAnnotation + "=true to cut off their initiators"}
-	return err
+	if len(volumes) == 0 {
+		hint += ", or set the annotation " + child.ForceAnnotation + "=true to cut off their initiators"
+	}
+	s.inUse = blockers.Wait(hint)
+	s.remove = s.inUse == nil
+	return nil
 }

@@ -14,8 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/volumes"
-	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -93,13 +92,13 @@ func (c cluster) mayDestroy(ctx context.Context, all []*unstructured.Unstructure
 		}
 		permissions = append(permissions, "delete "+plugin.Resource(o.GroupVersionKind()).String())
 	}
-	ids, err := c.ClusterIDs(ctx, c.namespace)
+	resolver, err := c.Consumers(ctx, c.namespace)
 	if err = cmp.Or(err, c.Require(ctx, c.namespace, slices.Compact(permissions)...)); err != nil || c.object.Spec.CleanupPolicy.AllowUninstallWithVolumes {
 		return err
 	}
-	used, err := volumes.Using(ctx, c.Client, func(v volumes.Volume) bool { return ids.Has(v.ClusterID) })
+	used, err := resolver.Find(ctx, consumers.Cluster())
 	if len(used) > 0 {
-		return fmt.Errorf("the cluster still has PersistentVolumes (%s): delete them, or set spec.cleanupPolicy.allowUninstallWithVolumes", kit.Few(used))
+		return fmt.Errorf("the cluster still has PersistentVolumes (%s): delete them, or set spec.cleanupPolicy.allowUninstallWithVolumes", used.Blockers())
 	}
 	return err
 }

@@ -21,11 +21,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
@@ -116,19 +116,13 @@ func destroys(cl *cephv1.CephCluster) bool {
 }
 
 // FindDependents implements kit.DependentFinder. It returns the cluster's PersistentVolumes.
-func (c *Controller) FindDependents(ctx context.Context, cl *cephv1.CephCluster) ([]string, error) {
+func (c *Controller) FindDependents(ctx context.Context, cl *cephv1.CephCluster) (kit.Blockers, error) {
 	if other, err := olderCluster(ctx, c.Live, cl); err != nil || other != "" || cl.Spec.CleanupPolicy.AllowUninstallWithVolumes {
 		return nil, err
 	}
-	ids, err := volumes.ClusterIDs(ctx, c.Live, c.Operator.Namespace, cl.Namespace)
-	if err != nil {
-		return nil, err
-	}
-	names, err := volumes.Using(ctx, c.Live, func(v volumes.Volume) bool { return ids.Has(v.ClusterID) })
-	for i, name := range names {
-		names[i] = "PersistentVolume " + name
-	}
-	return names, err
+	resolver := consumers.Resolver{Live: c.Live, Namespace: cl.Namespace, OperatorNamespace: c.Operator.Namespace}
+	volumes, err := resolver.Find(ctx, consumers.Cluster())
+	return volumes.Blockers(), err
 }
 
 // cleanups reads the cleanup Jobs and their pods.

@@ -1,7 +1,6 @@
 package lifecycle
 
 import (
-	"slices"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -31,7 +30,7 @@ func TestVolumesOfEveryProfileBlockDeletion(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := (&Controller{Reader: f.Reader()}).FindDependents(t.Context(), cl)
-	if err != nil || !slices.Equal(got, []string{"PersistentVolume failed-over", "PersistentVolume ours"}) {
+	if err != nil || got.String() != "PersistentVolume failed-over, PersistentVolume ours" {
 		t.Errorf("dependents: %v, %v", got, err)
 	}
 }

@@ -184,6 +184,11 @@ func (c *controller) Observe(ctx context.Context, store *cephv1.CephObjectStore,
 	if err := s.observePools(ctx, c.reader.Cache, store, cluster); err != nil {
 		return s, err
 	}
+	if s.deleting() {
+		if err := s.observeSharers(ctx, child.Consumers(c.reader, cluster), store); err != nil {
+			return s, err
+		}
+	}
 	for _, observe := range []func(context.Context, *state, access.Cluster) error{
 		observeMembership, c.observeKey, observeContents, observeRealm, observeUsers, c.observeMasterAdmin, c.observeRollout,
 	} {
@@ -250,18 +255,15 @@ func (*controller) Plan(_ *cephv1.CephObjectStore, cluster access.Cluster, s sta
 	p := s.plan(cluster)
 	p.Status, p.Next = s.status(), poll
 	p.Conditions = append(p.Conditions, s.advisories()...)
-	return keepPolling(s.Store, p)
+	return keepPolling(p)
 }
 
 // keepPolling turns a terminal error into a wait, so that an invalid pool setting does not stop the
 // renewal of certificates or the reports of sync lag.
-func keepPolling(obj kit.Object, p kit.Plan) kit.Plan {
+func keepPolling(p kit.Plan) kit.Plan {
 	if invalid, ok := kit.AsTerminal(p.Err); ok {
 		p.Err = nil
 		p = kit.Join(invalidSpec(invalid.Error()), p)
-	}
-	if !obj.GetDeletionTimestamp().IsZero() {
-		p.Phase = ""
 	}
 	return p
 }

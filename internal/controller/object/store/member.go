@@ -85,7 +85,7 @@ func (s *state) observeLastGateways(ctx context.Context, c ceph.Commander) error
 	}) {
 		return nil
 	}
-	if s.blockBy("zone", s.realm.Followers()); len(s.realm.Committed().List("zones")) > 1 || child.Forced(s.Store) {
+	if s.contents.blockers.Add("zone", s.realm.Followers()...); len(s.realm.Committed().List("zones")) > 1 || child.Forced(s.Store) {
 		return nil
 	}
 	return s.listBuckets(ctx, c, rgw.Location(s.realm.Zone.Text("domain_root")))

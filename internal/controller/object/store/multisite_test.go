@@ -184,7 +184,7 @@ func TestLifecycleMasterZone(t *testing.T) {
 
 		write(bucket), childtest.Delete(second), childtest.Gone(second),
 		all(childtest.Delete, realm, group, zone, s), childtest.Expect(realm, blocked, kit.ReasonHasDependents, "eu"),
-		childtest.Expect(group, blocked, kit.ReasonHasDependents, "west"), childtest.Expect(zone, blocked, kit.ReasonHasDependents, "my-store"),
+		childtest.Expect(group, blocked, kit.ReasonHasDependents, "west"), childtest.Expect(zone, blocked, kit.ReasonHasDependents, "my-store", "bucket photos"),
 		childtest.Expect(s, blocked, kit.ReasonHasDependents, "bucket photos"), shows(inventory, "Deployment"),
 		change(rgw.Remove{bucket}), all(childtest.Gone, realm, group, zone, s), shows(inventory, "!.rgw.", "!west", "!world"),
 	}

@@ -18,15 +18,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
-	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 // neighbours is what other resources of the cluster ask of pools.
 type neighbours struct {
-	// used are the pools that they define or refer to.
+	// used are the pools that they define or, during a deletion, use.
 	used sets.Set[string]
 	// manageRoot is true if one of them determines the settings of the root pool.
 	manageRoot bool
@@ -91,9 +91,6 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 		if other.GetUID() == owner.GetUID() {
 			return
 		}
-		for _, use := range spec.SharedPools(&zone.SharedPools) {
-			n.used.Insert(use.Pool)
-		}
 		if other.GetDeletionTimestamp().IsZero() {
 			n.used.Insert(rgw.RootPool)
 		}
@@ -114,6 +111,20 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 	}
 	s.neighbours, s.realms = n, realms.Items
 	s.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, s.ownPools()...)
+	return err
+}
+
+// observeSharers finds the pools that owner's deletion must keep, because something else uses them. It
+// does not wait for those: two zones may each use a pool of the other.
+func (s *storage) observeSharers(ctx context.Context, resolver consumers.Resolver, owner kit.Object) error {
+	doomed := s.doomedPools()
+	found, err := resolver.Find(ctx, consumers.Pools(doomed...)...)
+	others := found.Without(owner)
+	for _, name := range doomed {
+		if others.Use(consumers.Pool(name)) {
+			s.neighbours.used.Insert(name)
+		}
+	}
 	return err
 }
 
@@ -147,20 +158,20 @@ func (s storage) ownPools() (own []pools.Desired) {
 }
 
 // neededPools returns all pools of the zone but the root pool. The first holds metadata.
-func (s storage) neededPools() (uses []spec.PoolUse) {
+func (s storage) neededPools() (uses []pools.Use) {
 	if _, shared := s.want.SharedPools.DefaultPlacement(); !shared {
 		metadata, data := cephv1.PoolNames(s.site.Zone)
 		for _, name := range metadata {
-			uses = append(uses, spec.PoolUse{Field: "spec.metadataPool", Pool: name, Omap: true})
+			uses = append(uses, pools.Use{Field: "spec.metadataPool", Pool: name, Omap: true})
 		}
-		uses = append(uses, spec.PoolUse{Field: "spec.dataPool", Pool: data})
+		uses = append(uses, pools.Use{Field: "spec.dataPool", Pool: data})
 	}
-	return append(uses, spec.SharedPools(&s.want.SharedPools)...)
+	return append(uses, pools.Shared(&s.want.SharedPools)...)
 }
 
 // poolsExist must hold before a gateway or a user command runs, or these would create the pools.
 func (s storage) poolsExist() bool {
-	return s.poolExists(rgw.RootPool) && !slices.ContainsFunc(s.neededPools(), func(u spec.PoolUse) bool { return !s.poolExists(u.Pool) })
+	return s.poolExists(rgw.RootPool) && !slices.ContainsFunc(s.neededPools(), func(u pools.Use) bool { return !s.poolExists(u.Pool) })
 }
 
 // unusablePools returns a wait for the pools that the zone needs, does not define, and cannot use.

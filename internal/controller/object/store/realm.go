@@ -82,7 +82,7 @@ func (c *realmController) Observe(ctx context.Context, realm *cephv1.CephObjectR
 			return s, err
 		}
 		if stored && r.Site.Realm == realm.Name {
-			s.joined = append(s.joined, s.zones[i].Name)
+			s.joined = append(s.joined, realm.Namespace+"/"+s.zones[i].Name)
 		}
 	}
 	if !realm.DeletionTimestamp.IsZero() {
@@ -206,7 +206,9 @@ func (*realmController) Plan(realm *cephv1.CephObjectRealm, cluster access.Clust
 // without a CephObjectZone lives here.
 func (*realmController) Teardown(realm *cephv1.CephObjectRealm, _ access.Cluster, s realmState) (p kit.Plan) {
 	if len(s.joined) > 0 {
-		return kit.Plan{Wait: &kit.Wait{Reason: kit.ReasonHasDependents, Message: "deletion waits for CephObjectZone " + kit.Few(s.joined), Blocked: true}}
+		var zones kit.Blockers
+		zones.Add("CephObjectZone", s.joined...)
+		return kit.Plan{Wait: zones.Wait("delete them")}
 	}
 	if !s.inUse {
 		var step sequence

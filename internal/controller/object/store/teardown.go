@@ -50,31 +50,34 @@ func dependents() []kit.Dependent {
 }
 
 // otherDependents names the bucket claims that are bound to the store, and the zones in its realm.
-func (c *controller) otherDependents(ctx context.Context, store *cephv1.CephObjectStore) (names []string, err error) {
+func (c *controller) otherDependents(ctx context.Context, store *cephv1.CephObjectStore) (found kit.Blockers, err error) {
+	var claims, inRealm []string
 	buckets, err := kube.List(ctx, c.reader.Live, &bucketv1alpha1.ObjectBucketList{})
 	if err != nil && !meta.IsNoMatchError(err) {
 		return nil, err
 	}
 	for _, b := range buckets.Items {
 		if at, ref := b.Spec.AdditionalState, b.Spec.ClaimRef; ref != nil && at["objectStoreName"] == store.Name && at["objectStoreNamespace"] == store.Namespace {
-			names = append(names, "ObjectBucketClaim "+ref.Namespace+"/"+ref.Name)
+			claims = append(claims, ref.Namespace+"/"+ref.Name)
 		}
 	}
 	zones, err := kube.List(ctx, c.reader.Live, &cephv1.CephObjectZoneList{}, client.InNamespace(store.Namespace))
 	if err != nil && !meta.IsNoMatchError(err) {
 		return nil, err
 	}
-	for i, z := range zones.Items {
+	for _, z := range zones.Items {
 		if !store.Spec.IsExternal() && !store.Spec.IsMultisite() && (z.Name == store.Name || z.Spec.ZoneGroup == store.Name) {
-			names = append(names, kit.Name(&zones.Items[i]))
+			inRealm = append(inRealm, z.Namespace+"/"+z.Name)
 		}
 	}
-	return names, nil
+	found.Add("ObjectBucketClaim", claims...)
+	found.Add("CephObjectZone", inRealm...)
+	return found, nil
 }
 
 // contents is what a store or zone that is being deleted still has.
 type contents struct {
-	blockers []string
+	blockers kit.Blockers
 	// unknown are the locations with objects whose buckets cannot be listed.
 	unknown []string
 	// purge are objects in the store's namespaces of shared pools.
@@ -96,14 +99,8 @@ func (s *storage) listBuckets(ctx context.Context, c ceph.Commander, root rgw.Lo
 	if err != nil {
 		return fmt.Errorf("listing the buckets: %w", err)
 	}
-	s.blockBy("bucket", names)
+	s.contents.blockers.Add("bucket", names...)
 	return nil
-}
-
-func (s *storage) blockBy(kind string, names []string) {
-	for _, name := range names {
-		s.contents.blockers = append(s.contents.blockers, kind+" "+name)
-	}
 }
 
 func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err error) {
@@ -114,17 +111,20 @@ func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err
 	if s.member() {
 		return s.observeLastGateways(ctx, c)
 	}
-	// The record saves subprocesses while buckets block. Only the zone itself can prove their absence.
-	if err := s.listBuckets(ctx, c, s.record.DomainRoot); err != nil || len(found.blockers) > 0 {
+	if err := s.listBuckets(ctx, c, s.record.DomainRoot); err != nil {
 		return err
 	}
 	if err := s.readRealm(ctx, c); err != nil || s.realm.Foreign() || s.nameTaken() {
 		return err
 	}
-	s.blockBy("zone", s.realm.Peers(s.Store.Name))
-	root := rgw.Location(s.realm.Zone.Text("domain_root"))
-	if err := s.listBuckets(ctx, c, root); err != nil || len(found.blockers) > 0 {
-		return err
+	// The record may be lost or outdated, so only the zone itself can prove that there are no buckets.
+	if root := rgw.Location(s.realm.Zone.Text("domain_root")); root != s.record.DomainRoot {
+		if err := s.listBuckets(ctx, c, root); err != nil {
+			return err
+		}
+	}
+	if found.blockers.Add("zone", s.realm.Peers(s.Store.Name)...); len(found.blockers) > 0 {
+		return nil
 	}
 	if err := s.observeUnlisted(ctx, c); err != nil || len(found.unknown) > 0 || !s.stopped() {
 		return err
@@ -203,7 +203,7 @@ func (s storage) mustBeEmpty() []rgw.Location {
 
 // Teardown implements child.Controller. The gateways stop first, so that no bucket can appear between
 // the last check and the deletion of data.
-func (c *controller) Teardown(store *cephv1.CephObjectStore, cluster access.Cluster, s state) kit.Plan {
+func (*controller) Teardown(store *cephv1.CephObjectStore, _ access.Cluster, s state) kit.Plan {
 	if err := s.refusal(); err != nil {
 		if s.deployment == nil && len(s.secrets) == 0 {
 			return kit.Plan{}
@@ -211,9 +211,7 @@ func (c *controller) Teardown(store *cephv1.CephObjectStore, cluster access.Clus
 		return kit.Plan{Err: fmt.Errorf("%w; remove metadata.finalizers to delete the store and keep its data", err)}
 	}
 	if wait := s.blocked(); wait != nil && !s.nameTaken() {
-		p := c.Plan(store, cluster, s)
-		p.Wait = wait
-		return p
+		return kit.Plan{Wait: wait}
 	}
 	if !s.stopped() {
 		p := kit.Plan{Wait: &kit.Wait{Reason: ReasonStopping, Message: "waiting for the pods of Deployment " + spec.DeploymentName(store) + " to stop"}}
@@ -248,9 +246,9 @@ func (c *controller) Teardown(store *cephv1.CephObjectStore, cluster access.Clus
 func (s state) blocked() *kit.Wait {
 	switch found := s.contents; {
 	case len(found.blockers) > 0:
-		return &kit.Wait{Reason: kit.ReasonHasDependents, Message: "deletion waits for " + kit.Few(found.blockers), Hint: "delete them; the store keeps serving", Blocked: true, For: 10 * time.Second}
+		return found.blockers.Wait("delete them; the store keeps serving")
 	case len(found.unknown) > 0:
-		return &kit.Wait{Reason: ReasonUnknownData, Blocked: true, For: time.Minute,
+		return &kit.Wait{Reason: ReasonUnknownData, Blocked: true, BlocksDeletion: true, For: time.Minute,
 			Message: "the store's metadata may be lost: it lists no buckets, but there are objects in " + kit.Few(found.unknown),
 			Hint:    "set spec.preservePoolsOnDelete to delete the store and keep them"}
 	}

@@ -13,8 +13,11 @@ import (
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/controller/block"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
@@ -33,9 +36,49 @@ func TestDependentsBlockDeletion(t *testing.T) {
 		ClaimRef: &corev1.ObjectReference{Namespace: "team", Name: "c"}, AdditionalState: map[string]string{"objectStoreName": s.Name, "objectStoreNamespace": s.Namespace},
 	}}
 	f.play(childtest.Create(user), childtest.Create(zone), childtest.Create(claim), change(rgw.Site{Realm: s.Name, Group: s.Name, Zone: "west"}.Command("zone create")),
-		childtest.Delete(s), childtest.Expect(s, blocked, kit.ReasonHasDependents, "CephObjectStoreUser team/u"),
+		write(ceph.Object{Pool: "my-store.rgw.meta", Namespace: "root", Name: "photos"}), childtest.Delete(s),
+		childtest.Expect(s, blocked, kit.ReasonHasDependents, "CephObjectStoreUser team/u; ObjectBucketClaim team/c", "bucket photos; zone west"),
 		childtest.Delete(user), childtest.Expect(s, blocked, kit.ReasonHasDependents, "ObjectBucketClaim team/c", "CephObjectZone"),
 		childtest.Delete(claim), childtest.Delete(zone), childtest.Expect(s, blocked, kit.ReasonHasDependents, "zone west"), intact())
+}
+
+// A store that has not run yet is unknown to Ceph.
+func TestPoolThatAnotherStoreNamesIsKept(t *testing.T) {
+	f, s := running(t, "")
+	guest := newStore("guest", `sharedPools: {metadataPoolName: missing, dataPoolName: my-store.rgw.buckets.data}`)
+	f.play(childtest.Create(guest), childtest.Delete(s), childtest.Gone(s), shows(inventory, "!pool my-store.rgw.meta", "pool my-store.rgw.buckets.data"))
+}
+
+func withBlockPools(r access.Reader, _ *objectstore.Opener) kit.Definition {
+	return block.DefinePool(r)
+}
+
+func blockPool(name, inCeph string) *cephv1.CephBlockPool {
+	p := &cephv1.CephBlockPool{ObjectMeta: named(name)}
+	p.Spec.Name, p.Spec.Application, p.Spec.Replicated.Size = inCeph, "rgw", 3
+	return p
+}
+
+func TestRefusedEditDoesNotReleaseASharedPool(t *testing.T) {
+	layout := func(data string) string {
+		return `sharedPools: {metadataPoolName: meta, dataPoolName: ` + data + `, preserveRadosNamespaceDataOnDelete: true}`
+	}
+	s, meta, data := newStore("my-store", layout("data")), blockPool("meta", ""), blockPool("data", "")
+	data.Annotations = map[string]string{child.ForceAnnotation: "true"}
+	newFixture(t, withBlockPools).play(all(childtest.Create, meta, data), childtest.Create(s), childtest.Expect(s, "Ready", ready),
+		respec(s, layout("meta")), childtest.Expect(s, "Ready", kit.ReasonInvalidSpec),
+		childtest.Delete(data), childtest.Expect(data, blocked, block.ReasonInUse, "zone in Ceph"), shows(inventory, "pool data"),
+		all(childtest.Delete, s, meta), all(childtest.Gone, s, data), childtest.Expect(meta, blocked, "PoolNotEmpty", "a deleted object store left"))
+}
+
+func TestDeletingAStoreWithItsSharedPools(t *testing.T) {
+	f, s := newFixture(t, withBlockPools), newStore("my-store", `sharedPools: {metadataPoolName: meta, dataPoolName: data}`)
+	root, meta, data := blockPool("root", rgw.RootPool), blockPool("meta", ""), blockPool("data", "")
+	bucket := ceph.Object{Pool: "meta", Namespace: "my-store.meta.root", Name: "photos"}
+	f.play(all(childtest.Create, root, meta, data), childtest.Create(s), childtest.Expect(s, "Ready", ready), write(bucket),
+		all(childtest.Delete, root, meta, data, s), childtest.Expect(s, blocked, kit.ReasonHasDependents, "bucket photos"),
+		childtest.Expect(root, blocked, kit.ReasonHasDependents, "my-store"), childtest.Expect(data, blocked, kit.ReasonHasDependents, "my-store"),
+		change(rgw.Remove{bucket}), all(childtest.Gone, s, root, meta, data), shows(inventory, "!pool meta", "!pool data"))
 }
 
 func TestFailedListingBlocksDeletion(t *testing.T) {

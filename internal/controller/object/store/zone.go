@@ -37,7 +37,6 @@ type zoneController struct {
 // DefineZone returns the controller of CephObjectZones.
 func DefineZone(r access.Reader, stores *objectstore.Opener) kit.Definition {
 	return child.Define(r, &zoneController{reader: r, stores: stores}, kit.Options{
-		Dependents:       []kit.Dependent{dependent(&cephv1.CephObjectStore{}, false, func(s *cephv1.CephObjectStore) string { return s.Spec.Zone.Name })},
 		Watches:          watchAll(&cephv1.CephObjectZoneList{}, &cephv1.CephObjectRealm{}, &cephv1.CephObjectZoneGroup{}, &cephv1.CephObjectStore{}),
 		PlanWhileBlocked: true, Timeout: 5 * time.Minute,
 	})
@@ -152,6 +151,11 @@ func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZon
 	if err := s.observePools(ctx, from, zone, cluster); err != nil {
 		return s, err
 	}
+	if s.deleting() {
+		if err := s.observeSharers(ctx, child.Consumers(c.reader, cluster), zone); err != nil {
+			return s, err
+		}
+	}
 	if err := s.observeServedZones(ctx, kube.CacheFirst(from, c.reader.Live)); err != nil {
 		return s, err
 	}
@@ -170,7 +174,9 @@ func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZon
 	s.first = !s.inUse() && !slices.ContainsFunc(s.stores, func(store cephv1.CephObjectStore) bool { return hasRun(&store) })
 	steps := []func(context.Context, *zoneState, ceph.Commander) error{c.observeJoin, observeZone, c.observeMaster, c.observeSync}
 	if s.leaving() {
-		steps = append(steps[:0], observeZoneContents, c.observeMaster)
+		steps = append(steps[:0], observeZoneBuckets, observeZoneContents, c.observeMaster)
+	} else if s.deleting() {
+		steps = append(steps, observeZoneBuckets)
 	}
 	for _, observe := range steps {
 		if err := observe(ctx, &s, cluster.Ceph); err != nil {

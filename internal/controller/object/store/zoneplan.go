@@ -18,13 +18,16 @@ import (
 )
 
 // Plan implements child.Controller. It also runs while stores block a deletion.
-func (*zoneController) Plan(zone *cephv1.CephObjectZone, _ access.Cluster, s zoneState) kit.Plan {
+func (*zoneController) Plan(_ *cephv1.CephObjectZone, _ access.Cluster, s zoneState) kit.Plan {
+	if s.leaving() {
+		return kit.Plan{} // no gateway needs it, and it must not rejoin the period
+	}
 	p, ignored := s.foreign(), []string(nil)
 	if !refused(p) {
 		p, ignored = s.plan(), s.ignored()
 	}
 	p.Conditions, p.Next = append(p.Conditions, s.sync, advisory(ConditionIgnored, ReasonKept, ignored)), syncInterval
-	return keepPolling(zone, p)
+	return keepPolling(p)
 }
 
 // refusal returns a plan without effects if the zone cannot be created or changed at all.

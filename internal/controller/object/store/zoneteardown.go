@@ -19,17 +19,21 @@ func (s zoneState) leaving() bool { return s.deleting() && len(s.members()) == 0
 // untouched reports whether the resource has nothing in Ceph, now or any longer.
 func (s zoneState) untouched() bool { return !s.recorded && s.realm.Zone == nil }
 
-func observeZoneContents(ctx context.Context, s *zoneState, c ceph.Commander) error {
-	if s.blockBy("zone", s.realm.Followers()); len(s.contents.blockers) > 0 || s.untouched() {
+// observeZoneBuckets lists the buckets that block the deletion. Nothing proves that the peers have every
+// object, so a replica's buckets block too if they would be destroyed. Preserved buckets are of no use
+// without their zone group.
+func observeZoneBuckets(ctx context.Context, s *zoneState, c ceph.Commander) error {
+	s.contents.blockers = nil // those that keep a zone from joining
+	destroys, last := len(s.doomedPools())+len(s.doomedNamespaces()) > 0, len(s.realm.Committed().List("zones")) == 1
+	if s.untouched() || !destroys && !last || child.Forced(s.zone) {
 		return nil
 	}
-	// Nothing proves that the peers have every object, so a replica's buckets block too if they would
-	// be destroyed. Preserved buckets are of no use without their zone group.
-	destroys, last := len(s.doomedPools())+len(s.doomedNamespaces()) > 0, len(s.realm.Committed().List("zones")) == 1
-	if (destroys || last) && !child.Forced(s.zone) {
-		if err := s.listBuckets(ctx, c, rgw.Location(s.realm.Zone.Text("domain_root"))); err != nil || len(s.contents.blockers) > 0 {
-			return err
-		}
+	return s.listBuckets(ctx, c, rgw.Location(s.realm.Zone.Text("domain_root")))
+}
+
+func observeZoneContents(ctx context.Context, s *zoneState, c ceph.Commander) error {
+	if s.untouched() || s.blocked() != nil {
+		return nil
 	}
 	if err := s.observeUnlisted(ctx, c); err != nil {
 		return err
@@ -41,6 +45,9 @@ func observeZoneContents(ctx context.Context, s *zoneState, c ceph.Commander) er
 func (*zoneController) Teardown(zone *cephv1.CephObjectZone, _ access.Cluster, s zoneState) kit.Plan {
 	released := kit.Plan{Delete: []kit.Object{s.recordObject(zoneRecord{})}}
 	if refused(s.foreign()) || s.untouched() {
+		if wait := s.awaitStores(); wait != nil {
+			return kit.Plan{Wait: wait}
+		}
 		return released
 	}
 	if wait := s.blocked(); wait != nil {
@@ -64,23 +71,34 @@ func (*zoneController) Teardown(zone *cephv1.CephObjectZone, _ access.Cluster, s
 	return p
 }
 
+func (s zoneState) awaitStores() *kit.Wait {
+	var names []string
+	for _, store := range s.members() {
+		names = append(names, store.Namespace+"/"+store.Name)
+	}
+	var stores kit.Blockers
+	stores.Add("CephObjectStore", names...)
+	return stores.Wait("delete the stores")
+}
+
 func (s zoneState) blocked() *kit.Wait {
 	const force = "annotate the zone with " + child.ForceAnnotation + "=true to give up the data in this zone"
-	wait := &kit.Wait{Reason: kit.ReasonHasDependents, Message: "deletion waits for " + kit.Few(s.contents.blockers), Blocked: true, For: 10 * time.Second}
-	switch {
-	case !s.leaving():
-		wait.Message = "deletion waits for " + kit.Name(s.members()[0])
-	case len(s.realm.Followers()) > 0:
-		wait.Hint = "delete them, or make one of them the master"
-	case len(s.contents.blockers) > 0 && len(s.realm.Peers(s.site.Zone)) > 0:
-		wait.Hint = force + "; do not delete the buckets, which would delete them in all zones"
-	case len(s.contents.blockers) > 0:
-		wait.Hint = "create a store to delete them, or " + force
-	case len(s.contents.unknown) > 0 && !child.Forced(s.zone):
-		wait.Reason, wait.Message = ReasonUnknownData, "the zone lists no buckets, but there are objects in "+kit.Few(s.contents.unknown)
-		wait.Hint = "set spec.preservePoolsOnDelete, or " + force
+	var followers kit.Blockers
+	followers.Add("zone", s.realm.Followers()...)
+	p := kit.Plan{Wait: s.awaitStores()}
+	p.Await(followers.Wait("delete the other zones, or make one of them the master"))
+	switch buckets := s.contents.blockers; {
+	case len(s.realm.Peers(s.site.Zone)) > 0:
+		p.Await(buckets.Wait(force + "; do not delete the buckets, which would delete them in all zones"))
+	case s.leaving():
+		p.Await(buckets.Wait("create a store to delete the buckets, or " + force))
 	default:
-		return nil
+		p.Await(buckets.Wait("delete the buckets first, or " + force))
 	}
-	return wait
+	if len(s.contents.unknown) > 0 && !child.Forced(s.zone) {
+		p.Await(&kit.Wait{Reason: ReasonUnknownData, Blocked: true, BlocksDeletion: true, For: 10 * time.Second,
+			Message: "the zone lists no buckets, but there are objects in " + kit.Few(s.contents.unknown),
+			Hint:    "set spec.preservePoolsOnDelete, or " + force})
+	}
+	return p.Wait
 }

@@ -144,7 +144,7 @@ func (l login) secret(owner kit.Object, label string) *corev1.Secret {
 }
 
 func (l login) awaitBuckets(hint string) kit.Plan {
-	var blockers child.Blockers
-	blockers.Add("buckets", l.buckets)
+	var blockers kit.Blockers
+	blockers.Add("bucket", l.buckets...)
 	return kit.Plan{Wait: blockers.Wait(hint)}
 }

@@ -12,6 +12,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -89,32 +90,11 @@ func (r *resolver) placements(shared *cephv1.ObjectSharedPoolsSpec) {
 			classes.Insert(class.Name)
 		}
 	}
-	for _, use := range SharedPools(shared) {
+	for _, use := range pools.Shared(shared) {
 		if strings.Contains(use.Pool, ":") {
 			r.problem(use.Field, "RGW takes the colon in %q for the start of a namespace", use.Pool)
 		}
 	}
-}
-
-// PoolUse is a reference to an existing pool. Omap means that the pool must be replicated.
-type PoolUse struct {
-	Field, Pool string
-	Omap        bool
-}
-
-// SharedPools returns the pools that shared names.
-func SharedPools(shared *cephv1.ObjectSharedPoolsSpec) []PoolUse {
-	const at = "spec.sharedPools."
-	uses := []PoolUse{{at + "metadataPoolName", shared.MetadataPoolName, true}, {at + "dataPoolName", shared.DataPoolName, false}}
-	for i, p := range shared.PoolPlacements {
-		at := fmt.Sprintf("%spoolPlacements[%d].", at, i)
-		uses = append(uses, PoolUse{at + "metadataPoolName", p.MetadataPoolName, true}, PoolUse{at + "dataPoolName", p.DataPoolName, false},
-			PoolUse{at + "dataNonECPoolName", p.DataNonECPoolName, true})
-		for j, class := range p.StorageClasses {
-			uses = append(uses, PoolUse{fmt.Sprintf("%sstorageClasses[%d].dataPoolName", at, j), class.DataPoolName, false})
-		}
-	}
-	return slices.DeleteFunc(uses, func(u PoolUse) bool { return u.Pool == "" })
 }
 
 // Layout places a zone in shared pools.

@@ -1,0 +1,56 @@
+package kit
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	blockersIntro = "deletion waits for "
+	// namedBlockers is the number of names per kind in a message, which must have room for every kind.
+	namedBlockers = 5
+)
+
+// Blockers collects what prevents a deletion, with one entry per kind.
+type Blockers []string
+
+// Add adds the named blockers of one kind, such as "PersistentVolume" or "bucket".
+func (b *Blockers) Add(kind string, names ...string) {
+	if len(names) == 0 {
+		return
+	}
+	entry := kind + " " + strings.Join(names[:min(len(names), namedBlockers)], ", "+kind+" ")
+	if more := len(names) - namedBlockers; more > 0 {
+		entry += fmt.Sprintf(" and %d more", more)
+	}
+	*b = append(*b, entry)
+}
+
+// String lists the blockers.
+func (b Blockers) String() string { return strings.Join(b, "; ") }
+
+// Wait returns the wait that blocks the deletion, or nil if there are no blockers.
+func (b Blockers) Wait(hint string) *Wait {
+	if len(b) == 0 {
+		return nil
+	}
+	return &Wait{
+		Reason: ReasonHasDependents, Message: blockersIntro + b.String(), Hint: hint,
+		For: 10 * time.Second, Blocked: true, BlocksDeletion: true,
+	}
+}
+
+// mergeBlockers combines two waits that block a deletion. The first gives the reason.
+func mergeBlockers(a, b Wait) Wait {
+	join := func(separator string, parts ...string) string {
+		return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), separator)
+	}
+	a.Message = join("; ", a.Message, strings.TrimPrefix(b.Message, blockersIntro))
+	if strings.HasPrefix(b.Hint, a.Hint) {
+		a.Hint = ""
+	}
+	a.Hint, a.Also, a.For = join("; ", a.Hint, b.Hint), join("; ", a.Also, b.Also), sooner(a.For, b.For)
+	return a
+}

@@ -1,0 +1,78 @@
+package kit_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// blockedKeeper has a Teardown with a blocker and with effects.
+type blockedKeeper struct {
+	scripted
+	observeErr error
+}
+
+func (k blockedKeeper) Observe(context.Context, *Keep) (map[string]int, error) {
+	return nil, k.observeErr
+}
+
+func (blockedKeeper) Teardown(*Keep, map[string]int) kit.Plan {
+	var rooms kit.Blockers
+	rooms.Add("room", "1", "2", "3", "4", "5", "6", "7")
+	return kit.Plan{Wait: rooms.Wait("delete them, or move out"), Create: []kit.Object{configMap("teardown")}}
+}
+
+func configMap(name string) *corev1.ConfigMap {
+	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}}
+}
+
+func TestBlockedDeletion(t *testing.T) {
+	const rooms = "room 1, room 2, room 3, room 4, room 5 and 2 more (delete them, or move out)"
+	for name, c := range map[string]struct {
+		dependent, upkeep bool
+		observeErr        error
+		want              string
+	}{
+		"teardown":    {want: rooms},
+		"both":        {dependent: true, want: "ConfigMap ns/guest; " + rooms},
+		"with upkeep": {dependent: true, upkeep: true, want: "ConfigMap ns/guest; " + rooms},
+		"failed read": {dependent: true, observeErr: errors.New("timeout"),
+			want: "ConfigMap ns/guest (delete them); also: cannot check for other blockers: timeout"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			opt, keep, guest := keepOptions(), newKeep("ns", "a", 1), configMap("guest")
+			opt.PlanWhileBlocked, keep.Finalizers = c.upkeep, []string{opt.Finalizer}
+			if c.dependent {
+				guest.Annotations = map[string]string{"needs-keep": "a"}
+			}
+			b := newBench(t, opt, keep, guest)
+			b.r = kit.NewReconciler(blockedKeeper{func(map[string]int) kit.Plan {
+				return kit.Plan{Create: []kit.Object{configMap("upkeep")}, Phase: "Failure", Err: kit.Terminal("spec.x", "is invalid")}
+			}, c.observeErr}, b.env(), opt)
+			if err := b.c.Delete(t.Context(), keep); err != nil {
+				t.Fatal(err)
+			}
+			if res, err := b.reconcile(); err != nil || res.RequeueAfter != 10*time.Second {
+				t.Errorf("the blockers are not polled: %v, %v", res, err)
+			}
+			got := b.condition("DeletionIsBlocked")
+			if got.Reason != kit.ReasonHasDependents || got.Message != "deletion waits for "+c.want || b.keep().Status.Phase != "Deleting" {
+				t.Errorf("phase %s, condition %+v", b.keep().Status.Phase, got)
+			}
+			created := func(name string) bool {
+				return slices.ContainsFunc(b.store.All(), func(o *unstructured.Unstructured) bool { return o.GetName() == name })
+			}
+			if created("teardown") || created("upkeep") != c.upkeep {
+				t.Errorf("writes: %v", b.store.Writes())
+			}
+		})
+	}
+}
