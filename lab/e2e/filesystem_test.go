@@ -4,11 +4,14 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/castellan-storage/castellan/lab/ceph"
 	"github.com/castellan-storage/castellan/lab/testlab"
@@ -90,6 +93,33 @@ func (f testFS) deleteVolume(t *testing.T, pvc ceph.PVC) {
 	f.kubectl(t, "delete", "storageclass", f.name)
 }
 
+// shelve deletes a PVC and its PersistentVolume, but keeps the subvolume. restore recreates both.
+func (f testFS) shelve(t *testing.T, pvc ceph.PVC) (restore func()) {
+	t.Helper()
+	kubectl := func(args ...string) string {
+		return f.c.lab.MustKubectl(t, append([]string{"-n", pvc.Namespace}, args...)...)
+	}
+	volume := kubectl("get", "pvc", pvc.Name, "-o", "jsonpath={.spec.volumeName}")
+	var saved struct{ Items []unstructured.Unstructured }
+	noError(t, json.Unmarshal([]byte(kubectl("get", "pv/"+volume, "pvc/"+pvc.Name, "-o", "json")), &saved))
+	kubectl("patch", "pv", volume, "-p", `{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`)
+	kubectl("delete", "pods,pvc", "--all")
+	kubectl("delete", "pv", volume)
+	return func() {
+		for _, o := range saved.Items {
+			for _, field := range []string{"metadata.uid", "metadata.resourceVersion", "spec.claimRef", "status"} {
+				unstructured.RemoveNestedField(o.Object, strings.Split(field, ".")...)
+			}
+			if o.GetKind() == "PersistentVolumeClaim" {
+				o.SetAnnotations(nil) // they say that it is bound
+			}
+			manifest, err := o.MarshalJSON()
+			noError(t, err)
+			f.c.lab.Apply(t, string(manifest))
+		}
+	}
+}
+
 func (f testFS) awaitGone(t *testing.T) {
 	t.Helper()
 	f.kubectl(t, "delete", "cephfs", f.name, "--ignore-not-found", "--timeout="+stepTimeout.String())
@@ -115,16 +145,27 @@ func TestFilesystemLifecycle(t *testing.T) {
 	uids := []string{"get", "deployments", "-l", "rook_file_system=" + f.name, "-o", "jsonpath={.items[*].metadata.uid}"}
 	before := f.kubectl(t, uids...)
 	f.kubectl(t, "delete", "cephfs", f.name, "--cascade=foreground", "--wait=false")
-	f.awaitBlocked(t, "PersistentVolumes (1)", "subvolumes (1)", "files (1): /home", "snapshots (1): /.snap/monday")
+	f.awaitBlocked(t, "PersistentVolume pvc-", "subvolume /volumes/csi/", "file /home", "snapshot /.snap/monday", "mounted client")
 	f.kubectl(t, "patch", "cephfs", f.name, "--type=merge", "-p", `{"spec":{"preserveFilesystemOnDelete":true}}`)
-	f.awaitBlocked(t, "mounted clients (1)")
+	f.awaitBlocked(t, "PersistentVolume pvc-", "mounted client", "the data is preserved")
 	if after := f.kubectl(t, uids...); after != before {
 		t.Errorf("the blocked deletion replaced the Deployments %q by %q", before, after)
 	}
 	written := w.stop(t)
+	testlab.Until(t, stepTimeout, "only the unmounted volume blocks the deletion", func(context.Context) error {
+		message := f.kubectl(t, "get", "cephfs", f.name, "-o", `jsonpath={.status.conditions[?(@.type=="DeletionIsBlocked")].message}`)
+		if strings.Contains(message, "mounted") || !strings.Contains(message, "PersistentVolume") {
+			time.Sleep(time.Second)
+			return fmt.Errorf("the message is %q", message)
+		}
+		return nil
+	})
+	f.toolbox(t, "sh", "-ec", "ceph fs get $0 | grep up:active", f.name)
+	restore := f.shelve(t, pvc)
 	f.awaitGone(t)
 
 	f.create(t)
+	restore()
 	c.verify(t, pvc, "node2", written)
 	f.libcephfs(t, "fs.rmdir('/.snap/monday'); fs.rmdir('/home')")
 	f.deleteVolume(t, pvc)
