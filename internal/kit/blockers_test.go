@@ -27,10 +27,10 @@ func (k blockedKeeper) Observe(context.Context, *Keep) (map[string]int, error) {
 func (blockedKeeper) Teardown(*Keep, map[string]int) kit.Plan {
 	var rooms kit.Blockers
 	rooms.Add("room", "1", "2", "3", "4", "5", "6", "7")
-	return kit.Plan{Wait: rooms.Wait("delete them, or move out"), Create: []kit.Object{configMap("teardown")}}
+	return kit.Plan{Wait: rooms.Wait("delete them, or move out"), Create: []kit.Object{emptyConfigMap("teardown")}}
 }
 
-func configMap(name string) *corev1.ConfigMap {
+func emptyConfigMap(name string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}}
 }
 
@@ -48,14 +48,14 @@ func TestBlockedDeletion(t *testing.T) {
 			want: "ConfigMap ns/guest (delete them); also: cannot check for other blockers: timeout"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			opt, keep, guest := keepOptions(), newKeep("ns", "a", 1), configMap("guest")
+			opt, keep, guest := keepOptions(), newKeep("ns", "a", 1), emptyConfigMap("guest")
 			opt.PlanWhileBlocked, keep.Finalizers = c.upkeep, []string{opt.Finalizer}
 			if c.dependent {
 				guest.Annotations = map[string]string{"needs-keep": "a"}
 			}
 			b := newBench(t, opt, keep, guest)
 			b.r = kit.NewReconciler(blockedKeeper{func(map[string]int) kit.Plan {
-				return kit.Plan{Create: []kit.Object{configMap("upkeep")}, Phase: "Failure", Err: kit.Terminal("spec.x", "is invalid")}
+				return kit.Plan{Create: []kit.Object{emptyConfigMap("upkeep")}, Phase: "Failure", Err: kit.Terminal("spec.x", "is invalid")}
 			}, c.observeErr}, b.env(), opt)
 			if err := b.c.Delete(t.Context(), keep); err != nil {
 				t.Fatal(err)

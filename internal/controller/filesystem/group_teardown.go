@@ -83,10 +83,12 @@ func (*groupController) Teardown(g *group, _ access.Cluster, s groupState) kit.P
 		return p
 	case leavesCephAlone:
 	case len(s.subvolumes) > 0:
-		return kit.Plan{Do: []kit.Action{ifUnused(s.purge(g))}, Wait: waiting(kit.ReasonHasDependents, "deleting %d subvolumes", len(s.subvolumes))}
+		p.Do, p.Wait = []kit.Action{ifUnused(s.purge(g))}, waiting(kit.ReasonHasDependents, "deleting %d subvolumes", len(s.subvolumes))
+		return p
 	case s.info != nil && (g.GroupName() != defaultGroup || s.record.Created == s.info.Created):
 		// The filesystem recreates the default group. Only the one with our settings is removed.
-		remove := child.Refusable{Change: groupOf(g).Remove(), Errno: syscall.ENOTEMPTY, Hint: "delete the files and snapshots in /volumes/" + g.GroupName()}
+		hint := "delete the files and snapshots in /volumes/" + g.GroupName()
+		remove := child.Refusable{Change: groupOf(g).Remove(), Errno: syscall.ENOTEMPTY, Hint: hint}
 		return kit.Plan{Do: append([]kit.Action{ifUnused(remove)}, removeRecords(s.records, recordName(g))...)}
 	default:
 		p.Do = removeRecords(s.records, recordName(g))

@@ -125,7 +125,8 @@ func TestConsumersBlockAPreservedFilesystem(t *testing.T) {
 			childtest.Delete(pv(ns)), childtest.Gone(f), cephHas("filesystems=1"))
 	})
 	t.Run("before the last check", func(t *testing.T) {
-		play(t, childtest.Create(f), before(t, "config-key set", childtest.Create(pv(ns))), childtest.Delete(f), held(f, "pv-rook-ceph"), sent("fs fail", 0))
+		play(t, childtest.Create(f), before(t, "config-key set", childtest.Create(pv(ns))),
+			childtest.Delete(f), held(f, "pv-rook-ceph"), sent("fs fail", 0))
 	})
 	t.Run("after the last check", func(t *testing.T) {
 		play(t, childtest.Create(f), before(t, "fs fail", childtest.Create(pv(ns))), childtest.Delete(f), held(f, "pv-rook-ceph"), cephHas(intact))
@@ -141,7 +142,8 @@ func TestConsumersOfDataPools(t *testing.T) {
 			held(f, "CephObjectStore rook-ceph/s3", "file /home", "client.1 on n1"))
 	})
 	t.Run("late consumer", func(t *testing.T) {
-		play(t, childtest.Create(f), before(t, "osd pool rm", childtest.Create(store)), childtest.Delete(f), childtest.Gone(f), cephHas("pools=[myfs-fast]"))
+		play(t, childtest.Create(f), before(t, "osd pool rm", childtest.Create(store)),
+			childtest.Delete(f), childtest.Gone(f), cephHas("pools=[myfs-fast]"))
 	})
 	t.Run("removal from the spec", func(t *testing.T) {
 		volume := pv(ns)

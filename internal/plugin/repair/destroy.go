@@ -98,7 +98,8 @@ func (c cluster) mayDestroy(ctx context.Context, all []*unstructured.Unstructure
 	}
 	used, err := resolver.Find(ctx, consumers.Cluster())
 	if len(used) > 0 {
-		return fmt.Errorf("the cluster still has PersistentVolumes (%s): delete them, or set spec.cleanupPolicy.allowUninstallWithVolumes", used.Blockers())
+		return fmt.Errorf("the cluster still has PersistentVolumes (%s): delete them, or set spec.cleanupPolicy.allowUninstallWithVolumes",
+			used.Blockers())
 	}
 	return err
 }

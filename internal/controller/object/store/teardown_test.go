@@ -46,7 +46,8 @@ func TestDependentsBlockDeletion(t *testing.T) {
 func TestPoolThatAnotherStoreNamesIsKept(t *testing.T) {
 	f, s := running(t, "")
 	guest := newStore("guest", `sharedPools: {metadataPoolName: missing, dataPoolName: my-store.rgw.buckets.data}`)
-	f.play(childtest.Create(guest), childtest.Delete(s), childtest.Gone(s), shows(inventory, "!pool my-store.rgw.meta", "pool my-store.rgw.buckets.data"))
+	f.play(childtest.Create(guest), childtest.Delete(s), childtest.Gone(s),
+		shows(inventory, "!pool my-store.rgw.meta", "pool my-store.rgw.buckets.data"))
 }
 
 func withBlockPools(r access.Reader, _ *objectstore.Opener) kit.Definition {
