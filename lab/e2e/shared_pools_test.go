@@ -19,7 +19,7 @@ func TestSharedPools(t *testing.T) {
 	user.ready()
 	const s3 = `keys=$(radosgw-admin user info --uid=ann --rgw-realm=shared --rgw-zonegroup=shared --rgw-zone=shared |
 			python3 -c 'import json, sys; k = json.load(sys.stdin)["keys"][0]; print(k["access_key"] + ":" + k["secret_key"])')
-		s3() { curl -sSf --aws-sigv4 aws:amz:default:s3 -u "$keys" "$@"; }
+		s3() { curl -sSf --aws-sigv4 aws:amz:default:s3 -u "$keys" -H content-type:text/plain "$@"; }
 		bucket=http://rook-ceph-rgw-shared.rook-ceph.svc/photos
 	`
 	c.toolboxScript(t, s3+"s3 -X PUT $bucket; s3 -X PUT --data-binary precious $bucket/cat")
