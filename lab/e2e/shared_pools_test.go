@@ -10,7 +10,8 @@ func TestSharedPools(t *testing.T) {
 	c.up(t)
 	const pool = `application: rgw, replicated: {size: 3}, parameters: {pg_num: "4", pg_autoscale_mode: "off"}`
 	storeOn := func(data string) string {
-		return "sharedPools: {metadataPoolName: shared-meta, dataPoolName: " + data + ", preserveRadosNamespaceDataOnDelete: true}"
+		return "sharedPools: {preserveRadosNamespaceDataOnDelete: true, " +
+			"poolPlacements: [{name: main, default: true, metadataPoolName: shared-meta, dataPoolName: " + data + "}]}"
 	}
 	meta, data := c.newCephObject(t, "CephBlockPool", "shared-meta", pool), c.newCephObject(t, "CephBlockPool", "shared-data", pool)
 	store := c.newCephObject(t, "CephObjectStore", "shared", storeOn("shared-data"))

@@ -62,7 +62,8 @@ func blockPool(name, inCeph string) *cephv1.CephBlockPool {
 
 func TestRefusedEditDoesNotReleaseASharedPool(t *testing.T) {
 	layout := func(data string) string {
-		return `sharedPools: {metadataPoolName: meta, dataPoolName: ` + data + `, preserveRadosNamespaceDataOnDelete: true}`
+		return `sharedPools: {preserveRadosNamespaceDataOnDelete: true,
+			poolPlacements: [{name: main, default: true, metadataPoolName: meta, dataPoolName: ` + data + `}]}`
 	}
 	s, meta, data := newStore("my-store", layout("data")), blockPool("meta", ""), blockPool("data", "")
 	data.Annotations = map[string]string{child.ForceAnnotation: "true"}
