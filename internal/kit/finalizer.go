@@ -164,21 +164,27 @@ func (p *run) dependentsOf(ctx context.Context, dep Dependent) ([]string, error)
 	return names, cache.err
 }
 
-type envKey struct{}
+type runKey struct{}
 
 // Uninstalled reports whether a list failed because its kind does not exist. A CRD that was deleted
 // after its first use yields NotFound, but so can a proxy, so discovery must agree. That is asked only
 // while kit reconciles a deletion.
 func Uninstalled(ctx context.Context, kind Object, listErr error) bool {
-	env, ok := ctx.Value(envKey{}).(*Env)
-	if !apierrors.IsNotFound(listErr) || !ok || env.Served == nil {
+	if p, ok := ctx.Value(runKey{}).(*run); ok {
+		return p.uninstalled(kind, listErr)
+	}
+	return meta.IsNoMatchError(listErr)
+}
+
+func (p *run) uninstalled(kind Object, listErr error) bool {
+	if !apierrors.IsNotFound(listErr) || p.env.Served == nil {
 		return meta.IsNoMatchError(listErr)
 	}
-	gvk, err := apiutil.GVKForObject(kind, env.Client.Scheme())
+	gvk, err := apiutil.GVKForObject(kind, p.env.Client.Scheme())
 	if err != nil {
 		return false
 	}
-	served, err := env.Served(gvk)
+	served, err := p.env.Served(gvk)
 	return err == nil && !served
 }
 

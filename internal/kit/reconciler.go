@@ -254,7 +254,7 @@ func (p *run) workDeleting(ctx context.Context) runResult {
 	if p.opt.Finalizer != "" && !p.hasFinalizer() {
 		return runResult{outcome: gone}
 	}
-	ctx = context.WithValue(ctx, envKey{}, &p.env)
+	ctx = context.WithValue(ctx, runKey{}, p)
 	del, err := p.dependents(ctx)
 	if err != nil {
 		return p.classify(Plan{Err: err}, nil)
