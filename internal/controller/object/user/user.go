@@ -60,7 +60,9 @@ type users struct {
 // Define returns the controller of CephObjectStoreUsers.
 func Define(r access.Reader, stores *objectstore.Opener) kit.Definition {
 	c := users{base[*cephv1.CephObjectStoreUser]{r, stores, storeOf}}
-	return child.Define(r, c, c.options(&cephv1.CephObjectStoreUserList{}))
+	opt := c.options(&cephv1.CephObjectStoreUserList{})
+	opt.PlanWhileBlocked = true
+	return child.Define(r, c, opt)
 }
 
 type userState struct {
@@ -214,6 +216,11 @@ func (c users) observeKeys(ctx context.Context, u *cephv1.CephObjectStoreUser, s
 // Plan implements child.Controller.
 func (users) Plan(u *cephv1.CephObjectStoreUser, _ access.Cluster, s userState) kit.Plan {
 	switch at := storeOf(u); {
+	case u.DeletionTimestamp != nil && s.Published != nil:
+		return kit.Plan{}
+	case u.DeletionTimestamp != nil: // without an anchor, a foreground deletion has collected the Secret
+		keys, _ := s.Plan(s.secret(u, "user"))
+		return kit.Plan{Do: keys.Do}
 	case u.Spec.Store == "":
 		return kit.Plan{Err: kit.Terminal("spec.store", "must name a CephObjectStore")}
 	case at != kit.Key{Namespace: u.StoreNamespace(), Name: u.Spec.Store}:
@@ -251,12 +258,7 @@ func (users) Teardown(u *cephv1.CephObjectStoreUser, _ access.Cluster, s userSta
 	case !established(u) && s.User.Email != marker(u):
 		return kit.Plan{} // it was never adopted
 	case len(s.buckets) > 0:
-		p := s.awaitBuckets("delete them, or link them to another user")
-		if s.Published == nil { // without an anchor, a foreground deletion has collected it
-			keys, _ := s.Plan(s.secret(u, "user"))
-			p.Do = keys.Do
-		}
-		return p
+		return s.awaitBuckets("delete them, or link them to another user")
 	}
 	return kit.Plan{Do: []kit.Action{rgwuser.Remove(u.Name)}}
 }
