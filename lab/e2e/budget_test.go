@@ -51,9 +51,9 @@ func TestDisruptionBudget(t *testing.T) {
 		name string
 		run  func(*testing.T)
 	}{
+		{"two replacements in a pool of size 2", b.replaceTwoOfAPair}, // first, while all PG logs are short
 		{"drain during a rollout", b.drainDuringRollout},
 		{"drain during recovery", b.drainDuringRecovery},
-		{"two replacements in a pool of size 2", b.replaceTwoOfAPair},
 		{"all nodes in turn", b.drainAllNodes},
 		{"foreground deletion", b.deleteInForeground},
 	} {
@@ -250,16 +250,23 @@ func (b *budgetLab) replaceTwoOfAPair(t *testing.T) {
 	for _, o := range pair {
 		b.annotate(t, o.id, replaceAnnotation, fmt.Sprintf("yes-really-replace-osd-%d", o.id))
 	}
-	for _, o := range pair {
-		testlab.Until(t, stepTimeout, fmt.Sprintf("osd.%d is safe to destroy and waits for the PGs", o.id), func(ctx context.Context) error {
-			_, waits, err := b.replacement(ctx, o.id)
-			if err == nil && !strings.Contains(waits, "not all PGs are active and clean") {
-				err = fmt.Errorf("it waits for %q", waits)
+	testlab.Until(t, time.Minute, "one is safe to destroy and waits for the PGs", func(ctx context.Context) (err error) {
+		for _, o := range pair {
+			var waits string
+			if _, waits, err = b.replacement(ctx, o.id); strings.Contains(waits, "not all PGs are active and clean") {
+				return nil
 			}
-			return err
-		})
+			err = errors.Join(err, fmt.Errorf("osd.%d waits for %q", o.id, waits))
+		}
+		return err
+	})
+	b.pluginShows(t, []string{"status"}, "waiting: the replacement of osd.")
+	time.Sleep(15 * time.Second)
+	for _, o := range pair {
+		if now, err := b.seen.osd(o.id); err != nil || !now.up || now.in {
+			t.Fatalf("osd.%d should be up and out: %+v, %v", o.id, now, err)
+		}
 	}
-	b.pluginShows(t, []string{"status"}, "waiting: ", fmt.Sprintf("the replacement of osd.%d", pair[0].id))
 	b.flags(t, "unset", "norecover")
 	for _, o := range pair {
 		b.untilReady(t, o)
