@@ -139,6 +139,7 @@ func (w *world) markOut(id int) { w.ok(cephosd.New(w.ceph).Out(w.t.Context(), id
 func (w *world) encrypt(name, state string) {
 	w.editDeployment(name, func(d *appsv1.Deployment) { d.Labels["encrypted"], d.Labels["ceph.rook.io/pvc"] = "true", "data" })
 	key := metav1.ObjectMeta{Namespace: ns, Name: kms.Prefix + "data", Labels: map[string]string{osdkey.StateLabel: state}}
+	key.Annotations = map[string]string{osdkey.CheckedAnnotation: w.Now.Format(time.RFC3339)}
 	w.ok(w.api.Create(w.t.Context(), &corev1.Secret{ObjectMeta: key}))
 }
 
@@ -240,35 +241,38 @@ func TestOSDs(t *testing.T) {
 		request      Request
 		refusal, pdb string
 	}{
-		"at rest":                      {func(*world) {}, request("osd.2", "osd.3"), "", "1"},
-		"a cordon alone":               {func(w *world) { w.cordon("n0"); w.cordon("n1") }, osd2, "", "1"},
-		"granted elsewhere":            {func(w *world) { w.grant("osd.0") }, unchecked, "the test is about to stop osd.0", "0"},
-		"granted in the same domain":   {func(w *world) { w.grant("osd.3") }, osd2, "", "0"},
-		"a holder that vanished":       {func(w *world) { w.grant("osd.0"); w.Now = w.Now.Add(grantTimeout) }, osd2, "", "1"},
-		"a grant from a clock ahead":   {func(w *world) { w.grant("osd.0"); w.Now = w.Now.Add(-time.Hour) }, osd2, "", "1"},
-		"Ceph has not noticed":         {func(w *world) { w.setReady("osd.0", false) }, unchecked, "Ceph still counts on osd.0", "0"},
-		"down elsewhere":               {func(w *world) { w.stop(0) }, osd2, "while Ceph has osd.0 down", "0 except 0"},
-		"down with a ready pod":        {func(w *world) { w.stop(0); w.setReady("osd.0", true) }, osd2, "while Ceph has osd.0 down", "0"},
-		"down in the same domain":      {func(w *world) { w.stop(3) }, osd2, "", "0 except 3"},
-		"down here and elsewhere":      {func(w *world) { w.stop(3); w.stop(0) }, osd2, "while Ceph has osd.0 down", "0 except 0 3"},
-		"it is down itself":            {func(w *world) { w.stop(2); w.stop(0) }, osd2, "", "0 except 0 2"},
-		"recovering":                   {recovering, osd2, "PGs are not healthy", "0"},
-		"recovering, checks skipped":   {recovering, unchecked, "", "0"},
-		"recovering, one down here":    {func(w *world) { recovering(w); w.stop(3) }, osd2, "would be inactive", "0 except 3"},
-		"dead and recovered":           {func(w *world) { w.stop(0); w.markOut(0); w.ceph.Settle() }, osd2, "", "1 except 0"},
-		"backfilling":                  {backfilling, osd2, "", "1"},
-		"backfilling, clean required":  {backfilling, with(func(r *Request) { r.RequireClean = true }), ReasonNotClean, "1"},
-		"out, recovering from the log": {func(w *world) { w.command("osd set", "key", "norecover"); w.markOut(2) }, with(func(r *Request) { r.Permanent = true }), ReasonNotClean, "0"},
-		"a drain":                      {func(w *world) { w.cordon("n0"); w.stop(0) }, unchecked, "the drain of node n0 has stopped osd.0", "0 except 0 1"},
-		"a drain during recovery":      {func(w *world) { recovering(w); w.cordon("n1"); w.stop(3) }, osd2, "would be inactive", "0 except 3"},
-		"two drains":                   {func(w *world) { w.cordon("n0"); w.cordon("n1"); w.stop(0); w.stop(3) }, osd2, "the drain of node n0", "0 except 0 3"},
-		"a drained node was given up":  {func(w *world) { w.cordon("n0"); w.stop(0); w.markOut(0); w.ceph.Settle() }, osd2, "", "1 except 0"},
-		"statistics miss a stop":       {func(w *world) { w.ceph.FreezePGStats(true); w.stop(0) }, osd2, "older than the last start or stop of osd.0", "0 except 0"},
-		"statistics miss a restart":    {func(w *world) { w.ceph.FreezePGStats(true); recovering(w) }, osd2, "older than the last start or stop of osd.0", "0"},
-		"no quorum":                    {func(w *world) { w.ceph.StopMon("a"); w.ceph.StopMon("b") }, osd2, ReasonCheckFailed, "0"},
-		"its key is available":         {func(w *world) { w.encrypt("osd.2", osdkey.Ready) }, osd2, "", "1"},
-		"its key is not":               {func(w *world) { w.encrypt("osd.2", "Mismatch") }, unchecked, ReasonKey, "0"},
-		"a drain meets a locked OSD":   {func(w *world) { w.encrypt("osd.2", "Mismatch"); w.cordon("n1"); w.stop(3) }, osd2, ReasonKey, "0 except 3"},
+		"at rest":                       {func(*world) {}, request("osd.2", "osd.3"), "", "1"},
+		"a cordon alone":                {func(w *world) { w.cordon("n0"); w.cordon("n1") }, osd2, "", "1"},
+		"granted elsewhere":             {func(w *world) { w.grant("osd.0") }, unchecked, "the test is about to stop osd.0", "0"},
+		"granted in the same domain":    {func(w *world) { w.grant("osd.3") }, osd2, "", "0"},
+		"a holder that vanished":        {func(w *world) { w.grant("osd.0"); w.Now = w.Now.Add(grantTimeout) }, osd2, "", "1"},
+		"a grant from a clock ahead":    {func(w *world) { w.grant("osd.0"); w.Now = w.Now.Add(-time.Hour) }, osd2, "", "1"},
+		"Ceph has not noticed":          {func(w *world) { w.setReady("osd.0", false) }, unchecked, "Ceph still counts on osd.0", "0"},
+		"down elsewhere":                {func(w *world) { w.stop(0) }, osd2, "while Ceph has osd.0 down", "0 except 0"},
+		"down with a ready pod":         {func(w *world) { w.stop(0); w.setReady("osd.0", true) }, osd2, "while Ceph has osd.0 down", "0"},
+		"down in the same domain":       {func(w *world) { w.stop(3) }, osd2, "", "0 except 3"},
+		"down here and elsewhere":       {func(w *world) { w.stop(3); w.stop(0) }, osd2, "while Ceph has osd.0 down", "0 except 0 3"},
+		"it is down itself":             {func(w *world) { w.stop(2); w.stop(0) }, osd2, "", "0 except 0 2"},
+		"recovering":                    {recovering, osd2, "PGs are not healthy", "0"},
+		"recovering, checks skipped":    {recovering, unchecked, "", "0"},
+		"recovering, one down here":     {func(w *world) { recovering(w); w.stop(3) }, osd2, "would be inactive", "0 except 3"},
+		"dead and recovered":            {func(w *world) { w.stop(0); w.markOut(0); w.ceph.Settle() }, osd2, "", "1 except 0"},
+		"backfilling":                   {backfilling, osd2, "", "1"},
+		"backfilling, clean required":   {backfilling, with(func(r *Request) { r.RequireClean = true }), ReasonNotClean, "1"},
+		"out, recovering from the log":  {func(w *world) { w.command("osd set", "key", "norecover"); w.markOut(2) }, with(func(r *Request) { r.Permanent = true }), ReasonNotClean, "0"},
+		"a drain":                       {func(w *world) { w.cordon("n0"); w.stop(0) }, unchecked, "the drain of node n0 has stopped osd.0", "0 except 0 1"},
+		"a drain during recovery":       {func(w *world) { recovering(w); w.cordon("n1"); w.stop(3) }, osd2, "would be inactive", "0 except 3"},
+		"two drains":                    {func(w *world) { w.cordon("n0"); w.cordon("n1"); w.stop(0); w.stop(3) }, osd2, "the drain of node n0", "0 except 0 3"},
+		"a drained node was given up":   {func(w *world) { w.cordon("n0"); w.stop(0); w.markOut(0); w.ceph.Settle() }, osd2, "", "1 except 0"},
+		"statistics miss a stop":        {func(w *world) { w.ceph.FreezePGStats(true); w.stop(0) }, osd2, "older than the last start or stop of osd.0", "0 except 0"},
+		"statistics miss a restart":     {func(w *world) { w.ceph.FreezePGStats(true); recovering(w) }, osd2, "older than the last start or stop of osd.0", "0"},
+		"no quorum":                     {func(w *world) { w.ceph.StopMon("a"); w.ceph.StopMon("b") }, osd2, ReasonCheckFailed, "0"},
+		"its key is available":          {func(w *world) { w.encrypt("osd.2", osdkey.Ready) }, osd2, "", "1"},
+		"its key is not":                {func(w *world) { w.encrypt("osd.2", "Mismatch") }, unchecked, ReasonKey, "0"},
+		"a drain meets a locked OSD":    {func(w *world) { w.encrypt("osd.2", "Mismatch"); w.cordon("n1"); w.stop(3) }, osd2, ReasonKey, "0 except 3"},
+		"a locked OSD is down":          {func(w *world) { w.encrypt("osd.2", "Mismatch"); lose(w, 2) }, osd2, ReasonKey, "0"},
+		"a locked OSD is replaced":      {func(w *world) { w.encrypt("osd.2", "Mismatch"); lose(w, 2) }, with(func(r *Request) { r.Permanent = true }), "", "0"},
+		"its key is from an old backup": {func(w *world) { w.encrypt("osd.2", osdkey.Ready); w.Now = w.Now.Add(osdkey.RotationInterval) }, osd2, ReasonKey, "0"},
 		"a pool that tolerates nothing": {func(w *world) {
 			w.command("osd pool set", "pool", "data", "var", "min_size", "val", "3")
 			w.cordon("n1")

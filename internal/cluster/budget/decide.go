@@ -30,8 +30,8 @@ type State struct {
 	ledger  Grants
 	// deployments is keyed by name and shared with the cache.
 	deployments map[string]*appsv1.Deployment
-	// locked names those of OSDs that could not open their volumes again.
-	locked sets.Set[string]
+	// locked names those of OSDs that could not open their volumes again, untested those that might not.
+	locked, untested sets.Set[string]
 	// pdb is nil if the type has none, and covers is its selector. evicting means that it counts an
 	// eviction which daemons may not show yet.
 	pdb      *policyv1.PodDisruptionBudget
@@ -66,8 +66,9 @@ type daemon struct {
 	// exempt means that the PDB does not cover its pod.
 	exempt bool
 
-	// cordoned names its node if that is being drained. locked means that it could not open its volumes
-	// again. unreported means that the PG statistics are older than its last start or stop.
+	// cordoned names its node if that is being drained. locked means that Ceph needs it, and that it
+	// could not open its volumes again. unreported means that the PG statistics are older than its last
+	// start or stop.
 	cordoned           string
 	locked, unreported bool
 }
@@ -79,7 +80,8 @@ func (d daemon) stopping() bool { return d.up && (d.granted || d.unready) }
 func (d daemon) missing() bool { return !d.up && !d.recovered }
 
 // idle reports whether both Ceph and Kubernetes have the daemon down, so that its eviction is harmless.
-func (d daemon) idle() bool { return !d.up && d.unready }
+// The pod of a locked OSD may still hold its volumes open.
+func (d daemon) idle() bool { return !d.up && d.unready && !d.locked }
 
 func (d daemon) String() string {
 	switch {
@@ -161,7 +163,8 @@ func (q question) servesNothing() bool {
 	if q.kind == gateways {
 		return !slices.ContainsFunc(q.asked, isUp)
 	}
-	return len(q.asked) > 0 && len(where(q.asked, daemon.idle)) == len(q.asked)
+	harmless := func(d daemon) bool { return d.idle() || q.Permanent && !d.up && d.unready }
+	return len(q.asked) > 0 && len(where(q.asked, harmless)) == len(q.asked)
 }
 
 func noStopElsewhere(q question) *kit.Wait {
@@ -199,7 +202,7 @@ func keysOpenVolumes(q question) *kit.Wait {
 	if len(q.Daemons) == 0 {
 		candidates = q.daemons
 	}
-	locked := where(candidates, func(d daemon) bool { return d.locked && d.up })
+	locked := where(candidates, func(d daemon) bool { return d.locked })
 	if len(locked) == 0 || q.Permanent {
 		return nil
 	}

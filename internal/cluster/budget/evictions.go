@@ -181,7 +181,7 @@ func (b Budget) StaysOpen(ctx context.Context) (kit.Plan, bool) {
 	b.Live = b.Cache
 	s, err := b.read(ctx, osds, b.Cache)
 	if err != nil || s.allows() != 1 || s.pdb.Spec.Selector == nil || s.recoveredRecord() != "" ||
-		len(s.ledger.byDaemon)+len(s.locked)+len(s.pdb.Spec.Selector.MatchExpressions) > 0 {
+		len(s.ledger.byDaemon)+len(s.locked)+len(s.untested)+len(s.pdb.Spec.Selector.MatchExpressions) > 0 {
 		return kit.Plan{}, false
 	}
 	for _, d := range s.deployments {

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -35,7 +34,7 @@ import (
 // read reads Kubernetes' side. The order follows a stop, which shows in the PDB or the Ledger, then in
 // the Deployment, then in Ceph: whichever has just dropped it, a later read has it.
 func (b Budget) read(ctx context.Context, k kind, deployments client.Reader) (*State, error) {
-	s := &State{budget: b, kind: k, deployments: map[string]*appsv1.Deployment{}, covers: labels.Nothing(), locked: sets.New[string]()}
+	s := &State{budget: b, kind: k, deployments: map[string]*appsv1.Deployment{}, covers: labels.Nothing(), locked: sets.New[string](), untested: sets.New[string]()}
 	var err error
 	if k == mons || k == osds && b.Cluster.Spec.DisruptionManagement.ManagePodBudgets {
 		if s.pdb, err = kube.Lookup[policyv1.PodDisruptionBudget](ctx, b.Live, b.key(k.pdb())); err != nil {
@@ -82,7 +81,8 @@ func (s *State) add(d daemon) {
 	deployment := s.deployments[deploymentOf(d.name)]
 	d.domain, d.skipped = cmp.Or(d.domain, d.name), deployment == nil || kube.Skipped(deployment)
 	if deployment != nil {
-		d.unready, d.locked = !kube.RolledOut(deployment), s.locked.Has(deployment.Name)
+		d.unready = !kube.RolledOut(deployment)
+		d.locked = s.locked.Has(deployment.Name) && !d.recovered || s.untested.Has(deployment.Name) && d.up
 		d.exempt = !s.covers.Matches(labels.Set(deployment.Spec.Template.Labels))
 	}
 	if g, ok := s.ledger.byDaemon[d.name]; ok {
@@ -276,18 +276,25 @@ func (s *State) cordonOfPortable(ctx context.Context, d *appsv1.Deployment, cord
 
 // readKeys finds the OSDs whose encryption key is missing, or does not open their volumes.
 func (s *State) readKeys(ctx context.Context) error {
-	available := sync.OnceValues(func() (sets.Set[string], error) {
-		return osdkey.Available(ctx, s.budget.Cache, s.budget.Cluster.Namespace)
-	})
+	var available, untested sets.Set[string]
 	for name, d := range s.deployments {
-		if pvc := osdkey.Needed(d.Labels); pvc != "" {
-			keys, err := available()
+		pvc := osdkey.Needed(d.Labels)
+		if pvc == "" {
+			continue
+		}
+		if b := s.budget; available == nil {
+			var err error
+			if available, err = osdkey.Available(ctx, b.Cache, b.Cluster.Namespace); err == nil {
+				untested, err = osdkey.Untested(ctx, b.Cache, b.Cluster.Namespace, b.Now)
+			}
 			if err != nil {
 				return fmt.Errorf("reading the state of the encryption keys: %w", err)
 			}
-			if !keys.Has(pvc) {
-				s.locked.Insert(name)
-			}
+		}
+		if !available.Has(pvc) {
+			s.locked.Insert(name)
+		} else if untested.Has(pvc) {
+			s.untested.Insert(name)
 		}
 	}
 	return nil

@@ -163,3 +163,20 @@ func Available(ctx context.Context, from client.Reader, namespace string) (sets.
 	}
 	return pvcs, err
 }
+
+// RotationInterval is the least time between two rotations of a key. The second removes the key that the
+// first replaced, which yesterday's backup must no longer need.
+const RotationInterval = 48 * time.Hour
+
+// Untested returns the data PVCs whose Secrets may come from a backup so old that rotations have removed
+// their keys since. Their running OSDs must not stop before the next check.
+func Untested(ctx context.Context, from client.Reader, namespace string, now time.Time) (sets.Set[string], error) {
+	secrets, err := kube.List(ctx, from, &corev1.SecretList{}, client.InNamespace(namespace), client.HasLabels{StateLabel})
+	pvcs := sets.New[string]()
+	for _, s := range secrets.Items {
+		if at, err := time.Parse(time.RFC3339, s.Annotations[CheckedAnnotation]); err == nil && now.Sub(at) >= RotationInterval {
+			pvcs.Insert(strings.TrimPrefix(s.Name, kms.Prefix))
+		}
+	}
+	return pvcs, err
+}

@@ -66,9 +66,7 @@ var hints = map[string]string{
 // retryAfter is how long a failed Job is kept.
 const retryAfter = 5 * time.Minute
 
-// rotationInterval is the least time between two rotations of a key. The second removes the key that the
-// first replaced, which yesterday's backup must no longer need.
-const rotationInterval = 48 * time.Hour
+const rotationInterval = osdkey.RotationInterval
 
 type problem struct{ reason, message string }
 
@@ -209,12 +207,13 @@ func (k *key) rookPod() bool { return k.OSD != nil && len(spec.Mappings(k.OSD)) 
 
 const rookPodMessage = "the OSD still runs Rook's pod; remove the annotation " + rollout.AdoptedAnnotation + " from its Deployment to have it restarted"
 
-// running reports whether the OSD runs with a pod template that tries both keys.
-func (k *key) running() bool {
+// hasPod reports whether the OSD has a pod that tries both keys.
+func (k *key) hasPod() bool {
 	d := k.OSD
-	return d != nil && !k.rookPod() && !kube.Skipped(d) &&
-		d.Status.ObservedGeneration >= d.Generation && d.Status.UpdatedReplicas > 0 && d.Status.ReadyReplicas > 0
+	return d != nil && !k.rookPod() && !kube.Skipped(d) && d.Status.ObservedGeneration >= d.Generation && d.Status.UpdatedReplicas > 0
 }
+
+func (k *key) running() bool { return k.hasPod() && k.OSD.Status.ReadyReplicas > 0 }
 
 func (k *key) state() string {
 	switch {

@@ -56,7 +56,9 @@ func (p *planner) checkVolumes(k *key) kit.Action {
 	name := k.checkJobName(p.Now)
 	job := p.job(name)
 	if job == nil {
-		if name == "" || !k.running() || kube.Skipped(k.Secret) || p.checks >= maxChecks {
+		// An OSD may need a restart to become ready, and gets none before its key is accepted.
+		checkable := k.running() || k.hasPod() && (k.Stored.Reason != "" || k.rejected())
+		if name == "" || !checkable || kube.Skipped(k.Secret) || p.checks >= maxChecks {
 			return nil
 		}
 		p.checks++
