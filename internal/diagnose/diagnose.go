@@ -79,6 +79,7 @@ func Pod(p *corev1.Pod) string {
 			continue
 		}
 		cause, _, _ := strings.Cut(c.Message, " preemption:")
+		cause = strings.TrimSuffix(cause, " no new claims to deallocate,")
 		f := fieldsOf(p.Labels)
 		remedy := "check the nodes and " + f.placement
 		switch {
@@ -86,6 +87,8 @@ func Pod(p *corev1.Pod) string {
 			remedy = "free capacity or lower the requests in " + f.resources
 		case strings.Contains(cause, "PersistentVolumeClaim"):
 			remedy = "check the volumeClaimTemplate and its StorageClass"
+		case strings.Contains(cause, "were unschedulable"):
+			remedy = "uncordon the cordoned nodes when their maintenance is over"
 		case strings.Contains(cause, "anti-affinity"):
 			remedy = "add a node, or check the daemon's count and " + f.placement
 		}

@@ -36,6 +36,7 @@ func TestPod(t *testing.T) {
 		{"mon", recovered, `^$`},
 		{"mon", unschedulable("untolerated taint. preemption: no"), `taint\. \(.*spec.placement.mon`},
 		{"detect-version", unschedulable("3 Insufficient cpu"), `Insufficient cpu.*spec.resources.cmd-reporter`},
+		{"mon", unschedulable("1 node(s) were unschedulable, 2 anti-affinity rules. no new claims to deallocate, preemption: no"), `rules\. \(uncordon`},
 		{"mgr", waiting("ErrImagePull", "not found"), `not found.*spec.cephVersion.image`},
 		{"osd-prepare", ended(137, "OOMKilled", ""), `out of memory.*spec.resources.prepareosd`},
 		{"mds", ended(137, "OOMKilled", ""), `spec.metadataServer.resources`},

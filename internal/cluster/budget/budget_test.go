@@ -502,3 +502,18 @@ func TestMonEvictions(t *testing.T) {
 		}
 	}
 }
+
+func TestDrainIsRecognizedWithoutAMgr(t *testing.T) {
+	w := newWorld(t)
+	w.cordon("n1")
+	w.cordon("n2")
+	w.stop(2)
+	w.setReady("osd.3", false)
+	w.ceph.StopMgr("a")
+	w.ceph.StopMgr("b")
+	w.ceph.Tick(10)
+	e := w.Evictions(t.Context())
+	if got := fmt.Sprint(len(e.Draining), e.Waiting); got != "1 [n2]" || e.Blocked == nil || e.Blocked.Reason != ReasonCheckFailed {
+		t.Errorf("draining and waiting: %s, blocked: %v", got, e.Blocked)
+	}
+}

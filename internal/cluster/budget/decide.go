@@ -258,7 +258,7 @@ func redundancyRestored(q question) *kit.Wait {
 	w := &kit.Wait{Reason: ReasonOSD, Message: "PGs are not healthy (" + states + ")"}
 	if len(down) > 0 {
 		w.Object, w.Message = down[0].name, w.Message+" while Ceph has "+describe(down)+" down"
-		w.Hint = "start or replace " + down[0].name + ", or wait until Ceph has recovered its data on other OSDs"
+		w.Hint = "if " + down[0].name + " does not start, repair or replace it, or wait until Ceph has recovered its data on other OSDs"
 	} else {
 		w.Hint = "wait for the recovery; if `ceph status` shows none, add OSDs until every pool has enough failure domains"
 	}

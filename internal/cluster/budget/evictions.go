@@ -137,14 +137,19 @@ func (b Budget) Evictions(ctx context.Context) Evictions {
 	s, err := b.read(ctx, osds, b.Cache)
 	if err != nil {
 		s = &State{budget: b, kind: osds}
-	} else if err = s.readOSDs(ctx); err == nil {
-		err = s.readPGs(ctx)
+	} else {
+		err = s.readOSDs(ctx)
 	}
 	if err != nil {
 		return Evictions{Plan: s.planPDB(0, nil), Closed: Unanswered("an OSD", err)}
 	}
-	e := Evictions{Closed: s.decide(Request{eviction: true}, nil), NoOut: s.noOut()}
-	exempt := daemon.idle
+	// A drain often evicts the active mgr, and must be recognized without its PG statistics.
+	e, exempt, pgErr := Evictions{NoOut: s.noOut()}, daemon.idle, s.readPGs(ctx)
+	if pgErr != nil {
+		e.Closed = Unanswered("an OSD", pgErr)
+	} else {
+		e.Closed = s.decide(Request{eviction: true}, nil)
+	}
 	if e.Closed == nil {
 		e.Plan = s.planPDB(1, where(s.daemons, exempt))
 		return e
@@ -160,7 +165,9 @@ func (b Budget) Evictions(ctx context.Context) Evictions {
 	}
 	if e.Down, e.Draining = sets.List(down), sets.List(down.Intersection(cordoned)); len(e.Draining) > 0 {
 		inDomain := func(d daemon) bool { return d.domain == e.Draining[0] }
-		if e.Blocked, err = s.refusal(ctx, Request{Daemons: names(where(s.daemons, inDomain)), eviction: true}); err != nil {
+		if pgErr != nil {
+			e.Blocked = e.Closed
+		} else if e.Blocked, err = s.refusal(ctx, Request{Daemons: names(where(s.daemons, inDomain)), eviction: true}); err != nil {
 			e.Blocked = Unanswered("the OSDs of "+e.Draining[0], err)
 		}
 		if e.Blocked == nil {
@@ -168,7 +175,7 @@ func (b Budget) Evictions(ctx context.Context) Evictions {
 		}
 	}
 	waiting := sets.New[string]()
-	for _, d := range where(s.daemons, func(d daemon) bool { return d.cordoned != "" && !exempt(d) }) {
+	for _, d := range where(s.daemons, func(d daemon) bool { return d.cordoned != "" && !d.unready && !exempt(d) }) {
 		waiting.Insert(d.cordoned)
 	}
 	e.Plan, e.Waiting = s.planPDB(0, where(s.daemons, exempt)), sets.List(waiting)

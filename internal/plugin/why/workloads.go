@@ -61,7 +61,11 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 		})
 		for _, b := range budgets.Items {
 			if s, err := metav1.LabelSelectorAsSelector(b.Spec.Selector); err == nil && s.Matches(labels.Set(pod.Labels)) && b.Status.DisruptionsAllowed == 0 {
-				f.needs(about("PodDisruptionBudget "+b.Name).is(Problem, "blocks the eviction of pod %s%s", pod.Name, q.budgetUse(pod.Namespace)).
+				use := ""
+				if b.Name == budget.OSDPDB {
+					use = q.budgetUse(pod.Namespace)
+				}
+				f.needs(about("PodDisruptionBudget "+b.Name).is(Problem, "blocks the eviction of pod %s%s", pod.Name, use).
 					do("wait until Ceph has recovered from the previous disruption").needs(q.cluster(pod.Namespace)))
 			}
 		}
