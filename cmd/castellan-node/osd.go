@@ -79,7 +79,7 @@ func provisionNode(ctx context.Context, req wire.Provision) error {
 		return err
 	}
 	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(req.AllowLoop)}
-	node := inspect.Node{Root: "/", Run: runner}
+	node := inspect.Node{Root: "/", Run: runner, Reprobe: true}
 	target := statusmap.Target{Namespace: req.Namespace, Name: req.ConfigMap, Node: req.Node, Labels: req.Labels}
 	facts := choice.Facts{FSID: req.FSID, AllowLoop: req.AllowLoop, Reserved: req.Reserved, Pending: req.Pending}
 	prep, err := newPreparer(node, runner, req.FSID, statusmap.Journal{Client: client, Target: target})
@@ -129,17 +129,17 @@ func activateCmd() *cobra.Command {
 			if err := ownDirs(uid, gid, dirs); err != nil {
 				return err
 			}
-			if req.MonHost != "" {
-				if err := writeConf(req.FSID, req.MonHost); err != nil {
-					return err
-				}
-			}
+			runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}
 			if req.Mode == "lvm" {
 				if err := writeLVMConf(); err != nil {
 					return err
 				}
+				env, err := activationConf("/", req.FSID)
+				if err != nil {
+					return err
+				}
+				runner.Env = append(runner.Env, env)
 			}
-			runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}
 			node := activate.Host{Node: inspect.Node{Root: "/", Run: runner, SkipLVM: req.Mode != "lvm"}, Host: crypt.Host{Root: "/", Run: runner}}
 			rotated, err := os.ReadFile(filepath.Join(cephconf.OSDKeyDir, "keyring"))
 			if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -164,6 +164,18 @@ func activateCmd() *cobra.Command {
 	}
 }
 
+// activationConf writes a ceph.conf for the tools that unlock an encrypted OSD, and returns the
+// variable that points them to it. An OSD's pod has only the user's override in its read-only /etc/ceph.
+// root is "/" except in tests.
+func activationConf(root, fsid string) (string, error) {
+	const file = "/etc/castellan-ceph.conf"
+	conf, err := composeConf(filepath.Join(root, confFile), fsid, os.Getenv("ROOK_CEPH_MON_HOST"))
+	if err != nil {
+		return "", err
+	}
+	return "CEPH_CONF=" + file, os.WriteFile(filepath.Join(root, file), conf, 0o644)
+}
+
 // makeDirs creates directories that Ceph expects. An image may lack them, because /run is normally
 // a tmpfs.
 func makeDirs(dirs ...string) error {
@@ -184,14 +196,20 @@ func makeDirs(dirs ...string) error {
 
 // writeConf writes the ceph.conf that ceph-volume and its children read.
 func writeConf(fsid, monHost string) error {
-	override, err := os.ReadFile(overrideFile)
+	conf, err := composeConf(overrideFile, fsid, monHost)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(confFile, conf, 0o644)
+}
+
+// composeConf returns a ceph.conf that includes the user's override, if that file exists.
+func composeConf(overridePath, fsid, monHost string) ([]byte, error) {
+	override, err := os.ReadFile(overridePath) //nolint:gosec // one of two constant paths
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("reading the configuration override: %w", err)
+		return nil, fmt.Errorf("reading the configuration override: %w", err)
 	}
-	if err := os.WriteFile(confFile, []byte(cephconf.Compose(string(override), fsid, monHost)), 0o644); err != nil {
-		return fmt.Errorf("writing %s: %w", confFile, err)
-	}
-	return nil
+	return []byte(cephconf.Compose(string(override), fsid, monHost)), nil
 }
 
 // lvmConf returns lvm.conf; reject lists extra device patterns that LVM must not open. There is no
@@ -213,7 +231,10 @@ activation {
 	udev_sync = 0
 	udev_rules = 0
 }
-`, strings.Join(patterns, ", "))
+global {
+	locking_dir = %[2]q
+}
+`, strings.Join(patterns, ", "), wire.LVMLockDir)
 }
 
 // writeLVMConf keeps LVM from waiting for udev and from opening devices that can

@@ -34,6 +34,8 @@ type Node struct {
 	Run  run.Runner
 	// SkipLVM limits the scan to raw OSDs. LVM opens every disk, so one hung disk would block it.
 	SkipLVM bool
+	// Reprobe makes the scan correct udev where it still records a signature that has been erased.
+	Reprobe bool
 }
 
 // Result is the result of a device scan.
@@ -63,6 +65,9 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 		l, err := n.label(ctx, d.Path)
 		switch {
 		case errors.Is(err, label.ErrNone):
+			if n.Reprobe && n.forgetErased(ctx, *d) {
+				d.FSType = ""
+			}
 		case err != nil:
 			res.Unreadable[d.Name] = err
 		default:

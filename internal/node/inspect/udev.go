@@ -30,6 +30,17 @@ func (n Node) Changed(d device.Device) error {
 	return nil
 }
 
+// forgetErased makes udev probe an unused device again if it records a signature that blkid does not
+// find, and reports whether both now agree that there is none. udev misses a write made while it probes.
+func (n Node) forgetErased(ctx context.Context, d device.Device) bool {
+	inUse := len(d.Children) > 0 || len(d.Mounts) > 0
+	if d.FSType == "" || d.FSType == "mpath_member" || inUse { // multipath's claim is not on the disk
+		return false
+	}
+	signatures, err := n.probe(ctx, d.Path)
+	return err == nil && signatures["TYPE"] == "" && n.AwaitErased(ctx, d) == nil
+}
+
 // AwaitErased waits until udev has forgotten the signature of a device that was just erased. Until
 // then the device does not count as blank.
 func (n Node) AwaitErased(ctx context.Context, d device.Device) error {

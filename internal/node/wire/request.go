@@ -60,13 +60,16 @@ type Config struct {
 	PrimaryAffinity string `json:"PrimaryAffinity"`
 }
 
+// LVMLockDir holds LVM's lock files, on the host and in pods. Two programs that do not share it can
+// rewrite one volume group at the same time.
+const LVMLockDir = "/run/lock/lvm"
+
 // Activate asks for one OSD's directory.
 type Activate struct {
-	ID      int    `json:"id"`
-	UUID    string `json:"uuid"`
-	FSID    string `json:"fsid"`
-	MonHost string `json:"monHost,omitempty"`
-	Mode    string `json:"mode"`
+	ID   int    `json:"id"`
+	UUID string `json:"uuid"`
+	FSID string `json:"fsid"`
+	Mode string `json:"mode"`
 	// PVCs is set if the OSD is on the block volumes of the pod.
 	PVCs *PVCs `json:"pvcs,omitempty"`
 	// Encrypted means that the PVCs open with a key in LUKSKeyDir.

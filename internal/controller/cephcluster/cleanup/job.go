@@ -68,7 +68,7 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 		// Retry in the same pod, with kubelet backoff, so that failed pods do not accumulate.
 		RestartPolicy: corev1.RestartPolicyOnFailure, ServiceAccountName: serviceAccount,
 		NodeSelector:   map[string]string{corev1.LabelHostname: h.Name},
-		HostIPC:        true, // cryptsetup and LVM lock by semaphores of the host
+		HostIPC:        true, // device-mapper waits for the host's udev on a semaphore
 		InitContainers: []corev1.Container{podspec.CopyBin(c)},
 		Containers: []corev1.Container{{
 			Name: container, Image: c.CephImage, ImagePullPolicy: c.PullPolicy,
@@ -83,12 +83,12 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 				{Name: "data-dir", MountPath: dataMount},
 				{Name: "devices", MountPath: "/dev"},
 				{Name: "run-udev", MountPath: "/run/udev", ReadOnly: true},
-				{Name: "run-lock", MountPath: "/run/lock"},
+				{Name: "lvm-locks", MountPath: wire.LVMLockDir},
 			},
 		}},
 		Volumes: []corev1.Volume{
 			{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
-			{Name: "run-lock", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+			host("lvm-locks", wire.LVMLockDir, ptr.To(corev1.HostPathDirectoryOrCreate)),
 			host("data-dir", c.DataDir, ptr.To(corev1.HostPathDirectoryOrCreate)),
 			host("devices", "/dev", nil),
 			host("run-udev", "/run/udev", ptr.To(corev1.HostPathDirectoryOrCreate)),

@@ -151,7 +151,7 @@ func NodeJobOf(c podspec.Cluster, n NodeJob) (*batchv1.Job, error) {
 		AutomountServiceAccountToken: ptr.To(n.Reports),
 		NodeSelector:                 map[string]string{corev1.LabelHostname: n.Host},
 		HostNetwork:                  c.HostNetwork,
-		HostIPC:                      true, // cryptsetup and LVM use host semaphores for locking
+		HostIPC:                      true, // device-mapper waits for the host's udev on a semaphore
 		InitContainers:               []corev1.Container{podspec.CopyBin(c)},
 		Containers: []corev1.Container{{
 			Name: n.Command, Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, n.Command},

@@ -126,7 +126,7 @@ func preparePod(c podspec.Cluster, command string, request any, u podspec.User) 
 	return corev1.PodSpec{
 		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: ServiceAccount,
 		HostNetwork:    c.HostNetwork,
-		HostIPC:        true, // cryptsetup and LVM use host semaphores for locking
+		HostIPC:        true, // device-mapper waits for the host's udev on a semaphore
 		InitContainers: []corev1.Container{podspec.CopyBin(c)},
 		Containers: []corev1.Container{{
 			Name: "provision", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, command},
@@ -164,7 +164,7 @@ func deviceMounts() []corev1.VolumeMount {
 	return []corev1.VolumeMount{
 		{Name: "devices", MountPath: "/dev"},
 		{Name: "run-udev", MountPath: "/run/udev", ReadOnly: true},
-		{Name: "run-lock", MountPath: "/run/lock"},
+		{Name: "lvm-locks", MountPath: wire.LVMLockDir},
 	}
 }
 
@@ -174,7 +174,7 @@ func deviceVolumes() []corev1.Volume {
 	}
 	return []corev1.Volume{
 		host("devices", "/dev", nil), host("run-udev", "/run/udev", ptr.To(corev1.HostPathDirectoryOrCreate)),
-		{Name: "run-lock", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+		host("lvm-locks", wire.LVMLockDir, ptr.To(corev1.HostPathDirectoryOrCreate)),
 	}
 }
 

@@ -53,8 +53,8 @@ spec:
         - mountPath: /run/udev
           name: run-udev
           readOnly: true
-        - mountPath: /run/lock
-          name: run-lock
+        - mountPath: /run/lock/lvm
+          name: lvm-locks
       enableServiceLinks: false
       hostIPC: true
       initContainers:
@@ -96,8 +96,10 @@ spec:
       volumes:
       - emptyDir: {}
         name: castellan-bin
-      - emptyDir: {}
-        name: run-lock
+      - hostPath:
+          path: /run/lock/lvm
+          type: DirectoryOrCreate
+        name: lvm-locks
       - hostPath:
           path: /var/lib/rook
           type: DirectoryOrCreate

@@ -1,0 +1,44 @@
+package inspect
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+)
+
+func TestForgetErased(t *testing.T) {
+	const uevent, entry = "sys/class/block/sdb/uevent", "run/udev/data/b8:16"
+	for name, tc := range map[string]struct {
+		recorded string
+		children []string
+		blkid    answer
+		want     bool
+	}{
+		"erased":           {recorded: "LVM2_member", blkid: answer{code: blkidNothing}, want: true},
+		"still there":      {recorded: "LVM2_member", blkid: answer{out: "TYPE=LVM2_member\n"}},
+		"blkid fails":      {recorded: "LVM2_member", blkid: answer{code: 8}},
+		"in use":           {recorded: "LVM2_member", children: []string{"dm-0"}, blkid: answer{code: blkidNothing}},
+		"multipath member": {recorded: "mpath_member", blkid: answer{code: blkidNothing}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := root(t, nil, map[string]string{uevent: "", entry: "E:ID_FS_TYPE=" + tc.recorded + "\n"})
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			go func() { // udev finds nothing once it is asked to probe
+				for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
+					if event, _ := os.ReadFile(filepath.Join(dir, uevent)); len(event) > 0 {
+						_ = os.Remove(filepath.Join(dir, entry))
+					}
+				}
+			}()
+			d := device.Device{Name: "sdb", Path: "/dev/sdb", MajMin: "8:16", FSType: tc.recorded, Children: tc.children}
+			if got := (Node{Root: dir, Run: answers{"blkid": tc.blkid}}).forgetErased(ctx, d); got != tc.want {
+				t.Errorf("got %v", got)
+			}
+		})
+	}
+}
