@@ -47,7 +47,7 @@ func cleanHost(ctx context.Context, req task.Request, dataDir, file string) erro
 		return err
 	}
 	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}
-	host := sanitize.Host{Root: dataDir, Node: inspect.Node{Root: "/", Run: runner}, Run: runner}
+	host := sanitize.Host{Root: dataDir, Node: inspect.Node{Root: "/", Run: runner, Reprobe: true}, Run: runner}
 	if req.PVCs != nil {
 		var err error
 		if host.Volumes, err = pvc.Find(sharedDir, *req.PVCs); err != nil {
@@ -57,6 +57,11 @@ func cleanHost(ctx context.Context, req task.Request, dataDir, file string) erro
 	r, err := host.Clean(ctx, req)
 	if err != nil {
 		return err
+	}
+	if req.PVCs == nil {
+		if err := cryptHost().RemoveDead(ctx); err != nil {
+			report(err) // it holds no data, so it does not block the deletion
+		}
 	}
 	if b, err := json.MarshalIndent(r, "", " "); err == nil {
 		fmt.Println(string(b))

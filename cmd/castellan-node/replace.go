@@ -118,6 +118,9 @@ func replaceOSD(ctx context.Context, req wire.Replace) error {
 		Keys: runner,
 	}
 	out, err := renew.Run(ctx, node, runner, req, time.Now)
+	if err := cryptHost().RemoveDead(ctx); err != nil {
+		out.Warnings = append(out.Warnings, err.Error())
+	}
 	out.Attempt = req.Attempt
 	if b, jerr := json.MarshalIndent(out.Replaced, "", " "); jerr == nil {
 		fmt.Println(string(b))

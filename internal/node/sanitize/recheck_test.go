@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -85,9 +84,26 @@ func TestVolumeIsVerifiedBeforeOverwrite(t *testing.T) {
 			if got := string(h.read(p, 8<<20, 15)); got != "somebody's data" {
 				t.Errorf("%q: it was overwritten", got)
 			}
-			if len(r.Failures()) == 0 || slices.ContainsFunc(h.runs, func(s string) bool { return strings.HasPrefix(s, "ceph-volume") }) {
+			if len(r.Failures()) == 0 || len(h.runs) > 0 {
 				t.Errorf("%v, ran %v", r, h.runs)
 			}
 		})
+	}
+}
+
+func TestVolumeIsVerifiedAgainOnceOpen(t *testing.T) {
+	h := newHost(t)
+	p := h.disk("mapper/vg-lv", 64<<20, map[int64][]byte{8 << 20: []byte("somebody's data")})
+	f := h.finds("vg/lv", "lvm", osd1, ours, 1, device.RoleBlock)
+	f.VG, f.LV, f.LVUUID = "vg", "lv", "first"
+	h.then = func(string, []string) error { // during the activation
+		h.later = []device.Found{*f}
+		h.later[0].LVUUID = "another"
+		return nil
+	}
+	req := request(task.OSD{ID: 1, UUID: osd1})
+	req.Method = task.Complete
+	if r := h.clean(req); len(r.Failures()) == 0 || string(h.read(p, 8<<20, 15)) != "somebody's data" {
+		t.Errorf("it was overwritten: %v", r)
 	}
 }

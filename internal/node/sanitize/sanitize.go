@@ -230,6 +230,9 @@ func (h Host) overwriteVolume(ctx context.Context, req task.Request, p part, m m
 			return err
 		}
 	}
+	if err := h.activate(ctx, req, p); err != nil {
+		return err
+	}
 	d, err := open(h.volumePath(p))
 	if err != nil {
 		return err
@@ -248,6 +251,17 @@ func (h Host) overwriteVolume(ctx context.Context, req task.Request, p part, m m
 		err = d.wipeCopies(ctx, inner, min(int64(edge), d.size), d.size)
 	}
 	return errors.Join(err, d.f.Close())
+}
+
+// activate activates a verified volume. A host without LVM leaves volumes inactive after a reboot.
+func (h Host) activate(ctx context.Context, req task.Request, p part) error {
+	if err := h.verifyTags(ctx, req, p); err != nil {
+		return err
+	}
+	if _, err := h.Run.Run(ctx, "lvchange", "--activate", "y", p.VG+"/"+p.LV); err != nil {
+		return fmt.Errorf("activating it: %w", err)
+	}
+	return nil
 }
 
 // verifyTags checks that an LV's current tags still match the scan.

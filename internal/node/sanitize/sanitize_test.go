@@ -325,7 +325,14 @@ func TestVolumes(t *testing.T) {
 	p := filepath.Join(h.dir, "dev/mapper/vg-lv")
 	f := h.finds("vg/lv", "lvm", osd1, ours, 1, device.RoleBlock)
 	f.VG, f.LV, f.LVUUID = "vg", "lv", lv
+	// The volume is inactive, as after the reboot of a host without LVM.
+	if err := os.Rename(p, p+".inactive"); err != nil {
+		t.Fatal(err)
+	}
 	h.then = func(name string, args []string) error {
+		if name == "lvchange" {
+			return os.Rename(p+".inactive", p)
+		}
 		if name == "ceph-volume" && slices.Contains(args, osd1) {
 			h.found = nil
 		}
@@ -334,7 +341,7 @@ func TestVolumes(t *testing.T) {
 	if r := h.clean(request(task.OSD{ID: 1, UUID: osd1})); len(r.Failures()) > 0 {
 		t.Errorf("%v", r)
 	}
-	if diff := cmp.Diff([]string{"ceph-volume lvm zap --destroy --osd-fsid " + osd1}, h.runs); diff != "" {
+	if diff := cmp.Diff([]string{"lvchange --activate y vg/lv", "ceph-volume lvm zap --destroy --osd-fsid " + osd1}, h.runs); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if !zero(h.read(p, 1<<30, 64)) {
@@ -353,7 +360,8 @@ func TestEncryptedVolumes(t *testing.T) {
 	f.VG, f.LV, f.LVUUID, f.Encrypted = "vg", "lv", lv, true
 	h.finds("mapper/"+lv, "raw", osd1, ours, 1, device.RoleBlock)
 	r := h.clean(request(task.OSD{ID: 1, UUID: osd1}))
-	if diff := cmp.Diff([]string{"cryptsetup close " + lv, "ceph-volume lvm zap --destroy --osd-fsid " + osd1}, h.runs); diff != "" {
+	want := []string{"cryptsetup close " + lv, "lvchange --activate y vg/lv", "ceph-volume lvm zap --destroy --osd-fsid " + osd1}
+	if diff := cmp.Diff(want, h.runs); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	// The listing still has it: success is not believed.
