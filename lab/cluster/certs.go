@@ -1,13 +1,18 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/castellan-storage/castellan/lab/cluster/pki"
+	"github.com/castellan-storage/castellan/lab/cluster/state"
 	"github.com/castellan-storage/castellan/lab/network"
+	"github.com/castellan-storage/castellan/lab/node"
 )
 
 // identities holds a lab's certificates, except those of nodes.
@@ -56,10 +61,28 @@ func newIdentities(now time.Time) (identities, error) {
 
 // node issues a kubelet's client and serving certificate.
 func (ids identities) node(n network.Node) (pki.Pair, error) {
-	return ids.ca.Issue(pki.Subject{
-		CommonName: "system:node:" + n.Name, Groups: []string{"system:nodes"},
-		Hosts: []string{n.Name, n.Addr.Addr().String()},
-	})
+	return ids.ca.Issue(pki.Kubelet(n.Name, n.Addr.Addr().String()))
+}
+
+// NodeCredentials returns a Spec with what a node needs to join a running lab: the server, the CA and
+// the kubelet's certificate.
+func NodeCredentials(l state.Lab, name string, addr netip.Prefix) (node.Spec, error) {
+	dir, err := l.Dir()
+	if err != nil {
+		return node.Spec{}, err
+	}
+	cert, certErr := os.ReadFile(filepath.Join(pkiDir(dir), "ca.crt"))
+	key, keyErr := os.ReadFile(filepath.Join(pkiDir(dir), "ca.key"))
+	server, serverErr := netip.ParseAddrPort(strings.TrimPrefix(l.Server, "https://"))
+	if err := errors.Join(certErr, keyErr, serverErr); err != nil {
+		return node.Spec{}, fmt.Errorf("reading the credentials of the lab %s: %w", l.Name, err)
+	}
+	ca, err := pki.LoadCA(pki.Pair{Cert: cert, Key: key}, time.Now())
+	if err != nil {
+		return node.Spec{}, err
+	}
+	pair, err := ca.Issue(pki.Kubelet(name, addr.Addr().String()))
+	return node.Spec{Name: name, Addr: addr, Server: nodeServerURL(int(server.Port())), CA: cert, Kubelet: pair}, err
 }
 
 // write saves the control plane's certificates and kubeconfigs in the lab's directory. server is

@@ -10,13 +10,15 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/castellan-storage/castellan/lab/cluster/state"
 	"github.com/castellan-storage/castellan/lab/disk"
+	"github.com/castellan-storage/castellan/lab/guest"
 	"github.com/castellan-storage/castellan/lab/node/cgroup"
-	"golang.org/x/sys/unix"
 )
 
-// Down removes a running, crashed or partially started lab. It returns state.ErrNotUp if the lab
+// Down removes a running, crashed or partially started lab, with the guests on its network. It returns state.ErrNotUp if the lab
 // does not exist.
 func Down(ctx context.Context, name string) error {
 	if err := state.CheckRoot(); err != nil {
@@ -30,7 +32,7 @@ func Down(ctx context.Context, name string) error {
 	l.Name = name
 	ctx, cancel := context.WithTimeout(ctx, 2*cleanupTimeout)
 	defer cancel()
-	if err := kill(ctx, l); err != nil {
+	if err := errors.Join(guest.DownJoined(ctx, name), kill(ctx, l)); err != nil {
 		return err
 	}
 	return cleanUp(ctx, l)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/castellan-storage/castellan/lab/command"
 	"github.com/castellan-storage/castellan/lab/disk"
 	"github.com/castellan-storage/castellan/lab/guest/agent"
 	"github.com/castellan-storage/castellan/lab/guest/mconsole"
@@ -52,7 +53,7 @@ func (g *Guest) diskFile(serial string) string {
 func (g *Guest) disk(r diskRecord) Disk {
 	d := Disk{Slot: r.Slot, Serial: r.Serial, Size: r.Size, File: g.diskFile(r.Serial)}
 	if r.Slot != 0 {
-		d.Name = kernelName(r.Slot)
+		d.Name = kernelName(g.rec.number(r.Slot))
 	}
 	return d
 }
@@ -96,6 +97,12 @@ func (g *Guest) plugNew(ctx context.Context, o DiskOptions) (Disk, error) {
 	if err := createSparse(g.diskFile(o.Serial), o.Size); err != nil {
 		return Disk{}, fmt.Errorf("creating the disk %s: %w", o.Serial, err)
 	}
+	if o.Files != "" {
+		file := g.diskFile(o.Serial)
+		if err := command.Run(ctx, command.Cmd{Args: []string{"mke2fs", "-q", "-t", "ext4", "-d", o.Files, file}}); err != nil {
+			return Disk{}, errors.Join(fmt.Errorf("filling the disk %s: %w", o.Serial, err), os.Remove(file))
+		}
+	}
 	// Recorded first: a disk that is plugged and not recorded could not be
 	// pulled again.
 	rec.Disks = append(rec.Disks, diskRecord{Serial: o.Serial, Size: o.Size, Slot: slot})
@@ -130,7 +137,7 @@ func (g *Guest) PlugDisk(ctx context.Context, serial string, slot int) (Disk, er
 		return Disk{}, err
 	}
 	if rec.Disks[i].Slot != 0 {
-		return Disk{}, fmt.Errorf("the disk %s is plugged already, as %s", serial, kernelName(rec.Disks[i].Slot))
+		return Disk{}, fmt.Errorf("the disk %s is plugged already, as %s", serial, g.disk(rec.Disks[i]).Name)
 	}
 	free, err := rec.slotOf(slot)
 	if err != nil {
@@ -152,7 +159,7 @@ func (g *Guest) PlugDisk(ctx context.Context, serial string, slot int) (Disk, er
 func (g *Guest) plug(ctx context.Context, d Disk) error {
 	// "d": take the file as it is, without looking for a copy-on-write header
 	// in what the guest has written there.
-	config := fmt.Sprintf("config ubd%dd=%s,,%s", d.Slot, d.File, d.Serial)
+	config := fmt.Sprintf("config ubd%dd=%s,,%s", g.rec.number(d.Slot), d.File, d.Serial)
 	if _, err := g.console(ctx, config); err != nil {
 		return fmt.Errorf("plugging the disk %s: %w", d.Serial, err)
 	}
@@ -173,7 +180,7 @@ func (g *Guest) plug(ctx context.Context, d Disk) error {
 	if err != nil {
 		out, cancel := context.WithTimeout(context.WithoutCancel(ctx), plugLimit)
 		defer cancel()
-		_, removeErr := g.console(out, fmt.Sprintf("remove ubd%d", d.Slot))
+		_, removeErr := g.console(out, fmt.Sprintf("remove ubd%d", g.rec.number(d.Slot)))
 		return errors.Join(fmt.Errorf("plugging the disk %s: %w", d.Serial, err), removeErr)
 	}
 	return nil
@@ -209,7 +216,7 @@ func (g *Guest) PullDisk(ctx context.Context, what string) (Disk, error) {
 func (g *Guest) unplug(ctx context.Context, d Disk) error {
 	ctx, cancel := context.WithTimeout(ctx, plugLimit)
 	defer cancel()
-	remove := fmt.Sprintf("remove ubd%d", d.Slot)
+	remove := fmt.Sprintf("remove ubd%d", g.rec.number(d.Slot))
 	_, err := g.console(ctx, remove)
 	var refused *mconsole.CommandError
 	if err == nil {

@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/castellan-storage/castellan/lab/guest/agent"
@@ -54,6 +55,8 @@ func Open(name string) (*Guest, error) {
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("looking for the guest %s: %w", name, err)
+	case rec.Off:
+		return nil, fmt.Errorf("the guest %s is powered off", name)
 	case !alive:
 		return nil, fmt.Errorf("the guest %s has crashed or was killed: remove it with castellan-lab guest down --name %s", name, name)
 	case !rec.Ready:
@@ -91,6 +94,15 @@ type Result struct {
 // Cancelling ctx kills the program.
 func (g *Guest) Exec(ctx context.Context, argv ...string) (Result, error) {
 	return g.ExecInput(ctx, nil, argv...)
+}
+
+// Output is like Exec, but returns only the standard output, and an error for a non-zero exit code.
+func (g *Guest) Output(ctx context.Context, argv ...string) (string, error) {
+	res, err := g.Exec(ctx, argv...)
+	if err == nil && res.ExitCode != 0 {
+		err = fmt.Errorf("%s: exit code %d: %s", strings.Join(argv, " "), res.ExitCode, strings.TrimSpace(res.Stderr))
+	}
+	return res.Stdout, err
 }
 
 // ExecInput is Exec with a standard input.
@@ -184,7 +196,7 @@ func clean(ctx context.Context, dir string) error {
 // Status describes a guest as observed from the host.
 type Status struct {
 	Name string
-	// State is "up", "booting" or "crashed".
+	// State is "up", "booting", "off" or "crashed".
 	State   string
 	Pid     int
 	Created time.Time
@@ -235,6 +247,9 @@ func statusOf(name string) (Status, error) {
 		if d.Slot != 0 {
 			s.Disks++
 		}
+	}
+	if rec.Off {
+		s.State = "off"
 	}
 	if alive {
 		s.State, s.Pid, s.Resident = "booting", rec.Process.Pid, resident(rec.Process.Pid)

@@ -70,7 +70,7 @@ func TestKernelArgs(t *testing.T) {
 	got := kernelArgs("/d/g", rec)
 	want := []string{
 		"mem=2048M", "umid=g", "uml_dir=/d/g/uml/", "initrd=/d/g/initrd", "seccomp=on", "con=null", "con0=null,fd:1",
-		"vec0:transport=tap,ifname=guest250,depth=128,gro=1", "panic=-1", "quiet",
+		"vec0:transport=tap,ifname=guest250,depth=128,gro=1,mac=02:00:ac:1e:00:fa", "panic=-1", "quiet",
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)

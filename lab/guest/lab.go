@@ -1,11 +1,14 @@
 package guest
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 
 	"github.com/castellan-storage/castellan/lab/cluster/state"
 	"github.com/castellan-storage/castellan/lab/network"
+	"github.com/castellan-storage/castellan/lab/node/cgroup"
 )
 
 // Guests in a lab's network take the last byte of their address from here
@@ -60,4 +63,28 @@ func leaveLab(dir string) error {
 		return err
 	}
 	return inNetNS(netNSOf(rec.LabProcess.Pid), func() error { return removeTap(tapName(rec)) })
+}
+
+// joinCgroup moves the guest's kernel into its lab's cgroup. Outside it, a busy lab leaves it almost no CPU.
+func joinCgroup(rec *record) error {
+	hierarchies, err := cgroup.Detect()
+	if err != nil {
+		return err
+	}
+	set := cgroup.New(hierarchies, rec.Lab, "guest-"+rec.Name)
+	if err := set.Make(); err != nil {
+		return err
+	}
+	return set.Add(rec.Process.Pid)
+}
+
+// DownJoined takes down the guests on a lab's network.
+func DownJoined(ctx context.Context, lab string) error {
+	all, err := List()
+	for _, s := range all {
+		if s.Lab == lab {
+			err = errors.Join(err, Down(ctx, s.Name))
+		}
+	}
+	return err
 }

@@ -29,6 +29,11 @@ func tapName(r *record) string {
 	return fmt.Sprintf("guest%d", addr[3])
 }
 
+// macAddress derives from the IP address, so that the neighbours' caches stay valid through a reboot.
+func macAddress(r *record) string {
+	return net.HardwareAddr(append([]byte{2, 0}, r.Address.Addr().AsSlice()...)).String()
+}
+
 // inNetNS runs f on a thread in another network namespace. enter puts the
 // calling thread there; the thread ends with f, as it cannot be trusted to
 // come back.

@@ -71,6 +71,8 @@ type DiskOptions struct {
 	Serial string
 	// Slot from 1 to MaxDisks; the lowest free one when 0.
 	Slot int
+	// Files, if set, is a directory that is copied into an ext4 file system on the disk.
+	Files string
 }
 
 // DefaultModules returns the kernel modules a storage node needs.

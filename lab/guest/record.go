@@ -35,7 +35,11 @@ type record struct {
 	// Process is the guest's kernel; the zero value until it was started.
 	Process process `json:"process"`
 	// Ready is true once the guest has booted.
-	Ready bool         `json:"ready"`
+	Ready bool `json:"ready"`
+	// Off is true from PowerOff until PowerOn.
+	Off bool `json:"off,omitempty"`
+	// Shift is how many places the kernel's disk numbers are ahead of the slots.
+	Shift int          `json:"shift,omitempty"`
 	Disks []diskRecord `json:"disks,omitempty"`
 }
 
@@ -109,15 +113,18 @@ func (r *record) slotOf(wanted int) (int, error) {
 func (r *record) find(what string) (int, error) {
 	name := strings.TrimPrefix(what, "/dev/")
 	for i, d := range r.Disks {
-		if d.Serial == what || d.Slot != 0 && kernelName(d.Slot) == name {
+		if d.Serial == what || d.Slot != 0 && kernelName(r.number(d.Slot)) == name {
 			return i, nil
 		}
 	}
 	return 0, fmt.Errorf("the guest %s has no disk %q: see castellan-lab guest disk list", r.Name, what)
 }
 
-// kernelName is what the kernel calls the disk in a slot.
-func kernelName(slot int) string { return "ubd" + string(rune('a'+slot)) }
+// number returns the kernel's number for the disk in a slot.
+func (r *record) number(slot int) int { return (slot-1+r.Shift)%MaxDisks + 1 }
+
+// kernelName is what the kernel calls the disk with a number.
+func kernelName(number int) string { return "ubd" + string(rune('a'+number)) }
 
 // lockWait is how long a command waits for another one on the same guest.
 const lockWait = 30 * time.Second

@@ -259,3 +259,49 @@ func taps(t *testing.T, pid int) []string {
 	}
 	return out
 }
+
+// TestPowerAndFaults takes a logical volume through I/O errors, a stall and a power failure.
+func TestPowerAndFaults(t *testing.T) {
+	disks := []guest.DiskOptions{{Size: guesttest.GiB, Serial: "A"}, {Size: guesttest.GiB, Serial: "B"}}
+	g := guesttest.Start(t, guesttest.Options(t, guest.Options{Name: "power", Memory: guesttest.GiB, Disks: disks}))
+	guesttest.Must(t, g, "sh", "-ec", "vgcreate vg /dev/ubdb; lvcreate -y -L 8M -n lv vg; echo kept | dd of=/dev/vg/lv conv=fsync")
+	const read = "dd if=/dev/vg/lv bs=512 count=1 iflag=direct status=none"
+	for _, c := range []struct {
+		fault        guest.Fault
+		script, want string
+	}{
+		{guest.Failing, read + " 2>&1 || true", "Input/output error"},
+		{guest.Stalled, read + " >/run/read 2>&1 & sleep 2; echo got $(wc -c </run/read)", "got 0"},
+		{guest.Healthy, read, "kept"},
+	} {
+		if err := g.SetFault(t.Context(), "A", c.fault); err != nil {
+			t.Fatal(err)
+		}
+		if out := guesttest.Must(t, g, "sh", "-c", c.script); !strings.Contains(out, c.want) {
+			t.Errorf("%s: got %q, want %q", c.fault, out, c.want)
+		}
+	}
+	for _, c := range []struct{ masked, want string }{{"none.rules", "active"}, {"69-lvm.rules", ""}} {
+		if err := guest.PowerOff(t.Context(), g.Name()); err != nil {
+			t.Fatal(err)
+		}
+		booted, err := guest.PowerOn(t.Context(), g.Name(), guest.Boot{RenameDisks: true, BeforeDisks: func(ctx context.Context, g *guest.Guest) error {
+			_, err := g.Output(ctx, "sh", "-ec", "ln -s /dev/null /etc/udev/rules.d/"+c.masked+"; udevadm control --reload")
+			return err
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		g = booted
+		if got := guesttest.Must(t, g, "sh", "-ec", "udevadm settle; lvs --noheadings -o lv_active"); strings.TrimSpace(got) != c.want {
+			t.Errorf("with %s masked the volume is %q", c.masked, got)
+		}
+	}
+	a := guest.Disk{Serial: "A", Slot: 1}
+	if got := guesttest.Must(t, g, "realpath", a.ByID(), a.ByPath(), guest.Disk{Slot: 2}.ByPath()); got != "/dev/ubdd\n/dev/ubdd\n/dev/ubde\n" {
+		t.Errorf("the links lead to %q", got)
+	}
+	if out := guesttest.Must(t, g, "sh", "-ec", "vgchange -ay; "+read); !strings.Contains(out, "kept") {
+		t.Errorf("read %q", out)
+	}
+}

@@ -17,11 +17,12 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/castellan-storage/castellan/lab/disk"
 	"github.com/castellan-storage/castellan/lab/guest/agent"
 	"github.com/castellan-storage/castellan/lab/guest/initramfs"
 	"github.com/castellan-storage/castellan/lab/guest/pid1"
-	"golang.org/x/sys/unix"
 )
 
 // bootLimit bounds a boot; on a busy machine it takes up to 20 s.
@@ -149,18 +150,8 @@ func boot(ctx context.Context, dir string, o Options) (*Guest, error) {
 	if err := writeInitrd(filepath.Join(dir, initrdFile), rec, o); err != nil {
 		return nil, fmt.Errorf("writing the guest's initramfs: %w", err)
 	}
-	ended, err := spawn(dir, rec, o.Join)
+	g, err := runKernel(ctx, dir, rec, o.Join)
 	if err != nil {
-		return nil, err
-	}
-	g := newGuest(dir, rec)
-	bootCtx, cancel := context.WithTimeoutCause(ctx, bootLimit, fmt.Errorf("not ready after %s", bootLimit))
-	defer cancel()
-	if err := g.awaitReady(bootCtx, ended); err != nil {
-		return nil, fmt.Errorf("booting the guest %s: %w%s", o.Name, err, consoleHint(dir))
-	}
-	rec.Ready = true
-	if err := rec.save(dir); err != nil {
 		return nil, err
 	}
 	for _, d := range o.Disks {
@@ -169,6 +160,22 @@ func boot(ctx context.Context, dir string, o Options) (*Guest, error) {
 		}
 	}
 	return g, nil
+}
+
+// runKernel starts the kernel of a recorded guest and waits for the agent.
+func runKernel(ctx context.Context, dir string, rec *record, join *Join) (*Guest, error) {
+	ended, err := spawn(dir, rec, join)
+	if err != nil {
+		return nil, err
+	}
+	g := newGuest(dir, rec)
+	ctx, cancel := context.WithTimeoutCause(ctx, bootLimit, fmt.Errorf("not ready after %s", bootLimit))
+	defer cancel()
+	if err := g.awaitReady(ctx, ended); err != nil {
+		return nil, fmt.Errorf("booting the guest %s: %w%s", rec.Name, err, consoleHint(dir))
+	}
+	rec.Ready = true
+	return g, rec.save(dir)
 }
 
 // reserve allocates the guest's lab address and writes its initial record. A lock prevents
@@ -252,7 +259,7 @@ func kernelArgs(dir string, rec *record) []string {
 		// Without ptrace; several times faster.
 		"seccomp=on",
 		"con=null", "con0=null,fd:1",
-		"vec0:transport=tap,ifname=" + tapName(rec) + ",depth=128,gro=1",
+		"vec0:transport=tap,ifname=" + tapName(rec) + ",depth=128,gro=1,mac=" + macAddress(rec),
 		// A panic ends the process instead of leaving it hanging.
 		"panic=-1", "quiet",
 	}
@@ -294,6 +301,11 @@ func spawn(dir string, rec *record, join *Join) (<-chan error, error) {
 			err = errors.New("it exited immediately")
 		}
 		return nil, fmt.Errorf("starting the guest's kernel: %w%s", err, consoleHint(dir))
+	}
+	if join != nil {
+		if err := joinCgroup(rec); err != nil {
+			return nil, fmt.Errorf("moving the guest's kernel into the lab's cgroup: %w", err)
+		}
 	}
 	return ended, rec.save(dir)
 }

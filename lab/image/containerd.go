@@ -102,6 +102,13 @@ func waitForSocket(ctx context.Context, d *command.Process, sock string) error {
 }
 
 func (c Containerd) importStream(ctx context.Context, sock string, l *Layout) error {
+	return c.ImportWith(sock, l, func(args []string, archive io.Reader) error {
+		return command.Run(ctx, command.Cmd{Args: args, Stdin: archive, Log: c.Log})
+	})
+}
+
+// ImportWith imports a layout by a ctr command that run executes, with the archive as its input.
+func (c Containerd) ImportWith(sock string, l *Layout, run func(args []string, archive io.Reader) error) error {
 	r, w := io.Pipe()
 	wrote := make(chan error, 1)
 	go func() {
@@ -113,7 +120,7 @@ func (c Containerd) importStream(ctx context.Context, sock string, l *Layout) er
 		_ = w.CloseWithError(err)
 		wrote <- err
 	}()
-	err := command.Run(ctx, command.Cmd{Args: c.importArgs(sock), Stdin: r, Log: c.Log})
+	err := run(c.importArgs(sock), r)
 	_ = r.CloseWithError(errors.New("ctr ended"))
 	streamErr := <-wrote
 	if err != nil {

@@ -15,7 +15,9 @@ import (
 	"github.com/castellan-storage/castellan/lab/build"
 	"github.com/castellan-storage/castellan/lab/cluster/control"
 	"github.com/castellan-storage/castellan/lab/cluster/state"
+	"github.com/castellan-storage/castellan/lab/guest"
 	"github.com/castellan-storage/castellan/lab/image"
+	"github.com/castellan-storage/castellan/lab/kernelnode"
 )
 
 // socketOf returns the host path of a node's containerd socket.
@@ -27,6 +29,14 @@ func socketOf(pid int) string {
 type Node struct {
 	Lab, Node string
 	pid       int
+	guest     *guest.Guest // set for the kernel node
+}
+
+func (n Node) load(ctx context.Context, bin string, l *image.Layout) error {
+	if n.guest != nil {
+		return kernelnode.Import(ctx, n.guest, l)
+	}
+	return image.Containerd{Bin: bin}.ImportRunning(ctx, socketOf(n.pid), l)
 }
 
 // RunningNodes lists the nodes of all labs that run. Nodes that are stopped are
@@ -72,6 +82,9 @@ func nodesOf(ctx context.Context, name string) ([]Node, error) {
 			out = append(out, Node{Lab: name, Node: n.Name, pid: n.Pid})
 		}
 	}
+	if g, err := kernelnode.Open(name); err == nil { // otherwise there is none, or it is not running
+		out = append(out, Node{Lab: name, Node: kernelnode.Name, guest: g})
+	}
 	return out, nil
 }
 
@@ -109,7 +122,7 @@ func Into(ctx context.Context, bin string, l *image.Layout, nodes []Node) error 
 			if ctx.Err() != nil {
 				return
 			}
-			if err := (image.Containerd{Bin: bin}).ImportRunning(ctx, socketOf(n.pid), l); err != nil {
+			if err := n.load(ctx, bin, l); err != nil {
 				cancel(fmt.Errorf("loading into %s of the lab %s (was it started before the last castellan-lab build? then take it down and up): %w", n.Node, n.Lab, err))
 			}
 		})

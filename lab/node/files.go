@@ -59,6 +59,20 @@ func files(s Spec) []file {
 	}
 }
 
+// ForGuest returns the configuration files and the commands of a node with a kernel of its own, which
+// cannot run kube-proxy. It is slow, and its kubelet finds no statistics for its disks.
+func ForGuest(s Spec) (content map[string][]byte, containerd, kubelet []string) {
+	content = map[string][]byte{}
+	for _, f := range files(s) {
+		if f.path != proxyConfig && f.path != proxyKubeconfig && f.path != "/etc/os-release" {
+			content[f.path] = f.data
+		}
+	}
+	content[kubeletConfig] = append(content[kubeletConfig], "runtimeRequestTimeout: 10m\nlocalStorageCapacityIsolation: false\n"...)
+	commands := programs(s)
+	return content, commands[0], append(commands[1], "--housekeeping-interval=60s", "--node-status-update-frequency=10s")
+}
+
 // cniFormat takes the pod CIDR, and any further range and route. IP allocations are stored in /run,
 // so they are dropped when the node stops.
 const cniFormat = `{

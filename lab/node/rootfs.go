@@ -7,9 +7,10 @@ import (
 	"os"
 	"path/filepath"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/castellan-storage/castellan/lab/disk"
 	"github.com/castellan-storage/castellan/lab/node/cgroup"
-	"golang.org/x/sys/unix"
 )
 
 // mount is one mount of a node's root, with its place relative to it.
@@ -95,7 +96,7 @@ func rootMounts(root string, s Spec) []mount {
 		{s.CNI, "opt/cni/bin", "", unix.MS_BIND, ""},
 		{"", "opt/cni/bin", "", unix.MS_BIND | unix.MS_REMOUNT | unix.MS_RDONLY, ""},
 	}
-	for _, d := range persistentDirs() {
+	for _, d := range PersistentDirs() {
 		ms = append(ms, mount{filepath.Join(s.Dir, "var", d), "var/" + d, "", unix.MS_BIND, ""})
 	}
 	return append(ms,

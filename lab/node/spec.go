@@ -57,8 +57,8 @@ func LogFiles() []string {
 	return []string{"init.log", "var/log/containerd.log", "var/log/kubelet.log", "var/log/kube-proxy.log"}
 }
 
-// persistentDirs returns the directories under /var that survive a node restart.
-func persistentDirs() []string { return []string{"lib/kubelet", "lib/containerd", "lib/rook", "log"} }
+// PersistentDirs returns the directories under /var that survive a node restart.
+func PersistentDirs() []string { return []string{"lib/kubelet", "lib/containerd", "lib/rook", "log"} }
 
 // ContainerdRoot is where containerd of the node with this Spec.Dir keeps its
 // images, on the machine.

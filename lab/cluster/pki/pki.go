@@ -7,10 +7,12 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"math/big"
 	"net"
@@ -62,6 +64,24 @@ func NewCA(commonName string, now time.Time) (*CA, error) {
 		return nil, err
 	}
 	return &CA{Pair: pair, cert: cert, key: key, now: now}, nil
+}
+
+// LoadCA returns the CA of a pair that NewCA created.
+func LoadCA(p Pair, now time.Time) (*CA, error) {
+	pair, err := tls.X509KeyPair(p.Cert, p.Key)
+	if err != nil {
+		return nil, fmt.Errorf("reading the CA: %w", err)
+	}
+	key, ok := pair.PrivateKey.(crypto.Signer)
+	if !ok {
+		return nil, errors.New("reading the CA: its key cannot sign")
+	}
+	return &CA{Pair: p, cert: pair.Leaf, key: key, now: now}, nil
+}
+
+// Kubelet returns the subject of a kubelet's client and serving certificate.
+func Kubelet(node, address string) Subject {
+	return Subject{CommonName: "system:node:" + node, Groups: []string{"system:nodes"}, Hosts: []string{node, address}}
 }
 
 // Subject is the identity in a certificate.

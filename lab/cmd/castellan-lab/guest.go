@@ -325,6 +325,22 @@ func newGuestDiskCmd(name *string) *cobra.Command {
 	}
 	c.AddCommand(newGuestDiskAddCmd(name), newGuestDiskPullCmd(name), newGuestDiskPlugCmd(name),
 		newGuestDiskDropCmd(name), newGuestDiskListCmd(name))
+	for fault, short := range map[guest.Fault]string{
+		guest.Failing: "Make the logical volumes on a disk return I/O errors",
+		guest.Stalled: "Make I/O to the logical volumes on a disk hang",
+		guest.Healthy: "Undo fail and stall",
+	} {
+		c.AddCommand(&cobra.Command{
+			Use: string(fault) + " DISK", Short: short, Args: cobra.ExactArgs(1),
+			RunE: func(c *cobra.Command, args []string) error {
+				g, err := guest.Open(*name)
+				if err != nil {
+					return err
+				}
+				return g.SetFault(c.Context(), args[0], fault)
+			},
+		})
+	}
 	return c
 }
 

@@ -1,36 +1,62 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/castellan-storage/castellan/lab/cluster/control"
+	"github.com/castellan-storage/castellan/lab/kernelnode"
 )
 
 func newNodeCmd() *cobra.Command {
 	c := &cobra.Command{Use: "node", Short: "Stop, start and partition nodes", Args: cobra.NoArgs}
 	name := labName(c)
+	var boot kernelnode.Boot
 	for _, v := range []struct{ verb, short, done string }{
 		{control.Stop, "Simulate a power failure: kill all of a node's processes", "is stopped"},
 		{control.Start, "Start a node that was stopped, with its disks and files", "is running"},
 		{control.Partition, "Disconnect a running node from the network", "is partitioned"},
 		{control.Heal, "Reconnect a partitioned node", "is back on the network"},
 	} {
-		c.AddCommand(&cobra.Command{
+		sub := &cobra.Command{
 			Use: v.verb + " NODE", Short: v.short, Args: cobra.ExactArgs(1),
 			RunE: func(cmd *cobra.Command, args []string) error {
 				_, _, client, err := running(*name)
 				if err != nil {
 					return err
 				}
-				if err := client.Node(cmd.Context(), args[0], v.verb); err != nil {
+				if args[0] == kernelnode.Name {
+					err = kernelNodeVerb(cmd.Context(), *name, v.verb, boot)
+				} else {
+					err = client.Node(cmd.Context(), args[0], v.verb)
+				}
+				if err != nil {
 					return err
 				}
 				fmt.Printf("%s %s\n", args[0], v.done)
 				return nil
 			},
-		})
+		}
+		if v.verb == control.Start {
+			sub.Flags().BoolVar(&boot.RenameDisks, "rename-disks", false, "kernel node: give every disk another device name")
+			sub.Flags().BoolVar(&boot.WithoutLVM, "without-lvm", false, "kernel node: boot without LVM's udev rules")
+		}
+		c.AddCommand(sub)
 	}
 	return c
+}
+
+func kernelNodeVerb(ctx context.Context, lab, verb string, boot kernelnode.Boot) error {
+	switch verb {
+	case control.Stop:
+		return kernelnode.PowerOff(ctx, lab)
+	case control.Start:
+		_, err := kernelnode.PowerOn(ctx, lab, boot)
+		return err
+	default:
+		return errors.New("the kernel node can only be stopped and started")
+	}
 }

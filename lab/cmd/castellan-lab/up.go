@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,12 +17,14 @@ import (
 	"github.com/castellan-storage/castellan/lab/cluster"
 	"github.com/castellan-storage/castellan/lab/cluster/state"
 	"github.com/castellan-storage/castellan/lab/disk"
+	"github.com/castellan-storage/castellan/lab/guest"
+	"github.com/castellan-storage/castellan/lab/kernelnode"
 )
 
 func newUpCmd() *cobra.Command {
 	var o cluster.Options
 	var size, bin, deploy string
-	var quiet bool
+	var quiet, kernel bool
 	c := &cobra.Command{
 		Use:   "up",
 		Short: "Start a lab: a Kubernetes cluster with disks",
@@ -35,6 +39,7 @@ With --deploy, the operator is installed while the nodes start.`,
 	c.Flags().IntVar(&o.Nodes, "nodes", 3, "number of nodes")
 	c.Flags().IntVar(&o.Disks, "disks", 1, "number of disks per node")
 	c.Flags().BoolVar(&o.DualStack, "dual-stack", false, "give nodes, pods and Services IPv6 addresses too")
+	c.Flags().BoolVar(&kernel, "kernel-node", false, "add the node \"kernel\", a storage guest with LVM, dm-crypt and krbd")
 	c.Flags().StringVar(&size, "disk-size", "10Gi", "size of each disk (sparse)")
 	c.Flags().StringVar(&deploy, "deploy", "", "install the operator from the charts in this directory")
 	c.Flags().StringVar(&bin, "bin", "bin", "the directory with the operator's binaries, for --deploy")
@@ -65,6 +70,12 @@ With --deploy, the operator is installed while the nodes start.`,
 			return err
 		}
 		fmt.Fprintf(os.Stderr, "%6.1fs  %d nodes Ready\n", time.Since(begun).Seconds(), o.Nodes)
+		if kernel {
+			if _, err := kernelnode.Join(cmd.Context(), o.Name, slices.Repeat([]guest.DiskOptions{{Size: bytes}}, o.Disks)...); err != nil {
+				return errors.Join(err, cluster.Down(context.WithoutCancel(cmd.Context()), o.Name))
+			}
+			fmt.Fprintf(os.Stderr, "%6.1fs  the kernel node is Ready, as the guest %s\n", time.Since(begun).Seconds(), kernelnode.GuestName(o.Name))
+		}
 		if quiet {
 			return nil
 		}

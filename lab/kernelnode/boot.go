@@ -1,0 +1,203 @@
+package kernelnode
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/netip"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/castellan-storage/castellan/lab/build"
+	"github.com/castellan-storage/castellan/lab/cluster"
+	"github.com/castellan-storage/castellan/lab/cluster/control"
+	"github.com/castellan-storage/castellan/lab/cluster/state"
+	"github.com/castellan-storage/castellan/lab/guest"
+	"github.com/castellan-storage/castellan/lab/network"
+	"github.com/castellan-storage/castellan/lab/node"
+)
+
+// readyTimeout limits the wait for containerd, and for the node to be Ready.
+const readyTimeout = 3 * time.Minute
+
+// maskRules disables the udev rules that the host to be imitated lacks. No Kubernetes host has Ceph's, which
+// gives volumes to the ceph user and so would hide permission faults.
+func maskRules(ctx context.Context, g *guest.Guest, b Boot) error {
+	mask := func(name string) []string { return []string{"ln", "-s", "/dev/null", "/etc/udev/rules.d/" + name} }
+	commands := [][]string{mask("95-ceph-osd-lvm.rules")}
+	if b.WithoutLVM {
+		commands = append(commands, mask("69-lvm.rules"))
+	}
+	return runAll(ctx, g, append(commands, []string{"udevadm", "control", "--reload"})...)
+}
+
+// startNode turns a freshly booted guest into the node.
+func startNode(ctx context.Context, lab string, g *guest.Guest) error {
+	l, err := state.Running(lab)
+	if err != nil {
+		return err
+	}
+	dir, err := l.Dir()
+	if err != nil {
+		return err
+	}
+	spec, err := cluster.NodeCredentials(l, Name, g.Address())
+	if err != nil {
+		return err
+	}
+	id := sha256.Sum256([]byte(l.ID + Name))
+	spec.MachineID, spec.Pause = hex.EncodeToString(id[:16]), build.ImagePause
+	spec.PodCIDR = netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 244, spec.Addr.Addr().As4()[3], 0}), 24)
+	if err := connect(ctx, l, dir, g, spec.PodCIDR); err != nil {
+		return err
+	}
+	if err := mount(ctx, g); err != nil {
+		return err
+	}
+	files, containerd, kubelet := node.ForGuest(spec)
+	for name, data := range files {
+		if err := put(ctx, g, name, data); err != nil {
+			return err
+		}
+	}
+	if err := runAll(ctx, g, []string{"hostname", Name}, daemon(containerd)); err != nil {
+		return err
+	}
+	if err := poll(ctx, "containerd", func() error { return runAll(ctx, g, []string{"test", "-S", socket}) }); err != nil {
+		return err
+	}
+	if err := runAll(ctx, g, daemon(append(kubelet, "--register-with-taints="+Taint+"=:NoSchedule"))); err != nil {
+		return err
+	}
+	return awaitReady(ctx, dir, g)
+}
+
+// connect routes all traffic of the node's pods through the first node, in both directions, so that its
+// kube-proxy also sees the replies. A node that is restarted loses its route until the next boot.
+func connect(ctx context.Context, l state.Lab, dir string, g *guest.Guest, pods netip.Prefix) error {
+	status, err := control.NewClient(dir).Status(ctx)
+	if err != nil {
+		return err
+	}
+	relay := status.Nodes[0]
+	if relay.Pid == 0 {
+		return fmt.Errorf("%s is stopped, and the kernel node reaches Services through it: start it first", relay.Name)
+	}
+	viaRelay := network.Route{To: pods, Via: netip.MustParseAddr(relay.Addr)}
+	errs := []error{network.AddRouteIn(relay.Pid, network.Route{To: pods, Via: g.Address().Addr()}), network.AddRouteIn(l.Pid, viaRelay)}
+	for _, n := range status.Nodes[1:] {
+		if n.Pid != 0 {
+			errs = append(errs, network.AddRouteIn(n.Pid, viaRelay))
+		}
+	}
+	// The CNI plugin turns on forwarding.
+	return errors.Join(append(errs, runAll(ctx, g, []string{"ip", "route", "replace", "default", "via", relay.Addr}))...)
+}
+
+// mount mounts the lab's programs and the state disk.
+func mount(ctx context.Context, g *guest.Guest) error {
+	paths, err := build.Lookup("bin", "cni")
+	if err != nil {
+		return err
+	}
+	// The kubelet exits if it finds no clock speed.
+	cpus, err := g.Output(ctx, "cat", "/proc/cpuinfo")
+	if err != nil {
+		return err
+	}
+	if err := put(ctx, g, "/run/cpuinfo", []byte(cpus+"cpu MHz : 2000.0\n")); err != nil {
+		return err
+	}
+	commands := [][]string{
+		{"mount", "--bind", "/run/cpuinfo", "/proc/cpuinfo"},
+		{"mount", "--mkdir", "-t", "hostfs", "-o", "ro,hostfs=" + paths.Bin, "none", binDir},
+		{"mount", "--mkdir", "-t", "hostfs", "-o", "ro,hostfs=" + paths.CNI, "none", "/opt/cni/bin"},
+		{"mount", "--mkdir", guest.Disk{Serial: stateDisk.Serial}.ByID(), "/state"},
+	}
+	for _, d := range node.PersistentDirs() {
+		commands = append(commands, []string{"mkdir", "-p", "/state/" + d}, []string{"mount", "--mkdir", "--bind", "/state/" + d, "/var/" + d})
+	}
+	return runAll(ctx, g, append(commands, []string{"mount", "--make-rshared", "/"})...)
+}
+
+// daemon returns the command that starts one of the lab's programs in the background, with a log in /var/log.
+func daemon(args []string) []string {
+	const script = `PATH=` + binDir + `:$PATH GOGC=400 setsid --fork "$0" "$@" </dev/null >>"/var/log/$0.log" 2>&1`
+	return append([]string{"sh", "-c", script}, args...)
+}
+
+// awaitReady waits until the node has reported Ready since this boot.
+func awaitReady(ctx context.Context, dir string, g *guest.Guest) error {
+	bootID, err := g.Output(ctx, "cat", "/proc/sys/kernel/random/boot_id")
+	if err != nil {
+		return err
+	}
+	config, err := clientcmd.BuildConfigFromFlags("", cluster.Kubeconfig(dir))
+	if err != nil {
+		return err
+	}
+	api, err := corev1client.NewForConfig(config)
+	if err != nil {
+		return err
+	}
+	err = poll(ctx, "the kernel node to be Ready", func() error {
+		n, err := api.Nodes().Get(ctx, Name, metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		ready := func(c corev1.NodeCondition) bool {
+			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+		}
+		if n.Status.NodeInfo.BootID != strings.TrimSpace(bootID) || !slices.ContainsFunc(n.Status.Conditions, ready) {
+			return errors.New("it is not")
+		}
+		return nil
+	})
+	if err != nil {
+		log, _ := g.Output(ctx, "tail", "-n", "5", "/var/log/kubelet.log")
+		return fmt.Errorf("%w; the kubelet's log ends with:\n%s", err, log)
+	}
+	return nil
+}
+
+func put(ctx context.Context, g *guest.Guest, name string, data []byte) error {
+	if err := runAll(ctx, g, []string{"mkdir", "-p", path.Dir(name)}); err != nil {
+		return err
+	}
+	return g.Put(ctx, name, 0o644, bytes.NewReader(data))
+}
+
+func runAll(ctx context.Context, g *guest.Guest, commands ...[]string) error {
+	for _, argv := range commands {
+		if _, err := g.Output(ctx, argv...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func poll(ctx context.Context, what string, try func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	for {
+		err := try()
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("waiting for %s: %w", what, err)
+		case <-time.After(500 * time.Millisecond):
+		}
+	}
+}

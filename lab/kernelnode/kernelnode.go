@@ -1,0 +1,152 @@
+// Package kernelnode joins a storage guest to a lab as a Kubernetes node, so that pods run on real udev,
+// LVM, dm-crypt and krbd. containerd and the kubelet are the lab's own, mounted from the host.
+//
+// The guest's root is lost at every boot, so each boot configures the node again through the agent. What
+// a node keeps is on a state disk. The guest cannot run kube-proxy: the lab's first node translates Service
+// addresses for it.
+package kernelnode
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/castellan-storage/castellan/lab/build"
+	"github.com/castellan-storage/castellan/lab/cluster/state"
+	"github.com/castellan-storage/castellan/lab/guest"
+	"github.com/castellan-storage/castellan/lab/image"
+)
+
+const (
+	// Name is the node's name in Kubernetes.
+	Name = "kernel"
+	// Taint is the key of the node's NoSchedule taint. The guest has one slow CPU, so only pods that ask for it run there.
+	Taint = "lab.castellan.ceph.io/kernel"
+
+	memory = 4 << 30
+	binDir = "/opt/k8s"
+	socket = "/run/containerd/containerd.sock"
+)
+
+// stateDisk holds the node's images and persistent directories.
+var stateDisk = guest.DiskOptions{Serial: "STATE", Slot: guest.MaxDisks, Size: 12 << 30}
+
+// GuestName returns the name of the guest that is a lab's kernel node.
+func GuestName(lab string) string { return fmt.Sprintf("%.13s-%s", lab, Name) }
+
+// Open returns a lab's running kernel node, or guest.ErrNotUp if the lab has none.
+func Open(lab string) (*guest.Guest, error) { return guest.Open(GuestName(lab)) }
+
+// Join adds the kernel node to a running lab and returns when it is Ready. It has the images that new
+// nodes start with. The lab's removal removes it.
+func Join(ctx context.Context, lab string, disks ...guest.DiskOptions) (*guest.Guest, error) {
+	join, err := guest.JoinLab(lab)
+	if err != nil {
+		return nil, err
+	}
+	o, err := guest.Built(ctx, guest.Options{Name: GuestName(lab), Memory: memory, Join: join})
+	if err != nil {
+		return nil, err
+	}
+	o.Modules = append(guest.DefaultModules(), "veth", "bridge")
+	g, err := guest.Start(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	if err := provision(ctx, lab, g, o.Agent, disks); err != nil {
+		return nil, errors.Join(fmt.Errorf("joining the kernel node: %w", err), g.Close())
+	}
+	return g, nil
+}
+
+func provision(ctx context.Context, lab string, g *guest.Guest, agent string, disks []guest.DiskOptions) error {
+	dir, err := state.Dir(lab)
+	if err != nil {
+		return err
+	}
+	filled := stateDisk
+	filled.Files = filepath.Join(dir, "kernel-state")
+	defer func() { _ = os.RemoveAll(filled.Files) }() // otherwise it goes with the lab
+	if err := seed(filled.Files, agent); err != nil {
+		return err
+	}
+	if err := maskRules(ctx, g, Boot{}); err != nil {
+		return err
+	}
+	for _, d := range append([]guest.DiskOptions{filled}, disks...) {
+		if _, err := g.AddDiskIn(ctx, d); err != nil {
+			return err
+		}
+	}
+	return startNode(ctx, lab, g)
+}
+
+// seed writes the first content of the state disk to dir. In its images the agent wraps cryptsetup, because
+// argon2id takes half a minute for each volume in a guest.
+func seed(dir, agent string) error {
+	paths, err := build.Lookup("golden")
+	if err != nil {
+		return err
+	}
+	root := filepath.Join(dir, "lib/containerd")
+	if err := os.MkdirAll(filepath.Dir(root), 0o755); err != nil {
+		return err
+	}
+	if err := image.SeedRoot(paths.Golden, root); err != nil {
+		return err
+	}
+	wrapper, err := os.ReadFile(agent)
+	if err != nil {
+		return err
+	}
+	tools, err := filepath.Glob(filepath.Join(root, "*.overlayfs/snapshots/*/fs/usr/sbin/cryptsetup"))
+	for _, tool := range tools {
+		// The files are hard links into the cache, so they are replaced and never written.
+		if err := os.Rename(tool, tool+".real"); err != nil {
+			return err
+		}
+		err = errors.Join(err, os.WriteFile(tool, wrapper, 0o755))
+	}
+	return err
+}
+
+// Boot holds the options of PowerOn.
+type Boot struct {
+	// RenameDisks gives every disk another kernel name.
+	RenameDisks bool
+	// WithoutLVM boots a host whose udev activates no logical volumes.
+	WithoutLVM bool
+}
+
+// PowerOff cuts the node's power.
+func PowerOff(ctx context.Context, lab string) error { return guest.PowerOff(ctx, GuestName(lab)) }
+
+// PowerOn boots the node after PowerOff and returns when it is Ready.
+func PowerOn(ctx context.Context, lab string, b Boot) (*guest.Guest, error) {
+	g, err := guest.PowerOn(ctx, GuestName(lab), guest.Boot{
+		RenameDisks: b.RenameDisks,
+		BeforeDisks: func(ctx context.Context, g *guest.Guest) error { return maskRules(ctx, g, b) },
+	})
+	if err != nil {
+		return nil, err
+	}
+	return g, startNode(ctx, lab, g)
+}
+
+// Import loads an image into the running node, which must have the layers of its base.
+func Import(ctx context.Context, g *guest.Guest, l *image.Layout) error {
+	err := image.Containerd{Bin: binDir}.ImportWith(socket, l, func(args []string, archive io.Reader) error {
+		res, err := g.ExecInput(ctx, archive, args...)
+		if err == nil && res.ExitCode != 0 {
+			err = errors.New(res.Stderr)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return runAll(ctx, g, []string{"sync"}) // the image must survive a power failure
+}
