@@ -59,6 +59,8 @@ type Lab struct {
 	Cluster []byte
 	// Patch is a JSON merge patch for the CephCluster; empty for none.
 	Patch string
+	// Config holds more lines for the [global] section of the ceph.conf override.
+	Config []string
 	// Dashboard lets the mgrs load the dashboard module, which slows their startup.
 	Dashboard bool
 	// Out receives progress output.
@@ -358,6 +360,9 @@ func (l *Lab) settings() ([]byte, error) {
 	settings, err := files.ReadFile("files/settings.yaml")
 	if l.Dashboard {
 		settings = bytes.Replace(settings, []byte(" dashboard "), []byte(" "), 1)
+	}
+	for _, line := range l.Config { // the file ends with that section
+		settings = append(settings, "    "+line+"\n"...)
 	}
 	return settings, err
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/lab/disk"
 )
 
-// blockVolume is a local PersistentVolume that is named after its device, and its StorageClass.
+// blockVolume is a local PersistentVolume and its StorageClass.
 const blockVolume = `apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata: {name: %[1]s}
@@ -31,7 +31,7 @@ spec:
   volumeMode: Block
   accessModes: [ReadWriteOnce]
   capacity: {storage: %[3]s}
-  local: {path: /dev/%[2]s}
+  local: {path: %[5]s}
   nodeAffinity:
     required:
       nodeSelectorTerms:
@@ -47,18 +47,24 @@ func (l *Lab) AddBlockVolume(t testing.TB, class, size string, nodes ...string) 
 	for _, n := range nodes[1:] {
 		l.MustExec(t, n, "mknod", "/dev/"+d.Name(), "b", "7", strconv.Itoa(d.Number))
 	}
-	l.Apply(t, fmt.Sprintf(blockVolume, class, d.Name(), size, strings.Join(nodes, ", ")))
+	l.OfferBlockVolume(t, class, d.Name(), "/dev/"+d.Name(), size, nodes...)
+	return d
+}
+
+// OfferBlockVolume creates a PersistentVolume for the device at path on the nodes.
+func (l *Lab) OfferBlockVolume(t testing.TB, class, name, path, size string, nodes ...string) {
+	t.Helper()
+	l.Apply(t, fmt.Sprintf(blockVolume, class, name, size, strings.Join(nodes, ", "), path))
 	// The scheduler can miss a volume that becomes available just after it is created, and then retries a
 	// waiting pod only after five minutes, or at the next change.
-	Until(t, time.Minute, d.Name()+" is available", func(ctx context.Context) error {
-		pv, err := l.kube.CoreV1().PersistentVolumes().Get(ctx, d.Name(), metav1.GetOptions{})
+	Until(t, time.Minute, name+" is available", func(ctx context.Context) error {
+		pv, err := l.kube.CoreV1().PersistentVolumes().Get(ctx, name, metav1.GetOptions{})
 		if err == nil && pv.Status.Phase == corev1.VolumePending {
 			err = errors.New("it is pending")
 		}
 		return err
 	})
-	l.MustKubectl(t, "annotate", "pv/"+d.Name(), "castellan.ceph.io/lab=offered")
-	return d
+	l.MustKubectl(t, "annotate", "pv/"+name, "castellan.ceph.io/lab=offered")
 }
 
 // ExpandBlockVolume does a storage driver's work: it grows the volume of a PVC to the requested size.

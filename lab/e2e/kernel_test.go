@@ -1,0 +1,445 @@
+//go:build lab
+
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/castellan-storage/castellan/lab/build"
+	"github.com/castellan-storage/castellan/lab/ceph"
+	"github.com/castellan-storage/castellan/lab/guest"
+	"github.com/castellan-storage/castellan/lab/guest/guesttest"
+	"github.com/castellan-storage/castellan/lab/image"
+	"github.com/castellan-storage/castellan/lab/kernelnode"
+	"github.com/castellan-storage/castellan/lab/load"
+	"github.com/castellan-storage/castellan/lab/testlab"
+)
+
+// kernelTimeout limits a step on the kernel node, which has one slow CPU.
+const kernelTimeout = 15 * time.Minute
+
+// The slots of the kernel node's disks.
+const (
+	plainA = iota + 1
+	plainB
+	plainMetadata
+	encryptedA
+	encryptedB
+	encryptedMetadata
+)
+
+const kernelDiskSize = 10 << 30
+
+// kernelCluster is a cluster whose OSDs are all on the kernel node.
+type kernelCluster struct {
+	*replacements
+	g *guest.Guest
+}
+
+// TestKernelNode runs OSD pods on real udev, LVM and dm-crypt, through power failures and disk swaps, and
+// reads checksummed data after each step. The subtests depend on each other only through the lab, so with
+// CASTELLAN_LAB_NAME a run can continue at any of them.
+func TestKernelNode(t *testing.T) {
+	k := startKernelCluster(t)
+	for _, step := range []struct {
+		name string
+		run  func(*testing.T)
+	}{
+		{"create", k.createOnSharedDevices},
+		{"power cut", func(t *testing.T) { k.cutPower(t, kernelnode.Boot{RenameDisks: true}) }},
+		{"replace encrypted", func(t *testing.T) { k.replace(t, encryptedA) }},
+		{"replace failed", k.replaceFailed},
+		{"swap two", func(t *testing.T) { k.replace(t, plainA, plainB) }},
+		{"power cut without LVM", func(t *testing.T) { k.cutPower(t, kernelnode.Boot{RenameDisks: true, WithoutLVM: true}) }},
+		{"krbd", k.mapImage},
+		{"cleanup", k.cleanUp},
+		{"new cluster", k.createWithPVCs},
+		{"key rotation", k.rotateThroughPowerCut},
+	} {
+		if !t.Run(step.name, func(t *testing.T) { k.ceph.Out = lineWriter{t}; step.run(t) }) {
+			break
+		}
+	}
+}
+
+func startKernelCluster(t *testing.T) *kernelCluster {
+	t.Helper()
+	k := &kernelCluster{replacements: &replacements{cluster: startWith(t, "e2ekernel", testlab.Options{Nodes: 1})}}
+	k.ceph.OSDs = 4
+	k.ceph.Config = []string{
+		"osd_pool_default_size = 2", "osd_crush_chooseleaf_type = 0",
+		// The node is slow, and that is no fault.
+		"osd_heartbeat_grace = 120", "mon_warn_on_slow_ping_time = 120000",
+		"bluestore_slow_ops_warn_threshold = 1000000", "bdev_stalled_read_warn_threshold = 1000000",
+	}
+	var err error
+	if k.g, err = kernelnode.Open(k.lab.Name); errors.Is(err, guest.ErrNotUp) {
+		k.g, err = kernelnode.Join(t.Context(), k.lab.Name)
+	} else if err == nil && os.Getenv(envAttach) == "" {
+		config := image.Config{Cmd: []string{"castellan", "operator"}}
+		_, _, err = load.Image(t.Context(), ceph.OperatorImage, "ceph", config, binaries(t), build.Options{NoInstall: true})
+		if err == nil && k.preexisting {
+			k.restartOperator(t, true)
+		}
+	}
+	noError(t, err)
+	for slot := plainA; slot <= encryptedMetadata; slot++ {
+		if k.diskIn(t, slot).Serial == "" {
+			k.plugBlank(t, slot)
+		}
+	}
+	return k
+}
+
+// diskIn returns the disk in a slot, or the zero value.
+func (k *kernelCluster) diskIn(t *testing.T, slot int) guest.Disk {
+	t.Helper()
+	disks, err := k.g.Disks(t.Context())
+	noError(t, err)
+	if i := slices.IndexFunc(disks, func(d guest.Disk) bool { return d.Slot == slot }); i >= 0 {
+		return disks[i]
+	}
+	return guest.Disk{}
+}
+
+func (k *kernelCluster) plugBlank(t *testing.T, slot int) {
+	t.Helper()
+	_, err := k.g.AddDiskIn(t.Context(), guest.DiskOptions{Slot: slot, Size: kernelDiskSize})
+	noError(t, err)
+}
+
+// onNode runs a command on the kernel node.
+func (k *kernelCluster) onNode(t *testing.T, argv ...string) string {
+	t.Helper()
+	return strings.TrimSpace(guesttest.Must(t, k.g, argv...))
+}
+
+// until polls slowly, because a Ceph command takes CPU time from the node.
+func (k *kernelCluster) until(t *testing.T, what string, try func(context.Context) error) {
+	t.Helper()
+	testlab.Until(t, kernelTimeout, what, func(ctx context.Context) error {
+		err := try(ctx)
+		if err != nil {
+			time.Sleep(3 * time.Second)
+		}
+		return err
+	})
+}
+
+// create creates a cluster with the given fields of spec.storage, and writes the data.
+func (k *kernelCluster) create(t *testing.T, storage string) {
+	t.Helper()
+	k.ceph.Patch = fmt.Sprintf(`{"spec":{
+		"mon":{"count":1},"mgr":{"count":1},"placement":{"osd":%[1]s,"prepareosd":%[1]s,"cleanup":%[1]s},
+		"healthCheck":{"livenessProbe":{"osd":{"disabled":true}},"startupProbe":{"osd":{"probe":{"periodSeconds":10,"timeoutSeconds":60}}}},
+		"storage":{"useAllNodes":false,"useAllDevices":false,%s}}}`, onKernelNode, storage)
+	ctx, cancel := context.WithTimeout(t.Context(), kernelTimeout)
+	defer cancel()
+	_, err := k.ceph.Up(ctx)
+	noError(t, err)
+	k.fill(t)
+	k.expectData(t)
+}
+
+const onKernelNode = `{"tolerations":[{"key":"` + kernelnode.Taint + `","operator":"Exists"}]}`
+
+// hostDevices returns the storage fields that select the disks in some slots.
+func hostDevices(slots ...int) string {
+	var devices []string
+	for _, slot := range slots {
+		metadata := plainMetadata
+		if slot >= encryptedA {
+			metadata = encryptedMetadata
+		}
+		devices = append(devices, fmt.Sprintf(`{"name":%q,"config":{"metadataDevice":%q,"encryptedDevice":"%t"}}`,
+			guest.Disk{Slot: slot}.ByPath(), guest.Disk{Slot: metadata}.ByPath(), slot >= encryptedA))
+	}
+	return fmt.Sprintf(`"nodes":[{"name":%q,"devices":[%s]}]`, kernelnode.Name, strings.Join(devices, ","))
+}
+
+// expectData waits until the cluster is healthy and compares the data.
+func (k *kernelCluster) expectData(t *testing.T) {
+	t.Helper()
+	k.until(t, "the cluster is Ready and healthy", func(ctx context.Context) error {
+		return errors.Join(k.ready(ctx), k.healthy(ctx, k.ceph.OSDs))
+	})
+	k.readAll(t)
+}
+
+// osdRecord is what the node has reported about an OSD.
+type osdRecord struct {
+	ID        int
+	UUID      string
+	Encrypted bool
+	Data, DB  struct{ Serial, VG, LV string }
+}
+
+// osdIn returns the OSD whose data is on the disk in a slot.
+func (k *kernelCluster) osdIn(t *testing.T, slot int) osdRecord {
+	t.Helper()
+	serial := k.diskIn(t, slot).Serial
+	all, err := k.deployments(t.Context())
+	noError(t, err)
+	for _, d := range all {
+		var o osdRecord
+		if json.Unmarshal([]byte(d.Annotations["castellan.ceph.io/osd-record"]), &o) == nil && o.Data.Serial == serial {
+			return o
+		}
+	}
+	t.Fatalf("no OSD is on the disk %s in slot %d", serial, slot)
+	return osdRecord{}
+}
+
+// upSince returns the epoch of the last start of each OSD that is up.
+func (k *kernelCluster) upSince(ctx context.Context) (map[int]int, error) {
+	var dump struct {
+		OSDs []struct {
+			OSD, Up int
+			UpFrom  int `json:"up_from"`
+		}
+	}
+	err := k.cephJSON(ctx, &dump, "osd", "dump")
+	epochs := map[int]int{}
+	for _, o := range dump.OSDs {
+		if o.Up == 1 {
+			epochs[o.OSD] = o.UpFrom
+		}
+	}
+	return epochs, err
+}
+
+// untilRestarted waits until the OSDs are up, and have started since before.
+func (k *kernelCluster) untilRestarted(t *testing.T, before map[int]int, ids ...int) (now map[int]int) {
+	t.Helper()
+	k.until(t, fmt.Sprintf("the OSDs %v are up again", ids), func(ctx context.Context) (err error) {
+		now, err = k.upSince(ctx)
+		waiting := slices.DeleteFunc(slices.Clone(ids), func(id int) bool { return now[id] > before[id] })
+		return errors.Join(err, unless(len(waiting) == 0, "%v are not", waiting))
+	})
+	return now
+}
+
+func (k *kernelCluster) expectUnlocked(t *testing.T, volumes int) {
+	t.Helper()
+	if open := k.onNode(t, "dmsetup", "ls", "--target", "crypt"); strings.Count(open, "(") != volumes {
+		t.Errorf("want %d dm-crypt mappings:\n%s", volumes, open)
+	}
+}
+
+func (k *kernelCluster) createOnSharedDevices(t *testing.T) {
+	k.create(t, hostDevices(plainA, plainB, encryptedA, encryptedB))
+	for slot, metadata := range map[int]int{plainA: plainMetadata, plainB: plainMetadata, encryptedA: encryptedMetadata, encryptedB: encryptedMetadata} {
+		if o := k.osdIn(t, slot); o.DB.Serial != k.diskIn(t, metadata).Serial || o.Encrypted != (slot >= encryptedA) {
+			t.Errorf("slot %d has %+v", slot, o)
+		}
+	}
+	k.expectUnlocked(t, 4)
+	k.onNode(t, "touch", "/run/lock/lvm/shared")
+	k.lab.MustKubectl(t, "-n", ceph.Namespace, "exec", "deployment/"+deployment(0), "--", "rm", "/run/lock/lvm/shared")
+}
+
+// cutPower cuts the node's power and boots it. Only then do encrypted OSDs need their keys.
+func (k *kernelCluster) cutPower(t *testing.T, b kernelnode.Boot) {
+	before, err := k.upSince(t.Context())
+	noError(t, err)
+	name := k.diskIn(t, plainA).Name
+	noError(t, kernelnode.PowerOff(t.Context(), k.lab.Name))
+	g, err := kernelnode.PowerOn(t.Context(), k.lab.Name, b)
+	noError(t, err)
+	if k.g = g; b.RenameDisks && k.diskIn(t, plainA).Name == name {
+		t.Errorf("%s has kept its name", name)
+	}
+	k.untilRestarted(t, before, 0, 1, 2, 3)
+	k.expectData(t)
+	k.expectUnlocked(t, 4)
+}
+
+// replaceFailed replaces a plain OSD that has crashed on I/O errors.
+func (k *kernelCluster) replaceFailed(t *testing.T) {
+	id := k.osdIn(t, plainA).ID
+	noError(t, k.g.SetFault(t.Context(), k.diskIn(t, plainA).Serial, guest.Failing))
+	k.fill(t)
+	k.until(t, fmt.Sprintf("osd.%d is down", id), func(ctx context.Context) error {
+		up, err := k.upSince(ctx)
+		return errors.Join(err, unless(up[id] == 0, "it is up"))
+	})
+	k.replace(t, plainA)
+}
+
+// replace requests the replacement of the OSDs in some slots, and swaps all their disks at once.
+func (k *kernelCluster) replace(t *testing.T, slots ...int) {
+	before, err := k.upSince(t.Context())
+	noError(t, err)
+	old := map[int]osdRecord{}
+	var ids []int
+	for _, slot := range slots {
+		old[slot] = k.osdIn(t, slot)
+		ids = append(ids, old[slot].ID)
+		k.annotate(t, old[slot].ID, replaceAnnotation, fmt.Sprintf("yes-really-replace-osd-%d", old[slot].ID))
+	}
+	for _, id := range ids {
+		k.until(t, fmt.Sprintf("osd.%d is ready for the swap", id), func(ctx context.Context) error {
+			all, err := k.deployments(ctx)
+			phase, waitsFor, _ := k.replacement(ctx, id)
+			return errors.Join(err, unless(all[deployment(id)].Annotations[readyAnnotation] != "", "it is %s: %s", phase, waitsFor))
+		})
+	}
+	for _, o := range old {
+		_, err := k.g.PullDisk(t.Context(), o.Data.Serial)
+		noError(t, errors.Join(err, k.g.DropDisk(o.Data.Serial)))
+	}
+	for _, slot := range slots {
+		k.plugBlank(t, slot)
+	}
+	k.untilRestarted(t, before, ids...)
+	for slot, was := range old {
+		k.untilIdle(t, was.ID)
+		if o := k.osdIn(t, slot); o.ID != was.ID || o.UUID == was.UUID || o.DB != was.DB || o.Encrypted != was.Encrypted {
+			t.Errorf("%+v became %+v", was, o)
+		}
+	}
+	k.expectData(t)
+	now, err := k.upSince(t.Context())
+	noError(t, err)
+	for id, epoch := range before {
+		if !slices.Contains(ids, id) && now[id] != epoch {
+			t.Errorf("osd.%d has restarted", id)
+		}
+	}
+	if events := k.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "events"); strings.Contains(events, "SiblingChanged") {
+		t.Errorf("the Jobs have disturbed each other:\n%s", events)
+	}
+	if tables := k.onNode(t, "dmsetup", "table"); strings.Contains(tables, " error") {
+		t.Errorf("a mapping of a pulled disk is left:\n%s", tables)
+	}
+	k.expectUnlocked(t, 4)
+}
+
+// mapImage writes an image through the kernel client, with the CSI driver's key, and reads it through librbd.
+func (k *kernelCluster) mapImage(t *testing.T) {
+	secret := func(name string) map[string][]byte {
+		s, err := k.lab.Kube().CoreV1().Secrets(ceph.Namespace).Get(t.Context(), name, metav1.GetOptions{})
+		noError(t, err)
+		return s.Data
+	}
+	name, user := "lab/"+uniqueName("image"), secret("rook-csi-rbd-node")
+	_, err := k.ceph.Tool(t.Context(), nil, "rbd", "create", name, "--size=8", "--image-feature=layering")
+	noError(t, err)
+	data := make([]byte, 8<<20)
+	_, _ = rand.Read(data) // never fails
+	noError(t, k.g.Put(t.Context(), "/run/data", 0o600, bytes.NewReader(data)))
+	noError(t, k.g.Put(t.Context(), "/run/key", 0o600, bytes.NewReader(user["userKey"])))
+	mons := string(secret("rook-ceph-config")["mon_host"])
+	device := k.onNode(t, "timeout", "120", "rbd", "map", name, "--id", string(user["userID"]), "--keyfile", "/run/key", "-m", mons)
+	k.onNode(t, "dd", "if=/run/data", "of="+device, "bs=1M", "oflag=direct")
+	k.onNode(t, "rbd", "unmap", device)
+	if got, err := k.ceph.Tool(t.Context(), nil, "rbd", "export", name, "-"); err != nil || !bytes.Equal(got, data) {
+		t.Errorf("the image is not what was written: %d bytes, %v", len(got), err)
+	}
+}
+
+// cleanUp destroys the cluster. The plain OSDs' volumes are inactive by then, and the others unlocked.
+func (k *kernelCluster) cleanUp(t *testing.T) {
+	a, b := k.osdIn(t, plainA), k.osdIn(t, plainB)
+	const hold = "lab.castellan.ceph.io/hold:NoSchedule" // keeps the cleanup Job off the node
+	k.lab.MustKubectl(t, "taint", "--overwrite", "node", kernelnode.Name, hold)
+	k.patch(t, `{"spec":{"cleanupPolicy":{"confirmation":"yes-really-destroy-data"}}}`)
+	k.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "cephcluster", "rook-ceph", "--wait=false")
+	k.until(t, "the OSDs have stopped", func(context.Context) error {
+		pods := k.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "pods", "-l", "app=rook-ceph-osd", "-o", "name")
+		return unless(pods == "", "there are %s", pods)
+	})
+	k.onNode(t, "vgchange", "--activate", "n", a.Data.VG, b.Data.VG, a.DB.VG)
+	k.lab.MustKubectl(t, "taint", "node", kernelnode.Name, hold+"-")
+	k.until(t, "the CephCluster is gone", func(ctx context.Context) error {
+		s, err := k.state(ctx)
+		return unless(apierrors.IsNotFound(err), "%v %s", err, s.Status.Message)
+	})
+	k.nothingLeft(t)
+	if tables := k.onNode(t, "dmsetup", "table"); tables != "No devices found" {
+		t.Errorf("mappings are left:\n%s", tables)
+	}
+	for slot := plainA; slot <= encryptedMetadata; slot++ {
+		if signatures := k.onNode(t, "wipefs", k.diskIn(t, slot).Path()); signatures != "" {
+			t.Errorf("slot %d is not blank:\n%s", slot, signatures)
+		}
+	}
+	k.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "deployment", "rook-ceph-tools") // it has the old cluster's key
+}
+
+// createWithPVCs creates a cluster on the same six disks. Two of them become encrypted OSDs on PVCs.
+func (k *kernelCluster) createWithPVCs(t *testing.T) {
+	for _, slot := range []int{plainB, encryptedB} {
+		k.lab.OfferBlockVolume(t, "local", fmt.Sprint("slot", slot), k.diskIn(t, slot).ByID(), "10Gi", kernelnode.Name)
+	}
+	// udev has missed the erasure of one disk.
+	number := k.onNode(t, "cat", "/sys/block/"+k.diskIn(t, plainA).Name+"/dev")
+	k.onNode(t, "sed", "-i", "$a E:ID_FS_TYPE=LVM2_member", "/run/udev/data/b"+number)
+	k.create(t, hostDevices(plainA, encryptedA)+`,"storageClassDeviceSets":[{"name":"set","count":2,"encrypted":true,"placement":`+onKernelNode+
+		`,"volumeClaimTemplates":[{"metadata":{"name":"data"},"spec":{"storageClassName":"local","volumeMode":"Block",`+
+		`"accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"10Gi"}}}}]}]`)
+	k.expectUnlocked(t, 4)
+}
+
+// untilKeys waits until the keys of the PVCs pass a check, and returns them by PVC. states holds their states.
+func (k *kernelCluster) untilKeys(t *testing.T, what string, ok func(keys map[string]string, states []string) bool) (keys map[string]string) {
+	t.Helper()
+	testlab.Until(t, kernelTimeout, what, func(ctx context.Context) error {
+		list, err := k.lab.Kube().CoreV1().Secrets(ceph.Namespace).List(ctx, metav1.ListOptions{LabelSelector: "pvc_name"})
+		if err != nil {
+			return err
+		}
+		var states []string
+		keys = map[string]string{}
+		for _, s := range list.Items {
+			keys[s.Labels["pvc_name"]] = string(s.Data["dmcrypt-key"])
+			states = append(states, s.Labels["castellan.ceph.io/key-state"])
+		}
+		return unless(len(keys) == 2 && ok(keys, states), "they are %v", states)
+	})
+	return keys
+}
+
+// rotateThroughPowerCut cuts the power while a key rotates. In the end only the stored keys open the volumes.
+func (k *kernelCluster) rotateThroughPowerCut(t *testing.T) {
+	ready := func(_ map[string]string, states []string) bool {
+		return slices.Equal(states, []string{"Ready", "Ready"})
+	}
+	first := k.untilKeys(t, "the keys are ready", ready)
+	k.patch(t, `{"spec":{"security":{"keyRotation":{"enabled":true,"schedule":"* * * * *"}}}}`)
+	k.untilKeys(t, "one key has rotated and the next rotates", func(keys map[string]string, states []string) bool {
+		return !maps.Equal(keys, first) && slices.Contains(states, "Rotating")
+	})
+	k.cutPower(t, kernelnode.Boot{RenameDisks: true})
+	k.untilKeys(t, "both keys have rotated", func(keys map[string]string, _ []string) bool {
+		return !slices.ContainsFunc(slices.Collect(maps.Keys(keys)), func(pvc string) bool { return keys[pvc] == first[pvc] })
+	})
+	k.patch(t, `{"spec":{"security":{"keyRotation":{"enabled":false}}}}`)
+	k.expectData(t)
+	for pvc, key := range k.untilKeys(t, "the last rotation has ended", ready) {
+		volume := k.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "pvc", pvc, "-o", "jsonpath={.spec.volumeName}")
+		path := k.lab.MustKubectl(t, "get", "pv", volume, "-o", "jsonpath={.spec.local.path}")
+		opens := func(key string) bool {
+			res, err := k.g.ExecInput(t.Context(), strings.NewReader(key), "cryptsetup", "open", "--test-passphrase", "--key-file", "-", path)
+			noError(t, err)
+			return res.ExitCode == 0
+		}
+		if stored, old := opens(key), opens(first[pvc]); !stored || old {
+			t.Errorf("%s opens with its stored key: %t, with its first key: %t", pvc, stored, old)
+		}
+	}
+}
