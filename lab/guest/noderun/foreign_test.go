@@ -30,7 +30,7 @@ func TestWipeOtherCluster(t *testing.T) {
 	for _, disk := range []string{"ubdb", "ubdc", "ubdd"} {
 		selected = append(selected, map[string]any{"ref": disk, "config": map[string]any{"MetadataDevice": "none"}})
 	}
-	wipe := n.base(map[string]any{"fsid": "11111111-1111-1111-1111-111111111111", "wipe": []string{n.c.FSID}, "selection": map[string]any{"named": selected}})
+	wipe := request{}.with(map[string]any{"fsid": "11111111-1111-1111-1111-111111111111", "wipe": []string{n.c.FSID}, "selection": map[string]any{"named": selected}})
 
 	n.up(kept)
 	if out, _ := n.run("provision", wipe); !strings.Contains(out, "/dev/ubde: is already in use") || len(n.provisionNamed(nil)) != 3 {

@@ -1,8 +1,8 @@
 //go:build lab
 
-// Package noderun_test runs castellan-node in a storage guest with the requests that the
-// operator's Jobs give it, on real LVM, dm-crypt and Ceph: preparing disks, activating
-// OSDs, replacing a disk. Each test boots a guest of its own, is run by its name, one at a
+// Package noderun_test runs castellan-node in a storage guest with the commands, environment and
+// mounts of the operator's pods, on real LVM, dm-crypt and Ceph. It injects the faults that
+// TestKernelNode in lab/e2e cannot. Each test boots a guest of its own, is run by its name, one at a
 // time, and says how long each phase took (PHASE). A guest has one processor, on which a
 // start of the ceph program takes 5 to 10 s: what asks Ceph for the test itself runs beside
 // it (outside).
@@ -137,7 +137,9 @@ type node struct {
 	out     outside
 	dir     string // with the API server's files, and what ceph and rados read and write
 	monHost string
-	began   time.Time
+	// renderer is the program test/renderpod.
+	renderer string
+	began    time.Time
 }
 
 // phase logs the time since the previous phase ended.
@@ -151,14 +153,15 @@ func (n *node) phase(name string) {
 func start(t *testing.T, name string, disks int) *node {
 	t.Helper()
 	o := guesttest.Options(t, guest.Options{Name: name, FastLUKS: true})
-	bin := binary(t)
+	bin, renderer := binary(t), program(t, "test/renderpod")
 	for i := range disks {
 		o.Disks = append(o.Disks, guest.DiskOptions{Size: 10 * guesttest.GiB, Serial: fmt.Sprintf("DISK%d", i+1), Slot: i + 1})
 	}
-	n := &node{t: t, dir: t.TempDir(), began: time.Now()}
+	n := &node{t: t, dir: t.TempDir(), renderer: renderer, began: time.Now()}
 	n.g = guesttest.Start(t, o)
 	n.out = outside{Guest: n.g, rootfs: o.Rootfs, dir: n.dir}
 	n.put(nodeBin, bin, 0o755)
+	guesttest.Must(t, n.g, "sh", "-ec", "mkdir -p /castellan; "+nodeBin+" copy /castellan")
 	n.api()
 	c, err := ceph.Bootstrap(t.Context(), n.out, func(string, time.Duration) {})
 	if err != nil {
@@ -167,10 +170,9 @@ func start(t *testing.T, name string, disks int) *node {
 	n.c = c
 	ip := n.g.Address().Addr()
 	n.monHost = fmt.Sprintf("[v2:%s:3300,v1:%s:6789]", ip, ip)
-	// A pod sees only the override part of the cluster configuration.
-	var conf bytes.Buffer
-	n.ok(n.g.Get(t.Context(), "/etc/ceph/ceph.conf", &conf))
-	n.put("/etc/castellan/override/ceph.conf", conf.Bytes(), 0o644)
+	// A pod sees the lab's settings, but not the cluster's identity or the mons.
+	override := guesttest.Must(t, n.g, "grep", "-Ev", "^(fsid|mon_host) ", "/etc/ceph/ceph.conf")
+	n.put(overrideDir+"/ceph.conf", []byte(override), 0o644)
 	n.phase("guest, mon and mgr")
 	return n
 }
@@ -191,22 +193,27 @@ func (n *node) put(path string, b []byte, perm os.FileMode) {
 // binary is castellan-node, static as in its pods.
 func binary(t *testing.T) []byte {
 	t.Helper()
-	path := ""
-	if dir := os.Getenv(envBin); dir != "" {
-		path = filepath.Join(dir, "castellan-node")
-	} else {
-		path = filepath.Join(t.TempDir(), "castellan-node")
-		cmd := exec.CommandContext(t.Context(), "go", "build", "-o", path, "./cmd/castellan-node")
-		cmd.Dir, cmd.Env = "../../..", append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("building castellan-node: %v\n%s", err, out)
-		}
+	path := filepath.Join(os.Getenv(envBin), "castellan-node")
+	if os.Getenv(envBin) == "" {
+		path = program(t, "cmd/castellan-node", "CGO_ENABLED=0")
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return b
+}
+
+// program builds a package of the main module.
+func program(t *testing.T, pkg string, env ...string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), filepath.Base(pkg))
+	cmd := exec.CommandContext(t.Context(), "go", "build", "-o", path, "./"+pkg)
+	cmd.Dir, cmd.Env = "../../..", append(os.Environ(), env...)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("building %s: %v\n%s", pkg, err, out)
+	}
+	return path
 }
 
 // api starts the API server on the guest's network, and gives the guest a pod's
@@ -263,26 +270,18 @@ func (n *node) poll(what string, limit time.Duration, f func() error) {
 	}
 }
 
-// run runs castellan-node with a request, in a mount namespace of its own as in a pod,
-// and returns its output and whether it ended with 0.
-func (n *node) run(command string, req map[string]any) (string, bool) {
+// run runs castellan-node as in its pod, and returns its output and whether it ended with 0.
+func (n *node) run(command string, req request) (string, bool) {
 	n.t.Helper()
 	return n.runCtx(n.t.Context(), command, req)
 }
 
-func (n *node) runCtx(ctx context.Context, command string, req map[string]any) (string, bool) {
+func (n *node) runCtx(ctx context.Context, command string, req request) (string, bool) {
 	n.t.Helper()
-	b, err := json.Marshal(req)
-	n.ok(err)
+	argv := []string{"sh", "-c", "exec " + n.commandLine(command, req)}
 	var out, errOut bytes.Buffer
 	began := time.Now()
-	exit, err := n.g.Run(ctx, agent.Command{
-		Argv: []string{"unshare", "--mount", "--propagation", "private", nodeBin, command},
-		Env: []string{
-			"CASTELLAN_REQUEST=" + string(b), "KUBERNETES_SERVICE_HOST=" + n.g.Gateway().String(), "KUBERNETES_SERVICE_PORT=" + apiPort,
-		},
-		Stdout: &out, Stderr: &errOut,
-	})
+	exit, err := n.g.Run(ctx, agent.Command{Argv: argv, Stdout: &out, Stderr: &errOut})
 	if ctx.Err() != nil {
 		return "", false
 	}
@@ -299,7 +298,7 @@ func (n *node) runCtx(ctx context.Context, command string, req map[string]any) (
 }
 
 // must is like run but fails the test on error.
-func (n *node) must(command string, req map[string]any) string {
+func (n *node) must(command string, req request) string {
 	n.t.Helper()
 	out, ok := n.run(command, req)
 	if !ok {
@@ -334,7 +333,17 @@ type osd struct {
 	Encrypted bool
 	Data      part
 	DB, WAL   *part
+	// record is the whole report, from which the operator renders the OSD's pods.
+	record []byte
 }
+
+func (o *osd) UnmarshalJSON(b []byte) error {
+	type fields osd
+	o.record = bytes.Clone(b)
+	return json.Unmarshal(b, (*fields)(o))
+}
+
+func (o osd) MarshalJSON() ([]byte, error) { return o.record, nil }
 
 // osds returns the OSDs in the latest report.
 func (n *node) osds() []osd {
@@ -355,15 +364,6 @@ func (n *node) osd(id int) osd {
 	return list[i]
 }
 
-// base returns the fields common to requests that produce a report.
-func (n *node) base(more map[string]any) map[string]any {
-	req := map[string]any{"namespace": "ns", "node": "n", "configMap": "rook-ceph-osd-n-status", "fsid": n.c.FSID, "monHost": n.monHost}
-	for k, v := range more {
-		req[k] = v
-	}
-	return req
-}
-
 // provision asks for OSDs on named disks with one configuration.
 func (n *node) provision(disks []string, config map[string]any, pending ...map[string]any) []osd {
 	n.t.Helper()
@@ -377,9 +377,9 @@ func (n *node) provision(disks []string, config map[string]any, pending ...map[s
 // provisionNamed asks for OSDs on disks with a configuration each.
 func (n *node) provisionNamed(named []map[string]any, pending ...map[string]any) []osd {
 	n.t.Helper()
-	req := n.base(map[string]any{"selection": map[string]any{"named": named}})
+	req := request{}.with(map[string]any{"selection": map[string]any{"named": named}})
 	if len(pending) > 0 {
-		req["pending"] = pending
+		req.fields["pending"] = pending
 	}
 	n.must("provision", req)
 	return n.osds()
@@ -391,7 +391,7 @@ func (n *node) up(osds ...osd) {
 	n.t.Helper()
 	var ids []int
 	for _, o := range osds {
-		n.must("activate", map[string]any{"id": o.ID, "uuid": o.UUID, "fsid": n.c.FSID, "monHost": n.monHost, "mode": o.Mode})
+		n.must("activate", of(o))
 	}
 	for _, o := range osds {
 		guesttest.Must(n.t, n.g, "ceph-osd", "-i", strconv.Itoa(o.ID), "--setuser", "ceph", "--setgroup", "ceph")
@@ -444,7 +444,7 @@ func (n *node) destroy(o osd, before []string) map[string]any {
 	})
 	n.ok(n.c.StopOSD(ctx, o.ID, false))
 	if o.Encrypted {
-		n.must("close", map[string]any{"osd": o.ID, "uuid": o.UUID, "lvs": lvs(o)})
+		n.must("close", of(o))
 	}
 	n.redestroy(o.ID)
 	return map[string]any{
@@ -476,33 +476,13 @@ type replaced struct {
 	Seconds  map[string]float64
 }
 
-// request builds the operator's replacement request from an OSD record and a matched disk.
-func (n *node) request(o osd, device, serial string, others []osd) map[string]any {
-	req := n.base(map[string]any{
-		"osd": o.ID, "oldUUID": o.UUID, "device": device, "serial": serial, "mode": o.Mode, "encrypted": o.Encrypted,
-		"deviceClass": "ssd", "minSize": 9 * guesttest.GiB,
-	})
-	for key, p := range map[string]*part{"db": o.DB, "wal": o.WAL} {
-		if p != nil {
-			lv := p.lv()
-			lv["device"] = p.ByID
-			req[key] = lv
-		}
-	}
-	var siblings []map[string]any
-	for _, s := range others {
-		if s.ID != o.ID && s.DB != nil {
-			siblings = append(siblings, map[string]any{"osd": s.ID, "uuid": s.UUID, "lvs": []map[string]any{s.DB.lv()}})
-		}
-	}
-	if len(siblings) > 0 {
-		req["siblings"] = siblings
-	}
-	return req
+// request asks for the replacement of an OSD on a disk.
+func (n *node) request(o osd, device, serial string, others []osd) request {
+	return request{OSD: &o, Others: others, Device: device, Serial: serial}
 }
 
 // replace runs the replacement and checks how it ended.
-func (n *node) replace(req map[string]any, result, reason string) replaced {
+func (n *node) replace(req request, result, reason string) replaced {
 	n.t.Helper()
 	out, ok := n.run("replace", req)
 	var r replaced
@@ -618,20 +598,10 @@ func (n *node) abandon(o osd, others ...osd) {
 	n.t.Helper()
 	_, err := n.c.Ceph(n.t.Context(), "osd", "purge", strconv.Itoa(o.ID), "--yes-i-really-mean-it")
 	n.ok(err)
-	shared := func(o osd) map[string]any {
-		var all []map[string]any
-		for _, p := range []*part{o.DB, o.WAL} {
-			if p != nil {
-				all = append(all, p.lv())
-			}
-		}
-		return map[string]any{"osd": o.ID, "uuid": o.UUID, "lvs": all}
-	}
 	before := n.volumes()
 	for _, other := range others {
 		// A request that attributes another OSD's volumes to this one.
-		req := shared(other)
-		req["osd"], req["uuid"] = o.ID, o.UUID
+		req := of(other).with(map[string]any{"osd": o.ID, "uuid": o.UUID})
 		if out, ok := n.run("zap", req); ok || !strings.Contains(out, "left alone") {
 			n.t.Errorf("the volumes of osd.%d were not refused: %s", other.ID, out)
 		}
@@ -639,7 +609,7 @@ func (n *node) abandon(o osd, others ...osd) {
 	if now := n.volumes(); !slices.Equal(now, before) {
 		n.t.Errorf("volumes %v, before %v", now, before)
 	}
-	n.must("zap", shared(o))
+	n.must("zap", of(o))
 	gone := []string{o.DB.VG + "/" + o.DB.LV}
 	if o.WAL != nil {
 		gone = append(gone, o.WAL.VG+"/"+o.WAL.LV)
@@ -648,7 +618,7 @@ func (n *node) abandon(o osd, others ...osd) {
 	if now := n.volumes(); !slices.Equal(now, want) {
 		n.t.Errorf("after osd.%d was given up there are the volumes %v, want %v", o.ID, now, want)
 	}
-	n.must("zap", shared(o)) // what is gone is no error
+	n.must("zap", of(o)) // what is gone is no error
 }
 
 // volumes are the names of all volumes.

@@ -24,11 +24,7 @@ func TestEncryptInPlace(t *testing.T) {
 			continue
 		}
 		req := n.request(old, old.Data.ByID, old.Data.Serial, nil)
-		if req["mode"], req["encrypted"] = "lvm", true; old.Mode == "raw" {
-			req["eraseOld"] = true
-		} else {
-			req["data"] = old.Data.lv()
-		}
+		req.Encrypt = true
 		n.replace(req, "refused", "SlotLive")
 		n.destroy(old, nil)
 		n.replace(req, "done", "")

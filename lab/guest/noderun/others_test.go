@@ -3,7 +3,6 @@
 package noderun_test
 
 import (
-	"maps"
 	"slices"
 	"testing"
 
@@ -53,8 +52,7 @@ func severalPerDevice(t *testing.T, encrypted bool) {
 	set := []string{two[0].UUID, two[1].UUID}
 	var made []osd
 	for _, o := range two {
-		req := n.request(o, swaps.Matches["0"].Device, "NEW1", nil)
-		req["set"] = set
+		req := n.request(o, swaps.Matches["0"].Device, "NEW1", nil).with(map[string]any{"set": set})
 		r := n.replace(req, "done", "")
 		t.Logf("MEASURED replace osd.%d %v", o.ID, r.Seconds)
 		made = append(made, n.osd(o.ID))
@@ -96,11 +94,10 @@ func TestMetadataLost(t *testing.T) {
 	n.ok(err)
 	var made []osd
 	for _, o := range two {
-		req := n.request(o, o.Data.ByID, o.Data.Serial, nil)
-		req["data"] = o.Data.lv()
+		req := n.request(o, o.Data.ByID, o.Data.Serial, nil).with(map[string]any{"data": o.Data.lv()})
 		// Without the new device it must not begin.
-		n.replace(maps.Clone(req), "refused", "DBMissing")
-		req["dbDevice"], req["dbSerial"] = "/dev/disk/by-id/ubd-UBD_FAST2", "FAST2"
+		n.replace(req, "refused", "DBMissing")
+		req = req.with(map[string]any{"dbDevice": "/dev/disk/by-id/ubd-UBD_FAST2", "dbSerial": "FAST2"})
 		n.replace(req, "done", "")
 		made = append(made, n.osd(o.ID))
 	}

@@ -35,17 +35,18 @@ func (n pvcNode) sh(script string) string {
 	return strings.TrimSpace(guesttest.Must(n.t, n.g, "bash", "-ec", script))
 }
 
-// command returns a command line of castellan-node. fields are added to its request.
-func (n pvcNode) command(command, fields string) string {
-	return fmt.Sprintf(`ROOK_CEPH_MON_HOST='%s' CASTELLAN_REQUEST='{"fsid":%q,"pvcs":{"data":"data","db":"meta"},%s}' %s %s`, n.monHost, n.c.FSID, fields, nodeBin, command)
+// onPVCs returns the request for a command on the encrypted OSD.
+func onPVCs(id int, uuid string) request {
+	const record = `{"id":%d,"uuid":%q,"mode":"raw","encrypted":true,"volumes":{"data":"data","db":"meta"}}`
+	return of(osd{record: fmt.Appendf(nil, record, id, uuid)})
 }
 
 func (n pvcNode) prepareCommand(adopt bool) string {
-	return n.command("prepare-pvc", fmt.Sprintf(`"id":-1,"uuid":%q,"encrypted":true,"adopt":%v`, pvcUUID, adopt))
+	return n.commandLine("prepare-pvc", onPVCs(-1, pvcUUID).with(map[string]any{"adopt": adopt}))
 }
 
 func (n pvcNode) activateCommand(o osd) string {
-	return n.command("activate", fmt.Sprintf(`"id":%d,"uuid":%q,"mode":"raw","encrypted":true`, o.ID, o.UUID))
+	return n.commandLine("activate", onPVCs(o.ID, o.UUID))
 }
 
 func (n pvcNode) prepare(adopt bool) (o osd) {
@@ -153,8 +154,8 @@ done; echo $kills`)
 	n.ok(n.c.StopOSD(t.Context(), o.ID, false))
 	n.phase("restarted over a stale mapping")
 
-	cleanup := n.command("cleanup --data-dir /tmp/host --report /tmp/report", `"namespace":"ns","dataDir":"/var/lib/rook","method":"quick","source":"zero","iterations":1`)
-	n.sh("mkdir /tmp/host; rm /castellan-keys/*")
+	cleanup := n.commandLine("cleanup", onPVCs(o.ID, o.UUID))
+	n.sh("rm /castellan-keys/*")
 	n.refused(strings.ReplaceAll(cleanup, n.c.FSID, pvcUUID), "does not name this cluster")
 	n.sh(cleanup + "; cmp -n 16M /volumes/block /dev/zero; cmp -n 16M /volumes/db /dev/zero")
 	n.expectOpen(0)

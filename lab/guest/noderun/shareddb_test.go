@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -76,15 +75,10 @@ func sharedDB(t *testing.T, encrypted bool) {
 	}
 	n.phase("old disk passed over, swap found")
 	req := n.request(old, m.Device, m.Serial, osds)
-	with := func(change map[string]any) map[string]any {
-		r := maps.Clone(req)
-		maps.Copy(r, change)
-		return r
-	}
-	n.replace(with(map[string]any{"serial": "OTHER"}), "refused", "WrongDisk")
-	n.replace(with(map[string]any{"minSize": 20 * guesttest.GiB}), "refused", "DiskTooSmall")
-	n.replace(with(map[string]any{"device": "/dev/ubdc", "serial": "DISK2"}), "refused", "DiskInUse")
-	n.badDisk(with)
+	n.replace(req.with(map[string]any{"serial": "OTHER"}), "refused", "WrongDisk")
+	n.replace(req.with(map[string]any{"minSize": 20 * guesttest.GiB}), "refused", "DiskTooSmall")
+	n.replace(req.with(map[string]any{"device": "/dev/ubdc", "serial": "DISK2"}), "refused", "DiskInUse")
+	n.badDisk(req)
 	check("after what was refused")
 	n.phase("four disks refused, one of them broken")
 	if encrypted {
@@ -144,13 +138,13 @@ func sharedDB(t *testing.T, encrypted bool) {
 
 // badDisk checks that a disk with an unreadable second half is rejected before the OSD ID is
 // claimed.
-func (n *node) badDisk(with func(map[string]any) map[string]any) {
+func (n *node) badDisk(req request) {
 	n.t.Helper()
 	const half = 5 * guesttest.GiB / 512
 	n.put("/run/castellan/table", fmt.Appendf(nil, "0 %d linear /dev/ubdb 0\n%d %d error\n", half, half, half), 0o600)
 	guesttest.Must(n.t, n.g, "dmsetup", "create", "bad", "/run/castellan/table")
 	loop := strings.TrimSpace(guesttest.Must(n.t, n.g, "losetup", "--find", "--show", "/dev/mapper/bad"))
-	if r := n.replace(with(map[string]any{"device": loop, "serial": "", "allowLoop": true}), "refused", "DiskBroken"); r.Slot != "destroyed" {
+	if r := n.replace(req.with(map[string]any{"device": loop, "serial": "", "allowLoop": true}), "refused", "DiskBroken"); r.Slot != "destroyed" {
 		n.t.Errorf("slot %s", r.Slot)
 	}
 	guesttest.Must(n.t, n.g, "losetup", "--detach", loop)
@@ -159,7 +153,7 @@ func (n *node) badDisk(with func(map[string]any) map[string]any) {
 
 // mappingOpen holds the old database's mapping open (DANGER 1): nothing may be
 // prepared, and nothing lost by it.
-func (n *node) mappingOpen(old osd, req map[string]any) {
+func (n *node) mappingOpen(old osd, req request) {
 	n.t.Helper()
 	n.put("/run/castellan/key", []byte("0123456789abcdef0123456789abcdef"), 0o600)
 	path := "/dev/" + old.DB.VG + "/" + old.DB.LV
@@ -172,18 +166,18 @@ func (n *node) mappingOpen(old osd, req map[string]any) {
 		}
 		return nil
 	})
-	if out, ok := n.run("close", map[string]any{"osd": old.ID, "uuid": old.UUID, "lvs": lvs(old)}); ok || !strings.Contains(out, old.DB.LVUUID) {
+	if out, ok := n.run("close", of(old)); ok || !strings.Contains(out, old.DB.LVUUID) {
 		n.t.Errorf("close of a mapping in use: %v\n%s", ok, out)
 	}
 	if r := n.replace(req, "refused", "MappingOpen"); r.Slot != "destroyed" {
 		n.t.Errorf("slot %s", r.Slot)
 	}
 	stop()
-	n.must("close", map[string]any{"osd": old.ID, "uuid": old.UUID, "lvs": lvs(old)})
+	n.must("close", of(old))
 }
 
 // killed kills a replacement while ceph-volume is creating the OSD.
-func (n *node) killed(req map[string]any) {
+func (n *node) killed(req request) {
 	n.t.Helper()
 	ctx, cancel := context.WithCancel(n.t.Context())
 	defer cancel()
@@ -229,7 +223,7 @@ func (n *node) luks(p *part) string {
 
 // replaceAfterKill completes an interrupted replacement. If it had not finished, the OSD must be
 // destroyed again first.
-func (n *node) replaceAfterKill(req map[string]any) replaced {
+func (n *node) replaceAfterKill(req request) replaced {
 	n.t.Helper()
 	if _, ok := n.run("replace", req); ok {
 		var r replaced
@@ -250,7 +244,7 @@ func (n *node) replaceAfterKill(req map[string]any) replaced {
 // volumes.
 func (n *node) reboot(o osd) {
 	n.t.Helper()
-	n.must("close", map[string]any{"osd": o.ID, "uuid": o.UUID, "lvs": lvs(o)})
+	n.must("close", of(o))
 	for _, p := range []*part{&o.Data, o.DB} {
 		if p != nil && p.VG != "" {
 			guesttest.Must(n.t, n.g, "lvchange", "-an", p.VG+"/"+p.LV)

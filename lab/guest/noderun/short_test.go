@@ -26,9 +26,9 @@ func neverStarted(t *testing.T, encrypted bool) {
 	n.phase("provision two OSDs")
 	old := n.osd(0)
 	heads := n.heads(1<<20, n.osd(1))
-	swap := func(pull, add string) map[string]any {
+	swap := func(pull, add string) request {
 		t.Helper()
-		n.must("close", map[string]any{"osd": old.ID, "uuid": old.UUID, "lvs": lvs(old)})
+		n.must("close", of(old))
 		n.redestroy(0)
 		_, err := n.g.PullDisk(t.Context(), pull)
 		n.ok(err)
@@ -59,7 +59,7 @@ func neverStarted(t *testing.T, encrypted bool) {
 	n.ok(n.c.StopOSD(t.Context(), 0, false))
 	giveUp := func(o osd) {
 		t.Helper()
-		n.must("close", map[string]any{"osd": 0, "uuid": o.UUID, "lvs": lvs(o)})
+		n.must("close", of(o))
 		n.redestroy(0)
 		n.abandon(o, n.osd(1))
 		same("after the slot was given up")
