@@ -161,11 +161,13 @@ func relink(target, link string) error {
 
 // chown makes the ceph user own the directory and the devices it links to.
 func chown(req Request) error {
+	// The directory goes first. An emptyDir in memory is sticky, and there fs.protected_symlinks keeps even
+	// root from following a link that belongs to neither itself nor the directory's owner.
 	entries, err := os.ReadDir(req.Dir)
-	if err != nil {
+	if err = errors.Join(err, os.Chown(req.Dir, req.UID, req.GID)); err != nil {
 		return fmt.Errorf("osd.%d: changing the directory's owner to ceph: %w", req.ID, err)
 	}
-	paths := []string{req.Dir}
+	var paths []string
 	for _, e := range entries {
 		p := filepath.Join(req.Dir, e.Name())
 		if e.Type()&os.ModeSymlink == 0 {

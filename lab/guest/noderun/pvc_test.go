@@ -75,10 +75,11 @@ func (n pvcNode) expectOpen(mappings int) {
 	}
 }
 
-// startOSD delays udev until after the activation, as on a busy node.
+// startOSD delays udev until after the activation, as on a busy node. The directory is sticky, as an
+// emptyDir in memory is.
 func (n pvcNode) startOSD(o osd) {
 	n.t.Helper()
-	n.sh(fmt.Sprintf("rm -rf /var/lib/ceph/osd/*; mkdir /var/lib/ceph/osd/ceph-%[2]d; udevadm control --stop-exec-queue; %[1]s\n"+
+	n.sh(fmt.Sprintf("rm -rf /var/lib/ceph/osd/*; mkdir -m 1777 /var/lib/ceph/osd/ceph-%[2]d; udevadm control --stop-exec-queue; %[1]s\n"+
 		"udevadm control --start-exec-queue; udevadm settle; ceph-osd -i %[2]d --setuser ceph --setgroup ceph", n.activateCommand(o), o.ID))
 }
 
