@@ -64,6 +64,8 @@ func TestKernelNode(t *testing.T) {
 		{"replace encrypted", func(t *testing.T) { k.replace(t, encryptedA) }},
 		{"replace failed", k.replaceFailed},
 		{"swap two", func(t *testing.T) { k.replace(t, plainA, plainB) }},
+		{"wrong disk", k.pullWrongDisk},
+		{"power cut during a swap", k.cutPowerDuringSwap},
 		{"power cut without LVM", func(t *testing.T) { k.cutPower(t, kernelnode.Boot{RenameDisks: true, WithoutLVM: true}) }},
 		{"krbd", k.mapImage},
 		{"cleanup", k.cleanUp},
@@ -256,6 +258,14 @@ func (k *kernelCluster) createOnSharedDevices(t *testing.T) {
 func (k *kernelCluster) cutPower(t *testing.T, b kernelnode.Boot) {
 	before, err := k.upSince(t.Context())
 	noError(t, err)
+	k.reboot(t, b)
+	k.untilRestarted(t, before, 0, 1, 2, 3)
+	k.expectData(t)
+	k.expectUnlocked(t, 4)
+}
+
+func (k *kernelCluster) reboot(t *testing.T, b kernelnode.Boot) {
+	t.Helper()
 	name := k.diskIn(t, plainA).Name
 	noError(t, kernelnode.PowerOff(t.Context(), k.lab.Name))
 	g, err := kernelnode.PowerOn(t.Context(), k.lab.Name, b)
@@ -263,9 +273,6 @@ func (k *kernelCluster) cutPower(t *testing.T, b kernelnode.Boot) {
 	if k.g = g; b.RenameDisks && k.diskIn(t, plainA).Name == name {
 		t.Errorf("%s has kept its name", name)
 	}
-	k.untilRestarted(t, before, 0, 1, 2, 3)
-	k.expectData(t)
-	k.expectUnlocked(t, 4)
 }
 
 // replaceFailed replaces a plain OSD that has crashed on I/O errors.
@@ -280,46 +287,102 @@ func (k *kernelCluster) replaceFailed(t *testing.T) {
 	k.replace(t, plainA)
 }
 
-// replace requests the replacement of the OSDs in some slots, and swaps all their disks at once.
+// replace replaces the OSDs in some slots, whose disks are all swapped at once. No other OSD restarts.
 func (k *kernelCluster) replace(t *testing.T, slots ...int) {
 	before, err := k.upSince(t.Context())
 	noError(t, err)
+	old := k.requestSwap(t, slots...)
+	k.swapDisks(t, old)
+	k.expectReplaced(t, old)
+	now, err := k.upSince(t.Context())
+	noError(t, err)
+	for _, o := range old {
+		delete(before, o.ID)
+		delete(now, o.ID)
+	}
+	if !maps.Equal(before, now) {
+		t.Errorf("the other OSDs were up since the epochs %v, and now since %v", before, now)
+	}
+}
+
+// pullWrongDisk pulls the disk of a sibling, which returns when the disk does, and then swaps the right one.
+func (k *kernelCluster) pullWrongDisk(t *testing.T) {
+	sibling := k.osdIn(t, encryptedB)
+	old := k.requestSwap(t, encryptedA)
+	before, err := k.upSince(t.Context())
+	noError(t, err)
+	_, err = k.g.PullDisk(t.Context(), sibling.Data.Serial)
+	noError(t, err)
+	k.fill(t)
+	k.until(t, "the condition OSDsUp names the sibling", func(ctx context.Context) error {
+		s, err := k.state(ctx)
+		_, message := s.condition("OSDsUp")
+		return errors.Join(err, unless(strings.Contains(message, fmt.Sprint("osd.", sibling.ID)), "%s", message))
+	})
+	_, err = k.g.PlugDisk(t.Context(), sibling.Data.Serial, encryptedB)
+	noError(t, err)
+	// Only a new pod activates the volumes again.
+	k.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", fmt.Sprint("app=rook-ceph-osd,ceph-osd-id=", sibling.ID))
+	k.untilRestarted(t, before, sibling.ID)
+	k.swapDisks(t, old)
+	k.expectReplaced(t, old)
+	if now := k.osdIn(t, encryptedB); now != sibling {
+		t.Errorf("%+v became %+v", sibling, now)
+	}
+}
+
+// cutPowerDuringSwap cuts the power while the new OSD's store is being written.
+func (k *kernelCluster) cutPowerDuringSwap(t *testing.T) {
+	old := k.requestSwap(t, encryptedB)
+	k.swapDisks(t, old)
+	testlab.Until(t, kernelTimeout, "mkfs runs", func(ctx context.Context) error {
+		_, err := k.g.Output(ctx, "pgrep", "-f", "ceph-osd.*--mkfs")
+		return err
+	})
+	k.reboot(t, kernelnode.Boot{RenameDisks: true})
+	k.expectReplaced(t, old)
+}
+
+// requestSwap waits until the disks in some slots may be pulled, and returns their OSDs by slot.
+func (k *kernelCluster) requestSwap(t *testing.T, slots ...int) map[int]osdRecord {
+	t.Helper()
 	old := map[int]osdRecord{}
-	var ids []int
 	for _, slot := range slots {
 		old[slot] = k.osdIn(t, slot)
-		ids = append(ids, old[slot].ID)
 		k.annotate(t, old[slot].ID, replaceAnnotation, fmt.Sprintf("yes-really-replace-osd-%d", old[slot].ID))
 	}
-	for _, id := range ids {
-		k.until(t, fmt.Sprintf("osd.%d is ready for the swap", id), func(ctx context.Context) error {
+	for _, o := range old {
+		k.until(t, fmt.Sprintf("osd.%d is ready for the swap", o.ID), func(ctx context.Context) error {
 			all, err := k.deployments(ctx)
-			phase, waitsFor, _ := k.replacement(ctx, id)
-			return errors.Join(err, unless(all[deployment(id)].Annotations[readyAnnotation] != "", "it is %s: %s", phase, waitsFor))
+			phase, waitsFor, _ := k.replacement(ctx, o.ID)
+			return errors.Join(err, unless(all[deployment(o.ID)].Annotations[readyAnnotation] != "", "it is %s: %s", phase, waitsFor))
 		})
 	}
+	return old
+}
+
+func (k *kernelCluster) swapDisks(t *testing.T, old map[int]osdRecord) {
+	t.Helper()
 	for _, o := range old {
 		_, err := k.g.PullDisk(t.Context(), o.Data.Serial)
 		noError(t, errors.Join(err, k.g.DropDisk(o.Data.Serial)))
 	}
-	for _, slot := range slots {
+	for slot := range old {
 		k.plugBlank(t, slot)
 	}
-	k.untilRestarted(t, before, ids...)
+}
+
+// expectReplaced waits for the new OSDs, which must have kept their IDs and database volumes.
+func (k *kernelCluster) expectReplaced(t *testing.T, old map[int]osdRecord) {
+	t.Helper()
 	for slot, was := range old {
+		k.untilRestarted(t, nil, was.ID)
 		k.untilIdle(t, was.ID)
 		if o := k.osdIn(t, slot); o.ID != was.ID || o.UUID == was.UUID || o.DB != was.DB || o.Encrypted != was.Encrypted {
 			t.Errorf("%+v became %+v", was, o)
 		}
 	}
 	k.expectData(t)
-	now, err := k.upSince(t.Context())
-	noError(t, err)
-	for id, epoch := range before {
-		if !slices.Contains(ids, id) && now[id] != epoch {
-			t.Errorf("osd.%d has restarted", id)
-		}
-	}
 	if events := k.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "events"); strings.Contains(events, "SiblingChanged") {
 		t.Errorf("the Jobs have disturbed each other:\n%s", events)
 	}
