@@ -7,7 +7,7 @@
 // start of the ceph program takes 5 to 10 s: what asks Ceph for the test itself runs beside
 // it (outside).
 //
-//	TestNeverStarted       shared database, plain and encrypted; mkfs fails once, replacement abandoned
+//	TestAbandon            shared database, plain and encrypted; replacement abandoned
 //	TestOwnDatabaseDevice  mkfs fails and its rollback takes the volume group
 //	TestSharedDB           plain and encrypted: siblings up; bad disk, open mapping, failing mkfs, kill
 //	TestMetadataLost       two OSDs get databases on a new device
