@@ -324,6 +324,7 @@ func (k *kernelCluster) pullWrongDisk(t *testing.T) {
 	// Only a new pod activates the volumes again.
 	k.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", fmt.Sprint("app=rook-ceph-osd,ceph-osd-id=", sibling.ID))
 	k.untilRestarted(t, before, sibling.ID)
+	k.onNode(t, "ls", "-L", "/dev/"+sibling.Data.VG+"/"+sibling.Data.LV, "/dev/"+sibling.DB.VG+"/"+sibling.DB.LV)
 	k.swapDisks(t, old)
 	k.expectReplaced(t, old)
 	if now := k.osdIn(t, encryptedB); now != sibling {

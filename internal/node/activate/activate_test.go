@@ -46,9 +46,11 @@ type node struct {
 	falseSuccess bool // cryptsetup succeeds but opens nothing
 	// stale is a device that is unreadable until the LVs are refreshed.
 	stale string
-	fail  string
-	ran   []string
-	fed   []string
+	// udevLag is the number of scans after a refresh that still show udev's link to the data volume.
+	udevLag int
+	fail    string
+	ran     []string
+	fed     []string
 }
 
 func newNode(t *testing.T) *node {
@@ -79,7 +81,12 @@ func (n *node) Scan(context.Context) (inspect.Result, error) {
 	if !n.partition {
 		found = append(found, part(uuid, fsid, 2, device.RoleDB, "ceph-fast", "osd-db-2"))
 	}
-	return inspect.Result{Found: found, Devices: []device.Device{{Name: "sdb", Path: "/dev/ceph-data-disk", Rotational: true}}}, nil
+	devices := []device.Device{{Name: "sdb", Path: "/dev/ceph-data-disk", Rotational: true}}
+	if n.udevLag > 0 {
+		n.udevLag--
+		devices = append(devices, device.Device{Name: "dm-0", Links: []string{"/dev/ceph-data/osd-block"}})
+	}
+	return inspect.Result{Found: found, Devices: devices}, nil
 }
 
 func (n *node) Open(lvs []wire.LV) ([]crypt.Mapping, error) {
@@ -159,8 +166,13 @@ func (n *node) Feed(_ context.Context, in []byte, name string, args ...string) (
 		return nil, &run.Error{Name: name, Code: 2, Err: errors.New("exit status 2")}
 	}
 	switch name {
+	case "vgmknodes":
+		if n.udevLag > 0 {
+			n.t.Error("udev will delete the links that are created now")
+		}
 	case "lvchange":
 		if args[0] == "--refresh" {
+			n.udevLag = 2
 			n.stale = ""
 		}
 	case "lvs":
@@ -217,7 +229,8 @@ func TestVolumesOfADiskWithAnotherName(t *testing.T) {
 		if err := Run(t.Context(), n, n, n.request()); err != nil {
 			t.Errorf("%s: %v", stale, err)
 		}
-		if last := n.ran[len(n.ran)-1]; last != "lvchange --refresh ceph-data/osd-block ceph-fast/osd-db-2" {
+		const both = "ceph-data/osd-block ceph-fast/osd-db-2"
+		if !slices.Equal(n.ran[len(n.ran)-2:], []string{"lvchange --refresh " + both, "vgmknodes " + both}) {
 			t.Errorf("%s: ran %q", stale, n.ran)
 		}
 		n.stale, n.fail = stale, "lvchange --refresh"

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/node/crypt"
@@ -177,6 +178,37 @@ func refresh(ctx context.Context, node Node, runner Runner, pieces []piece, path
 	}
 	if _, err := runner.Run(ctx, "lvchange", append([]string{"--refresh"}, volumes(pieces)...)...); err != nil {
 		return fmt.Errorf("refreshing the LV mappings: %w", errors.Join(broken, err))
+	}
+	return restoreLinks(ctx, node, runner, pieces)
+}
+
+const (
+	udevInterval = 250 * time.Millisecond
+	udevAttempts = 120
+)
+
+// restoreLinks recreates the links of refreshed volumes. LVM in a pod turns off udev's rules for a volume,
+// so the host's udev then deletes the links that it has made, /dev/VG/LV among them.
+func restoreLinks(ctx context.Context, node Node, runner Runner, pieces []piece) error {
+	linkedByUdev := func(d device.Device) bool {
+		return slices.ContainsFunc(pieces, func(p piece) bool { return p.lv.Name != "" && slices.Contains(d.Links, p.path) })
+	}
+	for range udevAttempts { // a udev that does not run deletes nothing
+		observed, err := node.Scan(ctx)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(observed.Devices, linkedByUdev) {
+			break
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(udevInterval):
+		}
+	}
+	if _, err := runner.Run(ctx, "vgmknodes", volumes(pieces)...); err != nil {
+		return fmt.Errorf("recreating the links of the volumes: %w", err)
 	}
 	return nil
 }

@@ -45,7 +45,8 @@ func Limit(name string, args ...string) time.Duration {
 		return quickTimeout
 	case "lsblk", "blkid", "lvs", "vgs", "pvs", "ceph-authtool", "dmsetup":
 		return scanTimeout
-	case "vgcreate", "vgremove", "vgchange", "vgextend", "vgreduce", "lvcreate", "lvremove", "lvchange", "lvm", "pvcreate", "pvremove", "cryptsetup":
+	case "vgcreate", "vgremove", "vgchange", "vgextend", "vgreduce", "vgmknodes",
+		"lvcreate", "lvremove", "lvchange", "lvm", "pvcreate", "pvremove", "cryptsetup":
 		return modifyTimeout
 	case "ceph":
 		return cephCLITimeout
