@@ -478,7 +478,8 @@ func (k *kernelCluster) untilKeys(t *testing.T, what string, ok func(keys map[st
 	return keys
 }
 
-// rotateThroughPowerCut cuts the power while a key rotates. In the end only the stored keys open the volumes.
+// rotateThroughPowerCut cuts the power while a key rotates. In the end the new keys open the volumes, and
+// so do the replaced ones, which a backup may hold.
 func (k *kernelCluster) rotateThroughPowerCut(t *testing.T) {
 	ready := func(_ map[string]string, states []string) bool {
 		return slices.Equal(states, []string{"Ready", "Ready"})
@@ -489,12 +490,12 @@ func (k *kernelCluster) rotateThroughPowerCut(t *testing.T) {
 		return !maps.Equal(keys, first) && slices.Contains(states, "Rotating")
 	})
 	k.cutPower(t, kernelnode.Boot{RenameDisks: true})
-	k.untilKeys(t, "both keys have rotated", func(keys map[string]string, _ []string) bool {
-		return !slices.ContainsFunc(slices.Collect(maps.Keys(keys)), func(pvc string) bool { return keys[pvc] == first[pvc] })
+	rotated := k.untilKeys(t, "both keys have rotated", func(keys map[string]string, states []string) bool {
+		unchanged := func(pvc string) bool { return keys[pvc] == first[pvc] }
+		return ready(keys, states) && !slices.ContainsFunc(slices.Collect(maps.Keys(keys)), unchanged)
 	})
-	k.patch(t, `{"spec":{"security":{"keyRotation":{"enabled":false}}}}`)
-	k.expectData(t)
-	for pvc, key := range k.untilKeys(t, "the last rotation has ended", ready) {
+	k.readAll(t)
+	for pvc, key := range rotated {
 		volume := k.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "pvc", pvc, "-o", "jsonpath={.spec.volumeName}")
 		path := k.lab.MustKubectl(t, "get", "pv", volume, "-o", "jsonpath={.spec.local.path}")
 		opens := func(key string) bool {
@@ -502,7 +503,7 @@ func (k *kernelCluster) rotateThroughPowerCut(t *testing.T) {
 			noError(t, err)
 			return res.ExitCode == 0
 		}
-		if stored, old := opens(key), opens(first[pvc]); !stored || old {
+		if stored, old := opens(key), opens(first[pvc]); !stored || !old {
 			t.Errorf("%s opens with its stored key: %t, with its first key: %t", pvc, stored, old)
 		}
 	}
