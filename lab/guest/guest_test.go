@@ -137,7 +137,7 @@ func TestSlots(t *testing.T) {
 }
 
 func TestJoinDisks(t *testing.T) {
-	g := &Guest{dir: "/d"}
+	g := &Guest{dir: "/d", rec: &record{}}
 	got := joinDisks(
 		[]diskRecord{{Serial: "P", Size: 1}, {Serial: "B", Size: 2, Slot: 15}, {Serial: "A", Size: 3, Slot: 1}},
 		[]agent.Disk{{Name: "ubdb", Serial: "A", Links: []string{"l"}, Holders: []string{"h"}}}, g.disk)

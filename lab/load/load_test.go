@@ -82,7 +82,7 @@ func TestRunningNodesAsksTheLab(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []Node{{"live", "node1", 11}, {"live", "node3", 13}}
+	want := []Node{{Lab: "live", Node: "node1", pid: 11}, {Lab: "live", Node: "node3", pid: 13}}
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(Node{}), cmpopts.EquateEmpty()); diff != "" {
 		t.Errorf("RunningNodes (-want +got):\n%s", diff)
 	}
