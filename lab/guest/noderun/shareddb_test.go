@@ -136,19 +136,17 @@ func sharedDB(t *testing.T, encrypted bool) {
 	}
 }
 
-// badDisk checks that a disk with an unreadable second half is rejected before the OSD ID is
+// badDisk checks that a disk with unreadable sectors is rejected before the OSD ID is
 // claimed.
 func (n *node) badDisk(req request) {
 	n.t.Helper()
-	const half = 5 * guesttest.GiB / 512
-	n.put("/run/castellan/table", fmt.Appendf(nil, "0 %d linear /dev/ubdb 0\n%d %d error\n", half, half, half), 0o600)
-	guesttest.Must(n.t, n.g, "dmsetup", "create", "bad", "/run/castellan/table")
-	loop := strings.TrimSpace(guesttest.Must(n.t, n.g, "losetup", "--find", "--show", "/dev/mapper/bad"))
-	if r := n.replace(req.with(map[string]any{"device": loop, "serial": "", "allowLoop": true}), "refused", "DiskBroken"); r.Slot != "destroyed" {
+	const middle = 5 * guesttest.GiB / 512
+	guesttest.Must(n.t, n.g, "sh", "-ec", fmt.Sprintf(
+		"modprobe scsi_debug virtual_gb=10 opts=2 medium_error_start=%d medium_error_count=8; until test -b /dev/sda; do sleep .1; done", middle))
+	if r := n.replace(req.with(map[string]any{"device": "/dev/sda", "serial": ""}), "refused", "DiskBroken"); r.Slot != "destroyed" {
 		n.t.Errorf("slot %s", r.Slot)
 	}
-	guesttest.Must(n.t, n.g, "losetup", "--detach", loop)
-	guesttest.Must(n.t, n.g, "dmsetup", "remove", "--retry", "bad")
+	guesttest.Must(n.t, n.g, "sh", "-ec", "echo 1 >/sys/block/sda/device/delete")
 }
 
 // mappingOpen holds the old database's mapping open (DANGER 1): nothing may be
