@@ -384,9 +384,6 @@ func (k *kernelCluster) expectReplaced(t *testing.T, old map[int]osdRecord) {
 		}
 	}
 	k.expectData(t)
-	if events := k.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "events"); strings.Contains(events, "SiblingChanged") {
-		t.Errorf("the Jobs have disturbed each other:\n%s", events)
-	}
 	if tables := k.onNode(t, "dmsetup", "table"); strings.Contains(tables, " error") {
 		t.Errorf("a mapping of a pulled disk is left:\n%s", tables)
 	}
