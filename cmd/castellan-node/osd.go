@@ -131,9 +131,6 @@ func activateCmd() *cobra.Command {
 			}
 			runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}
 			if req.Mode == "lvm" {
-				if err := writeLVMConf(); err != nil {
-					return err
-				}
 				env, err := activationConf("/", req.FSID)
 				if err != nil {
 					return err
@@ -150,7 +147,7 @@ func activateCmd() *cobra.Command {
 				Dir: filepath.Join("/var/lib/ceph/osd", "ceph-"+strconv.Itoa(req.ID)), UID: uid, GID: gid,
 			}
 			if req.PVCs == nil {
-				return activate.Run(cmd.Context(), node, runner, osd)
+				return activate.Run(cmd.Context(), recordedFirst(node, runner, osd), runner, osd)
 			}
 			volumes, err := pvc.Find(sharedDir, *req.PVCs)
 			if err == nil && req.Encrypted {
@@ -238,8 +235,8 @@ global {
 }
 
 // writeLVMConf keeps LVM from waiting for udev and from opening devices that can
-// hang. It does nothing where the image has no LVM.
-func writeLVMConf() error {
+// hang, or any but the named ones. It does nothing where the image has no LVM.
+func writeLVMConf(only ...string) error {
 	if !inPath("lvm") {
 		return nil
 	}
@@ -247,7 +244,11 @@ func writeLVMConf() error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("creating %s: %w", dir, err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, "lvm.conf"), []byte(lvmConf()), 0o644); err != nil {
+	hidden, err := hiddenFromLVM(only...)
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(dir, "lvm.conf"), []byte(lvmConf(hidden...)), 0o644); err != nil {
 		return fmt.Errorf("writing lvm.conf: %w", err)
 	}
 	return nil

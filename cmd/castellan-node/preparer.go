@@ -56,7 +56,12 @@ func (p *preparer) Prepare(ctx context.Context, c prepare.Command, devices []dev
 	if c.MetadataDevice != "" {
 		used = append(used, c.MetadataDevice)
 	}
-	s := shield.Shield{FSID: p.raw.FSID, Conf: lvmConf, Runner: func(env ...string) run.Runner {
+	hidden, err := hiddenFromLVM()
+	if err != nil {
+		return err
+	}
+	conf := func(reject ...string) string { return lvmConf(slices.Concat(hidden, reject)...) }
+	s := shield.Shield{FSID: p.raw.FSID, Conf: conf, Runner: func(env ...string) run.Runner {
 		with := p.run
 		with.Env = slices.Concat(with.Env, env)
 		return with

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/crypt"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/inspect"
+	"github.com/castellan-storage/castellan/internal/node/label"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -104,16 +105,23 @@ func Run(ctx context.Context, node Node, runner Runner, req Request) error {
 // matches.
 func Find(observed inspect.Result, req Request) (device.Found, error) {
 	var others []string
+	var own []device.Found
 	for _, f := range observed.Found {
 		if f.Role != device.RoleBlock || f.Mode != req.Mode {
 			continue
 		}
 		if f.UUID == req.UUID && f.FSID == req.FSID && f.ID == req.ID {
-			return f, nil
-		}
-		if f.ID == req.ID || f.UUID == req.UUID {
+			own = append(own, f)
+		} else if f.ID == req.ID || f.UUID == req.UUID {
 			others = append(others, fmt.Sprintf("%s holds osd.%d, uuid %s, cluster %s", f.Path, f.ID, f.UUID, f.FSID))
 		}
+	}
+	if len(own) > 1 && req.Mode == "raw" {
+		return device.Found{}, fmt.Errorf("both %s and %s carry uuid %s: deactivate the one that is a snapshot or copy",
+			own[0].Path, own[1].Path, req.UUID)
+	}
+	if len(own) > 0 {
+		return own[0], nil
 	}
 	for name, err := range observed.Unreadable {
 		others = append(others, fmt.Sprintf("%s could not be read: %v", name, err))
@@ -131,7 +139,7 @@ func raw(ctx context.Context, node Node, runner Runner, req Request, data device
 	if err := prime(node, req, map[device.Role]string{device.RoleBlock: data.Path}); err != nil {
 		return err
 	}
-	if data.LabelSize > 0 && data.DeviceSize > data.LabelSize {
+	if data.LabelSize > 0 && data.DeviceSize >= data.LabelSize+label.Size { // BlueStore rounds sizes down to whole blocks
 		// The disk has grown. Opening the store costs seconds, so this is not done
 		// at every start.
 		_, err := runner.Run(ctx, "ceph-bluestore-tool", "bluefs-bdev-expand", "--path", req.Dir)

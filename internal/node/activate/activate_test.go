@@ -39,7 +39,7 @@ type node struct {
 	encrypted bool
 	// partition: the database is a partition, not a volume.
 	partition bool
-	tags      string
+	tags, vgs string
 	// label holds the disk's OSD id, uuid and fsid.
 	label        [3]string
 	open         map[string]bool
@@ -81,7 +81,11 @@ func (n *node) Scan(context.Context) (inspect.Result, error) {
 	if !n.partition {
 		found = append(found, part(uuid, fsid, 2, device.RoleDB, "ceph-fast", "osd-db-2"))
 	}
-	devices := []device.Device{{Name: "sdb", Path: "/dev/ceph-data-disk", Rotational: true}}
+	devices := []device.Device{
+		{Name: "sdb", Path: "/dev/ceph-data-disk", Rotational: true},
+		{Name: "sdc2", Path: "/dev/sdc2", Type: device.Partition, HasNode: true},
+		{Name: "dm-9", Path: "/dev/mapper/guest1", Type: device.Partition, HasNode: true, Network: true},
+	}
 	if n.udevLag > 0 {
 		n.udevLag--
 		devices = append(devices, device.Device{Name: "dm-0", Links: []string{"/dev/ceph-data/osd-block"}})
@@ -177,6 +181,8 @@ func (n *node) Feed(_ context.Context, in []byte, name string, args ...string) (
 		}
 	case "lvs":
 		return []byte("  " + n.tags + "\n"), nil
+	case "vgs":
+		return []byte(n.vgs), nil
 	case "ceph":
 		return []byte(luksKey + "\n"), nil
 	case "blkid":
@@ -267,7 +273,7 @@ func TestRaw(t *testing.T) {
 	if b, err := os.ReadFile(filepath.Join(n.dir, "whoami")); err != nil || string(b) != "2\n" {
 		t.Errorf("whoami: %q, %v", b, err)
 	}
-	disk.DeviceSize = 6
+	disk.DeviceSize += label.Size
 	if err := Run(t.Context(), rawNode{n, disk}, n, req); err != nil || !slices.Equal(n.ran, []string{"ceph-bluestore-tool bluefs-bdev-expand --path DIR"}) {
 		t.Errorf("a disk that has grown: %v, ran %q", err, n.ran)
 	}
@@ -363,7 +369,7 @@ func TestDatabaseOnAPartition(t *testing.T) {
 	if got, want := n.links(), "block -> /dev/ceph-data/osd-block, block.db -> /dev/sdc2"; got != want {
 		t.Errorf("links %s, want %s", got, want)
 	}
-	if !slices.Contains(n.ran, "blkid -t PARTUUID=L-db -o device") || !slices.Contains(n.ran, "lvchange --activate y ceph-data/osd-block") {
+	if !slices.Contains(n.ran, "blkid -t PARTUUID=L-db -o device /dev/sdc2") || !slices.Contains(n.ran, "lvchange --activate y ceph-data/osd-block") {
 		t.Errorf("ran %q", n.ran)
 	}
 	n.fail = "blkid"

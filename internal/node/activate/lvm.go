@@ -133,12 +133,22 @@ func find(ctx context.Context, runner Runner, req Request, observed inspect.Resu
 }
 
 // partition finds a DB or WAL partition by its udev link. Without a link it falls back to blkid,
-// which reads every disk and may hang.
+// which is given the partitions because it would otherwise read every device.
 func partition(ctx context.Context, runner Runner, role device.Role, uuid string, devices []device.Device) (piece, error) {
 	if i := device.FindPartition(devices, uuid); i >= 0 {
 		return piece{role: role, path: devices[i].Path, lv: wire.LV{UUID: uuid}}, nil
 	}
-	out, err := runner.Run(ctx, "blkid", "-t", "PARTUUID="+uuid, "-o", "device")
+	var partitions []string
+	for _, d := range devices {
+		if d.Type == device.Partition && d.HasNode && !d.Network && !device.NeverOpen(d.Name) {
+			partitions = append(partitions, d.Path)
+		}
+	}
+	var out []byte
+	var err error
+	if len(partitions) > 0 {
+		out, err = runner.Run(ctx, "blkid", append([]string{"-t", "PARTUUID=" + uuid, "-o", "device"}, partitions...)...)
+	}
 	found := strings.Fields(string(out))
 	if err != nil || len(found) != 1 {
 		return piece{}, errors.Join(fmt.Errorf("the %s of the OSD, a volume or partition with the uuid %s, is not on this node", role, uuid), err)

@@ -157,8 +157,8 @@ func metadataDevices(devices []device.Device, sel Selection) map[int]bool {
 // unusable returns why a device cannot be used regardless of the selection.
 func unusable(d device.Device, all []device.Device, facts Facts) (explanation, bool) {
 	switch {
-	case device.NeverOpen(d.Name):
-		return explanation{wire.NeverUsed, "network block devices and compressed memory are never used"}, true
+	case device.NeverOpen(d.Name), d.Network:
+		return explanation{wire.NeverUsed, "network block devices, devices stacked on them and compressed memory are never used"}, true
 	case !d.HasNode:
 		return explanation{wire.NoDeviceNode, "the kernel lists this device but the node has no device node for it"}, true
 	case d.Type == device.ROM:

@@ -84,6 +84,8 @@ type Device struct {
 	// HasNode is true if the device node exists where ceph-volume would open it. /sys/block can
 	// list devices that are not exposed to this node.
 	HasNode bool `json:"hasNode"`
+	// Network is true if the device is an rbd, nbd or drbd device or is stacked on one. It is never read.
+	Network bool `json:"network,omitempty"`
 	// Parents are the kernel names of the underlying devices; an LV spanning two disks has two.
 	Parents  []string `json:"parents,omitempty"`
 	Children []string `json:"children,omitempty"`

@@ -1,8 +1,8 @@
 // Package inspect scans the local block devices. It does all the reading for device selection and
 // OSD activation.
 //
-// It never writes to a device or opens a type that can hang forever (rbd, nbd, drbd). A device
-// that times out is reported as unreadable, never as blank.
+// It never writes to a device or reads one that can hang forever: rbd, nbd, drbd, and whatever is
+// stacked on them. A device that times out is reported as unreadable, never as blank.
 package inspect
 
 import (
@@ -32,6 +32,10 @@ const readTimeout = 10 * time.Second
 type Node struct {
 	Root string
 	Run  run.Runner
+	// Only, if set, names the only devices that a scan reads and returns.
+	Only []string
+	// Until, if set, is the uuid of a raw OSD. A scan ends at the disk that holds its data.
+	Until string
 	// SkipLVM limits the scan to raw OSDs. LVM opens every disk, so one hung disk would block it.
 	SkipLVM bool
 	// Reprobe makes the scan correct udev where it still records a signature that has been erased.
@@ -56,10 +60,16 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 	}
 	res := Result{Devices: devices, Unreadable: map[string]error{}}
 	lvm := false
-	for i := range res.Devices {
-		d := &res.Devices[i]
-		lvm = lvm || d.Type == device.LVM || d.FSType == "LVM2_member"
-		if device.NeverOpen(d.Name) || !d.HasNode || d.Type == device.ROM || d.Type == device.LVM {
+	for _, d := range n.readingOrder(res.Devices) {
+		if n.done(res) {
+			break
+		}
+		if d.Network, err = n.onNetwork(ctx, d.Name); err != nil {
+			res.Unreadable[d.Name] = err
+			continue
+		}
+		lvm = lvm || !d.Network && (d.Type == device.LVM || d.FSType == "LVM2_member")
+		if d.Network || !d.HasNode || d.Type == device.ROM || d.Type == device.LVM || multipathMember(*d, devices) {
 			continue
 		}
 		l, err := n.label(ctx, d.Path)
@@ -74,6 +84,7 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 			res.Found = append(res.Found, foundFrom(l, *d))
 		}
 	}
+	var lvs []volume.LV
 	if lvm && !n.SkipLVM {
 		// The tags have everything `ceph-volume lvm list` reports, and lvs takes 0.1 s instead of
 		// seconds.
@@ -81,14 +92,76 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 		if err != nil {
 			return Result{}, fmt.Errorf("listing OSDs on volumes: %w", err)
 		}
-		lvs, err := volume.ParseLVs(out)
-		if err != nil {
+		if lvs, err = volume.ParseLVs(out); err != nil {
 			return Result{}, fmt.Errorf("listing OSDs on volumes: %w", err)
 		}
 		res.Found = append(res.Found, volume.Found(lvs)...)
 	}
-	res.Devices = device.Merge(res.Devices, res.Found)
+	if !n.done(res) {
+		n.rawOnVolumes(ctx, &res, lvs)
+	}
+	res.Devices = device.Merge(slices.DeleteFunc(res.Devices, func(d device.Device) bool { return !n.admits(d) }), res.Found)
 	return res, nil
+}
+
+// readingOrder returns the devices that Only admits. Those that udev knows as BlueStore come first if
+// the scan ends early.
+func (n Node) readingOrder(devices []device.Device) []*device.Device {
+	var first, rest []*device.Device
+	for i := range devices {
+		switch d := &devices[i]; {
+		case !n.admits(*d):
+		case n.Until != "" && d.FSType == "ceph_bluestore":
+			first = append(first, d)
+		default:
+			rest = append(rest, d)
+		}
+	}
+	return append(first, rest...)
+}
+
+func (n Node) admits(d device.Device) bool {
+	return len(n.Only) == 0 || slices.ContainsFunc(n.Only, d.Matches)
+}
+
+// done reports whether the scan has found the OSD that Until names.
+func (n Node) done(res Result) bool {
+	return n.Until != "" && slices.ContainsFunc(res.Found, func(f device.Found) bool { return f.UUID == n.Until && f.Role == device.RoleBlock })
+}
+
+// multipathMember reports whether d is one path of a multipath device, or a partition on such a path.
+// Only the multipath device stands for the disk.
+func multipathMember(d device.Device, all []device.Device) bool {
+	return slices.ContainsFunc(all, func(o device.Device) bool {
+		isPath := func(name string) bool { return slices.Contains(o.Parents, name) }
+		return o.Type == device.Multipath && (isPath(d.Name) || d.Type == device.Partition && slices.ContainsFunc(d.Parents, isPath))
+	})
+}
+
+// rawOnVolumes adds the raw OSDs on logical volumes, as Rook 1.10 to 1.19 created them: without tags,
+// and without a DB. lvs is empty if LVM was not asked.
+func (n Node) rawOnVolumes(ctx context.Context, res *Result, lvs []volume.LV) {
+	for _, d := range n.readingOrder(res.Devices) {
+		// A volume with children may be one leg of a mirror, or the origin behind a cache.
+		if d.Type != device.LVM || d.Network || !d.HasNode || len(d.Children) > 0 || len(d.Mounts) > 0 || res.Unreadable[d.Name] != nil {
+			continue
+		}
+		i := slices.IndexFunc(lvs, func(l volume.LV) bool { return d.Matches(l.Path) || d.Matches("mapper/"+volume.Mangled(l.VG, l.Name)) })
+		if !n.SkipLVM && (i < 0 || lvs[i].Tagged()) {
+			continue
+		}
+		switch l, err := n.label(ctx, d.Path); {
+		case errors.Is(err, label.ErrNone):
+		case err != nil:
+			res.Unreadable[d.Name] = err
+		case l.Data():
+			f := foundFrom(l, *d)
+			if i >= 0 && d.Matches(lvs[i].Path) {
+				f.Path = lvs[i].Path // as the spec names it
+			}
+			res.Found = append(res.Found, f)
+		}
+	}
 }
 
 // foundFrom converts a label to a device.Found. A DB label has no OSD id or fsid.

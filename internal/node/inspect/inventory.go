@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,6 +76,9 @@ func (n Node) evidence(ctx context.Context, path string) (evidence, error) {
 		return e, errors.New("lsblk did not list the requested device")
 	}
 	e.device = devices[i]
+	if network, err := n.onNetwork(ctx, e.device.Name); err != nil || network {
+		return e, cmp.Or(err, errors.New("it is stacked on a network block device"))
+	}
 	udev, err := os.ReadFile(filepath.Join(n.Root, "run/udev/data", "b"+e.device.MajMin))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return e, fmt.Errorf("reading udev's data: %w", err)

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"os"
@@ -15,20 +16,35 @@ func BlockNumber(info fs.FileInfo) (string, bool) {
 	if !ok || st.Mode&unix.S_IFMT != unix.S_IFBLK {
 		return "", false
 	}
-	return fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev)), true
+	return majMin(st.Rdev), true
 }
 
 // loopBacking returns "major:minor" of the block device below a loop device, or "" if that is a file.
 // The path in sysfs would not do: it belongs to another mount namespace.
 func loopBacking(path string) (string, error) {
-	f, err := os.Open(path) //nolint:gosec // a device that the kernel lists
-	if err != nil {
-		return "", err
-	}
-	defer func() { _ = f.Close() }()
-	info, err := unix.IoctlLoopGetStatus64(int(f.Fd()))
+	info, err := loopStatus(path)
 	if err != nil || info.Rdevice == 0 {
 		return "", err
 	}
-	return fmt.Sprintf("%d:%d", unix.Major(info.Rdevice), unix.Minor(info.Rdevice)), nil
+	return majMin(info.Rdevice), nil
 }
+
+// loopStorage is like loopBacking, but for a file it returns the device of its file system.
+func loopStorage(path string) (string, error) {
+	info, err := loopStatus(path)
+	if err != nil {
+		return "", err
+	}
+	return majMin(cmp.Or(info.Rdevice, info.Device)), nil
+}
+
+func loopStatus(path string) (*unix.LoopInfo64, error) {
+	f, err := os.Open(path) //nolint:gosec // a device that the kernel lists
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	return unix.IoctlLoopGetStatus64(int(f.Fd()))
+}
+
+func majMin(dev uint64) string { return fmt.Sprintf("%d:%d", unix.Major(dev), unix.Minor(dev)) }

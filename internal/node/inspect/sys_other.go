@@ -12,3 +12,5 @@ import (
 func BlockNumber(fs.FileInfo) (string, bool) { return "", false }
 
 func loopBacking(string) (string, error) { return "", errors.ErrUnsupported }
+
+func loopStorage(string) (string, error) { return "", errors.ErrUnsupported }

@@ -251,10 +251,10 @@ func rolesOf(p map[device.Role]device.Found) string {
 	return strings.Join(roles, ", ")
 }
 
-// onDevice reports whether a path is a disk or partition rather than a mapping on one.
+// onDevice reports whether a path is a disk, partition or multipath device rather than a mapping on one.
 func onDevice(path string, devices []device.Device) bool {
 	i := device.Find(devices, path)
-	return i >= 0 && slices.Contains([]device.Type{device.Disk, device.Partition, device.Loop}, devices[i].Type)
+	return i >= 0 && slices.Contains([]device.Type{device.Disk, device.Partition, device.Loop, device.Multipath}, devices[i].Type)
 }
 
 // part describes an OSD device and its physical disk. ours reports whether an OSD belongs to this

@@ -31,7 +31,7 @@ func Remains(of wire.Pending, devices []device.Device) []device.Device {
 // their parent.
 func holds(d device.Device) bool {
 	return d.Size > 0 && d.Type != device.ROM && d.Type != device.LVM && d.Type != device.Crypt &&
-		!device.NeverOpen(d.Name) && !device.Numbered(d.Name, "ram", "sr", "fd")
+		!d.Network && !device.NeverOpen(d.Name) && !device.Numbered(d.Name, "ram", "sr", "fd")
 }
 
 // part reports whether d may be a member of an old device that had no serial: an unassembled RAID

@@ -56,6 +56,16 @@ func (l LV) Full() string { return l.VG + "/" + l.Name }
 // OSDUUID returns the OSD that the volume is part of, "" for none.
 func (l LV) OSDUUID() string { return l.Tags["ceph.osd_fsid"] }
 
+// Tagged reports whether ceph-volume or a replacement has tagged the volume.
+func (l LV) Tagged() bool {
+	for tag := range l.Tags {
+		if strings.HasPrefix(tag, "ceph.") || tag == RemadeTag {
+			return true
+		}
+	}
+	return false
+}
+
 // OSD returns the OSD's id, -1 for none.
 func (l LV) OSD() int {
 	if id, err := strconv.Atoi(l.Tags["ceph.osd_id"]); err == nil {
