@@ -81,7 +81,7 @@ func provisionNode(ctx context.Context, req wire.Provision) error {
 	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(req.AllowLoop)}
 	node := inspect.Node{Root: "/", Run: runner, Reprobe: true}
 	target := statusmap.Target{Namespace: req.Namespace, Name: req.ConfigMap, Node: req.Node, Labels: req.Labels}
-	facts := choice.Facts{FSID: req.FSID, AllowLoop: req.AllowLoop, Reserved: req.Reserved, Pending: req.Pending}
+	facts := choice.Facts{FSID: req.FSID, AllowLoop: req.AllowLoop, Reserved: req.Reserved, Pending: req.Pending, Volumes: resolve(req.Volumes)}
 	prep, err := newPreparer(node, runner, req.FSID, statusmap.Journal{Client: client, Target: target})
 	if err != nil {
 		return err

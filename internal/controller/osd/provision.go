@@ -122,6 +122,9 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 		return scan.Observed{}, err
 	}
 	c.foreign(ctx, cl, &observed)
+	if observed.Volumes, err = c.volumes(ctx, scan.Due(cl, observed), nodes.Items); err != nil {
+		return scan.Observed{}, err
+	}
 	if observed.HasKey {
 		return observed, nil // no need to query Ceph
 	}

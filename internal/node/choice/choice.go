@@ -43,6 +43,8 @@ type Facts struct {
 	// Pending lists OSDs awaiting a replacement disk. The disks that package swap finds for them
 	// are reserved first.
 	Pending []wire.Pending
+	// Volumes are PersistentVolumes, with their paths resolved. Their devices are used only if named.
+	Volumes []wire.PersistentVolume
 }
 
 // Verdict is the decision for one device, or for a spec entry that matches no device (then Device
@@ -244,6 +246,9 @@ func selects(d device.Device, ref string, sel Selection, facts Facts) (explanati
 	}
 	if ref == "" && !plain(d.Type) {
 		return explanation{wire.MustBeNamed, fmt.Sprintf("devices of type %q are used only when listed in devices", d.Type)}, false
+	}
+	if pv := volumeOn(d, facts.Volumes); ref == "" && pv != "" {
+		return explanation{wire.MustBeNamed, "it belongs to the PersistentVolume " + pv}, false
 	}
 	if d.Type == device.Loop && !facts.AllowLoop {
 		return explanation{wire.MustBeNamed, "loop devices are used only with ROOK_CEPH_ALLOW_LOOP_DEVICES"}, false

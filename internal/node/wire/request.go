@@ -31,6 +31,17 @@ type Provision struct {
 	Reserved map[string]string `json:"reserved,omitempty"`
 	// Pending are OSDs of this node that wait for another disk.
 	Pending []Pending `json:"pending,omitempty"`
+	// Volumes are the PersistentVolumes that may be block devices of this node.
+	Volumes []PersistentVolume `json:"volumes,omitempty"`
+}
+
+// PersistentVolume holds what Kubernetes knows about the device of a volume.
+type PersistentVolume struct {
+	Name string `json:"name"`
+	// Path is the device, or a link to it, as the prepare pod sees it. It may be empty.
+	Path string `json:"path,omitempty"`
+	// IDs are the storage system's names for the volume, which show in the device's serial number or links.
+	IDs []string `json:"ids,omitempty"`
 }
 
 // Selection is choice.Selection with its patterns as text.

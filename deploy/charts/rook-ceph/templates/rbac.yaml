@@ -31,7 +31,7 @@ rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get, list, watch]
-  # PersistentVolumes block the deletion of their cluster or pool.
+  # PersistentVolumes block the deletion of their cluster or pool, and their devices never become OSDs.
   - apiGroups: [""]
     resources: [persistentvolumes]
     verbs: [list]

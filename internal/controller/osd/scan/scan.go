@@ -53,6 +53,8 @@ type Observed struct {
 	Jobs    map[string]*batchv1.Job
 	Stuck   map[string]string
 	Reports map[string]Report
+	// Volumes holds the result of VolumesOn for the nodes that Due returns.
+	Volumes map[string][]wire.PersistentVolume
 	// Leftovers are the reports and Jobs of removed nodes.
 	Leftovers []kit.Object
 	// Gone lists the fsids of other clusters whose disks are to be wiped, from a live read.
@@ -313,7 +315,7 @@ func start(cl *cephv1.CephCluster, observed Observed, n selection.Node, req wire
 func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wire.Provision, string) {
 	req := wire.Provision{
 		Namespace: cl.Namespace, Node: n.Name, ConfigMap: spec.StatusMap(n.Name), FSID: observed.Cluster.FSID, MonHost: observed.MonHost,
-		Selection: n.Selection, AllowLoop: observed.Loop, Pending: observed.Slots[n.Name],
+		Selection: n.Selection, AllowLoop: observed.Loop, Pending: observed.Slots[n.Name], Volumes: observed.Volumes[n.Name],
 	}
 	for _, fsid := range observed.Gone {
 		if slices.Contains(observed.Reports[n.Name].Foreign, fsid) {

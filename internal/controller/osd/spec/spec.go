@@ -90,7 +90,7 @@ func JobName(node string) string { return naming.Fit(PrepareApp+"-%s", node, 52)
 
 // RequestHash identifies a request. A node is rescanned when the hash changes.
 func RequestHash(req wire.Provision, reason string) string {
-	req.MonHost, req.Labels, req.Reserved = "", nil, nil // changes to these must not trigger a rescan
+	req.MonHost, req.Labels, req.Reserved, req.Volumes = "", nil, nil, nil // changes to these must not trigger a rescan
 	b, err := json.Marshal(req)
 	if err != nil {
 		// Unreachable: a request contains only plain values.
@@ -110,10 +110,12 @@ type Prepare struct {
 // Job builds a node's prepare Job. It has access to all of the node's devices. Its credentials are
 // the bootstrap key and a ServiceAccount token for storing its report.
 func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
+	volumes, mounts := mountLinks(&p.Request)
 	pod, err := preparePod(c, "provision", p.Request, p.User)
 	if err != nil {
 		return nil, err
 	}
+	pod.Volumes, pod.Containers[0].VolumeMounts = append(pod.Volumes, volumes...), append(pod.Containers[0].VolumeMounts, mounts...)
 	labels := map[string]string{"app": PrepareApp, "rook_cluster": c.Namespace, RequestLabel: p.Request.Labels[RequestLabel]}
 	pod.AutomountServiceAccountToken, pod.NodeSelector = ptr.To(true), map[string]string{corev1.LabelHostname: p.Host}
 	podspec.Place(&pod, cephv1.Placement{Tolerations: p.User.Placement.Tolerations})

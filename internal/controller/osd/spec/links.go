@@ -1,0 +1,33 @@
+package spec
+
+import (
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// mountLinks lets a prepare pod follow the links that local PersistentVolumes name, such as
+// /mnt/disks/a. It returns the mounts of their directories and changes the request's paths to match.
+func mountLinks(req *wire.Provision) (volumes []corev1.Volume, mounts []corev1.VolumeMount) {
+	req.Volumes = slices.Clone(req.Volumes)
+	for i, v := range req.Volumes {
+		if v.Path == "" || strings.HasPrefix(v.Path, "/dev/") {
+			continue
+		}
+		dir := path.Dir(v.Path)
+		j := slices.IndexFunc(volumes, func(v corev1.Volume) bool { return v.HostPath.Path == dir })
+		if j < 0 {
+			j = len(volumes)
+			name := "local-volumes-" + strconv.Itoa(j)
+			volumes = append(volumes, corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: dir}}})
+			mounts = append(mounts, corev1.VolumeMount{Name: name, MountPath: "/" + name, ReadOnly: true})
+		}
+		req.Volumes[i].Path = path.Join(mounts[j].MountPath, path.Base(v.Path))
+	}
+	return volumes, mounts
+}
