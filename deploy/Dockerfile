@@ -3,6 +3,8 @@
 #
 #   docker buildx build -f deploy/Dockerfile --platform linux/amd64,linux/arm64 \
 #     --build-arg VERSION=v0.1.0 -t castellan .
+#
+# With --target node it builds the small image that all other pods copy castellan-node from.
 ARG CEPH_IMAGE=quay.io/ceph/ceph:v20.2.4
 ARG GO_IMAGE=docker.io/library/golang:1.26-bookworm
 
@@ -34,7 +36,13 @@ ARG VERSION=
 RUN CGO_ENABLED=1 go build -tags grpcnotrace -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/castellan ./cmd/castellan \
  && CGO_ENABLED=0 go build -trimpath -ldflags "-s -w" -o /out/castellan-node ./cmd/castellan-node
 
-FROM ${CEPH_IMAGE}
+FROM scratch AS node
+COPY --from=build /out/castellan-node /usr/local/bin/
+ENV PATH=/usr/local/bin
+USER 167:167
+ENTRYPOINT ["castellan-node"]
+
+FROM ${CEPH_IMAGE} AS operator
 COPY --from=build /out/castellan /out/castellan-node /usr/local/bin/
 # Fails the build if a library is missing. This step needs QEMU for a foreign architecture.
 RUN ["/usr/local/bin/castellan", "version"]

@@ -39,7 +39,8 @@ func controllers(d controller.Deps, files *store.Store) []entry {
 	}
 	for _, def := range controller.CSI(d, files, csi.Options{
 		OperatorNamespace: d.Access.Operator.Namespace, OperatorConfigName: os.Getenv("OPERATOR_CONFIG_NAME"),
-		ServiceAccountPrefix: os.Getenv("CSI_SERVICE_ACCOUNT_PREFIX"), OperatorImage: d.Access.Operator.Image,
+		ServiceAccountPrefix: os.Getenv("CSI_SERVICE_ACCOUNT_PREFIX"),
+		OperatorImage:        d.Access.Operator.Image, OperatorPullPolicy: d.Access.Operator.PullPolicy,
 	}) {
 		list = append(list, entry{def.Options.Name, groupCSI, def})
 	}

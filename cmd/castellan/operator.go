@@ -172,11 +172,11 @@ func kubeConfig(file string) (*rest.Config, error) {
 	return cfg, nil
 }
 
-// self determines the operator's namespace and image from the environment or its own pod.
+// self determines the operator's namespace, images and how to pull them from the environment or its own pod.
 func self(ctx context.Context, live client.Reader, namespace string) (pods.Operator, error) {
 	op := pods.Operator{
 		Namespace: cmp.Or(namespace, os.Getenv("POD_NAMESPACE"), os.Getenv("OPERATOR_NAMESPACE")),
-		Image:     os.Getenv("CASTELLAN_IMAGE"), Version: naming.LabelValue(ownVersion()),
+		Image:     os.Getenv("CASTELLAN_IMAGE"), PullPolicy: corev1.PullIfNotPresent, Version: naming.LabelValue(ownVersion()),
 	}
 	if op.Namespace == "" {
 		return op, fmt.Errorf("the operator's namespace is not known: set POD_NAMESPACE or --namespace")
@@ -195,12 +195,14 @@ func self(ctx context.Context, live client.Reader, namespace string) (pods.Opera
 	case pod == nil || len(pod.Spec.Containers) == 0:
 		return op, fmt.Errorf("finding the operator's image: there is no pod %s in namespace %s; set CASTELLAN_IMAGE", name, op.Namespace)
 	}
-	op.Image = pod.Spec.Containers[0].Image
+	own := pod.Spec.Containers[0]
 	for _, c := range pod.Spec.Containers {
 		if strings.HasPrefix(c.Name, "rook-ceph-operator") || strings.HasPrefix(c.Name, "castellan") {
-			op.Image = c.Image
+			own = c
 		}
 	}
+	op.Image, op.FullImage = cmp.Or(os.Getenv("CASTELLAN_NODE_IMAGE"), own.Image), own.Image
+	op.PullPolicy, op.PullSecrets = own.ImagePullPolicy, pod.Spec.ImagePullSecrets
 	return op, nil
 }
 
@@ -313,6 +315,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 	if err != nil {
 		return err
 	}
+	env.BeforeWrite = pods.AddPullSecrets(p.operator, env.Live)
 	if s.tenants && len(s.namespaces) > 0 {
 		env.Client = tenantClient{env.Client, env.Live, s}
 	}

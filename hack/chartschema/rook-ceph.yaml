@@ -12,6 +12,7 @@ values:
   imagePullSecrets: [{name!: string}]
   # Required, so that --reuse-values on a Rook release cannot turn them off.
   crds!: {enabled!: boolean, csi!: boolean}
+  nodeImage: {repository: string, tag: string|number}
   resources: $resources
   nodeSelector: $labels
   tolerations: $tolerations

@@ -12,6 +12,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -266,6 +267,9 @@ func (p *run) create(ctx context.Context, want Object, ask confirm) error {
 	if err := p.mayStart(ctx, u); err != nil {
 		return err
 	}
+	if err := p.beforeWrite(ctx, u, nil); err != nil {
+		return err
+	}
 	return p.effect(ctx, "create", "creating "+Name(u), func(ctx context.Context) error {
 		err := p.env.Client.Create(ctx, u, client.FieldOwner(kube.FieldOwner))
 		if KindOf(u) == "Pod" && (apierrors.IsForbidden(err) || apierrors.IsInvalid(err)) {
@@ -328,6 +332,9 @@ func (p *run) apply(ctx context.Context, want Object, ask confirm) error {
 	} else if err := p.mayStart(ctx, u); err != nil {
 		return err
 	}
+	if err := p.beforeWrite(ctx, u, live); err != nil {
+		return err
+	}
 	kind := u.GetKind()
 	err = p.effect(ctx, "apply", "applying "+name, func(ctx context.Context) error {
 		return kube.ServerSideApply(ctx, p.env.Client, u)
@@ -336,6 +343,13 @@ func (p *run) apply(ctx context.Context, want Object, ask confirm) error {
 		return &ImmutableError{Object: name, Field: field, Err: err}
 	}
 	return err
+}
+
+func (p *run) beforeWrite(ctx context.Context, want *unstructured.Unstructured, live Object) error {
+	if p.env.BeforeWrite == nil {
+		return nil
+	}
+	return p.env.BeforeWrite(ctx, want, live)
 }
 
 // heldByOwnFinalizers reports whether want's finalizers block the deletion of live. Such an object

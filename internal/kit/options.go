@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -32,6 +33,9 @@ type Env struct {
 	// Fence, if set, is called before every effect. An error aborts the reconcile, so that a
 	// process that lost its leader lease makes no more changes.
 	Fence func(ctx context.Context) error
+	// BeforeWrite, if set, may add fields to an object that is about to be created or applied. They play
+	// no part in the decision to write. live is nil if the object does not exist.
+	BeforeWrite func(ctx context.Context, want *unstructured.Unstructured, live Object) error
 	// Metrics may be nil.
 	Metrics *Metrics
 	// Board may be nil.

@@ -89,7 +89,7 @@ func secretEnv(name, secret, key string) corev1.EnvVar {
 // CopyBin is the init container that puts castellan-node into the pod.
 func CopyBin(c Cluster) corev1.Container {
 	return corev1.Container{
-		Name: "copy-castellan-node", Image: c.NodeImage, ImagePullPolicy: c.PullPolicy,
+		Name: "copy-castellan-node", Image: c.NodeImage, ImagePullPolicy: c.OwnPullPolicy,
 		Command:         []string{"castellan-node", "copy", "/castellan"},
 		VolumeMounts:    []corev1.VolumeMount{{Name: VolumeBin, MountPath: "/castellan"}},
 		SecurityContext: RestrictedSecurityContext(c),

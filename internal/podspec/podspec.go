@@ -29,7 +29,10 @@ type Cluster struct {
 	DataDir string
 	// CephImage runs the daemons, NodeImage holds castellan-node.
 	CephImage, NodeImage string
-	PullPolicy           corev1.PullPolicy
+	// OperatorImage holds castellan, which only pods that need a KMS run. Empty means NodeImage.
+	OperatorImage string
+	// PullPolicy is for CephImage, OwnPullPolicy for the other two.
+	PullPolicy, OwnPullPolicy corev1.PullPolicy
 	// CephVersion and OperatorVersion are labels of Deployments; empty leaves them
 	// out.
 	CephVersion, OperatorVersion string

@@ -5,7 +5,13 @@ image:
   # Empty: the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
-# Added to every ServiceAccount, for example [{name: registry}].
+# The small image with castellan-node that other pods start from, pulled like the operator's.
+nodeImage:
+  # Empty: they use the operator's image.
+  repository: ""
+  # Empty: the operator's tag.
+  tag: ""
+# Added to every ServiceAccount and to all pods that run these images, for example [{name: registry}].
 imagePullSecrets: []
 
 # An upgrade updates the CRDs, and an uninstall leaves them. If you disable them here, apply

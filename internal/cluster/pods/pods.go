@@ -24,9 +24,12 @@ import (
 
 // Operator describes the operator's own Deployment.
 type Operator struct {
-	// Image holds castellan-node.
-	Image     string
-	Namespace string
+	// Image holds castellan-node. FullImage is the operator's own, if that is another.
+	Image, FullImage string
+	// PullPolicy and PullSecrets are those of the operator's pod, and apply to both images.
+	PullPolicy  corev1.PullPolicy
+	PullSecrets []corev1.LocalObjectReference
+	Namespace   string
 	// Version is shown on Deployments as rook-version.
 	Version string
 }
@@ -37,7 +40,8 @@ func Cluster(cl *cephv1.CephCluster, op Operator, s settings.Settings, fsid, ver
 	net := network.Effective(cl)
 	c := podspec.Cluster{
 		Namespace: cl.Namespace, Name: cl.Name, FSID: fsid, DataDir: cl.Spec.DataDirHostPath,
-		CephImage: cl.Spec.CephVersion.Image, NodeImage: op.Image, PullPolicy: cl.Spec.CephVersion.ImagePullPolicy,
+		CephImage: cl.Spec.CephVersion.Image, PullPolicy: cl.Spec.CephVersion.ImagePullPolicy,
+		NodeImage: op.Image, OperatorImage: op.FullImage, OwnPullPolicy: op.PullPolicy,
 		CephVersion: version, OperatorVersion: op.Version, OperatorNamespace: op.Namespace,
 		HostNetwork: net.IsHost() || s.EnforceHostNetwork,
 		IPv6:        net.IPFamily == cephv1.IPv6, DualStack: net.DualStack,
@@ -84,14 +88,25 @@ func Owner(cl *cephv1.CephCluster) metav1.OwnerReference {
 // HashAnnotation on a Deployment is a hash of the pod template it was made from.
 const HashAnnotation = "castellan.ceph.io/template-hash"
 
-// Hash of a pod template. The image of castellan-node is left out: a new
+// helper reports whether a container runs one of the operator's images.
+func helper(c corev1.Container, nodeImage string) bool {
+	return c.Image == nodeImage || len(c.Command) > 0 && c.Command[0] == "castellan"
+}
+
+// Hash of a pod template. The operator's images and their pull policy are left out: a new
 // operator must not restart every daemon because its helper has a new name.
 func Hash(t corev1.PodTemplateSpec, nodeImage string) string {
 	t = *t.DeepCopy()
+	// Existing hashes were made with helpers that had the policy of the other containers.
+	var policy corev1.PullPolicy
+	all := slices.Concat(t.Spec.InitContainers, t.Spec.Containers)
+	if i := slices.IndexFunc(all, func(c corev1.Container) bool { return !helper(c, nodeImage) }); i >= 0 {
+		policy = all[i].ImagePullPolicy
+	}
 	for _, list := range [][]corev1.Container{t.Spec.InitContainers, t.Spec.Containers} {
 		for i := range list {
-			if list[i].Image == nodeImage {
-				list[i].Image = ""
+			if helper(list[i], nodeImage) {
+				list[i].Image, list[i].ImagePullPolicy = "", policy
 			}
 		}
 	}
@@ -104,13 +119,15 @@ func Hash(t corev1.PodTemplateSpec, nodeImage string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// KeepNodeImage gives the containers of want that run nodeImage the image that they have in live.
+// KeepNodeImage gives the helper containers of want the image that they have in live, and pulls it as live does.
 func KeepNodeImage(want, live *corev1.PodSpec, nodeImage string) {
 	old := slices.Concat(live.InitContainers, live.Containers)
 	for _, list := range [][]corev1.Container{want.InitContainers, want.Containers} {
 		for i := range list {
-			if j := slices.IndexFunc(old, func(c corev1.Container) bool { return c.Name == list[i].Name }); j >= 0 && list[i].Image == nodeImage {
-				list[i].Image = old[j].Image
+			j := slices.IndexFunc(old, func(c corev1.Container) bool { return c.Name == list[i].Name })
+			if j >= 0 && helper(list[i], nodeImage) {
+				list[i].Image, list[i].ImagePullPolicy = old[j].Image, old[j].ImagePullPolicy
+				want.ImagePullSecrets = slices.Clone(live.ImagePullSecrets)
 			}
 		}
 	}

@@ -292,7 +292,7 @@ func (s driverState) input(d *csiv1.Driver) layout.Input {
 	in := layout.Input{
 		Name: d.Name, Namespace: d.Namespace, Owner: layout.OwnerReference(d),
 		Spec: layout.Merge(d.Spec, s.defaults), Images: layout.Overlay(s.images...), Nodes: s.nodes,
-		ServiceAccountPrefix: s.opt.ServiceAccountPrefix, OperatorImage: s.opt.OperatorImage,
+		ServiceAccountPrefix: s.opt.ServiceAccountPrefix, OperatorImage: s.opt.OperatorImage, OperatorPullPolicy: s.opt.OperatorPullPolicy,
 	}
 	if s.controllerAccount != "" {
 		in.Spec.ControllerPlugin.ServiceAccountName, in.Spec.NodePlugin.ServiceAccountName = &s.controllerAccount, &s.nodeAccount

@@ -3,6 +3,7 @@ package csi
 import (
 	"context"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -23,7 +24,8 @@ type Options struct {
 	// (CSI_SERVICE_ACCOUNT_PREFIX).
 	ServiceAccountPrefix string
 	// OperatorImage holds castellan-node, for the rotation of log files.
-	OperatorImage string
+	OperatorImage      string
+	OperatorPullPolicy corev1.PullPolicy
 }
 
 func (o Options) operatorConfig() types.NamespacedName {

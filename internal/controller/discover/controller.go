@@ -83,7 +83,9 @@ func (*Controller) New() *corev1.ConfigMap { return &corev1.ConfigMap{} }
 
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, _ *corev1.ConfigMap) (Observed, error) {
-	observed := Observed{Operator: spec.Operator{Image: c.Operator.Image, Namespace: c.Operator.Namespace, Version: c.Operator.Version}, Nodes: map[string]bool{}}
+	observed := Observed{Nodes: map[string]bool{}, Operator: spec.Operator{
+		Image: c.Operator.Image, PullPolicy: c.Operator.PullPolicy, Namespace: c.Operator.Namespace, Version: c.Operator.Version,
+	}}
 	var err error
 	if observed.Settings, err = c.Settings(ctx); err != nil {
 		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)

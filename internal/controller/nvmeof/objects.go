@@ -110,7 +110,7 @@ func (s *state) deployment(id, keyVersion string) *appsv1.Deployment {
 	pod := corev1.PodSpec{
 		ServiceAccountName: app, Hostname: d.Name, Containers: []corev1.Container{gateway},
 		InitContainers: []corev1.Container{{
-			Name: "write-config", Image: c.NodeImage, ImagePullPolicy: c.PullPolicy,
+			Name: "write-config", Image: c.NodeImage, ImagePullPolicy: c.OwnPullPolicy,
 			Command:      []string{"castellan-node", "substitute", cephDir + "/" + configKey, configFile, placeholderIP, "$(POD_IP)"},
 			Env:          []corev1.EnvVar{podspec.FieldEnv("POD_IP", "status.podIP")},
 			VolumeMounts: gateway.VolumeMounts, SecurityContext: podspec.RestrictedSecurityContext(c),

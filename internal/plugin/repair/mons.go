@@ -194,7 +194,7 @@ func (r *monRepair) connect(ctx context.Context) (disconnect func(), _ error) {
 	}
 	for _, c := range pod.Spec.Containers {
 		if c.Name == plugin.OperatorName {
-			r.tools.NodeImage, r.tools.PullPolicy = c.Image, c.ImagePullPolicy
+			r.tools.NodeImage, r.tools.OwnPullPolicy = c.Image, c.ImagePullPolicy
 		}
 	}
 	operator, err := r.Connect(ctx, r.namespace)

@@ -72,6 +72,10 @@ spec:
             # A default: the ConfigMap takes precedence.
             - name: ROOK_OBC_WATCH_OPERATOR_NAMESPACE
               value: "true"
+            {{- with ($v.nodeImage).repository }}
+            - name: CASTELLAN_NODE_IMAGE
+              value: {{ include "castellan.image" (list "nodeImage" . (coalesce $v.nodeImage.tag $v.image.tag $.Chart.AppVersion)) }}
+            {{- end }}
             {{- if $v.watchNamespaces }}
             - name: WATCH_NAMESPACE
               value: {{ include "rook-ceph.namespaces" . | quote }}

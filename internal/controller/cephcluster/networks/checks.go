@@ -135,7 +135,7 @@ func outcome(p *corev1.Pod) (r netcheck.Result, ended bool) {
 // pod builds a check's pod. The result is its termination message, so it needs no credentials.
 func (c *checks) pod(name string, k check) *corev1.Pod {
 	container := corev1.Container{
-		Name: checkContainer, Image: k.from.NodeImage, ImagePullPolicy: k.from.PullPolicy,
+		Name: checkContainer, Image: k.from.NodeImage, ImagePullPolicy: k.from.OwnPullPolicy,
 		Resources: c.user.Resources, SecurityContext: podspec.RestrictedSecurityContext(podspec.Cluster{}),
 	}
 	spec := corev1.PodSpec{

@@ -41,6 +41,8 @@ type Input struct {
 	// OperatorImage contains castellan-node, which runs logrotate. If it is empty, log files are
 	// not rotated and the caller must warn the user.
 	OperatorImage string
+	// OperatorPullPolicy is for OperatorImage. If it is empty, the pod's own policy applies.
+	OperatorPullPolicy corev1.PullPolicy
 	// VolumeCondition makes the csi-addons node sidecar report the condition of
 	// volumes.
 	VolumeCondition bool

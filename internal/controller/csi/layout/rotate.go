@@ -69,7 +69,7 @@ func (d driver) copyBin(pull corev1.PullPolicy) []corev1.Container {
 		return nil
 	}
 	return []corev1.Container{{
-		Name: "copy-castellan-node", Image: d.OperatorImage, ImagePullPolicy: pull,
+		Name: "copy-castellan-node", Image: d.OperatorImage, ImagePullPolicy: nonZero(d.OperatorPullPolicy, pull),
 		Command:         []string{"castellan-node", "copy", binDir},
 		SecurityContext: confined(),
 		VolumeMounts:    []corev1.VolumeMount{mount("castellan-bin", binDir)},

@@ -4,6 +4,7 @@
 package spec
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"strings"
@@ -44,6 +45,7 @@ func (e *KeyError) Unwrap() error { return e.Err }
 type Operator struct {
 	// Image holds castellan-node.
 	Image, Namespace, Version string
+	PullPolicy                corev1.PullPolicy
 	// Owner is the operator's Deployment, or nil if unknown.
 	Owner *metav1.OwnerReference
 }
@@ -65,7 +67,8 @@ func DaemonSet(op Operator, s settings.Settings) (*appsv1.DaemonSet, error) {
 	pod := corev1.PodSpec{
 		ServiceAccountName: ServiceAccount, AutomountServiceAccountToken: ptr.To(true),
 		Containers: []corev1.Container{{
-			Name: App, Image: op.Image, ImagePullPolicy: corev1.PullIfNotPresent, Command: []string{"castellan-node"}, Args: args,
+			Name: App, Image: op.Image, ImagePullPolicy: cmp.Or(op.PullPolicy, corev1.PullIfNotPresent),
+			Command: []string{"castellan-node"}, Args: args,
 			Env: []corev1.EnvVar{
 				podspec.FieldEnv("POD_NAMESPACE", "metadata.namespace"), podspec.FieldEnv("NODE_NAME", "spec.nodeName"),
 			},

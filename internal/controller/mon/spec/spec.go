@@ -280,7 +280,7 @@ func Canary(c podspec.Cluster, m Mon, u podspec.User) *corev1.Pod {
 		ActiveDeadlineSeconds:         ptr.To(int64((30 * time.Minute).Seconds())),
 		TerminationGracePeriodSeconds: ptr.To[int64](0),
 		Containers: []corev1.Container{{
-			Name: "mon", Image: c.NodeImage, ImagePullPolicy: c.PullPolicy, Command: []string{"castellan-node", "pause"},
+			Name: "mon", Image: c.NodeImage, ImagePullPolicy: c.OwnPullPolicy, Command: []string{"castellan-node", "pause"},
 			Resources: u.Resources, SecurityContext: podspec.RestrictedSecurityContext(c), Ports: canaryPorts(m),
 			// The kubelet only waits for volumes that a container mounts.
 			VolumeMounts: []corev1.VolumeMount{{Name: "never-there", MountPath: "/never-there"}},

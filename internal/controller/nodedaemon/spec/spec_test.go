@@ -46,7 +46,8 @@ func golden(t *testing.T, name string, got any) {
 func cluster() podspec.Cluster {
 	return podspec.Cluster{
 		Namespace: "rook-ceph", Name: "my-cluster", FSID: "e9e2a1c4-0000-4000-8000-000000000001", DataDir: "/var/lib/rook",
-		CephImage: "quay.io/ceph/ceph:v20.2.4", NodeImage: "example.com/castellan:v1", PullPolicy: corev1.PullIfNotPresent,
+		CephImage: "quay.io/ceph/ceph:v20.2.4", NodeImage: "example.com/castellan:v1",
+		PullPolicy: corev1.PullIfNotPresent, OwnPullPolicy: corev1.PullIfNotPresent,
 		CephVersion: "20.2.4-0", OperatorVersion: "v1", OperatorNamespace: "rook-system", UnreachableSeconds: 5, CephUID: 167,
 		LogCollector: &podspec.LogCollector{Periodicity: "daily"},
 		Owner:        metav1.OwnerReference{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Name: "my-cluster", UID: "1"},

@@ -58,7 +58,10 @@ func pod(spec *cephv1.CephCOSIDriverSpec, c podspec.Cluster) corev1.PodSpec {
 }
 
 func deployment(d *cephv1.CephCOSIDriver, operator pods.Operator, s state) *appsv1.Deployment {
-	c := podspec.Cluster{NodeImage: operator.Image, HostNetwork: s.settings.EnforceHostNetwork, UnreachableSeconds: s.settings.UnreachableSeconds}
+	c := podspec.Cluster{
+		NodeImage: operator.Image, OwnPullPolicy: operator.PullPolicy,
+		HostNetwork: s.settings.EnforceHostNetwork, UnreachableSeconds: s.settings.UnreachableSeconds,
+	}
 	own := labels.Set{"app": app}
 	selector := &metav1.LabelSelector{MatchLabels: own}
 	if s.deployment != nil {

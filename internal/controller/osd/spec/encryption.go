@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -53,7 +54,7 @@ func fetchKeys(c podspec.Cluster, pvc string, fields ...corev1.KeyToPath) (corev
 		}}},
 	}
 	return corev1.Container{
-		Name: fetchContainer, Image: c.NodeImage, ImagePullPolicy: c.PullPolicy,
+		Name: fetchContainer, Image: cmp.Or(c.OperatorImage, c.NodeImage), ImagePullPolicy: c.OwnPullPolicy,
 		Command: []string{"castellan", "fetch-key", secretDir, wire.LUKSKeyDir}, SecurityContext: podspec.RestrictedSecurityContext(c),
 		VolumeMounts: []corev1.VolumeMount{
 			{Name: "keys", MountPath: wire.LUKSKeyDir},

@@ -1,0 +1,67 @@
+package pods
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// podPath returns where a kind has its pod spec, or nil.
+func podPath(kind string) []string {
+	switch kind {
+	case "Pod":
+		return []string{"spec"}
+	case "Deployment", "DaemonSet", "Job":
+		return []string{"spec", "template", "spec"}
+	case "CronJob":
+		return []string{"spec", "jobTemplate", "spec", "template", "spec"}
+	}
+	return nil
+}
+
+// AddPullSecrets returns a kit.Env.BeforeWrite that adds the operator's pull secrets to pods that run its
+// images. Running pods keep theirs until their template changes for another reason.
+func AddPullSecrets(op Operator, accounts client.Reader) func(context.Context, *unstructured.Unstructured, kit.Object) error {
+	return func(ctx context.Context, want *unstructured.Unstructured, live kit.Object) error {
+		path, hash := podPath(want.GetKind()), want.GetAnnotations()[HashAnnotation]
+		samePods := live != nil && hash != "" && live.GetAnnotations()[HashAnnotation] == hash
+		if len(op.PullSecrets) == 0 || path == nil || samePods {
+			return nil
+		}
+		fields, _, err := unstructured.NestedMap(want.Object, path...)
+		var pod corev1.PodSpec
+		if err == nil {
+			err = runtime.DefaultUnstructuredConverter.FromUnstructured(fields, &pod)
+		}
+		ours := func(c corev1.Container) bool { return helper(c, op.Image) }
+		if err != nil || !slices.ContainsFunc(slices.Concat(pod.InitContainers, pod.Containers), ours) {
+			return err
+		}
+		// Kubernetes ignores the ServiceAccount's secrets, such as that for Ceph's image, if a pod has any.
+		var account corev1.ServiceAccount
+		key := kit.Key{Namespace: want.GetNamespace(), Name: cmp.Or(pod.ServiceAccountName, "default")}
+		if _, err := kube.Get(ctx, accounts, key, &account); err != nil {
+			return fmt.Errorf("reading the pull secrets of ServiceAccount %s: %w", key, err)
+		}
+		missing := slices.DeleteFunc(slices.Clone(op.PullSecrets), func(s corev1.LocalObjectReference) bool {
+			return slices.Contains(account.ImagePullSecrets, s)
+		})
+		if len(missing) == 0 {
+			return nil
+		}
+		var secrets []any
+		for _, s := range slices.Concat(account.ImagePullSecrets, missing) {
+			secrets = append(secrets, map[string]any{"name": s.Name})
+		}
+		return unstructured.SetNestedSlice(want.Object, secrets, append(path, "imagePullSecrets")...)
+	}
+}
