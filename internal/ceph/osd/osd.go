@@ -288,6 +288,11 @@ func (c Client) UnsetGroup(ctx context.Context, flags string, who ...string) err
 	return UnsetGroup(flags, who...).Do(ctx, c.c)
 }
 
+// RequireClient shuts out clients older than a release, by name. EPERM: such a client is connected.
+func RequireClient(release string) ceph.Change {
+	return ceph.Change{What: "requiring clients of release " + release, Command: ceph.Cmd("osd set-require-min-compat-client", "version", release)}
+}
+
 // RequireRelease raises the oldest release an OSD may run, by name. EPERM: an
 // OSD that is up is older, or no OSD is up; lowering it is refused with EPERM.
 func RequireRelease(release string) ceph.Change {

@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -75,6 +76,8 @@ type Observed struct {
 	Pods        []corev1.Pod
 	StuckPods   []ForceDelete
 	Rollout     rollout.State
+	// OldestClient is Ceph's require_min_compat_client. It is read only for the read balancer.
+	OldestClient string
 }
 
 // New implements kit.Controller.
@@ -167,6 +170,13 @@ func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, commander
 	}
 	if observed.Config, err = config.Recent(ctx, ceph.Recently(commander)); err != nil {
 		return fmt.Errorf("reading Ceph's settings: %w", err)
+	}
+	if balancesReads(cl) {
+		osds, err := cephosd.New(commander).Dump(ctx)
+		if err != nil {
+			return fmt.Errorf("reading the OSD map: %w", err)
+		}
+		observed.OldestClient = osds.RequireMinCompatClient
 	}
 	observed.Ready = true
 	if err := c.observeDashboard(ctx, cl, m, observed); err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -47,6 +48,18 @@ type Optional struct{ kit.Action }
 
 // reserved modules are controlled by other spec fields or must stay disabled.
 var reserved = [...]string{"dashboard", "prometheus", "crash", "rook"}
+
+// orchestrator selects a backend. While it names a disabled module, "ceph nfs" fails.
+const orchestrator = "mgr/orchestrator/orchestrator"
+
+// readBalancerClient is the oldest release whose clients understand the read balancer's mappings.
+const readBalancerClient = "reef"
+
+func balancesReads(cl *cephv1.CephCluster) bool {
+	return slices.ContainsFunc(cl.Spec.Mgr.Modules, func(m cephv1.Module) bool {
+		return m.Name == "balancer" && (m.Settings.BalancerMode == "read" || m.Settings.BalancerMode == "upmap-read")
+	})
+}
 
 // desiredModules returns the desired state of each module. Unlisted modules are left alone.
 func desiredModules(cl *cephv1.CephCluster) (want map[string]bool, problems []string) {
@@ -86,7 +99,13 @@ func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	for _, o := range wrong {
 		p.Do = append(p.Do, o.change())
 	}
+	if value(observed.Config, orchestrator) == "rook" && !setByUser(&cl.Spec, orchestrator) {
+		p.Do = append(p.Do, Setting{Name: orchestrator}.change())
+	}
 	independent := len(p.Do)
+	if balancesReads(cl) && observed.OldestClient != "" && observed.OldestClient < readBalancerClient { // releases are named alphabetically
+		p.Do = append(p.Do, cephosd.RequireClient(readBalancerClient))
+	}
 	for _, name := range slices.Sorted(maps.Keys(want)) {
 		on := observed.Modules.On(name)
 		switch {

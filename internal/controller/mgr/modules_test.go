@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -31,5 +32,24 @@ func TestMissingModuleBlocksNothing(t *testing.T) {
 	observed.Modules.Enabled, observed.Modules.Disabled, p = []string{"prometheus"}, nil, kit.Plan{}
 	if modules(cl, observed, &p); len(p.Do) > 0 || !strings.Contains(p.Conditions[0].Message, "spec.dashboard.enabled") {
 		t.Errorf("%s", p)
+	}
+}
+
+func TestOptionsThatOtherFeaturesDependOn(t *testing.T) {
+	for name, c := range map[string]struct{ backend, mode, oldest, want string }{
+		"Rook's orchestrator":  {backend: "rook", want: orchestrator},
+		"another orchestrator": {backend: "test_orchestrator"},
+		"read balancer":        {mode: "upmap-read", oldest: "luminous", want: "clients of release reef"},
+		"already newer":        {mode: "read", oldest: "squid"},
+		"other mode":           {mode: "upmap", oldest: "luminous"},
+	} {
+		cl := &cephv1.CephCluster{}
+		cl.Spec.Mgr.Modules = []cephv1.Module{{Name: "balancer", Enabled: true, Settings: cephv1.ModuleSettings{BalancerMode: c.mode}}}
+		observed := Observed{OldestClient: c.oldest, Config: []config.Option{{Section: "mgr", Name: orchestrator, Value: c.backend}}}
+		var p kit.Plan
+		modules(cl, observed, &p)
+		if (len(p.Do) > 0) != (c.want != "") || !strings.Contains(fmt.Sprint(p.Do), c.want) {
+			t.Errorf("%s: %s", name, p)
+		}
 	}
 }
