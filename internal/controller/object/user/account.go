@@ -12,6 +12,8 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"time"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
@@ -23,6 +25,8 @@ import (
 )
 
 const forceHint = "delete them, or set the annotation " + child.ForceAnnotation + "=true to destroy the account with its data"
+
+const reasonAccountsDenied = "AccountsDenied"
 
 func accountStore(a *cephv1.CephObjectStoreAccount) kit.Key {
 	return kit.Key{Namespace: a.Namespace, Name: a.Spec.Store}
@@ -84,6 +88,12 @@ func (c accounts) Observe(ctx context.Context, a *cephv1.CephObjectStoreAccount,
 	}
 	if account, err := store.Admin.GetAccount(ctx, accountID(a)); err == nil {
 		s.account = &account
+	} else if objectstore.HasCode(err, "AccessDenied") {
+		// Ceph 19 checks for the capability "account", which does not exist, instead of "accounts".
+		return s, kit.Waiting(kit.Wait{Reason: reasonAccountsDenied, Blocked: true, For: time.Minute, Message: fmt.Sprintf(
+			"the gateway of store %s does not let %[2]s read accounts: give that user the capability accounts=*. "+
+				"On Ceph 19, upgrade to Ceph 20 or run \"radosgw-admin user modify --uid=%[2]s --system\" in the store's realm",
+			a.Spec.Store, objectstore.AdminUser)})
 	} else if !objectstore.HasCode(err, "NoSuchKey") {
 		return s, fmt.Errorf("reading account %s: %w", accountID(a), err)
 	}

@@ -7,6 +7,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"net/http"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
@@ -95,4 +97,18 @@ func TestForcedAccountDeletion(t *testing.T) {
 	if got := strings.Join(p.args, " "); got != "account rm --account-id="+teamID+" --purge-data --rgw-realm=my-store --rgw-zonegroup=my-store --rgw-zone=my-store" {
 		t.Errorf("ran radosgw-admin %s", got)
 	}
+}
+
+func TestAccountOnCeph19(t *testing.T) {
+	f, a := fixture(t), newAccount("team", "")
+	if f.Gateway == nil {
+		t.Skip("needs the fake gateway")
+	}
+	f.Gateway.Extensions = append(f.Gateway.Extensions, func(r rgwtest.Request) *rgwtest.Response {
+		if r.Method == http.MethodGet && r.Query.Has("id") {
+			return rgwtest.Fail(http.StatusForbidden, "AccessDenied", "")
+		}
+		return nil
+	})
+	f.Play(t, create(a), expect(a, "Ready", reasonAccountsDenied, "--system"))
 }
