@@ -44,7 +44,7 @@ rules:
   - apiGroups: [""]
     resources: [nodes]
     verbs: [get, list, watch]
-  # PersistentVolumes block the deletion of their cluster or pool.
+  # PersistentVolumes block the deletion of their cluster or pool, and their devices never become OSDs.
   - apiGroups: [""]
     resources: [persistentvolumes]
     verbs: [list]
@@ -191,6 +191,10 @@ rules:
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [get, list, watch, create, patch, delete]
+  # OpenShift requires this for an EndpointSlice with Service or pod addresses, such as the mons'.
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices/restricted]
+    verbs: [create]
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]

@@ -7,6 +7,7 @@ package envtestx
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -20,12 +21,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
+	"sigs.k8s.io/yaml"
 )
 
 // assetsEnv names the directory that holds etcd and kube-apiserver.
@@ -108,12 +111,41 @@ func (s *Server) start() {
 	env.ControlPlane.GetAPIServer().Configure().
 		Set("max-requests-inflight", "0").
 		Set("max-mutating-requests-inflight", "0").
-		Set("enable-priority-and-fairness", "false")
+		Set("enable-priority-and-fairness", "false").
+		Append("enable-admission-plugins", "OwnerReferencesPermissionEnforcement") // as on OpenShift
 	etcd := &envtest.Etcd{}
 	etcd.Configure().Append("unsafe-no-fsync")
 	env.ControlPlane.Etcd = etcd
 	s.env = env
-	s.cfg, s.err = env.Start()
+	if s.cfg, s.err = env.Start(); s.err == nil {
+		s.err = restrictEndpoints(s.cfg)
+	}
+}
+
+// restrictEndpoints installs the lab's imitation of OpenShift's rule for EndpointSlices.
+func restrictEndpoints(cfg *rest.Config) error {
+	crds, ok := repositoryCRDs()
+	if !ok {
+		return nil
+	}
+	c, err := client.New(cfg, client.Options{})
+	if err != nil {
+		return err
+	}
+	for _, name := range []string{"policy.yaml", "binding.yaml"} {
+		manifest, err := fs.ReadFile(os.DirFS(filepath.Join(crds, "../../lab/manifest/openshift")), name)
+		if err != nil {
+			return err
+		}
+		u := &unstructured.Unstructured{}
+		if err := yaml.Unmarshal(manifest, u); err != nil {
+			return err
+		}
+		if err := c.Create(context.Background(), u); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // repositoryCRDs finds deploy/crds from the directory of the test.

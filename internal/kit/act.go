@@ -82,7 +82,8 @@ func (p *run) effect(ctx context.Context, kind, what string, fn func(ctx context
 	return nil
 }
 
-// act executes a plan and stops at the first failed effect.
+// act executes a plan and stops at the first failed effect. An EndpointSlice that is refused, as
+// OpenShift's admission can, fails the plan only at its end, because no other effect depends on it.
 func (p *run) act(ctx context.Context, plan Plan) error {
 	started := time.Now()
 	defer func() { p.env.Metrics.took(p.opt.Name, "act", time.Since(started)) }()
@@ -99,8 +100,12 @@ func (p *run) act(ctx context.Context, plan Plan) error {
 			return err
 		}
 	}
+	var refused error
 	for _, obj := range inOrder(plan.Apply) {
-		if err := p.apply(ctx, obj, ask); err != nil {
+		err := p.apply(ctx, obj, ask)
+		if denied := apierrors.IsForbidden(err) || apierrors.IsInvalid(err); denied && KindOf(obj) == "EndpointSlice" {
+			refused = err
+		} else if err != nil {
 			return err
 		}
 	}
@@ -114,7 +119,7 @@ func (p *run) act(ctx context.Context, plan Plan) error {
 			return err
 		}
 	}
-	return nil
+	return refused
 }
 
 // unchanged returns a conflict if the live version of any object differs from the given one.

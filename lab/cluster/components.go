@@ -47,7 +47,7 @@ func apiServer(dir string, port int, dualStack bool) component {
 		"--service-account-key-file=" + p("sa.pub"), "--service-account-signing-key-file=" + p("sa.key"),
 		"--service-account-issuer=https://kubernetes.default.svc.cluster.local",
 		"--service-cluster-ip-range=" + network.Families(network.ServiceCIDR, dualStack),
-		"--authorization-mode=Node,RBAC", "--enable-admission-plugins=NodeRestriction",
+		"--authorization-mode=Node,RBAC", "--enable-admission-plugins=NodeRestriction,OwnerReferencesPermissionEnforcement", // as on OpenShift
 		// Ceph pods are privileged. Webhooks are called by pod IP because the control plane has no
 		// kube-proxy.
 		"--allow-privileged=true", "--enable-aggregator-routing=true", "--profiling=false",
