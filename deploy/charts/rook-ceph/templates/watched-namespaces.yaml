@@ -15,6 +15,10 @@ rules:
   - apiGroups: [csi.ceph.io]
     resources: [cephconnections, clientprofiles, drivers]
     verbs: [patch]
+  # OwnerReferencesPermissionEnforcement requires "delete" to change an object's owners.
+  - apiGroups: [csi.ceph.io]
+    resources: [cephconnections]
+    verbs: [delete]
   - apiGroups: [csi.ceph.io]
     resources: [drivers/finalizers, clientprofiles/finalizers]
     verbs: [update]
