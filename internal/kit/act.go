@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/castellan-storage/castellan/internal/diagnose"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
@@ -261,6 +262,13 @@ func (p *run) create(ctx context.Context, want Object, ask confirm) error {
 	if err != nil || live != nil {
 		return err
 	}
+	if host := u.GetLabels()[naming.WritesDisksLabel]; host != "" && p.dry == nil {
+		return p.createAlone(ctx, u.GetNamespace(), host, func() error { return p.createNow(ctx, want, u, ask) })
+	}
+	return p.createNow(ctx, want, u, ask)
+}
+
+func (p *run) createNow(ctx context.Context, want Object, u *unstructured.Unstructured, ask confirm) error {
 	if err := p.ask(ctx, ask); err != nil {
 		return err
 	}

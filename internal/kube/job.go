@@ -1,10 +1,15 @@
 package kube
 
 import (
+	"slices"
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/castellan-storage/castellan/internal/kit/naming"
 )
 
 // JobEnd returns when a Job finished, whether it succeeded, and whether it has finished at all. A
@@ -19,4 +24,30 @@ func JobEnd(j *batchv1.Job) (at time.Time, ok, ended bool) {
 		}
 	}
 	return time.Time{}, false, false
+}
+
+// DiskWriters names, by hostname label, the Job that may be writing to a node's disks, or the pod that
+// has outlived such a Job.
+func DiskWriters(jobs []batchv1.Job, pods []corev1.Pod) map[string]string {
+	writers, exists := map[string]string{}, map[types.UID]bool{}
+	for i := range jobs {
+		j := &jobs[i]
+		exists[j.UID] = true
+		host := j.Labels[naming.WritesDisksLabel]
+		if _, _, ended := JobEnd(j); host != "" && !ended {
+			writers[host] = max(writers[host], "Job "+j.Name)
+		}
+	}
+	for i := range pods {
+		p := &pods[i]
+		host := p.Labels[naming.WritesDisksLabel]
+		if host == "" || p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed {
+			continue
+		}
+		owned := slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return exists[r.UID] })
+		if !owned || p.DeletionTimestamp != nil {
+			writers[host] = max(writers[host], "pod "+p.Name)
+		}
+	}
+	return writers
 }

@@ -77,6 +77,15 @@ func Job(c Cluster, name string, labels map[string]string, pod corev1.PodSpec, u
 	return job
 }
 
+// WritesDisks labels a Job as writing to the disks of the node that it is pinned to, so that it never
+// runs beside another such Job.
+func WritesDisks(job *batchv1.Job) *batchv1.Job {
+	if host := job.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; host != "" {
+		job.Labels[naming.WritesDisksLabel], job.Spec.Template.Labels[naming.WritesDisksLabel] = host, host
+	}
+	return job
+}
+
 // SettingsChanged reports whether the user's pod settings differ between two Jobs. Jobs are
 // immutable, so one that cannot run must be recreated for a correction to take effect.
 func SettingsChanged(live, want *batchv1.Job) bool {

@@ -318,6 +318,7 @@ func (b *fixture) pods(ctx context.Context) {
 func (b *fixture) check(ctx context.Context, e kit.Effect) error {
 	if e.What != "" {
 		b.effects++
+		b.oneJobPerNode(ctx)
 		b.runTamper(ctx)
 	}
 	if b.keeper != nil {

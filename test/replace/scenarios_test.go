@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
-	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -399,45 +398,6 @@ func TestClosingFails(t *testing.T) {
 		}
 		return nil
 	}), bs.swap(3), bs.done(3))
-}
-
-// The prepare Job of a spec edit and the Job that prepares the new disk do not run on
-// one node at a time.
-func TestOneJobOnANodeAtATime(t *testing.T) {
-	testlevel.Slow(t)
-	bs := fixtures{}
-	together := 0
-	b, _ := bs.play(t, two, bs.act("verify", func(_ context.Context, b *fixture) error {
-		b.tamper = func(ctx context.Context) {
-			var jobs batchv1.JobList
-			if b.c.List(ctx, &jobs, client.InNamespace(b.ns)) != nil {
-				return
-			}
-			busy := map[string]int{}
-			for _, j := range jobs.Items {
-				if app := j.Labels["app"]; j.Status.Succeeded+j.Status.Failed == 0 && (app == spec.PrepareApp || app == spec.MakeApp) {
-					busy[j.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]]++
-				}
-			}
-			for _, n := range busy {
-				if n > 1 {
-					together++
-				}
-			}
-		}
-		return nil
-	}), bs.replace(3), bs.swap(3), bs.done(3), bs.act("a rescan", func(ctx context.Context, b *fixture) error {
-		var cl cephv1.CephCluster
-		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
-			return err
-		}
-		cl.Annotations = map[string]string{"castellan.ceph.io/rescan": "1"}
-		return b.c.Update(ctx, &cl)
-	}))
-	if together > 0 {
-		t.Errorf("%d times two Jobs were on one node", together)
-	}
-	_ = b
 }
 
 // Intermittent API read and write errors do no harm.

@@ -50,6 +50,11 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 	if err != nil {
 		return fmt.Errorf("listing the Jobs of replacements: %w", err)
 	}
+	writing, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.HasLabels{naming.WritesDisksLabel})
+	if err != nil {
+		return err
+	}
+	observed.Writers = kube.DiskWriters(jobs.Items, writing.Items)
 	watches, attempts := map[string]string{}, map[string][]string{}
 	for i := range jobs.Items {
 		j := &jobs.Items[i]

@@ -108,7 +108,7 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 	}
 	job := podspec.Job(c, JobName(h.Name), map[string]string{"app": App, "rook_cluster": c.Namespace}, pod, u, retries, 0)
 	job.Annotations[requestAnnotation] = hex.EncodeToString(sum[:8])
-	return job, nil
+	return podspec.WritesDisks(job), nil
 }
 
 func host(name, path string, t *corev1.HostPathType) corev1.Volume {

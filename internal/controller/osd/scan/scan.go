@@ -3,6 +3,7 @@
 package scan
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -67,6 +68,8 @@ type Observed struct {
 	Slots     map[string][]wire.Pending
 	Triggers  map[string]Triggers
 	Preparing map[string]bool
+	// Writers names the Job or pod that is using a host's disks.
+	Writers map[string]string
 	// Hosts is the set of hosts with OSD Deployments. UnknownSlots maps each host with a vacated
 	// but unrecorded slot to a message naming the OSD.
 	Hosts        map[string]bool
@@ -139,7 +142,7 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			p.Err = err
 			return p
 		case state == nodeBusy && replacing != "":
-			p.Next = 30 * time.Second // the replacement's condition reports the blocker
+			p.Next = cmp.Or(p.Next, 30*time.Second) // the replacement's condition reports the blocker
 		case state == nodeBusy:
 			busy = append(busy, n.Name+": "+why)
 		case (state == nodeBroken || state == nodeMissingDevices || state == nodeUnavailable) && replacing != "":
@@ -297,6 +300,10 @@ func start(cl *cephv1.CephCluster, observed Observed, n selection.Node, req wire
 	if why := observed.UnknownSlots[n.Host]; why != "" {
 		p.Next = 2 * time.Second // poll: destroying an OSD triggers no watch event
 		return nodeBusy, why, nil
+	}
+	if other := observed.Writers[n.Host]; other != "" {
+		p.Next = 2 * time.Second // not all of their pods are watched
+		return nodeBusy, other + " is using its disks", nil
 	}
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD)
 	j, err := spec.Job(observed.Cluster, spec.Prepare{Node: n.Name, Host: n.Host, Request: req, User: user})

@@ -119,7 +119,7 @@ func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
 	labels := map[string]string{"app": PrepareApp, "rook_cluster": c.Namespace, RequestLabel: p.Request.Labels[RequestLabel]}
 	pod.AutomountServiceAccountToken, pod.NodeSelector = ptr.To(true), map[string]string{corev1.LabelHostname: p.Host}
 	podspec.Place(&pod, cephv1.Placement{Tolerations: p.User.Placement.Tolerations})
-	return podspec.Job(c, JobName(p.Node), labels, pod, p.User, 2, PrepareDeadline), nil
+	return podspec.WritesDisks(podspec.Job(c, JobName(p.Node), labels, pod, p.User, 2, PrepareDeadline)), nil
 }
 
 // preparePod returns a pod that creates OSDs with a castellan-node command.

@@ -6,6 +6,7 @@ metadata:
     castellan.ceph.io/request: 237ecb2eb3d5db5d
   labels:
     app: rook-ceph-cleanup
+    castellan.ceph.io/writes-disks: n1
     rook_cluster: rook-ceph
   name: cluster-cleanup-job-n1
   namespace: rook-ceph
@@ -20,6 +21,7 @@ spec:
     metadata:
       labels:
         app: rook-ceph-cleanup
+        castellan.ceph.io/writes-disks: n1
         rook_cluster: rook-ceph
     spec:
       automountServiceAccountToken: false

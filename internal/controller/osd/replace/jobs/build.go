@@ -74,7 +74,7 @@ func (in Inputs) build(cl *cephv1.CephCluster, s plan.State, n spec.NodeJob) (*b
 		return nil, fmt.Errorf("building the Job %s: %w", n.Name, err)
 	}
 	job.Annotations[generationAnnotation], job.Annotations[askedAnnotation] = strconv.FormatInt(in.Generation, 10), in.Now.UTC().Format(time.RFC3339)
-	return job, nil
+	return podspec.WritesDisks(job), nil
 }
 
 // replaceRequest builds the node request from the old OSD's record, not from the current spec.

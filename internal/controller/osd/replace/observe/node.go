@@ -119,7 +119,7 @@ func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observ
 	o, _ := v.OSDMap.Find(s.ID)
 	first := o.New() && bool(o.In) && o.UpFrom == 0 && !s.Found
 	s.Foreign = foreign(s.UUID, *saved, v.Cluster.FSID, first) && !Claims(report, s.UUID)
-	s.NodeBusy = observed.Jobs.Busy
+	s.NodeBusy, s.Writer = observed.Jobs.Busy, v.Writers[saved.Host]
 	s.verdict(report, saved.Attempt)
 	if at, _, _ := jobs.End(observed.Jobs.Prepare); s.Prepare == plan.Succeeded && s.Found && !s.Verified && v.Now.Sub(at) > jobs.ReportWait {
 		s.Prepare = plan.Retry // its report was written over, as by another OSD's Job that ended with it
@@ -153,10 +153,14 @@ func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 			observed.Joins = first.Record.DB.VG
 		}
 	}
-	cm := observed.New.Report
-	if cm == nil || observed.Jobs.Busy || pending.Hash(slots) == "" || cm.Labels[pending.SlotsLabel] != pending.Hash(slots) {
-		return // not scanned for these replacements yet
+	cm, hash := observed.New.Report, pending.Hash(slots)
+	if s.ScanPending = cm == nil || observed.Jobs.Busy || hash == "" || cm.Labels[pending.SlotsLabel] != hash; s.ScanPending {
+		return
 	}
+	// Only a running watch shows that the disks are still those of the report.
+	watch := v.Jobs[spec.WatchName(saved.Node)]
+	_, _, ended := kube.JobEnd(watch)
+	s.ScanPending = watch == nil || ended || watch.Labels[pending.SlotsLabel] != hash
 	if devices, err := reports.Devices(cm); err == nil {
 		s.Disks = wire.Identities(devices)
 	}

@@ -119,6 +119,12 @@ func messages() []messageCase {
 		{"the node is gone before closing", stopped(func(s *plan.State) { s.Safety, s.NodeProblem = plan.Safe, "node n1 does not exist"; encrypted(s.Saved) })},
 		{"cancelling", base(func(s *plan.State) { s.Requested, s.Close = false, plan.Terminating })},
 		{"destroyed, during a device scan", slot(func(s *plan.State) { s.Ready, s.NodeBusy = false, true })},
+		{"the node is being scanned", slot(func(s *plan.State) { s.ScanPending = true })},
+		{"the node is being scanned before a retry", slot(func(s *plan.State) { s.ScanPending, s.Saved = true, note(full, failed) })},
+		{"the new disk has disappeared", slot(func(s *plan.State) { s.Saved = note(full, failed) })},
+		{"another Job uses the node's disks", slot(func(s *plan.State) {
+			s.Saved, s.Match, s.Writer = note(full, tried), &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}, "Job rook-ceph-osd-replace-4"
+		})},
 		{"pull it", slot(func(*plan.State) {})},
 		{"pull it, given up by the wrong word", slot(func(s *plan.State) { s.Abandon = plan.WrongAbandon })},
 		{"the node is gone", slot(func(s *plan.State) { s.NodeProblem = "node n1 is not ready" })},

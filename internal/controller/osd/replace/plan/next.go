@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -110,6 +111,18 @@ func (a Action) Text() string {
 
 // Next returns the next step of a replacement. It depends only on s.
 func Next(s State) Action {
+	a := s.next()
+	if a.startsJob() && s.Writer != "" {
+		return s.awaitJob(a.Phase, "NodeBusy", fmt.Sprintf("%s is using the disks of node %s; next: %s", s.Writer, s.Saved.Node, a.Message))
+	}
+	return a
+}
+
+func (a Action) startsJob() bool {
+	return slices.Contains([]Kind{StartCloseJob, StartPrepareJob, StartRebuildJob, StartVerifyJob, StartZapJob}, a.Kind)
+}
+
+func (s State) next() Action {
 	claimed := s.Saved != nil || s.InProgress || s.Ready || s.SavedProblem != ""
 	switch {
 	case !claimed:
@@ -426,11 +439,7 @@ func (s State) awaitDisk() Action {
 	case s.Match == nil && s.NodeProblem != "":
 		return s.block(phase, "NodeGone", "a new disk for "+s.Saved.Disk()+" is needed, but "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID)))
 	case s.Match == nil:
-		x := s.block(phase, "AwaitingSwap", "pull the disk "+s.Saved.Disk()+" and insert a new one", "")
-		if s.Abandon == WrongAbandon {
-			x.Hint = fmt.Sprintf("osd.rook.io/replace-abandon only accepts the value yes-really-purge-osd-%d", s.ID)
-		}
-		return x
+		return s.awaitSwap()
 	case s.lost() != "":
 		return s.block(phase, "SetIncomplete", fmt.Sprintf("%s is not used yet: %s also needs a share of it, but its saved replacement state is missing", s.matchedDisk(), s.lost()),
 			fmt.Sprintf("restore the annotation %s on its Deployment; or, to continue without it, delete its Deployment", spec.StateAnnotation)).poll(PollCeph)
@@ -445,6 +454,24 @@ func (s State) awaitDisk() Action {
 		return s.wait(making, "SetPreparing", "the new disk "+attempted(a)+" is prepared for one OSD at a time: "+s.turn())
 	}
 	return s.do(StartPrepareJob, making, "preparing "+s.Match.Device)
+}
+
+// awaitSwap asks for the old disk to be pulled only if it is certain that no new one has taken its place.
+func (s State) awaitSwap() Action {
+	phase, last := cephv1.OSDReplacementReadyForSwap, s.Saved.Attempt
+	a := s.block(phase, "AwaitingSwap", "pull the disk "+s.Saved.Disk()+" and insert a new one", "")
+	switch {
+	case s.ScanPending && last != nil:
+		a = s.awaitJob(cephv1.OSDReplacementProvisioning, "Scanning", "node "+s.Saved.Node+" is being scanned before the new disk "+attempted(last)+" is prepared")
+	case s.ScanPending:
+		a = s.awaitJob(phase, "Scanning", "the old disk "+s.Saved.Disk()+" is no longer needed; the node is being scanned for a new one")
+	case last != nil:
+		a.Message = "node " + s.Saved.Node + " no longer has the new disk " + attempted(last) + ": insert a blank one"
+	}
+	if s.Abandon == WrongAbandon {
+		a.Hint = fmt.Sprintf("%s only accepts the value %s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID))
+	}
+	return a
 }
 
 // warnOnce returns a WarnOnce step the first time it sees a text, and wait afterwards.
@@ -590,14 +617,14 @@ func (s State) leftoverText() string {
 
 // failed waits for the next retry or for another disk.
 func (s State) failed(phase cephv1.OSDReplacementPhase, a *Attempt) Action {
-	count, remedy := "", "swap it for another one, which is used immediately"
+	count, hint := "", "it is retried"+when(s.RetryAt)
 	if s.Operation == spec.Migrate {
-		remedy = "abandon the OSD: " + spec.AbandonAnnotation + "=" + spec.AbandonConfirmation(s.ID)
+		hint += "; if the disk is bad, abandon the OSD: " + spec.AbandonAnnotation + "=" + spec.AbandonConfirmation(s.ID)
 	}
 	if a.Faults > 0 {
 		count = fmt.Sprintf("; it has failed %d times of %d", a.Faults, maxFaults)
 	}
-	return s.block(phase, "PrepareFailed", a.Failed+count+"; "+s.leftoverText(), fmt.Sprintf("it is retried%s; if the disk is bad, %s", when(s.RetryAt), remedy)).poll(PollNode)
+	return s.block(phase, "PrepareFailed", a.Failed+count+"; "+s.leftoverText(), hint).poll(PollNode)
 }
 
 // when formats a retry time for a message; it returns "" for the zero time.

@@ -219,6 +219,10 @@ type State struct {
 	// NodeBusy is true while the node's regular prepare Job runs. A Job started before
 	// ready-for-swap is unaware of the replacement and would provision the new disk as a new OSD.
 	NodeBusy bool
+	// Writer names the Job or pod that is using the node's disks, or is "".
+	Writer string
+	// ScanPending is true if a new disk may have been inserted that the node has not reported yet.
+	ScanPending bool
 
 	// DesiredWeight is the CRUSH weight to set, or 0 for no change; WeightProblem explains why it
 	// is not known yet.

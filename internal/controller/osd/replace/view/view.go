@@ -68,6 +68,8 @@ type View struct {
 	Jobs  map[string]*batchv1.Job
 	Maps  map[string]*corev1.ConfigMap
 	Nodes map[string]*corev1.Node
+	// Writers names the Job or pod that is using a host's disks, by hostname label.
+	Writers map[string]string
 	// Records of the OSDs of this cluster that the nodes have reported, by id.
 	Records []osdplan.Record
 	// Sets holds the PVCs of OSDs. Their records are in Records too.
@@ -116,6 +118,7 @@ func (v *View) kubernetes(ctx context.Context, c client.Reader) error {
 	if err != nil {
 		return err
 	}
+	v.Writers = kube.DiskWriters(jobList.Items, v.Pods)
 	for i := range jobList.Items {
 		v.Jobs[jobList.Items[i].Name] = &jobList.Items[i]
 	}

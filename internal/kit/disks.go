@@ -1,0 +1,43 @@
+package kit
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// creatingDiskJob makes the check for other writers and the creation of a Job one step for all
+// controllers of the process. Only the leader acts, and the Job itself holds the node afterwards, so a
+// crash leaves nothing to release.
+var creatingDiskJob = make(chan struct{}, 1)
+
+// createAlone runs create unless the API server has a Job or pod that writes to the host's disks.
+func (p *run) createAlone(ctx context.Context, namespace, host string, create func() error) error {
+	select {
+	case creatingDiskJob <- struct{}{}:
+		defer func() { <-creatingDiskJob }()
+	case <-ctx.Done():
+		return fmt.Errorf("waiting to start a Job on node %s: %w", host, ctx.Err())
+	}
+	onHost := []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{naming.WritesDisksLabel: host}}
+	// Jobs first: one that is deleted in between has left its pod.
+	jobs, err := kube.List(ctx, p.env.Live, &batchv1.JobList{}, onHost...)
+	if err != nil {
+		return err
+	}
+	pods, err := kube.List(ctx, p.env.Live, &corev1.PodList{}, onHost...)
+	if err != nil {
+		return err
+	}
+	if other := kube.DiskWriters(jobs.Items, pods.Items)[host]; other != "" {
+		return Waiting(Wait{Reason: "NodeBusy", Message: other + " is using the disks of node " + host, Object: other, For: time.Second})
+	}
+	return create()
+}
