@@ -219,18 +219,18 @@ have their database on it are rebuilt, with their ids, on their existing data di
 			case metadata && len(args) > 1:
 				return errors.New("--metadata takes one OSD: the others on its metadata device are included automatically")
 			}
+			request := func(o plugin.OSD) (plugin.Request, error) { return plugin.RequestReplace(o, with) }
+			if metadata {
+				id, err := osdID(args[0])
+				if err != nil {
+					return err
+				}
+				if request, err = p.SubmitMetadataSiblings(ctx, w, id, plugin.MetadataOptions{With: with, Loss: loss, Confirm: confirm}); err != nil {
+					return err
+				}
+			}
 			for i, arg := range args {
-				last := i == len(args)-1
-				if err := ask(ctx, p, w, arg, watch && last, func(o plugin.OSD) (plugin.Request, error) {
-					if !metadata {
-						return plugin.RequestReplace(o, with)
-					}
-					r, err := plugin.RequestMetadata(o, with, loss)
-					if err != nil || !loss || r.Empty() {
-						return r, err
-					}
-					return r, p.Confirm(fmt.Sprintf("If the metadata device of osd.%d is dead, all OSDs on it are destroyed, and data with no copy on another OSD is lost.", o.ID), spec.LossConfirmation(o.ID), confirm)
-				}); err != nil {
+				if err := ask(ctx, p, w, arg, watch && i == len(args)-1, request); err != nil {
 					return err
 				}
 			}
@@ -267,6 +267,13 @@ func cancelCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "cancel ID", Short: "Cancel a replacement before the OSD is destroyed", Args: cobra.ExactArgs(1),
 		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
+			id, err := osdID(args[0])
+			if err != nil {
+				return err
+			}
+			if err := p.CancelMetadataSiblings(ctx, w, id); err != nil {
+				return err
+			}
 			return ask(ctx, p, w, args[0], watch, plugin.RequestCancel)
 		}),
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"flag"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -372,11 +371,9 @@ func TestChoose(t *testing.T) {
 }
 
 func TestMetadataDevice(t *testing.T) {
-	saved := func(leader int) string {
-		return fmt.Sprintf(`{"uuid":"u5","node":"n","record":{"id":5,"uuid":"u5"},"set":{"kind":"metadata","leader":%d,"members":[{"id":4,"uuid":"u4"},{"id":5,"uuid":"u5"}]}}`, leader)
-	}
-	member := []string{spec.StateAnnotation, saved(4), spec.InProgressAnnotation, "true"}
-	leads := []string{spec.StateAnnotation, saved(5), spec.InProgressAnnotation, "true", spec.MetadataAnnotation, spec.MetadataConfirmation(5)}
+	saved := `{"uuid":"u5","node":"n","record":{"id":5,"uuid":"u5"},"set":{"kind":"metadata","members":[{"id":4,"uuid":"u4"},{"id":5,"uuid":"u5"}]}}`
+	withdrawn := []string{spec.StateAnnotation, saved, spec.InProgressAnnotation, "true"}
+	member := append(slices.Clone(withdrawn), spec.MetadataAnnotation, spec.MetadataConfirmation(5))
 	ask := func(loss bool) func(OSD) (Request, error) {
 		return func(o OSD) (Request, error) { return RequestMetadata(o, "", loss) }
 	}
@@ -391,14 +388,12 @@ func TestMetadataDevice(t *testing.T) {
 	}{
 		{"new", nil, ask(false), map[string]string{spec.MetadataAnnotation: "yes-really-replace-metadata-of-osd-5"}, nil, ""},
 		{"new, with loss", nil, ask(true), map[string]string{spec.MetadataAnnotation: "yes-really-replace-metadata-of-osd-5-accept-data-on-it-is-lost"}, nil, ""},
-		{"loss afterwards", leads, ask(true), map[string]string{spec.MetadataAnnotation: spec.LossConfirmation(5)}, nil, ""},
-		{"again", leads, ask(false), nil, nil, ""},
-		{"of a set that another leads", member, ask(true), nil, nil, "as requested on osd.4"},
+		{"loss afterwards", member, ask(true), map[string]string{spec.MetadataAnnotation: spec.LossConfirmation(5)}, nil, ""},
+		{"again", member, ask(false), nil, nil, ""},
 		{"while its disk is replaced", []string{spec.ReplaceAnnotation, spec.Confirmation(5)}, ask(false), nil, nil, "on its own"},
-		{"its disk, while its metadata device is replaced", leads, plain, nil, nil, "metadata device of osd.5 is being replaced"},
-		{"its disk, as one of the set", member, plain, nil, nil, "metadata device of osd.5 is being replaced"},
-		{"cancel", leads, RequestCancel, nil, []string{spec.MetadataAnnotation}, ""},
-		{"cancel on another", member, RequestCancel, nil, nil, "requested on osd.4"},
+		{"its disk, while its metadata device is replaced", member, plain, nil, nil, "metadata device of osd.5 is being replaced"},
+		{"its disk, while that is being cancelled", withdrawn, plain, nil, nil, "metadata device of osd.5 is being replaced"},
+		{"cancel", member, RequestCancel, nil, []string{spec.MetadataAnnotation}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r, err := c.ask(OSD{ID: 5, Deployment: deployment(c.pairs...)})

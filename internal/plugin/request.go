@@ -50,20 +50,16 @@ func (o OSD) hasAnnotation(name string) bool {
 	return ok
 }
 
-// leader returns the id of the OSD that carries the request for this OSD's metadata device, or its
-// own id if there is none.
-func (o OSD) leader() int {
+// metadataSet returns the OSDs that are being replaced with this OSD's metadata device, or nil.
+func (o OSD) metadataSet() *plan.Set {
 	saved, err := plan.ParseSavedState(o.annotation(spec.StateAnnotation), o.ID)
 	if err != nil || saved == nil || saved.Set == nil || saved.Set.Kind != plan.OnMetadata {
-		return o.ID
+		return nil
 	}
-	return saved.Set.Leader
+	return saved.Set
 }
 
-func (o OSD) askedMetadata() bool {
-	v := o.annotation(spec.MetadataAnnotation)
-	return v == spec.MetadataConfirmation(o.ID) || v == spec.LossConfirmation(o.ID)
-}
+func (o OSD) askedMetadata() bool { return plan.OnMetadata.Requested(o.Deployment.Annotations, o.ID) }
 
 func (o OSD) asked() bool { return o.annotation(spec.ReplaceAnnotation) == spec.Confirmation(o.ID) }
 
@@ -119,7 +115,7 @@ func RequestReplace(o OSD, with string) (Request, error) {
 	if err := checkDevice(with); err != nil {
 		return Request{}, err
 	}
-	if o.hasAnnotation(spec.MetadataAnnotation) || o.leader() != o.ID {
+	if o.hasAnnotation(spec.MetadataAnnotation) || o.metadataSet() != nil {
 		return Request{}, fmt.Errorf("the metadata device of osd.%d is being replaced: replace its disk when that is done", o.ID)
 	}
 	if err := o.free(o.asked()); err != nil {
@@ -144,7 +140,7 @@ func (o OSD) name(r *Request, with string) {
 	}
 }
 
-// RequestMetadata builds a request to replace the OSD's metadata device, for all OSDs on it. with
+// RequestMetadata builds a request to replace the OSD's metadata device. Each OSD on it needs one. with
 // is the new device's path, or "". loss accepts data loss if the device is dead.
 func RequestMetadata(o OSD, with string, loss bool) (Request, error) {
 	if err := o.check(); err != nil {
@@ -153,10 +149,7 @@ func RequestMetadata(o OSD, with string, loss bool) (Request, error) {
 	if err := checkDevice(with); err != nil {
 		return Request{}, err
 	}
-	switch leader := o.leader(); {
-	case leader != o.ID:
-		return Request{}, fmt.Errorf("the metadata device of osd.%d is being replaced already, as requested on osd.%d: change the request on that OSD", o.ID, leader)
-	case o.hasAnnotation(spec.ReplaceAnnotation):
+	if o.hasAnnotation(spec.ReplaceAnnotation) {
 		return Request{}, fmt.Errorf("osd.%d is being replaced on its own: replace its metadata device when that is done, or cancel that", o.ID)
 	}
 	if err := o.free(o.askedMetadata()); err != nil {
@@ -171,7 +164,7 @@ func RequestMetadata(o OSD, with string, loss bool) (Request, error) {
 		r.Message = fmt.Sprintf("osd.%d: the replacement of its metadata device was already requested", o.ID)
 	default:
 		r.Set[spec.MetadataAnnotation] = want
-		r.Message = fmt.Sprintf("osd.%d: requested the replacement of its metadata device, with all OSDs that have their database on it", o.ID)
+		r.Message = fmt.Sprintf("osd.%d: requested the replacement of its metadata device", o.ID)
 		if loss {
 			r.Message += "; data stored only on it may be lost, if it is dead"
 		}
@@ -231,8 +224,6 @@ func RequestCancel(o OSD) (Request, error) {
 		return Request{}, o.otherOperation()
 	case o.gone():
 		return Request{}, fmt.Errorf("osd.%d is destroyed already, so its replacement cannot be cancelled: insert a new disk, or abandon the OSD with kubectl castellan osd replace abandon %d", o.ID, o.ID)
-	case o.leader() != o.ID:
-		return Request{}, fmt.Errorf("osd.%d is replaced with its metadata device, as requested on osd.%d: cancel that one", o.ID, o.leader())
 	case !o.requested() && spec.Replacing(o.Deployment.Annotations):
 		return Request{Message: fmt.Sprintf("osd.%d: its replacement was already cancelled", o.ID)}, nil
 	case !o.requested() && o.rebuilt():

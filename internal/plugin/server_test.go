@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -384,4 +386,51 @@ func TestDestination(t *testing.T) {
 func hex(n int) string {
 	const digits = "0123456789abcdef"
 	return string([]byte{digits[n>>4], digits[n&15]})
+}
+
+// One command requests, and one cancels, the replacement of all OSDs on a metadata device.
+func TestRequestForAMetadataDevice(t *testing.T) {
+	w := newWorld(t)
+	record := func(id int, device string) string {
+		return fmt.Sprintf(`{"id":%d,"uuid":"u%[1]d","data":{"serial":"HDD%[1]d"},"db":{"serial":%q}}`, id, device)
+	}
+	w.annotate(spec.RecordAnnotation, record(5, "FAST"))
+	for id, o := range map[int]struct{ host, device string }{6: {"", "FAST"}, 7: {"", "OTHER"}, 8: {"elsewhere", "FAST"}} {
+		d := &appsv1.Deployment{Spec: *w.osd.Spec.DeepCopy(), ObjectMeta: metav1.ObjectMeta{Name: spec.Name(id), Namespace: w.ns,
+			Labels: map[string]string{"app": spec.App, spec.IDLabel: fmt.Sprint(id)}, Annotations: map[string]string{spec.RecordAnnotation: record(id, o.device)}}}
+		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: o.host}
+		w.create(d)
+	}
+	expect := func(when string, want ...string) {
+		t.Helper()
+		var list appsv1.DeploymentList
+		if err := w.List(t.Context(), &list, client.InNamespace(w.ns)); err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, d := range list.Items {
+			if value := d.Annotations[spec.MetadataAnnotation]; value != "" {
+				got = append(got, value)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: requests %v, want %v", when, got, want)
+		}
+	}
+	if _, err := w.plugin.SubmitMetadataSiblings(t.Context(), w.where(), 5, plugin.MetadataOptions{Loss: true}); err == nil {
+		t.Error("the loss was accepted without a confirmation")
+	}
+	expect("unconfirmed")
+	request, err := w.plugin.SubmitMetadataSiblings(t.Context(), w.where(), 5, plugin.MetadataOptions{Loss: true, Confirm: spec.LossConfirmation(5)})
+	if err == nil {
+		_, err = w.plugin.Submit(t.Context(), w.where(), 5, request)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	expect("confirmed", spec.LossConfirmation(5), spec.LossConfirmation(6))
+	if err := w.plugin.CancelMetadataSiblings(t.Context(), w.where(), 5); err != nil {
+		t.Fatal(err)
+	}
+	expect("the others cancelled", spec.LossConfirmation(5))
 }

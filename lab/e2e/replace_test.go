@@ -520,7 +520,13 @@ func testReplaceCancelled(t *testing.T, r *replacements) {
 	} else {
 		r.untilReady(t, o)
 	}
-	r.untilEvent(t, o.id, "OSDReplaceCancelRefused")
+	testlab.Until(t, time.Minute, "the status says that it is too late", func(ctx context.Context) error {
+		_, waits, err := r.replacement(ctx, o.id)
+		if err == nil && !strings.Contains(waits, "too late to cancel") {
+			err = fmt.Errorf("it waits for %q", waits)
+		}
+		return err
+	})
 	r.swap(t, o)
 	r.untilBack(t, o, "cancelled-too-late")
 }

@@ -396,7 +396,14 @@ func (bs fixtures) during(t *testing.T, e event, k int) {
 			return bs.swap(3).Do(ctx, &kittest.World{Data: b})
 		})
 	}
-	s := bs.scenario(two, watch, bs.replace(3), swap, bs.act("come to rest", func(context.Context, *fixture) error { return nil }), bs.expect("end", end))
+	// An event counts steps, and a blocked replacement takes few.
+	rest := bs.act("come to rest", func(ctx context.Context, b *fixture) error {
+		for range 100 {
+			b.runTamper(ctx)
+		}
+		return nil
+	})
+	s := bs.scenario(two, watch, bs.replace(3), swap, rest, bs.expect("end", end))
 	if _, err := kittest.Play(t, s, 0, kittest.Before); err != nil {
 		t.Error(err)
 	}

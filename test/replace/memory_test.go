@@ -545,6 +545,12 @@ func (bs fixtures) withdraw(ids ...int) kittest.Act {
 	})
 }
 
+func (bs fixtures) deleteJob(name string) kittest.Act {
+	return bs.act("delete Job "+name, func(ctx context.Context, b *fixture) error {
+		return b.c.Delete(ctx, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: b.ns, Name: name}})
+	})
+}
+
 // swap pulls the disks of OSDs and puts new ones into their slots.
 func (bs fixtures) swap(ids ...int) kittest.Act {
 	return bs.act(fmt.Sprintf("swap the disks of %v", ids), func(_ context.Context, b *fixture) error {

@@ -80,8 +80,8 @@ func TestMigrationCases(t *testing.T) {
 		"no serial":                          {small, []kittest.Act{disk(func(d *sim.Disk) { d.Serial = "" }), bs.rescan(), confirmed, bs.asBefore(2), bs.done(3), bs.reports("OSDMigration=False NotMigratable")}},
 		"a partition":                        {small, []kittest.Act{disk(func(d *sim.Disk) { d.Type = device.Partition }), bs.rescan(), migrate(2), bs.is(2, cephv1.OSDReplacementRefused, "whole disk")}},
 		"the erased disk is not provisioned": {two, []kittest.Act{bs.guard(true), failing(100, sim.Failure{}), migrate(3, 5), bs.rescan(), bs.is(3, cephv1.OSDReplacementProvisioning, "mkfs"), bs.osds(8, 7)}},
-		"the id is claimed":                  {small, []kittest.Act{failing(1, sim.Failure{Claimed: true}), confirmed, bs.minute(), bs.done(2, 3)}},
-		"the id is lost":                     {small, []kittest.Act{failing(1, sim.Failure{Gone: true}), confirmed, bs.minute(), bs.done(2, 3)}},
+		"the id is claimed":                  {small, []kittest.Act{failing(1, sim.Failure{Claimed: true}), confirmed, bs.deleteJob(spec.MakeName(2)), bs.done(2, 3)}},
+		"the id is lost":                     {small, []kittest.Act{failing(1, sim.Failure{Gone: true}), confirmed, bs.deleteJob(spec.MakeName(2)), bs.done(2, 3)}},
 		"abandoned":                          {small, []kittest.Act{failing(100, sim.Failure{}), migrate(3), bs.annotate(spec.AbandonAnnotation, spec.AbandonConfirmation(3), 3), bs.removed(3)}},
 	} {
 		t.Run(name, func(t *testing.T) { bs.play(t, s.o, s.acts...) })

@@ -86,5 +86,5 @@ func TestNewDiskIsNeverToBePulled(t *testing.T) {
 			})
 			holdScans(b, false)
 			return nil
-		}), bs.done(3))
+		}), bs.deleteJob(spec.MakeName(3)), bs.done(3))
 }

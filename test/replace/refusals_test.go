@@ -46,7 +46,8 @@ func refusedRequests() map[string][]func(*check.Request) {
 		"UnderMaintenance": {func(r *check.Request) { r.Copies = []string{"Deployment x-maintenance"} }},
 		"DiskUnknown":      {func(r *check.Request) { r.Record = nil }, metadata(func(r *check.Request) { r.Unrecorded = []int{9} })},
 		"SharedDisk": {
-			func(r *check.Request) { r.Others[1].Data.Serial = "HDD5" },
+			func(r *check.Request) { r.Others[1].Data.Serial, r.Requested = "HDD5", nil },
+			metadata(func(r *check.Request) { r.Requested = nil }),
 			func(r *check.Request) { r.Others[1].DB.Serial = "HDD5" },
 			metadata(func(r *check.Request) { r.Busy = map[int]string{6: "fenced"} }),
 		},
@@ -64,14 +65,14 @@ func refusable() check.Request {
 			DB: &wire.Part{Path: "/dev/f/" + uuid, Serial: "FAST", VG: "vg-FAST", LV: "db-" + uuid, LVUUID: "db-" + uuid, Size: 1 << 30}}
 	}
 	rec := osd(5, "u5", "HDD5")
-	return check.Request{ID: 5, Value: spec.Confirmation(5), Exists: true, Host: "n1", Spec: &cephv1.ClusterSpec{}, Record: &rec,
-		Others: []wire.OSD{osd(5, "u5", "HDD5"), osd(6, "u6", "HDD6")}, Requested: map[int]bool{}}
+	return check.Request{ID: 5, Value: spec.Confirmation(5), Exists: true, Spec: &cephv1.ClusterSpec{}, Record: &rec,
+		Others: []wire.OSD{osd(5, "u5", "HDD5"), osd(6, "u6", "HDD6")}, Requested: map[int]bool{6: true}}
 }
 
 // Every refusal emits one Warning each on the CephCluster and the Deployment, and stays in the
 // condition while it applies.
 func TestEveryRefusalIsReported(t *testing.T) {
-	if refusal, _ := check.Check(refusable()); refusal != nil {
+	if refusal := check.Check(refusable()); refusal != nil {
 		t.Fatalf("what holds is refused: %+v", refusal)
 	}
 	all := refusedRequests()
@@ -97,7 +98,7 @@ func TestEveryRefusalIsReported(t *testing.T) {
 		for i, change := range changes {
 			req := refusable()
 			change(&req)
-			refusal, _ := check.Check(req)
+			refusal := check.Check(req)
 			if refusal == nil || refusal.Reason != reason {
 				t.Errorf("%s %d: %+v", reason, i, refusal)
 				continue

@@ -277,7 +277,7 @@ func TestRemovalCases(t *testing.T) {
 		"two requests":           {small, []kittest.Act{bs.request(spec.Migrate, "no", 3), bs.remove(3), refused(3, "both a removal and a migration")}},
 		"one of a shared disk":   {shared, []kittest.Act{bs.guard(true, 3), bs.remove(3), bs.rescan(), bs.removed(3), bs.osds(11, 11)}},
 		"no disk record":         {small, []kittest.Act{bs.fail(3), do(func(b *fixture) { b.pull(3) }), bs.rescan(), bs.unannotate(spec.RecordAnnotation, 3), bs.remove(3), bs.removed(3)}},
-		"saved state lost":       {small, []kittest.Act{bs.holdData(), bs.remove(3), bs.unannotate(spec.StateAnnotation, 3), bs.moveData(), bs.removed(3)}},
+		"saved state lost":       {small, []kittest.Act{bs.holdData(), bs.remove(3), bs.unannotate(spec.StateAnnotation, 3), bs.moveData(), bs.is(3, "", "restore its CRUSH weight"), bs.osds(6, 5)}},
 		"cancelled when stopped": {encrypted, []kittest.Act{stuckClose, bs.remove(3), bs.is(3, cephv1.OSDReplacementDestroying, ""), bs.unannotate(spec.RemoveAnnotation, 3), bs.asBefore(3)}},
 		"id reused at once":      {small, []kittest.Act{reuseID, bs.remove(3), bs.rescan(), bs.osds(6, 6), bs.reports("phase Ready")}},
 		"refused, then id reused": {options{nodes: 3, disks: 1}, []kittest.Act{bs.fail(2), bs.remove(2), purge, refused(2, "Ceph has no osd.2"),

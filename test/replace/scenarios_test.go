@@ -63,7 +63,7 @@ func TestCrashWhileADiskFails(t *testing.T) {
 			bs.crash(t, o, bs.guard(false, free...), bs.replace(3), bs.act("the next disk fails once", func(_ context.Context, b *fixture) error {
 				b.sim.Replacing(func(r *sim.Replacements) { r.FailMake = []sim.Failure{c.how} })
 				return nil
-			}), bs.swap(3), bs.done(3))
+			}), bs.swap(3), bs.is(3, cephv1.OSDReplacementProvisioning, "then delete Job"), bs.deleteJob(spec.MakeName(3)), bs.done(3))
 		})
 	}
 }
@@ -187,10 +187,7 @@ func TestANamedDisk(t *testing.T) {
 func TestCancelTooLate(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	b, _ := bs.play(t, two, bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.withdraw(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.swap(3), bs.done(3))
-	if n := b.countEvents(spec.Name(3), "OSDReplaceCancelRefused", "destroyed already"); n != 1 {
-		t.Errorf("reported %d times", n)
-	}
+	bs.play(t, two, bs.replace(3), bs.withdraw(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, "too late to cancel"), bs.swap(3), bs.done(3))
 }
 
 // Changing the annotation value cancels the request.
@@ -390,7 +387,7 @@ func TestClosingFails(t *testing.T) {
 	bs.play(t, encrypted, bs.act("closing fails", func(_ context.Context, b *fixture) error {
 		b.sim.Replacing(func(r *sim.Replacements) { r.FailClose = 2 })
 		return nil
-	}), bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("closed at last", func(_ context.Context, b *fixture) error {
+	}), bs.replace(3), bs.is(3, cephv1.OSDReplacementDestroying, "could not be closed"), bs.minute(), bs.minute(), bs.minute(), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("closed at last", func(_ context.Context, b *fixture) error {
 		var closed []int
 		b.sim.Replacing(func(r *sim.Replacements) { closed = r.Closed })
 		if len(closed) == 0 {

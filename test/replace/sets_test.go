@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -124,17 +123,14 @@ func (bs fixtures) askAll() kittest.Act {
 	})
 }
 
-// askMetadata requests a metadata device replacement on osd.0.
-func (bs fixtures) askMetadata(value string) kittest.Act {
-	return bs.act("ask for the metadata device: "+value, func(ctx context.Context, b *fixture) error {
-		if value == spec.LossConfirmation(0) {
-			for _, id := range b.set() {
-				b.lost[id] = true
-			}
-		}
-		return b.change(ctx, 0, func(d *appsv1.Deployment) {
-			if d.Annotations[spec.MetadataAnnotation] = value; value == "" {
-				delete(d.Annotations, spec.MetadataAnnotation)
+// askMetadata requests a metadata device replacement on each OSD of the set, or withdraws it if
+// confirmation is nil.
+func (bs fixtures) askMetadata(confirmation func(id int) string) kittest.Act {
+	return bs.each("change the request for the metadata device", func(ctx context.Context, b *fixture, id int) error {
+		return b.change(ctx, id, func(d *appsv1.Deployment) {
+			if delete(d.Annotations, spec.MetadataAnnotation); confirmation != nil {
+				d.Annotations[spec.MetadataAnnotation] = confirmation(id)
+				b.lost[id] = confirmation(id) == spec.LossConfirmation(id)
 			}
 		})
 	})
@@ -256,7 +252,8 @@ func TestCancelOneOfTwo(t *testing.T) {
 // data disks.
 func TestMetadataDevice(t *testing.T) {
 	bs := fixtures{}
-	b, _ := bs.play(t, fast, bs.trackSet(isDB), bs.dataOn(true), bs.askMetadata(spec.MetadataConfirmation(0)),
+	b, _ := bs.play(t, fast, bs.trackSet(isDB), bs.dataOn(true), bs.annotate(spec.MetadataAnnotation, spec.MetadataConfirmation(0), 0),
+		bs.is(0, cephv1.OSDReplacementRefused, "osd.rook.io/replace-metadata-device=yes-really-replace-metadata-of-osd-"), bs.askMetadata(spec.MetadataConfirmation),
 		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isDB), bs.allDone(), bs.dataOn(false),
 		bs.act("their databases are on the new device", func(ctx context.Context, b *fixture) error {
 			if ids, _, _ := b.sharing(ctx, 0, isDB); !slices.Equal(ids, b.set()) {
@@ -274,7 +271,7 @@ func TestCrashMetadataDevice(t *testing.T) {
 	for name, o := range map[string]options{"plain": fast, "encrypted": sealed} {
 		t.Run(name, func(t *testing.T) {
 			bs := fixtures{}
-			bs.crash(t, o, bs.guard(true), bs.trackSet(isDB), bs.dataOn(true), bs.askMetadata(spec.MetadataConfirmation(0)),
+			bs.crash(t, o, bs.guard(true), bs.trackSet(isDB), bs.dataOn(true), bs.askMetadata(spec.MetadataConfirmation),
 				bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isDB), bs.allDone(), bs.dataOn(false))
 		})
 	}
@@ -285,7 +282,7 @@ func TestMetadataCancel(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
-	bs.play(t, fast, bs.trackSet(isDB), hold, bs.askMetadata(spec.MetadataConfirmation(0)), bs.allAre(cephv1.OSDReplacementDraining, ""), bs.askMetadata(""),
+	bs.play(t, fast, bs.trackSet(isDB), hold, bs.askMetadata(spec.MetadataConfirmation), bs.allAre(cephv1.OSDReplacementDraining, ""), bs.askMetadata(nil),
 		bs.each("as before", func(ctx context.Context, b *fixture, id int) error {
 			m, err := cephosd.New(b.ceph).Dump(ctx)
 			o, _ := m.Find(id)
@@ -326,7 +323,7 @@ func (bs fixtures) newMeta() kittest.Act {
 func TestMetadataDeviceDeadAndRecovered(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	bs.play(t, fast, bs.trackSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.MetadataConfirmation(0)),
+	bs.play(t, fast, bs.trackSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.MetadataConfirmation),
 		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.newMeta(), bs.allDone(), bs.dataOn(false))
 }
 
@@ -341,7 +338,7 @@ func three(o options) options {
 func TestMetadataDeviceDead(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	b, _ := bs.play(t, three(fast), bs.trackSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.MetadataConfirmation(0)),
+	b, _ := bs.play(t, three(fast), bs.trackSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.MetadataConfirmation),
 		bs.is(0, cephv1.OSDReplacementRefused, spec.LossConfirmation(0)),
 		bs.each("nothing is destroyed", func(ctx context.Context, b *fixture, id int) error {
 			m, err := cephosd.New(b.ceph).Dump(ctx)
@@ -350,7 +347,7 @@ func TestMetadataDeviceDead(t *testing.T) {
 			}
 			return nil
 		}),
-		bs.askMetadata(spec.LossConfirmation(0)), bs.is(0, cephv1.OSDReplacementDraining, "in case one recovers"), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.newMeta(), bs.allDone(), bs.dataOn(false))
+		bs.askMetadata(spec.LossConfirmation), bs.is(0, cephv1.OSDReplacementDraining, "in case one recovers"), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.newMeta(), bs.allDone(), bs.dataOn(false))
 	if n := b.countEvents(spec.Name(0), "OSDReplaceDestroyedUnsafely", "dead"); n != 1 {
 		t.Errorf("reported %d times: %v", n, b.events)
 	}
@@ -369,10 +366,10 @@ func TestAcceptLossRejectsPresentDevice(t *testing.T) {
 			return nil
 		})
 	}
-	bs.play(t, three(fast), bs.trackSet(isDB), bs.dataOn(true), broken(true), bs.minute(), bs.askMetadata(spec.LossConfirmation(0)),
+	bs.play(t, three(fast), bs.trackSet(isDB), bs.dataOn(true), broken(true), bs.minute(), bs.askMetadata(spec.LossConfirmation),
 		bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(),
 		bs.allAre(cephv1.OSDReplacementDestroying, "has not confirmed that its metadata device is lost"),
-		broken(false), bs.askMetadata(""),
+		broken(false), bs.askMetadata(nil),
 		bs.each("they run as before", func(ctx context.Context, b *fixture, id int) error {
 			m, err := cephosd.New(b.ceph).Dump(ctx)
 			if o, _ := m.Find(id); err != nil || o.UUID != b.uuid[id] || !bool(o.Up) || !bool(o.In) {
@@ -385,7 +382,7 @@ func TestAcceptLossRejectsPresentDevice(t *testing.T) {
 func TestCrashMetadataDeviceDead(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	bs.crash(t, three(fast), bs.guard(true), bs.trackSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.LossConfirmation(0)), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(),
+	bs.crash(t, three(fast), bs.guard(true), bs.trackSet(isDB), bs.dataOn(true), bs.lose(), bs.askMetadata(spec.LossConfirmation), bs.minute(), bs.minute(), bs.minute(), bs.minute(), bs.minute(),
 		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.newMeta(), bs.allDone(), bs.dataOn(false))
 }
 
@@ -393,9 +390,7 @@ func TestCrashMetadataDeviceDead(t *testing.T) {
 func TestAcceptLossRejectsWorkingDevice(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	bs.play(t, three(fast), bs.trackSet(isDB), bs.act("accepted too early", func(ctx context.Context, b *fixture) error {
-		return b.change(ctx, 0, func(d *appsv1.Deployment) { d.Annotations[spec.MetadataAnnotation] = spec.LossConfirmation(0) })
-	}), bs.is(0, cephv1.OSDReplacementRefused, "only 2 are left"),
+	bs.play(t, three(fast), bs.trackSet(isDB), bs.askMetadata(spec.LossConfirmation), bs.is(0, cephv1.OSDReplacementRefused, "only 2 are left"),
 		bs.each("all run", func(ctx context.Context, b *fixture, id int) error {
 			m, err := cephosd.New(b.ceph).Dump(ctx)
 			if o, _ := m.Find(id); err != nil || !bool(o.Up) || !bool(o.In) {
@@ -434,19 +429,16 @@ func (bs fixtures) failing(times int) kittest.Act {
 // givesUp returns steps in which every attempt on the new metadata device fails, until another
 // device is inserted.
 func (bs fixtures) givesUp() []kittest.Act {
-	acts := []kittest.Act{bs.trackSet(isDB), bs.dataOn(true), bs.askMetadata(spec.MetadataConfirmation(0)), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+	acts := []kittest.Act{bs.trackSet(isDB), bs.dataOn(true), bs.askMetadata(spec.MetadataConfirmation), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
 		bs.failing(1000), bs.swapMeta()}
-	for range 12 {
-		acts = append(acts, bs.minute())
-	}
-	return append(acts, bs.allAre(cephv1.OSDReplacementProvisioning, "has failed 5 times and is no longer retried"),
+	return append(acts, bs.minute(), bs.minute(), bs.allAre(cephv1.OSDReplacementProvisioning, "then delete Job"),
 		bs.expect("the condition reports it", func(ctx context.Context, b *fixture) error {
 			var cl cephv1.CephCluster
 			if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
 				return err
 			}
 			for _, c := range cl.Status.Conditions {
-				if c.Type == "OSDReplacement" && c.Status == "False" && c.Reason == "DiskFailed" && strings.Contains(c.Message, "mkfs: input/output error") {
+				if c.Type == "OSDReplacement" && c.Status == "False" && c.Reason == "PrepareFailed" && strings.Contains(c.Message, "mkfs: input/output error") {
 					return nil
 				}
 			}
@@ -455,25 +447,16 @@ func (bs fixtures) givesUp() []kittest.Act {
 		bs.failing(0), bs.swapMeta(), bs.allDone(), bs.dataOn(false))
 }
 
-// On a failing new metadata device each OSD gets its own five attempts with backoff, although all
+// On a failing new metadata device each OSD gets one attempt and one warning, although all
 // reports share one ConfigMap.
 func TestANewMetadataDeviceThatDies(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	b, _ := bs.play(t, fast, bs.givesUp()...)
 	for _, id := range b.set() {
-		var at []time.Time
-		for i, e := range b.events {
-			if strings.HasPrefix(e, spec.Name(id)+" OSDReplaceFailed: ") && strings.Contains(e, "mkfs: input/output error") {
-				at = append(at, b.when[i])
-			}
-		}
-		if len(at) != 5 {
-			t.Fatalf("osd.%d: %d failures were reported: %v", id, len(at), b.events)
-		}
-		for i, least := range []time.Duration{30 * time.Second, time.Minute, 2 * time.Minute, 4 * time.Minute} {
-			if pause := at[i+1].Sub(at[i]); pause < least {
-				t.Errorf("osd.%d: %v after failure %d, want %v", id, pause, i+1, least)
+		for _, reason := range []string{"OSDReplaceFailed", "OSDReplaceBlocked"} {
+			if n := b.countEvents(spec.Name(id), reason, "mkfs: input/output error"); n != 1 {
+				t.Errorf("osd.%d: %d events %s: %v", id, n, reason, b.events)
 			}
 		}
 	}

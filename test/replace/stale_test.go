@@ -66,7 +66,7 @@ func TestReplacementWithStaleCaches(t *testing.T) {
 		"encrypted":       {encrypted, []kittest.Act{bs.replace(3), bs.swap(3), bs.done(3)}},
 		"cancelled":       {small, []kittest.Act{hold(true), bs.replace(3), bs.withdraw(3), hold(false), bs.asBefore(3)}},
 		"two on a disk":   {shared, []kittest.Act{bs.trackSet(isBlock), bs.askAll(), bs.swapShared(isBlock), bs.allDone()}},
-		"metadata device": {fast, []kittest.Act{bs.trackSet(isDB), bs.askMetadata(spec.MetadataConfirmation(0)), bs.swapShared(isDB), bs.allDone()}},
+		"metadata device": {fast, []kittest.Act{bs.trackSet(isDB), bs.askMetadata(spec.MetadataConfirmation), bs.swapShared(isDB), bs.allDone()}},
 		"abandoned":       {small, []kittest.Act{bs.replace(3), bs.annotate(spec.AbandonAnnotation, spec.AbandonConfirmation(3), 3)}},
 	} {
 		t.Run(name, func(t *testing.T) {

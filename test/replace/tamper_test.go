@@ -2,12 +2,13 @@ package replace
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -73,7 +74,7 @@ func onOneDisk(bs fixtures) tamperSet {
 }
 
 func onOneDevice(bs fixtures) tamperSet {
-	return tamperSet{bs.trackSet(isDB), bs.askMetadata(spec.MetadataConfirmation(0)), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isDB), bs.allDone()}
+	return tamperSet{bs.trackSet(isDB), bs.askMetadata(spec.MetadataConfirmation), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isDB), bs.allDone()}
 }
 
 // tamper returns steps that start and stop tampering with all tracked OSDs. Removed annotations
@@ -200,73 +201,41 @@ func swapAnd(bs fixtures, f func(ctx context.Context, b *fixture) error) kittest
 	})
 }
 
-// Whenever the saved state is removed, the replacement recovers and needs only one new disk. The
-// node is not provisioned meanwhile, so the disk goes to osd.3.
+// Without its saved state a replacement is blocked, and each remedy in the message works. The node is
+// not provisioned meanwhile, so a new disk stays blank.
 func TestSavedStateRemoved(t *testing.T) {
 	testlevel.Slow(t)
-	takeNote := func(ctx context.Context, b *fixture) error {
-		return b.change(ctx, 3, func(d *appsv1.Deployment) { delete(d.Annotations, spec.StateAnnotation) })
+	bs := fixtures{}
+	var took map[string]string
+	remove := func(keys ...string) func(context.Context, *fixture) error {
+		return func(ctx context.Context, b *fixture) error {
+			return b.change(ctx, 3, func(d *appsv1.Deployment) { took = take(d, keys...) })
+		}
 	}
-	hold := func(bs fixtures, on bool) kittest.Act {
-		return bs.act(fmt.Sprintf("no recovery: %v", on), func(ctx context.Context, b *fixture) error {
-			if on {
-				return cephosd.New(b.ceph).SetFlag(ctx, "norecover")
-			}
-			return cephosd.New(b.ceph).UnsetFlag(ctx, "norecover")
-		})
-	}
-	for name, acts := range map[string]func(bs fixtures) []kittest.Act{
-		"while it drains": func(bs fixtures) []kittest.Act {
-			return []kittest.Act{hold(bs, true), bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.act("take it", takeNote), hold(bs, false), bs.swap(3), bs.done(3)}
-		},
-		"while the disk is awaited": func(bs fixtures) []kittest.Act {
-			return []kittest.Act{bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("take it", takeNote), bs.swap(3), bs.done(3)}
-		},
-		"when the new disk comes": func(bs fixtures) []kittest.Act {
-			return []kittest.Act{bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), swapAnd(bs, takeNote), bs.done(3)}
-		},
-		"and all marks, when the new disk comes": func(bs fixtures) []kittest.Act {
-			took := map[string]string{}
-			return []kittest.Act{bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), swapAnd(bs, func(ctx context.Context, b *fixture) error {
-				return b.change(ctx, 3, func(d *appsv1.Deployment) {
-					maps.Copy(took, take(d, spec.StateAnnotation, spec.ReadyAnnotation, spec.InProgressAnnotation))
-				})
-			}), bs.act("give them back", func(ctx context.Context, b *fixture) error {
-				if len(took) != 3 {
-					return fmt.Errorf("the marks were %v", took)
-				}
-				if b.made(ctx, 3) {
-					return fmt.Errorf("osd.3 was made again without its marks: %s", b.phase(ctx, 3))
-				}
-				return b.change(ctx, 3, func(d *appsv1.Deployment) { restoreAnnotations(d, took) })
-			}), bs.done(3)}
-		},
-		"when the new disk is made": func(bs fixtures) []kittest.Act {
-			return []kittest.Act{bs.replace(3), bs.expect("take it then", func(_ context.Context, b *fixture) error {
-				b.tamper = func(ctx context.Context) {
-					if !b.made(ctx, 3) {
-						return
-					}
-					var d appsv1.Deployment
-					if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(3)}, &d); err != nil || d.Annotations[spec.StateAnnotation] == "" {
-						b.violation("the note was not there to be taken: %v, %v", d.Annotations, err)
-					} else if err := takeNote(ctx, b); err != nil {
-						b.violation("taking the note: %v", err)
-					}
-					b.tamper = nil
-				}
-				return nil
-			}), bs.swap(3), bs.expect("it was taken", func(_ context.Context, b *fixture) error {
-				if b.tamper != nil {
-					return fmt.Errorf("the new disk was never seen")
-				}
-				return nil
-			}), bs.done(3)}
-		},
+	restore := bs.act("restore it", func(ctx context.Context, b *fixture) error {
+		if b.made(ctx, 3) {
+			return fmt.Errorf("osd.3 was made again without its saved state: %s", b.phase(ctx, 3))
+		}
+		return b.change(ctx, 3, func(d *appsv1.Deployment) { restoreAnnotations(d, took) })
+	})
+	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
+	reset := bs.act("reset the OSD by hand", func(ctx context.Context, b *fixture) error {
+		return errors.Join(cephosd.New(b.ceph).In(ctx, 3), b.change(ctx, 3, func(d *appsv1.Deployment) {
+			take(d, spec.ReplaceAnnotation, spec.InProgressAnnotation)
+			delete(d.Labels, "ceph.rook.io/do-not-reconcile")
+		}))
+	})
+	purge := bs.act("purge the OSD by hand", func(ctx context.Context, b *fixture) error {
+		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: b.ns, Name: spec.Name(3)}}
+		return errors.Join(cephosd.New(b.ceph).PurgeUnchecked(ctx, 3), b.c.Delete(ctx, d))
+	})
+	swapAndRemove := swapAnd(bs, remove(spec.StateAnnotation))
+	for name, acts := range map[string][]kittest.Act{
+		"restored":                      {bs.replace(3), swapAndRemove, bs.is(3, "", "has lost the annotation"), restore, bs.done(3)},
+		"restored with all annotations": {bs.replace(3), swapAnd(bs, remove(spec.StateAnnotation, spec.ReadyAnnotation, spec.InProgressAnnotation)), restore, bs.done(3)},
+		"reset while it drains":         {hold, bs.replace(3), bs.act("remove it", remove(spec.StateAnnotation)), bs.is(3, "", "ceph osd in 3"), reset, bs.asBefore(3)},
+		"purged":                        {bs.replace(3), swapAndRemove, bs.is(3, "", "ceph osd purge 3"), purge, bs.done(3)},
 	} {
-		t.Run(name, func(t *testing.T) {
-			bs := fixtures{}
-			bs.play(t, small, append([]kittest.Act{bs.guard(true)}, acts(bs)...)...)
-		})
+		t.Run(name, func(t *testing.T) { bs.play(t, small, append([]kittest.Act{bs.guard(true, 3)}, acts...)...) })
 	}
 }

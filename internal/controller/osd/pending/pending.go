@@ -29,7 +29,6 @@ const (
 // Of returns the ready-for-swap replacements among the OSD Deployments deps, by node.
 func Of(deps []appsv1.Deployment) map[string][]wire.Pending {
 	out := map[string][]wire.Pending{}
-	var notes []plan.SavedState
 	for i := range deps {
 		d := &deps[i]
 		id, err := spec.IDOf(d)
@@ -40,49 +39,12 @@ func Of(deps []appsv1.Deployment) map[string][]wire.Pending {
 		if _, ready := d.Annotations[spec.ReadyAnnotation]; err != nil || saved == nil || !ready {
 			continue
 		}
-		notes = append(notes, *saved)
-	}
-	for i := range deps {
-		d := &deps[i]
-		k := slices.IndexFunc(notes, func(n plan.SavedState) bool { return d.Name == spec.Name(n.Record.ID) })
-		if k < 0 {
-			continue
-		}
-		p := notes[k].Pending(with(d, notes[k], deps))
-		p.Old = First(notes[k], notes).Old()
-		out[notes[k].Node] = append(out[notes[k].Node], p)
+		out[saved.Node] = append(out[saved.Node], saved.Pending(d.Annotations[spec.WithAnnotation]))
 	}
 	for _, list := range out {
 		slices.SortFunc(list, func(a, b wire.Pending) int { return a.OSD - b.OSD })
 	}
 	return out
-}
-
-// First returns the earliest replacement that waits for the same metadata device as saved, or
-// saved itself. All of them match the new device against that replacement's old one.
-func First(saved plan.SavedState, all []plan.SavedState) plan.SavedState {
-	first := saved
-	for _, n := range all {
-		if saved.Joins(n) && (n.Accepted.Before(first.Accepted) || n.Accepted.Equal(first.Accepted) && n.Record.ID < first.Record.ID) {
-			first = n
-		}
-	}
-	return first
-}
-
-// with returns the replace-with annotation of the OSD or, for a metadata device, of the set's
-// leader.
-func with(d *appsv1.Deployment, saved plan.SavedState, deps []appsv1.Deployment) string {
-	name := d.Annotations[spec.WithAnnotation]
-	if name != "" || saved.Set == nil || saved.Set.Kind != plan.OnMetadata {
-		return name
-	}
-	for i := range deps {
-		if deps[i].Name == spec.Name(saved.Set.Leader) {
-			return deps[i].Annotations[spec.WithAnnotation]
-		}
-	}
-	return ""
 }
 
 // ScanInput returns slots without the saved disk lists. Those lists are scan results, so saving

@@ -20,8 +20,8 @@ import (
 const (
 	// ReplaceAnnotation requests a replacement. Its value must be Confirmation.
 	ReplaceAnnotation = "osd.rook.io/replace"
-	// MetadataAnnotation requests replacement of the OSD's metadata (DB) device and of every OSD
-	// that uses it. Its value must be MetadataConfirmation or LossConfirmation.
+	// MetadataAnnotation requests replacement of the OSD's metadata (DB) device. Every OSD that
+	// uses it needs one. Its value must be MetadataConfirmation or LossConfirmation.
 	MetadataAnnotation = "osd.rook.io/replace-metadata-device"
 	// InProgressAnnotation is set once the request is accepted.
 	InProgressAnnotation = "osd.rook.io/replace-in-progress"

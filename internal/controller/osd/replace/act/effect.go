@@ -84,9 +84,6 @@ func (b *builder) precondition(needs confirm.Need) confirm.Precondition {
 	case needs&confirm.OfAttempt != 0:
 		p.UUID = b.UUID
 	}
-	for _, m := range b.Joined {
-		p.Joined = append(p.Joined, m.ID)
-	}
 	if j := b.observed.Jobs.Prepare; j != nil {
 		p.Job = j.UID
 	}
@@ -164,26 +161,13 @@ func accept(b *builder) {
 	clearRefusal(b)
 	b.unset(spec.ReplacedAnnotation)
 	b.set(spec.StateAnnotation, b.Fresh.Encode())
-	b.message, b.warnings = "the disk "+b.Fresh.Disk()+" is going to be replaced"+with(b.Fresh.Set, b.ID), b.Warnings
+	b.message = "the disk " + b.Fresh.Disk() + " is going to be replaced" + with(b.Fresh.Set, b.ID)
 	if b.Operation != spec.Replace {
 		b.message = b.action.Message + " for the disk " + b.Fresh.Disk()
 	}
 	if f := b.Fresh.Forecast; f != nil {
 		b.message += fmt.Sprintf("; %d MiB will move, and the remaining OSDs will be about %d%% full", f.BytesToMove>>20, f.UsedPercentAfter)
 	}
-}
-
-// addToSet accepts a sibling. Its patch and events go to the sibling's Deployment.
-func addToSet(b *builder) kit.Action {
-	leader, m := b.ID, b.observed.NewMembers[b.action.Sibling]
-	if m == nil {
-		b.err = fmt.Errorf("osd.%d: no update was prepared to add osd.%d to its set", leader, b.action.Sibling)
-		return nil
-	}
-	b.ID, b.Fresh, b.observed.Deployment = b.action.Sibling, m.Saved, m.Deployment
-	action := patch(accept)(b)
-	b.message = fmt.Sprintf("its metadata device %s is going to be replaced%s, as requested on osd.%d", m.Saved.Disk(), with(m.Saved.Set, b.ID), leader)
-	return action
 }
 
 func drainStart(b *builder) {
@@ -199,40 +183,22 @@ func release(b *builder) {
 	b.message = "the " + b.Operation.Noun() + " is cancelled and the OSD is restored to its previous state"
 }
 
-func refuseCancel(b *builder) {
-	b.saved.CancelRefused = true
-	if b.Operation != spec.Replace || b.saved.Record.Volumes != nil {
-		return
-	}
-	b.message += fmt.Sprintf("; insert a new disk, or abandon the OSD with %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(b.ID))
-}
-
 func readyForSwap(b *builder) {
 	fence(b)
 	b.set(spec.ReadyAnnotation, "true")
-}
-
-func warnOnce(b *builder) {
-	if b.saved.Warning = b.action.Warning; b.saved.Warning == plan.Truncate(b.Taken, plan.MaxSavedText) {
-		b.event = warning("OSDReplaceWarning")
-	}
 }
 
 // claimDisk claims the matched disk, or the last attempt's if the node no longer reports one.
 func claimDisk(b *builder) {
 	last := ptr.Deref(b.saved.Attempt, plan.Attempt{})
 	disk := ptr.Deref(b.Match, wire.Match{Device: last.Device, Serial: last.Serial, Proof: last.Proof})
-	b.saved.Attempt = &plan.Attempt{Number: last.Number + 1, Device: disk.Device, Serial: disk.Serial, Proof: disk.Proof, Set: b.Shares(), VG: b.observed.Joins,
-		With: b.With, Faults: last.InheritedFaults(disk, b.With)}
+	b.saved.Attempt = &plan.Attempt{Number: last.Number + 1, Device: disk.Device, Serial: disk.Serial, Proof: disk.Proof, Set: b.Shares()}
 	b.warnings = disk.Warnings
 }
 
 func prepareFailure(b *builder) {
 	attempt := cmp.Or(b.saved.Attempt, &plan.Attempt{Number: 1})
-	attempt.Failed, attempt.Reported = plan.Truncate(b.FailureText(), plan.MaxSavedText), b.Reported
-	if b.Fault {
-		attempt.Faults++
-	}
+	attempt.Failed, attempt.Final = plan.Truncate(b.FailureText(), plan.MaxSavedText), b.Final
 	b.saved.Attempt = attempt
 	if r := b.observed.Replaced; r != nil {
 		// A volume removed by ceph-volume's rollback was recreated with a new uuid.
@@ -244,18 +210,6 @@ func prepareFailure(b *builder) {
 			attempt.Claimed = b.UUID
 		}
 	}
-}
-
-func closeFailure(b *builder) {
-	b.saved.CloseFailures = b.saved.CloseFailures.Next(string(b.observed.Jobs.Close.UID))
-}
-
-func zapFailure(b *builder) {
-	b.saved.ZapFailures = b.saved.ZapFailures.Next(string(b.observed.Jobs.Zap.UID))
-}
-
-func discovered(b *builder) {
-	b.saved.Attempt = &plan.Attempt{Number: 1, Device: b.FoundOn.Device, Serial: b.FoundOn.Serial, Proof: b.FoundOn.Proof, Recognized: true}
 }
 
 func idLost(b *builder) {

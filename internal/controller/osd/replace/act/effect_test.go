@@ -37,12 +37,12 @@ func noted(t *testing.T, p kit.Plan) *plan.SavedState {
 func TestEventsAreOnBothObjects(t *testing.T) {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5), UID: "uid", ResourceVersion: "1"}}
 	saved := plan.SavedState{UUID: "u", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u", Data: wire.Part{Path: "/dev/sdb", Serial: "S"}}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
-	observed := observe.Observed{Deployment: d, Jobs: jobs.Found{Close: &batchv1.Job{}, Zap: &batchv1.Job{}}, State: plan.State{ID: 5, Saved: &saved, Fresh: saved, Refusal: &plan.Refusal{Reason: "R", Message: "m"}, Warnings: []string{"a kernel name"},
+	observed := observe.Observed{Deployment: d, Jobs: jobs.Found{Close: &batchv1.Job{}, Zap: &batchv1.Job{}}, State: plan.State{ID: 5, Saved: &saved, Fresh: saved, Refusal: &plan.Refusal{Reason: "R", Message: "m"},
 		Match: &wire.Match{OSD: 5, Device: "/dev/sdx", Warnings: []string{"it is smaller"}}}}
 	events := 0
-	for _, k := range []plan.Kind{plan.Refuse, plan.ClearRefusal, plan.Accept, plan.Adopt, plan.Fence, plan.ClearReadyForSwap, plan.RecordDrainStart, plan.Out, plan.Stop, plan.StopDestroyedOSD, plan.Down, plan.Destroy, plan.MarkReadyForSwap,
-		plan.RefuseCancel, plan.RecordNodeDisks, plan.ClaimDisk, plan.RecordPrepareFailure, plan.RecordIDLost, plan.Reclaim, plan.Handover, plan.Complete, plan.DropSavedState, plan.In, plan.Reweight, plan.Release, plan.Purge, plan.DeleteDeployment,
-		plan.RecordMetadataDeviceFailure, plan.ClearMetadataDeviceFailure, plan.StopFailedOSD, plan.ForceDestroy, plan.SetCrushWeight, plan.SetOverrideWeight, plan.RecordCryptCloseFailure, plan.RecordZapFailure, plan.WarnOnce} {
+	for _, k := range []plan.Kind{plan.Refuse, plan.ClearRefusal, plan.Accept, plan.Fence, plan.ClearReadyForSwap, plan.RecordDrainStart, plan.Out, plan.Stop, plan.StopDestroyedOSD, plan.Down, plan.Destroy, plan.MarkReadyForSwap,
+		plan.RecordNodeDisks, plan.ClaimDisk, plan.RecordPrepareFailure, plan.RecordIDLost, plan.Reclaim, plan.Handover, plan.Complete, plan.DropSavedState, plan.In, plan.Reweight, plan.Release, plan.Purge, plan.DeleteDeployment,
+		plan.RecordMetadataDeviceFailure, plan.ClearMetadataDeviceFailure, plan.StopFailedOSD, plan.ForceDestroy, plan.SetCrushWeight, plan.SetOverrideWeight} {
 		p := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: k, Message: "what is done"})
 		if p.Err != nil {
 			t.Errorf("%s: %v", k, p.Err)
@@ -102,52 +102,11 @@ func TestReasonsOfEventsAreDocumented(t *testing.T) {
 	}
 }
 
-// The fault count follows the disk across path changes, until another disk appears or the user
-// names it.
-func TestFaultsAreCountedByDisk(t *testing.T) {
-	for _, c := range []struct {
-		name  string
-		match wire.Match
-		with  string
-		want  int
-	}{
-		{"the same disk", wire.Match{Device: "/dev/sdx", Serial: "NEW"}, "", 3},
-		{"the same disk in another slot", wire.Match{Device: "/dev/sdy", Serial: "NEW"}, "", 3},
-		{"another disk under that name", wire.Match{Device: "/dev/sdx", Serial: "NEWER"}, "", 0},
-		{"the same disk, named", wire.Match{Device: "/dev/sdx", Serial: "NEW"}, "/dev/sdx", 0},
-	} {
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Serial: "NEW", Failed: "mkfs", Faults: 3}}
-		n := noted(t, Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Saved: saved, Match: &c.match, With: c.with}}, plan.Action{Kind: plan.ClaimDisk}))
-		if n.Attempt.Faults != c.want || n.Attempt.With != c.with || n.Attempt.Number != 4 {
-			t.Errorf("%s: %+v", c.name, n.Attempt)
-		}
-	}
-}
-
-// An ambiguous match emits a Warning on both objects and is saved in the same update.
-func TestAmbiguityEmitsWarning(t *testing.T) {
-	saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Disks: []string{"x"}, CancelRefused: true}
-	d := &appsv1.Deployment{}
-	s := plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, UUID: "0", InProgress: true, Fenced: true, Ready: true, Saved: saved, Question: "which of two?"}
-	p := Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: d, State: s}, plan.Next(s))
-	if len(p.Events) != 2 || !p.Events[0].Warning || p.Events[0].Reason != "OSDReplaceNotClear" || p.Events[1].Object != kit.Object(d) || !strings.Contains(p.Events[1].Message, "osd.5: which of two?") {
-		t.Errorf("%+v", p.Events)
-	}
-	s.Saved = noted(t, p)
-	if a := plan.Next(s); a.Kind != plan.Wait || a.Reason != "ReplacementNotClear" {
-		t.Errorf("after the warning: %+v", a)
-	}
-}
-
-// Verification reruns the prepare Job on the same disk. A discovered disk is recorded first.
+// Verification reruns the prepare Job on the same disk.
 func TestVerifyJob(t *testing.T) {
 	saved := &plan.SavedState{UUID: "u5", Node: "n1", Host: "n1", Record: wire.OSD{ID: 5, UUID: "u5", Mode: "raw"}}
-	observed := observe.Observed{Deployment: &appsv1.Deployment{}, New: jobs.Inputs{Cluster: podspec.Cluster{Namespace: "ns"}}, State: plan.State{ID: 5, Saved: saved, FoundOn: &wire.Match{OSD: 5, Device: "/dev/disk/by-id/x", Serial: "NEW", Proof: "it carries the OSD"}}}
-	saved = noted(t, Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.RecordDiscoveredOSD}))
-	if a := saved.Attempt; !a.Recognized || a.Device != "/dev/disk/by-id/x" || a.Serial != "NEW" {
-		t.Fatalf("%+v", a)
-	}
-	observed.State.Saved = saved
+	saved.Attempt = &plan.Attempt{Number: 1, Device: "/dev/disk/by-id/x"}
+	observed := observe.Observed{Deployment: &appsv1.Deployment{}, New: jobs.Inputs{Cluster: podspec.Cluster{Namespace: "ns"}}, State: plan.State{ID: 5, Saved: saved}}
 	p := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.StartVerifyJob})
 	if p.Err != nil {
 		t.Fatal(p.Err)
@@ -178,37 +137,34 @@ func TestWhenCephsCheckIsSkipped(t *testing.T) {
 	}
 }
 
-// The saved state records whether the disk was at fault and whether the OSD is incomplete.
+// The saved state records whether the OSD is incomplete.
 func TestFailureIsSaved(t *testing.T) {
 	for _, c := range []struct {
 		name     string
-		fault    bool
 		replaced *wire.Replaced
-		faults   int
 		unproven string
 	}{
-		{"the disk's doing", true, nil, 3, ""},
-		{"not the disk's doing", false, nil, 2, ""},
-		{"the OSD is incomplete", true, &wire.Replaced{Result: wire.Failed, Reason: wire.NotProven, Slot: wire.SlotNew, SlotUUID: "v5"}, 3, "v5"},
-		{"claimed, and incomplete", false, &wire.Replaced{Result: wire.Refused, Reason: wire.SlotClaimed, Slot: wire.SlotNew, SlotUUID: "v5"}, 2, "v5"},
-		{"another OSD is incomplete", true, &wire.Replaced{Result: wire.Failed, Reason: wire.NotProven, Slot: wire.SlotNew, SlotUUID: "w5"}, 3, ""},
-		{"only a sibling has changed", false, &wire.Replaced{Result: wire.Failed, Reason: wire.SiblingChanged, Slot: wire.SlotNew, SlotUUID: "v5"}, 2, ""},
+		{"no report", nil, ""},
+		{"the OSD is incomplete", &wire.Replaced{Result: wire.Failed, Reason: wire.NotProven, Slot: wire.SlotNew, SlotUUID: "v5"}, "v5"},
+		{"claimed, and incomplete", &wire.Replaced{Result: wire.Refused, Reason: wire.SlotClaimed, Slot: wire.SlotNew, SlotUUID: "v5"}, "v5"},
+		{"another OSD is incomplete", &wire.Replaced{Result: wire.Failed, Reason: wire.NotProven, Slot: wire.SlotNew, SlotUUID: "w5"}, ""},
+		{"only a sibling has changed", &wire.Replaced{Result: wire.Failed, Reason: wire.SiblingChanged, Slot: wire.SlotNew, SlotUUID: "v5"}, ""},
 	} {
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Faults: 2}}
-		observed := observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, UUID: "v5", Saved: saved, Fault: c.fault}, Replaced: c.replaced}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx"}}
+		observed := observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, UUID: "v5", Saved: saved}, Replaced: c.replaced}
 		n := noted(t, Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.RecordPrepareFailure}))
-		if n.Attempt.Faults != c.faults || n.Attempt.Incomplete != c.unproven || n.Attempt.Number != 4 {
+		if n.Attempt.Incomplete != c.unproven || n.Attempt.Number != 4 {
 			t.Errorf("%s: noted %+v", c.name, n.Attempt)
 		}
 	}
 }
 
 // The saved state records whether the failure came from a node report.
-func TestReportedFlagIsSaved(t *testing.T) {
+func TestFinalIsSaved(t *testing.T) {
 	for _, reported := range []bool{false, true} {
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Reported: !reported}}
-		n := noted(t, Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Saved: saved, Reported: reported}}, plan.Action{Kind: plan.RecordPrepareFailure}))
-		if n.Attempt.Reported != reported {
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Final: !reported}}
+		n := noted(t, Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Saved: saved, Final: reported}}, plan.Action{Kind: plan.RecordPrepareFailure}))
+		if n.Attempt.Final != reported {
 			t.Errorf("reported %v: %+v", reported, n.Attempt)
 		}
 	}

@@ -45,28 +45,24 @@ func steps() map[plan.Kind]step {
 		plan.Refuse:            {0, patch(refuse), warning("OSDReplaceRefused")},
 		plan.ClearRefusal:      {0, patch(clearRefusal), none},
 		plan.Accept:            {0, patch(accept), normal("OSDReplaceAccepted")},
-		plan.AddToSet:          {need.Requested, addToSet, normal("OSDReplaceAccepted")},
-		plan.Adopt:             {0, save(func(b *builder) { b.saved = b.Fresh }), none},
 		plan.Fence:             {0, patch(fence), none},
 		plan.ClearReadyForSwap: {0, patch(unset(spec.ReadyAnnotation)), warning("OSDReplaceNotReady")},
 
 		// Drain and stop.
-		plan.RecordDrainStart:        {0, save(drainStart), none},
-		plan.Out:                     {need.Requested | need.Intact | need.Turn, markOut, normal("OSDReplaceDraining")},
-		plan.ZeroCrushWeight:         {need.Requested | need.Intact | need.Out, func(b *builder) kit.Action { return b.crushWeight(0) }, none},
-		plan.Stop:                    {need.Requested | need.Intact | need.Out | need.Safe | need.SetOut | need.SetSafe, patch(scaleDown), normal("OSDReplaceDrained")},
-		plan.Restart:                 {need.Intact | need.NoSecondPod, patch(scaleUp), warning("OSDReplaceRestarted")},
-		plan.Down:                    {need.Requested | need.Intact | need.Stopped, mark("down", cephosd.Client.Down), none},
-		plan.StartCloseJob:           {need.Requested | need.ScaledDown, startJob(jobs.Close), none},
-		plan.RecordCryptCloseFailure: {0, save(closeFailure), warning("OSDReplaceFailed")},
-		plan.DeleteCloseJob:          {0, func(b *builder) kit.Action { return deleteJob(b.observed.Jobs.Close) }, none},
+		plan.RecordDrainStart: {0, save(drainStart), none},
+		plan.Out:              {need.Requested | need.Intact | need.Turn, markOut, normal("OSDReplaceDraining")},
+		plan.ZeroCrushWeight:  {need.Requested | need.Intact | need.Out, func(b *builder) kit.Action { return b.crushWeight(0) }, none},
+		plan.Stop:             {need.Requested | need.Intact | need.Out | need.Safe | need.SetOut | need.SetSafe, patch(scaleDown), normal("OSDReplaceDrained")},
+		plan.Restart:          {need.Intact | need.NoSecondPod, patch(scaleUp), warning("OSDReplaceRestarted")},
+		plan.Down:             {need.Requested | need.Intact | need.Stopped, mark("down", cephosd.Client.Down), none},
+		plan.StartCloseJob:    {need.Requested | need.ScaledDown, startJob(jobs.Close), none},
+		plan.DeleteCloseJob:   {0, func(b *builder) kit.Action { return deleteJob(b.observed.Jobs.Close) }, none},
 
 		// Cancel.
 		plan.RestoreCrushWeight: {need.Withdrawn | need.Intact, func(b *builder) kit.Action { return b.crushWeight(b.saved.Before.CrushWeight) }, none},
 		plan.In:                 {need.Withdrawn | need.Intact, mark("in", cephosd.Client.In), none},
 		plan.Reweight:           {need.Withdrawn | need.Intact, restoreOverrideWeight, none},
 		plan.Release:            {need.Withdrawn | need.Intact | need.NoSecondPod, patch(release), normal("OSDReplaceCancelled")},
-		plan.RefuseCancel:       {0, save(refuseCancel), warning("OSDReplaceCancelRefused")},
 
 		// Destroy.
 		plan.Destroy:          {retired | need.CryptClosed | need.Safe, destroy, normal("OSDReplaceDestroyed")},
@@ -81,18 +77,15 @@ func steps() map[plan.Kind]step {
 		// Find a disk.
 		plan.MarkReadyForSwap: {need.Stopped | need.Vacant | need.SetDestroyed | need.NoScan, patch(readyForSwap), normal("OSDReplaceReadyForSwap")},
 		plan.RecordNodeDisks:  {0, save(func(b *builder) { b.saved.Disks = b.Disks }), none},
-		plan.WarnOnce:         {0, save(warnOnce), warning("OSDReplaceNotClear")},
 		plan.ClaimDisk:        {0, save(claimDisk), normal("OSDReplaceProvisioning")},
-		plan.ClearNamedDisk:   {0, save(func(b *builder) { b.saved.Attempt.With = "" }), none},
 
 		// Recreate.
-		plan.StartPrepareJob:      {need.Stopped | need.Vacant | need.SetIdle, startJob(jobs.Prepare), none},
+		plan.StartPrepareJob:      {need.Stopped | need.Vacant, startJob(jobs.Prepare), none},
 		plan.StartRebuildJob:      {need.Stopped | need.Vacant | need.UUIDGone | need.NoScan, startJob(jobs.Prepare), none},
 		plan.RecordPrepareFailure: {0, save(prepareFailure), warning("OSDReplaceFailed")},
 		plan.RecordIDLost:         {0, save(idLost), warning("OSDReplaceSlotLost")},
 		plan.Reclaim:              {need.OfAttempt | need.Stopped | need.NoPrepareJob | need.Intact | need.NeverRan | need.Down | need.Empty, reclaim, warning("OSDReplaceFailed")},
-		plan.RecordDiscoveredOSD:  {0, save(discovered), none},
-		plan.StartVerifyJob:       {need.Stopped | need.Recreated | need.SetIdle, startJob(jobs.Prepare), none},
+		plan.StartVerifyJob:       {need.Stopped | need.Recreated, startJob(jobs.Prepare), none},
 		plan.RecordVerified:       {0, save(func(b *builder) { b.saved.Attempt.Verified = b.UUID }), none},
 		plan.DeletePrepareJob:     {0, func(b *builder) kit.Action { return deleteJob(b.observed.Jobs.Prepare) }, none},
 
@@ -113,7 +106,6 @@ func steps() map[plan.Kind]step {
 		plan.PurgeDrained:          {retired | need.Safe, func(b *builder) kit.Action { return b.command("purging osd.%d", cephosd.Client.Purge) }, normal("OSDRemovePurged")},
 		plan.Purge:                 {need.Discarded | need.Stopped | need.Destroyed | need.Down | need.Empty, purgeDestroyed, warning("OSDReplaceAbandoned")},
 		plan.StartZapJob:           {need.Discarded | need.Stopped | need.UUIDGone, startJob(jobs.Zap), none},
-		plan.RecordZapFailure:      {0, save(zapFailure), warning("OSDReplaceFailed")},
 		plan.DeleteZapJob:          {0, func(b *builder) kit.Action { return deleteJob(b.observed.Jobs.Zap) }, none},
 		plan.RecordZapped:          {0, save(func(b *builder) { b.saved.Zapped = true }), none},
 		plan.RemoveOption:          {need.Absent, func(b *builder) kit.Action { return change(config.Remove(b.StaleWho, b.StaleOption)) }, none},

@@ -7,7 +7,6 @@ package check
 
 import (
 	"fmt"
-	"path"
 	"regexp"
 	"strings"
 
@@ -44,8 +43,6 @@ type Request struct {
 	Spec   *cephv1.ClusterSpec
 	// Exists and Destroyed are from the OSD map.
 	Exists, Destroyed bool
-	// Host is the node as spec.storage.nodes names it.
-	Host string
 	// Record describes the OSD's disks; nil if unknown.
 	Record *wire.OSD
 	// Others are the records of the node's other OSDs; Unrecorded are the ids that have no record.
@@ -64,28 +61,23 @@ type Request struct {
 	DedicatedDB bool
 }
 
-// Check returns the first refusal or, for a valid request, any warnings. The checks of Rook's
-// design run first, in its order.
-func Check(r Request) (refusal *plan.Refusal, warnings []string) {
+// Check returns the first refusal, or nil. The checks of Rook's design run first, in its order.
+func Check(r Request) *plan.Refusal {
 	checks := map[spec.Operation][]func(Request) *plan.Refusal{
 		spec.Replace: {confirmation, exists, adopted, settings, notUnderMaintenance, recorded, recreatable, foreignData, sharedDataDisk, sharedMetadataDevice, room},
 		spec.Remove:  {confirmation, exists, adopted, notUnderMaintenance, recorded, room},
 		spec.Migrate: {confirmation, exists, adopted, notUnderMaintenance, recorded, recreatable, migratable, room},
 	}
-	onPVCs := r.Record != nil && r.Record.Volumes != nil
-	if onPVCs {
+	if r.Record != nil && r.Record.Volumes != nil {
 		checks[spec.Replace] = []func(Request) *plan.Refusal{confirmation, exists, settings, notUnderMaintenance, deviceSet, room}
 		checks[spec.Migrate] = []func(Request) *plan.Refusal{confirmation, exists, notUnderMaintenance, deviceSet, room}
 	}
 	for _, f := range checks[r.Operation] {
 		if refusal := f(r); refusal != nil {
-			return refusal, nil
+			return refusal
 		}
 	}
-	if r.Operation != spec.Replace || onPVCs {
-		return nil, nil
-	}
-	return nil, references(r)
+	return nil
 }
 
 func refuse(reason, format string, args ...any) *plan.Refusal {
@@ -247,7 +239,9 @@ func room(r Request) *plan.Refusal {
 	case r.Operation == spec.Remove:
 		return refuse("NoRoom", "the cluster cannot lose %s: %s; %s", names(r.Leaving), r.Room, r.Hint)
 	case r.Metadata && r.Dead:
-		return refuse("NoRoom", "%s can never become safe to destroy: %s; %s; or, since the device seems dead, confirm that data stored only on it may be lost: %s=%s", r.all(), r.Room, r.Hint, spec.MetadataAnnotation, spec.LossConfirmation(r.ID))
+		return refuse("NoRoom", "%s can never become safe to destroy: %s; %s; or, since the device seems dead, confirm that data stored only on it may be lost: "+
+			"run kubectl castellan osd replace %d --metadata --accept-loss, or annotate each OSD on it like this one: %s=%s",
+			r.all(), r.Room, r.Hint, r.ID, spec.MetadataAnnotation, spec.LossConfirmation(r.ID))
 	}
 	return refuse("NoRoom", "%s can never become safe to destroy: %s; %s", r.all(), r.Room, r.Hint)
 }
@@ -262,124 +256,4 @@ func (r Request) all() string {
 		return names(set.IDs())
 	}
 	return names([]int{r.ID})
-}
-
-// references warns about device references in spec.storage that will not match the new disk. They
-// only affect later provisioning; the replacement uses the disk record.
-func references(r Request) []string {
-	if r.Metadata {
-		return metadataReferences(r)
-	}
-	var out []string
-	data := r.Record.Data
-	for i, n := range r.Spec.Storage.Nodes {
-		if n.Name != r.Host || r.Spec.Storage.UseAllNodes {
-			continue
-		}
-		out = append(out, ofSelection(fmt.Sprintf("spec.storage.nodes[%d].", i), n.Selection, data)...)
-	}
-	return append(out, ofSelection("spec.storage.", r.Spec.Storage.Selection, data)...)
-}
-
-// ofSelection warns about listed devices and about filters that are a literal name. Whether a
-// broader filter will match the new disk cannot be predicted.
-func ofSelection(field string, s cephv1.Selection, data wire.Part) []string {
-	out := ofDevices(field+"devices", s.Devices, data)
-	for _, f := range []struct{ name, filter string }{{"deviceFilter", s.DeviceFilter}, {"devicePathFilter", s.DevicePathFilter}} {
-		if ref := strings.TrimSuffix(strings.TrimPrefix(f.filter, "^"), "$"); isNamed(ref, data) {
-			out = append(out, warnOf(field+f.name, ref, data))
-		}
-	}
-	return out
-}
-
-// metadataReferences warns about metadataDevice settings that would point new OSDs at the removed
-// device.
-func metadataReferences(r Request) []string {
-	device := Metadata(*r.Record)
-	if device == nil {
-		return nil
-	}
-	var out []string
-	at := func(field string, config map[string]string) {
-		if ref := config["metadataDevice"]; isNamed(ref, *device) {
-			out = append(out, warnOf(field+"[metadataDevice]", ref, *device))
-		}
-	}
-	list := func(field string, devices []cephv1.Device) {
-		for i, d := range devices {
-			at(fmt.Sprintf("%s[%d].config", field, i), d.Config)
-		}
-	}
-	at("spec.storage.config", r.Spec.Storage.Config)
-	list("spec.storage.devices", r.Spec.Storage.Devices)
-	for i, n := range r.Spec.Storage.Nodes {
-		if n.Name == r.Host && !r.Spec.Storage.UseAllNodes {
-			field := fmt.Sprintf("spec.storage.nodes[%d]", i)
-			at(field+".config", n.Config)
-			list(field+".devices", n.Devices)
-		}
-	}
-	return out
-}
-
-func ofDevices(field string, devices []cephv1.Device, data wire.Part) []string {
-	var out []string
-	for i, d := range devices {
-		ref := d.FullPath
-		if ref == "" {
-			ref = d.Name
-		}
-		if isNamed(ref, data) || ofContent(ref) {
-			out = append(out, warnOf(fmt.Sprintf("%s[%d]", field, i), ref, data))
-		}
-	}
-	return out
-}
-
-// ofContent reports whether ref identifies a device by its content. Such a link may belong to the
-// old disk, and would then not resolve after the swap.
-func ofContent(ref string) bool {
-	for _, dir := range []string{"by-uuid", "by-partuuid", "by-label", "by-partlabel"} {
-		if strings.HasPrefix(ref, "/dev/disk/"+dir+"/") {
-			return true
-		}
-	}
-	return false
-}
-
-// warnOf returns the warning for a reference to p's disk, with an alternative.
-func warnOf(field, ref string, p wire.Part) string {
-	better := p.ByPath
-	if better == "" {
-		better = "the disk's path below /dev/disk/by-path"
-	}
-	switch {
-	case strings.HasPrefix(ref, "/dev/disk/by-path/"):
-		return fmt.Sprintf("%s is the slot %s: the new disk must go into the same slot", field, ref)
-	case ofContent(ref):
-		return fmt.Sprintf("%s (%s) refers to a disk's content; if that is the old one, it will not resolve after the swap; write %s instead", field, ref, better)
-	case strings.HasPrefix(ref, "/dev/disk/"):
-		return fmt.Sprintf("%s names the old disk itself (%s) and will not resolve after the swap; write %s instead", field, ref, better)
-	}
-	return fmt.Sprintf("%s is a kernel name (%s), which the new disk may not get; write %s instead", field, ref, better)
-}
-
-// isNamed reports whether a reference of the spec names the disk of a part.
-func isNamed(ref string, p wire.Part) bool {
-	if ref == "" {
-		return false
-	}
-	full := ref
-	if !strings.HasPrefix(ref, "/") {
-		full = "/dev/" + ref
-	}
-	switch full = path.Clean(full); {
-	case full == p.Path, full == p.ByID, full == p.ByPath, p.Disk != "" && full == "/dev/"+p.Disk:
-		return true
-	case strings.HasPrefix(full, "/dev/disk/by-id/"):
-		// A disk has several such links; all but the opaque ones end in its serial.
-		return p.Serial != "" && strings.Contains(full, p.Serial) || p.WWN != "" && strings.Contains(full, strings.TrimPrefix(p.WWN, "0x"))
-	}
-	return false
 }

@@ -11,13 +11,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 func request(change ...func(*check.Request)) check.Request {
 	r := check.Request{
-		ID: 5, Value: "yes-really-replace-osd-5", Exists: true, Host: "n1", Spec: &cephv1.ClusterSpec{},
+		ID: 5, Value: "yes-really-replace-osd-5", Exists: true, Spec: &cephv1.ClusterSpec{},
 		Record: &wire.OSD{ID: 5, UUID: "u5", Data: wire.Part{Path: "/dev/sdb", Disk: "sdb", Serial: "S1", ByPath: "/dev/disk/by-path/ata-1", ByID: "/dev/disk/by-id/ata-X_S1"}},
 	}
 	for _, c := range change {
@@ -40,7 +39,7 @@ func TestOrder(t *testing.T) {
 		func() { r.Spec.RemoveOSDsIfOutAndSafeToRemove = false }, func() { r.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled = false },
 		func() { r.Copies = nil }, func() { r.Record = request().Record }, func() { r.Room = "" },
 	} {
-		refusal, _ := check.Check(r)
+		refusal := check.Check(r)
 		if refusal == nil {
 			t.Fatalf("after %v: accepted", got)
 		}
@@ -51,8 +50,8 @@ func TestOrder(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("order (-want +got):\n%s", diff)
 	}
-	if refusal, warnings := check.Check(r); refusal != nil || len(warnings) > 0 {
-		t.Errorf("what holds is answered by %+v, %v", refusal, warnings)
+	if refusal := check.Check(r); refusal != nil {
+		t.Errorf("what holds is answered by %+v", refusal)
 	}
 }
 
@@ -69,7 +68,7 @@ func TestSharedDisk(t *testing.T) {
 		{"no serial, by kernel name", wire.OSD{ID: 6, UUID: "u6", Data: wire.Part{Path: "/dev/vg/lv", Disk: "sdb"}}, true},
 		{"itself", wire.OSD{ID: 5, UUID: "u5", Data: wire.Part{Path: "/dev/sdb", Serial: "S1"}}, false},
 	} {
-		refusal, _ := check.Check(request(func(r *check.Request) { r.Others = []wire.OSD{c.other} }))
+		refusal := check.Check(request(func(r *check.Request) { r.Others = []wire.OSD{c.other} }))
 		if got := refusal != nil && refusal.Reason == "SharedDisk"; got != c.want {
 			t.Errorf("%s: %+v", c.name, refusal)
 		}
@@ -94,7 +93,7 @@ func TestForeignDataAndLayoutRefusals(t *testing.T) {
 		{"the WAL is on a partition", func(r *check.Request) { r.Record.WAL = part(wire.Part{Path: "/dev/nvme0n1p3"}) }, "NotOnVolumes"},
 		{"an unreported database", func(r *check.Request) { r.DedicatedDB = true }, "DiskUnknown"},
 	} {
-		refusal, _ := check.Check(request(c.change))
+		refusal := check.Check(request(c.change))
 		if got := refusal; got == nil && c.want != "" || got != nil && got.Reason != c.want {
 			t.Errorf("%s: %+v, want %q", c.name, refusal, c.want)
 		}
@@ -120,48 +119,6 @@ func TestSameDisk(t *testing.T) {
 	} {
 		if got := check.SameDisk(c.a, c.b); got != c.want {
 			t.Errorf("%s: %v", c.name, got)
-		}
-	}
-}
-
-func TestReferences(t *testing.T) {
-	for ref, want := range map[string]string{
-		"/dev/disk/by-path/ata-1":   "must go into the same slot",
-		"/dev/disk/by-id/ata-X_S1":  "names the old disk itself",
-		"/dev/disk/by-id/scsi-0_S1": "names the old disk itself",
-		"sdb":                       "is a kernel name",
-		"/dev/disk/by-uuid/0b-1":    "refers to a disk's content",
-		"sdc":                       "",
-		"/dev/disk/by-id/ata-X_S2":  "",
-	} {
-		refusal, warnings := check.Check(request(func(r *check.Request) {
-			r.Spec.Storage.Nodes = []cephv1.Node{{Name: "other"}, {Name: "n1", Selection: cephv1.Selection{Devices: []cephv1.Device{{Name: "sdz"}, {Name: ref}}}}}
-		}))
-		text := strings.Join(warnings, "\n")
-		if refusal != nil || (want == "") != (text == "") || !strings.Contains(text, want) || want != "" && !strings.Contains(text, "spec.storage.nodes[1].devices[1]") {
-			t.Errorf("%s: %+v, %q", ref, refusal, text)
-		}
-	}
-}
-
-// A filter that is the old disk's literal name also causes a warning.
-func TestReferencesInFilters(t *testing.T) {
-	for _, c := range []struct{ name, path, want string }{
-		{"^sdb$", "", "spec.storage.deviceFilter is a kernel name (sdb)"},
-		{"sdb", "", "spec.storage.deviceFilter is a kernel name (sdb)"},
-		{"^sd[b-z]$", "", ""},
-		{"^sdc$", "", ""},
-		{"", "^/dev/disk/by-id/ata-X_S1$", "spec.storage.devicePathFilter names the old disk itself"},
-		{"", "^/dev/disk/by-id/.*_S1$", "spec.storage.devicePathFilter names the old disk itself"},
-		{"", "/dev/disk/by-path/ata-1", "spec.storage.devicePathFilter is the slot /dev/disk/by-path/ata-1: the new disk must go into the same slot"},
-		{"", "^/dev/disk/by-path/ata-.*", ""},
-	} {
-		refusal, warnings := check.Check(request(func(r *check.Request) {
-			r.Spec.Storage.Selection = cephv1.Selection{DeviceFilter: c.name, DevicePathFilter: c.path}
-		}))
-		text := strings.Join(warnings, "\n")
-		if refusal != nil || (c.want == "") != (text == "") || !strings.HasPrefix(text, c.want) {
-			t.Errorf("%q, %q: %+v, %q, want %q", c.name, c.path, refusal, text, c.want)
 		}
 	}
 }
@@ -264,29 +221,6 @@ func TestHeld(t *testing.T) {
 	c.Held[0] = 60 << 20
 	if why, _ := c.Fits([]int{0, 1}); !strings.Contains(why, "120 GiB") {
 		t.Errorf("with the note: %q", why)
-	}
-}
-
-// References to the old metadata device cause a warning, since new OSDs would use them.
-func TestReferencesToAMetadataDevice(t *testing.T) {
-	r := metadata(spec.MetadataConfirmation(5), func(r *check.Request) {
-		r.Record.DB.Disk, r.Record.DB.ByPath = "nvme0n1", "/dev/disk/by-path/pci-1-nvme-1"
-		r.Spec.Storage.Config = map[string]string{"metadataDevice": "nvme0n1"}
-		r.Spec.Storage.Nodes = []cephv1.Node{
-			{Name: "other", Config: map[string]string{"metadataDevice": "nvme0n1"}},
-			{Name: "n1", Config: map[string]string{"metadataDevice": "/dev/disk/by-id/nvme-X_FAST"}, Selection: cephv1.Selection{Devices: []cephv1.Device{
-				{Name: "sda", Config: map[string]string{"metadataDevice": "nvme1n1"}}, {Name: "sdb", Config: map[string]string{"metadataDevice": "/dev/disk/by-path/pci-1-nvme-1"}},
-			}}},
-		}
-	})
-	refusal, warnings := check.Check(r)
-	want := []string{
-		"spec.storage.config[metadataDevice] is a kernel name (nvme0n1), which the new disk may not get; write /dev/disk/by-path/pci-1-nvme-1 instead",
-		"spec.storage.nodes[1].config[metadataDevice] names the old disk itself (/dev/disk/by-id/nvme-X_FAST) and will not resolve after the swap; write /dev/disk/by-path/pci-1-nvme-1 instead",
-		"spec.storage.nodes[1].devices[1].config[metadataDevice] is the slot /dev/disk/by-path/pci-1-nvme-1: the new disk must go into the same slot",
-	}
-	if diff := cmp.Diff(want, warnings); refusal != nil || diff != "" {
-		t.Errorf("%+v (-want +got):\n%s", refusal, diff)
 	}
 }
 

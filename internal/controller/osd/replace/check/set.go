@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -43,9 +44,6 @@ func Set(r Request) *plan.Set {
 		return nil
 	}
 	slices.SortFunc(set.Members, func(a, b plan.Member) int { return a.ID - b.ID })
-	if set.Leader = r.ID; !r.Metadata {
-		set.Leader = set.Members[0].ID
-	}
 	return set
 }
 
@@ -98,19 +96,8 @@ func sharedDataDisk(r Request) *plan.Refusal {
 		return refuse("SharedDisk", "the disk %s holds the database of %s too, so it cannot be pulled for osd.%d: move that away first", r.Record.Data.Path, names(ids(meta)), r.ID)
 	}
 	siblings := onData(*r.Record, r.Others)
-	var missing, commands []string
-	for _, o := range siblings {
-		if why := r.Busy[o.ID]; why != "" {
-			return refuse("SharedDisk", "the disk %s holds osd.%d too, which cannot be replaced now: %s", r.Record.Data.Path, o.ID, why)
-		}
-		if !r.Requested[o.ID] {
-			missing = append(missing, fmt.Sprintf("osd.%d", o.ID))
-			commands = append(commands, fmt.Sprintf("rook-ceph-osd-%d %s=%s", o.ID, spec.ReplaceAnnotation, spec.Confirmation(o.ID)))
-		}
-	}
-	if len(missing) > 0 {
-		return refuse("SharedDisk", "the disk %s holds %s too, which would be lost when it is pulled: request the replacement of all OSDs on it, each with its own annotation (%s); they are then replaced together",
-			disk(r.Record.Data), strings.Join(missing, ", "), strings.Join(commands, "; "))
+	if refusal := allRequested(r, plan.OnDisk, r.Record.Data, siblings); refusal != nil {
+		return refusal
 	}
 	if len(siblings) > 0 {
 		return onVolumes(append(slices.Clone(siblings), *r.Record), false)
@@ -140,13 +127,33 @@ func sharedMetadataDevice(r Request) *plan.Refusal {
 	}); len(far) > 0 {
 		return refuse("ManyDevices", "the volume group %s spans several devices: the device of %s differs from that of osd.%d", device.VG, names(ids(far)), r.ID)
 	}
-	members := append(onMetadata(r.ID, *device, r.Others), *r.Record)
-	for _, o := range members {
-		if why := r.Busy[o.ID]; why != "" && o.ID != r.ID {
-			return refuse("SharedDisk", "the metadata device %s holds the database of osd.%d too, which cannot be replaced now: %s", disk(*device), o.ID, why)
+	siblings := onMetadata(r.ID, *device, r.Others)
+	return cmp.Or(onVolumes(append(slices.Clone(siblings), *r.Record), true), allRequested(r, plan.OnMetadata, *device, siblings))
+}
+
+// allRequested requires a request on each of the other OSDs that would be lost with the device.
+func allRequested(r Request, kind plan.SetKind, device wire.Part, siblings []wire.OSD) *plan.Refusal {
+	confirmation := spec.Confirmation
+	if kind == plan.OnMetadata {
+		confirmation = spec.MetadataConfirmation
+	}
+	var missing []int
+	var annotations []string
+	for _, o := range siblings {
+		if why := r.Busy[o.ID]; why != "" {
+			return refuse("SharedDisk", "the disk %s holds osd.%d too, which cannot be replaced now: %s", disk(device), o.ID, why)
+		}
+		if !r.Requested[o.ID] {
+			missing = append(missing, o.ID)
+			annotations = append(annotations, fmt.Sprintf("%s %s=%s", spec.Name(o.ID), kind.Annotation(), confirmation(o.ID)))
 		}
 	}
-	return onVolumes(members, true)
+	if len(missing) == 0 {
+		return nil
+	}
+	return refuse("SharedDisk", "the disk %s holds %s too, which would be lost when it is pulled: "+
+		"request the replacement of all OSDs on it, each with its own annotation (%s); they are then replaced together",
+		disk(device), names(missing), strings.Join(annotations, "; "))
 }
 
 // onVolumes requires LVM, without which OSDs that share a device cannot be distinguished or

@@ -28,12 +28,12 @@ func metadata(value string, change ...func(*check.Request)) check.Request {
 		rec := onVolume(5, "u5", "HDD5", "FAST")
 		r.Metadata, r.Value, r.Record = true, value, &rec
 		r.Others = []wire.OSD{onVolume(5, "u5", "HDD5", "FAST"), onVolume(6, "u6", "HDD6", "FAST"), onVolume(7, "u7", "HDD7", "FAST2"), onVolume(8, "u8", "HDD8", "")}
-		r.Busy, r.Requested = map[int]string{}, map[int]bool{}
+		r.Busy, r.Requested = map[int]string{}, map[int]bool{6: true}
 	}}, change...)...)
 }
 
 func TestMetadataSet(t *testing.T) {
-	want := &plan.Set{Kind: plan.OnMetadata, Leader: 5, Members: []plan.Member{{ID: 5, UUID: "u5"}, {ID: 6, UUID: "u6"}}}
+	want := &plan.Set{Kind: plan.OnMetadata, Members: []plan.Member{{ID: 5, UUID: "u5"}, {ID: 6, UUID: "u6"}}}
 	if diff := cmp.Diff(want, check.Set(metadata(spec.MetadataConfirmation(5)))); diff != "" {
 		t.Error(diff)
 	}
@@ -51,6 +51,7 @@ func TestMetadataSet(t *testing.T) {
 		{"an OSD of which nothing is known", func(r *check.Request) { r.Unrecorded = []int{9} }, "DiskUnknown"},
 		{"data on it", func(r *check.Request) { r.Others = append(r.Others, onVolume(9, "u9", "FAST", "")) }, "SharedDisk"},
 		{"one of it is busy", func(r *check.Request) { r.Busy[6] = "fenced" }, "SharedDisk"},
+		{"one of it has no request", func(r *check.Request) { r.Requested = nil }, "SharedDisk"},
 		{"another is busy", func(r *check.Request) { r.Busy[7] = "fenced" }, ""},
 		{"a group on two devices", func(r *check.Request) { r.Others[2].DB.VG = "vg-FAST" }, "ManyDevices"},
 		{"a raw OSD", func(r *check.Request) { r.Others[1].Mode = "raw" }, "NotOnVolumes"},
@@ -64,12 +65,12 @@ func TestMetadataSet(t *testing.T) {
 		{"no room, and a dead device", func(r *check.Request) { r.Room, r.Dead = "only 2 are left", true }, "NoRoom"},
 		{"no room, a dead device, and a loss accepted", func(r *check.Request) { r.Room, r.Dead, r.Value = "only 2 are left", true, spec.LossConfirmation(5) }, ""},
 	} {
-		refusal, _ := check.Check(metadata(spec.MetadataConfirmation(5), c.change))
+		refusal := check.Check(metadata(spec.MetadataConfirmation(5), c.change))
 		if got := refusal != nil; got != (c.reason != "") || got && refusal.Reason != c.reason {
 			t.Errorf("%s: %+v, want %q", c.name, refusal, c.reason)
 		}
 	}
-	refusal, _ := check.Check(metadata(spec.MetadataConfirmation(5), func(r *check.Request) { r.Room, r.Dead = "only 2 are left", true }))
+	refusal := check.Check(metadata(spec.MetadataConfirmation(5), func(r *check.Request) { r.Room, r.Dead = "only 2 are left", true }))
 	if !strings.Contains(refusal.Message, spec.LossConfirmation(5)) {
 		t.Errorf("the message has no remedy: %s", refusal.Message)
 	}
@@ -84,7 +85,7 @@ func TestDiskSet(t *testing.T) {
 			r.Busy, r.Requested = map[int]string{}, map[int]bool{4: true}
 		}}, change...)...)
 	}
-	want := &plan.Set{Kind: plan.OnDisk, Leader: 4, Members: []plan.Member{{ID: 4, UUID: "u4"}, {ID: 5, UUID: "u5"}}}
+	want := &plan.Set{Kind: plan.OnDisk, Members: []plan.Member{{ID: 4, UUID: "u4"}, {ID: 5, UUID: "u5"}}}
 	if diff := cmp.Diff(want, check.Set(shared())); diff != "" {
 		t.Error(diff)
 	}
@@ -99,7 +100,7 @@ func TestDiskSet(t *testing.T) {
 		{"not on volumes", func(r *check.Request) { r.Others[1].Mode = "raw" }, "not on an LVM volume"},
 		{"the database of another on it", func(r *check.Request) { r.Others = append(r.Others, onVolume(9, "u9", "HDD9", "HDD")) }, "the database of osd.9"},
 	} {
-		refusal, _ := check.Check(shared(c.change))
+		refusal := check.Check(shared(c.change))
 		if got := refusal != nil; got != (c.wantText != "") || got && !strings.Contains(refusal.Message, c.wantText) {
 			t.Errorf("%s: %+v, want %q", c.name, refusal, c.wantText)
 		}

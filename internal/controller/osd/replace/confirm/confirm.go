@@ -47,8 +47,6 @@ type Precondition struct {
 	// Set is the OSD's replacement set, or nil. Node is the OSD's node.
 	Set  *plan.Set
 	Node string
-	// Joined are OSDs of other sets that get the same metadata device.
-	Joined []int
 	// NodeGone is true if wiping was skipped because the Node was deleted.
 	NodeGone bool
 	// Job is the UID of the observed prepare Job, or "".
@@ -88,7 +86,7 @@ func (c Checker) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.
 			return nil, fmt.Errorf("reading the CephCluster: %w", err)
 		}
 	}
-	if w := s.checkDeployment(cl, d, siblings); w != nil {
+	if w := s.checkDeployment(cl, d); w != nil {
 		return w, nil
 	}
 	if w, err := c.confirmSet(ctx, cl, s, siblings); w != nil || err != nil {
@@ -135,10 +133,10 @@ func unmet(format string, args ...any) *kit.Wait {
 }
 
 // checkDeployment checks the Deployment's annotations and replicas for the step.
-func (s Precondition) checkDeployment(cl *cephv1.CephCluster, d *appsv1.Deployment, siblings map[int]*appsv1.Deployment) *kit.Wait {
+func (s Precondition) checkDeployment(cl *cephv1.CephCluster, d *appsv1.Deployment) *kit.Wait {
 	asked := s.Operation.Requested(d, s.ID, &cl.Spec)
-	if s.Set != nil && s.Set.Kind == plan.OnMetadata {
-		asked = view.MetadataRequested(siblings[s.Set.Leader], s.Set.Leader)
+	if s.Set != nil {
+		asked = s.Set.Kind.Requested(d.Annotations, s.ID)
 	}
 	abandoned := d.Annotations[spec.AbandonAnnotation] == spec.AbandonConfirmation(s.ID)
 	if s.Operation == spec.Remove {
@@ -184,7 +182,7 @@ func (c Checker) noPods(ctx context.Context, s Precondition, d *appsv1.Deploymen
 	if err != nil {
 		return nil, err
 	}
-	if state, _ := jobs.CloseState(job, s.UUID, d.Generation, 0, kit.Now(ctx)); state != plan.Succeeded {
+	if state, _ := jobs.CloseState(job, s.UUID, d.Generation, kit.Now(ctx)); state != plan.Succeeded {
 		return unmet("the node has not confirmed that the dm-crypt mappings are closed"), nil
 	}
 	if s.needs(DeviceLost) && !jobs.ChecksDeviceLost(job) {

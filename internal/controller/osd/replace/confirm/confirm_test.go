@@ -119,7 +119,7 @@ func TestAnAcceptedLossNeedsADeadDeviceToSkipTheQueue(t *testing.T) {
 			}
 			o, _ := m.Find(0)
 			saved := plan.SavedState{UUID: o.UUID, Node: "n0", Host: "n0", Record: wire.OSD{ID: 0, UUID: o.UUID},
-				Set: &plan.Set{Kind: plan.OnMetadata, Leader: 0, Members: []plan.Member{{ID: 0, UUID: o.UUID}}}}
+				Set: &plan.Set{Kind: plan.OnMetadata, Members: []plan.Member{{ID: 0, UUID: o.UUID}}}}
 			value := spec.MetadataConfirmation(0)
 			if c.accepted {
 				value = spec.LossConfirmation(0)

@@ -41,7 +41,6 @@ const (
 	SetFailed    // SetJoined, and they are recorded as failed
 	SetSafe      // with Safe: they are safe to destroy too
 	SetDestroyed // no sibling is intact
-	SetIdle      // no sibling's prepare Job is running
 	LossAccepted // data loss is accepted, the metadata device is dead and recovery has ended
 
 	// Stopped means that no daemon of the OSD runs or is about to start.

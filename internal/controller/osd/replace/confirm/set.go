@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
-	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -46,11 +44,6 @@ func (c Checker) siblings(ctx context.Context, s Precondition) (map[int]*appsv1.
 func (c Checker) confirmSet(ctx context.Context, cl *cephv1.CephCluster, s Precondition, siblings map[int]*appsv1.Deployment) (*kit.Wait, error) {
 	if s.Set == nil && s.needs(LossAccepted) {
 		return unmet("the loss of data is not accepted"), nil
-	}
-	if s.Set != nil && s.needs(SetIdle) {
-		if w, err := c.noOtherJob(ctx, s); w != nil || err != nil {
-			return w, err
-		}
 	}
 	checkSiblings := s.Set != nil && s.needs(ofSet)
 	if !checkSiblings && !s.needs(Turn) {
@@ -92,7 +85,7 @@ func (c Checker) confirmSibling(ctx context.Context, s Precondition, sibling pla
 	switch {
 	case err != nil || saved == nil || saved.UUID != sibling.UUID || !s.Set.Same(saved.Set):
 		return unmet("osd.%d is not in the set any more", sibling.ID), nil
-	case s.Set.Kind == plan.OnDisk && d.Annotations[spec.ReplaceAnnotation] != spec.Confirmation(sibling.ID):
+	case !s.Set.Kind.Requested(d.Annotations, sibling.ID):
 		return unmet("the request for osd.%d was withdrawn", sibling.ID), nil
 	case s.needs(SetOut) && bool(o.In):
 		return unmet("osd.%d of the set is in", sibling.ID), nil
@@ -110,7 +103,7 @@ func (c Checker) confirmSibling(ctx context.Context, s Precondition, sibling pla
 // failure was recorded at least view.DeadAfter ago, no OSD on the device is running, and no PG is
 // recovering.
 func (c Checker) confirmLoss(ctx context.Context, s Precondition, commander ceph.Commander, m cephosd.Map, siblings map[int]*appsv1.Deployment) (*kit.Wait, error) {
-	if s.Set.Kind != plan.OnMetadata || !view.LossAccepted(siblings[s.Set.Leader], s.Set.Leader) {
+	if !view.LossAccepted(s.Set, siblings, m) {
 		return unmet("the loss of data is not accepted"), nil
 	}
 	mine := siblings[s.ID]
@@ -169,31 +162,11 @@ func (s Precondition) setSafe(ctx context.Context, osds cephosd.Client, m cephos
 	return nil, nil
 }
 
-// noOtherJob ensures that OSDs are prepared on a new disk one at a time.
-func (c Checker) noOtherJob(ctx context.Context, s Precondition) (*kit.Wait, error) {
-	for _, id := range slices.Concat(s.Set.IDs(), s.Joined) {
-		if id == s.ID {
-			continue
-		}
-		job, err := kube.Lookup[batchv1.Job](ctx, c.Access.Live, client.ObjectKey{Namespace: s.Namespace, Name: spec.MakeName(id)})
-		if err != nil {
-			return nil, err
-		}
-		if job == nil {
-			continue
-		}
-		if _, _, ended := kube.JobEnd(job); !ended {
-			return unmet("osd.%d is being prepared on the same disk", id), nil
-		}
-	}
-	return nil, nil
-}
-
 // skipsQueue reports whether data loss is accepted and the set's device is dead now, in which case
 // its OSDs do not wait for capacity. Acceptance alone is not enough: a running OSD must be
 // drained.
 func (c Checker) skipsQueue(ctx context.Context, v *view.View, saved *plan.SavedState) (bool, error) {
-	if saved.Set.Kind != plan.OnMetadata || !view.LossAccepted(v.Deployments[saved.Set.Leader], saved.Set.Leader) {
+	if !view.LossAccepted(saved.Set, v.Deployments, v.OSDMap) {
 		return false, nil
 	}
 	node, err := kube.Lookup[corev1.Node](ctx, c.Access.Live, client.ObjectKey{Name: saved.Node})
@@ -234,7 +207,7 @@ func (c Checker) turnNow(ctx context.Context, commander ceph.Commander, osdMap c
 			if m.ID == s.ID {
 				continue
 			}
-			sibling := v.Sibling(m, saved, true)
+			sibling := v.Sibling(m, saved)
 			if !sibling.Gone && !sibling.Claimed {
 				return unmet("osd.%d is not in the set any more", m.ID), nil
 			}

@@ -120,11 +120,6 @@ func share(r *wire.Replace, saved plan.SavedState, s plan.State) {
 		r.DBDevice, r.DBSerial = saved.Attempt.Device, saved.Attempt.Serial
 		r.Device, r.Serial, r.MinSize = saved.DataDevice(), saved.Record.Data.Serial, 0
 		r.Data = plan.LV(&saved.Record.Data)
-		for _, lv := range []*wire.LV{r.DB, r.WAL} {
-			if lv != nil && saved.Attempt.VG != "" {
-				lv.VG = saved.Attempt.VG
-			}
-		}
 	default:
 		r.Set = saved.Attempt.Set
 		if r.MinSize > 0 {

@@ -11,21 +11,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// All databases on one new metadata device go into one volume group, regardless of their previous
-// groups.
-func TestTwoSetsShareOneVolumeGroup(t *testing.T) {
-	set := &plan.Set{Kind: plan.OnMetadata, Leader: 4, Members: []plan.Member{{ID: 4, UUID: "v4"}}}
-	for _, c := range []struct {
-		name string
-		vg   string // that is joined
-		of   string // its own
-	}{{"it joins others", "vg-OLD", "vg-X"}, {"it is in that group", "", "vg-OLD"}} {
-		saved := &plan.SavedState{UUID: "v4", Node: "n1", Host: "n1", Set: set, Attempt: &plan.Attempt{Number: 1, Device: "/dev/nvme2n1", Serial: "Y", VG: c.vg},
-			Record: wire.OSD{ID: 4, UUID: "v4", Mode: "lvm", Data: wire.Part{Path: "/dev/sde", Serial: "HDD4", VG: "data", LV: "block", LVUUID: "lv"}, DB: &wire.Part{VG: c.of, LV: "db4", LVUUID: "db-v4"}}}
-		r := Inputs{}.replaceRequest(plan.State{ID: 4, Saved: saved})
-		if r.DB == nil || r.DB.VG != "vg-OLD" || r.DB.Name != "db4" || r.DBDevice != "/dev/nvme2n1" || r.DBSerial != "Y" || r.Device != "/dev/sde" || r.Serial != "HDD4" {
-			t.Errorf("%s: %+v, database %+v", c.name, r, r.DB)
-		}
+// The claimed disk becomes the metadata device, and the OSD keeps its data disk.
+func TestRequestForAMetadataDevice(t *testing.T) {
+	set := &plan.Set{Kind: plan.OnMetadata, Members: []plan.Member{{ID: 4, UUID: "v4"}}}
+	saved := &plan.SavedState{UUID: "v4", Node: "n1", Host: "n1", Set: set, Attempt: &plan.Attempt{Number: 1, Device: "/dev/nvme2n1", Serial: "Y"},
+		Record: wire.OSD{ID: 4, UUID: "v4", Mode: "lvm", Data: wire.Part{Path: "/dev/sde", Serial: "HDD4", VG: "data", LV: "block", LVUUID: "lv"}, DB: &wire.Part{VG: "vg-OLD", LV: "db4", LVUUID: "db-v4"}}}
+	r := Inputs{}.replaceRequest(plan.State{ID: 4, Saved: saved})
+	if r.DB == nil || r.DB.VG != "vg-OLD" || r.DB.Name != "db4" || r.DBDevice != "/dev/nvme2n1" || r.DBSerial != "Y" || r.Device != "/dev/sde" || r.Serial != "HDD4" {
+		t.Errorf("%+v, database %+v", r, r.DB)
 	}
 }
 

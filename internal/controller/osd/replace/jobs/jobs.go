@@ -32,12 +32,10 @@ const (
 	// makeDeadline bounds the preparation of a disk: LUKS formatting of data and
 	// database takes a minute on a slow machine.
 	makeDeadline = 30 * time.Minute
-	// retryFirst and retryLast are the initial and maximum backoff.
-	retryFirst = 30 * time.Second
-	retryLast  = 10 * time.Minute
-	// UnreportedTries caps the count passed to Backoff for attempts without a report, limiting the
-	// delay to one minute.
-	UnreportedTries = 2
+	// Retry is the delay before a failed close or zap Job is repeated.
+	Retry = 2 * time.Minute
+	// RetryInterrupted is the delay before a prepare Job that left no report is repeated.
+	RetryInterrupted = time.Minute
 	// ReportWait is how long to wait for a successful Job's report. The report is written first,
 	// so this only covers cache lag.
 	ReportWait = 5 * time.Second
@@ -98,7 +96,7 @@ func End(j *batchv1.Job) (at time.Time, ok, ended bool) {
 
 // CloseState returns the state of a close Job for the given OSD uuid and Deployment generation.
 // tries is the number of failures so far; why is the failure message.
-func CloseState(j *batchv1.Job, uuid string, generation int64, tries int, now time.Time) (state plan.JobState, why string) {
+func CloseState(j *batchv1.Job, uuid string, generation int64, now time.Time) (state plan.JobState, why string) {
 	if j == nil {
 		return plan.NoJob, ""
 	}
@@ -115,27 +113,21 @@ func CloseState(j *batchv1.Job, uuid string, generation int64, tries int, now ti
 		return plan.Succeeded, ""
 	case ok:
 		return plan.Expired, ""
-	case now.Sub(at) < Backoff(tries):
+	case now.Sub(at) < Retry:
 		return plan.Failed, jobMessage(j)
 	}
 	return plan.Retry, jobMessage(j)
 }
 
-// Failing returns whether a Job's failure has yet to be counted, and when the retry is due.
-func Failing(j *batchv1.Job, s plan.JobState, counted *plan.Failures) (uncounted bool, retry time.Time) {
-	if s != plan.Failed && s != plan.Retry {
-		return false, time.Time{}
-	}
-	at, ok, _ := End(j)
-	if ok {
-		return false, time.Time{} // rerun because its result expired
-	}
-	return !counted.Counted(string(j.UID)), at.Add(Backoff(counted.Tries()))
+// RetryAt returns when a finished Job is repeated.
+func RetryAt(j *batchv1.Job, after time.Duration) time.Time {
+	at, _, _ := End(j)
+	return at.Add(after)
 }
 
 // State returns the state of a prepare or zap Job for the given OSD uuid. tries is the number of
 // attempts so far; why is the failure message.
-func State(j *batchv1.Job, uuid string, tries int, now time.Time) (state plan.JobState, why string) {
+func State(j *batchv1.Job, uuid string, retry time.Duration, now time.Time) (state plan.JobState, why string) {
 	if j == nil {
 		return plan.NoJob, ""
 	}
@@ -143,7 +135,7 @@ func State(j *batchv1.Job, uuid string, tries int, now time.Time) (state plan.Jo
 		return plan.Terminating, ""
 	}
 	at, ok, ended := End(j)
-	due := now.Sub(at) >= Backoff(tries)
+	due := now.Sub(at) >= retry
 	switch {
 	case spec.JobUUID(j) != uuid:
 		return plan.Stale, ""
@@ -155,17 +147,6 @@ func State(j *batchv1.Job, uuid string, tries int, now time.Time) (state plan.Jo
 		return plan.Failed, jobMessage(j)
 	}
 	return plan.Retry, jobMessage(j)
-}
-
-// Backoff returns the retry delay after the given number of failures.
-func Backoff(tries int) time.Duration {
-	d := retryFirst
-	for range tries - 1 {
-		if d *= 2; d >= retryLast {
-			return retryLast
-		}
-	}
-	return d
 }
 
 func jobMessage(j *batchv1.Job) string {

@@ -27,26 +27,11 @@ func endedJob(uid string, at time.Time, ok bool) *batchv1.Job {
 	}
 }
 
-// Backoff between close Jobs grows to ten minutes, and each failure counts once.
-func TestCloseJobBackoff(t *testing.T) {
-	var counted *plan.Failures
-	for i, want := range []time.Duration{30 * time.Second, time.Minute, 2 * time.Minute, 4 * time.Minute, 8 * time.Minute, 10 * time.Minute, 10 * time.Minute} {
-		job := endedJob("job-"+string(rune('a'+i)), begun, false)
-		state, _ := CloseState(job, "u5", 3, counted.Tries(), begun)
-		if uncounted, _ := Failing(job, state, counted); !uncounted {
-			t.Fatalf("failure %d is counted before it is noted", i+1)
+func TestFailedCloseJobIsRetried(t *testing.T) {
+	for age, want := range map[time.Duration]plan.JobState{Retry - time.Second: plan.Failed, Retry: plan.Retry} {
+		if got, _ := CloseState(endedJob("x", begun, false), "u5", 3, begun.Add(age)); got != want {
+			t.Errorf("after %v: %v, want %v", age, got, want)
 		}
-		counted = counted.Next(string(job.UID))
-		for at, s := range map[time.Duration]plan.JobState{want - time.Second: plan.Failed, want: plan.Retry} {
-			state, _ := CloseState(job, "u5", 3, counted.Tries(), begun.Add(at))
-			uncounted, due := Failing(job, state, counted)
-			if state != s || uncounted || !due.Equal(begun.Add(want)) {
-				t.Errorf("failure %d, after %v: %v, due %v, uncounted %v", i+1, at, state, due.Sub(begun), uncounted)
-			}
-		}
-	}
-	if uncounted, due := Failing(endedJob("x", begun, true), plan.Retry, nil); uncounted || !due.IsZero() {
-		t.Error("a Job that has ended well counts as a failure")
 	}
 }
 
@@ -57,7 +42,7 @@ func TestClocksThatDiffer(t *testing.T) {
 			job := endedJob("x", begun.Add(30*time.Second+ahead), true)
 			job.CreationTimestamp = metav1.NewTime(begun.Add(ahead))
 			job.Annotations[askedAnnotation] = begun.Format(time.RFC3339)
-			if got, _ := CloseState(job, "u5", 3, 0, begun.Add(30*time.Second+age)); got != want {
+			if got, _ := CloseState(job, "u5", 3, begun.Add(30*time.Second+age)); got != want {
 				t.Errorf("Kubernetes is %v ahead, the proof %v old: %v, want %v", ahead, age, got, want)
 			}
 		}

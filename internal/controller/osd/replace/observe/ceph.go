@@ -38,7 +38,7 @@ func (s *facts) ask(ctx context.Context, live client.Reader, cl *cephv1.CephClus
 		}
 	}
 	switch {
-	case s.Saved == nil && (s.Requested || s.InProgress || s.Ready):
+	case s.Saved == nil && s.Requested && !s.InProgress && !s.Ready:
 		return s.fresh(ctx, live, cl, v, d)
 	case s.Saved == nil:
 		return nil

@@ -1,7 +1,6 @@
 package observe
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -31,11 +30,6 @@ const refusalTTL = 24 * time.Hour
 // fresh validates a new request and builds its initial saved state.
 func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, d *appsv1.Deployment) error {
 	uuid, gone := s.UUID, s.Destroyed || s.Operation == spec.Remove && !s.Exists
-	if r, ok := reports.OnDeployment(d); ok && (s.InProgress || s.Ready) && s.Exists && r.ID == s.ID && r.UUID != uuid {
-		// The new disk is already prepared. Use the Deployment's uuid as the old OSD; using the
-		// new one would destroy it too and ask for another disk.
-		uuid, gone = r.UUID, true
-	}
 	rec, known := v.Record(s.ID, d, uuid, gone)
 	if s.Operation == spec.Remove {
 		rec, known = v.AnyRecord(s.ID, d, uuid, gone)
@@ -60,21 +54,6 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 		s.FreshProblem = fmt.Sprintf("the node %s of osd.%d does not exist", rec.Host, s.ID)
 	}
 	req := s.inputs(cl, v, c, rec)
-	if s.InProgress || s.Ready {
-		s.FreshProblem = cmp.Or(s.FreshProblem, req.MigrationBlocker)
-		// The saved state is missing, so the original state is unknown. A cancel will mark the OSD
-		// in.
-		s.Fresh.Before.In, s.Fresh.Before.Replicas = true, 1
-		if !s.In {
-			s.Fresh.Before.Reweight = 1
-		}
-		// Treating a set member as standalone would tell the user to pull its own disk instead of
-		// the shared one.
-		if _, metadata := d.Annotations[spec.MetadataAnnotation]; metadata || inSet(v, s.ID) || known && s.Operation == spec.Replace && (check.Set(requestOf(v, s.ID, rec, d)) != nil || shared(v, s.ID, rec)) {
-			s.FreshProblem = fmt.Sprintf("it belongs to OSDs that are replaced together, and the saved state that lists them is missing: restore it, or, if the OSD is not destroyed, remove the replacement label and annotations, mark it in (ceph osd in %d) and repeat the request", s.ID)
-		}
-		return nil
-	}
 	if known {
 		req.Record = &rec.OSD
 	}
@@ -112,7 +91,7 @@ func (s *facts) validate(ctx context.Context, live client.Reader, cl *cephv1.Cep
 		value, req.Metadata, req.Both = meta, true, plain
 	}
 	req.ID, req.Value, req.PVC, req.Copies, req.Spec = s.ID, value, d.Labels[spec.PVCLabel], copies, &cl.Spec
-	req.Exists, req.Destroyed, req.Host = s.Exists, s.Destroyed, s.Fresh.Host
+	req.Exists, req.Destroyed = s.Exists, s.Destroyed
 	set := []int{s.ID}
 	if s.Fresh.Set != nil {
 		set = s.Fresh.Set.IDs()
@@ -129,7 +108,7 @@ func (s *facts) validate(ctx context.Context, live client.Reader, cl *cephv1.Cep
 	if s.Operation != spec.Remove {
 		req.Room, req.Hint = c.Eventual().Fits(set)
 	}
-	s.Refusal, s.Warnings = check.Check(req)
+	s.Refusal = check.Check(req)
 	if was := d.Annotations[spec.RefusedUUIDAnnotation]; s.Refusal == nil && was != "" && was != s.UUID {
 		// The OSD was purged manually after the refusal, and a new one inherited its Deployment.
 		s.Refusal = &plan.Refusal{Reason: "RequestTooOld", Message: fmt.Sprintf("the request was made for an earlier osd.%d (uuid %s): remove its annotation", s.ID, was)}
@@ -240,56 +219,22 @@ func requestOf(v *view.View, id int, rec osdplan.Record, d *appsv1.Deployment) c
 			continue
 		}
 		saved, err := plan.ParseSavedState(other.Annotations[spec.StateAnnotation], o)
-		ours := err == nil && saved != nil && set.Same(saved.Set)
-		asks := other.Annotations[spec.ReplaceAnnotation] == spec.Confirmation(o)
-		_, meta := other.Annotations[spec.MetadataAnnotation]
-		switch {
-		case ours:
-			r.Requested[o] = asks
+		r.Requested[o] = set.Kind.Requested(other.Annotations, o)
+		if err == nil && saved != nil && set.Same(saved.Set) {
 			continue
-		case meta && !metadata || asks && metadata:
+		}
+		_, wantsMetadata := other.Annotations[spec.MetadataAnnotation]
+		switch why := view.JoinBlocker(other, saved, err); {
+		case why != "":
+			r.Busy[o] = why
+		case wantsMetadata && !metadata, metadata && plan.OnDisk.Requested(other.Annotations, o):
 			r.Busy[o] = "another kind of replacement is requested for it"
 		case other.Labels[spec.PVCLabel] != "":
 			r.Busy[o] = "it is on the PersistentVolumeClaim " + other.Labels[spec.PVCLabel]
-		default:
-			r.Requested[o] = asks
-		}
-		if why := v.JoinBlocker(plan.Member{ID: o}, other, &plan.SavedState{Set: &plan.Set{Kind: plan.OnMetadata}}, saved, err); why != "" {
-			r.Busy[o] = why
 		}
 	}
 	slices.Sort(r.Unrecorded)
 	return r
-}
-
-// inSet reports whether another OSD's saved state lists this OSD in its set.
-func inSet(v *view.View, id int) bool {
-	for other, d := range v.Deployments {
-		n, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], other)
-		if other != id && err == nil && n != nil && n.Set != nil && slices.Contains(n.Set.IDs(), id) {
-			return true
-		}
-	}
-	return false
-}
-
-// shared reports whether another OSD under replacement was on the same disk or the same requested
-// metadata device. It uses the Deployments' disk records, because a whole set may have lost its
-// saved state and the OSD map does not identify destroyed OSDs.
-func shared(v *view.View, id int, rec osdplan.Record) bool {
-	for other, d := range v.Deployments {
-		r, ok := reports.OnDeployment(d)
-		if other == id || !ok || r.Host != rec.Host || !spec.Replacing(d.Annotations) {
-			continue
-		}
-		if check.SameDisk(r.Data, rec.Data) {
-			return true
-		}
-		if _, metadata := d.Annotations[spec.MetadataAnnotation]; metadata && r.DB != nil && rec.DB != nil && check.SameDisk(*r.DB, *rec.DB) {
-			return true
-		}
-	}
-	return false
 }
 
 // copies returns other Deployments with the OSD's id. It reads live because the cache holds only
@@ -307,59 +252,4 @@ func copies(ctx context.Context, live client.Reader, d *appsv1.Deployment) ([]st
 	}
 	slices.Sort(names)
 	return names, nil
-}
-
-// NewMember is a sibling's Deployment and the state to save on it.
-type NewMember struct {
-	Deployment *appsv1.Deployment
-	Saved      plan.SavedState
-}
-
-// newMember builds the update that adds a sibling to the set, or returns why it cannot be added.
-func newMember(ctx context.Context, live client.Reader, v *view.View, mine *plan.SavedState, id int) (*NewMember, string, error) {
-	d := v.Deployments[id]
-	if d == nil {
-		return nil, "it has no Deployment", nil
-	}
-	copies, err := copies(ctx, live, d)
-	if err != nil {
-		return nil, "", err
-	}
-	if len(copies) > 0 {
-		return nil, "it is also used by " + copies[0], nil
-	}
-	o, _ := v.OSDMap.Find(id)
-	rec, known := v.Record(id, d, o.UUID, o.Destroyed())
-	if !known || !mine.Set.Has(id, rec.UUID) {
-		return nil, "its disks are not known any more", nil
-	}
-	c, why := v.Capacity(ctx)
-	if why != "" {
-		return nil, why, nil
-	}
-	n := newSavedState(v, id, rec, c)
-	n.Set, n.Accepted, n.DiskSize = mine.Set, mine.Accepted, mine.DiskSize
-	return &NewMember{Deployment: d, Saved: n}, "", nil
-}
-
-// newMembers builds those updates only if the next step is AddToSet.
-func newMembers(ctx context.Context, live client.Reader, v *view.View, s *facts) (map[int]*NewMember, error) {
-	out := map[int]*NewMember{}
-	if s.Saved == nil || !s.Leads {
-		return out, nil
-	}
-	for i := range s.Siblings {
-		m := &s.Siblings[i]
-		if m.Gone || m.Claimed || m.Why != "" {
-			continue
-		}
-		e, why, err := newMember(ctx, live, v, s.Saved, m.ID)
-		if err != nil {
-			return nil, err
-		}
-		if m.Why = why; e != nil {
-			out[m.ID] = e
-		}
-	}
-	return out, nil
 }

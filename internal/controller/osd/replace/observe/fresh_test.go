@@ -10,10 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/cluster/access"
 	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -21,57 +18,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
-
-// An OSD without saved state is not treated as standalone while a sibling lists it. Otherwise the
-// wrong disk would be pulled.
-func TestMemberWithoutSavedState(t *testing.T) {
-	for _, c := range []struct {
-		name  string
-		alone bool
-	}{{"the other's note is there", false}, {"no note has it in its set", true}} {
-		h := newHalf(t)
-		h.v.Stored = access.Cluster{Ceph: cephtest.Healthy(t, 3, 3)}
-		delete(h.v.Deployments[5].Annotations, spec.StateAnnotation)
-		if c.alone {
-			delete(h.v.Deployments[6].Annotations, spec.StateAnnotation)
-		}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, UUID: "0", InProgress: true, Ready: true}}
-		if err := s.fresh(t.Context(), nil, &cephv1.CephCluster{}, h.v, h.v.Deployments[5]); err != nil {
-			t.Fatal(err)
-		}
-		if got := strings.Contains(s.FreshProblem, "replaced together"); got == c.alone {
-			t.Errorf("%s: %q", c.name, s.FreshProblem)
-		}
-	}
-}
-
-// If a whole destroyed set loses its saved state, the Deployments' disk records still show the
-// shared disk.
-func TestSetWithoutSavedState(t *testing.T) {
-	for name, together := range map[string]bool{"one disk": true, "two disks": false} {
-		h := newHalf(t)
-		h.v.Stored = access.Cluster{Ceph: cephtest.Healthy(t, 3, 3)}
-		for _, id := range []int{5, 6} {
-			rec := withDatabase(id, map[int]string{5: "u5", 6: "u6"}[id], "OLD")
-			if together {
-				rec.Data.Serial = "SHARED"
-			}
-			b, err := json.Marshal(rec)
-			if err != nil {
-				t.Fatal(err)
-			}
-			h.v.Deployments[id].Annotations[spec.RecordAnnotation] = string(b)
-			delete(h.v.Deployments[id].Annotations, spec.StateAnnotation)
-		}
-		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, UUID: "0", InProgress: true, Ready: true}}
-		if err := s.fresh(t.Context(), nil, &cephv1.CephCluster{}, h.v, h.v.Deployments[5]); err != nil {
-			t.Fatal(err)
-		}
-		if got := strings.Contains(s.FreshProblem, "replaced together"); got != together {
-			t.Errorf("%s: %q", name, s.FreshProblem)
-		}
-	}
-}
 
 // An OSD that has not come up on its new disk can be replaced again, keeping the state from before
 // the first replacement.
@@ -95,7 +41,7 @@ func TestANewRequestWhileTheOSDStarts(t *testing.T) {
 			d.Annotations[k] = v
 		}
 		s := facts{State: plan.State{ID: 4, Answered: true, Exists: true, Destroyed: c.osd.Destroyed(), Up: bool(c.osd.Up), In: bool(c.osd.In), UUID: c.osd.UUID}}
-		s.readDeployment(d, nil)
+		s.readDeployment(d)
 		s.again(d)
 		if got := s.former != nil && s.Saved == nil && s.Requested; got != c.want || !c.want && s.Saved == nil {
 			t.Errorf("%s: %+v", c.name, s.State)
@@ -161,7 +107,7 @@ func TestTheRecord(t *testing.T) {
 
 // The saved size is that of the disk, not of its volumes.
 func TestTheSizeOfTheDiskToPull(t *testing.T) {
-	set := &plan.Set{Kind: plan.OnMetadata, Leader: 5, Members: []plan.Member{{ID: 5, UUID: "u5"}}}
+	set := &plan.Set{Kind: plan.OnMetadata, Members: []plan.Member{{ID: 5, UUID: "u5"}}}
 	n := plan.SavedState{UUID: "u5", Node: "n1", Record: withDatabase(5, "u5", "OLD"), Set: set}
 	v := &view.View{Maps: map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"devices": `[
 		{"path":"/dev/nvme0n1p1","type":"part","size":1,"serial":"OLD"},{"path":"/dev/nvme0n1","type":"disk","size":4096,"serial":"OLD"},{"path":"/dev/sdf","type":"disk","size":9,"serial":"HDD5"}]`}}}}

@@ -36,7 +36,7 @@ func withDatabase(id int, uuid, serial string) wire.OSD {
 
 func newHalf(t *testing.T) *half {
 	t.Helper()
-	set := &plan.Set{Kind: plan.OnMetadata, Leader: 4, Members: []plan.Member{{ID: 4, UUID: "u4"}, {ID: 5, UUID: "u5"}, {ID: 6, UUID: "u6"}}}
+	set := &plan.Set{Kind: plan.OnMetadata, Members: []plan.Member{{ID: 4, UUID: "u4"}, {ID: 5, UUID: "u5"}, {ID: 6, UUID: "u6"}}}
 	h := &half{v: &view.View{Now: begun, Deployments: map[int]*appsv1.Deployment{}, Jobs: map[string]*batchv1.Job{}, Nodes: map[string]*corev1.Node{}}, notes: map[int]*plan.SavedState{}}
 	h.v.Nodes["n1"] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}},
 		Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}}
@@ -69,20 +69,6 @@ func (h *half) deployment(t *testing.T, id int) {
 		d.Spec.Replicas = ptr.To[int32](0)
 	}
 	h.v.Deployments[id] = d
-}
-
-// again requests a second replacement of osd.4, optionally already destroyed.
-func (h *half) again(t *testing.T, destroyed bool) {
-	t.Helper()
-	h.notes[4] = &plan.SavedState{UUID: "v4", Node: "n1", Host: "n1", Record: withDatabase(4, "v4", "X"), Accepted: begun.Add(time.Hour),
-		Set: &plan.Set{Kind: plan.OnMetadata, Leader: 4, Members: []plan.Member{{ID: 4, UUID: "v4"}}}}
-	h.deployment(t, 4)
-	h.v.Deployments[4].Annotations[spec.MetadataAnnotation] = spec.LossConfirmation(4)
-	if !destroyed {
-		delete(h.v.Deployments[4].Annotations, spec.ReadyAnnotation)
-		return
-	}
-	h.v.OSDMap.OSDs[2] = cephosd.OSD{ID: 4, UUID: "0", State: []string{"destroyed", "exists"}}
 }
 
 // state returns the observed state of an OSD.

@@ -5,13 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
-	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
@@ -19,7 +18,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/volume"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -34,34 +32,26 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, observed *Observed) {
 		s.findNewDisk(v, observed)
 	case spec.Migrate:
 		s.Match = &wire.Match{OSD: s.ID, Device: s.Saved.OwnDisk(), Serial: s.Saved.Record.Data.Serial, Proof: "it is the OSD's own disk"}
-		s.Fault = false // there is no other disk to wait for, so retries never end
 	}
 }
 
 // readJobs reads the Jobs and their node, and returns the report of the last attempt, if any.
 func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed) *wire.Replaced {
 	saved := s.Saved
-	s.Close, s.CloseProblem = jobs.CloseState(observed.Jobs.Close, saved.UUID, d.Generation, saved.CloseFailures.Tries(), v.Now)
-	s.CloseUncounted, s.CloseRetryAt = jobs.Failing(observed.Jobs.Close, s.Close, saved.CloseFailures)
-	s.CloseLost = jobs.ChecksDeviceLost(observed.Jobs.Close)
+	s.Close, s.CloseProblem = jobs.CloseState(observed.Jobs.Close, saved.UUID, d.Generation, v.Now)
+	s.CloseRetryAt, s.CloseLost = jobs.RetryAt(observed.Jobs.Close, jobs.Retry), jobs.ChecksDeviceLost(observed.Jobs.Close)
 	report, reportProblem := reportOf(v, s.ID, *saved)
-	tries := 1
-	if saved.Attempt != nil {
-		tries = saved.Attempt.Number
+	// SlotClaimed is about an earlier run that was interrupted, such as by a power failure.
+	s.Final = report != nil && report.Result != wire.Done && report.Reason != wire.SlotClaimed
+	s.Prepare, s.PrepareProblem = jobs.State(observed.Jobs.Prepare, saved.UUID, jobs.RetryInterrupted, v.Now)
+	s.RetryAt = jobs.RetryAt(observed.Jobs.Prepare, jobs.RetryInterrupted)
+	if _, ok, ended := kube.JobEnd(observed.Jobs.Prepare); ended && !ok && (s.Final || saved.Attempt != nil && saved.Attempt.Final) {
+		if s.RetryAt = (time.Time{}); s.Prepare == plan.Retry {
+			s.Prepare = plan.Failed
+		}
 	}
-	s.Reported = report != nil || jobs.TerminationMessage(v.Pods, observed.Jobs.Prepare) != ""
-	if !s.Reported && (saved.Attempt == nil || !saved.Attempt.Reported) {
-		// The run was interrupted, so the disk is not at fault. The saved result stays valid if
-		// the report is overwritten.
-		tries = min(tries, jobs.UnreportedTries)
-	}
-	s.Prepare, s.PrepareProblem = jobs.State(observed.Jobs.Prepare, saved.UUID, tries, v.Now)
-	if s.Prepare == plan.Failed {
-		at, _, _ := jobs.End(observed.Jobs.Prepare)
-		s.RetryAt = at.Add(jobs.Backoff(tries))
-	}
-	s.Zap, s.ZapProblem = jobs.State(observed.Jobs.Zap, saved.UUID, saved.ZapFailures.Tries(), v.Now)
-	s.ZapUncounted, s.ZapRetryAt = jobs.Failing(observed.Jobs.Zap, s.Zap, saved.ZapFailures)
+	s.Zap, s.ZapProblem = jobs.State(observed.Jobs.Zap, saved.UUID, jobs.Retry, v.Now)
+	s.ZapRetryAt = jobs.RetryAt(observed.Jobs.Zap, jobs.Retry)
 	s.Hung, s.HungHint = jobs.Hung(v.Pods, v.Now, saved.UUID)
 	for _, x := range []struct {
 		app   string
@@ -104,7 +94,7 @@ func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observ
 	for _, r := range v.Records {
 		if r.ID == s.ID && r.UUID == s.UUID && r.UUID != saved.UUID {
 			if r.Node == saved.Node {
-				s.Found, s.FoundOn = true, foundOn(r, *saved)
+				s.Found = true
 			} else {
 				s.Elsewhere = r.Node
 			}
@@ -137,21 +127,11 @@ func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observ
 // findNewDisk reads which disk the node or the user has chosen.
 func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 	saved, slots := s.Saved, observed.New.Pending
-	s.Taken = taken(v, *saved)
-	for _, p := range slots {
-		if p.With != "" && (p.OSD == s.ID || s.With == "" && saved.Set != nil && saved.Set.Has(p.OSD, p.UUID)) {
-			s.With = p.With
-		}
-	}
-	observed.New.Named = s.With != ""
+	observed.New.Named = slices.ContainsFunc(slots, func(p wire.Pending) bool {
+		return p.With != "" && (p.OSD == s.ID || saved.Set != nil && saved.Set.Has(p.OSD, p.UUID))
+	})
 	if observed.New.Named && saved.Set != nil && saved.Set.Kind == plan.OnDisk {
 		s.MinSize = 0 // the user has seen how large it is
-	}
-	s.behind(v, observed.New.Named)
-	if joined := joinedTo(v, *saved); len(joined) > 0 && saved.Record.DB != nil {
-		if first := pending.First(*saved, joined); first.Record.DB != nil && first.Record.DB.VG != saved.Record.DB.VG {
-			observed.Joins = first.Record.DB.VG
-		}
 	}
 	cm, hash := observed.New.Report, pending.Hash(slots)
 	if s.ScanPending = cm == nil || observed.Jobs.Busy || hash == "" || cm.Labels[pending.SlotsLabel] != hash; s.ScanPending {
@@ -246,79 +226,6 @@ func (s *facts) verdict(r *wire.Replaced, a *plan.Attempt) {
 	if r.Result == wire.Done && r.UUID == s.UUID || r.Reason == wire.SiblingChanged && r.SlotUUID == s.UUID {
 		s.Verified = true
 	}
-	s.Fault = fault(*r)
-}
-
-// fault reports whether an attempt changed Ceph and then failed because of its disk. Failures to
-// start, failures to query the node or Ceph, and problems with other OSDs' volumes do not count.
-func fault(r wire.Replaced) bool {
-	if r.Result != wire.Failed || r.Slot != wire.SlotNew && r.Slot != wire.SlotGone {
-		return false
-	}
-	switch r.Reason {
-	case wire.NodeUnreadable, wire.SiblingChanged, wire.MappingOpen, wire.DBMissing, wire.DBForeign, wire.VolumeExposed, wire.SlotLive, wire.SlotClaimed:
-		return false
-	}
-	return true
-}
-
-// foundOn returns the new OSD's data disk, or its database disk in a metadata device replacement.
-func foundOn(r osdplan.Record, saved plan.SavedState) *wire.Match {
-	part := plan.SavedState{Record: r.OSD, Set: saved.Set}.Pull()
-	device := part.Path
-	switch {
-	case part.ByID != "":
-		device = part.ByID
-	case part.ByPath != "":
-		device = part.ByPath
-	case part.Disk != "":
-		device = "/dev/" + part.Disk
-	}
-	return &wire.Match{OSD: r.ID, Device: device, Serial: part.Serial, Proof: "it carries the OSD"}
-}
-
-// taken describes the OSDs on a different disk that now occupies the old disk's slot. OSDs that
-// Ceph no longer has are ignored.
-func taken(v *view.View, saved plan.SavedState) string {
-	pull := saved.Pull()
-	place := device.Place(pull.Enclosure, pull.Bay)
-	if pull.ByPath == "" && place == "" {
-		return ""
-	}
-	var disk wire.Part
-	var names []string
-	for _, r := range v.Records {
-		if r.Node != saved.Node || r.ID == saved.Record.ID || !inOSDMap(v, r) {
-			continue
-		}
-		for _, p := range []*wire.Part{&r.Data, r.DB, r.WAL} {
-			name := fmt.Sprintf("osd.%d", r.ID)
-			if p == nil || !samePlace(*p, pull) || check.SameDisk(*p, pull) || slices.Contains(names, name) {
-				continue
-			}
-			disk, names = *p, append(names, name)
-		}
-	}
-	if len(names) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("slot %s now holds %s, with %s on it", cmp.Or(place, strings.TrimPrefix(pull.ByPath, "/dev/disk/by-path/")), diskName(disk), strings.Join(names, ", "))
-}
-
-// samePlace reports whether two disks have the same slot, using the identifiers both have.
-func samePlace(a, b wire.Part) bool {
-	one, other := device.Place(a.Enclosure, a.Bay), device.Place(b.Enclosure, b.Bay)
-	if one != "" && other != "" {
-		return one == other
-	}
-	return a.ByPath != "" && a.ByPath == b.ByPath
-}
-
-func diskName(p wire.Part) string {
-	if p.Serial != "" {
-		return "the disk with serial " + p.Serial
-	}
-	return "another disk"
 }
 
 // volumes describes the state of the volumes that a failed attempt should have preserved.

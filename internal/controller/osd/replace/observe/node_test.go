@@ -17,27 +17,27 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// The node's report determines whether the OSD is verified and whether the disk is at fault.
+// The node's report determines whether the OSD is verified and whether the failure is final.
 func TestReportInterpretation(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		report wire.Replaced
 		noted  string
 		proven bool
-		fault  bool
+		final  bool
 	}{
 		{"no report", wire.Replaced{}, "", false, false},
 		{"done", wire.Replaced{UUID: "v5", Result: wire.Done}, "", true, false},
 		{"done, another uuid", wire.Replaced{UUID: "w5", Result: wire.Done}, "", false, false},
 		{"noted as proven, and the report is another's", wire.Replaced{OSD: 6, OldUUID: "u6", Result: wire.Done, UUID: "v6"}, "v5", true, false},
 		{"another was noted as proven", wire.Replaced{}, "w5", false, false},
-		{"only a sibling has changed", wire.Replaced{Result: wire.Failed, Reason: wire.SiblingChanged, Slot: wire.SlotNew, SlotUUID: "v5"}, "", true, false},
+		{"only a sibling has changed", wire.Replaced{Result: wire.Failed, Reason: wire.SiblingChanged, Slot: wire.SlotNew, SlotUUID: "v5"}, "", true, true},
 		{"mkfs, the id is claimed", wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, true},
 		{"mkfs, the id is gone", wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotGone}, "", false, true},
 		{"not proven", wire.Replaced{Result: wire.Failed, Reason: wire.NotProven, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, true},
-		{"Ceph does not answer any more", wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotUnknown}, "", false, false},
-		{"the node cannot be looked at again", wire.Replaced{Result: wire.Failed, Reason: wire.NodeUnreadable, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, false},
-		{"nothing was changed", wire.Replaced{Result: wire.Refused, Reason: wire.DiskBroken, Slot: wire.SlotDestroyed}, "", false, false},
+		{"Ceph does not answer any more", wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotUnknown}, "", false, true},
+		{"the node cannot be looked at again", wire.Replaced{Result: wire.Failed, Reason: wire.NodeUnreadable, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, true},
+		{"nothing was changed", wire.Replaced{Result: wire.Refused, Reason: wire.DiskBroken, Slot: wire.SlotDestroyed}, "", false, true},
 		{"claimed by an attempt without a report", wire.Replaced{Result: wire.Refused, Reason: wire.SlotClaimed, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, false},
 	} {
 		if c.report.OSD == 0 && c.report.Result != "" {
@@ -51,11 +51,11 @@ func TestReportInterpretation(t *testing.T) {
 		h := newHalf(t)
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{wire.ReplacedKey: string(b)}}}
 		h.v.Records = []osdplan.Record{{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}}}
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Verified: c.noted, Faults: 2}}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Verified: c.noted}}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
 		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
-		if s.Verified != c.proven || s.Fault != c.fault {
-			t.Errorf("%s: proven %v, the disk's fault %v", c.name, s.Verified, s.Fault)
+		if s.Verified != c.proven || s.Final != c.final {
+			t.Errorf("%s: proven %v, final %v", c.name, s.Verified, s.Final)
 		}
 	}
 }
@@ -86,15 +86,15 @@ func TestOverwrittenReport(t *testing.T) {
 	}
 }
 
-// If an attempt left no report, the message names the report found instead. The disk is not
-// blamed, so the retry comes soon.
+// If an attempt left no report, the message names the report found instead. Only such an attempt
+// is retried.
 func TestReportsOfOtherRuns(t *testing.T) {
 	for _, c := range []struct {
 		name, report, wantText string
 		retry                  time.Duration
 	}{
-		{"its own", `{"osd":5,"oldUUID":"u5","attempt":4,"device":"/dev/sdx","result":"refused","reason":"DiskBroken","message":"it cannot be read"}`, "DiskBroken: it cannot be read", 4 * time.Minute},
-		{"of a node that does not number them", `{"osd":5,"oldUUID":"u5","device":"/dev/sdx","result":"refused","reason":"DiskBroken","message":"it cannot be read"}`, "DiskBroken: it cannot be read", 4 * time.Minute},
+		{"its own", `{"osd":5,"oldUUID":"u5","attempt":4,"device":"/dev/sdx","result":"refused","reason":"DiskBroken","message":"it cannot be read"}`, "DiskBroken: it cannot be read", 0},
+		{"of a node that does not number them", `{"osd":5,"oldUUID":"u5","device":"/dev/sdx","result":"refused","reason":"DiskBroken","message":"it cannot be read"}`, "DiskBroken: it cannot be read", 0},
 		{"of an earlier attempt", `{"osd":5,"oldUUID":"u5","attempt":3,"device":"/dev/sdx","result":"refused","reason":"DiskBroken"}`, "number 4: the report on node n1 is for number 3", time.Minute},
 		{"of another OSD", `{"osd":6,"oldUUID":"u6","attempt":4,"device":"/dev/sdy","result":"done"}`, "the report on node n1 is for osd.6 (uuid u6)", time.Minute},
 		{"of an earlier replacement", `{"osd":5,"oldUUID":"t5","attempt":4,"device":"/dev/sdx","result":"failed"}`, "is for osd.5 (uuid t5)", time.Minute},
@@ -108,44 +108,9 @@ func TestReportsOfOtherRuns(t *testing.T) {
 		j := Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}}
 		j.Jobs.Prepare.Name = spec.MakeName(5)
 		s.node(h.v, h.v.Deployments[5], &j)
-		if !strings.Contains(s.PrepareProblem, c.wantText) || !s.RetryAt.Equal(begun.Add(c.retry)) {
+		if !strings.Contains(s.PrepareProblem, c.wantText) || retryDelay(s) != c.retry {
 			t.Errorf("%s: %q, again after %v", c.name, s.PrepareProblem, s.RetryAt.Sub(begun))
 		}
-	}
-}
-
-// A metadata device that already holds other databases is neither offered to a late OSD nor
-// suggested for wiping.
-func TestOccupiedSlot(t *testing.T) {
-	h := newHalf(t)
-	h.again(t, true)
-	saved := *h.notes[4]
-	if got := taken(h.v, saved); got != "" {
-		t.Errorf("before anything is on the next device: %q", got)
-	}
-	for i, id := range []int{5, 6} {
-		rec := withDatabase(id, "v"+string(rune('0'+id)), "Y")
-		h.v.Records = append(h.v.Records, osdplan.Record{OSD: rec, Node: "n1"})
-		h.v.OSDMap.OSDs[i] = cephosd.OSD{ID: id, UUID: rec.UUID, State: []string{"exists"}}
-	}
-	want := "slot nvme-1 now holds the disk with serial Y, with osd.5, osd.6 on it"
-	if got := taken(h.v, saved); got != want {
-		t.Errorf("%q", got)
-	}
-	s := facts{State: plan.State{ID: 4, Answered: true, Exists: true, Destroyed: true, Requested: true, InProgress: true, Fenced: true, Ready: true, Saved: &saved, Disks: []string{"x"}}}
-	saved.Disks = []string{"x"}
-	s.node(h.v, h.v.Deployments[4], &Observed{})
-	if a := plan.Next(s.State); a.Kind != plan.WarnOnce || !strings.Contains(a.Message, "metadata device of its own") || !strings.Contains(a.Message, spec.WithAnnotation) {
-		t.Errorf("%+v", a)
-	}
-	h.v.Records[0].UUID = "gone"
-	if got := taken(h.v, saved); !strings.Contains(got, "with osd.6 on it") {
-		t.Errorf("one that Ceph does not have: %q", got)
-	}
-	other := saved
-	other.Record.DB = &wire.Part{Serial: "Y", ByPath: "/dev/disk/by-path/nvme-1"}
-	if got := taken(h.v, other); got != "" {
-		t.Errorf("the disk to pull itself: %q", got)
 	}
 }
 
@@ -203,22 +168,8 @@ func TestVolumesThatAreLeft(t *testing.T) {
 	}
 }
 
-// The disk of a discovered OSD is recorded by a stable path.
-func TestTheDiskThatCarriesTheOSD(t *testing.T) {
-	part := wire.Part{Path: "/dev/sdx", ByID: "/dev/disk/by-id/x", ByPath: "/dev/disk/by-path/x", Serial: "NEW"}
-	rec := osdplan.Record{OSD: wire.OSD{ID: 5, UUID: "v5", Data: part, DB: &wire.Part{Path: "/dev/vg/db", Disk: "nvme0n1", Serial: "DB"}}}
-	m := foundOn(rec, plan.SavedState{})
-	if m.OSD != 5 || m.Device != "/dev/disk/by-id/x" || m.Serial != "NEW" {
-		t.Errorf("%+v", m)
-	}
-	m = foundOn(rec, plan.SavedState{Set: &plan.Set{Kind: plan.OnMetadata}})
-	if m.Device != "/dev/nvme0n1" || m.Serial != "DB" {
-		t.Errorf("of a metadata device: %+v", m)
-	}
-}
-
-// An attempt's result survives reports about other OSDs and the loss of its own report, so backoff
-// keeps growing.
+// An attempt's result survives reports about other OSDs and the loss of its own report, so a
+// failed attempt is not repeated.
 func TestAReportIsKeptForItsOSD(t *testing.T) {
 	mine := `{"osd":5,"oldUUID":"u5","attempt":4,"device":"/dev/sdx","result":"failed","reason":"PrepareFailed","slot":"new","slotUUID":"v5","message":"mkfs"}`
 	others := `{"osd":6,"oldUUID":"u6","attempt":4,"device":"/dev/sdx","result":"failed","reason":"PrepareFailed","slot":"new","slotUUID":"v6","message":"mkfs"}`
@@ -230,20 +181,20 @@ func TestAReportIsKeptForItsOSD(t *testing.T) {
 		reported bool
 		retry    time.Duration
 	}{
-		{"written over by another OSD's", map[string]string{"replace-5": mine, "replace-6": others, "replace": others}, false, true, 4 * time.Minute},
-		{"of a node that knows one key only", map[string]string{"replace": mine}, false, true, 4 * time.Minute},
-		{"its own is of the attempt before", map[string]string{"replace-5": earlier, "replace": mine}, false, true, 4 * time.Minute},
+		{"written over by another OSD's", map[string]string{"replace-5": mine, "replace-6": others, "replace": others}, false, true, 0},
+		{"of a node that knows one key only", map[string]string{"replace": mine}, false, true, 0},
+		{"its own is of the attempt before", map[string]string{"replace-5": earlier, "replace": mine}, false, true, 0},
 		{"there is only that of the attempt before", map[string]string{"replace-5": earlier, "replace": others}, false, false, time.Minute},
-		{"gone, and noted", map[string]string{"replace": others}, true, false, 4 * time.Minute},
+		{"gone, and noted", map[string]string{"replace": others}, true, false, 0},
 		{"gone, and not noted", map[string]string{"replace": others}, false, false, time.Minute},
 	} {
-		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Reported: c.noted}}
+		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Final: c.noted}}
 		h := newHalf(t)
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: c.data}}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
 		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
-		if s.Reported != c.reported || s.Fault != c.reported || !s.RetryAt.Equal(begun.Add(c.retry)) {
-			t.Errorf("%s: reported %v, the disk's fault %v, again after %v", c.name, s.Reported, s.Fault, s.RetryAt.Sub(begun))
+		if s.Final != c.reported || retryDelay(s) != c.retry {
+			t.Errorf("%s: reported %v, again after %v", c.name, s.Final, retryDelay(s))
 		}
 	}
 }
@@ -298,4 +249,12 @@ func TestClaimedIDOwner(t *testing.T) {
 			t.Errorf("%s: found %v, elsewhere %q, foreign %v", c.name, s.Found, s.Elsewhere, s.Foreign)
 		}
 	}
+}
+
+// retryDelay is 0 if the prepare Job is not retried.
+func retryDelay(s facts) time.Duration {
+	if s.RetryAt.IsZero() {
+		return 0
+	}
+	return s.RetryAt.Sub(begun)
 }

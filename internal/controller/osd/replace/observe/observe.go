@@ -40,13 +40,8 @@ type Observed struct {
 	// Replaced is the node's report of the last attempt; nil if there is none or the attempt had
 	// no problem.
 	Replaced *wire.Replaced
-	// Joins is the volume group that the OSD's database joins on the next metadata device; "" if
-	// it is its own.
-	Joins string
 	// OldPVC is State.PVCs.Old, and NewPVC the data PVC to create.
 	OldPVC, NewPVC *corev1.PersistentVolumeClaim
-	// NewMembers are the siblings to add to the set, by id.
-	NewMembers map[int]*NewMember
 	// Claim takes the disruption budget for stopping the OSD.
 	Claim []kit.Object
 }
@@ -55,7 +50,7 @@ type Observed struct {
 // Kubernetes errors are returned.
 func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, id int, d *appsv1.Deployment) (Observed, error) {
 	s := facts{cluster: &cl.Spec, kmsFailing: osdkey.KMSFailing(cl), State: plan.State{ID: id, Answered: v.Unreachable == "", Unreachable: v.Unreachable}}
-	s.readDeployment(d, v.Deployments)
+	s.readDeployment(d)
 	if o, exists := v.OSDMap.Find(id); s.Answered {
 		s.Exists, s.Destroyed, s.New, s.Up, s.In, s.UUID, s.Weight = exists, o.Destroyed(), o.New(), bool(o.Up), bool(o.In), o.UUID, o.Weight
 	}
@@ -85,10 +80,6 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 			return Observed{}, err
 		}
 	}
-	var err error
-	if observed.NewMembers, err = newMembers(ctx, live, v, &s); err != nil {
-		return Observed{}, err
-	}
 	observed.State, observed.Claim = s.State, s.claim
 	return observed, nil
 }
@@ -112,13 +103,11 @@ func (s *facts) again(d *appsv1.Deployment) {
 	}
 	if requests := spec.Requests(d.Annotations); len(requests) > 0 {
 		s.former, s.Saved, s.Requested, s.Operation = s.Saved, nil, true, requests[0]
-		s.Leads, s.Loss = false, false
 	}
 }
 
-// readDeployment reads d's annotations and labels. deps holds all OSD Deployments, to find the
-// request on a set's leader.
-func (s *facts) readDeployment(d *appsv1.Deployment, deps map[int]*appsv1.Deployment) {
+// readDeployment reads d's annotations and labels.
+func (s *facts) readDeployment(d *appsv1.Deployment) {
 	_, s.InProgress = d.Annotations[spec.InProgressAnnotation]
 	_, s.Ready = d.Annotations[spec.ReadyAnnotation]
 	s.Fenced = kube.Skipped(d)
@@ -142,20 +131,12 @@ func (s *facts) readDeployment(d *appsv1.Deployment, deps map[int]*appsv1.Deploy
 	} else if len(requests) > 0 && !s.Ready {
 		s.Operation = requests[0]
 	}
-	_, metadata := d.Annotations[spec.MetadataAnnotation]
 	s.Requested, s.OnlyIfOut = len(requests) > 0, d.Annotations[spec.RemoveAnnotation] == spec.AutoRemove
-	if s.Saved != nil || s.InProgress {
-		// Any other value cancels the request.
+	// After acceptance, any other value cancels the request.
+	if s.Saved != nil && s.Saved.Set != nil {
+		s.Requested = s.Saved.Set.Kind.Requested(d.Annotations, s.ID)
+	} else if s.Saved != nil {
 		s.Requested = s.Operation.Requested(d, s.ID, s.cluster)
-		if s.Saved == nil && metadata {
-			s.Requested = view.MetadataRequested(d, s.ID)
-		}
-	}
-	if s.Saved != nil && s.Saved.Set != nil && s.Saved.Set.Kind == plan.OnMetadata {
-		leader := deps[s.Saved.Set.Leader]
-		s.Leads = s.Saved.Set.Leader == s.ID
-		s.Requested = view.MetadataRequested(leader, s.Saved.Set.Leader)
-		s.Loss = view.LossAccepted(leader, s.Saved.Set.Leader)
 	}
 	s.PodReady = d.Status.ReadyReplicas > 0
 	if v, ok := d.Annotations[spec.AbandonAnnotation]; ok {

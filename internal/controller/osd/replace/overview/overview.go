@@ -159,7 +159,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		p.Status = next
 	}
 	p.Conditions = []kit.Condition{condition(observed, ConditionType), condition(observed, RemovalCondition)}
-	p.Events = fenced(observed.Entries, old)
+	p.Events = newlyBlocked(observed.Entries, old)
 	for _, e := range observed.Entries {
 		if e.Action.Kind == plan.None {
 			continue
@@ -213,21 +213,26 @@ func replacements(observed Observed, old []cephv1.OSDReplacement) []cephv1.OSDRe
 	return out
 }
 
-// fenced returns events for requests refused because of the do-not-reconcile label. Such a
-// Deployment must not be modified, so the previous status deduplicates the events. The replace
-// controller reports all other refusals and stores them on the Deployment.
-func fenced(entries []Entry, old []cephv1.OSDReplacement) []kit.Event {
+// stuck reports whether the user has to correct something. Waiting for the swap is normal.
+func (e Entry) stuck() bool { return e.Action.Blocked && e.Action.Reason != "AwaitingSwap" }
+
+// newlyBlocked returns a warning for each replacement that is blocked for another reason than in the
+// previous status. The replace controller reports refusals itself, unless it may not modify the Deployment.
+func newlyBlocked(entries []Entry, old []cephv1.OSDReplacement) []kit.Event {
 	var events []kit.Event
 	for _, e := range entries {
-		reported := slices.ContainsFunc(old, func(o cephv1.OSDReplacement) bool {
-			return o.ID == e.State.ID && o.Phase == e.Action.Phase && o.WaitingFor == e.Action.Text()
-		})
-		if e.Action.Reason != plan.FencedReason || reported || e.Deployment == nil {
+		reported := slices.ContainsFunc(old, func(o cephv1.OSDReplacement) bool { return o.ID == e.State.ID && o.Reason == e.Action.Reason })
+		reason := "OSDReplaceBlocked"
+		if e.Action.Phase == cephv1.OSDReplacementRefused {
+			reason, reported = "OSDReplaceRefused", reported || e.Action.Reason != plan.FencedReason
+		}
+		if reported || !e.stuck() || e.Deployment == nil {
 			continue
 		}
-		message := fmt.Sprintf("osd.%d: %s", e.State.ID, e.Action.Text())
-		events = append(events, kit.Event{Warning: true, Reason: e.State.Operation.EventReason("OSDReplaceRefused"), Message: message},
-			kit.Event{Object: e.Deployment, Warning: true, Reason: e.State.Operation.EventReason("OSDReplaceRefused"), Message: message})
+		onCluster := kit.Event{Warning: true, Reason: e.State.Operation.EventReason(reason), Message: fmt.Sprintf("osd.%d: %s", e.State.ID, e.Action.Text())}
+		onDeployment := onCluster
+		onDeployment.Object = e.Deployment
+		events = append(events, onCluster, onDeployment)
 	}
 	return events
 }
@@ -283,7 +288,7 @@ func condition(observed Observed, kind string) kit.Condition {
 		case e.Action.Kind == plan.None || e.Action.Phase == "", (e.State.Operation == spec.Remove) != (kind == RemovalCondition):
 		case e.Action.Phase == cephv1.OSDReplacementRefused:
 			refused = append(refused, line)
-		case e.Action.Blocked && e.Action.Reason != "AwaitingSwap":
+		case e.stuck():
 			blocked = append(blocked, line)
 			reason = e.Action.Reason
 		default:

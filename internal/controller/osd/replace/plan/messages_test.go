@@ -59,17 +59,16 @@ func messages() []messageCase {
 		change(&m)
 		s.Siblings = append(s.Siblings, m)
 	}
-	pair := func(s *plan.State, kind plan.SetKind, leader int) {
-		together(kind, leader)(s.Saved)
+	pair := func(s *plan.State, kind plan.SetKind) {
+		together(kind)(s.Saved)
 		fast(s.Saved)
-		s.Leads = kind == plan.OnMetadata && leader == s.ID
 	}
 	was := func(n *plan.SavedState) {
 		n.Attempt = &plan.Attempt{Number: 1, Device: "/dev/sdx", Serial: "NEW", Failed: "preparing the new disk /dev/sdx (serial NEW) failed: DiskMissing: this node has no /dev/sdx"}
 	}
 	resigned := func(s *plan.State) {
 		s.Loss, s.LongDead, s.Settled = true, true, true
-		pair(s, plan.OnMetadata, 5)
+		pair(s, plan.OnMetadata)
 		deviceFailed(s.Saved)
 		sibling(s, func(m *plan.Sibling) { m.Dead, m.Stopped = true, true })
 	}
@@ -83,7 +82,8 @@ func messages() []messageCase {
 		{"a note that cannot be read", base(func(s *plan.State) {
 			s.Saved, s.SavedProblem = nil, "reading the saved replacement state: unexpected end of JSON input"
 		})},
-		{"marks without a note", base(func(s *plan.State) { s.Saved, s.FreshProblem = nil, "no node has reported the disk of osd.5" })},
+		{"no saved state", base(func(s *plan.State) { s.Saved = nil })},
+		{"no saved state, destroyed", slot(func(s *plan.State) { s.Saved = nil })},
 		{"Ceph is unreachable", base(func(s *plan.State) { s.Answered, s.Unreachable = false, "connecting to the mons: timed out after 10 s" })},
 		{"queued", base(func(s *plan.State) {
 			s.In, s.Turn = true, "it waits for osd.3: together, pool data keeps 3 copies in different failure domains of type host, and without it only 2 are left"
@@ -94,7 +94,7 @@ func messages() []messageCase {
 		{"draining, given up too early", base(func(s *plan.State) { s.Abandon = plan.ConfirmedAbandon })},
 		{"nowhere to drain", base(func(s *plan.State) { s.Stuck = true })},
 		{"nowhere to drain, a metadata device", base(func(s *plan.State) {
-			pair(s, plan.OnMetadata, 4)
+			pair(s, plan.OnMetadata)
 			s.Stuck = true
 			sibling(s, func(m *plan.Sibling) { m.Running = true })
 		})},
@@ -125,24 +125,17 @@ func messages() []messageCase {
 		{"another Job uses the node's disks", slot(func(s *plan.State) {
 			s.Saved, s.Match, s.Writer = note(full, tried), &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}, "Job rook-ceph-osd-replace-4"
 		})},
+		{"too late to cancel", slot(func(s *plan.State) { s.Requested = false })},
 		{"pull it", slot(func(*plan.State) {})},
 		{"pull it, given up by the wrong word", slot(func(s *plan.State) { s.Abandon = plan.WrongAbandon })},
 		{"the node is gone", slot(func(s *plan.State) { s.NodeProblem = "node n1 is not ready" })},
 		{"a question", slot(func(s *plan.State) {
 			s.Question = "the disk in its slot is still the old one, /dev/sdb (serial OLD), wiped; pull it, or name it with osd.rook.io/replace-with to use it again"
-			s.Saved.Warning = s.Question
-		})},
-		{"its slot has other OSDs", slot(func(s *plan.State) {
-			pair(s, plan.OnMetadata, 5)
-			s.Taken = "slot pci-0000:01:00.0-nvme-1 now holds the disk with serial NEWER, with osd.6, osd.7 on it"
-			s.Saved.Warning = s.Taken
-			s.Question = "the disk in its slot is another one, but it holds the db of osd.6"
 		})},
 		{"too small", slot(func(s *plan.State) {
-			pair(s, plan.OnDisk, 4)
+			pair(s, plan.OnDisk)
 			sibling(s, func(m *plan.Sibling) { m.Gone = true })
 			s.MinSize, s.Match = 2<<40, &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW", Size: 1 << 40}
-			s.Saved.Warning = plan.Next(*s).Warning
 		})},
 		{"preparing", slot(func(s *plan.State) { s.Prepare, s.Saved = plan.Running, note(full, tried) })},
 		{"preparing, and the node is not ready", slot(func(s *plan.State) {
@@ -150,12 +143,9 @@ func messages() []messageCase {
 		})},
 		{"preparing, an earlier Job", slot(func(s *plan.State) { s.Prepare, s.Saved = plan.Terminating, note(full, tried) })},
 		{"failed", slot(func(s *plan.State) { s.Prepare, s.Saved, s.RetryAt = plan.Failed, note(full, failed), at })},
-		{"failed, for the third time", slot(func(s *plan.State) {
-			s.Prepare, s.Saved, s.RetryAt = plan.Failed, note(full, failed), at
-			s.Saved.Attempt.Faults = 3
+		{"failed, as the node reports", slot(func(s *plan.State) {
+			s.Prepare, s.Saved, s.Final, s.PrepareProblem = plan.Failed, note(full, failed), true, "PrepareFailed: mkfs: Input/output error"
 		})},
-		{"failed too often", slot(func(s *plan.State) { s.Saved = note(full, worn); s.Saved.Attempt.With = "" })},
-		{"failed too often, and named", slot(func(s *plan.State) { s.Saved, s.With = note(full, worn), "/dev/disk/by-id/new" })},
 		{"failed, with a database", slot(func(s *plan.State) {
 			s.Prepare, s.Saved, s.RetryAt, s.Volumes = plan.Failed, note(full, failed), at, "recreated with the same size, since the rollback had removed them: fast/db; the volumes of osd.6, osd.7 on the same device were checked and are unchanged"
 		})},
@@ -172,10 +162,8 @@ func messages() []messageCase {
 		})},
 		{"found, and waiting for its report", recreated(func(s *plan.State) { s.Found, s.Prepare = true, plan.Succeeded })},
 		{"found, and the node is gone", recreated(func(s *plan.State) { s.Found, s.NodeProblem = true, "node n1 does not exist" })},
-		{"incomplete, and created externally", recreated(func(s *plan.State) {
-			s.Saved = note(full, unproven)
-			s.Saved.Attempt.Recognized = true
-		})},
+		{"incomplete, and it has run", recreated(func(s *plan.State) { s.Saved, s.New = note(full, unproven), false })},
+		{"created externally", recreated(func(s *plan.State) { s.Saved, s.Found = note(full), true })},
 		{"made, and not reported", recreated(func(s *plan.State) { s.Prepare = plan.Succeeded })},
 		{"starting", slot(func(s *plan.State) {
 			s.Destroyed, s.UUID, s.Replicas, s.Saved = false, newUUID, 1, note(full, replaced)
@@ -202,74 +190,69 @@ func messages() []messageCase {
 			s.Exists, s.Destroyed, s.Abandon, s.NodeProblem = false, false, plan.ConfirmedAbandon, "node n1 does not exist"
 			fast(s.Saved)
 		})},
-		{"a set: another is not accepted", base(func(s *plan.State) { pair(s, plan.OnDisk, 4); sibling(s, func(m *plan.Sibling) { m.Claimed = false }) })},
+		{"a set: another is not accepted", base(func(s *plan.State) { pair(s, plan.OnDisk); sibling(s, func(m *plan.Sibling) { m.Claimed = false }) })},
 		{"a set: another cannot be", base(func(s *plan.State) {
-			pair(s, plan.OnMetadata, 5)
+			pair(s, plan.OnMetadata)
 			sibling(s, func(m *plan.Sibling) {
 				m.Claimed, m.Why = false, "somebody has set the label ceph.rook.io/do-not-reconcile on its Deployment"
 			})
 		})},
 		{"a set: another was taken back", base(func(s *plan.State) {
-			pair(s, plan.OnDisk, 4)
+			pair(s, plan.OnDisk)
 			sibling(s, func(m *plan.Sibling) { m.Requested = false })
 		})},
 		{"a set: a non-member", base(func(s *plan.State) {
-			pair(s, plan.OnDisk, 4)
+			pair(s, plan.OnDisk)
 			s.NonMembers = []string{"osd.9"}
 			sibling(s, func(*plan.Sibling) {})
 		})},
 		{"a set: drained before the others", base(func(s *plan.State) {
-			pair(s, plan.OnDisk, 4)
+			pair(s, plan.OnDisk)
 			s.Safety = plan.Safe
 			sibling(s, func(m *plan.Sibling) { m.Safe = plan.Unsafe })
 		})},
 		{"a set: stopped before the others", stopped(func(s *plan.State) {
-			pair(s, plan.OnDisk, 4)
+			pair(s, plan.OnDisk)
 			s.Safety = plan.Safe
 			sibling(s, func(m *plan.Sibling) { m.Safe = plan.Safe })
 		})},
 		{"a set: destroyed before the others", slot(func(s *plan.State) {
 			s.Ready = false
-			pair(s, plan.OnDisk, 4)
+			pair(s, plan.OnDisk)
 			sibling(s, func(m *plan.Sibling) { m.Stopped = true })
 		})},
 		{"a set: destroyed, and the others taken back", slot(func(s *plan.State) {
 			s.Ready, s.Requested = false, false
-			pair(s, plan.OnMetadata, 4)
-			sibling(s, func(m *plan.Sibling) { m.Requested, m.Running = false, true })
+			pair(s, plan.OnMetadata)
+			sibling(s, func(m *plan.Sibling) { m.Claimed, m.Why = false, "its annotation is missing" })
 		})},
 		{"a set: another comes first", slot(func(s *plan.State) {
 			s.Saved = note(full, tried)
-			pair(s, plan.OnDisk, 4)
+			pair(s, plan.OnDisk)
 			s.Match = &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}
 			sibling(s, func(m *plan.Sibling) { m.Gone, m.Free, m.Attempt = true, true, s.Saved.Attempt })
 		})},
 		{"a set: the whole disk is awaited", recreated(func(s *plan.State) {
-			pair(s, plan.OnDisk, 4)
+			pair(s, plan.OnDisk)
 			s.Prepare, s.Found, s.Verified = plan.Succeeded, true, true
 			s.Saved.Attempt.Verified = newUUID
 			sibling(s, func(m *plan.Sibling) { m.Gone = true })
 		})},
-		{"a set: the note of another is gone", slot(func(s *plan.State) {
-			pair(s, plan.OnDisk, 4)
-			s.Match = &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}
-			sibling(s, func(m *plan.Sibling) { m.Claimed, m.Gone, m.Lost = false, true, true })
-		})},
-		{"a dead device, not confirmed", base(func(s *plan.State) { s.Up = false; pair(s, plan.OnMetadata, 5); sibling(s, func(*plan.Sibling) {}) })},
+		{"a dead device, not confirmed", base(func(s *plan.State) { s.Up = false; pair(s, plan.OnMetadata); sibling(s, func(*plan.Sibling) {}) })},
 		{"a dead device, not confirmed, and nothing moves any more", base(func(s *plan.State) {
 			s.Up, s.Settled = false, true
-			pair(s, plan.OnMetadata, 5)
+			pair(s, plan.OnMetadata)
 			sibling(s, func(*plan.Sibling) {})
 		})},
 		{"a dead device, found just now", base(func(s *plan.State) {
 			s.Up, s.Loss, s.DeadDue = false, true, at
-			pair(s, plan.OnMetadata, 5)
+			pair(s, plan.OnMetadata)
 			deviceFailed(s.Saved)
 			sibling(s, func(*plan.Sibling) {})
 		})},
 		{"a dead device, other copies are used", base(func(s *plan.State) {
 			s.Up, s.Loss, s.LongDead = false, true, true
-			pair(s, plan.OnMetadata, 5)
+			pair(s, plan.OnMetadata)
 			deviceFailed(s.Saved)
 			sibling(s, func(*plan.Sibling) {})
 		})},
@@ -281,19 +264,12 @@ func messages() []messageCase {
 		})},
 		{"the new metadata device has failed", slot(func(s *plan.State) {
 			s.Prepare, s.Saved, s.RetryAt = plan.Failed, note(full, was), at
-			pair(s, plan.OnMetadata, 4)
-		})},
-		{"the new metadata device has failed, and one is on it", slot(func(s *plan.State) {
-			s.Saved = note(full, was)
-			pair(s, plan.OnMetadata, 4)
-			s.Match = &wire.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "it is in the old disk's slot (pci-0000:01:00.0-nvme-1) and is another disk: serial NEWER, not NVME"}
-			s.Behind, s.BehindHint = "osd.4 was rebuilt on /dev/sdx before that failed, and is down",
-				"request its replacement too, to include it: kubectl annotate deployment rook-ceph-osd-4 osd.rook.io/replace-metadata-device=yes-really-replace-metadata-of-osd-4; or name the disk, to continue without it: osd.rook.io/replace-with=/dev/disk/by-id/... on the Deployment of osd.5"
+			pair(s, plan.OnMetadata)
 		})},
 		{"the next metadata device, another has not been given it", slot(func(s *plan.State) {
 			s.Saved = note(full, tried)
-			pair(s, plan.OnMetadata, 4)
-			s.Joined = []plan.Sibling{{Member: plan.Member{ID: 6, UUID: siblingUUID}, Claimed: true, Gone: true}}
+			pair(s, plan.OnMetadata)
+			s.Siblings = []plan.Sibling{{Member: plan.Member{ID: 6, UUID: siblingUUID}, Claimed: true, Gone: true}}
 		})},
 	}
 }

@@ -21,7 +21,6 @@ const (
 	Refuse                      Kind = "Refuse"                      // store and report why the request is invalid
 	ClearRefusal                Kind = "ClearRefusal"                // remove a stored refusal
 	Accept                      Kind = "Accept"                      // write the label, annotation and saved state in one update
-	Adopt                       Kind = "Adopt"                       // rebuild the missing saved state of a replacement in progress
 	Fence                       Kind = "Fence"                       // restore the do-not-reconcile label and in-progress annotation
 	ClearReadyForSwap           Kind = "ClearReadyForSwap"           // remove ready-for-swap from an OSD that is not destroyed
 	RecordDrainStart            Kind = "RecordDrainStart"            // save the amount of data to drain
@@ -32,10 +31,8 @@ const (
 	Down                        Kind = "Down"                        // mark the stopped OSD down
 	StartCloseJob               Kind = "StartCloseJob"               // close the dm-crypt mappings
 	DeleteCloseJob              Kind = "DeleteCloseJob"              // delete the close Job
-	RecordCryptCloseFailure     Kind = "RecordCryptCloseFailure"     // count and report a failed close Job
 	Destroy                     Kind = "Destroy"                     // destroy the OSD after a live safety check
 	MarkReadyForSwap            Kind = "MarkReadyForSwap"            // report that the disk may be pulled
-	RefuseCancel                Kind = "RefuseCancel"                // report that it is too late to cancel
 	RecordNodeDisks             Kind = "RecordNodeDisks"             // save the node's disks before the swap
 	ClaimDisk                   Kind = "ClaimDisk"                   // save which disk is about to be prepared
 	StartPrepareJob             Kind = "StartPrepareJob"             // prepare the claimed disk
@@ -52,15 +49,10 @@ const (
 	Purge                       Kind = "Purge"                       // abandon: purge the id
 	StartZapJob                 Kind = "StartZapJob"                 // abandon: wipe leftover volumes
 	DeleteZapJob                Kind = "DeleteZapJob"                // abandon: delete the zap Job
-	RecordZapFailure            Kind = "RecordZapFailure"            // abandon: count and report a failed zap Job
-	WarnOnce                    Kind = "WarnOnce"                    // save and report why a disk is not used
-	ClearNamedDisk              Kind = "ClearNamedDisk"              // save that replace-with was removed for a failed disk
-	RecordDiscoveredOSD         Kind = "RecordDiscoveredOSD"         // save the disk of an OSD that no known attempt created
 	StartVerifyJob              Kind = "StartVerifyJob"              // verify an OSD found by a device scan
 	RecordVerified              Kind = "RecordVerified"              // save that the node verified the OSD
 	DeleteStaleDeployment       Kind = "DeleteStaleDeployment"       // the id now belongs to another OSD
 	DeleteDeployment            Kind = "DeleteDeployment"            // Ceph no longer has the id
-	AddToSet                    Kind = "AddToSet"                    // accept the replacement of a sibling
 	RecordMetadataDeviceFailure Kind = "RecordMetadataDeviceFailure" // save when all OSDs on the device were down
 	ClearMetadataDeviceFailure  Kind = "ClearMetadataDeviceFailure"  // remove that timestamp
 	StopFailedOSD               Kind = "StopFailedOSD"               // scale an OSD with a dead metadata device to 0
@@ -95,10 +87,6 @@ type Action struct {
 	Blocked bool
 	// Poll selects how soon a wait is evaluated again.
 	Poll Poll
-	// Sibling is the id of the OSD that AddToSet adds.
-	Sibling int
-	// Warning is the text that WarnOnce saves so that its event is not repeated.
-	Warning string
 }
 
 // Text returns the message followed by the hint.
@@ -129,20 +117,34 @@ func (s State) next() Action {
 		return s.notStarted()
 	case s.SavedProblem != "":
 		return s.block(s.inferredPhase(), "SavedStateUnreadable", fmt.Sprintf("cannot continue replacing osd.%d: %s", s.ID, s.SavedProblem),
-			fmt.Sprintf("restore the annotation %s of %s; if its value is lost, remove it and the operator rebuilds it from the current state", spec.StateAnnotation, spec.Name(s.ID)))
+			fmt.Sprintf("restore the annotation %s of %s; if its value is lost, remove it to see how to continue", spec.StateAnnotation, spec.Name(s.ID)))
 	case !s.Answered:
 		return s.wait(s.inferredPhase(), "CephUnreachable", "paused because Ceph is unreachable: "+s.Unreachable)
-	case s.Saved == nil && s.FreshProblem != "":
-		return s.block(s.inferredPhase(), "DiskUnknown", fmt.Sprintf("the Deployment of osd.%d has replacement annotations but no saved state, and the disk being replaced is unknown: %s", s.ID, s.FreshProblem),
-			fmt.Sprintf("remove the annotations %s and %s and the label ceph.rook.io/do-not-reconcile, then repeat the request", spec.InProgressAnnotation, spec.ReadyAnnotation)).poll(PollNode)
 	case s.Saved == nil:
-		return s.do(Adopt, s.inferredPhase(), "rebuilding the saved state of the replacement")
+		return s.stateMissing()
 	case s.Saved.Replaced != "":
 		return s.starting()
 	case s.Exists && !s.Destroyed && s.UUID == s.Saved.UUID:
 		return s.onOldDisk()
 	}
 	return s.sequence().retired(s)
+}
+
+// stateMissing plans for a Deployment that has the annotations of a replacement, but no saved state.
+func (s State) stateMissing() Action {
+	phase, intact := s.inferredPhase(), s.Exists && !s.Destroyed
+	if s.Ready && intact && !s.New {
+		return s.do(ClearReadyForSwap, phase, "the OSD is not destroyed: its disk must not be pulled")
+	}
+	remedy := fmt.Sprintf("run ceph osd purge %d --yes-i-really-mean-it and delete the Deployment, so that a new disk becomes a new OSD", s.ID)
+	if intact {
+		remedy = fmt.Sprintf("remove its annotations osd.rook.io/* and its label ceph.rook.io/do-not-reconcile, scale it to 1 and run ceph osd in %d", s.ID)
+	}
+	if intact && s.Operation == spec.Remove {
+		remedy += ", and restore its CRUSH weight if it is 0"
+	}
+	return s.block(phase, "SavedStateMissing", fmt.Sprintf("cannot continue: Deployment %s has lost the annotation %s", spec.Name(s.ID), spec.StateAnnotation),
+		"restore it; or "+remedy)
 }
 
 // FencedReason refuses a request on a Deployment that the user has labeled do-not-reconcile. The
@@ -248,7 +250,7 @@ func (s State) destroy(phase cephv1.OSDReplacementPhase) Action {
 	switch {
 	case !s.encrypted() && !s.Forcing():
 		// No check on the node is needed.
-	case s.Close != NoJob && s.Close != Terminating && !s.CloseUncounted && s.CloseLost != s.Forcing():
+	case s.Close != NoJob && s.Close != Terminating && s.CloseLost != s.Forcing():
 		return s.do(DeleteCloseJob, phase, "deleting the Job that ran a different check")
 	case s.Close != Succeeded:
 		return s.closing(phase)
@@ -275,7 +277,7 @@ func (s State) drain(phase cephv1.OSDReplacementPhase) Action {
 		return s.wait(phase, "SetDraining", fmt.Sprintf("the OSD is drained; waiting for %s on the same device to drain", s.siblingNames(func(m Sibling) bool { return !m.Gone && (m.In || m.Safe != Safe) }))).poll(PollData)
 	case s.Stuck && s.kind() == OnMetadata:
 		return s.block(phase, "NowhereToDrain", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
-			fmt.Sprintf("add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation %s of osd.%d; data loss can be accepted only for a dead device, but %s", spec.MetadataAnnotation, s.requester(), s.whyNotDead())).poll(PollData)
+			fmt.Sprintf("add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation %s; data loss can be accepted only for a dead device, but %s", s.annotation(), s.whyNotDead())).poll(PollData)
 	case s.Stuck:
 		return s.block(phase, "NowhereToDrain", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
 			"add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation "+s.annotation()).poll(PollData)
@@ -284,7 +286,8 @@ func (s State) drain(phase cephv1.OSDReplacementPhase) Action {
 	case !s.Up && s.dead():
 		a := s.wait(phase, "DeviceSeemsDead", "its metadata device seems dead: no OSD on it runs, though node "+s.Saved.Node+" is ready; and Ceph does not report the OSD safe to destroy: "+s.why())
 		a.Blocked = s.Settled
-		a.Hint = fmt.Sprintf("Ceph recovers from other copies where they exist; to accept losing data stored only on this device, annotate osd.%d: %s=%s", s.requester(), spec.MetadataAnnotation, spec.LossConfirmation(s.requester()))
+		a.Hint = fmt.Sprintf("Ceph recovers from other copies where they exist; to accept losing data stored only on this device, run kubectl castellan osd replace %d --metadata --accept-loss, or annotate each OSD on it like this one: %s=%s",
+			s.ID, spec.MetadataAnnotation, spec.LossConfirmation(s.ID))
 		return a
 	}
 	return s.wait(phase, "Draining", "data is being moved to other OSDs: "+s.why()).poll(PollData)
@@ -316,9 +319,6 @@ func (s State) closing(phase cephv1.OSDReplacementPhase) Action {
 		}
 		return s.do(StartCloseJob, phase, "closing the dm-crypt mappings on the node")
 	case Failed, Retry:
-		if s.CloseUncounted {
-			return s.do(RecordCryptCloseFailure, phase, s.closeFailureText())
-		}
 		if s.Close == Failed && s.CloseLost {
 			return s.block(phase, "DeviceNotLost", s.closeFailureText(),
 				fmt.Sprintf("the check is retried%s, or immediately when Job %s is deleted; cancel by removing the annotation %s, which starts the OSDs again", when(s.CloseRetryAt), spec.CloseName(s.ID), s.annotation())).poll(PollNode)
@@ -392,8 +392,6 @@ func (s State) destroyed() Action {
 		return s.awaitJob(cephv1.OSDReplacementDestroying, "Closing", "the Job that closed dm-crypt mappings is being deleted")
 	case s.Close != NoJob:
 		return s.do(DeleteCloseJob, cephv1.OSDReplacementDestroying, "deleting the Job that closed dm-crypt mappings")
-	case !s.Requested && !s.Saved.CancelRefused && (s.Ready || s.Operation == spec.Migrate) && (s.kind() != OnMetadata || s.Leads):
-		return s.do(RefuseCancel, phase, "the OSD is destroyed already, so the "+s.Operation.Noun()+" cannot be cancelled any more")
 	}
 	return s.sequence().disk(s)
 }
@@ -423,31 +421,21 @@ func (s State) awaitDisk() Action {
 	case s.Prepare == Stale:
 		return s.do(DeletePrepareJob, making, "deleting the Job of an earlier replacement")
 	case s.Prepare != NoJob && (a == nil || a.Failed == ""):
-		return s.do(RecordPrepareFailure, making, s.FailureText()+"; "+s.leftoverText()+s.finalFailureText())
-	case s.retriesExhausted():
-		return s.diskFailed(making)
-	case (s.Prepare == Failed || s.Prepare == Succeeded) && !s.differentDisk(a) && !s.retryRequested():
+		return s.do(RecordPrepareFailure, making, s.FailureText()+"; "+s.leftoverText())
+	case (s.Prepare == Failed || s.Prepare == Succeeded) && !s.differentDisk(a):
 		return s.failed(making, a)
 	case s.Prepare != NoJob:
 		return s.do(DeletePrepareJob, making, "deleting the Job of the earlier attempt")
-	case s.slotOccupied():
-		return s.warnOnce(s.Taken, s.block(phase, "NeedsOwnDisk", s.needsOwnDiskText(), ""))
 	case s.Question != "":
-		return s.warnOnce(s.Question, s.block(phase, "ReplacementNotClear", s.Question, s.namingHint()))
+		return s.block(phase, "ReplacementNotClear", s.Question, s.namingHint())
 	case s.Match == nil && len(s.Saved.Disks) == 0 && len(s.Disks) > 0:
 		return s.do(RecordNodeDisks, phase, "recording the node's current disks")
 	case s.Match == nil && s.NodeProblem != "":
 		return s.block(phase, "NodeGone", "a new disk for "+s.Saved.Disk()+" is needed, but "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID)))
 	case s.Match == nil:
 		return s.awaitSwap()
-	case s.lost() != "":
-		return s.block(phase, "SetIncomplete", fmt.Sprintf("%s is not used yet: %s also needs a share of it, but its saved replacement state is missing", s.matchedDisk(), s.lost()),
-			fmt.Sprintf("restore the annotation %s on its Deployment; or, to continue without it, delete its Deployment", spec.StateAnnotation)).poll(PollCeph)
 	case s.MinSize > 0 && s.Match.Size > 0 && s.Match.Size < s.MinSize:
-		small := s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and %s needs %d", s.matchedDisk(), s.Match.Size, s.needs(), s.MinSize), "insert a larger disk")
-		return s.warnOnce(small.Message, small)
-	case s.Behind != "" && s.differentDisk(a):
-		return s.block(making, "SetIncomplete", fmt.Sprintf("the disk %s is the replacement (%s), and is not used yet: %s", s.matchedDisk(), s.Match.Proof, s.Behind), s.BehindHint).poll(PollCeph)
+		return s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and %s needs %d", s.matchedDisk(), s.Match.Size, s.needs(), s.MinSize), "insert a larger disk")
 	case a == nil || s.differentDisk(a) || a.Failed != "":
 		return s.do(ClaimDisk, making, "the disk "+s.Match.Device+" is the replacement: "+s.Match.Proof)
 	case s.turn() != "":
@@ -468,20 +456,12 @@ func (s State) awaitSwap() Action {
 	case last != nil:
 		a.Message = "node " + s.Saved.Node + " no longer has the new disk " + attempted(last) + ": insert a blank one"
 	}
+	if !s.Requested {
+		a.Hint = fmt.Sprintf("the OSD is destroyed, so it is too late to cancel; to give it up, set %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID))
+	}
 	if s.Abandon == WrongAbandon {
 		a.Hint = fmt.Sprintf("%s only accepts the value %s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID))
 	}
-	return a
-}
-
-// warnOnce returns a WarnOnce step the first time it sees a text, and wait afterwards.
-func (s State) warnOnce(what string, wait Action) Action {
-	what = Truncate(what, MaxSavedText)
-	if s.Saved.Warning == what {
-		return wait
-	}
-	a := s.do(WarnOnce, wait.Phase, wait.Text())
-	a.Warning = what
 	return a
 }
 
@@ -491,55 +471,6 @@ const MaxSavedText = 512
 
 // Truncate returns text cut to at most the given number of bytes.
 func Truncate(text string, bytes int) string { return text[:min(len(text), bytes)] }
-
-// retriesExhausted reports whether the last attempt's disk has reached maxFaults, no other disk
-// matches, and the user has not requested a retry.
-func (s State) retriesExhausted() bool {
-	a := s.Saved.Attempt
-	return a != nil && a.Failed != "" && a.Faults >= maxFaults && !a.renamed(s.With) && (s.Match == nil || a.on(*s.Match))
-}
-
-// retryRequested reports whether the user has named the disk after it reached maxFaults.
-func (s State) retryRequested() bool {
-	a := s.Saved.Attempt
-	return a != nil && a.Faults >= maxFaults && a.renamed(s.With)
-}
-
-// diskFailed waits for another disk, or for the user to request a retry.
-func (s State) diskFailed(phase cephv1.OSDReplacementPhase) Action {
-	a := s.Saved.Attempt
-	if a.With != "" && s.With == "" {
-		return s.do(ClearNamedDisk, phase, "recording that "+attempted(a)+" is no longer selected by annotation")
-	}
-	again := "the same annotation retries this disk"
-	if a.With != "" {
-		again = "to retry this disk, remove that annotation and set it again"
-	}
-	return s.block(phase, "DiskFailed", fmt.Sprintf("%s on node %s has failed %d times and is no longer retried; last error: %s; %s", attempted(a), s.Saved.Node, a.Faults, a.Failed, s.leftoverText()),
-		fmt.Sprintf("insert another disk, which is used automatically; or %s; %s", s.namingHint(), again))
-}
-
-// finalFailureText returns the message suffix for a failure that reaches maxFaults, or "".
-func (s State) finalFailureText() string {
-	a := s.Saved.Attempt
-	if a == nil || !s.Fault || a.Faults+1 < maxFaults {
-		return ""
-	}
-	return fmt.Sprintf("; that disk has failed %d times and is no longer retried: insert another one, or %s", a.Faults+1, s.namingHint())
-}
-
-// slotOccupied reports whether the old disk's slot holds a disk with other OSDs and no other disk
-// is matched or named.
-func (s State) slotOccupied() bool { return s.Taken != "" && s.Match == nil && s.With == "" }
-
-// needsOwnDiskText explains that the OSD needs a separate disk and how to provide one.
-func (s State) needsOwnDiskText() string {
-	what := "disk"
-	if s.kind() == OnMetadata {
-		what = "metadata device"
-	}
-	return fmt.Sprintf("%s, so the OSD needs a %s of its own: leave that one alone, put a blank one into another slot of node %s, and %s", s.Taken, what, s.Saved.Node, s.namingHint())
-}
 
 // namingHint returns the command that selects the new disk.
 func (s State) namingHint() string {
@@ -561,7 +492,7 @@ func (s State) preparing() string {
 // annotation names the annotation that requests this replacement.
 func (s State) annotation() string {
 	if s.kind() == OnMetadata {
-		return fmt.Sprintf("%s of osd.%d", spec.MetadataAnnotation, s.requester())
+		return spec.MetadataAnnotation + " of each OSD on the device"
 	}
 	return s.Operation.Annotation()
 }
@@ -615,16 +546,28 @@ func (s State) leftoverText() string {
 	return slot + "; " + s.Volumes
 }
 
-// failed waits for the next retry or for another disk.
+// failed waits for the next attempt or for another disk. It never advises pulling the new disk: the
+// cause may be elsewhere.
 func (s State) failed(phase cephv1.OSDReplacementPhase, a *Attempt) Action {
-	count, hint := "", "it is retried"+when(s.RetryAt)
-	if s.Operation == spec.Migrate {
-		hint += "; if the disk is bad, abandon the OSD: " + spec.AbandonAnnotation + "=" + spec.AbandonConfirmation(s.ID)
+	problem, hint := a.Failed, s.retryHint()
+	if s.Final {
+		problem = s.FailureText() // the report may have arrived after the failure was saved
 	}
-	if a.Faults > 0 {
-		count = fmt.Sprintf("; it has failed %d times of %d", a.Faults, maxFaults)
+	switch {
+	case s.Operation == spec.Migrate:
+		hint += "; to give up the OSD, set " + spec.AbandonAnnotation + "=" + spec.AbandonConfirmation(s.ID)
+	case s.RetryAt.IsZero():
+		hint += "; another blank disk in its place would be used automatically"
 	}
-	return s.block(phase, "PrepareFailed", a.Failed+count+"; "+s.leftoverText(), hint).poll(PollNode)
+	return s.block(phase, "PrepareFailed", problem+"; "+s.leftoverText(), hint).poll(PollNode)
+}
+
+// retryHint says what starts the next prepare Job.
+func (s State) retryHint() string {
+	if s.RetryAt.IsZero() {
+		return "correct the cause, then delete Job " + spec.MakeName(s.ID) + " to try again"
+	}
+	return "it is retried" + when(s.RetryAt)
 }
 
 // when formats a retry time for a message; it returns "" for the zero time.
@@ -674,16 +617,14 @@ func (s State) recreated() Action {
 	case s.Found:
 		return s.verify(phase)
 	case (s.Prepare == Failed || s.Prepare == Retry || s.Prepare == NoJob && s.New && !s.Up) && a != nil && (a.Failed == "" || s.Incomplete):
-		return s.do(RecordPrepareFailure, phase, s.FailureText()+"; "+s.leftoverText()+s.finalFailureText())
-	case a != nil && (a.Recognized || !s.New) && a.Incomplete == s.UUID && s.Abandon != ConfirmedAbandon:
+		return s.do(RecordPrepareFailure, phase, s.FailureText()+"; "+s.leftoverText())
+	case a != nil && !s.New && a.Incomplete == s.UUID && s.Abandon != ConfirmedAbandon:
 		return s.block(phase, "NotProven", fmt.Sprintf("osd.%d (uuid %s) is not started: %s", s.ID, s.UUID, a.Failed),
-			fmt.Sprintf("it was not created by this replacement, or has already run, so it is not destroyed automatically: run ceph osd destroy %d to have it recreated on a matched or named disk", s.ID)).poll(PollNode)
+			fmt.Sprintf("it has already run, so it is not destroyed automatically: run ceph osd destroy %d to have it recreated on a matched or named disk", s.ID)).poll(PollNode)
 	case s.New && !s.Up && s.Foreign:
 		return s.block(phase, "SlotTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, which no attempt of this replacement has claimed: it is left alone", s.ID, s.UUID),
 			fmt.Sprintf("an OSD with that uuid on a disk of another node gets the id when that node's disks are scanned (annotation castellan.ceph.io/rescan of the CephCluster); if no such OSD exists, run ceph osd destroy %d to continue the replacement", s.ID))
-	case s.New && !s.Up && s.retriesExhausted():
-		return s.reclaim(phase, "so that another disk can use it")
-	case s.New && !s.Up && a != nil && !a.Recognized && (s.Prepare == Retry || s.Prepare == NoJob && a.Failed != "" || s.Prepare == Failed && s.Question == "" && s.differentDisk(a)):
+	case s.New && !s.Up && a != nil && (s.Prepare == Retry || s.Prepare == NoJob && a.Failed != "" || s.Prepare == Failed && s.Question == "" && s.differentDisk(a)):
 		return s.reclaim(phase, "for "+s.attempt(a))
 	case s.New && !s.Up && a != nil && a.Failed != "" && s.Abandon == ConfirmedAbandon:
 		return s.reclaim(phase, "to abandon it")
@@ -716,22 +657,20 @@ func (s State) idReused(phase cephv1.OSDReplacementPhase) Action {
 func (s State) verify(phase cephv1.OSDReplacementPhase) Action {
 	a := s.Saved.Attempt
 	found := fmt.Sprintf("osd.%d (uuid %s) was found on a disk of node %s, but the node has not verified that it is complete", s.ID, s.UUID, s.Saved.Node)
-	making := s.siblingNames(func(m Sibling) bool { return m.Preparing })
 	switch {
 	case a == nil:
-		return s.do(RecordDiscoveredOSD, phase, "recording which disk carries the OSD")
+		return s.block(phase, "SlotTaken", fmt.Sprintf("osd.%d (uuid %s) is on a disk of node %s that this replacement has not prepared", s.ID, s.UUID, s.Saved.Node),
+			fmt.Sprintf("to run it, delete Deployment %s, which ends the replacement; to discard it, run ceph osd destroy %d", spec.Name(s.ID), s.ID))
 	case s.Abandon == ConfirmedAbandon && s.New && !s.Up && !s.Foreign:
 		return s.reclaim(phase, "to abandon it")
 	case s.Prepare == Failed:
-		return s.block(phase, "NotProven", found+": "+s.problem(), fmt.Sprintf("the check is retried%s", when(s.RetryAt))).poll(PollNode)
+		return s.block(phase, "NotProven", found+": "+s.problem(), s.retryHint()).poll(PollNode)
 	case s.Prepare == Succeeded:
 		return s.wait(phase, "Proving", found+": waiting for its report").poll(PollNode)
 	case s.Prepare != NoJob:
 		return s.do(DeletePrepareJob, phase, "deleting the Job that did not verify the OSD")
 	case s.NodeProblem != "":
 		return s.block(phase, "NotProven", found+": "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID))).poll(PollNode)
-	case making != "":
-		return s.wait(phase, "Proving", found+": "+making+" is being prepared first").poll(PollNode)
 	}
 	return s.do(StartVerifyJob, phase, "verifying the discovered OSD on its node")
 }
@@ -825,9 +764,6 @@ func (s State) zapping(phase cephv1.OSDReplacementPhase) Action {
 		return s.do(StartZapJob, phase, "wiping the volumes that the OSD had on a shared device")
 	case Failed, Retry:
 		failed := fmt.Sprintf("osd.%d is purged, but its leftover volumes on node %s could not be wiped: %s", s.ID, s.Saved.Node, s.ZapProblem)
-		if s.ZapUncounted {
-			return s.do(RecordZapFailure, phase, failed)
-		}
 		if s.Zap == Failed {
 			return s.block(phase, "ZapFailed", failed, fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted", when(s.ZapRetryAt), spec.ZapName(s.ID))).poll(PollNode)
 		}
@@ -886,7 +822,7 @@ func (s State) inferredPhase() cephv1.OSDReplacementPhase {
 	switch {
 	case s.Saved != nil && s.Saved.Replaced != "":
 		return cephv1.OSDReplacementProvisioning
-	case s.Ready:
+	case s.Ready && s.Saved != nil:
 		return cephv1.OSDReplacementReadyForSwap
 	case s.Replicas == 0:
 		return cephv1.OSDReplacementDestroying

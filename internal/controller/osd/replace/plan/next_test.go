@@ -40,17 +40,12 @@ func tried(n *plan.SavedState) {
 }
 func failed(n *plan.SavedState)   { tried(n); n.Attempt.Failed = "mkfs failed" }
 func lost(n *plan.SavedState)     { failed(n); n.SlotLost = true }
-func worn(n *plan.SavedState)     { failed(n); n.Attempt.Faults, n.Attempt.With = 5, "/dev/disk/by-id/new" }
 func unproven(n *plan.SavedState) { failed(n); n.Attempt.Incomplete = newUUID }
-func recognized(n *plan.SavedState) {
-	tried(n)
-	n.Attempt.Recognized = true
-}
 func replaced(n *plan.SavedState) { n.Replaced = newUUID }
 func raw(n *plan.SavedState)      { tried(n); n.Record.Mode = "raw" }
 func wasOut(n *plan.SavedState)   { n.Before.In, n.Before.Reweight = false, 0 }
 
-func settled(n *plan.SavedState) { n.CancelRefused, n.Disks = true, []string{"x"} }
+func settled(n *plan.SavedState) { n.Disks = []string{"x"} }
 
 // noted enumerates saved states, each also encrypted with a database, and the nil state.
 func noted(changes ...func(*plan.SavedState)) field {
@@ -96,12 +91,17 @@ func check(s plan.State, a plan.Action) error {
 	if err := need(s.Answered || a.Kind == plan.ClearRefusal, "Ceph answers"); err != nil {
 		return err // what is not known changes nothing
 	}
-	if a.Kind != plan.Refuse && a.Kind != plan.ClearRefusal && a.Kind != plan.Accept && a.Kind != plan.Adopt {
+	if a.Kind != plan.Refuse && a.Kind != plan.ClearRefusal && a.Kind != plan.Accept && a.Kind != plan.ClearReadyForSwap {
 		if err := need(s.Saved != nil && s.SavedProblem == "", "what is replaced is noted"); err != nil {
 			return err
 		}
 	}
+	if strings.HasPrefix(string(a.Kind), "Start") && s.Writer != "" {
+		return fmt.Errorf("%s beside %s", a.Kind, s.Writer)
+	}
 	switch a.Kind {
+	case plan.ClearReadyForSwap:
+		return need(s.Exists && !s.Destroyed, "not destroyed")
 	case plan.Accept:
 		return all(need(s.Requested, "asked"), need(s.Refusal == nil && s.Unchecked == "", "checked"), need(!s.Fenced, "left alone by its user"), need(s.FreshProblem == "", "the disk is recorded"))
 	case plan.Out:
@@ -118,9 +118,6 @@ func check(s plan.State, a plan.Action) error {
 			need(s.Loss && deadSet(s), "accepted, and dead"), need(s.Saved.Dead != nil && s.LongDead, "dead for long, by its own"), need(s.Settled, "all is saved that can be"),
 			need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(every(s, func(m plan.Sibling) bool { return m.Dead && m.Stopped && !m.Running }), "the whole set is dead and stopped"),
 			need(s.Close == plan.Succeeded && s.CloseLost, "mappings proven closed, and the device lost"), need(s.Safety != plan.Safe, "needed"))
-	case plan.AddToSet:
-		i := slices.IndexFunc(s.Siblings, func(m plan.Sibling) bool { return m.ID == a.Sibling })
-		return all(need(i >= 0, "of the set"), need(s.Leads && s.Requested && s.Saved.Set.Kind == plan.OnMetadata, "asked for on this OSD"), need(!s.Siblings[i].Gone && !s.Siblings[i].Claimed && s.Siblings[i].Why == "", "free to be claimed"), need(len(s.NonMembers) == 0, "whole"))
 	case plan.RecordMetadataDeviceFailure:
 		return all(need(old && s.Loss && deadSet(s), "accepted, and dead"), need(s.Replicas > 0, "not scaled down"), need(s.Saved.Dead == nil, "not noted"), need(!s.In, "out"))
 	case plan.ClearMetadataDeviceFailure:
@@ -144,20 +141,9 @@ func check(s plan.State, a plan.Action) error {
 		return all(need(!s.Exists || s.Destroyed, "destroyed"), need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(s.Close == plan.NoJob, "the closing Job is gone"),
 			need(every(s, func(plan.Sibling) bool { return false }), "no OSD is left on it"), need(!s.NodeBusy, "the node is idle"))
 	case plan.ClaimDisk, plan.StartPrepareJob:
-		if slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return m.Lost }) && (s.Saved.Set.Kind == plan.OnDisk || !s.Begun) {
-			return fmt.Errorf("%s while another's share is forgotten", a.Kind)
-		}
-		if spent(s) {
-			return fmt.Errorf("%s on a disk that was given up", a.Kind)
-		}
 		if at := s.Saved.Attempt; s.Match == nil && s.Saved.Set != nil && at != nil && (s.Saved.Set.Kind == plan.OnMetadata || slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return m.Prepared })) {
 			// The previously claimed disk, which may already hold siblings.
 			s.Match, s.Question = &wire.Match{Device: at.Device, Serial: at.Serial}, ""
-		}
-		if a.Kind == plan.StartPrepareJob {
-			if slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return m.Claimed && m.Gone && !m.Prepared && m.Preparing }) {
-				return fmt.Errorf("two are made on one disk at a time")
-			}
 		}
 		return all(need(!s.Exists || s.Destroyed, "a free slot"), need(s.Match != nil, "a proven disk"), need(s.Question == "", "clear"),
 			need(s.Prepare == plan.NoJob, "no other Job"), need(s.Ready && s.InProgress && s.Fenced, "shown to the user"), need(s.Abandon != plan.ConfirmedAbandon, "not given up"),
@@ -178,24 +164,13 @@ func check(s plan.State, a plan.Action) error {
 			need(s.Replicas > 0 || len(s.Pods) == 0 || s.Saved.Before.Replicas == 0, "only one pod of it"))
 	case plan.Reclaim:
 		return all(need(s.Exists && s.New && !s.Up && s.UUID != s.Saved.UUID, "never started"), need(s.Safety == plan.Safe || s.NoData, "safe, or without data"), need(s.Saved.Attempt != nil, "ours"), need(!s.Found || !s.Verified && s.Abandon == plan.ConfirmedAbandon, "on no disk"),
-			need(!s.Saved.Attempt.Recognized || s.Abandon == plan.ConfirmedAbandon || s.Saved.Attempt.Incomplete != s.UUID, "made by us"),
 			need(s.Prepare != plan.Running && s.Prepare != plan.Terminating && s.Replicas == 0 && len(s.Pods) == 0, "no Job or pod is running"),
-			need(s.Prepare == plan.Retry || spent(s) || s.Abandon == plan.ConfirmedAbandon || s.Saved.Attempt.Failed != "" && (s.Abandon == plan.ConfirmedAbandon || s.Prepare == plan.NoJob || s.Prepare == plan.Failed && s.Question == "" && s.Match != nil && s.Match.Serial != s.Saved.Attempt.Serial), "the next try is due, or another disk is proven"))
+			need(s.Prepare == plan.Retry || s.Abandon == plan.ConfirmedAbandon || s.Saved.Attempt.Failed != "" && (s.Abandon == plan.ConfirmedAbandon || s.Prepare == plan.NoJob || s.Prepare == plan.Failed && s.Question == "" && s.Match != nil && s.Match.Serial != s.Saved.Attempt.Serial), "the next try is due, or another disk is proven"))
 	case plan.Purge:
 		return all(need(s.Exists && s.Destroyed, "destroyed"), need(s.Abandon == plan.ConfirmedAbandon, "confirmed"), need(s.Safety == plan.Safe || s.NoData, "safe, or without data"), need(len(s.Pods) == 0 && s.Replicas == 0, "no pod"))
-	case plan.RecordCryptCloseFailure:
-		return all(need(old && s.Requested, "an OSD that is replaced"), need(s.CloseUncounted && (s.Close == plan.Failed || s.Close == plan.Retry), "a failure that is not noted"))
-	case plan.DeleteCloseJob:
-		return need((s.Close != plan.Failed && s.Close != plan.Retry || !s.CloseUncounted) || !old || !s.Requested, "the failure is noted")
-	case plan.RecordZapFailure:
-		return all(need(!s.Exists && s.Abandon == plan.ConfirmedAbandon, "given up"), need(s.ZapUncounted && (s.Zap == plan.Failed || s.Zap == plan.Retry), "a failure that is not noted"))
-	case plan.WarnOnce:
-		return all(need(a.Warning != "" && a.Warning != s.Saved.Warning, "news"), need(!s.Exists || s.Destroyed, "a free slot"), need(a.Warning != s.Taken || s.With == "", "no disk was selected"))
-	case plan.RecordDiscoveredOSD, plan.StartVerifyJob:
-		return all(need(s.Exists && !s.Destroyed && s.UUID != s.Saved.UUID, "a new uuid in Ceph's map"), need(s.Found && !s.Verified, "found, and not proven"), need(s.Prepare == plan.NoJob || a.Kind == plan.RecordDiscoveredOSD, "no other Job"),
-			need(s.Prepare != plan.Running && s.Prepare != plan.Terminating, "the Job has ended"), need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need((s.Saved.Attempt == nil) == (a.Kind == plan.RecordDiscoveredOSD), "the disk is noted first"))
-	case plan.ClearNamedDisk:
-		return all(need(spent(s), "given up"), need(s.With == "" && s.Saved.Attempt.With != "", "the name is gone"))
+	case plan.StartVerifyJob:
+		return all(need(s.Exists && !s.Destroyed && s.UUID != s.Saved.UUID, "a new uuid in Ceph's map"), need(s.Found && !s.Verified, "found, and not proven"), need(s.Prepare == plan.NoJob, "no other Job"),
+			need(s.Prepare != plan.Running && s.Prepare != plan.Terminating, "the Job has ended"), need(s.Replicas == 0 && len(s.Pods) == 0, "no pod"), need(s.Saved.Attempt != nil, "the disk is noted first"))
 	case plan.RecordVerified:
 		return need(s.Found && s.Verified && s.Saved.Attempt.Verified != s.UUID, "proven, and not noted")
 	case plan.StartZapJob:
@@ -208,13 +183,6 @@ func check(s plan.State, a plan.Action) error {
 		return need(s.Requested || !old, "asked")
 	}
 	return nil
-}
-
-// spent reports whether the last disk failed five times, was not named since, and is the only
-// candidate.
-func spent(s plan.State) bool {
-	a := s.Saved.Attempt
-	return a != nil && a.Failed != "" && a.Faults >= 5 && (s.With == "" || s.With == a.With) && (s.Match == nil || s.Match.Serial == a.Serial)
 }
 
 // deadSet reports whether no OSD of the set runs although the node is ready.
@@ -285,7 +253,6 @@ var (
 	isNew      = either(func(s *plan.State, v bool) { s.New = v })
 	found      = set([]int{0, 1, 2, 3}, func(s *plan.State, v int) { s.Found, s.Verified, s.Incomplete = v == 1 || v == 2, v == 2, v == 3 })
 	whole      = either(func(s *plan.State, v bool) { s.Found, s.Verified = v, v })
-	with       = set([]string{"", "/dev/disk/by-id/new", "/dev/disk/by-id/newer"}, func(s *plan.State, v string) { s.With = v })
 	usage      = either(func(s *plan.State, v bool) { s.Usage = v })
 	stuck      = either(func(s *plan.State, v bool) { s.Stuck = v })
 	running    = set([]int32{0, 1}, func(s *plan.State, v int32) { s.Replicas = v })
@@ -297,21 +264,11 @@ var (
 	unsure     = set([]int{0, 1, 2, 3}, func(s *plan.State, v int) {
 		s.Safety, s.NoData = []plan.Answer{plan.Unknown, plan.Unsafe, plan.Safe, plan.Unsafe}[v], v == 3
 	})
-	takenBy   = set([]string{"", "slot p1 now holds the disk with serial Y, with osd.6 on it"}, func(s *plan.State, v string) { s.Taken = v })
 	abandoned = set([]plan.Abandon{plan.NoAbandon, plan.WrongAbandon, plan.ConfirmedAbandon}, func(s *plan.State, v plan.Abandon) { s.Abandon = v })
-	// Negative values stand for Failed and Retry with the failure not yet counted.
-	closing = set(append(plan.JobStates(), -plan.Failed, -plan.Retry), func(s *plan.State, v plan.JobState) {
-		if s.Close, s.CloseUncounted = v, v < 0; v < 0 {
-			s.Close = -v
-		}
-	})
-	making  = set(plan.JobStates(), func(s *plan.State, v plan.JobState) { s.Prepare = v })
-	zapping = set(append(plan.JobStates(), -plan.Failed, -plan.Retry), func(s *plan.State, v plan.JobState) {
-		if s.Zap, s.ZapUncounted = v, v < 0; v < 0 {
-			s.Zap = -v
-		}
-	})
-	matched = set([]*wire.Match{nil, {OSD: 5, Device: "/dev/sdx", Serial: "NEW", Proof: "slot"}, {OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}},
+	closing   = set(plan.JobStates(), func(s *plan.State, v plan.JobState) { s.Close = v })
+	making    = set(plan.JobStates(), func(s *plan.State, v plan.JobState) { s.Prepare = v })
+	zapping   = set(plan.JobStates(), func(s *plan.State, v plan.JobState) { s.Zap = v })
+	matched   = set([]*wire.Match{nil, {OSD: 5, Device: "/dev/sdx", Serial: "NEW", Proof: "slot"}, {OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}},
 		func(s *plan.State, v *wire.Match) { s.Match = v })
 	disks = set([][]string{nil, {"serial A"}}, func(s *plan.State, v []string) { s.Disks = v })
 )
@@ -340,17 +297,11 @@ func TestEveryState(t *testing.T) {
 		}},
 		{"slot", []field{
 			always(func(s *plan.State) { s.Answered = true }),
-			asked, inProgress, ready, fenced, noted(tried, failed, lost, settled, raw), osd(gone, free), running, podsThere, closing, making, matched, question, disks, takenBy,
+			asked, inProgress, ready, fenced, noted(tried, failed, lost, settled, raw), osd(gone, free), running, podsThere, closing, making, matched, question, disks,
 		}},
 		{"slot, and its node is busy", []field{
-			always(func(s *plan.State) { s.Answered, s.NodeBusy = true, true }),
-			asked, inProgress, ready, fenced, noted(tried, settled), osd(gone, free), running, podsThere, making,
-		}},
-		{"slot, and the disk is given up", []field{
-			always(func(s *plan.State) {
-				s.Answered, s.Requested, s.InProgress, s.Fenced, s.Ready = true, true, true, true, true
-			}),
-			abandoned, noted(worn, func(n *plan.SavedState) { worn(n); n.Attempt.With = "" }), osd(gone, free, newOSD), isNew, unsure, running, making, found, matched, question, with,
+			always(func(s *plan.State) { s.Answered, s.NodeBusy, s.Writer = true, true, "Job scan" }),
+			asked, inProgress, ready, fenced, noted(tried, settled), osd(gone, free), running, podsThere, making, matched,
 		}},
 		{"abandon", []field{
 			always(func(s *plan.State) {
@@ -363,7 +314,7 @@ func TestEveryState(t *testing.T) {
 		}},
 		{"new disk, proven or not", []field{
 			always(func(s *plan.State) { s.Answered, s.InProgress, s.Fenced, s.Ready = true, true, true, true }),
-			asked, noted(failed, unproven, recognized), osd(newOSD), isNew, up, unsure, running, podsThere, making, found, matched, node, abandoned,
+			asked, noted(failed, unproven), osd(newOSD), isNew, up, unsure, running, podsThere, making, found, matched, node, abandoned,
 		}},
 		{"new disk given up", []field{
 			always(func(s *plan.State) {
@@ -387,9 +338,9 @@ func TestEveryState(t *testing.T) {
 		t.Logf("%s: %d states", part.name, count-begun)
 	}
 	t.Logf("%d states", count)
-	for _, k := range []plan.Kind{plan.Refuse, plan.ClearRefusal, plan.Accept, plan.Adopt, plan.Fence, plan.ClearReadyForSwap, plan.RecordDrainStart, plan.Out, plan.Stop, plan.StopDestroyedOSD, plan.Down, plan.StartCloseJob,
-		plan.DeleteCloseJob, plan.Destroy, plan.MarkReadyForSwap, plan.RefuseCancel, plan.RecordNodeDisks, plan.ClaimDisk, plan.StartPrepareJob, plan.RecordPrepareFailure, plan.DeletePrepareJob, plan.RecordIDLost, plan.Reclaim, plan.Handover, plan.Complete,
-		plan.DropSavedState, plan.In, plan.Reweight, plan.Release, plan.Purge, plan.StartZapJob, plan.DeleteZapJob, plan.DeleteDeployment, plan.RecordCryptCloseFailure, plan.RecordZapFailure, plan.WarnOnce, plan.ClearNamedDisk, plan.RecordDiscoveredOSD, plan.StartVerifyJob} {
+	for _, k := range []plan.Kind{plan.Refuse, plan.ClearRefusal, plan.Accept, plan.Fence, plan.ClearReadyForSwap, plan.RecordDrainStart, plan.Out, plan.Stop, plan.StopDestroyedOSD, plan.Down, plan.StartCloseJob,
+		plan.DeleteCloseJob, plan.Destroy, plan.MarkReadyForSwap, plan.RecordNodeDisks, plan.ClaimDisk, plan.StartPrepareJob, plan.RecordPrepareFailure, plan.DeletePrepareJob, plan.RecordIDLost, plan.Reclaim, plan.Handover, plan.Complete,
+		plan.DropSavedState, plan.In, plan.Reweight, plan.Release, plan.Purge, plan.StartZapJob, plan.DeleteZapJob, plan.DeleteDeployment, plan.StartVerifyJob} {
 		if kinds[k] == 0 {
 			t.Errorf("no state leads to %s", k)
 		}
@@ -417,7 +368,7 @@ func (w *world) do(a plan.Action) {
 		n = *s.Saved
 	}
 	switch a.Kind {
-	case plan.Accept, plan.Adopt:
+	case plan.Accept:
 		f := s.Fresh
 		s.Saved, s.InProgress, s.Fenced = &f, true, true
 	case plan.Fence:
@@ -441,20 +392,11 @@ func (w *world) do(a plan.Action) {
 		s.Close, s.CloseLost = plan.Running, s.Forcing()
 	case plan.DeleteCloseJob:
 		s.Close = plan.Terminating
-	case plan.RecordCryptCloseFailure:
-		n.CloseFailures, s.CloseUncounted = n.CloseFailures.Next("job"), false
-		s.Saved = &n
-	case plan.RecordZapFailure:
-		n.ZapFailures, s.ZapUncounted = n.ZapFailures.Next("job"), false
-		s.Saved = &n
 	case plan.Destroy, plan.Reclaim:
 		s.Destroyed, s.UUID, s.New, s.Up, s.Found, s.Verified, s.Incomplete = true, zero, false, false, false, false, false
 		w.destroyed++
 	case plan.MarkReadyForSwap:
 		s.Ready, s.InProgress, s.Fenced = true, true, true
-	case plan.RefuseCancel:
-		n.CancelRefused = true
-		s.Saved = &n
 	case plan.RecordNodeDisks:
 		n.Disks = s.Disks
 		s.Saved = &n
@@ -463,7 +405,7 @@ func (w *world) do(a plan.Action) {
 		if n.Attempt != nil {
 			number = n.Attempt.Number + 1
 		}
-		n.Attempt = &plan.Attempt{Number: number, Device: s.Match.Device, Serial: s.Match.Serial, With: s.With, Faults: n.Attempt.InheritedFaults(*s.Match, s.With)}
+		n.Attempt = &plan.Attempt{Number: number, Device: s.Match.Device, Serial: s.Match.Serial}
 		s.Saved = &n
 	case plan.StartPrepareJob, plan.StartVerifyJob:
 		s.Prepare = plan.Running
@@ -473,21 +415,10 @@ func (w *world) do(a plan.Action) {
 			t = *n.Attempt
 		}
 		t.Failed = a.Message
-		if s.Fault {
-			t.Faults++
-		}
 		if s.Incomplete {
 			t.Incomplete, s.Incomplete = s.UUID, false
 		}
 		n.Attempt = &t
-		s.Saved = &n
-	case plan.ClearNamedDisk:
-		t := *n.Attempt
-		t.With = ""
-		n.Attempt = &t
-		s.Saved = &n
-	case plan.WarnOnce:
-		n.Warning = a.Warning
 		s.Saved = &n
 	case plan.DeletePrepareJob:
 		s.Prepare = plan.Terminating
@@ -544,7 +475,6 @@ func (w *world) advance(r *rand.Rand, failures *int) {
 			*j = plan.Succeeded
 			if r.IntN(4) == 0 {
 				*j = plan.Failed
-				s.CloseUncounted, s.ZapUncounted = s.Close == plan.Failed, s.Zap == plan.Failed
 			}
 		case plan.Succeeded:
 			if r.IntN(4) == 0 {
@@ -558,7 +488,6 @@ func (w *world) advance(r *rand.Rand, failures *int) {
 	}
 	switch s.Prepare {
 	case plan.Running:
-		s.Fault = false
 		switch {
 		case s.UUID == newUUID && s.New: // the same Job again, after one that has not reported
 			if s.Prepare, s.Verified = plan.Succeeded, s.Found && r.IntN(2) == 0; !s.Found {
@@ -566,7 +495,7 @@ func (w *world) advance(r *rand.Rand, failures *int) {
 			}
 		case *failures > 0 && r.IntN(2) == 0:
 			*failures--
-			s.Prepare, s.Fault = plan.Failed, true
+			s.Prepare = plan.Failed
 			switch r.IntN(3) {
 			case 0: // the rollback has taken the id out
 				s.Exists, s.Destroyed, s.UUID = false, false, ""
@@ -644,7 +573,6 @@ func TestCancel(t *testing.T) {
 				r := rand.New(rand.NewPCG(seed, uint64(at)))
 				w, none := newWorld(change...), 0
 				w.s.In, w.s.Weight, w.s.Replicas, w.s.Up = before.In, before.Reweight, before.Replicas, before.Replicas > 0
-				refused := false
 				for step := 0; ; step++ {
 					if step == at {
 						w.s.Requested = false
@@ -653,7 +581,6 @@ func TestCancel(t *testing.T) {
 					if err := check(w.s, a); err != nil {
 						t.Fatalf("at %d, seed %d: %v", at, seed, err)
 					}
-					refused = refused || a.Kind == plan.RefuseCancel
 					if a.Kind == plan.None {
 						break
 					}
@@ -753,104 +680,12 @@ func TestAnotherDiskAfterAFailedPreparation(t *testing.T) {
 	}
 }
 
-// Retries on one disk stop after five failures. Another disk is used automatically, and the same
-// one if the user names it.
-func TestADiskThatAlwaysFails(t *testing.T) {
-	w := newWorld()
-	w.s.Destroyed, w.s.UUID, w.s.Up, w.s.In, w.s.Replicas, w.s.Ready, w.s.InProgress, w.s.Fenced, w.s.Saved = true, zero, false, false, 0, true, true, true, note()
-	w.s.Safety, w.s.Disks = plan.Safe, []string{"x"}
-	first := &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW", Proof: "slot"}
-	w.s.Match = first
-	destroyed, claims := 0, 0
-	// run steps until there is no progress. Every Job fails after claiming the id.
-	run := func(fault bool) plan.Action {
-		t.Helper()
-		for range 400 {
-			a := plan.Next(w.s)
-			if err := check(w.s, a); err != nil {
-				t.Fatal(err)
-			}
-			if a.Kind == plan.Wait && a.Reason != "Preparing" && a.Reason != "PrepareFailed" {
-				return a
-			}
-			if a.Kind == plan.RecordPrepareFailure && strings.Contains(a.Message, "no longer retried") != (fault && w.s.Saved.Attempt.Faults == 4) {
-				t.Errorf("event for failure %d: %s", w.s.Saved.Attempt.Faults+1, a.Message)
-			}
-			w.do(a)
-			switch {
-			case a.Kind == plan.Reclaim:
-				destroyed++
-			case a.Kind == plan.ClaimDisk:
-				claims++
-			case w.s.Prepare == plan.Running:
-				w.s.Prepare, w.s.Fault, w.s.PrepareProblem = plan.Failed, fault, "PrepareFailed: mkfs: Input/output error"
-				w.s.Destroyed, w.s.UUID, w.s.New = false, newUUID, true
-			case w.s.Prepare == plan.Failed && a.Kind == plan.Wait:
-				w.s.Prepare = plan.Retry
-			case w.s.Prepare == plan.Terminating:
-				w.s.Prepare = plan.NoJob
-			}
-		}
-		return plan.Action{}
-	}
-	a := run(true)
-	if a.Reason != "DiskFailed" || !a.Blocked || claims != 5 || destroyed != 5 || !w.s.Destroyed {
-		t.Fatalf("after %d claims and %d times destroyed again: %+v", claims, destroyed, a)
-	}
-	for _, want := range []string{"/dev/sdx (serial NEW)", "node n1", "Input/output error", "insert another disk", "osd.rook.io/replace-with=", "retries this disk"} {
-		if !strings.Contains(a.Text(), want) {
-			t.Errorf("%q is not in: %s", want, a.Text())
-		}
-	}
-	for what, change := range map[string]func(*plan.State){
-		"the disk is pulled":             func(s *plan.State) { s.Match = nil },
-		"the same disk has another name": func(s *plan.State) { s.Match = &wire.Match{OSD: 5, Device: "/dev/sdz", Serial: "NEW"} },
-		"its Job was deleted":            func(s *plan.State) { s.Prepare = plan.NoJob },
-		"its Job is old":                 func(s *plan.State) { s.Prepare = plan.Retry },
-		"nothing is clear":               func(s *plan.State) { s.Question = "which?" },
-		"the id was lost":                func(s *plan.State) { n := *s.Saved; n.SlotLost = true; s.Saved, s.Exists = &n, false },
-	} {
-		s := w.s
-		change(&s)
-		if a := plan.Next(s); a.Reason != "DiskFailed" {
-			t.Errorf("%s: %+v", what, a)
-		}
-	}
-	// Naming the disk allows exactly five more attempts.
-	w.s.With, claims = "/dev/disk/by-id/new", 0
-	if a = run(true); a.Reason != "DiskFailed" || claims != 5 || !strings.Contains(a.Text(), "remove that annotation and set it again") {
-		t.Fatalf("after %d claims: %+v", claims, a)
-	}
-	w.s.With, claims = "", 0
-	if a = run(true); a.Reason != "DiskFailed" || claims != 0 || w.s.Saved.Attempt.With != "" {
-		t.Fatalf("the name is taken away: %d claims, %+v", claims, a)
-	}
-	w.s.With = "/dev/disk/by-id/new"
-	if a = run(true); a.Reason != "DiskFailed" || claims != 5 {
-		t.Fatalf("named once more: %d claims, %+v", claims, a)
-	}
-	// Another disk is used automatically and resets the count.
-	w.s.With, w.s.Match = "", &wire.Match{OSD: 5, Device: "/dev/sdy", Serial: "NEWER", Proof: "slot"}
-	if a := plan.Next(w.s); a.Kind != plan.DeletePrepareJob && a.Kind != plan.ClaimDisk {
-		t.Fatalf("another disk: %+v", a)
-	}
-	claims = 0
-	if a = run(true); a.Reason != "DiskFailed" || claims != 5 || !strings.Contains(a.Text(), "NEWER") {
-		t.Fatalf("the other disk, after %d claims: %+v", claims, a)
-	}
-	// Failures not caused by the disk are retried indefinitely.
-	w.s.Match, claims = first, 0
-	if a = run(false); a.Kind != "" || claims < 20 || w.s.Saved.Attempt.Faults != 0 {
-		t.Fatalf("failures that are not the disk's: %d claims, %+v", claims, a)
-	}
-}
-
 // An unverified OSD found by a scan is verified by rerunning the Job. If it is incomplete, its id
 // is reclaimed and the disk prepared again.
 func TestUnreportedOSDIsVerified(t *testing.T) {
 	base := func(change func(*plan.State)) plan.State {
 		s := plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: newUUID, Requested: true, InProgress: true, Fenced: true, Ready: true, Saved: note(tried), Safety: plan.Safe, Found: true,
-			FoundOn: &wire.Match{Device: "/dev/sdx", Serial: "NEW"}, RetryAt: time.Unix(600, 0), Match: &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}}
+			RetryAt: time.Unix(600, 0), Match: &wire.Match{OSD: 5, Device: "/dev/sdx", Serial: "NEW"}}
 		change(&s)
 		return s
 	}
@@ -864,14 +699,14 @@ func TestUnreportedOSDIsVerified(t *testing.T) {
 		{"its Job is gone", func(*plan.State) {}, plan.StartVerifyJob, "StartVerifyJob", ""},
 		{"its Job has failed", func(s *plan.State) {
 			s.Prepare, s.PrepareProblem = plan.Failed, "its Job has ended without a report of this attempt"
-		}, plan.Wait, "NotProven", "check is retried at 00:10:00 UTC"},
+		}, plan.Wait, "NotProven", "it is retried at 00:10:00 UTC"},
 		{"the next try is due", func(s *plan.State) { s.Prepare = plan.Retry }, plan.DeletePrepareJob, "DeletePrepareJob", ""},
 		{"its Job has ended well", func(s *plan.State) { s.Prepare = plan.Succeeded }, plan.Wait, "Proving", "waiting for its report"},
 		{"it runs", func(s *plan.State) { s.Prepare = plan.Running }, plan.Wait, "Preparing", ""},
 		{"the node is gone", func(s *plan.State) { s.NodeProblem = "node n1 does not exist" }, plan.Wait, "NotProven", "yes-really-purge-osd-5"},
 		{"the node is gone, and the slot given up", func(s *plan.State) { s.NodeProblem, s.Abandon = "node n1 does not exist", plan.ConfirmedAbandon }, plan.Reclaim, "Reclaim", "abandon it"},
 		{"it has failed before", func(s *plan.State) { s.Saved = note(failed) }, plan.StartVerifyJob, "StartVerifyJob", ""},
-		{"no attempt is known", func(s *plan.State) { s.Saved = note() }, plan.RecordDiscoveredOSD, "RecordDiscoveredOSD", ""},
+		{"no attempt is known", func(s *plan.State) { s.Saved = note() }, plan.Wait, "SlotTaken", "delete Deployment rook-ceph-osd-5"},
 		{"proven", func(s *plan.State) { s.Prepare, s.Verified = plan.Succeeded, true }, plan.Handover, "Handover", ""},
 		{"claimed and incomplete", func(s *plan.State) {
 			s.Prepare, s.Found, s.Incomplete, s.PrepareProblem = plan.Failed, false, true, "SlotClaimed: osd.5 is claimed"
@@ -885,8 +720,6 @@ func TestUnreportedOSDIsVerified(t *testing.T) {
 		{"taken back", func(s *plan.State) { noted(s); s.Prepare, s.Destroyed, s.UUID, s.New = plan.Retry, true, zero, false }, plan.DeletePrepareJob, "DeletePrepareJob", ""},
 		{"taken back, and the Job cleared", func(s *plan.State) { noted(s); s.Destroyed, s.UUID, s.New = true, zero, false }, plan.ClaimDisk, "ClaimDisk", ""},
 		{"incomplete, and it has run", func(s *plan.State) { noted(s); s.New = false }, plan.Wait, "NotProven", "ceph osd destroy 5"},
-		{"incomplete, and created externally", func(s *plan.State) { noted(s); s.Saved.Attempt.Recognized = true }, plan.Wait, "NotProven", "ceph osd destroy 5"},
-		{"the same, given up", func(s *plan.State) { noted(s); s.Saved.Attempt.Recognized, s.Abandon = true, plan.ConfirmedAbandon }, plan.Reclaim, "Reclaim", "abandon it"},
 	} {
 		s := base(c.change)
 		a := plan.Next(s)
@@ -896,36 +729,6 @@ func TestUnreportedOSDIsVerified(t *testing.T) {
 		if a.Kind != c.kind || a.Reason != c.reason || !strings.Contains(a.Text(), c.has) {
 			t.Errorf("%s: %+v", c.name, a)
 		}
-	}
-}
-
-// The warning about an unusable disk is emitted once.
-func TestAmbiguityWarnsOnce(t *testing.T) {
-	s := plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, UUID: zero, Requested: true, InProgress: true, Fenced: true, Ready: true, Saved: note(settled), Question: strings.Repeat("which of these? ", 60)}
-	w := &world{s: s}
-	a := plan.Next(w.s)
-	if a.Kind != plan.WarnOnce || !strings.Contains(a.Message, "which of these?") || !strings.Contains(a.Message, "osd.rook.io/replace-with=") {
-		t.Fatalf("%+v", a)
-	}
-	w.do(a)
-	if a = plan.Next(w.s); a.Kind != plan.Wait || a.Reason != "ReplacementNotClear" {
-		t.Fatalf("after the warning: %+v", a)
-	}
-	w.s.Question = "another question"
-	if a = plan.Next(w.s); a.Kind != plan.WarnOnce {
-		t.Errorf("another question: %+v", a)
-	}
-	w.s.Question, w.s.Match, w.s.MinSize = "", &wire.Match{Device: "/dev/sdx", Size: 1}, 2
-	if a = plan.Next(w.s); a.Kind != plan.WarnOnce || !strings.Contains(a.Message, "has 1 bytes") {
-		t.Errorf("too small: %+v", a)
-	}
-	w.do(a)
-	if a = plan.Next(w.s); a.Reason != "DiskTooSmall" {
-		t.Errorf("too small, after the warning: %+v", a)
-	}
-	w.s.Saved.Attempt = &plan.Attempt{Number: 1, Device: "/dev/sdx", Failed: "mkfs failed"}
-	if a = plan.Next(w.s); a.Reason != "DiskTooSmall" || !strings.HasPrefix(a.Message, "/dev/sdx has 1 bytes") {
-		t.Errorf("too small, after an attempt on the same disk: %+v", a)
 	}
 }
 
@@ -953,7 +756,7 @@ func TestWaitsNameTheBlocker(t *testing.T) {
 		{base(func(s *plan.State) { s.Replicas, s.Pods, s.PodsHint = 0, []string{"p1"}, "node n1 does not answer" }), cephv1.OSDReplacementDestroying, "PodsNotGone", "node n1 does not answer"},
 		{free(func(*plan.State) {}), cephv1.OSDReplacementReadyForSwap, "AwaitingSwap", "serial OLD, /dev/sdb on node n1"},
 		{free(func(s *plan.State) {
-			s.Question, s.Saved.Warning = "two disks could be meant", "two disks could be meant"
+			s.Question = "two disks could be meant"
 		}), cephv1.OSDReplacementReadyForSwap, "ReplacementNotClear", "osd.rook.io/replace-with="},
 		{free(func(s *plan.State) { s.Saved, s.Prepare = note(failed), plan.Failed }), cephv1.OSDReplacementProvisioning, "PrepareFailed", "mkfs failed"},
 	} {
@@ -986,14 +789,13 @@ func TestSavedStateRoundTrip(t *testing.T) {
 // An id reused by another OSD is never reclaimed. The stale Deployment is deleted once that OSD's
 // node is known.
 func TestReusedID(t *testing.T) {
-	for _, change := range []func(*plan.SavedState){tried, failed, worn, lost, unproven, recognized, withDB} {
+	for _, change := range []func(*plan.SavedState){tried, failed, lost, unproven, withDB} {
 		for _, job := range plan.JobStates() {
 			for _, abandon := range []plan.Abandon{plan.NoAbandon, plan.ConfirmedAbandon} {
 				for _, elsewhere := range []string{"", "n9"} {
 					for _, found := range []bool{false, true} {
 						s := plan.State{ID: 5, Saved: note(change), InProgress: true, Fenced: true, Ready: true, Answered: true, Exists: true, New: true, UUID: newUUID, NoData: true, Safety: plan.Safe,
 							Prepare: job, Abandon: abandon, Elsewhere: elsewhere, Foreign: true, Found: found && elsewhere == ""}
-						s.FoundOn = &wire.Match{OSD: 5, Device: "/dev/sdy"}
 						switch a := plan.Next(s); {
 						case a.Kind == plan.Reclaim || a.Kind == plan.Purge || a.Kind == plan.DeleteDeployment:
 							t.Errorf("%+v: %s", s, a.Kind)

@@ -51,8 +51,6 @@ func (s State) newPVCs() Action {
 		return s.waitPods(phase)
 	case s.Destroyed && abandoned:
 		return s.abandon(cephv1.OSDReplacementAbandoning)
-	case s.Destroyed && !s.Requested && !s.Saved.CancelRefused:
-		return s.do(RefuseCancel, phase, "the OSD is destroyed already, so the "+s.Operation.Noun()+" cannot be cancelled any more")
 	case s.Destroyed && s.PVCs.New == "":
 		if a, blocked := s.awaitSet(phase); blocked {
 			return a

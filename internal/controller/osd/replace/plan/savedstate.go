@@ -49,44 +49,15 @@ type SavedState struct {
 	Disks []string `json:"disks,omitempty"`
 	// DiskSize is the size in bytes of the disk to pull, or 0 if unreported. Record only has
 	// volume sizes.
-	DiskSize uint64 `json:"whole,omitempty"`
+	DiskSize uint64 `json:"diskSize,omitempty"`
 	// Attempt is the latest attempt to prepare a new disk, or nil.
 	Attempt *Attempt `json:"attempt,omitempty"`
-	// CloseFailures and ZapFailures count failed close and zap Jobs; nil before the first failure.
-	CloseFailures *Failures `json:"unclosed,omitempty"`
-	ZapFailures   *Failures `json:"unzapped,omitempty"`
-	// Warning is the last warning emitted about a disk that cannot be used.
-	Warning string `json:"told,omitempty"`
-	// CancelRefused is set once the OSDReplaceCancelRefused event is emitted.
-	CancelRefused bool `json:"cancelRefused,omitempty"`
 	// SlotLost is set once ceph-volume's removal of the id has been reported.
 	SlotLost bool `json:"slotLost,omitempty"`
 	// Replaced is the uuid of the new OSD. It is set at handover, after which the replacement
 	// waits for the OSD to come up.
 	Replaced string `json:"replaced,omitempty"`
 }
-
-// Failures counts the failures of one kind of Job, for backoff. The count cannot live on the Job,
-// which is deleted before each retry.
-type Failures struct {
-	Count int `json:"count"`
-	// Job is the UID of the last Job counted.
-	Job string `json:"job"`
-}
-
-// Tries returns the number of failures; 0 for nil.
-func (f *Failures) Tries() int {
-	if f == nil {
-		return 0
-	}
-	return f.Count
-}
-
-// Counted reports whether a Job is the last one that was counted.
-func (f *Failures) Counted(job string) bool { return f != nil && f.Job == job }
-
-// Next returns the count including the Job with the given UID.
-func (f *Failures) Next(job string) *Failures { return &Failures{Count: f.Tries() + 1, Job: job} }
 
 // Before is the OSD's state before the replacement.
 type Before struct {
@@ -118,54 +89,19 @@ type Attempt struct {
 	// Set lists the old uuids of all OSDs that share this disk; empty if the OSD gets the whole
 	// disk.
 	Set []string `json:"set,omitempty"`
-	// VG is the old volume group of the OSDs that this OSD joins on the new metadata device; ""
-	// means its own.
-	VG string `json:"vg,omitempty"`
-	// With is the replace-with annotation at the time the disk was claimed, or "".
-	With string `json:"with,omitempty"`
-	// Faults counts consecutive attempts that made a change and then failed because of this disk,
-	// as far as the node can determine. Attempts that could not start or report are not counted.
-	Faults int `json:"faults,omitempty"`
-	// Recognized is true if the new OSD was discovered on the disk without a known attempt.
-	Recognized bool `json:"recognized,omitempty"`
 	// Failed is the failure message; empty if no failure is known.
 	Failed string `json:"failed,omitempty"`
-	// Reported is true if Failed came from the node, which shows that the attempt ran. It is saved
-	// because the report can be overwritten and the Job deleted.
-	Reported bool `json:"reported,omitempty"`
+	// Final is State.Final, saved because the report can be overwritten.
+	Final bool `json:"final,omitempty"`
 	// Incomplete is the uuid of an OSD that this attempt created and the node reported as
 	// incomplete. Finding it in a device scan does not make it usable.
-	Incomplete string `json:"unproven,omitempty"`
+	Incomplete string `json:"incomplete,omitempty"`
 	// Claimed is the uuid with which the failed attempt reported claiming the id.
 	Claimed string `json:"claimed,omitempty"`
 	// Verified is the uuid of the new OSD once the node has verified it. It is saved only when the
 	// OSD must wait for siblings, whose reports may overwrite its own.
-	Verified string `json:"proven,omitempty"`
+	Verified string `json:"verified,omitempty"`
 }
-
-// maxFaults limits the failed attempts on one disk, since each changes the OSD map. With backoff
-// they span eight minutes, longer than a transient fault.
-const maxFaults = 5
-
-// InheritedFaults returns the fault count that a new attempt on m starts with: that of a if the
-// disk is the same and the user has not named it again, otherwise 0.
-func (a *Attempt) InheritedFaults(m wire.Match, with string) int {
-	if a == nil || !a.on(m) || a.renamed(with) {
-		return 0
-	}
-	return a.Faults
-}
-
-// on reports whether m is the attempt's disk, even if its path has changed.
-func (a *Attempt) on(m wire.Match) bool {
-	if a.Serial != "" {
-		return a.Serial == m.Serial
-	}
-	return m.Serial == "" && a.Device == m.Device
-}
-
-// renamed reports whether replace-with has been set or changed since the attempt.
-func (a *Attempt) renamed(with string) bool { return with != "" && with != a.With }
 
 // Encode returns the JSON annotation value.
 func (n SavedState) Encode() string {

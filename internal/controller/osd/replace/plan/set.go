@@ -7,6 +7,7 @@ import (
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -15,18 +16,16 @@ type SetKind string
 
 // The kinds of set.
 const (
-	// OnDisk OSDs share a data disk. Each needs its own request annotation.
+	// OnDisk OSDs share a data disk.
 	OnDisk SetKind = "disk"
-	// OnMetadata OSDs share a metadata device and keep their data disks. One annotation, on the
-	// leader, covers all of them.
+	// OnMetadata OSDs share a metadata device and keep their data disks.
 	OnMetadata SetKind = "metadata"
 )
 
-// Set is a group of OSDs that are replaced together. All members save an identical copy.
+// Set is a group of OSDs that are replaced together. Each needs its own request and saves an
+// identical copy.
 type Set struct {
 	Kind SetKind `json:"kind"`
-	// Leader is the OSD that carries the request for an OnMetadata set.
-	Leader int `json:"leader"`
 	// Members are sorted by id and have their old uuids.
 	Members []Member `json:"members"`
 }
@@ -42,17 +41,24 @@ func (s *Set) Has(id int, uuid string) bool { return slices.Contains(s.Members, 
 
 // Same reports whether both sets are non-nil and equal.
 func (s *Set) Same(o *Set) bool {
-	return s != nil && o != nil && s.Kind == o.Kind && s.Leader == o.Leader && slices.Equal(s.Members, o.Members)
+	return s != nil && o != nil && s.Kind == o.Kind && slices.Equal(s.Members, o.Members)
 }
 
-// Joins reports whether n and o belong to different sets that wait for the same metadata device.
-// Such sets are on one node and have a common member: an OSD that was rebuilt on a new device
-// which then also failed.
-func (n SavedState) Joins(o SavedState) bool {
-	if n.Set == nil || o.Set == nil || n.Set.Kind != OnMetadata || o.Set.Kind != OnMetadata || n.Node != o.Node || n.Set.Same(o.Set) {
-		return false
+// Requested reports whether the annotations of OSD id request the replacement of this kind of device.
+func (k SetKind) Requested(annotations map[string]string, id int) bool {
+	if k == OnDisk {
+		return annotations[spec.ReplaceAnnotation] == spec.Confirmation(id)
 	}
-	return slices.ContainsFunc(n.Set.IDs(), func(id int) bool { return slices.Contains(o.Set.IDs(), id) })
+	value := annotations[spec.MetadataAnnotation]
+	return value == spec.MetadataConfirmation(id) || value == spec.LossConfirmation(id)
+}
+
+// Annotation returns the annotation that requests the replacement of this kind of device.
+func (k SetKind) Annotation() string {
+	if k == OnDisk {
+		return spec.ReplaceAnnotation
+	}
+	return spec.MetadataAnnotation
 }
 
 // IDs returns the members' ids.
@@ -81,15 +87,12 @@ type Sibling struct {
 	Safe    Answer
 	// Dead is true if its SavedState.Dead is set.
 	Dead bool
-	// Attempt is its latest attempt; Preparing is true while its prepare Job runs.
-	Attempt   *Attempt
-	Preparing bool
+	// Attempt is its latest attempt.
+	Attempt *Attempt
 	// Free is true if no earlier attempt blocks its next one.
 	Free bool
 	// Prepared is true if a new OSD with its id was found on a disk.
 	Prepared bool
-	// Lost is true if it is destroyed, not recreated, and its Deployment has lost the saved state.
-	Lost bool
 }
 
 func (m Sibling) String() string { return fmt.Sprintf("osd.%d", m.ID) }
@@ -120,7 +123,7 @@ func (s State) siblingNames(f func(Sibling) bool) string {
 	return strings.Join(names, ", ")
 }
 
-// gather adds or waits for missing members before any of them is changed. It returns false once
+// gather waits for missing members before any of them is changed. It returns false once
 // the set is complete.
 func (s State) gather(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	if len(s.NonMembers) > 0 {
@@ -133,26 +136,14 @@ func (s State) gather(phase cephv1.OSDReplacementPhase) (Action, bool) {
 		case m.Claimed && m.Requested:
 		case m.Claimed:
 			return s.wait(phase, "SetIncomplete", fmt.Sprintf("%s on %s is returning to service", m, s.sharedDevice())), true
-		case s.kind() == OnMetadata && m.Why == "" && s.Leads:
-			a := s.do(AddToSet, phase, fmt.Sprintf("%s is on the metadata device too: it is replaced together with osd.%d", m, s.ID))
-			a.Sibling = m.ID
-			return a, true
 		case m.Why == "":
 			return s.wait(phase, "SetIncomplete", fmt.Sprintf("%s on %s has not been accepted yet", m, s.sharedDevice())), true
 		default:
 			return s.block(phase, "SetIncomplete", fmt.Sprintf("%s on %s cannot join the replacement: %s", m, s.sharedDevice(), m.Why),
-				fmt.Sprintf("a set is replaced as a whole; cancel by removing the annotation of osd.%d", s.requester())).poll(PollCeph), true
+				"the OSDs on it are replaced together: correct that; or cancel the others, and abandon any that is destroyed").poll(PollCeph), true
 		}
 	}
 	return Action{}, false
-}
-
-// requester returns the id of the OSD that carries the request annotation.
-func (s State) requester() int {
-	if s.kind() == OnMetadata {
-		return s.Saved.Set.Leader
-	}
-	return s.ID
 }
 
 // Remaining returns the sorted ids of this OSD and its siblings that are not destroyed.
@@ -228,20 +219,11 @@ func (s State) whyNotDead() string {
 
 // awaitSetDestroyed waits until every OSD on the device is destroyed.
 func (s State) awaitSetDestroyed(phase cephv1.OSDReplacementPhase) (Action, bool) {
-	if s.Requested || s.kind() == OnDisk {
-		if a, ok := s.gather(phase); ok {
-			return a, true
-		}
+	if a, ok := s.gather(phase); ok {
+		return a, true
 	}
 	left := s.siblingNames(func(m Sibling) bool { return !m.Gone })
-	switch {
-	case left == "":
-		return Action{}, false
-	case s.Requested:
-		return s.wait(phase, "SetNotDestroyed", fmt.Sprintf("%s must not be pulled yet: %s on it has to be destroyed first", s.sharedDevice(), left)), true
-	}
-	return s.block(phase, "SetNotDestroyed", fmt.Sprintf("%s must not be pulled: %s is still on it, and its replacement was cancelled", s.sharedDevice(), left),
-		fmt.Sprintf("request the replacement again (annotation of osd.%d), or abandon this OSD", s.requester())).poll(PollCeph), true
+	return s.wait(phase, "SetNotDestroyed", fmt.Sprintf("%s must not be pulled yet: %s on it has to be destroyed first", s.sharedDevice(), left)), left != ""
 }
 
 // claimed uses the last attempt's disk as the match if a sibling may already be on it, because the
@@ -258,15 +240,13 @@ func (s State) claimed() State {
 }
 
 // turn returns why this OSD must wait for a sibling before it is prepared, or "". OSDs are
-// prepared one at a time in id order. All must claim a metadata device before the first is
+// prepared in id order. All must claim a metadata device before the first is
 // prepared, because the node stops matching it once it is in use.
 func (s State) turn() string {
 	mine := s.Saved.Attempt
-	for _, m := range slices.Concat(s.Siblings, s.Joined) {
+	for _, m := range s.Siblings {
 		switch {
 		case !m.Claimed || !m.Gone || m.Prepared:
-		case m.Preparing:
-			return fmt.Sprintf("%s is being prepared first", m)
 		case s.kind() == OnDisk && !mine.together(m.Attempt):
 			return fmt.Sprintf("%s has not been assigned its share of %s yet", m, mine.Device)
 		case s.kind() == OnMetadata && !s.Begun && !mine.sameDisk(m.Attempt):
@@ -276,15 +256,6 @@ func (s State) turn() string {
 		}
 	}
 	return ""
-}
-
-// lost names the siblings whose saved state is missing and that need a share of the new disk, or
-// of a still empty metadata device. Continuing without them would use up their space.
-func (s State) lost() string {
-	if s.kind() == OnMetadata && s.Begun {
-		return ""
-	}
-	return s.siblingNames(func(m Sibling) bool { return m.Lost })
 }
 
 // sameDisk reports whether two attempts use the same disk.

@@ -14,9 +14,9 @@ import (
 
 const siblingUUID = "33333333-0000-4000-8000-000000000000"
 
-func together(kind plan.SetKind, leader int) func(*plan.SavedState) {
+func together(kind plan.SetKind) func(*plan.SavedState) {
 	return func(n *plan.SavedState) {
-		n.Set = &plan.Set{Kind: kind, Leader: leader, Members: []plan.Member{{ID: 4, UUID: siblingUUID}, {ID: 5, UUID: oldUUID}}}
+		n.Set = &plan.Set{Kind: kind, Members: []plan.Member{{ID: 4, UUID: siblingUUID}, {ID: 5, UUID: oldUUID}}}
 	}
 }
 
@@ -25,13 +25,13 @@ func deviceFailed(n *plan.SavedState) { at := time.Unix(0, 0); n.Dead = &at }
 // notesOf enumerates saved states of set members, including each change on its own.
 func notesOf(changes ...func(*plan.SavedState)) field {
 	var all []*plan.SavedState
-	for _, set := range []func(*plan.SavedState){together(plan.OnDisk, 4), together(plan.OnMetadata, 4), together(plan.OnMetadata, 5)} {
+	for _, set := range []func(*plan.SavedState){together(plan.OnDisk), together(plan.OnMetadata)} {
 		for _, c := range append(changes, func(*plan.SavedState) {}) {
 			all = append(all, note(withDB, drained, set, c))
 		}
 	}
 	return set(all, func(s *plan.State, n *plan.SavedState) {
-		s.Saved, s.Leads = n, n.Set.Kind == plan.OnMetadata && n.Set.Leader == s.ID
+		s.Saved = n
 	})
 }
 
@@ -57,11 +57,10 @@ func siblings() field {
 		m(func(m *plan.Sibling) { m.Dead, m.Stopped = true, true }),
 		m(func(m *plan.Sibling) { m.Gone, m.Stopped = true, true }),
 		m(func(m *plan.Sibling) { m.Gone, m.Stopped, m.Attempt, m.Free = true, true, attempt, true }),
-		m(func(m *plan.Sibling) { m.Gone, m.Stopped, m.Attempt, m.Preparing = true, true, attempt, true }),
+		m(func(m *plan.Sibling) { m.Gone, m.Stopped, m.Attempt = true, true, attempt }),
 		m(func(m *plan.Sibling) { m.Gone, m.Stopped, m.Attempt, m.Prepared = true, true, attempt, true }),
 		m(func(m *plan.Sibling) { m.Gone, m.Claimed, m.Prepared = true, false, true }),
 		m(func(m *plan.Sibling) { m.Gone, m.Claimed = true, false }),
-		m(func(m *plan.Sibling) { m.Gone, m.Claimed, m.Lost = true, false, true }),
 	}, func(s *plan.State, v []plan.Sibling) { s.Siblings = v })
 }
 
@@ -80,21 +79,6 @@ var (
 	makingFew = set([]plan.JobState{plan.NoJob, plan.Running, plan.Failed, plan.Retry, plan.Succeeded}, func(s *plan.State, v plan.JobState) { s.Prepare = v })
 )
 
-// further enumerates the states in which a new metadata device has also failed.
-func further() field {
-	type more struct {
-		behind string
-		begun  bool
-		joined []plan.Sibling
-	}
-	other := plan.Sibling{Member: plan.Member{ID: 6, UUID: siblingUUID}, Claimed: true, Gone: true, Stopped: true}
-	making := other
-	making.Preparing = true
-	return set([]more{{}, {behind: "osd.4 is still on it"}, {joined: []plan.Sibling{other}}, {joined: []plan.Sibling{making}}, {begun: true, joined: []plan.Sibling{other}}}, func(s *plan.State, v more) {
-		s.Behind, s.Begun, s.Joined = v.behind, v.begun, v.joined
-	})
-}
-
 // TestEveryStateOfASet walks the states of OSDs that are replaced together.
 func TestEveryStateOfASet(t *testing.T) {
 	testlevel.Slow(t)
@@ -107,7 +91,7 @@ func TestEveryStateOfASet(t *testing.T) {
 		{"turn", []field{accepted, asked, osd(oldOSD), notesOf(deviceFailed), siblings(), up, podReady, in, turn, stuck, loss, safety, node, running}},
 		{"slot", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed, lost, settled), siblings(), running, podsThere, makingFew, matched, question, disks, nonMembers,
 			set([]uint64{0, 1 << 40}, func(s *plan.State, v uint64) { s.MinSize = v })}},
-		{"further device", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed), siblings(), makingFew, matched, question, further()}},
+		{"further device", []field{accepted, asked, ready, osd(gone, free), notesOf(tried, failed), siblings(), makingFew, matched, question, either(func(s *plan.State, v bool) { s.Begun = v })}},
 		{"new disk", []field{accepted, asked, ready, osd(newOSD, free), notesOf(tried, failed, replaced), siblings(), isNew, up, in, safety, running, podsThere, makingFew, set([]int{0, 1, 2}, func(s *plan.State, v int) { s.Found, s.Verified = v > 0, v == 2 }),
 			set([]float64{0, 2}, func(s *plan.State, v float64) { s.DesiredWeight = v })}},
 		{"given up", []field{accepted, abandoned, osd(gone, free, oldOSD), notesOf(tried), siblings(), running, podsThere, makingFew, zapping, safety, node}},
@@ -127,7 +111,7 @@ func TestEveryStateOfASet(t *testing.T) {
 		t.Logf("%s: %d states", part.name, count-begun)
 	}
 	t.Logf("%d states", count)
-	for _, k := range []plan.Kind{plan.AddToSet, plan.RecordMetadataDeviceFailure, plan.ClearMetadataDeviceFailure, plan.StopFailedOSD, plan.ForceDestroy, plan.SetCrushWeight, plan.Stop, plan.Destroy, plan.Out, plan.MarkReadyForSwap, plan.ClaimDisk, plan.StartPrepareJob, plan.Handover, plan.StartZapJob, plan.DeleteDeployment} {
+	for _, k := range []plan.Kind{plan.RecordMetadataDeviceFailure, plan.ClearMetadataDeviceFailure, plan.StopFailedOSD, plan.ForceDestroy, plan.SetCrushWeight, plan.Stop, plan.Destroy, plan.Out, plan.MarkReadyForSwap, plan.ClaimDisk, plan.StartPrepareJob, plan.Handover, plan.StartZapJob, plan.DeleteDeployment} {
 		if kinds[k] == 0 {
 			t.Errorf("no state leads to %s", k)
 		}
@@ -148,14 +132,11 @@ func old0(id int) string { return map[int]string{4: siblingUUID, 5: oldUUID}[id]
 func newPair(kind plan.SetKind) *pair {
 	p := &pair{}
 	for i := range p.w {
-		p.w[i] = newWorld(withDB, together(kind, 4))
+		p.w[i] = newWorld(withDB, together(kind))
 		s := &p.w[i].s
 		s.ID = 4 + i
 		if i == 0 {
 			s.UUID, s.Fresh.UUID, s.Fresh.Record.UUID, s.Fresh.Record.ID = siblingUUID, siblingUUID, siblingUUID, 4
-		}
-		if kind == plan.OnMetadata && i == 1 {
-			s.Requested = false // the leader's annotation counts when it is claimed
 		}
 	}
 	return p
@@ -171,17 +152,10 @@ func (p *pair) syncSiblings() {
 		m.Prepared = o.Exists && !o.Destroyed && o.UUID != old && o.Found
 		if o.Saved != nil {
 			m.Dead, m.Attempt = o.Saved.Dead != nil, o.Saved.Attempt
-			m.Preparing = o.Prepare == plan.Running || o.Prepare == plan.Terminating
 			m.Free = o.Prepare == plan.NoJob && o.Saved.Attempt != nil && o.Saved.Attempt.Failed == ""
 		}
-		if s.Saved != nil && s.Saved.Set.Kind == plan.OnMetadata {
-			s.Leads = s.ID == 4
-			s.Requested = p.w[0].s.Requested
-			s.Loss = p.w[0].s.Loss
-			m.Requested = s.Requested
-		}
-		if s.Saved == nil && s.UUID != old0(s.ID) {
-			s.Requested = false // it is back, and the annotation is the leader's
+		if s.Writer = ""; o.Prepare == plan.Running || o.Prepare == plan.Terminating {
+			s.Writer = "the other's Job"
 		}
 		s.Siblings = []plan.Sibling{m}
 		s.Settled = p.age > 6
@@ -197,10 +171,6 @@ func (p *pair) do(i int, a plan.Action) {
 		n = *w.s.Saved
 	}
 	switch a.Kind {
-	case plan.AddToSet:
-		f := p.w[1-i].s.Fresh
-		o := &p.w[1-i].s
-		o.Saved, o.InProgress, o.Fenced = &f, true, true
 	case plan.RecordMetadataDeviceFailure:
 		at := time.Unix(0, 0)
 		n.Dead, w.s.Saved = &at, &n
@@ -268,7 +238,7 @@ func TestSetFlow(t *testing.T) {
 				r := rand.New(rand.NewPCG(seed, 7))
 				p, failures := newPair(c.kind), int(seed%3)
 				if p.dead = c.dead; c.dead {
-					p.w[0].s.Loss = true
+					p.w[0].s.Loss, p.w[1].s.Loss = true, true
 				}
 				var trail []string
 				idle := 0
@@ -360,51 +330,20 @@ func TestSecondNewMetadataDevice(t *testing.T) {
 		{"the device that has failed, and no other", x, func(s *plan.State) { s.Match, s.Prepare = nil, plan.Failed }, plan.Wait, "it is gone"},
 		{"another one", x, func(*plan.State) {}, plan.ClaimDisk, "/dev/sdy"},
 		{"another one, and the Job of the last", x, func(s *plan.State) { s.Prepare = plan.Failed }, plan.DeletePrepareJob, ""},
-		{"another one, and an OSD on the last", x, func(s *plan.State) { s.Behind, s.BehindHint = "osd.4 is still on it", "ask for it too" }, plan.Wait, "osd.4 is still on it (ask for it too)"},
 		{"given to this one, not to the sibling", y, func(s *plan.State) { s.Siblings = []plan.Sibling{sibling(6, x)} }, plan.Wait, "osd.6 has not been assigned /dev/sdy (serial NEWER) yet"},
-		{"given to this one, not to one that joins", y, func(s *plan.State) { s.Joined = []plan.Sibling{sibling(6, nil)} }, plan.Wait, "osd.6 has not been assigned"},
 		{"given to all", y, func(s *plan.State) {
-			s.Siblings, s.Joined = []plan.Sibling{sibling(6, y)}, []plan.Sibling{sibling(7, y)}
+			s.Siblings = []plan.Sibling{sibling(6, y)}
 		}, plan.StartPrepareJob, ""},
-		{"given to all, a lower id comes first", y, func(s *plan.State) { s.Joined = []plan.Sibling{sibling(3, y)} }, plan.Wait, "osd.3 comes first"},
-		{"one that comes too late", y, func(s *plan.State) { s.Joined, s.Begun = []plan.Sibling{sibling(6, nil)}, true }, plan.StartPrepareJob, ""},
-		{"one is being made", y, func(s *plan.State) {
-			m := sibling(6, y)
-			m.Preparing = true
-			s.Joined = []plan.Sibling{m}
-		}, plan.Wait, "osd.6 is being prepared first"},
+		{"given to all, a lower id comes first", y, func(s *plan.State) { s.Siblings = []plan.Sibling{sibling(3, y)} }, plan.Wait, "osd.3 comes first"},
+		{"one that comes too late", y, func(s *plan.State) { s.Siblings, s.Begun = []plan.Sibling{sibling(6, nil)}, true }, plan.StartPrepareJob, ""},
+		{"one is being made", y, func(s *plan.State) { s.Writer = "Job rook-ceph-osd-replace-6" }, plan.Wait, "replace-6 is using the disks"},
 	} {
-		n := note(withDB, together(plan.OnMetadata, 4), settled)
+		n := note(withDB, together(plan.OnMetadata), settled)
 		n.Attempt = c.mine
 		s := plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, UUID: zero, Requested: true, InProgress: true, Fenced: true, Ready: true, Saved: n, Match: next}
 		c.change(&s)
 		if a := plan.Next(s); a.Kind != c.kind || !strings.Contains(a.Text(), c.has) {
 			t.Errorf("%s: %+v", c.name, a)
-		}
-	}
-}
-
-func TestJoins(t *testing.T) {
-	of := func(node string, kind plan.SetKind, members ...plan.Member) plan.SavedState {
-		return plan.SavedState{Node: node, Set: &plan.Set{Kind: kind, Leader: members[0].ID, Members: members}}
-	}
-	first := of("n1", plan.OnMetadata, plan.Member{ID: 4, UUID: "u4"}, plan.Member{ID: 5, UUID: "u5"})
-	again := of("n1", plan.OnMetadata, plan.Member{ID: 4, UUID: "v4"})
-	for _, c := range []struct {
-		name string
-		a, b plan.SavedState
-		want bool
-	}{
-		{"an OSD that was rebuilt", again, first, true},
-		{"the other way", first, again, true},
-		{"itself", first, first, false},
-		{"on another node", of("n2", plan.OnMetadata, plan.Member{ID: 4, UUID: "v4"}), first, false},
-		{"on one disk", of("n1", plan.OnDisk, plan.Member{ID: 4, UUID: "v4"}), first, false},
-		{"of another device", of("n1", plan.OnMetadata, plan.Member{ID: 7, UUID: "u7"}), first, false},
-		{"alone", plan.SavedState{Node: "n1"}, first, false},
-	} {
-		if got := c.a.Joins(c.b); got != c.want {
-			t.Errorf("%s: %v", c.name, got)
 		}
 	}
 }

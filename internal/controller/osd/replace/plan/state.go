@@ -29,7 +29,7 @@ const (
 	Succeeded
 	// Expired means that the Job succeeded too long ago to rely on.
 	Expired
-	// Failed means that the Job failed and its backoff has not elapsed.
+	// Failed means that the Job failed and no retry is due.
 	Failed
 	// Retry means that the Job failed and a retry is due.
 	Retry
@@ -107,8 +107,6 @@ type State struct {
 	// validation.
 	Refusal   *Refusal
 	Unchecked string
-	// Warnings are emitted as events when the request is accepted.
-	Warnings []string
 
 	// Pods that have the OSD's id, of any owner and in any phase.
 	Pods []string
@@ -163,8 +161,6 @@ type State struct {
 	// volumes of an abandoned OSD.
 	Close, Prepare, Zap                      JobState
 	CloseProblem, PrepareProblem, ZapProblem string
-	// CloseUncounted and ZapUncounted are true if the Job's failure is not in the saved state yet.
-	CloseUncounted, ZapUncounted bool
 	// CloseLost is true if the close Job succeeds only when the node finds the metadata device
 	// lost.
 	CloseLost bool
@@ -193,24 +189,16 @@ type State struct {
 	Elsewhere string
 	// Foreign is true if the id appears to have been claimed outside this replacement.
 	Foreign bool
-	// FoundOn is the disk of a Found OSD for which no attempt is known.
-	FoundOn *wire.Match
 	// Verified is true if the node has confirmed that the OSD is complete and owns all its parts.
 	// A device scan only shows that it is tagged.
 	Verified bool
 	// Incomplete is true if the node reports an incomplete OSD and that is not saved yet.
 	Incomplete bool
-	// Reported is true if the node or the Job's last pod reported the last attempt's result.
-	Reported bool
-	// Fault is true if the last attempt made a change and then failed because of its disk.
-	Fault bool
-	// With is the value of the replace-with annotation, or "".
-	With string
+	// Final is true if the node reports that the last attempt ran and failed. It is not retried until
+	// its Job is deleted or another disk appears, because each attempt changes the OSD map.
+	Final bool
 	// MinSize is the minimum size of the new disk in bytes; 0 leaves the check to the node.
 	MinSize uint64
-	// Taken describes a disk with other OSDs that now occupies the old disk's slot, so that this
-	// OSD needs a separate disk; "" if none is known.
-	Taken string
 	// NodeProblem explains why the node cannot run Jobs.
 	NodeProblem string
 	// NodeGone is true if a live read shows that the Node was deleted. It is only checked when
@@ -232,22 +220,13 @@ type State struct {
 	PVCs PVCs
 
 	// Siblings are the other OSDs of the set.
-
 	Siblings []Sibling
-	// Joined are OSDs of other sets that wait for the same new metadata device: those that
-	// were on the last one when it failed, and are replaced again.
-	Joined []Sibling
-	// Behind describes a sibling that is still on a failed new metadata device and blocks use of
-	// the next one; BehindHint is the remedy. Both are "" if there is none.
-	Behind, BehindHint string
 	// Begun is true once the claimed metadata device holds a rebuilt OSD's database and is no
 	// longer blank.
 	Begun bool
-	// Leads is true if this OSD's Deployment carries the set's request annotation.
-	Leads bool
 	// NonMembers are OSDs on the set's device that are not in the set.
 	NonMembers []string
-	// Loss is true if the user accepts losing data stored only on this set.
+	// Loss is true if the user accepts losing data stored only on this set, on each remaining OSD of it.
 	Loss bool
 	// LongDead is true once the grace period after SavedState.Dead has elapsed.
 	LongDead bool

@@ -22,7 +22,7 @@ func TestTheOrderOfRequests(t *testing.T) {
 	saved := func(id int, at time.Time, set *plan.Set) *plan.SavedState {
 		return &plan.SavedState{UUID: "u", Node: "n", Record: wire.OSD{ID: id, UUID: "u"}, Accepted: at, Set: set}
 	}
-	pair := &plan.Set{Kind: plan.OnDisk, Leader: 3, Members: []plan.Member{{ID: 3, UUID: "u"}, {ID: 5, UUID: "u"}}}
+	pair := &plan.Set{Kind: plan.OnDisk, Members: []plan.Member{{ID: 3, UUID: "u"}, {ID: 5, UUID: "u"}}}
 	for _, c := range []struct {
 		name  string
 		notes map[int]*plan.SavedState // nil is asked for and not accepted

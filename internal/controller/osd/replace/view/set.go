@@ -1,6 +1,7 @@
 package view
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -8,8 +9,8 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -19,9 +20,8 @@ import (
 // node, before the device counts as dead. A node reboot or a long log replay takes minutes.
 const DeadAfter = 5 * time.Minute
 
-// Sibling returns the state of member m of mine's set. For an OnMetadata set, requested is whether
-// the leader's request is valid.
-func (v *View) Sibling(m plan.Member, mine *plan.SavedState, requested bool) plan.Sibling {
+// Sibling returns the state of member m of mine's set.
+func (v *View) Sibling(m plan.Member, mine *plan.SavedState) plan.Sibling {
 	out := plan.Sibling{Member: m}
 	o, recreated := Recreated(v.OSDMap, m.ID, m.UUID)
 	_, held := Intact(v.OSDMap, m.ID, m.UUID)
@@ -37,25 +37,19 @@ func (v *View) Sibling(m plan.Member, mine *plan.SavedState, requested bool) pla
 	out.Stopped = d.Spec.Replicas != nil && *d.Spec.Replicas == 0 && !v.hasPods(m.ID) && !bool(o.Up)
 	saved, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], m.ID)
 	out.Claimed = err == nil && saved != nil && saved.UUID == m.UUID && mine.Set.Same(saved.Set)
-	out.Requested = requested
-	if mine.Set.Kind == plan.OnDisk {
-		out.Requested = d.Annotations[spec.ReplaceAnnotation] == spec.Confirmation(m.ID)
-	}
+	out.Requested = mine.Set.Kind.Requested(d.Annotations, m.ID)
 	found := recreated && slices.ContainsFunc(v.Records, func(r osdplan.Record) bool { return r.ID == m.ID && r.UUID == o.UUID })
-	job := v.Jobs[spec.MakeName(m.ID)]
 	if !out.Claimed {
 		out.Prepared = out.Gone && recreated
-		out.Lost = out.Gone && !recreated && (err != nil || saved == nil)
-		out.Why = v.JoinBlocker(m, d, mine, saved, err)
+		out.Why = d.Annotations[spec.RefusedAnnotation]
+		if !out.Requested {
+			out.Why = "the annotation " + mine.Set.Kind.Annotation() + " of its Deployment is missing or invalid"
+		}
+		out.Why = cmp.Or(JoinBlocker(d, saved, err), out.Why)
 		return out
 	}
 	out.Dead, out.Attempt, out.Prepared = saved.Dead != nil, saved.Attempt, found
-	if job != nil {
-		_, _, ended := kube.JobEnd(job)
-		out.Preparing = !ended || job.DeletionTimestamp != nil
-	}
-	out.Preparing = out.Preparing || jobs.Lingers(v.Pods, spec.MakeApp, m.UUID)
-	out.Free = job == nil && !out.Preparing && saved.Attempt != nil && saved.Attempt.Failed == ""
+	out.Free = v.Jobs[spec.MakeName(m.ID)] == nil && saved.Attempt != nil && saved.Attempt.Failed == ""
 	return out
 }
 
@@ -63,13 +57,13 @@ func (v *View) hasPods(id int) bool {
 	return slices.ContainsFunc(v.Pods, func(p corev1.Pod) bool { return p.Labels[spec.IDLabel] == fmt.Sprint(id) })
 }
 
-// JoinBlocker returns why an OSD cannot be added to a set, or "".
-func (v *View) JoinBlocker(m plan.Member, d *appsv1.Deployment, mine, saved *plan.SavedState, err error) string {
-	requested := d.Annotations[spec.ReplaceAnnotation] == spec.Confirmation(m.ID)
+// JoinBlocker returns what other than its request keeps an OSD from joining a set, or "". saved and err
+// are the result of parsing its saved state.
+func JoinBlocker(d *appsv1.Deployment, saved *plan.SavedState, err error) string {
 	switch {
 	case err != nil:
 		return err.Error()
-	case saved != nil && saved.Set != nil && mine.Set.Kind == saved.Set.Kind:
+	case saved != nil && saved.Set != nil:
 		return "it is being replaced as part of a different set"
 	case saved != nil:
 		return "it is being replaced on its own"
@@ -77,10 +71,6 @@ func (v *View) JoinBlocker(m plan.Member, d *appsv1.Deployment, mine, saved *pla
 		return "it has replacement annotations but no saved state"
 	case kube.Skipped(d):
 		return "the label " + kube.SkipLabel + " is set on its Deployment"
-	case mine.Set.Kind == plan.OnDisk && !requested:
-		return "the annotation " + spec.ReplaceAnnotation + " of its Deployment is missing or invalid"
-	case mine.Set.Kind == plan.OnDisk && d.Annotations[spec.RefusedAnnotation] != "":
-		return d.Annotations[spec.RefusedAnnotation]
 	}
 	return ""
 }
@@ -102,17 +92,18 @@ func (v *View) Dead(set *plan.Set, node string) bool {
 	return true
 }
 
-// MetadataRequested reports whether d has a valid request to replace its metadata device. d may be
-// nil.
-func MetadataRequested(d *appsv1.Deployment, id int) bool {
-	if d == nil {
-		return false
+// LossAccepted reports whether the set is on a metadata device, and every OSD of it that m still has
+// carries the confirmation that data may be lost.
+func LossAccepted(set *plan.Set, deployments map[int]*appsv1.Deployment, m cephosd.Map) bool {
+	accepted := false
+	for _, member := range set.Members {
+		if _, held := Intact(m, member.ID, member.UUID); !held {
+			continue
+		}
+		d := deployments[member.ID]
+		if accepted = d != nil && d.Annotations[spec.MetadataAnnotation] == spec.LossConfirmation(member.ID); !accepted {
+			return false
+		}
 	}
-	v := d.Annotations[spec.MetadataAnnotation]
-	return v == spec.MetadataConfirmation(id) || v == spec.LossConfirmation(id)
-}
-
-// LossAccepted reports whether d's metadata device request accepts data loss. d may be nil.
-func LossAccepted(d *appsv1.Deployment, id int) bool {
-	return d != nil && d.Annotations[spec.MetadataAnnotation] == spec.LossConfirmation(id)
+	return accepted && set.Kind == plan.OnMetadata
 }

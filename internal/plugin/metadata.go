@@ -1,0 +1,124 @@
+package plugin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
+	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// MetadataOptions are the flags of osd replace --metadata.
+type MetadataOptions struct {
+	// With is the new device's path, or "".
+	With string
+	// Loss accepts data loss if the device is dead. Confirm is the value of --confirm.
+	Loss    bool
+	Confirm string
+}
+
+// SubmitMetadataSiblings requests the replacement of OSD id's metadata device on the other OSDs that use
+// it, and returns the request to submit for id. It changes nothing unless all of them can take it.
+func (p *Plugin) SubmitMetadataSiblings(ctx context.Context, w Target, id int, opt MetadataOptions) (func(OSD) (Request, error), error) {
+	all, err := p.onMetadataDevice(ctx, w, id)
+	if err != nil {
+		return nil, err
+	}
+	var ids []int
+	for _, o := range all {
+		if _, err := RequestMetadata(o, opt.With, opt.Loss); err != nil {
+			return nil, err
+		}
+		ids = append(ids, o.ID)
+	}
+	confirm := sync.OnceValue(func() error {
+		what := fmt.Sprintf("If the metadata device of osd.%d is dead, the OSDs %v are destroyed, and data with no copy on another OSD is lost.", id, ids)
+		return p.Confirm(what, spec.LossConfirmation(id), opt.Confirm)
+	})
+	request := func(o OSD) (Request, error) {
+		r, err := RequestMetadata(o, opt.With, opt.Loss)
+		if err != nil || !opt.Loss || r.Empty() {
+			return r, err
+		}
+		return r, confirm()
+	}
+	for _, o := range all[1:] {
+		if _, err := p.Submit(ctx, w, o.ID, request); err != nil {
+			return nil, err
+		}
+	}
+	return request, nil
+}
+
+// CancelMetadataSiblings withdraws the requests of the other OSDs on OSD id's metadata device, if that is
+// being replaced.
+func (p *Plugin) CancelMetadataSiblings(ctx context.Context, w Target, id int) error {
+	all, err := p.onMetadataDevice(ctx, w, id)
+	if err != nil || !all[0].hasAnnotation(spec.MetadataAnnotation) && all[0].metadataSet() == nil {
+		return err
+	}
+	for _, o := range all[1:] {
+		if !o.hasAnnotation(spec.MetadataAnnotation) || o.gone() {
+			continue
+		}
+		if _, err := p.Submit(ctx, w, o.ID, RequestCancel); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// onMetadataDevice returns OSD id, followed by the others whose Deployments record the same metadata
+// device. During its replacement, those that are rebuilt already are left out.
+func (p *Plugin) onMetadataDevice(ctx context.Context, w Target, id int) ([]OSD, error) {
+	c, err := p.Cluster(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	named, err := p.osd(ctx, c.Namespace, c.Name, id)
+	if err != nil {
+		return nil, err
+	}
+	if named.Deployment == nil {
+		return nil, p.absent(ctx, c.Namespace, id)
+	}
+	var list appsv1.DeploymentList
+	if err := p.Client.List(ctx, &list, client.InNamespace(c.Namespace), client.MatchingLabels{"app": spec.App}); err != nil {
+		return nil, Explain(err, "listing the OSDs in namespace "+c.Namespace)
+	}
+	mine, _ := reports.OnDeployment(named.Deployment)
+	request := check.Request{ID: id, Metadata: true, Record: &mine.OSD}
+	for i := range list.Items {
+		d := &list.Items[i]
+		record, known := reports.OnDeployment(d)
+		// From the handover until the Deployment is rebuilt, its record is still that of the old OSD.
+		outdated := OSD{Deployment: d}.rebuilt() && ptr.Deref(d.Spec.Replicas, 1) == 0
+		if _, err := spec.IDOf(d); err == nil && known && !outdated && record.Host == mine.Host {
+			request.Others = append(request.Others, record.OSD)
+		}
+	}
+	set, all := cmp.Or(named.metadataSet(), check.Set(request)), []OSD{named}
+	slices.SortFunc(request.Others, func(a, b wire.OSD) int { return a.ID - b.ID })
+	for _, other := range request.Others {
+		if other.ID == id || !set.Has(other.ID, other.UUID) {
+			continue
+		}
+		o, err := p.osd(ctx, c.Namespace, c.Name, other.ID)
+		if err != nil {
+			return nil, err
+		}
+		if o.Deployment != nil {
+			all = append(all, o)
+		}
+	}
+	return all, nil
+}
