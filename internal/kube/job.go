@@ -26,6 +26,11 @@ func JobEnd(j *batchv1.Job) (at time.Time, ok, ended bool) {
 	return time.Time{}, false, false
 }
 
+// PodEnded reports whether a pod is in a terminal phase.
+func PodEnded(p *corev1.Pod) bool {
+	return p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
+}
+
 // DiskWriters names, by hostname label, the Job that may be writing to a node's disks, or the pod that
 // has outlived such a Job.
 func DiskWriters(jobs []batchv1.Job, pods []corev1.Pod) map[string]string {
@@ -41,7 +46,7 @@ func DiskWriters(jobs []batchv1.Job, pods []corev1.Pod) map[string]string {
 	for i := range pods {
 		p := &pods[i]
 		host := p.Labels[naming.WritesDisksLabel]
-		if host == "" || p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed {
+		if host == "" || PodEnded(p) {
 			continue
 		}
 		owned := slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return exists[r.UID] })

@@ -16,7 +16,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -30,7 +29,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
-	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/facts"
@@ -113,9 +111,9 @@ type Observed struct {
 	// Facts describes FactsImage. It is nil until an image has been inspected.
 	Facts      *facts.Facts
 	FactsImage string
-	// Job inspects the accepted image; JobOutput and JobError hold its result.
-	Job                 *batchv1.Job
-	JobOutput, JobError string
+	// Job inspects the accepted image.
+	Job     *batchv1.Job
+	JobPods []corev1.Pod
 	// Daemons are the cluster's pods by node, Nodes the nodes that exist, by name.
 	Daemons map[string][]*corev1.Pod
 	Nodes   map[string]*corev1.Node
@@ -330,10 +328,6 @@ func tolerations(list []*corev1.Pod) []corev1.Toleration {
 	return out
 }
 
-func jobRef(cl *cephv1.CephCluster) *batchv1.Job {
-	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: spec.FactsApp, Namespace: cl.Namespace}}
-}
-
 // facts reads the stored image facts and the result of the facts Job.
 func (c *Controller) facts(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	key := types.NamespacedName{Namespace: cl.Namespace, Name: spec.FactsApp}
@@ -351,7 +345,7 @@ func (c *Controller) facts(ctx context.Context, cl *cephv1.CephCluster, observed
 	if err != nil {
 		return fmt.Errorf("reading the image facts Job: %w", err)
 	}
-	if job == nil || job.DeletionTimestamp != nil {
+	if job == nil {
 		return nil
 	}
 	observed.Job = job
@@ -359,24 +353,6 @@ func (c *Controller) facts(ctx context.Context, cl *cephv1.CephCluster, observed
 	if err != nil {
 		return fmt.Errorf("listing the image facts pods: %w", err)
 	}
-	observed.JobError = diagnose.Job(job, list.Items)
-	for i := range list.Items {
-		if metav1.IsControlledBy(&list.Items[i], job) || owned(&list.Items[i], job) {
-			observed.readJobResult(&list.Items[i])
-		}
-	}
+	observed.JobPods = list.Items
 	return nil
-}
-
-func owned(p *corev1.Pod, job *batchv1.Job) bool {
-	return slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == job.UID })
-}
-
-// readJobResult records the output of a facts pod.
-func (s *Observed) readJobResult(p *corev1.Pod) {
-	for _, st := range p.Status.ContainerStatuses {
-		if t := st.State.Terminated; t != nil && t.ExitCode == 0 && st.Name == spec.FactsContainer {
-			s.JobOutput = t.Message
-		}
-	}
 }

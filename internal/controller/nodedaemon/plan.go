@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
@@ -79,39 +80,33 @@ func inspectImage(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	want := image(cl)
 	if observed.Facts != nil && observed.FactsImage == want {
 		if observed.Job != nil {
-			p.Delete = append(p.Delete, jobRef(cl))
+			p.Delete = append(p.Delete, jobs.Ref(observed.Job))
 		}
 		return p
 	}
-	about := observed.Job != nil && observed.Job.Annotations[spec.ImageAnnotation] == want
-	if f, err := facts.Parse(observed.JobOutput); about && observed.JobOutput != "" {
+	job, live := spec.FactsJob(observed.Cluster, want, podspec.UserOf(&cl.Spec, cephv1.KeyCmdReporter, cephv1.ResourcesKeyCmdReporter)), observed.Job
+	policy := jobs.Policy{Access: jobs.ReadOnly, Retry: retryAfter, NoResult: true}
+	if live != nil {
+		policy.OtherRequest, policy.OtherSettings = live.Annotations[spec.ImageAnnotation] != want, podspec.SettingsChanged(live, job)
+	}
+	run := jobs.Evaluate(job.Name, live, observed.JobPods, observed.Now, policy)
+	if run.Output != "" && !policy.OtherRequest {
+		f, err := facts.Parse(run.Output)
 		if err == nil {
-			p.Apply = append(p.Apply, spec.FactsMap(observed.Cluster, want, f))
-			return p
+			return kit.Plan{Apply: []kit.Object{spec.FactsMap(observed.Cluster, want, f)}}
 		}
-		observed.JobError = err.Error()
+		run.Problem = err.Error()
 	}
-	switch job := spec.FactsJob(observed.Cluster, want, podspec.UserOf(&cl.Spec, cephv1.KeyCmdReporter, cephv1.ResourcesKeyCmdReporter)); {
-	case observed.Job == nil:
-		p.Create = append(p.Create, job)
-	case !about, podspec.SettingsChanged(observed.Job, job), jobFinished(observed.Job) && observed.Now.Sub(observed.Job.CreationTimestamp.Time) > retryAfter:
-		p.Delete = append(p.Delete, jobRef(cl))
-	}
+	p = run.Plan(job, observed.Now)
 	p.Await(&kit.Wait{Reason: "InspectingImage", Message: "inspecting " + want + " for the ceph UID and binaries", Object: "Job " + spec.FactsApp, For: time.Minute})
-	if observed.JobError != "" {
-		p.Wait.Message, p.Wait.Blocked = want+" could not be inspected for the ceph UID and binaries: "+observed.JobError, true
+	if run.Problem != "" {
+		p.Wait.Message, p.Wait.Blocked = want+" could not be inspected for the ceph UID and binaries: "+run.Problem, true
 	}
 	return p
 }
 
-// retryAfter is the age at which a Job that ended without a result is recreated.
+// retryAfter is how long a Job that ended without a result is kept.
 const retryAfter = 10 * time.Minute
-
-// jobFinished reports whether a Job has ended.
-func jobFinished(j *batchv1.Job) bool {
-	_, _, ended := kube.JobEnd(j)
-	return ended
-}
 
 // enabledDaemons returns which daemons the spec enables; exporters also requires ceph-exporter in
 // the image.

@@ -35,7 +35,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -103,7 +102,7 @@ func (*Provisioner) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan.Observed, error) {
-	observed := scan.Observed{Now: kit.Now(ctx), Jobs: map[string]*batchv1.Job{}, Stuck: map[string]string{}, Reports: map[string]scan.Report{}, Devices: map[string]string{}}
+	observed := scan.Observed{Now: kit.Now(ctx), Jobs: map[string]*batchv1.Job{}, Pods: map[string][]corev1.Pod{}, Reports: map[string]scan.Report{}, Devices: map[string]string{}}
 	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return scan.Observed{}, err
@@ -164,13 +163,13 @@ func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, clust
 			byName[jobs.Items[i].Name] = &jobs.Items[i]
 		}
 	}
-	stuck, err := c.stuck(ctx, cl.Namespace)
+	podsOf, err := c.preparePods(ctx, cl.Namespace)
 	if err != nil {
 		return err
 	}
 	for _, n := range observed.Resolved.Nodes {
 		if j := byName[spec.JobName(n.Name)]; j != nil && j.DeletionTimestamp == nil {
-			observed.Jobs[n.Name], observed.Stuck[n.Name] = j, stuck[j.UID]
+			observed.Jobs[n.Name], observed.Pods[n.Name] = j, podsOf[j.UID]
 		}
 		if cm, ok := maps[spec.StatusMap(n.Name)]; ok {
 			observed.Reports[n.Name], _ = kit.Memo(ctx, cm.Name, cm.ResourceVersion, func() (scan.Report, error) { return scan.ReadReport(cm), nil })
@@ -202,24 +201,16 @@ func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, clust
 	return nil
 }
 
-// stuck returns why each prepare pod cannot run, keyed by Job UID.
-func (c *Provisioner) stuck(ctx context.Context, ns string) (map[types.UID]string, error) {
+// preparePods returns the pods of prepare Jobs, by Job UID.
+func (c *Provisioner) preparePods(ctx context.Context, ns string) (map[types.UID][]corev1.Pod, error) {
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(ns), client.MatchingLabels{"app": spec.PrepareApp})
-	if err != nil {
-		return nil, fmt.Errorf("listing prepare pods: %w", err)
-	}
-	out := map[types.UID]string{}
+	byJob := map[types.UID][]corev1.Pod{}
 	for i := range list.Items {
-		p := &list.Items[i]
-		// Only a pod that has not started is stuck: its Job may be deleted without interrupting a write.
-		started := p.Status.Phase != "" && p.Status.Phase != corev1.PodPending
-		if why := diagnose.Pod(p); why != "" && !started {
-			for _, r := range p.OwnerReferences {
-				out[r.UID] = why
-			}
+		for _, r := range list.Items[i].OwnerReferences {
+			byJob[r.UID] = append(byJob[r.UID], list.Items[i])
 		}
 	}
-	return out, nil
+	return byJob, err
 }
 
 // Plan implements kit.Controller.

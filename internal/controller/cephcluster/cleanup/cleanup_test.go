@@ -240,6 +240,7 @@ func TestProgress(t *testing.T) {
 	}
 	pod := func(owner types.UID, s corev1.ContainerStatus) corev1.Pod {
 		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Labels: map[string]string{batchv1.JobNameLabel: want.Name}, OwnerReferences: []metav1.OwnerReference{{UID: owner}}}}
+		p.Spec.RestartPolicy = want.Spec.Template.Spec.RestartPolicy
 		p.Status.ContainerStatuses = []corev1.ContainerStatus{s}
 		return p
 	}

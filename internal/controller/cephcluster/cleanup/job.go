@@ -11,8 +11,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -134,94 +134,28 @@ const (
 // Progress returns a host's cleanup state and a message. job is the existing Job or nil; pods are
 // the pods of all cleanup Jobs in the namespace.
 func Progress(want, job *batchv1.Job, pods []corev1.Pod, now time.Time) (State, string) {
-	if job == nil {
-		for i := range pods {
-			if p := &pods[i]; p.Labels[batchv1.JobNameLabel] == want.Name && !Ended(p) {
-				return Running, "the pod of an earlier Job, " + p.Name + ", is still there"
-			}
-		}
+	// Wiping can take days and is simply repeated, so a changed request does not wait for it.
+	policy := jobs.Policy{Access: jobs.Interruptible, Retry: RetryAfter}
+	if job != nil {
+		policy.OtherRequest = job.Annotations[requestAnnotation] != want.Annotations[requestAnnotation]
+		policy.OtherSettings = podspec.SettingsChanged(job, want)
+	}
+	switch run := jobs.Evaluate(want.Name, job, pods, now, policy); {
+	case run.State == jobs.Missing:
 		return Missing, ""
+	case run.State == jobs.Terminating:
+		return Running, "an earlier Job or its pod is terminating"
+	case run.State == jobs.Outdated:
+		return Stale, "its Job is being recreated because the pod settings or the request changed"
+	case run.State == jobs.Due:
+		return Stale, "its Job failed and is being recreated"
+	case run.State == jobs.Succeeded:
+		return Done, run.Output
+	case run.State == jobs.Failed:
+		return Failing, fmt.Sprintf("%s; its Job failed (%s) and will be recreated at %s", run.Error, run.Failure, run.RetryAt.UTC().Format(time.TimeOnly))
+	case run.Error != "":
+		return Failing, run.Error
+	default:
+		return Running, run.Problem
 	}
-	if job.DeletionTimestamp != nil {
-		return Running, "its previous Job is terminating"
-	}
-	if job.Annotations[requestAnnotation] != want.Annotations[requestAnnotation] {
-		return Stale, "its Job is being recreated because the request changed"
-	}
-	for _, c := range job.Status.Conditions {
-		switch {
-		case c.Status != corev1.ConditionTrue:
-		case c.Type == batchv1.JobComplete:
-			return Done, terminationMessage(job, pods)
-		case c.Type == batchv1.JobFailed && now.Sub(c.LastTransitionTime.Time) >= RetryAfter:
-			return Stale, "its Job failed and is being recreated"
-		case c.Type == batchv1.JobFailed:
-			return Failing, fmt.Sprintf("%s; its Job failed (%s) and will be recreated at %s", terminationMessage(job, pods), c.Message,
-				c.LastTransitionTime.Add(RetryAfter).UTC().Format(time.TimeOnly))
-		}
-	}
-	if podspec.SettingsChanged(job, want) && (diagnose.Job(job, pods) != "" || job.Status.Active+job.Status.Succeeded == 0) {
-		return Stale, "its Job is being recreated with the new pod settings"
-	}
-	if s := failure(job, pods); s != "" {
-		return Failing, s
-	}
-	return Running, diagnose.Job(job, pods)
-}
-
-// Ended reports whether a pod is in a terminal phase.
-func Ended(p *corev1.Pod) bool {
-	return p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
-}
-
-func ofJob(p *corev1.Pod, job *batchv1.Job) bool {
-	for _, r := range p.OwnerReferences {
-		if r.UID == job.UID {
-			return true
-		}
-	}
-	return false
-}
-
-// terminations returns the latest terminated state of each container in a Job's pods.
-func terminations(job *batchv1.Job, pods []corev1.Pod) []corev1.ContainerStateTerminated {
-	var list []corev1.ContainerStateTerminated
-	for i := range pods {
-		if !ofJob(&pods[i], job) {
-			continue
-		}
-		for _, s := range append(pods[i].Status.InitContainerStatuses, pods[i].Status.ContainerStatuses...) {
-			for _, st := range []corev1.ContainerState{s.State, s.LastTerminationState} {
-				if st.Terminated != nil {
-					list = append(list, *st.Terminated)
-					break
-				}
-			}
-		}
-	}
-	return list
-}
-
-// terminationMessage returns the report of a Job's last pod.
-func terminationMessage(job *batchv1.Job, pods []corev1.Pod) string {
-	s := ""
-	for _, t := range terminations(job, pods) {
-		if t.Message != "" {
-			s = t.Message
-		}
-	}
-	return s
-}
-
-// failure returns the error of the last attempt, or "".
-func failure(job *batchv1.Job, pods []corev1.Pod) string {
-	for _, t := range terminations(job, pods) {
-		if t.ExitCode != 0 {
-			if t.Message != "" && t.Reason != "OOMKilled" {
-				return t.Message
-			}
-			return diagnose.Job(job, pods)
-		}
-	}
-	return ""
 }

@@ -40,6 +40,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
@@ -119,7 +120,7 @@ type Observed struct {
 	// JobOutput is the version Job's output for the desired image.
 	JobOutput string
 	Job       *batchv1.Job
-	JobError  string
+	JobStatus jobs.Status
 	// Running holds the daemon versions and Health the Ceph health. Both are empty if the cluster
 	// is not running.
 	Running release.Running

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -187,7 +188,7 @@ func planImage(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 	detected, undetected := release.Parse(observed.JobOutput)
 	switch verdict, invalid := release.Supported(detected, cl.Spec.CephVersion.AllowUnsupported), check(cl); {
 	case !runsDaemons(observed.Stored) || !imageChanged(cl):
-		p.Delete = append(p.Delete, jobRef(cl))
+		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: VersionJob, Namespace: cl.Namespace}})
 	case invalid != nil:
 		refuse(kit.ReasonInvalidSpec, invalid.Error())
 	case undetected != nil:

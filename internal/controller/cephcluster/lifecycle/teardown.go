@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
@@ -128,12 +129,12 @@ func (c *Controller) FindDependents(ctx context.Context, cl *cephv1.CephCluster)
 // cleanups reads the cleanup Jobs and their pods.
 func (c *Controller) cleanups(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) error {
 	match := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": cleanup.App}}
-	jobs, err := kube.List(ctx, c.Live, &batchv1.JobList{}, match...)
+	found, err := kube.List(ctx, c.Live, &batchv1.JobList{}, match...)
 	if err != nil {
 		return fmt.Errorf("listing cleanup Jobs: %w", err)
 	}
-	for i := range jobs.Items {
-		l.Jobs[jobs.Items[i].Name] = &jobs.Items[i]
+	for i := range found.Items {
+		l.Jobs[found.Items[i].Name] = &found.Items[i]
 	}
 	list, err := kube.List(ctx, c.Live, &corev1.PodList{}, match...)
 	if err != nil {
@@ -199,7 +200,7 @@ func (c *Controller) daemons(ctx context.Context, cl *cephv1.CephCluster, l *Del
 				return nil
 			}
 			pod, isPod := item.(*corev1.Pod)
-			if isPod && isDaemon(obj, cl) && !cleanup.Ended(pod) {
+			if isPod && isDaemon(obj, cl) && !kube.PodEnded(pod) {
 				l.Daemons = append(l.Daemons, *pod)
 			}
 			// Only canary pods are owned directly; other pods are deleted with their workload.
@@ -297,7 +298,7 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Pla
 	p := finishDeletion(cl, observed)
 	for _, name := range slices.Sorted(maps.Keys(l.Jobs)) {
 		// The confirmation was withdrawn.
-		p.Delete = append(p.Delete, jobOf(l.Jobs[name]))
+		p.Delete = append(p.Delete, jobs.Ref(l.Jobs[name]))
 	}
 	return p
 }
@@ -357,10 +358,6 @@ func (Confirmed) String() string { return "the destruction of data is confirmed"
 
 // confirmed makes an action depend on the confirmation.
 func confirmed(a kit.Action) kit.Action { return kit.Confirmed{Check: Confirmed{}, Then: a} }
-
-func jobOf(j *batchv1.Job) *batchv1.Job {
-	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: j.Name, Namespace: j.Namespace, UID: j.UID}}
-}
 
 // destroy takes one step per reconcile, in case order: persist the host list, stop all daemons,
 // clean the hosts, finish the deletion.
@@ -462,7 +459,7 @@ func stop(l *Deletion, running []string) kit.Plan {
 	}
 	p := blocked("StoppingDaemons", message, strings.Join(hints, "; "), 2*time.Second, stuck)
 	for _, name := range slices.Sorted(maps.Keys(l.Jobs)) {
-		p.Delete = append(p.Delete, jobOf(l.Jobs[name]))
+		p.Delete = append(p.Delete, jobs.Ref(l.Jobs[name]))
 	}
 	// Without mons and OSDs, a gateway cannot shut down and uses up its grace period of two minutes.
 	gatewaysFirst := !stuck && slices.ContainsFunc(l.Daemons, func(pod corev1.Pod) bool {
@@ -516,7 +513,7 @@ func clean(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.P
 			}
 			busy = append(busy, strings.TrimSuffix(name+": "+why, ": "))
 		case cleanup.Stale:
-			p.Delete = append(p.Delete, jobOf(job))
+			p.Delete = append(p.Delete, jobs.Ref(job))
 			busy = append(busy, name+": "+why)
 		case cleanup.Missing:
 			if !there[name] {
@@ -529,7 +526,7 @@ func clean(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.P
 	}
 	for _, name := range slices.Sorted(maps.Keys(l.Jobs)) {
 		if !wanted[name] {
-			p.Delete = append(p.Delete, jobOf(l.Jobs[name]))
+			p.Delete = append(p.Delete, jobs.Ref(l.Jobs[name]))
 		}
 	}
 	if len(busy)+len(failing) == 0 {

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -15,9 +16,9 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -31,6 +32,9 @@ const VersionJob = "rook-ceph-detect-version"
 // imageAnnotation records the image that a version Job inspects.
 const imageAnnotation = "castellan.ceph.io/image"
 
+// versionRetry is how long a version Job without a usable result is kept.
+const versionRetry = 30 * time.Second
+
 // version updates the accepted version. It returns the version to use, and false if planning
 // should stop here.
 func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Version, bool) {
@@ -40,7 +44,7 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 	}
 	if !imageChanged(cl) && !accepted.IsZero() {
 		if observed.Job != nil {
-			p.Delete = append(p.Delete, jobRef(cl))
+			p.Delete = append(p.Delete, jobs.Ref(observed.Job))
 		}
 		return accepted, true
 	}
@@ -139,36 +143,16 @@ func healthGate(cl *cephv1.CephCluster, observed Observed, accepted, detected re
 func detectVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	image := pods.DesiredImage(cl)
 	wait := &kit.Wait{Reason: "DetectingVersion", Message: "detecting the Ceph version of " + image, Object: "Job " + VersionJob}
-	switch {
-	case observed.Job == nil:
-		p.Create = append(p.Create, NewVersionJob(cl, observed.Cluster))
-	case observed.Job.Annotations[imageAnnotation] != image || observed.JobOutput != "" || failed(observed.Job), podspec.SettingsChanged(observed.Job, NewVersionJob(cl, observed.Cluster)):
-		// The Job is for another image or produced no usable output; recreate it.
-		stale := jobRef(cl)
-		stale.UID = observed.Job.UID
-		p.Delete = append(p.Delete, stale)
-	}
-	if observed.JobError != "" {
-		wait.Message = fmt.Sprintf("the Ceph version of %s cannot be found: %s", image, observed.JobError)
-		if !strings.Contains(observed.JobError, "spec.") {
+	next := observed.JobStatus.Plan(NewVersionJob(cl, observed.Cluster), observed.Now)
+	p.Create, p.Delete, wait.For = append(p.Create, next.Create...), append(p.Delete, next.Delete...), next.Next
+	if problem := cmp.Or(observed.JobStatus.Problem, observed.JobStatus.Failure); problem != "" {
+		wait.Message = fmt.Sprintf("the Ceph version of %s cannot be found: %s", image, problem)
+		if !strings.Contains(problem, "spec.") {
 			wait.Hint = "check spec.cephVersion.image"
 		}
 		wait.Blocked = true
 	}
 	p.Await(wait)
-}
-
-func jobRef(cl *cephv1.CephCluster) *batchv1.Job {
-	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: VersionJob, Namespace: cl.Namespace}}
-}
-
-func failed(j *batchv1.Job) bool {
-	for _, c := range j.Status.Conditions {
-		if c.Type == batchv1.JobFailed && c.Status == corev1.ConditionTrue {
-			return true
-		}
-	}
-	return false
 }
 
 // NewVersionJob runs castellan-node in the desired image. The result is the pod's termination
@@ -203,39 +187,22 @@ func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, observ
 	if err != nil {
 		return fmt.Errorf("reading the version Job: %w", err)
 	}
-	if !found || job.DeletionTimestamp != nil {
-		return nil
-	}
-	observed.Job = &job
-	if job.Annotations[imageAnnotation] != pods.DesiredImage(cl) {
+	if !found {
 		return nil
 	}
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": VersionJob})
 	if err != nil {
 		return fmt.Errorf("listing the version Job's pods: %w", err)
 	}
-	for _, p := range list.Items {
-		if !owned(&p, &job) {
-			continue
-		}
-		for _, s := range p.Status.ContainerStatuses {
-			if t := s.State.Terminated; s.Name == "version" && t != nil && t.ExitCode == 0 {
-				observed.JobOutput = firstLine(t.Message)
-			}
-		}
+	policy := jobs.Policy{
+		Access: jobs.ReadOnly, Retry: versionRetry, NoResult: true,
+		OtherRequest:  job.Annotations[imageAnnotation] != pods.DesiredImage(cl),
+		OtherSettings: podspec.SettingsChanged(&job, NewVersionJob(cl, observed.Cluster)),
 	}
-	observed.JobError = diagnose.Job(&job, list.Items)
-	if failed(&job) && observed.JobError == "" {
-		observed.JobError = "the Job has failed"
+	run := jobs.Evaluate(VersionJob, &job, list.Items, observed.Now, policy)
+	if policy.OtherRequest {
+		run = jobs.Status{State: run.State, Delete: run.Delete} // the rest is about another image
 	}
+	observed.Job, observed.JobStatus, observed.JobOutput = &job, run, firstLine(run.Output)
 	return nil
-}
-
-func owned(p *corev1.Pod, job *batchv1.Job) bool {
-	for _, r := range p.OwnerReferences {
-		if r.UID == job.UID {
-			return true
-		}
-	}
-	return false
 }

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -121,15 +122,14 @@ func outcome(p *corev1.Pod) (r netcheck.Result, ended bool) {
 	if p.Status.Phase == corev1.PodFailed {
 		return netcheck.Result{Problem: "cannot be checked: " + cmp.Or(diagnose.Pod(p), "pod "+p.Name+" has failed")}, true
 	}
-	for _, s := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
-		if t := s.State.Terminated; s.Name == checkContainer && t != nil && t.ExitCode == 0 {
-			if err := json.Unmarshal([]byte(t.Message), &r); err != nil {
-				r.Problem = "cannot be checked: reading the result of pod " + p.Name + ": " + err.Error()
-			}
-			return r, true
-		}
+	output := jobs.Output(p)
+	if output == "" {
+		return r, false
 	}
-	return r, false
+	if err := json.Unmarshal([]byte(output), &r); err != nil {
+		r.Problem = "cannot be checked: reading the result of pod " + p.Name + ": " + err.Error()
+	}
+	return r, true
 }
 
 // pod builds a check's pod. The result is its termination message, so it needs no credentials.

@@ -15,6 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -123,7 +124,7 @@ func (p *planner) collect() {
 	}
 	for i := range p.Jobs {
 		if done(&p.Jobs[i]) {
-			p.deleteJob(&p.Jobs[i])
+			p.Delete = append(p.Delete, jobs.Ref(&p.Jobs[i]))
 		}
 	}
 	for i := range p.Secrets {
@@ -131,10 +132,6 @@ func (p *planner) collect() {
 			p.Delete = append(p.Delete, &p.Secrets[i])
 		}
 	}
-}
-
-func (p *planner) deleteJob(j *batchv1.Job) {
-	p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: j.Namespace, Name: j.Name, UID: j.UID}})
 }
 
 func (p *planner) planSet(set Set) {

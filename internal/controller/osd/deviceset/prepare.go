@@ -14,11 +14,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -42,7 +42,7 @@ func (p *planner) prepare(set Set, m Member) {
 	if i := slices.IndexFunc(p.Jobs, func(j batchv1.Job) bool { return j.Labels[spec.PVCLabel] == name }); i >= 0 {
 		job = &p.Jobs[i]
 	}
-	active, running := false, false
+	active := false
 	for i := range p.Pods {
 		pod := &p.Pods[i]
 		if pod.Labels[spec.PVCLabel] != name {
@@ -55,8 +55,7 @@ func (p *planner) prepare(set Set, m Member) {
 			}
 			return
 		}
-		active = active || pod.Status.Phase != corev1.PodSucceeded && pod.Status.Phase != corev1.PodFailed
-		running = running || pod.Status.Phase == corev1.PodRunning
+		active = active || !kube.PodEnded(pod)
 	}
 	unbound, complete := p.createVolumes(set, m)
 	if !slices.ContainsFunc(p.Secrets, func(s corev1.Secret) bool { return s.Name == spec.JobName(name) }) {
@@ -67,29 +66,32 @@ func (p *planner) prepare(set Set, m Member) {
 		p.do(kit.Create{Object: key})
 	}
 	want, err := p.job(set, m)
-	at, succeeded, ended := kube.JobEnd(job)
-	switch {
-	case err != nil:
+	if err != nil {
 		report(&p.Broken, "%v", err)
-	case job == nil && (active || !complete), job != nil && job.DeletionTimestamp != nil:
+		return
+	}
+	// A Job that succeeded has lost its pod, and with it the report.
+	_, reportLost, _ := kube.JobEnd(job)
+	outdated := job != nil && (reportLost && !active || !complete || job.Labels[spec.RequestLabel] != want.Labels[spec.RequestLabel])
+	switch run := jobs.Evaluate(want.Name, job, p.Pods, p.Now, jobs.Policy{Retry: retryAfter, OtherRequest: outdated}); {
+	case run.State == jobs.Terminating, job == nil && (active || !complete):
 		report(&p.Busy, "waiting for its other PVCs, or for an earlier prepare pod to stop")
 	case job == nil && m.Encrypted && !p.Unlockable.Has(name):
 		report(&p.Busy, osdkey.Unavailable)
 	case job == nil:
 		p.do(kit.Create{Object: want})
 		report(&p.Busy, "its OSD is being prepared")
-	case !running && (!complete || job.Labels[spec.RequestLabel] != want.Labels[spec.RequestLabel]), ended && !active && (succeeded || p.Now.Sub(at) >= retryAfter):
-		// A Job that succeeded has lost its pod, and with it the report.
-		p.deleteJob(job)
+	case run.Delete != nil:
+		p.Delete = append(p.Delete, run.Delete)
 		report(&p.Busy, "its prepare Job is being recreated")
 	case len(unbound) > 0 && p.Now.Sub(m.PVC.CreationTimestamp.Time) < pendingAfter:
 		p.Busy = append(p.Busy, strings.Join(unbound, ", "))
 	case len(unbound) > 0:
-		p.Pending = append(p.Pending, strings.Join(unbound, ", ")+": "+cmp.Or(diagnose.Job(job, p.Pods), "see its events"))
-	case ended && !succeeded:
-		report(&p.Broken, "%s; Job %s is repeated every %v, or when it is deleted", cmp.Or(diagnose.Job(job, p.Pods), "preparing its OSD failed"), job.Name, retryAfter)
+		p.Pending = append(p.Pending, strings.Join(unbound, ", ")+": "+cmp.Or(run.Problem, "see its events"))
+	case run.State == jobs.Failed:
+		report(&p.Broken, "%s; Job %s is repeated every %v, or when it is deleted", cmp.Or(run.Problem, "preparing its OSD failed"), job.Name, retryAfter)
 	default:
-		report(&p.Busy, "%s", cmp.Or(diagnose.Job(job, p.Pods), "its OSD is being prepared"))
+		report(&p.Busy, "%s", cmp.Or(run.Problem, "its OSD is being prepared"))
 	}
 }
 
@@ -127,12 +129,10 @@ func (p *planner) job(set Set, m Member) (*batchv1.Job, error) {
 
 // reported returns the OSD that a prepare pod has reported for m.
 func (p *planner) reported(m Member, pod *corev1.Pod) (found wire.OSD, ok bool) {
-	for _, s := range pod.Status.ContainerStatuses {
-		if t := s.State.Terminated; t != nil && t.ExitCode == 0 && json.Unmarshal([]byte(t.Message), &found) == nil {
-			return found, found.FSID == p.Cluster.FSID && (found.UUID == m.newUUID() || m.Template == "")
-		}
+	if json.Unmarshal([]byte(jobs.Output(pod)), &found) != nil {
+		return found, false
 	}
-	return found, false
+	return found, found.FSID == p.Cluster.FSID && (found.UUID == m.newUUID() || m.Template == "")
 }
 
 // record stores a prepared OSD and its place, which follows from the node that prepared it.

@@ -20,10 +20,10 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kms"
@@ -103,7 +103,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
 	var steps kit.Each
 	for i := range o.CronJobs {
 		if o.CronJobs[i].DeletionTimestamp == nil {
-			steps = append(steps, remove(&o.CronJobs[i]))
+			steps = append(steps, removeCronJob(&o.CronJobs[i]))
 		}
 		plan.Await(&kit.Wait{Reason: kit.ReasonTerminating, Message: "Rook's CronJob " + o.CronJobs[i].Name + " is being deleted with its pods", For: 5 * time.Second})
 	}
@@ -113,7 +113,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
 	}
 	for i, job := range o.Jobs {
 		if !needed.Has(job.Name) {
-			steps = append(steps, remove(&o.Jobs[i]))
+			steps = append(steps, kit.Delete{Object: jobs.Ref(&o.Jobs[i])})
 		}
 	}
 	p.checks = p.runningChecks()
@@ -143,13 +143,10 @@ func (p *planner) report(k *key, reason, message string) {
 	p.problems[problem{reason, message}] = append(p.problems[problem{reason, message}], k.PVC)
 }
 
-// remove deletes a Job or CronJob. Rook's CronJob remains until its pods, which change keys, are gone.
-func remove(obj kit.Object) kit.Action {
-	meta := metav1.ObjectMeta{Namespace: obj.GetNamespace(), Name: obj.GetName(), UID: obj.GetUID()}
-	if _, ok := obj.(*batchv1.CronJob); ok {
-		return kit.Delete{Object: &batchv1.CronJob{ObjectMeta: meta}, Propagation: metav1.DeletePropagationForeground}
-	}
-	return kit.Delete{Object: &batchv1.Job{ObjectMeta: meta}}
+// removeCronJob deletes a CronJob of Rook. It remains until its pods, which change keys, are gone.
+func removeCronJob(c *batchv1.CronJob) kit.Action {
+	ref := &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Namespace: c.Namespace, Name: c.Name, UID: c.UID}}
+	return kit.Delete{Object: ref, Propagation: metav1.DeletePropagationForeground}
 }
 
 // parseSchedule returns what is wrong with the schedule, or "". Keys rotate one at a time, but a
@@ -448,13 +445,12 @@ func (p *planner) job(name string) *batchv1.Job {
 
 // await reports a Job that is stuck or has failed, and deletes it when a retry is due.
 func (p *planner) await(k *key, job *batchv1.Job, reason string) (step kit.Action, succeeded bool) {
-	at, succeeded, ended := kube.JobEnd(job)
-	switch why := diagnose.Job(job, p.Pods); {
-	case succeeded:
-	case ended && p.Now.Sub(at) >= retryAfter:
-		step = remove(job)
-	case ended || why != "":
-		p.report(k, reason, "Job "+job.Name+" has not succeeded and will be retried: "+cmp.Or(why, "see its events"))
+	run := jobs.Evaluate(job.Name, job, p.Pods, p.Now, jobs.Policy{Retry: retryAfter})
+	switch {
+	case run.Delete != nil:
+		step = kit.Delete{Object: run.Delete}
+	case run.State == jobs.Failed, run.State == jobs.Running && run.Problem != "":
+		p.report(k, reason, "Job "+job.Name+" has not succeeded and will be retried: "+cmp.Or(run.Problem, "see its events"))
 	}
-	return step, succeeded
+	return step, run.State == jobs.Succeeded
 }

@@ -25,7 +25,7 @@ func TestReplacementIsNotProvisioningFailure(t *testing.T) {
 	old := wire.Pending{OSD: 3, UUID: "u3", Old: wire.Disk{Serial: "S1", ByID: "/dev/disk/by-id/ata-X_S1", ByPath: "/dev/disk/by-path/ata-1"}}
 	observed := Observed{
 		Now: now, HasKey: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Resolved: selection.Result{Nodes: []selection.Node{n}},
-		Jobs: map[string]*batchv1.Job{}, Stuck: map[string]string{}, Reports: map[string]Report{}, Devices: map[string]string{}, Slots: map[string][]wire.Pending{"n1": {old}},
+		Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}, Devices: map[string]string{}, Slots: map[string][]wire.Pending{"n1": {old}},
 	}
 	p := Plan(cl, observed)
 	if len(p.Create) != 1 || p.Wait != nil || p.Next == 0 {

@@ -12,10 +12,10 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
@@ -50,9 +50,9 @@ type Observed struct {
 	Resolved    selection.Result
 	// Sets is the input for OSDs on PVCs.
 	Sets deviceset.Observed
-	// Jobs, Stuck and Reports are keyed by node name. Stuck is why the Job's pod cannot run.
+	// Jobs, their Pods and Reports are keyed by node name.
 	Jobs    map[string]*batchv1.Job
-	Stuck   map[string]string
+	Pods    map[string][]corev1.Pod
 	Reports map[string]Report
 	// Volumes holds the result of VolumesOn for the nodes that Due returns.
 	Volumes map[string][]wire.PersistentVolume
@@ -256,40 +256,56 @@ const (
 func node(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Plan) (nodeState, string, error) {
 	req, hash := requestFor(cl, observed, n)
 	rep, job := observed.Reports[n.Name], observed.Jobs[n.Name]
-	missingDevices := missing(rep.Missing, observed.Slots[n.Name])
 	answered := rep.Request == hash && (rep.State == "completed" || rep.State == "failed")
+	_, _, ended := kube.JobEnd(job)
 	switch {
-	case job != nil && !answered && (observed.Stuck[n.Name] != "" || idle(job)) && podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD).ChangedSince(job):
-		// The precondition spares a Job whose pod has started since.
-		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: job.Name, Namespace: job.Namespace, UID: job.UID, ResourceVersion: job.ResourceVersion}})
-		return nodeBusy, "its prepare Job is being recreated with the new pod settings", nil
-	case job != nil && !ended(job) && rep.Request != job.Labels[spec.RequestLabel] && wipeWithdrawn(job, req):
-		// A Job wipes before its first report, and creates OSDs only after it.
-		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: job.Name, Namespace: job.Namespace, UID: job.UID}})
-		return nodeBusy, "its prepare Job is being deleted because the disks to wipe have changed", nil
-	case job != nil && !ended(job):
-		state, why := running(observed, n, hash, p)
+	case answered && rep.State == "completed" && (job == nil || ended):
+		state, why := completed(cl, observed, n, req)
 		return state, why, nil
-	case answered && rep.State == "completed" && len(missingDevices) > 0:
+	case (job == nil || ended) && observed.Preparing[n.Host]:
+		return nodeBusy, "a new disk of an OSD is being prepared", nil
+	case job == nil:
+		return start(cl, observed, n, req, p)
+	case !ended && rep.Request != job.Labels[spec.RequestLabel] && wipeWithdrawn(job, req):
+		// A Job wipes before its first report, and creates OSDs only after it.
+		p.Delete = append(p.Delete, jobs.Ref(job))
+		return nodeBusy, "its prepare Job is being deleted because the disks to wipe have changed", nil
+	}
+	run := jobs.Evaluate(job.Name, job, observed.Pods[n.Name], observed.Now, jobs.Policy{
+		Retry: retryAfter, NoResult: true, OtherRequest: job.Labels[spec.RequestLabel] != hash,
+		OtherSettings: !answered && podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD).ChangedSince(job),
+	})
+	switch {
+	case run.Delete != nil:
+		p.Delete = append(p.Delete, run.Delete)
+		return nodeBusy, "its earlier prepare Job is being deleted", nil
+	case run.State == jobs.Failed:
+		return nodeBroken, failure(rep, job, answered), nil
+	case observed.Resolved.Waiting[n.Name] != "":
+		return nodeUnavailable, observed.Resolved.Waiting[n.Name], nil
+	case run.Stuck:
+		return nodeBroken, run.Problem, nil
+	}
+	return nodeBusy, activity(job, hash, observed.Now), nil
+}
+
+// completed evaluates the report of a scan that has answered the current request.
+func completed(cl *cephv1.CephCluster, observed Observed, n selection.Node, req wire.Provision) (nodeState, string) {
+	rep := observed.Reports[n.Name]
+	if devices := missing(rep.Missing, observed.Slots[n.Name]); len(devices) > 0 {
 		field := "spec.storage.devices"
 		if n.Index >= 0 && len(cl.Spec.Storage.Nodes[n.Index].Devices) > 0 {
 			field = fmt.Sprintf("spec.storage.nodes[%d].devices", n.Index)
 		}
-		return nodeMissingDevices, fmt.Sprintf("%s: the node has no device %s; correct or remove the entry, or attach the device and set the annotation %s of the CephCluster to a new value", field, strings.Join(missingDevices, ", "), plan.RescanAnnotation), nil
-	case answered && rep.State == "completed" && len(req.Wipe) > 0:
-		// Not retried: a retry could catch the OSDs of a running cluster while they restart.
-		return nodeBroken, fmt.Sprintf("spec.cleanupPolicy.wipeDevicesFromOtherClusters: %s; deselect the disks, or retry with a new value of the annotation %s", strings.Join(rep.Problems, "; "), plan.RescanAnnotation), nil
-	case answered && rep.State == "completed":
-		return nodeDone, "", nil
-	case observed.Preparing[n.Host]:
-		return nodeBusy, "a new disk of an OSD is being prepared", nil
-	case job != nil && job.Labels[spec.RequestLabel] == hash && observed.Now.Sub(endTime(job)) < retryAfter:
-		return nodeBroken, failure(rep, job, answered), nil
-	case job != nil:
-		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: job.Name, Namespace: job.Namespace, UID: job.UID}})
-		return nodeBusy, "its earlier prepare Job is being deleted", nil
+		return nodeMissingDevices, fmt.Sprintf("%s: the node has no device %s; correct or remove the entry, "+
+			"or attach the device and set the annotation %s of the CephCluster to a new value", field, strings.Join(devices, ", "), plan.RescanAnnotation)
 	}
-	return start(cl, observed, n, req, p)
+	if len(req.Wipe) > 0 {
+		// Not retried: a retry could catch the OSDs of a running cluster while they restart.
+		return nodeBroken, fmt.Sprintf("spec.cleanupPolicy.wipeDevicesFromOtherClusters: %s; deselect the disks, "+
+			"or retry with a new value of the annotation %s", strings.Join(rep.Problems, "; "), plan.RescanAnnotation)
+	}
+	return nodeDone, ""
 }
 
 // start creates a node's Job unless something prevents it.
@@ -345,28 +361,15 @@ func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wi
 	return req, hash
 }
 
-// running handles a node whose Job has not ended. hash is that of the current request.
-func running(observed Observed, n selection.Node, hash string, p *kit.Plan) (nodeState, string) {
-	job, unavailable := observed.Jobs[n.Name], observed.Resolved.Waiting[n.Name]
-	switch {
-	case unavailable != "":
-		return nodeUnavailable, unavailable
-	case observed.Stuck[n.Name] != "" && job.Labels[spec.RequestLabel] == hash:
-		return nodeBroken, observed.Stuck[n.Name]
-	case observed.Stuck[n.Name] != "":
-		// The Job is for an outdated request and never started, so it is safe to delete.
-		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: job.Name, Namespace: job.Namespace, UID: job.UID}})
-		return nodeBusy, "its earlier prepare Job, whose " + observed.Stuck[n.Name] + ", is being deleted"
-	case job.Labels[spec.RequestLabel] == hash:
-		why := "scanning devices"
-		if begun := job.CreationTimestamp.Time; observed.Now.Sub(begun) > slowScanThreshold {
-			why += fmt.Sprintf(" since %s; Job %s times out after %v", begun.UTC().Format(time.RFC3339), job.Name, spec.PrepareDeadline)
-		}
-		return nodeBusy, why
-	default:
-		// The Job is for an outdated request but may be writing to a disk. Let it finish.
-		return nodeBusy, "finishing an earlier request"
+// activity describes a running Job. hash is that of the current request.
+func activity(job *batchv1.Job, hash string, now time.Time) string {
+	switch begun := job.CreationTimestamp.Time; {
+	case job.Labels[spec.RequestLabel] != hash:
+		return "finishing an earlier request"
+	case now.Sub(begun) > slowScanThreshold:
+		return fmt.Sprintf("scanning devices since %s; Job %s times out after %v", begun.UTC().Format(time.RFC3339), job.Name, spec.PrepareDeadline)
 	}
+	return "scanning devices"
 }
 
 // failure describes a failed Job. answered is true if rep is that Job's report.
@@ -379,17 +382,6 @@ func failure(rep Report, job *batchv1.Job, answered bool) string {
 		why += ": " + strings.Join(rep.Problems, "; ")
 	}
 	return why
-}
-
-// idle reports whether a Job has no pod because its pods were denied or have failed.
-func idle(j *batchv1.Job) bool { return j.Status.Active+j.Status.Succeeded == 0 }
-
-// ended reports whether a Job has succeeded or failed.
-func ended(j *batchv1.Job) bool { return !endTime(j).IsZero() }
-
-func endTime(j *batchv1.Job) time.Time {
-	at, _, _ := kube.JobEnd(j)
-	return at
 }
 
 // Triggers are the events that cause a rescan while a slot (an OSD ID reserved for a

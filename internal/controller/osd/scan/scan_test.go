@@ -23,7 +23,7 @@ func TestStuckPrepareJob(t *testing.T) {
 	n := selection.Node{Name: "n1", Host: "n1"}
 	observed := Observed{
 		Now: now, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"},
-		Jobs: map[string]*batchv1.Job{}, Stuck: map[string]string{}, Reports: map[string]Report{}, Devices: map[string]string{},
+		Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}, Devices: map[string]string{},
 	}
 	var p kit.Plan
 	if _, _, err := node(cl, observed, n, &p); err != nil || len(p.Create) != 1 {
@@ -59,7 +59,12 @@ func TestStuckPrepareJob(t *testing.T) {
 		t.Errorf("%v %s", err, p)
 	}
 	cl.Spec.Annotations = nil
-	observed.Stuck["n1"] = "pod x is unschedulable: none"
+	observed.Pods = map[string][]corev1.Pod{"n1": {{
+		ObjectMeta: metav1.ObjectMeta{Name: "x", OwnerReferences: []metav1.OwnerReference{{UID: job.UID}}},
+		Status: corev1.PodStatus{Conditions: []corev1.PodCondition{
+			{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "none"},
+		}},
+	}}}
 	reconcile(nodeBroken, "pod x is unschedulable: none")
 	// When the request changes, a Job that never started is deleted immediately.
 	job.Labels[spec.RequestLabel] = "old"
@@ -175,6 +180,7 @@ func TestWithdrawnWipe(t *testing.T) {
 			t.Fatal(err)
 		}
 		job := p.Create[0].(*batchv1.Job)
+		job.Status.Active = 1
 		observed.Jobs, observed.Resolved.Waiting = map[string]*batchv1.Job{"n1": job}, map[string]string{"n1": "it is cordoned"}
 		switch change {
 		case "hotplug":

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
-	batchv1 "k8s.io/api/batch/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -67,18 +66,6 @@ func (c Command) String() string { return c.What }
 // Kind is the metric label.
 func (c Command) Kind() string { return "ceph" }
 
-// DeleteJob deletes a Job and its pods.
-type DeleteJob struct {
-	Namespace, Name string
-	UID             types.UID
-}
-
-// String implements kit.Action.
-func (e DeleteJob) String() string { return "deleting Job " + e.Name }
-
-// Kind is the metric label.
-func (DeleteJob) Kind() string { return "delete" }
-
 // RemoveDeployment deletes the Deployment of an OSD that Ceph does not have.
 type RemoveDeployment struct {
 	Namespace, Name string
@@ -109,10 +96,6 @@ func (d Doer) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action)
 		return a.Send(ctx, d.Write)
 	case Command:
 		return d.command(ctx, cl, a)
-	case DeleteJob:
-		job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: a.Namespace, Name: a.Name}}
-		err := d.Write.Delete(ctx, job, client.Preconditions{UID: &a.UID}, client.PropagationPolicy(metav1.DeletePropagationBackground))
-		return client.IgnoreNotFound(err)
 	case RemoveDeployment:
 		dep := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: a.Namespace, Name: a.Name}}
 		err := d.Write.Delete(ctx, dep, client.Preconditions{UID: &a.UID, ResourceVersion: &a.Version}, client.PropagationPolicy(metav1.DeletePropagationBackground))

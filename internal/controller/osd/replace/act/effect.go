@@ -14,6 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	runner "github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/observe"
@@ -318,8 +319,13 @@ func createPVC(b *builder) kit.Action {
 	return kit.Create{Object: b.observed.NewPVC}
 }
 
-func deleteJob(j *batchv1.Job) DeleteJob {
-	return DeleteJob{Namespace: j.Namespace, Name: j.Name, UID: j.UID}
+// deleteJob deletes a Job. One that has not finished may have started to write since it was observed.
+func deleteJob(j *batchv1.Job) kit.Action {
+	ref := runner.Ref(j)
+	if _, _, ended := kube.JobEnd(j); !ended {
+		ref.ResourceVersion = j.ResourceVersion
+	}
+	return kit.Delete{Object: ref}
 }
 
 func deleteDeployment(b *builder) kit.Action {

@@ -182,7 +182,7 @@ func (c Checker) noPods(ctx context.Context, s Precondition, d *appsv1.Deploymen
 	if err != nil {
 		return nil, err
 	}
-	if state, _ := jobs.CloseState(job, s.UUID, d.Generation, kit.Now(ctx)); state != plan.Succeeded {
+	if jobs.CloseStatus(s.ID, job, nil, s.UUID, d.Generation, kit.Now(ctx)).State != plan.Succeeded {
 		return unmet("the node has not confirmed that the dm-crypt mappings are closed"), nil
 	}
 	if s.needs(DeviceLost) && !jobs.ChecksDeviceLost(job) {

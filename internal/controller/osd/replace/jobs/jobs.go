@@ -6,6 +6,7 @@
 package jobs
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -14,15 +15,14 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	runner "github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Job timeouts and backoff.
+// Job timeouts and retries.
 const (
 	// closeFresh is how long a close Job's result is valid. Invariant D2 allows at most 60 s
 	// before a destroy.
@@ -32,10 +32,10 @@ const (
 	// makeDeadline bounds the preparation of a disk: LUKS formatting of data and
 	// database takes a minute on a slow machine.
 	makeDeadline = 30 * time.Minute
-	// Retry is the delay before a failed close or zap Job is repeated.
-	Retry = 2 * time.Minute
-	// RetryInterrupted is the delay before a prepare Job that left no report is repeated.
-	RetryInterrupted = time.Minute
+	// retry is the delay before a failed close or zap Job is repeated.
+	retry = 2 * time.Minute
+	// retryInterrupted is the delay before a prepare Job that left no report is repeated.
+	retryInterrupted = time.Minute
 	// ReportWait is how long to wait for a successful Job's report. The report is written first,
 	// so this only covers cache lag.
 	ReportWait = 5 * time.Second
@@ -79,91 +79,74 @@ func Of(all map[string]*batchv1.Job, id int, node string) Found {
 	return f
 }
 
-// End returns when a Job finished by the operator's clock and whether it succeeded; ended is false
-// while it runs. Clock skew against Kubernetes could make a result expire immediately or too late,
-// so it is corrected using the Job's creation time on both clocks.
-func End(j *batchv1.Job) (at time.Time, ok, ended bool) {
-	at, ok, ended = kube.JobEnd(j)
-	if !ended {
-		return at, ok, ended
+// Status is the state of one Job of a replacement.
+type Status struct {
+	State plan.JobState
+	// Problem is why it failed, and RetryAt when it is repeated; zero means never.
+	Problem string
+	RetryAt time.Time
+	// Age is the time since it finished.
+	Age time.Duration
+}
+
+// CloseStatus evaluates the close Job of OSD id with the given uuid and Deployment generation.
+func CloseStatus(id int, j *batchv1.Job, pods []corev1.Pod, uuid string, generation int64, now time.Time) Status {
+	other := j != nil && (spec.JobUUID(j) != uuid || j.Annotations[generationAnnotation] != strconv.FormatInt(generation, 10))
+	s := evaluate(spec.CloseName(id), j, pods, now, runner.Policy{Access: runner.Interruptible, Retry: retry, OtherRequest: other})
+	if s.State == plan.Succeeded && s.Age > closeFresh {
+		s.State = plan.Expired
+	}
+	return s
+}
+
+// ZapStatus evaluates the zap Job of OSD id with the given uuid.
+func ZapStatus(id int, j *batchv1.Job, pods []corev1.Pod, uuid string, now time.Time) Status {
+	return evaluate(spec.ZapName(id), j, pods, now, runner.Policy{Retry: retry, OtherRequest: j != nil && spec.JobUUID(j) != uuid})
+}
+
+// PrepareStatus evaluates the prepare Job of OSD id with the given uuid. final is plan.State.Final.
+func PrepareStatus(id int, j *batchv1.Job, pods []corev1.Pod, uuid string, final bool, now time.Time) Status {
+	policy := runner.Policy{Retry: retryInterrupted, OtherRequest: j != nil && spec.JobUUID(j) != uuid}
+	if final {
+		policy.Retry = 0
+	}
+	s := evaluate(spec.MakeName(id), j, pods, now, policy)
+	if s.State == plan.Succeeded && s.Age >= retryInterrupted {
+		s.State = plan.Retry // its OSD would have been handed over by now
+	}
+	return s
+}
+
+var states = map[runner.State]plan.JobState{
+	runner.Missing: plan.NoJob, runner.Terminating: plan.Terminating, runner.Running: plan.Running, runner.Succeeded: plan.Succeeded,
+	runner.Failed: plan.Failed, runner.Due: plan.Retry, runner.Outdated: plan.Stale,
+}
+
+func evaluate(name string, j *batchv1.Job, pods []corev1.Pod, now time.Time, policy runner.Policy) Status {
+	now = now.Add(skew(j))
+	run := runner.Evaluate(name, j, pods, now, policy)
+	s := Status{State: states[run.State]}
+	if at, _, ended := kube.JobEnd(j); ended {
+		s.Age = now.Sub(at)
+	}
+	if s.State == plan.Failed || s.State == plan.Retry {
+		s.Problem = plan.Truncate(cmp.Or(run.Error, run.Problem, strings.TrimSpace(run.Failure+" (Job "+name+")")), 400)
+		s.RetryAt = run.RetryAt
+	}
+	return s
+}
+
+// skew returns how far Kubernetes' clock is ahead of the operator's, going by the Job's creation time on
+// both. Uncorrected, it could make a result expire immediately or too late.
+func skew(j *batchv1.Job) time.Duration {
+	if j == nil || j.CreationTimestamp.IsZero() {
+		return 0
 	}
 	asked, err := time.Parse(time.RFC3339, j.Annotations[askedAnnotation])
-	if ahead := j.CreationTimestamp.Sub(asked); err == nil && !j.CreationTimestamp.IsZero() && ahead.Abs() > slack {
-		at = at.Add(-ahead)
+	if ahead := j.CreationTimestamp.Sub(asked); err == nil && ahead.Abs() > slack {
+		return ahead
 	}
-	return at, ok, ended
-}
-
-// CloseState returns the state of a close Job for the given OSD uuid and Deployment generation.
-// tries is the number of failures so far; why is the failure message.
-func CloseState(j *batchv1.Job, uuid string, generation int64, now time.Time) (state plan.JobState, why string) {
-	if j == nil {
-		return plan.NoJob, ""
-	}
-	if j.DeletionTimestamp != nil {
-		return plan.Terminating, ""
-	}
-	at, ok, ended := End(j)
-	switch {
-	case spec.JobUUID(j) != uuid || j.Annotations[generationAnnotation] != strconv.FormatInt(generation, 10):
-		return plan.Stale, ""
-	case !ended:
-		return plan.Running, ""
-	case ok && now.Sub(at) <= closeFresh:
-		return plan.Succeeded, ""
-	case ok:
-		return plan.Expired, ""
-	case now.Sub(at) < Retry:
-		return plan.Failed, jobMessage(j)
-	}
-	return plan.Retry, jobMessage(j)
-}
-
-// RetryAt returns when a finished Job is repeated.
-func RetryAt(j *batchv1.Job, after time.Duration) time.Time {
-	at, _, _ := End(j)
-	return at.Add(after)
-}
-
-// State returns the state of a prepare or zap Job for the given OSD uuid. tries is the number of
-// attempts so far; why is the failure message.
-func State(j *batchv1.Job, uuid string, retry time.Duration, now time.Time) (state plan.JobState, why string) {
-	if j == nil {
-		return plan.NoJob, ""
-	}
-	if j.DeletionTimestamp != nil {
-		return plan.Terminating, ""
-	}
-	at, ok, ended := End(j)
-	due := now.Sub(at) >= retry
-	switch {
-	case spec.JobUUID(j) != uuid:
-		return plan.Stale, ""
-	case !ended:
-		return plan.Running, ""
-	case ok && !due:
-		return plan.Succeeded, ""
-	case !ok && !due:
-		return plan.Failed, jobMessage(j)
-	}
-	return plan.Retry, jobMessage(j)
-}
-
-func jobMessage(j *batchv1.Job) string {
-	for _, c := range j.Status.Conditions {
-		if c.Type == batchv1.JobFailed && c.Status == corev1.ConditionTrue {
-			return strings.TrimSpace(c.Reason + " " + c.Message + " (Job " + j.Name + ")")
-		}
-	}
-	return ""
-}
-
-// Lingers reports whether pods of a deleted Job, with the given app label and OSD uuid, are still
-// running. They must stop using the disk before the next step.
-func Lingers(pods []corev1.Pod, app, uuid string) bool {
-	return slices.ContainsFunc(pods, func(p corev1.Pod) bool {
-		return p.Labels["app"] == app && p.Labels[spec.UUIDLabel] == uuid && p.Status.Phase != corev1.PodSucceeded && p.Status.Phase != corev1.PodFailed
-	})
+	return 0
 }
 
 // Hung describes a Job pod of the OSD that is stuck terminating, with a remedy. Such a pod is
@@ -180,28 +163,4 @@ func Hung(pods []corev1.Pod, now time.Time, uuid string) (what, hint string) {
 			"one of its processes is blocked in the kernel on an unresponsive disk: dmesg on that node names it; pull that disk, or restart the node"
 	}
 	return "", ""
-}
-
-// TerminationMessage returns the latest non-empty termination message of a Job's pods. The last
-// pod may have been killed by the deadline without one.
-func TerminationMessage(pods []corev1.Pod, j *batchv1.Job) string {
-	if j == nil {
-		return ""
-	}
-	var at metav1.Time
-	message := ""
-	for i := range pods {
-		p := &pods[i]
-		if !slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == j.UID }) || p.CreationTimestamp.Before(&at) {
-			continue
-		}
-		for _, s := range p.Status.ContainerStatuses {
-			if t := s.State.Terminated; t != nil && t.Reason == "OOMKilled" {
-				at, message = p.CreationTimestamp, diagnose.Pod(p)
-			} else if t != nil && t.ExitCode != 0 && t.Message != "" {
-				at, message = p.CreationTimestamp, plan.Truncate(strings.TrimSpace(t.Message), 400)
-			}
-		}
-	}
-	return message
 }

@@ -28,8 +28,8 @@ func endedJob(uid string, at time.Time, ok bool) *batchv1.Job {
 }
 
 func TestFailedCloseJobIsRetried(t *testing.T) {
-	for age, want := range map[time.Duration]plan.JobState{Retry - time.Second: plan.Failed, Retry: plan.Retry} {
-		if got, _ := CloseState(endedJob("x", begun, false), "u5", 3, begun.Add(age)); got != want {
+	for age, want := range map[time.Duration]plan.JobState{retry - time.Second: plan.Failed, retry: plan.Retry} {
+		if got := CloseStatus(5, endedJob("x", begun, false), nil, "u5", 3, begun.Add(age)).State; got != want {
 			t.Errorf("after %v: %v, want %v", age, got, want)
 		}
 	}
@@ -42,7 +42,7 @@ func TestClocksThatDiffer(t *testing.T) {
 			job := endedJob("x", begun.Add(30*time.Second+ahead), true)
 			job.CreationTimestamp = metav1.NewTime(begun.Add(ahead))
 			job.Annotations[askedAnnotation] = begun.Format(time.RFC3339)
-			if got, _ := CloseState(job, "u5", 3, begun.Add(30*time.Second+age)); got != want {
+			if got := CloseStatus(5, job, nil, "u5", 3, begun.Add(30*time.Second+age)).State; got != want {
 				t.Errorf("Kubernetes is %v ahead, the proof %v old: %v, want %v", ahead, age, got, want)
 			}
 		}
@@ -70,18 +70,5 @@ func TestAPodThatHangs(t *testing.T) {
 		if (what != "") != c.hangs || c.hangs && (!strings.Contains(what, "close-x on node n1") || hint == "") {
 			t.Errorf("%s: %q (%s)", c.name, what, hint)
 		}
-	}
-}
-
-// The latest non-empty message is used, since the deadline may have killed the last pod.
-func TestTerminationMessage(t *testing.T) {
-	pod := func(name string, at time.Time, message string) corev1.Pod {
-		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.NewTime(at), OwnerReferences: []metav1.OwnerReference{{UID: "j"}}}}
-		p.Status.ContainerStatuses = []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1, Message: message}}}}
-		return p
-	}
-	pods := []corev1.Pod{pod("c", begun.Add(2*time.Minute), ""), pod("b", begun.Add(time.Minute), "cryptsetup hangs on /dev/sdb"), pod("a", begun, "the first")}
-	if got := TerminationMessage(pods, endedJob("j", begun, false)); got != "cryptsetup hangs on /dev/sdb" {
-		t.Errorf("%q", got)
 	}
 }

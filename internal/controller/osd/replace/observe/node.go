@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
-	batchv1 "k8s.io/api/batch/v1"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
@@ -38,46 +36,22 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, observed *Observed) {
 // readJobs reads the Jobs and their node, and returns the report of the last attempt, if any.
 func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed) *wire.Replaced {
 	saved := s.Saved
-	s.Close, s.CloseProblem = jobs.CloseState(observed.Jobs.Close, saved.UUID, d.Generation, v.Now)
-	s.CloseRetryAt, s.CloseLost = jobs.RetryAt(observed.Jobs.Close, jobs.Retry), jobs.ChecksDeviceLost(observed.Jobs.Close)
 	report, reportProblem := reportOf(v, s.ID, *saved)
 	// SlotClaimed is about an earlier run that was interrupted, such as by a power failure.
 	s.Final = report != nil && report.Result != wire.Done && report.Reason != wire.SlotClaimed
-	s.Prepare, s.PrepareProblem = jobs.State(observed.Jobs.Prepare, saved.UUID, jobs.RetryInterrupted, v.Now)
-	s.RetryAt = jobs.RetryAt(observed.Jobs.Prepare, jobs.RetryInterrupted)
-	if _, ok, ended := kube.JobEnd(observed.Jobs.Prepare); ended && !ok && (s.Final || saved.Attempt != nil && saved.Attempt.Final) {
-		if s.RetryAt = (time.Time{}); s.Prepare == plan.Retry {
-			s.Prepare = plan.Failed
-		}
+	final := s.Final || saved.Attempt != nil && saved.Attempt.Final
+
+	closing := jobs.CloseStatus(s.ID, observed.Jobs.Close, v.Pods, saved.UUID, d.Generation, v.Now)
+	s.Close, s.CloseProblem, s.CloseRetryAt = closing.State, closing.Problem, closing.RetryAt
+	s.CloseLost = jobs.ChecksDeviceLost(observed.Jobs.Close)
+	zap := jobs.ZapStatus(s.ID, observed.Jobs.Zap, v.Pods, saved.UUID, v.Now)
+	s.Zap, s.ZapProblem, s.ZapRetryAt = zap.State, zap.Problem, zap.RetryAt
+	prepare := jobs.PrepareStatus(s.ID, observed.Jobs.Prepare, v.Pods, saved.UUID, final, v.Now)
+	s.Prepare, s.PrepareProblem, s.RetryAt, s.prepareAge = prepare.State, prepare.Problem, prepare.RetryAt, prepare.Age
+	if report == nil && prepare.Problem != "" {
+		s.PrepareProblem = reportProblem + "; " + prepare.Problem
 	}
-	s.Zap, s.ZapProblem = jobs.State(observed.Jobs.Zap, saved.UUID, jobs.Retry, v.Now)
-	s.ZapRetryAt = jobs.RetryAt(observed.Jobs.Zap, jobs.Retry)
 	s.Hung, s.HungHint = jobs.Hung(v.Pods, v.Now, saved.UUID)
-	for _, x := range []struct {
-		app   string
-		state *plan.JobState
-	}{{spec.CloseApp, &s.Close}, {spec.MakeApp, &s.Prepare}, {spec.ZapApp, &s.Zap}} {
-		if *x.state == plan.NoJob && jobs.Lingers(v.Pods, x.app, saved.UUID) {
-			*x.state = plan.Terminating
-		}
-	}
-	if _, ok, ended := kube.JobEnd(observed.Jobs.Prepare); report == nil && ended && !ok {
-		s.PrepareProblem = strings.TrimSuffix(reportProblem+"; "+s.PrepareProblem, "; ")
-	}
-	for _, p := range []struct {
-		state plan.JobState
-		job   *batchv1.Job
-		into  *string
-	}{{s.Close, observed.Jobs.Close, &s.CloseProblem}, {s.Prepare, observed.Jobs.Prepare, &s.PrepareProblem}, {s.Zap, observed.Jobs.Zap, &s.ZapProblem}} {
-		if p.state != plan.Failed && p.state != plan.Retry {
-			continue
-		}
-		if message := jobs.TerminationMessage(v.Pods, p.job); message != "" {
-			*p.into = message
-		} else if why := diagnose.Job(p.job, v.Pods); why != "" {
-			*p.into = strings.TrimPrefix(*p.into+"; "+why, "; ")
-		}
-	}
 	s.PodProblem = diagnose.Deployment(d, v.Pods)
 	switch n := v.Nodes[saved.Node]; {
 	case n == nil:
@@ -111,8 +85,8 @@ func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observ
 	s.Foreign = foreign(s.UUID, *saved, v.Cluster.FSID, first) && !Claims(report, s.UUID)
 	s.NodeBusy, s.Writer = observed.Jobs.Busy, v.Writers[saved.Host]
 	s.verdict(report, saved.Attempt)
-	if at, _, _ := jobs.End(observed.Jobs.Prepare); s.Prepare == plan.Succeeded && s.Found && !s.Verified && v.Now.Sub(at) > jobs.ReportWait {
-		s.Prepare = plan.Retry // its report was written over, as by another OSD's Job that ended with it
+	if s.Prepare == plan.Succeeded && s.Found && !s.Verified && s.prepareAge > jobs.ReportWait {
+		s.Prepare = plan.Retry // its report was written over
 	}
 	observed.New.Report, observed.New.Pending = v.Maps[spec.StatusMap(saved.Node)], pending.Of(v.All)[saved.Node]
 	if r := report; r != nil && r.Result != wire.Done {

@@ -93,6 +93,8 @@ type facts struct {
 	// handover but before the OSD came up; otherwise nil.
 	former *plan.SavedState
 	claim  []kit.Object
+	// prepareAge is the time since the prepare Job finished.
+	prepareAge time.Duration
 }
 
 // again detects such a repeated request. Without it, an OSD whose new disk fails before it boots

@@ -25,6 +25,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/observe"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -340,7 +341,7 @@ func watches(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(observed.Watches)) {
 		if j := observed.Watches[name]; !desired[name] && j.DeletionTimestamp == nil {
-			p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: j.Name, Namespace: j.Namespace, UID: j.UID}})
+			p.Delete = append(p.Delete, jobs.Ref(j))
 		}
 	}
 }

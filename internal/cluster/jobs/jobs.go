@@ -1,0 +1,202 @@
+// Package jobs decides what happens next to a Job: it is created, awaited, read, or deleted so that it
+// can run again. Jobs are immutable, so every retry and every change is a deletion and a creation.
+//
+// It does no I/O. kit ensures that only one Job writes to a node's disks; see podspec.WritesDisks.
+package jobs
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/castellan-storage/castellan/internal/diagnose"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// State is the state of a Job with respect to what its controller wants.
+type State int
+
+// The states.
+const (
+	Missing     State = iota // it can be created
+	Terminating              // it is being deleted, or a pod has outlived it
+	Running                  // it has not finished
+	Succeeded                // its result can be used
+	Failed                   // it is kept until Status.RetryAt
+	Due                      // it has failed and is to be deleted for a retry
+	Outdated                 // it is to be deleted because the request or the pod settings have changed
+)
+
+// Access is what a Job does to disks, which decides when it may be deleted.
+type Access int
+
+// The kinds of access.
+const (
+	// Writes lets an outdated Job finish, unless it has no pod that could be writing.
+	Writes Access = iota
+	// Interruptible deletes an outdated Job at once. The next one waits for its pods to end.
+	Interruptible
+	// ReadOnly deletes an outdated Job at once, and ignores its pods afterwards.
+	ReadOnly
+)
+
+// Policy holds what only a Job's controller knows.
+type Policy struct {
+	Access Access
+	// Retry is how long a failed Job is kept; 0 keeps it until it is outdated or the user deletes it.
+	Retry time.Duration
+	// OtherRequest is true if the Job was created for a request other than the current one.
+	OtherRequest bool
+	// OtherSettings is true if the user's pod settings have changed since. That only matters to a Job
+	// that has failed or cannot run.
+	OtherSettings bool
+	// NoResult makes a successful Job count as failed, because its result is lost or unusable.
+	NoResult bool
+}
+
+// Status is what is known of a Job.
+type Status struct {
+	State State
+	// Output is the termination message of a container that succeeded. Error is that of the latest
+	// one that failed, or a diagnosis if it ran out of memory.
+	Output, Error string
+	// Problem explains why the latest pod does not run or has failed. Stuck is true if it has not started.
+	Problem string
+	Stuck   bool
+	// Failure is the reason that Kubernetes gives for a failed Job.
+	Failure string
+	// RetryAt is when a Failed Job becomes Due, or zero for never.
+	RetryAt time.Time
+	// Delete is the object to delete in the states Due and Outdated, with its preconditions.
+	Delete kit.Object
+}
+
+// Evaluate returns the status of the Job with the given name. live is that Job or nil, and pods may include
+// unrelated ones.
+func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, policy Policy) Status {
+	switch {
+	case live == nil && (policy.Access == ReadOnly || !hasLeftPod(name, pods)):
+		return Status{State: Missing}
+	case live == nil, live.DeletionTimestamp != nil:
+		return Status{State: Terminating}
+	}
+	s, active := read(live, pods)
+	at, ok, ended := kube.JobEnd(live)
+	if ended && policy.Retry > 0 {
+		s.RetryAt = at.Add(policy.Retry)
+	}
+	// Its pods were denied, have failed, or cannot start.
+	notWorking := s.Stuck || !active && live.Status.Active+live.Status.Succeeded == 0
+	switch {
+	case ended && policy.OtherRequest:
+		s.State = Outdated
+	case ok && !policy.NoResult:
+		s.State = Succeeded
+	case ended && policy.OtherSettings:
+		s.State = Outdated
+	case ended && policy.Retry > 0 && !now.Before(s.RetryAt):
+		s.State = Due
+	case ended:
+		s.State = Failed
+	case notWorking && (policy.OtherRequest || policy.OtherSettings):
+		s.State = Outdated
+	case policy.Access != Writes && (policy.OtherRequest || policy.OtherSettings && s.Problem != ""):
+		s.State = Outdated
+	default:
+		s.State = Running
+	}
+	if s.State == Due || s.State == Outdated {
+		s.Delete = Ref(live)
+		if !ended && policy.Access == Writes {
+			s.Delete.SetResourceVersion(live.ResourceVersion) // spares a Job whose pod has started since
+		}
+	}
+	return s
+}
+
+// Plan returns the creation of want or the deletion of the live Job, whichever is next, and schedules
+// the retry of a failed one.
+func (s Status) Plan(want *batchv1.Job, now time.Time) (p kit.Plan) {
+	switch {
+	case s.State == Missing:
+		p.Create = []kit.Object{want}
+	case s.Delete != nil:
+		p.Delete = []kit.Object{s.Delete}
+	case s.State == Failed && !s.RetryAt.IsZero():
+		p.Next = s.RetryAt.Sub(now)
+	}
+	return p
+}
+
+// Ref returns the object that deletes this very Job, whatever it is doing.
+func Ref(j *batchv1.Job) *batchv1.Job {
+	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: j.Namespace, Name: j.Name, UID: j.UID}}
+}
+
+// Output returns the termination message of a pod's last container that succeeded with one, or "".
+func Output(p *corev1.Pod) (message string) {
+	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
+		if t := c.State.Terminated; t != nil && t.ExitCode == 0 && t.Message != "" {
+			message = t.Message
+		}
+	}
+	return message
+}
+
+// read collects what a Job and its pods report. active is true if a pod has not ended.
+func read(j *batchv1.Job, pods []corev1.Pod) (s Status, active bool) {
+	var errorAt time.Time
+	running := false
+	for i := range pods {
+		p := &pods[i]
+		if !slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == j.UID }) {
+			continue
+		}
+		pending := p.Status.Phase == "" || p.Status.Phase == corev1.PodPending
+		active, running = active || !kube.PodEnded(p), running || !pending && !kube.PodEnded(p)
+		s.Stuck = s.Stuck || pending && diagnose.Pod(p) != ""
+		s.Output = cmp.Or(Output(p), s.Output)
+		// The last pod may have been killed by the deadline without a message.
+		if message := errorOf(p); message != "" && !p.CreationTimestamp.Time.Before(errorAt) {
+			s.Error, errorAt = message, p.CreationTimestamp.Time
+		}
+	}
+	s.Problem, s.Stuck = diagnose.Job(j, pods), s.Stuck && !running
+	for _, c := range j.Status.Conditions {
+		if c.Type == batchv1.JobFailed && c.Status == corev1.ConditionTrue {
+			s.Failure = strings.TrimSpace(c.Reason + " " + c.Message)
+		}
+	}
+	return s, active
+}
+
+func errorOf(p *corev1.Pod) string {
+	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
+		switch t := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated); {
+		case t == nil || t.ExitCode == 0:
+		case t.Message == "" && p.Spec.RestartPolicy == corev1.RestartPolicyOnFailure, t.Reason == "OOMKilled":
+			return diagnose.Pod(p)
+		default:
+			return strings.TrimSpace(t.Message)
+		}
+	}
+	return ""
+}
+
+// hasLeftPod reports whether a deleted Job of that name has a pod that has not ended.
+func hasLeftPod(name string, pods []corev1.Pod) bool {
+	for i := range pods {
+		p := &pods[i]
+		owned := slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.Kind == "Job" && r.Name == name })
+		if (owned || p.Labels[batchv1.JobNameLabel] == name) && !kube.PodEnded(p) {
+			return true
+		}
+	}
+	return false
+}
