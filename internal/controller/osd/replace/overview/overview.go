@@ -84,7 +84,7 @@ type Observed struct {
 	Pending map[string][]wire.Pending
 	Hosts   map[string]string
 	Maps    map[string]*corev1.ConfigMap
-	// Busy marks the hosts where another Job is scanning or preparing disks.
+	// Busy marks the hosts where another Job is scanning or preparing disks, or is about to.
 	Busy map[string]bool
 }
 
@@ -136,6 +136,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			if pgs, err := pg.New(v.Stored.Ceph).OnOSD(ctx, id); err == nil {
 				e.Left, e.Counted = len(pgs), true
 			}
+		}
+		if slices.Contains([]plan.Kind{plan.ClaimDisk, plan.StartPrepareJob, plan.Handover}, e.Action.Kind) {
+			observed.Busy[e.State.Saved.Host] = true // a watch pod would only slow down the pod that is about to start
 		}
 		observed.Entries = append(observed.Entries, e)
 	}

@@ -596,7 +596,8 @@ func (s State) recreated() Action {
 	phase := cephv1.OSDReplacementProvisioning
 	a := s.Saved.Attempt
 	switch {
-	case s.Prepare == Running:
+	case s.Prepare == Running && (!s.Found || !s.Verified):
+		// The node releases the disk before it reports. Kubernetes takes seconds more to end the Job.
 		return s.awaitJob(phase, "Preparing", s.preparing())
 	case s.Replicas > 0:
 		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of the old disk")

@@ -151,7 +151,7 @@ func check(s plan.State, a plan.Action) error {
 			need(a.Kind == plan.ClaimDisk || s.Saved.Attempt != nil && s.Saved.Attempt.Device == s.Match.Device && s.Saved.Attempt.Serial == s.Match.Serial, "the claimed disk"))
 	case plan.Handover:
 		return all(need(s.Exists && !s.Destroyed && s.UUID != s.Saved.UUID && s.UUID != zero, "a new uuid in Ceph's map"), need(s.Found, "found on a disk"), need(s.Verified, "proven by the node"),
-			need(s.Replicas == 0 && len(s.Pods) == 0, "the old pod is gone"), need(s.Prepare != plan.Running, "the Job has ended"),
+			need(s.Replicas == 0 && len(s.Pods) == 0, "the old pod is gone"),
 			need(s.Saved.Set == nil || s.Saved.Set.Kind == plan.OnMetadata || !slices.ContainsFunc(s.Siblings, func(m plan.Sibling) bool { return m.Claimed && !m.Prepared }), "the whole disk is made"))
 	case plan.RecordPrepareFailure:
 		return all(need(s.Prepare != plan.Running && s.Prepare != plan.Terminating && s.Prepare != plan.Stale, "the Job has ended"), need(s.Saved.Attempt == nil || s.Saved.Attempt.Failed == "" || s.Incomplete, "not noted yet"))
@@ -708,6 +708,7 @@ func TestUnreportedOSDIsVerified(t *testing.T) {
 		{"it has failed before", func(s *plan.State) { s.Saved = note(failed) }, plan.StartVerifyJob, "StartVerifyJob", ""},
 		{"no attempt is known", func(s *plan.State) { s.Saved = note() }, plan.Wait, "SlotTaken", "delete Deployment rook-ceph-osd-5"},
 		{"proven", func(s *plan.State) { s.Prepare, s.Verified = plan.Succeeded, true }, plan.Handover, "Handover", ""},
+		{"proven before its Job has ended", func(s *plan.State) { s.Prepare, s.Verified = plan.Running, true }, plan.Handover, "Handover", ""},
 		{"claimed and incomplete", func(s *plan.State) {
 			s.Prepare, s.Found, s.Incomplete, s.PrepareProblem = plan.Failed, false, true, "SlotClaimed: osd.5 is claimed"
 		}, plan.RecordPrepareFailure, "RecordPrepareFailure", "SlotClaimed"},
