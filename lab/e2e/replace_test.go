@@ -70,6 +70,7 @@ func TestReplacement(t *testing.T) {
 		{"purged by hand on the way", testReplacePurged},
 		{"given up", testReplaceAbandoned},
 		{"with the plugin", testReplacePlugin},
+		{"against doing it by hand", testReplaceSpeed},
 	} {
 		ok := t.Run(p.name, func(t *testing.T) {
 			r.ceph.Out = lineWriter{t}
