@@ -146,6 +146,9 @@ func messages() []messageCase {
 		{"failed, as the node reports", slot(func(s *plan.State) {
 			s.Prepare, s.Saved, s.Final, s.PrepareProblem = plan.Failed, note(full, failed), true, "PrepareFailed: mkfs: Input/output error"
 		})},
+		{"failed, and the next disk holds data", slot(func(s *plan.State) {
+			s.Prepare, s.Saved, s.Question = plan.Failed, note(full, failed), "the disk in its slot is another one, /dev/sdy, but it holds a ext4 signature"
+		})},
 		{"failed, with a database", slot(func(s *plan.State) {
 			s.Prepare, s.Saved, s.RetryAt, s.Volumes = plan.Failed, note(full, failed), at, "recreated with the same size, since the rollback had removed them: fast/db; the volumes of osd.6, osd.7 on the same device were checked and are unchanged"
 		})},

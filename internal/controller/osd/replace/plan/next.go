@@ -277,7 +277,8 @@ func (s State) drain(phase cephv1.OSDReplacementPhase) Action {
 		return s.wait(phase, "SetDraining", fmt.Sprintf("the OSD is drained; waiting for %s on the same device to drain", s.siblingNames(func(m Sibling) bool { return !m.Gone && (m.In || m.Safe != Safe) }))).poll(PollData)
 	case s.Stuck && s.kind() == OnMetadata:
 		return s.block(phase, "NowhereToDrain", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
-			fmt.Sprintf("add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation %s; data loss can be accepted only for a dead device, but %s", s.annotation(), s.whyNotDead())).poll(PollData)
+			fmt.Sprintf("add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation %s; "+
+				"data loss can be accepted only for a dead device, but %s", s.annotation(), s.whyNotDead())).poll(PollData)
 	case s.Stuck:
 		return s.block(phase, "NowhereToDrain", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
 			"add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation "+s.annotation()).poll(PollData)
@@ -286,7 +287,8 @@ func (s State) drain(phase cephv1.OSDReplacementPhase) Action {
 	case !s.Up && s.dead():
 		a := s.wait(phase, "DeviceSeemsDead", "its metadata device seems dead: no OSD on it runs, though node "+s.Saved.Node+" is ready; and Ceph does not report the OSD safe to destroy: "+s.why())
 		a.Blocked = s.Settled
-		a.Hint = fmt.Sprintf("Ceph recovers from other copies where they exist; to accept losing data stored only on this device, run kubectl castellan osd replace %d --metadata --accept-loss, or annotate each OSD on it like this one: %s=%s",
+		a.Hint = fmt.Sprintf("Ceph recovers from other copies where they exist; to accept losing data stored only on this device, "+
+			"run kubectl castellan osd replace %d --metadata --accept-loss, or annotate each OSD on it like this one: %s=%s",
 			s.ID, spec.MetadataAnnotation, spec.LossConfirmation(s.ID))
 		return a
 	}
@@ -456,6 +458,9 @@ func (s State) awaitSwap() Action {
 	case last != nil:
 		a.Message = "node " + s.Saved.Node + " no longer has the new disk " + attempted(last) + ": insert a blank one"
 	}
+	if s.ScanPending && a.Hint == "" {
+		a.Hint = "if this lasts, see the condition ProvisioningReady"
+	}
 	if !s.Requested {
 		a.Hint = fmt.Sprintf("the OSD is destroyed, so it is too late to cancel; to give it up, set %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID))
 	}
@@ -559,7 +564,10 @@ func (s State) failed(phase cephv1.OSDReplacementPhase, a *Attempt) Action {
 	case s.RetryAt.IsZero():
 		hint += "; another blank disk in its place would be used automatically"
 	}
-	return s.block(phase, "PrepareFailed", problem+"; "+s.leftoverText(), hint).poll(PollNode)
+	if problem += "; " + s.leftoverText(); s.Question != "" {
+		problem += "; no other disk is used: " + s.Question
+	}
+	return s.block(phase, "PrepareFailed", problem, hint).poll(PollNode)
 }
 
 // retryHint says what starts the next prepare Job.

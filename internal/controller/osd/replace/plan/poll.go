@@ -13,7 +13,7 @@ type Poll int
 const (
 	PollCeph Poll = iota // a state of Ceph, which cannot be watched
 	PollData             // data movement; see DrainPoll
-	PollNode             // a Job or its backoff
+	PollNode             // a Job or its retry
 	PollUser
 )
 
