@@ -32,7 +32,8 @@ const readTimeout = 10 * time.Second
 type Node struct {
 	Root string
 	Run  run.Runner
-	// Only, if set, names the only devices that a scan reads and returns.
+	// Only, if set, names the only devices that a scan reads. It returns those and the logical volumes,
+	// whose links an activation waits for.
 	Only []string
 	// Until, if set, is the uuid of a raw OSD. A scan ends at the disk that holds its data.
 	Until string
@@ -100,7 +101,8 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 	if !n.done(res) {
 		n.rawOnVolumes(ctx, &res, lvs)
 	}
-	res.Devices = device.Merge(slices.DeleteFunc(res.Devices, func(d device.Device) bool { return !n.admits(d) }), res.Found)
+	excluded := func(d device.Device) bool { return !n.admits(d) && d.Type != device.LVM }
+	res.Devices = device.Merge(slices.DeleteFunc(res.Devices, excluded), res.Found)
 	return res, nil
 }
 

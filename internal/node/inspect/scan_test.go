@@ -132,3 +132,13 @@ func TestRawOSDOnALogicalVolume(t *testing.T) {
 	n.SkipLVM = true
 	h.expect(n, "dm-0", "dm-2")
 }
+
+func TestLimitedScanListsVolumesWithoutReadingThem(t *testing.T) {
+	h := newHost(t)
+	n := h.node("", h.add("dm-0", "lvm", ""), h.add("sda", "disk", ""), h.add("sdb", "disk", ""))
+	n.Only, n.SkipLVM = []string{"/dev/sda"}, true
+	h.expect(n, "sda")
+	if observed, _ := n.Scan(t.Context()); len(observed.Devices) != 2 || observed.Devices[0].Name != "dm-0" {
+		t.Errorf("devices: %+v", observed.Devices)
+	}
+}
