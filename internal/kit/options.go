@@ -2,6 +2,7 @@ package kit
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -126,7 +127,10 @@ func (o Options) unownedMapper(scheme *runtime.Scheme, primary Object) (kube.Map
 	if err != nil {
 		return nil, err
 	}
-	return kube.OnlyUnowned(kube.ToAll(list)), nil
+	return kube.OnlyUnowned(func(ctx context.Context, cache client.Reader, obj Object) []Key {
+		// Listing in the object's namespace would fail if that has only CSI drivers.
+		return slices.DeleteFunc(kube.KeysIn(ctx, cache, list, ""), func(k Key) bool { return k.Namespace != obj.GetNamespace() })
+	}), nil
 }
 
 // Report names the conditions that show the outcome of a reconcile. An empty name disables that

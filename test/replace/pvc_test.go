@@ -193,7 +193,7 @@ func TestPVCCases(t *testing.T) {
 		"node lost":      {pinned, []kittest.Act{loseNode, bs.replace(1), bs.osds(4, 4), bs.podHas(1, "host=n1"), bs.pvcs(8, 0)}},
 		"prepare killed": {pinned, []kittest.Act{hold, bs.replace(1), bs.is(1, cephv1.OSDReplacementProvisioning, "waiting for the new OSD"), kill, bs.done(1), bs.pvcs(8, 0)}},
 		"abandoned":      {pinned, []kittest.Act{data(sim.ExhaustedClass, "10Gi"), bs.replace(1), bs.annotate(spec.AbandonAnnotation, spec.AbandonConfirmation(1), 1), bs.removed(1)}},
-		"drain":          {portable, []kittest.Act{evict, bs.reports("is being drained")}},
+		"drain":          {portable, []kittest.Act{evict, bs.reports("held by the drain of")}},
 	} {
 		t.Run(name, func(t *testing.T) { bs.play(t, s.o, s.acts...) })
 	}
