@@ -15,6 +15,8 @@ import (
 const (
 	reprobeInterval = 250 * time.Millisecond
 	reprobeTimeout  = 30 * time.Second
+	// signatureArea is how many bytes blkid searches at each end of a device.
+	signatureArea = 4 << 20
 )
 
 // Changed triggers a change uevent, which makes udev probe the device again.
@@ -38,7 +40,21 @@ func (n Node) forgetErased(ctx context.Context, d device.Device) bool {
 		return false
 	}
 	signatures, err := n.probe(ctx, d.Path)
-	return err == nil && signatures["TYPE"] == "" && n.AwaitErased(ctx, d) == nil
+	return err == nil && signatures["TYPE"] == "" && n.endsReadable(d) && n.AwaitErased(ctx, d) == nil
+}
+
+// endsReadable reports whether the areas with signatures can be read. blkid finds nothing after a read
+// error too.
+func (n Node) endsReadable(d device.Device) bool {
+	f, err := os.Open(filepath.Join(n.Root, d.Path))
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	area := make([]byte, min(d.Size, signatureArea))
+	_, head := f.ReadAt(area, 0)
+	_, tail := f.ReadAt(area, int64(d.Size)-int64(len(area))) //nolint:gosec // no disk has 8 EiB
+	return head == nil && tail == nil
 }
 
 // AwaitErased waits until udev has forgotten the signature of a device that was just erased. Until
