@@ -37,8 +37,9 @@ func (s *facts) node(v *view.View, d *appsv1.Deployment, observed *Observed) {
 func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed) *wire.Replaced {
 	saved := s.Saved
 	report, reportProblem := reportOf(v, s.ID, *saved)
-	// SlotClaimed is about an earlier run that was interrupted, such as by a power failure.
-	s.Final = report != nil && report.Result != wire.Done && report.Reason != wire.SlotClaimed
+	// These come from a run that was interrupted, such as by a reboot, or that could not reach Ceph.
+	transient := report != nil && (report.Reason == wire.SlotClaimed || report.Reason == wire.NodeUnreadable)
+	s.Final = report != nil && report.Result != wire.Done && !transient
 	final := s.Final || saved.Attempt != nil && saved.Attempt.Final
 
 	closing := jobs.CloseStatus(s.ID, observed.Jobs.Close, v.Pods, saved.UUID, d.Generation, v.Now)

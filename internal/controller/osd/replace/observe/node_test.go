@@ -36,7 +36,7 @@ func TestReportInterpretation(t *testing.T) {
 		{"mkfs, the id is gone", wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotGone}, "", false, true},
 		{"not proven", wire.Replaced{Result: wire.Failed, Reason: wire.NotProven, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, true},
 		{"Ceph does not answer any more", wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotUnknown}, "", false, true},
-		{"the node cannot be looked at again", wire.Replaced{Result: wire.Failed, Reason: wire.NodeUnreadable, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, true},
+		{"the node cannot be looked at again", wire.Replaced{Result: wire.Failed, Reason: wire.NodeUnreadable, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, false},
 		{"nothing was changed", wire.Replaced{Result: wire.Refused, Reason: wire.DiskBroken, Slot: wire.SlotDestroyed}, "", false, true},
 		{"claimed by an attempt without a report", wire.Replaced{Result: wire.Refused, Reason: wire.SlotClaimed, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, false},
 	} {

@@ -101,7 +101,10 @@ func (a Action) Text() string {
 func Next(s State) Action {
 	a := s.next()
 	if a.startsJob() && s.Writer != "" {
-		return s.awaitJob(a.Phase, "NodeBusy", fmt.Sprintf("%s is using the disks of node %s; next: %s", s.Writer, s.Saved.Node, a.Message))
+		a = s.awaitJob(a.Phase, "NodeBusy", fmt.Sprintf("%s is using the disks of node %s; next: %s", s.Writer, s.Saved.Node, a.Message))
+		if outlivesItsJob := strings.HasPrefix(s.Writer, "pod "); outlivesItsJob && a.Hint == "" {
+			a.Hint = "if that pod does not end, find the stalled disk in the node's kernel log, or reboot the node"
+		}
 	}
 	return a
 }

@@ -49,7 +49,7 @@ type SavedState struct {
 	Disks []string `json:"disks,omitempty"`
 	// DiskSize is the size in bytes of the disk to pull, or 0 if unreported. Record only has
 	// volume sizes.
-	DiskSize uint64 `json:"diskSize,omitempty"`
+	DiskSize uint64 `json:"whole,omitempty"`
 	// Attempt is the latest attempt to prepare a new disk, or nil.
 	Attempt *Attempt `json:"attempt,omitempty"`
 	// SlotLost is set once ceph-volume's removal of the id has been reported.
@@ -95,12 +95,12 @@ type Attempt struct {
 	Final bool `json:"final,omitempty"`
 	// Incomplete is the uuid of an OSD that this attempt created and the node reported as
 	// incomplete. Finding it in a device scan does not make it usable.
-	Incomplete string `json:"incomplete,omitempty"`
+	Incomplete string `json:"unproven,omitempty"`
 	// Claimed is the uuid with which the failed attempt reported claiming the id.
 	Claimed string `json:"claimed,omitempty"`
 	// Verified is the uuid of the new OSD once the node has verified it. It is saved only when the
 	// OSD must wait for siblings, whose reports may overwrite its own.
-	Verified string `json:"verified,omitempty"`
+	Verified string `json:"proven,omitempty"`
 }
 
 // Encode returns the JSON annotation value.
