@@ -45,7 +45,7 @@ func TestBlockedDeletion(t *testing.T) {
 		"both":        {dependent: true, want: "ConfigMap ns/guest; " + rooms},
 		"with upkeep": {dependent: true, upkeep: true, want: "ConfigMap ns/guest; " + rooms},
 		"failed read": {dependent: true, observeErr: errors.New("timeout"),
-			want: "ConfigMap ns/guest (delete them, which can delete their data); also: cannot check for other blockers: timeout"},
+			want: "ConfigMap ns/guest (delete them); also: cannot check for other blockers: timeout"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			opt, keep, guest := keepOptions(), newKeep("ns", "a", 1), emptyConfigMap("guest")

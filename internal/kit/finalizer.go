@@ -98,7 +98,7 @@ func (p *run) dependents(ctx context.Context) (*deletion, error) {
 		}
 		found = append(found, more...)
 	}
-	return &deletion{found.Wait("delete them, which can delete their data")}, nil
+	return &deletion{found.Wait("delete them")}, nil
 }
 
 // workBlocked is work for an object whose deletion is blocked by dependents or by teardown, whose effects

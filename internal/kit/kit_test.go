@@ -545,7 +545,7 @@ func TestDeletionWaitsForDependentsAndNamesThem(t *testing.T) {
 		t.Errorf("only the status may be written (-want +got):\n%s", d)
 	}
 	c := b.condition("DeletionIsBlocked")
-	if c.Status != metav1.ConditionTrue || c.Reason != kit.ReasonHasDependents || c.Message != "deletion waits for ConfigMap ns/guest-1, ConfigMap ns/guest-2 (delete them, which can delete their data)" {
+	if c.Status != metav1.ConditionTrue || c.Reason != kit.ReasonHasDependents || c.Message != "deletion waits for ConfigMap ns/guest-1, ConfigMap ns/guest-2 (delete them)" {
 		t.Errorf("DeletionIsBlocked is %+v", c)
 	}
 	if b.keep().Status.Phase != "Deleting" {
