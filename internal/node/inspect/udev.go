@@ -50,10 +50,10 @@ func (n Node) endsReadable(d device.Device) bool {
 	if err != nil {
 		return false
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	area := make([]byte, min(d.Size, signatureArea))
 	_, head := f.ReadAt(area, 0)
-	_, tail := f.ReadAt(area, int64(d.Size)-int64(len(area))) //nolint:gosec // no disk has 8 EiB
+	_, tail := f.ReadAt(area, int64(d.Size)-int64(len(area)))
 	return head == nil && tail == nil
 }
 

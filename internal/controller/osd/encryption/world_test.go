@@ -343,7 +343,9 @@ func (w *world) luks(pvc, command, fingerprint string) int32 {
 		return 1
 	}
 	slots := w.slots[pvc]
-	w.volumes[pvc], slots[next] = next, slots[next]
+	if _, installed := slots[next]; !installed {
+		slots[next] = false
+	}
 	if current != next {
 		maps.DeleteFunc(slots, func(key string, retired bool) bool { return retired && key != current && key != next })
 		if w.opens(pvc, current) {
