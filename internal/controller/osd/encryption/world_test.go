@@ -343,6 +343,7 @@ func (w *world) luks(pvc, command, fingerprint string) int32 {
 		return 1
 	}
 	slots := w.slots[pvc]
+	w.volumes[pvc] = next
 	if _, installed := slots[next]; !installed {
 		slots[next] = false
 	}
