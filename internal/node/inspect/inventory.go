@@ -159,15 +159,19 @@ func (n Node) parentHead(ctx context.Context, partition string) ([]byte, error) 
 
 // head reads the first block of a device, with a timeout.
 func (n Node) head(ctx context.Context, path string) ([]byte, error) {
-	doing := "reading the head of " + path
+	return n.readAt(ctx, "reading the head of "+path, path, 0, label.Size)
+}
+
+// readAt reads length bytes of a device, with a timeout.
+func (n Node) readAt(ctx context.Context, doing, path string, offset, length int64) ([]byte, error) {
 	return WithTimeout(ctx, doing, readTimeout, func() ([]byte, error) {
 		f, err := os.Open(filepath.Join(n.Root, path)) //nolint:gosec // the path is of a device that the kernel lists
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", doing, err)
 		}
 		defer func() { _ = f.Close() }()
-		b := make([]byte, label.Size)
-		if _, err := io.ReadFull(f, b); err != nil {
+		b := make([]byte, length)
+		if _, err := io.ReadFull(io.NewSectionReader(f, offset, length), b); err != nil {
 			return nil, fmt.Errorf("%s: %w", doing, err)
 		}
 		return b, nil

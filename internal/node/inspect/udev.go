@@ -40,21 +40,20 @@ func (n Node) forgetErased(ctx context.Context, d device.Device) bool {
 		return false
 	}
 	signatures, err := n.probe(ctx, d.Path)
-	return err == nil && signatures["TYPE"] == "" && n.endsReadable(d) && n.AwaitErased(ctx, d) == nil
+	return err == nil && signatures["TYPE"] == "" && n.endsReadable(ctx, d) && n.AwaitErased(ctx, d) == nil
 }
 
 // endsReadable reports whether the areas with signatures can be read. blkid finds nothing after a read
 // error too.
-func (n Node) endsReadable(d device.Device) bool {
-	f, err := os.Open(filepath.Join(n.Root, d.Path))
-	if err != nil {
-		return false
+func (n Node) endsReadable(ctx context.Context, d device.Device) bool {
+	size := int64(d.Size)
+	length := min(size, signatureArea)
+	for _, offset := range []int64{0, size - length} {
+		if _, err := n.readAt(ctx, "reading "+d.Path, d.Path, offset, length); err != nil {
+			return false
+		}
 	}
-	defer func() { _ = f.Close() }()
-	area := make([]byte, min(d.Size, signatureArea))
-	_, head := f.ReadAt(area, 0)
-	_, tail := f.ReadAt(area, int64(d.Size)-int64(len(area)))
-	return head == nil && tail == nil
+	return true
 }
 
 // AwaitErased waits until udev has forgotten the signature of a device that was just erased. Until
