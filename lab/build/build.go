@@ -149,6 +149,7 @@ func (b *builder) paths() Paths {
 		CephRoot:          filepath.Join(b.path(partCeph), cephRoot),
 		GuestRoot:         filepath.Join(b.path(partGuest), guestRoot),
 		GuestKernel:       filepath.Join(b.path(partGuest), guestKernel),
+		Multipath:         filepath.Join(b.path(partMultipath), multipathArchive),
 	}
 }
 

@@ -34,6 +34,8 @@ const (
 	cephDebs    = "debs"
 	guestRoot   = "rootfs"
 	guestKernel = "linux"
+
+	multipathArchive = "multipath.tar"
 )
 
 // cephPackages are the packages of the Ceph image: daemons and CLI tools, the dependencies of
@@ -199,6 +201,39 @@ func addNotifyTypes(src []byte) ([]byte, error) {
 	}
 	at := i + 1 + end + 1
 	return append(append(append([]byte{}, src[:at]...), "    NOTIFY_TYPES = []\n"...), src[at:]...), nil
+}
+
+func multipathPart() *part {
+	return &part{
+		name: partMultipath, title: "multipath-tools (Debian " + suite + ")", lane: packages,
+		recipe: []string{"multipath 1"}, needs: []string{partCeph}, space: 200 << 20,
+		host: []string{"mmdebstrap", "debian-archive-keyring"},
+		make: makeMultipath,
+	}
+}
+
+// makeMultipath archives the files of multipath-tools and its dependencies that the Ceph root lacks.
+// They are not in that root because their udev rules act on every disk.
+func makeMultipath(ctx context.Context, j *job) error {
+	root := filepath.Join(j.dir, "root")
+	args := []string{"mmdebstrap", "--mode=root", "--variant=extract", "--format=directory", "--include=multipath-tools"}
+	for _, o := range aptOptions {
+		args = append(args, "--aptopt="+o)
+	}
+	if err := command.Run(ctx, command.Cmd{Args: append(args, suite, root), Env: []string{systemPath}, Log: j.log, Contained: true}); err != nil {
+		return fmt.Errorf("unpacking multipath-tools: %w", err)
+	}
+	tar := []string{"tar", "-C", root, "--exclude=usr/share", "-cf", filepath.Join(j.dir, multipathArchive)}
+	err := fs.WalkDir(os.DirFS(root), "usr", func(name string, d fs.DirEntry, err error) error {
+		if _, missing := os.Lstat(filepath.Join(j.deps[partCeph], cephRoot, name)); err == nil && missing != nil && !d.IsDir() {
+			tar = append(tar, name)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return errors.Join(command.Run(ctx, command.Cmd{Args: tar, Log: j.log}), os.RemoveAll(root))
 }
 
 func guestPart() *part {

@@ -122,14 +122,14 @@ func Unload(ctx context.Context, name string) error {
 	return fmt.Errorf("no image %s is loaded", name)
 }
 
-// checkName rejects image names that Kubernetes would expand or always pull.
+// checkName rejects image names that Kubernetes would expand.
 func checkName(name string) error {
 	repo, tag, ok := strings.Cut(name[strings.LastIndex(name, "/")+1:], ":")
 	switch {
 	case !strings.Contains(name, "/") || strings.ContainsAny(name, " @") || repo == "":
 		return fmt.Errorf("%q is not a full image name: write it like localhost/castellan:dev", name)
-	case !ok || tag == "" || tag == "latest":
-		return fmt.Errorf("%q needs a tag other than latest: Kubernetes would try to pull it", name)
+	case !ok || tag == "":
+		return fmt.Errorf("%q needs a tag", name)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ const (
 	partBin        = "bin"
 	partCeph       = "ceph"
 	partGuest      = "guest"
+	partMultipath  = "multipath"
 	partImages     = "images"
 	partBase       = "base"
 	partGolden     = "golden"
@@ -26,6 +27,9 @@ func PartsGuest() []string { return []string{partGuest} }
 // PartsMultus returns the parts needed for additional pod networks.
 func PartsMultus() []string { return []string{partMultus} }
 
+// PartsMultipath returns the parts needed to run multipathd in a storage guest.
+func PartsMultipath() []string { return []string{partMultipath} }
+
 // labParts returns all parts in dependency order. Within a lane, quick parts come first so that
 // failures show early.
 func labParts(src string, loaded []LoadedImage) ([]*part, error) {
@@ -37,13 +41,13 @@ func labParts(src string, loaded []LoadedImage) ([]*part, error) {
 		}
 		out = append(out, p)
 	}
-	return append(out, binPart(), cephPart(), guestPart(), imagesPart(), basePart(), goldenPart(loaded)), nil
+	return append(out, binPart(), cephPart(), guestPart(), multipathPart(), imagesPart(), basePart(), goldenPart(loaded)), nil
 }
 
 // PartNames returns the names of all parts.
 func PartNames() []string {
 	return []string{
 		partKubernetes, partContainerd, partRunc, partCNI, partMultus, partCoreDNS, partSidecars, partBin,
-		partCeph, partGuest, partImages, partBase, partGolden,
+		partCeph, partGuest, partMultipath, partImages, partBase, partGolden,
 	}
 }

@@ -31,6 +31,8 @@ type Paths struct {
 	GuestRoot string
 	// GuestKernel is the User Mode Linux kernel, which runs on this machine.
 	GuestKernel string
+	// Multipath is a tar archive of what multipath-tools adds to GuestRoot.
+	Multipath string
 }
 
 // Kubectl returns the path of kubectl.

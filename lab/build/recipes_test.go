@@ -171,7 +171,7 @@ func TestCheckName(t *testing.T) {
 		"localhost:5000/a/b:1":           true,
 		"castellan:dev":                  false,
 		"localhost/castellan":            false,
-		"localhost/castellan:latest":     false,
+		"localhost/castellan:latest":     true,
 		"localhost:5000/castellan":       false,
 		"localhost/castellan@sha256:123": false,
 		"":                               false,

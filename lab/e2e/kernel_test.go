@@ -54,7 +54,7 @@ type kernelCluster struct {
 // reads checksummed data after each step. The subtests depend on each other only through the lab, so with
 // CASTELLAN_LAB_NAME a run can continue at any of them.
 func TestKernelNode(t *testing.T) {
-	k := startKernelCluster(t)
+	k := startKernelCluster(t, plainA, plainB, plainMetadata, encryptedA, encryptedB, encryptedMetadata)
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T)
@@ -65,6 +65,7 @@ func TestKernelNode(t *testing.T) {
 		{"replace failed", k.replaceFailed},
 		{"swap two", func(t *testing.T) { k.replace(t, plainA, plainB) }},
 		{"wrong disk", k.pullWrongDisk},
+		{"stalled sibling", k.swapBesideStalledSibling},
 		{"power cut during a swap", k.cutPowerDuringSwap},
 		{"power cut without LVM", func(t *testing.T) { k.cutPower(t, kernelnode.Boot{RenameDisks: true, WithoutLVM: true}) }},
 		{"krbd", k.mapImage},
@@ -78,7 +79,8 @@ func TestKernelNode(t *testing.T) {
 	}
 }
 
-func startKernelCluster(t *testing.T) *kernelCluster {
+// startKernelCluster starts a lab whose kernel node has disks in the given slots.
+func startKernelCluster(t *testing.T, slots ...int) *kernelCluster {
 	t.Helper()
 	k := &kernelCluster{replacements: &replacements{cluster: startWith(t, "e2ekernel", testlab.Options{Nodes: 1})}}
 	k.ceph.OSDs = 4
@@ -99,7 +101,7 @@ func startKernelCluster(t *testing.T) *kernelCluster {
 		}
 	}
 	noError(t, err)
-	for slot := plainA; slot <= encryptedMetadata; slot++ {
+	for _, slot := range slots {
 		if k.diskIn(t, slot).Serial == "" {
 			k.plugBlank(t, slot)
 		}
@@ -332,6 +334,26 @@ func (k *kernelCluster) pullWrongDisk(t *testing.T) {
 	}
 }
 
+// swapBesideStalledSibling swaps a disk while all I/O of another OSD on its metadata device hangs. The
+// replacement finishes, or names that OSD's disk and finishes once it answers.
+func (k *kernelCluster) swapBesideStalledSibling(t *testing.T) {
+	sibling := k.osdIn(t, encryptedB)
+	old := k.requestSwap(t, encryptedA)
+	noError(t, k.g.SetFault(t.Context(), sibling.Data.Serial, guest.Stalled))
+	k.swapDisks(t, old)
+	k.until(t, "the replacement has finished or names the stalled disk", func(ctx context.Context) error {
+		up, err := k.upSince(ctx)
+		phase, waitsFor, _ := k.replacement(ctx, old[encryptedA].ID)
+		t.Logf("%s: %s", phase, waitsFor)
+		return errors.Join(err, unless(up[old[encryptedA].ID] > 0 || strings.Contains(waitsFor, sibling.Data.Serial), "it is %s: %s", phase, waitsFor))
+	})
+	noError(t, k.g.SetFault(t.Context(), sibling.Data.Serial, guest.Healthy))
+	k.expectReplaced(t, old)
+	if now := k.osdIn(t, encryptedB); now != sibling {
+		t.Errorf("%+v became %+v", sibling, now)
+	}
+}
+
 // cutPowerDuringSwap cuts the power while the new OSD's store is being written.
 func (k *kernelCluster) cutPowerDuringSwap(t *testing.T) {
 	old := k.requestSwap(t, encryptedB)
@@ -502,6 +524,56 @@ func (k *kernelCluster) rotateThroughPowerCut(t *testing.T) {
 		}
 		if stored, old := opens(key), opens(first[pvc]); !stored || !old {
 			t.Errorf("%s opens with its stored key: %t, with its first key: %t", pvc, stored, old)
+		}
+	}
+}
+
+// TestMultipath runs a raw and an encrypted OSD on disks with two paths, under multipathd, through an
+// update, the loss of a path and a power cut.
+func TestMultipath(t *testing.T) {
+	k := startKernelCluster(t, plainA, plainB)
+	k.ceph.OSDs = 2
+	boot := kernelnode.Boot{RenameDisks: true}
+	var devices []string
+	for _, slot := range []int{plainA, plainB} {
+		serial := k.diskIn(t, slot).Serial
+		if k.diskIn(t, slot+plainB).Serial == "" {
+			noError(t, k.g.AddPath(t.Context(), serial, slot+plainB))
+		}
+		boot.Multipath = append(boot.Multipath, serial)
+		devices = append(devices, fmt.Sprintf(`{"name":"/dev/disk/by-id/dm-uuid-mpath-UBD_%s","config":{"encryptedDevice":"%t"}}`, serial, slot == plainB))
+	}
+	reboot := func() {
+		k.reboot(t, boot)
+		k.until(t, "both disks have two paths", func(context.Context) error {
+			paths := k.onNode(t, "multipath", "-ll")
+			return unless(strings.Count(paths, " active ready ") == 4, "%s", paths)
+		})
+	}
+	restarted := func(change func()) {
+		before, err := k.upSince(t.Context())
+		noError(t, err)
+		change()
+		k.untilRestarted(t, before, 0, 1)
+		k.expectData(t)
+	}
+	reboot()
+	k.create(t, fmt.Sprintf(`"nodes":[{"name":%q,"devices":[%s]}]`, kernelnode.Name, strings.Join(devices, ",")))
+
+	restarted(func() {
+		for _, slot := range []int{plainA, plainB} {
+			k.onNode(t, "multipathd", "del", "path", k.diskIn(t, slot).Name)
+		}
+		k.patch(t, `{"spec":{"continueUpgradeAfterChecksEvenIfNotHealthy":true,"annotations":{"osd":{"example.com/update":"1"}}}}`)
+	})
+	restarted(reboot)
+	for _, id := range []int{0, 1} {
+		var metadata struct {
+			Node string `json:"bluestore_bdev_dev_node"`
+		}
+		noError(t, k.cephJSON(t.Context(), &metadata, "osd", "metadata", fmt.Sprint(id)))
+		if !strings.HasPrefix(metadata.Node, "/dev/dm-") {
+			t.Errorf("osd.%d runs on the single path %s", id, metadata.Node)
 		}
 	}
 }

@@ -60,6 +60,7 @@ func (r *replacements) createOSDByHand(t *testing.T, node string) time.Duration 
 		pod.Spec.Containers[0].Command = []string{"bash", "-ec", fmt.Sprintf(`
 printf '[global]\nfsid = %%s\nmon_host = %%s\nosd_crush_update_on_start = false\n' %q "$ROOK_CEPH_MON_HOST" >/etc/ceph/ceph.conf
 export CEPH_VOLUME_ALLOW_LOOP_DEVICES=1
+install -d -o ceph -g ceph /run/ceph
 %s`, strings.TrimSpace(string(fsid)), script)}
 		_, err := pods.Create(t.Context(), pod, metav1.CreateOptions{})
 		noError(t, err)

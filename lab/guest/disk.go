@@ -186,6 +186,26 @@ func (g *Guest) plug(ctx context.Context, d Disk) error {
 	return nil
 }
 
+// AddPath connects a plugged disk to a second slot as well, as a second cable does. The disk cannot
+// be pulled afterwards.
+func (g *Guest) AddPath(ctx context.Context, serial string, slot int) error {
+	return withRecord(g.rec.Name, func(dir string, rec *record) error {
+		i, err := rec.find(serial)
+		if err != nil {
+			return err
+		}
+		path := rec.Disks[i]
+		if path.Slot, err = rec.slotOf(slot); err != nil {
+			return err
+		}
+		rec.Disks = append(rec.Disks, path)
+		if err := rec.save(dir); err != nil {
+			return err
+		}
+		return g.plug(ctx, g.disk(path))
+	})
+}
+
 // PullDisk hot-unplugs a disk, identified by serial number or kernel name. Device-mapper devices
 // on it return I/O errors from then on, as with real hardware. The driver cannot release a disk
 // that is mounted or directly open; the error names the holder. The content is kept for PlugDisk.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -39,6 +40,47 @@ func maskRules(ctx context.Context, g *guest.Guest, b Boot) error {
 		commands = append(commands, mask("69-lvm.rules"))
 	}
 	return runAll(ctx, g, append(commands, []string{"udevadm", "control", "--reload"})...)
+}
+
+// multipathConf replaces the default blacklist, which has all disks of the guest's driver, by one with
+// exceptions (%s) for certain disks.
+const multipathConf = `defaults {
+	find_multipaths greedy
+	user_friendly_names yes
+	uid_attrs "ubd:ID_SERIAL"
+	path_checker directio
+}
+blacklist {
+	wwid ".*"
+}
+blacklist_exceptions {
+	devnode "^ubd"
+	wwid "%s"
+}
+`
+
+// startMultipath installs multipath-tools and starts multipathd for the given disks, if there are any.
+func startMultipath(ctx context.Context, g *guest.Guest, serials []string) error {
+	if len(serials) == 0 {
+		return nil
+	}
+	paths, err := build.Ensure(ctx, build.PartsMultipath()...)
+	if err != nil {
+		return err
+	}
+	archive, err := os.ReadFile(paths.Multipath)
+	if err != nil {
+		return err
+	}
+	conf := fmt.Appendf(nil, multipathConf, strings.Join(serials, "|"))
+	if err := errors.Join(put(ctx, g, "/run/multipath.tar", archive), put(ctx, g, "/etc/multipath.conf", conf)); err != nil {
+		return err
+	}
+	return runAll(ctx, g,
+		[]string{"tar", "-C", "/", "-xf", "/run/multipath.tar"},
+		[]string{"modprobe", "--all", "dm-multipath", "dm-service-time"},
+		[]string{"udevadm", "control", "--reload"},
+		daemon([]string{"multipathd", "-d"}))
 }
 
 // startNode turns a freshly booted guest into the node.

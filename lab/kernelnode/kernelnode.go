@@ -119,6 +119,8 @@ type Boot struct {
 	RenameDisks bool
 	// WithoutLVM boots a host whose udev activates no logical volumes.
 	WithoutLVM bool
+	// Multipath boots a host with multipathd, which claims the disks with these serial numbers.
+	Multipath []string
 }
 
 // PowerOff cuts the node's power.
@@ -128,7 +130,9 @@ func PowerOff(ctx context.Context, lab string) error { return guest.PowerOff(ctx
 func PowerOn(ctx context.Context, lab string, b Boot) (*guest.Guest, error) {
 	g, err := guest.PowerOn(ctx, GuestName(lab), guest.Boot{
 		RenameDisks: b.RenameDisks,
-		BeforeDisks: func(ctx context.Context, g *guest.Guest) error { return maskRules(ctx, g, b) },
+		BeforeDisks: func(ctx context.Context, g *guest.Guest) error {
+			return errors.Join(startMultipath(ctx, g, b.Multipath), maskRules(ctx, g, b))
+		},
 	})
 	if err != nil {
 		return nil, err

@@ -30,6 +30,8 @@ type input struct {
 	Device, Serial string
 	// Encrypt makes the replacement a migration to encryption.
 	Encrypt bool
+	// Fingerprint identifies the key that a luks command installs or checks.
+	Fingerprint string
 }
 
 func main() {
@@ -56,9 +58,14 @@ func render(in input) (corev1.PodSpec, error) {
 	if in.Encrypt {
 		state.Saved.Operation, state.Saved.Encrypt = spec.Migrate, true
 	}
+	osd := spec.Deployment(c, spec.OSD{Record: in.OSD}, podspec.User{})
 	switch in.Command {
-	case "activate":
-		return spec.Deployment(c, spec.OSD{Record: in.OSD}, podspec.User{}).Spec.Template.Spec, nil
+	case "activate", "luks hold":
+		return osd.Spec.Template.Spec, nil
+	case "luks rotate":
+		return podOf(spec.RotationJob(c, osd, in.Fingerprint, podspec.User{}), nil)
+	case "luks check":
+		return podOf(spec.KeyCheckJob(c, osd, "check", in.Fingerprint, podspec.User{}), nil)
 	case "provision":
 		req := wire.Provision{Namespace: c.Namespace, Node: node, ConfigMap: spec.StatusMap(node), FSID: c.FSID, MonHost: in.MonHost}
 		return podOf(spec.Job(c, spec.Prepare{Node: node, Request: req}))

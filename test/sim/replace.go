@@ -317,7 +317,7 @@ func pendingFacts(facts choice.Facts, req wire.Provision, devices []device.Devic
 	if len(req.Pending) == 0 {
 		return facts, nil
 	}
-	out := swap.Find(req.Pending, devices)
+	out := swap.Find(req.Pending, devices, req.Volumes...)
 	held := map[string]string{}
 	for k, v := range out.Reserved {
 		held[k] = v

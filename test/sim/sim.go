@@ -935,7 +935,7 @@ func (w *World) provision(ctx context.Context, node *Node, req wire.Provision) (
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	devices := w.scanDevices(node)
-	facts, swaps := pendingFacts(choice.Facts{FSID: req.FSID, AllowLoop: req.AllowLoop, Reserved: req.Reserved}, req, devices)
+	facts, swaps := pendingFacts(choice.Facts{FSID: req.FSID, AllowLoop: req.AllowLoop, Reserved: req.Reserved, Volumes: req.Volumes}, req, devices)
 	verdicts := choice.Choose(devices, sel, facts)
 	r := provision.Report{State: provision.Completed, Swaps: swaps}
 	for _, v := range verdicts {

@@ -247,7 +247,7 @@ func selects(d device.Device, ref string, sel Selection, facts Facts) (explanati
 	if ref == "" && !plain(d.Type) {
 		return explanation{wire.MustBeNamed, fmt.Sprintf("devices of type %q are used only when listed in devices", d.Type)}, false
 	}
-	if pv := volumeOn(d, facts.Volumes); ref == "" && pv != "" {
+	if pv := wire.VolumeOn(d, facts.Volumes); ref == "" && pv != "" {
 		return explanation{wire.MustBeNamed, "it belongs to the PersistentVolume " + pv}, false
 	}
 	if d.Type == device.Loop && !facts.AllowLoop {

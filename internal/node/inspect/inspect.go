@@ -53,6 +53,33 @@ type Result struct {
 	Unreadable map[string]error
 }
 
+// Problems describes the unreadable devices, each with the disks that it is on.
+func (r Result) Problems() []string {
+	var problems []string
+	for name, err := range r.Unreadable {
+		problems = append(problems, fmt.Sprintf("%s: %v", strings.Join(r.disksBelow(name), ", "), err))
+	}
+	slices.Sort(problems)
+	return problems
+}
+
+func (r Result) disksBelow(name string) (disks []string) {
+	i := slices.IndexFunc(r.Devices, func(d device.Device) bool { return d.Name == name })
+	if i < 0 {
+		return []string{name}
+	}
+	for _, parent := range r.Devices[i].Parents {
+		disks = append(disks, r.disksBelow(parent)...)
+	}
+	if serial := r.Devices[i].Serial; disks == nil && serial != "" {
+		name += " (serial " + serial + ")"
+	}
+	if disks == nil {
+		return []string{name}
+	}
+	return slices.Compact(disks)
+}
+
 // Scan lists the devices and the OSDs on them. Use Inventory to check whether a device is blank.
 func (n Node) Scan(ctx context.Context) (Result, error) {
 	devices, err := n.list(ctx)
@@ -91,7 +118,8 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 		// seconds.
 		out, err := n.Run.Run(ctx, "lvs", volume.LVsArgs()...)
 		if err != nil {
-			return Result{}, fmt.Errorf("listing OSDs on volumes: %w", err)
+			// LVM waits for the same devices that have not answered above.
+			return Result{}, fmt.Errorf("%s: %w", strings.Join(append(res.Problems(), "listing OSDs on volumes"), "; "), err)
 		}
 		if lvs, err = volume.ParseLVs(out); err != nil {
 			return Result{}, fmt.Errorf("listing OSDs on volumes: %w", err)

@@ -81,7 +81,7 @@ func Run(ctx context.Context, node Node, preparer Preparer, sel choice.Selection
 		failed := Report{State: Failed, Message: err.Error()}
 		return failed, errors.Join(err, report(ctx, failed))
 	}
-	problems := append(recoveryProblems, unreadable(observed)...)
+	problems := append(recoveryProblems, observed.Problems()...)
 	commands := prepare.Commands(verdicts, observed.Devices)
 	want := 0
 	for _, c := range commands {
@@ -98,7 +98,7 @@ func Run(ctx context.Context, node Node, preparer Preparer, sel choice.Selection
 		}
 	}
 	osds, skipped := ActiveOSDs(observed, facts.FSID, facts.Pending)
-	r := Report{State: Completed, OSDs: osds, Swaps: swaps(facts.Pending, observed.Devices, facts.FSID), Devices: lines(verdicts), Problems: append(problems, skipped...)}
+	r := Report{State: Completed, OSDs: osds, Swaps: swaps(facts, observed.Devices), Devices: lines(verdicts), Problems: append(problems, skipped...)}
 	if made := newOSDs(before, observed, facts.FSID); made < want {
 		r.State = Failed
 		r.Message = fmt.Sprintf("%d of %d new OSDs were created", made, want)
@@ -117,7 +117,7 @@ func scanAndSelect(ctx context.Context, node Node, sel choice.Selection, facts c
 	if err != nil {
 		return inspect.Result{}, nil, err
 	}
-	facts.Reserved = reserve(facts.Reserved, find(facts.Pending, observed.Devices, facts.FSID).Reserved)
+	facts.Reserved = reserve(facts.Reserved, find(facts, observed.Devices).Reserved)
 	verdicts := choice.Choose(observed.Devices, sel, facts)
 	asked := false
 	observed.Devices = slices.Clone(observed.Devices)
@@ -281,15 +281,6 @@ func newOSDs(before, after inspect.Result, fsid string) int {
 		}
 	}
 	return n
-}
-
-func unreadable(observed inspect.Result) []string {
-	var p []string
-	for name, err := range observed.Unreadable {
-		p = append(p, fmt.Sprintf("%s: %v", name, err))
-	}
-	slices.Sort(p)
-	return p
 }
 
 func lines(verdicts []choice.Verdict) []wire.Device {

@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/castellan-storage/castellan/internal/node/choice"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/inspect"
 	"github.com/castellan-storage/castellan/internal/node/prepare"
@@ -22,24 +23,24 @@ func ActiveOSDs(observed inspect.Result, fsid string, pending []wire.Pending) (o
 }
 
 // swaps returns the outcome for the report.
-func swaps(pending []wire.Pending, devices []device.Device, fsid string) *wire.Outcome {
-	if len(pending) == 0 {
+func swaps(facts choice.Facts, devices []device.Device) *wire.Outcome {
+	if len(facts.Pending) == 0 {
 		return nil
 	}
-	out := find(pending, devices, fsid)
+	out := find(facts, devices)
 	return &out
 }
 
 // find calls swap.Find, treating disks with only leftovers of an interrupted replacement as blank.
 // The next attempt clears them.
-func find(pending []wire.Pending, devices []device.Device, fsid string) wire.Outcome {
+func find(facts choice.Facts, devices []device.Device) wire.Outcome {
 	observed := slices.Clone(devices)
 	for i := range observed {
-		if leftover(observed[i], devices, pending, fsid) {
+		if leftover(observed[i], devices, facts.Pending, facts.FSID) {
 			observed[i].OSDs, observed[i].Children, observed[i].FSType = nil, nil, ""
 		}
 	}
-	return swap.Find(pending, observed)
+	return swap.Find(facts.Pending, observed, facts.Volumes...)
 }
 
 // leftover reports whether a disk holds only data from attempts at pending replacements: raw OSDs

@@ -2,6 +2,7 @@ package provision
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -97,10 +98,33 @@ func TestLeftoversOfAnAttempt(t *testing.T) {
 			d.Links, d.FSType, d.Children = []string{"/dev/disk/by-path/slot-1"}, "LVM2_member", []string{"dm-0"}
 			d.OSDs = []device.OSD{{ID: 7, UUID: "new", FSID: fsid, Role: device.RoleBlock}}
 			c.change(&d, &lv)
-			out := find([]wire.Pending{waiting()}, []device.Device{d, lv}, fsid)
+			out := find(choice.Facts{FSID: fsid, Pending: []wire.Pending{waiting()}}, []device.Device{d, lv})
 			if _, ok := out.Matches[7]; ok != c.match {
 				t.Errorf("%+v", out)
 			}
 		})
+	}
+}
+
+// A block-mode volume can be blank, and a cloud attaches it wherever there is a free slot.
+func TestAPersistentVolumeIsNoReplacement(t *testing.T) {
+	for _, c := range []struct {
+		name, slot, with, question string
+	}{
+		{name: "in the old slot", slot: "slot-1", question: "PersistentVolume database"},
+		{name: "in another slot", slot: "slot-2"},
+		{name: "named", slot: "slot-2", with: "/dev/sdb"},
+	} {
+		f, p := node("sdb"), waiting()
+		f.devices[0].Links, p.With = []string{"/dev/disk/by-path/" + c.slot}, c.with
+		facts := choice.Facts{FSID: fsid, Pending: []wire.Pending{p}, Volumes: []wire.PersistentVolume{{Name: "database", Path: "/dev/sdb"}}}
+		r, err := Run(t.Context(), f, f, choice.Selection{UseAll: true}, facts, store)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, matched := r.Swaps.Matches[7]
+		if matched != (c.with != "") || len(f.ran) > 0 || !strings.Contains(r.Swaps.Questions[7], c.question) {
+			t.Errorf("%s: ran %v, %+v", c.name, f.ran, r.Swaps)
+		}
 	}
 }

@@ -25,9 +25,9 @@ const (
 //     verifiably gone; several are matched by class, then by size.
 //
 // Only blank disks match. An ambiguous candidate produces a question for the user and stays
-// reserved until it is resolved.
-func Find(pending []wire.Pending, devices []device.Device) wire.Outcome {
-	f := finder{all: devices, claimed: map[int][]*group{}}
+// reserved until it is resolved. A disk that is one of the volumes matches only by name.
+func Find(pending []wire.Pending, devices []device.Device, volumes ...wire.PersistentVolume) wire.Outcome {
+	f := finder{all: devices, volumes: volumes, claimed: map[int][]*group{}}
 	f.group(pending)
 	f.disks()
 	f.named()
@@ -74,8 +74,9 @@ func (g *group) ask(format string, args ...any) {
 }
 
 type finder struct {
-	all    []device.Device
-	groups []*group
+	all     []device.Device
+	volumes []wire.PersistentVolume
+	groups  []*group
 	// whole holds the indexes of whole, pluggable disks.
 	whole   []int
 	claimed map[int][]*group
@@ -388,6 +389,11 @@ func (f *finder) slot(g *group, i int, where string) {
 			g.maybe = []int{i}
 			return
 		}
+		if pv := wire.VolumeOn(d, f.volumes); pv != "" {
+			g.ask("the disk in its slot is another one, %s, but it belongs to the PersistentVolume %s; "+
+				"put a blank one into another slot and name it with osd.rook.io/replace-with", Describe(d), pv)
+			return
+		}
 		if use != "" {
 			g.ask("the disk in its slot is another one, %s, but it %s; %s, or put a blank one into another slot and name it with osd.rook.io/replace-with", Describe(d), use, wipeAdvice(d))
 			g.maybe = []int{i}
@@ -449,7 +455,8 @@ func (f *finder) arrivals(groups []*group) []int {
 	var found []int
 	for _, i := range f.whole {
 		d := f.all[i]
-		if f.kept(i) || len(f.claimed[i]) > 0 || f.anyOld(i) != nil || f.asked(i) {
+		spokenFor := f.kept(i) || len(f.claimed[i]) > 0 || f.anyOld(i) != nil || f.asked(i)
+		if spokenFor || wire.VolumeOn(d, f.volumes) != "" {
 			continue
 		}
 		for _, g := range groups {

@@ -24,6 +24,7 @@ type request struct {
 	Others         []osd
 	Device, Serial string
 	Encrypt        bool
+	Fingerprint    string
 	// fields are set in the rendered request.
 	fields map[string]any
 }
@@ -62,7 +63,9 @@ func (n *node) commandLine(command string, r request) string {
 	n.t.Helper()
 	pod := n.render(command, r)
 	containers := slices.Concat(pod.InitContainers, pod.Containers)
-	i := slices.IndexFunc(containers, func(c corev1.Container) bool { return len(c.Command) > 1 && c.Command[1] == command })
+	i := slices.IndexFunc(containers, func(c corev1.Container) bool {
+		return len(c.Command) > 1 && strings.HasPrefix(strings.Join(c.Command[1:], " ")+" ", command+" ")
+	})
 	if i < 0 {
 		n.t.Fatalf("no container runs %s", command)
 	}

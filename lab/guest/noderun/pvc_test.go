@@ -4,6 +4,7 @@ package noderun_test
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -15,10 +16,7 @@ import (
 // pvcNode runs the containers of an encrypted OSD on PVCs. The volumes are LVs, so that they can grow.
 type pvcNode struct{ *node }
 
-const (
-	pvcUUID     = "5d1f0c3e-7a52-4b7e-9c11-2f6a8e4d9b30"
-	pvcMappings = "meta-db-dmcrypt data-block-dmcrypt"
-)
+const pvcUUID = "5d1f0c3e-7a52-4b7e-9c11-2f6a8e4d9b30"
 
 func startPVCs(t *testing.T, name string) pvcNode {
 	n := pvcNode{start(t, name, 1)}
@@ -85,14 +83,20 @@ func (n pvcNode) startOSD(o osd) {
 
 // rotate returns the command that installs a new key.
 func (n pvcNode) rotate() string {
-	sum := sha256.Sum256([]byte(n.sh("head -c 128 /dev/urandom | base64 -w0 | tee /castellan-keys/next")))
-	return fmt.Sprintf("%s luks rotate %x %s", nodeBin, sum[:8], pvcMappings)
+	return n.keyCommand("luks rotate", n.sh("head -c 128 /dev/urandom | base64 -w0 | tee /castellan-keys/next"))
+}
+
+// keyCommand returns the command that installs or checks a key.
+func (n pvcNode) keyCommand(command, key string) string {
+	r, sum := onPVCs(0, pvcUUID), sha256.Sum256([]byte(key))
+	r.Fingerprint = hex.EncodeToString(sum[:8])
+	return n.commandLine(command, r)
 }
 
 // stopSidecar starts and stops the container that closes the mappings.
 func (n pvcNode) stopSidecar() {
 	n.t.Helper()
-	n.sh(nodeBin + " luks hold " + pvcMappings + ` & until ls -l /proc/$!/fd | grep -q data-block; do sleep .1; done; kill $!; wait $!`)
+	n.sh(n.commandLine("luks hold", onPVCs(0, pvcUUID)) + ` & until ls -l /proc/$!/fd | grep -q data-block; do sleep .1; done; kill $!; wait $!`)
 }
 
 func (n pvcNode) fill() {
@@ -129,7 +133,7 @@ done; echo $kills`)
 
 	n.ok(n.c.StopOSD(t.Context(), o.ID, false))
 	// The replaced key works until the next rotation.
-	const check = nodeBin + " luks check $(sha256sum /castellan-keys/current | cut -c-16) " + pvcMappings
+	check := n.keyCommand("luks check", n.sh("cat /castellan-keys/current"))
 	n.sh(check + "; cp /castellan-keys/current /tmp/first; mv /castellan-keys/next /castellan-keys/current")
 	n.sh(n.rotate() + "; mv /tmp/first /castellan-keys/current; mv /castellan-keys/next /tmp/next")
 	n.sh(fmt.Sprintf("%s && exit 1; test $? = 89", check))

@@ -123,6 +123,22 @@ func ReadReport(cm *corev1.ConfigMap) Report {
 	return r
 }
 
+// Lingering describes a prepare Job that has reported a failure or a problem and has not ended, or
+// returns "". A pod cannot end while one of its reads waits for a disk.
+func (r Report) Lingering(job *batchv1.Job) string {
+	if _, _, ended := kube.JobEnd(job); job == nil || ended || r.Request != job.Labels[spec.RequestLabel] {
+		return ""
+	}
+	reported := r.Problems
+	if r.State == "failed" {
+		reported = append([]string{r.Message}, reported...)
+	}
+	if len(reported) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Job %s has not ended, and the node has reported: %s", job.Name, kit.FewOf(reported, "; "))
+}
+
 // Plan returns the Jobs to create and delete, and a wait that summarizes the unfinished nodes.
 func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if observed.Unreachable != "" {
@@ -285,6 +301,8 @@ func node(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Pl
 		return nodeUnavailable, observed.Resolved.Waiting[n.Name], nil
 	case run.Stuck:
 		return nodeBroken, run.Problem, nil
+	case rep.Lingering(job) != "":
+		return nodeBusy, rep.Lingering(job) + " (" + spec.StalledRemedy + ")", nil
 	}
 	return nodeBusy, activity(job, hash, observed.Now), nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -195,5 +196,42 @@ func TestWithdrawnWipe(t *testing.T) {
 		if _, _, err := node(cl, observed, n, &p); err != nil || len(p.Delete) != deleted {
 			t.Errorf("%s: %v %s", change, err, p)
 		}
+	}
+}
+
+// A pod that has read a stalled disk reports it and then cannot end.
+func TestJobThatLingersNamesTheDisk(t *testing.T) {
+	cl, observed := &cephv1.CephCluster{}, Observed{HasKey: true}
+	observed.Resolved.Nodes = []selection.Node{{Name: "n1", Host: "n1", Index: -1}}
+	job := Plan(cl, observed).Create[0].(*batchv1.Job)
+	job.Status.Active, observed.Jobs = 1, map[string]*batchv1.Job{"n1": job}
+	const stalled = "sdc (serial S3): reading /dev/sdc: no answer within 10s"
+	hash := job.Labels[spec.RequestLabel]
+	for _, c := range []struct {
+		report Report
+		named  bool
+	}{
+		{Report{State: "completed", Request: hash, Problems: []string{stalled}}, true},
+		{Report{State: "failed", Request: hash, Message: stalled}, true},
+		{Report{State: "failed", Request: "earlier", Message: stalled}, false},
+		{Report{State: "completed", Request: hash}, false},
+	} {
+		observed.Reports = map[string]Report{"n1": c.report}
+		message := Plan(cl, observed).Wait.Message
+		if strings.Contains(message, stalled) != c.named || strings.Contains(message, spec.StalledRemedy) != c.named {
+			t.Errorf("%+v: %s", c.report, message)
+		}
+	}
+}
+
+func TestVolumesAreReadForAReplacement(t *testing.T) {
+	var observed Observed
+	observed.Resolved.Nodes = []selection.Node{{Name: "n1", Selection: wire.Selection{Named: []wire.Named{{Ref: "sdb"}}}}}
+	if due := Due(&cephv1.CephCluster{}, observed); len(due) > 0 {
+		t.Errorf("only named devices are used, but volumes are read for %v", due)
+	}
+	observed.Slots = map[string][]wire.Pending{"n1": {{OSD: 1}}}
+	if len(Due(&cephv1.CephCluster{}, observed)) != 1 {
+		t.Error("the search for a replacement does not learn of the volumes")
 	}
 }

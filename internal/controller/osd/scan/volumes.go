@@ -15,11 +15,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// Due returns the nodes that may get a prepare Job which picks devices that the spec does not name.
+// Due returns the nodes that may get a prepare Job which picks devices that the spec does not name: for new
+// OSDs, or as replacements.
 func Due(cl *cephv1.CephCluster, observed Observed) []string {
 	var due []string
 	for _, n := range observed.Resolved.Nodes {
-		if observed.Jobs[n.Name] != nil || observed.Resolved.Waiting[n.Name] != "" || len(n.Selection.Named) > 0 {
+		picks := len(n.Selection.Named) == 0 || len(observed.Slots[n.Name]) > 0
+		if !picks || observed.Jobs[n.Name] != nil || observed.Resolved.Waiting[n.Name] != "" {
 			continue
 		}
 		report := observed.Reports[n.Name]

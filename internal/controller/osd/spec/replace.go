@@ -84,6 +84,10 @@ const (
 	UUIDLabel = "castellan.ceph.io/osd-uuid"
 )
 
+// StalledRemedy is the advice for a Job on a storage node that does not end.
+const StalledRemedy = "if this lasts, a process is blocked on an unresponsive disk, which dmesg on that node names: " +
+	"reconnect or pull that disk, or restart the node"
+
 // CloseName returns the name of the Job that closes OSD id's dm-crypt mappings.
 func CloseName(id int) string { return CloseApp + "-" + strconv.Itoa(id) }
 

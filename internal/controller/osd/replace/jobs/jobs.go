@@ -8,7 +8,6 @@ package jobs
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,6 +18,7 @@ import (
 	runner "github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
@@ -149,18 +149,16 @@ func skew(j *batchv1.Job) time.Duration {
 	return 0
 }
 
-// Hung describes a Job pod of the OSD that is stuck terminating, with a remedy. Such a pod is
-// blocked in the kernel and keeps its Job from finishing.
-func Hung(pods []corev1.Pod, now time.Time, uuid string) (what, hint string) {
-	for _, p := range pods {
-		if p.Labels[spec.UUIDLabel] != uuid || !slices.Contains([]string{spec.CloseApp, spec.MakeApp, spec.ZapApp}, p.Labels["app"]) {
-			continue
+// Hung describes a pod that writes to a host's disks and is stuck terminating, or returns "". Such a pod is
+// blocked in the kernel and keeps all of the host's Jobs from finishing or starting.
+func Hung(pods []corev1.Pod, now time.Time, host string) string {
+	for i := range pods {
+		p := &pods[i]
+		overdue := p.DeletionTimestamp != nil && now.Sub(p.DeletionTimestamp.Time) >= hungAfter && !kube.PodEnded(p)
+		if overdue && host != "" && p.Labels[naming.WritesDisksLabel] == host {
+			return fmt.Sprintf("the pod %s on node %s should have terminated at %s but is still running",
+				p.Name, p.Spec.NodeName, p.DeletionTimestamp.UTC().Format("15:04:05 UTC"))
 		}
-		if p.DeletionTimestamp == nil || now.Sub(p.DeletionTimestamp.Time) < hungAfter || p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed {
-			continue
-		}
-		return fmt.Sprintf("the pod %s on node %s should have terminated at %s but is still running", p.Name, p.Spec.NodeName, p.DeletionTimestamp.UTC().Format("15:04:05 UTC")),
-			"one of its processes is blocked in the kernel on an unresponsive disk: dmesg on that node names it; pull that disk, or restart the node"
 	}
-	return "", ""
+	return ""
 }

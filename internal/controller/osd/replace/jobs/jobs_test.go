@@ -12,6 +12,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit/naming"
 )
 
 var begun = time.Unix(1790000000, 0).UTC()
@@ -60,15 +61,16 @@ func TestAPodThatHangs(t *testing.T) {
 		{"just deleted", func(p *corev1.Pod) { p.DeletionTimestamp = &metav1.Time{Time: begun.Add(-10 * time.Second)} }, false},
 		{"not deleted", func(p *corev1.Pod) { p.DeletionTimestamp = nil }, false},
 		{"it has ended", func(p *corev1.Pod) { p.Status.Phase = corev1.PodFailed }, false},
-		{"of another OSD", func(p *corev1.Pod) { p.Labels[spec.UUIDLabel] = "u6" }, false},
-		{"the OSD's own", func(p *corev1.Pod) { p.Labels["app"] = spec.App }, false},
+		{"of another OSD", func(p *corev1.Pod) { p.Labels[spec.UUIDLabel] = "u6" }, true},
+		{"of another host", func(p *corev1.Pod) { p.Labels[naming.WritesDisksLabel] = "h2" }, false},
+		{"the OSD's own", func(p *corev1.Pod) { p.Labels = map[string]string{"app": spec.App} }, false},
 	} {
-		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "close-x", Labels: map[string]string{"app": spec.CloseApp, spec.UUIDLabel: "u5"}, DeletionTimestamp: &metav1.Time{Time: begun.Add(-2 * time.Minute)}}}
+		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "close-x", Labels: map[string]string{naming.WritesDisksLabel: "h1", spec.UUIDLabel: "u5"}, DeletionTimestamp: &metav1.Time{Time: begun.Add(-2 * time.Minute)}}}
 		p.Spec.NodeName = "n1"
 		c.change(&p)
-		what, hint := Hung([]corev1.Pod{p}, begun, "u5")
-		if (what != "") != c.hangs || c.hangs && (!strings.Contains(what, "close-x on node n1") || hint == "") {
-			t.Errorf("%s: %q (%s)", c.name, what, hint)
+		what := Hung([]corev1.Pod{p}, begun, "h1")
+		if (what != "") != c.hangs || c.hangs && !strings.Contains(what, "close-x on node n1") {
+			t.Errorf("%s: %q", c.name, what)
 		}
 	}
 }

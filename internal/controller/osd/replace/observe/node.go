@@ -13,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
+	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -52,7 +53,13 @@ func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed)
 	if report == nil && prepare.Problem != "" {
 		s.PrepareProblem = reportProblem + "; " + prepare.Problem
 	}
-	s.Hung, s.HungHint = jobs.Hung(v.Pods, v.Now, saved.UUID)
+	s.Hung = jobs.Hung(v.Pods, v.Now, saved.Host)
+	switch cm := v.Maps[spec.StatusMap(saved.Node)]; {
+	case observed.Jobs.Busy && cm != nil:
+		s.Lingering = scan.ReadReport(cm).Lingering(v.Jobs[spec.JobName(saved.Node)])
+	case s.Prepare == plan.Running && report != nil && report.Result != wire.Done:
+		s.Lingering = "the node has reported: " + report.Message
+	}
 	s.PodProblem = diagnose.Deployment(d, v.Pods)
 	switch n := v.Nodes[saved.Node]; {
 	case n == nil:

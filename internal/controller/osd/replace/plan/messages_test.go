@@ -113,13 +113,17 @@ func messages() []messageCase {
 		})},
 		{"closing, and a pod hangs", stopped(func(s *plan.State) {
 			s.Safety, s.Close = plan.Safe, plan.Running
-			s.Hung, s.HungHint = "the pod rook-ceph-osd-close-5-x on node n1 should have terminated at 03:00:00 UTC but is still running", "one of its processes is blocked in the kernel on an unresponsive disk: dmesg on that node names it; pull that disk, or restart the node"
+			s.Hung = "the pod rook-ceph-osd-close-5-x on node n1 should have terminated at 03:00:00 UTC but is still running"
 			encrypted(s.Saved)
 		})},
 		{"the node is gone before closing", stopped(func(s *plan.State) { s.Safety, s.NodeProblem = plan.Safe, "node n1 does not exist"; encrypted(s.Saved) })},
 		{"cancelling", base(func(s *plan.State) { s.Requested, s.Close = false, plan.Terminating })},
 		{"destroyed, during a device scan", slot(func(s *plan.State) { s.Ready, s.NodeBusy = false, true })},
 		{"the node is being scanned", slot(func(s *plan.State) { s.ScanPending = true })},
+		{"the scan has met a stalled disk", slot(func(s *plan.State) {
+			s.ScanPending = true
+			s.Lingering = "Job rook-ceph-osd-prepare-n1 has not ended, and the node has reported: sdc (serial S3): reading /dev/sdc: no answer within 10s"
+		})},
 		{"the node is being scanned before a retry", slot(func(s *plan.State) { s.ScanPending, s.Saved = true, note(full, failed) })},
 		{"the new disk has disappeared", slot(func(s *plan.State) { s.Saved = note(full, failed) })},
 		{"another Job uses the node's disks", slot(func(s *plan.State) {

@@ -102,9 +102,6 @@ func Next(s State) Action {
 	a := s.next()
 	if a.startsJob() && s.Writer != "" {
 		a = s.awaitJob(a.Phase, "NodeBusy", fmt.Sprintf("%s is using the disks of node %s; next: %s", s.Writer, s.Saved.Node, a.Message))
-		if outlivesItsJob := strings.HasPrefix(s.Writer, "pod "); outlivesItsJob && a.Hint == "" {
-			a.Hint = "if that pod does not end, find the stalled disk in the node's kernel log, or reboot the node"
-		}
 	}
 	return a
 }
@@ -407,7 +404,8 @@ func (s State) markReady(phase cephv1.OSDReplacementPhase) Action {
 		return a
 	}
 	if s.NodeBusy {
-		return s.wait(phase, "NodeBusy", fmt.Sprintf("the disk must not be pulled yet: Job %s is scanning the disks of node %s, and would provision the replacement disk as a new OSD", spec.JobName(s.Saved.Node), s.Saved.Node)).poll(PollNode)
+		return s.awaitJob(phase, "NodeBusy", fmt.Sprintf("the disk must not be pulled yet: Job %s is scanning the disks of node %s, "+
+			"and would provision the replacement disk as a new OSD", spec.JobName(s.Saved.Node), s.Saved.Node))
 	}
 	return s.do(MarkReadyForSwap, phase, "the disk may be pulled: "+s.Saved.Disk())
 }
@@ -862,8 +860,11 @@ func (s State) awaitJob(phase cephv1.OSDReplacementPhase, reason, message string
 	if s.NodeProblem != "" {
 		a.Message, a.Blocked = a.Message+"; "+s.NodeProblem, true
 	}
+	if s.Lingering != "" {
+		a.Message, a.Hint = a.Message+"; "+s.Lingering, spec.StalledRemedy
+	}
 	if s.Hung != "" {
-		a.Message, a.Hint, a.Blocked = a.Message+"; "+s.Hung, s.HungHint, true
+		a.Message, a.Hint, a.Blocked = a.Message+"; "+s.Hung, spec.StalledRemedy, true
 	}
 	return a
 }

@@ -166,9 +166,9 @@ type State struct {
 	CloseLost bool
 	// CloseRetryAt and ZapRetryAt are the next retry times; zero if none is scheduled.
 	CloseRetryAt, ZapRetryAt time.Time
-	// Hung describes a Job pod that is stuck terminating, and HungHint the remedy; "" if there is
-	// none.
-	Hung, HungHint string
+	// Hung describes a pod on the node that is stuck terminating, and Lingering the trouble that a Job
+	// which has not ended has reported.
+	Hung, Lingering string
 	// Volumes describes the database, WAL and neighboring volumes after a failed attempt; "" if
 	// there are none.
 	Volumes string

@@ -1,11 +1,10 @@
-package choice
+package wire
 
 import (
 	"slices"
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 const (
@@ -15,8 +14,8 @@ const (
 	virtioSerial = 20
 )
 
-// volumeOn returns the name of the PersistentVolume that a device is, or is a partition or map of, or "".
-func volumeOn(d device.Device, volumes []wire.PersistentVolume) string {
+// VolumeOn returns the name of the PersistentVolume that a device is, or is a partition or map of, or "".
+func VolumeOn(d device.Device, volumes []PersistentVolume) string {
 	names := append([]string{d.Serial, d.WWN}, d.Links...)
 	identifies := func(id string) bool {
 		cut := len(d.Serial) >= virtioSerial && strings.HasPrefix(id, d.Serial)
