@@ -335,17 +335,16 @@ func (k *kernelCluster) pullWrongDisk(t *testing.T) {
 }
 
 // swapBesideStalledSibling swaps a disk while all I/O of another OSD on its metadata device hangs. The
-// replacement finishes, or names that OSD's disk and finishes once it answers.
+// replacement finishes, and the node's report names the stalled disk.
 func (k *kernelCluster) swapBesideStalledSibling(t *testing.T) {
 	sibling := k.osdIn(t, encryptedB)
 	old := k.requestSwap(t, encryptedA)
 	noError(t, k.g.SetFault(t.Context(), sibling.Data.Serial, guest.Stalled))
 	k.swapDisks(t, old)
-	k.until(t, "the replacement has finished or names the stalled disk", func(ctx context.Context) error {
-		up, err := k.upSince(ctx)
-		phase, waitsFor, _ := k.replacement(ctx, old[encryptedA].ID)
-		t.Logf("%s: %s", phase, waitsFor)
-		return errors.Join(err, unless(up[old[encryptedA].ID] > 0 || strings.Contains(waitsFor, sibling.Data.Serial), "it is %s: %s", phase, waitsFor))
+	k.untilRestarted(t, nil, old[encryptedA].ID)
+	k.until(t, "the report names the stalled disk", func(context.Context) error {
+		problems := k.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "configmap", "rook-ceph-osd-kernel-status", "-o", "jsonpath={.data.problems}")
+		return unless(strings.Contains(problems, sibling.Data.Serial), "its problems are %s", problems)
 	})
 	noError(t, k.g.SetFault(t.Context(), sibling.Data.Serial, guest.Healthy))
 	k.expectReplaced(t, old)

@@ -60,7 +60,13 @@ func (r Result) Problems() []string {
 		problems = append(problems, fmt.Sprintf("%s: %v", strings.Join(r.disksBelow(name), ", "), err))
 	}
 	slices.Sort(problems)
-	return problems
+	return slices.Compact(problems)
+}
+
+func (r Result) addStalled(names []string) {
+	for _, name := range names {
+		r.Unreadable[name] = ErrStalled
+	}
 }
 
 func (r Result) disksBelow(name string) (disks []string) {
@@ -87,6 +93,7 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 	res := Result{Devices: devices, Unreadable: map[string]error{}}
+	res.addStalled(n.stalled(ctx, devices))
 	lvm := false
 	for _, d := range n.readingOrder(res.Devices) {
 		if n.done(res) {
@@ -97,7 +104,8 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 			continue
 		}
 		lvm = lvm || !d.Network && (d.Type == device.LVM || d.FSType == "LVM2_member")
-		if d.Network || !d.HasNode || d.Type == device.ROM || d.Type == device.LVM || multipathMember(*d, devices) {
+		mustNotRead := d.Network || !d.HasNode || res.Unreadable[d.Name] != nil
+		if mustNotRead || d.Type == device.ROM || d.Type == device.LVM || multipathMember(*d, devices) {
 			continue
 		}
 		l, err := n.label(ctx, d.Path)
@@ -118,8 +126,11 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 		// seconds.
 		out, err := n.Run.Run(ctx, "lvs", volume.LVsArgs()...)
 		if err != nil {
-			// LVM waits for the same devices that have not answered above.
-			return Result{}, fmt.Errorf("%s: %w", strings.Join(append(res.Problems(), "listing OSDs on volumes"), "; "), err)
+			// LVM's own error cannot tell which of its open disks it waits for.
+			if res.addStalled(n.stalled(ctx, devices)); errors.Is(err, context.DeadlineExceeded) && len(res.Unreadable) > 0 {
+				err = errors.New(strings.Join(res.Problems(), "; "))
+			}
+			return Result{}, fmt.Errorf("listing OSDs on volumes: %w", err)
 		}
 		if lvs, err = volume.ParseLVs(out); err != nil {
 			return Result{}, fmt.Errorf("listing OSDs on volumes: %w", err)

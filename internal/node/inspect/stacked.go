@@ -65,10 +65,10 @@ func (n Node) below(ctx context.Context, name string) ([]string, error) {
 }
 
 // Hidden returns the kernel names of the devices that other programs, such as LVM, must not open: those
-// that Only excludes, those on network devices, and those for which that cannot be told.
+// that Only excludes, stalled ones, those on network devices, and those for which that cannot be told.
 func (n Node) Hidden(ctx context.Context) ([]string, error) {
 	devices, err := n.list(ctx)
-	var names []string
+	names := n.stalled(ctx, devices)
 	for _, d := range devices {
 		if !n.admits(d) {
 			names = append(names, d.Name)

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/castellan-storage/castellan/internal/node/inspect"
@@ -30,6 +31,12 @@ func Verify(ctx context.Context, node Node, of wire.Pending) error {
 	observed, err := node.Scan(ctx)
 	if err != nil {
 		return fmt.Errorf("whether the device is lost is not known: %w", err)
+	}
+	// LVM has not read a stalled disk, so its volumes are unknown.
+	for _, err := range observed.Unreadable {
+		if errors.Is(err, inspect.ErrStalled) {
+			return fmt.Errorf("whether the device is lost is not known while a disk hangs: %s", strings.Join(observed.Problems(), "; "))
+		}
 	}
 	for _, d := range swap.Remains(of, observed.Devices) {
 		_, err := node.Head(ctx, d.Path)

@@ -18,10 +18,11 @@ type node struct {
 	devices []device.Device
 	scan    error
 	heads   map[string]error
+	unread  map[string]error
 }
 
 func (n node) Scan(context.Context) (inspect.Result, error) {
-	return inspect.Result{Devices: n.devices}, n.scan
+	return inspect.Result{Devices: n.devices, Unreadable: n.unread}, n.scan
 }
 
 func (n node) Head(_ context.Context, path string) ([]byte, error) {
@@ -52,6 +53,7 @@ func TestOnlyALostDeviceIsLost(t *testing.T) {
 		"it can be read":                   {node{devices: []device.Device{data, fast}}, wire.Disk{Serial: "FAST"}, "/dev/nvme0n1 (serial FAST) can be read"},
 		"its node in /dev is missing":      {node{devices: []device.Device{fast}, heads: map[string]error{fast.Path: fs.ErrNotExist}}, wire.Disk{Serial: "FAST"}, "is not known"},
 		"it does not answer":               {node{devices: []device.Device{fast}, heads: map[string]error{fast.Path: errors.New("no answer within 30s")}}, wire.Disk{Serial: "FAST"}, "is not known"},
+		"a disk hangs":                     {node{unread: map[string]error{"sdb": inspect.ErrStalled}}, wire.Disk{Serial: "FAST"}, "sdb: it does not answer"},
 		"the device scan fails":            {node{scan: errors.New("lsblk: no answer")}, wire.Disk{Serial: "FAST"}, "is not known"},
 		"one without a serial may be it":   {node{devices: []device.Device{nameless}}, wire.Disk{ByPath: "/dev/disk/by-path/p"}, "may be, the metadata device"},
 		"it has its OSD's database, still": {node{devices: []device.Device{with(func(d *device.Device) { d.Serial, d.OSDs = "X", []device.OSD{{ID: 5, UUID: "u5", Role: device.RoleDB}} })}}, wire.Disk{Serial: "FAST"}, "can be read"},

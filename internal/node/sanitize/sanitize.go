@@ -160,11 +160,7 @@ func multipath(devices []device.Device, d device.Device) bool {
 // missing reports expected OSDs that were not found. They count as failed if any disk was
 // unreadable.
 func missing(observed inspect.Result, req task.Request, parts []part) []task.Item {
-	var unread []string
-	for name, err := range observed.Unreadable {
-		unread = append(unread, fmt.Sprintf("%s: %v", name, err))
-	}
-	slices.Sort(unread)
+	unread := observed.Problems()
 	var items []task.Item
 	for _, o := range req.OSDs {
 		if slices.ContainsFunc(parts, func(p part) bool { return p.UUID == o.UUID && p.Role == device.RoleBlock }) {

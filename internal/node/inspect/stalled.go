@@ -1,0 +1,67 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+)
+
+// stallPoll is how often the counters of a busy device are compared.
+const stallPoll = 20 * time.Millisecond
+
+// ErrStalled is in Result.Unreadable for a device that neither the scan nor LVM has opened.
+var ErrStalled = errors.New("it does not answer: requests are pending, and none completes")
+
+// stalled returns the kernel names of the devices that have requests pending and complete none within
+// readTimeout, and of those stacked on them. It reads only the kernel's counters: a process that reads such
+// a device cannot even be killed. A device that nobody has tried to use is not recognized.
+func (n Node) stalled(ctx context.Context, devices []device.Device) []string {
+	waiting := map[string]string{}
+	for _, d := range devices {
+		if completed, pending := n.requests(d.Name); pending && d.HasNode && n.admits(d) {
+			if network, err := n.onNetwork(ctx, d.Name); !network && err == nil {
+				waiting[d.Name] = completed
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	for len(waiting) > 0 && ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-time.After(stallPoll):
+		}
+		maps.DeleteFunc(waiting, func(name, before string) bool {
+			completed, pending := n.requests(name)
+			return !pending || completed != before
+		})
+	}
+	names := slices.Sorted(maps.Keys(waiting))
+	for i := 0; i < len(names); i++ {
+		for _, d := range devices {
+			if slices.Contains(d.Parents, names[i]) && !slices.Contains(names, d.Name) {
+				names = append(names, d.Name)
+			}
+		}
+	}
+	return names
+}
+
+// requests returns a device's counts of completed reads and writes, and whether any request is in flight.
+// The format is in the kernel's Documentation/block/stat.rst.
+func (n Node) requests(name string) (completed string, pending bool) {
+	const reads, writes, inFlight = 0, 4, 8
+	stat, err := os.ReadFile(filepath.Join(n.Root, "sys/class/block", name, "stat")) //nolint:gosec // a fixed file of a device that the kernel lists
+	fields := strings.Fields(string(stat))
+	if err != nil || len(fields) <= inFlight {
+		return "", false // its reads have their own timeout
+	}
+	return fields[reads] + " " + fields[writes], fields[inFlight] != "0"
+}

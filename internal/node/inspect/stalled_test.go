@@ -1,0 +1,48 @@
+package inspect
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+)
+
+func TestStalledDevices(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := Node{Root: t.TempDir()}
+		count := func(name string, completed, inFlight int) {
+			dir := filepath.Join(n.Root, "sys/class/block", name)
+			stat := fmt.Appendf(nil, "%8d 0 0 0 7 0 0 0 %8d 0 0\n", completed, inFlight)
+			if err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(filepath.Join(dir, "stat"), stat, 0o600)); err != nil {
+				t.Error(err)
+			}
+		}
+		devices := []device.Device{
+			{Name: "dm-1", Parents: []string{"dm-0"}}, {Name: "dm-0", Parents: []string{"sda"}}, {Name: "sda", Serial: "S1"},
+			{Name: "slow"}, {Name: "idle"}, {Name: "rbd0"},
+		}
+		for i := range devices {
+			devices[i].HasNode = true
+			count(devices[i].Name, 1, map[string]int{"sda": 2, "slow": 2, "rbd0": 2}[devices[i].Name])
+		}
+		time.AfterFunc(readTimeout-time.Second-time.Millisecond, func() { count("slow", 2, 2) })
+		stalled := n.stalled(t.Context(), devices)
+		if !slices.Equal(stalled, []string{"sda", "dm-0", "dm-1"}) {
+			t.Errorf("stalled: %q", stalled)
+		}
+		r := Result{Devices: devices, Unreadable: map[string]error{}}
+		if r.addStalled(stalled); !slices.Equal(r.Problems(), []string{"sda (serial S1): " + ErrStalled.Error()}) {
+			t.Errorf("problems: %q", r.Problems())
+		}
+		begun := time.Now()
+		if n.Only = []string{"idle"}; len(n.stalled(t.Context(), devices)) > 0 || time.Since(begun) > 0 {
+			t.Error("an OSD's start waits for another OSD's disk")
+		}
+	})
+}
