@@ -55,6 +55,7 @@ blacklist {
 }
 blacklist_exceptions {
 	devnode "^ubd"
+	property "ID_SERIAL"
 	wwid "%s"
 }
 `
