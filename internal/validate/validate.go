@@ -8,6 +8,7 @@ package validate
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -111,6 +112,16 @@ func Int(value string, lo, hi int64) (n int64, problem string) {
 		return 0, fmt.Sprintf("%d is not between %d and %d", n, lo, hi)
 	}
 	return n, ""
+}
+
+// maxQuantity is a generous limit for the length of a quantity.
+const maxQuantity = 40
+
+var hugeExponent = regexp.MustCompile(`[eE][+-]?\d{3}`)
+
+// ExtremeQuantity reports whether text must not be parsed as a quantity: 1e-999999999 would take hours.
+func ExtremeQuantity(text string) bool {
+	return len(text) > maxQuantity || hugeExponent.MatchString(text)
 }
 
 // Whole returns a quantity's value if it is a whole number that fits, as 1.5Gi is and 100m is not.

@@ -9,7 +9,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -40,8 +39,6 @@ const (
 	maxLifecycleRules = 1000
 	// maxOwner is a generous limit for the name of a user.
 	maxOwner = 1024
-	// maxQuantity is a generous limit for the length of a number.
-	maxQuantity = 40
 )
 
 // Config is a parsed bucket configuration. A zero value means unset.
@@ -139,12 +136,9 @@ func (c *Config) set(key, value string) (problem, hint string, known bool) {
 	return "", "", false
 }
 
-// hugeExponent matches values such as 1e-999999999, which would take hours to parse.
-var hugeExponent = regexp.MustCompile(`[eE][+-]?\d{3}`)
-
 // quantity reads a number with or without a unit.
 func quantity(value string) (*int64, string) {
-	if len(value) > maxQuantity || hugeExponent.MatchString(value) {
+	if validate.ExtremeQuantity(value) {
 		return nil, fmt.Sprintf("%.40q is out of range", value)
 	}
 	q, err := resource.ParseQuantity(value)

@@ -225,6 +225,9 @@ func control(value string) string {
 
 // parseBytes reads a size as Ceph does: K, Ki, KB and KiB all mean 1024.
 func parseBytes(value string) (resource.Quantity, error) {
+	if validate.ExtremeQuantity(value) {
+		return resource.Quantity{}, resource.ErrNumeric
+	}
 	value = strings.TrimSuffix(value, "B")
 	if strings.TrimRight(value, "kKMGTPE") != value {
 		value = strings.ToUpper(value) + "i"

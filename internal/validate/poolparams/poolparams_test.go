@@ -44,6 +44,7 @@ func TestCheck(t *testing.T) {
 		{title: "a flag that is none", parameters: map[string]string{"bulk": "maybe"}, want: []string{"bulk"}, words: "use true or false"},
 		{title: "a ratio above one", parameters: map[string]string{"compression_required_ratio": "1.5"}, want: []string{"compression_required_ratio"}},
 		{title: "bytes below none", parameters: map[string]string{"target_size_bytes": "-1"}, want: []string{"target_size_bytes"}},
+		{title: "endless bytes", parameters: map[string]string{"target_size_bytes": "1e-999999999"}, want: []string{"target_size_bytes"}},
 		{title: "bytes in words", parameters: map[string]string{"target_size_bytes": "lots"}, want: []string{"target_size_bytes"}, words: "64Ki"},
 		{title: "eleven copies", parameters: map[string]string{"size": "11"}, want: []string{"size"}},
 		{title: "a rule with a command", parameters: map[string]string{"crush_rule": "a;b"}, want: []string{"crush_rule"}},

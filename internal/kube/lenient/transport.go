@@ -1,0 +1,166 @@
+// Package lenient makes every custom resource decodable, so that one bad object cannot fail a list or
+// end a watch.
+//
+// A CRD accepts more than its Go type can hold, and stored objects may predate the CRD. A Decoder sits
+// in the HTTP transport, below caches and clients alike. It removes the fields that would not decode
+// and marks the object as kube.Unreadable. What is stored does not change: the operator only patches.
+package lenient
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"reflect"
+	"regexp"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
+)
+
+// Decoder repairs the objects of some API groups.
+type Decoder struct {
+	types   map[schema.GroupVersionKind]reflect.Type
+	groups  sets.Set[string]
+	limited sets.Set[reflect.Type]
+}
+
+// New returns a Decoder for the kinds that scheme has in groups. Objects of the limited kinds are
+// unreadable above MaxSize.
+func New(scheme *runtime.Scheme, groups []string, limited ...runtime.Object) *Decoder {
+	d := &Decoder{types: map[schema.GroupVersionKind]reflect.Type{}, groups: sets.New(groups...), limited: sets.New[reflect.Type]()}
+	for gvk, t := range scheme.AllKnownTypes() {
+		if d.groups.Has(gvk.Group) {
+			d.types[gvk] = t
+		}
+	}
+	for _, obj := range limited {
+		d.limited.Insert(reflect.TypeOf(obj).Elem())
+	}
+	return d
+}
+
+// Wrap is the argument of rest.Config.Wrap.
+func (d *Decoder) Wrap(next http.RoundTripper) http.RoundTripper { return transport{d, next} }
+
+type transport struct {
+	decoder *Decoder
+	next    http.RoundTripper
+}
+
+// resourcePath captures the API group and, unless the path is that of a collection, the object's name.
+var resourcePath = regexp.MustCompile(`/apis/([^/]+)/[^/]+/(?:namespaces/[^/]+/)?[^/]+(/.+)?$`)
+
+// WrappedRoundTripper lets client-go close idle connections.
+func (t transport) WrappedRoundTripper() http.RoundTripper { return t.next }
+
+// RoundTrip implements http.RoundTripper.
+func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := t.next.RoundTrip(req)
+	if err != nil || resp.StatusCode >= http.StatusMultipleChoices || !strings.HasPrefix(resp.Header.Get("Content-Type"), runtime.ContentTypeJSON) {
+		return resp, err
+	}
+	match := resourcePath.FindStringSubmatch(req.URL.Path)
+	if match == nil || !t.decoder.groups.Has(match[1]) {
+		return resp, nil
+	}
+	b := &body{Closer: resp.Body, decoder: t.decoder, in: json.NewDecoder(resp.Body)}
+	switch {
+	case req.URL.Query().Get("watch") == "true":
+		b.next = b.event
+	case req.Method == http.MethodGet && match[2] == "":
+		b.next = b.list
+	default:
+		b.next = b.object
+	}
+	resp.Body, resp.ContentLength = b, -1
+	resp.Header.Del("Content-Length")
+	return resp, nil
+}
+
+// body rewrites a response one object at a time, so that the oversized ones are never in memory together.
+type body struct {
+	io.Closer
+	decoder *Decoder
+	in      *json.Decoder
+	out     bytes.Buffer
+	// next adds to out. It returns io.EOF at the end of the response.
+	next func() error
+	err  error
+}
+
+// Read implements io.Reader.
+func (b *body) Read(p []byte) (int, error) {
+	if b.out.Len() == 0 && b.err == nil {
+		if b.err = b.next(); b.err != nil {
+			b.out.Reset()
+		}
+	}
+	if b.err != nil {
+		return 0, b.err
+	}
+	return b.out.Read(p)
+}
+
+func (b *body) object() error {
+	var raw json.RawMessage
+	if err := b.in.Decode(&raw); err != nil {
+		return err
+	}
+	b.out.Write(b.decoder.Repair(raw))
+	return nil
+}
+
+func (b *body) event() error {
+	var event struct {
+		Type, Object json.RawMessage
+	}
+	if err := b.in.Decode(&event); err != nil {
+		return err
+	}
+	fmt.Fprintf(&b.out, `{"type":%s,"object":%s}`+"\n", event.Type, b.decoder.Repair(event.Object))
+	return nil
+}
+
+func (b *body) list() error {
+	return b.each('{', '}', func() error {
+		key, err := b.in.Token()
+		if err != nil {
+			return err
+		}
+		if fmt.Fprintf(&b.out, "%q:", key); key == "items" {
+			return b.each('[', ']', b.object)
+		}
+		return b.object() // Repair leaves other values alone
+	})
+}
+
+// each copies a JSON object or array, and calls member for each of its members.
+func (b *body) each(opening, closing byte, member func() error) error {
+	first, err := b.in.Token()
+	if err != nil {
+		return err
+	}
+	if first == nil {
+		b.out.WriteString("null")
+		return nil
+	}
+	b.out.WriteByte(opening)
+	for n := 0; err == nil && b.in.More(); n++ {
+		if n > 0 {
+			b.out.WriteByte(',')
+		}
+		err = member()
+	}
+	if err == nil {
+		_, err = b.in.Token()
+	}
+	if err == io.EOF { //nolint:errorlint // only the bare value ends a Read without an error
+		return io.ErrUnexpectedEOF
+	}
+	b.out.WriteByte(closing)
+	return err
+}
