@@ -156,8 +156,11 @@ func (p *run) dependentsOf(ctx context.Context, dep Dependent) ([]string, error)
 	cache := &checkedReader{reader: p.env.Client}
 	var names []string
 	for _, obj := range objs {
-		if slices.Contains(dep.Parents(ctx, cache, obj), parent) {
-			names = append(names, path.Join(obj.GetNamespace(), obj.GetName()))
+		name := path.Join(obj.GetNamespace(), obj.GetName())
+		if slices.Contains(dep.Parents(kube.AcceptUnreadable(ctx), cache, obj), parent) {
+			names = append(names, name)
+		} else if kube.Unreadable(obj) && obj.GetNamespace() == parent.Namespace {
+			names = append(names, name+" (invalid, so its parent is not known)")
 		}
 	}
 	slices.Sort(names)

@@ -986,49 +986,6 @@ func TestAFenceStopsEveryEffect(t *testing.T) {
 	}
 }
 
-func TestANamespaceThatHangsLeavesRoomForOthers(t *testing.T) {
-	opt := keepOptions()
-	opt.PerNamespace = 2
-	b := newBench(t, opt, newKeep("ns", "a", 2), newKeep("other", "a", 2))
-	entered, release := make(chan struct{}), make(chan struct{})
-	b.keeper.observe = func(_ context.Context, k *Keep) (keepState, error) {
-		if k.Namespace == "ns" {
-			entered <- struct{}{}
-			<-release
-		}
-		return keepState{}, nil
-	}
-	ended := make(chan error)
-	for range 2 {
-		go func() { _, err := b.reconcile(); ended <- err }()
-		<-entered
-	}
-	// The third does not hang: it gives its worker back.
-	res, err := b.reconcile()
-	if err != nil || res.RequeueAfter == 0 || res.RequeueAfter > time.Second {
-		t.Errorf("want to come again soon, got %v %v", res, err)
-	}
-	if _, err := b.r.Reconcile(t.Context(), request("other", "a")); err != nil {
-		t.Error(err)
-	}
-	k := &Keep{}
-	if err := b.c.Get(t.Context(), key("other", "a"), k); err != nil || len(k.Status.Conditions) == 0 {
-		t.Errorf("the other namespace made no progress: %v %v", k.Status, err)
-	}
-	close(release)
-	for range 2 {
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
-	}
-	// Now there is room again.
-	go func() { _, err := b.reconcile(); ended <- err }()
-	<-entered
-	if err := <-ended; err != nil {
-		t.Error(err)
-	}
-}
-
 func TestDeleteChecksUID(t *testing.T) {
 	victim := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "victim"}}
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2), victim)

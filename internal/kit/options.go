@@ -93,8 +93,7 @@ type Options struct {
 	// which costs only a goroutine.
 	Concurrency int
 	// PerNamespace limits the workers one namespace may use; 4 if zero. This keeps an unreachable
-	// cluster with hundreds of OSDs from starving the others. Requests over the limit are requeued
-	// shortly.
+	// cluster with hundreds of OSDs from starving the others. Namespaces also take turns in the queue.
 	PerNamespace int
 	// Timeout limits a reconcile, excluding the report step; 2 minutes if zero.
 	Timeout time.Duration

@@ -5,10 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"sync"
+	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/workqueue"
 	"k8s.io/utils/clock"
@@ -34,12 +35,11 @@ const reportTimeout = 15 * time.Second
 
 // Reconciler implements reconcile.Reconciler for any Controller.
 type Reconciler struct {
-	ctl     untyped
-	env     Env
-	opt     Options
-	again   workqueue.TypedRateLimiter[Key]
-	sent    *sentEvents
-	limiter *namespaceLimiter
+	ctl   untyped
+	env   Env
+	opt   Options
+	again workqueue.TypedRateLimiter[Key]
+	sent  *sentEvents
 }
 
 // NewReconciler returns a reconciler without a manager, for tests and dry runs. Use Register for
@@ -78,36 +78,8 @@ func newReconciler(ctl untyped, env Env, opt Options) *Reconciler {
 	}
 	return &Reconciler{
 		ctl: ctl, env: env, opt: opt,
-		again:   workqueue.NewTypedItemExponentialFailureRateLimiter[Key](requeueMin, requeueMax),
-		sent:    newSentEvents(),
-		limiter: &namespaceLimiter{taken: map[string]int{}},
-	}
-}
-
-// namespaceLimiter counts the running reconciles per namespace.
-type namespaceLimiter struct {
-	mu    sync.Mutex
-	taken map[string]int
-}
-
-// throttledDelay is the requeue delay when a namespace is at its concurrency limit.
-const throttledDelay = 100 * time.Millisecond
-
-func (s *namespaceLimiter) take(namespace string, limit int) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.taken[namespace] >= limit {
-		return false
-	}
-	s.taken[namespace]++
-	return true
-}
-
-func (s *namespaceLimiter) leave(namespace string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.taken[namespace]--; s.taken[namespace] <= 0 {
-		delete(s.taken, namespace)
+		again: workqueue.NewTypedItemExponentialFailureRateLimiter[Key](requeueMin, requeueMax),
+		sent:  newSentEvents(),
 	}
 }
 
@@ -154,10 +126,6 @@ type run struct {
 
 // Reconcile implements reconcile.Reconciler.
 func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
-	if !r.limiter.take(req.Namespace, r.opt.PerNamespace) {
-		return reconcile.Result{RequeueAfter: throttledDelay}, nil
-	}
-	defer r.limiter.leave(req.Namespace)
 	started := time.Now()
 	p := &run{Reconciler: r, key: req.NamespacedName, now: r.env.Clock.Now()}
 	reconcileCtx, cancel := context.WithTimeout(WithRequest(ctx, Request{Controller: r.opt.Name, Key: p.key, Now: p.now, DryRunClient: r.env.Client}), r.opt.Timeout)
@@ -174,6 +142,10 @@ func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	if kube.Skipped(p.obj) {
 		p.skipped()
 		return r.forget(p.key), nil
+	}
+	if kube.Unreadable(p.obj) && r.opt.Report.Shared {
+		// The object's main controller reports it. This one's predicate may not notice the fix.
+		return reconcile.Result{RequeueAfter: r.opt.Resync}, nil
 	}
 	p.lock = r.env.Writers.join(p.obj.GetUID())
 	defer r.env.Writers.leave(p.obj.GetUID())
@@ -200,6 +172,7 @@ func (r *Reconciler) forget(key Key) reconcile.Result {
 // anywhere else.
 func (p *run) fetch(ctx context.Context) (found bool, err error) {
 	defer recovered(&err)
+	ctx = kube.AcceptUnreadable(ctx)
 	if p.ctl.Fetch == nil {
 		p.obj = p.ctl.New()
 		return kube.Get(ctx, p.env.Client, p.key, p.obj)
@@ -232,6 +205,9 @@ func (p *run) work(ctx context.Context) (e runResult) {
 			e = runResult{outcome: panicked, err: err, deletion: e.deletion}
 		}
 	}()
+	if kube.Unreadable(p.obj) {
+		return p.classify(p.planUnreadable(), nil)
+	}
 	if serving := p.opt.Serving; isDeleting(p.obj) && (serving == nil || !serving(p.obj)) {
 		return p.workDeleting(ctx)
 	}
@@ -249,6 +225,24 @@ func (p *run) work(ctx context.Context) (e runResult) {
 	return p.classify(plan, err)
 }
 
+// planUnreadable replaces the controller for an object that lacks fields. Even its teardown waits,
+// because any of them might have prevented a deletion.
+func (p *run) planUnreadable() Plan {
+	problem := p.obj.GetAnnotations()[kube.UnreadableAnnotation]
+	remedy := "nothing is changed until this is corrected"
+	if isDeleting(p.obj) {
+		remedy = "the deletion waits until this is corrected"
+	}
+	if strings.HasPrefix(problem, "status") {
+		remedy += " with kubectl edit --subresource=status"
+	}
+	plan := Plan{Err: Terminal("", "%s; %s", problem, remedy)}
+	if p.opt.Report.Ready == "" { // the controller's plan would have set it
+		plan.Conditions = []Condition{{Type: "Ready", Status: metav1.ConditionFalse, Reason: ReasonInvalidSpec, Message: plan.Err.Error()}}
+	}
+	return plan
+}
+
 // workDeleting is work for an object that is being deleted.
 func (p *run) workDeleting(ctx context.Context) runResult {
 	if p.opt.Finalizer != "" && !p.hasFinalizer() {
@@ -259,6 +253,8 @@ func (p *run) workDeleting(ctx context.Context) runResult {
 	if err != nil {
 		return p.classify(Plan{Err: err}, nil)
 	}
+	// A sibling with missing fields may be what still uses the thing to be destroyed.
+	ctx = kube.RequireReadable(ctx, p.obj.GetNamespace())
 	var plan Plan
 	planWith, err := p.observe(ctx)
 	if err == nil {

@@ -3,6 +3,7 @@ package kit
 import (
 	"context"
 	"fmt"
+	"runtime/debug"
 	"time"
 
 	"k8s.io/client-go/util/workqueue"
@@ -10,7 +11,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -33,8 +36,8 @@ func EnvOf(mgr ctrl.Manager) (Env, error) {
 		return Env{}, err
 	}
 	return Env{
-		Client:   mgr.GetClient(),
-		Live:     mgr.GetAPIReader(),
+		Client:   kube.GuardedClient(mgr.GetClient()),
+		Live:     kube.GuardedReader(mgr.GetAPIReader()),
 		Recorder: mgr.GetEventRecorder(kube.FieldOwner),
 		Served:   kube.Served(mgr.GetConfig()),
 		Metrics:  m,
@@ -59,22 +62,25 @@ func register(mgr ctrl.Manager, env Env, ctl untyped, opt Options, installed fun
 	b := ctrl.NewControllerManagedBy(mgr).Named(opt.Name).WithOptions(controller.Options{
 		MaxConcurrentReconciles: opt.Concurrency,
 		RateLimiter:             workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](backOffMin, backOffMax),
+		NewQueue: func(name string, backoff workqueue.TypedRateLimiter[reconcile.Request]) workqueue.TypedRateLimitingInterface[reconcile.Request] {
+			return newFairQueue(name, backoff, opt.PerNamespace)
+		},
 	})
 	if ctl.Fetch == nil {
 		when := opt.When
 		if when == nil {
 			when = kube.SpecChanged()
 		}
-		b = b.For(ctl.New(), builder.WithPredicates(when))
+		b = b.For(ctl.New(), filtered(when))
 		free, err := opt.unownedMapper(mgr.GetScheme(), ctl.New())
 		if err != nil {
 			return fmt.Errorf("registering %s: %w", opt.Name, err)
 		}
 		for _, owned := range opt.Owns {
-			b = b.Owns(owned, builder.MatchEveryOwner, builder.WithPredicates(opt.OwnsWhen()))
-			b = b.Watches(owned, mapped(env.Client, toAnchored(KindOf(ctl.New()))), builder.WithPredicates(opt.OwnsWhen()))
+			b = b.Owns(owned, builder.MatchEveryOwner, filtered(opt.OwnsWhen()))
+			b = b.Watches(owned, mapped(env.Client, toAnchored(KindOf(ctl.New()))), filtered(opt.OwnsWhen()))
 			if free != nil {
-				b = b.Watches(owned, mapped(env.Client, free), builder.WithPredicates(opt.OwnsWhen()))
+				b = b.Watches(owned, mapped(env.Client, free), filtered(opt.OwnsWhen()))
 			}
 		}
 	} else if len(opt.Owns) > 0 {
@@ -84,7 +90,7 @@ func register(mgr ctrl.Manager, env Env, ctl untyped, opt Options, installed fun
 		if !installed(dep.Object) {
 			continue
 		}
-		b = b.Watches(dep.Object, mapped(env.Client, dep.Parents), builder.WithPredicates(kube.Gone()))
+		b = b.Watches(dep.Object, mapped(env.Client, dep.Parents), filtered(kube.Gone()))
 	}
 	for _, w := range opt.Watches {
 		if w.Optional && !installed(w.Object) {
@@ -94,7 +100,7 @@ func register(mgr ctrl.Manager, env Env, ctl untyped, opt Options, installed fun
 		if when == nil {
 			when = predicate.Funcs{}
 		}
-		opts := []builder.WatchesOption{builder.WithPredicates(when)}
+		opts := []builder.WatchesOption{filtered(when)}
 		if w.MetadataOnly {
 			opts = append(opts, builder.OnlyMetadata)
 		}
@@ -109,10 +115,36 @@ func register(mgr ctrl.Manager, env Env, ctl untyped, opt Options, installed fun
 	return nil
 }
 
+// survive logs the panic of an event handler, which would otherwise end the process. Defer it.
+func survive(obj Object) {
+	if v := recover(); v != nil {
+		log.Log.Error(&PanicError{Value: v}, "handling an event", "object", Name(obj), "stack", string(debug.Stack()))
+	}
+}
+
+func filtered(when predicate.Predicate) builder.Predicates {
+	return builder.WithPredicates(surviving(when))
+}
+
+// surviving returns a predicate that accepts the events on which when panics.
+func surviving(when predicate.Predicate) predicate.Predicate {
+	try := func(obj Object, filter func() bool) (accepted bool) {
+		accepted = true
+		defer survive(obj)
+		return filter()
+	}
+	return predicate.Funcs{
+		CreateFunc:  func(e event.CreateEvent) bool { return try(e.Object, func() bool { return when.Create(e) }) },
+		UpdateFunc:  func(e event.UpdateEvent) bool { return try(e.ObjectNew, func() bool { return when.Update(e) }) },
+		DeleteFunc:  func(e event.DeleteEvent) bool { return try(e.Object, func() bool { return when.Delete(e) }) },
+		GenericFunc: func(e event.GenericEvent) bool { return try(e.Object, func() bool { return when.Generic(e) }) },
+	}
+}
+
 func mapped(cache client.Reader, keys func(context.Context, client.Reader, Object) []Key) handler.EventHandler {
-	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, obj client.Object) []reconcile.Request {
-		var reqs []reconcile.Request
-		for _, key := range keys(ctx, cache, obj) {
+	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, obj client.Object) (reqs []reconcile.Request) {
+		defer survive(obj)
+		for _, key := range keys(kube.AcceptUnreadable(ctx), cache, obj) {
 			reqs = append(reqs, reconcile.Request{NamespacedName: key})
 		}
 		return reqs

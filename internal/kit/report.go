@@ -164,7 +164,7 @@ func (p *run) report(ctx context.Context, e runResult) (transitioned bool, err e
 		}
 		// On conflict, reapply the changes to the latest version.
 		fresh := p.ctl.New()
-		found, err := kube.Get(ctx, p.env.Live, client.ObjectKeyFromObject(p.obj), fresh)
+		found, err := kube.Get(kube.AcceptUnreadable(ctx), p.env.Live, client.ObjectKeyFromObject(p.obj), fresh)
 		if err != nil || !found || fresh.GetUID() != p.obj.GetUID() {
 			return false, err
 		}

@@ -1,0 +1,104 @@
+package kit
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/util/workqueue"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+)
+
+func requestFor(namespace string, n int) reconcile.Request {
+	return reconcile.Request{NamespacedName: Key{Namespace: namespace, Name: fmt.Sprint(n)}}
+}
+
+func newTestQueue(t *testing.T, perNamespace int) fairQueue {
+	q := newFairQueue("", workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](0, 0), perNamespace)
+	t.Cleanup(q.ShutDown)
+	return q
+}
+
+func TestFailingTenantsDoNotStarveAnother(t *testing.T) {
+	q, flooding := newTestQueue(t, 4), []string{"a", "b"}
+	for _, namespace := range flooding {
+		for n := range 10000 {
+			q.Add(requestFor(namespace, n))
+		}
+	}
+	for step := range 100 {
+		q.Add(requestFor("quiet", step))
+		for ahead := 0; ; ahead++ {
+			req, _, _ := q.GetWithPriority()
+			if req.Namespace == "quiet" {
+				q.Done(req)
+				break
+			}
+			if ahead == len(flooding) {
+				t.Fatalf("request %d waits for more than one request of each other namespace", step)
+			}
+			q.AddWithOpts(priorityqueue.AddOpts{RateLimited: true}, req)
+			q.Done(req)
+		}
+	}
+}
+
+func TestANamespaceThatHangsLeavesRoomForOthers(t *testing.T) {
+	q := newTestQueue(t, 2)
+	for n := range 3 {
+		q.Add(requestFor("hangs", n))
+	}
+	first, _, _ := q.GetWithPriority()
+	q.GetWithPriority()
+	if q.Len() != 0 {
+		t.Fatal("the namespace may use a third worker")
+	}
+	q.Add(requestFor("other", 0))
+	if req, _, _ := q.GetWithPriority(); req.Namespace != "other" {
+		t.Errorf("got %s", req)
+	}
+	q.Done(first)
+	if req, _, _ := q.GetWithPriority(); req != requestFor("hangs", 2) {
+		t.Errorf("got %s", req)
+	}
+}
+
+func TestChangedObjectsGoFirst(t *testing.T) {
+	q := newTestQueue(t, 1)
+	for n := range 3 {
+		q.AddWithOpts(priorityqueue.AddOpts{Priority: new(handler.LowPriority)}, requestFor("a", n))
+	}
+	q.Add(requestFor("a", 2))
+	q.Add(requestFor("a", 3))
+	var got string
+	for q.Len() > 0 {
+		req, priority, _ := q.GetWithPriority()
+		got += fmt.Sprint(req.Name, ":", priority, " ")
+		q.Done(req)
+	}
+	if want := "2:0 3:0 0:-100 1:-100 "; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	if left := len(q.turns.requests) + len(q.turns.namespaces); left > 0 {
+		t.Errorf("%d entries remain", left)
+	}
+	q.Add(requestFor("a", 0))
+	q.ShutDown()
+	if _, _, shutdown := q.GetWithPriority(); !shutdown {
+		t.Error("the backlog is worked off after the shutdown")
+	}
+}
+
+func TestEventHandlersSurviveAPanic(t *testing.T) {
+	q, created := newTestQueue(t, 1), event.CreateEvent{Object: &corev1.ConfigMap{}}
+	mapped(nil, func(context.Context, client.Reader, Object) []Key { panic("mapping") }).Create(t.Context(), created, q)
+	if !surviving(predicate.NewPredicateFuncs(func(Object) bool { panic("filtering") })).Create(created) {
+		t.Error("the event is lost")
+	}
+}
