@@ -64,7 +64,7 @@ spec:
               allowUsersInNamespaces:
                 description: |-
                   AllowUsersInNamespaces are namespaces, besides that of the store, whose CephObjectStoreUsers
-                  may be created in it. "*" allows all of them.
+                  and CephBucketTopics may be created in it. "*" allows all of them.
                 items:
                   type: string
                 type: array

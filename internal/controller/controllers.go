@@ -110,6 +110,7 @@ func Ceph(d Deps) []kit.Definition {
 		objectuser.Define(r, stores),
 		objectuser.DefineAccounts(r, stores),
 		claim.Define(r, stores, write, d.Namespaces),
+		claim.DefineBuckets(),
 		notification.DefineTopics(r, stores),
 		notification.Define(r, stores, write, d.Namespaces),
 		rgwstore.DefineRealm(r, stores),

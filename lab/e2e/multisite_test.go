@@ -43,7 +43,7 @@ func (c *cluster) newZone(t *testing.T, name, realm string) [4]cephObject {
 	t.Helper()
 	return [4]cephObject{
 		c.newCephObject(t, "CephObjectRealm", "world", realm), c.newCephObject(t, "CephObjectZoneGroup", "eu", "realm: world"),
-		c.newCephObject(t, "CephObjectZone", name, smallZone), c.newCephObject(t, "CephObjectStore", name, "zone: {name: "+name+"}, gateway: {port: 80}"),
+		c.newCephObject(t, "CephObjectZone", name, smallZone), c.newCephObject(t, "CephObjectStore", name, "zone: {name: "+name+"}, gateway: {port: 80}, allowUsersInNamespaces: [default]"),
 	}
 }
 

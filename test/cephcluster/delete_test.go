@@ -1,6 +1,7 @@
 package cephcluster
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -214,9 +215,11 @@ func TestDependentsBlockDeletion(t *testing.T) {
 			t.Errorf("%s: %v", kind, err)
 		}
 	}
-	// A user in another namespace, and four volumes, two of them in this cluster.
+	// Two users in another namespace that have nothing in this cluster, and four volumes, two of them in this cluster.
 	elsewhere := &cephv1.CephObjectStoreUser{ObjectMeta: metav1.ObjectMeta{Namespace: away, Name: "guest"}, Spec: cephv1.ObjectStoreUserSpec{Store: "x", ClusterNamespace: "another"}}
-	if err := r.c.Create(ctx, elsewhere); err != nil {
+	refused := elsewhere.DeepCopy()
+	refused.Name, refused.Spec.ClusterNamespace = "refused-guest", r.ns
+	if err := errors.Join(r.c.Create(ctx, elsewhere), r.c.Create(ctx, refused)); err != nil {
 		t.Error(err)
 	}
 	pvs := []*corev1.PersistentVolume{

@@ -105,7 +105,7 @@ type ObjectStoreSpec struct {
 	// Auth configures external authentication.
 	Auth AuthSpec `json:"auth,omitzero"`
 	// AllowUsersInNamespaces are namespaces, besides that of the store, whose CephObjectStoreUsers
-	// may be created in it. "*" allows all of them.
+	// and CephBucketTopics may be created in it. "*" allows all of them.
 	AllowUsersInNamespaces []string `json:"allowUsersInNamespaces,omitempty"`
 	// Security configures encryption of objects and of connections.
 	//

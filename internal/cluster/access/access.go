@@ -181,6 +181,11 @@ func Active(ctx context.Context, from client.Reader, namespace string) (*cephv1.
 			active = cl
 		}
 	}
+	if active != nil {
+		if err := kube.CheckReadable(ctx, active); err != nil {
+			return nil, err
+		}
+	}
 	return active, nil
 }
 

@@ -68,7 +68,11 @@ func Dependents() []kit.Dependent {
 }
 
 func toCluster(ctx context.Context, cache client.Reader, obj kit.Object) []kit.Key {
-	cl, err := access.Active(ctx, cache, ClusterNamespace(obj))
+	parent, blocks := Blocks(obj)
+	if !blocks {
+		return nil
+	}
+	cl, err := access.Active(ctx, cache, parent.Namespace)
 	if err != nil || cl == nil {
 		return nil // kit sees the failed read
 	}

@@ -209,6 +209,9 @@ func list[T kit.Object](ctx context.Context, live client.Reader, namespace strin
 	}
 	typed := make([]T, len(objs))
 	for i, obj := range objs {
+		if err := kube.CheckReadable(ctx, obj); err != nil {
+			return nil, err // it may use any place
+		}
 		typed[i] = obj.(T)
 	}
 	return typed, nil

@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 func parse[T any](name, spec string) *T {
@@ -139,5 +140,15 @@ func TestFailedReadIsAnError(t *testing.T) {
 		if _, err := r.Find(t.Context(), consumers.Pool("unused")); err == nil {
 			t.Errorf("a failed list of kind %s was ignored", failing)
 		}
+	}
+}
+
+func TestUnreadableObjectMayUseAnything(t *testing.T) {
+	r, f := newResolver(t)
+	store := parse[cephv1.CephObjectStore]("broken", "")
+	store.SetAnnotations(map[string]string{kube.UnreadableAnnotation: "spec.sharedPools: must be an object"})
+	f.Play(t, childtest.Create(store))
+	if _, err := r.Find(t.Context(), consumers.Pool("unused")); err == nil {
+		t.Error("the pool counts as unused")
 	}
 }

@@ -124,10 +124,30 @@ func (w *configWriter) Observe(ctx context.Context, cm *corev1.ConfigMap) (confi
 		return s, err
 	}
 	s.namespace = plan.Namespace{Profiles: profiles.Items, Connections: connections.Items, Replications: replications.Items, Drivers: len(drivers.Items)}
+	s.namespace.Frozen = withUnreadableParts(s.namespace)
 	s.mappings = len(mappings.Items)
 	s.onlyOurs = ownedOnly(cm)
 	s.disown, err = observeOwners(ctx, w.client, w.files, cm.Namespace)
 	return s, err
+}
+
+// withUnreadableParts names the profiles whose records would be built from an object that lacks fields.
+func withUnreadableParts(ns plan.Namespace) (names []string) {
+	connections := map[string]bool{}
+	for i := range ns.Connections {
+		connections[ns.Connections[i].Name] = kube.Unreadable(&ns.Connections[i])
+	}
+	for i := range ns.Profiles {
+		if p := &ns.Profiles[i]; kube.Unreadable(p) || connections[p.Spec.CephConnectionRef.Name] {
+			names = append(names, p.Name)
+		}
+	}
+	for i := range ns.Replications {
+		if r := &ns.Replications[i]; kube.Unreadable(r) {
+			names = append(names, r.Spec.LocalClientProfile)
+		}
+	}
+	return names
 }
 
 func ownedOnly(cm *corev1.ConfigMap) bool {

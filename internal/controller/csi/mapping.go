@@ -63,6 +63,11 @@ func observeMappings(ctx context.Context, c client.Reader, files *store.Store, n
 	if err != nil {
 		return mappingState{}, err
 	}
+	for i := range list.Items {
+		if err := kube.CheckReadable(ctx, &list.Items[i]); err != nil {
+			return mappingState{}, err // the file would lose its pairs
+		}
+	}
 	return mappingState{mappings: list.Items, files: f}, nil
 }
 

@@ -21,6 +21,8 @@ type Namespace struct {
 	Profiles     []csiv1.ClientProfile
 	Connections  []csiv1.CephConnection
 	Replications []csiv1.ClientProfileReplication
+	// Frozen names the profiles whose records must stay as they are.
+	Frozen []string
 	// Drivers is the number of Drivers, which mount the files.
 	Drivers int
 }
@@ -65,6 +67,11 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 		present[p.Name] = true
 		switch {
 		case !slices.Contains(p.Finalizers, csiv1.ClientProfileFinalizer):
+			continue
+		case slices.Contains(ns.Frozen, p.Name):
+			if recorded[p.Name] {
+				c.Ours = append(c.Ours, p.Name)
+			}
 			continue
 		case ShouldRemove(&p, replications[p.Name]):
 			file.Remove(p.Name)

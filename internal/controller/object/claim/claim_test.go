@@ -29,6 +29,7 @@ import (
 	objectuser "github.com/castellan-storage/castellan/internal/controller/object/user"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
 )
@@ -409,6 +410,16 @@ func TestSharerInAnotherStoreOfTheRealm(t *testing.T) {
 	owner, guest := newClaim("owner", "delete", "photos"), newClaim("guest", "photos", "")
 	fixture(t).Play(t, create(owner), create(guest), change(recordOf(guest), `spec: {additionalState: {objectStoreName: second}}`),
 		remove(owner), expect(owner, deletion, kit.ReasonHasDependents, "team/guest"), call("", getPhotos))
+}
+
+func TestUnreadableRecordMayShareTheBucket(t *testing.T) {
+	owner, guest := newClaim("owner", "delete", "photos"), newClaim("guest", "photos", "")
+	damage := change(recordOf(guest), `{metadata: {annotations: {`+kube.UnreadableAnnotation+`: x}}, spec: {additionalState: null}}`)
+	deleteOwner := childtest.Together(remove(owner), childtest.ReconcileFor(8))
+	deleteOwner.ReadOnly = true // the error is retried, so the controller never becomes idle
+	fixture(t).Play(t, create(owner), create(guest), damage, deleteOwner,
+		expect(owner, deletion, kit.ReasonFailed, "obc-team-guest is invalid"), call("", getPhotos),
+		change(recordOf(guest), `metadata: {annotations: null}`), gone(owner))
 }
 
 func TestClaimFollowsRotationOfItsOwner(t *testing.T) {

@@ -42,7 +42,13 @@ func (c *controller) observeDeletion(ctx context.Context, s *state, store *objec
 		return err
 	}
 	for i := range list.Items {
-		if ob := &list.Items[i]; s.sharedWith(ob) {
+		ob := &list.Items[i]
+		if name := objectstore.BindingOf(ob).Bucket; name == "" || name == s.Bucket {
+			if err := kube.CheckReadable(ctx, ob); err != nil {
+				return err // it may share the bucket
+			}
+		}
+		if s.sharedWith(ob) {
 			s.sharers = append(s.sharers, "ObjectBucketClaim "+claimOf(ob).String())
 		}
 	}

@@ -40,6 +40,12 @@ func (c *topics) attributes(ctx context.Context, t *cephv1.CephBucketTopic) (all
 		return nil, nil, kit.Terminal("spec.endpoint", "set exactly one of http, amqp and kafka")
 	}
 	all["OpaqueData"], all["persistent"] = t.Spec.OpaqueData, flag(t.Spec.Persistent)
+	// RGW joins the attributes with & and escapes nothing.
+	for _, f := range [][2]string{{"push-endpoint", "spec.endpoint"}, {"OpaqueData", "spec.opaqueData"}} {
+		if strings.Contains(all[f[0]], "&"+ownerAttribute) {
+			return nil, nil, kit.Terminal(f[1], "cannot contain &%s, which would name the topic's owner", ownerAttribute)
+		}
+	}
 	return all, secrets, err
 }
 

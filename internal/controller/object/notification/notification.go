@@ -181,6 +181,11 @@ func (c *notifications) observeClaims(ctx context.Context, n *cephv1.CephBucketN
 	}
 	for i := range claims.Items {
 		claim, problem := &claims.Items[i], ""
+		if len(claim.Labels) == 0 && claim.Status.Phase == bucketv1alpha1.ObjectBucketClaimBound {
+			if err := kube.CheckReadable(ctx, claim); err != nil {
+				return err // its labels were too large to keep
+			}
+		}
 		value, ok := claim.Labels[LabelPrefix+n.Name]
 		if !ok || !claim.DeletionTimestamp.IsZero() {
 			continue
@@ -219,7 +224,7 @@ func (*notifications) Plan(n *cephv1.CephBucketNotification, s state) kit.Plan {
 		p.Err = err
 	case s.topic == nil:
 		p.Wait = child.Blocked(ReasonNoTopic, fmt.Sprintf("spec.topic: CephBucketTopic %q does not exist", n.Spec.Topic), "")
-	case want.Topic == "" || boundStore(topic).Name == "":
+	case want.Topic == "" || !isBound(topic):
 		p.Wait = &kit.Wait{Reason: ReasonNoTopic, Message: "spec.topic: CephBucketTopic " + topic.Name + " is not ready", Hint: "see its status"}
 	}
 	usable := p.Err == nil && p.Wait == nil

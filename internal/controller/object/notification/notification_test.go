@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/sns"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -26,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore/objectstoretest"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 const (
@@ -39,10 +41,15 @@ func newFixture(t testing.TB) *objectstoretest.Fixture {
 	f = objectstoretest.New(t, DefineTopics, func(r access.Reader, stores *objectstore.Opener) kit.Definition {
 		return Define(r, stores, f.Client, []string{childtest.Namespace})
 	})
+	f.Play(t, allow(`"*"`))
 	if f.Gateway != nil {
 		f.Gateway.Extensions = append(f.Gateway.Extensions, (&rgwtest.Topics{Gateway: f.Gateway}).Serve)
 	}
 	return f
+}
+
+func allow(namespaces string) kittest.Act {
+	return objectstoretest.Patch(objectstoretest.Store(), "spec: {allowUsersInNamespaces: ["+namespaces+"]}")
 }
 
 func parse(fields string, into any) {
@@ -167,6 +174,30 @@ func TestNamespacesAreIsolated(t *testing.T) {
 		childtest.Delete(n), childtest.Delete(ours), topicHas("shared", "<nil>"))
 }
 
+func TestTopicNeedsAnAllowedNamespace(t *testing.T) {
+	topic := newTopic("t", hook)
+	newFixture(t).Play(t, allow("other"), childtest.Create(topic),
+		childtest.Expect(topic, "Ready", child.ReasonNotAllowed, "allowUsersInNamespaces"), topicHas("t", "<nil>"),
+		allow("team"), childtest.Expect(topic, "Ready", ready),
+		allow(""), editTopic("t", hook+", opaqueData: new"), topicHas("t", "OpaqueData:new"), childtest.Delete(topic), topicHas("t", "<nil>"))
+}
+
+func TestClaimTooLargeToReadKeepsItsNotification(t *testing.T) {
+	f, topic, n := newFixture(t), newTopic("t", hook), newNotification(`topic: t`)
+	f.Play(t, owned("photos"), label("photos", n.Name), childtest.Create(topic), childtest.Create(n))
+	c := claim("photos")
+	err := f.Client.Get(t.Context(), client.ObjectKeyFromObject(c), c)
+	c.Labels, c.Annotations = nil, map[string]string{kube.UnreadableAnnotation: "metadata.labels: must be smaller"}
+	err = errors.Join(err, f.Client.Update(t.Context(), c))
+	c.Status.Phase = bucketv1alpha1.ObjectBucketClaimBound
+	if err := errors.Join(err, f.Client.Status().Update(t.Context(), c)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := (&notifications{reader: f.Reader()}).Observe(t.Context(), n); err == nil || !strings.Contains(err.Error(), "team/photos is invalid") {
+		t.Errorf("the claim counts as unlabelled: %v", err)
+	}
+}
+
 func TestBucketNameReusedByAnotherTenant(t *testing.T) {
 	topic, n, call := newTopic("spy", hook), newNotification(`topic: spy`), objectstoretest.Call
 	newFixture(t).Play(t, owned("photos"), call("", "DELETE /admin/bucket?bucket=photos"), call("", "PUT /admin/user?uid=ann&display-name=A"), call("ann", "PUT /photos"),
@@ -249,6 +280,8 @@ func TestBadTopic(t *testing.T) {
 	f := newFixture(t)
 	for message, topic := range map[string]*cephv1.CephBucketTopic{
 		"spec.endpoint: set exactly one":    newTopic("bad", `endpoint: {http: {uri: "http://127.0.0.1:1"}, kafka: {uri: "kafka://127.0.0.1:1"}}`),
+		"spec.endpoint: cannot contain &":   newTopic("bad", `endpoint: {http: {uri: "http://127.0.0.1:1/?a&castellan-namespace=y"}}`),
+		"spec.opaqueData: cannot contain &": newTopic("bad", hook+`, opaqueData: "&castellan-namespace=y"`),
 		"metadata.name":                     newTopic("b.ad", hook),
 		"spec.endpoint.kafka.userSecretRef": newTopic("bad", login),
 		"spec.endpoint.amqp.exchange":       newTopic("bad", `endpoint: {amqp: {uri: "amqp://127.0.0.1:1", exchange: "x&castellan-namespace=y"}}`),

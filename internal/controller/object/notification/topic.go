@@ -32,10 +32,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// ConditionBound has the "namespace/name" of a topic's store as its message. It is set before the
-// topic is created, and tells the store even if the spec is changed.
-const ConditionBound = "BoundToStore"
-
 const (
 	// ownerAttribute is the topic attribute with the resource's namespace. RGW stores it unread.
 	ownerAttribute = "castellan-namespace"
@@ -75,16 +71,14 @@ func specStore(t *cephv1.CephBucketTopic) kit.Key {
 	return kit.Key{Namespace: t.Spec.ObjectStoreNamespace, Name: t.Spec.ObjectStoreName}
 }
 
-func boundStore(t *cephv1.CephBucketTopic) (store kit.Key) {
-	for _, c := range t.GetConditions() {
-		if c.Type == ConditionBound {
-			store.Namespace, store.Name, _ = strings.Cut(c.Message, "/")
-		}
-	}
-	return store
+func isBound(t *cephv1.CephBucketTopic) bool {
+	return cephv1.FindCondition(t.GetConditions(), child.ConditionBound) != nil
 }
 
-func storeOf(t *cephv1.CephBucketTopic) kit.Key { return cmp.Or(boundStore(t), specStore(t)) }
+func storeOf(t *cephv1.CephBucketTopic) kit.Key {
+	store, _ := child.StoreOfTopic(t)
+	return store
+}
 
 func arnOf(t *cephv1.CephBucketTopic) string {
 	return ptr.Deref(ptr.Deref(t.Status, cephv1.BucketTopicStatus{}).ARN, "")
@@ -147,7 +141,8 @@ func (*topics) Standalone(*cephv1.CephBucketTopic) bool { return true }
 // Observe implements child.Controller.
 func (c *topics) Observe(ctx context.Context, t *cephv1.CephBucketTopic, _ access.Cluster) (s topicState, err error) {
 	deleting := !t.DeletionTimestamp.IsZero()
-	if deleting && boundStore(t).Name == "" && arnOf(t) == "" {
+	_, established := child.StoreOfTopic(t)
+	if deleting && !established {
 		return s, nil
 	}
 	if !deleting {
@@ -166,6 +161,10 @@ func (c *topics) Observe(ctx context.Context, t *cephv1.CephBucketTopic, _ acces
 		return s, err
 	case !objectstore.Serves(store.Object, "notifications") || !objectstore.Serves(store.Object, "s3"):
 		return s, kit.Waiting(*child.Blocked(kit.ReasonInvalidSpec, "spec.objectStoreName: the store's spec.protocols must enable s3 and notifications", ""))
+	}
+	// Rook allows topics in any namespace, so those that exist keep working.
+	if err := child.AwaitAllowed(store.Object, t.Namespace, "spec.objectStoreNamespace"); err != nil && !established {
+		return s, err
 	}
 	if s.have, err = readTopic(ctx, store, t.Name); s.have != nil {
 		s.conflict, err = c.conflict(ctx, t, s.have)
@@ -220,9 +219,9 @@ func (c *topics) Plan(t *cephv1.CephBucketTopic, _ access.Cluster, s topicState)
 	case s.conflict != "":
 		updated.Status.ARN = nil
 		return kit.Join(p, child.Conflict("metadata.name", "%s", s.conflict))
-	case boundStore(t).Name == "":
+	case !isBound(t):
 		p = child.Record(updated, "recording the topic's store")
-		p.Conditions = []kit.Condition{{Type: ConditionBound, Status: metav1.ConditionTrue, Reason: "Bound", Message: storeOf(t).String()}}
+		p.Conditions = []kit.Condition{{Type: child.ConditionBound, Status: metav1.ConditionTrue, Reason: "Bound", Message: storeOf(t).String()}}
 	case !s.upToDate():
 		p.Do = append(p.Do, c.write(t, s.have, "configuring", func(ctx context.Context, api *sns.Client) error {
 			_, err := api.CreateTopic(ctx, &sns.CreateTopicInput{Name: &t.Name, Attributes: s.merged(t.Namespace)})

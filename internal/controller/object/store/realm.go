@@ -36,7 +36,7 @@ func DefineRealm(r access.Reader, stores *objectstore.Opener) kit.Definition {
 		Anchors: kit.Anchors{Existing: []kit.Object{&corev1.Secret{}}, Except: func(s kit.Object) bool {
 			return !slices.ContainsFunc(s.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.Kind == "CephObjectRealm" })
 		}},
-		Dependents: []kit.Dependent{dependent(&cephv1.CephObjectZoneGroup{}, false, func(g *cephv1.CephObjectZoneGroup) string { return g.Spec.Realm })},
+		Dependents: []kit.Dependent{dependent(&cephv1.CephObjectZoneGroup{}, func(g *cephv1.CephObjectZoneGroup) string { return g.Spec.Realm })},
 		Watches:    []kit.Watch{{Object: &cephv1.CephObjectZone{}, Map: kube.ToAll(&cephv1.CephObjectRealmList{}), When: kube.Gone()}},
 	})
 }

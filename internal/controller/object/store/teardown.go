@@ -32,20 +32,24 @@ const (
 	purgeBatch = 2000
 )
 
-func dependent[T kit.Object](kind T, anywhere bool, store func(T) string) kit.Dependent {
-	return kit.Dependent{Object: kind, AnyNamespace: anywhere, Parents: func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
-		if typed, ok := obj.(T); ok {
-			return []kit.Key{{Namespace: child.ClusterNamespace(obj), Name: store(typed)}}
-		}
-		return nil
+// dependent declares a kind that names its parent in the same namespace.
+func dependent[T kit.Object](kind T, parent func(T) string) kit.Dependent {
+	return kit.Dependent{Object: kind, Parents: func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
+		return []kit.Key{{Namespace: obj.GetNamespace(), Name: parent(obj.(T))}}
 	}}
 }
 
 func dependents() []kit.Dependent {
+	ofTenant := func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
+		if store, blocks := child.Blocks(obj); blocks {
+			return []kit.Key{store}
+		}
+		return nil
+	}
 	return []kit.Dependent{
-		dependent(&cephv1.CephObjectStoreUser{}, true, func(u *cephv1.CephObjectStoreUser) string { return u.Spec.Store }),
-		dependent(&cephv1.CephObjectStoreAccount{}, false, func(a *cephv1.CephObjectStoreAccount) string { return a.Spec.Store }),
-		dependent(&cephv1.CephBucketTopic{}, true, func(t *cephv1.CephBucketTopic) string { return t.Spec.ObjectStoreName }),
+		{Object: &cephv1.CephObjectStoreUser{}, Parents: ofTenant, AnyNamespace: true},
+		dependent(&cephv1.CephObjectStoreAccount{}, func(a *cephv1.CephObjectStoreAccount) string { return a.Spec.Store }),
+		{Object: &cephv1.CephBucketTopic{}, Parents: ofTenant, AnyNamespace: true},
 	}
 }
 
@@ -57,6 +61,9 @@ func (c *controller) otherDependents(ctx context.Context, store *cephv1.CephObje
 		return nil, err
 	}
 	for _, b := range buckets.Items {
+		if err := kube.CheckReadable(ctx, &b); err != nil {
+			return nil, err // it may be in this store
+		}
 		if at, ref := b.Spec.AdditionalState, b.Spec.ClaimRef; ref != nil && at["objectStoreName"] == store.Name && at["objectStoreNamespace"] == store.Namespace {
 			claims = append(claims, ref.Namespace+"/"+ref.Name)
 		}

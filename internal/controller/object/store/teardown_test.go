@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -31,15 +32,47 @@ func intact() kittest.Act {
 func TestDependentsBlockDeletion(t *testing.T) {
 	f, s := running(t, "")
 	user := &cephv1.CephObjectStoreUser{ObjectMeta: metav1.ObjectMeta{Namespace: "team", Name: "u"}, Spec: cephv1.ObjectStoreUserSpec{Store: s.Name, ClusterNamespace: s.Namespace}}
+	user.Status = &cephv1.ObjectStoreUserStatus{Info: map[string]string{child.InfoSecret: user.SecretName()}}
 	zone := &cephv1.CephObjectZone{ObjectMeta: named(s.Name)}
 	claim := &bucketv1alpha1.ObjectBucket{ObjectMeta: named("b"), Spec: bucketv1alpha1.ObjectBucketSpec{
 		ClaimRef: &corev1.ObjectReference{Namespace: "team", Name: "c"}, AdditionalState: map[string]string{"objectStoreName": s.Name, "objectStoreNamespace": s.Namespace},
 	}}
-	f.play(childtest.Create(user), childtest.Create(zone), childtest.Create(claim), change(rgw.Site{Realm: s.Name, Group: s.Name, Zone: "west"}.Command("zone create")),
+	f.play(createWithStatus(user), childtest.Create(zone), childtest.Create(claim), change(rgw.Site{Realm: s.Name, Group: s.Name, Zone: "west"}.Command("zone create")),
 		write(ceph.Object{Pool: "my-store.rgw.meta", Namespace: "root", Name: "photos"}), childtest.Delete(s),
 		childtest.Expect(s, blocked, kit.ReasonHasDependents, "CephObjectStoreUser team/u; ObjectBucketClaim team/c", "bucket photos; zone west"),
 		childtest.Delete(user), childtest.Expect(s, blocked, kit.ReasonHasDependents, "ObjectBucketClaim team/c", "CephObjectZone"),
 		childtest.Delete(claim), childtest.Delete(zone), childtest.Expect(s, blocked, kit.ReasonHasDependents, "zone west"), intact())
+}
+
+func createWithStatus(obj kit.Object) kittest.Act {
+	return childtest.Step("create "+kit.Name(obj), func(ctx context.Context, f *childtest.Fixture) error {
+		created, withStatus := obj.DeepCopyObject().(kit.Object), obj.DeepCopyObject().(kit.Object)
+		err := f.Client.Create(ctx, created)
+		withStatus.SetResourceVersion(created.GetResourceVersion())
+		return errors.Join(err, f.Client.Status().Update(ctx, withStatus))
+	})
+}
+
+func TestOnlyEstablishedTenantsBlockDeletion(t *testing.T) {
+	f, s := running(t, "")
+	foreign := metav1.ObjectMeta{Namespace: "evil", Name: "x"}
+	user := &cephv1.CephObjectStoreUser{ObjectMeta: foreign, Spec: cephv1.ObjectStoreUserSpec{Store: s.Name, ClusterNamespace: s.Namespace}}
+	topic := &cephv1.CephBucketTopic{ObjectMeta: foreign, Spec: cephv1.BucketTopicSpec{ObjectStoreName: s.Name, ObjectStoreNamespace: s.Namespace}}
+	redirected, ours := topic.DeepCopy(), topic.DeepCopy()
+	redirected.Name, redirected.Status = "redirected", &cephv1.BucketTopicStatus{Conditions: []cephv1.Condition{{Type: child.ConditionBound, Message: "rook-ceph/other"}}}
+	ours.Namespace, ours.Status = "team", &cephv1.BucketTopicStatus{ARN: new("arn")}
+	f.play(childtest.Create(user), childtest.Create(topic), createWithStatus(redirected), createWithStatus(ours), childtest.Delete(s),
+		childtest.Expect(s, blocked, kit.ReasonHasDependents, "CephBucketTopic team/x"), childtest.Delete(ours), childtest.Gone(s))
+}
+
+func TestUnreadableBucketMayBeInTheStore(t *testing.T) {
+	f, s := running(t, "")
+	ob := &bucketv1alpha1.ObjectBucket{ObjectMeta: named("b")}
+	ob.Annotations = map[string]string{kube.UnreadableAnnotation: "spec.additionalState: must be an object"}
+	f.play(childtest.Create(ob))
+	if _, err := (&controller{reader: f.Reader()}).otherDependents(t.Context(), s); err == nil {
+		t.Error("the ObjectBucket counts as one of another store")
+	}
 }
 
 // A store that has not run yet is unknown to Ceph.

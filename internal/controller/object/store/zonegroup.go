@@ -17,7 +17,7 @@ type groupController struct{ reader access.Reader }
 // DefineZoneGroup returns the controller of CephObjectZoneGroups.
 func DefineZoneGroup(r access.Reader) kit.Definition {
 	return child.Define(r, &groupController{r}, kit.Options{
-		Dependents: []kit.Dependent{dependent(&cephv1.CephObjectZone{}, false, func(z *cephv1.CephObjectZone) string { return z.Spec.ZoneGroup })},
+		Dependents: []kit.Dependent{dependent(&cephv1.CephObjectZone{}, func(z *cephv1.CephObjectZone) string { return z.Spec.ZoneGroup })},
 		Watches:    watchAll(&cephv1.CephObjectZoneGroupList{}, &cephv1.CephObjectRealm{}),
 	})
 }

@@ -22,11 +22,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Reasons of waits, in addition to those of packages objectstore and child.
-const (
-	ReasonNotAllowed = "NamespaceNotAllowed"
-	ReasonNoAccount  = "AccountNotReady"
-)
+// ReasonNoAccount is the reason of a wait, in addition to those of packages objectstore and child.
+const ReasonNoAccount = "AccountNotReady"
 
 // poll is the interval for reading the Secrets of spec.keys, which are not watched.
 const poll = 30 * time.Second

@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -48,7 +49,7 @@ func (s userState) planSettings(u *cephv1.CephObjectStoreUser) (p kit.Plan) {
 	haveCaps, wantCaps := capSet(have.Caps), capSet(capabilities(u.Spec.Capabilities))
 	add, remove := strings.Join(sets.List(wantCaps.Difference(haveCaps)), ";"), strings.Join(sets.List(haveCaps.Difference(wantCaps)), ";")
 	switch trusted := strings.Fields(strings.ReplaceAll(s.store.Annotations[CapabilitiesAnnotation], ",", " ")); {
-	case add != "" && !allowed(u, trusted):
+	case add != "" && !child.Allows(trusted, storeOf(u).Namespace, u.Namespace):
 		p.Err = kit.Terminal("spec.capabilities", "they apply to all tenants, so %s must list %s in its annotation %s", kit.Name(s.store), u.Namespace, CapabilitiesAnnotation)
 	case s.account != "" && !iamName.MatchString(want.DisplayName):
 		p.Err = kit.Terminal("spec.displayName", "in an account it must be at most 64 letters, digits and _+=,.@-")

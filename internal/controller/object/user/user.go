@@ -24,13 +24,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Keys of status.info. Rook sets only infoSecret, once the user is ready.
-const (
-	infoSecret         = "secretName"
-	infoStore          = "store"
-	infoStoreNamespace = "storeNamespace"
-)
-
 // markerDomain ends the email address that says which object an RGW user was created for. RGW names
 // have no namespace, and unlike a status, the address is written atomically with the user.
 const markerDomain = ".castellan.invalid"
@@ -41,16 +34,14 @@ func statusOf(u *cephv1.CephObjectStoreUser) cephv1.ObjectStoreUserStatus {
 	return ptr.Deref(u.Status, cephv1.ObjectStoreUserStatus{})
 }
 
-// storeOf returns the store that has the user, whatever the spec says by now.
 func storeOf(u *cephv1.CephObjectStoreUser) kit.Key {
-	info := statusOf(u).Info
-	return kit.Key{Namespace: cmp.Or(info[infoStoreNamespace], u.StoreNamespace()), Name: cmp.Or(info[infoStore], u.Spec.Store)}
+	store, _ := child.StoreOfUser(u)
+	return store
 }
 
-// established reports whether the object has been given its RGW user, by this operator or by Rook.
 func established(u *cephv1.CephObjectStoreUser) bool {
-	info := statusOf(u).Info
-	return info[infoStore] != "" || info[infoSecret] == u.SecretName()
+	_, ok := child.StoreOfUser(u)
+	return ok
 }
 
 type users struct {
@@ -96,9 +87,8 @@ func (c users) Observe(ctx context.Context, u *cephv1.CephObjectStoreUser, clust
 	if store == nil || err != nil {
 		return s, err
 	}
-	if !deleting && !allowed(u, store.Object.Spec.AllowUsersInNamespaces) {
-		return s, kit.Waiting(kit.Wait{Reason: ReasonNotAllowed, Blocked: true,
-			Message: fmt.Sprintf("spec.clusterNamespace: %s does not list %s in spec.allowUsersInNamespaces", kit.Name(store.Object), u.Namespace)})
+	if err := child.AwaitAllowed(store.Object, u.Namespace, "spec.clusterNamespace"); err != nil && !deleting {
+		return s, err
 	}
 	if s.login, err = c.observeLogin(ctx, u, store, u.Name, u.SecretName()); err != nil {
 		return s, err
@@ -120,10 +110,6 @@ func (c users) Observe(ctx context.Context, u *cephv1.CephObjectStoreUser, clust
 		s.keyError, err = err, nil
 	}
 	return s, err
-}
-
-func allowed(u *cephv1.CephObjectStoreUser, namespaces []string) bool {
-	return u.Namespace == storeOf(u).Namespace || slices.Contains(namespaces, "*") || slices.Contains(namespaces, u.Namespace)
 }
 
 // observeOwner decides whether the RGW user is the object's. As with Rook, an object in the store's
@@ -240,7 +226,7 @@ func (users) Plan(u *cephv1.CephObjectStoreUser, _ access.Cluster, s userState) 
 	}
 	keys, settled := s.Plan(s.secret(u, "user"))
 	status := statusOf(u)
-	status.Info = map[string]string{infoSecret: u.SecretName(), infoStore: u.Spec.Store, infoStoreNamespace: u.StoreNamespace()}
+	status.Info = map[string]string{child.InfoSecret: u.SecretName(), child.InfoStore: u.Spec.Store, child.InfoStoreNamespace: u.StoreNamespace()}
 	if len(s.sources) > 0 {
 		status.Keys, p.Next = s.sources, poll
 	} else if settled {

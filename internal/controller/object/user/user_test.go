@@ -104,7 +104,7 @@ func TestRotation(t *testing.T) {
 func TestNamespaces(t *testing.T) {
 	a, b, admins := newUser("team-a", "ann", ""), newUser("team-b", "ann", ""), newUser(ns, "ann", "")
 	fixture(t).Play(t,
-		create(a), expect(a, "Ready", ReasonNotAllowed, "allowUsersInNamespaces"), objectstoretest.Untouched(),
+		create(a), expect(a, "Ready", child.ReasonNotAllowed, "allowUsersInNamespaces"), objectstoretest.Untouched(),
 		patch(store, `spec: {allowUsersInNamespaces: [team-a, team-b]}`), ready(a),
 		create(b), create(admins), expect(b, "Ready", child.ReasonConflict), expect(admins, "Ready", child.ReasonConflict), gone(secretOf(b)),
 		objectstoretest.Copy(secretOf(a), newSecret(ns, "old")), remove(b), remove(admins), gone(b), callAs(newSecret(ns, "old"), "GET /"),

@@ -1,0 +1,71 @@
+package child
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// Keys of a CephObjectStoreUser's status.info. Rook sets only InfoSecret, once the user is ready.
+const (
+	InfoSecret         = "secretName"
+	InfoStore          = "store"
+	InfoStoreNamespace = "storeNamespace"
+)
+
+// ConditionBound has the "namespace/name" of a topic's store as its message. It is set before the
+// topic is created, and tells the store even if the spec is changed.
+const ConditionBound = "BoundToStore"
+
+// ReasonNotAllowed is the reason of the wait of a user or topic whose namespace the store does not allow.
+const ReasonNotAllowed = "NamespaceNotAllowed"
+
+// StoreOfUser returns the store that has the user, whatever the spec says by now. established reports
+// whether the object has been given its RGW user, by this operator or by Rook.
+func StoreOfUser(u *cephv1.CephObjectStoreUser) (store kit.Key, established bool) {
+	info := ptr.Deref(u.Status, cephv1.ObjectStoreUserStatus{}).Info
+	store = kit.Key{Namespace: cmp.Or(info[InfoStoreNamespace], u.StoreNamespace()), Name: cmp.Or(info[InfoStore], u.Spec.Store)}
+	return store, info[InfoStore] != "" || info[InfoSecret] == u.SecretName()
+}
+
+// StoreOfTopic is StoreOfUser for a topic.
+func StoreOfTopic(t *cephv1.CephBucketTopic) (store kit.Key, established bool) {
+	if c := cephv1.FindCondition(t.GetConditions(), ConditionBound); c != nil {
+		store.Namespace, store.Name, _ = strings.Cut(c.Message, "/")
+		return store, true
+	}
+	return kit.Key{Namespace: t.Spec.ObjectStoreNamespace, Name: t.Spec.ObjectStoreName}, t.Status != nil && ptr.Deref(t.Status.ARN, "") != ""
+}
+
+// Blocks returns the store whose deletion, and whose cluster's, a user or topic blocks. Any namespace
+// can name a store, so one from another namespace blocks nothing until it is established. For other
+// kinds it returns only their namespace.
+func Blocks(obj kit.Object) (store kit.Key, ok bool) {
+	store.Namespace = obj.GetNamespace()
+	switch o := obj.(type) {
+	case *cephv1.CephObjectStoreUser:
+		store, ok = StoreOfUser(o)
+	case *cephv1.CephBucketTopic:
+		store, ok = StoreOfTopic(o)
+	}
+	return store, ok || store.Namespace == obj.GetNamespace()
+}
+
+// Allows reports whether namespace is the store's own, or in its list, which may have "*" for all.
+func Allows(list []string, storeNamespace, namespace string) bool {
+	return namespace == storeNamespace || slices.Contains(list, "*") || slices.Contains(list, namespace)
+}
+
+// AwaitAllowed returns a wait that names field, unless the store allows the users and topics of namespace.
+func AwaitAllowed(store *cephv1.CephObjectStore, namespace, field string) error {
+	if Allows(store.Spec.AllowUsersInNamespaces, store.Namespace, namespace) {
+		return nil
+	}
+	message := field + ": " + kit.Name(store) + " does not list " + namespace + " in spec.allowUsersInNamespaces"
+	return kit.Waiting(kit.Wait{Reason: ReasonNotAllowed, Blocked: true, Message: message})
+}

@@ -1,0 +1,64 @@
+package csi
+
+import (
+	"context"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/controller/csi/store"
+	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+func TestUnreadableObjectsLeaveTheFilesAlone(t *testing.T) {
+	scheme := runtime.NewScheme()
+	utilruntime.Must(clientgoscheme.AddToScheme(scheme))
+	utilruntime.Must(csiv1.AddToScheme(scheme))
+	named := metav1.ObjectMeta{Namespace: "ns", Name: "a", Finalizers: []string{csiv1.ClientProfileFinalizer}}
+	connection := &csiv1.CephConnection{ObjectMeta: named, Spec: csiv1.CephConnectionSpec{Monitors: []string{"m"}}}
+	profile := &csiv1.ClientProfile{ObjectMeta: named}
+	profile.Spec.CephConnectionRef.Name, profile.Spec.Rbd = "a", &csiv1.RbdConfigSpec{RadosNamespace: new("tenant")}
+	replication := &csiv1.ClientProfileReplication{ObjectMeta: named, Spec: csiv1.ClientProfileReplicationSpec{LocalClientProfile: "a", RemoteClientProfile: "b"}}
+	mapping := &csiv1.ClientProfileMapping{ObjectMeta: named}
+	mapping.Spec.Mappings = []csiv1.MappingsSpec{{LocalClientProfile: "a", RemoteClientProfile: "b"}}
+	for obj, lost := range map[client.Object]string{connection: "monitors", profile: "rbd", replication: "remoteClientProfile", mapping: "mappings"} {
+		t.Run(kit.KindOf(obj), func(t *testing.T) {
+			api, err := kittest.NewStore(scheme, connection.DeepCopy(), profile.DeepCopy(), replication.DeepCopy(), mapping.DeepCopy())
+			if err != nil {
+				t.Fatal(err)
+			}
+			c := api.Client()
+			env, files := kit.Env{Client: c, Live: c}, store.Direct(c, c)
+			write := func(ctx context.Context) string {
+				for _, d := range Definitions(env, files, Options{}) {
+					if kit.KindOf(d.Primary) == "ConfigMap" {
+						// The mapping's writer fails, and is retried.
+						_, _ = d.Reconciler(env).Reconcile(ctx, reconcile.Request{NamespacedName: kit.Key{Namespace: "ns", Name: clusterconfig.ConfigMapName}})
+					}
+				}
+				f, err := files.Files(ctx, "ns")
+				if err != nil || len(f.Ours) != 1 || !f.HasMapping {
+					t.Fatalf("the files are %+v: %v", f, err)
+				}
+				return f.Text + f.Mapping
+			}
+			before := write(t.Context())
+			damage := `{"metadata":{"annotations":{"` + kube.UnreadableAnnotation + `":"x"}},"spec":{"` + lost + `":null}}`
+			if err := c.Patch(t.Context(), obj.DeepCopyObject().(client.Object), client.RawPatch(client.Merge.Type(), []byte(damage))); err != nil {
+				t.Fatal(err)
+			}
+			if after := write(t.Context()); after != before {
+				t.Errorf("the files changed from\n%s\nto\n%s", before, after)
+			}
+		})
+	}
+}

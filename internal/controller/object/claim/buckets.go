@@ -1,0 +1,43 @@
+package claim
+
+import (
+	"context"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// conditionReadable is on an ObjectBucket, as False, while it is kube.Unreadable.
+const conditionReadable = "Readable"
+
+// DefineBuckets returns the controller through which kit reports an unreadable ObjectBucket. All else
+// about ObjectBuckets is up to the controller of their claims.
+func DefineBuckets() kit.Definition {
+	return kit.Define(buckets{}, kit.Options{
+		Name: "objectbucket", Concurrency: 1, Report: kit.Report{Ready: conditionReadable},
+		When: predicate.NewPredicateFuncs(func(obj kit.Object) bool { return kube.Unreadable(obj) || reported(obj.(*objectBucket)) }),
+	})
+}
+
+func reported(ob *objectBucket) bool {
+	return meta.FindStatusCondition(ob.Status.Conditions, conditionReadable) != nil
+}
+
+type buckets struct{}
+
+// New implements kit.Controller.
+func (buckets) New() *objectBucket { return &objectBucket{} }
+
+// Observe implements kit.Controller.
+func (buckets) Observe(context.Context, *objectBucket) (struct{}, error) { return struct{}{}, nil }
+
+// Plan implements kit.Controller. It removes the condition.
+func (buckets) Plan(*objectBucket, struct{}) kit.Plan {
+	return kit.Plan{Conditions: []kit.Condition{{Type: conditionReadable}}}
+}
+
+// Teardown implements kit.Controller.
+func (b buckets) Teardown(ob *objectBucket, s struct{}) kit.Plan { return b.Plan(ob, s) }
