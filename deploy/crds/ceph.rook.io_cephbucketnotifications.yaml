@@ -95,6 +95,7 @@ spec:
                   - s3:ObjectRestore:Completed
                   - s3:ObjectRestore:Delete
                   type: string
+                maxItems: 128
                 type: array
               filter:
                 description: 'Filter selects the objects. Default: all objects of
@@ -118,11 +119,13 @@ spec:
                         value:
                           description: Value is the prefix, the suffix or the regular
                             expression.
+                          maxLength: 8192
                           type: string
                       required:
                       - name
                       - value
                       type: object
+                    maxItems: 128
                     type: array
                   metadataFilters:
                     description: MetadataFilters match the object's metadata (x-amz-meta-...).
@@ -132,15 +135,18 @@ spec:
                       properties:
                         name:
                           description: Name of the tag or the metadata.
+                          maxLength: 8192
                           minLength: 1
                           type: string
                         value:
                           description: Value that it must have.
+                          maxLength: 8192
                           type: string
                       required:
                       - name
                       - value
                       type: object
+                    maxItems: 128
                     type: array
                   tagFilters:
                     description: TagFilters match the object's tags.
@@ -150,20 +156,24 @@ spec:
                       properties:
                         name:
                           description: Name of the tag or the metadata.
+                          maxLength: 8192
                           minLength: 1
                           type: string
                         value:
                           description: Value that it must have.
+                          maxLength: 8192
                           type: string
                       required:
                       - name
                       - value
                       type: object
+                    maxItems: 128
                     type: array
                 type: object
               topic:
                 description: Topic is the CephBucketTopic in this namespace that receives
                   the notifications.
+                maxLength: 8192
                 minLength: 1
                 type: string
             required:

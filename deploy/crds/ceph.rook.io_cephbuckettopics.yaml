@@ -83,10 +83,12 @@ spec:
                       exchange:
                         description: Exchange is the exchange of the broker, of type
                           topic.
+                        maxLength: 8192
                         minLength: 1
                         type: string
                       uri:
                         description: URI is the address of the broker.
+                        maxLength: 8192
                         minLength: 1
                         type: string
                         x-kubernetes-validations:
@@ -110,6 +112,7 @@ spec:
                         type: boolean
                       uri:
                         description: URI is the address to POST to.
+                        maxLength: 8192
                         minLength: 1
                         type: string
                         x-kubernetes-validations:
@@ -150,9 +153,11 @@ spec:
                           a Secret in this namespace.
                         properties:
                           key:
+                            maxLength: 8192
                             type: string
                           name:
                             default: ""
+                            maxLength: 8192
                             type: string
                           optional:
                             type: boolean
@@ -164,6 +169,7 @@ spec:
                         description: |-
                           URI is the address of a Kafka broker. User and password can be in it, but belong in the
                           Secrets below.
+                        maxLength: 8192
                         minLength: 1
                         type: string
                         x-kubernetes-validations:
@@ -178,9 +184,11 @@ spec:
                           in this namespace.
                         properties:
                           key:
+                            maxLength: 8192
                             type: string
                           name:
                             default: ""
+                            maxLength: 8192
                             type: string
                           optional:
                             type: boolean
@@ -203,6 +211,7 @@ spec:
               objectStoreName:
                 description: ObjectStoreName is the CephObjectStore that sends the
                   notifications.
+                maxLength: 8192
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
@@ -211,11 +220,13 @@ spec:
                   rule: self.matches('^[A-Za-z0-9_.][A-Za-z0-9_.-]*$')
               objectStoreNamespace:
                 description: ObjectStoreNamespace is the namespace of the store.
+                maxLength: 8192
                 minLength: 1
                 type: string
               opaqueData:
                 description: OpaqueData is sent along with each notification, as it
                   is.
+                maxLength: 8192
                 type: string
               persistent:
                 description: |-

@@ -236,9 +236,11 @@ spec:
                 description: |-
                   ClusterNamespace is the namespace of the store. Default: this object's namespace. The store
                   must allow users from other namespaces.
+                maxLength: 8192
                 type: string
               displayName:
                 description: 'DisplayName is the user''s display name. Default: metadata.name.'
+                maxLength: 8192
                 type: string
                 x-kubernetes-validations:
                 - message: displayName cannot start with '-' or contain control characters
@@ -257,9 +259,11 @@ spec:
                         in this namespace.
                       properties:
                         key:
+                          maxLength: 8192
                           type: string
                         name:
                           default: ""
+                          maxLength: 8192
                           type: string
                         optional:
                           type: boolean
@@ -272,9 +276,11 @@ spec:
                         in this namespace.
                       properties:
                         key:
+                          maxLength: 8192
                           type: string
                         name:
                           default: ""
+                          maxLength: 8192
                           type: string
                         optional:
                           type: boolean
@@ -283,6 +289,7 @@ spec:
                       type: object
                       x-kubernetes-map-type: atomic
                   type: object
+                maxItems: 128
                 type: array
               opMask:
                 description: 'OpMask are the operations that the user may do on data.
@@ -321,12 +328,14 @@ spec:
                     - type: string
                     description: MaxSize is the maximum amount of data in all buckets,
                       a quantity such as 10Gi.
+                    maxLength: 8192
                     nullable: true
                     pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                     x-kubernetes-int-or-string: true
                 type: object
               store:
                 description: Store is the CephObjectStore that the user belongs to.
+                maxLength: 8192
                 type: string
                 x-kubernetes-validations:
                 - message: 'store must be letters, digits, ''_'', ''.'' and ''-'',

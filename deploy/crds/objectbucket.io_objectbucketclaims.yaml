@@ -62,6 +62,7 @@ spec:
                   Settings of the bucket, for example maxObjects, maxSize, bucketMaxObjects,
                   bucketMaxSize, bucketPolicy, bucketLifecycle or bucketOwner, all as strings.
                   A change is applied to the bucket.
+                maxProperties: 128
                 nullable: true
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
@@ -70,18 +71,22 @@ spec:
                   The exact name of the bucket. Set this or generateBucketName, not both.
                   If a bucket of that name exists, the claim is refused.
                   Changing it later has no effect.
+                maxLength: 8192
                 type: string
               generateBucketName:
                 description: A prefix for the bucket name; a random suffix is appended.
                   Changing it later has no effect.
+                maxLength: 8192
                 type: string
               objectBucketName:
                 description: The ObjectBucket bound to the claim. Set by the operator.
+                maxLength: 8192
                 type: string
               storageClassName:
                 description: |-
                   The StorageClass that specifies the object store and reclaim policy. It cannot change once
                   the claim is bound.
+                maxLength: 8192
                 type: string
             type: object
           status:

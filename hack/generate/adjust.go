@@ -50,13 +50,45 @@ func adjust(crd node) error {
 		}
 		dropKubernetesDescriptions(schema)
 		ratchetRules(schema, true)
-		if names, _ := spec["names"].(node); names["kind"] == "CephCluster" {
+		switch names, _ := spec["names"].(node); names["kind"] {
+		case "ObjectBucketClaim", "CephObjectStoreUser", "CephBucketTopic", "CephBucketNotification":
+			tenantSpec, err := at(schema, "properties", "spec")
+			if err != nil {
+				return err
+			}
+			bound(tenantSpec)
+		case "CephCluster":
 			if err := preserveDeviceSetAnnotations(schema); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// Limits in the specs that tenants write. They are far above what S3 and Kubernetes' names allow.
+const (
+	maxTenantString  = 8192
+	maxTenantMembers = 128
+)
+
+// bound gives a limit to every string, list and map that has none. No schema can limit the values of a
+// claim's additionalConfig, or labels, so the operator also limits the whole object.
+func bound(schema node) {
+	limit := func(keyword string, value int) {
+		if schema[keyword] == nil {
+			schema[keyword] = value
+		}
+	}
+	switch {
+	case schema["type"] == "string" && schema["enum"] == nil, schema["x-kubernetes-int-or-string"] == true:
+		limit("maxLength", maxTenantString)
+	case schema["type"] == "array":
+		limit("maxItems", maxTenantMembers)
+	case schema["type"] == "object" && schema["properties"] == nil:
+		limit("maxProperties", maxTenantMembers)
+	}
+	eachChild(schema, func(_ string, child node) { bound(child) })
 }
 
 // isKubernetesType reports whether a field has a built-in Kubernetes type. Repeating those

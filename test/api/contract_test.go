@@ -47,6 +47,12 @@ var stricter = regexp.MustCompile(`^(` + strings.Join([]string{
 	`spec\.storage\.(nodes\[\]\.)?devices\[\]\.(name|fullpath) pattern`,
 }, "|") + `): want null got `)
 
+// Everything in the spec of a kind that tenants write has a size limit.
+var (
+	tenantKinds = regexp.MustCompile(`^(objectbucketclaims|cephobjectstoreusers|cephbuckettopics|cephbucketnotifications)\.`)
+	sizeLimit   = regexp.MustCompile(`^spec\.\S+ max(Length|Items|Properties): want null got `)
+)
+
 // kubernetesFields matches fields that newer Kubernetes releases add to embedded core types.
 var kubernetesFields = regexp.MustCompile(`\.volumeSource\.|\.volumes\[\]\.(volume|mount)\.`)
 
@@ -127,7 +133,7 @@ func TestCompareWithContract(t *testing.T) {
 				}
 			}
 			for _, d := range v.Validation {
-				if !stricter.MatchString(d) {
+				if !stricter.MatchString(d) && (!tenantKinds.MatchString(name) || !sizeLimit.MatchString(d)) {
 					t.Errorf("%s: %s", name, d)
 					continue
 				}
