@@ -96,9 +96,18 @@ func callCeph(remote *rpc.Client, fsid string, to ceph.Target, cmd ceph.Command)
 }
 
 // FakeCeph serves the fake from the benchmark's process, so that its cost is not the operator's.
-type FakeCeph struct{ cluster *cephtest.Cluster }
+type FakeCeph struct {
+	cluster *cephtest.Cluster
+	// before, if set, may delay or fail a call.
+	before func() error
+}
 
 func (f FakeCeph) Do(call CephCall, r *CephResult) (err error) {
+	if f.before != nil {
+		if err := f.before(); err != nil {
+			return err
+		}
+	}
 	cmd := ceph.Command{Prefix: call.Prefix, In: call.In}
 	d := json.NewDecoder(bytes.NewReader(call.Wire))
 	d.UseNumber()

@@ -49,6 +49,8 @@ type scaleRig struct {
 	dir      string
 	operator *exec.Cmd
 	probe    *rpc.Client
+	// allNamespaces makes the operator watch more than its own.
+	allNamespaces bool
 }
 
 // BenchmarkScale measures the operator, in a process of its own, against a real API server, simulated
@@ -58,7 +60,7 @@ func BenchmarkScale(b *testing.B) {
 	r := &scaleRig{B: b, c: server.Client(b, scheme()), dir: b.TempDir()}
 	fake, nodes := cephtest.New(b), *benchOSDs/osdsPerNode
 	r.must(os.Rename(envtestx.Kubeconfig(b, server.Config(b)), filepath.Join(r.dir, "kubeconfig")))
-	r.must(serveRPC(filepath.Join(r.dir, "ceph"), FakeCeph{fake}))
+	r.must(serveRPC(filepath.Join(r.dir, "ceph"), FakeCeph{cluster: fake}))
 	r.must(r.c.Create(b.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: benchNamespace}}))
 	sim.Large(b, server.Config(b), r.c, benchNamespace, fake, nodes, osdsPerNode)
 	r.start()
@@ -100,7 +102,7 @@ func (r *scaleRig) start() {
 	r.must(err)
 	r.operator = exec.Command(os.Args[0])
 	// The memory limit is that of deploy/operator.yaml.
-	r.operator.Env = []string{benchDirEnv + "=" + r.dir, "GOMEMLIMIT=512MiB", "CASTELLAN_IMAGE=castellan:test", envCurrentOnly + "=true"}
+	r.operator.Env = []string{benchDirEnv + "=" + r.dir, "GOMEMLIMIT=512MiB", "CASTELLAN_IMAGE=castellan:test", fmt.Sprint(envCurrentOnly, "=", !r.allNamespaces)}
 	r.operator.Stderr, r.operator.SysProcAttr = output, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	r.must(errors.Join(r.operator.Start(), output.Close()))
 	sim.Eventually(r, time.Minute, "starting the operator", func() (err error) {

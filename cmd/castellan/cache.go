@@ -14,6 +14,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/kube/lenient"
 )
 
 // scheme returns a scheme with the built-in kinds and the operator's CRDs.
@@ -28,6 +29,19 @@ func scheme() *runtime.Scheme {
 		}
 	}
 	return s
+}
+
+// decoder keeps an invalid or oversized custom resource from failing the reads of all others.
+func decoder() *lenient.Decoder {
+	var limited []runtime.Object
+	for _, kind := range tenantKinds() {
+		limited = append(limited, kind)
+	}
+	return lenient.New(scheme(), customGroups(), limited...)
+}
+
+func customGroups() []string {
+	return []string{cephv1.SchemeGroupVersion.Group, csiv1.SchemeGroupVersion.Group, bucketv1alpha1.SchemeGroupVersion.Group}
 }
 
 // ready checks that the caches have synced. Standby replicas also sync, and so become ready.

@@ -25,7 +25,7 @@ const conflictPollInterval = 5 * time.Second
 func (p *process) conflict(ctx context.Context, s scope, list []entry) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	found, err := former.Find(ctx, p.live, p.operator.Namespace)
+	found, err := former.FindIf(ctx, p.live, p.operator.Namespace, func(o former.Operator) (bool, error) { return p.hasRights(ctx, s, o) })
 	var names []string
 	for _, product := range []former.Product{former.Rook, former.CSI} {
 		namespaces := s.namespaces
@@ -41,6 +41,17 @@ func (p *process) conflict(ctx context.Context, s scope, list []entry) (string, 
 		return "", err
 	}
 	return "Castellan changes nothing while another operator runs: " + strings.Join(names, ", ") + ". Scale its Deployment to 0 and wait until its pod is gone", nil
+}
+
+// hasRights reports whether o can act in a managed namespace. Anyone can name a Deployment like a
+// former operator's.
+func (p *process) hasRights(ctx context.Context, s scope, o former.Operator) (_ bool, err error) {
+	if len(s.namespaces) == 0 {
+		if s, err = inUse(ctx, p.live, p.operator.Namespace); err != nil {
+			return false, err
+		}
+	}
+	return o.HasRights(ctx, p.live, s.withCSI())
 }
 
 // unlessConflict returns the controllers to run: those that report a conflict, and list if there is

@@ -1,19 +1,26 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore/objectstoretest"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/conflict"
+	"github.com/castellan-storage/castellan/internal/former"
 )
 
 func TestNoWritesWhileAFormerOperatorRuns(t *testing.T) {
@@ -67,4 +74,50 @@ func TestNoWritesWhileAFormerOperatorRuns(t *testing.T) {
 	check(c.Create(ctx, csi))
 	defer func() { check(c.Delete(ctx, csi)) }() // it would stop the operators of other tests
 	reports("ceph-csi-operator (Deployment")
+}
+
+func TestOnlyAnOperatorWithRightsCounts(t *testing.T) {
+	own, managed, elsewhere, c := server.Namespace(t), server.Namespace(t), server.Namespace(t), server.Client(t, scheme())
+	rook := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: elsewhere, Name: former.RookDeployment}}
+	labels := map[string]string{"app": rook.Name}
+	rook.Spec.Selector, rook.Spec.Template.Labels = &metav1.LabelSelector{MatchLabels: labels}, labels
+	rook.Spec.Template.Spec = corev1.PodSpec{ServiceAccountName: "rook", Containers: []corev1.Container{{Name: "c", Image: "i", Args: []string{"ceph", "operator"}}}}
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: elsewhere, Name: "rook", Labels: labels}, Spec: rook.Spec.Template.Spec}
+	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: managed, Name: "a"}, Spec: cephv1.ClusterSpec{External: cephv1.ExternalSpec{Enable: true}}}
+	grant := func(namespace string) {
+		name := metav1.ObjectMeta{Namespace: namespace, Name: "rook"}
+		role := &rbacv1.Role{ObjectMeta: name, Rules: []rbacv1.PolicyRule{{APIGroups: []string{"ceph.rook.io"}, Resources: []string{"*"}, Verbs: []string{"*"}}}}
+		binding := &rbacv1.RoleBinding{
+			ObjectMeta: name, RoleRef: rbacv1.RoleRef{Kind: "Role", Name: "rook"}, Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: elsewhere, Name: "rook"}},
+		}
+		if err := errors.Join(c.Create(t.Context(), role), c.Create(t.Context(), binding)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(createUntilEnd(t, c, rook), createUntilEnd(t, c, pod), createUntilEnd(t, c, cl)); err != nil {
+		t.Fatal(err)
+	}
+	find := func(live client.Client, s scope) (string, error) {
+		return (&process{live: live, operator: pods.Operator{Namespace: own}}).conflict(t.Context(), s, []entry{{group: groupCeph}})
+	}
+	scopes := []scope{{}, {namespaces: []string{own, managed}}}
+	grant(elsewhere)
+	for _, s := range scopes {
+		if message, err := find(c, s); message != "" || err != nil {
+			t.Errorf("in %s, rights in its own namespace give %q, %v", s, message, err)
+		}
+	}
+	unavailable := interceptor.NewClient(c, interceptor.Funcs{Create: func(context.Context, client.WithWatch, client.Object, ...client.CreateOption) error {
+		return errors.New("unavailable")
+	}})
+	if _, err := find(unavailable, scopes[1]); err == nil {
+		t.Error("a failed review counts as a denial")
+	}
+	grant(managed)
+	for _, s := range scopes {
+		eventually(t, "the conflict in "+s.String(), func() error {
+			message, err := find(c, s)
+			return objectstoretest.Match(message, err, "Deployment "+elsewhere)
+		})
+	}
 }

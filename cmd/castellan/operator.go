@@ -169,6 +169,7 @@ func kubeConfig(file string) (*rest.Config, error) {
 	// are small.
 	cfg.DisableCompression = true
 	cfg.UserAgent = "castellan/" + ownVersion()
+	cfg.Wrap(decoder().Wrap)
 	return cfg, nil
 }
 

@@ -110,7 +110,7 @@ func TestDeployedRBAC(t *testing.T) {
 			Storage: cephv1.StorageScopeSpec{UseAllNodes: true},
 		},
 	}
-	if err := c.Create(ctx, cl); err != nil {
+	if err := createUntilEnd(t, c, cl); err != nil {
 		t.Fatal(err)
 	}
 	completeVersionJob(ctx, t, c, ns)

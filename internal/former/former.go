@@ -3,6 +3,7 @@
 package former
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,12 +11,15 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
+	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
@@ -42,6 +46,8 @@ type Operator struct {
 	Image   string
 	// Env holds the literal environment variables of its container.
 	Env map[string]string
+	// ServiceAccount is the name of the one that its pods use.
+	ServiceAccount string
 	// Running is false for a Deployment that has no pods and wants none, and for a pod that has ended.
 	Running bool
 }
@@ -63,19 +69,48 @@ func (o Operator) Watches(namespaces []string) bool {
 	return sets.New(watched...).HasAny(namespaces...) // without any, it watches only its own
 }
 
+// HasRights reports whether the operator runs in one of the namespaces, where it could use any
+// ServiceAccount, or whether its own may update the CephClusters or Drivers in one. An operator whose
+// permissions may not be checked is assumed to have them.
+func (o Operator) HasRights(ctx context.Context, c client.Writer, namespaces []string) (bool, error) {
+	own := o.Object.GetNamespace()
+	if slices.Contains(namespaces, own) {
+		return true, nil
+	}
+	group, resource := cephv1.SchemeGroupVersion.Group, "cephclusters"
+	if o.Product == CSI {
+		group, resource = csiv1.SchemeGroupVersion.Group, "drivers"
+	}
+	for _, namespace := range namespaces {
+		review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{
+			User:               "system:serviceaccount:" + own + ":" + o.ServiceAccount,
+			Groups:             []string{"system:serviceaccounts", "system:serviceaccounts:" + own, "system:authenticated"},
+			ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: namespace, Verb: "update", Group: group, Resource: resource},
+		}}
+		switch err := c.Create(ctx, review); {
+		case apierrors.IsForbidden(err), err == nil && review.Status.Allowed:
+			return true, nil
+		case err != nil:
+			return false, fmt.Errorf("checking the permissions of %s: %w", o, err)
+		}
+	}
+	return false, nil
+}
+
 // Identify returns the former operator that a Deployment or pod runs, if any.
 func Identify(obj client.Object) (Operator, bool) {
 	o := Operator{Object: obj, Env: map[string]string{}}
-	var containers []corev1.Container
+	var pod corev1.PodSpec
 	switch obj := obj.(type) {
 	case *appsv1.Deployment:
-		containers = obj.Spec.Template.Spec.Containers
+		pod = obj.Spec.Template.Spec
 		o.Running = ptr.Deref(obj.Spec.Replicas, 1)+obj.Status.Replicas+ptr.Deref(obj.Status.TerminatingReplicas, 0) > 0
 	case *corev1.Pod:
-		containers = obj.Spec.Containers
+		pod = obj.Spec
 		o.Running = obj.Status.Phase != corev1.PodSucceeded && obj.Status.Phase != corev1.PodFailed
 	}
-	for _, c := range containers {
+	o.ServiceAccount = cmp.Or(pod.ServiceAccountName, "default")
+	for _, c := range pod.Containers {
 		switch argv := strings.Join(slices.Concat(c.Command, c.Args), " "); {
 		case strings.HasPrefix(argv, "castellan"):
 			continue
@@ -101,6 +136,11 @@ func Identify(obj client.Object) (Operator, bool) {
 // Deployments are searched in all namespaces or, if that is forbidden, in home. Pods, which outlive
 // a replaced or deleted Deployment, are searched in home and beside those Deployments, where allowed.
 func Find(ctx context.Context, live client.Reader, home string) ([]Operator, error) {
+	return FindIf(ctx, live, home, func(Operator) (bool, error) { return true, nil })
+}
+
+// FindIf is Find for the Deployments that genuine accepts, and the pods in their namespaces and in home.
+func FindIf(ctx context.Context, live client.Reader, home string, genuine func(Operator) (bool, error)) ([]Operator, error) {
 	var found []Operator
 	namespaces := sets.New(home)
 	for _, name := range append([]string{RookDeployment}, csiDeployments[:]...) {
@@ -113,7 +153,13 @@ func Find(ctx context.Context, live client.Reader, home string) ([]Operator, err
 			return nil, fmt.Errorf("looking for Deployment %s: %w", name, err)
 		}
 		for i := range list.Items {
-			if o, ok := Identify(&list.Items[i]); ok {
+			o, ok := Identify(&list.Items[i])
+			if ok {
+				if ok, err = genuine(o); err != nil {
+					return nil, err
+				}
+			}
+			if ok {
 				found = append(found, o)
 				namespaces.Insert(o.Object.GetNamespace())
 			}
