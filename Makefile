@@ -166,9 +166,16 @@ bench: assets ## operator CPU, memory and requests with OSDS (300) simulated OSD
 	KUBEBUILDER_ASSETS="$(ASSETS)" go test -vet=off -timeout 0 -run '^$$' -bench '^BenchmarkScale$$' -benchtime 1x ./cmd/castellan \
 		-osds $(OSDS) -steps '$(STEPS)' -profiles '$(abspath $(PROFILES))'
 
+FLOOD ?= 0
+.PHONY: bench-tenants
+bench-tenants: assets ## time to bind a claim beside broken and hanging objects, and then beside FLOOD (0) failing claims
+	KUBEBUILDER_ASSETS="$(ASSETS)" go test -vet=off -timeout 0 -run '^$$' -bench '^BenchmarkTenants$$' -benchtime 1x ./cmd/castellan -flood $(FLOOD)
+
 FUZZTIME ?= 30s
-fuzz: ## every fuzz test for FUZZTIME (30s)
+FUZZSEEDS ?= 200
+fuzz: assets ## every fuzz test for FUZZTIME (30s), and FUZZSEEDS (200) generated objects of each kind (SEED=random)
 	go run ./hack/fuzz -time $(FUZZTIME) api internal
+	$(GO_TEST) -timeout 0 -count=1 -run '^TestAcceptedObjectsDoNotPanic$$' ./test/operator -seeds $(FUZZSEEDS) -seed $(or $(SEED),$$(date +%s))
 
 fuzz-api: ## fuzz the decoding of every kind for FUZZTIME (30s)
 	go run ./hack/fuzz -time $(FUZZTIME) api
