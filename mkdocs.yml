@@ -85,6 +85,7 @@ nav:
       - reference/benchmarks.md
       - reference/csi-behavior.md
       - reference/differences.md
+      - reference/invalid-objects.md
       - API:
           - ceph.rook.io: reference/ceph.md
           - csi.ceph.io: reference/csi.md
