@@ -118,7 +118,11 @@ func TestScanForOneOSD(t *testing.T) {
 func TestMultipathDiskIsFoundOnce(t *testing.T) {
 	h := newHost(t)
 	multipath := `,"children":[` + h.add("dm-0", "mpath", "", "sda", "sdb") + `]`
-	h.expect(h.node("", h.add("sda", "disk", multipath), h.add("sdb", "disk", multipath)), "dm-0")
+	n := h.node("", h.add("sda", "disk", multipath), h.add("sdb", "disk", multipath))
+	h.expect(n, "dm-0")
+	if got, err := n.Hidden(t.Context()); err != nil || !slices.Equal(got, []string{"sda", "sdb"}) {
+		t.Errorf("hidden from LVM: %q, %v", got, err)
+	}
 }
 
 func TestRawOSDOnALogicalVolume(t *testing.T) {
