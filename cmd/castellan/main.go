@@ -21,7 +21,7 @@ import (
 )
 
 func main() {
-	conn.ServeMount()
+	conn.ServeChild()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	// Restore default handling after the first signal, so that a second one kills the process.
 	context.AfterFunc(ctx, stop)

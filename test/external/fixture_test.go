@@ -78,6 +78,9 @@ var workload = regexp.MustCompile(`^(creating|applying) (Pod|Job|CronJob|Deploym
 
 // dial checks addresses, key and fsid as package conn does.
 func (f *fixture) dial(_ string, cfg conn.Config) ceph.Commander {
+	if !cfg.Isolated {
+		f.rook.T.Error("the provider is not read in a child process")
+	}
 	var failure error
 	switch {
 	case !strings.Contains(cfg.MonHost, "10.0.0."):

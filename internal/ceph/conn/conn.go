@@ -20,6 +20,7 @@
 package conn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,6 +78,8 @@ type Config struct {
 	// Store changes when the mons get a new store. Its maps start again at epoch 1, so an existing
 	// connection would ignore them.
 	Store string
+	// Isolated runs librados in a child process. Set it for a cluster that someone else controls.
+	Isolated bool
 	// ConnectTimeout and OpTimeout are the defaults above when 0.
 	ConnectTimeout, OpTimeout time.Duration
 }
@@ -84,7 +87,7 @@ type Config struct {
 // Equal compares two configs, keys included.
 func (c Config) Equal(o Config) bool {
 	return c.FSID == o.FSID && c.Store == o.Store && c.MonHost == o.MonHost && c.User == o.User &&
-		c.Key.Equal(o.Key) && maps.Equal(c.Options, o.Options) &&
+		c.Key.Equal(o.Key) && maps.Equal(c.Options, o.Options) && c.Isolated == o.Isolated &&
 		c.ConnectTimeout == o.ConnectTimeout && c.OpTimeout == o.OpTimeout
 }
 
@@ -120,7 +123,7 @@ func (c Config) connectTimeout() time.Duration {
 }
 
 // New creates an empty pool.
-func New() *Pool { return newPool(dialReachable) }
+func New() *Pool { return newPool(whenReachable(dialRados)) }
 
 func newPool(d dialer) *Pool {
 	return &Pool{dial: d, clusters: map[string]*Cluster{}}
@@ -139,6 +142,9 @@ func (p *Pool) Cluster(name string, cfg Config) *Cluster {
 		c.Close()
 	}
 	c := &Cluster{cfg: cfg, dial: p.dial, timeout: &p.timeout, mounting: make(chan struct{}, 2)}
+	if cfg.Isolated {
+		c.dial = whenReachable(new(isolator).dial)
+	}
 	c.shared = ceph.NewSharing(c)
 	if p.closed {
 		c.closed = true
@@ -467,10 +473,10 @@ func (c *Cluster) send(ctx context.Context, to ceph.Target, cmd ceph.Command) (c
 	switch {
 	case err != nil:
 		return ceph.Reply{}, &ceph.UnreachableError{Prefix: cmd.Prefix, Err: err}
+	case noAnswer(a.errno):
+		return ceph.Reply{}, &ceph.UnreachableError{Prefix: cmd.Prefix, Err: cmp.Or[error](a.err, a.errno)}
 	case a.err != nil:
 		return ceph.Reply{}, fmt.Errorf("ceph %s: %w", cmd.Prefix, a.err)
-	case noAnswer(a.errno):
-		return ceph.Reply{}, &ceph.UnreachableError{Prefix: cmd.Prefix, Err: a.errno}
 	case a.errno != 0:
 		return a.reply, &ceph.Error{Prefix: cmd.Prefix, Errno: a.errno, Status: a.reply.Status}
 	}

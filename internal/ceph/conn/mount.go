@@ -1,31 +1,21 @@
 package conn
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"encoding/gob"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"os/exec"
-	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// Mounts run in a child process, a second copy of this program. libcephfs waits for an MDS without a
-// timeout, and it has bugs that crash its caller (see tree.ReadDir); either would otherwise let one
-// filesystem stop the whole operator. The pipes carry gob, because file names need not be UTF-8.
-
-// mountFlag is the child's only argument. A program that does not call ServeMount rejects it.
-const mountFlag = "--serve-cephfs-mount"
+// Mounts run in a child process. libcephfs waits for an MDS without a timeout, and it has bugs that
+// crash its caller (see tree.ReadDir); either would otherwise let one filesystem stop the whole operator.
 
 // mountTarget is the first message to the child.
 type mountTarget struct {
-	Filesystem, FSID, MonHost, User, Key string
-	Options                              map[string]string
+	Filesystem string
+	Login      login
 }
 
 type treeOp int
@@ -49,24 +39,12 @@ type treeReply struct {
 	Pool, Err string
 }
 
-// ServeMount must be called first in a program that uses Cluster.Mount. In the child process of a
-// mount it does not return.
-func ServeMount() {
-	if len(os.Args) != 2 || os.Args[1] != mountFlag {
-		return
-	}
-	in := gob.NewDecoder(os.Stdin)
+func serveMount(in *gob.Decoder, out *gob.Encoder) error {
 	var to mountTarget
-	err := in.Decode(&to)
-	if err == nil {
-		cfg := Config{FSID: to.FSID, MonHost: to.MonHost, User: to.User, Key: ceph.NewSecret(to.Key), Options: to.Options}
-		err = mount(cfg, to.Filesystem, func(t ceph.Tree) error { return serveTree(t, in, gob.NewEncoder(os.Stdout)) })
+	if err := in.Decode(&to); err != nil {
+		return err
 	}
-	if !errors.Is(err, io.EOF) {
-		_, _ = fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	os.Exit(0)
+	return mount(to.Login.config(), to.Filesystem, func(t ceph.Tree) error { return serveTree(t, in, out) })
 }
 
 // serveTree answers requests until the input ends.
@@ -105,42 +83,28 @@ func (c *Cluster) Mount(ctx context.Context, name string, read func(ceph.Tree) e
 	case <-ctx.Done():
 		return &ceph.UnreachableError{Prefix: "mount " + name, Err: ctx.Err()}
 	}
-	child := exec.CommandContext(ctx, "/proc/self/exe", mountFlag)
-	var stderr bytes.Buffer
-	child.Stderr = &stderr
-	in, inErr := child.StdinPipe()
-	out, outErr := child.StdoutPipe()
-	err := cmp.Or(inErr, outErr)
-	if err == nil {
-		err = child.Start()
-	}
+	child, err := startChild(ctx, mountFlag)
 	if err != nil {
 		return fmt.Errorf("mounting filesystem %s: %w", name, err)
 	}
-	t := remoteTree{gob.NewEncoder(in), gob.NewDecoder(out)}
-	if err = t.requests.Encode(mountTarget{name, c.cfg.FSID, c.cfg.MonHost, c.cfg.User, c.cfg.Key.Reveal(), c.cfg.Options}); err == nil {
-		err = read(t)
+	if err = child.requests.Encode(mountTarget{name, loginOf(c.cfg)}); err == nil {
+		err = read(remoteTree{child})
 	}
-	_ = in.Close() // makes the child unmount and exit
-	switch exit := child.Wait(); {
+	switch exit := child.wait(); {
 	case ctx.Err() != nil:
 		return &ceph.UnreachableError{Prefix: "mount " + name, Err: ctx.Err()}
 	case exit != nil:
-		line, _, _ := strings.Cut(stderr.String(), "\n")
-		return fmt.Errorf("reading filesystem %s: %s (%w)", name, line, exit)
+		return fmt.Errorf("reading filesystem %s: %w", name, exit)
 	}
 	return err
 }
 
 // remoteTree is the ceph.Tree of a child process.
-type remoteTree struct {
-	requests *gob.Encoder
-	replies  *gob.Decoder
-}
+type remoteTree struct{ *child }
 
 func (t remoteTree) call(q treeRequest) (r treeReply, err error) {
 	if err = t.requests.Encode(q); err == nil {
-		err = t.replies.Decode(&r)
+		err = t.receive(&r)
 	}
 	if r.Err != "" {
 		err = errors.New(r.Err)

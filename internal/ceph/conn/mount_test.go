@@ -7,7 +7,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// This test binary does not call ServeMount, so its child exits like one that crashed.
+// This test binary does not call ServeChild, so its child exits like one that crashed.
 func TestDeadChildIsNotAnEmptyFilesystem(t *testing.T) {
 	p := New()
 	defer p.Close()

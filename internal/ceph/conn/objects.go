@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"syscall"
@@ -41,6 +42,29 @@ type objectReply struct {
 	kv    map[string][]byte
 	list  []ceph.Object
 	errno syscall.Errno
+}
+
+// maxOmap limits the keys and values of one omap, in bytes. Whoever may write to a pool, as a mirroring
+// peer may, decides its size. The directory of 100,000 RBD images has about 16 MB.
+const maxOmap = 64 << 20
+
+// readOmap collects the pages of an omap. page returns the entries that follow a key.
+func readOmap(page func(after string) (map[string][]byte, error)) (map[string][]byte, error) {
+	const perEntry = 64 // what a map entry costs in memory
+	all, last, size := map[string][]byte{}, "", 0
+	for {
+		kv, err := page(last)
+		before := len(all)
+		for key, value := range kv {
+			all[key], last, size = value, max(last, key), size+len(key)+len(value)+perEntry
+		}
+		if size > maxOmap {
+			return nil, fmt.Errorf("the omap has more than %d MiB", maxOmap>>20)
+		}
+		if err != nil || len(all) == before {
+			return all, err
+		}
+	}
 }
 
 // ReadObject returns the whole content of an object.
@@ -106,10 +130,10 @@ func (c *Cluster) do(ctx context.Context, op objectOp) (objectReply, error) {
 	switch {
 	case err != nil:
 		return objectReply{}, &ceph.UnreachableError{Prefix: prefix, Err: err}
+	case noAnswer(r.errno):
+		return objectReply{}, &ceph.UnreachableError{Prefix: prefix, Err: cmp.Or[error](r.err, r.errno)}
 	case r.err != nil:
 		return objectReply{}, fmt.Errorf("ceph %s: %w", prefix, r.err)
-	case noAnswer(r.errno):
-		return objectReply{}, &ceph.UnreachableError{Prefix: prefix, Err: r.errno}
 	case r.errno != 0:
 		return objectReply{}, &ceph.Error{Prefix: prefix, Errno: r.errno}
 	}

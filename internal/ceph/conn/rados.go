@@ -155,7 +155,7 @@ func (h radosHandle) object(op objectOp) (objectReply, error) {
 	case objRemove:
 		err = io.Delete(op.at.Name)
 	case objOmap:
-		r.kv, err = io.GetAllOmapValues(op.at.Name, "", "", omapPage)
+		r.kv, err = omapOf(io, op.at.Name)
 	case objList, objListNamespace:
 		r.list, err = listObjects(io, op)
 	case objRemoveOmapKey:
@@ -173,6 +173,10 @@ func (h radosHandle) object(op objectOp) (objectReply, error) {
 // omapPage is the number of omap entries read in one request.
 const omapPage = 512
 
+func omapOf(io *rados.IOContext, name string) (map[string][]byte, error) {
+	return readOmap(func(after string) (map[string][]byte, error) { return io.GetOmapValues(name, after, "", omapPage) })
+}
+
 func removeOmapKey(io *rados.IOContext, op objectOp) error {
 	data := make([]byte, 4096+1)
 	n, err := io.Read(op.at.Name, data, 0)
@@ -180,7 +184,7 @@ func removeOmapKey(io *rados.IOContext, op objectOp) error {
 		return cmp.Or[error](err, syscall.EFBIG)
 	}
 	version, versionErr := io.GetLastVersion()
-	omap, err := io.GetAllOmapValues(op.at.Name, "", "", omapPage)
+	omap, err := omapOf(io, op.at.Name)
 	if err = cmp.Or(err, versionErr); err != nil {
 		return err
 	}

@@ -20,18 +20,20 @@ const (
 	settleFor = 2 * time.Second
 )
 
-// dialReachable calls dialRados once mons accept TCP connections. librados busy-loops on an
+// whenReachable calls dial once mons accept TCP connections. librados busy-loops on an
 // address that returns an ICMP error, as a Service without endpoints does; this cost 20% of a CPU
 // while the first mons started. It is also slow to notice that they are up.
-func dialReachable(cfg Config, unbounded bool) (handle, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), cfg.connectTimeout())
-	defer cancel()
-	// Anything but a plain address list is left to librados to resolve.
-	mons, _ := monhost.Parse(cfg.MonHost)
-	if err := reachable(ctx, mons); err != nil {
-		return nil, fmt.Errorf("connecting to %s as %s: %w", cfg.MonHost, cfg.User, err)
+func whenReachable(dial dialer) dialer {
+	return func(cfg Config, unbounded bool) (handle, error) {
+		ctx, cancel := context.WithTimeout(context.Background(), cfg.connectTimeout())
+		defer cancel()
+		// Anything but a plain address list is left to librados to resolve.
+		mons, _ := monhost.Parse(cfg.MonHost)
+		if err := reachable(ctx, mons); err != nil {
+			return nil, fmt.Errorf("connecting to %s as %s: %w", cfg.MonHost, cfg.User, err)
+		}
+		return dial(cfg, unbounded)
 	}
-	return dialRados(cfg, unbounded)
 }
 
 // Probe returns an error if no mon of a plain address list accepts a TCP connection within a second.

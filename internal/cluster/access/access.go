@@ -278,6 +278,7 @@ func (r Reader) connect(namespace string, c *Cluster) {
 	if c.HasMons() {
 		c.Ceph = r.Dial(namespace, conn.Config{
 			FSID: c.Identity.FSID, MonHost: c.List.MonHost(), User: c.Identity.User, Key: c.Identity.Key, Store: c.store,
+			Isolated: c.Import.Secret != nil,
 		})
 		c.Objects = ceph.ObjectsOf(c.Ceph)
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	conn.ServeMount()
+	conn.ServeChild()
 	m.Run()
 }
 

@@ -1,0 +1,178 @@
+package conn
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+)
+
+// TestMain serves isolated connections with a hostileHandle, but no mounts.
+func TestMain(m *testing.M) {
+	if len(os.Args) == 2 && os.Args[1] == isolatedFlag {
+		serveIsolated(func(cfg Config, _ bool) (handle, error) {
+			if cfg.Key.Reveal() != childKey {
+				return nil, ErrKeyRejected
+			}
+			return hostileHandle{}, nil
+		})
+	}
+	m.Run()
+}
+
+const childKey = "AQ-the-peer's-key"
+
+// hostileHandle does to its process what a command names.
+type hostileHandle struct{}
+
+func (hostileHandle) fsid() (string, error) { return "west", nil }
+func (hostileHandle) close()                {}
+
+func (hostileHandle) command(_ ceph.Target, wire, in []byte) ([]byte, string, syscall.Errno, error) {
+	switch is := func(word string) bool { return bytes.Contains(wire, []byte(word)) }; {
+	case is("abort"):
+		_ = syscall.Kill(os.Getpid(), syscall.SIGABRT)
+		time.Sleep(time.Hour)
+	case is("freeze"):
+		_ = syscall.Kill(os.Getpid(), syscall.SIGSTOP)
+		time.Sleep(time.Hour)
+	case is("flood"):
+		return make([]byte, maxReply), "", 0, nil
+	case is("leak"):
+		in = bytes.Repeat([]byte{1}, maxChildMemory)
+		time.Sleep(time.Hour)
+	case is("missing"):
+		return nil, "no such thing", syscall.ENOENT, nil
+	}
+	return in, fmt.Sprint(os.Getpid()), 0, nil
+}
+
+func (hostileHandle) object(op objectOp) (r objectReply, err error) {
+	switch op.kind {
+	case objList:
+		for _, name := range slices.DeleteFunc([]string{"a", "b", "c"}, op.skip) {
+			r.list = append(r.list, ceph.Object{Name: name})
+		}
+	case objRemoveOmapKey:
+		if got := op.rewrite([]byte("old"), map[string][]byte{"k": []byte("v")}); string(got) != "old v" {
+			err = fmt.Errorf("rewritten to %q", got)
+		}
+	default:
+		r.kv = map[string][]byte{op.at.Name: []byte(fmt.Sprint(os.Getpid()))}
+	}
+	return r, err
+}
+
+func isolated(t *testing.T, cfg Config) *Cluster {
+	p := New()
+	t.Cleanup(p.Close)
+	cfg.Isolated, cfg.FSID = true, "west"
+	if cfg.Key.IsZero() {
+		cfg.Key = ceph.NewSecret(childKey)
+	}
+	return p.Cluster("peer", cfg)
+}
+
+func childPID(t *testing.T, c *Cluster) string {
+	t.Helper()
+	r, err := c.Mon(t.Context(), ceph.Query("status"))
+	if err != nil || r.Status == fmt.Sprint(os.Getpid()) {
+		t.Fatalf("process %s has answered: %v", r.Status, err)
+	}
+	return r.Status
+}
+
+func awaitExit(t *testing.T, pid string) {
+	t.Helper()
+	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+		if _, err := os.Stat("/proc/" + pid); err != nil {
+			return
+		}
+	}
+	t.Errorf("process %s is left", pid)
+}
+
+func TestPeerEndsOnlyItsChildProcess(t *testing.T) {
+	for command, cause := range map[string]string{"abort": "SIGABRT", "freeze": "not answered", "flood": "more than 32 MiB", "leak": "160 MiB of memory"} {
+		t.Run(command, func(t *testing.T) {
+			var cfg Config
+			if command == "freeze" {
+				cfg.OpTimeout = time.Second
+			}
+			c := isolated(t, cfg)
+			first := childPID(t, c)
+			_, err := c.Mon(t.Context(), ceph.Query(command).WithTimeout(time.Minute))
+			if _, unreachable := errors.AsType[*ceph.UnreachableError](err); !unreachable || !strings.Contains(err.Error(), cause) {
+				t.Errorf("got %v, want an unreachable cluster and %q", err, cause)
+			}
+			if awaitExit(t, first); childPID(t, c) == first {
+				t.Error("the process was not replaced")
+			}
+		})
+	}
+}
+
+func TestOneChildProcessServesAConnection(t *testing.T) {
+	c, ctx := isolated(t, Config{}), t.Context()
+	pid := childPID(t, c)
+	var calls sync.WaitGroup
+	for i := range 20 {
+		calls.Go(func() {
+			name := fmt.Sprint(i)
+			r, err := c.Mgr(ctx, ceph.Query("echo").WithIn([]byte(name)))
+			kv, omapErr := c.Omap(ctx, ceph.Object{Name: name})
+			list, listErr := c.ListObjects(ctx, "p", 9, func(name string) bool { return name != "b" })
+			err = errors.Join(err, omapErr, listErr, c.RemoveOmapKey(ctx, ceph.Object{}, "x", func(data []byte, kv map[string][]byte) []byte {
+				return fmt.Appendf(data, " %s", kv["k"])
+			}))
+			if err != nil || string(r.Out) != name || r.Status != pid || string(kv[name]) != pid || !slices.Equal(list, []ceph.Object{{Name: "b"}}) {
+				t.Errorf("call %d to process %s: %+v, %s, %v, %v", i, pid, r, kv, list, err)
+			}
+		})
+	}
+	calls.Wait()
+	if _, err := c.Mon(ctx, ceph.Query("missing")); !ceph.NotFound(err) {
+		t.Errorf("got %v, want ENOENT", err)
+	}
+	for _, file := range []string{"cmdline", "environ"} {
+		if text, err := os.ReadFile("/proc/" + pid + "/" + file); err != nil || bytes.Contains(text, []byte(childKey)) {
+			t.Errorf("%s has the key, or cannot be read: %v", file, err)
+		}
+	}
+	c.Close()
+	awaitExit(t, pid)
+}
+
+func TestChildProcessReportsARejectedKey(t *testing.T) {
+	_, err := isolated(t, Config{Key: ceph.NewSecret("wrong")}).Mon(t.Context(), ceph.Query("status"))
+	if unreachable, ok := errors.AsType[*ceph.UnreachableError](err); !ok || !errors.Is(unreachable.Err, ErrKeyRejected) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestOmapIsBounded(t *testing.T) {
+	value := make([]byte, 1<<20)
+	pages := func(n int) func(string) (map[string][]byte, error) {
+		return func(after string) (map[string][]byte, error) {
+			if len(after) >= n {
+				return nil, nil
+			}
+			return map[string][]byte{after + "a": value, after + "aa": value}, nil
+		}
+	}
+	if kv, err := readOmap(pages(4)); err != nil || len(kv) != 4 {
+		t.Errorf("got %v, %v", slices.Collect(maps.Keys(kv)), err)
+	}
+	if kv, err := readOmap(pages(1000)); err == nil || kv != nil {
+		t.Errorf("got %d entries, %v", len(kv), err)
+	}
+}
