@@ -9,8 +9,10 @@ import (
 	"maps"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -113,7 +115,7 @@ func TestDisasterRecovery(t *testing.T) {
 		d.protect(t)
 		d.failOver(t)
 		d.failBack(t)
-	}) && t.Run("group", d.testGroup) && t.Run("namespace", d.testNamespace) && t.Run("disable", d.testDisable)
+	}) && t.Run("aborted connections", d.testAbort) && t.Run("group", d.testGroup) && t.Run("namespace", d.testNamespace) && t.Run("disable", d.testDisable)
 }
 
 func (d *drill) step(format string, args ...any) {
@@ -212,6 +214,13 @@ func (d *drill) pair(t *testing.T) {
 	d.step("Pair the clusters")
 	begun := time.Now()
 	d.dr(t, d.primary, "peer "+drPool+" --peer-namespace "+ceph.Namespace, "peer rook-ceph: pool "+drPool+" is paired")
+	// Each peer names a profile of this Kubernetes cluster, which takes the user's confirmation.
+	for site, peer := range map[string]string{ceph.SiteNamespace: ceph.Namespace, ceph.Namespace: ceph.SiteNamespace} {
+		for object, profile := range map[string]string{"cephblockpool/" + drPool: peer, "cephblockpoolradosnamespace/in-" + site: "tenant-" + peer} {
+			d.waitForField(t, site, object, ".status.mirroringInfo.remote.clusterID", profile)
+			d.lab.MustKubectl(t, "-n", site, "annotate", "--overwrite", object, "castellan.ceph.io/peer-client-profile="+profile)
+		}
+	}
 	testlab.Until(t, stepTimeout, "the drivers' configuration has four destinations and mappings", func(ctx context.Context) error {
 		cm, err := d.lab.Kube().CoreV1().ConfigMaps(ceph.Namespace).Get(ctx, "ceph-csi-config", metav1.GetOptions{})
 		if err == nil && (strings.Count(cm.Data["config.json"], "remoteClusterID") != 4 || strings.Count(cm.Data["cluster-mapping.json"], "RBDPoolIDMapping") != 4) {
@@ -221,6 +230,37 @@ func (d *drill) pair(t *testing.T) {
 	})
 	measured(t, "dr/pairing-to-mappings-published", time.Since(begun))
 	d.lab.Apply(t, drServer+d.lab.MustKubectl(t, "-n", ceph.SiteNamespace, "get", "secret", "rook-csi-rbd-provisioner", "-o", "jsonpath={.data}"))
+}
+
+// testAbort ends the operator's connections to both peers as an assertion in librados does.
+func (d *drill) testAbort(t *testing.T) {
+	connected := func(but []string) (operator process) {
+		testlab.Until(t, stepTimeout, "the operator has a new child for each peer", func(ctx context.Context) (err error) {
+			operator, err = d.operatorProcess(ctx)
+			children := strings.Fields(operator.children)
+			if err == nil && (len(children) != 2 || slices.ContainsFunc(children, func(pid string) bool { return slices.Contains(but, pid) })) {
+				err = fmt.Errorf("it has %v", children)
+			}
+			return err
+		})
+		return operator
+	}
+	connected(nil)
+	time.Sleep(15 * time.Second) // three polls of each pool
+	before := connected(nil)
+	time.Sleep(15 * time.Second)
+	if now := connected(nil); now.children != before.children || now.childFaults != before.childFaults {
+		t.Errorf("the operator has started processes in its steady state: %+v, then %+v", before, now)
+	}
+	for _, pid := range strings.Fields(before.children) {
+		child, err := readProcess("/proc/" + pid)
+		noError(t, err)
+		memory(t, "dr/peer-connection", child)
+		noError(t, syscall.Kill(child.pid, syscall.SIGABRT))
+	}
+	if after := connected(strings.Fields(before.children)); after.pid != before.pid {
+		t.Error("the operator has restarted")
+	}
 }
 
 func (d *drill) protect(t *testing.T) {

@@ -2,6 +2,7 @@ package endpoints
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -9,9 +10,16 @@ import (
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 )
 
+// maxImported limits a list of mons, in bytes. It comes from a provider and ends up in the CSI
+// configuration that all clusters share. Fifteen mons with long names and IPv6 addresses need half.
+const maxImported = 4096
+
 // ParseImported parses "name=address:port,..." for mons that the operator does not manage, which may
 // have any name and port. An empty list is an error.
 func ParseImported(pairs string) (List, error) {
+	if len(pairs) > maxImported {
+		return List{}, fmt.Errorf("data: the list of mons has more than %d bytes", maxImported)
+	}
 	var names []string
 	for _, pair := range split(pairs) {
 		name, _, _ := strings.Cut(pair, "=")

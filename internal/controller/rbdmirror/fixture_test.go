@@ -54,6 +54,9 @@ func newFixture(t testing.TB) *childtest.Fixture {
 		t.Fatal(err)
 	}
 	dial := func(cfg conn.Config) (ceph.Commander, func()) {
+		if !cfg.Isolated {
+			t.Error("the peer is not read in a child process")
+		}
 		if !strings.HasPrefix(cfg.Key.Reveal(), peerKey) {
 			return cephtest.New(t), func() {}
 		}

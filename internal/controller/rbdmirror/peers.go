@@ -3,6 +3,7 @@ package rbdmirror
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -30,8 +31,8 @@ func DialRados(cfg conn.Config) (ceph.Commander, func()) {
 	return p.Cluster("peer", cfg).Shared(), p.Close
 }
 
-// Peers shares the connections to peer clusters between reconciles. While a peer is unreachable, only
-// one reconcile per peerRetry waits for it.
+// Peers shares the connections to peer clusters, each in a child process, between reconciles.
+// While a peer is unreachable, only one reconcile per peerRetry waits for it.
 type Peers struct {
 	Dial Dial
 
@@ -68,6 +69,9 @@ func (p *Peers) open(ctx context.Context, t rbd.Token) (ceph.Commander, rbd.Site
 		return nil, rbd.Site{}, errRecentFailure
 	}
 	site, err := rbd.RecentSite(ctx, ceph.Recently(c))
+	if err == nil && max(len(site.Name), len(site.FSID)) > maxText {
+		site, err = rbd.Site{}, fmt.Errorf("the peer's site name or fsid has more than %d bytes", maxText)
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if l.failed = (time.Time{}); err != nil {
@@ -121,7 +125,7 @@ func (p *Peers) acquire(t rbd.Token, now time.Time) (*link, ceph.Commander) {
 		l.failed = now
 	}
 	if l.ceph == nil {
-		l.ceph, l.done = p.Dial(conn.Config{MonHost: t.MonHost, User: t.User(), Key: t.Key, ConnectTimeout: peerTimeout})
+		l.ceph, l.done = p.Dial(conn.Config{MonHost: t.MonHost, User: t.User(), Key: t.Key, ConnectTimeout: peerTimeout, Isolated: true})
 	}
 	return l, l.ceph
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/csi/handle"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -51,6 +52,8 @@ const (
 	reportLifetime = 2 * time.Minute
 	// maxListed bounds the lists in the status.
 	maxListed = 100
+	// maxText bounds the names that a peer chooses, in bytes.
+	maxText = 256
 )
 
 // forget removes mirroring from the status.
@@ -101,19 +104,26 @@ func update[T any](field **T, value T, now time.Time, stamp func(*T, string)) {
 	*field = &value
 }
 
-func (s state) name(imageID string) string { return cmp.Or(s.Names[imageID], imageID) }
+func clip(text string) string { return strings.ToValidUTF8(text[:min(len(text), maxText)], "") }
+
+func (s state) name(imageID string) string { return clip(cmp.Or(s.Names[imageID], imageID)) }
 
 func (s state) info(last *cephv1.MirroringRemote) (info cephv1.MirroringInfoSpec) {
 	info.Mode, info.SiteName = s.Local.Own.Mode, s.Local.Site.Name
-	for _, p := range s.Local.Pool.Peers {
-		info.Peers = append(info.Peers, cephv1.PeersSpec(p))
+	for _, p := range s.Local.Pool.Peers[:min(len(s.Local.Pool.Peers), maxListed)] { // a peer's daemon writes its own entry
+		info.Peers = append(info.Peers, cephv1.PeersSpec{
+			UUID: clip(p.UUID), Direction: p.Direction, SiteName: clip(p.SiteName), MirrorUUID: clip(p.MirrorUUID), ClientName: clip(p.ClientName),
+		})
 	}
 	switch own := s.Local.Own; {
 	case own.Mode == images.ModeDisabled: // planMode needs it
 		info.Remote = last
 	case len(info.Peers) == 0 || !own.MirrorsImages():
 	case s.entry() != nil && s.mirroredBack() && own.RemoteNamespace == s.RemoteNamespace && len(s.Orphans) == 0:
-		info.Remote = &cephv1.MirroringRemote{PoolID: s.Remote.PoolID, RadosNamespace: s.RemoteNamespace, ClusterID: s.remoteProfile()}
+		info.Remote = &cephv1.MirroringRemote{PoolID: s.Remote.PoolID, RadosNamespace: s.RemoteNamespace}
+		if profile := s.remoteProfile(); handle.ValidClusterID(profile) {
+			info.Remote.ClusterID = profile
+		}
 	case last != nil && last.RadosNamespace == own.RemoteNamespace:
 		info.Remote = last
 	}
@@ -234,7 +244,7 @@ func (s state) daemonHealth() (worst health, problem string) {
 	default:
 		for _, c := range service.Callouts {
 			if h := map[string]health{"warning": healthWarning, "error": healthError}[c.Level]; h > worst {
-				worst, problem = h, "rbd-mirror reports: "+c.Text
+				worst, problem = h, "rbd-mirror reports: "+clip(c.Text)
 			}
 		}
 		if worst == healthOK && !service.Leader {

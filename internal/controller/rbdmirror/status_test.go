@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,9 +16,11 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/rbd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/kit"
 )
 
 func captured[T any](t *testing.T, name string) (v T) {
@@ -87,5 +90,22 @@ func TestImageHealth(t *testing.T) {
 		if got := fmt.Sprintf("%s %s %d %s", c.Reason, status.Summary.Health, status.LagSeconds, status.LastSyncedSnapshot); got != tt.want {
 			t.Errorf("%s: %s, want %s", name, got, tt.want)
 		}
+	}
+}
+
+func TestPeerCannotFillTheStatus(t *testing.T) {
+	long := strings.Repeat("x", 10_000)
+	peer := images.Peer{UUID: long, Direction: images.BothWays, SiteName: long, MirrorUUID: long, ClientName: long}
+	mirrored := images.Mirroring{Mode: images.ModeImage, Peers: slices.Repeat([]images.Peer{peer}, 10*maxListed)}
+	s := state{Local: side{Pool: mirrored, Own: mirrored}, Remote: &side{PoolID: 3, Own: mirrored, Record: record{Profile: long}}}
+	info := s.info(nil)
+	if raw, _ := json.Marshal(info); len(raw) > 128<<10 || info.Remote == nil || info.Remote.ClusterID != "" {
+		t.Errorf("the status has %d bytes, and the peer %.200v", len(raw), info.Remote)
+	}
+
+	west := cephtest.Healthy(t, 1, 1, cephtest.FSID(long))
+	peers := &Peers{Dial: func(conn.Config) (ceph.Commander, func()) { return west, func() {} }}
+	if _, site, err := peers.open(kit.WithRequest(t.Context(), kit.Request{}), token("west", peerKey)); err == nil || site.Name != "" {
+		t.Errorf("the peer's name of %d bytes was accepted: %v", len(site.Name), err)
 	}
 }

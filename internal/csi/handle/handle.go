@@ -16,6 +16,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"strings"
 )
 
 // Limits of the format, in bytes. The drivers use the same: 128 is the longest id
@@ -35,6 +36,13 @@ const (
 	header   = 10
 	location = 17
 )
+
+// ValidClusterID reports whether id fits in a handle and could be the name of a client profile. Use it
+// for names from another cluster. Parse accepts more.
+func ValidClusterID(id string) bool {
+	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+	return id != "" && len(id) <= MaxClusterID && strings.Trim(id, allowed) == ""
+}
 
 // Version is the version of the format that drivers write.
 const Version uint16 = 1

@@ -105,3 +105,33 @@ func TestCases(t *testing.T) {
 		t.Run(name, func(t *testing.T) { ct.New(t, Define).Play(t, acts...) })
 	}
 }
+
+func TestPeerIsNotTrusted(t *testing.T) {
+	annotate := func(profile string) kittest.Act {
+		return ct.Edit(pool("a"), func(p *cephv1.CephBlockPool) { p.Annotations = map[string]string{ProfileAnnotation: profile} })
+	}
+	var recreated []kittest.Act
+	for id := range maxPairs + 1 {
+		recreated = append(recreated, reports("a", 2, "west", 11+id))
+	}
+	const kept = "west[[2 11] [2 12] [2 13] [2 14] [2 15] [2 16] [2 17] [2 18]]"
+	prune := ct.Edit(&csiv1.ClientProfileMapping{ObjectMeta: named(nameFor(ct.Namespace))}, func(m *csiv1.ClientProfileMapping) {
+		m.Spec.Mappings[0].BlockPoolIdMapping = m.Spec.Mappings[0].BlockPoolIdMapping[:1]
+	})
+	for name, acts := range map[string][]kittest.Act{
+		"invalid name": {reports("a", 2, "a\"\nb", 5), published("", ""), condition(ReasonProfile)},
+		"invalid ID":   {reports("a", 2, "west", -1), published("", ""), condition(ReasonPeerUnknown)},
+		"another local profile": {
+			ct.Create(&csiv1.ClientProfile{ObjectMeta: named("other")}), reports("a", 2, "other", 5),
+			published("", ""), condition(ReasonRefused, ProfileAnnotation), annotate("other"), published("other[{a 5}]", "other[[2 5]]"),
+		},
+		"changed name": {
+			reports("a", 2, "west", 5), reports("a", 2, "south", 5), published("west[{a 5}]", "west[[2 5]]"),
+			condition(ReasonRefused, "from west to south"), annotate("south"), published("south[{a 5}]", "west[[2 5]]south[[2 5]]"),
+		},
+		"ever new IDs": append(recreated,
+			published("west[{a 18}]", kept), condition(ReasonRefused, "remove the pairs"), prune, published("west[{a 19}]", "west[[2 11] [2 19]]")),
+	} {
+		t.Run(name, func(t *testing.T) { ct.New(t, Define).Play(t, acts...) })
+	}
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
+	"github.com/castellan-storage/castellan/internal/csi/handle"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
@@ -28,6 +29,7 @@ const (
 	ReasonMapped       = "Mapped"
 	ReasonPeerUnknown  = "PeerPoolUnknown"
 	ReasonProfile      = "PeerProfileUnknown"
+	ReasonRefused      = "PeerMappingRefused"
 	ReasonDestinations = "SeveralDestinations"
 	ReasonCRDsMissing  = "CSICRDsMissing"
 	ReasonNameTaken    = "NameTaken"
@@ -35,6 +37,9 @@ const (
 
 // ProfileAnnotation on a pool or RADOS namespace overrides the name of the peer's client profile.
 const ProfileAnnotation = "castellan.ceph.io/peer-client-profile"
+
+// maxPairs limits how often a peer can add to the mapping, which all clusters share, by recreating a pool.
+const maxPairs = 8
 
 // clusterLabel gives the namespace of the CephCluster that an object was generated for.
 const clusterLabel = "rook_cluster"
@@ -47,6 +52,10 @@ type link struct {
 	Pool                       string
 	Profile, RemoteProfile     string
 	ID, RemoteID               int
+	// Annotated means that the user chose RemoteProfile, and not the peer.
+	Annotated bool
+	// Refusal is why the peer's values are not used, or "".
+	Refusal string
 }
 
 // linkOf returns all that an object contributes to the plan. A namespace lacks the values of its pool.
@@ -65,6 +74,7 @@ func linkOf(obj kit.Object) link {
 	// Mirroring outlasts the spec while images use it.
 	if info.Remote != nil && info.Mode != images.ModeDisabled {
 		l.Mirrored, l.RemoteID, l.RemoteProfile = true, info.Remote.PoolID, cmp.Or(obj.GetAnnotations()[ProfileAnnotation], info.Remote.ClusterID)
+		l.Annotated = obj.GetAnnotations()[ProfileAnnotation] != ""
 	}
 	return l
 }
@@ -89,10 +99,58 @@ func links(pools []cephv1.CephBlockPool, namespaces []cephv1.CephBlockPoolRadosN
 // problem returns why a link cannot be mapped, or nil.
 func (l link) problem() *kit.Wait {
 	switch {
-	case l.ID == 0 || l.RemoteID == 0:
+	case l.ID == 0 || l.RemoteID <= 0:
 		return &kit.Wait{Reason: ReasonPeerUnknown, Message: l.Object + ": the peer has not been read; it needs the peer's token and the condition " + child.ConditionMirroring}
-	case l.RemoteProfile == "":
-		return &kit.Wait{Reason: ReasonProfile, Message: l.Object + ": set the annotation " + ProfileAnnotation + " to the clusterID of its counterpart"}
+	case !handle.ValidClusterID(l.RemoteProfile):
+		return &kit.Wait{Reason: ReasonProfile, Message: l.Object + ": " + annotateHint}
+	case l.Refusal != "":
+		return &kit.Wait{Reason: ReasonRefused, Message: l.Object + ": " + l.Refusal}
+	}
+	return nil
+}
+
+const annotateHint = "set the annotation " + ProfileAnnotation + " to the clusterID of its counterpart"
+
+// refusal returns why the values that a link has from its peer are not added to the mapping, or "".
+// Drivers follow a mapping in both directions, and nothing is ever removed from it.
+func (s state) refusal(l link) string {
+	var pairs int
+	var former string
+	var known bool
+	for _, m := range s.mapped() {
+		for _, pair := range m.BlockPoolIdMapping {
+			switch {
+			case m.LocalClientProfile != l.Profile || len(pair) != 2 || pair[0] != strconv.Itoa(l.ID):
+			case m.RemoteClientProfile != l.RemoteProfile:
+				pairs, former = pairs+1, m.RemoteClientProfile
+			case pair[1] != strconv.Itoa(l.RemoteID):
+				pairs, known = pairs+1, true
+			default:
+				return ""
+			}
+		}
+	}
+	local := l.RemoteProfile != l.Profile && slices.ContainsFunc(s.Profiles.Items, func(p csiv1.ClientProfile) bool { return p.Name == l.RemoteProfile })
+	switch {
+	case pairs >= maxPairs:
+		return fmt.Sprintf("the pool is already mapped to %d pools of its peer; remove the pairs that no volume needs from ClientProfileMapping %s",
+			pairs, nameFor(s.Cluster))
+	case l.Annotated || known:
+		return ""
+	case local:
+		return fmt.Sprintf("the peer names the profile %s, which is another one in this Kubernetes cluster; %s", l.RemoteProfile, annotateHint)
+	case former != "":
+		return fmt.Sprintf("the peer's profile has changed from %s to %s; %s", former, l.RemoteProfile, annotateHint)
+	}
+	return ""
+}
+
+// mapped returns the entries of the cluster's generated mapping.
+func (s state) mapped() []csiv1.MappingsSpec {
+	for i := range s.Mappings.Items {
+		if m := &s.Mappings.Items[i]; m.Name == nameFor(s.Cluster) && generated(m) {
+			return m.Spec.Mappings
+		}
 	}
 	return nil
 }
@@ -111,6 +169,10 @@ func taken(obj kit.Object) kit.Plan {
 
 // plan collects problems as waits and reports them in Condition, so that they do not block the cluster.
 func (s state) plan(cl *cephv1.CephCluster) kit.Plan {
+	s.Links = slices.Clone(s.Links)
+	for i, l := range s.Links {
+		s.Links[i].Refusal = s.refusal(l)
+	}
 	p, byProfile := s.planMapping(), map[string][]link{}
 	for i := range s.Replications.Items {
 		if r := &s.Replications.Items[i]; generated(r) && cmp.Or(r.Labels[clusterLabel], r.Spec.LocalClientProfile) == s.Cluster {
