@@ -47,8 +47,10 @@ const (
 	CheckedAnnotation  = "castellan.ceph.io/key-checked"
 	RejectedAnnotation = "castellan.ceph.io/key-rejected"
 	// OwnerAnnotation is the UID of the Secret that may rotate and delete the key in its KMS. A copy of
-	// the Secret has another UID, and becomes the owner when the annotation is removed.
+	// the Secret has another UID, and becomes the owner when the annotation is removed. So does a Secret
+	// with UnknownOwner, which was made for a key that existed already.
 	OwnerAnnotation = "castellan.ceph.io/key-owner"
+	UnknownOwner    = "unknown"
 )
 
 // Values of StateLabel.

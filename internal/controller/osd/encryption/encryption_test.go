@@ -370,3 +370,46 @@ func TestCloneLeavesTheKMSAlone(t *testing.T) {
 	}, rotated)
 	play(t, kms.Secrets, create, clone, rotated)
 }
+
+// A backup without the keys' Secrets, or of a cluster that Rook runs, has no owner annotation.
+func TestCloneWithoutAnOwnerLeavesTheKMSAlone(t *testing.T) {
+	const key = "the original's key"
+	owned := func(w *world) *cephv1.Condition {
+		return cephv1.FindCondition(w.cluster().Status.Conditions, conditionOwned)
+	}
+	for name, byRook := range map[string]bool{"without Secrets": false, "from Rook": true} {
+		restore := []func(*world){func(w *world) {
+			w.addOSD("0", key, byRook)
+			if byRook { // the restored CephCluster has another UID, so backup tools drop the reference
+				edit(w, spec.Name(0), func(d *appsv1.Deployment) { d.OwnerReferences = nil })
+			}
+			w.keys = []storedKey{{serviceOf(kms.Vault), "0", "", key}}
+			create(w)
+			edit(w, "c", func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 1 }) // Rook's objects are not watched
+		}, func(w *world) {
+			recovered(w)
+			c := owned(w)
+			w.want(c != nil && c.Status == corev1.ConditionFalse && strings.Contains(c.Message, osdkey.OwnerAnnotation+"-"), "condition %+v", c)
+			w.remove(osd0())
+			w.addOSD("0", key, false)
+			w.schedule("* * * * *")
+		}, func(w *world) { w.age("0", rotationInterval) }, func(w *world) {
+			w.expect(reasonRotation, osdkey.OwnerAnnotation)
+		}}
+		t.Run(name, func(t *testing.T) {
+			play(t, kms.Vault, append(restore, func(w *world) {
+				delete(w.volumes, "0")
+				w.discard("0", false)
+				w.remove(osd0())
+			}, func(w *world) {
+				w.want(len(w.keys) == 1 && w.keys[0].value == key && w.secret("0") == nil, "the KMS holds %v", w.keys)
+			})...)
+			play(t, kms.Vault, append(restore, func(w *world) {
+				edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { delete(s.Annotations, osdkey.OwnerAnnotation) })
+			}, func(w *world) {
+				rotated(w)
+				w.want(owned(w) == nil, "condition %+v", owned(w))
+			})...)
+		})
+	}
+}

@@ -47,6 +47,13 @@ const (
 	reasonTesting     = "TestingKMSChange"
 )
 
+// conditionOwned is False, and blocks nothing, while keys in the KMS may belong to another cluster.
+// Otherwise it is absent.
+const (
+	conditionOwned = "EncryptionKeysOwned"
+	reasonRestored = "RestoredFromBackup"
+)
+
 // bySeverity orders the problems of a reconcile.
 var bySeverity = []string{
 	reasonRejected, reasonNotFound, reasonChanged, reasonUnavailable, reasonSecret, reasonRefused, reasonRotation, reasonCheck, reasonExpiring, reasonTesting,
@@ -90,9 +97,9 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, o Observed) kit.Plan { ret
 // Plan implements kit.Controller.
 func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
 	if len(o.Keys) == 0 && o.Probe == nil {
-		return kit.Plan{}
+		return kit.Plan{Conditions: ownership(cl, nil)}
 	}
-	plan, p := kit.Plan{Next: probePeriod}, planner{Observed: o, cluster: cl, problems: map[problem][]string{}}
+	plan, p := kit.Plan{Next: probePeriod, Conditions: ownership(cl, o.Keys)}, planner{Observed: o, cluster: cl, problems: map[problem][]string{}}
 	// An invalid spec is not terminal: existing keys are still checked, and a missing Secret may appear.
 	if invalid := cmp.Or(o.Invalid, p.parseSchedule()); invalid != "" {
 		plan.Await(&kit.Wait{Reason: kit.ReasonInvalidSpec, Message: invalid, Blocked: true, For: probePeriod})
@@ -173,14 +180,36 @@ func (k *key) inUse() bool { return k.Claim != nil || k.OSD != nil }
 
 func (k *key) unverified() bool { return k.Secret.Annotations[osdkey.FingerprintAnnotation] == "" }
 
-// shared reports whether the key is in a KMS and its Secret is a copy. The original cluster may then
-// still depend on the key.
+// shared reports whether the key is in a KMS and its Secret is not the original. The original cluster
+// may then still depend on the key.
 func (k *key) shared() bool {
 	owner := k.Secret.Annotations[osdkey.OwnerAnnotation]
 	return k.Record.KMS.Provider() != kms.Secrets && owner != "" && owner != string(k.Secret.UID)
 }
 
-const sharedMessage = "its Secret was restored from a copy, so another cluster may use the same key"
+const sharedMessage = "its Secret was restored or recreated, so another cluster may use the same key"
+
+// ownership returns conditionOwned.
+func ownership(cl *cephv1.CephCluster, keys []*key) []kit.Condition {
+	var pvcs []string
+	for _, k := range keys {
+		if k.Record != nil && k.shared() {
+			pvcs = append(pvcs, k.PVC)
+		}
+	}
+	if len(pvcs) == 0 {
+		return []kit.Condition{{Type: conditionOwned}}
+	}
+	return []kit.Condition{{Type: conditionOwned, Status: metav1.ConditionFalse, Reason: reasonRestored, Message: fmt.Sprintf(
+		"the keys of PVC %s are not rotated or deleted in the KMS, because this cluster may be a clone of one that uses them; "+
+			"if that is gone for good, run `kubectl -n %s annotate secrets -l %s %s-`", kit.Few(pvcs), cl.Namespace, osdkey.PVCLabel, osdkey.OwnerAnnotation)}}
+}
+
+// inherited reports whether Rook ran the key's OSD for this very CephCluster. A restored CephCluster has
+// another UID. The Deployment is not adopted before its key is tracked.
+func (k *key) inherited(cl *cephv1.CephCluster) bool {
+	return k.rookPod() && slices.ContainsFunc(k.OSD.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == cl.UID })
+}
 
 // jobName returns the name of the Job that the key's rotation needs now, or "".
 func (k *key) jobName() string {
@@ -347,7 +376,12 @@ func (p *planner) track(k *key) kit.Action {
 	if r.New && access.Stopping(p.cluster) {
 		return nil
 	}
-	return p.change(k, r, "tracking", nil)
+	tracking := p.change(k, r, "tracking", nil)
+	claimed := k.Secret != nil && k.Secret.Annotations[osdkey.OwnerAnnotation] != ""
+	if !r.New && !claimed && !k.inherited(p.cluster) {
+		metav1.SetMetaDataAnnotation(&tracking.secret.ObjectMeta, osdkey.OwnerAnnotation, osdkey.UnknownOwner)
+	}
+	return tracking
 }
 
 // check reports what keeps an OSD from its key, now or soon.

@@ -221,11 +221,15 @@ func (w *world) blocked(pvc string) bool {
 	return !available.Has(pvc)
 }
 
-func (w *world) expect(reason, part string) {
-	w.t.Helper()
+func (w *world) cluster() *cephv1.CephCluster {
 	var cl cephv1.CephCluster
 	w.ok(w.c.Get(w.t.Context(), kit.Key{Namespace: ns, Name: "c"}, &cl))
-	c := cephv1.FindCondition(cl.Status.Conditions, "EncryptionKeysAvailable")
+	return &cl
+}
+
+func (w *world) expect(reason, part string) {
+	w.t.Helper()
+	c := cephv1.FindCondition(w.cluster().Status.Conditions, "EncryptionKeysAvailable")
 	w.want(c != nil && string(c.Reason) == reason && strings.Contains(c.Message, part), "condition %+v, want %s with %q", c, reason, part)
 }
 
@@ -242,6 +246,7 @@ func (w *world) addOSD(pvc, key string, byRook bool) {
 	d := &appsv1.Deployment{ObjectMeta: meta(spec.App + "-" + pvc)}
 	d.Labels = map[string]string{"app": spec.App, spec.IDLabel: pvc, spec.PVCLabel: pvc, "encrypted": "true"}
 	d.Spec.Template.Spec = corev1.PodSpec{InitContainers: []corev1.Container{{Name: "activate"}}, Containers: []corev1.Container{{Name: "osd"}}}
+	d.OwnerReferences = []metav1.OwnerReference{{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Name: "c", UID: w.cluster().UID}}
 	if !byRook {
 		d.Labels[kube.OwnedLabel] = "true"
 		spec.Encrypt(podspec.Cluster{}, &d.Spec.Template.Spec, wire.PVCs{Data: pvc})
