@@ -4,6 +4,7 @@ definitions:
   parameters: {"*": string|number|boolean}
   pool: crd:cephblockpools
   host: {name: string, path: string, pathType: string}
+  peer: {ipBlock: {cidr!: string, except: [string]}, namespaceSelector: object, podSelector: object}
   ingress: &ingress {+: *metadata, host: $host, ingressClassName: string, tls: [{hosts: [string], secretName: string}]}
   route: &route {+: *metadata, host: $host, parentRefs: [object]}
   storageClass: &storageClass
@@ -49,6 +50,7 @@ values:
     prometheusRule: $metadata
     prometheusRuleOverrides:
       "*": {+: *metadata, disabled: boolean, alert: string, expr: string, for: string, keep_firing_for: string}
+  networkPolicy: {enabled: boolean, nodeCIDRs: [string], clients: [$peer], monitoring: [$peer], dashboard: [$peer]}
   toolbox:
     enabled: boolean
     image: string

@@ -67,7 +67,19 @@ var cases = map[string]renderCase{
 		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-publish-secret-namespace rook-ceph
 		StorageClass/ceph-filesystem .parameters.pool ceph-filesystem-data0
 		StorageClass/ceph-bucket .provisioner rook-ceph.ceph.rook.io/bucket
+		NetworkPolicy/castellan-daemons absent
 		ServiceAccount/rook-ceph-osd absent`},
+	"network policy": {cluster, `
+operatorNamespace: operators
+cephClusterSpec: {network: {provider: host, addressRanges: {public: [10.2.0.0/16]}}}
+ingress: {dashboard: {host: {name: ceph.example}}}
+networkPolicy: {enabled: true, nodeCIDRs: [10.1.0.0/16], clients: [{ipBlock: {cidr: 10.3.0.0/16}}]}`, "", `
+		NetworkPolicy/castellan-daemons .spec.ingress[0].from[0]..values[*] rook-ceph operators
+		NetworkPolicy/castellan-daemons .spec.ingress[0]..cidr 10.1.0.0/16 10.2.0.0/16 10.3.0.0/16
+		NetworkPolicy/castellan-daemons .spec.ingress[1].ports[*].port http-metrics 9587
+		NetworkPolicy/castellan-daemons .spec.ingress[2] {"ports":[{"port":"dashboard","protocol":"TCP"}]}`},
+	"network policy without monitoring": {cluster, `networkPolicy: {enabled: true, nodeCIDRs: [10.1.0.0/16], monitoring: []}`, "", `
+		NetworkPolicy/castellan-daemons .spec.ingress[*].ports`},
 	"cluster with all values": {cluster, "", "--values=testdata/cluster-values.yaml " + openShift, `
 		CephCluster/main .metadata.annotations {"note":"1"}
 		CephCluster/main .spec.cephVersion {"allowUnsupported":true,"image":"registry.example:5000/ceph:v19.2.3","imagePullPolicy":"Always"}
@@ -172,7 +184,8 @@ func TestInvalidValues(t *testing.T) {
 		cluster: {
 			`{cephClusterSpec: {storage: {useAllDevice: false}}, cephBlockPools: [{name: a, spec: {replicatd: {}}, storageClass: {reclaimPolicy: Keep}}], cephFileSystems: {a: b}}`: {
 				"useAllDevice", "replicatd", "reclaimPolicy", "cephFileSystems"},
-			`rookDefaults: v1.19`: {"needs cephImage.tag"},
+			`networkPolicy: {enabled: true}`: {"networkPolicy.nodeCIDRs"},
+			`rookDefaults: v1.19`:            {"needs cephImage.tag"},
 			`{cephImage: {tag: v20}, cephClusterSpec: {cephVersion: {image: "ceph:v19"}}}`:                 {"cephClusterSpec.cephVersion.image (ceph:v19) conflicts with cephImage"},
 			`cephBlockPools: [{name: a, spec: {}, storageClass: {enabled: true}}]`:                         {"cephBlockPools[0].storageClass.name is required"},
 			`cephBlockPools: [{name: a, spec: {}, storageClass: {enabled: true, name: ceph-bucket}}]`:      {"repeats cephBlockPools[0].storageClass.name"},

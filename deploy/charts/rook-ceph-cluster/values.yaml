@@ -94,6 +94,26 @@ monitoring:
   # The page that alerts link to, with the alert's name in lower case as the anchor. Empty: Castellan's.
   runbookURL: ""
 
+# Limits who can connect to Ceph's daemons; see docs/guides/networking.md.
+networkPolicy:
+  # Admit only this namespace, the operator's, and what is listed below.
+  enabled: false
+  # Required. Nodes mount the volumes, so list every address that a node may connect to a pod from,
+  # also those of tunnel devices and of future nodes.
+  nodeCIDRs: []
+  # The lists below hold NetworkPolicy peers, such as {ipBlock: {cidr: 192.0.2.0/24}}.
+  # Mirroring peers, external mons and clients, and CSI drivers outside the operator's namespace.
+  clients: []
+  # Reach only the metrics ports.
+  monitoring:
+    - namespaceSelector:
+        matchExpressions:
+          - key: kubernetes.io/metadata.name
+            operator: In
+            values: [monitoring, openshift-monitoring, openshift-user-workload-monitoring]
+  # Reach only the dashboard. Empty: everyone if ingress.dashboard or route.dashboard is set.
+  dashboard: []
+
 # A pod with the Ceph CLI and the admin key.
 toolbox:
   enabled: false

@@ -13,6 +13,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -52,7 +53,8 @@ const (
 func Define(r access.Reader) kit.Definition {
 	return child.Define(r, controller{r}, kit.Options{
 		PlanWhileBlocked: true,
-		Watches:          daemons.Watches(app, &cephv1.CephNVMeOFGatewayList{}, kube.ToLabel(ownerLabel), &corev1.Service{}, &corev1.ConfigMap{}),
+		Watches: daemons.Watches(app, &cephv1.CephNVMeOFGatewayList{}, kube.ToLabel(ownerLabel),
+			&corev1.Service{}, &corev1.ConfigMap{}, &networkingv1.NetworkPolicy{}),
 	})
 }
 
@@ -77,6 +79,8 @@ type state struct {
 	ids, held []string
 	services  map[string]*corev1.Service
 	daemons   daemons.State
+	// managers may reach the management ports.
+	managers []networkingv1.NetworkPolicyPeer
 }
 
 func (s *state) refuse(p kit.Plan) { s.refusal = cmp.Or(s.refusal, &p) }
@@ -177,7 +181,7 @@ func (c controller) observeDaemons(ctx context.Context, s *state, cluster access
 		s.held = serving(s.group, s.allIDs())
 	}
 	ids := slices.Concat(s.ids, s.held)
-	err := c.observeServices(ctx, s)
+	err := cmp.Or(c.observeServices(ctx, s), c.observeManagers(ctx, s))
 	if err != nil {
 		return err
 	}

@@ -146,8 +146,9 @@ func (s *state) externalService(id string) *corev1.Service {
 	return service
 }
 
-// objects returns the ConfigMap and Services of a gateway.
-func (s *state) objects(id string) (list []kit.Object) {
+// objects returns the ConfigMap, Services and NetworkPolicy of a gateway.
+func (s *state) objects(id string) []kit.Object {
+	list := []kit.Object{s.policy(id)}
 	if s.gw.Spec.ExternalServiceType != "" {
 		list = append(list, s.externalService(id))
 	}

@@ -1,0 +1,82 @@
+package nvmeof
+
+import (
+	"context"
+	"math"
+	"net/netip"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// driverSuffix ends the name of the Deployment of a CSI driver's controller plugin.
+const driverSuffix = "nvmeof.csi.ceph.com-ctrlplugin"
+
+// observeManagers finds who may manage the gateways: the namespaces of the cluster, the operator and the
+// CSI drivers, and the nodes if a driver uses their network. The cache has only the operator's own
+// Deployments, so a tenant cannot pose as a driver.
+func (c controller) observeManagers(ctx context.Context, s *state) error {
+	deployments, err := kube.List(ctx, c.reader.Cache, &appsv1.DeploymentList{})
+	if err != nil {
+		return err
+	}
+	namespaces, onHost := sets.New(s.gw.Namespace, c.reader.Operator.Namespace).Delete(""), false
+	for i := range deployments.Items {
+		if d := &deployments.Items[i]; strings.HasSuffix(d.Name, driverSuffix) && ownedByDriver(d) {
+			namespaces.Insert(d.Namespace)
+			onHost = onHost || d.Spec.Template.Spec.HostNetwork
+		}
+	}
+	s.managers = []networkingv1.NetworkPolicyPeer{{NamespaceSelector: &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{
+		{Key: corev1.LabelMetadataName, Operator: metav1.LabelSelectorOpIn, Values: sets.List(namespaces)},
+	}}}}
+	if !onHost {
+		return nil
+	}
+	nodes, err := kube.List(ctx, c.reader.Cache, &corev1.NodeList{})
+	addresses := sets.New[string]()
+	for i := range nodes.Items {
+		for _, a := range nodes.Items[i].Status.Addresses {
+			if ip, err := netip.ParseAddr(a.Address); err == nil && a.Type == corev1.NodeInternalIP {
+				addresses.Insert(netip.PrefixFrom(ip, ip.BitLen()).String())
+			}
+		}
+	}
+	for _, cidr := range sets.List(addresses) {
+		s.managers = append(s.managers, networkingv1.NetworkPolicyPeer{IPBlock: &networkingv1.IPBlock{CIDR: cidr}})
+	}
+	return err
+}
+
+func ownedByDriver(d *appsv1.Deployment) bool {
+	owner := metav1.GetControllerOf(d)
+	return owner != nil && owner.Kind == "Driver"
+}
+
+// policy closes the two management ports, which have no authentication, to all but s.managers. Other
+// ports stay open, because users choose those of listeners and metrics.
+func (s *state) policy(id string) *networkingv1.NetworkPolicy {
+	tcp := func(port int32) networkingv1.NetworkPolicyPort {
+		return networkingv1.NetworkPolicyPort{Protocol: new(corev1.ProtocolTCP), Port: new(intstr.FromInt32(port))}
+	}
+	p := ports(&s.gw.Spec)
+	open := []networkingv1.NetworkPolicyPort{tcp(p.IOPort), tcp(p.DiscoveryPort)} // for network plugins without port ranges
+	for _, r := range [][2]int32{{1, p.GatewayPort - 2}, {p.GatewayPort + 1, math.MaxUint16}} {
+		if port := tcp(r[0]); r[0] <= r[1] {
+			port.EndPort = new(r[1])
+			open = append(open, port)
+		}
+	}
+	return &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Name: nameOf(id)}, Spec: networkingv1.NetworkPolicySpec{
+		PodSelector: metav1.LabelSelector{MatchLabels: map[string]string{"app": app, "ceph_daemon_id": id}},
+		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
+		Ingress:     []networkingv1.NetworkPolicyIngressRule{{Ports: open}, {From: s.managers}},
+	}}
+}
