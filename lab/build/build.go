@@ -139,6 +139,7 @@ func (b *builder) path(part string) string { return b.cache.Path(part, b.plan.ke
 func (b *builder) paths() Paths {
 	return Paths{
 		Multus:            filepath.Join(b.path(partMultus), "cni"),
+		KubeRouter:        b.path(partKubeRouter),
 		Bin:               b.path(partBin),
 		Containerd:        b.path(partContainerd),
 		CNI:               filepath.Join(b.path(partBin), "cni"),

@@ -23,7 +23,7 @@ import (
 func source(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	for _, m := range []string{partKubernetes, partContainerd, partRunc, partCNI, partMultus, partCoreDNS, partSidecars} {
+	for _, m := range []string{partKubernetes, partContainerd, partRunc, partCNI, partMultus, partKubeRouter, partCoreDNS, partSidecars} {
 		for _, f := range []string{"go.mod", "go.sum", "main.go"} {
 			path := filepath.Join(dir, "modules", m, f)
 			if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {

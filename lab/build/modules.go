@@ -196,6 +196,19 @@ func multusPart(src string) (*part, error) {
 	}.part(partMultus, "Multus and macvlan")
 }
 
+// kubeRouterPart shares compiled packages as multusPart does. kube-network-policies is no alternative,
+// because small kernels lack the queue statement of nftables.
+func kubeRouterPart(src string) (*part, error) {
+	p, err := goModule{
+		dir:      filepath.Join(src, "modules", partKubeRouter),
+		packages: []string{"."}, output: partKubeRouter, ldflags: "-s -w", cgo: true,
+	}.part(partKubeRouter, "kube-router's NetworkPolicy controller")
+	if err == nil {
+		p.host = append(p.host, "iptables", "ipset")
+	}
+	return p, err
+}
+
 func corednsPart(src string) (*part, error) {
 	if usePrebuilt() {
 		return prebuiltCoreDNSPart(), nil

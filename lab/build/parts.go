@@ -7,6 +7,7 @@ const (
 	partRunc       = "runc"
 	partCNI        = "cni"
 	partMultus     = "multus"
+	partKubeRouter = "kube-router"
 	partCoreDNS    = "coredns"
 	partSidecars   = "sidecars"
 	partBin        = "bin"
@@ -30,11 +31,16 @@ func PartsMultus() []string { return []string{partMultus} }
 // PartsMultipath returns the parts needed to run multipathd in a storage guest.
 func PartsMultipath() []string { return []string{partMultipath} }
 
+// PartsPolicies returns the parts needed to enforce NetworkPolicies.
+func PartsPolicies() []string { return []string{partKubeRouter} }
+
 // labParts returns all parts in dependency order. Within a lane, quick parts come first so that
 // failures show early.
 func labParts(src string, loaded []LoadedImage) ([]*part, error) {
 	var out []*part
-	for _, f := range []func(string) (*part, error){containerdPart, runcPart, cniPart, multusPart, corednsPart, sidecarsPart, kubernetesPart} {
+	for _, f := range []func(string) (*part, error){
+		containerdPart, runcPart, cniPart, multusPart, kubeRouterPart, corednsPart, sidecarsPart, kubernetesPart,
+	} {
 		p, err := f(src)
 		if err != nil {
 			return nil, err
@@ -47,7 +53,7 @@ func labParts(src string, loaded []LoadedImage) ([]*part, error) {
 // PartNames returns the names of all parts.
 func PartNames() []string {
 	return []string{
-		partKubernetes, partContainerd, partRunc, partCNI, partMultus, partCoreDNS, partSidecars, partBin,
+		partKubernetes, partContainerd, partRunc, partCNI, partMultus, partKubeRouter, partCoreDNS, partSidecars, partBin,
 		partCeph, partGuest, partMultipath, partImages, partBase, partGolden,
 	}
 }

@@ -15,6 +15,8 @@ type Paths struct {
 	CNI string
 	// Multus holds the plugins multus and macvlan.
 	Multus string
+	// KubeRouter holds kube-router, which enforces NetworkPolicies.
+	KubeRouter string
 	// Assets can be used as KUBEBUILDER_ASSETS: etcd, kube-apiserver, kubectl.
 	Assets string
 	// Images is an OCI image layout with the images named below.

@@ -1,5 +1,5 @@
 """Stands in for ceph-nvmeof. It uses its configuration and its key as the gateway does, and listens
-on the management port. It sends no beacons and serves no NVMe."""
+on its ports. It sends no beacons and serves no NVMe."""
 import configparser
 import json
 import socket
@@ -28,6 +28,7 @@ with rados.Rados(conffile=ceph["config_file"], rados_id=ceph["id"]) as cluster:
         with rbd.Image(pool, gateway["name"]) as image:
             image.write(b"data", 0)
 
+idle = [socket.create_server(("", port)) for port in (4420, 10008)]  # I/O and metrics
 server = socket.create_server((gateway["addr"], gateway.getint("port")))
 while True:
     with server.accept()[0] as connection:
