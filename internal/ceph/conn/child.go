@@ -84,7 +84,7 @@ type child struct {
 
 // startChild starts a child, which is killed when ctx ends. The caller must call wait.
 func startChild(ctx context.Context, flag string) (*child, error) {
-	c := &child{cmd: exec.CommandContext(ctx, "/proc/self/exe", flag)}
+	c := &child{cmd: exec.CommandContext(ctx, "/proc/self/exe", flag)} //nolint:gosec // flag is one of the constants above
 	c.cmd.Stderr = &c.stderr
 	in, inErr := c.cmd.StdinPipe()
 	out, outErr := c.cmd.StdoutPipe()

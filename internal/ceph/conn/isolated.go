@@ -94,7 +94,7 @@ type process struct {
 	child *child
 	kill  context.CancelCauseFunc
 	// alive ends, with the cause, when the child has died or is being killed.
-	alive context.Context //nolint:containedctx // it is the lifetime of the child
+	alive context.Context
 	// handles counts those that are open or being opened. isolator.mu guards it.
 	handles int
 
