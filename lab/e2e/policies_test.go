@@ -108,7 +108,6 @@ func TestNetworkPolicies(t *testing.T) {
 				}
 				return err
 			})
-			t.Log(what)
 		}
 	}
 }
