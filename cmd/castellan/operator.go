@@ -233,15 +233,19 @@ func (p *process) manage(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer p.planner.Store(nil)
+	// A new setting may resolve to other namespaces only later.
+	var latest atomic.Pointer[scope]
+	latest.Store(&wanted)
 	if err := p.setupManager(ctx, mgr, got, func(data map[string]string) {
-		if p.scopeChanged(ctx, got, scopeOf(p.operator.Namespace, data, os.Getenv)) {
+		next := scopeOf(p.operator.Namespace, data, os.Getenv)
+		if latest.Store(&next); p.scopeChanged(ctx, got, next) {
 			cancel(errScope)
 		}
 	}, cancel); err != nil {
 		return err
 	}
 	if len(got.namespaces) > 0 {
-		if err := mgr.Add(p.awaitScope(got, wanted, func() { cancel(errScope) })); err != nil {
+		if err := mgr.Add(p.awaitScope(got, latest.Load, func() { cancel(errScope) })); err != nil {
 			return err
 		}
 	}

@@ -152,13 +152,13 @@ const scopePollInterval = 5 * time.Second
 
 // awaitScope calls changed once the wanted scope resolves to other namespaces than got. A namespace
 // stays watched after its last cluster or driver is gone, since other objects may still have finalizers.
-func (p *process) awaitScope(got, wanted scope, changed func()) manager.RunnableFunc {
+func (p *process) awaitScope(got scope, wanted func() *scope, changed func()) manager.RunnableFunc {
 	return func(ctx context.Context) error {
 		var logged []string
 		var checked time.Time
 		err := wait.PollUntilContextCancel(ctx, scopePollInterval, true, func(ctx context.Context) (bool, error) {
-			next, err := wanted, error(nil)
-			if len(wanted.namespaces) == 0 {
+			next, err := *wanted(), error(nil)
+			if len(next.namespaces) == 0 {
 				next, err = inUse(ctx, p.live, got.withCSI()...)
 			}
 			// Permissions that are in use rarely change.

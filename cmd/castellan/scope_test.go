@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"strings"
 	"testing"
 
@@ -14,6 +15,37 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
+
+// The new setting resolves to the same namespaces at first, so the manager keeps running.
+func TestWiderScopeIsFollowedWithoutARestart(t *testing.T) {
+	const own, later = "rook-ceph", "added-later"
+	c, ctx := server.Client(t, scheme()), t.Context()
+	applyFile(t, c, "common.yaml")
+	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: own, Name: settings.ConfigMap}, Data: map[string]string{envCurrentOnly: "true"}}
+	if err := cmp.Or(client.IgnoreNotFound(c.Delete(ctx, cm)), c.Create(ctx, cm)); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
+	f, log := testFlags(t, own), logOf(t)
+	f.kubeconfig, f.log = accountConfig(t, c, own, "rook-ceph-system"), log
+	stop := start(t, f)
+	waitReady(t, f)
+	driver := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: later, Name: "later.rbd.csi.ceph.com"}}
+	cm.Data[envCurrentOnly] = "false"
+	if err := cmp.Or(c.Update(ctx, cm), c.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: later}}), c.Create(ctx, driver)); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the new namespace", func() error {
+		if !strings.Contains(log.String(), later) {
+			return errors.New("the log does not say that it has no Role")
+		}
+		return nil
+	})
+	stop()
+	if err := cmp.Or(c.Delete(ctx, driver), c.Delete(ctx, cm)); err != nil {
+		t.Error(err)
+	}
+}
 
 // The operator starts although it has no Role in a namespace with a Driver, and runs that once it
 // gets the one in deploy/.
