@@ -1,6 +1,6 @@
 # Generated from deploy/charts/rook-ceph by hack/manifests; do not edit.
 #
-# The namespace, ServiceAccounts and RBAC. Apply it before operator.yaml.
+# The namespace, ServiceAccounts, RBAC and admission policies. Apply it before operator.yaml.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -275,8 +275,121 @@ subjects:
     name: rook-ceph-system
     namespace: rook-ceph # namespace:operator
 ---
-# The OSD prepare ServiceAccount may write only node status ConfigMaps.
-# A Role cannot select ConfigMaps by name pattern, but this policy can.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: castellan-mgr-role
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [pods]}
+  matchConditions:
+    - name: mgr-account
+      expression: >-
+        request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':rook-ceph-mgr')
+  variables:
+    - {name: before, expression: "oldObject.metadata.?labels.orValue({})"}
+    - {name: after, expression: "object.metadata.?labels.orValue({})"}
+  validations:
+    - expression: >-
+        oldObject.metadata.?labels[?'app'].orValue('') == 'rook-ceph-mgr' && object.spec == oldObject.spec &&
+        object.metadata.?annotations == oldObject.metadata.?annotations &&
+        object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
+        object.metadata.?finalizers == oldObject.metadata.?finalizers &&
+        [variables.before, variables.after].all(m, m.all(k,
+        k in ["mgr_role"] || variables.before[?k] == variables.after[?k]))
+      message: this ServiceAccount changes only the labels mgr_role of objects labelled app=rook-ceph-mgr
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: castellan-purge-requests
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [apps], apiVersions: [v1], operations: [UPDATE], resources: [deployments]}
+  matchConditions:
+    - name: purge-account
+      expression: >-
+        request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':rook-ceph-purge-osd')
+  variables:
+    - {name: before, expression: "oldObject.metadata.?annotations.orValue({})"}
+    - {name: after, expression: "object.metadata.?annotations.orValue({})"}
+  validations:
+    - expression: >-
+        oldObject.metadata.?labels[?'app'].orValue('') == 'rook-ceph-osd' && object.spec == oldObject.spec &&
+        object.metadata.?labels == oldObject.metadata.?labels &&
+        object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
+        object.metadata.?finalizers == oldObject.metadata.?finalizers &&
+        [variables.before, variables.after].all(m, m.all(k,
+        k in ["osd.rook.io/remove","osd.rook.io/preserve-pvc"] || variables.before[?k] == variables.after[?k]))
+      message: this ServiceAccount changes only the annotations osd.rook.io/remove and osd.rook.io/preserve-pvc of objects labelled app=rook-ceph-osd
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: castellan-tenant-credentials
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [secrets, configmaps]}
+  matchConditions:
+    - name: operator-elsewhere
+      expression: >-
+        request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':rook-ceph-system') &&
+        !authorizer.group('').resource(request.resource.resource).namespace(request.namespace).check('delete').allowed()
+  variables:
+    - {name: subject, expression: "oldObject == null ? object : oldObject"}
+    - name: owned
+      expression: variables.subject.metadata.?ownerReferences.orValue([]).exists(r, r.kind in ['ObjectBucketClaim', 'CephObjectStoreUser'])
+    - name: labelled
+      expression: variables.subject.metadata.?labels.orValue({}).exists(k, k in ['bucket-provisioner', 'rook_object_store'])
+  validations:
+    - expression: variables.owned || (oldObject != null && variables.labelled)
+      message: outside its namespaces the operator writes only what belongs to an ObjectBucketClaim or a CephObjectStoreUser
+    - expression: dyn(object).?type.orValue('Opaque') in ['Opaque', 'kubernetes.io/rook']
+      message: outside its namespaces the operator writes only Secrets of the types Opaque and kubernetes.io/rook
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: castellan-csi-volumes
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [persistentvolumes]}
+  matchConditions:
+    - name: controller-account
+      expression: >-
+        request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith('-ctrlplugin-sa')
+  validations:
+    - expression: has(object.spec.csi)
+      message: a CSI controller creates only CSI volumes
+---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -290,21 +403,24 @@ spec:
   failurePolicy: Fail
   matchConstraints:
     resourceRules:
-      - apiGroups: [""]
-        apiVersions: [v1]
-        operations: [CREATE, UPDATE]
-        resources: [configmaps]
+      - {apiGroups: [""], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [configmaps]}
   matchConditions:
     - name: node-account
-      expression: request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':rook-ceph-osd')
+      expression: >-
+        request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':rook-ceph-osd') &&
+        !authorizer.group('').resource('configmaps').namespace(request.namespace).check('update').allowed()
+  variables:
+    - {name: nodes, expression: "request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([])"}
   validations:
-    - expression: object.metadata.name.matches('^(rook-ceph-osd-.+-status|local-device-.+)$')
-      message: the account rook-ceph-osd writes only ConfigMaps rook-ceph-osd-<node>-status and local-device-<node>
-    - expression: oldObject == null || oldObject.metadata.?ownerReferences.orValue([]) == object.metadata.?ownerReferences.orValue([])
-      message: the account rook-ceph-osd does not change owners
+    - expression: variables.nodes.exists(n, object.metadata.name in ['rook-ceph-osd-' + n + '-status', 'local-device-' + n])
+      message: rook-ceph-osd writes only the ConfigMaps rook-ceph-osd-<node>-status and local-device-<node> of the node in its token
+    - expression: >-
+        object.metadata.?ownerReferences.orValue([]) == (oldObject == null ? [] : oldObject.metadata.?ownerReferences.orValue([]))
+      message: rook-ceph-osd does not change ownerReferences
+    - expression: >-
+        object.metadata.?finalizers.orValue([]) == (oldObject == null ? [] : oldObject.metadata.?finalizers.orValue([]))
+      message: rook-ceph-osd does not change finalizers
 ---
-# The import of an external cluster has objects of the same names as the identity of a managed one.
-# It is recognized by its placeholders.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -338,6 +454,65 @@ spec:
         !variables.before[?'mapping'].orValue('').startsWith('{"node":{"')
       message: this would overwrite the mons of the Ceph cluster in this namespace; import the external cluster into another one
 ---
+# The sidecar of a mgr that was adopted from Rook marks the active mgr.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: castellan-mgr-role
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  policyName: castellan-mgr-role
+  validationActions: [Deny]
+---
+# The purge Job asks the operator to remove OSDs.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: castellan-purge-requests
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  policyName: castellan-purge-requests
+  validationActions: [Deny]
+---
+# Outside its namespaces, which are those where it may delete, the operator writes only the Secrets and
+# ConfigMaps of bucket claims and object users. A restored one may have lost its owner, but keeps its label.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: castellan-tenant-credentials
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  policyName: castellan-tenant-credentials
+  validationActions: [Deny]
+---
+# A PersistentVolume with a host path would give a CSI controller the files of any node.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: castellan-csi-volumes
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  policyName: castellan-csi-volumes
+  validationActions: [Deny]
+---
+# A node writes only its own reports. The operator learns the node from a report's name.
+# Rook's Role, which may update ConfigMaps, is exempt, so that Rook keeps working in other namespaces.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
@@ -351,6 +526,8 @@ spec:
   policyName: castellan-node-reports
   validationActions: [Deny]
 ---
+# The import of an external cluster has objects of the same names as the identity of a managed one.
+# It is recognized by its placeholders.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:

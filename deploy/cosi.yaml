@@ -97,3 +97,39 @@ subjects:
   - kind: ServiceAccount
     name: objectstorage-provisioner
     namespace: rook-ceph
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: castellan-cosi-credentials
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], operations: [CREATE, UPDATE, DELETE], resources: [secrets]}
+  matchConditions:
+    - name: driver-account
+      expression: >-
+        request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':objectstorage-provisioner')
+  validations:
+    - expression: "[object, oldObject].all(s, s == null || (s.type == 'Opaque' && 'BucketInfo' in s.?data.orValue({})))"
+      message: the COSI driver writes only Opaque Secrets with the key BucketInfo
+---
+# The driver writes only the credentials of a BucketAccess, and so cannot request a token.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: castellan-cosi-credentials
+  labels:
+    operator: rook
+    storage-backend: ceph
+    app.kubernetes.io/name: rook-ceph
+    app.kubernetes.io/part-of: rook-ceph-operator
+spec:
+  policyName: castellan-cosi-credentials
+  validationActions: [Deny]

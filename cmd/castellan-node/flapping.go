@@ -30,14 +30,8 @@ func holdFlappingCmd() *cobra.Command {
 
 // holdFlapping runs an OSD. One that was marked down too often exits with 0 without being asked to.
 func holdFlapping(ctx context.Context, delay time.Duration, marker string, argv []string) error {
-	osd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // the command of the pod
-	osd.Stdout, osd.Stderr = os.Stdout, os.Stderr
-	osd.Cancel = func() error { return osd.Process.Signal(syscall.SIGTERM) }
-	switch err := osd.Run(); {
-	case errors.Is(err, context.Canceled):
-		return nil
-	case err != nil:
-		return fmt.Errorf("%s: %w", argv[0], err)
+	if err := runChild(ctx, argv); err != nil || ctx.Err() != nil {
+		return err
 	}
 	if err := os.WriteFile(marker, nil, 0o600); err != nil {
 		return err
@@ -48,4 +42,15 @@ func holdFlapping(ctx context.Context, delay time.Duration, marker string, argv 
 	case <-time.After(delay):
 	}
 	return os.Remove(marker)
+}
+
+// runChild runs a program until it exits. When ctx ends it sends SIGTERM, after which a clean exit is no error.
+func runChild(ctx context.Context, argv []string) error {
+	child := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // the command of the pod
+	child.Stdout, child.Stderr = os.Stdout, os.Stderr
+	child.Cancel = func() error { return child.Process.Signal(syscall.SIGTERM) }
+	if err := child.Run(); err != nil && !errors.Is(err, context.Canceled) {
+		return fmt.Errorf("%s: %w", argv[0], err)
+	}
+	return nil
 }

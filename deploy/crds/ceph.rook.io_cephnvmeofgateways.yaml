@@ -106,8 +106,8 @@ spec:
               image:
                 description: |-
                   Image is the container image of the gateway. When unset, it is the one
-                  that the running Ceph release names in its configuration
-                  (mgr/cephadm/container_image_nvmeof). A change restarts the gateways one
+                  that this operator release names for the running Ceph version, or for
+                  adopted gateways the one they had. A change restarts the gateways one
                   by one.
                 maxLength: 1024
                 minLength: 1

@@ -38,6 +38,8 @@ values:
   deleteUnusedCrushRules: boolean
   enforceHostNetwork: boolean
   hostpathRequiresPrivileged: boolean
+  restrictChildPods: boolean
+  allowedChildImages: [string]
   customHostnameLabel: string
   enableDiscoveryDaemon: boolean
   discoveryDaemonInterval: string

@@ -299,7 +299,7 @@ func (p *Plugin) Status(ctx context.Context, w Target, format Format) error {
 			v.Problems = append(v.Problems, err.Error())
 			continue
 		}
-		v.Nodes = append(v.Nodes, NodeDevices{Node: nodeOf(cm.Name, cm.Labels["node"], cm.Data["status"]), Devices: devices})
+		v.Nodes = append(v.Nodes, NodeDevices{Node: reports.Node(cm), Devices: devices})
 	}
 	slices.SortFunc(v.Nodes, func(a, b NodeDevices) int { return cmp.Compare(a.Node, b.Node) })
 	var drivers csiv1.DriverList
@@ -311,18 +311,4 @@ func (p *Plugin) Status(ctx context.Context, w Target, format Format) error {
 	v.Drivers = drivers.Items
 	c.ManagedFields = nil
 	return format.Print(p.Out, v, func(out io.Writer) error { return RenderStatus(out, v, p.Now()) })
-}
-
-// nodeOf returns a report's node name. It prefers the status, available if the node has an OSD,
-// because the label may be truncated.
-func nodeOf(name, label, status string) string {
-	var s struct {
-		OSDs []struct {
-			Node string `json:"nodeName"`
-		} `json:"osds"`
-	}
-	if json.Unmarshal([]byte(status), &s) == nil && len(s.OSDs) > 0 && s.OSDs[0].Node != "" {
-		return s.OSDs[0].Node
-	}
-	return cmp.Or(label, strings.TrimSuffix(strings.TrimPrefix(name, "rook-ceph-osd-"), "-status"))
 }

@@ -5,15 +5,23 @@ import (
 	"k8s.io/utils/ptr"
 )
 
+// GatewaySockets is the host directory with a directory of admin sockets for each object store. Gateways
+// serve untrusted clients, and an admin socket gives control of its daemon without a key.
+func (c Cluster) GatewaySockets() string { return c.DataDir + "/" + c.Namespace + "/gateway-sockets" }
+
 // Volumes returns the volumes common to all daemons.
 func Volumes(c Cluster, d Daemon) []corev1.Volume {
 	host := func(name, path string) corev1.Volume {
 		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}}}
 	}
+	sockets := c.DataDir + "/exporter"
+	if d.Type == "rgw" {
+		sockets = c.GatewaySockets() + "/" + d.ID
+	}
 	vols := []corev1.Volume{
 		ConfigVolume(),
 		{Name: VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
-		host(VolumeSockets, c.DataDir+"/exporter"),
+		host(VolumeSockets, sockets),
 		host(VolumeLog, c.DataDir+"/"+c.Namespace+"/log"),
 		host(VolumeCrash, c.DataDir+"/"+c.Namespace+"/crash"),
 	}

@@ -48,6 +48,15 @@ type Settings struct {
 	// Discover specifies how the discovery daemon's pods are placed.
 	Discover Discover
 	Claims   Claims
+	Children Children
+}
+
+// Children limits what the kinds other than CephCluster may put into pods.
+type Children struct {
+	// Restricted refuses host paths, probe commands, and images that are not in AllowedImages.
+	Restricted bool
+	// AllowedImages lists complete image references, separated by commas.
+	AllowedImages string
 }
 
 // Claims holds the settings of bucket claims.
@@ -132,6 +141,8 @@ func Merge(data, env map[string]string) map[string]string {
 // setter returns the function that parses and stores a value for key.
 func (s *Settings) setter(key string) (func(string) error, bool) {
 	set, ok := map[string]func(string) error{
+		"CASTELLAN_RESTRICT_CHILD_PODS":            boolean(&s.Children.Restricted),
+		"CASTELLAN_ALLOWED_CHILD_IMAGES":           text(&s.Children.AllowedImages),
 		"ROOK_LOG_LEVEL":                           oneOf(&s.LogLevel, "TRACE", "DEBUG", "INFO", "NOTICE", "WARNING", "ERROR"),
 		"ROOK_CEPH_COMMANDS_TIMEOUT_SECONDS":       seconds(&s.CommandTimeout, 1, 60),
 		"ROOK_CURRENT_NAMESPACE_ONLY":              optionalBool(&s.CurrentNamespaceOnly),

@@ -9,8 +9,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
+	nodespec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/rollout"
@@ -19,7 +21,9 @@ import (
 )
 
 // cephChanges are the only changes that adoption makes in Ceph. The guide lists them.
-var cephChanges = []string{"client.bootstrap-osd", "client.nvmeof.", "config-key set key=castellan/", "pin group_name=csi pin_setting=1 pin_type=distributed"}
+var cephChanges = []string{
+	"client.bootstrap-osd", "client.crash", "client.nvmeof.", "config-key set key=castellan/", "pin group_name=csi pin_setting=1 pin_type=distributed",
+}
 
 // adopt starts the operator and checks that it disturbs nothing.
 func (f *fixture) adopt() {
@@ -71,6 +75,8 @@ func TestAdoptEveryKind(t *testing.T) {
 	options := must(config.New(f.ceph).Dump(t.Context()))
 	f.adopt()
 	f.expectRookCanRead()
+	crash := nodespec.CrashUser()
+	f.equal("caps of the crash key", crash.Caps, must(auth.New(f.ceph).Get(t.Context(), crash.Entity)).Caps)
 	t.Run("then upgrade", func(t *testing.T) {
 		testlevel.Slow(t)
 		f.T = t

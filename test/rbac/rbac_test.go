@@ -84,8 +84,8 @@ func roleFiles(t *testing.T) []string {
 	return files
 }
 
-// No role allows privilege escalation. This covers every ServiceAccount, because anyone who can
-// create pods in a namespace can use all of them.
+// No single rule grants a forbidden permission, apart from the exceptions. That does not rule out a chain of
+// steps: TestWritesAreConfined and TestNoAccountEscalates cover those.
 func TestRules(t *testing.T) {
 	// These must match exactly, so that no verb is added unnoticed.
 	exceptions := map[string]rbacv1.PolicyRule{
@@ -221,13 +221,14 @@ func install(t *testing.T, files ...string) client.Client {
 	return c
 }
 
-// as returns a client of a service account of rook-ceph.
-func as(t *testing.T, account string) client.Client {
+// as returns a client of a service account of rook-ceph, whose token may be bound to a node.
+func as(t *testing.T, account string, node ...string) client.Client {
 	t.Helper()
 	cfg := server.Config(t)
 	cfg.Impersonate = rest.ImpersonationConfig{
 		UserName: "system:serviceaccount:rook-ceph:" + account,
 		Groups:   []string{"system:serviceaccounts", "system:serviceaccounts:rook-ceph", "system:authenticated"},
+		Extra:    map[string][]string{"authentication.kubernetes.io/node-name": node},
 	}
 	return envtestx.NewClient(t, cfg, scheme(t))
 }
@@ -241,6 +242,8 @@ func TestOperatorPermissions(t *testing.T) {
 	admin := install(t, "common.yaml", "operator.yaml")
 	op := as(t, "rook-ceph-system")
 	ctx := t.Context()
+	// Other tests install bucket-claims.yaml on the same server.
+	must(t, client.IgnoreNotFound(admin.Delete(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-object-bucket"}})))
 	template := corev1.PodTemplateSpec{
 		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"a": "b"}},
 		Spec:       corev1.PodSpec{RestartPolicy: corev1.RestartPolicyNever, Containers: []corev1.Container{{Name: "x", Image: "x"}}},
@@ -338,8 +341,9 @@ func checkCluster(ctx context.Context, t *testing.T, admin, op client.Client) {
 // The OSD prepare ServiceAccount can write only node reports.
 func TestNodePermissions(t *testing.T) {
 	admin := install(t, "common.yaml")
-	node := as(t, "rook-ceph-osd")
+	node := as(t, "rook-ceph-osd", "node1.example.com")
 	ctx := t.Context()
+	const own = "rook-ceph-osd-node1.example.com-status"
 	report := func(name string, data map[string]any, owners []any) error {
 		meta := map[string]any{"name": name, "namespace": ns}
 		if owners != nil {
@@ -363,7 +367,7 @@ func TestNodePermissions(t *testing.T) {
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
-	for _, name := range []string{"rook-ceph-osd-node1-status", "rook-ceph-osd-0123456789abcdef0123456789abcdef-status", "local-device-node1.example.com"} {
+	for _, name := range []string{own, "local-device-node1.example.com"} {
 		for _, state := range []string{"starting", "completed"} {
 			if err := report(name, map[string]any{"status": state}, nil); err != nil {
 				t.Errorf("%s, %s: %v", name, state, err)
@@ -372,14 +376,18 @@ func TestNodePermissions(t *testing.T) {
 	}
 	owner := []any{map[string]any{"apiVersion": "v1", "kind": "Node", "name": "x", "uid": "1"}}
 	forbidden := map[string]error{
-		"another name":        report("rook-config-override", map[string]any{"config": "x"}, nil),
-		"the settings":        report("rook-ceph-operator-config", map[string]any{"ROOK_LOG_LEVEL": "TRACE"}, nil),
-		"a name around it":    report("x-rook-ceph-osd-node1-status", nil, nil),
-		"an owner":            report("rook-ceph-osd-node1-status", map[string]any{"status": "x"}, owner),
-		"reading a ConfigMap": node.Get(ctx, client.ObjectKey{Namespace: ns, Name: "rook-ceph-mon-endpoints"}, &corev1.ConfigMap{}),
-		"reading Secrets":     node.List(ctx, &corev1.SecretList{}, client.InNamespace(ns)),
-		"deleting a report":   node.Delete(ctx, &corev1.ConfigMap{ObjectMeta: named("rook-ceph-osd-node1-status")}),
-		"making a pod":        node.Create(ctx, &corev1.Pod{ObjectMeta: named("x")}),
+		"another name":           report("rook-config-override", map[string]any{"config": "x"}, nil),
+		"the settings":           report("rook-ceph-operator-config", map[string]any{"ROOK_LOG_LEVEL": "TRACE"}, nil),
+		"a name around it":       report("x-"+own, nil, nil),
+		"another node's report":  report("rook-ceph-osd-node1-status", nil, nil),
+		"another node's devices": report("local-device-node2", nil, nil),
+		"a token without a node": as(t, "rook-ceph-osd").Patch(ctx, &corev1.ConfigMap{ObjectMeta: named(own)}, merge(`{"data":{"a":"b"}}`)),
+		"a finalizer":            node.Patch(ctx, &corev1.ConfigMap{ObjectMeta: named(own)}, merge(`{"metadata":{"finalizers":["a.b/c"]}}`)),
+		"an owner":               report(own, map[string]any{"status": "x"}, owner),
+		"reading a ConfigMap":    node.Get(ctx, client.ObjectKey{Namespace: ns, Name: "rook-ceph-mon-endpoints"}, &corev1.ConfigMap{}),
+		"reading Secrets":        node.List(ctx, &corev1.SecretList{}, client.InNamespace(ns)),
+		"deleting a report":      node.Delete(ctx, &corev1.ConfigMap{ObjectMeta: named("rook-ceph-osd-node1-status")}),
+		"making a pod":           node.Create(ctx, &corev1.Pod{ObjectMeta: named("x")}),
 	}
 	for what, err := range forbidden {
 		if !apierrors.IsForbidden(err) && !apierrors.IsInvalid(err) {

@@ -44,8 +44,8 @@ type CephNVMeOFGatewayList struct {
 // NVMeOFGatewaySpec is one group of gateways.
 type NVMeOFGatewaySpec struct {
 	// Image is the container image of the gateway. When unset, it is the one
-	// that the running Ceph release names in its configuration
-	// (mgr/cephadm/container_image_nvmeof). A change restarts the gateways one
+	// that this operator release names for the running Ceph version, or for
+	// adopted gateways the one they had. A change restarts the gateways one
 	// by one.
 	// +optional
 	// +kubebuilder:validation:MinLength=1

@@ -79,6 +79,10 @@ deleteUnusedCrushRules: true
 enforceHostNetwork: false
 # Make containers with host paths privileged, for SELinux. Always true on OpenShift.
 hostpathRequiresPrivileged: false
+# Refuse images, host paths and probe commands in the Ceph kinds other than CephCluster.
+restrictChildPods: false
+# The complete image references that these kinds may name nevertheless.
+allowedChildImages: []
 # The node label that holds the host name. Empty: kubernetes.io/hostname.
 customHostnameLabel: ""
 

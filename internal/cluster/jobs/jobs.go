@@ -143,7 +143,7 @@ func Ref(j *batchv1.Job) *batchv1.Job {
 func Output(p *corev1.Pod) (message string) {
 	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
 		if t := c.State.Terminated; t != nil && t.ExitCode == 0 && t.Message != "" {
-			message = t.Message
+			message = t.Message[:min(len(t.Message), maxOutput)]
 		}
 	}
 	return message
@@ -200,3 +200,6 @@ func hasLeftPod(name string, pods []corev1.Pod) bool {
 	}
 	return false
 }
+
+// maxOutput is the kubelet's limit for a termination message. The API server does not enforce it.
+const maxOutput = 4096

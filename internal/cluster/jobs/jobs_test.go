@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -80,5 +81,12 @@ func TestErrorIsTheLatestMessage(t *testing.T) {
 	}
 	if s := Evaluate("j", job(batchv1.JobFailed, 0), pods, now, Policy{}); s.Error != "cryptsetup hangs on /dev/sdb" {
 		t.Errorf("%q", s.Error)
+	}
+}
+
+func TestOutputIsBounded(t *testing.T) {
+	ended := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: strings.Repeat("x", 1<<20)}}
+	if n := len(Output(&corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{State: ended}}}})); n != maxOutput {
+		t.Errorf("%d bytes", n)
 	}
 }

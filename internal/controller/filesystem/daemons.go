@@ -1,6 +1,7 @@
 package filesystem
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -139,7 +140,7 @@ func validateServer(f *cephv1.CephFilesystem) error {
 
 // planDaemons plans the daemons of an existing filesystem. Its actions are independent of each other.
 func (s *state) planDaemons(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
-	if err := validateServer(f); err != nil {
+	if err := cmp.Or(validateServer(f), child.CheckPods(cluster.Settings.Children, &f.Spec)); err != nil {
 		return child.Invalid(err)
 	}
 	p := s.planLeftovers(s.ids)

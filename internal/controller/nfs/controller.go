@@ -3,6 +3,7 @@
 package nfs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
@@ -71,7 +73,7 @@ func (c *controller) Observe(ctx context.Context, n *cephv1.CephNFS, cluster acc
 		return s, nil
 	}
 	s.Builder = spec.Builder{NFS: n, Cluster: cluster.Pods, ClusterSpec: &cluster.Object.Spec, MonHost: cluster.List.MonHost()}
-	s.invalid = spec.CheckServers(n)
+	s.invalid = checkServers(n, cluster.Settings.Children)
 	for _, observe := range []func(context.Context, *state, access.Cluster) error{
 		c.observeSources, c.observePool, c.observeServices, c.observeLostPods, observeExports, c.observeDeletion, c.observeServers,
 	} {
@@ -80,6 +82,10 @@ func (c *controller) Observe(ctx context.Context, n *cephv1.CephNFS, cluster acc
 		}
 	}
 	return s, nil
+}
+
+func checkServers(n *cephv1.CephNFS, limits settings.Children) error {
+	return cmp.Or(spec.CheckServers(n), child.CheckPods(limits, &n.Spec))
 }
 
 func (*controller) Plan(n *cephv1.CephNFS, cluster access.Cluster, s state) kit.Plan {

@@ -263,7 +263,7 @@ func TestOneOnEachNodeWithDaemons(t *testing.T) {
 		t.Errorf("runs on %v as %v", pod.NodeSelector, *pod.Containers[0].SecurityContext.RunAsUser)
 	}
 	if diff := cmp.Diff([]string{
-		"client.crashmap[mgr:allow rw mon:allow profile crash]",
+		`client.crashmap[mgr:allow profile crash, allow command "crash prune" mon:allow profile crash]`,
 		"client.ceph-exportermap[mds:allow r mgr:allow r mon:allow profile ceph-exporter osd:allow r]",
 	}, w.users(t.Context())); diff != "" {
 		t.Errorf("users (-want +got):\n%s", diff)

@@ -17,9 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
-	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
@@ -38,16 +36,12 @@ import (
 const (
 	ReasonCephTooOld     = "CephTooOld"
 	ReasonPoolNotFound   = "PoolNotFound"
-	ReasonImageUnknown   = "ImageUnknown"
 	ReasonConfigUnusable = "ConfigMapUnusable"
 	ReasonUnavailable    = "GatewayUnavailable"
 )
 
-const (
-	imageOption = "mgr/cephadm/container_image_nvmeof"
-	// poll applies while blocked, and resync otherwise. Ceph and the user's ConfigMap are not watched.
-	poll, resync = 5 * time.Second, 30 * time.Second
-)
+// poll applies while blocked, and resync otherwise. Ceph and the user's ConfigMap are not watched.
+const poll, resync = 5 * time.Second, 30 * time.Second
 
 // Define returns the CephNVMeOFGateway controller.
 func Define(r access.Reader) kit.Definition {
@@ -68,11 +62,11 @@ type state struct {
 	inUse  *kit.Wait
 	remove bool
 
-	pods                     podspec.Cluster
-	settings                 podspec.User
-	enforceHostNetwork       bool
-	image, keyType, cephConf string
-	options                  options
+	pods                         podspec.Cluster
+	settings                     podspec.User
+	enforceHostNetwork           bool
+	inherited, keyType, cephConf string
+	options                      options
 
 	group nvmegw.Map
 	// ids are the gateways of the spec. held are further ones that cannot be removed yet.
@@ -110,7 +104,9 @@ func (c controller) Observe(ctx context.Context, gw *cephv1.CephNVMeOFGateway, c
 	if s.group, err = groupOf(gw).Show(ctx, cluster.Ceph); err != nil {
 		return s, err
 	}
-	for _, observe := range []func(context.Context, *state, access.Cluster) error{c.observeConfig, c.observeGroup, observeCeph, c.observeUse, c.observeDaemons} {
+	for _, observe := range []func(context.Context, *state, access.Cluster) error{
+		c.observeConfig, c.observeGroup, c.observeInherited, observeCeph, c.observeUse, c.observeDaemons,
+	} {
 		if err := observe(ctx, s, cluster); err != nil {
 			return s, err
 		}
@@ -126,7 +122,7 @@ func (c controller) observeConfig(ctx context.Context, s *state, cluster access.
 		_, err = kube.Get(ctx, from, s.key(ref), &custom)
 	}
 	s.cephConf = cephconf.Compose(override.Data[configKey], cluster.Identity.FSID, cluster.List.MonHost())
-	if invalid := validate(s.gw); invalid != nil {
+	if invalid := cmp.Or(validate(s.gw), child.CheckPods(cluster.Settings.Children, &s.gw.Spec)); invalid != nil {
 		s.refuse(kit.Plan{Err: invalid})
 	} else if ref != "" && custom.Data[configKey] == "" {
 		s.block(ReasonConfigUnusable, "spec.configMapRef: there is no ConfigMap "+ref+" with the key "+configKey, "create it")
@@ -149,6 +145,23 @@ func (c controller) observeGroup(ctx context.Context, s *state, _ access.Cluster
 	return err
 }
 
+// observeInherited finds the image of gateways that were adopted without spec.image.
+func (c controller) observeInherited(ctx context.Context, s *state, _ access.Cluster) error {
+	if s.gw.Spec.Image != "" {
+		return nil
+	}
+	for _, id := range s.ids {
+		d, err := kube.Lookup[appsv1.Deployment](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), s.key(nameOf(id)))
+		if err != nil {
+			return err
+		}
+		if d != nil && s.inherited == "" {
+			s.inherited = inheritedImage(d)
+		}
+	}
+	return nil
+}
+
 func observeCeph(ctx context.Context, s *state, cluster access.Cluster) error {
 	pools, err := pool.Recent(ctx, cluster.Recent())
 	if err != nil {
@@ -156,14 +169,6 @@ func observeCeph(ctx context.Context, s *state, cluster access.Cluster) error {
 	}
 	if _, ok := pools.Pools[cephv1.NVMeOFPoolName]; !ok {
 		s.block(ReasonPoolNotFound, "pool "+cephv1.NVMeOFPoolName+" does not exist", "create a CephBlockPool with spec.name: "+cephv1.NVMeOFPoolName)
-	}
-	if s.image = s.gw.Spec.Image; s.image == "" {
-		if s.image, err = config.New(cluster.Ceph).Get(ctx, "mgr", imageOption); err != nil && !ceph.NotFound(err) {
-			return err
-		}
-	}
-	if s.image == "" {
-		s.block(ReasonImageUnknown, "spec.image is not set, and Ceph has no "+imageOption, "set spec.image")
 	}
 	entities, err := auth.Recent(ctx, cluster.Recent())
 	if cephx.Selectable(cluster.Object) {

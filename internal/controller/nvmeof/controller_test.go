@@ -39,7 +39,6 @@ func newGateway() *gateway {
 
 func newFixture(t testing.TB) *ct.Fixture {
 	f := ct.New(t, Define).RunDeployments()
-	f.Ceph.SetOption("mgr", imageOption, "gateway:1")
 	if err := errors.Join(
 		ceph.Discard(f.Ceph.Mon(t.Context(), ceph.Cmd("mon set", "name", "auth_allowed_ciphers", "value", "aes,aes256k"))),
 		ceph.Discard(f.Ceph.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", cephv1.NVMeOFPoolName, "pg_num", 1, "yes_i_really_mean_it", true))),
@@ -137,7 +136,7 @@ func TestLifecycle(t *testing.T) {
 			return f.World
 		},
 		Acts: []kittest.Act{
-			ct.Create(newGateway()), ready(), only(a, b), ct.Runs(b, "gateway:1"),
+			ct.Create(newGateway()), ready(), only(a, b), ct.Runs(b, "nvmeof:1.7"),
 			configured(b, configKey, "\nname = "+b+"\n", "\ngroup = g\n", "\nid = nvmeof."+b+"\n", "\npool = .nvmeof\n"),
 			edit(func(s *cephv1.NVMeOFGatewaySpec) {
 				s.Ports, s.ExternalServiceType = &cephv1.NVMeOFGatewayPorts{IOPort: 4421, GatewayPort: 5600, DiscoveryPort: 8010}, corev1.ServiceTypeLoadBalancer
@@ -169,9 +168,9 @@ func TestUpdateKeepsAPath(t *testing.T) {
 		return changed, err
 	}
 	f.Play(t,
-		setImage("broken"), ct.Runs(a, "broken"), ct.Runs(b, "gateway:1"),
-		setImage("gateway:2"), ct.Runs(a, "gateway:2"), ct.Runs(b, "gateway:1"),
-		beacon(cephtest.NVMeGateway{State: nvmegw.Available, Paths: " 1: OWNER_WAIT_FAILBACK_PREPARED "}, a), expect(budget.ReasonSwitching, a), ct.Runs(b, "gateway:1"),
+		setImage("broken"), ct.Runs(a, "broken"), ct.Runs(b, "nvmeof:1.7"),
+		setImage("gateway:2"), ct.Runs(a, "gateway:2"), ct.Runs(b, "nvmeof:1.7"),
+		beacon(cephtest.NVMeGateway{State: nvmegw.Available, Paths: " 1: OWNER_WAIT_FAILBACK_PREPARED "}, a), expect(budget.ReasonSwitching, a), ct.Runs(b, "nvmeof:1.7"),
 		become(nvmegw.Available, a), ct.Runs(b, "gateway:2"), become(nvmegw.Available, b), ready(),
 		become(nvmegw.Unavailable, b), expect(ReasonUnavailable, b),
 		setImage("gateway:3"), ct.Runs(a, "gateway:2"),
@@ -199,7 +198,7 @@ func TestDeletionIsBlockedWhileInUse(t *testing.T) {
 	newFixture(t).Play(t, ct.Create(newGateway()), ct.Create(volume("ours", b)), ct.Create(volume("theirs", a+"-a")),
 		ct.Delete(newGateway()), blocked("PersistentVolume ours ("),
 		beacon(cephtest.NVMeGateway{State: nvmegw.Available, Namespaces: 3}, a), ct.Delete(volume("ours", "")), blocked("3 NVMe namespaces"),
-		ct.Delete(volume("theirs", "")), ct.Delete(&appsv1.Deployment{ObjectMeta: named(b)}), ct.Runs(b, "gateway:1"),
+		ct.Delete(volume("theirs", "")), ct.Delete(&appsv1.Deployment{ObjectMeta: named(b)}), ct.Runs(b, "nvmeof:1.7"),
 		ct.Step("store", func(ctx context.Context, f *ct.Fixture) error {
 			state := ceph.Object{Pool: ".nvmeof", Name: "nvmeof.g.state"}
 			return errors.Join(f.Ceph.WriteObject(ctx, state, nil), f.Ceph.SetOmap(ctx, state, map[string][]byte{"subsystem_n": {1}, "namespace_n_1": {1}, "namespace_n_2": {1}}))
@@ -255,7 +254,6 @@ func TestBadInputLeavesGatewaysRunning(t *testing.T) {
 
 func TestPrerequisites(t *testing.T) {
 	for reason, remove := range map[string]func(*ct.Fixture){
-		ReasonImageUnknown: func(f *ct.Fixture) { f.Ceph.RejectOptions(imageOption) },
 		ReasonPoolNotFound: func(f *ct.Fixture) {
 			f.Ceph.SetOption("global", "mon_allow_pool_delete", "true")
 			if err := pool.New(f.Ceph).Delete(t.Context(), cephv1.NVMeOFPoolName); err != nil {

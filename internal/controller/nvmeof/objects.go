@@ -16,6 +16,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 const (
@@ -27,11 +29,32 @@ const (
 	configKey      = "config"
 	// configAnnotation restarts a pod when its nvmeof.conf changes.
 	configAnnotation = "castellan.ceph.io/config-hash"
+	// inheritedAnnotation on a Deployment holds the image that its group had under a former operator.
+	inheritedAnnotation = "castellan.ceph.io/inherited-image"
 	// cephDir is where the gateway's monitor client insists on finding ceph.conf and keyring.
 	cephDir    = "/etc/ceph"
 	configDir  = "/etc/nvmeof"
 	configFile = configDir + "/nvmeof.conf"
 )
+
+// defaultImage returns cephadm's default in Ceph 20.2.4 or 20.2.0. It is not read from Ceph, where every key
+// with "mon allow rw" could choose the image of a privileged container.
+func defaultImage(cephVersion string) string {
+	if v, _ := release.ParseLabel(cephVersion); v.AtLeast(release.V(20, 2, 4)) {
+		return "quay.io/ceph/nvmeof:1.7"
+	}
+	return "quay.io/ceph/nvmeof:1.5"
+}
+
+// inheritedImage returns the image that a former operator chose for d, or "".
+func inheritedImage(d *appsv1.Deployment) string {
+	for _, c := range d.Spec.Template.Spec.Containers {
+		if c.Name == container && rollout.Foreign(d) {
+			return c.Image
+		}
+	}
+	return d.Annotations[inheritedAnnotation]
+}
 
 // idsOf returns the IDs of the first n gateways: <name>-a, <name>-b, ...
 func idsOf(gw *cephv1.CephNVMeOFGateway, n int) (ids []string) {
@@ -84,7 +107,8 @@ func (s *state) gatewayContainer() corev1.Container {
 		return corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(port)}}
 	}
 	c := corev1.Container{
-		Name: container, Image: s.image, ImagePullPolicy: s.pods.PullPolicy, Args: []string{"-c", configFile}, Resources: spec.Resources,
+		Name: container, Image: cmp.Or(spec.Image, s.inherited, defaultImage(s.pods.CephVersion)), ImagePullPolicy: s.pods.PullPolicy,
+		Args: []string{"-c", configFile}, Resources: spec.Resources,
 		VolumeMounts:    []corev1.VolumeMount{{Name: "ceph", MountPath: cephDir, ReadOnly: true}, {Name: "config", MountPath: configDir}},
 		SecurityContext: &corev1.SecurityContext{Privileged: new(true)}, // for SPDK
 		// The management port opens once the mons know of the new process and the subsystems are loaded.
@@ -129,6 +153,9 @@ func (s *state) deployment(id, keyVersion string) *appsv1.Deployment {
 	podspec.AddUnreachableToleration(&pod, c)
 	deployment := podspec.Deployment(c, d, pod, s.settings)
 	deployment.Spec.Template.Annotations[configAnnotation] = naming.Hash(s.config(id))
+	if s.inherited != "" {
+		metav1.SetMetaDataAnnotation(&deployment.ObjectMeta, inheritedAnnotation, s.inherited)
+	}
 	return deployment
 }
 

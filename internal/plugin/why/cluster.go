@@ -91,7 +91,7 @@ func (q *inquiry) unusedDisks(f *Finding, namespace string) {
 		f.needs(about("device reports").is(Unknown, "%v", err))
 	}
 	f.needs(follow(slices.Sorted(maps.Keys(all)), func(name string) *Finding {
-		node := about("disks of " + all[name].Labels["node"])
+		node := about("disks of " + reports.Node(all[name]))
 		devices, err := reports.Devices(all[name])
 		if err != nil {
 			return node.is(Unknown, "%v", err)

@@ -308,7 +308,7 @@ spec:
       - emptyDir: {}
         name: castellan-bin
       - hostPath:
-          path: /var/lib/rook/exporter
+          path: /var/lib/rook/rook-ceph/gateway-sockets/my-store
           type: DirectoryOrCreate
         name: ceph-daemons-sock-dir
       - hostPath:

@@ -97,13 +97,13 @@ rook-ceph-cmd-reporter: []
 rook-ceph-default: []
 rook-ceph-nvmeof: []
 rook-ceph-rgw: []
-# For the sidecar of a mgr pod adopted from Rook. Castellan's mgr pods mount no token.
+# For the sidecar of a mgr pod adopted from Rook. The policy castellan-mgr-role limits it to one label.
 rook-ceph-mgr:
   - {apiGroups: [""], resources: [pods], verbs: [get, list, update]}
-# Per-node device reports. The policy castellan-node-reports limits the ConfigMap names.
+# Per-node device reports. The policy castellan-node-reports limits each node to its own.
 rook-ceph-osd:
   - {apiGroups: [""], resources: [configmaps], verbs: [create, patch]}
-# The Job that requests the removal of OSDs.
+# The Job that requests the removal of OSDs. The policy castellan-purge-requests limits it to that.
 rook-ceph-purge-osd:
   - {apiGroups: [apps], resources: [deployments], verbs: [get, patch]}
 {{- end }}

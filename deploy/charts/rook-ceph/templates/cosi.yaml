@@ -9,6 +9,19 @@ metadata:
 {{- with .Values.imagePullSecrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- end }}
+---
+# The driver writes only the credentials of a BucketAccess, and so cannot request a token.
+{{ include "rook-ceph.policy" (list . "castellan-cosi-credentials") }}
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], operations: [CREATE, UPDATE, DELETE], resources: [secrets]}
+  matchConditions:
+    - name: driver-account
+      expression: >-
+        {{ include "rook-ceph.isAccount" ":objectstorage-provisioner" }}
+  validations:
+    - expression: "[object, oldObject].all(s, s == null || (s.type == 'Opaque' && 'BucketInfo' in s.?data.orValue({})))"
+      message: the COSI driver writes only Opaque Secrets with the key BucketInfo
 {{- if .Values.rbacEnable }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

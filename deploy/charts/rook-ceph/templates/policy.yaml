@@ -1,45 +1,87 @@
-# The OSD prepare ServiceAccount may write only node status ConfigMaps.
-# A Role cannot select ConfigMaps by name pattern, but this policy can.
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
-  name: castellan-node-reports
-  {{ include "castellan.labels" . }}
-spec:
-  failurePolicy: Fail
+# The sidecar of a mgr that was adopted from Rook marks the active mgr.
+{{ include "rook-ceph.policy" (list . "castellan-mgr-role") }}
   matchConstraints:
     resourceRules:
-      - apiGroups: [""]
-        apiVersions: [v1]
-        operations: [CREATE, UPDATE]
-        resources: [configmaps]
+      - {apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [pods]}
+  matchConditions:
+    - name: mgr-account
+      expression: >-
+        {{ include "rook-ceph.isAccount" ":rook-ceph-mgr" }}
+  {{- include "rook-ceph.onlyChanges" (dict "app" "rook-ceph-mgr" "field" "labels" "other" "annotations" "keys" (list "mgr_role")) }}
+---
+# The purge Job asks the operator to remove OSDs.
+{{ include "rook-ceph.policy" (list . "castellan-purge-requests") }}
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [apps], apiVersions: [v1], operations: [UPDATE], resources: [deployments]}
+  matchConditions:
+    - name: purge-account
+      expression: >-
+        {{ include "rook-ceph.isAccount" ":rook-ceph-purge-osd" }}
+  {{- $requests := list "osd.rook.io/remove" "osd.rook.io/preserve-pvc" }}
+  {{- include "rook-ceph.onlyChanges" (dict "app" "rook-ceph-osd" "field" "annotations" "other" "labels" "keys" $requests) }}
+---
+# Outside its namespaces, which are those where it may delete, the operator writes only the Secrets and
+# ConfigMaps of bucket claims and object users. A restored one may have lost its owner, but keeps its label.
+{{ include "rook-ceph.policy" (list . "castellan-tenant-credentials") }}
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [secrets, configmaps]}
+  matchConditions:
+    - name: operator-elsewhere
+      expression: >-
+        {{ include "rook-ceph.isAccount" ":rook-ceph-system" }} &&
+        !authorizer.group('').resource(request.resource.resource).namespace(request.namespace).check('delete').allowed()
+  variables:
+    - {name: subject, expression: "oldObject == null ? object : oldObject"}
+    - name: owned
+      expression: variables.subject.metadata.?ownerReferences.orValue([]).exists(r, r.kind in ['ObjectBucketClaim', 'CephObjectStoreUser'])
+    - name: labelled
+      expression: variables.subject.metadata.?labels.orValue({}).exists(k, k in ['bucket-provisioner', 'rook_object_store'])
+  validations:
+    - expression: variables.owned || (oldObject != null && variables.labelled)
+      message: outside its namespaces the operator writes only what belongs to an ObjectBucketClaim or a CephObjectStoreUser
+    - expression: dyn(object).?type.orValue('Opaque') in ['Opaque', 'kubernetes.io/rook']
+      message: outside its namespaces the operator writes only Secrets of the types Opaque and kubernetes.io/rook
+---
+# A PersistentVolume with a host path would give a CSI controller the files of any node.
+{{ include "rook-ceph.policy" (list . "castellan-csi-volumes") }}
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [persistentvolumes]}
+  matchConditions:
+    - name: controller-account
+      expression: >-
+        {{ include "rook-ceph.isAccount" "-ctrlplugin-sa" }}
+  validations:
+    - expression: has(object.spec.csi)
+      message: a CSI controller creates only CSI volumes
+---
+# A node writes only its own reports. The operator learns the node from a report's name.
+# Rook's Role, which may update ConfigMaps, is exempt, so that Rook keeps working in other namespaces.
+{{ include "rook-ceph.policy" (list . "castellan-node-reports") }}
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [""], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [configmaps]}
   matchConditions:
     - name: node-account
-      expression: request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':rook-ceph-osd')
+      expression: >-
+        {{ include "rook-ceph.isAccount" ":rook-ceph-osd" }} &&
+        !authorizer.group('').resource('configmaps').namespace(request.namespace).check('update').allowed()
+  variables:
+    - {name: nodes, expression: "request.userInfo.?extra[?'authentication.kubernetes.io/node-name'].orValue([])"}
   validations:
-    - expression: object.metadata.name.matches('^(rook-ceph-osd-.+-status|local-device-.+)$')
-      message: the account rook-ceph-osd writes only ConfigMaps rook-ceph-osd-<node>-status and local-device-<node>
-    - expression: oldObject == null || oldObject.metadata.?ownerReferences.orValue([]) == object.metadata.?ownerReferences.orValue([])
-      message: the account rook-ceph-osd does not change owners
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: castellan-node-reports
-  {{ include "castellan.labels" . }}
-spec:
-  policyName: castellan-node-reports
-  validationActions: [Deny]
+    - expression: variables.nodes.exists(n, object.metadata.name in ['rook-ceph-osd-' + n + '-status', 'local-device-' + n])
+      message: rook-ceph-osd writes only the ConfigMaps rook-ceph-osd-<node>-status and local-device-<node> of the node in its token
+    {{- range list "ownerReferences" "finalizers" }}
+    - expression: >-
+        object.metadata.?{{ . }}.orValue([]) == (oldObject == null ? [] : oldObject.metadata.?{{ . }}.orValue([]))
+      message: rook-ceph-osd does not change {{ . }}
+    {{- end }}
 ---
 # The import of an external cluster has objects of the same names as the identity of a managed one.
 # It is recognized by its placeholders.
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
-  name: castellan-identity
-  {{ include "castellan.labels" . }}
-spec:
-  failurePolicy: Fail
+{{ include "rook-ceph.policy" (list . "castellan-identity") }}
   matchConstraints:
     resourceRules:
       - apiGroups: [""]
@@ -61,12 +103,3 @@ spec:
         variables.after[?'mapping'].orValue('') != '{}' ||
         !variables.before[?'mapping'].orValue('').startsWith('{"node":{"')
       message: this would overwrite the mons of the Ceph cluster in this namespace; import the external cluster into another one
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: castellan-identity
-  {{ include "castellan.labels" . }}
-spec:
-  policyName: castellan-identity
-  validationActions: [Deny]

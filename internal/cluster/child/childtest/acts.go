@@ -84,3 +84,11 @@ func Steady() kittest.Act {
 		return err
 	})
 }
+
+// Restrict turns on the setting that child.CheckPods enforces.
+func Restrict(allowedImages string) kittest.Act {
+	return Step("restrict pods", func(_ context.Context, f *Fixture) error {
+		f.Settings.Children.Restricted, f.Settings.Children.AllowedImages = true, allowedImages
+		return nil
+	})
+}

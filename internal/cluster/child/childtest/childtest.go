@@ -34,6 +34,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/settings"
 )
 
 // Namespace holds the cluster and the operator. Acts use it for objects that have no namespace.
@@ -49,6 +50,8 @@ type Fixture struct {
 	// Ceph may be replaced before the scenario starts.
 	Ceph   *cephtest.Cluster
 	Events *kittest.Events
+	// Settings are the operator's.
+	Settings settings.Settings
 
 	shared *ceph.Sharing
 }
@@ -73,7 +76,7 @@ func New(t testing.TB, controllers ...func(access.Reader) kit.Definition) *Fixtu
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &Fixture{Ceph: cephtest.Healthy(t, 3, 2, cephtest.StrictReads()), Events: &kittest.Events{}}
+	f := &Fixture{Ceph: cephtest.Healthy(t, 3, 2, cephtest.StrictReads()), Events: &kittest.Events{}, Settings: settings.Default()}
 	cl := Cluster()
 	cl.Status.CephStatus = &cephv1.CephStatus{FSID: f.Ceph.FSID()}
 	if f.Store, err = kittest.NewStore(scheme, append(accesstest.Bootstrapped(t, Namespace), cl)...); err != nil {
@@ -108,6 +111,7 @@ func Of(w *kittest.World) *Fixture { return w.Data.(*Fixture) }
 func (f *Fixture) Reader() access.Reader {
 	r := accesstest.Reader(kittest.Stripped(f.World.Env.Client), nil, pods.Operator{Image: "castellan:test", Namespace: Namespace, Version: "test"})
 	r.Live = f.World.Env.Live
+	r.Settings = func(context.Context) (settings.Settings, error) { return f.Settings, nil }
 	r.Dial = func(string, conn.Config) ceph.Commander {
 		if f.shared == nil {
 			f.shared = ceph.NewSharing(f.Ceph)

@@ -45,7 +45,7 @@ func deployment(app, host string, labels map[string]string, uuid string) appsv1.
 	return d
 }
 
-func report(t *testing.T, name, node, state string, osds ...wire.OSD) corev1.ConfigMap {
+func report(t *testing.T, node, state string, osds ...wire.OSD) corev1.ConfigMap {
 	t.Helper()
 	var list []map[string]any
 	for _, o := range osds {
@@ -59,7 +59,7 @@ func report(t *testing.T, name, node, state string, osds ...wire.OSD) corev1.Con
 	if err != nil {
 		t.Fatal(err)
 	}
-	return corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"node": node}}, Data: map[string]string{"status": string(status), "osds": string(b)}}
+	return corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-" + node + "-status"}, Data: map[string]string{"status": string(status), "osds": string(b)}}
 }
 
 func mons(t *testing.T, places map[string]*endpoints.Place) endpoints.List {
@@ -109,11 +109,11 @@ func TestFindUsesAllSources(t *testing.T) {
 			deployment("rook-ceph-crashcollector", "n9", nil, ""),
 		},
 		Reports: []corev1.ConfigMap{
-			report(t, "r1", "n1.example.com", "completed", wire.OSD{ID: 1, UUID: "u1", FSID: fsid}, wire.OSD{ID: 9, UUID: "u9", FSID: "another"}),
-			report(t, "r2", "n2", "completed", wire.OSD{ID: 4, UUID: "u4", FSID: fsid}),
-			report(t, "r5", "n5", "completed"),
-			report(t, "r7", "n7", "orchestrating"), // it may have made OSDs without reporting them
-			report(t, "r8", "n8", "completed", wire.OSD{ID: 8, UUID: "u8", FSID: fsid}),
+			report(t, "n1.example.com", "completed", wire.OSD{ID: 1, UUID: "u1", FSID: fsid}, wire.OSD{ID: 9, UUID: "u9", FSID: "another"}),
+			report(t, "n2", "completed", wire.OSD{ID: 4, UUID: "u4", FSID: fsid}),
+			report(t, "n5", "completed"),
+			report(t, "n7", "orchestrating"), // it may have made OSDs without reporting them
+			report(t, "n8", "completed", wire.OSD{ID: 8, UUID: "u8", FSID: fsid}),
 		},
 	})
 	if err != nil {

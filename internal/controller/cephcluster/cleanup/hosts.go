@@ -18,6 +18,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
+	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -153,23 +154,15 @@ func osdOf(d *appsv1.Deployment) (task.OSD, bool) {
 func reported(cm *corev1.ConfigMap, fsid string, n nodes) (Host, bool, error) {
 	var status struct {
 		Status string `json:"status"`
-		OSDs   []struct {
-			Node string `json:"nodeName"`
-		} `json:"osds"`
 	}
 	if err := json.Unmarshal([]byte(cm.Data["status"]), &status); err != nil {
 		return Host{}, false, fmt.Errorf("reading the report of a node from ConfigMap %s: %w", cm.Name, err)
 	}
-	var osds []wire.OSD
-	if s := cm.Data["osds"]; s != "" {
-		if err := json.Unmarshal([]byte(s), &osds); err != nil {
-			return Host{}, false, fmt.Errorf("reading the OSDs of a node from ConfigMap %s: %w", cm.Name, err)
-		}
+	osds, err := reports.Records(cm)
+	if err != nil {
+		return Host{}, false, err
 	}
-	node := cm.Labels["node"]
-	if len(status.OSDs) > 0 && status.OSDs[0].Node != "" {
-		node = status.OSDs[0].Node // a label may be too short for a node's name
-	}
+	node := reports.Node(cm)
 	h := Host{Name: cmp.Or(n.byName[node], node), Node: node}
 	for _, o := range osds {
 		if o.FSID == fsid {

@@ -45,9 +45,11 @@ const (
 // maxName leaves room for what Kubernetes appends to the names of pods.
 const maxName = 235
 
-// CrashUser returns the Ceph user that posts crash reports.
+// CrashUser returns the Ceph user that posts and prunes crash reports. Every Ceph node has its key.
 func CrashUser() keyring.User {
-	return keyring.User{Entity: "client.crash", Secret: CrashSecret, Caps: auth.Caps{"mon": "allow profile crash", "mgr": "allow rw"}}
+	return keyring.User{Entity: "client.crash", Secret: CrashSecret, Caps: auth.Caps{
+		"mon": "allow profile crash", "mgr": `allow profile crash, allow command "crash prune"`,
+	}}
 }
 
 // ExporterUser returns the exporter's read-only Ceph user.
@@ -98,6 +100,8 @@ func ExporterOf(m *cephv1.MonitoringSpec, hostNetwork bool) Exporter {
 const (
 	crashKeyDir    = "/etc/ceph/crash-collector-keyring-store"
 	exporterKeyDir = "/etc/ceph/exporter-keyring-store"
+	// ceph-exporter reads only one directory, so castellan-node links all sockets into linksDir.
+	gatewaysDir, linksDir = "/run/gateways", "/run/sockets"
 )
 
 // CrashCollector is the Deployment of a node's crash collector. castellan-node
@@ -127,7 +131,7 @@ func CephExporter(c podspec.Cluster, e Exporter, p Place, keyVersion string, u p
 	d := podspec.Daemon{Type: "exporter", ID: "exporter", App: ExporterApp, Name: ExporterName(p.Node), Key: cephv1.KeyCephExporter, KeyringVersion: keyVersion, Stateless: true}
 	c.HostNetwork = e.HostNetwork
 	args := []string{
-		"--sock-dir", "/run/ceph", "--port", strconv.Itoa(int(e.Port)),
+		"exporter", "/run/ceph", gatewaysDir, linksDir, "--", "ceph-exporter", "--sock-dir", linksDir, "--port", strconv.Itoa(int(e.Port)),
 		"--prio-limit", strconv.FormatInt(e.PrioLimit, 10), "--stats-period", strconv.FormatInt(e.PeriodSeconds, 10),
 	}
 	if c.IPv6 || c.DualStack {
@@ -135,18 +139,26 @@ func CephExporter(c podspec.Cluster, e Exporter, p Place, keyVersion string, u p
 	}
 	pod := corev1.PodSpec{
 		TerminationGracePeriodSeconds: ptr.To[int64](2),
+		InitContainers:                []corev1.Container{podspec.CopyBin(c)},
 		Containers: []corev1.Container{{
-			Name: "ceph-exporter", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{"ceph-exporter"}, Args: args,
+			Name: "ceph-exporter", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin}, Args: args,
 			Env:   env(c, "-m $(ROOK_CEPH_MON_HOST) -n "+ExporterUser().Entity+" -k "+exporterKeyDir+"/keyring"),
 			Ports: []corev1.ContainerPort{{Name: "http-metrics", ContainerPort: e.Port, Protocol: corev1.ProtocolTCP}}, Resources: u.Resources, SecurityContext: confined(c),
 			VolumeMounts: []corev1.VolumeMount{
 				{Name: podspec.VolumeConfig, MountPath: "/etc/ceph", ReadOnly: true},
 				// A read-only mount protects the directory but still allows connecting to sockets.
 				{Name: podspec.VolumeSockets, MountPath: "/run/ceph", ReadOnly: true},
+				{Name: "gateway-sockets", MountPath: gatewaysDir, ReadOnly: true},
+				{Name: "socket-links", MountPath: linksDir},
+				{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true},
 				{Name: podspec.VolumeKeyring, MountPath: exporterKeyDir, ReadOnly: true},
 			},
 		}},
-		Volumes: []corev1.Volume{podspec.ConfigVolume(), hostVolume(podspec.VolumeSockets, c.DataDir+"/exporter"), podspec.KeyringVolume(ExporterSecret)},
+		Volumes: []corev1.Volume{
+			podspec.ConfigVolume(), hostVolume(podspec.VolumeSockets, c.DataDir+"/exporter"), podspec.KeyringVolume(ExporterSecret),
+			hostVolume("gateway-sockets", c.GatewaySockets()), binVolume(),
+			{Name: "socket-links", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+		},
 	}
 	return deployment(c, d, p, pod, u)
 }

@@ -126,6 +126,9 @@ func (c controller) Plan(d *cephv1.CephCOSIDriver, s state) kit.Plan {
 	case !s.run:
 		return stop(d, s)
 	}
+	if err := child.CheckPods(s.settings.Children, &d.Spec); err != nil {
+		return kit.Plan{Err: err}
+	}
 	p := kit.Plan{Wait: s.unmet, Next: resync}
 	if s.unmet == nil {
 		want := deployment(d, c.reader.Operator, s)

@@ -100,3 +100,9 @@ func TestAdoptDriver(t *testing.T) {
 	newFixture(t, nil).Play(t, grantRBAC(), ct.Create(former), ct.Create(newDriver()), is(ReasonRunning), ct.Runs(app, "former"),
 		setImage("driver:2"), is(ReasonRunning), ct.Runs(app, "socket serve", "selected"), ct.Delete(newDriver()), stopped())
 }
+
+func TestRefusedImageLeavesDriverRunning(t *testing.T) {
+	newFixture(t, nil).Play(t, grantRBAC(), ct.Restrict("driver:2"), ct.Create(newDriver()), is(ReasonRunning),
+		setImage("other:1"), ct.Expect(newDriver(), "Ready", "InvalidSpec", "spec.image"), ct.Runs(app, driverImage),
+		setImage("driver:2"), ct.Runs(app, "driver:2"))
+}

@@ -285,6 +285,9 @@ func (s state) namesake() string {
 }
 
 func (s state) plan(cluster access.Cluster) kit.Plan {
+	if err := child.CheckPods(cluster.Settings.Children, &s.Store.Spec); err != nil {
+		return kit.Plan{Err: err}
+	}
 	switch {
 	case len(s.Config.Problems) > 0:
 		p := invalidSpec(kit.FewOf(s.Config.Problems, "; "))

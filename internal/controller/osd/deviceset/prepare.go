@@ -2,7 +2,6 @@ package deviceset
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
+	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -128,11 +128,9 @@ func (p *planner) job(set Set, m Member) (*batchv1.Job, error) {
 }
 
 // reported returns the OSD that a prepare pod has reported for m.
-func (p *planner) reported(m Member, pod *corev1.Pod) (found wire.OSD, ok bool) {
-	if json.Unmarshal([]byte(jobs.Output(pod)), &found) != nil {
-		return found, false
-	}
-	return found, found.FSID == p.Cluster.FSID && (found.UUID == m.newUUID() || m.Template == "")
+func (p *planner) reported(m Member, pod *corev1.Pod) (wire.OSD, bool) {
+	found, err := reports.OSD([]byte(jobs.Output(pod)))
+	return found, err == nil && found.FSID == p.Cluster.FSID && (found.UUID == m.newUUID() || m.Template == "")
 }
 
 // record stores a prepared OSD and its place, which follows from the node that prepared it.

@@ -148,6 +148,10 @@ func (s State) decide(id int, records []Record) Decision {
 		d.Action, d.Why = Ignore, fmt.Sprintf("osd.%d was on node %s, which does not exist any more", id, current[0].Node)
 	case !has:
 		d.Action, d.Record = Create, current[0]
+	case s.Known[id].Up && live.elsewhere(current[0]):
+		// Any node can learn the UUID, and would get the OSD's keys with its pod.
+		d.Action, d.Record = Conflict, live.Record
+		d.Why = fmt.Sprintf("osd.%d is reported by node %s but is up on host %s; it moves only when it is down", id, current[0].Node, live.Host)
 	case live.UUID == current[0].UUID || live.UUID == "":
 		d.Action, d.Record = Keep, KeepParts(current[0], live.Record)
 	default:
@@ -155,6 +159,11 @@ func (s State) decide(id int, records []Record) Decision {
 		d.Why = fmt.Sprintf("osd.%d has a new disk: uuid %s instead of %s", id, current[0].UUID, live.UUID)
 	}
 	return d
+}
+
+// elsewhere reports whether r places the Deployment's OSD on another host.
+func (l Live) elsewhere(r Record) bool {
+	return l.UUID == r.UUID && l.Host != "" && !r.NodeGone && r.Host != l.Host
 }
 
 // KeepParts returns r with a missing DB or WAL filled in from the same OSD's previous record. The

@@ -13,6 +13,7 @@ func rec(id int, uuid, node string) Record {
 
 func TestDecide(t *testing.T) {
 	up := map[int]Known{5: {UUID: "new", Up: true, In: true}}
+	onN1 := map[int]Live{5: {UUID: "new", Host: "n1"}}
 	cases := []struct {
 		name     string
 		s        State
@@ -28,6 +29,8 @@ func TestDecide(t *testing.T) {
 		{"destroyed, Deployment still there", State{MapRead: true, Known: map[int]Known{5: {Destroyed: true}}, Records: []Record{rec(5, "old", "n1")}, Live: map[int]Live{5: {UUID: "old"}}}, Keep, "destroyed"},
 		{"new disk under the id", State{MapRead: true, Known: up, Records: []Record{rec(5, "new", "n1")}, Live: map[int]Live{5: {UUID: "old"}}}, Rebuild, "instead of old"},
 		{"one disk seen by two nodes", State{MapRead: true, Known: up, Records: []Record{rec(5, "new", "n1"), rec(5, "new", "n2")}}, Conflict, "n1 and n2"},
+		{"claimed by another node while up", State{MapRead: true, Known: up, Records: []Record{rec(5, "new", "n2")}, Live: onN1}, Conflict, "up on host n1"},
+		{"moved to another node", State{MapRead: true, Known: map[int]Known{5: {UUID: "new"}}, Records: []Record{rec(5, "new", "n2")}, Live: onN1}, Keep, ""},
 		{"fenced", State{MapRead: true, Known: up, Records: []Record{rec(5, "new", "n1")}, Live: map[int]Live{5: {UUID: "old", Skipped: true}}}, Leave, "do-not-reconcile"},
 		{"no record, runs", State{MapRead: true, Known: up, Live: map[int]Live{5: {UUID: "new"}}}, Keep, ""},
 		{"Ceph unreachable, runs", State{Records: []Record{rec(5, "other", "n1")}, Live: map[int]Live{5: {UUID: "new"}}}, Keep, "unreachable"},

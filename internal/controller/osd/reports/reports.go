@@ -1,15 +1,21 @@
 // Package reports parses the nodes' disk reports from status ConfigMaps and OSD Deployment
 // annotations. Choosing between records is left to internal/controller/osd/plan and
 // internal/controller/osd/replace/plan.
+//
+// A report is untrusted, and only its name says which node wrote it: the admission policy
+// castellan-node-reports ties that to the node in the writer's token.
 package reports
 
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
@@ -27,39 +33,89 @@ func StatusMaps(ctx context.Context, r client.Reader, ns string) (map[string]*co
 	}
 	byName := map[string]*corev1.ConfigMap{}
 	for i := range list.Items {
-		byName[list.Items[i].Name] = &list.Items[i]
+		if cm := &list.Items[i]; Node(cm) != "" {
+			byName[cm.Name] = cm
+		}
 	}
 	return byName, nil
 }
 
-// Records returns the OSDs in a node's status ConfigMap.
-func Records(cm *corev1.ConfigMap) ([]plan.Record, error) {
-	var osds []wire.OSD
-	if err := json.Unmarshal([]byte(cm.Data["osds"]), &osds); err != nil {
-		if cm.Data["osds"] == "" {
-			return nil, nil // the scan has just started
+// Node returns the name of the node that wrote a status ConfigMap, or "" if cm is none.
+func Node(cm *corev1.ConfigMap) string {
+	node := strings.TrimSuffix(strings.TrimPrefix(cm.Name, spec.App+"-"), "-status")
+	if spec.StatusMap(node) != cm.Name {
+		return ""
+	}
+	return node
+}
+
+const (
+	// maxEntries limits a list. A ConfigMap has no room for more real devices, but 1 MiB of "{}," would
+	// decode to over 100 MiB.
+	maxEntries = 4096
+	// maxOSDBytes limits an OSD's record, which is copied to annotations.
+	maxOSDBytes = 16 << 10
+)
+
+// decodeList decodes the JSON array in a key of cm, entry by entry. A missing key is an empty list.
+func decodeList[T any](cm *corev1.ConfigMap, key string, decode func([]byte) (T, error)) ([]T, error) {
+	text := cm.Data[key]
+	if text == "" || text == "null" {
+		return nil, nil
+	}
+	dec := json.NewDecoder(strings.NewReader(text))
+	if first, err := dec.Token(); err != nil || first != json.Delim('[') {
+		return nil, errors.New("not a list")
+	}
+	var all []T
+	for dec.More() {
+		if len(all) == maxEntries {
+			return nil, fmt.Errorf("more than %d entries", maxEntries)
 		}
+		var raw json.RawMessage
+		if err := dec.Decode(&raw); err != nil {
+			return nil, err
+		}
+		entry, err := decode(raw)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, entry)
+	}
+	_, err := dec.Token()
+	return all, err
+}
+
+// OSD decodes an OSD that a node has reported. It drops the PVCs, which only the operator records,
+// because they decide which volumes and which key a pod on that node gets.
+func OSD(text []byte) (o wire.OSD, err error) {
+	if len(text) > maxOSDBytes {
+		return o, fmt.Errorf("an entry is longer than %d bytes", maxOSDBytes)
+	}
+	err = json.Unmarshal(text, &o)
+	o.Volumes = nil
+	if len(validation.IsValidLabelValue(o.DeviceClass)) > 0 {
+		o.DeviceClass = "" // the API server would refuse the Deployment
+	}
+	return o, err
+}
+
+// Records returns the OSDs in a node's status ConfigMap. There are none while its first scan runs.
+func Records(cm *corev1.ConfigMap) ([]plan.Record, error) {
+	node := Node(cm)
+	records, err := decodeList(cm, "osds", func(text []byte) (plan.Record, error) {
+		o, err := OSD(text)
+		return plan.Record{OSD: o, Node: node, Host: node}, err
+	})
+	if err != nil {
 		return nil, fmt.Errorf("ConfigMap %s: its list of OSDs cannot be read: %w", cm.Name, err)
-	}
-	var status struct {
-		OSDs []struct {
-			Node string `json:"nodeName"`
-		} `json:"osds"`
-	}
-	node := cm.Labels["node"]
-	if json.Unmarshal([]byte(cm.Data["status"]), &status) == nil && len(status.OSDs) > 0 {
-		node = status.OSDs[0].Node // a label may be too short for a node's name
-	}
-	records := make([]plan.Record, 0, len(osds))
-	for _, o := range osds {
-		records = append(records, plan.Record{OSD: o, Node: node, Host: node})
 	}
 	return records, nil
 }
 
 // SharedRecords is Records through kit.Memo. The result must not be modified.
 func SharedRecords(ctx context.Context, cm *corev1.ConfigMap) ([]plan.Record, error) {
-	return kit.Memo(ctx, cm.Name, []any{cm.Labels, cm.Data}, func() ([]plan.Record, error) { return Records(cm) })
+	return kit.Memo(ctx, cm.Name, cm.Data, func() ([]plan.Record, error) { return Records(cm) })
 }
 
 // OnDeployment returns the record on an OSD's Deployment, or false if it is missing or unreadable.
@@ -88,8 +144,11 @@ func Swaps(cm *corev1.ConfigMap) (wire.Outcome, error) {
 
 // Devices returns the entries of a node's device report.
 func Devices(cm *corev1.ConfigMap) ([]wire.Device, error) {
-	var d []wire.Device
-	if err := json.Unmarshal([]byte(cm.Data["devices"]), &d); err != nil && cm.Data["devices"] != "" {
+	d, err := decodeList(cm, "devices", func(text []byte) (d wire.Device, err error) {
+		err = json.Unmarshal(text, &d)
+		return d, err
+	})
+	if err != nil {
 		return nil, fmt.Errorf("ConfigMap %s: its devices cannot be read: %w", cm.Name, err)
 	}
 	return d, nil

@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -106,8 +107,7 @@ func ReadReport(cm *corev1.ConfigMap) Report {
 		return r
 	}
 	r.State, r.Message = status.Status, status.Message
-	var devices []wire.Device
-	if err := json.Unmarshal([]byte(cm.Data["devices"]), &devices); err == nil {
+	if devices, err := reports.Devices(cm); err == nil {
 		for _, d := range devices {
 			if d.Foreign != "" {
 				r.Foreign = append(r.Foreign, d.Foreign)
@@ -215,9 +215,9 @@ type outcome struct{ busy, broken, swaps, missingDevices, unavailable []string }
 // missing, it uses spec.ReasonDeviceMissing or spec.ReasonNodeAway, which signal that everything
 // else has been provisioned.
 func summarize(observed Observed, o outcome, p *kit.Plan) {
-	reports := ""
+	hint := ""
 	if len(observed.Resolved.Nodes) > 0 {
-		reports = "see ConfigMap rook-ceph-osd-<node>-status for why each device was used or skipped"
+		hint = "see ConfigMap rook-ceph-osd-<node>-status for why each device was used or skipped"
 	}
 	blocked := len(o.busy) == 0
 	missing := slices.Sorted(slices.Values(slices.Concat(o.missingDevices, o.unavailable)))
@@ -227,9 +227,9 @@ func summarize(observed Observed, o outcome, p *kit.Plan) {
 		if len(o.busy) > 0 {
 			all = append(all, "in progress: "+kit.FewOf(o.busy, "; "))
 		}
-		p.Await(&kit.Wait{Reason: "StorageProblem", Message: kit.FewOf(all, "; "), Blocked: blocked, For: time.Minute, Hint: reports})
+		p.Await(&kit.Wait{Reason: "StorageProblem", Message: kit.FewOf(all, "; "), Blocked: blocked, For: time.Minute, Hint: hint})
 	case len(o.missingDevices) > 0:
-		p.Await(&kit.Wait{Reason: spec.ReasonDeviceMissing, Message: kit.FewOf(missing, "; "), Blocked: true, For: time.Minute, Hint: reports})
+		p.Await(&kit.Wait{Reason: spec.ReasonDeviceMissing, Message: kit.FewOf(missing, "; "), Blocked: true, For: time.Minute, Hint: hint})
 	case len(o.unavailable) > 0:
 		p.Await(&kit.Wait{Reason: spec.ReasonNodeAway, Message: kit.FewOf(missing, "; "), Blocked: true, For: time.Minute})
 	case len(o.swaps) > 0:

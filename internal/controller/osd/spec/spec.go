@@ -82,8 +82,9 @@ const PrepareDeadline = time.Hour
 // Name returns the name of OSD id's Deployment.
 func Name(id int) string { return App + "-" + strconv.Itoa(id) }
 
-// StatusMap returns the name of a node's status ConfigMap.
-func StatusMap(node string) string { return naming.Fit("rook-ceph-osd-%s-status", node, 253) }
+// StatusMap returns the name of a node's status ConfigMap. It is never shortened, because the admission
+// policy castellan-node-reports derives it from the node in a token.
+func StatusMap(node string) string { return App + "-" + node + "-status" }
 
 // JobName returns the name of a node's prepare Job, leaving room for the pod name suffix.
 func JobName(node string) string { return naming.Fit(PrepareApp+"-%s", node, 52) }

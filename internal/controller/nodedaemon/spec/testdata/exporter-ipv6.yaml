@@ -59,8 +59,14 @@ spec:
       automountServiceAccountToken: false
       containers:
       - args:
-        - --sock-dir
+        - exporter
         - /run/ceph
+        - /run/gateways
+        - /run/sockets
+        - --
+        - ceph-exporter
+        - --sock-dir
+        - /run/sockets
         - --port
         - "9999"
         - --prio-limit
@@ -70,7 +76,7 @@ spec:
         - --addrs
         - '::'
         command:
-        - ceph-exporter
+        - /castellan/castellan-node
         env:
         - name: CONTAINER_IMAGE
           value: quay.io/ceph/ceph:v20.2.4
@@ -124,10 +130,43 @@ spec:
         - mountPath: /run/ceph
           name: ceph-daemons-sock-dir
           readOnly: true
+        - mountPath: /run/gateways
+          name: gateway-sockets
+          readOnly: true
+        - mountPath: /run/sockets
+          name: socket-links
+        - mountPath: /castellan
+          name: castellan-bin
+          readOnly: true
         - mountPath: /etc/ceph/exporter-keyring-store
           name: keyring
           readOnly: true
       enableServiceLinks: false
+      initContainers:
+      - command:
+        - castellan-node
+        - copy
+        - /castellan
+        image: example.com/castellan:v1
+        imagePullPolicy: IfNotPresent
+        name: copy-castellan-node
+        resources: {}
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          privileged: false
+          readOnlyRootFilesystem: true
+          runAsGroup: 65532
+          runAsNonRoot: true
+          runAsUser: 65532
+          seccompProfile:
+            type: RuntimeDefault
+        terminationMessagePolicy: FallbackToLogsOnError
+        volumeMounts:
+        - mountPath: /castellan
+          name: castellan-bin
       nodeSelector:
         kubernetes.io/hostname: node-1
       restartPolicy: Always
@@ -156,4 +195,12 @@ spec:
         secret:
           defaultMode: 292
           secretName: rook-ceph-exporter-keyring
+      - hostPath:
+          path: /var/lib/rook/rook-ceph/gateway-sockets
+          type: DirectoryOrCreate
+        name: gateway-sockets
+      - emptyDir: {}
+        name: castellan-bin
+      - emptyDir: {}
+        name: socket-links
 status: {}

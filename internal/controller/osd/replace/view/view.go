@@ -179,7 +179,7 @@ func (v *View) ceph(ctx context.Context) {
 // Record looks up an OSD's disk record by uuid, in the node reports or on its Deployment.
 func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool) (osdplan.Record, bool) {
 	for _, r := range v.Records {
-		if r.ID == id && r.UUID == uuid {
+		if r.ID == id && r.UUID == uuid && !v.fromOtherNode(r, d) {
 			if r.Volumes != nil {
 				r = v.withNode(r)
 			}
@@ -191,6 +191,12 @@ func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool)
 		return osdplan.Record{}, false
 	}
 	return v.withNode(r), true
+}
+
+// fromOtherNode reports whether a node claims an OSD whose Deployment is pinned to another. Only the osd
+// controller follows a moved disk.
+func (v *View) fromOtherNode(r osdplan.Record, d *appsv1.Deployment) bool {
+	return d != nil && r.Volumes == nil && v.Nodes[r.Node] != nil && spec.HostOf(d) != "" && spec.HostOf(d) != r.Host
 }
 
 // AnyRecord is Record, but falls back to what Rook recorded, which names no disk. That is all there

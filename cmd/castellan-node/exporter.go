@@ -1,0 +1,86 @@
+package main
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+const (
+	// linksInterval is the exporter's default period.
+	linksInterval = 5 * time.Second
+	// maxSockets limits what is read of a directory. A gateway can fill its own.
+	maxSockets = 4096
+)
+
+func exporterCmd() *cobra.Command {
+	return &cobra.Command{
+		Use: "exporter DAEMONS GATEWAYS LINKS -- COMMAND...", Short: "Run ceph-exporter, and link the node's admin sockets into one directory",
+		Args: cobra.MinimumNArgs(4),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			go func() {
+				for tick := time.Tick(linksInterval); ; <-tick {
+					if err := linkSockets(args[0], args[1], args[2]); err != nil {
+						report(err)
+					}
+				}
+			}()
+			return runChild(cmd.Context(), args[3:])
+		},
+	}
+}
+
+// linkSockets makes links hold a link to each socket in daemons and in the subdirectories of gateways.
+// A gateway's socket cannot take the name of another type of daemon.
+func linkSockets(daemons, gateways, links string) error {
+	want := map[string]string{}
+	stores, err := os.ReadDir(gateways)
+	for _, store := range stores {
+		found, e := socketsIn(filepath.Join(gateways, store.Name()), "ceph-client.rgw.")
+		maps.Copy(want, found)
+		err = errors.Join(err, e)
+	}
+	found, e := socketsIn(daemons, "")
+	maps.Copy(want, found)
+	have, readErr := os.ReadDir(links)
+	err = errors.Join(err, e, readErr)
+	for _, entry := range have {
+		link := filepath.Join(links, entry.Name())
+		if target, e := os.Readlink(link); e == nil && target == want[entry.Name()] {
+			delete(want, entry.Name())
+		} else {
+			err = errors.Join(err, os.Remove(link))
+		}
+	}
+	for name, target := range want {
+		err = errors.Join(err, os.Symlink(target, filepath.Join(links, name)))
+	}
+	return err
+}
+
+// socketsIn returns the paths of a directory's sockets by name.
+func socketsIn(dir, prefix string) (map[string]string, error) {
+	f, err := os.Open(dir) //nolint:gosec // a directory that the pod mounts
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	entries, err := f.ReadDir(maxSockets)
+	if errors.Is(err, io.EOF) {
+		return nil, nil
+	}
+	paths := map[string]string{}
+	for _, e := range entries {
+		if e.Type() == fs.ModeSocket && strings.HasPrefix(e.Name(), prefix) {
+			paths[e.Name()] = filepath.Join(dir, e.Name())
+		}
+	}
+	return paths, err
+}

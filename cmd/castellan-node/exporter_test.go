@@ -1,0 +1,49 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func TestLinkSockets(t *testing.T) {
+	t.Chdir(t.TempDir())
+	var err error
+	for _, dir := range []string{"daemons", "gateways/a", "gateways/empty", "links"} {
+		err = errors.Join(err, os.MkdirAll(dir, 0o700))
+	}
+	const osd, gateway = "daemons/ceph-osd.0.asok", "gateways/a/ceph-client.rgw.a.a.1.2.asok"
+	for _, socket := range []string{osd, gateway, "gateways/a/ceph-osd.1.asok"} {
+		err = errors.Join(err, syscall.Mknod(socket, syscall.S_IFSOCK|0o600, 0))
+	}
+	if err = errors.Join(err, os.Symlink("../../"+osd, "gateways/a/ceph-client.rgw.link.asok")); err != nil {
+		t.Fatal(err)
+	}
+	expect := func(want ...string) {
+		t.Helper()
+		if err := linkSockets("daemons", "gateways", "links"); err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		links, _ := filepath.Glob("links/*")
+		for _, link := range links {
+			if target, _ := os.Readlink(link); strings.HasSuffix(target, filepath.Base(link)) {
+				got = append(got, target)
+			}
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("(-want +got):\n%s", diff)
+		}
+	}
+	expect(gateway, osd)
+	expect(gateway, osd)
+	if err := os.Remove(gateway); err != nil {
+		t.Fatal(err)
+	}
+	expect(osd)
+}
