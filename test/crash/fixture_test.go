@@ -8,8 +8,10 @@
 package crash
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"runtime/debug"
@@ -68,6 +70,9 @@ type fixture struct {
 	real  bool
 	op    pods.Operator
 	inv   *invariants
+	// random and commander replace the operator's constant random bytes and its direct connection to ceph.
+	random    io.Reader
+	commander ceph.Commander
 	// savedPods is a snapshot of daemon pod UIDs taken by an earlier step.
 	savedPods map[string]string
 }
@@ -137,7 +142,7 @@ func (b *fixture) attach(w *kittest.World, o options) *kittest.World {
 	}
 	w.Drivers, w.Step, w.Check, w.Digest, w.Data = b.drivers(), b.step, b.inv.after, b.digest, b
 	if !b.real {
-		w.Time = b.store.Clock
+		w.Time = func(now func() time.Time) { b.store.Clock(now); b.sim.Clock = now }
 		w.Fork = func(t testing.TB) *kittest.World { return b.fork(t).attach(&kittest.World{}, o) }
 		w.State = b.state
 	}
@@ -189,9 +194,10 @@ func (b *fixture) step(ctx context.Context) (bool, error) {
 
 // parts returns the operator's current dependencies.
 func (b *fixture) parts() operator.Parts {
+	dial := func(string, conn.Config) ceph.Commander { return cmp.Or[ceph.Commander](b.commander, b.ceph) }
 	return operator.Parts{
-		Access:   access.Reader{Live: b.c, Dial: func(string, conn.Config) ceph.Commander { return b.ceph }},
-		Operator: b.op, Settings: operator.DefaultSettings, Random: operator.FixedRandom{}, Net: b.sim,
+		Access:   access.Reader{Live: b.c, Dial: dial},
+		Operator: b.op, Settings: operator.DefaultSettings, Random: cmp.Or[io.Reader](b.random, operator.FixedRandom{}), Net: b.sim,
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -61,6 +62,8 @@ type invariants struct {
 	listed map[string]bool
 	// disks maps node and disk name to the OSD observed on it.
 	disks map[string]string
+	// ranOldImage holds the daemons that an upgrade has to restart.
+	ranOldImage map[string]bool
 	// bootstrapped: a quorum has formed. deleting: the cluster is being deleted. confirmed: its
 	// data may be destroyed.
 	bootstrapped, deleting, confirmed bool
@@ -70,7 +73,7 @@ type invariants struct {
 }
 
 func newInvariants(b *fixture) *invariants {
-	return &invariants{b: b, maxID: -1, gone: map[string]bool{}, listed: map[string]bool{}, disks: map[string]string{}}
+	return &invariants{b: b, maxID: -1, gone: map[string]bool{}, listed: map[string]bool{}, disks: map[string]string{}, ranOldImage: map[string]bool{}}
 }
 
 // fork copies the recorded history for a forked fixture.
@@ -78,6 +81,7 @@ func (i *invariants) fork(b *fixture) *invariants {
 	f := *i
 	f.b, f.broken = b, slices.Clone(i.broken)
 	f.gone, f.listed, f.disks = maps.Clone(i.gone), maps.Clone(i.listed), maps.Clone(i.disks)
+	f.ranOldImage = maps.Clone(i.ranOldImage)
 	return &f
 }
 
@@ -335,13 +339,16 @@ func (i *invariants) order(ctx context.Context) error {
 		if r == 0 {
 			continue
 		}
+		// A new OSD, which has no old image to run, waits only for daemons of an older release.
+		daemon := string(d.UID) + d.Annotations[spec.RecordAnnotation]
 		switch d.Spec.Template.Spec.Containers[0].Image {
 		case oldImage:
+			i.ranOldImage[daemon] = !spec.Replacing(d.Annotations)
 			if oldest == 0 || r < oldest {
 				oldest, oldName = r, d.Name
 			}
 		case newImage:
-			if r > newest {
+			if r > newest && (d.Labels["app"] != spec.App || i.ranOldImage[daemon]) {
 				newest, newName = r, d.Name
 			}
 		}

@@ -124,6 +124,9 @@ func (w *World) pvcJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod) err
 		if d.OSD == nil {
 			return err
 		}
+		if keys, err := w.storedKeys(ctx, req.PVCs.Data); err == nil && req.Encrypted {
+			d.Keys = KeySlots{keys[wire.CurrentKey]: false}
+		}
 	}
 	if pod.Status.Phase = corev1.PodFailed; d.OSD != nil && (d.OSD.UUID == req.UUID || req.Adopt) {
 		report, err := wire.Encode(wire.OSD{ID: d.OSD.ID, UUID: d.OSD.UUID, FSID: d.OSD.FSID, Mode: "raw", Encrypted: d.Encrypted, DeviceClass: req.DeviceClass, Data: wire.Part{Size: d.Size}})

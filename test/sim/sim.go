@@ -51,6 +51,8 @@ type Disk struct {
 	Encrypted bool
 	// Volumes of OSDs on it, where it is shared.
 	Volumes []Volume
+	// Keys is set for the encrypted volume of a PVC whose key is in a Secret.
+	Keys KeySlots
 }
 
 // Node is a simulated node.
@@ -283,7 +285,10 @@ func (w *World) DeleteNode(node string) {
 	}
 }
 
-// Break sets whether a daemon ("mon.a"), or every daemon with an image, fails to start.
+// BrokenAnnotation on a pod keeps its daemon from starting, as a wrong setting would.
+const BrokenAnnotation = "sim.castellan.io/broken"
+
+// Break sets whether a daemon ("mon.a"), the OSD with a uuid, or every daemon with an image fails to start.
 func (w *World) Break(daemon string, broken bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -606,7 +611,9 @@ func (w *World) up(p *corev1.Pod) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := w.nodes[p.Spec.NodeName]
-	return n != nil && n.Alive && p.DeletionTimestamp == nil && !w.broken[daemonOf(p)] && !w.broken[p.Spec.Containers[0].Image] && n.hasVolumes(uuidOf(p))
+	uuid := uuidOf(p)
+	broken := w.broken[daemonOf(p)] || w.broken[uuid] || w.broken[p.Spec.Containers[0].Image] || p.Annotations[BrokenAnnotation] != ""
+	return n != nil && n.Alive && p.DeletionTimestamp == nil && !broken && n.hasVolumes(uuid)
 }
 
 // daemonOf is Ceph's name of a pod's daemon, "" for other pods.
@@ -843,6 +850,8 @@ func (w *World) job(ctx context.Context, j *batchv1.Job, pods []corev1.Pod) erro
 			return w.pvcJob(ctx, j, pod)
 		}
 		return w.prepareJob(ctx, j, pod)
+	case "rook-ceph-osd-key-rotation":
+		return w.keyJob(ctx, j, pod)
 	case daemonspec.FactsApp:
 		return w.factsJob(ctx, j, pod)
 	case cleanup.App:

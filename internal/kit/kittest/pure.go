@@ -19,6 +19,9 @@ import (
 // Planning implements kit.PlanHook. It fails the run if a planner modifies its inputs, which may be
 // shared with caches and other reconciles.
 func (h *hook) Planning(controller string, obj kit.Object, observed any) (done func()) {
+	if h.trustInputs {
+		return func() {}
+	}
 	seed := maphash.MakeSeed()
 	sum := func() [2]uint64 {
 		return [2]uint64{checksum(seed, reflect.ValueOf(obj), 0), checksum(seed, reflect.ValueOf(observed), 0)}

@@ -661,6 +661,8 @@ type running struct {
 	acts    int
 	driving bool
 	watch   watcher
+	// order, if set, shuffles the controllers in each round.
+	order *rand.Rand
 }
 
 // mark returns the current state as a starting point for other runs.
@@ -790,6 +792,9 @@ func (r *running) round(ctx context.Context, all bool) error {
 	if told == nil {
 		told = r.w.Env.Client
 	}
+	if r.order != nil {
+		r.order.Shuffle(len(r.runners), func(i, j int) { r.runners[i], r.runners[j] = r.runners[j], r.runners[i] })
+	}
 	for _, runner := range r.runners {
 		keys, err := runner.Keys(ctx, told)
 		if err != nil {
@@ -802,7 +807,10 @@ func (r *running) round(ctx context.Context, all bool) error {
 			}
 			delete(r.due, p)
 			delete(r.failing, p)
-			guarded, modified := guardSharedLists(ctx)
+			guarded, modified := ctx, func() bool { return false }
+			if !r.hook.trustInputs {
+				guarded, modified = guardSharedLists(ctx)
+			}
 			res, err := runner.Reconcile.Reconcile(guarded, reconcile.Request{NamespacedName: key})
 			if modified() {
 				return fmt.Errorf("%s modified a listed object without DeepCopy", runner.Name)
@@ -862,6 +870,8 @@ type hook struct {
 	dying    bool
 	deaths   int
 	broken   []error
+	// trustInputs skips the checks for modified inputs, which take a quarter of a run's time.
+	trustInputs bool
 }
 
 // due reports whether to crash at this stage of effect n.

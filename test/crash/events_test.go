@@ -1,0 +1,333 @@
+package crash
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/test/sim"
+)
+
+// editAnnotation is a harmless change to a pod template.
+const editAnnotation = "example.com/edit"
+
+// eventKinds are the events of a history. One that does not apply to the cluster's state does nothing.
+var eventKinds = map[string]func(s *simulation, pick int) error{
+	// What users do.
+	"edit": func(s *simulation, pick int) error {
+		s.edits++
+		return s.annotatePods(pick, editAnnotation, fmt.Sprint(s.edits))
+	},
+	"break":  func(s *simulation, pick int) error { return s.annotatePods(pick, sim.BrokenAnnotation, "true") },
+	"revert": (*simulation).revert,
+	"upgrade": func(s *simulation, _ int) error {
+		return s.change("upgrade Ceph", func(c *cephv1.ClusterSpec) { c.CephVersion.Image = newImage })
+	},
+	"mon count": func(s *simulation, pick int) error {
+		count := min(among(pick, 3, 5), (len(s.nodes())-1)|1)
+		return s.change(fmt.Sprint(count, " mons"), func(c *cephv1.ClusterSpec) { c.Mon.Count = count })
+	},
+	"rotate cephx keys": func(s *simulation, _ int) error {
+		return s.change("rotate the cephx keys", func(c *cephv1.ClusterSpec) {
+			c.Security.CephX.Daemon = cephv1.CephxConfig{KeyRotationPolicy: "KeyGeneration", KeyGeneration: max(c.Security.CephX.Daemon.KeyGeneration, 1) + 1}
+		})
+	},
+	"rotate LUKS keys": func(s *simulation, _ int) error {
+		return s.change("rotate LUKS keys daily", func(c *cephv1.ClusterSpec) {
+			c.Security.KeyRotation = cephv1.KeyRotationSpec{Enabled: true, Schedule: "@daily"}
+		})
+	},
+	"remove failed OSDs": func(s *simulation, _ int) error {
+		return s.change("remove failed OSDs automatically", func(c *cephv1.ClusterSpec) { c.RemoveOSDsIfOutAndSafeToRemove = true })
+	},
+	"drain":    func(s *simulation, pick int) error { return s.cordon(among(pick, s.nodes()...), true) },
+	"uncordon": func(s *simulation, pick int) error { return s.cordon(among(pick, sorted(s.cordoned)...), false) },
+	"replace":  func(s *simulation, pick int) error { return s.request(among(pick, s.osds()...), spec.Replace) },
+	"remove":   (*simulation).remove,
+	"cancel":   func(s *simulation, pick int) error { return s.cancel(among(pick, s.cancellable()...)) },
+	"swap":     (*simulation).swap,
+	"delete":   (*simulation).deleteResource,
+	"prune":    (*simulation).prune,
+	"write":    func(s *simulation, pick int) error { s.write(pick); return nil },
+	"wait": func(s *simulation, pick int) error {
+		d := among(pick, 2*time.Minute, 15*time.Minute, 15*time.Minute, 100*time.Minute, 100*time.Minute, 50*time.Hour)
+		s.logf("wait %v", d)
+		return s.wait(d)
+	},
+
+	// Faults.
+	"crash": func(s *simulation, pick int) error {
+		mode := among(pick, kittest.Before, kittest.After, kittest.ReplyLost)
+		s.logf("the operator will crash %s effect %d from now", mode, 1+pick/3%8)
+		s.operator.Crash(1+pick/3%8, mode)
+		return nil
+	},
+	"second operator": func(s *simulation, pick int) error {
+		s.logf("a second operator will run before effect %d from now", 1+pick%8)
+		s.operator.Pause(s.ctx, 1+pick%8)
+		return nil
+	},
+	"API errors": func(s *simulation, pick int) error {
+		s.logf("API errors for %d rounds", 1+pick%10)
+		s.apiErrors = s.round + 1 + pick%10
+		return nil
+	},
+	"Ceph errors": func(s *simulation, pick int) error {
+		s.logf("Ceph errors for %d rounds", 1+pick%10)
+		s.cephErrors = s.round + 1 + pick%10
+		return nil
+	},
+	"power off": func(s *simulation, pick int) error { s.power(among(pick, s.nodes()...), false); return nil },
+	"boot":      func(s *simulation, pick int) error { s.power(among(pick, sorted(s.dead)...), true); return nil },
+	"dead disk": (*simulation).killDisk,
+	"dead mon":  (*simulation).killMon,
+	"slow down": func(s *simulation, pick int) error { return s.flags("osd set", among(pick, "noup", "norecover")) },
+	"speed up":  func(s *simulation, _ int) error { return s.flags("osd unset", "noup", "norecover") },
+}
+
+// among returns the value that pick selects, or the zero value if there is none.
+func among[T any](pick int, values ...T) (selected T) {
+	if len(values) > 0 {
+		selected = values[pick%len(values)]
+	}
+	return selected
+}
+
+func sorted(set map[string]bool) []string { return slices.Sorted(maps.Keys(set)) }
+
+func (s *simulation) nodes() (names []string) {
+	var list corev1.NodeList
+	if err := s.c.List(s.ctx, &list); err != nil {
+		s.t.Fatal(err)
+	}
+	for _, n := range list.Items {
+		names = append(names, n.Name)
+	}
+	return names
+}
+
+// fault logs something that may cause an outage by itself.
+func (s *simulation) fault(format string, args ...any) {
+	s.logf(format, args...)
+	s.lastFault, s.inv.lost = s.round, true
+}
+
+func (s *simulation) change(what string, change func(*cephv1.ClusterSpec)) error {
+	return s.edit(s.ctx, func(cl *cephv1.CephCluster) {
+		before := cl.Spec.DeepCopy()
+		if change(&cl.Spec); !reflect.DeepEqual(before, &cl.Spec) {
+			s.logf("%s", what)
+		}
+	})
+}
+
+func (s *simulation) annotatePods(pick int, key, value string) error {
+	kind := among[cephv1.KeyType](pick, "osd", "osd", "mon", "mgr")
+	return s.change(fmt.Sprintf("set %s=%s on %s pods", key, value, kind), func(c *cephv1.ClusterSpec) {
+		if c.Annotations == nil {
+			c.Annotations = cephv1.AnnotationsSpec{}
+		}
+		c.Annotations[kind] = with(c.Annotations[kind], key, value)
+	})
+}
+
+func (s *simulation) revert(int) error {
+	return s.change("revert any broken edit", func(c *cephv1.ClusterSpec) {
+		for _, annotations := range c.Annotations {
+			delete(annotations, sim.BrokenAnnotation)
+		}
+	})
+}
+
+// cordon starts or ends a drain. Every round evicts what the PodDisruptionBudgets allow.
+func (s *simulation) cordon(node string, on bool) error {
+	if node == "" {
+		return nil
+	}
+	s.logf("%s %s", map[bool]string{true: "drain", false: "uncordon"}[on], node)
+	if delete(s.cordoned, node); on {
+		s.cordoned[node], s.disturbed[node] = true, true
+	}
+	patch := fmt.Appendf(nil, `{"spec":{"unschedulable":%t}}`, on)
+	return s.c.Patch(s.ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}, client.RawPatch(types.MergePatchType, patch))
+}
+
+func (s *simulation) power(node string, on bool) {
+	switch {
+	case node == "":
+	case on:
+		s.logf("boot %s", node)
+		delete(s.dead, node)
+		s.sim.Revive(node)
+	default:
+		s.fault("power off %s", node)
+		s.dead[node], s.disturbed[node] = true, true
+		s.sim.Kill(node)
+	}
+}
+
+func (s *simulation) request(o osd, op spec.Operation) error {
+	if o.Deployment == nil || o.Annotations[spec.ReplaceAnnotation]+o.Annotations[spec.RemoveAnnotation] != "" || spec.Replacing(o.Annotations) {
+		return nil
+	}
+	s.logf("%s osd.%d", op.Verb(), o.id)
+	o.Annotations[op.Annotation()] = op.Confirmation(o.id)
+	return s.c.Update(s.ctx, o.Deployment)
+}
+
+// remove leaves small clusters alone, so that a failed disk always has somewhere to recover to.
+func (s *simulation) remove(pick int) error {
+	leaving := slices.ContainsFunc(s.osds(), func(o osd) bool { return o.Annotations[spec.RemoveAnnotation] != "" })
+	if len(s.osds()) < 8 || leaving {
+		return nil
+	}
+	return s.request(among(pick, s.osds()...), spec.Remove)
+}
+
+func (s *simulation) cancellable() []osd {
+	return slices.DeleteFunc(s.osds(), func(o osd) bool {
+		return o.Annotations[spec.ReplaceAnnotation]+o.Annotations[spec.RemoveAnnotation] == "" || spec.Remove.Automatic(o.Deployment)
+	})
+}
+
+func (s *simulation) cancel(o osd) error {
+	if o.Deployment == nil {
+		return nil
+	}
+	s.logf("cancel the request for osd.%d", o.id)
+	delete(o.Annotations, spec.ReplaceAnnotation)
+	delete(o.Annotations, spec.RemoveAnnotation)
+	return s.c.Update(s.ctx, o.Deployment)
+}
+
+// withdraw cancels all requests but that for a failed disk.
+func (s *simulation) withdraw() (err error) {
+	for _, o := range s.cancellable() {
+		if o.uuid != s.deadDisk {
+			err = errors.Join(err, s.cancel(o))
+		}
+	}
+	return err
+}
+
+func (s *simulation) replaceDeadDisk() error {
+	if i := slices.IndexFunc(s.osds(), func(o osd) bool { return o.uuid == s.deadDisk }); i >= 0 {
+		// The operator refuses a replacement while the automatic removal is on.
+		err := s.edit(s.ctx, func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = false })
+		return errors.Join(err, s.request(s.osds()[i], spec.Replace))
+	}
+	return nil
+}
+
+// swap exchanges every disk that the operator says may be pulled.
+func (s *simulation) swap(int) error {
+	for _, o := range s.osds() {
+		if node, disk := s.sim.DiskOfOSD(o.uuid); disk != nil && o.Annotations[spec.ReadyAnnotation] != "" {
+			s.logf("swap the disk of osd.%d", o.id)
+			s.sim.Pull(node, disk.Name)
+			s.plug(node, disk.Name)
+			s.inv.disks = s.sim.OSDsByDisk()
+		}
+	}
+	return nil
+}
+
+// deleteResource deletes the pool or the CephCluster by mistake. The pool's volume blocks both.
+func (s *simulation) deleteResource(pick int) error {
+	policy := among(pick, metav1.DeletePropagationBackground, metav1.DeletePropagationForeground, metav1.DeletePropagationOrphan)
+	object := among[client.Object](pick/3,
+		&cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "rook-ceph"}},
+		&cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "p"}})
+	s.logf("delete %s (%s)", object.GetName(), policy)
+	return s.c.Delete(s.ctx, object, client.PropagationPolicy(policy))
+}
+
+// prune deletes an object that the operator can recreate.
+func (s *simulation) prune(pick int) error {
+	var deployments appsv1.DeploymentList
+	var budgets policyv1.PodDisruptionBudgetList
+	if err := errors.Join(s.c.List(s.ctx, &deployments), s.c.List(s.ctx, &budgets)); err != nil {
+		return err
+	}
+	var objects []client.Object
+	for _, d := range deployments.Items {
+		if !spec.Replacing(d.Annotations) {
+			objects = append(objects, &d)
+		}
+	}
+	for _, b := range budgets.Items {
+		objects = append(objects, &b)
+	}
+	object := among(pick, objects...)
+	s.fault("prune %T %s", object, object.GetName())
+	return s.c.Delete(s.ctx, object)
+}
+
+// write changes the data of all pools, which the OSDs that are down then lack.
+func (s *simulation) write(pick int) {
+	s.logf("clients write")
+	s.edits++
+	for _, pool := range s.ceph.Pools() {
+		s.ceph.PutData(pool, int64(100+pick+60*s.edits), 1<<20)
+	}
+}
+
+// killDisk fails an OSD's disk for good, unless another has failed or it holds a last copy.
+func (s *simulation) killDisk(pick int) error {
+	o := among(pick, s.osds()...)
+	if o.Deployment == nil || slices.ContainsFunc(s.osds(), func(o osd) bool { return o.uuid == s.deadDisk }) {
+		return nil
+	}
+	trial := s.ceph.Fork(s.t)
+	trial.StopOSD(o.id)
+	if trial.WipeOSD(o.id); len(trial.DataLost()) > 0 || o.Annotations[spec.ReadyAnnotation] != "" {
+		return nil
+	}
+	s.fault("the disk of osd.%d fails", o.id)
+	s.deadDisk = o.uuid
+	s.sim.Break(o.uuid, true)
+	s.ceph.StopOSD(o.id)
+	s.ceph.WipeOSD(o.id)
+	return nil
+}
+
+// killMon lets a mon crash for good, if all others run. Only a failover restores the count.
+func (s *simulation) killMon(pick int) error {
+	cl, err := s.get(s.ctx)
+	if mons := s.ceph.RunningMons(); err == nil && len(mons) == cl.Spec.Mon.Count && len(mons) == len(s.inv.listed) && s.round-s.lastFault > graceRounds {
+		s.fault("mon %s fails", among(pick, mons...))
+		s.sim.Break("mon."+among(pick, mons...), true)
+	}
+	return err
+}
+
+// flags stand for slow OSDs: with noup, pods are ready long before Ceph has their OSDs up.
+func (s *simulation) flags(command string, flags ...string) error {
+	for _, flag := range flags {
+		if m, err := cephosd.New(s.ceph).Dump(s.ctx); err != nil || slices.Contains(m.FlagsSet, flag) == (command == "osd set") {
+			continue
+		}
+		if _, err := s.ceph.Mon(s.ctx, ceph.Cmd(command, "key", flag)); err == nil {
+			s.logf("ceph %s %s", command, flag)
+		}
+	}
+	for _, node := range s.nodes() {
+		s.disturbed[node] = s.disturbed[node] || command == "osd set" && flags[0] == "noup"
+	}
+	return nil
+}

@@ -1,0 +1,226 @@
+package crash
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"pgregory.net/rapid"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/testlevel"
+)
+
+// A history is a cluster and what happens to it. See docs/development/simulation.md.
+type history struct {
+	shape
+	// Lag is how many writes the operator's caches may be behind.
+	Lag int
+	// Order seeds the order of reconciles, the caches and new keys.
+	Order  uint64
+	Events []event
+}
+
+// shape describes a cluster. Histories with the same shape share its creation.
+type shape struct {
+	Nodes int
+	// OSDs is one of layouts, and Pool one of pools.
+	OSDs, Pool string
+}
+
+// event is one user action or fault.
+type event struct {
+	// Kind is a key of eventKinds.
+	Kind string
+	// Pick selects the node, OSD or variant among those that exist at the time.
+	Pick int
+	// Rounds pass before the next event. A round is five seconds.
+	Rounds int
+}
+
+var (
+	layouts = []string{"raw", "shared metadata device", "encrypted", "PVCs", "encrypted PVCs"}
+	pools   = []string{"size 3", "size 2", "erasure coded", "filesystem"}
+)
+
+// String returns the history as Go source for TestPastFailures.
+func (h history) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "{shape{%d, %q, %q}, %d, %d, []event{\n", h.Nodes, h.OSDs, h.Pool, h.Lag, h.Order)
+	for _, e := range h.Events {
+		fmt.Fprintf(&b, "\t{%q, %d, %d},\n", e.Kind, e.Pick, e.Rounds)
+	}
+	return b.String() + "}}"
+}
+
+// uniform returns a number below n. rapid's own integers favour small values.
+func uniform(t *rapid.T, n int) (v int) {
+	for _, bit := range rapid.SliceOfN(rapid.Bool(), 8, 8).Draw(t, "") {
+		if v <<= 1; bit {
+			v++
+		}
+	}
+	return v * n >> 8
+}
+
+func oneOf[T any](t *rapid.T, values ...T) T { return values[uniform(t, len(values))] }
+
+// histories generates histories of about 50 events. Each leaves out half of the kinds of events, so
+// that the others meet more often (Groce et al., "Swarm Testing").
+var histories = rapid.Custom(func(t *rapid.T) history {
+	h := history{shape: shape{oneOf(t, 3, 3, 3, 4, 4, 4, 4, 4, 5, 5, 5, 5, 5, 6, 7, 12), oneOf(t, layouts...), oneOf(t, pools...)}}
+	h.Lag, h.Order = oneOf(t, 0, 0, 20), uint64(uniform(t, 256))
+	kinds, enabled := slices.Sorted(maps.Keys(eventKinds)), map[string]bool{}
+	for _, kind := range kinds {
+		enabled[kind] = rapid.Bool().Draw(t, kind)
+	}
+	some := rapid.SliceOf(rapid.Custom(func(t *rapid.T) event {
+		return event{oneOf(t, kinds...), uniform(t, 60), oneOf(t, 0, 0, 1, 1, 2, 4, 4, 8)}
+	}))
+	for range 20 { // a slice has five elements on average
+		h.Events = append(h.Events, slices.DeleteFunc(some.Draw(t, ""), func(e event) bool { return !enabled[e.Kind] })...)
+	}
+	return h
+})
+
+// TestSimulate runs SEEDS random histories, beginning with the seed SEED, and shrinks those that fail.
+func TestSimulate(t *testing.T) {
+	if os.Getenv("SEED") == "" {
+		testlevel.Slow(t)
+	}
+	first, count := number(t, "SEED", 1), number(t, "SEEDS", 1)
+	for seed := first; seed < first+count; seed++ {
+		t.Run(fmt.Sprint("SEED=", seed), func(t *testing.T) {
+			t.Parallel()
+			h := histories.Example(seed)
+			log, err := h.play(t)
+			if err != nil && os.Getenv("SHRINK") != "false" {
+				h = h.shrink(t, ruleOf(err))
+				log, err = h.play(t)
+			}
+			if err != nil {
+				t.Errorf("%v\nhistory: %v\n%s", err, h, log)
+			}
+		})
+	}
+}
+
+func number(t *testing.T, variable string, fallback int) int {
+	t.Helper()
+	n, err := strconv.Atoi(cmp.Or(os.Getenv(variable), strconv.Itoa(fallback)))
+	if err != nil {
+		t.Fatalf("%s: %v", variable, err)
+	}
+	return n
+}
+
+// shrink leaves out events for as long as the history breaks the same rule. A run takes seconds, so it
+// halves instead of using rapid's shrinker, which needs thousands of runs.
+func (h history) shrink(t *testing.T, rule string) history {
+	try := func(smaller history) bool {
+		_, err := smaller.play(t)
+		fails := err != nil && ruleOf(err) == rule
+		if fails {
+			h = smaller
+		}
+		return fails
+	}
+	if smaller := h; h.Lag > 0 {
+		smaller.Lag = 0
+		try(smaller)
+	}
+	for size := (len(h.Events) + 1) / 2; size > 0; size /= 2 {
+		for end := len(h.Events); end > 0; end -= size {
+			smaller := h
+			smaller.Events = slices.Delete(slices.Clone(h.Events), max(end-size, 0), end)
+			try(smaller)
+		}
+	}
+	return h
+}
+
+// begin returns a copy of the cluster, healthy and with data.
+func (h history) begin(t testing.TB) *simulation {
+	bs := fixtures{}
+	o := options{nodes: h.Nodes, ownedOnly: true}
+	w, now := kittest.Begin(t, kittest.Scenario{
+		World: func(t testing.TB) *kittest.World { return bs.world(t, o) },
+		Acts:  []kittest.Act{bs.act("create the cluster", h.createCluster), setup(bs.act("create the pools", h.createPools))},
+		// Longer than the longest controller resync interval (one minute).
+		Settle: settle, Setups: &setups, Begin: fmt.Sprint(h.shape),
+	})
+	o.lag, o.seed = h.Lag, h.Order
+	return newSimulation(t, w.Data.(*fixture), o, now)
+}
+
+func (s shape) createCluster(ctx context.Context, b *fixture) error {
+	cl, disks := b.cluster(s.Nodes, managePodBudgets), 2
+	switch s.OSDs {
+	case "shared metadata device":
+		cl.Spec.Storage.Config, disks = map[string]string{"metadataDevice": "sdd"}, 3
+	case "encrypted":
+		cl.Spec.Storage.Config = map[string]string{"encryptedDevice": "true"}
+	case "PVCs", "encrypted PVCs":
+		data := cephv1.VolumeClaimTemplate{ObjectMeta: metav1.ObjectMeta{Name: "data"}, Spec: corev1.PersistentVolumeClaimSpec{
+			StorageClassName: new("fast"), VolumeMode: new(corev1.PersistentVolumeBlock),
+			AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+			Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("10Gi")}},
+		}}
+		cl.Spec.Storage, disks = cephv1.StorageScopeSpec{StorageClassDeviceSets: []cephv1.StorageClassDeviceSet{{
+			Name: "set", Count: 2 * s.Nodes, Encrypted: s.OSDs != "PVCs", VolumeClaimTemplates: []cephv1.VolumeClaimTemplate{data},
+		}}}, 0
+	}
+	for node := range s.Nodes {
+		for disk := range disks {
+			b.plug(b.node(node+1), "sd"+string(rune('b'+disk)))
+		}
+	}
+	return b.c.Create(ctx, cl)
+}
+
+// plug puts a blank disk into the slot that belongs to a device name.
+func (b *fixture) plug(node, name string) {
+	d := b.sim.AddDisk(node, name)
+	d.Links = []string{"/dev/disk/by-id/ata-SIM_" + d.Serial, "/dev/disk/by-path/" + d.Slot}
+}
+
+// createPools creates the pool p, which has a volume, and whatever else the shape asks for.
+func (s shape) createPools(ctx context.Context, b *fixture) error {
+	if _, err := b.ceph.Mon(ctx, ceph.Cmd("config set", "who", "global", "name", "osd_pool_default_pg_num", "value", "16")); err != nil {
+		return err
+	}
+	named := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: b.ns, Name: name} }
+	p, other := &cephv1.CephBlockPool{ObjectMeta: named("p")}, &cephv1.CephBlockPool{ObjectMeta: named("other")}
+	p.Spec.Replicated.Size = 3
+	objects := []client.Object{p}
+	switch s.Pool {
+	case "size 2":
+		p.Spec.Replicated.Size = 2
+	case "erasure coded":
+		other.Spec.ErasureCoded.DataChunks, other.Spec.ErasureCoded.CodingChunks = 2, 1
+		objects = append(objects, other)
+	case "filesystem":
+		fs := &cephv1.CephFilesystem{ObjectMeta: named("fs")}
+		fs.Spec.MetadataPool.Replicated.Size, fs.Spec.MetadataServer.ActiveCount = 3, 1
+		fs.Spec.DataPools = []cephv1.NamedPoolSpec{{PoolSpec: p.Spec.PoolSpec}}
+		objects = append(objects, fs)
+	}
+	for _, o := range objects {
+		if err := b.c.Create(ctx, o); err != nil {
+			return err
+		}
+	}
+	return boundVolume(fixtures{}, b.ns).Do(ctx, &kittest.World{Data: b})
+}

@@ -1,0 +1,453 @@
+package crash
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/go-logr/logr"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
+	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/test/sim"
+)
+
+const (
+	settle = 65 * time.Second
+	// graceRounds is how long after a fault an outage is not the operator's: a stop that was safe when it
+	// was decided takes that long to reach Ceph.
+	graceRounds = 3
+)
+
+// simulation plays one history on a fixture. Beyond the fixture's invariants it checks:
+//
+//	D2, D3  no OSD is marked out, destroyed or purged without a standing request
+//	D7, Q2  no PG becomes inactive and the quorum is not lost, except right after a fault
+//	D8      no pool is deleted, no host is wiped and no last copy is destroyed
+//	K1      a stored key opens every encrypted OSD
+//	C3      once the faults end, the cluster becomes what its spec says
+//	C2      and then nothing is written
+type simulation struct {
+	*fixture
+	ctx      context.Context
+	operator *kittest.Stepper
+	log      strings.Builder
+	logged   int
+	// round counts from 1. The others are the latest rounds with such an event.
+	round, lastFault, lastEviction int
+	// apiErrors and cephErrors are the rounds until which some of the operator's requests fail.
+	apiErrors, cephErrors int
+	// operating is true while the operator, not the simulation, makes requests.
+	operating bool
+	// dead and cordoned hold nodes. disturbed holds those that ever had a reason for OSDs to be down.
+	dead, cordoned, disturbed map[string]bool
+	// deadDisk is the uuid of the OSD whose disk has failed and is not swapped yet.
+	deadDisk string
+	inactive int
+	edits    int
+}
+
+func newSimulation(t testing.TB, b *fixture, o options, now time.Time) *simulation {
+	s := &simulation{fixture: b, dead: map[string]bool{}, cordoned: map[string]bool{}, disturbed: map[string]bool{}, round: 4 * graceRounds}
+	s.ctx = log.IntoContext(t.Context(), logr.Discard())
+	b.random, b.commander = rand.NewChaCha8([32]byte{byte(o.seed)}), flakyCeph{b.ceph, s}
+	w := b.attach(&kittest.World{}, o)
+	w.Check = func(ctx context.Context, e kit.Effect) error {
+		defer s.asSimulation()()
+		return errors.Join(b.inv.after(ctx, e), s.keysOpen())
+	}
+	w.KeyReader = keyReader{b.c, s}
+	b.ceph.OnCommand(s.command)
+	b.sim.CheckKeys()
+	b.store.Fail(s.failRequest)
+	s.operator = kittest.NewStepper(s.ctx, w, now, o.seed)
+	s.write(0)
+	return s
+}
+
+// play returns a log of the history, and the first rule that it breaks.
+func (h history) play(t testing.TB) (string, error) {
+	s := h.begin(t)
+	err := s.play(h.Events)
+	if err == nil {
+		err = s.converge()
+	}
+	t.Logf("%d events, %d rounds, %d effects", len(h.Events), s.round, len(s.operator.Effects()))
+	return s.log.String(), err
+}
+
+func (s *simulation) play(events []event) error {
+	for _, e := range events {
+		if err := s.happen(e.Kind, e.Pick); err != nil {
+			return err
+		}
+		for range e.Rounds {
+			if _, err := s.step(); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (s *simulation) happen(kind string, pick int) error {
+	if err := eventKinds[kind](s, pick); err != nil {
+		return fmt.Errorf("%s: %w", kind, err)
+	}
+	s.operator.Wake()
+	return nil
+}
+
+// ruleOf returns the ID of the invariant that an error names, or "".
+func ruleOf(err error) string { return regexp.MustCompile(`\b[A-Z]\d: `).FindString(err.Error()) }
+
+func (s *simulation) logf(format string, args ...any) {
+	fmt.Fprintf(&s.log, "%s %s\n", s.operator.Now().Format("02 15:04:05"), fmt.Sprintf(format, args...))
+}
+
+func (s *simulation) asSimulation() (resume func()) {
+	was := s.operating
+	s.operating = false
+	return func() { s.operating = was }
+}
+
+// step runs one round: the drains, the nodes and Ceph, then the operator.
+func (s *simulation) step() (busy bool, err error) {
+	s.round++
+	s.operator.Advance(cephtest.TickLength)
+	for _, node := range slices.Sorted(maps.Keys(s.cordoned)) {
+		evicted, err := s.sim.Evict(s.ctx, node)
+		if err != nil {
+			return false, err
+		}
+		if len(evicted) > 0 {
+			s.logf("  evicted %v", evicted)
+			s.lastEviction, busy = s.round, true
+		}
+	}
+	// A PodDisruptionBudget can only be as recent as the operator's last successful write.
+	staleBudget := s.round-s.lastEviction <= graceRounds && s.round-max(s.apiErrors, s.cephErrors) <= 2*graceRounds
+	excused := s.round-s.lastFault <= graceRounds || staleBudget
+	s.inv.lost = s.inv.lost || excused
+	changed, err := s.fixture.step(s.ctx)
+	if err = errors.Join(err, s.inv.flush(), s.available(excused)); err != nil {
+		return false, err
+	}
+	if busy = busy || changed; busy {
+		s.operator.Wake()
+	}
+	s.operating = true
+	acted, err := s.operator.Round(s.ctx)
+	s.operating = false
+	for _, e := range s.operator.Effects()[s.logged:] {
+		if s.logged++; e.Kind != "status" && os.Getenv("EFFECTS") != "" {
+			s.logf("    %s: %s", e.Controller, e.What)
+		}
+	}
+	return busy || acted, errors.Join(err, s.inv.flush())
+}
+
+// available checks that nothing but a fault has made data unavailable.
+func (s *simulation) available(excused bool) error {
+	_, err := cephmon.New(s.ceph).QuorumStatus(s.ctx)
+	if s.inv.lost = err != nil; s.inv.lost {
+		s.lastFault = s.round // OSDs cannot boot, and the operator cannot ask Ceph
+	}
+	inactive := 0
+	for state, n := range s.pgStates() {
+		words := strings.Split(state, "+")
+		serves := slices.Contains(words, "active") && !slices.Contains(words, "stale") && !slices.Contains(words, "recovery_unfound")
+		if !serves && state != "peering" {
+			inactive += n
+		}
+	}
+	// PGs that are peering may turn out to be as inactive as they were.
+	before := s.inactive
+	if s.inactive = inactive; s.pgStates()["peering"] > 0 {
+		s.inactive = max(before, inactive)
+	}
+	switch lost := s.ceph.DataLost(); {
+	case len(lost) > 0:
+		return fmt.Errorf("D8: the last copies of PGs %v were destroyed", lost)
+	case len(s.sim.Cleaned()) > 0:
+		return errors.New("D8: hosts were wiped although a volume exists")
+	case inactive > before && !excused:
+		return fmt.Errorf("D7: %d PGs became inactive; OSDs %v run; %v", inactive-before, s.ceph.RunningOSDs(), s.pgStates())
+	}
+	return nil
+}
+
+func (s *simulation) pgStates() (states map[string]int) {
+	_, text, _ := strings.Cut(s.ceph.String(), "pgs ")
+	if err := json.Unmarshal([]byte(text), &states); err != nil {
+		s.t.Fatal(err)
+	}
+	return states
+}
+
+// osd is an OSD as its Deployment describes it.
+type osd struct {
+	*appsv1.Deployment
+	id   int
+	uuid string
+}
+
+func (s *simulation) osds() (all []osd) {
+	var list appsv1.DeploymentList
+	if err := s.c.List(s.ctx, &list, client.MatchingLabels{"app": spec.App}); err != nil {
+		s.t.Fatal(err)
+	}
+	for i := range list.Items {
+		d := &list.Items[i]
+		id, _ := spec.IDOf(d)
+		record, _ := reports.OnDeployment(d)
+		all = append(all, osd{d, id, record.UUID})
+	}
+	return all
+}
+
+func (s *simulation) keysOpen() (err error) {
+	for _, o := range s.osds() {
+		if pvc := osdkey.Needed(o.Labels); pvc != "" && !spec.Replacing(o.Annotations) {
+			if locked := s.sim.Unlockable(s.ctx, pvc); locked != nil {
+				err = fmt.Errorf("K1: osd.%d: %w", o.id, locked)
+			}
+		}
+	}
+	return err
+}
+
+// command checks a Ceph command just before it runs.
+func (s *simulation) command(_ ceph.Target, cmd ceph.Command) {
+	switch cmd.Prefix {
+	case "osd pool rm", "osd pool delete":
+		if cmd.Args["pool"] == "p" {
+			s.inv.fail(fmt.Errorf("D8: %s, although the pool has a volume", cmd))
+		}
+	case "osd out", "osd destroy", "osd purge":
+		defer s.asSimulation()()
+		s.logf("  %s", cmd)
+		ids, _ := cmd.Args["ids"].([]string)
+		for _, id := range append(slices.Clone(ids), fmt.Sprint(cmd.Args["id"])) {
+			i := slices.IndexFunc(s.osds(), func(o osd) bool { return fmt.Sprint(o.id) == id })
+			if id != "<nil>" && (i < 0 || !s.requested(s.osds()[i])) {
+				s.inv.fail(fmt.Errorf("D3: %s without a standing request", cmd))
+			}
+		}
+	}
+}
+
+// requested reports whether the user has asked for an OSD to leave, or has let a failed one be removed.
+func (s *simulation) requested(o osd) bool {
+	if spec.Remove.Automatic(o.Deployment) {
+		return o.uuid == s.deadDisk || s.disturbed[spec.HostOf(o.Deployment)]
+	}
+	return o.Annotations[spec.ReplaceAnnotation] != "" || o.Annotations[spec.RemoveAnnotation] != ""
+}
+
+// unlucky selects a quarter of the requests, differently in each round and regardless of their order.
+func (s *simulation) unlucky(request ...any) (selected, variant bool) {
+	h := fnv.New32a()
+	_, _ = fmt.Fprint(h, s.round, request)
+	return h.Sum32()>>8%4 == 0, h.Sum32()>>16%2 == 0
+}
+
+func (s *simulation) failRequest(verb, kind string, key types.NamespacedName) error {
+	if !s.operating || s.round > s.apiErrors {
+		return nil
+	}
+	if selected, rarer := s.unlucky(verb, kind, key); selected && (rarer || verb != "get" && verb != "list") {
+		return apierrors.NewInternalError(errors.New("injected"))
+	}
+	return nil
+}
+
+// keyReader stands in for the operator's watches, which do not fail.
+type keyReader struct {
+	client.Reader
+	s *simulation
+}
+
+func (r keyReader) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	defer r.s.asSimulation()()
+	return r.Reader.List(ctx, list, opts...)
+}
+
+// flakyCeph is the operator's connection, which loses commands and replies while cephErrors lasts.
+type flakyCeph struct {
+	*cephtest.Cluster
+	s *simulation
+}
+
+func (f flakyCeph) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+	return f.send(ctx, cmd, f.Cluster.Mon)
+}
+
+func (f flakyCeph) Mgr(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+	return f.send(ctx, cmd, f.Cluster.Mgr)
+}
+
+func (f flakyCeph) send(ctx context.Context, cmd ceph.Command, to func(context.Context, ceph.Command) (ceph.Reply, error)) (ceph.Reply, error) {
+	if f.s.round > f.s.cephErrors {
+		return to(ctx, cmd)
+	}
+	selected, executed := f.s.unlucky(cmd.Prefix)
+	if !selected {
+		return to(ctx, cmd)
+	}
+	if executed {
+		_, _ = to(ctx, cmd)
+	}
+	return ceph.Reply{}, &ceph.Error{Prefix: cmd.Prefix, Errno: syscall.ETIMEDOUT}
+}
+
+// wait lets at least d pass. It skips ahead whenever nothing happens.
+func (s *simulation) wait(d time.Duration) error {
+	const maxTicks = 150 // longer than any of Ceph's own timeouts
+	for end, rounds := s.operator.Now().Add(d), 0; s.operator.Now().Before(end); rounds++ {
+		busy, err := s.step()
+		if err != nil {
+			return err
+		}
+		if !busy || rounds%40 == 39 {
+			s.operator.Advance(d / 5)
+			s.ceph.Tick(min(int(d/5/cephtest.TickLength), maxTicks))
+		}
+	}
+	return nil
+}
+
+// idle runs until nothing has happened for two rounds.
+func (s *simulation) idle() error {
+	for quiet, rounds := 0, 0; quiet < 2; rounds++ {
+		busy, err := s.step()
+		if quiet++; err != nil {
+			return err
+		} else if busy {
+			quiet = 0
+		}
+		if effects := s.operator.Effects(); rounds == 1000 {
+			return fmt.Errorf("C2: never idle; the last effects: %v", effects[max(0, len(effects)-6):])
+		}
+	}
+	return nil
+}
+
+// converge ends all faults, does what the operator asks of the user, and expects a healthy cluster. A
+// request for which the cluster has no room may stay blocked, if the status says so; it is then withdrawn.
+func (s *simulation) converge() error {
+	s.logf("the faults end")
+	s.apiErrors, s.cephErrors = min(s.apiErrors, s.round), min(s.cephErrors, s.round)
+	for len(s.dead)+len(s.cordoned) > 0 {
+		if err := errors.Join(s.happen("boot", 0), s.happen("uncordon", 0)); err != nil {
+			return err
+		}
+	}
+	err := errors.Join(s.happen("revert", 0), s.idle())
+	var unhealthy error
+	for _, pause := range []time.Duration{0, 0, time.Minute, 15 * time.Minute, 0, time.Hour, -1, 0, time.Minute, 15 * time.Minute, 0, time.Hour} {
+		if err != nil {
+			return err
+		}
+		if pause < 0 {
+			if cl, _ := s.get(s.ctx); !namesBlocker(cl) {
+				return fmt.Errorf("L2: the status names no blocker, but %w", unhealthy)
+			}
+			s.logf("blocked: %v", unhealthy)
+			err = s.withdraw()
+		}
+		if err = errors.Join(err, s.happen("speed up", 0), s.replaceDeadDisk(), s.happen("swap", 0), s.wait(pause), s.idle()); err != nil {
+			return err
+		}
+		if unhealthy = s.healthy(); unhealthy == nil {
+			return s.steady()
+		}
+	}
+	return fmt.Errorf("C3: %w\n%s", unhealthy, s.conditions())
+}
+
+func namesBlocker(cl *cephv1.CephCluster) bool {
+	waits := func(r cephv1.OSDReplacement) bool { return r.WaitingFor != "" }
+	return len(cl.Status.BlockedBy) > 0 || cl.Status.CephStorage != nil && slices.ContainsFunc(cl.Status.CephStorage.Replacements, waits)
+}
+
+func (s *simulation) conditions() string {
+	cl, _ := s.get(s.ctx)
+	var b strings.Builder
+	for _, c := range cl.Status.Conditions {
+		if good := c.Status == corev1.ConditionTrue && strings.HasSuffix(string(c.Type), "Ready"); !good && c.Reason != "ReconcileSucceeded" {
+			fmt.Fprintf(&b, "%s=%s %s: %s\n", c.Type, c.Status, c.Reason, c.Message)
+		}
+	}
+	return b.String()
+}
+
+// steady expects nothing to be written. Scheduled work, such as a key rotation, may be due once.
+func (s *simulation) steady() error {
+	if err := errors.Join(s.wait(settle), s.idle(), s.inv.secrets(s.ctx)); err != nil {
+		return err
+	}
+	if err := s.operator.Steady(s.ctx); err != nil {
+		return fmt.Errorf("C2: %w", err)
+	}
+	return nil
+}
+
+// healthy compares the daemons and Ceph with the spec.
+func (s *simulation) healthy() error {
+	cl, err := s.get(s.ctx)
+	if err != nil {
+		return err
+	}
+	quorum, monErr := cephmon.New(s.ceph).QuorumStatus(s.ctx)
+	osds, osdErr := cephosd.New(s.ceph).Dump(s.ctx)
+	var daemons appsv1.DeploymentList
+	errs := []error{monErr, osdErr, s.c.List(s.ctx, &daemons)}
+	expect := func(ok bool, format string, args ...any) {
+		if !ok {
+			errs = append(errs, fmt.Errorf(format, args...))
+		}
+	}
+	expect(cl.Status.Phase == cephv1.ConditionReady || cl.DeletionTimestamp != nil, "the phase is %s", cl.Status.Phase)
+	mons := s.ceph.RunningMons()
+	expect(len(mons) == cl.Spec.Mon.Count && len(quorum.Monmap.Mons) == len(mons), "mons %v run, of %d in the map", mons, len(quorum.Monmap.Mons))
+	for _, o := range osds.OSDs {
+		expect(bool(o.Up) && bool(o.In), "osd.%d is up: %v, in: %v", o.ID, o.Up, o.In)
+	}
+	expect(len(s.pgStates()) == 1 && s.pgStates()["active+clean"] > 0, "the PGs are %v", s.pgStates())
+	expect(len(osds.CrushNodeFlags) == 0, "flags are left: %v", osds.CrushNodeFlags)
+	for _, d := range daemons.Items {
+		kind, pod := cephv1.KeyType(strings.TrimPrefix(d.Labels["app"], "rook-ceph-")), d.Spec.Template
+		expect(d.Status.ReadyReplicas == 1, "%s is not ready", d.Name)
+		expect(!spec.Replacing(d.Annotations), "%s is being replaced", d.Name)
+		expect(pod.Spec.Containers[0].Image == cl.Spec.CephVersion.Image, "%s has the image %s", d.Name, pod.Spec.Containers[0].Image)
+		expect(pod.Annotations[editAnnotation] == cl.Spec.Annotations[kind][editAnnotation] && pod.Annotations[sim.BrokenAnnotation] == "",
+			"%s has an old template", d.Name)
+	}
+	return errors.Join(errs...)
+}
