@@ -92,12 +92,13 @@ var eventKinds = map[string]func(s *simulation, pick int) error{
 		s.cephErrors = s.round + 1 + pick%10
 		return nil
 	},
-	"power off": func(s *simulation, pick int) error { s.power(among(pick, s.nodes()...), false); return nil },
-	"boot":      func(s *simulation, pick int) error { s.power(among(pick, sorted(s.dead)...), true); return nil },
-	"dead disk": (*simulation).killDisk,
-	"dead mon":  (*simulation).killMon,
-	"slow down": func(s *simulation, pick int) error { return s.flags("osd set", among(pick, "noup", "norecover")) },
-	"speed up":  func(s *simulation, _ int) error { return s.flags("osd unset", "noup", "norecover") },
+	"power off":    func(s *simulation, pick int) error { s.power(among(pick, s.nodes()...), false); return nil },
+	"boot":         func(s *simulation, pick int) error { s.power(among(pick, sorted(s.dead)...), true); return nil },
+	"restore etcd": (*simulation).restore,
+	"dead disk":    (*simulation).killDisk,
+	"dead mon":     (*simulation).killMon,
+	"slow down":    func(s *simulation, pick int) error { return s.flags("osd set", among(pick, "noup", "norecover")) },
+	"speed up":     func(s *simulation, _ int) error { return s.flags("osd unset", "noup", "norecover") },
 }
 
 // among returns the value that pick selects, or the zero value if there is none.
@@ -330,4 +331,46 @@ func (s *simulation) flags(command string, flags ...string) error {
 		s.disturbed[node] = s.disturbed[node] || command == "osd set" && flags[0] == "noup"
 	}
 	return nil
+}
+
+// snapshot is a backup of etcd.
+type snapshot struct {
+	store *kittest.Store
+	taken time.Time
+	// outside is the result of outsideEtcd at that time.
+	outside string
+}
+
+func (s *simulation) backUp() {
+	s.snapshots = append(s.snapshots, snapshot{s.store.Fork(), s.operator.Now(), s.outsideEtcd()})
+}
+
+// outsideEtcd describes the state that etcd shares with Ceph and with volumes. A restore across a change of
+// it needs the manual steps of docs/operations/repairs.md, which are not simulated.
+func (s *simulation) outsideEtcd() string {
+	var pvcs corev1.PersistentVolumeClaimList
+	cl, err := s.get(s.ctx)
+	if err = errors.Join(err, s.c.List(s.ctx, &pvcs)); err != nil {
+		s.t.Fatal(err)
+	}
+	osds, err := cephosd.New(s.ceph).Dump(s.ctx)
+	rotating := cl.Spec.Security.CephX.Daemon.KeyGeneration > 0
+	if rotating || err != nil || len(s.cancellable()) > 0 {
+		return fmt.Sprint(s.store.Revision())
+	}
+	return fmt.Sprint(s.osdCommands, osds.CrushNodeFlags, s.inv.maxID, s.inv.listed, len(pvcs.Items), cl.Spec.CephVersion.Image)
+}
+
+// restore restores a backup of the last day, and restarts the operator.
+func (s *simulation) restore(pick int) error {
+	now := s.outsideEtcd()
+	usable := slices.DeleteFunc(slices.Clone(s.snapshots), func(b snapshot) bool {
+		return b.outside != now || s.operator.Now().Sub(b.taken) > 24*time.Hour
+	})
+	if b := among(pick, usable...); b.store != nil {
+		s.fault("restore etcd from %s", b.taken.Format(timeFormat))
+		s.store.Restore(b.store, "Node")
+		s.operator.Restart()
+	}
+	return s.keysOpen()
 }

@@ -69,7 +69,9 @@ type invariants struct {
 	bootstrapped, deleting, confirmed bool
 	// strict: no PG may be inactive. lost: the scenario broke quorum on purpose.
 	strict, lost bool
-	broken       []error
+	// evictions: a mon may have no pod, and so lose its node to a new mon.
+	evictions bool
+	broken    []error
 }
 
 func newInvariants(b *fixture) *invariants {
@@ -181,7 +183,7 @@ func (i *invariants) list(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("Q4: mons %s and %s share %s", id, other, m.Addr))
 		}
 		addrs[m.Addr.String()] = id
-		if m.Place != nil && m.Place.Hostname != "" && !i.stopped(ctx, id) {
+		if m.Place != nil && m.Place.Hostname != "" && !i.stopped(ctx, id) && !i.evictions {
 			if other := hosts[m.Place.Hostname]; other != "" {
 				errs = append(errs, fmt.Errorf("Q4: mons %s and %s share host %s", id, other, m.Place.Hostname))
 			}

@@ -224,3 +224,20 @@ func (s shape) createPools(ctx context.Context, b *fixture) error {
 	}
 	return boundVolume(fixtures{}, b.ns).Do(ctx, &kittest.World{Data: b})
 }
+
+// TestPastFailures replays the shrunk histories that have found a defect.
+func TestPastFailures(t *testing.T) {
+	testlevel.Slow(t)
+	for name, h := range map[string]history{
+		"a canary keeps a mon off its node": {shape{3, "raw", "size 3"}, 0, 73, []event{
+			{"drain", 1, 2}, {"wait", 3, 0}, {"edit", 2, 2},
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if log, err := h.play(t); err != nil {
+				t.Errorf("%v\n%s", err, log)
+			}
+		})
+	}
+}

@@ -38,7 +38,8 @@ import (
 )
 
 const (
-	settle = 65 * time.Second
+	timeFormat = "Jan 2 15:04:05"
+	settle     = 65 * time.Second
 	// graceRounds is how long after a fault an outage is not the operator's: a stop that was safe when it
 	// was decided takes that long to reach Ceph.
 	graceRounds = 3
@@ -67,9 +68,12 @@ type simulation struct {
 	// dead and cordoned hold nodes. disturbed holds those that ever had a reason for OSDs to be down.
 	dead, cordoned, disturbed map[string]bool
 	// deadDisk is the uuid of the OSD whose disk has failed and is not swapped yet.
-	deadDisk string
-	inactive int
-	edits    int
+	deadDisk  string
+	snapshots []snapshot
+	// osdCommands counts the commands that take an OSD out of the cluster.
+	osdCommands int
+	inactive    int
+	edits       int
 }
 
 func newSimulation(t testing.TB, b *fixture, o options, now time.Time) *simulation {
@@ -84,6 +88,7 @@ func newSimulation(t testing.TB, b *fixture, o options, now time.Time) *simulati
 	w.KeyReader = keyReader{b.c, s}
 	b.ceph.OnCommand(s.command)
 	b.sim.CheckKeys()
+	b.inv.evictions = true
 	b.store.Fail(s.failRequest)
 	s.operator = kittest.NewStepper(s.ctx, w, now, o.seed)
 	s.write(0)
@@ -106,6 +111,7 @@ func (s *simulation) play(events []event) error {
 		if err := s.happen(e.Kind, e.Pick); err != nil {
 			return err
 		}
+		s.backUp()
 		for range e.Rounds {
 			if _, err := s.step(); err != nil {
 				return err
@@ -127,7 +133,7 @@ func (s *simulation) happen(kind string, pick int) error {
 func ruleOf(err error) string { return regexp.MustCompile(`\b[A-Z]\d: `).FindString(err.Error()) }
 
 func (s *simulation) logf(format string, args ...any) {
-	fmt.Fprintf(&s.log, "%s %s\n", s.operator.Now().Format("02 15:04:05"), fmt.Sprintf(format, args...))
+	fmt.Fprintf(&s.log, "%s %s\n", s.operator.Now().Format(timeFormat), fmt.Sprintf(format, args...))
 }
 
 func (s *simulation) asSimulation() (resume func()) {
@@ -252,6 +258,7 @@ func (s *simulation) command(_ ceph.Target, cmd ceph.Command) {
 	case "osd out", "osd destroy", "osd purge":
 		defer s.asSimulation()()
 		s.logf("  %s", cmd)
+		s.osdCommands++
 		ids, _ := cmd.Args["ids"].([]string)
 		for _, id := range append(slices.Clone(ids), fmt.Sprint(cmd.Args["id"])) {
 			i := slices.IndexFunc(s.osds(), func(o osd) bool { return fmt.Sprint(o.id) == id })
@@ -336,6 +343,7 @@ func (s *simulation) wait(d time.Duration) error {
 		}
 		if !busy || rounds%40 == 39 {
 			s.operator.Advance(d / 5)
+			s.backUp()
 			s.ceph.Tick(min(int(d/5/cephtest.TickLength), maxTicks))
 		}
 	}
@@ -402,6 +410,12 @@ func (s *simulation) conditions() string {
 	for _, c := range cl.Status.Conditions {
 		if good := c.Status == corev1.ConditionTrue && strings.HasSuffix(string(c.Type), "Ready"); !good && c.Reason != "ReconcileSucceeded" {
 			fmt.Fprintf(&b, "%s=%s %s: %s\n", c.Type, c.Status, c.Reason, c.Message)
+		}
+	}
+	var pods corev1.PodList
+	if err := s.c.List(s.ctx, &pods); err == nil {
+		for _, p := range pods.Items {
+			fmt.Fprintf(&b, "%s@%s ", p.Name, p.Spec.NodeName)
 		}
 	}
 	return b.String()

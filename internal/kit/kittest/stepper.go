@@ -54,6 +54,9 @@ func (s *Stepper) Round(ctx context.Context) (busy bool, err error) {
 	return s.woken, errors.Join(append(s.r.hook.broken, err)...)
 }
 
+// Restart replaces the process by a new one.
+func (s *Stepper) Restart() { s.r.boot() }
+
 // Crash crashes the process at its nth effect from now, counted from 1. A new process takes its place.
 func (s *Stepper) Crash(n int, mode Mode) {
 	s.r.hook.crashes, s.r.hook.observed = []Crash{{K: len(s.r.hook.effects) + n, Mode: mode}}, nil

@@ -99,6 +99,22 @@ func (s *Store) Client() client.Client { return &storeClient{s: s} }
 // Lagging returns a client whose reads are n writes stale, like a cache's.
 func (s *Store) Lagging(n int) client.Client { return &storeClient{s: s, lag: n} }
 
+// Restore puts back the objects of an earlier Fork, as a restore of etcd does, except those of the given
+// kinds. Resource versions go on from the current one (etcdutl's --bump-revision).
+func (s *Store) Restore(from *Store, except ...string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	restored := maps.Clone(from.objects)
+	for gk, current := range s.objects {
+		if slices.Contains(except, gk.Kind) {
+			restored[gk] = current
+		}
+	}
+	s.objects, s.applied, s.propagating = restored, maps.Clone(from.applied), slices.Clone(from.propagating)
+	s.moment += maxLag
+	s.history = []objects{s.objects}
+}
+
 // Fail injects faults. f is called for every request ("get", "list", "create", "update", "patch",
 // "delete"), and an error rejects the request. nil disables injection.
 func (s *Store) Fail(f func(verb, kind string, key types.NamespacedName) error) {

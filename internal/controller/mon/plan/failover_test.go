@@ -33,6 +33,11 @@ func TestNoFailoverToAFailingTemplate(t *testing.T) {
 	if a := Next(s); a.Kind != Await {
 		t.Errorf("with a failing template: %s", a)
 	}
+	// The template seems to fail because the canary of an earlier attempt has taken the mon's node.
+	s.List.Placing, s.Mons["d"] = "d", Mon{Canary: Canary{Exists: true}}
+	if a := Next(s); a.Kind != Abandon {
+		t.Errorf("with a failing template and a canary: %s", a)
+	}
 }
 
 func TestPoweredOffTimeDoesNotCount(t *testing.T) {

@@ -562,7 +562,11 @@ func replace(s State) (Action, bool) {
 		return finishReplacement(s, old), true
 	}
 	if s.TemplateFailed {
-		// A replacement would get the same template, and could join the monmap before it fails.
+		// A replacement would get the same template, and could join the monmap before it fails. Its canary
+		// may be what keeps the old mon off its node.
+		if a, ok := abandon(s); ok {
+			return a, true
+		}
 		return await("MonOutOfQuorum", true, "mon %s is not replaced while the new pod template fails", old), true
 	}
 	if s.Spec.Count == 1 && len(s.List.Mons) == 1 && !s.Mons[old].InQuorum {
