@@ -132,6 +132,10 @@ test-sample: assets ## the packages with slow tests, with a fixed sample of each
 test-full: ## every test, state walk and crash matrix (hours)
 	CASTELLAN_CRASH=full $(MAKE) test TEST_TIMEOUT=12h
 
+.PHONY: simulate
+simulate: ## SEEDS (10) random histories of overlapping faults in the simulation, from SEED (random) on
+	SEED=$(or $(SEED),$$RANDOM$$RANDOM) SEEDS=$(or $(SEEDS),10) go test -vet=off -count=1 -timeout 0 -run '^TestSimulate$$' ./test/crash
+
 # Packages that start goroutines or share state between reconciles.
 RACE := ./cmd/castellan $(addprefix ./internal/,kit kube ceph ceph/conn ceph/tool csi/destinationserver controller/mgr) \
 	$(addprefix ./internal/node/,discover inspect provision rawosd run sanitize watch)

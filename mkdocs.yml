@@ -95,6 +95,7 @@ nav:
       - development/osd-operations.md
       - development/testing.md
       - development/crash.md
+      - development/simulation.md
       - development/lab.md
       - development/lab-csi.md
       - development/e2e.md

@@ -58,7 +58,9 @@ type simulation struct {
 	ctx      context.Context
 	operator *kittest.Stepper
 	log      strings.Builder
-	logged   int
+	// logged counts the effects in the log, and loggedState is the last state of Ceph there.
+	logged      int
+	loggedState string
 	// round counts from 1. The others are the latest rounds with such an event.
 	round, lastFault, lastEviction int
 	// apiErrors and cephErrors are the rounds until which some of the operator's requests fail.
@@ -163,6 +165,10 @@ func (s *simulation) step() (busy bool, err error) {
 	changed, err := s.fixture.step(s.ctx)
 	if err = errors.Join(err, s.inv.flush(), s.available(excused)); err != nil {
 		return false, err
+	}
+	if state := fmt.Sprint("OSDs ", s.ceph.RunningOSDs(), " run; ", s.pgStates()); state != s.loggedState && os.Getenv("EFFECTS") != "" {
+		s.loggedState = state
+		s.logf("  %s", state)
 	}
 	if busy = busy || changed; busy {
 		s.operator.Wake()

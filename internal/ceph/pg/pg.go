@@ -58,6 +58,12 @@ func Redundant(state string) bool {
 	return HasState(state, "active") && !slices.ContainsFunc(lacking, func(word string) bool { return HasState(state, word) })
 }
 
+// AwaitsRecovery reports whether a PG of that state serves no I/O until a recovery has made more copies.
+func AwaitsRecovery(state string) bool {
+	recovery := []string{"backfill_wait", "backfilling", "recovery_wait", "recovering"}
+	return HasState(state, "peered") && slices.ContainsFunc(recovery, func(word string) bool { return HasState(state, word) })
+}
+
 // Count is how many PGs are in one state.
 type Count struct {
 	Name string `json:"name"`

@@ -241,16 +241,21 @@ func TestOSDs(t *testing.T) {
 		request      Request
 		refusal, pdb string
 	}{
-		"at rest":                       {func(*world) {}, request("osd.2", "osd.3"), "", "1"},
-		"a cordon alone":                {func(w *world) { w.cordon("n0"); w.cordon("n1") }, osd2, "", "1"},
-		"granted elsewhere":             {func(w *world) { w.grant("osd.0") }, unchecked, "the test is about to stop osd.0", "0"},
-		"granted in the same domain":    {func(w *world) { w.grant("osd.3") }, osd2, "", "0"},
-		"a holder that vanished":        {func(w *world) { w.grant("osd.0"); w.Now = w.Now.Add(grantTimeout) }, osd2, "", "1"},
-		"a grant from a clock ahead":    {func(w *world) { w.grant("osd.0"); w.Now = w.Now.Add(-time.Hour) }, osd2, "", "1"},
-		"Ceph has not noticed":          {func(w *world) { w.setReady("osd.0", false) }, unchecked, "Ceph still counts on osd.0", "0"},
-		"down elsewhere":                {func(w *world) { w.stop(0) }, osd2, "while Ceph has osd.0 down", "0 except 0"},
-		"down with a ready pod":         {func(w *world) { w.stop(0); w.setReady("osd.0", true) }, osd2, "while Ceph has osd.0 down", "0"},
-		"down in the same domain":       {func(w *world) { w.stop(3) }, osd2, "", "0 except 3"},
+		"at rest":                    {func(*world) {}, request("osd.2", "osd.3"), "", "1"},
+		"a cordon alone":             {func(w *world) { w.cordon("n0"); w.cordon("n1") }, osd2, "", "1"},
+		"granted elsewhere":          {func(w *world) { w.grant("osd.0") }, unchecked, "the test is about to stop osd.0", "0"},
+		"granted in the same domain": {func(w *world) { w.grant("osd.3") }, osd2, "", "0"},
+		"a holder that vanished":     {func(w *world) { w.grant("osd.0"); w.Now = w.Now.Add(grantTimeout) }, osd2, "", "1"},
+		"a grant from a clock ahead": {func(w *world) { w.grant("osd.0"); w.Now = w.Now.Add(-time.Hour) }, osd2, "", "1"},
+		"Ceph has not noticed":       {func(w *world) { w.setReady("osd.0", false) }, unchecked, "Ceph still counts on osd.0", "0"},
+		"down elsewhere":             {func(w *world) { w.stop(0) }, osd2, "while Ceph has osd.0 down", "0 except 0"},
+		"down with a ready pod":      {func(w *world) { w.stop(0); w.setReady("osd.0", true) }, osd2, "while Ceph has osd.0 down", "0"},
+		"down in the same domain":    {func(w *world) { w.stop(3) }, osd2, "", "0 except 3"},
+		"down here, PGs await recovery": {func(w *world) {
+			w.stop(3)
+			const stat = `{"pg_ready":true,"pg_summary":{"num_pgs":1,"num_pg_by_state":[{"name":"undersized+degraded+backfill_wait+peered","num":1}]}}`
+			w.ceph.Inject(cephtest.Fault{Prefix: "pg stat", Answer: []byte(stat)})
+		}, osd2, "PGs are not healthy", "0 except 3"},
 		"down here and elsewhere":       {func(w *world) { w.stop(3); w.stop(0) }, osd2, "while Ceph has osd.0 down", "0 except 0 3"},
 		"it is down itself":             {func(w *world) { w.stop(2); w.stop(0) }, osd2, "", "0 except 0 2"},
 		"recovering":                    {recovering, osd2, "PGs are not healthy", "0"},

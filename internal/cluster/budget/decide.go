@@ -245,10 +245,12 @@ func cleanIfRequired(q question) *kit.Wait {
 }
 
 // redundancyRestored opens no further failure domain while copies are missing. The one domain that
-// already has an OSD down may continue.
+// already has an OSD down may continue, unless inactive PGs wait for a recovery: ok-to-stop ignores the
+// OSDs that they are recovering to.
 func redundancyRestored(q question) *kit.Wait {
 	down := where(q.elsewhere, daemon.missing)
-	alreadyOpen := len(down) == 0 && slices.ContainsFunc(q.domain, daemon.missing)
+	outage := q.pgs.Except(func(state string) bool { return !pg.AwaitsRecovery(state) }) != ""
+	alreadyOpen := len(down) == 0 && !outage && slices.ContainsFunc(q.domain, daemon.missing)
 	// The first eviction does not ask ok-to-stop, so pgHealthyRegex must not excuse a missing OSD.
 	unguarded := len(q.Daemons) == 0 && len(down) > 0 && q.pgs.Except(pg.Redundant) != ""
 	if q.redundant() && !unguarded || alreadyOpen {
