@@ -230,7 +230,7 @@ func TestPastFailures(t *testing.T) {
 	testlevel.Slow(t)
 	for name, h := range map[string]history{
 		"a canary keeps a mon off its node": {shape{3, "raw", "size 3"}, 0, 73, []event{
-			{"drain", 1, 2}, {"drain", 0, 1}, {"drain", 2, 2}, {"wait", 3, 0}, {"upgrade", 0, 4},
+			{"drain", 1, 0}, {"break", 3, 2}, {"drain", 0, 4}, {"drain", 2, 2}, {"wait", 4, 0}, {"upgrade", 0, 4},
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -637,7 +637,8 @@ func (w *World) podStatus(ctx context.Context, p *corev1.Pod, up bool) error {
 	p.Status.Phase = corev1.PodRunning
 	if p.Annotations[BrokenAnnotation] != "" {
 		crashing := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
-		p.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: p.Spec.Containers[0].Name, RestartCount: 3, State: crashing}}
+		exited := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error"}}
+		p.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: p.Spec.Containers[0].Name, RestartCount: 3, State: crashing, LastTerminationState: exited}}
 	}
 	p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionTrue}, {Type: corev1.PodReady, Status: status}}
 	return w.c.Status().Update(ctx, p)

@@ -255,7 +255,7 @@ func TestOSDs(t *testing.T) {
 			w.stop(3)
 			const stat = `{"pg_ready":true,"pg_summary":{"num_pgs":1,"num_pg_by_state":[{"name":"undersized+degraded+backfill_wait+peered","num":1}]}}`
 			w.ceph.Inject(cephtest.Fault{Prefix: "pg stat", Answer: []byte(stat)})
-		}, osd2, "PGs are not healthy", "0 except 3"},
+		}, osd2, "inactive PGs wait for a recovery", "0 except 3"},
 		"down here and elsewhere":       {func(w *world) { w.stop(3); w.stop(0) }, osd2, "while Ceph has osd.0 down", "0 except 0 3"},
 		"it is down itself":             {func(w *world) { w.stop(2); w.stop(0) }, osd2, "", "0 except 0 2"},
 		"recovering":                    {recovering, osd2, "PGs are not healthy", "0"},

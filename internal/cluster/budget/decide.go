@@ -119,7 +119,7 @@ func checksOf(k kind, r Request) []check {
 	}
 	return []check{
 		keysOpenVolumes, noStopElsewhere, noEvictionElsewhere, noDrainElsewhere,
-		bothZonesServe, cleanIfRequired, redundancyRestored, statisticsCurrent, pgsStayActive,
+		bothZonesServe, cleanIfRequired, redundancyRestored, statisticsCurrent, pgsStayActive, noRecoveryFromOutage,
 	}
 }
 
@@ -244,13 +244,21 @@ func cleanIfRequired(q question) *kit.Wait {
 	return w
 }
 
-// redundancyRestored opens no further failure domain while copies are missing. The one domain that
-// already has an OSD down may continue, unless inactive PGs wait for a recovery: ok-to-stop ignores the
+// noRecoveryFromOutage waits while a recovery is making inactive PGs active again. ok-to-stop ignores the
 // OSDs that they are recovering to.
+func noRecoveryFromOutage(q question) *kit.Wait {
+	inactive := q.pgs.Except(func(state string) bool { return !pg.AwaitsRecovery(state) })
+	if inactive == "" || q.okToStop == nil { // Ceph's refusal, which names the PGs, comes first
+		return nil
+	}
+	return &kit.Wait{Reason: ReasonOSD, Message: "inactive PGs wait for a recovery (" + inactive + ")"}
+}
+
+// redundancyRestored opens no further failure domain while copies are missing. The one domain that
+// already has an OSD down may continue.
 func redundancyRestored(q question) *kit.Wait {
 	down := where(q.elsewhere, daemon.missing)
-	outage := q.pgs.Except(func(state string) bool { return !pg.AwaitsRecovery(state) }) != ""
-	alreadyOpen := len(down) == 0 && !outage && slices.ContainsFunc(q.domain, daemon.missing)
+	alreadyOpen := len(down) == 0 && slices.ContainsFunc(q.domain, daemon.missing)
 	// The first eviction does not ask ok-to-stop, so pgHealthyRegex must not excuse a missing OSD.
 	unguarded := len(q.Daemons) == 0 && len(down) > 0 && q.pgs.Except(pg.Redundant) != ""
 	if q.redundant() && !unguarded || alreadyOpen {
