@@ -119,7 +119,7 @@ func checksOf(k kind, r Request) []check {
 	}
 	return []check{
 		keysOpenVolumes, noStopElsewhere, noEvictionElsewhere, noDrainElsewhere,
-		bothZonesServe, cleanIfRequired, redundancyRestored, statisticsCurrent, pgsStayActive,
+		bothZonesServe, cleanIfRequired, redundancyRestored, statisticsCurrent, pgsStayActive, noRecoveryFromOutage,
 	}
 }
 
@@ -242,6 +242,16 @@ func cleanIfRequired(q question) *kit.Wait {
 		w.Hint = "spec.upgradeOSDRequiresHealthyPGs is set"
 	}
 	return w
+}
+
+// noRecoveryFromOutage waits while a recovery is making inactive PGs active again. ok-to-stop ignores the
+// OSDs that they are recovering to.
+func noRecoveryFromOutage(q question) *kit.Wait {
+	inactive := q.pgs.Except(func(state string) bool { return !pg.AwaitsRecovery(state) })
+	if inactive == "" || q.okToStop == nil { // Ceph's refusal, which names the PGs, comes first
+		return nil
+	}
+	return &kit.Wait{Reason: ReasonOSD, Message: "inactive PGs wait for a recovery (" + inactive + ")"}
 }
 
 // redundancyRestored opens no further failure domain while copies are missing. The one domain that
