@@ -43,7 +43,7 @@ func cleanHost(ctx context.Context, req task.Request, dataDir, file string) erro
 	if dataDir == "" {
 		return errors.New("--data-dir: the mount point of the host's dataDir is required")
 	}
-	if err := writeLVMConf(); err != nil {
+	if err := writeLVMConf(wholeNode()); err != nil {
 		return err
 	}
 	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}

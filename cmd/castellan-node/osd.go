@@ -56,11 +56,11 @@ func provisionCmd() *cobra.Command {
 }
 
 // setUpCephTools writes the ceph.conf, lvm.conf and directories needed to create OSDs in this pod.
-func setUpCephTools(fsid, monHost string) error {
+func setUpCephTools(node inspect.Node, fsid, monHost string) error {
 	if err := writeConf(fsid, monHost); err != nil {
 		return err
 	}
-	if err := writeLVMConf(); err != nil {
+	if err := writeLVMConf(node); err != nil {
 		return err
 	}
 	return makeDirs("/run/ceph", "/var/log/ceph", "/var/lib/ceph/osd", "/var/lib/ceph/crash")
@@ -71,15 +71,18 @@ func provisionNode(ctx context.Context, req wire.Provision) error {
 	if err != nil {
 		return err
 	}
-	if err := setUpCephTools(req.FSID, req.MonHost); err != nil {
+	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(req.AllowLoop)}
+	node, err := inspect.Node{Root: "/", Run: runner, Reprobe: true}.AvoidStalled(ctx)
+	if err != nil {
+		return err
+	}
+	if err := setUpCephTools(node, req.FSID, req.MonHost); err != nil {
 		return err
 	}
 	client, err := statusmap.InCluster()
 	if err != nil {
 		return err
 	}
-	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(req.AllowLoop)}
-	node := inspect.Node{Root: "/", Run: runner, Reprobe: true}
 	target := statusmap.Target{Namespace: req.Namespace, Name: req.ConfigMap, Node: req.Node, Labels: req.Labels}
 	facts := choice.Facts{FSID: req.FSID, AllowLoop: req.AllowLoop, Reserved: req.Reserved, Pending: req.Pending, Volumes: resolve(req.Volumes)}
 	prep, err := newPreparer(node, runner, req.FSID, statusmap.Journal{Client: client, Target: target})
@@ -236,7 +239,7 @@ global {
 
 // writeLVMConf keeps LVM from waiting for udev and from opening devices that can
 // hang, or any but the named ones. It does nothing where the image has no LVM.
-func writeLVMConf(only ...string) error {
+func writeLVMConf(node inspect.Node) error {
 	if !inPath("lvm") {
 		return nil
 	}
@@ -244,7 +247,7 @@ func writeLVMConf(only ...string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("creating %s: %w", dir, err)
 	}
-	hidden, err := hiddenFromLVM(only...)
+	hidden, err := hiddenFromLVM(node)
 	if err != nil {
 		return err
 	}

@@ -56,7 +56,7 @@ func (p *preparer) Prepare(ctx context.Context, c prepare.Command, devices []dev
 	if c.MetadataDevice != "" {
 		used = append(used, c.MetadataDevice)
 	}
-	hidden, err := hiddenFromLVM()
+	hidden, err := hiddenFromLVM(p.node)
 	if err != nil {
 		return err
 	}

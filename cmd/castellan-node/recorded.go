@@ -16,7 +16,13 @@ func recordedFirst(host activate.Host, runner activate.Runner, osd activate.Requ
 		node.Only = only
 		if osd.Mode != "lvm" {
 			node.Until = osd.UUID
-		} else if err := writeLVMConf(only...); err != nil {
+			return node.Scan(ctx)
+		}
+		node, err := node.AvoidStalled(ctx)
+		if err == nil {
+			err = writeLVMConf(node)
+		}
+		if err != nil {
 			return inspect.Result{}, err
 		}
 		return node.Scan(ctx)
@@ -25,10 +31,13 @@ func recordedFirst(host activate.Host, runner activate.Runner, osd activate.Requ
 }
 
 // hiddenFromLVM returns patterns for the devices that LVM must not open; see inspect.Node.Hidden.
-func hiddenFromLVM(only ...string) ([]string, error) {
-	names, err := inspect.Node{Root: "/", Run: run.Exec{}, Only: only}.Hidden(context.Background())
+func hiddenFromLVM(node inspect.Node) ([]string, error) {
+	names, err := node.Hidden(context.Background())
 	for i, name := range names {
 		names[i] = "^/dev/" + name + "$"
 	}
 	return names, err
 }
+
+// wholeNode returns the node from which only the devices that must never be opened are hidden.
+func wholeNode() inspect.Node { return inspect.Node{Root: "/", Run: run.Exec{}} }

@@ -67,7 +67,7 @@ func closeMappings(ctx context.Context, req wire.Close) error {
 		return fmt.Errorf("osd.%d: %w", req.OSD, err)
 	}
 	if req.Lost != nil {
-		if err := writeLVMConf(); err != nil {
+		if err := writeLVMConf(wholeNode()); err != nil {
 			return err
 		}
 		h := cryptHost()
@@ -99,19 +99,22 @@ func replaceCmd() *cobra.Command {
 }
 
 func replaceOSD(ctx context.Context, req wire.Replace) error {
-	if err := setUpCephTools(req.FSID, req.MonHost); err != nil {
+	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(req.AllowLoop)}
+	scanner, err := inspect.Node{Root: "/", Run: runner}.AvoidStalled(ctx)
+	if err != nil {
+		return err
+	}
+	if err := setUpCephTools(scanner, req.FSID, req.MonHost); err != nil {
 		return err
 	}
 	client, err := statusmap.InCluster()
 	if err != nil {
 		return err
 	}
-	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(req.AllowLoop)}
 	uid, gid, err := cephUser()
 	if err != nil {
 		return err
 	}
-	scanner := inspect.Node{Root: "/", Run: runner}
 	node := renew.Host{
 		Root: "/", Node: scanner, Host: cryptHost(),
 		Raw:  &rawosd.Maker{Run: runner, Root: "/", FSID: req.FSID, UID: uid, GID: gid, CheckBlank: scanner.CheckBlank},
@@ -147,7 +150,7 @@ func zapCmd() *cobra.Command {
 }
 
 func zapVolumes(ctx context.Context, req wire.Zap) error {
-	if err := writeLVMConf(); err != nil {
+	if err := writeLVMConf(wholeNode()); err != nil {
 		return err
 	}
 	h := cryptHost()

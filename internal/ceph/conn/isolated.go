@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/gob"
@@ -221,8 +222,18 @@ func (h remoteHandle) close() {
 	h.owner.release(h.process)
 }
 
+// maxValues limits what a command's reply decodes to in the operator, where "{}," becomes a whole struct. An
+// object counts as membersPerObject values. That admits the OSD map of 3,000 OSDs.
+const (
+	maxValues        = 1 << 20
+	membersPerObject = 10
+)
+
 func (h remoteHandle) command(to ceph.Target, wire, in []byte) ([]byte, string, syscall.Errno, error) {
 	r, err := h.process.call(request{Handle: h.id, Kind: callCommand, To: to, Wire: wire, In: in}, h.limit, nil)
+	if bytes.Count(r.Data, []byte("{"))*membersPerObject+bytes.Count(r.Data, []byte(",")) > maxValues {
+		return nil, "the reply has too many values", syscall.EMSGSIZE, nil
+	}
 	return r.Data, r.Text, r.Errno, err
 }
 

@@ -152,6 +152,16 @@ func TestOneChildProcessServesAConnection(t *testing.T) {
 	awaitExit(t, pid)
 }
 
+func TestPeerCannotAmplifyItsReply(t *testing.T) {
+	c := isolated(t, Config{})
+	for objects, refused := range map[int]bool{50_000: false, 100_000: true} {
+		_, err := c.Mgr(t.Context(), ceph.Query("echo").WithIn(bytes.Repeat([]byte("{},"), objects)))
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "too many values") {
+			t.Errorf("%d objects: %v", objects, err)
+		}
+	}
+}
+
 func TestChildProcessReportsARejectedKey(t *testing.T) {
 	_, err := isolated(t, Config{Key: ceph.NewSecret("wrong")}).Mon(t.Context(), ceph.Query("status"))
 	if unreachable, ok := errors.AsType[*ceph.UnreachableError](err); !ok || !errors.Is(unreachable.Err, ErrKeyRejected) {

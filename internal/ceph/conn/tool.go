@@ -14,6 +14,9 @@ func (c *Cluster) Run(ctx context.Context, call tool.Call) (tool.Output, error) 
 		return tool.Output{}, errors.New("running " + call.Program + ": stdin is reserved for the key")
 	}
 	args := []string{"--conf=/dev/null", "--mon-host=" + c.cfg.MonHost, "--name=" + c.cfg.User, "--keyring=/dev/null", "--keyfile=-", "--err-to-stderr=false"}
+	// Otherwise whoever can set a Ceph option, as any S3 gateway can, would choose a program to run or a file
+	// to write in the operator's pod.
+	args = append(args, "--crush-location-hook=", "--log-file=", "--admin-socket=")
 	for name, value := range c.cfg.Options {
 		args = append(args, "--"+name+"="+value)
 	}

@@ -119,7 +119,11 @@ func TestWatchDeliversEachEventAtOnce(t *testing.T) {
 	from, to := io.Pipe()
 	defer func() { _ = to.Close() }()
 	events := bufio.NewReader(get(t, "cephobjectstoreusers?watch=true", from))
-	for _, tc := range [][2]string{{manifest(user + `, spec: 1`), kube.UnreadableAnnotation}, {`{"kind":"Status","code":410}`, "410"}} {
+	const depth = 10000 - 2 // encoding/json's limit, less the object and its spec
+	deepest := `{"spec":{"quotas":` + strings.Repeat("[", depth) + strings.Repeat("]", depth) + "}," + manifest(user)[1:]
+	for _, tc := range [][2]string{
+		{manifest(user + `, spec: 1`), kube.UnreadableAnnotation}, {deepest, kube.UnreadableAnnotation}, {`{"kind":"Status","code":410}`, "410"},
+	} {
 		go func() { _, _ = fmt.Fprintf(to, `{"type":"ADDED","object":%s}`, tc[0]) }()
 		if line, err := events.ReadString('\n'); err != nil || !strings.Contains(line, `"type":"ADDED"`) || !strings.Contains(line, tc[1]) {
 			t.Errorf("got %s: %v", line, err)

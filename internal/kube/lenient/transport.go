@@ -114,17 +114,15 @@ func (b *body) object() error {
 	return nil
 }
 
+// event decodes the object by itself: it may be nested as deeply as a decoder allows, which the event
+// around it would exceed.
 func (b *body) event() error {
-	var event struct {
-		Type, Object json.RawMessage
-	}
-	if err := b.in.Decode(&event); err != nil {
-		return err
-	}
-	fmt.Fprintf(&b.out, `{"type":%s,"object":%s}`+"\n", event.Type, b.decoder.Repair(event.Object))
-	return nil
+	err := b.list()
+	b.out.WriteByte('\n')
+	return err
 }
 
+// list copies a JSON object, and repairs its members and those of its items.
 func (b *body) list() error {
 	return b.each('{', '}', func() error {
 		key, err := b.in.Token()

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -41,6 +42,8 @@ type Node struct {
 	SkipLVM bool
 	// Reprobe makes the scan correct udev where it still records a signature that has been erased.
 	Reprobe bool
+	// Stalled is set by AvoidStalled.
+	Stalled []string
 }
 
 // Result is the result of a device scan.
@@ -61,6 +64,11 @@ func (r Result) Problems() []string {
 	}
 	slices.Sort(problems)
 	return slices.Compact(problems)
+}
+
+// Stalled reports whether a device has been left unread because it hangs. Its volumes may then be unknown.
+func (r Result) Stalled() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(r.Unreadable)), func(err error) bool { return errors.Is(err, ErrStalled) })
 }
 
 func (r Result) addStalled(names []string) {

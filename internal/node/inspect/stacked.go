@@ -65,11 +65,11 @@ func (n Node) below(ctx context.Context, name string) ([]string, error) {
 }
 
 // Hidden returns the kernel names of the devices that other programs, such as LVM, must not open: those
-// that Only excludes, stalled ones, the paths of multipath devices, which LVM may take for duplicates, those on
+// that Only excludes, those in Stalled, the paths of multipath devices, which LVM may take for duplicates, those on
 // network devices, and those for which that cannot be told.
 func (n Node) Hidden(ctx context.Context) ([]string, error) {
 	devices, err := n.list(ctx)
-	names := n.stalled(ctx, devices)
+	names := slices.Clone(n.Stalled)
 	for _, d := range devices {
 		if !n.admits(d) || multipathMember(d, devices) {
 			names = append(names, d.Name)

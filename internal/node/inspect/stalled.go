@@ -16,8 +16,17 @@ import (
 // stallPoll is how often the counters of a busy device are compared.
 const stallPoll = 20 * time.Millisecond
 
-// ErrStalled is in Result.Unreadable for a device that neither the scan nor LVM has opened.
+// ErrStalled is in Result.Unreadable for a device that the scan has not opened.
 var ErrStalled = errors.New("it does not answer: requests are pending, and none completes")
+
+// AvoidStalled returns a Node that hides the devices which are stalled now from LVM. Its scans report them as
+// unreadable even after they recover, because LVM still does not see their volumes. A command that must see
+// every volume, such as a wipe, does not use it.
+func (n Node) AvoidStalled(ctx context.Context) (Node, error) {
+	devices, err := n.list(ctx)
+	n.Stalled = n.stalled(ctx, devices)
+	return n, err
+}
 
 // stalled returns the kernel names of the devices that have requests pending and complete none within
 // readTimeout, and of those stacked on them. It reads only the kernel's counters: a process that reads such
@@ -25,7 +34,7 @@ var ErrStalled = errors.New("it does not answer: requests are pending, and none 
 func (n Node) stalled(ctx context.Context, devices []device.Device) []string {
 	waiting := map[string]string{}
 	for _, d := range devices {
-		if completed, pending := n.requests(d.Name); pending && d.HasNode && n.admits(d) {
+		if completed, pending := n.requests(d.Name); pending && d.HasNode && n.admits(d) && !slices.Contains(n.Stalled, d.Name) {
 			if network, err := n.onNetwork(ctx, d.Name); !network && err == nil {
 				waiting[d.Name] = completed
 			}
@@ -43,7 +52,7 @@ func (n Node) stalled(ctx context.Context, devices []device.Device) []string {
 			return !pending || completed != before
 		})
 	}
-	names := slices.Sorted(maps.Keys(waiting))
+	names := slices.AppendSeq(slices.Clone(n.Stalled), maps.Keys(waiting))
 	for i := 0; i < len(names); i++ {
 		for _, d := range devices {
 			if slices.Contains(d.Parents, names[i]) && !slices.Contains(names, d.Name) {

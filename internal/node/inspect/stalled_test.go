@@ -40,6 +40,12 @@ func TestStalledDevices(t *testing.T) {
 		if r.addStalled(stalled); !slices.Equal(r.Problems(), []string{"sda (serial S1): " + ErrStalled.Error()}) {
 			t.Errorf("problems: %q", r.Problems())
 		}
+		count("sda", 2, 0)
+		count("slow", 2, 0)
+		if later := (Node{Root: n.Root, Stalled: stalled}).stalled(t.Context(), devices); !slices.Equal(later, stalled) {
+			t.Errorf("LVM does not see %q, but only %q are reported", stalled, later)
+		}
+		count("sda", 2, 2)
 		begun := time.Now()
 		if n.Only = []string{"idle"}; len(n.stalled(t.Context(), devices)) > 0 || time.Since(begun) > 0 {
 			t.Error("an OSD's start waits for another OSD's disk")

@@ -32,11 +32,8 @@ func Verify(ctx context.Context, node Node, of wire.Pending) error {
 	if err != nil {
 		return fmt.Errorf("whether the device is lost is not known: %w", err)
 	}
-	// LVM has not read a stalled disk, so its volumes are unknown.
-	for _, err := range observed.Unreadable {
-		if errors.Is(err, inspect.ErrStalled) {
-			return fmt.Errorf("whether the device is lost is not known while a disk hangs: %s", strings.Join(observed.Problems(), "; "))
-		}
+	if observed.Stalled() {
+		return fmt.Errorf("whether the device is lost is not known while a disk hangs: %s", strings.Join(observed.Problems(), "; "))
 	}
 	for _, d := range swap.Remains(of, observed.Devices) {
 		_, err := node.Head(ctx, d.Path)

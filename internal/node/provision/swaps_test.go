@@ -118,7 +118,7 @@ func TestAPersistentVolumeIsNoReplacement(t *testing.T) {
 		f, p := node("sdb"), waiting()
 		f.devices[0].Links, p.With = []string{"/dev/disk/by-path/" + c.slot}, c.with
 		facts := choice.Facts{FSID: fsid, Pending: []wire.Pending{p}, Volumes: []wire.PersistentVolume{{Name: "database", Path: "/dev/sdb"}}}
-		r, err := Run(t.Context(), f, f, choice.Selection{UseAll: true}, facts, store)
+		r, err := Run(t.Context(), f, f, choice.Selection{Named: []wire.Named{{Ref: "sdb"}}}, facts, store)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -44,21 +44,22 @@ type lv struct {
 // world is a node and a Ceph that behave like what was captured of real ones: the
 // rollback of ceph-volume, a mapping left open, a claimed id.
 type world struct {
-	disks   map[string]*device.Device // by path
-	raw     map[string][]byte         // heads of disks
-	lvs     map[string]*lv            // by vg/lv
-	vgs     map[string]string         // name to disk
-	free    map[string]uint64
-	open    map[string]string // mapping name to vg/lv
-	held    map[string]bool   // mappings in use
-	slot    string            // destroyed, new, used, gone
-	uuid    string            // that claims the id
-	made    int
-	serial  int
-	ran     []string
-	writes  []string // what was written to
-	broken  map[string]bool
-	rejects map[string]string
+	unreadable map[string]error
+	disks      map[string]*device.Device // by path
+	raw        map[string][]byte         // heads of disks
+	lvs        map[string]*lv            // by vg/lv
+	vgs        map[string]string         // name to disk
+	free       map[string]uint64
+	open       map[string]string // mapping name to vg/lv
+	held       map[string]bool   // mappings in use
+	slot       string            // destroyed, new, used, gone
+	uuid       string            // that claims the id
+	made       int
+	serial     int
+	ran        []string
+	writes     []string // what was written to
+	broken     map[string]bool
+	rejects    map[string]string
 	// failAt is the stage at which ceph-volume fails: "before", "claimed", "mkfs".
 	failAt string
 	// falseSuccess makes ceph-volume succeed without reformatting the volume.
@@ -200,7 +201,7 @@ func (w *world) Scan(context.Context) (inspect.Result, error) {
 			})
 		}
 	}
-	return inspect.Result{Devices: device.Merge(devices, found), Found: found, Unreadable: map[string]error{}}, nil
+	return inspect.Result{Devices: device.Merge(devices, found), Found: found, Unreadable: w.unreadable}, nil
 }
 
 func (w *world) Inventory(_ context.Context, path string) (device.Inventory, error) {

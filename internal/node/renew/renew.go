@@ -15,6 +15,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/node/crypt"
@@ -151,6 +152,9 @@ func (j *job) do(ctx context.Context) error {
 		}
 	}
 	p, err := decide(j.req, f)
+	if r, ok := errors.AsType[*refusal](err); ok && r.reason == wire.DBMissing && f.observed.Stalled() {
+		return refuse(wire.NodeUnreadable, "the database volume may be on a stalled disk: %s", strings.Join(f.observed.Problems(), "; "))
+	}
 	if err != nil {
 		return err
 	}

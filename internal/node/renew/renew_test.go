@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/inspect"
 	"github.com/castellan-storage/castellan/internal/node/volume"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -105,9 +106,14 @@ func TestRefusals(t *testing.T) {
 		"cannot be read":           {func(w *world) { w.broken[newDev] = true }, nil, wire.DiskBroken},
 		"mapping in use":           {func(w *world) { w.open["m"] = "fast/db5"; w.held["m"] = true }, nil, wire.MappingOpen},
 		"the metadata device gone": {func(w *world) { clear(w.vgs); clear(w.lvs) }, nil, wire.DBMissing},
-		"no room for the database": {func(w *world) { delete(w.lvs, "fast/db5") }, nil, wire.DBMissing},
-		"another database":         {func(w *world) { w.lvs["fast/db5"].uuid = "X" }, nil, wire.DBForeign},
-		"a database of another":    {func(w *world) { w.lvs["fast/db5"].tags = tagsOf(6, sibID, "db", false) }, nil, wire.DBForeign},
+		"a disk is stalled": {func(w *world) {
+			clear(w.vgs)
+			clear(w.lvs)
+			w.unreadable = map[string]error{"nvme0n1": inspect.ErrStalled}
+		}, nil, wire.NodeUnreadable},
+		"no room for the database":                       {func(w *world) { delete(w.lvs, "fast/db5") }, nil, wire.DBMissing},
+		"another database":                               {func(w *world) { w.lvs["fast/db5"].uuid = "X" }, nil, wire.DBForeign},
+		"a database of another":                          {func(w *world) { w.lvs["fast/db5"].tags = tagsOf(6, sibID, "db", false) }, nil, wire.DBForeign},
 		"a database that a living OSD was given by hand": {func(w *world) { w.lvs["fast/db5"].head = labelOf(sibID, -1, true) }, nil, wire.DBForeign},
 		"a database of another size":                     {func(w *world) { w.lvs["fast/db5"].size++ }, nil, wire.DBForeign},
 		"alive":                                          {func(w *world) { w.slot, w.uuid = "used", oldID }, nil, wire.SlotLive},

@@ -574,7 +574,8 @@ func (f *finder) outcome() wire.Outcome {
 	}
 	for _, g := range f.groups {
 		for _, i := range f.whole {
-			if g.compare(f.all[i]) == same || g.keeps(f.all[i]) {
+			// A volume may have taken the name by which the spec selected the old disk.
+			if g.compare(f.all[i]) == same || g.keeps(f.all[i]) || wire.VolumeOn(f.all[i], f.volumes) != "" {
 				reserve(i, g)
 			}
 		}

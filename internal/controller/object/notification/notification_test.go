@@ -182,6 +182,17 @@ func TestTopicNeedsAnAllowedNamespace(t *testing.T) {
 		allow(""), editTopic("t", hook+", opaqueData: new"), topicHas("t", "OpaqueData:new"), childtest.Delete(topic), topicHas("t", "<nil>"))
 }
 
+func TestTopicFromRookCannotMoveToAnotherStore(t *testing.T) {
+	f, topic := newFixture(t), newTopic("t", hook)
+	f.Play(t, allow("other"), childtest.Create(topic))
+	err := f.Client.Get(t.Context(), client.ObjectKeyFromObject(topic), topic)
+	topic.Status = &cephv1.BucketTopicStatus{ARN: new("arn:aws:sns:elsewhere::t")}
+	if err := errors.Join(err, f.Client.Status().Update(t.Context(), topic)); err != nil {
+		t.Fatal(err)
+	}
+	f.Play(t, allow("another"), childtest.Expect(topic, "Ready", child.ReasonNotAllowed, "allowUsersInNamespaces"), topicHas("t", "<nil>"))
+}
+
 func TestClaimTooLargeToReadKeepsItsNotification(t *testing.T) {
 	f, topic, n := newFixture(t), newTopic("t", hook), newNotification(`topic: t`)
 	f.Play(t, owned("photos"), label("photos", n.Name), childtest.Create(topic), childtest.Create(n))

@@ -162,12 +162,16 @@ func (c *topics) Observe(ctx context.Context, t *cephv1.CephBucketTopic, _ acces
 	case !objectstore.Serves(store.Object, "notifications") || !objectstore.Serves(store.Object, "s3"):
 		return s, kit.Waiting(*child.Blocked(kit.ReasonInvalidSpec, "spec.objectStoreName: the store's spec.protocols must enable s3 and notifications", ""))
 	}
-	// Rook allows topics in any namespace, so those that exist keep working.
-	if err := child.AwaitAllowed(store.Object, t.Namespace, "spec.objectStoreNamespace"); err != nil && !established {
-		return s, err
+	notAllowed := child.AwaitAllowed(store.Object, t.Namespace, "spec.objectStoreNamespace")
+	if notAllowed != nil && !established {
+		return s, notAllowed
 	}
 	if s.have, err = readTopic(ctx, store, t.Name); s.have != nil {
 		s.conflict, err = c.conflict(ctx, t, s.have)
+	}
+	// Rook allows topics in any namespace, so those that exist keep working. Their status does not say in which store.
+	if err == nil && s.have == nil && !isBound(t) && !deleting {
+		err = notAllowed
 	}
 	return s, err
 }
