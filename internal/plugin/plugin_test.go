@@ -294,6 +294,7 @@ func view() View {
 			{Node: "worker-1", Devices: []wire.Device{
 				{Path: "/dev/sda", Type: "disk", Size: 240 << 30, Reason: "Mounted", Message: "mounted at /"},
 				{Path: "/dev/sdb", Type: "disk", Size: 18 << 40, Use: true, Reason: "Selected", Message: "new OSD"},
+				{Path: "/dev/sdc", Type: "disk", Size: 18 << 40, Reason: "InUse", Message: "it holds the block of osd.4"},
 			}},
 			{Node: "worker-2", Devices: []wire.Device{{Path: "/dev/sdz", Reason: "NoSuchDevice", Message: "the spec names it, and the node has no such device"}}},
 		},

@@ -207,7 +207,7 @@ func deviceRows(nodes []NodeDevices) [][]string {
 	for _, n := range nodes {
 		for _, d := range n.Devices {
 			used := "no"
-			if d.Use {
+			if d.Use || d.Reason == wire.InUse { // Use is only for a disk that the last scan found blank
 				used = "yes"
 			}
 			rows = append(rows, []string{n.Node, d.Path, Size(d.Size), dash(string(d.Type)), used, string(d.Reason), d.Message})

@@ -37,7 +37,10 @@ func checkField(allowed []string, path string, v reflect.Value) error {
 			}
 		}
 	case reflect.Struct:
-		if v.Type() == reflect.TypeFor[corev1.HostPathVolumeSource]() || v.Type() == reflect.TypeFor[corev1.ExecAction]() {
+		switch v.Type() {
+		case reflect.TypeFor[corev1.HostPathVolumeSource]():
+			return kit.Terminal(path, refused+" together with its mount, or use another kind of volume")
+		case reflect.TypeFor[corev1.ExecAction]():
 			return kit.Terminal(path, refused)
 		}
 		for i := range v.NumField() {

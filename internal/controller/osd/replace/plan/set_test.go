@@ -336,7 +336,7 @@ func TestSecondNewMetadataDevice(t *testing.T) {
 		}, plan.StartPrepareJob, ""},
 		{"given to all, a lower id comes first", y, func(s *plan.State) { s.Siblings = []plan.Sibling{sibling(3, y)} }, plan.Wait, "osd.3 comes first"},
 		{"one that comes too late", y, func(s *plan.State) { s.Siblings, s.Begun = []plan.Sibling{sibling(6, nil)}, true }, plan.StartPrepareJob, ""},
-		{"a pod hangs", y, func(s *plan.State) { s.Writer = "pod scan" }, plan.Wait, "find the stalled disk"},
+		{"a pod hangs", y, func(s *plan.State) { s.Writer, s.Hung = "pod scan", "the pod scan is still running" }, plan.Wait, "unresponsive disk"},
 		{"one is being made", y, func(s *plan.State) { s.Writer = "Job rook-ceph-osd-replace-6" }, plan.Wait, "replace-6 is using the disks"},
 	} {
 		n := note(withDB, together(plan.OnMetadata), settled)
