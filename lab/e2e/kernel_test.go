@@ -339,11 +339,22 @@ func (k *kernelCluster) pullWrongDisk(t *testing.T) {
 func (k *kernelCluster) swapBesideStalledSibling(t *testing.T) {
 	sibling := k.osdIn(t, encryptedB)
 	old := k.requestSwap(t, encryptedA)
+	reported := func(key string) string {
+		return k.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "configmap", "rook-ceph-osd-kernel-status", "-o", "jsonpath={.data."+key+"}")
+	}
+	// The lab cannot pull a disk while udev waits for another.
+	serial := old[encryptedA].Data.Serial
+	_, err := k.g.PullDisk(t.Context(), serial)
+	noError(t, errors.Join(err, k.g.DropDisk(serial)))
+	k.until(t, "the node has reported that the disk is gone", func(context.Context) error {
+		devices := reported("devices")
+		return unless(strings.Contains(devices, sibling.Data.Serial) && !strings.Contains(devices, serial), "it has not")
+	})
 	noError(t, k.g.SetFault(t.Context(), sibling.Data.Serial, guest.Stalled))
-	k.swapDisks(t, old)
+	k.plugBlank(t, encryptedA)
 	k.untilRestarted(t, nil, old[encryptedA].ID)
 	k.until(t, "the report names the stalled disk", func(context.Context) error {
-		problems := k.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "configmap", "rook-ceph-osd-kernel-status", "-o", "jsonpath={.data.problems}")
+		problems := reported("problems")
 		return unless(strings.Contains(problems, sibling.Data.Serial), "its problems are %s", problems)
 	})
 	noError(t, k.g.SetFault(t.Context(), sibling.Data.Serial, guest.Healthy))
