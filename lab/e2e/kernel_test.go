@@ -351,6 +351,9 @@ func (k *kernelCluster) swapBesideStalledSibling(t *testing.T) {
 		return unless(strings.Contains(devices, sibling.Data.Serial) && !strings.Contains(devices, serial), "it has not")
 	})
 	noError(t, k.g.SetFault(t.Context(), sibling.Data.Serial, guest.Stalled))
+	// An idle OSD has no request pending, and dm-delay does not count those that it holds.
+	k.onNode(t, "sh", "-c", `for m in $(dmsetup ls --target crypt | cut -f1); do
+		setsid --fork dd if=/dev/mapper/$m of=/dev/null bs=4k count=1 iflag=direct >/dev/null 2>&1; done`)
 	k.plugBlank(t, encryptedA)
 	k.untilRestarted(t, nil, old[encryptedA].ID)
 	k.until(t, "the report names the stalled disk", func(context.Context) error {

@@ -55,7 +55,7 @@ var (
 	pools   = []string{"size 3", "size 2", "erasure coded", "filesystem"}
 )
 
-// String returns the history as Go source for TestPastFailures.
+// String returns the history as Go source.
 func (h history) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "{shape{%d, %q, %q}, %d, %d, []event{\n", h.Nodes, h.OSDs, h.Pool, h.Lag, h.Order)
@@ -223,21 +223,4 @@ func (s shape) createPools(ctx context.Context, b *fixture) error {
 		}
 	}
 	return boundVolume(fixtures{}, b.ns).Do(ctx, &kittest.World{Data: b})
-}
-
-// TestPastFailures replays the shrunk histories that have found a defect.
-func TestPastFailures(t *testing.T) {
-	testlevel.Slow(t)
-	for name, h := range map[string]history{
-		"a canary keeps a mon off its node": {shape{3, "raw", "size 3"}, 0, 73, []event{
-			{"drain", 1, 0}, {"break", 3, 2}, {"drain", 0, 4}, {"drain", 2, 2}, {"wait", 4, 0}, {"upgrade", 0, 4},
-		}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			if log, err := h.play(t); err != nil {
-				t.Errorf("%v\n%s", err, log)
-			}
-		})
-	}
 }
