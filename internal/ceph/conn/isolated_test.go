@@ -46,7 +46,11 @@ func (hostileHandle) command(_ ceph.Target, wire, in []byte) ([]byte, string, sy
 		_ = syscall.Kill(os.Getpid(), syscall.SIGSTOP)
 		time.Sleep(time.Hour)
 	case is("flood"):
-		return make([]byte, maxReply), "", 0, nil
+		// A real reply of that size would reach the memory limit first under the race detector.
+		const messageOf128MiB = "\xfc\x08\x00\x00\x00"
+		for chunk := append([]byte(messageOf128MiB), make([]byte, 1<<20)...); ; {
+			_, _ = os.Stdout.Write(chunk)
+		}
 	case is("leak"):
 		in = bytes.Repeat([]byte{1}, maxChildMemory)
 		time.Sleep(time.Hour)
