@@ -36,23 +36,11 @@ func (l *Lab) InstallMultus(t testing.TB) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	admin, err := os.ReadFile(l.Kubeconfig)
-	if err != nil {
-		t.Fatal(err)
-	}
 	l.DefineKind(t, "k8s.cni.cncf.io/v1", "NetworkAttachmentDefinition", "network-attachment-definitions")
 	const dir = "/var/lib/kubelet/multus" // visible both here and on the node
 	for _, n := range l.Status(t).Nodes {
-		outside := filepath.Join(l.Dir, "nodes", n.Name, dir)
-		err := os.CopyFS(outside, os.DirFS(paths.Multus))
-		if os.IsExist(err) {
+		if !l.copyToNode(t, n.Name, paths.Multus, dir) {
 			continue // a reused lab
-		}
-		if err == nil {
-			err = os.WriteFile(outside+".kubeconfig", []byte(strings.ReplaceAll(string(admin), "127.0.0.1", network.ControlIP)), 0o600)
-		}
-		if err != nil {
-			t.Fatal(err)
 		}
 		l.MustExec(t, n.Name, "sh", "-ec", `cp /opt/cni/bin/* $0; mount --bind $0 /opt/cni/bin; mkdir -p /etc/cni/multus/net.d
 printf '{"cniVersion": "1.0.0", "name": "multus", "type": "multus", "kubeconfig": "%s", "delegates": [%s]}' $0.kubeconfig "$(cat /etc/cni/net.d/10-lab.conflist)" >/etc/cni/net.d/00-multus.conf`, dir)
@@ -69,4 +57,25 @@ func (l *Lab) AddMacvlan(t testing.TB, namespace, name, parent, prefix string) {
 		l.MustExec(t, n.Name, "sh", "-c", `echo "$1" >/etc/cni/multus/net.d/$0.conf`, name, config)
 	}
 	l.Apply(t, fmt.Sprintf("apiVersion: k8s.cni.cncf.io/v1\nkind: NetworkAttachmentDefinition\nmetadata: {namespace: %s, name: %s}", namespace, name))
+}
+
+// copyToNode copies the directory from to dir on a node, and writes an admin kubeconfig to dir.kubeconfig. It
+// returns false if the node has the files already.
+func (l *Lab) copyToNode(t testing.TB, node, from, dir string) bool {
+	t.Helper()
+	admin, err := os.ReadFile(l.Kubeconfig)
+	if err != nil {
+		t.Fatal(err)
+	}
+	outside := filepath.Join(l.Dir, "nodes", node, dir)
+	if err = os.CopyFS(outside, os.DirFS(from)); os.IsExist(err) {
+		return false
+	}
+	if err == nil {
+		err = os.WriteFile(outside+".kubeconfig", []byte(strings.ReplaceAll(string(admin), "127.0.0.1", network.ControlIP)), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return true
 }

@@ -1,9 +1,6 @@
 package testlab
 
 import (
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/castellan-storage/castellan/lab/build"
@@ -18,22 +15,10 @@ func (l *Lab) EnforcePolicies(t testing.TB) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	admin, err := os.ReadFile(l.Kubeconfig)
-	if err != nil {
-		t.Fatal(err)
-	}
 	const dir = "/var/lib/kubelet/kube-router" // visible both here and on the node
 	for _, n := range l.Status(t).Nodes {
-		outside := filepath.Join(l.Dir, "nodes", n.Name, dir)
-		err := os.CopyFS(outside, os.DirFS(paths.KubeRouter))
-		if os.IsExist(err) {
+		if !l.copyToNode(t, n.Name, paths.KubeRouter, dir) {
 			continue // a reused lab
-		}
-		if err == nil {
-			err = os.WriteFile(outside+".kubeconfig", []byte(strings.ReplaceAll(string(admin), "127.0.0.1", network.ControlIP)), 0o600)
-		}
-		if err != nil {
-			t.Fatal(err)
 		}
 		// A node has no /etc/alternatives, through which Debian finds iptables.
 		l.MustExec(t, n.Name, "sh", "-ec", `for name in iptables iptables-save iptables-restore; do ln -s /usr/sbin/xtables-nft-multi $0/$name; done

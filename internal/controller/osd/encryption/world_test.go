@@ -34,6 +34,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/test/sim"
 )
 
 const ns = "rook-ceph"
@@ -56,7 +57,7 @@ type world struct {
 	// volumes holds the newest key of each formatted PVC, and first the one it was formatted with.
 	volumes, first map[string]string
 	// slots holds all keys that open a PVC, and whether they are retired.
-	slots map[string]map[string]bool
+	slots map[string]sim.KeySlots
 	// checks counts the check Jobs that have ended.
 	checks int
 	// jobsFail makes Jobs fail after they have changed the volume. With jobsHang, they never start.
@@ -137,7 +138,7 @@ func credential(token string) map[string][]byte {
 
 func scenario(provider string, acts ...func(*world)) kittest.Scenario {
 	s := kittest.Scenario{Extra: 30, World: func(t testing.TB) *kittest.World {
-		w := &world{t: t, token: "canary", volumes: map[string]string{}, first: map[string]string{}, slots: map[string]map[string]bool{}}
+		w := &world{t: t, token: "canary", volumes: map[string]string{}, first: map[string]string{}, slots: map[string]sim.KeySlots{}}
 		scheme, cl := runtime.NewScheme(), &cephv1.CephCluster{ObjectMeta: meta("c")}
 		w.ok(errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme)))
 		cl.Finalizers, cl.Spec.Security.KeyManagementService = []string{"example.com/hold"}, settingsOf(provider)
@@ -242,7 +243,7 @@ func (w *world) addPVC(pvc string) {
 }
 
 func (w *world) addOSD(pvc, key string, byRook bool) {
-	w.volumes[pvc], w.first[pvc], w.slots[pvc] = key, key, map[string]bool{key: false}
+	w.volumes[pvc], w.first[pvc], w.slots[pvc] = key, key, sim.KeySlots{key: false}
 	d := &appsv1.Deployment{ObjectMeta: meta(spec.App + "-" + pvc)}
 	d.Labels = map[string]string{"app": spec.App, spec.IDLabel: pvc, spec.PVCLabel: pvc, "encrypted": "true"}
 	d.Spec.Template.Spec = corev1.PodSpec{InitContainers: []corev1.Container{{Name: "activate"}}, Containers: []corev1.Container{{Name: "osd"}}}
@@ -327,10 +328,7 @@ func (w *world) step(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-func (w *world) opens(pvc, key string) bool {
-	_, ok := w.slots[pvc][key]
-	return ok
-}
+func (w *world) opens(pvc, key string) bool { return w.slots[pvc].Opens(key) }
 
 // luks returns the exit code of castellan-node luks. Package crypt tests the same rules with cryptsetup.
 func (w *world) luks(pvc, command, fingerprint string) int32 {
@@ -344,20 +342,10 @@ func (w *world) luks(pvc, command, fingerprint string) int32 {
 		return 0
 	}
 	next, nextErr := w.fetch(pvc, wire.NextKey)
-	if err != nil || nextErr != nil || wire.Fingerprint(next) != fingerprint || !w.opens(pvc, current) && !w.opens(pvc, next) {
+	if err != nil || nextErr != nil || wire.Fingerprint(next) != fingerprint || !w.slots[pvc].Rotate(current, next) {
 		return 1
 	}
-	slots := w.slots[pvc]
 	w.volumes[pvc] = next
-	if _, installed := slots[next]; !installed {
-		slots[next] = false
-	}
-	if current != next {
-		maps.DeleteFunc(slots, func(key string, retired bool) bool { return retired && key != current && key != next })
-		if w.opens(pvc, current) {
-			slots[current] = true
-		}
-	}
 	if w.jobsFail {
 		return 1
 	}
