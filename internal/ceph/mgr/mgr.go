@@ -162,8 +162,8 @@ func (c Client) DashboardUser(ctx context.Context, name string) (DashboardUser, 
 	return ceph.MgrJSON[DashboardUser](ctx, c.c, ceph.Query("dashboard ac-user-show", "username", name))
 }
 
-// CreateDashboardUser creates a user with one role, e.g. administrator. EEXIST: there is one of
-// that name; EINVAL: the password is empty.
+// CreateDashboardUser creates a user with one role, e.g. administrator. It succeeds without
+// changing an existing user. EINVAL: the password is empty.
 func (c Client) CreateDashboardUser(ctx context.Context, name, role string, password ceph.Secret) error {
 	if password.IsZero() {
 		return errors.New("dashboard ac-user-create: the password is empty")

@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 
 	"golang.org/x/crypto/bcrypt"
 	corev1 "k8s.io/api/core/v1"
@@ -195,9 +194,7 @@ func (c *Controller) setPassword(ctx context.Context, namespace string, m cephmg
 		return err
 	}
 	if !a.Exists {
-		if err := m.CreateDashboardUser(ctx, user, "administrator", password); !errors.Is(err, syscall.EEXIST) {
-			return err
-		}
+		return m.CreateDashboardUser(ctx, user, "administrator", password)
 	}
 	return m.SetDashboardPassword(ctx, user, password)
 }
