@@ -91,7 +91,8 @@ func location(list []string) (map[string]string, bool) {
 	return loc, true
 }
 
-// ensure creates the chain of buckets of a location, from its root down, and returns the lowest.
+// ensure creates the buckets of a location below the lowest that exists, and returns the lowest of
+// all. Like Ceph, it ignores the levels above.
 func (c *Cluster) ensure(loc map[string]string) *bucket {
 	kinds := make([]string, 0, len(loc))
 	for k := range loc {
@@ -99,12 +100,18 @@ func (c *Cluster) ensure(loc map[string]string) *bucket {
 	}
 	sort.Slice(kinds, func(i, j int) bool { return kindID(kinds[i]) > kindID(kinds[j]) })
 	var at *bucket
-	for _, k := range kinds {
-		b := c.crush.buckets[loc[k]]
-		if b == nil {
-			b = c.newBucket(loc[k], k)
+	for i, k := range slices.Backward(kinds) {
+		if at = c.crush.buckets[loc[k]]; at != nil {
+			kinds = kinds[i+1:]
+			break
 		}
-		if at != nil && b.parent == nil && b != at {
+	}
+	for _, k := range kinds {
+		if c.crush.buckets[loc[k]] != nil { // two levels have one name
+			continue
+		}
+		b := c.newBucket(loc[k], k)
+		if at != nil {
 			c.link(b, at)
 		}
 		at = b

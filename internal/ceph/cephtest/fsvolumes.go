@@ -21,6 +21,8 @@ type inode struct {
 	size, quota           int
 	uid, gid, mode, birth int
 	pins                  map[string]string
+	// retained marks a deleted subvolume that remains for its snapshots.
+	retained bool
 }
 
 func (f *filesystem) mkdirAll(p string) *inode {
@@ -228,9 +230,20 @@ func subvolumeCommands() map[string]*spec {
 			f.files[fmt.Sprintf("/volumes/_%s:%s.meta", a.str("group_name"), a.str("sub_name"))] = &inode{}
 			return reply{}
 		}),
-		"fs subvolume rm": existing(rw, "group_name:str? sub_name:str force:bool?", func(f *filesystem, p string, _ args) reply {
+		"fs subvolume info": existing(0, "group_name:str? sub_name:str", func(f *filesystem, p string, _ args) reply {
+			if f.files[p].retained {
+				return jsonReply(obj{"state": "snapshot-retained"})
+			}
+			return jsonReply(obj{"state": "complete"})
+		}),
+		"fs subvolume rm": existing(rw, "group_name:str? sub_name:str force:bool? retain_snapshots:bool?", func(f *filesystem, p string, a args) reply {
 			if len(f.children(path.Join(p, ceph.SnapDir))) > 0 {
-				return fail(syscall.ENOTEMPTY, "subvolume '%s' has snapshots", path.Base(p))
+				if !a.yes("retain_snapshots") {
+					return fail(syscall.ENOTEMPTY, "subvolume '%s' has snapshots", path.Base(p))
+				}
+				f.files[p].retained = true
+				f.removeAll(path.Join(p, "data"))
+				return reply{}
 			}
 			f.removeAll(p)
 			f.mkdirAll("/volumes/_deleting")
@@ -245,6 +258,9 @@ func subvolumeCommands() map[string]*spec {
 		}),
 		"fs subvolume snapshot rm": existing(rw, "group_name:str? sub_name:str snap_name:str force:bool?", func(f *filesystem, p string, a args) reply {
 			f.removeAll(path.Join(p, ceph.SnapDir, a.str("snap_name")))
+			if f.files[p].retained && len(f.children(path.Join(p, ceph.SnapDir))) == 0 {
+				f.removeAll(p)
+			}
 			return reply{}
 		}),
 		"fs clone cancel": existing(0, "group_name:str? clone_name:str", func(_ *filesystem, p string, _ args) reply {

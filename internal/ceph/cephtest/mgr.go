@@ -183,7 +183,7 @@ func mgrCommands() map[string]*spec {
 			}
 			return done("Daemon not found '%s', already failed?", who)
 		}),
-		"crash ls":     entry(onMgr, "", func(c *Cluster, _ args) reply { return jsonReply(c.crashes) }),
+		"service dump": entry(onMgr, "", func(*Cluster, args) reply { return jsonReply(obj{"services": obj{}}) }),
 		"crash ls-new": entry(onMgr, "", func(c *Cluster, _ args) reply { return jsonReply(c.crashes) }),
 		"osd pool autoscale-status": entry(onMgr, "", func(c *Cluster, _ args) reply {
 			out := []obj{}
@@ -201,7 +201,7 @@ func mgrCommands() map[string]*spec {
 					return fail(syscall.EINVAL, "Please specify the file containing the password with \"-i\" option")
 				}
 				if _, ok := c.dashboard[a.str("username")]; ok {
-					return fail(syscall.EEXIST, "User '%s' already exists", a.str("username"))
+					return reply{out: fmt.Appendf(nil, "User '%s' already exists", a.str("username"))}
 				}
 				c.dashboard[a.str("username")] = string(a.in)
 				return c.dashboardUser(a.str("username"))

@@ -224,7 +224,6 @@ func monCommands() map[string]*spec {
 		"mon ok-to-stop":   entry(0, "ids:strs", (*Cluster).monOkToStop),
 		"mon ok-to-rm":     entry(0, "id:str", (*Cluster).monOkToRm),
 		"mon rm":           entry(rw, "name:str", (*Cluster).monRm),
-		"mon add":          entry(rw, "name:str addr:str location:strs?", (*Cluster).monAdd),
 		"mon set":          entry(rw, "name:str value:str", (*Cluster).monSet),
 		"mon set-addrs":    entry(rw, "name:str addrs:str", (*Cluster).monSetAddrs),
 		"mon set-rank":     entry(rw, "name:str rank:int", (*Cluster).monSetRank),
@@ -336,26 +335,9 @@ func (c *Cluster) monRm(a args) reply {
 	}
 	// A mon that finds itself removed ends.
 	c.mon.mons = slices.Delete(c.mon.mons, i, i+1)
+	c.mon.disallowed = slices.DeleteFunc(c.mon.disallowed, func(n string) bool { return n == name })
 	c.newMonmap()
 	return done("removing mon.%s, there will be %d monitors", name, len(c.mon.mons))
-}
-
-func (c *Cluster) monAdd(a args) reply {
-	name, addr := a.str("name"), a.str("addr")
-	if m := c.findMon(name); m != nil {
-		if strings.Contains(m.addrs.String(), addr) {
-			return done("mon.%s at %s already exists", name, addr)
-		}
-		return fail(syscall.EEXIST, "mon.%s already exists at address %s", name, m.addrs)
-	}
-	for _, m := range c.mon.mons {
-		if strings.Contains(m.addrs.String(), addr) {
-			return fail(syscall.EEXIST, "mon.%s already exists with address %s", m.name, addr)
-		}
-	}
-	host, _, _ := strings.Cut(addr, ":")
-	c.addMon(&monDaemon{name: name, addrs: MonAddrs(host, false), version: c.version, added: c.now})
-	return done("adding mon.%s at %s", name, addr)
 }
 
 func (c *Cluster) monSetAddrs(a args) reply {

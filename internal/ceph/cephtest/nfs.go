@@ -20,8 +20,16 @@ func nfsCommands() map[string]*spec {
 		}))
 	}
 	return map[string]*spec{
-		"nfs export ls": command(0, "detailed:bool?", func(c *Cluster, id ganesha.Cluster, _ args) reply {
-			return jsonReply(slices.DeleteFunc(append([]ganesha.Export{}, c.exports...), func(e ganesha.Export) bool { return e.Cluster != id }))
+		"nfs export ls": command(0, "detailed:bool?", func(c *Cluster, id ganesha.Cluster, a args) reply {
+			list := []any{}
+			for _, e := range c.exports {
+				if e.Cluster == id && a.yes("detailed") {
+					list = append(list, e)
+				} else if e.Cluster == id {
+					list = append(list, e.Pseudo)
+				}
+			}
+			return jsonReply(list)
 		}),
 		"nfs export apply": command(rw, "", (*Cluster).applyExport),
 		"nfs export rm": command(rw, "pseudo_path:str", func(c *Cluster, id ganesha.Cluster, a args) reply {
@@ -50,6 +58,6 @@ func (c *Cluster) applyExport(id ganesha.Cluster, a args) reply {
 		return fail(syscall.ENOENT, "path %s does not exist", e.Path)
 	}
 	c.exports = append(slices.DeleteFunc(c.exports, func(old ganesha.Export) bool { return old.Cluster == id && old.ID == e.ID }), e)
-	c.objects[id.Object(fmt.Sprint("export-", e.ID))] = &object{data: fmt.Appendf(nil, "EXPORT { FSAL { filesystem = %q; } pseudo = %q; }", e.FSAL.Filesystem, e.Pseudo)}
+	c.objects[id.Object(fmt.Sprint("export-", e.ID))] = &object{data: fmt.Appendf(nil, "EXPORT { FSAL { filesystem = %q; } path = %q; pseudo = %q; }", e.FSAL.Filesystem, e.Path, e.Pseudo)}
 	return reply{}
 }

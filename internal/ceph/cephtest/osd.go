@@ -44,13 +44,15 @@ type osdState struct {
 	backfillfull float64
 	nearfull     float64
 	require      string
+	oldestClient string
 	nodeFlags    map[string][]string
 	classFlags   map[string][]string
 }
 
 func (s *osdState) init(c *Cluster) {
 	*s = osdState{epoch: 1, byID: map[int]*osdDaemon{}, flags: map[string]bool{}, full: 0.95, backfillfull: 0.9,
-		nearfull: 0.85, require: releaseName(c.version), nodeFlags: map[string][]string{}, classFlags: map[string][]string{}}
+		nearfull: 0.85, require: releaseName(c.version), oldestClient: "luminous",
+		nodeFlags: map[string][]string{}, classFlags: map[string][]string{}}
 }
 
 // OSDSpec describes an OSD that a node starts.
@@ -378,6 +380,14 @@ func osdCommands() map[string]*spec {
 		}),
 		"osd unset-group": entry(rw, "flags:str who:strs", func(c *Cluster, a args) reply {
 			return c.setGroup(a, false)
+		}),
+		"osd set-require-min-compat-client": entry(rw, "version:str yes_i_really_mean_it:bool?", func(c *Cluster, a args) reply {
+			if releaseNumber(a.str("version")) == 0 {
+				return fail(syscall.EINVAL, "version %s is not recognized", a.str("version"))
+			}
+			c.osd.oldestClient = a.str("version")
+			c.bumpOSD()
+			return done("set require_min_compat_client to %s", a.str("version"))
 		}),
 		"osd require-osd-release":    entry(rw, "release:str yes_i_really_mean_it:bool?", (*Cluster).requireRelease),
 		"osd set-full-ratio":         entry(rw, "ratio:float", ratio(func(c *Cluster, r float64) { c.osd.full = r })),

@@ -64,7 +64,7 @@ func (c *Cluster) osdDump(args) reply {
 	return jsonReply(obj{"epoch": c.osd.epoch, "fsid": c.fsid, "created": stamp(c.now), "modified": stamp(c.now),
 		"flags_set": flags, "crush_version": c.crush.version, "full_ratio": c.osd.full,
 		"backfillfull_ratio": c.osd.backfillfull, "nearfull_ratio": c.osd.nearfull, "pool_max": c.poolMax,
-		"max_osd": c.osd.maxOSD, "require_min_compat_client": "luminous", "min_compat_client": "jewel",
+		"max_osd": c.osd.maxOSD, "require_min_compat_client": c.osd.oldestClient, "min_compat_client": "jewel",
 		"require_osd_release": c.osd.require, "pools": pools, "osds": osds, "osd_xinfo": []obj{}, "pg_upmap": []obj{},
 		"pg_upmap_items": []obj{}, "pg_temp": []obj{}, "blocklist": blocked, "range_blocklist": obj{},
 		"erasure_code_profiles": c.profiles, "crush_node_flags": c.osd.nodeFlags, "device_class_flags": c.osd.classFlags,

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"sort"
 	"strings"
 )
@@ -139,6 +141,9 @@ func entry(flags int, sig string, run func(*Cluster, args) reply) *spec {
 var commands = tables(monCommands(), mgrCommands(), osdCommands(), crushCommands(), pgCommands(), nvmeCommands(),
 	poolCommands(), authCommands(), rotationCommands(), configCommands(), statusCommands(), fsCommands(), groupCommands(), subvolumeCommands(),
 	rbdMirrorCommands(), nfsCommands(), fsMirrorCommands(), fsScheduleCommands())
+
+// Prefixes returns the sorted prefixes of the commands that the fake implements.
+func Prefixes() []string { return slices.Sorted(maps.Keys(commands)) }
 
 func tables(ts ...map[string]*spec) map[string]*spec {
 	all := map[string]*spec{}

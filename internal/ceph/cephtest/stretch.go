@@ -65,7 +65,8 @@ func (c *Cluster) setTiebreaker(a args) reply {
 			return fail(syscall.EINVAL, "mon.%s has location %s, which matches mons %s", next.name, next.location[kind], m.name)
 		}
 	}
-	c.mon.tiebreaker, c.mon.disallowed = next.name, []string{next.name}
+	// The former tiebreaker cannot lead either, until it is removed.
+	c.mon.tiebreaker, c.mon.disallowed = next.name, slices.Compact(slices.Sorted(slices.Values(append(c.mon.disallowed, next.name))))
 	c.newMonmap()
 	return reply{}
 }

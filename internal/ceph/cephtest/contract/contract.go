@@ -2,17 +2,17 @@
 // one must reply identically: the same errno, the same JSON keys, and the values that
 // code here relies on. Where the two differ, cephtest is wrong.
 //
-// On cephtest it is part of the normal tests. On a real cluster it needs
-// librados of the same release, so it is built as a test binary and run inside
-// the Ceph image or root:
+// On cephtest it is part of the normal tests, which also check that every command of the product
+// has a case. `make smoke-ceph` runs it on a real cluster (TestContract in lab/e2e). There it needs
+// librados of the same release, so it is built as a test binary and run inside the Ceph image:
 //
 //	go test -c -o contract.test ./internal/ceph/cephtest/contract
 //	CASTELLAN_CONTRACT_MON_HOST='[v2:127.0.0.1:3300,v1:127.0.0.1:6789]' \
 //	CASTELLAN_CONTRACT_KEYRING=/etc/ceph/ceph.client.admin.keyring \
 //	    ./contract.test -test.v -test.run Real
 //
-// The cluster must be one to throw away: at least four OSDs on hosts of their
-// own, nothing in it. The suite destroys an OSD of it.
+// The cluster must be one to throw away: three mons, at least four OSDs on hosts of their own, and
+// nothing in it. The suite destroys an OSD, turns on stretch mode and removes a mon.
 package contract
 
 import (
@@ -56,10 +56,12 @@ func Run(t *testing.T, c ceph.Commander, o Options) {
 		name string
 		run  func(*testing.T)
 	}{
-		{"status", s.status}, {"mon", s.mon}, {"mgr", s.mgr}, {"config", s.config}, {"auth", s.auth}, {"ciphers", s.ciphers}, {"pending keys", s.pendingKeys}, {"nvmeof", s.nvmeof},
+		{"status", s.status}, {"mon", s.mon}, {"mgr", s.mgr}, {"config", s.config}, {"auth", s.auth}, {"ciphers", s.ciphers},
+		{"pending keys", s.pendingKeys}, {"tell", s.tell}, {"nvmeof", s.nvmeof},
 		{"osd", s.osd}, {"crush", s.crush}, {"pool", s.pool}, {"pg", s.pg}, {"objects", s.objects}, {"fs", s.fs}, {"mds", s.mds}, {"strict", s.strict},
 		{"custom rules", s.customRules}, {"pool settings", s.poolSettings}, {"rbd", s.rbd}, {"rbd mirror", s.rbdMirror},
-		{"new", s.newOSD}, {"replace", s.replace}, {"remove mon", s.monRemove},
+		{"radosgw-admin", s.radosgwAdmin}, {"dashboard", s.dashboard},
+		{"new", s.newOSD}, {"replace", s.replace}, {"stretch", s.stretch}, {"remove mon", s.monRemove},
 	} {
 		t.Run(part.name, part.run)
 	}

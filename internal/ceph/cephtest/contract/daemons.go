@@ -6,7 +6,12 @@ import (
 	"syscall"
 	"testing"
 
+	"golang.org/x/crypto/bcrypt"
+
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/ceph/mon"
 )
 
 func (s *suite) status(t *testing.T) {
@@ -52,7 +57,10 @@ func (s *suite) status(t *testing.T) {
 	s.monOK(t, ceph.Cmd("health unmute", "code", "BLUEFS_SPILLOVER"))
 	s.monOK(t, ceph.Cmd("health unmute", "code", "BLUEFS_SPILLOVER"))
 	s.monOK(t, ceph.Cmd("osd unset", "key", "noscrub"))
-	s.read(t, ceph.ToMgr, ceph.Cmd("crash ls-new"))
+	s.read(t, ceph.ToMgr, ceph.Cmd("crash ls-new")).is("", []string{})
+	if services, ok := s.read(t, ceph.ToMgr, ceph.Cmd("service dump")).at("services").(map[string]any); !ok || services["rgw"] != nil {
+		t.Errorf("without a gateway the services are %v", services)
+	}
 }
 
 func (s *suite) mon(t *testing.T) {
@@ -114,6 +122,55 @@ func (s *suite) mgr(t *testing.T) {
 	s.monOK(t, ceph.Cmd("mgr module disable", "module", "contract_none"))
 	s.monOK(t, ceph.Cmd("mgr fail", "who", "contract-none"))
 	s.read(t, ceph.ToMgr, ceph.Cmd("osd pool autoscale-status"))
+}
+
+func (s *suite) dashboard(t *testing.T) {
+	const name = "contract"
+	ctx, m, first, second := t.Context(), mgr.New(s.c), ceph.NewSecret("first"), ceph.NewSecret("second")
+	show := func() error { _, err := m.DashboardUser(ctx, name); return err }
+	fails := func(errno syscall.Errno, err error) {
+		t.Helper()
+		prints(t, errno.Error())(ceph.Errno(err), nil)
+	}
+	fails(syscall.EOPNOTSUPP, show())
+	s.apply(t, 0, mgr.EnableModule("dashboard", false))
+	s.eventually(t, "the dashboard answers", func() bool { return ceph.NotFound(show()) })
+	fails(syscall.ENOENT, m.SetDashboardPassword(ctx, name, first))
+	succeeds(t, m.CreateDashboardUser(ctx, name, "administrator", first))
+	hasPassword := func(password ceph.Secret) {
+		t.Helper()
+		u, err := m.DashboardUser(ctx, name)
+		prints(t, "[administrator]")(u.Roles, err)
+		succeeds(t, bcrypt.CompareHashAndPassword([]byte(u.Hash.Reveal()), []byte(password.Reveal())))
+	}
+	succeeds(t, m.CreateDashboardUser(ctx, name, "administrator", second))
+	hasPassword(first)
+	succeeds(t, m.SetDashboardPassword(ctx, name, second))
+	hasPassword(second)
+	prints(t, "false")(m.HasDashboardCertificate(ctx))
+	s.apply(t, 0, mgr.CreateDashboardCertificate())
+	prints(t, "true")(m.HasDashboardCertificate(ctx))
+}
+
+// tell covers the commands to single daemons.
+func (s *suite) tell(t *testing.T) {
+	ctx := t.Context()
+	var sessions []mon.Session
+	for _, name := range s.read(t, ceph.ToMon, ceph.Cmd("quorum_status")).strings("quorum_names") {
+		list, err := mon.New(s.c).Sessions(ctx, name)
+		succeeds(t, err)
+		sessions = append(sessions, list...)
+	}
+	if !slices.ContainsFunc(sessions, func(x mon.Session) bool {
+		return x.Entity == "client.admin" && x.Type == "client" && x.Addr.Type != "v1" && x.Addr.Addr != ""
+	}) {
+		t.Errorf("this client is not among the sessions %+v", sessions)
+	}
+	key, err := auth.New(s.c).GetKey(ctx, "osd.0")
+	succeeds(t, err)
+	store := ceph.Cmd("rotate-stored-key").WithIn([]byte(key.Reveal()))
+	s.send(t, "osd.0", 0, store)
+	s.send(t, "osd.77", syscall.ENOENT, store)
 }
 
 func (s *suite) config(t *testing.T) {
@@ -245,6 +302,7 @@ func (s *suite) monRemove(t *testing.T) {
 	if _, ok := d.find("mons", "name", last); ok {
 		t.Errorf("mon.%s is still in the map", last)
 	}
+	d.is("disallowed_leaders", d.at("tiebreaker_mon"))
 	s.eventually(t, "the rest is in quorum", func() bool {
 		return len(s.read(t, ceph.ToMon, ceph.Cmd("quorum_status")).strings("quorum_names")) == len(all)-1
 	})

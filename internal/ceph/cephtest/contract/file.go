@@ -79,7 +79,8 @@ func (s *suite) nfs(t *testing.T) {
 	s.apply(t, syscall.EINVAL, rival.Apply())
 	s.apply(t, syscall.ENOENT, missing.Apply())
 	prints(t, fmt.Sprint([]ganesha.Export{e}))(g.Exports(ctx, s.c))
-	prints(t, fmt.Sprint([]ganesha.Export{{ID: e.ID, Cluster: g, Pseudo: "/p", FSAL: ganesha.FSAL{Filesystem: mdsFS}}}))(ganesha.StoredExports(ctx, objects))
+	prints(t, fmt.Sprint([]ganesha.Export{{ID: e.ID, Cluster: g, Pseudo: "/p", Path: "/", FSAL: ganesha.FSAL{Filesystem: mdsFS}}}))(ganesha.StoredExports(ctx, objects))
+	s.read(t, ceph.ToMgr, ceph.Query("nfs export ls", "cluster_id", string(g))).is("", []string{"/p"})
 	s.apply(t, 0, e.Remove(), e.Remove())
 	prints(t, "[]")(ganesha.StoredExports(ctx, objects))
 }

@@ -125,8 +125,26 @@ func (s *suite) contents(t *testing.T) {
 	s.apply(t, syscall.ENOTEMPTY, g.Remove(), g.RemoveSubvolume("v"))
 	s.apply(t, syscall.ENOTSUP, g.CancelClone("v"))
 	s.apply(t, 0, g.RemoveSnapshot("v", "s"), g.RemoveSnapshot("v", "s"), g.RemoveSubvolume("v"), g.RemoveSubvolume("v"))
+	s.retained(t, g)
 	prints(t, "{[] [] []}")(fs.Inspect(ctx, files, mdsFS))
 	if _, err := fs.Inspect(ctx, files, "contract-none"); err == nil {
 		t.Error("a missing file system looks empty")
 	}
+}
+
+// retained deletes a subvolume and keeps its snapshot, as CSI and the plugin do.
+func (s *suite) retained(t *testing.T, g fs.Group) {
+	at := []any{"vol_name", g.FS, "group_name", g.Name, "sub_name", "r"}
+	info, remove := ceph.Query("fs subvolume info", at...), g.RemoveSubvolume("r")
+	remove.Command.Args["retain_snapshots"] = true
+	s.read(t, ceph.ToMgr, ceph.Query("fs subvolumegroup ls", "vol_name", g.FS)).is("", []map[string]string{{"name": g.Name}})
+	s.mgrOK(t, ceph.Cmd("fs subvolume create", at...))
+	s.mgrOK(t, ceph.Cmd("fs subvolume snapshot create", append(at, "snap_name", "s")...))
+	s.read(t, ceph.ToMgr, info).is("state", "complete")
+	s.apply(t, 0, remove, remove)
+	s.read(t, ceph.ToMgr, info).is("state", "snapshot-retained")
+	prints(t, "[r]")(g.Subvolumes(t.Context(), s.c))
+	prints(t, "[s]")(g.Snapshots(t.Context(), s.c, "r"))
+	s.apply(t, 0, g.RemoveSnapshot("r", "s"))
+	s.send(t, ceph.ToMgr, syscall.ENOENT, info)
 }

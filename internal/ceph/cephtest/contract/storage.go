@@ -121,6 +121,10 @@ func (s *suite) flags(t *testing.T, ids []int) {
 	rel, _ := s.read(t, ceph.ToMon, ceph.Cmd("osd dump")).at("require_osd_release").(string)
 	s.monOK(t, ceph.Cmd("osd require-osd-release", "release", rel))
 	s.refused(t, syscall.EPERM, ceph.Cmd("osd require-osd-release", "release", "squid"))
+
+	s.apply(t, syscall.EINVAL, osd.RequireClient("contract"))
+	s.apply(t, 0, osd.RequireClient("reef"), osd.RequireClient("reef"))
+	s.read(t, ceph.ToMon, ceph.Cmd("osd dump")).is("require_min_compat_client", "reef")
 }
 
 func (s *suite) outAndIn(t *testing.T, id int) {
@@ -243,6 +247,9 @@ func (s *suite) crush(t *testing.T) {
 	s.monOK(t, ceph.Cmd("osd crush create-or-move", "id", ids[0], "weight", ceph.Float(7), "args", append([]string{"zone=contract-zone"}, here...)))
 	if at := s.read(t, ceph.ToMon, ceph.Cmd("osd find", "id", ids[0])).at("crush_location"); !cmp.Equal(at, place) {
 		t.Errorf("create-or-move to the same host in a zone moved the OSD from %v to %v", place, at)
+	}
+	if _, ok := s.read(t, ceph.ToMon, ceph.Cmd("osd tree")).find("nodes", "name", "contract-zone"); ok {
+		t.Error("create-or-move to the same host created the zone")
 	}
 	s.refused(t, syscall.ENOENT, ceph.Cmd("osd crush create-or-move", "id", 77, "weight", ceph.Float(1), "args", here))
 	s.monOK(t, ceph.Cmd("osd crush reweight", "name", name, "weight", ceph.Float(0.5)))

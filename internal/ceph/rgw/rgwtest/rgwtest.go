@@ -1,7 +1,7 @@
 // Package rgwtest adds radosgw-admin to the fake Ceph. Like the real tool, it keeps its state in RADOS
 // objects. It fails the test where the real tool would create a pool or a default zone.
 //
-// The object store controller's lifecycle tests check it, by also running against real Ceph.
+// Package contract and the object store controller's lifecycle tests check it against real Ceph.
 package rgwtest
 
 import (
@@ -10,6 +10,7 @@ import (
 	_ "embed" // the zone template
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -82,6 +83,9 @@ func (r run) object(kind string) ceph.Object {
 	if kind == "period" {
 		return ceph.Object{Pool: rgw.RootPool, Name: "periods." + r.flags["rgw-realm"] + ".latest_epoch"}
 	}
+	if kind == "account" {
+		return rgw.Location(r.load(r.object("zone")).Text("account_pool")).Object("account." + r.flags["account-id"])
+	}
 	return object(kind, r.flags["rgw-"+kind])
 }
 
@@ -113,8 +117,11 @@ func (r run) store(o ceph.Object, d rgw.Document) error {
 }
 
 func (r run) execute(kind, verb string) (rgw.Document, error) {
-	if kind == "user" || kind == "caps" || kind == "metadata" {
+	switch kind {
+	case "user", "caps", "metadata":
 		return r.user(verb)
+	case "key":
+		return r.user(kind + " " + verb)
 	}
 	at := r.object(kind)
 	switch have := r.load(at); {
@@ -130,7 +137,7 @@ func (r run) execute(kind, verb string) (rgw.Document, error) {
 		return nil, exit(syscall.ENOENT, "failed to load "+kind)
 	case verb == "get":
 		return have, nil
-	case verb == "add":
+	case verb == "add" || verb == "modify" && kind == "zone":
 		return nil, r.addZone(r.load(r.object("zone")))
 	case verb == "delete" && kind == "zone" && r.load(r.object("zonegroup")) != nil:
 		group := r.load(r.object("zonegroup"))
@@ -156,6 +163,8 @@ func (r run) create(kind string) error {
 	name, realm := r.flags["rgw-"+kind], r.load(r.object("realm")).Text("id")
 	d := rgw.Document{"id": id(kind, name) + r.Salt, "name": name, "endpoints": strings.Fields(r.flags["endpoints"])}
 	switch kind {
+	case "account":
+		return r.store(r.object(kind), rgw.Document{"id": r.flags["account-id"]})
 	case "realm":
 		return errors.Join(r.store(r.object(kind), d), r.store(r.object("period"), rgw.Document{"realm_id": d["id"], "id": "period-1", "epoch": 1, "realm_epoch": 1}))
 	case "zonegroup":
@@ -169,7 +178,8 @@ func (r run) create(kind string) error {
 
 func (r run) addZone(zone rgw.Document) error {
 	group := r.load(r.object("zonegroup"))
-	group["zones"] = append(group.List("zones"), rgw.Document{"id": zone["id"], "name": zone["name"], "endpoints": strings.Fields(r.flags["endpoints"])})
+	others := slices.DeleteFunc(group.List("zones"), func(z rgw.Document) bool { return z["id"] == zone["id"] })
+	group["zones"] = append(others, rgw.Document{"id": zone["id"], "name": zone["name"], "endpoints": strings.Fields(r.flags["endpoints"])})
 	if r.has("master") {
 		group["master_zone"] = zone["id"]
 	}
@@ -203,10 +213,14 @@ func (r run) user(verb string) (rgw.Document, error) {
 		return u, nil
 	case verb == "rm":
 		return nil, r.RemoveObject(r.ctx, at)
+	case verb == "key create":
+		u["keys"] = append(u.List("keys"), rgw.Document{"access_key": fmt.Sprint(id, "-", len(u.List("keys"))), "secret_key": "canary-" + id})
 	}
 	for c := range strings.SplitSeq(r.flags["caps"], ";") {
 		if kind, perm, ok := strings.Cut(c, "="); ok {
-			u["caps"] = append(u.List("caps"), rgw.Document{"type": kind, "perm": perm})
+			caps := append(slices.DeleteFunc(u.List("caps"), func(c rgw.Document) bool { return c["type"] == kind }), rgw.Document{"type": kind, "perm": perm})
+			slices.SortFunc(caps, func(a, b rgw.Document) int { return cmp.Compare(a.Text("type"), b.Text("type")) })
+			u["caps"] = caps
 		}
 	}
 	return u, r.store(at, u)

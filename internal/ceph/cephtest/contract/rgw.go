@@ -1,0 +1,117 @@
+package contract
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+)
+
+var site = rgw.Site{Realm: "contract", Group: "contract", Zone: "contract"}
+
+// admin runs radosgw-admin and checks its exit code.
+func (s *suite) admin(t *testing.T, errno syscall.Errno, commands ...rgw.Command) {
+	t.Helper()
+	for _, c := range commands {
+		if err := c.Do(t.Context(), s.c); (err != nil || errno != 0) && !errors.Is(err, errno) {
+			t.Errorf("%v: %v, want %v", c, err, wantErrno(errno))
+		}
+	}
+}
+
+func (s *suite) document(t *testing.T, kind string) rgw.Document {
+	t.Helper()
+	d, err := site.Get(t.Context(), s.c, kind)
+	succeeds(t, err)
+	return d
+}
+
+// radosgwAdmin takes a realm through its lifecycle.
+func (s *suite) radosgwAdmin(t *testing.T) {
+	ctx, command := t.Context(), site.Command
+	s.usePools(t, rgw.RootPool, "contract-rgw")
+	prints(t, "{map[] map[] map[] map[]}")(site.Read(ctx, s.c))
+	create := []rgw.Command{command("realm create"), command("zonegroup create", "--master"), command("zone create", "--master")}
+	s.admin(t, 0, create...)
+	s.admin(t, syscall.EEXIST, create...)
+	s.admin(t, 0, command("realm default"))
+
+	// Each of the zone's pools becomes a namespace of one.
+	inOnePool := regexp.MustCompile(`contract\.rgw\.([\w.-]+):?`).ReplaceAllString(s.document(t, "zone").JSON(), "contract-rgw:$1")
+	zone, err := ceph.Decode[rgw.Document]("zone get", []byte(inOnePool))
+	succeeds(t, err)
+	s.admin(t, 0, site.Set("zone", zone))
+	for _, join := range []rgw.Command{
+		command("zone modify", "--master", "--endpoints=http://127.0.0.1:1"), command("zonegroup add", "--endpoints=http://127.0.0.1:1"),
+	} {
+		group := s.document(t, "zonegroup")
+		group["zones"] = []rgw.Document{}
+		s.admin(t, 0, site.Set("zonegroup", group), join)
+		zones := s.document(t, "zonegroup").List("zones")
+		if len(zones) != 1 || zones[0].Text("id") != zone.Text("id") || fmt.Sprint(zones[0].Strings("endpoints")) != "[http://127.0.0.1:1]" {
+			t.Fatalf("after %v the zones are %v", join, zones)
+		}
+	}
+
+	s.admin(t, 0, command("period update", "--commit"))
+	first, err := site.Read(ctx, s.c)
+	if err != nil || first.Master().Text("name") != site.Zone || first.Secondary() || first.Foreign() {
+		t.Fatalf("after the first commit: %+v, %v", first, err)
+	}
+	commit := rgw.Commit{Site: site, Base: first.Period, Group: first.Committed()}
+	succeeds(t, commit.Run(ctx, s.c))
+	if err := commit.Run(ctx, s.c); !errors.Is(err, rgw.ErrStalePeriod) {
+		t.Errorf("a commit on an old period: %v", err)
+	}
+	realm, period := s.document(t, "realm"), s.document(t, "period")
+	prints(t, "1")(rgw.ComparePeriods(period, first.Period), nil)
+
+	t.Run("users", s.gatewayUsers)
+
+	s.admin(t, 0, command("zone delete"), command("zonegroup delete"), command("realm rm"))
+	prints(t, "{map[] map[] map[] map[]}")(site.Read(ctx, s.c))
+	s.admin(t, 0, site.Pull(func(_ context.Context, _, target string, _ []byte) ([]byte, error) {
+		if strings.HasPrefix(target, "/admin/realm/period") {
+			return []byte(period.JSON()), nil
+		}
+		return []byte(realm.JSON()), nil
+	}))
+	pulled, err := site.Read(ctx, s.c)
+	if err != nil || pulled.Realm.Text("id") != realm.Text("id") || rgw.ComparePeriods(pulled.Period, period) != 0 || pulled.Group == nil || pulled.Zone != nil {
+		t.Errorf("pulled: %+v, %v", pulled, err)
+	}
+}
+
+func (s *suite) gatewayUsers(t *testing.T) {
+	ctx, command := t.Context(), site.Command
+	user := func(id string, keys int, caps string) *rgw.User {
+		t.Helper()
+		u, err := site.User(ctx, s.c, id)
+		if err != nil || u == nil || len(u.Keys) != keys || fmt.Sprint(u.Caps) != caps {
+			t.Fatalf("user %s: %+v, %v; want %d keys and %s", id, u, err, keys, caps)
+		}
+		return u
+	}
+	s.admin(t, 0, command("user create", "--uid=ann", "--display-name=A", "--caps=users=*"))
+	s.admin(t, syscall.EEXIST, command("user create", "--uid=ann", "--display-name=B"))
+	s.admin(t, 0, command("caps add", "--uid=ann", "--caps=users=*;usage=read", "--yes-i-really-mean-it"),
+		command("key create", "--uid=ann", "--key-type=s3", "--gen-access-key", "--gen-secret"))
+	user("ann", 2, "[{usage read} {users *}]")
+	s.admin(t, 0, command("user rm", "--uid=ann"))
+	s.admin(t, syscall.ENOENT, command("user rm", "--uid=ann"))
+	prints(t, "<nil>")(site.User(ctx, s.c, "ann"))
+
+	key := rgw.Key{Access: ceph.NewSecret("ACCESS"), Secret: ceph.NewSecret("secret")}
+	s.admin(t, 0, site.PutSystemUser(key))
+	prints(t, "true")(user(site.SystemUser(), 1, "[]").Keys[0].Equal(key), nil)
+
+	const account = "--account-id=RGW00000000000000007"
+	s.admin(t, 0, command("account create", account), command("account rm", account, "--purge-data"))
+	s.admin(t, syscall.ENOENT, command("account rm", account, "--purge-data"))
+}
