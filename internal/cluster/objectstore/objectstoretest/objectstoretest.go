@@ -3,6 +3,7 @@
 // Its gateway is a fake, unless CASTELLAN_CONTRACT_RGW is the URL of a real one with the keys of
 // an admin user: http://ACCESS:SECRET@host:port. Use a gateway that nothing else uses, because each
 // test deletes the buckets, users and accounts that appeared while it ran. Run go test with -p 1.
+// `make smoke-ceph` does all that.
 package objectstoretest
 
 import (
