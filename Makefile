@@ -157,8 +157,8 @@ race-all: assets ## all tests under the race detector
 smoke: lab ## test the lab itself: nodes, pods, disks, storage guest, teardown
 	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 25m -v ./smoke/... ./guest
 
-smoke-ceph: packages lab binaries csi-standin ## real Ceph, from blank disks to data read back from a PVC
-	cd lab && CASTELLAN_LAB_REQUIRE=1 ../hack/test-named ./e2e TestSmoke -tags lab -vet=off -count=1 -timeout 25m
+smoke-ceph: packages lab binaries csi-standin ## real Ceph: from blank disks to data on a PVC, and the contract suites of the fakes
+	cd lab && CASTELLAN_LAB_REQUIRE=1 ../hack/test-named ./e2e 'TestSmoke TestContract' -tags lab -vet=off -count=1 -parallel 3 -timeout 25m
 
 smoke-guest: lab ## Ceph on LVM in the storage guest (several minutes)
 	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 60m -v ./guest/...

@@ -1,0 +1,137 @@
+//go:build lab
+
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/castellan-storage/castellan/lab/build"
+	"github.com/castellan-storage/castellan/lab/testlab"
+)
+
+const (
+	contractPodManifest = `apiVersion: v1
+kind: Pod
+metadata: {name: %s, namespace: default}
+spec:
+  terminationGracePeriodSeconds: 0
+  restartPolicy: Never
+  containers:
+    - {name: ceph, image: %s, command: [sleep, "3600"], volumeMounts: [{name: data, mountPath: /contract}]}
+  volumes: [{name: data, emptyDir: {}}]`
+
+	contractEnv = `export CASTELLAN_CONTRACT_MON_HOST=$(cat /contract/mon-host) CASTELLAN_CONTRACT_KEYRING=/etc/ceph/ceph.client.admin.keyring \
+CASTELLAN_CONTRACT_RGW=http://ADMIN:secret@127.0.0.1:7480
+`
+	startGateway = `radosgw-admin user create --uid=rgw-admin-ops-user --display-name=admin --access-key=ADMIN --secret=secret \
+	--caps='accounts=*;buckets=*;users=*;usage=read;metadata=read;zone=read'
+radosgw -n client.admin --keyring=/etc/ceph/ceph.client.admin.keyring --rgw-frontends='beast endpoint=127.0.0.1:7480 tcp_nodelay=1' --rgw-thread-pool-size=16
+curl -sSf --retry 60 --retry-delay 1 --retry-all-errors http://127.0.0.1:7480`
+)
+
+// TestContract runs the tests that the fakes pass against real Ceph and a real gateway. They remove
+// daemons and pause I/O, so they get Ceph clusters of their own, each inside one pod. The lab's
+// CephCluster, if there is one, is not touched.
+func TestContract(t *testing.T) {
+	lab := start(t, "e2econtract", 1).lab
+	t.Run("ceph", func(t *testing.T) {
+		t.Parallel()
+		p := startContractPod(t, lab, "bluestore 4 a b c")
+		p.test(t, "internal/ceph/conn", "TestRealTell", "TestRealWrongKey", "TestRealObjects")
+		p.test(t, "internal/ceph/cephtest/contract", "TestReal")
+	})
+	t.Run("radosgw-admin", func(t *testing.T) {
+		t.Parallel()
+		startContractPod(t, lab, "memstore 1 a").test(t, "internal/controller/object/store",
+			"TestLifecycleDedicatedPools", "TestLifecycleSharedPools", "TestLifecycleAdoption", "TestLifecycleMasterZone")
+	})
+	t.Run("gateway", func(t *testing.T) {
+		t.Parallel()
+		p := startContractPod(t, lab, "memstore 1 a")
+		p.mustRun(t, nil, startGateway)
+		p.test(t, "internal/cluster/objectstore/objectstoretest", "TestGatewayContract", "TestClientContract")
+		for _, controller := range []string{"user", "claim", "notification"} {
+			p.test(t, "internal/controller/object/"+controller)
+		}
+	})
+}
+
+// contractPod is a pod of the Ceph image with a whole Ceph cluster in it.
+type contractPod struct {
+	lab  *testlab.Lab
+	name string
+}
+
+// startContractPod passes args to testdata/contract-ceph.sh.
+func startContractPod(t *testing.T, lab *testlab.Lab, args string) contractPod {
+	t.Helper()
+	p, begun := contractPod{lab, uniqueName("contract")}, time.Now()
+	lab.Apply(t, fmt.Sprintf(contractPodManifest, p.name, build.ImageCeph))
+	t.Cleanup(func() {
+		if r, err := lab.Kubectl(context.Background(), nil, "-n", "default", "delete", "pod", p.name); err != nil || r.Code != 0 {
+			t.Errorf("deleting pod %s: %v %s", p.name, err, r.Stderr)
+		}
+	})
+	lab.MustKubectl(t, "-n", "default", "wait", "pod", p.name, "--for=condition=Ready", "--timeout="+stepTimeout.String())
+	p.copy(t, "testdata/contract-ceph.sh")
+	p.mustRun(t, nil, fmt.Sprintf("timeout %.0f ./contract-ceph.sh %s", stepTimeout.Seconds(), args))
+	measured(t, t.Name()+"/start", time.Since(begun))
+	return p
+}
+
+// run runs a script in /contract. Its output goes through a file, because daemons would keep a pipe open.
+func (p contractPod) run(t *testing.T, stdin io.Reader, script string) (output string, ok bool) {
+	t.Helper()
+	r, err := p.lab.Kubectl(t.Context(), stdin, "-n", "default", "exec", "-i", p.name, "--",
+		"sh", "-c", `cd /contract; sh -ec "$0" >output 2>&1; code=$?; cat output; rm output; exit $code`, script)
+	noError(t, err)
+	return r.Stdout + r.Stderr, r.Code == 0
+}
+
+func (p contractPod) mustRun(t *testing.T, stdin io.Reader, script string) {
+	t.Helper()
+	if output, ok := p.run(t, stdin, script); !ok {
+		logs, _ := p.run(t, nil, "tail -n 20 log/*")
+		t.Fatalf("%s:\n%s\n%s", script, output, logs)
+	}
+}
+
+// copy copies a program to /contract.
+func (p contractPod) copy(t *testing.T, path string) {
+	t.Helper()
+	f, err := os.Open(path)
+	noError(t, err)
+	defer func() { _ = f.Close() }()
+	p.mustRun(t, f, fmt.Sprintf("cat >%s; chmod +x %[1]s", filepath.Base(path)))
+}
+
+// test runs the named tests of a package, none of which may be missing or skipped, or else all its tests.
+func (p contractPod) test(t *testing.T, pkg string, names ...string) {
+	t.Run(filepath.Base(pkg), func(t *testing.T) {
+		binary := filepath.Join(t.TempDir(), filepath.Base(pkg)+".test")
+		compile := exec.CommandContext(t.Context(), "go", "-C", repository, "test", "-c", "-vet=off", "-ldflags=-s -w", "-o", binary, "./"+pkg)
+		if output, err := compile.CombinedOutput(); err != nil {
+			t.Fatalf("compiling %s: %v\n%s", pkg, err, output)
+		}
+		p.copy(t, binary)
+		command := "./" + filepath.Base(binary) + " -test.v -test.parallel=1 -test.timeout=15m"
+		if len(names) > 0 {
+			command += " -test.run='^(" + strings.Join(names, "|") + ")$'"
+		}
+		output, ok := p.run(t, nil, contractEnv+command)
+		for _, name := range names {
+			ok = ok && strings.Contains(output, "--- PASS: "+name+" ")
+		}
+		if t.Log(output); !ok {
+			t.Errorf("%s did not pass on real Ceph; where a fake disagrees with Ceph, the fake is wrong", pkg)
+		}
+	})
+}
