@@ -136,6 +136,10 @@ test-full: ## every test, state walk and crash matrix (hours)
 simulate: ## SEEDS (10) random histories of overlapping faults in the simulation, from SEED (random) on
 	SEED=$(or $(SEED),$$RANDOM$$RANDOM) SEEDS=$(or $(SEEDS),10) go test -vet=off -count=1 -timeout 0 -run '^TestSimulate$$' ./test/crash
 
+.PHONY: mutate
+mutate: ## disable each guard in the code that stops, deletes or wipes; the tests must notice 95 % (PACKAGES=all)
+	GOGC=$(or $(GOGC),300) go run ./hack/mutate $(PACKAGES)
+
 # Packages that start goroutines or share state between reconciles.
 RACE := ./cmd/castellan $(addprefix ./internal/,kit kube ceph ceph/conn ceph/tool csi/destinationserver controller/mgr) \
 	$(addprefix ./internal/node/,discover inspect provision rawosd run sanitize watch)

@@ -1,0 +1,69 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+const subject = `package disk
+
+import "strconv"
+
+type Bit bool
+
+func MayWipe(blank, mounted Bit, size string) bool {
+	n, err := strconv.Atoi(size)
+	if err != nil {
+		return false
+	}
+	if mounted || n == 0 {
+		return false
+	}
+	return bool(blank) && n < 100
+}
+
+func Elsewhere(a, b bool) bool { return a && b }
+`
+
+// The subtest "dependent" fails when it runs alone, which must not count as a kill.
+const subjectTest = `package disk
+
+import "testing"
+
+func TestMayWipe(t *testing.T) {
+	ran := false
+	t.Run("mounted", func(t *testing.T) {
+		if ran = true; MayWipe(true, true, "1") {
+			t.Fail()
+		}
+	})
+	t.Run("dependent", func(t *testing.T) {
+		if MayWipe(true, false, "100"); !ran {
+			t.Fail()
+		}
+	})
+	if MayWipe(false, false, "1") {
+		t.Fail()
+	}
+}
+`
+
+func TestSurvivorsAreReported(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for name, content := range map[string]string{"go.mod": "module disk\n\ngo 1.26\n", "disk.go": subject, "disk_test.go": subjectTest} {
+		if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var out strings.Builder
+	if err := run(t.Context(), &out, "# comment\n. :MayWipe\n", nil); err == nil || !strings.Contains(err.Error(), "below 95 %") {
+		t.Errorf("error: %v", err)
+	}
+	want := score(".", 2, 4) + "    disk.go:12:16: n == 0 is always false\n    disk.go:15:24: n < 100 is always true\n" + score("total", 2, 4)
+	if diff := cmp.Diff(want, out.String()); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
