@@ -80,9 +80,9 @@ func lockDataDir(ctx context.Context, root *os.Root) (free func(), err error) {
 	return func() { _ = f.Close() }, nil
 }
 
-func wait(ctx context.Context, f *os.File) (free func(), err error) {
-	free = func() { _ = f.Close() }
-	_, err = inspect.WithTimeout(ctx, "waiting for another cleanup on this host", lockTimeout, func() (struct{}, error) {
+func wait(ctx context.Context, f *os.File) (func(), error) {
+	free := func() { _ = f.Close() }
+	_, err := inspect.WithTimeout(ctx, "waiting for another cleanup on this host", lockTimeout, func() (struct{}, error) {
 		err := flock(f, unix.LOCK_EX)
 		if err != nil {
 			free()
@@ -137,8 +137,11 @@ func (h Host) fsidOf(ctx context.Context, root *os.Root, id string) (string, err
 	data := path.Join("mon-"+id, "data")
 	_, err := root.Stat(path.Join(data, "store.db"))
 	if errors.Is(err, fs.ErrNotExist) {
-		if empty, err := noFiles(root, "mon-"+id); err != nil || empty {
-			return "", errors.Join(err, errEmpty)
+		switch empty, err := noFiles(root, "mon-"+id); {
+		case err != nil:
+			return "", err
+		case empty:
+			return "", errEmpty
 		}
 		return "", errors.New("there are files but no store")
 	}

@@ -65,6 +65,9 @@ type host struct {
 	later []device.Found
 	// then is called for each program.
 	then func(name string, args []string) error
+	// fails is a program that fails although it prints its output, or "scan 1" or "scan 2".
+	fails string
+	scans int
 }
 
 func newHost(t *testing.T) *host {
@@ -78,10 +81,23 @@ func newHost(t *testing.T) *host {
 }
 
 func (h *host) Scan(context.Context) (inspect.Result, error) {
-	return inspect.Result{Devices: h.devs, Found: h.found, Unreadable: h.bad}, nil
+	h.scans++
+	return inspect.Result{Devices: h.devs, Found: h.found, Unreadable: h.bad}, h.failure(fmt.Sprint("scan ", h.scans))
+}
+
+func (h *host) failure(of string) error {
+	if of == h.fails {
+		return errors.New(of + " has failed")
+	}
+	return nil
 }
 
 func (h *host) Run(_ context.Context, name string, args ...string) ([]byte, error) {
+	out, err := h.run(name, args)
+	return out, errors.Join(err, h.failure(name))
+}
+
+func (h *host) run(name string, args []string) ([]byte, error) {
 	if name == "lvs" {
 		return h.lvs(), nil
 	}

@@ -1,0 +1,116 @@
+package sanitize
+
+import (
+	"context"
+	"errors"
+	"os"
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/node/label"
+)
+
+// chunks is a context that calls before ahead of each chunk that is written or read back. They count from 1.
+type chunks struct {
+	context.Context
+	n      int
+	before func(n int) error
+}
+
+func (c *chunks) Err() error {
+	if c.n++; c.before == nil {
+		return nil
+	}
+	return c.before(c.n)
+}
+
+func (h *host) open(size int64, blocks map[int64][]byte) disk {
+	h.t.Helper()
+	d, err := open(h.disk("sdb", size, blocks))
+	h.must(err)
+	h.t.Cleanup(func() { _ = d.f.Close() })
+	return d
+}
+
+func (h *host) must(err error) {
+	h.t.Helper()
+	if err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+func TestCopiesAreWipedOnlyInRange(t *testing.T) {
+	const first, second = 1 << 30, 10 << 30
+	l := block(osd1, "main", ours, 1)
+	for name, c := range map[string]struct {
+		from, to      int64
+		first, second bool
+	}{
+		"both, exactly":              {first, second + label.Size, true, true},
+		"the first begins too early": {first + 1, second + label.Size, false, true},
+		"the second ends too late":   {first, second + label.Size - 1, true, false},
+	} {
+		h := newHost(t)
+		d := h.open(101<<30, map[int64][]byte{first: l, second: l})
+		h.must(d.wipeCopies(t.Context(), osd1, c.from, c.to))
+		if a, b := zero(h.read(d.f.Name(), first, 64)), zero(h.read(d.f.Name(), second, 64)); a != c.first || b != c.second {
+			t.Errorf("%s: wiped %t and %t", name, a, b)
+		}
+	}
+}
+
+func TestDamagedLabelIsDataUnlessItIsTheFirst(t *testing.T) {
+	damaged := block(osd1, "main", ours, 1)[:61]
+	d := newHost(t).open(2<<30, map[int64][]byte{0: damaged, 1 << 30: damaged})
+	for at, fails := range map[int64]bool{0: true, 1 << 30: false} {
+		if found, err := d.labelled(at, osd1); found || (err != nil) != fails {
+			t.Errorf("at %d: %t, %v", at, found, err)
+		}
+	}
+}
+
+func TestWipeNoticesEveryFailure(t *testing.T) {
+	l, quick := block(osd1, "main", ours, 1), method{iterations: 1}
+	interrupt := func(*os.File) error { return context.Canceled }
+	write := func(at int64, b []byte) func(*os.File) error {
+		return func(f *os.File) error {
+			_, err := f.WriteAt(b, at)
+			return err
+		}
+	}
+	for name, c := range map[string]struct {
+		size   int64
+		method method
+		chunk  int
+		fault  func(*os.File) error
+	}{
+		"in the middle":             {3 * edge, method{complete: true, iterations: 1}, 1, interrupt},
+		"at a copy of the label":    {2 << 30, quick, 1, interrupt},
+		"in the random round":       {label.Size, method{random: true, iterations: 1}, 1, interrupt},
+		"in the round of zeros":     {label.Size, quick, 1, interrupt},
+		"a write is lost":           {label.Size, quick, 2, write(100, []byte("old"))},
+		"a copy of the label stays": {2 << 30, quick, 3, write(1<<30, l)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			blocks := map[int64][]byte{0: l}
+			if c.size > 1<<30 {
+				blocks[1<<30] = l
+			}
+			d := newHost(t).open(c.size, blocks)
+			ctx := &chunks{Context: t.Context(), before: func(n int) error {
+				if n != c.chunk {
+					return nil
+				}
+				return c.fault(d.f)
+			}}
+			if err := d.wipe(ctx, osd1, c.method); err == nil || c.chunk == 1 && !errors.Is(err, context.Canceled) {
+				t.Errorf("the wipe has gone on: %v", err)
+			}
+		})
+	}
+}
+
+func TestEmptyDeviceIsNotOpened(t *testing.T) {
+	if _, err := open(newHost(t).disk("sdb", 0, nil)); err == nil {
+		t.Error("a device without a size would count as wiped")
+	}
+}
