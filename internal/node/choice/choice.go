@@ -86,7 +86,7 @@ func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 			v.Reason, v.Message, v.Use = decide(d, v, sel, facts)
 			if why, bad := metadataFor(v.Config, devices, facts, assigned); v.Use && bad {
 				v.Use, v.Reason, v.Message = false, why.Reason, why.Message
-			} else if i := device.Find(devices, v.Config.MetadataDevice); v.Use && i >= 0 && WrittenWhole(devices[i]) {
+			} else if i := device.Find(devices, v.Config.MetadataDevice); v.Use && i >= 0 {
 				assigned[devices[i].Name] = d.Path
 			}
 		}
@@ -303,8 +303,8 @@ func notBlank(d device.Device) (explanation, bool) {
 }
 
 // metadataFor validates the configured metadata device. The OSD is not created without it, because
-// it would be permanently slow with no warning. assigned lists LVs and partitions already allotted
-// to another device's DB.
+// it would be permanently slow with no warning. assigned maps the metadata devices in use to
+// a data device.
 func metadataFor(c wire.Config, devices []device.Device, facts Facts, assigned map[string]string) (explanation, bool) {
 	if c.MetadataDevice == "" {
 		return explanation{}, false

@@ -42,6 +42,16 @@ func TestNothingButABlankDeviceIsUsed(t *testing.T) {
 		{"nbd", blank("nbd12"), wire.NeverUsed, "network"},
 		{"drbd", blank("drbd1000"), wire.NeverUsed, "network"},
 		{"zram", blank("zram0"), wire.NeverUsed, "memory"},
+		{"on a network device", with("dm-0", func(d *device.Device) { d.Network = true }), wire.NeverUsed, "stacked"},
+		{"multipath", with("dm-0", func(d *device.Device) { d.Type = device.Multipath }), wire.Selected, ""},
+		{"partition", with("sdb1", func(d *device.Device) { d.Type, d.PartTable = device.Partition, "gpt" }), wire.Selected, ""},
+		{"its own child", with("sdb", func(d *device.Device) { d.Children = []string{"sdb"} }), wire.HasHolders, "sdb"},
+		{"local volume", blank("sdv"), wire.MustBeNamed, "PersistentVolume local"},
+		{"volume of a pod", with("sdb", func(d *device.Device) { d.Inventory.Rejected = []string{device.PodVolume} }), wire.Unavailable, "block volume of a PVC"},
+		{"rejected without a reason", with("sdb", func(d *device.Device) { d.Inventory.Available = false }), wire.Unavailable, "without a reason"},
+		{"database of an unknown OSD", with("sdb", func(d *device.Device) {
+			d.OSDs = []device.OSD{{ID: -1, UUID: "u3", Role: device.RoleDB}}
+		}), wire.ForeignOSD, "db of OSD u3, not of"},
 		{"no node", with("sdb", func(d *device.Device) { d.HasNode = false }), wire.NoDeviceNode, "no device node"},
 		{"rom", with("sr0", func(d *device.Device) { d.Type = device.ROM }), wire.NotADisk, "ROM"},
 		{"read-only", with("sdb", func(d *device.Device) { d.ReadOnly = true }), wire.ReadOnly, "read-only"},
@@ -64,7 +74,7 @@ func TestNothingButABlankDeviceIsUsed(t *testing.T) {
 		{"raid set", with("md0", func(d *device.Device) { d.Type = "raid1" }), wire.MustBeNamed, "\"raid1\""},
 		{"held", blank("sdz"), wire.Held, "osd.5"},
 	}
-	facts := Facts{FSID: ours, Reserved: map[string]string{"/dev/sdz": "osd.5"}}
+	facts := Facts{FSID: ours, Reserved: map[string]string{"/dev/sdz": "osd.5"}, Volumes: []wire.PersistentVolume{{Name: "local", Path: "/dev/sdv"}}}
 	for _, c := range cases {
 		for _, how := range []struct {
 			name string
@@ -75,12 +85,13 @@ func TestNothingButABlankDeviceIsUsed(t *testing.T) {
 			{"filter", Selection{Filter: regexp.MustCompile(".")}},
 			{"path filter", Selection{PathFilter: regexp.MustCompile(".")}},
 		} {
-			if how.name == "named" && c.want == wire.MustBeNamed && c.dev.Type != device.Loop {
-				continue // naming is what it needs
+			want := c.want
+			if how.name == "named" && want == wire.MustBeNamed && c.dev.Type != device.Loop {
+				want = wire.Selected
 			}
 			got := Choose([]device.Device{c.dev}, how.sel, facts)
-			if len(got) != 1 || got[0].Reason != c.want || got[0].Use != (c.want == wire.Selected) {
-				t.Errorf("%s selected by %s: %+v, want %s", c.name, how.name, got, c.want)
+			if len(got) != 1 || got[0].Reason != want || got[0].Use != (want == wire.Selected) {
+				t.Errorf("%s selected by %s: %+v, want %s", c.name, how.name, got, want)
 			}
 			if how.name == "all" && !strings.Contains(got[0].Message, c.wantText) {
 				t.Errorf("%s: message %q does not contain %q", c.name, got[0].Message, c.wantText)
@@ -94,10 +105,11 @@ func TestMountOnAPartitionProtectsTheDisk(t *testing.T) {
 		with("sda", func(d *device.Device) { d.Children = []string{"sda1"} }),
 		with("sda1", func(d *device.Device) { d.Type = device.Partition; d.Children = []string{"dm-0"} }),
 		with("dm-0", func(d *device.Device) { d.Type = device.LVM; d.Mounts = []string{"/"} }),
+		with("sdb", func(d *device.Device) { d.Children = []string{"sdb1"} }),
 	}
 	for _, v := range Choose(devices, Selection{UseAll: true}, Facts{FSID: ours}) {
-		if v.Use || v.Reason != wire.Mounted {
-			t.Errorf("%s: %s %s, want %s", v.Device.Name, v.Reason, v.Message, wire.Mounted)
+		if v.Use || (v.Reason == wire.Mounted) == (v.Device.Name == "sdb") {
+			t.Errorf("%s: %s %s", v.Device.Name, v.Reason, v.Message)
 		}
 	}
 }
@@ -162,7 +174,7 @@ func TestUnmatchedNamesAreReported(t *testing.T) {
 func TestMetadataDevice(t *testing.T) {
 	sel := Selection{UseAll: true, Config: wire.Config{MetadataDevice: "nvme0n1"}}
 	reason := func(fast device.Device) (wire.DeviceReason, wire.DeviceReason) {
-		got := Choose([]device.Device{blank("sdb"), fast}, sel, Facts{FSID: ours})
+		got := Choose([]device.Device{blank("sdb"), fast, with("dm-2", func(d *device.Device) { d.Mounts = []string{"/"} })}, sel, Facts{FSID: ours})
 		return got[0].Reason, got[1].Reason
 	}
 	db := func(fsid string, role device.Role) func(*device.Device) {
@@ -184,6 +196,7 @@ func TestMetadataDevice(t *testing.T) {
 		{"a data device", with("nvme0n1", db(ours, device.RoleBlock)), wire.NoMetadata, wire.InUse},
 		{"a file system", with("nvme0n1", func(d *device.Device) { d.FSType = "ext4" }), wire.NoMetadata, wire.MetadataOnly},
 		{"mounted", with("nvme0n1", func(d *device.Device) { d.Mounts = []string{"/"} }), wire.NoMetadata, wire.Mounted},
+		{"shared with a mounted volume", with("nvme0n1", func(d *device.Device) { db(ours, device.RoleDB)(d); d.Children = []string{"dm-2"} }), wire.NoMetadata, wire.InUse},
 		{"missing", blank("nvme1n1"), wire.NoMetadata, wire.NoMetadata},
 	}
 	for _, c := range cases {
@@ -202,5 +215,17 @@ func TestLoopAndVolume(t *testing.T) {
 	lv := with("dm-0", func(d *device.Device) { d.Type = device.LVM; d.Links = []string{"/dev/vg/lv"} })
 	if got := Choose([]device.Device{lv}, Selection{Named: []wire.Named{{Ref: "vg/lv"}}}, Facts{FSID: ours}); !got[0].Use {
 		t.Errorf("named volume: %+v", got[0])
+	}
+}
+
+// Without the cluster's fsid, no OSD is taken for one of its own or for one that may be wiped.
+func TestUnknownFSID(t *testing.T) {
+	holding := func(name, fsid string) device.Device {
+		return with(name, func(d *device.Device) { d.OSDs = []device.OSD{{UUID: name, FSID: fsid, Role: device.RoleDB}} })
+	}
+	sel := Selection{UseAll: true, Config: wire.Config{MetadataDevice: "nvme0n1"}}
+	got := Choose([]device.Device{blank("sdb"), holding("nvme0n1", ""), holding("sdc", "old")}, sel, Facts{})
+	if got[0].Use || got[1].Reason != wire.ForeignOSD || got[2].Foreign != "" {
+		t.Errorf("%+v", got)
 	}
 }

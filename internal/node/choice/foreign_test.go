@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 func TestWipeable(t *testing.T) {
@@ -22,6 +23,8 @@ func TestWipeable(t *testing.T) {
 	}
 	parent, mounted, mapping := on("sda", "a@old"), on("sda", "a@old"), on("dm-0", "a@old")
 	parent.Children, mounted.Mounts, mapping.Type = []string{"dm-0"}, []string{"/"}, device.Crypt
+	volume := on("dm-0", "a@old")
+	volume.Type = device.LVM
 	for name, tc := range map[string]struct {
 		devices []device.Device
 		want    string
@@ -34,9 +37,17 @@ func TestWipeable(t *testing.T) {
 		"shared with another volume":  {[]device.Device{parent, on("dm-0")}, ""},
 		"with its own mapping":        {[]device.Device{parent, mapping}, "a"},
 		"mapping of an unlisted disk": {[]device.Device{on("vda"), mapping}, ""},
+		"with its own volume":         {[]device.Device{parent, volume}, "a"},
+		"beside a blank disk":         {[]device.Device{on("sda", "a@old"), on("sdb")}, "a"},
+		"on the metadata device":      {[]device.Device{on("sda", "a@old"), on("nvme0n1", "a")}, "a"},
+		"without a uuid":              {[]device.Device{on("sda", "@old"), on("sdb", "b@old")}, "b"},
 		"mounted":                     {[]device.Device{mounted}, ""},
 	} {
-		got := Wipeable(tc.devices, Selection{Filter: regexp.MustCompile("^sd")}, Facts{FSID: "ours"})
+		sel, facts := Selection{Filter: regexp.MustCompile("^sd"), Config: wire.Config{MetadataDevice: "nvme0n1"}}, Facts{FSID: "ours"}
+		got := Wipeable(tc.devices, sel, facts)
+		if v := Choose(tc.devices, sel, facts)[0]; (v.Foreign == "old") != (tc.want == "a") {
+			t.Errorf("%s: the verdict names the cluster %q", name, v.Foreign)
+		}
 		if uuids := strings.Join(slices.Sorted(maps.Keys(got)), " "); uuids != tc.want {
 			t.Errorf("%s: got %q, want %q", name, uuids, tc.want)
 		}

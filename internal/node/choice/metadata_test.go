@@ -64,6 +64,11 @@ func TestAVolumeHoldsOneDatabase(t *testing.T) {
 	if !got[0].Use || got[1].Use || got[1].Reason != wire.NoMetadata || !strings.Contains(got[1].Message, "/dev/sdb") {
 		t.Errorf("%+v\n%+v", got[0], got[1])
 	}
+	used := with("sda", func(d *device.Device) { d.FSType = "xfs" })
+	got = Choose([]device.Device{used, blank("sdb"), with("sdc", func(d *device.Device) { d.FSType = "xfs" }), lv}, sel, Facts{FSID: ours})
+	if !got[1].Use || got[2].Reason != wire.HasData || got[0].Config.MetadataDevice != "" {
+		t.Errorf("a disk that is not used takes no volume: %+v", got)
+	}
 	whole := Selection{UseAll: true, Config: wire.Config{MetadataDevice: "nvme0n1"}}
 	if got := Choose([]device.Device{blank("sdb"), blank("sdc"), blank("nvme0n1")}, whole, Facts{FSID: ours}); !got[0].Use || !got[1].Use {
 		t.Errorf("a whole device holds several: %+v", got)

@@ -68,6 +68,8 @@ func TestVolumeIsVerifiedBeforeOverwrite(t *testing.T) {
 		"given to another OSD":          func(f *device.Found) { f.UUID = osd2 },
 		"given to another cluster":      func(f *device.Found) { f.FSID = theirs },
 		"no owner, with data":           func(f *device.Found) { f.UUID, f.ID = "", -1 },
+		"in another group":              func(f *device.Found) { f.VG = "other" },
+		"a database by now":             func(f *device.Found) { f.Role = device.RoleDB },
 		"gone and another has the name": func(f *device.Found) { f.LV = "other" },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -54,7 +54,7 @@ func (h Host) Clean(ctx context.Context, req task.Request) (task.Report, error) 
 	if err != nil {
 		return task.Report{}, err
 	}
-	if req.FSID == "" || req.Namespace == "" || !filepath.IsLocal(req.Namespace) || strings.ContainsRune(req.Namespace, '/') {
+	if req.FSID == "" || !filepath.IsLocal(req.Namespace) || strings.ContainsRune(req.Namespace, '/') {
 		return task.Report{}, fmt.Errorf("reading the request: fsid %q, namespace %q", req.FSID, req.Namespace)
 	}
 	if len(h.Volumes) > 0 { // the pod may run on a host whose cleanup is skipped
@@ -118,7 +118,7 @@ func choose(observed inspect.Result, req task.Request) []part {
 		ours[o.UUID] = o.ID
 	}
 	for _, f := range observed.Found {
-		if f.FSID == req.FSID && f.UUID != "" {
+		if f.FSID == req.FSID {
 			ours[f.UUID] = f.ID
 			volumes[f.UUID] = volumes[f.UUID] || f.Mode == "lvm"
 		}

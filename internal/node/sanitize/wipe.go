@@ -94,9 +94,6 @@ func (d disk) wipe(ctx context.Context, uuid string, m method) error {
 			return err
 		}
 	}
-	if uuid == "" {
-		return nil
-	}
 	for _, at := range append([]int64{0}, label.Copies()...) {
 		found, err := d.labelled(at, uuid)
 		if err != nil {
@@ -148,9 +145,6 @@ func (d disk) labelled(at int64, uuid string) (bool, error) {
 
 // fill overwrites [from, to) the configured number of times and reads the last round back.
 func (d disk) fill(ctx context.Context, from, to int64, m method) error {
-	if from >= to {
-		return nil
-	}
 	for i := range m.iterations {
 		src, again, err := source(m.random)
 		if err != nil {

@@ -81,7 +81,7 @@ func Run(ctx context.Context, node Node, runner run.Runner, live Live, req wire.
 		return err
 	}
 	left, err := z.find(ctx, req.LVs...)
-	if err == nil && len(left) > 0 {
+	if len(left) > 0 {
 		err = fmt.Errorf("removing %s: it is still there", left[0].Full())
 	}
 	return err

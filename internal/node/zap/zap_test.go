@@ -33,13 +33,15 @@ type node struct {
 	asked int
 	then  map[int]func(n *node)
 	dead  error
+	// unreadable fails Head, and unlisted lvs.
+	unreadable, unlisted error
 }
 
 func (n *node) Head(_ context.Context, path string) ([]byte, error) {
 	if h := n.heads[strings.TrimPrefix(path, "/dev/")]; h != nil {
 		return h, nil
 	}
-	return make([]byte, label.Size), nil
+	return make([]byte, label.Size), n.unreadable
 }
 
 func (n *node) live(context.Context) (map[string]bool, error) {
@@ -79,7 +81,7 @@ func (n *node) Run(_ context.Context, name string, args ...string) ([]byte, erro
 			vg, l, _ := strings.Cut(full, "/")
 			lines = append(lines, fmt.Sprintf(`{"vg_name":%q,"lv_name":%q,"lv_uuid":%q,"lv_size":"5","lv_tags":%q,"lv_path":"/dev/%s","devices":"/dev/sdb(0)"}`, vg, l, lv[0], lv[1], full))
 		}
-		return []byte(`{"report":[{"lv":[` + strings.Join(lines, ",") + `]}]}`), nil
+		return []byte(`{"report":[{"lv":[` + strings.Join(lines, ",") + `]}]}`), n.unlisted
 	}
 	n.ran = append(n.ran, name+" "+strings.Join(args, " "))
 	if f := n.then[len(n.ran)]; f != nil {
@@ -151,6 +153,13 @@ func TestRun(t *testing.T) {
 		"given away at the last moment":           {&node{lvs: lvs("fast/db5", "L5", mine), osds: alive, then: map[int]func(*node){5: func(n *node) { n.lvs["fast/db5"] = [2]string{"L5", attempt} }}}, req, again, "in its map"},
 		"given away raw at the last moment":       {&node{lvs: lvs("fast/db5", "L5", mine), osds: alive, then: map[int]func(*node){5: func(n *node) { n.heads = map[string][]byte{"fast/db5": labelled(v5)} }}}, req, again, "in its map"},
 		"another volume at the last moment":       {&node{lvs: lvs("fast/db5", "L5", mine), then: map[int]func(*node){5: func(n *node) { n.lvs["fast/db5"] = [2]string{"L8", mine} }}}, req, again, "L8"},
+		"gone at the last moment":                 {&node{lvs: lvs("fast/db5", "L5", mine), then: map[int]func(*node){5: func(n *node) { n.lvs = lvs("fast/db6", "L6", other) }}}, req, again, "changed since"},
+		"retagged at the last moment":             {&node{lvs: lvs("fast/db5", "L5", mine), then: map[int]func(*node){5: func(n *node) { n.lvs = lvs("fast/db5", "L5", attempt) }}}, req, again, "changed since"},
+		"remade again at the last moment":         {&node{lvs: lvs("fast/db5", "L9", remade), then: map[int]func(*node){5: func(n *node) { n.lvs = lvs("fast/db5", "L8", remade) }}}, req, again, "changed since"},
+		"opened at the last moment":               {&node{lvs: lvs("fast/db5", "L5", mine), then: map[int]func(*node){3: func(n *node) { n.fails = free[0] }}}, req, again[:4], "nothing uses"},
+		"of an attempt, no uuid at all":           {&node{lvs: lvs("fast/wal5", "", attempt)}, req, nil, "left alone"},
+		"lvs fails":                               {&node{lvs: lvs("fast/db5", "L5", mine), unlisted: errors.New("timed out")}, req, nil, "timed out"},
+		"a volume that cannot be read":            {&node{lvs: lvs("fast/db5", "L5", mine), unreadable: errors.New("I/O error")}, req, proven, "I/O error"},
 		"the OSD is in Ceph's map again":          {&node{lvs: lvs("fast/db5", "L5", mine), osds: map[string]bool{u5: true}}, req, nil, "in its map"},
 		"Ceph does not answer":                    {&node{lvs: lvs("fast/db5", "L5", mine), dead: errors.New("timed out")}, req, nil, "timed out"},
 		"a label that cannot be read":             {&node{lvs: lvs("fast/db5", "L5", mine), heads: map[string][]byte{"fast/db5": labelled(u5)[:90]}}, req, proven, "left alone"},
