@@ -98,7 +98,7 @@ func (s State) Plan() Result {
 	next := s.next()
 	r := Result{Restart: names(next.batch)}
 	wait := next.wait
-	if len(s.approved) > 0 && slices.Equal(next.batch, s.approved) {
+	if slices.Equal(next.batch, s.approved) {
 		for _, obj := range s.claim {
 			r.Apply = append(r.Apply, obj.DeepCopyObject().(kit.Object))
 		}

@@ -369,7 +369,7 @@ func trackQuorum(s State) (Action, bool) {
 	for _, id := range s.List.IDs() {
 		m := s.Mons[id]
 		switch {
-		case !m.Deployed || m.Skipped || m.Leaving || slices.Contains(s.External, id):
+		case m.Skipped || m.Leaving || slices.Contains(s.External, id):
 		case !m.InQuorum && m.OutSince.IsZero() && s.Now.Sub(m.Created) >= s.Spec.CheckInterval:
 			out = append(out, id)
 		case m.InQuorum && !m.Stopped && (!m.OutSince.IsZero() || !m.VacatedAt.IsZero()):
@@ -584,7 +584,7 @@ func replace(s State) (Action, bool) {
 	if a.Reason == "MonUnschedulable" && room.Stopped && s.Now.Sub(room.VacatedAt) < time.Minute {
 		return await("PlacingMon", false, "mon %s waits for mon %s to leave its node", id, old), true
 	}
-	if a.Kind == Await && a.Reason == "MonUnschedulable" && !room.OutSince.IsZero() {
+	if a.Reason == "MonUnschedulable" && !room.OutSince.IsZero() {
 		a.Message = fmt.Sprintf("mon %s has been out of quorum since %s, and %s", old, room.OutSince.UTC().Format(time.RFC3339), a.Message)
 	}
 	return a, true
@@ -610,7 +610,7 @@ func finishReplacement(s State, old string) Action {
 			newest = id
 		}
 	}
-	if m := s.Mons[newest]; newest != old && !m.InQuorum && (!s.List.HasJoined(newest) || old == s.Tiebreaker) && s.overdue(newest) {
+	if m := s.Mons[newest]; newest != old && (!s.List.HasJoined(newest) || old == s.Tiebreaker) && s.overdue(newest) {
 		// Every attempt uses up an ID, so the gap counts them. Each gets twice as long, up to 8 times.
 		last, _ := endpoints.Index(newest)
 		previous, _ := endpoints.Index(ids[max(len(ids)-2, 0)])

@@ -1,0 +1,199 @@
+package budget
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/decisiontest"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// facts is what Kubernetes and Ceph have of the daemons of one Type. Unlike a world, it can hold any
+// combination of replies.
+type facts struct {
+	Request
+	decisiontest.Fault
+	Type kind
+	// Ask names another question than the Request.
+	Ask     string
+	Cluster cephv1.CephCluster
+	// Daemon is keyed by ID. The OSDs 0 and 1 are on node n0, 2 and 3 on n1, and so on.
+	Daemon   map[string]*daemonFacts
+	PDB      *policyv1.PodDisruptionBudget
+	Key      *corev1.Secret
+	Cordoned []string
+	// Ledger replaces the grants, and Named limits the gateways to some Deployments.
+	Ledger string
+	Named  []string
+
+	Map      cephosd.Map
+	OkToStop cephosd.StopAnswer
+	// PGs is their state, and LaterPGs that after the first query. The mgr still maps PGs to the OSDs in Mapped.
+	PGs, LaterPGs string
+	Mapped        []int
+	MgrBehind     bool
+	// sent lists the commands.
+	sent []string
+}
+
+type daemonFacts struct {
+	cephosd.OSD
+	Purged, Deleting, Switching bool
+	Deployment                  *appsv1.Deployment
+	Pod                         *corev1.Pod
+	Grant                       *grant
+}
+
+func nodeOf(id string) string { return "n" + strconv.Itoa(int(id[0]-'0')/2) }
+
+func (f *facts) kubernetes() client.Reader {
+	objects, grants := []client.Object{f.PDB, f.Key}, map[string]grant{}
+	for _, id := range slices.Sorted(maps.Keys(f.Daemon)) {
+		d, name := f.Daemon[id], string(f.Type)+"."+id
+		labels := map[string]string{"app": f.Type.app(), osdLabel: id}
+		if d.Pod != nil {
+			d.Pod.Labels = labels
+		}
+		if d.Deployment != nil {
+			maps.Copy(labels, d.Deployment.Labels)
+			d.Deployment.Name, d.Deployment.Labels, d.Deployment.Spec.Template.Labels = deploymentOf(name), labels, labels
+			if selector := d.Deployment.Spec.Template.Spec.NodeSelector; selector != nil {
+				selector[corev1.LabelHostname] = nodeOf(id)
+			}
+		}
+		if d.Grant != nil {
+			d.Grant.Instance = cmp.Or(d.Grant.Instance, instanceOf(d.Deployment))
+			grants[name] = *d.Grant
+		}
+		objects = append(objects, d.Deployment, d.Pod)
+	}
+	if data, _ := json.Marshal(grants); len(grants) > 0 || f.Ledger != "" {
+		objects = append(objects, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: Ledger}, Data: map[string]string{ledgerKey: cmp.Or(f.Ledger, string(data))}})
+	}
+	for _, name := range f.Cordoned {
+		objects = append(objects, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}, Spec: corev1.NodeSpec{Unschedulable: true}})
+	}
+	return f.Reader(objects...)
+}
+
+func (f *facts) ceph() ceph.Commander {
+	var tree cephosd.Tree
+	var quorum cephmon.Quorum
+	var mgrMap cephmgr.Map
+	var group nvmegw.Map
+	hosts := map[string][]int{}
+	for _, id := range slices.Sorted(maps.Keys(f.Daemon)) {
+		d := f.Daemon[id]
+		if d.Purged {
+			continue
+		}
+		d.ID, _ = strconv.Atoi(id)
+		gateway := nvmegw.Gateway{Name: deploymentOf("nvmeof." + id), State: map[bool]string{true: nvmegw.Deleting, false: nvmegw.Unavailable}[d.Deleting]}
+		if d.Up {
+			quorum.Names, mgrMap.Standbys, gateway.State = append(quorum.Names, id), append(mgrMap.Standbys, cephmgr.Standby{Name: id}), nvmegw.Available
+		}
+		if d.Switching {
+			gateway.Paths = "WAIT_FAILBACK_PREPARED"
+		}
+		f.Map.OSDs, quorum.Monmap.Mons, group.Gateways = append(f.Map.OSDs, d.OSD), append(quorum.Monmap.Mons, cephmon.Mon{Name: id}), append(group.Gateways, gateway)
+		tree.Nodes, hosts[nodeOf(id)] = append(tree.Nodes, cephosd.Node{ID: d.ID, Name: ceph.OSDName(d.ID), Type: "osd"}), append(hosts[nodeOf(id)], d.ID)
+	}
+	for i, name := range slices.Sorted(maps.Keys(hosts)) {
+		tree.Nodes = append(tree.Nodes, cephosd.Node{ID: -1 - i, Name: name, Type: "host", TypeID: 1, Children: hosts[name]})
+	}
+	var onOSD any = map[string]any{"pg_stats": []pg.PG{{ID: "1.0", ReportedEpoch: 5}}}
+	if f.MgrBehind {
+		onOSD = &ceph.Error{Errno: syscall.EAGAIN}
+	}
+	stub := f.Ceph(map[string]any{
+		"quorum_status": quorum, "mgr dump": mgrMap, "nvme-gw show": group, "osd dump": f.Map, "osd tree": tree, "osd crush rule dump": []any{},
+		"osd ok-to-stop": f.OkToStop, "osd safe-to-destroy": cephosd.SafeAnswer{Active: f.Mapped}, "pg ls-by-osd": onOSD, "pg dump": map[string]bool{"pg_ready": true},
+		"pg stat": func() any {
+			state := f.PGs
+			f.PGs = cmp.Or(f.LaterPGs, f.PGs)
+			return decisiontest.PGStat(state)
+		},
+	})
+	return ceph.Func(func(ctx context.Context, _ ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+		if f.sent = append(f.sent, cmd.Prefix); cmd.Args["ids"] != nil {
+			f.sent[len(f.sent)-1] += fmt.Sprint(" ", cmd.Args["ids"])
+		}
+		return stub.Mon(ctx, cmd)
+	})
+}
+
+// planned describes the plan for a PDB.
+func planned(p kit.Plan) string {
+	if len(p.Apply) == 0 {
+		summary, _, _ := strings.Cut(decisiontest.Plan(p), " | ")
+		return summary + " | "
+	}
+	pdb := p.Apply[0].(*policyv1.PodDisruptionBudget)
+	return fmt.Sprintf("allow %s | %s; annotations %v", describePDB(pdb), metav1.FormatLabelSelector(pdb.Spec.Selector), pdb.Annotations)
+}
+
+func (f *facts) decide(ctx context.Context) string {
+	api := f.kubernetes()
+	b := Budget{Cluster: &f.Cluster, Cache: api, Live: api, Ceph: f.ceph(), Now: decisiontest.Now}
+	switch f.Ask {
+	case "Evictions":
+		e := b.Evictions(ctx)
+		return fmt.Sprintf("%s; closed: %v; down %v, draining %v, waiting %v; blocked: %v", planned(e.Plan), e.Closed, e.Down, e.Draining, e.Waiting, e.Blocked)
+	case "StaysOpen":
+		_, open := b.StaysOpen(ctx)
+		return fmt.Sprint(open, " | ")
+	case "MonEvictions":
+		inQuorum := map[string]bool{}
+		for id, d := range f.Daemon {
+			inQuorum[id] = bool(d.Up)
+		}
+		p, err := b.MonEvictions(ctx, inQuorum, false)
+		p.Err = err
+		return planned(p)
+	case "Grants":
+		g, err := b.Grants(ctx)
+		return fmt.Sprintf("%v, %d to save, failed: %t | ", g.Holders(), len(b.Save(g)), err != nil)
+	}
+	answer, err := map[kind]func() (Answer, error){
+		osds:     func() (Answer, error) { return b.AskOSDs(ctx, f.Request) },
+		mons:     func() (Answer, error) { return b.AskMons(ctx, f.Request) },
+		mgrs:     func() (Answer, error) { return b.AskMgrs(ctx, slices.Sorted(maps.Keys(f.Daemon)), f.Request) },
+		gateways: func() (Answer, error) { return b.AskGateways(ctx, nvmegw.Group{}, f.Named, f.Request) },
+	}[f.Type]()
+	if len(answer.Claim) > 0 {
+		return fmt.Sprintf("granted | %d writes", len(answer.Claim))
+	}
+	return decisiontest.Wait(answer.Refusal, err)
+}
+
+func TestDecisions(t *testing.T) {
+	for _, file := range []string{"testdata/osds.txt", "testdata/others.txt"} {
+		decisiontest.Run(t, file, decisiontest.Table[facts]{
+			Decide: func(f *facts) string {
+				outcome := f.decide(t.Context())
+				return outcome + "; sent: " + strings.Join(f.sent, ", ")
+			},
+		})
+	}
+}

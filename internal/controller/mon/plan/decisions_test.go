@@ -1,0 +1,57 @@
+package plan
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/decisiontest"
+)
+
+// facts is a State whose endpoints follow from its mons. Ask names another question than Next.
+type facts struct {
+	State
+	NeverJoined []string
+	Ask         string
+}
+
+func TestDecisions(t *testing.T) {
+	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
+		New: func() *facts {
+			s := State{Now: decisiontest.Now, List: endpoints.Empty()}
+			s.List.Joined = []string{}
+			return &facts{State: s}
+		},
+		Decide: func(f *facts) string {
+			s := f.State
+			for _, id := range s.ids() {
+				change(&s, id, func(m *Mon) { m.InMap = m.InMap && s.Quorum; m.InQuorum = m.InQuorum && m.InMap })
+				if !s.Mons[id].Listed {
+					continue
+				}
+				index, _ := endpoints.Index(id)
+				s.List.Mons[id] = endpoints.Mon{ID: id, Addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(index)}), endpoints.PortV2)}
+				if s.List.MaxID = max(s.List.MaxID, index); s.List.Joined != nil && !slices.Contains(f.NeverJoined, id) {
+					s.List.Joined = append(s.List.Joined, id)
+				}
+			}
+			switch f.Ask {
+			case "MembershipChange":
+				return fmt.Sprintf("%q", s.MembershipChange())
+			case "MayStartEmpty":
+				return fmt.Sprint(s.MayStartEmpty("b"))
+			case "ZoneFor":
+				return fmt.Sprintf("%q", s.ZoneFor("b"))
+			}
+			a := Next(s)
+			summary := slices.Concat([]string{string(a.Kind)}, a.IDs, strings.Fields(a.Reason))
+			if a.List != nil {
+				a.Message += fmt.Sprintf("listed %s, joined %v", a.List.Members(), a.List.Joined)
+			}
+			return strings.Join(summary, " ") + " | " + a.Message
+		},
+	})
+}
