@@ -258,7 +258,7 @@ func (c Checker) confirmCeph(ctx context.Context, cl *cephv1.CephCluster, s Prec
 		{Out, !bool(o.In), "is in"},
 		{Down, !bool(o.Up), "is up"},
 		{NeverRan, o.New(), "has been started"},
-		{Destroyed, exists && o.Destroyed(), "is not destroyed"},
+		{Destroyed, o.Destroyed(), "is not destroyed"},
 		{Vacant, !exists || o.Destroyed(), "is not destroyed"},
 		{Absent, !exists, "exists"},
 		{Recreated, recreated, "has no new disk"},
@@ -275,7 +275,7 @@ func (c Checker) confirmCeph(ctx context.Context, cl *cephv1.CephCluster, s Prec
 	if err != nil {
 		return nil, fmt.Errorf("checking whether osd.%d is safe to destroy: %w", s.ID, err)
 	}
-	if !s.needs(Safe) && safety.Exists && !safety.Safe && !safety.Up && view.NoData(o, safety) {
+	if !s.needs(Safe) && !safety.Up && view.NoData(o, safety) {
 		return nil, nil
 	}
 	if !safety.Exists || !safety.Safe || s.needs(Down) && safety.Up {

@@ -22,7 +22,7 @@ import (
 )
 
 // siblings reads the Deployments of all members of the set, including this OSD, from the API
-// server.
+// server. A missing one is nil.
 func (c Checker) siblings(ctx context.Context, s Precondition) (map[int]*appsv1.Deployment, error) {
 	out := map[int]*appsv1.Deployment{}
 	if s.Set == nil {
@@ -33,9 +33,7 @@ func (c Checker) siblings(ctx context.Context, s Precondition) (map[int]*appsv1.
 		if err != nil {
 			return nil, err
 		}
-		if d != nil {
-			out[m.ID] = d
-		}
+		out[m.ID] = d
 	}
 	return out, nil
 }
@@ -173,9 +171,7 @@ func (c Checker) skipsQueue(ctx context.Context, v *view.View, saved *plan.Saved
 	if err != nil {
 		return false, err
 	}
-	if node != nil {
-		v.Nodes[saved.Node] = node
-	}
+	v.Nodes[saved.Node] = node
 	return v.Dead(saved.Set, saved.Node), nil
 }
 

@@ -284,7 +284,7 @@ func (s State) drain(phase cephv1.OSDReplacementPhase) Action {
 			"add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation "+s.annotation()).poll(PollData)
 	case s.Safety == Unknown:
 		return s.wait(phase, "SafetyUnknown", "Ceph cannot determine yet whether the OSD is safe to destroy: "+s.why())
-	case !s.Up && s.dead():
+	case s.dead():
 		a := s.wait(phase, "DeviceSeemsDead", "its metadata device seems dead: no OSD on it runs, though node "+s.Saved.Node+" is ready; and Ceph does not report the OSD safe to destroy: "+s.why())
 		a.Blocked = s.Settled
 		a.Hint = fmt.Sprintf("Ceph recovers from other copies where they exist; to accept losing data stored only on this device, "+
@@ -437,7 +437,7 @@ func (s State) awaitDisk() Action {
 		return s.block(phase, "NodeGone", "a new disk for "+s.Saved.Disk()+" is needed, but "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID)))
 	case s.Match == nil:
 		return s.awaitSwap()
-	case s.MinSize > 0 && s.Match.Size > 0 && s.Match.Size < s.MinSize:
+	case s.Match.Size > 0 && s.Match.Size < s.MinSize:
 		return s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and %s needs %d", s.matchedDisk(), s.Match.Size, s.needs(), s.MinSize), "insert a larger disk")
 	case a == nil || s.differentDisk(a) || a.Failed != "":
 		return s.do(ClaimDisk, making, "the disk "+s.Match.Device+" is the replacement: "+s.Match.Proof)
@@ -589,7 +589,7 @@ func when(at time.Time) string {
 
 // attempt describes the disk of the next attempt.
 func (s State) attempt(a *Attempt) string {
-	if s.Match == nil || !s.differentDisk(a) {
+	if !s.differentDisk(a) {
 		return "the next attempt on " + attempted(a)
 	}
 	return s.matchedDisk()

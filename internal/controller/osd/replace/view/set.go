@@ -83,9 +83,9 @@ func (v *View) Dead(set *plan.Set, node string) bool {
 		return false
 	}
 	for _, m := range set.Members {
-		o, exists := v.OSDMap.Find(m.ID)
+		o, _ := v.OSDMap.Find(m.ID)
 		d := v.Deployments[m.ID]
-		if exists && bool(o.Up) || d != nil && d.Status.ReadyReplicas > 0 {
+		if bool(o.Up) || d != nil && d.Status.ReadyReplicas > 0 {
 			return false
 		}
 	}

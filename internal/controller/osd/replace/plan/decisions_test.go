@@ -1,0 +1,62 @@
+package plan_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/decisiontest"
+)
+
+// facts is a State of osd.5. Ask names another question than Next.
+type facts struct {
+	plan.State
+	Ask   string
+	Other *plan.Set
+	Value string
+}
+
+func TestDecisions(t *testing.T) {
+	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
+		Names: map[string]any{
+			"Remove": spec.Remove, "Migrate": spec.Migrate, "Safe": plan.Safe, "Unsafe": plan.Unsafe, "Confirmed": plan.ConfirmedAbandon, "Wrong": plan.WrongAbandon,
+			"Running": plan.Running, "Succeeded": plan.Succeeded, "Expired": plan.Expired, "Failed": plan.Failed, "Retry": plan.Retry, "Terminating": plan.Terminating, "Stale": plan.Stale,
+			"replaceDisk": spec.Confirmation(5), "replaceMetadata": spec.MetadataConfirmation(5), "acceptLoss": spec.LossConfirmation(5),
+		},
+		Decide: func(f *facts) string {
+			s := f.State
+			switch f.Ask {
+			case "Parse":
+				_, err := plan.ParseSavedState(s.Saved.Encode(), 5)
+				return decisiontest.Wait(nil, err)
+			case "Disks":
+				p := s.Saved.Pending("")
+				return fmt.Sprintf("disks | pull %s; of size %d; metadata %t; database %t; data on %q; leftovers %v",
+					s.Saved.Disk(), p.Old.Size, p.Metadata, p.DBLV, s.Saved.DataDevice(), s.Saved.LeftoverLVs())
+			case "Weight":
+				if weight, differs := s.Saved.Weight(s.CrushWeight, s.Bytes); differs {
+					return fmt.Sprint(weight)
+				}
+				return "unchanged"
+			case "Forcing":
+				return fmt.Sprint(s.Forcing())
+			case "Set":
+				return fmt.Sprint("remaining ", s.Remaining(), ", shares ", s.Shares())
+			case "Same":
+				return fmt.Sprint(s.Saved.Set.Same(f.Other))
+			case "Requested":
+				kind := s.Saved.Set.Kind
+				return fmt.Sprint(kind.Annotation(), " ", kind.Requested(map[string]string{kind.Annotation(): f.Value}, 5))
+			case "Poll":
+				return plan.DrainPoll(s, plan.Next(s), decisiontest.Now).String()
+			}
+			a := plan.Next(s)
+			summary := string(a.Kind)
+			if a.Kind == plan.Wait {
+				summary = map[bool]string{false: "wait ", true: "blocked "}[a.Blocked] + a.Reason
+			}
+			return fmt.Sprintf("%s | %s: %s", summary, a.Phase, a.Text())
+		},
+	})
+}

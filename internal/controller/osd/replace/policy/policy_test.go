@@ -1,0 +1,97 @@
+package policy
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/decisiontest"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+var names = map[string]any{
+	"confirmed": cephv1.MigrationConfirmation, "autoRemove": spec.AutoRemove, "autoMigrate": spec.AutoMigrate,
+	"twoHoursAgo": "2026-11-30T10:00:00Z 0", "aMinuteAgo": "2026-11-30T11:59:00Z 0", "shrink": "spec.storage.storageClassDeviceSets.count<3",
+}
+
+func TestPlanDecisions(t *testing.T) {
+	type facts struct {
+		Observed
+		Cluster cephv1.CephCluster
+	}
+	decisiontest.Run(t, "testdata/plan.txt", decisiontest.Table[facts]{
+		Names: names,
+		Decide: func(f *facts) string {
+			f.Now = decisiontest.Now
+			p := (&Controller{}).Plan(&f.Cluster, f.Observed)
+			return fmt.Sprintf("%s; next in %v; status written: %t", decisiontest.Plan(p), p.Next, p.Status != nil)
+		},
+	})
+}
+
+func TestObserveDecisions(t *testing.T) {
+	// facts is a cluster with osd.0.
+	type facts struct {
+		decisiontest.Fault
+		Cluster    cephv1.CephCluster
+		Deployment appsv1.Deployment
+		Record     *wire.OSD
+		Pod        *corev1.Pod
+		Node       *corev1.Node
+		Key        *corev1.Secret
+		Failure    *corev1.ConfigMap
+		Map        cephosd.Map
+		Answer     cephosd.SafeAnswer
+		PGs        string
+	}
+	stored := accesstest.Bootstrapped(t, "ns")
+	id, err := identity.Parse(stored[0].(*corev1.Secret).Data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	decisiontest.Run(t, "testdata/observe.txt", decisiontest.Table[facts]{
+		Names: names,
+		Decide: func(f *facts) string {
+			if f.Map.FSID = cmp.Or(f.Map.FSID, id.FSID); f.Record != nil {
+				record, _ := json.Marshal(f.Record)
+				f.Deployment.Annotations[spec.RecordAnnotation] = string(record)
+			}
+			ceph := f.Ceph(map[string]any{"osd dump": f.Map, "osd safe-to-destroy": f.Answer, "pg stat": decisiontest.PGStat(f.PGs)})
+			objects := append([]client.Object{&f.Deployment, f.Pod, f.Node, f.Key, f.Failure}, stored...)
+			c := Controller{Reader: accesstest.Reader(f.Reader(objects...), ceph, pods.Operator{})}
+			observed, err := c.Observe(kit.WithRequest(t.Context(), kit.Request{Now: decisiontest.Now}), &f.Cluster)
+			if err != nil {
+				return decisiontest.Wait(nil, err)
+			}
+			if len(observed.OSDs) == 0 {
+				return "Ceph is not asked"
+			}
+			o, summary := observed.OSDs[0], []string{"osd.0"}
+			for _, word := range []struct {
+				text string
+				is   bool
+			}{
+				{"intact", o.Intact}, {"on a ready node", o.NodeReadySince != nil}, {"excused", o.Excuse != ""}, {"safe", o.Safe},
+				{"to migrate", o.Migrate}, {"blocked", o.Blocker != ""}, {"clean", observed.Clean}, {"held", observed.Hold != ""},
+			} {
+				if word.is {
+					summary = append(summary, word.text)
+				}
+			}
+			return strings.Join(summary, ", ") + " | " + o.Excuse + observed.Hold
+		},
+	})
+}

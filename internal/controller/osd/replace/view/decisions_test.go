@@ -1,0 +1,45 @@
+package view
+
+import (
+	"fmt"
+	"testing"
+
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/decisiontest"
+)
+
+func TestDecisions(t *testing.T) {
+	// facts is a View with osd.0, which is in Set and has the state Saved.
+	type facts struct {
+		View
+		Ask    string
+		Set    plan.Set
+		Saved  *plan.SavedState
+		Safety cephosd.Safety
+		PGs    pg.Stat
+	}
+	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
+		Names: map[string]any{"acceptLoss": spec.LossConfirmation(0), "prepareJob": spec.MakeName(0)},
+		Decide: func(f *facts) string {
+			if d := f.Deployments[0]; d != nil && f.Saved != nil {
+				f.Saved.Record.UUID = f.Saved.UUID
+				d.Annotations[spec.StateAnnotation] = f.Saved.Encode()
+			}
+			switch o, _ := f.OSDMap.Find(0); f.Ask {
+			case "NoData":
+				return fmt.Sprint(NoData(o, f.Safety))
+			case "Settled":
+				return fmt.Sprint(Settled(f.PGs))
+			case "Dead":
+				return fmt.Sprint(f.Dead(&f.Set, "n1"))
+			case "LossAccepted":
+				return fmt.Sprint(LossAccepted(&f.Set, f.Deployments, f.OSDMap))
+			}
+			s := f.Sibling(f.Set.Members[0], &plan.SavedState{Set: &f.Set})
+			return fmt.Sprintf("claimed=%t gone=%t running=%t stopped=%t prepared=%t free=%t | %s", s.Claimed, s.Gone, s.Running, s.Stopped, s.Prepared, s.Free, s.Why)
+		},
+	})
+}
