@@ -20,6 +20,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -41,7 +42,7 @@ func deployment(app, host string, labels map[string]string, uuid string) appsv1.
 	if host != "" {
 		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: host}
 	}
-	d.Spec.Template.Spec.Containers = []corev1.Container{{Name: "x", Env: []corev1.EnvVar{{Name: "ROOK_OSD_UUID", Value: uuid}}}}
+	d.Spec.Template.Spec.Containers = []corev1.Container{{Name: "x", Env: []corev1.EnvVar{{Name: "ROOK_OSD_UUID", Value: uuid}, {Name: "OTHER", Value: "x"}}}}
 	return d
 }
 
@@ -96,6 +97,9 @@ func TestFindIncludesFormerMonHosts(t *testing.T) {
 }
 
 func TestFindUsesAllSources(t *testing.T) {
+	onPVC := func(uuid, fsid string, pvc *corev1.PersistentVolumeClaim) deviceset.Member {
+		return deviceset.Member{Record: deviceset.Record{OSD: wire.OSD{UUID: uuid, FSID: fsid, Volumes: &wire.Volumes{}}}, PVC: pvc}
+	}
 	got, err := Find(Facts{
 		FSID:  fsid,
 		Nodes: []corev1.Node{node("n1.example.com", "n1"), node("n2", "n2"), node("n3", "n3"), node("n7", "n7")},
@@ -107,12 +111,24 @@ func TestFindUsesAllSources(t *testing.T) {
 			deployment("rook-ceph-osd", "", map[string]string{"ceph-osd-id": "5"}, "u5"), // on a volume
 			deployment("rook-ceph-mon", "n3", map[string]string{"mon": "d"}, ""),
 			deployment("rook-ceph-crashcollector", "n9", nil, ""),
+			deployment("rook-ceph-mon", "n3", nil, ""),
+			deployment("rook-ceph-osd", "n3", map[string]string{"ceph-osd-id": "6"}, "u6"), // without a report
+			deployment("rook-ceph-osd", "n3", map[string]string{"ceph-osd-id": "7"}, ""),
+			deployment("rook-ceph-osd", "n3", map[string]string{"ceph-osd-id": "10", "ceph.rook.io/pvc": "data"}, "u10"),
 		},
+		Sets: deviceset.Inventory{Members: []deviceset.Member{
+			onPVC("u10", fsid, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data"}}),
+			onPVC("", fsid, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "unprepared"}}),
+			onPVC("u11", "another", &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "foreign"}}),
+			onPVC("u12", fsid, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "deleted", DeletionTimestamp: &metav1.Time{}}}),
+			onPVC("u13", fsid, nil),
+		}},
 		Reports: []corev1.ConfigMap{
 			report(t, "n1.example.com", "completed", wire.OSD{ID: 1, UUID: "u1", FSID: fsid}, wire.OSD{ID: 9, UUID: "u9", FSID: "another"}),
 			report(t, "n2", "completed", wire.OSD{ID: 4, UUID: "u4", FSID: fsid}),
 			report(t, "n5", "completed"),
-			report(t, "n7", "orchestrating"), // it may have made OSDs without reporting them
+			{Data: map[string]string{"status": "{}"}}, // of no node
+			report(t, "n7", "orchestrating"),          // it may have made OSDs without reporting them
 			report(t, "n8", "completed", wire.OSD{ID: 8, UUID: "u8", FSID: fsid}),
 		},
 	})
@@ -123,7 +139,8 @@ func TestFindUsesAllSources(t *testing.T) {
 		"n1":   {Name: "n1", Node: "n1.example.com", Mons: []string{"a"}, OSDs: []task.OSD{{ID: 1, UUID: "u1"}}},
 		"gone": {Name: "gone", Node: "gone", Mons: []string{"b"}},
 		"n2":   {Name: "n2", Node: "n2", OSDs: []task.OSD{{ID: 4, UUID: "u4"}}},
-		"n3":   {Name: "n3", Node: "n3", Mons: []string{"d"}},
+		"n3":   {Name: "n3", Node: "n3", Mons: []string{"d"}, OSDs: []task.OSD{{ID: 6, UUID: "u6"}}},
+		"data": {Name: "data", OSDs: []task.OSD{{UUID: "u10"}}, Volumes: &wire.Volumes{}},
 		"n7":   {Name: "n7", Node: "n7"},
 		"n8":   {Name: "n8", Node: "n8", OSDs: []task.OSD{{ID: 8, UUID: "u8"}}},
 	}
@@ -285,5 +302,15 @@ func TestSkippedHostKeepsItsPVCs(t *testing.T) {
 		if got := strings.Join(all.Without(annotation).Names(), " "); got != want {
 			t.Errorf("skipping %q cleans %s", annotation, got)
 		}
+	}
+}
+
+// The Job of an OSD on PVCs runs where its volumes are, and must not wipe that host's disks.
+func TestJobOfPVCs(t *testing.T) {
+	h := Host{Name: "data", Volumes: &wire.Volumes{PVCs: wire.PVCs{Data: "data"}}}
+	req := Request(podspec.Cluster{}, h, cephv1.SanitizeDisksSpec{})
+	job, err := Job(podspec.Cluster{}, h, req, &cephv1.ClusterSpec{})
+	if err != nil || req.PVCs == nil || job.Spec.Template.Spec.NodeSelector != nil {
+		t.Errorf("request %+v, error %v", req, err)
 	}
 }

@@ -422,7 +422,7 @@ func remainingPods(l *Deletion, all, left cleanup.Hosts) []string {
 		p := &l.Daemons[i]
 		name := "Pod " + p.Name
 		switch node := p.Spec.NodeName; {
-		case node != "" && off[node]:
+		case off[node]:
 			continue
 		case node != "" && !ready[node]:
 			name += " (node " + node + " is not ready)"

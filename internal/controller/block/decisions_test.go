@@ -1,0 +1,39 @@
+package block
+
+import (
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/decisiontest"
+)
+
+func TestTeardownDecisions(t *testing.T) {
+	// facts is a pool, or a RADOS namespace if there is one.
+	type facts struct {
+		decisiontest.Storage
+		Pool cephv1.CephBlockPool
+		poolState
+		Namespace, Other *radosNamespace
+		Volume           *corev1.PersistentVolume
+		Observed         namespaceState
+	}
+	decisiontest.Run(t, "testdata/teardown.txt", decisiontest.Table[facts]{
+		Decide: func(f *facts) string {
+			if f.Namespace == nil {
+				return decisiontest.Plan(poolController{}.Teardown(&f.Pool, access.Cluster{}, f.poolState))
+			}
+			conn := f.Connect(map[string]any{
+				"osd dump": map[string]any{"pools": []any{}}, "osd crush dump": struct{}{}, "config dump": []any{}, "config-key dump": struct{}{}, "df": struct{}{},
+			})
+			cluster := access.Cluster{Object: &cephv1.CephCluster{}, Ceph: conn, Objects: conn}
+			c := namespaceController{reader: access.Reader{Live: f.Reader(f.Namespace, f.Other, f.Observed.Profile, f.Volume)}}
+			if err := c.observeDeletion(t.Context(), f.Namespace, cluster, &f.Observed); err != nil {
+				return decisiontest.Wait(nil, err)
+			}
+			return decisiontest.Plan(c.Teardown(f.Namespace, cluster, f.Observed))
+		},
+	})
+}

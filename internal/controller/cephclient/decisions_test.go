@@ -1,0 +1,23 @@
+package cephclient
+
+import (
+	"testing"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/decisiontest"
+)
+
+func TestTeardownDecisions(t *testing.T) {
+	type facts struct {
+		state
+		Held string
+	}
+	decisiontest.Run(t, "testdata/teardown.txt", decisiontest.Table[facts]{
+		Decide: func(f *facts) string {
+			obj := &cephv1.CephClient{}
+			obj.Status.Info = map[string]string{infoUser: f.Held}
+			return decisiontest.Plan(controller{}.Teardown(obj, access.Cluster{}, f.state))
+		},
+	})
+}

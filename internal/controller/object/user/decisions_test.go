@@ -1,0 +1,54 @@
+package user
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/ceph/go-ceph/rgw/admin"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/decisiontest"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+func TestTeardownDecisions(t *testing.T) {
+	// facts is a user, or an account if there is one.
+	type facts struct {
+		userState
+		Object  cephv1.CephObjectStoreUser
+		Account *accountState
+	}
+	decisiontest.Run(t, "testdata/teardown.txt", decisiontest.Table[facts]{
+		Names: map[string]any{"marker": "ann@" + markerDomain},
+		Decide: func(f *facts) string {
+			if f.Account != nil {
+				return decisiontest.Plan(accounts{}.Teardown(nil, access.Cluster{}, *f.Account))
+			}
+			return decisiontest.Plan(users{}.Teardown(&f.Object, access.Cluster{}, f.userState))
+		},
+	})
+}
+
+type notEmpty struct{}
+
+func (notEmpty) RoundTrip(*http.Request) (*http.Response, error) {
+	return &http.Response{StatusCode: http.StatusConflict, Body: io.NopCloser(strings.NewReader(`{"Code":"BucketNotEmpty"}`))}, nil
+}
+
+func TestAccountThatIsNotEmptyNamesTheRemedy(t *testing.T) {
+	key := ceph.NewSecret("key")
+	gateway, err := (&objectstore.Opener{Transport: notEmpty{}}).Connect(store, objectstore.Connection{URL: "http://gateway", AccessKey: key, SecretKey: key})
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = accounts{}.Teardown(nil, access.Cluster{}, accountState{account: &admin.Account{ID: teamID}}).Do[0].(objectstore.Change).Run(t.Context(), gateway)
+	if w, ok := errors.AsType[*kit.WaitError](err); !ok || w.Wait.Hint != forceHint {
+		t.Error(err)
+	}
+}
