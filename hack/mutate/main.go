@@ -175,7 +175,7 @@ func (b binary) baseline(ctx context.Context) (tests []test, err error) {
 		start := time.Now()
 		out, err := b.run(ctx, "", "-test.run=^"+name+"$", "-test.v=test2json", "-test.timeout=10m")
 		if err != nil {
-			return nil, fmt.Errorf("%s fails without a mutant: %w\n%s", name, err, out)
+			return nil, fmt.Errorf("%s fails without a mutant: %w\n%s", name, err, regexp.MustCompile(`(?m)^.?=== .*\n`).ReplaceAll(out, nil))
 		}
 		t, subtest := test{name, time.Since(start), map[int][]string{}}, ""
 		for _, m := range event.FindAllStringSubmatch(string(out), -1) {

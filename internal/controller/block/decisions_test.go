@@ -28,7 +28,7 @@ func TestTeardownDecisions(t *testing.T) {
 			conn := f.Connect(map[string]any{
 				"osd dump": map[string]any{"pools": []any{}}, "osd crush dump": struct{}{}, "config dump": []any{}, "config-key dump": struct{}{}, "df": struct{}{},
 			})
-			cluster := access.Cluster{Object: &cephv1.CephCluster{}, Ceph: conn, Objects: conn}
+			cluster := access.Cluster{Object: &cephv1.CephCluster{ObjectMeta: f.Namespace.ObjectMeta}, Ceph: conn, Objects: conn}
 			c := namespaceController{reader: access.Reader{Live: f.Reader(f.Namespace, f.Other, f.Observed.Profile, f.Volume)}}
 			if err := c.observeDeletion(t.Context(), f.Namespace, cluster, &f.Observed); err != nil {
 				return decisiontest.Wait(nil, err)
