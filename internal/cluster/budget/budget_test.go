@@ -256,6 +256,17 @@ func TestOSDs(t *testing.T) {
 			const stat = `{"pg_ready":true,"pg_summary":{"num_pgs":1,"num_pg_by_state":[{"name":"undersized+degraded+backfill_wait+peered","num":1}]}}`
 			w.ceph.Inject(cephtest.Fault{Prefix: "pg stat", Answer: []byte(stat)})
 		}, osd2, "inactive PGs wait for a recovery", "0 except 3"},
+		"scaled down, its pod is still ready": {func(w *world) {
+			w.editDeployment("osd.3", func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) })
+		}, osd2, "", "0 except 3"},
+		"granted for good": {func(w *world) {
+			w.ok(w.apply(w.ask(with(func(r *Request) { r.Permanent = true })).Claim))
+			edit(w, w.key(OSDPDB), func(p *policyv1.PodDisruptionBudget) {
+				if got := describePDB(p); got != "0 except 2" {
+					w.t.Errorf("the claimed PDB: %s", got)
+				}
+			})
+		}, request("osd.3"), "", "0 except 2"},
 		"down here and elsewhere":       {func(w *world) { w.stop(3); w.stop(0) }, osd2, "while Ceph has osd.0 down", "0 except 0 3"},
 		"it is down itself":             {func(w *world) { w.stop(2); w.stop(0) }, osd2, "", "0 except 0 2"},
 		"recovering":                    {recovering, osd2, "PGs are not healthy", "0"},

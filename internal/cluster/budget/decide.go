@@ -60,6 +60,8 @@ type daemon struct {
 	// unready means that its Deployment lacks a ready pod with the current template. skipped means
 	// that it has no Deployment, or one that the operator leaves alone.
 	unready, skipped bool
+	// leaving means that its Deployment is about to be scaled down, or has been and still has a ready pod.
+	leaving bool
 	// holder is who stops or has stopped it, or "". granted means that the stop is yet to happen.
 	holder  string
 	granted bool
@@ -82,6 +84,10 @@ func (d daemon) missing() bool { return !d.up && !d.recovered }
 // idle reports whether both Ceph and Kubernetes have the daemon down, so that its eviction is harmless.
 // The pod of a locked OSD may still hold its volumes open.
 func (d daemon) idle() bool { return !d.up && d.unready && !d.locked }
+
+// released reports whether the PDB leaves a daemon out. Kubernetes counts the pod of a Deployment that has
+// just been scaled down as a spare one, and would allow another eviction for it.
+func (d daemon) released() bool { return d.idle() || d.leaving }
 
 func (d daemon) String() string {
 	switch {

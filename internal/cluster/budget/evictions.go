@@ -144,7 +144,7 @@ func (b Budget) Evictions(ctx context.Context) Evictions {
 		return Evictions{Plan: s.planPDB(0, nil), Closed: Unanswered("an OSD", err)}
 	}
 	// A drain often evicts the active mgr, and must be recognized without its PG statistics.
-	e, exempt, pgErr := Evictions{NoOut: s.noOut()}, daemon.idle, s.readPGs(ctx)
+	e, exempt, pgErr := Evictions{NoOut: s.noOut()}, daemon.released, s.readPGs(ctx)
 	if pgErr != nil {
 		e.Closed = Unanswered("an OSD", pgErr)
 	} else {
@@ -171,7 +171,7 @@ func (b Budget) Evictions(ctx context.Context) Evictions {
 			e.Blocked = Unanswered("the OSDs of "+e.Draining[0], err)
 		}
 		if e.Blocked == nil {
-			exempt = func(d daemon) bool { return d.idle() || inDomain(d) }
+			exempt = func(d daemon) bool { return d.released() || inDomain(d) }
 		}
 	}
 	waiting := sets.New[string]()
@@ -246,7 +246,7 @@ func (b Budget) MonEvictions(ctx context.Context, inQuorum map[string]bool, stre
 	}
 	var exempt []daemon
 	if slices.ContainsFunc(s.daemons, isUp) { // otherwise nothing is known about any of them
-		exempt = where(s.daemons, daemon.idle)
+		exempt = where(s.daemons, daemon.released)
 	}
 	return s.planPDB(s.spareMons(tolerated), exempt), nil
 }

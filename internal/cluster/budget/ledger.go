@@ -133,7 +133,7 @@ func (s *State) claim(r Request) []kit.Object {
 		return claim
 	}
 	// The annotation forces a write, and so a conflict, even if the PDB is closed already.
-	pdb := s.desiredPDB(0, where(s.daemons, daemon.idle))
+	pdb := s.desiredPDB(0, where(s.daemons, func(d daemon) bool { return d.released() || r.Permanent && slices.Contains(r.Daemons, d.name) }))
 	metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, closedAnnotation, fmt.Sprintf("%s (%s) at %s", r.Holder, kit.Few(r.Daemons), now.Format(time.RFC3339Nano)))
 	return append(claim, pdb)
 }

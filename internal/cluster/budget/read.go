@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -82,6 +83,7 @@ func (s *State) add(d daemon) {
 	d.domain, d.skipped = cmp.Or(d.domain, d.name), deployment == nil || kube.Skipped(deployment)
 	if deployment != nil {
 		d.unready = !kube.RolledOut(deployment)
+		d.leaving = ptr.Deref(deployment.Spec.Replicas, 1) == 0 && deployment.Status.ReadyReplicas > 0
 		d.locked = s.locked.Has(deployment.Name) && !d.recovered || s.untested.Has(deployment.Name) && d.up
 		d.exempt = !s.covers.Matches(labels.Set(deployment.Spec.Template.Labels))
 	}
@@ -89,6 +91,7 @@ func (s *State) add(d daemon) {
 		if d.granted = g.pending(instanceOf(deployment), s.budget.Now); d.granted || d.unready {
 			d.holder = g.Holder
 		}
+		d.leaving = d.leaving || d.granted && g.Permanent
 	}
 	s.daemons = append(s.daemons, d)
 }
