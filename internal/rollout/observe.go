@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
@@ -125,11 +126,8 @@ type difference struct {
 
 // rememberedDifference skips the comparison if nothing but the Deployment's status has changed.
 func (m *member) rememberedDifference(ctx context.Context) (difference, error) {
-	if m.Recipe == nil {
-		return m.difference()
-	}
 	live := m.Live
-	inputs := []any{m.Recipe.Inputs, m.nodeImage, m.edited, live.UID, live.Generation, live.Labels, live.Annotations, live.OwnerReferences}
+	inputs := []any{m.Desired, ptr.Deref(m.Recipe, Recipe{}).Inputs, m.nodeImage, m.edited, live.UID, live.Generation, live.Labels, live.Annotations, live.OwnerReferences}
 	return kit.Memo(ctx, live.Name, inputs, m.difference)
 }
 
