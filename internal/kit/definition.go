@@ -2,6 +2,7 @@ package kit
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/runtime"
@@ -9,6 +10,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -43,6 +45,46 @@ func (d Definition) Register(mgr ctrl.Manager, env Env, missing ...schema.GroupV
 		gvk, err := apiutil.GVKForObject(obj, mgr.GetScheme())
 		return err != nil || !slices.Contains(missing, gvk) // the builder reports an unknown type
 	})
+}
+
+// Watches returns all watches of the controller: those of its primary resource, of Options.Owns and
+// Options.Dependents, and Options.Watches. Each has a When.
+func (d Definition) Watches(scheme *runtime.Scheme) ([]Watch, error) {
+	var all []Watch
+	opt, primary := d.Options, d.ctl.New()
+	if d.ctl.Fetch == nil {
+		gvk, err := apiutil.GVKForObject(primary, scheme)
+		if err != nil {
+			return nil, err
+		}
+		unowned, err := opt.unownedMapper(scheme, primary)
+		if err != nil {
+			return nil, err
+		}
+		toOwner, toAnchor := kube.ToOwner(gvk.GroupKind()), toAnchored(gvk.Kind)
+		toPrimary := func(ctx context.Context, cache client.Reader, obj Object) []Key {
+			return slices.Concat(toOwner(ctx, cache, obj), toAnchor(ctx, cache, obj), unowned(ctx, cache, obj))
+		}
+		if opt.When == nil {
+			opt.When = kube.SpecChanged()
+		}
+		all = append(all, Watch{Object: primary, Map: kube.ToSelf(), When: opt.When})
+		for _, owned := range opt.Owns {
+			all = append(all, Watch{Object: owned, Map: toPrimary, When: opt.OwnsWhen()})
+		}
+	} else if len(opt.Owns) > 0 {
+		return nil, errors.New("a keyed controller cannot have Owns, only Watches")
+	}
+	for _, dep := range opt.Dependents {
+		all = append(all, Watch{Object: dep.Object, Map: dep.Parents, When: kube.Gone(), Optional: true})
+	}
+	for _, w := range opt.Watches {
+		if w.When == nil {
+			w.When = predicate.Funcs{}
+		}
+		all = append(all, w)
+	}
+	return all, nil
 }
 
 // Kinds returns empty objects of the watched kinds that the controller needs, and of those that it

@@ -116,11 +116,10 @@ func (o Options) OwnsWhen() predicate.Predicate {
 	return predicate.And(kube.Changed(), predicate.NewPredicateFuncs(func(obj client.Object) bool { return o.OwnsNamed(obj.GetName()) }))
 }
 
-// unownedMapper returns the map function for ownerless objects that match OwnsNamed, or nil if
-// OwnsNamed is unset.
+// unownedMapper returns the map function for ownerless objects that match OwnsNamed.
 func (o Options) unownedMapper(scheme *runtime.Scheme, primary Object) (kube.MapFunc, error) {
 	if o.OwnsNamed == nil {
-		return nil, nil
+		return func(context.Context, client.Reader, Object) []Key { return nil }, nil
 	}
 	list, err := kube.NewList(scheme, primary)
 	if err != nil {

@@ -66,41 +66,15 @@ func register(mgr ctrl.Manager, env Env, ctl untyped, opt Options, installed fun
 			return newFairQueue(name, backoff, opt.PerNamespace)
 		},
 	})
-	if ctl.Fetch == nil {
-		when := opt.When
-		if when == nil {
-			when = kube.SpecChanged()
-		}
-		b = b.For(ctl.New(), filtered(when))
-		free, err := opt.unownedMapper(mgr.GetScheme(), ctl.New())
-		if err != nil {
-			return fmt.Errorf("registering %s: %w", opt.Name, err)
-		}
-		for _, owned := range opt.Owns {
-			b = b.Owns(owned, builder.MatchEveryOwner, filtered(opt.OwnsWhen()))
-			b = b.Watches(owned, mapped(env.Client, toAnchored(KindOf(ctl.New()))), filtered(opt.OwnsWhen()))
-			if free != nil {
-				b = b.Watches(owned, mapped(env.Client, free), filtered(opt.OwnsWhen()))
-			}
-		}
-	} else if len(opt.Owns) > 0 {
-		return fmt.Errorf("registering %s: a keyed controller cannot have Owns, only Watches", opt.Name)
+	watches, err := Definition{Options: opt, ctl: ctl}.Watches(mgr.GetScheme())
+	if err != nil {
+		return fmt.Errorf("registering %s: %w", opt.Name, err)
 	}
-	for _, dep := range opt.Dependents {
-		if !installed(dep.Object) {
-			continue
-		}
-		b = b.Watches(dep.Object, mapped(env.Client, dep.Parents), filtered(kube.Gone()))
-	}
-	for _, w := range opt.Watches {
+	for _, w := range watches {
 		if w.Optional && !installed(w.Object) {
 			continue
 		}
-		when := w.When
-		if when == nil {
-			when = predicate.Funcs{}
-		}
-		opts := []builder.WatchesOption{filtered(when)}
+		opts := []builder.WatchesOption{builder.WithPredicates(surviving(w.When))}
 		if w.MetadataOnly {
 			opts = append(opts, builder.OnlyMetadata)
 		}
@@ -120,10 +94,6 @@ func survive(obj Object) {
 	if v := recover(); v != nil {
 		log.Log.Error(&PanicError{Value: v}, "handling an event", "object", Name(obj), "stack", string(debug.Stack()))
 	}
-}
-
-func filtered(when predicate.Predicate) builder.Predicates {
-	return builder.WithPredicates(surviving(when))
 }
 
 // surviving returns a predicate that accepts the events on which when panics.
