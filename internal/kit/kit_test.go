@@ -768,6 +768,32 @@ func (s staleFor) Get(ctx context.Context, key client.ObjectKey, obj client.Obje
 	return s.Client.Get(ctx, key, obj, opts...)
 }
 
+// The cached object is from before a short wait, and so has the status that the reconcile wants.
+func TestStatusOfAnEndedWaitIsCorrected(t *testing.T) {
+	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
+	b.settle()
+	env, cached := b.env(), b.keep()
+	env.Client, env.Live = staleFor{b.c, cached}, b.c
+	b.r = kit.NewReconciler(kit.Controller[*Keep, keepState](b.keeper), env, keepOptions())
+	unready := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}}
+	err := b.c.Status().Update(t.Context(), unready)
+	_, waitErr := b.reconcile()
+	_, serveErr := servePods(t.Context(), b.c, "ns")
+	res, doneErr := b.reconcile()
+	if err := errors.Join(err, waitErr, serveErr, doneErr); err != nil || b.condition("Ready").Status != "False" {
+		t.Fatalf("%v, %+v", err, b.condition("Ready"))
+	}
+	if res.RequeueAfter != time.Second {
+		t.Errorf("requeued after %v while the status still shows the wait", res.RequeueAfter)
+	}
+	*cached = *b.keep()
+	_, err = b.reconcile()
+	*cached = *b.keep()
+	if res, _ := b.reconcile(); err != nil || b.condition("Ready").Status != "True" || res.RequeueAfter == time.Second {
+		t.Errorf("with a current cache: %v, %+v, %+v", err, b.condition("Ready"), res)
+	}
+}
+
 // TestALaggingCacheLeadsToNoWrongWrite runs with caches that are 1 to 6 writes behind.
 func TestALaggingCacheLeadsToNoWrongWrite(t *testing.T) {
 	for lag := 1; lag <= 6; lag++ {

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/resourceversion"
 	"k8s.io/client-go/util/workqueue"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -40,6 +42,8 @@ type Reconciler struct {
 	opt   Options
 	again workqueue.TypedRateLimiter[Key]
 	sent  *sentEvents
+	// written maps a Key to the resourceVersion of its last status write, until the cache shows it.
+	written sync.Map
 }
 
 // NewReconciler returns a reconciler without a manager, for tests and dry runs. Use Register for
@@ -149,6 +153,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	}
 	p.lock = r.env.Writers.join(p.obj.GetUID())
 	defer r.env.Writers.leave(p.obj.GetUID())
+	stale := p.lacksOwnStatus()
 	e := p.workWithMemo(reconcileCtx)
 	if crash, ok := errors.AsType[*CrashError](e.err); ok {
 		return reconcile.Result{}, crash
@@ -157,12 +162,30 @@ func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	defer cancelReport()
 	res, err := p.finish(reportCtx, e)
 	r.env.Metrics.took(r.opt.Name, "pass", time.Since(started))
+	if stale && err == nil && e.outcome != gone && (res.RequeueAfter == 0 || res.RequeueAfter > time.Second) {
+		res.RequeueAfter = time.Second
+	}
 	return res, err
+}
+
+// lacksOwnStatus reports whether the object is older than this controller's last status write. Its status
+// may then only seem to be up to date, and no watch reports the write when the cache receives it.
+func (p *run) lacksOwnStatus() bool {
+	written, ok := p.written.Load(p.key)
+	if !ok {
+		return false
+	}
+	if c, err := resourceversion.CompareResourceVersion(p.obj.GetResourceVersion(), written.(string)); err == nil && c < 0 {
+		return true
+	}
+	p.written.Delete(p.key)
+	return false
 }
 
 // forget drops the backoff state and board entry of a key.
 func (r *Reconciler) forget(key Key) reconcile.Result {
 	r.again.Forget(key)
+	r.written.Delete(key)
 	r.env.Memos.all.Delete(boardKey{r.opt.Name, key})
 	r.env.Board.drop(r.opt.Name, key)
 	return reconcile.Result{}

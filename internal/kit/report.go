@@ -155,6 +155,7 @@ func (p *run) report(ctx context.Context, e runResult) (transitioned bool, err e
 		case err == nil:
 			if p.dry == nil {
 				written = target
+				p.written.Store(p.key, target.GetResourceVersion())
 			}
 			return changed, nil
 		case apierrors.IsNotFound(err):
@@ -186,6 +187,9 @@ func (p *run) statusPatch(base Object, e runResult) (body []byte, transitioned b
 		return nil, false, err
 	}
 	transitioned = p.setConditions(want, e)
+	if reflect.DeepEqual(was, want) {
+		return nil, false, nil
+	}
 	if err := p.canonical(base, &want); err != nil {
 		return nil, false, err
 	}
@@ -204,7 +208,7 @@ func (p *run) statusPatch(base Object, e runResult) (body []byte, transitioned b
 // observedGeneration.
 func (p *run) desiredStatus(was map[string]any, e runResult) (map[string]any, error) {
 	want := runtime.DeepCopyJSON(was)
-	if e.plan.Status != nil && !isNil(e.plan.Status) {
+	if e.plan.Status != nil && !isNil(e.plan.Status) && !sameStatus(p.obj, e.plan.Status) {
 		observed, err := statusOf(p.obj)
 		if err != nil {
 			return nil, err
@@ -338,6 +342,11 @@ func statusOf(obj Object) (map[string]any, error) {
 		return nil, fmt.Errorf("converting the status of %s: %w", Name(obj), err)
 	}
 	return orEmpty(status), nil
+}
+
+func sameStatus(a, b Object) bool {
+	x, y := reflect.ValueOf(a).Elem().FieldByName("Status"), reflect.ValueOf(b).Elem().FieldByName("Status")
+	return x.IsValid() && y.IsValid() && reflect.DeepEqual(x.Interface(), y.Interface())
 }
 
 func orEmpty(m map[string]any) map[string]any {
