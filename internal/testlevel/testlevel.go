@@ -10,6 +10,7 @@ package testlevel
 
 import (
 	"os"
+	"strconv"
 	"testing"
 )
 
@@ -31,4 +32,11 @@ func Slow(t testing.TB) {
 	if Quick() {
 		t.Skipf("slow test: set %s=sample or full to run it", Env)
 	}
+}
+
+// Seed returns the hexadecimal number in CASTELLAN_SAMPLE, or 0. It chooses the sampled crashes and the
+// first history of the simulation. make test-sample sets it from the commit.
+func Seed() int {
+	n, _ := strconv.ParseUint(os.Getenv("CASTELLAN_SAMPLE"), 16, 31) // anything else gives a seed too
+	return int(n)
 }

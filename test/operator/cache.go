@@ -19,21 +19,24 @@ import (
 // AsCached returns a client whose reads omit what a cache with the given options omits, such as the
 // objects of a former operator, and the fields that the operator strips.
 func AsCached(c client.Client, options cache.Options) client.Client {
-	view := selected{kittest.Stripped(c), map[reflect.Type]labels.Selector{}}
+	return selected{kittest.Stripped(c), Omits(options)}
+}
+
+// Omits returns a function that reports whether a cache with the given options lacks an object.
+func Omits(options cache.Options) func(client.Object) bool {
+	selectors := map[reflect.Type]labels.Selector{}
 	for kind, by := range options.ByObject {
-		view.selectors[reflect.TypeOf(kind)] = by.Label
+		selectors[reflect.TypeOf(kind)] = by.Label
 	}
-	return view
+	return func(obj client.Object) bool {
+		selector := selectors[reflect.TypeOf(obj)]
+		return selector != nil && !selector.Matches(labels.Set(obj.GetLabels()))
+	}
 }
 
 type selected struct {
 	client.Client
-	selectors map[reflect.Type]labels.Selector
-}
-
-func (c selected) omits(obj runtime.Object) bool {
-	selector := c.selectors[reflect.TypeOf(obj)]
-	return selector != nil && !selector.Matches(labels.Set(obj.(client.Object).GetLabels()))
+	omits func(client.Object) bool
 }
 
 // Get implements client.Reader.
@@ -54,5 +57,8 @@ func (c selected) List(ctx context.Context, list client.ObjectList, opts ...clie
 	if err != nil {
 		return err
 	}
-	return meta.SetList(list, slices.DeleteFunc(items, c.omits))
+	if kept := slices.DeleteFunc(items, func(o runtime.Object) bool { return c.omits(o.(client.Object)) }); len(kept) < len(items) {
+		return meta.SetList(list, kept)
+	}
+	return nil
 }

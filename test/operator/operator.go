@@ -6,6 +6,9 @@ package operator
 import (
 	"context"
 	"io"
+	"maps"
+	"net/http"
+	"slices"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/runtime"
@@ -103,6 +106,8 @@ type Parts struct {
 	Settings func(ctx context.Context) (settings.Settings, error)
 	// Random is nil for real randomness.
 	Random io.Reader
+	// Gateways carries the requests to object stores.
+	Gateways http.RoundTripper
 	// Net is required for a cluster with dedicated networks or exported Services.
 	Net networks.Net
 }
@@ -115,7 +120,7 @@ func (p Parts) Deps(env kit.Env) controller.Deps {
 	r := p.Access
 	r.Cache, r.Operator, r.Settings = env.Client, p.Operator, p.Settings
 	dial := func(cfg conn.Config) (ceph.Commander, func()) { return r.Dial("", cfg), func() {} }
-	return controller.Deps{Env: env, Access: r, Random: p.Random, Net: p.Net, Peers: dial}
+	return controller.Deps{Env: env, Access: r, Random: p.Random, Net: p.Net, Peers: dial, Gateways: p.Gateways}
 }
 
 // Register registers all controllers with a manager.
@@ -129,10 +134,21 @@ func (p Parts) Register(t testing.TB, m ctrl.Manager, env kit.Env) {
 }
 
 // Drivers returns the kittest drivers of all controllers.
-func (p Parts) Drivers() []kittest.Driver {
+func (p Parts) Drivers() []kittest.Driver { return Drivers(func() Parts { return p }) }
+
+// Drivers is Parts.Drivers for parts that change between processes.
+func Drivers(parts func() Parts) []kittest.Driver {
 	var list []kittest.Driver
-	for i := range p.Controllers(kit.Env{}) {
-		list = append(list, func(env kit.Env) kittest.Runner { return kittest.RunnerOf(p.Controllers(env)[i], env) })
+	// unused holds the controllers that were built for the current process.
+	unused := map[int]kit.Definition{}
+	for i := range parts().Controllers(kit.Env{}) {
+		list = append(list, func(env kit.Env) kittest.Runner {
+			if _, ok := unused[i]; !ok {
+				unused = maps.Collect(slices.All(parts().Controllers(env)))
+			}
+			defer delete(unused, i)
+			return kittest.RunnerOf(unused[i], env)
+		})
 	}
 	return list
 }

@@ -157,7 +157,7 @@ func (b *fixture) live(o options) *kittest.World {
 	w := &kittest.World{Time: func(now func() time.Time) {
 		b.store.Clock(now)
 		b.sim.Clock = now
-	}, Drivers: b.drivers(), Step: b.step, Check: b.check, Digest: b.digest, Data: b}
+	}, Drivers: operator.Drivers(b.parts), Step: b.step, Check: b.check, Digest: b.digest, Data: b}
 	b.operatorClient = b.store.Failing(func(verb, kind string, key types.NamespacedName) error {
 		if b.fail == nil {
 			return nil
@@ -214,15 +214,6 @@ func (b *fixture) parts() operator.Parts {
 		Access:   access.Reader{Live: b.operatorClient, Dial: func(string, conn.Config) ceph.Commander { return faultyCeph{b.ceph, b} }},
 		Operator: b.op, Settings: operator.DefaultSettings, Random: operator.FixedRandom{},
 	}
-}
-
-// drivers returns new controllers for each operator process.
-func (b *fixture) drivers() []kittest.Driver {
-	var list []kittest.Driver
-	for i := range b.parts().Drivers() {
-		list = append(list, func(env kit.Env) kittest.Runner { return b.parts().Drivers()[i](env) })
-	}
-	return list
 }
 
 func (b *fixture) step(ctx context.Context) (bool, error) {

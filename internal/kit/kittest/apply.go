@@ -1,6 +1,8 @@
 package kittest
 
 import (
+	"maps"
+	"reflect"
 	"sync"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -66,7 +68,11 @@ func (l lastApply) merge(stored, config *unstructured.Unstructured, manager stri
 	if stored != nil {
 		live = stored.DeepCopy()
 	}
-	if l.managedFields != nil {
+	switch {
+	case l.managedFields == nil:
+	case sameButStatus(l.object, stored) && config.Object["status"] == nil:
+		live.(*unstructured.Unstructured).Object["metadata"].(map[string]any)["managedFields"] = l.managedFields
+	default:
 		last := l.object.DeepCopy()
 		if err := unstructured.SetNestedField(last.Object, l.managedFields, "metadata", "managedFields"); err != nil {
 			return nil, err
@@ -81,6 +87,15 @@ func (l lastApply) merge(stored, config *unstructured.Unstructured, manager stri
 	}
 	content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(merged)
 	return &unstructured.Unstructured{Object: content}, err
+}
+
+func sameButStatus(a, b *unstructured.Unstructured) bool {
+	if b == nil || a.GetGeneration() != b.GetGeneration() {
+		return false
+	}
+	x, y := maps.Clone(a.Object["metadata"].(map[string]any)), b.Object["metadata"].(map[string]any)
+	x["resourceVersion"] = y["resourceVersion"]
+	return reflect.DeepEqual(x, y)
 }
 
 // recordCreator sets the managed fields of an object that another named manager creates. They stay

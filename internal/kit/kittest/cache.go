@@ -58,6 +58,15 @@ func (c *Cache) Advanced() bool {
 	return news
 }
 
+// current returns the objects of a kind as of its last read. The lock must be held.
+func (c *Cache) current(gk schema.GroupKind) *kindOf {
+	at, known := c.seen[gk]
+	if !known {
+		return c.view(gk)[gk]
+	}
+	return c.s.at(max(at, c.s.moment-c.most))[gk]
+}
+
 // view returns the snapshot that serves reads of a kind. The lock must be held.
 func (c *Cache) view(gk schema.GroupKind) objects {
 	now := c.s.moment

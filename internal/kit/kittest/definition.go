@@ -12,5 +12,5 @@ import (
 func RunnerOf(d kit.Definition, env kit.Env) Runner {
 	return Runner{Name: d.Options.Name, Reconcile: d.Reconciler(env), Keys: func(ctx context.Context, c client.Reader) ([]kit.Key, error) {
 		return d.Keys(ctx, c, env.Client.Scheme())
-	}}
+	}, Watches: func() ([]kit.Watch, error) { return d.Watches(env.Client.Scheme()) }}
 }

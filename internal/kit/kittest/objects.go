@@ -2,23 +2,68 @@ package kittest
 
 import (
 	"cmp"
-	"iter"
+	"fmt"
 	"maps"
+	"reflect"
 	"slices"
+	"sync"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
 // objects is an immutable snapshot, by kind. A write creates a new snapshot that shares all
 // unchanged kinds.
 type objects map[schema.GroupKind]*kindOf
 
-// kindOf holds the objects of one kind and their sorted keys.
-type kindOf struct {
-	byKey map[types.NamespacedName]*unstructured.Unstructured
-	keys  []types.NamespacedName
+// kindOf holds the objects of one kind, sorted by key. A nil one has none.
+type kindOf struct{ sorted []*version }
+
+// version is a stored object. It never changes, so forked stores share it.
+type version struct {
+	*unstructured.Unstructured
+	key    types.NamespacedName
+	labels labels.Set
+	// decoded holds it by Go type: tests read far more than they write.
+	decoded sync.Map
+}
+
+// as returns the object as a Go type of the scheme, without a kind. The result is shared.
+func (v *version) as(t reflect.Type) (client.Object, error) {
+	if o, ok := v.decoded.Load(t); ok {
+		return o.(client.Object), nil
+	}
+	o, ok := reflect.New(t).Interface().(client.Object)
+	if !ok {
+		return nil, fmt.Errorf("reading as %v: not an object", t)
+	}
+	if err := into(v.Unstructured, o); err != nil {
+		return nil, err
+	}
+	v.decoded.Store(t, o)
+	return o, nil
+}
+
+func (k *kindOf) all() []*version {
+	if k == nil {
+		return nil
+	}
+	return k.sorted
+}
+
+func (k *kindOf) find(key types.NamespacedName) (int, bool) {
+	return slices.BinarySearchFunc(k.all(), key, func(v *version, key types.NamespacedName) int { return compareKeys(v.key, key) })
+}
+
+// get returns an object, or nil.
+func (k *kindOf) get(key types.NamespacedName) *version {
+	if i, found := k.find(key); found {
+		return k.sorted[i]
+	}
+	return nil
 }
 
 func compareKeys(a, b types.NamespacedName) int {
@@ -27,53 +72,25 @@ func compareKeys(a, b types.NamespacedName) int {
 
 // get returns an object, or nil.
 func (o objects) get(id ident) *unstructured.Unstructured {
-	if k := o[id.gk]; k != nil {
-		return k.byKey[id.key]
+	if v := o[id.gk].get(id.key); v != nil {
+		return v.Unstructured
 	}
 	return nil
 }
 
 // with returns a snapshot with one object replaced, or removed if obj is nil.
 func (o objects) with(id ident, obj *unstructured.Unstructured) objects {
+	sorted := slices.Clone(o[id.gk].all())
+	i, found := o[id.gk].find(id.key)
+	if found {
+		sorted = slices.Delete(sorted, i, i+1)
+	}
+	if obj != nil {
+		sorted = slices.Insert(sorted, i, &version{Unstructured: obj, key: id.key, labels: obj.GetLabels()})
+	}
 	next := maps.Clone(o)
-	old := o[id.gk]
-	if old == nil {
-		old = &kindOf{}
-	}
-	k := &kindOf{byKey: maps.Clone(old.byKey), keys: old.keys}
-	if k.byKey == nil {
-		k.byKey = map[types.NamespacedName]*unstructured.Unstructured{}
-	}
-	i, there := slices.BinarySearchFunc(k.keys, id.key, compareKeys)
-	switch {
-	case obj == nil && there:
-		k.keys = slices.Delete(slices.Clone(k.keys), i, i+1)
-	case obj != nil && !there:
-		k.keys = slices.Insert(slices.Clone(k.keys), i, id.key)
-	}
-	if k.byKey[id.key] = obj; obj == nil {
-		delete(k.byKey, id.key)
-	}
-	next[id.gk] = k
+	next[id.gk] = &kindOf{sorted}
 	return next
-}
-
-// in returns the objects of a kind, in a namespace ("" for all), in order.
-func (o objects) in(gk schema.GroupKind, namespace string) iter.Seq[*unstructured.Unstructured] {
-	return func(yield func(*unstructured.Unstructured) bool) {
-		k := o[gk]
-		if k == nil {
-			return
-		}
-		for _, key := range k.keys {
-			if namespace != "" && key.Namespace != namespace {
-				continue
-			}
-			if !yield(k.byKey[key]) {
-				return
-			}
-		}
-	}
 }
 
 // idents returns all object identities, sorted.
@@ -81,8 +98,8 @@ func (o objects) idents() []ident {
 	kinds := slices.SortedFunc(maps.Keys(o), func(a, b schema.GroupKind) int { return cmp.Compare(a.String(), b.String()) })
 	var ids []ident
 	for _, gk := range kinds {
-		for _, key := range o[gk].keys {
-			ids = append(ids, ident{gk: gk, key: key})
+		for _, v := range o[gk].all() {
+			ids = append(ids, ident{gk: gk, key: v.key})
 		}
 	}
 	return ids
@@ -94,6 +111,6 @@ func (s *Store) Fork() *Store {
 	defer s.mu.Unlock()
 	return &Store{
 		scheme: s.scheme, objects: s.objects, history: slices.Clone(s.history), moment: s.moment, rv: s.rv, uids: s.uids,
-		applied: maps.Clone(s.applied), writes: slices.Clip(s.writes), decoded: s.decoded, propagating: slices.Clone(s.propagating),
+		applied: maps.Clone(s.applied), writes: slices.Clip(s.writes), propagating: slices.Clone(s.propagating),
 	}
 }

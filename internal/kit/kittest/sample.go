@@ -72,12 +72,12 @@ func Random(t testing.TB, usual int) int {
 const quickRuns = 3
 
 // thin returns n of the plans, evenly spaced and rotating through the crash modes from the last,
-// by default ReplyLost. n must not exceed len(plans).
+// by default ReplyLost. testlevel.Seed shifts them. n must not exceed len(plans).
 func thin(plans []plan, n int, modes []Mode) []plan {
 	var kept []plan
 	for i := range n {
 		part := plans[i*len(plans)/n : (i+1)*len(plans)/n]
-		part = part[(len(part)-1)/2:]
+		part = part[((len(part)-1)/2+testlevel.Seed())%len(part):]
 		p := part[max(0, slices.IndexFunc(part, func(p plan) bool { return p.first.Mode == modes[len(modes)-1-i%len(modes)] }))]
 		p.same = false // its equivalent may have been dropped
 		kept = append(kept, p)

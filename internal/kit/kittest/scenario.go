@@ -52,6 +52,8 @@ type Runner struct {
 	Reconcile reconcile.Reconciler
 	// Keys returns what is to be reconciled, as its watches would.
 	Keys func(ctx context.Context, c client.Reader) ([]kit.Key, error)
+	// Watches is needed only by a Stepper.
+	Watches func() ([]kit.Watch, error)
 }
 
 // Drive creates the Driver of a controller. ctl is called for every new process, so
@@ -661,8 +663,6 @@ type running struct {
 	acts    int
 	driving bool
 	watch   watcher
-	// order, if set, shuffles the controllers in each round.
-	order *rand.Rand
 }
 
 // mark returns the current state as a starting point for other runs.
@@ -788,54 +788,63 @@ type workItem struct {
 // round reconciles all keys, or only those that are due. A crash ends the round and starts a new
 // process.
 func (r *running) round(ctx context.Context, all bool) error {
-	told := r.w.KeyReader
-	if told == nil {
-		told = r.w.Env.Client
-	}
-	if r.order != nil {
-		r.order.Shuffle(len(r.runners), func(i, j int) { r.runners[i], r.runners[j] = r.runners[j], r.runners[i] })
-	}
 	for _, runner := range r.runners {
-		keys, err := runner.Keys(ctx, told)
+		keys, err := runner.Keys(ctx, r.keyReader())
 		if err != nil {
 			return fmt.Errorf("finding the keys of %s: %w", runner.Name, err)
 		}
 		for _, key := range keys {
-			p := workItem{runner.Name, key}
-			if at, known := r.due[p]; !all && (!known || at.After(r.clock.Now())) {
+			if at, known := r.due[workItem{runner.Name, key}]; !all && (!known || at.After(r.clock.Now())) {
 				continue
 			}
-			delete(r.due, p)
-			delete(r.failing, p)
-			guarded, modified := ctx, func() bool { return false }
-			if !r.hook.trustInputs {
-				guarded, modified = guardSharedLists(ctx)
+			crashed, err := r.reconcile(ctx, runner, key)
+			if crashed && r.watch != nil && len(r.hook.crashes) == 0 {
+				return r.watch.dead(r)
 			}
-			res, err := runner.Reconcile.Reconcile(guarded, reconcile.Request{NamespacedName: key})
-			if modified() {
-				return fmt.Errorf("%s modified a listed object without DeepCopy", runner.Name)
-			}
-			if r.hook.dead() {
-				r.hook.revive()
-				r.boot()
-				if r.watch != nil && len(r.hook.crashes) == 0 {
-					return r.watch.dead(r)
-				}
-				return nil
-			}
-			if p, panicked := errors.AsType[*kit.PanicError](err); panicked { // it would be tried again, and might pass
-				return fmt.Errorf("%s %s: %w\n%s", runner.Name, key, err, p.Stack)
-			}
-			if err != nil {
-				r.failing[p] = fmt.Sprintf("%s %s: %v", runner.Name, key, err)
-				res.RequeueAfter = time.Second
-			}
-			if res.RequeueAfter > 0 {
-				r.due[p] = r.clock.Now().Add(res.RequeueAfter)
+			if crashed || err != nil {
+				return err
 			}
 		}
 	}
 	return nil
+}
+
+func (r *running) keyReader() client.Reader {
+	if r.w.KeyReader != nil {
+		return r.w.KeyReader
+	}
+	return r.w.Env.Client
+}
+
+// reconcile reconciles one key and records when it is due again. After a crash it starts a new process.
+func (r *running) reconcile(ctx context.Context, runner Runner, key kit.Key) (crashed bool, _ error) {
+	p := workItem{runner.Name, key}
+	delete(r.due, p)
+	delete(r.failing, p)
+	guarded, modified := ctx, func() bool { return false }
+	if !r.hook.trustInputs {
+		guarded, modified = guardSharedLists(ctx)
+	}
+	res, err := runner.Reconcile.Reconcile(guarded, reconcile.Request{NamespacedName: key})
+	if modified() {
+		return false, fmt.Errorf("%s modified a listed object without DeepCopy", runner.Name)
+	}
+	if r.hook.dead() {
+		r.hook.revive()
+		r.boot()
+		return true, nil
+	}
+	if p, panicked := errors.AsType[*kit.PanicError](err); panicked { // it would be tried again, and might pass
+		return false, fmt.Errorf("%s %s: %w\n%s", runner.Name, key, err, p.Stack)
+	}
+	if err != nil {
+		r.failing[p] = fmt.Sprintf("%s %s: %v", runner.Name, key, err)
+		res.RequeueAfter = time.Second
+	}
+	if res.RequeueAfter > 0 {
+		r.due[p] = r.clock.Now().Add(res.RequeueAfter)
+	}
+	return false, nil
 }
 
 // steady makes one more round, with a new process, which must not do anything.

@@ -55,7 +55,6 @@ type Store struct {
 	writes  []string
 	fault   func(verb, kind string, key types.NamespacedName) error
 	clock   func() time.Time
-	decoded *decoded
 	// propagating lists the foreground and orphan deletions in progress.
 	propagating []ident
 }
@@ -67,7 +66,7 @@ type ident struct {
 
 // NewStore creates a store that holds objs.
 func NewStore(scheme *runtime.Scheme, objs ...client.Object) (*Store, error) {
-	s := &Store{scheme: scheme, objects: objects{}, applied: map[ident]lastApply{}, decoded: &decoded{m: map[decodedKey]runtime.Object{}}}
+	s := &Store{scheme: scheme, objects: objects{}, applied: map[ident]lastApply{}}
 	c := s.Client()
 	for _, obj := range objs {
 		copied, ok := obj.DeepCopyObject().(client.Object)
@@ -206,7 +205,8 @@ func (s *Store) begin(verb string, id ident, write bool) error {
 // that removed the object. The lock must be held.
 func (s *Store) put(id ident, old, obj *unstructured.Unstructured) *unstructured.Unstructured {
 	defer s.collect()
-	obj = obj.DeepCopy()
+	obj = &unstructured.Unstructured{Object: maps.Clone(obj.Object)} // callers pass a copy, or parts of old
+	obj.Object["metadata"] = runtime.DeepCopyJSONValue(obj.Object["metadata"])
 	if old == nil {
 		s.uids++
 		obj.SetUID(types.UID("uid-" + strconv.Itoa(s.uids)))
@@ -298,53 +298,14 @@ func plain(obj any) (map[string]any, error) {
 	return runtime.DefaultUnstructuredConverter.ToUnstructured(obj)
 }
 
-// decodedKey is a stored object, which is never changed, as a Go type.
-type decodedKey struct {
-	u *unstructured.Unstructured
-	t reflect.Type
-}
-
-// decoded caches stored objects as Go types. Forked stores share it, because they share most
-// objects.
-type decoded struct {
-	mu sync.Mutex
-	m  map[decodedKey]runtime.Object
-}
-
-// maxDecoded limits the cache; a world has a few hundred objects.
-const maxDecoded = 1024
-
-// typed returns a stored object as a Go type of the scheme, to be copied. It is decoded
-// once: tests read far more than they write.
-func (d *decoded) typed(u *unstructured.Unstructured, t reflect.Type) (runtime.Object, error) {
-	k := decodedKey{u, t}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if o := d.m[k]; o != nil {
-		return o, nil
-	}
-	o, ok := reflect.New(t).Interface().(runtime.Object)
-	if !ok {
-		return nil, fmt.Errorf("reading as %v: not an object", t)
-	}
-	if err := into(u, o); err != nil {
-		return nil, err
-	}
-	if len(d.m) > maxDecoded {
-		clear(d.m)
-	}
-	d.m[k] = o
-	return o, nil
-}
-
-// read writes a stored object into the caller's. The lock must be held.
-func (s *Store) read(u *unstructured.Unstructured, obj runtime.Object) error {
+// read writes a stored object into the caller's.
+func read(v *version, obj runtime.Object) error {
 	switch obj.(type) {
 	case *unstructured.Unstructured, *metav1.PartialObjectMetadata:
-		return into(u, obj)
+		return into(v.Unstructured, obj)
 	}
 	kind := obj.GetObjectKind().GroupVersionKind()
-	o, err := s.decoded.typed(u, reflect.TypeOf(obj).Elem())
+	o, err := v.as(reflect.TypeOf(obj).Elem())
 	if err != nil {
 		return err
 	}
@@ -353,35 +314,33 @@ func (s *Store) read(u *unstructured.Unstructured, obj runtime.Object) error {
 	return nil
 }
 
-// readList is read for lists. The lock must be held.
-func (s *Store) readList(gvk schema.GroupVersionKind, us []*unstructured.Unstructured, list client.ObjectList) error {
+// readList is read for lists. With shallow, the items share their memory with the store, as they would
+// with a cache. The lock must be held.
+func (s *Store) readList(gvk schema.GroupVersionKind, found []*version, list client.ObjectList, shallow bool) error {
+	switch list.(type) {
+	case *unstructured.UnstructuredList, *metav1.PartialObjectMetadataList:
+		var plain []any
+		for _, v := range found {
+			plain = append(plain, v.Object)
+		}
+		return intoList(gvk, plain, s.rv, list)
+	}
 	items, err := meta.GetItemsPtr(list)
 	if err != nil {
 		return err
 	}
 	slice := reflect.ValueOf(items).Elem()
-	_, isTyped := reflect.New(slice.Type().Elem()).Interface().(runtime.Object)
-	switch list.(type) {
-	case *unstructured.UnstructuredList, *metav1.PartialObjectMetadataList:
-		isTyped = false
-	}
-	if !isTyped {
-		var plain []any
-		for _, u := range us {
-			plain = append(plain, u.Object)
-		}
-		return intoList(gvk, plain, s.rv, list)
-	}
 	reflect.ValueOf(list).Elem().SetZero()
-	slice.Set(reflect.MakeSlice(slice.Type(), 0, len(us)))
-	for _, u := range us {
-		o, err := s.decoded.typed(u, slice.Type().Elem())
-		if err != nil {
+	slice.Set(reflect.MakeSlice(slice.Type(), len(found), len(found)))
+	for i, v := range found {
+		var o runtime.Object
+		if o, err = v.as(slice.Type().Elem()); err != nil {
 			return err
 		}
-		o = o.DeepCopyObject()
-		o.GetObjectKind().SetGroupVersionKind(schema.GroupVersionKind{})
-		slice.Set(reflect.Append(slice, reflect.ValueOf(o).Elem()))
+		if !shallow {
+			o = o.DeepCopyObject()
+		}
+		slice.Index(i).Set(reflect.ValueOf(o).Elem())
 	}
 	list.SetResourceVersion(strconv.FormatInt(s.rv, 10))
 	return nil
@@ -470,11 +429,11 @@ func (c *storeClient) Get(_ context.Context, key client.ObjectKey, obj client.Ob
 	if err := c.begin("get", id, false); err != nil {
 		return err
 	}
-	u := c.view(id.gk).get(id)
-	if u == nil {
+	v := c.view(id.gk)[id.gk].get(id.key)
+	if v == nil {
 		return notFound(id)
 	}
-	return c.s.read(u, obj)
+	return read(v, obj)
 }
 
 // List implements client.Reader. Field selectors know metadata.name and
@@ -492,13 +451,13 @@ func (c *storeClient) List(_ context.Context, list client.ObjectList, opts ...cl
 	if err := c.begin("list", ident{gk: gk, key: types.NamespacedName{Namespace: lo.Namespace}}, false); err != nil {
 		return err
 	}
-	var items []*unstructured.Unstructured
-	for u := range c.view(gk).in(gk, lo.Namespace) {
-		if lo.LabelSelector != nil && !lo.LabelSelector.Matches(labelsOf(u)) {
+	var items []*version
+	for _, u := range c.view(gk)[gk].all() {
+		if lo.Namespace != "" && u.key.Namespace != lo.Namespace || lo.LabelSelector != nil && !lo.LabelSelector.Matches(u.labels) {
 			continue
 		}
 		if lo.FieldSelector != nil {
-			ok, err := fieldsMatch(lo, u)
+			ok, err := fieldsMatch(lo, u.Unstructured)
 			if err != nil {
 				return err
 			}
@@ -508,7 +467,7 @@ func (c *storeClient) List(_ context.Context, list client.ObjectList, opts ...cl
 		}
 		items = append(items, u)
 	}
-	return c.s.readList(gvk, items, list)
+	return c.s.readList(gvk, items, list, ptr.Deref(lo.UnsafeDisableDeepCopy, false))
 }
 
 func fieldsMatch(lo client.ListOptions, u *unstructured.Unstructured) (bool, error) {
@@ -552,20 +511,6 @@ func intoList(gvk schema.GroupVersionKind, items []any, rv int64, list client.Ob
 		return nil
 	})
 }
-
-// labelSet are the labels of a stored object, without a copy.
-type labelSet map[string]any
-
-func labelsOf(u *unstructured.Unstructured) labelSet {
-	md, _ := u.Object["metadata"].(map[string]any)
-	l, _ := md["labels"].(map[string]any)
-	return l
-}
-
-// Has, Get and Lookup implement labels.Labels.
-func (l labelSet) Has(k string) bool              { _, ok := l[k]; return ok }
-func (l labelSet) Get(k string) string            { v, _ := l.Lookup(k); return v }
-func (l labelSet) Lookup(k string) (string, bool) { v, ok := l[k].(string); return v, ok }
 
 // Create implements client.Writer.
 func (c *storeClient) Create(_ context.Context, obj client.Object, opts ...client.CreateOption) error {
@@ -648,11 +593,10 @@ func (s *Store) write(id ident, status bool, obj runtime.Object, next func(old *
 	} else {
 		u = withStatus(u, old)
 	}
-	stored := s.put(id, old, u)
-	if stored == nil {
-		stored = u
+	if s.put(id, old, u) == nil || s.objects.get(id) == nil {
+		return into(u, obj)
 	}
-	return into(stored, obj)
+	return read(s.objects[id.gk].get(id.key), obj)
 }
 
 // withStatus is an object with the status of another one. It has its parts in common

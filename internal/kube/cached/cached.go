@@ -3,6 +3,8 @@
 package cached
 
 import (
+	"slices"
+
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -38,7 +40,7 @@ func Options(namespaces ...string) cache.Options {
 }
 
 // Strip removes the fields that the cache omits: managedFields, a node's long lists, and a pod's volumes
-// and most of its containers' fields.
+// and most of its containers' fields. obj may be a shallow copy.
 func Strip(obj client.Object) {
 	obj.SetManagedFields(nil)
 	switch o := obj.(type) {
@@ -46,10 +48,14 @@ func Strip(obj client.Object) {
 		o.Status.Images, o.Status.VolumesInUse, o.Status.VolumesAttached = nil, nil, nil
 	case *corev1.Pod:
 		o.Spec.Volumes = nil
-		for _, list := range [][]corev1.Container{o.Spec.InitContainers, o.Spec.Containers} {
-			for i := range list {
-				list[i] = corev1.Container{Name: list[i].Name, Image: list[i].Image, Resources: list[i].Resources}
-			}
-		}
+		o.Spec.InitContainers, o.Spec.Containers = stripped(o.Spec.InitContainers), stripped(o.Spec.Containers)
 	}
+}
+
+func stripped(containers []corev1.Container) []corev1.Container {
+	containers = slices.Clone(containers)
+	for i, c := range containers {
+		containers[i] = corev1.Container{Name: c.Name, Image: c.Image, Resources: c.Resources}
+	}
+	return containers
 }
