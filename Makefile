@@ -126,15 +126,18 @@ test: assets ## quick unit and envtest suite, covering every controller (no lab)
 
 SLOW_PACKAGES = $(sort $(dir $(shell grep -rlF --include='*_test.go' testlevel.Slow ./api ./cmd ./internal ./test)))
 
-test-sample: assets ## the packages with slow tests, with a fixed sample of each crash matrix
-	CASTELLAN_CRASH=sample $(TEST_ENV) go test -vet=off -timeout 45m $(SLOW_PACKAGES)
+# The files of the commit choose the sample, so that it survives a rebase that changes nothing.
+SAMPLE ?= $(shell git rev-parse 'HEAD^{tree}' 2>/dev/null | cut -c1-7)
+test-sample: assets ## the packages with slow tests, with crashes and 20 histories chosen by the commit (SAMPLE=hex)
+	@echo "to repeat this sample: make test-sample SAMPLE=$(SAMPLE)"
+	CASTELLAN_CRASH=sample CASTELLAN_SAMPLE=$(SAMPLE) SEEDS=20 $(TEST_ENV) go test -vet=off -timeout 45m $(SLOW_PACKAGES)
 
 test-full: ## every test, state walk and crash matrix (hours)
 	CASTELLAN_CRASH=full $(MAKE) test TEST_TIMEOUT=12h
 
 .PHONY: simulate
-simulate: ## SEEDS (10) random histories of overlapping faults in the simulation, from SEED (random) on
-	SEED=$(or $(SEED),$$RANDOM$$RANDOM) SEEDS=$(or $(SEEDS),10) go test -vet=off -count=1 -timeout 0 -run '^TestSimulate$$' ./test/crash
+simulate: ## SEEDS (10) random histories of overlapping faults in the simulation; SEED=n replays one
+	SEED=$(or $(SEED),$$RANDOM$$RANDOM) SEEDS=$(or $(SEEDS),$(if $(SEED),1,10)) go test -vet=off -count=1 -timeout 0 -run '^TestSimulate$$' ./test/crash
 
 .PHONY: mutate
 mutate: ## disable each guard in the code that stops, deletes or wipes; the tests must notice 95 % (PACKAGES=all)

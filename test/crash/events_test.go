@@ -55,6 +55,9 @@ var eventKinds = map[string]func(s *simulation, pick int) error{
 	"remove failed OSDs": func(s *simulation, _ int) error {
 		return s.change("remove failed OSDs automatically", func(c *cephv1.ClusterSpec) { c.RemoveOSDsIfOutAndSafeToRemove = true })
 	},
+	"confirm cleanup": func(s *simulation, _ int) error {
+		return s.change("confirm the cleanup", func(c *cephv1.ClusterSpec) { c.CleanupPolicy.Confirmation = "yes-really-destroy-data" })
+	},
 	"drain":    func(s *simulation, pick int) error { return s.cordon(among(pick, s.nodes()...), true) },
 	"uncordon": func(s *simulation, pick int) error { return s.cordon(among(pick, sorted(s.cordoned)...), false) },
 	"replace":  func(s *simulation, pick int) error { return s.request(among(pick, s.osds()...), spec.Replace) },
@@ -148,7 +151,8 @@ func (s *simulation) annotatePods(pick int, key, value string) error {
 }
 
 func (s *simulation) revert(int) error {
-	return s.change("revert any broken edit", func(c *cephv1.ClusterSpec) {
+	return s.change("revert any broken edit and the cleanup confirmation", func(c *cephv1.ClusterSpec) {
+		c.CleanupPolicy.Confirmation = ""
 		for _, annotations := range c.Annotations {
 			delete(annotations, sim.BrokenAnnotation)
 		}
@@ -162,7 +166,7 @@ func (s *simulation) cordon(node string, on bool) error {
 	}
 	s.logf("%s %s", map[bool]string{true: "drain", false: "uncordon"}[on], node)
 	if delete(s.cordoned, node); on {
-		s.cordoned[node], s.disturbed[node] = true, true
+		s.cordoned[node] = true
 	}
 	patch := fmt.Appendf(nil, `{"spec":{"unschedulable":%t}}`, on)
 	return s.c.Patch(s.ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}, client.RawPatch(types.MergePatchType, patch))
@@ -177,18 +181,19 @@ func (s *simulation) power(node string, on bool) {
 		s.sim.Revive(node)
 	default:
 		s.fault("power off %s", node)
-		s.dead[node], s.disturbed[node] = true, true
+		s.dead[node] = true
 		s.sim.Kill(node)
 	}
 }
 
 func (s *simulation) request(o osd, op spec.Operation) error {
-	if o.Deployment == nil || o.Annotations[spec.ReplaceAnnotation]+o.Annotations[spec.RemoveAnnotation] != "" || spec.Replacing(o.Annotations) {
+	if o.Deployment == nil || o.Annotations[spec.ReplaceAnnotation]+o.Annotations[spec.RemoveAnnotation]+o.Annotations[spec.RefusedAnnotation] != "" || spec.Replacing(o.Annotations) {
 		return nil
 	}
 	s.logf("%s osd.%d", op.Verb(), o.id)
-	o.Annotations[op.Annotation()] = op.Confirmation(o.id)
-	return s.c.Update(s.ctx, o.Deployment)
+	d := o.DeepCopy()
+	d.Annotations[op.Annotation()] = op.Confirmation(o.id)
+	return s.c.Update(s.ctx, d)
 }
 
 // remove leaves small clusters alone, so that a failed disk always has somewhere to recover to.
@@ -211,15 +216,16 @@ func (s *simulation) cancel(o osd) error {
 		return nil
 	}
 	s.logf("cancel the request for osd.%d", o.id)
-	delete(o.Annotations, spec.ReplaceAnnotation)
-	delete(o.Annotations, spec.RemoveAnnotation)
-	return s.c.Update(s.ctx, o.Deployment)
+	d := o.DeepCopy()
+	delete(d.Annotations, spec.ReplaceAnnotation)
+	delete(d.Annotations, spec.RemoveAnnotation)
+	return s.c.Update(s.ctx, d)
 }
 
-// withdraw cancels all requests but that for a failed disk.
+// withdraw cancels all requests but an accepted one for a failed disk.
 func (s *simulation) withdraw() (err error) {
 	for _, o := range s.cancellable() {
-		if o.uuid != s.deadDisk {
+		if o.uuid != s.deadDisk || o.Annotations[spec.RefusedAnnotation] != "" {
 			err = errors.Join(err, s.cancel(o))
 		}
 	}
@@ -255,7 +261,7 @@ func (s *simulation) deleteResource(pick int) error {
 		&cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "rook-ceph"}},
 		&cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "p"}})
 	s.logf("delete %s (%s)", object.GetName(), policy)
-	return s.c.Delete(s.ctx, object, client.PropagationPolicy(policy))
+	return client.IgnoreNotFound(s.c.Delete(s.ctx, object, client.PropagationPolicy(policy)))
 }
 
 // prune deletes an object that the operator can recreate.
@@ -291,7 +297,9 @@ func (s *simulation) write(pick int) {
 // killDisk fails an OSD's disk for good, unless another has failed or it holds a last copy.
 func (s *simulation) killDisk(pick int) error {
 	o := among(pick, s.osds()...)
-	if o.Deployment == nil || slices.ContainsFunc(s.osds(), func(o osd) bool { return o.uuid == s.deadDisk }) {
+	m, err := cephosd.New(s.ceph).Dump(s.ctx)
+	inUse := err != nil || slices.ContainsFunc(m.OSDs, func(o cephosd.OSD) bool { return o.UUID == s.deadDisk })
+	if o.Deployment == nil || s.deadDisk != "" && inUse || slices.ContainsFunc(s.osds(), func(o osd) bool { return o.uuid == s.deadDisk }) {
 		return nil
 	}
 	trial := s.ceph.Fork(s.t)
@@ -327,9 +335,7 @@ func (s *simulation) flags(command string, flags ...string) error {
 			s.logf("ceph %s %s", command, flag)
 		}
 	}
-	for _, node := range s.nodes() {
-		s.disturbed[node] = s.disturbed[node] || command == "osd set" && flags[0] == "noup"
-	}
+	s.heldDown = s.heldDown || command == "osd set" && flags[0] == "noup"
 	return nil
 }
 
@@ -342,6 +348,9 @@ type snapshot struct {
 }
 
 func (s *simulation) backUp() {
+	if !s.inv.blocked {
+		return
+	}
 	s.snapshots = append(s.snapshots, snapshot{s.store.Fork(), s.operator.Now(), s.outsideEtcd()})
 }
 

@@ -33,7 +33,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/envtestx"
-	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/operator"
@@ -70,9 +69,9 @@ type fixture struct {
 	real  bool
 	op    pods.Operator
 	inv   *invariants
-	// random and commander replace the operator's constant random bytes and its direct connection to ceph.
-	random    io.Reader
-	commander ceph.Commander
+	// random and connect replace the operator's constant random bytes and its direct connection to ceph.
+	random  io.Reader
+	connect func() ceph.Commander
 	// savedPods is a snapshot of daemon pod UIDs taken by an earlier step.
 	savedPods map[string]string
 }
@@ -140,7 +139,7 @@ func (b *fixture) attach(w *kittest.World, o options) *kittest.World {
 	if o.ownedOnly {
 		w.Env.Client, w.Env.Live = operator.AsCached(w.Env.Client, operator.Cache(b.t, b.ns)), b.c
 	}
-	w.Drivers, w.Step, w.Check, w.Digest, w.Data = b.drivers(), b.step, b.inv.after, b.digest, b
+	w.Drivers, w.Step, w.Check, w.Digest, w.Data = operator.Drivers(b.parts), b.step, b.inv.after, b.digest, b
 	if !b.real {
 		w.Time = func(now func() time.Time) { b.store.Clock(now); b.sim.Clock = now }
 		w.Fork = func(t testing.TB) *kittest.World { return b.fork(t).attach(&kittest.World{}, o) }
@@ -194,20 +193,15 @@ func (b *fixture) step(ctx context.Context) (bool, error) {
 
 // parts returns the operator's current dependencies.
 func (b *fixture) parts() operator.Parts {
-	dial := func(string, conn.Config) ceph.Commander { return cmp.Or[ceph.Commander](b.commander, b.ceph) }
+	var commander ceph.Commander = b.ceph
+	if b.connect != nil {
+		commander = b.connect()
+	}
+	dial := func(string, conn.Config) ceph.Commander { return commander }
 	return operator.Parts{
 		Access:   access.Reader{Live: b.c, Dial: dial},
-		Operator: b.op, Settings: operator.DefaultSettings, Random: cmp.Or[io.Reader](b.random, operator.FixedRandom{}), Net: b.sim,
+		Operator: b.op, Settings: operator.DefaultSettings, Random: cmp.Or[io.Reader](b.random, operator.FixedRandom{}), Net: b.sim, Gateways: b.sim,
 	}
-}
-
-// drivers returns the operator's controllers, recreated on every restart.
-func (b *fixture) drivers() []kittest.Driver {
-	var list []kittest.Driver
-	for i := range b.parts().Drivers() {
-		list = append(list, func(env kit.Env) kittest.Runner { return b.parts().Drivers()[i](env) })
-	}
-	return list
 }
 
 // cluster returns the default CephCluster for scenarios.

@@ -67,9 +67,11 @@ type invariants struct {
 	// bootstrapped: a quorum has formed. deleting: the cluster is being deleted. confirmed: its
 	// data may be destroyed.
 	bootstrapped, deleting, confirmed bool
+	// blocked: a volume blocks any deletion, which must therefore change nothing.
+	blocked bool
 	// strict: no PG may be inactive. lost: the scenario broke quorum on purpose.
 	strict, lost bool
-	// evictions: a mon may have no pod, and so lose its node to a new mon.
+	// evictions: a daemon may lose its pod or its Deployment, and a mon thereby its node to a new mon.
 	evictions bool
 	broken    []error
 }
@@ -90,16 +92,18 @@ func (i *invariants) fork(b *fixture) *invariants {
 // after checks the invariants after an effect.
 func (i *invariants) after(ctx context.Context, e kit.Effect) error {
 	cl, err := i.b.get(ctx)
-	if apierrors.IsNotFound(err) {
+	if apierrors.IsNotFound(err) && !i.blocked {
 		i.deleting = true
 	} else if err != nil {
 		return err
-	} else if !cl.DeletionTimestamp.IsZero() {
+	} else if !cl.DeletionTimestamp.IsZero() && !i.blocked {
 		i.deleting, i.confirmed = true, cl.Spec.CleanupPolicy.HasDataDirCleanPolicy()
+	}
+	if e.Kind == "status" {
+		return i.flush()
 	}
 	errs := []error{i.flush(), i.identity(ctx), i.list(ctx), i.budgets(ctx), i.order(ctx), i.quorum(ctx)}
 	i.checkDisks()
-	_ = e
 	return errors.Join(append(errs, i.flush())...)
 }
 
@@ -268,7 +272,7 @@ func (i *invariants) checkDisks() {
 // osdPods checks that no OSD has two pods.
 func (i *invariants) osdPods(ctx context.Context) error {
 	var list corev1.PodList
-	if err := i.b.c.List(ctx, &list, client.InNamespace(i.b.ns), client.HasLabels{"ceph-osd-id"}); err != nil {
+	if err := i.b.c.List(ctx, &list, client.InNamespace(i.b.ns), client.HasLabels{"ceph-osd-id"}, client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
 	seen := map[string]string{}
@@ -330,7 +334,7 @@ func (i *invariants) budgets(ctx context.Context) error {
 // order checks that mons are upgraded before mgrs, and mgrs before OSDs.
 func (i *invariants) order(ctx context.Context) error {
 	var list appsv1.DeploymentList
-	if err := i.b.c.List(ctx, &list, client.InNamespace(i.b.ns)); err != nil {
+	if err := i.b.c.List(ctx, &list, client.InNamespace(i.b.ns), client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
 	rank := map[string]int{"rook-ceph-mon": 1, "rook-ceph-mgr": 2, "rook-ceph-osd": 3}
@@ -341,7 +345,8 @@ func (i *invariants) order(ctx context.Context) error {
 		if r == 0 {
 			continue
 		}
-		// A new OSD, which has no old image to run, waits only for daemons of an older release.
+		// A new OSD, which has no old image to run, waits only for daemons of an older release. So does
+		// any daemon whose Deployment was pruned.
 		daemon := string(d.UID) + d.Annotations[spec.RecordAnnotation]
 		switch d.Spec.Template.Spec.Containers[0].Image {
 		case oldImage:
@@ -350,7 +355,7 @@ func (i *invariants) order(ctx context.Context) error {
 				oldest, oldName = r, d.Name
 			}
 		case newImage:
-			if r > newest && (d.Labels["app"] != spec.App || i.ranOldImage[daemon]) {
+			if r > newest && (d.Labels["app"] != spec.App && !i.evictions || i.ranOldImage[daemon]) {
 				newest, newName = r, d.Name
 			}
 		}

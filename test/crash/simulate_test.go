@@ -3,12 +3,18 @@ package crash
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"os"
+	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -52,7 +58,7 @@ type event struct {
 
 var (
 	layouts = []string{"raw", "shared metadata device", "encrypted", "PVCs", "encrypted PVCs"}
-	pools   = []string{"size 3", "size 2", "erasure coded", "filesystem"}
+	pools   = []string{"size 3", "size 2", "erasure coded", "filesystem", "object store"}
 )
 
 // String returns the history as Go source.
@@ -100,20 +106,27 @@ func TestSimulate(t *testing.T) {
 	if os.Getenv("SEED") == "" {
 		testlevel.Slow(t)
 	}
-	first, count := number(t, "SEED", 1), number(t, "SEEDS", 1)
-	for seed := first; seed < first+count; seed++ {
-		t.Run(fmt.Sprint("SEED=", seed), func(t *testing.T) {
+	first, count := number(t, "SEED", testlevel.Seed()), number(t, "SEEDS", 2)
+	var started atomic.Int64
+	for range runtime.GOMAXPROCS(0) {
+		t.Run("worker", func(t *testing.T) {
 			t.Parallel()
-			h := histories.Example(seed)
-			log, err := h.play(t)
-			if err != nil && os.Getenv("SHRINK") != "false" {
-				h = h.shrink(t, ruleOf(err))
-				log, err = h.play(t)
-			}
-			if err != nil {
-				t.Errorf("%v\nhistory: %v\n%s", err, h, log)
+			for n := int(started.Add(1)); n <= count; n = int(started.Add(1)) {
+				t.Run(fmt.Sprint("SEED=", first+n-1), func(t *testing.T) { simulate(t, first+n-1) })
 			}
 		})
+	}
+}
+
+func simulate(t *testing.T, seed int) {
+	h := histories.Example(seed)
+	log, err := h.play(t)
+	if err != nil && os.Getenv("SHRINK") != "false" {
+		h = h.shrink(t, symptomOf(err))
+		log, err = h.play(t)
+	}
+	if err != nil {
+		t.Errorf("SEED=%d: %v\nhistory: %v\n%s", seed, err, h, log)
 	}
 }
 
@@ -126,12 +139,12 @@ func number(t *testing.T, variable string, fallback int) int {
 	return n
 }
 
-// shrink leaves out events for as long as the history breaks the same rule. A run takes seconds, so it
-// halves instead of using rapid's shrinker, which needs thousands of runs.
-func (h history) shrink(t *testing.T, rule string) history {
+// shrink leaves out events for as long as the history shows the same symptom. It halves instead of using
+// rapid's shrinker, which needs thousands of runs.
+func (h history) shrink(t *testing.T, symptom string) history {
 	try := func(smaller history) bool {
 		_, err := smaller.play(t)
-		fails := err != nil && ruleOf(err) == rule
+		fails := err != nil && symptomOf(err) == symptom
 		if fails {
 			h = smaller
 		}
@@ -151,21 +164,56 @@ func (h history) shrink(t *testing.T, rule string) history {
 	return h
 }
 
-// begin returns a copy of the cluster, healthy and with data.
-func (h history) begin(t testing.TB) *simulation {
-	bs := fixtures{}
-	o := options{nodes: h.Nodes, ownedOnly: true}
-	w, now := kittest.Begin(t, kittest.Scenario{
-		World: func(t testing.TB) *kittest.World { return bs.world(t, o) },
-		Acts:  []kittest.Act{bs.act("create the cluster", h.createCluster), setup(bs.act("create the pools", h.createPools))},
-		// Longer than the longest controller resync interval (one minute).
-		Settle: settle, Setups: &setups, Begin: fmt.Sprint(h.shape),
-	})
-	o.lag, o.seed = h.Lag, h.Order
-	return newSimulation(t, w.Data.(*fixture), o, now)
+var (
+	rule    = regexp.MustCompile(`\b[A-Z]\d: [^;:\n]*`)
+	details = regexp.MustCompile(`\[.*\]|\d+|\b[a-z]\b`)
+)
+
+// symptomOf returns the beginning of a failure's message, without the names and numbers in it.
+func symptomOf(err error) string {
+	first, _, _ := strings.Cut(err.Error(), "\n")
+	return details.ReplaceAllString(cmp.Or(rule.FindString(first), first), "")
 }
 
-func (s shape) createCluster(ctx context.Context, b *fixture) error {
+// created caches new clusters by their shape.
+var created sync.Map
+
+// begin returns a copy of the cluster, healthy and with data.
+func (h history) begin(t testing.TB) (*simulation, error) {
+	create, _ := created.LoadOrStore(h.shape, sync.OnceValues(func() (*simulation, error) {
+		s, err := h.create(t, func(*cephv1.ClusterSpec) {})
+		s.fixture = s.fork(t) // the test's cleanup deletes the nodes of the original
+		return s, err
+	}))
+	original, err := create.(func() (*simulation, error))()
+	if err != nil {
+		return nil, err
+	}
+	s := newSimulation(t, h.shape, original.fork(t), options{ownedOnly: true, lag: h.Lag, seed: h.Order}, original.operator.Now())
+	s.random, s.inv.blocked = rand.NewChaCha8([32]byte{byte(h.Order)}), true
+	s.operator.Restart()
+	s.write(0)
+	return s, nil
+}
+
+// create creates a cluster whose spec has a change, and its pools.
+func (s shape) create(t testing.TB, change func(*cephv1.ClusterSpec)) (*simulation, error) {
+	o := options{nodes: s.Nodes, ownedOnly: true}
+	run := newSimulation(t, s, fixtures{}.world(t, o).Data.(*fixture), o, kittest.Epoch())
+	cl := s.cluster(run.fixture)
+	change(&cl.Spec)
+	err := errors.Join(run.c.Create(run.ctx, cl), run.idle(), s.createPools(run.ctx, run.fixture), run.idle())
+	for pauses := 0; err == nil && pauses < 3 && run.healthy() != nil; pauses++ {
+		err = errors.Join(run.wait(settle), run.idle())
+	}
+	if err = cmp.Or(err, run.healthy()); err != nil {
+		err = fmt.Errorf("%w\n%s", err, run.conditions())
+	}
+	return run, err
+}
+
+// cluster plugs in the disks, and returns the CephCluster that uses them.
+func (s shape) cluster(b *fixture) *cephv1.CephCluster {
 	cl, disks := b.cluster(s.Nodes, managePodBudgets), 2
 	switch s.OSDs {
 	case "shared metadata device":
@@ -187,7 +235,7 @@ func (s shape) createCluster(ctx context.Context, b *fixture) error {
 			b.plug(b.node(node+1), "sd"+string(rune('b'+disk)))
 		}
 	}
-	return b.c.Create(ctx, cl)
+	return cl
 }
 
 // plug puts a blank disk into the slot that belongs to a device name.
@@ -216,6 +264,10 @@ func (s shape) createPools(ctx context.Context, b *fixture) error {
 		fs.Spec.MetadataPool.Replicated.Size, fs.Spec.MetadataServer.ActiveCount = 3, 1
 		fs.Spec.DataPools = []cephv1.NamedPoolSpec{{PoolSpec: p.Spec.PoolSpec}}
 		objects = append(objects, fs)
+	case "object store":
+		store := &cephv1.CephObjectStore{ObjectMeta: named("store")}
+		store.Spec.MetadataPool, store.Spec.DataPool, store.Spec.Gateway.Port = p.Spec.PoolSpec, p.Spec.PoolSpec, 80
+		objects = append(objects, store)
 	}
 	for _, o := range objects {
 		if err := b.c.Create(ctx, o); err != nil {

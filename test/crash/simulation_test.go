@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"hash/fnv"
 	"maps"
-	"math/rand/v2"
 	"os"
 	"regexp"
 	"slices"
@@ -19,7 +18,10 @@ import (
 	"github.com/go-logr/logr"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -29,11 +31,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw/rgwtest"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/test/operator"
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
@@ -53,13 +57,15 @@ const (
 //	K1      a stored key opens every encrypted OSD
 //	C3      once the faults end, the cluster becomes what its spec says
 //	C2      and then nothing is written
+//	C8      its objects are those of a new cluster with that spec
+//	L4      a deletion finishes once the volume is gone
 type simulation struct {
 	*fixture
+	shape    shape
 	ctx      context.Context
 	operator *kittest.Stepper
 	log      strings.Builder
-	// logged counts the effects in the log, and loggedState is the last state of Ceph there.
-	logged      int
+	// loggedState is the last state of Ceph in the log.
 	loggedState string
 	// round counts from 1. The others are the latest rounds with such an event.
 	round, lastFault, lastEviction int
@@ -67,8 +73,10 @@ type simulation struct {
 	apiErrors, cephErrors int
 	// operating is true while the operator, not the simulation, makes requests.
 	operating bool
-	// dead and cordoned hold nodes. disturbed holds those that ever had a reason for OSDs to be down.
-	dead, cordoned, disturbed map[string]bool
+	// dead and cordoned hold nodes.
+	dead, cordoned map[string]bool
+	// heldDown is true once noup has been set. OSDs that it keeps down look like failed ones.
+	heldDown bool
 	// deadDisk is the uuid of the OSD whose disk has failed and is not swapped yet.
 	deadDisk  string
 	snapshots []snapshot
@@ -78,31 +86,46 @@ type simulation struct {
 	edits       int
 }
 
-func newSimulation(t testing.TB, b *fixture, o options, now time.Time) *simulation {
-	s := &simulation{fixture: b, dead: map[string]bool{}, cordoned: map[string]bool{}, disturbed: map[string]bool{}, round: 4 * graceRounds}
+func newSimulation(t testing.TB, shape shape, b *fixture, o options, now time.Time) *simulation {
+	s := &simulation{fixture: b, shape: shape, dead: map[string]bool{}, cordoned: map[string]bool{}, round: 4 * graceRounds}
 	s.ctx = log.IntoContext(t.Context(), logr.Discard())
-	b.random, b.commander = rand.NewChaCha8([32]byte{byte(o.seed)}), flakyCeph{b.ceph, s}
+	b.connect = func() ceph.Commander {
+		shared := ceph.NewSharing(flakyCeph{rgwtest.Cluster{Cluster: b.ceph, T: t}, s})
+		shared.Now = func() time.Time { return s.operator.Now() }
+		return shared
+	}
 	w := b.attach(&kittest.World{}, o)
 	w.Check = func(ctx context.Context, e kit.Effect) error {
 		defer s.asSimulation()()
-		return errors.Join(b.inv.after(ctx, e), s.keysOpen())
+		if e.Kind != "status" && os.Getenv("EFFECTS") != "" {
+			s.logf("    %s: %s%s", e.Controller, e.What, s.budgetAfter(e))
+		}
+		err := b.inv.after(ctx, e)
+		if err == nil && e.Kind != "status" {
+			err = s.keysOpen()
+		}
+		return err
 	}
 	w.KeyReader = keyReader{b.c, s}
 	b.ceph.OnCommand(s.command)
 	b.sim.CheckKeys()
 	b.inv.evictions = true
 	b.store.Fail(s.failRequest)
-	s.operator = kittest.NewStepper(s.ctx, w, now, o.seed)
-	s.write(0)
+	s.operator = kittest.NewStepper(s.ctx, w, b.store, operator.Omits(operator.Cache(t, b.ns)), now, o.seed)
 	return s
 }
 
 // play returns a log of the history, and the first rule that it breaks.
 func (h history) play(t testing.TB) (string, error) {
-	s := h.begin(t)
-	err := s.play(h.Events)
-	if err == nil {
-		err = s.converge()
+	s, err := h.begin(t)
+	if err != nil {
+		return "", fmt.Errorf("creating the cluster: %w", err)
+	}
+	err = s.play(h.Events)
+	for _, next := range []func() error{s.converge, s.steady, s.sameAsFresh, s.finishDeletion} {
+		if err == nil {
+			err = next()
+		}
 	}
 	t.Logf("%d events, %d rounds, %d effects", len(h.Events), s.round, len(s.operator.Effects()))
 	return s.log.String(), err
@@ -127,15 +150,21 @@ func (s *simulation) happen(kind string, pick int) error {
 	if err := eventKinds[kind](s, pick); err != nil {
 		return fmt.Errorf("%s: %w", kind, err)
 	}
-	s.operator.Wake()
 	return nil
 }
 
-// ruleOf returns the ID of the invariant that an error names, or "".
-func ruleOf(err error) string { return regexp.MustCompile(`\b[A-Z]\d: `).FindString(err.Error()) }
-
 func (s *simulation) logf(format string, args ...any) {
 	fmt.Fprintf(&s.log, "%s %s\n", s.operator.Now().Format(timeFormat), fmt.Sprintf(format, args...))
+}
+
+// budgetAfter describes the PodDisruptionBudget that an effect has written, if any.
+func (s *simulation) budgetAfter(e kit.Effect) string {
+	var pdb policyv1.PodDisruptionBudget
+	_, name, _ := strings.Cut(e.What, "PodDisruptionBudget "+s.ns+"/")
+	if s.c.Get(s.ctx, client.ObjectKey{Namespace: s.ns, Name: name}, &pdb) != nil {
+		return ""
+	}
+	return fmt.Sprintf(", which now allows %v among %s", pdb.Spec.MaxUnavailable, metav1.FormatLabelSelector(pdb.Spec.Selector))
 }
 
 func (s *simulation) asSimulation() (resume func()) {
@@ -170,22 +199,17 @@ func (s *simulation) step() (busy bool, err error) {
 		s.loggedState = state
 		s.logf("  %s", state)
 	}
-	if busy = busy || changed; busy {
-		s.operator.Wake()
-	}
 	s.operating = true
 	acted, err := s.operator.Round(s.ctx)
 	s.operating = false
-	for _, e := range s.operator.Effects()[s.logged:] {
-		if s.logged++; e.Kind != "status" && os.Getenv("EFFECTS") != "" {
-			s.logf("    %s: %s", e.Controller, e.What)
-		}
-	}
-	return busy || acted, errors.Join(err, s.inv.flush())
+	return busy || changed || acted, errors.Join(err, s.inv.flush())
 }
 
 // available checks that nothing but a fault has made data unavailable.
 func (s *simulation) available(excused bool) error {
+	if !s.inv.blocked { // the cluster is being created or deleted
+		return nil
+	}
 	_, err := cephmon.New(s.ceph).QuorumStatus(s.ctx)
 	if s.inv.lost = err != nil; s.inv.lost {
 		s.lastFault = s.round // OSDs cannot boot, and the operator cannot ask Ceph
@@ -229,9 +253,10 @@ type osd struct {
 	uuid string
 }
 
+// osds returns shallow copies.
 func (s *simulation) osds() (all []osd) {
 	var list appsv1.DeploymentList
-	if err := s.c.List(s.ctx, &list, client.MatchingLabels{"app": spec.App}); err != nil {
+	if err := s.c.List(s.ctx, &list, client.MatchingLabels{"app": spec.App}, client.UnsafeDisableDeepCopy); err != nil {
 		s.t.Fatal(err)
 	}
 	for i := range list.Items {
@@ -244,6 +269,9 @@ func (s *simulation) osds() (all []osd) {
 }
 
 func (s *simulation) keysOpen() (err error) {
+	if s.shape.OSDs != "encrypted PVCs" { // Ceph stores the keys of the others
+		return nil
+	}
 	for _, o := range s.osds() {
 		if pvc := osdkey.Needed(o.Labels); pvc != "" && !spec.Replacing(o.Annotations) {
 			if locked := s.sim.Unlockable(s.ctx, pvc); locked != nil {
@@ -258,8 +286,8 @@ func (s *simulation) keysOpen() (err error) {
 func (s *simulation) command(_ ceph.Target, cmd ceph.Command) {
 	switch cmd.Prefix {
 	case "osd pool rm", "osd pool delete":
-		if cmd.Args["pool"] == "p" {
-			s.inv.fail(fmt.Errorf("D8: %s, although the pool has a volume", cmd))
+		if s.inv.blocked {
+			s.inv.fail(fmt.Errorf("D8: %s, although the pool is in use", cmd))
 		}
 	case "osd out", "osd destroy", "osd purge":
 		defer s.asSimulation()()
@@ -278,7 +306,7 @@ func (s *simulation) command(_ ceph.Target, cmd ceph.Command) {
 // requested reports whether the user has asked for an OSD to leave, or has let a failed one be removed.
 func (s *simulation) requested(o osd) bool {
 	if spec.Remove.Automatic(o.Deployment) {
-		return o.uuid == s.deadDisk || s.disturbed[spec.HostOf(o.Deployment)]
+		return o.uuid == s.deadDisk || s.heldDown
 	}
 	return o.Annotations[spec.ReplaceAnnotation] != "" || o.Annotations[spec.RemoveAnnotation] != ""
 }
@@ -313,7 +341,7 @@ func (r keyReader) List(ctx context.Context, list client.ObjectList, opts ...cli
 
 // flakyCeph is the operator's connection, which loses commands and replies while cephErrors lasts.
 type flakyCeph struct {
-	*cephtest.Cluster
+	rgwtest.Cluster
 	s *simulation
 }
 
@@ -392,17 +420,34 @@ func (s *simulation) converge() error {
 			if cl, _ := s.get(s.ctx); !namesBlocker(cl) {
 				return fmt.Errorf("L2: the status names no blocker, but %w", unhealthy)
 			}
-			s.logf("blocked: %v", unhealthy)
-			err = s.withdraw()
+			s.logf("the cluster is blocked")
+			err = errors.Join(s.withdraw(), s.followAdvice())
 		}
 		if err = errors.Join(err, s.happen("speed up", 0), s.replaceDeadDisk(), s.happen("swap", 0), s.wait(pause), s.idle()); err != nil {
 			return err
 		}
-		if unhealthy = s.healthy(); unhealthy == nil {
-			return s.steady()
+		if unhealthy = s.healthy(); unhealthy == nil && len(s.cancellable()) == 0 {
+			return nil
+		} else if unhealthy == nil { // a refused request changes nothing until it is withdrawn
+			unhealthy, err = errors.New("a request is left"), s.withdraw()
 		}
 	}
 	return fmt.Errorf("C3: %w\n%s", unhealthy, s.conditions())
+}
+
+// advice matches the remedy for a daemon that has failed by itself during a rollout.
+var advice = regexp.MustCompile(`failed for another reason, delete (\w+) ([\w-]+)`)
+
+func (s *simulation) followAdvice() (err error) {
+	for _, m := range advice.FindAllStringSubmatch(s.conditions(), -1) {
+		for _, u := range s.store.All() {
+			if u.GetKind() == m[1] && u.GetName() == m[2] {
+				s.logf("delete %s %s, as advised", m[1], m[2])
+				err = errors.Join(err, s.c.Delete(s.ctx, u))
+			}
+		}
+	}
+	return err
 }
 
 func namesBlocker(cl *cephv1.CephCluster) bool {
@@ -410,18 +455,16 @@ func namesBlocker(cl *cephv1.CephCluster) bool {
 	return len(cl.Status.BlockedBy) > 0 || cl.Status.CephStorage != nil && slices.ContainsFunc(cl.Status.CephStorage.Replacements, waits)
 }
 
+// conditions lists the bad conditions of all resources, and the pods that are not ready.
 func (s *simulation) conditions() string {
-	cl, _ := s.get(s.ctx)
 	var b strings.Builder
-	for _, c := range cl.Status.Conditions {
-		if good := c.Status == corev1.ConditionTrue && strings.HasSuffix(string(c.Type), "Ready"); !good && c.Reason != "ReconcileSucceeded" {
-			fmt.Fprintf(&b, "%s=%s %s: %s\n", c.Type, c.Status, c.Reason, c.Message)
-		}
-	}
-	var pods corev1.PodList
-	if err := s.c.List(s.ctx, &pods); err == nil {
-		for _, p := range pods.Items {
-			fmt.Fprintf(&b, "%s@%s ", p.Name, p.Spec.NodeName)
+	for _, u := range s.store.All() {
+		conditions, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions")
+		for _, c := range conditions {
+			c := c.(map[string]any)
+			if c["status"] == "False" && c["reason"] != kit.ReasonSucceeded || c["type"] == "DeletionIsBlocked" || c["type"] == "OSDReplacement" {
+				fmt.Fprintf(&b, "%s %s: %s=%s %v: %v\n", u.GetKind(), u.GetName(), c["type"], c["status"], c["reason"], c["message"])
+			}
 		}
 	}
 	return b.String()
@@ -469,5 +512,31 @@ func (s *simulation) healthy() error {
 		expect(pod.Annotations[editAnnotation] == cl.Spec.Annotations[kind][editAnnotation] && pod.Annotations[sim.BrokenAnnotation] == "",
 			"%s has an old template", d.Name)
 	}
-	return errors.Join(errs...)
+	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+	return errors.Join(errs[:min(len(errs), 6)]...)
+}
+
+// finishDeletion removes what blocks a deletion of the CephCluster, if there is one.
+func (s *simulation) finishDeletion() error {
+	cl, err := s.get(s.ctx)
+	if err != nil || cl.DeletionTimestamp == nil {
+		return err
+	}
+	s.logf("delete the volume and the data")
+	if s.inv.blocked, s.inv.deleting, s.inv.confirmed = false, true, s.edits%2 == 0; s.inv.confirmed {
+		err = s.happen("confirm cleanup", 0)
+	}
+	for _, pool := range s.ceph.Pools() {
+		s.ceph.PutData(pool, 0, 0)
+	}
+	for _, kind := range []client.Object{&corev1.PersistentVolume{}, &cephv1.CephBlockPool{}, &cephv1.CephFilesystem{}, &cephv1.CephObjectStore{}} {
+		err = errors.Join(err, s.c.DeleteAllOf(s.ctx, kind))
+	}
+	if err = errors.Join(err, s.wait(15*time.Minute), s.idle()); err != nil {
+		return err
+	}
+	if _, err := s.get(s.ctx); !apierrors.IsNotFound(err) || len(s.ceph.RunningMons())+len(s.ceph.RunningOSDs()) > 0 {
+		return fmt.Errorf("L4: the deletion does not finish\n%s", s.conditions())
+	}
+	return nil
 }

@@ -13,7 +13,7 @@ import (
 
 // Stale caches (F3), including at startup (F4): each kind lags independently by up to 40 writes,
 // depending on the seed. All invariants must hold, and the final state must match a run without
-// lag.
+// lag. The simulation covers the time between creation and deletion.
 func TestStaleCaches(t *testing.T) {
 	testlevel.Slow(t)
 	for _, c := range []struct {
@@ -22,9 +22,6 @@ func TestStaleCaches(t *testing.T) {
 		acts func(bs fixtures) []kittest.Act
 	}{
 		{"create", options{nodes: 3, disks: 1}, func(bs fixtures) []kittest.Act { return []kittest.Act{threeNodeCluster(bs), expectReady(bs, 3, 3)} }},
-		{"mon failover", options{nodes: 4, disks: 1, setupKey: "failover"}, func(bs fixtures) []kittest.Act {
-			return failover(bs, func(b *fixture, node string) { b.sim.Kill(node) })
-		}},
 		{"delete", options{nodes: 3, disks: 1, setupKey: "three nodes"}, func(bs fixtures) []kittest.Act {
 			return []kittest.Act{setup(threeNodeCluster(bs)), confirm(bs), remove(bs), deleted(bs, 0)}
 		}},

@@ -10,7 +10,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/testlevel"
@@ -46,25 +45,14 @@ func (b *fixture) conditions(ctx context.Context) string {
 }
 
 // With stale caches, including at startup, no step acts on outdated state and the final state is
-// unchanged.
+// unchanged. The simulation in test/crash covers single disks.
 func TestReplacementWithStaleCaches(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	hold := func(on bool) kittest.Act {
-		return bs.act("hold the recovery", func(ctx context.Context, b *fixture) error {
-			if on {
-				return cephosd.New(b.ceph).SetFlag(ctx, "norecover")
-			}
-			return cephosd.New(b.ceph).UnsetFlag(ctx, "norecover")
-		})
-	}
 	for name, c := range map[string]struct {
 		o    options
 		acts []kittest.Act
 	}{
-		"raw":             {small, []kittest.Act{bs.replace(3), bs.swap(3), bs.done(3)}},
-		"encrypted":       {encrypted, []kittest.Act{bs.replace(3), bs.swap(3), bs.done(3)}},
-		"cancelled":       {small, []kittest.Act{hold(true), bs.replace(3), bs.withdraw(3), hold(false), bs.asBefore(3)}},
 		"two on a disk":   {shared, []kittest.Act{bs.trackSet(isBlock), bs.askAll(), bs.swapShared(isBlock), bs.allDone()}},
 		"metadata device": {fast, []kittest.Act{bs.trackSet(isDB), bs.askMetadata(spec.MetadataConfirmation), bs.swapShared(isDB), bs.allDone()}},
 		"abandoned":       {small, []kittest.Act{bs.replace(3), bs.annotate(spec.AbandonAnnotation, spec.AbandonConfirmation(3), 3)}},

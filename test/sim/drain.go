@@ -20,7 +20,7 @@ func (w *World) Evict(ctx context.Context, node string) (evicted []string, err e
 	var deployments appsv1.DeploymentList
 	var pods corev1.PodList
 	for _, list := range []client.ObjectList{&budgets, &deployments, &pods} {
-		if err := w.c.List(ctx, list, client.InNamespace(w.ns)); err != nil {
+		if err := w.c.List(ctx, list, client.InNamespace(w.ns), client.UnsafeDisableDeepCopy); err != nil {
 			return nil, err
 		}
 	}

@@ -5,9 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
+	"syscall"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -98,4 +101,16 @@ func (w *World) LookupNetIP(ctx context.Context, _, host string) ([]netip.Addr, 
 		}
 	}
 	return nil, errors.Join(err, errors.New("no such host"))
+}
+
+// RoundTrip stands in for the Service of an object store, which answers while a gateway is ready.
+func (w *World) RoundTrip(req *http.Request) (*http.Response, error) {
+	var pods corev1.PodList
+	if err := w.c.List(req.Context(), &pods, client.InNamespace(w.ns), client.MatchingLabels{"app": "rook-ceph-rgw"}, client.UnsafeDisableDeepCopy); err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return healthy(&p) }) {
+		return nil, syscall.ECONNREFUSED
+	}
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader("<ListAllMyBucketsResult/>"))}, nil
 }

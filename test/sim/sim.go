@@ -105,6 +105,9 @@ type World struct {
 	lostStores lostStores
 	// monPods are the pods that the running mons are in.
 	monPods map[string]types.UID
+	// daemonPods are those of all daemons, by their names in Ceph.
+	daemonPods map[string]types.UID
+	templates  map[types.UID]template
 	// ips are the addresses given out, to Services and to nodes.
 	ips     map[string]string
 	nodeIPs int
@@ -128,6 +131,7 @@ func Stepped(t testing.TB, c client.Client, ns string, ceph *cephtest.Cluster, n
 		t: t, ns: ns, Ceph: ceph, Image: "ceph version 20.2.4 (0123456789abcdef0123456789abcdef01234567) tentacle (stable)",
 		nodes: map[string]*Node{}, pvs: map[string]*Disk{}, broken: map[string]bool{}, hold: map[string]bool{}, dirty: map[string]string{}, cleaned: map[string]task.Request{},
 		mgrsUp: map[string]bool{}, mdsUp: map[string]bool{}, done: make(chan struct{}), writes: &counting{Client: c}, ips: map[string]string{}, stores: map[string]bool{}, lostStores: newLostStores(), monPods: map[string]types.UID{},
+		daemonPods: map[string]types.UID{}, templates: map[types.UID]template{},
 	}
 	w.c = w.writes
 	for _, n := range nodes {
@@ -172,7 +176,7 @@ func (w *World) cephState() string {
 // addresses assigns cluster IPs to Services.
 func (w *World) addresses(ctx context.Context) error {
 	var list corev1.ServiceList
-	if err := w.c.List(ctx, &list, client.InNamespace(w.ns)); err != nil {
+	if err := w.c.List(ctx, &list, client.InNamespace(w.ns), client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
 	for i := range list.Items {
@@ -341,20 +345,21 @@ func (w *World) run(ctx context.Context) {
 	}
 }
 
-// step runs one round of the simulation.
+// step runs one round of the simulation. The listed objects are shallow copies: replace their slices and
+// maps instead of changing them.
 func (w *World) step(ctx context.Context) error {
 	var deps appsv1.DeploymentList
 	var jobs batchv1.JobList
 	var podList corev1.PodList
 	for _, l := range []client.ObjectList{&deps, &jobs, &podList} {
-		if err := w.c.List(ctx, l, client.InNamespace(w.ns)); err != nil {
+		if err := w.c.List(ctx, l, client.InNamespace(w.ns), client.UnsafeDisableDeepCopy); err != nil {
 			return err
 		}
 	}
 	if err := w.collect(ctx, deps.Items, jobs.Items, podList.Items); err != nil {
 		return err
 	}
-	if err := w.c.List(ctx, &podList, client.InNamespace(w.ns)); err != nil {
+	if err := w.c.List(ctx, &podList, client.InNamespace(w.ns), client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
 	for i := range podList.Items {
@@ -429,7 +434,7 @@ func (w *World) node(name string) *Node {
 // schedule binds a pod to the first node that fits, or says why none does.
 func (w *World) schedule(ctx context.Context, p *corev1.Pod, all []corev1.Pod) error {
 	var nodes corev1.NodeList
-	if err := w.c.List(ctx, &nodes); err != nil {
+	if err := w.c.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
 		return err
 	}
 	w.mu.Lock()
@@ -504,7 +509,10 @@ func (w *World) deployment(ctx context.Context, d *appsv1.Deployment, pods []cor
 	if d.Spec.Replicas != nil {
 		want = *d.Spec.Replicas
 	}
-	hash := templateHash(d.Spec.Template)
+	if w.templates[d.UID].version != d.ResourceVersion {
+		w.templates[d.UID] = template{d.ResourceVersion, templateHash(d.Spec.Template)}
+	}
+	hash := w.templates[d.UID].hash
 	var mine []*corev1.Pod
 	for i := range pods {
 		for _, r := range pods[i].OwnerReferences {
@@ -558,6 +566,9 @@ func (w *World) deployment(ctx context.Context, d *appsv1.Deployment, pods []cor
 	d.Status = st
 	return w.c.Status().Update(ctx, d)
 }
+
+// template is the hash of a Deployment's pod template at one resourceVersion.
+type template struct{ version, hash string }
 
 func templateHash(t corev1.PodTemplateSpec) string {
 	b, _ := json.Marshal(t)
@@ -672,6 +683,16 @@ func (w *World) daemons(pods []corev1.Pod) {
 			w.monPods[id] = p.UID
 			w.Ceph.BootMon(id, cephtest.MonAddrs(arg(p, "--public-addr="), arg(p, "--ms-bind-msgr1=") == "false"), append(w.version(p), cephtest.At(monLocation(p)))...)
 		}
+	}
+	for d, p := range runs {
+		// A restore of etcd can exchange a pod within one step.
+		if was := w.daemonPods[d]; was != "" && was != p.UID {
+			delete(runs, d)
+		}
+	}
+	clear(w.daemonPods)
+	for d, p := range runs {
+		w.daemonPods[d] = p.UID
 	}
 	w.mgrs(runs)
 	w.osds(runs)

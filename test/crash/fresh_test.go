@@ -1,0 +1,102 @@
+package crash
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+)
+
+// freshOutlines caches the outlines of new clusters by their shape and spec.
+var freshOutlines sync.Map
+
+// sameAsFresh compares the cluster's objects with those of a new cluster that has the same spec.
+func (s *simulation) sameAsFresh() error {
+	cl, err := s.get(s.ctx)
+	if err != nil {
+		return err
+	}
+	for _, annotations := range cl.Spec.Annotations {
+		if annotations[editAnnotation] != "" {
+			annotations[editAnnotation] = "1"
+		}
+	}
+	text, _ := json.Marshal(cl.Spec)
+	fresh, _ := freshOutlines.LoadOrStore(fmt.Sprint(s.shape, string(text)), sync.OnceValues(func() (sets.Set[string], error) {
+		fresh, err := s.shape.create(s.t, func(spec *cephv1.ClusterSpec) { *spec = cl.Spec })
+		return outline(fresh.store), err
+	}))
+	want, err := fresh.(func() (sets.Set[string], error))()
+	if err != nil {
+		return fmt.Errorf("C8: creating a cluster with the final spec: %w", err)
+	}
+	have := outline(s.store)
+	extra, missing := sets.List(have.Difference(want)), sets.List(want.Difference(have))
+	if len(extra)+len(missing) == 0 {
+		return nil
+	}
+	first := slices.Concat(extra, missing)[0]
+	return fmt.Errorf("C8: a new cluster differs in %s\nonly here:\n%s\nonly there:\n%s", first, strings.Join(extra, "\n"), strings.Join(missing, "\n"))
+}
+
+var (
+	// identities matches what differs between any two clusters: the names of PVCs, UUIDs, hashes, numbers
+	// and the IDs of mons.
+	identities = regexp.MustCompile(`set-data-\w+|\w{8}(-\w{4}){3}-\w{12}|\b[0-9a-f]{8,}\b|\d+|\b[a-z]\b`)
+	// records matches what is meant to outlast a restart, a drain, a mon failover or a cephx rotation.
+	records = regexp.MustCompile(`^ConfigMap rook-ceph-(disruption-budget|pdbstatemap|cephx-rotation|mon-endpoints data.(formerMons|placingMon))|` +
+		`^Job .* spec|admitted-generation|` +
+		`^Secret rook-ceph-osd-#.*-keyring|^Deployment rook-ceph-osd-# .*(keyring|/etc/castellan/keys|secret.defaultMode)|cephx-key-identifier`)
+)
+
+// outline returns a line for each field of each object that the operator writes, with identities masked.
+// It has the values only of pod templates and other specs.
+func outline(store *kittest.Store) sets.Set[string] {
+	lines := sets.New[string]()
+	var walk func(path string, v any, values bool)
+	walk = func(path string, v any, values bool) {
+		switch v := v.(type) {
+		case map[string]any:
+			for _, key := range slices.Sorted(maps.Keys(v)) {
+				walk(path+"."+key, v[key], values)
+			}
+		case []any:
+			for _, item := range v {
+				walk(path, item, values)
+			}
+		case nil:
+		default:
+			if values {
+				path += fmt.Sprint("=", v)
+			}
+			lines.Insert(path)
+		}
+	}
+	for _, u := range store.All() {
+		if slices.Contains([]string{"Pod", "Node", "PersistentVolume"}, u.GetKind()) || strings.HasPrefix(u.GetAPIVersion(), "ceph.rook.io") {
+			continue
+		}
+		metadata, name := u.Object["metadata"].(map[string]any), u.GetKind()+" "+u.GetName()+" "
+		lines.Insert(name)
+		walk(name+"spec", u.Object["spec"], true)
+		walk(name+"data", u.Object["data"], false)
+		for _, field := range []string{"labels", "annotations", "finalizers", "deletionTimestamp"} {
+			walk(name+field, metadata[field], field == "finalizers")
+		}
+	}
+	masked := sets.New[string]()
+	for line := range lines {
+		if line = identities.ReplaceAllString(line, "#"); !records.MatchString(line) {
+			masked.Insert(line)
+		}
+	}
+	return masked
+}
