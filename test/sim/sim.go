@@ -531,6 +531,9 @@ func (w *World) deployment(ctx context.Context, d *appsv1.Deployment, pods []cor
 					return err
 				}
 			}
+			if w.daemonPods[daemonOf(p)] != p.UID {
+				p.DeletionTimestamp = &metav1.Time{} // its daemon has not started, and no longer will
+			}
 			continue
 		}
 		current = true
