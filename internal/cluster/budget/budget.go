@@ -71,6 +71,8 @@ type Request struct {
 	Daemons []string
 	// Permanent means that the daemons will not return: an OSD that is out, or a mon that leaves the monmap.
 	Permanent bool
+	// ScaleDown means that the caller stops the daemons by scaling their Deployments to zero.
+	ScaleDown bool
 	// AcceptOutage allows the stop in a cluster too small to avoid an outage, where waiting cannot help.
 	AcceptOutage bool
 	// RequireClean also waits for PGs that have all their copies, but not where they belong.

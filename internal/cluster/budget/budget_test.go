@@ -259,8 +259,11 @@ func TestOSDs(t *testing.T) {
 		"scaled down, its pod is still ready": {func(w *world) {
 			w.editDeployment("osd.3", func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) })
 		}, osd2, "", "0 except 3"},
-		"granted for good": {func(w *world) {
+		"granted for good, but not scaled down": {func(w *world) {
 			w.ok(w.apply(w.ask(with(func(r *Request) { r.Permanent = true })).Claim))
+		}, request("osd.3"), "", "0"},
+		"about to be scaled down": {func(w *world) {
+			w.ok(w.apply(w.ask(with(func(r *Request) { r.ScaleDown = true })).Claim))
 			edit(w, w.key(OSDPDB), func(p *policyv1.PodDisruptionBudget) {
 				if got := describePDB(p); got != "0 except 2" {
 					w.t.Errorf("the claimed PDB: %s", got)

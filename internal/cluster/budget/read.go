@@ -91,7 +91,7 @@ func (s *State) add(d daemon) {
 		if d.granted = g.pending(instanceOf(deployment), s.budget.Now); d.granted || d.unready {
 			d.holder = g.Holder
 		}
-		d.leaving = d.leaving || d.granted && g.Permanent
+		d.leaving = d.leaving || d.granted && g.ScaleDown
 	}
 	s.daemons = append(s.daemons, d)
 }

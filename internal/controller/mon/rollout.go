@@ -93,7 +93,9 @@ func (c *Controller) observeBudget(ctx context.Context, cl *cephv1.CephCluster, 
 		return nil
 	}
 	name := namePrefix + next.IDs[0]
-	observed.Stop, err = b.AskMons(ctx, budget.Request{Holder: "the removal of " + name, Daemons: []string{name}, Permanent: next.Kind == plan.RemoveFromMonmap})
+	observed.Stop, err = b.AskMons(ctx, budget.Request{
+		Holder: "the removal of " + name, Daemons: []string{name}, Permanent: next.Kind == plan.RemoveFromMonmap, ScaleDown: next.Kind == plan.Vacate,
+	})
 	if err != nil {
 		observed.Stop.Refusal = budget.Unanswered(name, err)
 	}

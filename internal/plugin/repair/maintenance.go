@@ -148,7 +148,7 @@ func (m maintained) claimBudget(ctx context.Context) error {
 		if id, isMon := strings.CutPrefix(m.daemon.Name, monspec.App+"-"); isMon {
 			ask, name = b.AskMons, "mon."+id
 		}
-		answer, err := ask(ctx, budget.Request{Holder: "the maintenance of " + name, Daemons: []string{name}})
+		answer, err := ask(ctx, budget.Request{Holder: "the maintenance of " + name, Daemons: []string{name}, ScaleDown: true})
 		if err != nil {
 			return m.unlessUnready(err)
 		}

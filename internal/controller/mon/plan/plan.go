@@ -568,7 +568,7 @@ func replace(s State) (Action, bool) {
 			return a, true
 		}
 		return await("MonOutOfQuorum", true, "mon %s is not replaced while the new pod template fails; "+
-			"if it failed for another reason, delete Deployment rook-ceph-mon-%[1]s", old), true
+			"if the mon that is not back has failed for another reason, delete its Deployment", old), true
 	}
 	if s.Spec.Count == 1 && len(s.List.Mons) == 1 && !s.Mons[old].InQuorum {
 		return await("MonDown", true, "mon %s is the only mon and cannot be replaced while it is down", old), true
