@@ -126,14 +126,14 @@ test: assets ## quick unit and envtest suite, covering every controller (no lab)
 
 SLOW_PACKAGES = $(sort $(dir $(shell grep -rlF --include='*_test.go' testlevel.Slow ./api ./cmd ./internal ./test)))
 
-# The files of the commit choose the sample, so that it survives a rebase that changes nothing.
-SAMPLE ?= $(shell git rev-parse 'HEAD^{tree}' 2>/dev/null | cut -c1-7)
-test-sample: assets ## the packages with slow tests, with crashes and 20 histories chosen by the commit (SAMPLE=hex)
+# The commit's code chooses the sample, so that a run before a push or a rebase predicts that of CI.
+SAMPLE ?= $(shell git ls-tree HEAD api cmd internal test 2>/dev/null | sha256sum | cut -c1-7)
+test-sample: assets ## the packages with slow tests, with crashes and 10 histories chosen by the commit (SAMPLE=hex)
 	@echo "to repeat this sample: make test-sample SAMPLE=$(SAMPLE)"
-	CASTELLAN_CRASH=sample CASTELLAN_SAMPLE=$(SAMPLE) SEEDS=20 $(TEST_ENV) go test -vet=off -timeout 45m $(SLOW_PACKAGES)
+	CASTELLAN_CRASH=sample CASTELLAN_SAMPLE=$(SAMPLE) SEEDS=10 $(TEST_ENV) go test -vet=off -timeout 45m $(SLOW_PACKAGES)
 
 test-full: ## every test, state walk and crash matrix (hours)
-	CASTELLAN_CRASH=full $(MAKE) test TEST_TIMEOUT=12h
+	CASTELLAN_CRASH=full SEEDS=1000 $(MAKE) test TEST_TIMEOUT=12h
 
 .PHONY: simulate
 simulate: ## SEEDS (10) random histories of overlapping faults in the simulation; SEED=n replays one

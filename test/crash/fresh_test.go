@@ -3,7 +3,6 @@ package crash
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -58,45 +57,52 @@ var (
 )
 
 // outline returns a line for each field of each object that the operator writes, with identities masked.
-// It has the values only of pod templates and other specs.
+// It has the values only of specs and finalizers, and counts the objects that do not belong to an OSD.
 func outline(store *kittest.Store) sets.Set[string] {
 	lines := sets.New[string]()
+	add := func(line, number string) {
+		if line = identities.ReplaceAllString(line, "#"); !records.MatchString(line) {
+			lines.Insert(line + number)
+		}
+	}
 	var walk func(path string, v any, values bool)
 	walk = func(path string, v any, values bool) {
 		switch v := v.(type) {
+		case nil:
 		case map[string]any:
-			for _, key := range slices.Sorted(maps.Keys(v)) {
-				walk(path+"."+key, v[key], values)
+			for key, field := range v {
+				walk(path+"."+key, field, values)
 			}
 		case []any:
 			for _, item := range v {
 				walk(path, item, values)
 			}
-		case nil:
-		default:
+		case string:
 			if values {
-				path += fmt.Sprint("=", v)
+				path += "=" + v
 			}
-			lines.Insert(path)
+			add(path, "")
+		default:
+			add(path, fmt.Sprint("=", v))
 		}
 	}
+	counts := map[string]int{}
 	for _, u := range store.All() {
 		if slices.Contains([]string{"Pod", "Node", "PersistentVolume"}, u.GetKind()) || strings.HasPrefix(u.GetAPIVersion(), "ceph.rook.io") {
 			continue
 		}
 		metadata, name := u.Object["metadata"].(map[string]any), u.GetKind()+" "+u.GetName()+" "
-		lines.Insert(name)
+		if masked := identities.ReplaceAllString(name, "#"); !strings.Contains(name, "-osd-") {
+			counts[masked]++
+		}
 		walk(name+"spec", u.Object["spec"], true)
 		walk(name+"data", u.Object["data"], false)
 		for _, field := range []string{"labels", "annotations", "finalizers", "deletionTimestamp"} {
 			walk(name+field, metadata[field], field == "finalizers")
 		}
 	}
-	masked := sets.New[string]()
-	for line := range lines {
-		if line = identities.ReplaceAllString(line, "#"); !records.MatchString(line) {
-			masked.Insert(line)
-		}
+	for name, n := range counts {
+		add(name, fmt.Sprint(n, " times"))
 	}
-	return masked
+	return lines
 }

@@ -8,7 +8,22 @@ import (
 
 // pastFailures are shrunk histories, each of which fails without its fix.
 var pastFailures = map[string]history{
-	"x": {shape{4, "raw", "size 3"}, 0, 0, []event{{"remove failed OSDs", 0, 2}, {"break", 0, 2}, {"wait", 3, 0}}},
+	"a drain meets the stop of a drained OSD": {shape{5, "PVCs", "size 3"}, 20, 232, []event{
+		{"rotate cephx keys", 59, 1}, {"revert", 14, 4}, {"break", 45, 1}, {"break", 15, 1}, {"revert", 25, 4},
+		{"remove", 13, 8}, {"drain", 50, 0}, {"wait", 15, 0},
+	}},
+	"a broken edit is not a failed disk": {shape{5, "shared metadata device", "size 2"}, 0, 171, []event{
+		{"break", 8, 8}, {"remove failed OSDs", 19, 8}, {"wait", 11, 8},
+	}},
+	"a blocked deletion keeps its objects": {shape{3, "shared metadata device", "size 3"}, 0, 49, []event{
+		{"slow down", 41, 1}, {"prune", 40, 0}, {"delete", 43, 4},
+	}},
+	"a blocked deletion still repairs mons": {shape{3, "shared metadata device", "size 3"}, 0, 49, []event{
+		{"break", 42, 8}, {"prune", 40, 0}, {"delete", 43, 4},
+	}},
+	"a backup from before a key rotation": {shape{3, "encrypted PVCs", "size 3"}, 0, 0, []event{
+		{"rotate LUKS keys", 0, 2}, {"wait", 5, 8}, {"restore etcd", 0, 2},
+	}},
 }
 
 func TestPastFailures(t *testing.T) {

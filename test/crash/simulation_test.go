@@ -75,8 +75,10 @@ type simulation struct {
 	operating bool
 	// dead and cordoned hold nodes.
 	dead, cordoned map[string]bool
-	// heldDown is true once noup has been set. OSDs that it keeps down look like failed ones.
-	heldDown bool
+	// noup is Ceph's flag. OSDs that it keeps down look like failed ones; heldDown has the uuids of those
+	// whose automatic removal began meanwhile.
+	noup     bool
+	heldDown map[string]bool
 	// deadDisk is the uuid of the OSD whose disk has failed and is not swapped yet.
 	deadDisk  string
 	snapshots []snapshot
@@ -87,7 +89,7 @@ type simulation struct {
 }
 
 func newSimulation(t testing.TB, shape shape, b *fixture, o options, now time.Time) *simulation {
-	s := &simulation{fixture: b, shape: shape, dead: map[string]bool{}, cordoned: map[string]bool{}, round: 4 * graceRounds}
+	s := &simulation{fixture: b, shape: shape, dead: map[string]bool{}, cordoned: map[string]bool{}, heldDown: map[string]bool{}, round: 4 * graceRounds}
 	s.ctx = log.IntoContext(t.Context(), logr.Discard())
 	b.connect = func() ceph.Commander {
 		shared := ceph.NewSharing(flakyCeph{rgwtest.Cluster{Cluster: b.ceph, T: t}, s})
@@ -306,7 +308,7 @@ func (s *simulation) command(_ ceph.Target, cmd ceph.Command) {
 // requested reports whether the user has asked for an OSD to leave, or has let a failed one be removed.
 func (s *simulation) requested(o osd) bool {
 	if spec.Remove.Automatic(o.Deployment) {
-		return o.uuid == s.deadDisk || s.heldDown
+		return o.uuid == s.deadDisk || s.noup || s.heldDown[o.uuid]
 	}
 	return o.Annotations[spec.ReplaceAnnotation] != "" || o.Annotations[spec.RemoveAnnotation] != ""
 }
@@ -435,17 +437,17 @@ func (s *simulation) converge() error {
 	return fmt.Errorf("C3: %w\n%s", unhealthy, s.conditions())
 }
 
-// advice matches the remedy for a daemon that has failed by itself during a rollout.
-var advice = regexp.MustCompile(`failed for another reason, delete (\w+) ([\w-]+)`)
+// advice matches the remedies for a daemon that has failed by itself during a rollout.
+var advice = regexp.MustCompile(`for another reason, delete (?:ConfigMap ([\w-]+)|its Deployment.*not back after the update: mon\.(\w+))`)
 
 func (s *simulation) followAdvice() (err error) {
 	for _, m := range advice.FindAllStringSubmatch(s.conditions(), -1) {
-		for _, u := range s.store.All() {
-			if u.GetKind() == m[1] && u.GetName() == m[2] {
-				s.logf("delete %s %s, as advised", m[1], m[2])
-				err = errors.Join(err, s.c.Delete(s.ctx, u))
-			}
+		var object client.Object = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: m[1]}}
+		if m[2] != "" {
+			object = &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "rook-ceph-mon-" + m[2]}}
 		}
+		s.logf("delete %s, as advised", object.GetName())
+		err = errors.Join(err, client.IgnoreNotFound(s.c.Delete(s.ctx, object)))
 	}
 	return err
 }
