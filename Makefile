@@ -48,9 +48,9 @@ e2e: lab binaries csi-standin kubectl-plugin ## end-to-end tests against real Ce
 
 MINUTES ?= 20
 .PHONY: soak
-soak: lab binaries csi-standin ## random faults under block, file and S3 writes (MINUTES=20, SEED=random)
+soak: lab binaries csi-standin kubectl-plugin ## overlapping faults under block, file and S3 writes (MINUTES=20, SEED=random)
 	cd lab && CASTELLAN_LAB_REQUIRE=1 CASTELLAN_SOAK=$(MINUTES)m CASTELLAN_E2E_SEED=$(SEED) \
-		go test -tags lab -vet=off -count=1 -timeout $$(($(MINUTES) + 30))m -v -run '^TestSoak$$' ./e2e
+		go test -tags lab -vet=off -count=1 -timeout $$(($(MINUTES) + 45))m -v -run '^TestSoak$$' ./e2e
 
 .PHONY: demo-dr
 demo-dr: packages lab binaries csi-standin kubectl-plugin ## mirror a volume to a second Ceph cluster, fail over and fail back

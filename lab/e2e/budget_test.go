@@ -92,9 +92,9 @@ func (b *budgetLab) untilClean(t *testing.T) {
 }
 
 // drain runs kubectl drain, sparing the pods that observe the test.
-func (b *budgetLab) drain(t *testing.T, node string, timeout time.Duration) error {
+func (c *cluster) drain(t *testing.T, node string, timeout time.Duration) error {
 	t.Helper()
-	r, err := b.lab.Kubectl(t.Context(), nil, "drain", node, "--pod-selector=app notin (volume-test,rook-ceph-tools)",
+	r, err := c.lab.Kubectl(t.Context(), nil, "drain", node, "--pod-selector=app notin (volume-test,rook-ceph-tools)",
 		"--ignore-daemonsets", "--delete-emptydir-data", "--timeout="+timeout.String())
 	if err == nil && r.Code != 0 {
 		err = fmt.Errorf("draining %s: %s", node, r.Stderr[max(len(r.Stderr)-500, 0):])

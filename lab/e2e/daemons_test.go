@@ -3,13 +3,10 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -54,30 +51,9 @@ func (c *cluster) signal(t *testing.T, selector, program string, s syscall.Signa
 	if err != nil || len(pods.Items) != 1 {
 		t.Fatalf("%d pods have %s: %v", len(pods.Items), selector, err)
 	}
-	comms, err := filepath.Glob("/proc/[0-9]*/comm")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range comms {
-		comm, err := os.ReadFile(path)
-		if err != nil || strings.TrimSpace(string(comm)) != program {
-			continue // ended meanwhile, or another program
-		}
-		dir := filepath.Dir(path)
-		group, err := os.ReadFile(filepath.Join(dir, "cgroup"))
-		if err != nil || !bytes.Contains(group, []byte(pods.Items[0].UID)) {
-			continue
-		}
-		pid, err := strconv.Atoi(filepath.Base(dir))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := syscall.Kill(pid, s); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	t.Fatalf("pod %s runs no %s", pods.Items[0].Name, program)
+	pid, err := pidIn(&pods.Items[0], program)
+	noError(t, err)
+	noError(t, syscall.Kill(pid, s))
 }
 
 // testCrash crashes an OSD and checks that its node's collector reports it to Ceph.

@@ -102,8 +102,8 @@ func TestKernelMount(t *testing.T) {
 // to aes, and then to aes256k as they do after a Ceph upgrade.
 func TestKeyRotation(t *testing.T) {
 	s := &soak{cluster: start(t, "e2ekeys", 3)}
-	writers, verify := s.startWriters(t)
-	defer verify()
+	s.startWriters(t)
+	defer s.verifyWriters(t)
 	keys := func() map[string]string {
 		var list []struct{ Entity, Key string }
 		testlab.Until(t, stepTimeout, "the toolbox has the admin key", func(ctx context.Context) error { return s.cephJSON(ctx, &list, "auth", "export") })
@@ -135,7 +135,7 @@ func TestKeyRotation(t *testing.T) {
 		if after["client.csi-rbd-node.1"] == "" || after["client.csi-cephfs-node.1"] == "" {
 			t.Error("the key of a mounted volume was deleted")
 		}
-		if progressOf(t, writers); keyType == "aes" {
+		if progressOf(t, s.writers); keyType == "aes" {
 			s.toolboxScript(t, "ceph mon set auth_service_cipher aes")
 		}
 	}

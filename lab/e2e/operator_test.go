@@ -62,28 +62,37 @@ func (c *cluster) operatorPod(ctx context.Context) (*corev1.Pod, error) {
 	return found, nil
 }
 
-// operatorProcess finds the operator's process by its pod's cgroup.
+// operatorProcess returns the process of the operator's pod.
 func (c *cluster) operatorProcess(ctx context.Context) (process, error) {
 	pod, err := c.operatorPod(ctx)
 	if err != nil {
 		return process{}, err
 	}
-	comms, err := filepath.Glob("/proc/[0-9]*/comm")
+	pid, err := pidIn(pod, "castellan")
 	if err != nil {
 		return process{}, err
 	}
+	return readProcess(fmt.Sprint("/proc/", pid))
+}
+
+// pidIn finds a program's process by its pod's cgroup.
+func pidIn(pod *corev1.Pod, program string) (int, error) {
+	comms, err := filepath.Glob("/proc/[0-9]*/comm")
+	if err != nil {
+		return 0, err
+	}
 	for _, path := range comms {
 		comm, err := os.ReadFile(path)
-		if err != nil || strings.TrimSpace(string(comm)) != "castellan" {
+		if err != nil || strings.TrimSpace(string(comm)) != program {
 			continue // ended meanwhile, or another program
 		}
 		dir := filepath.Dir(path)
 		group, err := os.ReadFile(filepath.Join(dir, "cgroup"))
 		if err == nil && bytes.Contains(group, []byte(pod.UID)) {
-			return readProcess(dir)
+			return strconv.Atoi(filepath.Base(dir))
 		}
 	}
-	return process{}, fmt.Errorf("pod %s has no process of the operator", pod.Name)
+	return 0, fmt.Errorf("pod %s runs no %s", pod.Name, program)
 }
 
 // readProcess reads /proc/PID (proc_pid_stat(5), proc_pid_status(5)).

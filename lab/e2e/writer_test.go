@@ -108,7 +108,7 @@ func (c *cluster) volumeOf(t *testing.T, pvc ceph.PVC) *corev1.CSIPersistentVolu
 }
 
 // writer is a pod that appends a checksummed 4 KiB record to its own file and
-// syncs it, up to ten times a second.
+// syncs it, up to ten times a second. Every fourth write also replaces an older record.
 type writer struct {
 	c   *cluster
 	pod *corev1.Pod
@@ -124,11 +124,12 @@ type writerReport struct {
 	FirstError   string
 }
 
-// startWriter returns once the writer's first record is acknowledged.
-func (c *cluster) startWriter(t *testing.T, pvc ceph.PVC, node string) *writer {
+// startWriter returns once the writer's first record is acknowledged. interval
+// optionally sets its pause between writes, such as "1s".
+func (c *cluster) startWriter(t *testing.T, pvc ceph.PVC, node string, interval ...string) *writer {
 	t.Helper()
 	name := uniqueName("writer-" + node)
-	w := &writer{c, pvc.Pod(name, node, "csi-standin", "write", name)}
+	w := &writer{c, pvc.Pod(name, node, append([]string{"csi-standin", "write", name}, interval...)...)}
 	noError(t, c.ceph.CreatePod(stepContext(t), w.pod))
 	_, err := c.ceph.WaitPod(stepContext(t), w.pod, corev1.PodRunning)
 	noError(t, err)
@@ -179,6 +180,27 @@ func (w *writer) stop(t *testing.T) writerReport {
 	noError(t, err)
 	r, err := w.report(t.Context(), t)
 	noError(t, err)
+	t.Logf("%s: %d writes, longest pause %v", r.File, r.Writes, r.LongestPause.Round(time.Millisecond))
+	return r
+}
+
+// afterPowerCut returns what a writer had acknowledged when its node lost power, and deletes its pod.
+// The node must run again. The writer may have outlived its mount by a moment, so one error is accepted.
+func (w *writer) afterPowerCut(t *testing.T) writerReport {
+	t.Helper()
+	r := writerReport{File: w.pod.Name}
+	testlab.Until(t, stepTimeout, w.pod.Name+" has died", func(ctx context.Context) error {
+		log, err := w.c.ceph.WaitPod(ctx, w.pod, corev1.PodFailed)
+		if err != nil {
+			return err
+		}
+		lines := strings.Split(log, "\n")
+		if len(lines) > 1 && strings.Contains(lines[len(lines)-2], "FirstError") {
+			t.Fatalf("%s had I/O errors before the power cut: %s", r.File, lines[len(lines)-1])
+		}
+		return json.Unmarshal([]byte(lines[len(lines)-1]), &r)
+	})
+	w.c.lab.MustKubectl(t, "-n", w.pod.Namespace, "delete", "pod", w.pod.Name, "--timeout="+stepTimeout.String())
 	t.Logf("%s: %d writes, longest pause %v", r.File, r.Writes, r.LongestPause.Round(time.Millisecond))
 	return r
 }

@@ -2,7 +2,7 @@
 // pull it from. It is a test tool and not part of the product.
 //
 //	csi-standin plugin [cephcsi arguments]   serve RBD images or CephFS subvolumes
-//	csi-standin write FILE                   append checksummed records until SIGTERM
+//	csi-standin write FILE [INTERVAL]        write checksummed records until SIGTERM
 //	csi-standin verify FILE COUNT...         check the records of each file
 //	csi-standin destination SOCKET HANDLE    query a volume's replication destination
 //	csi-standin group SOCKET HANDLE          the same for a volume group
@@ -19,6 +19,7 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+	"time"
 )
 
 func main() {
@@ -31,7 +32,7 @@ func main() {
 	}
 }
 
-var errUsage = errors.New("usage: csi-standin plugin --FLAG... | write FILE | verify FILE COUNT... | destination SOCKET HANDLE | group SOCKET HANDLE")
+var errUsage = errors.New("usage: csi-standin plugin --FLAG... | write FILE [INTERVAL] | verify FILE COUNT... | destination SOCKET HANDLE | group SOCKET HANDLE")
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
@@ -47,7 +48,13 @@ func run(ctx context.Context, args []string) error {
 	case command == exportCommand:
 		return runExport()
 	case command == "write" && len(args) == 1:
-		return runWriter(ctx, args[0])
+		return runWriter(ctx, args[0], writeInterval)
+	case command == "write" && len(args) == 2:
+		interval, err := time.ParseDuration(args[1])
+		if err != nil {
+			return err
+		}
+		return runWriter(ctx, args[0], interval)
 	case command == "verify" && len(args) > 0 && len(args)%2 == 0:
 		return runVerifier(args)
 	case (command == "destination" || command == "group") && len(args) == 2:

@@ -75,7 +75,7 @@ func TestWriterReportsErrorsAndPauses(t *testing.T) {
 		defer cancel()
 		var out bytes.Buffer
 		var indexes []int
-		err := writeRecords(ctx, &out, func(index int) error {
+		err := writeRecords(ctx, &out, writeInterval, func(index int) error {
 			time.Sleep(time.Second)
 			switch indexes = append(indexes, index); len(indexes) {
 			case 2:
@@ -98,18 +98,57 @@ func TestWriterReportsErrorsAndPauses(t *testing.T) {
 
 func TestVerifierFindsLostWrites(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a")
-	verify := func(records ...[]byte) error {
-		if err := os.WriteFile(path, slices.Concat(records...), 0o644); err != nil {
+	f, err := os.Create(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = f.Close() }()
+	// Write 1 overwrites record 0, and write 5 record 2.
+	for n := range 6 {
+		if err := write(f, n); err != nil {
 			t.Fatal(err)
 		}
-		return runVerifier([]string{path, "2"})
 	}
-	first, second := record(path, 0), record(path, 1)
-	if err := verify(first, second, []byte("unacknowledged")); err != nil {
-		t.Error(err)
+	written, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
 	}
-	wantError(t, verify(), "2 of 2")
-	wantError(t, verify(second, first), "2 of 2")
-	wantError(t, verify(first, second[:recordSize-1], []byte{^second[recordSize-1]}), "1 of 2")
-	wantError(t, verify(first, record("b", 1)), "starting at record 1")
+	with := func(index int, content []byte) []byte {
+		data := slices.Clone(written)
+		copy(data[index*recordSize:], content)
+		return data
+	}
+	old := record(path, 2, false)
+	for _, c := range []struct {
+		name         string
+		data         []byte
+		acknowledged string
+		lost         string
+	}{
+		{"complete", written, "6", ""},
+		{"unacknowledged write is present", written, "5", ""},
+		{"unacknowledged write is absent", with(2, old)[:5*recordSize], "5", ""},
+		{"unacknowledged overwrite is torn", with(2, old[:sectorSize]), "5", ""},
+		{"unacknowledged overwrite destroys the record", with(2, make([]byte, sectorSize)), "5", "at record 2"},
+		{"overwrite is lost", with(2, old), "6", "at record 2"},
+		{"overwrite is torn", with(2, old[:sectorSize]), "6", "at record 2"},
+		{"append is lost", written[:5*recordSize], "6", "at record 5"},
+		{"append is short", written[:len(written)-1], "6", "at record 5"},
+		{"empty", nil, "6", "6 of 6"},
+		{"damaged", with(3, []byte{^written[3*recordSize]}), "6", "at record 3"},
+		{"misplaced", with(1, record(path, 3, false)), "6", "at record 1"},
+		{"of another file", with(1, record("b", 1, false)), "6", "at record 1"},
+		{"overwritten by no write", with(1, record(path, 1, true)), "6", "at record 1"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if err := os.WriteFile(path, c.data, 0o644); err != nil {
+				t.Fatal(err)
+			}
+			if err := runVerifier([]string{path, c.acknowledged}); c.lost != "" {
+				wantError(t, err, c.lost)
+			} else if err != nil {
+				t.Error(err)
+			}
+		})
+	}
 }
