@@ -21,12 +21,12 @@ import (
 // cephObject is a resource in the cluster's namespace.
 type cephObject struct {
 	c          *cluster
-	t          *testing.T
+	t          testing.TB
 	kind, name string
 }
 
 // newCephObject creates a resource, which is deleted by force when the test ends.
-func (c *cluster) newCephObject(t *testing.T, kind, name, spec string) cephObject {
+func (c *cluster) newCephObject(t testing.TB, kind, name, spec string) cephObject {
 	t.Helper()
 	o := cephObject{c, t, kind, name}
 	o.apply(spec)
@@ -77,7 +77,7 @@ func (o cephObject) ready() {
 func (o cephObject) delete() { o.kubectl("delete", "--timeout=3m", "--ignore-not-found") }
 
 // toolboxScript runs a shell script in the toolbox and checks that its output contains all words.
-func (c *cluster) toolboxScript(t *testing.T, script string, words ...string) string {
+func (c *cluster) toolboxScript(t testing.TB, script string, words ...string) string {
 	t.Helper()
 	var out, stderr bytes.Buffer
 	if err := c.ceph.Exec(t.Context(), strings.NewReader(script), &out, &stderr, "sh", "-e"); err != nil {
@@ -214,37 +214,37 @@ with concurrent.futures.ThreadPoolExecutor(len(names)) as threads:
 END
 `
 
-// TestPoolCreationTime is a benchmark: it reports how long one and ten CephBlockPools take to
+// BenchmarkPoolCreation reports how long one and ten CephBlockPools take to
 // become Ready, next to the bare Ceph commands.
-func TestPoolCreationTime(t *testing.T) {
-	c := start(t, "e2epools", 3)
-	c.up(t)
+func BenchmarkPoolCreation(b *testing.B) {
+	c := start(b, "e2epools", 3)
+	c.up(b)
 	resource := c.dyn.Resource(clusters.GroupVersion().WithResource("cephblockpools")).Namespace(ceph.Namespace)
 	const quiet = 5 * time.Second // lets the mons finish the previous deletions
 	for _, n := range []int{1, 10} {
 		time.Sleep(quiet)
-		bare, err := time.ParseDuration(strings.TrimSpace(c.toolboxScript(t, fmt.Sprintf(barePools, n))))
+		bare, err := time.ParseDuration(strings.TrimSpace(c.toolboxScript(b, fmt.Sprintf(barePools, n))))
 		if err != nil {
-			t.Fatal(err)
+			b.Fatal(err)
 		}
 		time.Sleep(quiet)
 		begun := time.Now()
 		for i := range n {
-			if _, err := resource.Create(t.Context(), &unstructured.Unstructured{Object: map[string]any{
+			if _, err := resource.Create(b.Context(), &unstructured.Unstructured{Object: map[string]any{
 				"apiVersion": "ceph.rook.io/v1", "kind": "CephBlockPool",
 				"metadata": map[string]any{"name": fmt.Sprint("timed-", i), "labels": map[string]any{"e2e": "timed"}},
 				"spec":     map[string]any{"replicated": map[string]any{"size": int64(3)}},
 			}}, metav1.CreateOptions{}); err != nil {
-				t.Fatal(err)
+				b.Fatal(err)
 			}
 		}
 		for i := range n {
-			cephObject{c, t, "CephBlockPool", fmt.Sprint("timed-", i)}.ready()
+			cephObject{c, b, "CephBlockPool", fmt.Sprint("timed-", i)}.ready()
 		}
 		took := time.Since(begun)
-		measured(t, fmt.Sprintf("pools-%d/until-ready", n), took)
-		measured(t, fmt.Sprintf("pools-%d/bare-commands", n), bare)
-		measured(t, fmt.Sprintf("pools-%d/ratio", n), fmt.Sprintf("%.2f", took.Seconds()/bare.Seconds()))
-		c.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "cephblockpools", "-l", "e2e=timed", "--timeout=3m")
+		measured(b, fmt.Sprintf("pools-%d/until-ready", n), took)
+		measured(b, fmt.Sprintf("pools-%d/bare-commands", n), bare)
+		measured(b, fmt.Sprintf("pools-%d/ratio", n), fmt.Sprintf("%.2f", took.Seconds()/bare.Seconds()))
+		c.lab.MustKubectl(b, "-n", ceph.Namespace, "delete", "cephblockpools", "-l", "e2e=timed", "--timeout=3m")
 	}
 }

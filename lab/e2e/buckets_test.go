@@ -34,11 +34,11 @@ const (
 
 type tenants struct {
 	*cluster
-	t     *testing.T
+	t     testing.TB
 	store cephObject
 }
 
-func startTenants(t *testing.T) tenants {
+func startTenants(t testing.TB) tenants {
 	c := start(t, "tenants", 3)
 	c.up(t)
 	const pool = `{replicated: {size: 1, requireSafeReplicaSize: false}}`
@@ -181,13 +181,21 @@ rclone copy --s3-upload-cutoff=5M data :s3:$BUCKET_NAME; s3 -X POST "$url/$BUCKE
 		`buckets [] users ["rgw-admin-ops-user"]`)
 }
 
-// TestObjectTenantTimes is a benchmark. It compares 1,000 users and 500 claims with the bare requests
-// that create the same, eight at a time. CASTELLAN_E2E_USERS changes the number.
-func TestObjectTenantTimes(t *testing.T) {
+// BenchmarkObjectTenants compares 1,000 users and 500 claims with the bare requests that create the
+// same, eight at a time. CASTELLAN_E2E_USERS changes the number.
+func BenchmarkObjectTenants(b *testing.B) {
 	users := 1000
 	if n, err := strconv.Atoi(os.Getenv("CASTELLAN_E2E_USERS")); err == nil {
 		users = n
 	}
+	manyTenants(b, users)
+}
+
+// TestManyTenants checks that reconciled users and claims cause no writes, and that a hung store does
+// not block the claims of another.
+func TestManyTenants(t *testing.T) { manyTenants(t, 20) }
+
+func manyTenants(t testing.TB, users int) {
 	e := startTenants(t)
 	admin := e.env(ceph.Namespace, tenantAdmin)
 	bare := func(n int, method, key, target string) time.Duration {

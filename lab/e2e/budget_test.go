@@ -130,7 +130,7 @@ func (b *budgetLab) pluginShows(t *testing.T, args []string, words ...string) {
 }
 
 // updateOSDs changes the OSDs' pods and returns the check that all have been updated.
-func (c *cluster) updateOSDs(t *testing.T) func(context.Context) error {
+func (c *cluster) updateOSDs(t testing.TB) func(context.Context) error {
 	t.Helper()
 	value := uniqueName("edit")
 	c.patch(t, `{"spec":{"annotations":{"osd":{"example.com/edit":"`+value+`"}}}}`)
@@ -309,17 +309,17 @@ func (b *budgetLab) deleteInForeground(t *testing.T) {
 	b.lab.MustKubectl(t, "uncordon", b.others[0])
 }
 
-// TestRollingUpdateTime is a benchmark: three rolling updates of six OSDs under writes.
-func TestRollingUpdateTime(t *testing.T) {
-	r := replaceable(t)
-	r.patch(t, managePodBudgets)
-	r.blockStorage(t)
-	w := r.startWriter(t, r.createPVC(t, "pvc-rbd.yaml"), "node1")
+// BenchmarkRollingUpdate times three rolling updates of six OSDs under writes.
+func BenchmarkRollingUpdate(b *testing.B) {
+	r := replaceable(b)
+	r.patch(b, managePodBudgets)
+	r.blockStorage(b)
+	w := r.startWriter(b, r.createPVC(b, "pvc-rbd.yaml"), "node1")
 	for range 3 {
-		r.untilHealthy(t, stepTimeout, r.ceph.OSDs)
+		r.untilHealthy(b, stepTimeout, r.ceph.OSDs)
 		begun := time.Now()
-		testlab.Until(t, rolloutTimeout, "all OSDs are updated", r.updateOSDs(t))
-		measured(t, "rolling-update/six-osds", time.Since(begun))
+		testlab.Until(b, rolloutTimeout, "all OSDs are updated", r.updateOSDs(b))
+		measured(b, "rolling-update/six-osds", time.Since(begun))
 	}
-	measured(t, "rolling-update/longest-pause", w.stop(t).LongestPause)
+	measured(b, "rolling-update/longest-pause", w.stop(b).LongestPause)
 }

@@ -67,13 +67,13 @@ type cluster struct {
 // start starts a lab with the operator image. Each node has one disk, plus one per mention in
 // more. If CASTELLAN_LAB_NAME is set, that lab is reused and left running, so that subtests can be
 // rerun.
-func start(t *testing.T, name string, nodes int, more ...string) *cluster {
+func start(t testing.TB, name string, nodes int, more ...string) *cluster {
 	t.Helper()
 	return startWith(t, name, testlab.Options{Nodes: nodes, Disks: 1}, more...)
 }
 
 // startWith is like start with custom lab options.
-func startWith(t *testing.T, name string, opts testlab.Options, more ...string) *cluster {
+func startWith(t testing.TB, name string, opts testlab.Options, more ...string) *cluster {
 	t.Helper()
 	if os.Getenv(envAttach) == "" {
 		loadOperator(t)
@@ -90,6 +90,7 @@ func startWith(t *testing.T, name string, opts testlab.Options, more ...string) 
 		Kubeconfig: lab.Kubeconfig, Deploy: filepath.Join(repository, "deploy"),
 		OSDs: opts.Nodes + len(more), Out: lineWriter{t}, Begun: time.Now(),
 	}}
+	t.Cleanup(func() { c.bundleOnFailure(t) })
 	var err error
 	if c.dyn, err = dynamic.NewForConfig(lab.Config()); err != nil {
 		t.Fatal(err)
@@ -114,9 +115,26 @@ func startWith(t *testing.T, name string, opts testlab.Options, more ...string) 
 	return c
 }
 
+// bundleOnFailure adds the plugin's support bundle to the diagnostics of a failed test.
+func (c *cluster) bundleOnFailure(t testing.TB) {
+	if !t.Failed() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
+	defer cancel()
+	dir := c.lab.ArtifactDir(t)
+	err := os.MkdirAll(dir, 0o755)
+	if err == nil {
+		_, err = diagnosis{c}.try(ctx, "", "support-bundle "+filepath.Join(dir, "support-bundle.tar.gz"), 0, "Wrote")
+	}
+	if err != nil {
+		t.Logf("no support bundle: %v", err)
+	}
+}
+
 // up creates the cluster and writes the canary object. An existing cluster is switched to the
 // operator under test.
-func (c *cluster) up(t *testing.T) {
+func (c *cluster) up(t testing.TB) {
 	t.Helper()
 	if !c.preexisting {
 		testBringUp(t, c)
@@ -144,7 +162,7 @@ func (c *cluster) up(t *testing.T) {
 func binDir() string { return cmp.Or(os.Getenv(envBin), filepath.Join(repository, "bin")) }
 
 // binaries returns the operator binaries as additions to the Ceph image.
-func binaries(t *testing.T) []image.Add {
+func binaries(t testing.TB) []image.Add {
 	t.Helper()
 	var adds []image.Add
 	for _, b := range []string{"castellan", "castellan-node"} {
@@ -162,7 +180,7 @@ func binaries(t *testing.T) []image.Add {
 }
 
 // unavailable skips the test, or fails it where a lab is required.
-func unavailable(t *testing.T, why error) {
+func unavailable(t testing.TB, why error) {
 	t.Helper()
 	if os.Getenv(testlab.EnvRequire) != "" {
 		t.Fatalf("no operator, and %s is set: %v", testlab.EnvRequire, why)
@@ -171,7 +189,7 @@ func unavailable(t *testing.T, why error) {
 }
 
 // loadOperator makes the operator image available to new nodes.
-func loadOperator(t *testing.T) {
+func loadOperator(t testing.TB) {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		unavailable(t, errors.New("a lab needs root"))
@@ -185,7 +203,7 @@ func loadOperator(t *testing.T) {
 }
 
 // lineWriter writes to a test's log.
-type lineWriter struct{ t *testing.T }
+type lineWriter struct{ t testing.TB }
 
 func (w lineWriter) Write(b []byte) (int, error) {
 	w.t.Log(strings.TrimSpace(string(b)))
@@ -193,7 +211,7 @@ func (w lineWriter) Write(b []byte) (int, error) {
 }
 
 // measured prints a measurement.
-func measured(t *testing.T, name string, value any) {
+func measured(t testing.TB, name string, value any) {
 	t.Helper()
 	if d, ok := value.(time.Duration); ok {
 		value = fmt.Sprintf("%.1fs", d.Seconds())
@@ -202,7 +220,7 @@ func measured(t *testing.T, name string, value any) {
 }
 
 // measuredStages prints when the stages of a bring-up were reached.
-func measuredStages(t *testing.T, stages []ceph.Stage) {
+func measuredStages(t testing.TB, stages []ceph.Stage) {
 	t.Helper()
 	for _, s := range stages {
 		if !s.Milestone {
@@ -253,7 +271,7 @@ func (c *cluster) stateOf(ctx context.Context, name string) (state, error) {
 }
 
 // patch changes the CephCluster's spec or metadata.
-func (c *cluster) patch(t *testing.T, merge string) {
+func (c *cluster) patch(t testing.TB, merge string) {
 	t.Helper()
 	if _, err := c.dyn.Resource(clusters).Namespace(ceph.Namespace).Patch(t.Context(), "rook-ceph", types.MergePatchType, []byte(merge), metav1.PatchOptions{}); err != nil {
 		t.Fatalf("patching the CephCluster with %s: %v", merge, err)
@@ -317,7 +335,7 @@ func (c *cluster) ready(ctx context.Context) error {
 }
 
 // untilHealthy waits until the cluster is both healthy and ready.
-func (c *cluster) untilHealthy(t *testing.T, limit time.Duration, osds int) {
+func (c *cluster) untilHealthy(t testing.TB, limit time.Duration, osds int) {
 	t.Helper()
 	testlab.Until(t, limit, fmt.Sprintf("Ready, HEALTH_OK with %d OSDs and all PGs active+clean", osds), func(ctx context.Context) error {
 		return errors.Join(c.ready(ctx), c.healthy(ctx, osds))
@@ -325,7 +343,7 @@ func (c *cluster) untilHealthy(t *testing.T, limit time.Duration, osds int) {
 }
 
 // writeCanary writes an object that is read back later.
-func (c *cluster) writeCanary(t *testing.T) {
+func (c *cluster) writeCanary(t testing.TB) {
 	t.Helper()
 	c.canary = make([]byte, 1<<20)
 	r := rand.NewChaCha8([32]byte([]byte("castellan keeps what it is given")))
@@ -337,7 +355,7 @@ func (c *cluster) writeCanary(t *testing.T) {
 }
 
 // readBack verifies the canary object.
-func (c *cluster) readBack(t *testing.T) {
+func (c *cluster) readBack(t testing.TB) {
 	t.Helper()
 	testlab.Until(t, time.Minute, "the object is read back", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
@@ -366,7 +384,7 @@ var written = [...]schema.GroupVersionResource{
 }
 
 // objects returns a fingerprint, computed by of, for each object of those kinds.
-func (c *cluster) objects(t *testing.T, of func(u *unstructured.Unstructured) string) map[string]string {
+func (c *cluster) objects(t testing.TB, of func(u *unstructured.Unstructured) string) map[string]string {
 	t.Helper()
 	out := map[string]string{}
 	for _, gvr := range written {

@@ -60,7 +60,7 @@ func TestCluster(t *testing.T) {
 	t.Run("no panic and no key in the open", func(t *testing.T) { c.searchSecrets(t) })
 }
 
-func testBringUp(t *testing.T, c *cluster) {
+func testBringUp(t testing.TB, c *cluster) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*stepTimeout)
 	defer cancel()
 	c.ceph.Begun = time.Now()
@@ -76,7 +76,7 @@ func testBringUp(t *testing.T, c *cluster) {
 }
 
 // readMetrics grants the test access to the operator's metrics.
-func (c *cluster) readMetrics(t *testing.T) {
+func (c *cluster) readMetrics(t testing.TB) {
 	t.Helper()
 	c.lab.Apply(t, metricsReader)
 	c.token = strings.TrimSpace(c.lab.MustKubectl(t, "-n", "default", "create", "token", "e2e-metrics", "--duration=4h"))
@@ -193,7 +193,7 @@ func testRestart(t *testing.T, c *cluster) {
 }
 
 // newProcess waits until the operator runs with a different PID.
-func (c *cluster) newProcess(t *testing.T, pid int) {
+func (c *cluster) newProcess(t testing.TB, pid int) {
 	t.Helper()
 	testlab.Until(t, stepTimeout, "Kubernetes starts the operator again", func(ctx context.Context) error {
 		p, err := c.operatorProcess(ctx)
@@ -652,7 +652,7 @@ func TestKilledDuringBringUp(t *testing.T) {
 
 // restartOperator kills the operator's process, or deletes its pod, and waits for a new one. The
 // kubelet backs off after the process has been killed twice.
-func (c *cluster) restartOperator(t *testing.T, pod bool) {
+func (c *cluster) restartOperator(t testing.TB, pod bool) {
 	t.Helper()
 	var old process
 	testlab.Until(t, stepTimeout, "the operator runs", func(ctx context.Context) error {

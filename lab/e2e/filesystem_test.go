@@ -34,7 +34,7 @@ type testFS struct {
 	namespace, name string
 }
 
-func newTestFS(t *testing.T, lab string) testFS {
+func newTestFS(t testing.TB, lab string) testFS {
 	t.Helper()
 	c := start(t, lab, 3)
 	c.up(t)
@@ -44,31 +44,31 @@ func newTestFS(t *testing.T, lab string) testFS {
 	return f
 }
 
-func (f testFS) kubectl(t *testing.T, args ...string) string {
+func (f testFS) kubectl(t testing.TB, args ...string) string {
 	t.Helper()
 	return f.c.lab.MustKubectl(t, append([]string{"-n", f.namespace}, args...)...)
 }
 
-func (f testFS) toolbox(t *testing.T, args ...string) string {
+func (f testFS) toolbox(t testing.TB, args ...string) string {
 	t.Helper()
 	return f.kubectl(t, append([]string{"exec", "deploy/rook-ceph-tools", "--"}, args...)...)
 }
 
 // libcephfs runs Python statements with the filesystem mounted as fs.
-func (f testFS) libcephfs(t *testing.T, statements string) {
+func (f testFS) libcephfs(t testing.TB, statements string) {
 	t.Helper()
 	f.toolbox(t, "python3", "-c", "import cephfs; fs = cephfs.LibCephFS(conffile='', conf={'client_permissions': 'false'}); "+
 		"fs.mount(filesystem_name='"+f.name+"'); "+statements+"; fs.shutdown()")
 }
 
-func (f testFS) create(t *testing.T) {
+func (f testFS) create(t testing.TB) {
 	t.Helper()
 	f.c.lab.Apply(t, fmt.Sprintf(filesystemManifest, f.name))
 	f.c.waitForField(t, ceph.Namespace, "cephfs/"+f.name, ".status.phase", "Ready")
 }
 
 // edit patches an object's spec and waits until it is fully reconciled.
-func (f testFS) edit(t *testing.T, kind, spec string) {
+func (f testFS) edit(t testing.TB, kind, spec string) {
 	t.Helper()
 	generation := f.kubectl(t, "patch", kind, f.name, "--type=merge", "-p", `{"spec":`+spec+`}`, "-o", "jsonpath={.metadata.generation}")
 	f.c.waitForField(t, f.namespace, kind+"/"+f.name, ".status.observedGeneration", generation)
@@ -87,7 +87,7 @@ func (f testFS) awaitBlocked(t *testing.T, words ...string) {
 	})
 }
 
-func (f testFS) deleteVolume(t *testing.T, pvc ceph.PVC) {
+func (f testFS) deleteVolume(t testing.TB, pvc ceph.PVC) {
 	t.Helper()
 	f.c.lab.MustKubectl(t, "-n", pvc.Namespace, "delete", "pods,pvc", "--all")
 	f.kubectl(t, "delete", "storageclass", f.name)
@@ -120,7 +120,7 @@ func (f testFS) shelve(t *testing.T, pvc ceph.PVC) (restore func()) {
 	}
 }
 
-func (f testFS) awaitGone(t *testing.T) {
+func (f testFS) awaitGone(t testing.TB) {
 	t.Helper()
 	f.kubectl(t, "delete", "cephfs", f.name, "--ignore-not-found", "--timeout="+stepTimeout.String())
 }
@@ -189,37 +189,37 @@ func testSubvolumeGroup(t *testing.T, f testFS) {
 	f.kubectl(t, "delete", "cephsvg", f.name, "--timeout="+stepTimeout.String())
 }
 
-// TestFilesystemTimes is a benchmark: it reports the time from apply to Ready, and a writer's median
+// BenchmarkFilesystem reports the time from apply to Ready, and a writer's median
 // pause during an MDS update and during a manual failover.
-func TestFilesystemTimes(t *testing.T) {
-	f := newTestFS(t, "e2efstimes")
+func BenchmarkFilesystem(b *testing.B) {
+	f := newTestFS(b, "e2efstimes")
 	begun := time.Now()
-	f.create(t)
-	measured(t, "filesystem/apply-to-ready", time.Since(begun))
-	pvc := f.c.createPVC(t, "pvc-cephfs.yaml", "rook-cephfs", f.name)
+	f.create(b)
+	measured(b, "filesystem/apply-to-ready", time.Since(begun))
+	pvc := f.c.createPVC(b, "pvc-cephfs.yaml", "rook-cephfs", f.name)
 	pause := func(disrupt func()) time.Duration {
-		w := f.c.startWriter(t, pvc, "node1")
+		w := f.c.startWriter(b, pvc, "node1")
 		disrupt()
-		testlab.Until(t, stepTimeout, "the rank has a follower", func(context.Context) error {
+		testlab.Until(b, stepTimeout, "the rank has a follower", func(context.Context) error {
 			time.Sleep(3 * time.Second) // polling would slow the failover down
-			if state := f.toolbox(t, "ceph", "fs", "get", f.name); !strings.Contains(state, "up:standby-replay") || !strings.Contains(state, "up:active") {
+			if state := f.toolbox(b, "ceph", "fs", "get", f.name); !strings.Contains(state, "up:standby-replay") || !strings.Contains(state, "up:active") {
 				return fmt.Errorf("the map is %s", state)
 			}
 			return nil
 		})
-		return w.stop(t).LongestPause
+		return w.stop(b).LongestPause
 	}
 	const rounds = 3
 	var manual, update []time.Duration
 	for i := range rounds {
-		manual = append(manual, pause(func() { f.toolbox(t, "ceph", "mds", "fail", f.name+":0") }))
-		update = append(update, pause(func() { f.edit(t, "cephfs", fmt.Sprintf(`{"metadataServer":{"annotations":{"round":"%d"}}}`, i)) }))
+		manual = append(manual, pause(func() { f.toolbox(b, "ceph", "mds", "fail", f.name+":0") }))
+		update = append(update, pause(func() { f.edit(b, "cephfs", fmt.Sprintf(`{"metadataServer":{"annotations":{"round":"%d"}}}`, i)) }))
 	}
 	slices.Sort(manual)
 	slices.Sort(update)
-	measured(t, "filesystem/pause-manual-failover", manual[rounds/2])
-	measured(t, "filesystem/pause-update", update[rounds/2])
-	measured(t, "filesystem/pause-ratio", fmt.Sprintf("%.2f", update[rounds/2].Seconds()/manual[rounds/2].Seconds()))
-	f.deleteVolume(t, pvc)
-	f.awaitGone(t)
+	measured(b, "filesystem/pause-manual-failover", manual[rounds/2])
+	measured(b, "filesystem/pause-update", update[rounds/2])
+	measured(b, "filesystem/pause-ratio", fmt.Sprintf("%.2f", update[rounds/2].Seconds()/manual[rounds/2].Seconds()))
+	f.deleteVolume(b, pvc)
+	f.awaitGone(b)
 }

@@ -380,7 +380,7 @@ func (c *cluster) stores(t *testing.T) []string {
 }
 
 // gone waits until the CephCluster is deleted.
-func (c *cluster) gone(t *testing.T) {
+func (c *cluster) gone(t testing.TB) {
 	t.Helper()
 	testlab.Until(t, stepTimeout, "the CephCluster is gone", func(ctx context.Context) error {
 		s, err := c.state(ctx)
@@ -393,7 +393,7 @@ func (c *cluster) gone(t *testing.T) {
 }
 
 // nothingLeft waits until all cluster objects except kept are deleted.
-func (c *cluster) nothingLeft(t *testing.T, kept ...string) {
+func (c *cluster) nothingLeft(t testing.TB, kept ...string) {
 	t.Helper()
 	users := map[string]bool{
 		"configmaps/rook-ceph-operator-config": true, "configmaps/rook-config-override": true, "configmaps/kube-root-ca.crt": true,
@@ -418,11 +418,24 @@ func (c *cluster) nothingLeft(t *testing.T, kept ...string) {
 	})
 }
 
-// TestDeletion deletes one cluster without cleanup confirmation, leaving hosts untouched, and one
-// with confirmation, destroying its data.
+// TestDeletion deletes a cluster without cleanup confirmation, leaving hosts untouched, and then with
+// confirmation, destroying its data. Each subtest leaves a cluster for the next.
 func TestDeletion(t *testing.T) {
-	t.Run("without confirmation", func(t *testing.T) {
-		c := deletable(t, "e2ekeep", "10Gi")
+	// Small disks, as each byte of them is written and read.
+	c := startWith(t, "e2edelete", testlab.Options{Nodes: 3, Disks: 1, DiskSize: "6Gi"})
+	c.up(t)
+	step := func(name string, run func(*testing.T)) {
+		c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
+		for where, what := range c.disks(t) {
+			if !strings.HasPrefix(what, "osd.") {
+				t.Fatalf("disk %s holds %s", where, what)
+			}
+		}
+		if !t.Run(name, run) {
+			t.FailNow()
+		}
+	}
+	step("without confirmation", func(t *testing.T) {
 		before := c.disks(t)
 		pool := "{apiVersion: ceph.rook.io/v1, kind: CephBlockPool, metadata: {name: needed, namespace: rook-ceph}, spec: {failureDomain: host, replicated: {size: 3}}}"
 		c.lab.Apply(t, pool)
@@ -474,8 +487,7 @@ func TestDeletion(t *testing.T) {
 		measured(t, "deletion/until-taken-up-again", time.Since(begun))
 		c.readBack(t)
 	})
-	t.Run("yes-really-destroy-data", func(t *testing.T) {
-		c := deletable(t, "e2edestroy", "10Gi")
+	step("yes-really-destroy-data", func(t *testing.T) {
 		if c.unwiped(t, false) == nil {
 			t.Fatal("no disk has anything of an OSD at its ends or where copies of the label are: the search would show nothing")
 		}
@@ -493,9 +505,7 @@ func TestDeletion(t *testing.T) {
 		}
 		c.searchSecrets(t)
 	})
-	t.Run("every byte overwritten", func(t *testing.T) {
-		// Small disks, as each byte of them is written and read.
-		c := deletable(t, "e2ewipe", "6Gi")
+	step("every byte overwritten", func(t *testing.T) {
 		if c.unwiped(t, true) == nil {
 			t.Fatal("no disk has a byte that is not zero: the search would show nothing")
 		}
@@ -626,17 +636,4 @@ func (c *cluster) clean(t *testing.T) {
 	if left := c.stores(t); len(left) > 0 {
 		t.Errorf("left on hosts: %v", left)
 	}
-}
-
-// deletable is a lab with a healthy cluster of three nodes with a disk of this size each.
-func deletable(t *testing.T, name, size string) *cluster {
-	t.Helper()
-	c := startWith(t, name, testlab.Options{Nodes: 3, Disks: 1, DiskSize: size})
-	c.up(t)
-	for where, what := range c.disks(t) {
-		if !strings.HasPrefix(what, "osd.") {
-			t.Fatalf("disk %s holds %s", where, what)
-		}
-	}
-	return c
 }

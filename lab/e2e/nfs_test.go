@@ -34,7 +34,7 @@ spec:
 `
 
 // smallFS creates a filesystem with one daemon, no redundancy and no StorageClass.
-func (c *cluster) smallFS(t *testing.T, namespace string) testFS {
+func (c *cluster) smallFS(t testing.TB, namespace string) testFS {
 	t.Helper()
 	f := testFS{c, namespace, uniqueName("fs")}
 	c.lab.Apply(t, fmt.Sprintf(smallFilesystemManifest, f.name, namespace))
@@ -45,7 +45,7 @@ func (c *cluster) smallFS(t *testing.T, namespace string) testFS {
 // testNFS is a CephNFS and a filesystem of the same name.
 type testNFS struct{ testFS }
 
-func newTestNFS(t *testing.T, lab string) testNFS {
+func newTestNFS(t testing.TB, lab string) testNFS {
 	t.Helper()
 	c := start(t, lab, 3)
 	c.up(t)
@@ -53,7 +53,7 @@ func newTestNFS(t *testing.T, lab string) testNFS {
 	return testNFS{c.smallFS(t, ceph.Namespace)}
 }
 
-func (n testNFS) address(t *testing.T, server string) string {
+func (n testNFS) address(t testing.TB, server string) string {
 	t.Helper()
 	service := "service/rook-ceph-nfs-" + n.name + "-" + server
 	return n.kubectl(t, "wait", service, "--for=create", "--timeout="+stepTimeout.String(), "-o", "jsonpath={.spec.clusterIP}")
@@ -61,7 +61,7 @@ func (n testNFS) address(t *testing.T, server string) string {
 
 // client repeats a script on a node until it succeeds, as a hard mount would, and returns its output.
 // $0 is the server's URL.
-func (n testNFS) client(t *testing.T, address, script string) (out string) {
+func (n testNFS) client(t testing.TB, address, script string) (out string) {
 	t.Helper()
 	testlab.Until(t, stepTimeout, script, func(ctx context.Context) error {
 		r, err := n.c.lab.Exec(ctx, "node1", "timeout", "60", "bash", "-eo", "pipefail", "-c", script, "nfs://"+address)
@@ -138,7 +138,7 @@ func (n testNFS) killServer(t *testing.T) {
 	})
 }
 
-func (n testNFS) remove(t *testing.T) {
+func (n testNFS) remove(t testing.TB) {
 	t.Helper()
 	n.kubectl(t, "delete", "cephnfs", n.name, "--ignore-not-found", "--timeout="+stepTimeout.String())
 	// The MDS keeps the session of a stopped server for five minutes.
@@ -151,18 +151,18 @@ func (n testNFS) remove(t *testing.T) {
 	}
 }
 
-// TestNFSTimes is a benchmark: it reports the time until a client can list a new server, and a newly
+// BenchmarkNFS reports the time until a client can list a new server, and a newly
 // declared export.
-func TestNFSTimes(t *testing.T) {
-	n := newTestNFS(t, "e2enfstimes")
+func BenchmarkNFS(b *testing.B) {
+	n := newTestNFS(b, "e2enfstimes")
 	begun := time.Now()
-	n.c.lab.Apply(t, fmt.Sprintf(nfsManifest, n.name))
-	a := n.address(t, "a")
-	n.client(t, a, `until timeout 0.5 nfs-ls "$0/?version=4"; do sleep 0.1; done`)
-	measured(t, "nfs/apply-to-answer", time.Since(begun))
+	n.c.lab.Apply(b, fmt.Sprintf(nfsManifest, n.name))
+	a := n.address(b, "a")
+	n.client(b, a, `until timeout 0.5 nfs-ls "$0/?version=4"; do sleep 0.1; done`)
+	measured(b, "nfs/apply-to-answer", time.Since(begun))
 	begun = time.Now()
-	n.kubectl(t, "patch", "cephnfs", n.name, "--type=merge", "-p", `{"spec":`+n.exports("")+`}`)
-	n.client(t, a, `until nfs-ls "$0/shared?version=4" | grep volumes; do sleep 0.05; done`)
-	measured(t, "nfs/export-to-mountable", time.Since(begun))
-	n.remove(t)
+	n.kubectl(b, "patch", "cephnfs", n.name, "--type=merge", "-p", `{"spec":`+n.exports("")+`}`)
+	n.client(b, a, `until nfs-ls "$0/shared?version=4" | grep volumes; do sleep 0.05; done`)
+	measured(b, "nfs/export-to-mountable", time.Since(begun))
+	n.remove(b)
 }

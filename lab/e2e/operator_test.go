@@ -272,7 +272,7 @@ const idleThreshold = 3 * time.Second
 
 // idle waits until every controller has reconciled and activity has stopped. It returns the time
 // from operator start to the last reconcile.
-func (c *cluster) idle(t *testing.T, limit time.Duration) time.Duration {
+func (c *cluster) idle(t testing.TB, limit time.Duration) time.Duration {
 	t.Helper()
 	reconciles, changed := -1.0, time.Duration(0)
 	var p process
@@ -304,7 +304,7 @@ func (c *cluster) idle(t *testing.T, limit time.Duration) time.Duration {
 }
 
 // kill kills the operator's process at once. What it has logged is kept.
-func (c *cluster) kill(t *testing.T) {
+func (c *cluster) kill(t testing.TB) {
 	t.Helper()
 	c.keepLog(t)
 	if _, err := c.lab.Control.KillOperator(t.Context()); err != nil {
@@ -313,7 +313,7 @@ func (c *cluster) kill(t *testing.T) {
 }
 
 // keepLog saves the operator's container logs for searchSecrets, skipping containers without logs.
-func (c *cluster) keepLog(t *testing.T) {
+func (c *cluster) keepLog(t testing.TB) {
 	t.Helper()
 	pods := c.lab.Kube().CoreV1().Pods(ceph.Namespace)
 	list, err := pods.List(t.Context(), metav1.ListOptions{LabelSelector: "app=rook-ceph-operator"})

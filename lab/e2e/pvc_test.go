@@ -28,7 +28,7 @@ type onPVCs struct{ *replacements }
 
 // startOnPVCs starts a lab without disks, for the device set of cluster-pvc.yaml. The lab's kernel may
 // have no dm-crypt, so the set is not encrypted.
-func startOnPVCs(t *testing.T, name string, count int, portable bool) onPVCs {
+func startOnPVCs(t testing.TB, name string, count int, portable bool) onPVCs {
 	t.Helper()
 	r := onPVCs{&replacements{cluster: startWith(t, name, testlab.Options{Nodes: 3})}}
 	text, err := os.ReadFile(filepath.Join(repository, "deploy/examples/cluster-pvc.yaml"))
@@ -88,7 +88,7 @@ func (r onPVCs) expectSpread(t *testing.T, perNode int) {
 }
 
 // destroyVolumes deletes the cluster with its data, and checks that the PVCs are wiped and gone.
-func (r onPVCs) destroyVolumes(t *testing.T) {
+func (r onPVCs) destroyVolumes(t testing.TB) {
 	t.Helper()
 	volumes := func() []string {
 		return strings.Fields(r.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "pvc", "-o", "jsonpath={..spec.volumeName}"))
@@ -226,32 +226,32 @@ func TestOSDsOnPVCs(t *testing.T) {
 			t.Errorf("%s has data at byte %d: %v", name, at, err)
 		}
 	})
-	t.Run("destroy", r.destroyVolumes)
+	t.Run("destroy", func(t *testing.T) { r.destroyVolumes(t) })
 }
 
-// TestPVCBringUpTime compares six OSDs on PVCs with six on the same disks as host devices. The PVCs
+// BenchmarkPVCBringUp compares six OSDs on PVCs with six on the same disks as host devices. The PVCs
 // come first, so any warm-up counts against them.
-func TestPVCBringUpTime(t *testing.T) {
-	r := startOnPVCs(t, "e2epvctime", 6, false)
+func BenchmarkPVCBringUp(b *testing.B) {
+	r := startOnPVCs(b, "e2epvctime", 6, false)
 	for i := range 6 {
-		r.lab.AddBlockVolume(t, "fast", "10Gi", fmt.Sprint("node", i%3+1))
+		r.lab.AddBlockVolume(b, "fast", "10Gi", fmt.Sprint("node", i%3+1))
 	}
 	healthyAfter := func(name string) (took time.Duration) {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*stepTimeout)
+		ctx, cancel := context.WithTimeout(b.Context(), 2*stepTimeout)
 		defer cancel()
 		stages, err := r.ceph.Up(ctx)
-		noError(t, err)
+		noError(b, err)
 		for _, s := range stages {
 			if s.Name == "HEALTH_OK" || s.Name == "6 OSDs up" {
 				took = max(took, s.At)
 			}
 		}
-		measured(t, "six-osds/"+name, took)
+		measured(b, "six-osds/"+name, took)
 		return took
 	}
 	pvcs := healthyAfter("on-pvcs")
-	r.destroyVolumes(t)
-	r.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "deployment", "rook-ceph-tools") // it has the old cluster's key
+	r.destroyVolumes(b)
+	r.lab.MustKubectl(b, "-n", ceph.Namespace, "delete", "deployment", "rook-ceph-tools") // it has the old cluster's key
 	r.ceph.Patch = ""
-	measured(t, "six-osds/ratio", fmt.Sprintf("%.2f", pvcs.Seconds()/healthyAfter("on-hosts").Seconds()))
+	measured(b, "six-osds/ratio", fmt.Sprintf("%.2f", pvcs.Seconds()/healthyAfter("on-hosts").Seconds()))
 }

@@ -89,7 +89,7 @@ func TestReplacement(t *testing.T) {
 }
 
 // replaceable is a cluster of six OSDs on three nodes, with objects in it.
-func replaceable(t *testing.T) *replacements {
+func replaceable(t testing.TB) *replacements {
 	t.Helper()
 	r := &replacements{cluster: start(t, "e2ereplace", 3, "node1", "node2", "node3")}
 	r.up(t)
@@ -104,18 +104,18 @@ type replacements struct {
 }
 
 // fill writes the objects that must survive everything.
-func (r *replacements) fill(t *testing.T) {
+func (r *replacements) fill(t testing.TB) {
 	t.Helper()
 	r.objectsProgram(t, "put")
 }
 
 // readAll reads and compares every one of them.
-func (r *replacements) readAll(t *testing.T) {
+func (r *replacements) readAll(t testing.TB) {
 	t.Helper()
 	r.objectsProgram(t, "get")
 }
 
-func (r *replacements) objectsProgram(t *testing.T, verb string) {
+func (r *replacements) objectsProgram(t testing.TB, verb string) {
 	t.Helper()
 	n := strconv.Itoa(objectsKept)
 	out, err := r.ceph.Tool(t.Context(), nil, "python3", "-c", objects, verb, n)

@@ -100,7 +100,7 @@ func progressOf(t *testing.T, writers []*writer) (reports []writerReport) {
 	return reports
 }
 
-func (c *cluster) waitForField(t *testing.T, namespace, object, field, value string) {
+func (c *cluster) waitForField(t testing.TB, namespace, object, field, value string) {
 	t.Helper()
 	c.lab.MustKubectl(t, "-n", namespace, "wait", object, "--for=jsonpath={"+field+"}="+value, "--timeout="+stepTimeout.String())
 }

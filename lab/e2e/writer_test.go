@@ -31,13 +31,13 @@ import (
 //	c.verify(t, pvc, "node2", r) // fails on lost writes
 
 // stepContext returns a context that expires after stepTimeout.
-func stepContext(t *testing.T) context.Context {
+func stepContext(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), stepTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-func noError(t *testing.T, err error) {
+func noError(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -47,21 +47,21 @@ func noError(t *testing.T, err error) {
 func uniqueName(prefix string) string { return prefix + "-" + strings.ToLower(rand.Text()[:6]) }
 
 // blockStorage installs the RBD driver and the example pool and classes.
-func (c *cluster) blockStorage(t *testing.T) {
+func (c *cluster) blockStorage(t testing.TB) {
 	t.Helper()
 	noError(t, ceph.LoadDriver(t.Context(), binDir()))
 	noError(t, c.ceph.BlockStorage(stepContext(t)))
 }
 
 // fileStorage installs the CephFS driver and the example filesystem and classes.
-func (c *cluster) fileStorage(t *testing.T) {
+func (c *cluster) fileStorage(t testing.TB) {
 	t.Helper()
 	noError(t, ceph.LoadDriver(t.Context(), binDir()))
 	noError(t, c.ceph.FileStorage(stepContext(t)))
 }
 
 // readExample returns a file of deploy/examples with old, new string pairs replaced.
-func readExample(t *testing.T, name string, replace ...string) string {
+func readExample(t testing.TB, name string, replace ...string) string {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(repository, "deploy", "examples", name))
 	noError(t, err)
@@ -69,7 +69,7 @@ func readExample(t *testing.T, name string, replace ...string) string {
 }
 
 // createExample creates the single object of an example and returns its name.
-func (c *cluster) createExample(t *testing.T, namespace, example string, replace ...string) string {
+func (c *cluster) createExample(t testing.TB, namespace, example string, replace ...string) string {
 	t.Helper()
 	r, err := c.lab.Kubectl(t.Context(), strings.NewReader(readExample(t, example, replace...)), "-n", namespace, "create", "-f", "-", "-o", "jsonpath={.metadata.name}")
 	if err != nil || r.Code != 0 {
@@ -80,7 +80,7 @@ func (c *cluster) createExample(t *testing.T, namespace, example string, replace
 
 // createPVC creates an example PVC in a new namespace and waits until it is
 // bound. The namespace is deleted if the test passes.
-func (c *cluster) createPVC(t *testing.T, example string, replace ...string) ceph.PVC {
+func (c *cluster) createPVC(t testing.TB, example string, replace ...string) ceph.PVC {
 	t.Helper()
 	namespace := uniqueName("volumes")
 	c.lab.MustKubectl(t, "create", "namespace", namespace)
@@ -92,7 +92,7 @@ func (c *cluster) createPVC(t *testing.T, example string, replace ...string) cep
 	return c.createPVCIn(t, namespace, example, replace...)
 }
 
-func (c *cluster) createPVCIn(t *testing.T, namespace, example string, replace ...string) ceph.PVC {
+func (c *cluster) createPVCIn(t testing.TB, namespace, example string, replace ...string) ceph.PVC {
 	t.Helper()
 	pvc := ceph.PVC{Namespace: namespace, Name: c.createExample(t, namespace, example, replace...)}
 	c.volumeOf(t, pvc)
@@ -100,7 +100,7 @@ func (c *cluster) createPVCIn(t *testing.T, namespace, example string, replace .
 }
 
 // volumeOf waits until a PVC is bound and returns its CSI volume.
-func (c *cluster) volumeOf(t *testing.T, pvc ceph.PVC) *corev1.CSIPersistentVolumeSource {
+func (c *cluster) volumeOf(t testing.TB, pvc ceph.PVC) *corev1.CSIPersistentVolumeSource {
 	t.Helper()
 	pv, err := c.ceph.WaitBound(stepContext(t), pvc)
 	noError(t, err)
@@ -126,7 +126,7 @@ type writerReport struct {
 
 // startWriter returns once the writer's first record is acknowledged. interval
 // optionally sets its pause between writes, such as "1s".
-func (c *cluster) startWriter(t *testing.T, pvc ceph.PVC, node string, interval ...string) *writer {
+func (c *cluster) startWriter(t testing.TB, pvc ceph.PVC, node string, interval ...string) *writer {
 	t.Helper()
 	name := uniqueName("writer-" + node)
 	w := &writer{c, pvc.Pod(name, node, append([]string{"csi-standin", "write", name}, interval...)...)}
@@ -137,7 +137,7 @@ func (c *cluster) startWriter(t *testing.T, pvc ceph.PVC, node string, interval 
 	return w
 }
 
-func (w *writer) report(ctx context.Context, t *testing.T) (writerReport, error) {
+func (w *writer) report(ctx context.Context, t testing.TB) (writerReport, error) {
 	t.Helper()
 	r := writerReport{File: w.pod.Name}
 	line, err := w.c.lab.Kube().CoreV1().Pods(w.pod.Namespace).GetLogs(w.pod.Name, &corev1.PodLogOptions{TailLines: new(int64(1))}).DoRaw(ctx)
@@ -151,7 +151,7 @@ func (w *writer) report(ctx context.Context, t *testing.T) (writerReport, error)
 }
 
 // progress waits for another acknowledged write. Any I/O error fails the test.
-func (w *writer) progress(t *testing.T) (r writerReport) {
+func (w *writer) progress(t testing.TB) (r writerReport) {
 	t.Helper()
 	first := -1
 	testlab.Until(t, stepTimeout, w.pod.Name+" writes", func(ctx context.Context) (err error) {
@@ -170,7 +170,7 @@ func (w *writer) progress(t *testing.T) (r writerReport) {
 }
 
 // stop ends the writer after its current write. Any I/O error fails the test.
-func (w *writer) stop(t *testing.T) writerReport {
+func (w *writer) stop(t testing.TB) writerReport {
 	t.Helper()
 	w.progress(t)
 	// The exit code is ignored because the container may end before kill does.
@@ -186,7 +186,7 @@ func (w *writer) stop(t *testing.T) writerReport {
 
 // afterPowerCut returns what a writer had acknowledged when its node lost power, and deletes its pod.
 // The node must run again. The writer may have outlived its mount by a moment, so one error is accepted.
-func (w *writer) afterPowerCut(t *testing.T) writerReport {
+func (w *writer) afterPowerCut(t testing.TB) writerReport {
 	t.Helper()
 	r := writerReport{File: w.pod.Name}
 	testlab.Until(t, stepTimeout, w.pod.Name+" has died", func(ctx context.Context) error {
@@ -207,7 +207,7 @@ func (w *writer) afterPowerCut(t *testing.T) writerReport {
 
 // verify fails the test unless the volume holds every acknowledged record. Use
 // another node than the writer's, so that the data comes from Ceph.
-func (c *cluster) verify(t *testing.T, pvc ceph.PVC, node string, reports ...writerReport) {
+func (c *cluster) verify(t testing.TB, pvc ceph.PVC, node string, reports ...writerReport) {
 	t.Helper()
 	command := []string{"csi-standin", "verify"}
 	for _, r := range reports {
@@ -217,7 +217,7 @@ func (c *cluster) verify(t *testing.T, pvc ceph.PVC, node string, reports ...wri
 }
 
 // runOnVolume runs a command in a new pod, in the volume's root, and returns its output.
-func (c *cluster) runOnVolume(t *testing.T, pvc ceph.PVC, node string, command ...string) string {
+func (c *cluster) runOnVolume(t testing.TB, pvc ceph.PVC, node string, command ...string) string {
 	t.Helper()
 	out, err := c.ceph.RunPod(stepContext(t), pvc.Pod(uniqueName("reader-"+node), node, command...))
 	noError(t, err)
