@@ -43,8 +43,9 @@ up: packages lab binaries csi-standin ## start three Kubernetes nodes, Ceph and 
 down: $(LAB) ## stop the lab and delete its data
 	$(LAB) down
 
-e2e: lab binaries csi-standin kubectl-plugin ## end-to-end tests against real Ceph, each in its own lab
-	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 6h -v ./e2e/...
+qualify: lab binaries csi-standin kubectl-plugin $(TOOLS)/gotestsum ## every lab test, or TESTS, one lab at a time; resumes, and writes qualify/results.tsv
+	@hack/packages jq
+	@hack/qualify $(TOOLS)/gotestsum $(TESTS)
 
 MINUTES ?= 20
 .PHONY: soak
@@ -199,14 +200,16 @@ lint: $(TOOLS)/golangci-lint ## golangci-lint, including go vet, on all modules
 	cd tools && $(TOOLS)/golangci-lint run --config ../.golangci.yml ./...
 	cd test/csidriver && $(TOOLS)/golangci-lint run --build-tags pacific --config ../../.golangci.yml ./...
 
-tools: $(TOOLS)/golangci-lint $(TOOLS)/controller-gen $(TOOLS)/crd-ref-docs ## install the pinned tools into the cache
+tools: $(TOOLS)/golangci-lint $(TOOLS)/controller-gen $(TOOLS)/crd-ref-docs $(TOOLS)/gotestsum ## install the pinned tools into the cache
 
 $(TOOLS)/golangci-lint:
 	hack/golangci-lint $@
 $(TOOLS)/controller-gen:
 	cd tools && go build -o $@ sigs.k8s.io/controller-tools/cmd/controller-gen
+$(TOOLS)/gotestsum:
+	cd tools && go build -o $@ gotest.tools/gotestsum
 $(TOOLS)/crd-ref-docs:
 	cd tools && go build -o $@ github.com/elastic/crd-ref-docs
 
 FORCE:
-.PHONY: help packages lab up down deploy e2e csi-standin e2e-csi binaries kubectl-plugin generate verify assets test test-sample test-full race race-all smoke smoke-ceph smoke-guest fuzz fuzz-api lint tools FORCE
+.PHONY: help packages lab up down deploy qualify csi-standin e2e-csi binaries kubectl-plugin generate verify assets test test-sample test-full race race-all smoke smoke-ceph smoke-guest fuzz fuzz-api lint tools FORCE

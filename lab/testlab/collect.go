@@ -1,6 +1,7 @@
 package testlab
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -21,17 +23,31 @@ import (
 // collectTimeout limits diagnostics collection, since the lab may be unresponsive.
 const collectTimeout = time.Minute
 
-// collectOnFailure collects diagnostics before teardown if the test failed.
+// ArtifactDir returns the directory for the diagnostics of a failed test.
+func (l *Lab) ArtifactDir(t testing.TB) string {
+	root := cmp.Or(os.Getenv(EnvArtifacts), filepath.Join(os.TempDir(), "castellan-lab-artifacts"))
+	return filepath.Join(root, dirName(t.Name()), l.Name)
+}
+
+// collectOnFailure collects diagnostics before teardown if the test failed. It creates their directory
+// within a second of the failure, so that a test that is interrupted later is known to have failed.
 func (l *Lab) collectOnFailure(t testing.TB) {
+	dir := l.ArtifactDir(t)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for !t.Failed() {
+			select {
+			case <-t.Context().Done():
+				return
+			case <-time.After(time.Second):
+			}
+		}
+		_ = os.MkdirAll(dir, 0o755) // Collect reports the error
+	})
 	t.Cleanup(func() {
-		if !t.Failed() {
+		if watching.Wait(); !t.Failed() {
 			return
 		}
-		root := os.Getenv(EnvArtifacts)
-		if root == "" {
-			root = filepath.Join(os.TempDir(), "castellan-lab-artifacts")
-		}
-		dir := filepath.Join(root, dirName(t.Name()), l.Name)
 		ctx, cancel := context.WithTimeout(context.Background(), collectTimeout)
 		defer cancel()
 		if err := l.Collect(ctx, dir); err != nil {

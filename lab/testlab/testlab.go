@@ -205,17 +205,17 @@ func (l *Lab) Config() *rest.Config { return rest.CopyConfig(l.config) }
 // Kube returns an admin client.
 func (l *Lab) Kube() kubernetes.Interface { return l.kube }
 
-// Until tries every 200 ms until try returns nil, and fails the test with its
-// last error when that takes longer than limit.
+// Until repeats try until it returns nil, and fails the test with its last error when that takes
+// longer than limit. It pauses for as long as the last try took, between 200 ms and 2 s, because
+// polling with Ceph's tools would otherwise take a core from the cluster.
 func Until(t testing.TB, limit time.Duration, what string, try func(ctx context.Context) error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
 	begun := time.Now()
 	var last error
 	for {
+		tried := time.Now()
 		err := try(ctx)
 		if err == nil {
 			t.Logf("%s after %.1fs", what, time.Since(begun).Seconds())
@@ -225,7 +225,7 @@ func Until(t testing.TB, limit time.Duration, what string, try func(ctx context.
 		select {
 		case <-ctx.Done():
 			t.Fatalf("waiting %s for %s: %v", limit, what, last)
-		case <-tick.C:
+		case <-time.After(min(max(time.Since(tried), 200*time.Millisecond), 2*time.Second)):
 		}
 	}
 }
