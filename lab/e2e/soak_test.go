@@ -80,6 +80,8 @@ func TestSoak(t *testing.T) {
 	s := &soak{cluster: start(t, "soak", 3, writerNode), random: seeded(t), edits: 1}
 	s.ceph.Patch = managePodBudgets
 	s.startWriters(t)
+	// Ceph averages heartbeat times over 15 minutes, so it warns for that long after a partition.
+	s.toolboxScript(t, "for side in BACK FRONT; do ceph health mute OSD_SLOW_PING_TIME_$side --sticky; done")
 
 	operation := s.deck(
 		fault{name: "drain", begin: s.drainNode},
