@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/ceph/go-ceph/rados"
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -214,16 +216,36 @@ func (cephfsBackend) mount(ctx context.Context, r *csi.NodeStageVolumeRequest) e
 			return err
 		}
 		defer func() { _ = os.Remove(keyFile) }()
-		// ceph-fuse daemonizes once the volume is mounted.
-		cmd := exec.CommandContext(ctx, "ceph-fuse", r.GetStagingTargetPath(), "-c", os.DevNull, "-m", strings.Join(c.Monitors, ","),
-			"--id", r.GetSecrets()["userID"], "--keyfile", keyFile, "--keyring", os.DevNull, "--client_fs", g.fsName, "-r", info.Path,
-			"--admin_socket=", "--log_to_file=false")
-		cmd.Stderr = os.Stderr
-		if err := cmd.Run(); err != nil {
-			return fmt.Errorf("ceph-fuse: %w (see the node plugin's log)", err)
-		}
-		return nil
+		return startFUSE(ctx, r.GetStagingTargetPath(), "-c", os.DevNull, "-m", strings.Join(c.Monitors, ","),
+			"--id", r.GetSecrets()["userID"], "--keyfile", keyFile, "--keyring", os.DevNull, "--client_fs", g.fsName, "-r", info.Path)
 	})
+}
+
+// startFUSE starts ceph-fuse and returns once path is mounted.
+//
+// ceph-fuse must stay in the foreground. As a daemon, version 20.2.4 closes its standard error but goes on
+// logging to that descriptor. Whenever libfuse reuses it for a pipe, log lines end up in the data of files.
+func startFUSE(ctx context.Context, path string, args ...string) error {
+	// It cannot look up the groups of processes in other pods, and would log that for every request.
+	cmd := exec.Command("ceph-fuse", append([]string{path, "-f", "--fuse_set_user_groups=false", "--admin_socket=", "--log_to_file=false"}, args...)...)
+	cmd.Stderr = os.Stderr
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	exited := make(chan error, 1)
+	go func() { exited <- cmd.Wait() }()
+	for {
+		if mounted, err := isMounted(path); mounted || err != nil {
+			return err
+		}
+		select {
+		case err := <-exited:
+			return errors.Join(errors.New("ceph-fuse has exited (see the node plugin's log)"), err)
+		case <-ctx.Done():
+			return errors.Join(ctx.Err(), cmd.Process.Kill())
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
 }
 
 func (cephfsBackend) unmount(_ context.Context, path string) error { return unmount(path) }
