@@ -36,6 +36,9 @@ const (
 	readerNode = "node3"
 	// outage outlasts Ceph's heartbeat grace period of 20 s.
 	outage = 35 * time.Second
+	// operationTimeout allows for both kills of a round to hit a daemon that was just updated. Each then
+	// holds the rollout for five minutes.
+	operationTimeout = 20 * time.Minute
 	// soakInterval is the volume writers' pause between writes, which leaves the CPU to Ceph.
 	soakInterval = "300ms"
 )
@@ -80,8 +83,9 @@ func TestSoak(t *testing.T) {
 	s := &soak{cluster: start(t, "soak", 3, writerNode), random: seeded(t), edits: 1}
 	s.ceph.Patch = managePodBudgets
 	s.startWriters(t)
-	// Ceph averages heartbeat times over 15 minutes, so it warns for that long after a partition.
-	s.toolboxScript(t, "for side in BACK FRONT; do ceph health mute OSD_SLOW_PING_TIME_$side --sticky; done")
+	// These warnings outlast their cause: Ceph averages heartbeat times over 15 minutes, and the mons may
+	// keep an MDS's last report after an election. The writers show whether I/O is blocked.
+	s.toolboxScript(t, "for code in OSD_SLOW_PING_TIME_BACK OSD_SLOW_PING_TIME_FRONT MDS_SLOW_METADATA_IO MDS_SLOW_REQUEST; do ceph health mute $code --sticky; done")
 
 	operation := s.deck(
 		fault{name: "drain", begin: s.drainNode},
@@ -346,7 +350,7 @@ func (s *soak) rollingUpdate(t *testing.T) func() {
 	memory := fmt.Sprintf("%dMi", 64+s.edits)
 	s.patch(t, fmt.Sprintf(`{"spec":{"resources":{"mon":%[1]s,"mgr":%[1]s,"osd":%[1]s}}}`, `{"requests":{"memory":"`+memory+`"}}`))
 	return func() {
-		testlab.Until(t, rolloutTimeout, "the cluster is Ready", s.ready)
+		testlab.Until(t, operationTimeout, "the cluster is Ready", s.ready)
 		deployments, err := s.deployments(t.Context())
 		noError(t, err)
 		for _, state := range rolloutStates(deployments, func(p corev1.PodSpec) bool { return p.Containers[0].Resources.Requests.Memory().String() == memory }) {
@@ -359,12 +363,14 @@ func (s *soak) rotateKeys(t *testing.T) func() {
 	s.edits++
 	s.patch(t, fmt.Sprintf(`{"spec":{"security":{"cephx":{"daemon":%[1]s,"csi":%[1]s}}}}`, fmt.Sprintf(`{"keyRotationPolicy":"KeyGeneration","keyGeneration":%d}`, s.edits)))
 	return func() {
+		rotated := func(object, key string) {
+			s.kubectl(t, "wait", object, fmt.Sprintf("--for=jsonpath={.status.cephx.%s.keyGeneration}=%d", key, s.edits), "--timeout="+operationTimeout.String())
+		}
 		for _, key := range []string{"admin", "mon", "mgr", "osd", "csi"} {
-			s.waitForField(t, ceph.Namespace, "cephcluster/rook-ceph", ".status.cephx."+key+".keyGeneration", strconv.Itoa(s.edits))
+			rotated("cephcluster/rook-ceph", key)
 		}
-		for _, object := range []string{"cephfilesystem/myfs", "cephobjectstore/my-store"} {
-			s.waitForField(t, ceph.Namespace, object, ".status.cephx.daemon.keyGeneration", strconv.Itoa(s.edits))
-		}
+		rotated("cephfilesystem/myfs", "daemon")
+		rotated("cephobjectstore/my-store", "daemon")
 	}
 }
 
