@@ -116,6 +116,14 @@ func TestTrap06StatusWritesEnd(t *testing.T) {
 	if a.Status.ObservedGeneration != a.Generation {
 		t.Errorf("observedGeneration %d, generation %d", a.Status.ObservedGeneration, a.Generation)
 	}
+	w.waitForPhases("b", lostTo("a", "p"))
+	w.eventually("the profile's status", func() string {
+		p := w.profile("p")
+		if w.condition(p, csiv1.ConditionReady, metav1.ConditionTrue, "Published"); p.Status.ActiveReplication != "a" {
+			return "the active replication is " + p.Status.ActiveReplication
+		}
+		return ""
+	})
 	w.quiet(time.Second)
 }
 
