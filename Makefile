@@ -128,7 +128,7 @@ test: assets ## quick unit and envtest suite, covering every controller (no lab)
 SLOW_PACKAGES = $(sort $(dir $(shell grep -rlF --include='*_test.go' testlevel.Slow ./api ./cmd ./internal ./test)))
 
 # The commit's code chooses the sample, so that a run before a push or a rebase predicts that of CI.
-SAMPLE ?= $(shell git ls-tree HEAD api cmd internal test 2>/dev/null | sha256sum | cut -c1-7)
+SAMPLE ?= $(shell git ls-tree HEAD api cmd internal 2>/dev/null | sha256sum | cut -c1-7)
 test-sample: assets ## the packages with slow tests, with crashes and 10 histories chosen by the commit (SAMPLE=hex)
 	@echo "to repeat this sample: make test-sample SAMPLE=$(SAMPLE)"
 	CASTELLAN_CRASH=sample CASTELLAN_SAMPLE=$(SAMPLE) SEEDS=10 $(TEST_ENV) go test -vet=off -timeout 45m $(SLOW_PACKAGES)

@@ -159,7 +159,8 @@ func (b *fixture) normalize(o runtime.Object) (*unstructured.Unstructured, error
 func normalizeStatus(st *cephv1.ClusterStatus) {
 	slices.SortFunc(st.Conditions, func(a, b cephv1.Condition) int { return strings.Compare(string(a.Type), string(b.Type)) })
 	if c := st.CephStatus; c != nil {
-		c.LastChanged, c.LastChecked, c.PreviousHealth, c.Capacity.LastUpdated = "", "", "", ""
+		c.LastChanged, c.LastChecked, c.PreviousHealth = "", "", ""
+		c.Capacity = cephv1.Capacity{TotalBytes: c.Capacity.TotalBytes} // small changes of usage are not written
 	}
 	for i := range st.BlockedBy {
 		st.BlockedBy[i].Since.Reset()
