@@ -783,13 +783,14 @@ func TestStatusOfAnEndedWaitIsCorrected(t *testing.T) {
 	if err := errors.Join(err, waitErr, serveErr, doneErr); err != nil || b.condition("Ready").Status != "False" {
 		t.Fatalf("%v, %+v", err, b.condition("Ready"))
 	}
-	if res.RequeueAfter != time.Second {
+	const soon = 100 * time.Millisecond
+	if res.RequeueAfter != soon {
 		t.Errorf("requeued after %v while the status still shows the wait", res.RequeueAfter)
 	}
 	*cached = *b.keep()
 	_, err = b.reconcile()
 	*cached = *b.keep()
-	if res, _ := b.reconcile(); err != nil || b.condition("Ready").Status != "True" || res.RequeueAfter == time.Second {
+	if res, _ := b.reconcile(); err != nil || b.condition("Ready").Status != "True" || res.RequeueAfter == soon {
 		t.Errorf("with a current cache: %v, %+v, %+v", err, b.condition("Ready"), res)
 	}
 }

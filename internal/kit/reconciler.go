@@ -31,6 +31,9 @@ const (
 	notConvergingAfter = 9
 )
 
+// cacheDelay is how long a write usually takes at most to reach the cache.
+const cacheDelay = 100 * time.Millisecond
+
 // reportTimeout is the report step's own timeout, so that a reconcile that timed out can still be
 // reported.
 const reportTimeout = 15 * time.Second
@@ -162,8 +165,8 @@ func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	defer cancelReport()
 	res, err := p.finish(reportCtx, e)
 	r.env.Metrics.took(r.opt.Name, "pass", time.Since(started))
-	if stale && err == nil && e.outcome != gone && (res.RequeueAfter == 0 || res.RequeueAfter > time.Second) {
-		res.RequeueAfter = time.Second
+	if stale && err == nil && e.outcome != gone && (res.RequeueAfter == 0 || res.RequeueAfter > cacheDelay) {
+		res.RequeueAfter = cacheDelay
 	}
 	return res, err
 }
