@@ -112,6 +112,10 @@ func (bs fixtures) tamper(seed int) (in, out kittest.Act) {
 			}
 			err := b.change(ctx, id, func(d *appsv1.Deployment) {
 				restoreAnnotations(d, took[id])
+				if b.made(ctx, id) && !spec.Replacing(d.Annotations) && *d.Spec.Replicas == 0 {
+					b.t.Logf("osd.%d was scaled down after its Deployment was rebuilt", id)
+					d.Spec.Replicas = new(int32(1)) // the operator leaves that to the user
+				}
 				if d.Annotations[spec.ReplacedAnnotation] == "" && d.Annotations[spec.StateAnnotation] == "" {
 					one := int32(1)
 					d.Spec.Replicas = &one // what it left behind outside of the replacement is the user's
