@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,15 +38,21 @@ func TestMain(m *testing.M) {
 	os.Exit(envtestx.Main(m, &server))
 }
 
+// freeAddress returns an address to listen on. Its loopback IP belongs to this process, so that the
+// tests of other packages cannot take the port in the meantime.
 func freeAddress(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	pid := os.Getpid()
+	ip := net.IPv4(127, byte(pid>>8), byte(pid), byte(2+addresses.Add(1)%250))
+	l, err := net.Listen("tcp", net.JoinHostPort(ip.String(), "0"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = l.Close() }()
 	return l.Addr().String()
 }
+
+var addresses atomic.Int32
 
 // start runs the operator and stops it at the end of the test, which it has to do
 // without an error.
