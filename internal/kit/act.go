@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
@@ -22,19 +23,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// stepper is stored in an action's context for use by Step.
-type stepper interface {
-	effect(ctx context.Context, kind, what string, fn func(ctx context.Context) error) error
-}
-
-type stepKey struct{}
+// actionKey holds the run in the context of a Doer's action.
+type actionKey struct{}
 
 // Step runs fn as a separate numbered effect within an action. An action with several mutations
 // calls Step for each, so that crash tests cover the gaps between them. Outside a reconcile it
 // only calls fn.
 func Step(ctx context.Context, kind, what string, fn func(ctx context.Context) error) error {
-	if s, ok := ctx.Value(stepKey{}).(stepper); ok {
-		return s.effect(ctx, kind, what, fn)
+	if p, ok := ctx.Value(actionKey{}).(*run); ok {
+		return p.effect(ctx, kind, what, fn)
 	}
 	return fn(ctx)
 }
@@ -178,6 +175,8 @@ func (p *run) do(ctx context.Context, action Action, ask confirm) error {
 		return err
 	case Each:
 		return p.each(ctx, a, ask)
+	case Sequence:
+		return p.sequence(ctx, a, ask)
 	case Apply:
 		return p.apply(ctx, a.Object, ask)
 	case Create:
@@ -185,16 +184,30 @@ func (p *run) do(ctx context.Context, action Action, ask confirm) error {
 	case Delete:
 		return p.delete(ctx, a, ask)
 	}
-	if p.ctl.Do == nil {
-		return fmt.Errorf("%s: %T is not a Doer", action, p.ctl.typed)
-	}
 	if err := p.ask(ctx, ask); err != nil {
 		return err
 	}
 	p.actionsRun++
 	return p.effect(ctx, kindOf(action), action.String(), func(ctx context.Context) error {
-		return p.ctl.Do(context.WithValue(ctx, stepKey{}, stepper(p)), p.obj, action)
+		if patch, ok := action.(Patch); ok {
+			return p.patch(ctx, patch)
+		}
+		if p.ctl.Do == nil {
+			return fmt.Errorf("%T is not a Doer", p.ctl.typed)
+		}
+		return p.ctl.Do(context.WithValue(ctx, actionKey{}, p), p.obj, action)
 	})
+}
+
+// sequence executes steps until one fails. They share one check.
+func (p *run) sequence(ctx context.Context, s Sequence, ask confirm) error {
+	once := sync.OnceValue(func() error { return p.ask(ctx, ask) })
+	for _, step := range s.Steps {
+		if err := p.do(ctx, step, func(context.Context) error { return once() }); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // each executes all actions, even if some fail.
@@ -394,7 +407,8 @@ func (p *run) delete(ctx context.Context, d Delete, ask confirm) error {
 	if want.GetUID() != "" && want.GetUID() != live.GetUID() {
 		return nil // same name, different object
 	}
-	if !live.GetDeletionTimestamp().IsZero() {
+	forcible := d.Force && ptr.Deref(live.GetDeletionGracePeriodSeconds(), 1) > 0
+	if !live.GetDeletionTimestamp().IsZero() && !forcible {
 		p.terminating = name
 		return nil
 	}
@@ -406,13 +420,12 @@ func (p *run) delete(ctx context.Context, d Delete, ask confirm) error {
 	if rv := want.GetResourceVersion(); rv != "" {
 		pre.ResourceVersion = &rv
 	}
-	propagation := cmp.Or(d.Propagation, metav1.DeletePropagationBackground)
+	opts := []client.DeleteOption{client.Preconditions(pre), client.PropagationPolicy(cmp.Or(d.Propagation, metav1.DeletePropagationBackground))}
+	if d.Force {
+		opts = append(opts, client.GracePeriodSeconds(0))
+	}
 	return p.effect(ctx, "delete", "deleting "+name, func(ctx context.Context) error {
-		err := p.env.Client.Delete(ctx, live, client.Preconditions(pre), client.PropagationPolicy(propagation))
-		if apierrors.IsNotFound(err) {
-			return nil
-		}
-		return err
+		return client.IgnoreNotFound(p.env.Client.Delete(ctx, live, opts...))
 	})
 }
 

@@ -32,7 +32,7 @@ type Plan struct {
 	// set becomes a precondition. Propagation is background.
 	Delete []Object
 	// Do holds changes outside Kubernetes, or changes that need a specific order. A reconcile that
-	// ran a Doer action is requeued immediately.
+	// ran a Patch or a Doer action is requeued immediately.
 	Do []Action
 
 	// IfUnchanged lists cached objects that the plan was derived from. Before the first effect, kit
@@ -149,6 +149,17 @@ func (e Each) String() string {
 	return strings.Join(all, ", ")
 }
 
+// Sequence runs its steps in order and stops at the first failure. A check around it runs once, before
+// the first step that has an effect. Each step is an effect of its own, so a crash may come between two.
+type Sequence struct {
+	// What describes the whole: "deleting pools and configuration".
+	What  string
+	Steps []Action
+}
+
+// String implements Action.
+func (s Sequence) String() string { return s.What }
+
 // Create is Plan.Create as an Action.
 type Create struct{ Object Object }
 
@@ -163,6 +174,9 @@ type Delete struct {
 	// IgnoreSkipLabel deletes the object despite kube.SkipLabel. Use it when the operator set that
 	// label itself.
 	IgnoreSkipLabel bool
+	// Force deletes a pod without a grace period, even if it is terminating already. Its containers
+	// may keep running.
+	Force bool
 }
 
 // String implements Action.

@@ -17,7 +17,7 @@ type Request struct {
 	Key        Key
 	// Now is the start time of the reconcile. Use it for all time comparisons.
 	Now time.Time
-	// DryRunClient serves DryRun.
+	// DryRunClient serves DryRun and DryRunCreate.
 	DryRunClient client.Client
 }
 
@@ -54,6 +54,11 @@ func DryRun(ctx context.Context, obj, result Object) error {
 		return fmt.Errorf("applying %s as a dry run: %w", Name(obj), err)
 	}
 	return runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, result)
+}
+
+// DryRunCreate returns the error with which the API server would refuse to create obj.
+func DryRunCreate(ctx context.Context, obj Object) error {
+	return RequestOf(ctx).DryRunClient.Create(ctx, obj, client.DryRunAll)
 }
 
 type primaryKey struct{}

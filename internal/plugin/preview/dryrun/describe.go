@@ -148,6 +148,8 @@ func (c *reconciliation) step(ctx context.Context, action kit.Action, checks []s
 			}
 		}
 		return c.step(ctx, a.Then, checks)
+	case kit.Sequence:
+		return c.step(ctx, kit.Each(a.Steps), checks)
 	case interface{ Steps() kit.Each }:
 		return c.step(ctx, a.Steps(), checks)
 	case kit.Each:
