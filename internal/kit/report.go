@@ -3,6 +3,7 @@ package kit
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -10,11 +11,13 @@ import (
 	"sync"
 	"time"
 
+	jsonpatch "github.com/evanphx/json-patch/v5"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -193,9 +196,12 @@ func (p *run) statusPatch(base Object, e runResult) (body []byte, transitioned b
 	if err := p.canonical(base, &want); err != nil {
 		return nil, false, err
 	}
-	diff := mergeDiff(was, want)
-	if len(diff) == 0 {
+	if reflect.DeepEqual(was, want) {
 		return nil, false, nil
+	}
+	diff, err := mergePatch(was, want)
+	if err != nil {
+		return nil, false, err
 	}
 	body, err = json.Marshal(map[string]any{
 		"metadata": map[string]any{"resourceVersion": base.GetResourceVersion()},
@@ -220,7 +226,9 @@ func (p *run) desiredStatus(was map[string]any, e runResult) (map[string]any, er
 		// Conditions are merged by type from Plan.Conditions.
 		delete(observed, "conditions")
 		delete(planned, "conditions")
-		mergeApply(want, mergeDiff(observed, planned))
+		if want, err = withChanges(was, observed, planned); err != nil {
+			return nil, err
+		}
 	}
 	if p.opt.Report.Shared {
 		return want, nil
@@ -356,44 +364,31 @@ func orEmpty(m map[string]any) map[string]any {
 	return m
 }
 
-// mergeDiff returns the JSON merge patch from one value to another.
-func mergeDiff(from, to map[string]any) map[string]any {
-	diff := map[string]any{}
-	for key, val := range to {
-		old, had := from[key]
-		a, aok := old.(map[string]any)
-		b, bok := val.(map[string]any)
-		switch {
-		case had && aok && bok:
-			if d := mergeDiff(a, b); len(d) > 0 {
-				diff[key] = d
-			}
-		case !had || !reflect.DeepEqual(old, val):
-			diff[key] = val
-		}
+// mergePatch returns the JSON merge patch from one value to another.
+func mergePatch(from, to map[string]any) (json.RawMessage, error) {
+	original, fromErr := json.Marshal(from)
+	modified, toErr := json.Marshal(to)
+	if err := errors.Join(fromErr, toErr); err != nil {
+		return nil, err
 	}
-	for key := range from {
-		if _, ok := to[key]; !ok {
-			diff[key] = nil
-		}
-	}
-	return diff
+	return jsonpatch.CreateMergePatch(original, modified)
 }
 
-// mergeApply applies a JSON merge patch to a value.
-func mergeApply(to, diff map[string]any) {
-	for key, val := range diff {
-		if val == nil {
-			delete(to, key)
-			continue
-		}
-		sub, ok := val.(map[string]any)
-		if have, isMap := to[key].(map[string]any); ok && isMap {
-			mergeApply(have, sub)
-			continue
-		}
-		to[key] = runtime.DeepCopyJSONValue(val)
+// withChanges returns a copy of base with the changes from one value to another.
+func withChanges(base, from, to map[string]any) (map[string]any, error) {
+	patch, patchErr := mergePatch(from, to)
+	doc, docErr := json.Marshal(base)
+	if err := errors.Join(patchErr, docErr); err != nil {
+		return nil, err
 	}
+	doc, err := jsonpatch.MergePatch(doc, patch)
+	if err != nil {
+		return nil, err
+	}
+	// Unlike encoding/json, this keeps integers as int64.
+	var changed map[string]any
+	err = utiljson.Unmarshal(doc, &changed)
+	return changed, err
 }
 
 func isNil(obj Object) bool {
