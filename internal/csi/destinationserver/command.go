@@ -2,8 +2,6 @@ package destinationserver
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -16,21 +14,12 @@ import (
 	"github.com/csi-addons/spec/lib/go/replication"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
 
 	"github.com/castellan-storage/castellan/internal/csi/destination"
 )
 
 // defaultDir is where the pods of CSI drivers mount their configuration.
 const defaultDir = "/etc/ceph-csi-config"
-
-// Listen specifies where a Server is reached.
-type Listen struct {
-	// Address is unix:///path or tcp://host:port. TCP needs a certificate.
-	Address string
-	// Cert and Key are PEM files. ClientCA is an optional CA bundle for verifying clients.
-	Cert, Key, ClientCA string
-}
 
 // cephHelp describes the flag that gives access to Ceph.
 const cephHelp = "directory with the files userID and userKey of a Ceph user (a mounted Secret rook-csi-rbd-provisioner), as DIR or PROFILE=DIR; may be repeated; if unset, Ceph is not queried"
@@ -69,7 +58,7 @@ func (f fallback) PoolName(ctx context.Context, profile string, pool int64) (str
 // Command is "replication-destination", the server. version is the program's.
 func Command(version string, dial Dial) *cobra.Command {
 	s := &Server{Version: version}
-	var l Listen
+	var address string
 	var pools, keyDirs []string
 	cmd := &cobra.Command{
 		Use:   "replication-destination",
@@ -83,14 +72,11 @@ func Command(version string, dial Dial) *cobra.Command {
 			s.Pools, s.Ceph = given, ceph
 			ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 			defer stop()
-			return Run(ctx, s, l)
+			return Run(ctx, s, address)
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&l.Address, "listen", "unix:///csi/csi-addons.sock", "unix:///path, or tcp://host:port with a certificate")
-	f.StringVar(&l.Cert, "tls-cert", "", "certificate, PEM")
-	f.StringVar(&l.Key, "tls-key", "", "key of the certificate, PEM")
-	f.StringVar(&l.ClientCA, "tls-client-ca", "", "CA bundle (PEM) for verifying clients; if empty, clients are not authenticated")
+	f.StringVar(&address, "listen", "unix:///csi/csi-addons.sock", "the socket, as unix:///path")
 	f.StringVar(&s.Dir, "config-dir", defaultDir, "directory with config.json and cluster-mapping.json")
 	f.StringVar(&s.Name, "driver-name", "rbd.csi.ceph.com", "name of the CSI driver whose volumes are looked up")
 	f.StringArrayVar(&pools, "pool", nil, "name of a pool, as PROFILE:ID=NAME; may be repeated")
@@ -132,79 +118,33 @@ func ExplainCommand(dial Dial) *cobra.Command {
 	return cmd
 }
 
-// Run serves until ctx ends, then waits for in-flight requests.
-func Run(ctx context.Context, s *Server, l Listen) error {
-	listener, options, err := l.open(ctx)
+// Run serves at address, which is unix:///path, until ctx ends. It then waits for in-flight requests.
+func Run(ctx context.Context, s *Server, address string) error {
+	listener, err := listen(ctx, address)
 	if err != nil {
 		return err
 	}
-	g := grpc.NewServer(options...)
+	g := grpc.NewServer()
 	replication.RegisterControllerServer(g, s)
 	identity.RegisterIdentityServer(g, s)
 	stop := context.AfterFunc(ctx, g.GracefulStop)
 	defer stop()
 	if err := g.Serve(listener); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
-		return fmt.Errorf("serving on %s: %w", l.Address, err)
+		return fmt.Errorf("serving on %s: %w", address, err)
 	}
 	return nil
 }
 
-func (l Listen) open(ctx context.Context) (net.Listener, []grpc.ServerOption, error) {
-	var lc net.ListenConfig
-	if path, ok := strings.CutPrefix(l.Address, "unix://"); ok {
-		// Remove a stale socket left by a previous process.
-		if info, err := os.Lstat(path); err == nil && info.Mode()&os.ModeSocket != 0 {
-			if err := os.Remove(path); err != nil {
-				return nil, nil, fmt.Errorf("removing the old socket: %w", err)
-			}
-		}
-		listener, err := lc.Listen(ctx, "unix", path)
-		if err != nil {
-			return nil, nil, fmt.Errorf("listening on %s: %w", l.Address, err)
-		}
-		return listener, nil, nil
-	}
-	address, ok := strings.CutPrefix(l.Address, "tcp://")
+func listen(ctx context.Context, address string) (net.Listener, error) {
+	path, ok := strings.CutPrefix(address, "unix://")
 	if !ok {
-		return nil, nil, fmt.Errorf("listening on %q: write unix:///path or tcp://host:port", l.Address)
+		return nil, fmt.Errorf("--listen: %q is not of the form unix:///path", address)
 	}
-	cfg, err := l.tls()
-	if err != nil {
-		return nil, nil, err
-	}
-	listener, err := lc.Listen(ctx, "tcp", address)
-	if err != nil {
-		return nil, nil, fmt.Errorf("listening on %s: %w", l.Address, err)
-	}
-	return listener, []grpc.ServerOption{grpc.Creds(credentials.NewTLS(cfg))}, nil
-}
-
-// tls reads the certificate again for each connection, so that it can be renewed.
-func (l Listen) tls() (*tls.Config, error) {
-	if l.Cert == "" || l.Key == "" {
-		return nil, fmt.Errorf("listening on %s: a certificate and its key are needed for TCP", l.Address)
-	}
-	load := func() (*tls.Certificate, error) {
-		cert, err := tls.LoadX509KeyPair(l.Cert, l.Key)
-		if err != nil {
-			return nil, fmt.Errorf("reading the certificate: %w", err)
+	// Remove a stale socket left by a previous process.
+	if info, err := os.Lstat(path); err == nil && info.Mode()&os.ModeSocket != 0 {
+		if err := os.Remove(path); err != nil {
+			return nil, fmt.Errorf("removing the old socket: %w", err)
 		}
-		return &cert, nil
 	}
-	if _, err := load(); err != nil {
-		return nil, err
-	}
-	cfg := &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return load() }}
-	if l.ClientCA == "" {
-		return cfg, nil
-	}
-	pem, err := os.ReadFile(l.ClientCA)
-	if err != nil {
-		return nil, fmt.Errorf("reading the client CA bundle: %w", err)
-	}
-	cfg.ClientCAs, cfg.ClientAuth = x509.NewCertPool(), tls.RequireAndVerifyClientCert
-	if !cfg.ClientCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("reading the client CA bundle: %s contains no certificates", l.ClientCA)
-	}
-	return cfg, nil
+	return new(net.ListenConfig).Listen(ctx, "unix", path)
 }

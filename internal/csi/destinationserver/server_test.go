@@ -3,28 +3,17 @@ package destinationserver_test
 import (
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
-	"math/big"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/csi-addons/spec/lib/go/identity"
 	"github.com/csi-addons/spec/lib/go/replication"
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
@@ -180,107 +169,50 @@ func TestGetReplicationDestinationInfo(t *testing.T) {
 	}
 }
 
-// certificate creates a certificate for 127.0.0.1 that is its own authority.
-func certificate(t *testing.T) (cert, key string, pool *x509.CertPool) {
-	t.Helper()
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "test"}, NotAfter: time.Now().Add(time.Hour), IsCA: true,
-		BasicConstraintsValid: true, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	rawKey, err := x509.MarshalECPrivateKey(private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	d := t.TempDir()
-	cert, key = filepath.Join(d, "tls.crt"), filepath.Join(d, "tls.key")
-	certPEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	for file, raw := range map[string][]byte{cert: certPEM, key: pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: rawKey})} {
-		if err := os.WriteFile(file, raw, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	pool = x509.NewCertPool()
-	pool.AppendCertsFromPEM(certPEM)
-	return cert, key, pool
-}
-
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = l.Close() }()
-	return l.Addr().String()
-}
-
-// TestServe asks a running server through a socket, and through TCP with TLS.
 func TestServe(t *testing.T) {
-	cert, key, pool := certificate(t)
-	socket := filepath.Join(t.TempDir(), "s.sock")
-	address := freePort(t)
-	for name, tt := range map[string]struct {
-		listen destinationserver.Listen
-		target string
-		creds  credentials.TransportCredentials
-	}{
-		"unix": {listen: destinationserver.Listen{Address: "unix://" + socket}, target: "unix://" + socket, creds: insecure.NewCredentials()},
-		"tls": {listen: destinationserver.Listen{Address: "tcp://" + address, Cert: cert, Key: key}, target: address,
-			creds: credentials.NewTLS(&tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12})},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := &destinationserver.Server{Dir: dir(t, c1, ""), Name: "rbd.csi.ceph.com", Version: "1", Pools: destinationserver.NoPools{}}
-			ctx, cancel := context.WithCancel(t.Context())
-			done := make(chan error, 1)
-			go func() { done <- destinationserver.Run(ctx, s, tt.listen) }()
-			conn, err := grpc.NewClient(tt.target, grpc.WithTransportCredentials(tt.creds))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = conn.Close() }()
-			id, err := identity.NewIdentityClient(conn).GetIdentity(ctx, &identity.GetIdentityRequest{}, grpc.WaitForReady(true))
-			if err != nil || id.GetName() != "rbd.csi.ceph.com" || id.GetVendorVersion() != "1" {
-				t.Fatalf("identity %v %v", id, err)
-			}
-			caps, err := identity.NewIdentityClient(conn).GetCapabilities(ctx, &identity.GetCapabilitiesRequest{})
-			if err != nil || len(caps.GetCapabilities()) != 2 || caps.GetCapabilities()[1].GetVolumeReplication().GetType() != identity.Capability_VolumeReplication_GET_REPLICATION_DESTINATION_INFO {
-				t.Errorf("capabilities %v %v", caps, err)
-			}
-			probe, err := identity.NewIdentityClient(conn).Probe(ctx, &identity.ProbeRequest{})
-			if err != nil || !probe.GetReady().GetValue() {
-				t.Errorf("probe %v %v", probe, err)
-			}
-			c := replication.NewControllerClient(conn)
-			res, err := c.GetReplicationDestinationInfo(ctx, &replication.GetReplicationDestinationInfoRequest{ReplicationSource: volumeSource(plain)})
-			if err != nil || res.GetReplicationDestination().GetVolume().GetVolumeId() != strings.Replace(plain, "0005-plain", "0001-r", 1) {
-				t.Errorf("destination %v %v", res, err)
-			}
-			if _, err := c.PromoteVolume(ctx, &replication.PromoteVolumeRequest{}); status.Code(err) != codes.Unimplemented {
-				t.Errorf("another question: %v", err)
-			}
-			// The file is read again for each request.
-			if err := os.WriteFile(filepath.Join(s.Dir, "config.json"), []byte("[]"), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := c.GetReplicationDestinationInfo(ctx, &replication.GetReplicationDestinationInfoRequest{ReplicationSource: volumeSource(plain)}); status.Code(err) != codes.NotFound {
-				t.Errorf("after the change: %v", err)
-			}
-			cancel()
-			if err := <-done; err != nil {
-				t.Error(err)
-			}
-		})
+	address := "unix://" + filepath.Join(t.TempDir(), "s.sock")
+	s := &destinationserver.Server{Dir: dir(t, c1, ""), Name: "rbd.csi.ceph.com", Version: "1", Pools: destinationserver.NoPools{}}
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() { done <- destinationserver.Run(ctx, s, address) }()
+	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, l := range []destinationserver.Listen{{Address: "tcp://127.0.0.1:0"}, {Address: "127.0.0.1:0"}, {Address: "tcp://127.0.0.1:0", Cert: "/none", Key: "/none"}} {
-		if err := destinationserver.Run(t.Context(), &destinationserver.Server{}, l); err == nil {
-			t.Errorf("%+v was accepted", l)
-		}
+	defer func() { _ = conn.Close() }()
+	id, err := identity.NewIdentityClient(conn).GetIdentity(ctx, &identity.GetIdentityRequest{}, grpc.WaitForReady(true))
+	if err != nil || id.GetName() != "rbd.csi.ceph.com" || id.GetVendorVersion() != "1" {
+		t.Fatalf("identity %v %v", id, err)
+	}
+	caps, err := identity.NewIdentityClient(conn).GetCapabilities(ctx, &identity.GetCapabilitiesRequest{})
+	if err != nil || len(caps.GetCapabilities()) != 2 || caps.GetCapabilities()[1].GetVolumeReplication().GetType() != identity.Capability_VolumeReplication_GET_REPLICATION_DESTINATION_INFO {
+		t.Errorf("capabilities %v %v", caps, err)
+	}
+	probe, err := identity.NewIdentityClient(conn).Probe(ctx, &identity.ProbeRequest{})
+	if err != nil || !probe.GetReady().GetValue() {
+		t.Errorf("probe %v %v", probe, err)
+	}
+	c := replication.NewControllerClient(conn)
+	res, err := c.GetReplicationDestinationInfo(ctx, &replication.GetReplicationDestinationInfoRequest{ReplicationSource: volumeSource(plain)})
+	if err != nil || res.GetReplicationDestination().GetVolume().GetVolumeId() != strings.Replace(plain, "0005-plain", "0001-r", 1) {
+		t.Errorf("destination %v %v", res, err)
+	}
+	if _, err := c.PromoteVolume(ctx, &replication.PromoteVolumeRequest{}); status.Code(err) != codes.Unimplemented {
+		t.Errorf("another question: %v", err)
+	}
+	// The file is read again for each request.
+	if err := os.WriteFile(filepath.Join(s.Dir, "config.json"), []byte("[]"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.GetReplicationDestinationInfo(ctx, &replication.GetReplicationDestinationInfoRequest{ReplicationSource: volumeSource(plain)}); status.Code(err) != codes.NotFound {
+		t.Errorf("after the change: %v", err)
+	}
+	cancel()
+	if err := <-done; err != nil {
+		t.Error(err)
+	}
+	if err := destinationserver.Run(t.Context(), s, "tcp://127.0.0.1:0"); err == nil {
+		t.Error("a TCP address was accepted")
 	}
 }
 
