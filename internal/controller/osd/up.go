@@ -3,7 +3,6 @@ package osd
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -51,9 +50,6 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 			add("OSDPurged", "PVC %s holds an osd.%d that Ceph no longer has: once all PGs are active+clean, delete the OSD's PVCs to get a new OSD", m.Volumes.Data, m.ID)
 		}
 	}
-	if more := len(parts) - 4; more > 0 {
-		parts = append(parts[:4], fmt.Sprintf("and %d more", more))
-	}
-	c.Message = strings.Join(parts, "; ")
+	c.Message = kit.FewOf(parts, "; ")
 	return c
 }

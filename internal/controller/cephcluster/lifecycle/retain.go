@@ -286,7 +286,7 @@ func releaseRetained(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 		p.Events = append(p.Events, kit.Event{Reason: "ClusterRetained", Message: fmt.Sprintf(
 			"the disks and the mons' stores of the Ceph cluster %s are untouched; retained objects: %s. A new CephCluster in namespace %s will adopt the cluster. "+
 				"To destroy it, create one with spec.cleanupPolicy.confirmation: %s and delete that",
-			observed.Cluster.FSID, joinNames(names), cl.Namespace, cephv1.DeleteDataDirOnHostsConfirmation)})
+			observed.Cluster.FSID, kit.Few(names), cl.Namespace, cephv1.DeleteDataDirOnHostsConfirmation)})
 	}
 }
 

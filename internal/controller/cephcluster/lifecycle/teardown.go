@@ -324,16 +324,6 @@ func blocked(reason, message, hint string, after time.Duration, stuck bool) kit.
 	}
 }
 
-// maxNames limits the number of names in a message.
-const maxNames = 20
-
-func joinNames(names []string) string {
-	if len(names) <= maxNames {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
-}
-
 // finishDeletion deletes leftovers and leaves owned objects to garbage collection. Retained
 // objects are deleted only together with the data.
 func finishDeletion(cl *cephv1.CephCluster, observed Observed) kit.Plan {
@@ -372,7 +362,7 @@ func destroy(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	case err != nil || storedErr != nil:
 		return kit.Plan{Err: cmp.Or(err, storedErr)}
 	case len(all) > 0 && observed.Cluster.FSID == "":
-		return blocked("IdentityLost", "the cluster's fsid is unknown, so disk ownership cannot be verified on these hosts: "+joinNames(all.Names()),
+		return blocked("IdentityLost", "the cluster's fsid is unknown, so disk ownership cannot be verified on these hosts: "+kit.Few(all.Names()),
 			"restore Secret "+identity.Secret+" from a backup, or remove spec.cleanupPolicy.confirmation", blockedRequeue, true)
 	case len(all) > 0 && identityMismatch(cl, observed.Cluster.FSID) != "":
 		return blocked("IdentityMismatch", identityMismatch(cl, observed.Cluster.FSID)+": refusing to wipe disks that may belong to another cluster",
@@ -381,7 +371,7 @@ func destroy(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return blocked("IdentityMismatch", fmt.Sprintf("Secret %s names the cluster %s, and when the cleanup began it was %s: refusing to wipe disks that may belong to another cluster", identity.Secret, observed.Cluster.FSID, l.StoredFSID),
 			"restore the correct Secret "+identity.Secret+", or remove spec.cleanupPolicy.confirmation", blockedRequeue, true)
 	case len(all) > 0 && (!l.Listed || !maps.Equal(data, stored)):
-		p := blocked("CleanupPreparing", "the hosts to clean are "+joinNames(all.Names()), "", time.Second, false)
+		p := blocked("CleanupPreparing", "the hosts to clean are "+kit.Few(all.Names()), "", time.Second, false)
 		p.Apply = []kit.Object{hostsMap(observed.Cluster, data)}
 		return p
 	case len(l.Workloads) > 0 || len(running) > 0:
@@ -455,7 +445,7 @@ func stop(l *Deletion, running []string) kit.Plan {
 		hints = append(hints, "remove the label "+kube.SkipLabel)
 	}
 	if running = slices.Concat(running, fenced); len(running) > 0 {
-		message += "; remaining: " + joinNames(running)
+		message += "; remaining: " + kit.Few(running)
 	}
 	p := blocked("StoppingDaemons", message, strings.Join(hints, "; "), 2*time.Second, stuck)
 	for _, name := range slices.Sorted(maps.Keys(l.Jobs)) {
@@ -532,7 +522,7 @@ func clean(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.P
 	if len(busy)+len(failing) == 0 {
 		end, deletions := finishDeletion(cl, observed), deleteOSDVolumes(l.Sets, hosts)
 		if keys := keysToDelete(l, deletions); len(keys) > 0 {
-			end, done = blocked("DeletingKeys", "the encryption keys are being deleted: "+joinNames(keys),
+			end, done = blocked("DeletingKeys", "the encryption keys are being deleted: "+kit.Few(keys),
 				"see the condition EncryptionKeysAvailable; to leave a key behind, remove the annotation "+osdkey.DiscardAnnotation+" from its Secret", 2*time.Second, false), nil
 		}
 		end.Do = append(deletions, end.Do...)
@@ -550,11 +540,11 @@ func clean(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.P
 // waiting returns a plan that reports cleanup progress, failures first.
 func waiting(busy, failing []string, hosts int) kit.Plan {
 	if len(failing) == 0 {
-		return blocked("CleaningHosts", fmt.Sprintf("%d of %d hosts are being cleaned: %s", len(busy), hosts, joinNames(busy)), "", blockedRequeue, false)
+		return blocked("CleaningHosts", fmt.Sprintf("%d of %d hosts are being cleaned: %s", len(busy), hosts, kit.Few(busy)), "", blockedRequeue, false)
 	}
 	message := fmt.Sprintf("%d of %d hosts could not be cleaned: %s", len(failing), hosts, strings.Join(failing, "; "))
 	if len(busy) > 0 {
-		message += fmt.Sprintf("; %d are being cleaned: %s", len(busy), joinNames(busy))
+		message += fmt.Sprintf("; %d are being cleaned: %s", len(busy), kit.Few(busy))
 	}
 	return blocked("HostCleanupFailed", message, "cleanup will be retried; to skip a permanently lost host, list it in the annotation "+cleanup.SkipAnnotation+" of this object, which leaves its data in place",
 		blockedRequeue, true)

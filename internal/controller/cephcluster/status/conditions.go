@@ -1,7 +1,6 @@
 package status
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -46,15 +45,11 @@ type finding struct{ reason, message string }
 
 // text joins the first few findings.
 func text(list []finding) string {
-	const limit = 6
-	var parts []string
-	for _, f := range list[:min(len(list), limit)] {
-		parts = append(parts, f.message)
+	var messages []string
+	for _, f := range list {
+		messages = append(messages, f.message)
 	}
-	if len(list) > limit {
-		parts = append(parts, fmt.Sprintf("and %d more", len(list)-limit))
-	}
-	return strings.Join(parts, "; ")
+	return kit.FewOf(messages, "; ")
 }
 
 // assess sorts the differences into work in progress and problems that need a person.
