@@ -16,6 +16,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // fields are the spec fields that configure a type of pod.
@@ -25,7 +27,7 @@ const cephImage = "spec.cephVersion.image"
 
 func fieldsOf(labels map[string]string) fields {
 	key := strings.TrimPrefix(labels["app"], "rook-ceph-")
-	resources := key
+	resources, daemon := key, names.DaemonOfApp(labels["app"])
 	switch {
 	case strings.Contains(key, ".csi.ceph.com-"):
 		at := "spec.nodePlugin"
@@ -39,25 +41,10 @@ func fieldsOf(labels map[string]string) fields {
 			f.resources = "the resources" + of
 		}
 		return f
-	case key == "mds":
-		const at = "spec.metadataServer."
-		of := " of CephFilesystem " + labels["rook_file_system"]
-		return fields{at + "placement" + of, at + "resources" + of, "spec.metadataServer" + of, at + "livenessProbe and startupProbe" + of, cephImage}
-	case key == "rgw":
-		of := " of CephObjectStore " + labels["rook_object_store"]
-		return fields{"spec.gateway.placement" + of, "spec.gateway.resources" + of, "spec.gateway" + of, "spec.healthCheck" + of, cephImage}
-	case key == "nfs":
-		const at = "spec.server."
-		of := " of CephNFS " + labels["ceph_nfs"]
-		return fields{at + "placement" + of, at + "resources" + of, "spec.server" + of, at + "livenessProbe" + of, at + "image" + of}
+	case daemon.OwnerKind != "":
+		return childFields(daemon, labels)
 	case key == "ceph-cosi-driver":
 		return fields{"spec.placement", "spec.resources", "the CephCOSIDriver", "the driver's log", "spec.image and spec.objectProvisionerImage"}
-	case key == "nvmeof":
-		of := " of CephNVMeOFGateway " + labels["app.kubernetes.io/part-of"]
-		return fields{"spec.placement" + of, "spec.resources" + of, "the spec" + of, "spec.livenessProbe" + of, "spec.image" + of}
-	case key == "rbd-mirror" || key == "fs-mirror":
-		of := " of the " + map[string]string{"rbd-mirror": "CephRBDMirror", "fs-mirror": "CephFilesystemMirror"}[key]
-		return fields{"spec.placement" + of, "spec.resources" + of, "the spec" + of, "the daemon's log", cephImage}
 	case key == "detect-version" || key == "image-facts" || key == "network-check":
 		key, resources = "cmdreporter", "cmd-reporter"
 	case strings.HasPrefix(key, "osd-"):
@@ -67,6 +54,25 @@ func fieldsOf(labels map[string]string) fields {
 		"spec.placement." + key, "spec.resources." + resources,
 		"the key " + key + " or all of spec.annotations, spec.labels and spec.priorityClassNames", "spec.healthCheck.livenessProbe and startupProbe", cephImage,
 	}
+}
+
+// childFields returns the fields of the child resource that runs a daemon.
+func childFields(d names.Daemon, labels map[string]string) fields {
+	of := " of the " + d.OwnerKind
+	if d.OwnerLabel != "" {
+		of = " of " + d.OwnerKind + " " + labels[d.OwnerLabel]
+	}
+	f := fields{d.Spec + ".placement" + of, d.Spec + ".resources" + of, d.Spec + of, "the daemon's log", cephImage}
+	if d.Spec == "spec" {
+		f.metadata = "the spec" + of
+	}
+	if d.Probes != "" {
+		f.probes = d.Probes + of
+	}
+	if d.OwnImage {
+		f.image = d.Spec + ".image" + of
+	}
+	return f
 }
 
 // Pod explains why a pod is unschedulable, evicted, or has a container that does not run.

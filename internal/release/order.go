@@ -5,20 +5,18 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // order returns a daemon type's upgrade rank. A type starts when all lower ranks are done. Ceph
 // requires mons, then mgrs, then OSDs; the rest follow in any order.
-func order(t Type) int {
-	switch t {
-	case Mon:
-		return 0
-	case Mgr:
-		return 1
-	case OSD:
-		return 2
+func order(t names.DaemonType) int {
+	core := names.CoreDaemons()
+	if i := slices.Index(core, t); i >= 0 {
+		return i
 	}
-	return 3
+	return len(core)
 }
 
 // Gate reports whether daemons of a type may move to a version.
@@ -31,7 +29,7 @@ type Gate struct {
 
 // Blocker is a number of daemons of one type that are not at the desired version.
 type Blocker struct {
-	Type Type
+	Type names.DaemonType
 	// Version they run; zero when Ceph does not know it, or when none runs.
 	Version Version
 	// Count of them; 0 when there should be some and none runs.
@@ -49,7 +47,7 @@ func (b Blocker) String() string {
 }
 
 // Message describes the blockers, or returns "" if the gate is open.
-func (g Gate) Message(t Type, target Version) string {
+func (g Gate) Message(t names.DaemonType, target Version) string {
 	if g.Open {
 		return ""
 	}
@@ -66,13 +64,13 @@ func (g Gate) Message(t Type, target Version) string {
 //
 // At least one mon must run before any other type, and one mgr before any later type; without them
 // the other versions are unknown. OSDs are not required.
-func MayStart(t Type, target Version, running Running) Gate {
+func MayStart(t names.DaemonType, target Version, running Running) Gate {
 	var blockers []Blocker
-	for _, before := range slices.SortedFunc(maps.Keys(withCore(running)), byOrder) {
+	for _, before := range names.CoreDaemons() {
 		if order(before) >= order(t) {
 			continue
 		}
-		if running.Count(before) == 0 && before != OSD {
+		if running.Count(before) == 0 && before != names.OSD {
 			blockers = append(blockers, Blocker{Type: before})
 		}
 		for _, v := range running.Versions(before) {
@@ -84,22 +82,7 @@ func MayStart(t Type, target Version, running Running) Gate {
 	return Gate{Open: len(blockers) == 0, Blockers: blockers}
 }
 
-// withCore returns a copy of running with entries for mon, mgr and osd, so that their absence is
-// detected.
-func withCore(running Running) Running {
-	out := maps.Clone(running)
-	if out == nil {
-		out = Running{}
-	}
-	for _, t := range []Type{Mon, Mgr, OSD} {
-		if _, ok := out[t]; !ok {
-			out[t] = nil
-		}
-	}
-	return out
-}
-
-func byOrder(a, b Type) int {
+func byOrder(a, b names.DaemonType) int {
 	if d := order(a) - order(b); d != 0 {
 		return d
 	}
@@ -107,7 +90,7 @@ func byOrder(a, b Type) int {
 }
 
 // count returns how many daemons of a type run a version, whatever their commits.
-func (r Running) count(t Type, v Version) int {
+func (r Running) count(t names.DaemonType, v Version) int {
 	n := 0
 	for w, c := range r[t] {
 		if w.Same(v) {
@@ -119,7 +102,7 @@ func (r Running) count(t Type, v Version) int {
 
 // Next returns the first type, in upgrade order, with daemons not running target. It returns false
 // if the upgrade is complete.
-func Next(target Version, running Running) (Type, bool) {
+func Next(target Version, running Running) (names.DaemonType, bool) {
 	for _, t := range slices.SortedFunc(maps.Keys(running), byOrder) {
 		if running.Count(t) > 0 && !running.AllAt(t, target) {
 			return t, true

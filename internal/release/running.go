@@ -5,27 +5,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-)
 
-// Type is a type of daemon, as "ceph versions" names it.
-type Type string
-
-// Daemon types.
-const (
-	Mon          Type = "mon"
-	Mgr          Type = "mgr"
-	OSD          Type = "osd"
-	MDS          Type = "mds"
-	RGW          Type = "rgw"
-	RBDMirror    Type = "rbd-mirror"
-	CephFSMirror Type = "cephfs-mirror"
-	NFS          Type = "nfs"
-	NVMeOF       Type = "nvmeof"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Running counts the running daemons of a cluster by type and version. A
 // daemon whose version Ceph does not know is counted under the zero Version.
-type Running map[Type]map[Version]int
+type Running map[names.DaemonType]map[Version]int
 
 // ParseRunning parses the output of "ceph versions". It keeps unrecognized daemon types and drops
 // the "overall" total.
@@ -47,13 +33,13 @@ func ParseRunning(reply []byte) (Running, error) {
 			}
 			by[v] += n
 		}
-		running[Type(t)] = by
+		running[names.DaemonType(t)] = by
 	}
 	return running, nil
 }
 
 // Count returns how many daemons of a type run.
-func (r Running) Count(t Type) int {
+func (r Running) Count(t names.DaemonType) int {
 	n := 0
 	for _, c := range r[t] {
 		n += c
@@ -63,7 +49,7 @@ func (r Running) Count(t Type) int {
 
 // Versions returns the versions that daemons of these types run, oldest first, all types when none
 // is named. An unknown version comes first.
-func (r Running) Versions(types ...Type) []Version {
+func (r Running) Versions(types ...names.DaemonType) []Version {
 	if len(types) == 0 {
 		types = slices.Collect(maps.Keys(r))
 	}
@@ -82,7 +68,7 @@ func (r Running) Versions(types ...Type) []Version {
 
 // Oldest returns the oldest version that daemons of these types run, or the zero Version if there
 // are none or one is unknown. It determines the cluster's features.
-func (r Running) Oldest(types ...Type) Version {
+func (r Running) Oldest(types ...names.DaemonType) Version {
 	if all := r.Versions(types...); len(all) > 0 {
 		return all[0]
 	}
@@ -91,7 +77,7 @@ func (r Running) Oldest(types ...Type) Version {
 
 // Newest returns the newest version that daemons of these types run; the zero Version when there
 // is none.
-func (r Running) Newest(types ...Type) Version {
+func (r Running) Newest(types ...names.DaemonType) Version {
 	if all := r.Versions(types...); len(all) > 0 {
 		return all[len(all)-1]
 	}
@@ -99,7 +85,7 @@ func (r Running) Newest(types ...Type) Version {
 }
 
 // AllAt reports whether there are daemons of a type and all of them run v.
-func (r Running) AllAt(t Type, v Version) bool {
+func (r Running) AllAt(t names.DaemonType, v Version) bool {
 	all := r.Versions(t)
 	return len(all) == 1 && all[0].Same(v)
 }
@@ -109,7 +95,7 @@ func (r Running) AllAt(t Type, v Version) bool {
 // OSDs that do not run are not counted: Ceph itself rejects the command for as long as an OSD that
 // is up is older.
 func (r Running) RequireOSDRelease() string {
-	all := r.Versions(OSD)
+	all := r.Versions(names.OSD)
 	if len(all) == 0 || all[0].Major != all[len(all)-1].Major {
 		return ""
 	}

@@ -23,7 +23,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/envtestx"
-	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
@@ -81,7 +81,7 @@ func installWebhook(w *world) *mirrorWebhook {
 
 func TestAdmissionWebhook(t *testing.T) {
 	testlevel.Slow(t)
-	w := worldOn(t, server.Client(t, scheme.Scheme), server.Namespace(t), release.OSD, sixOSDs)
+	w := worldOn(t, server.Client(t, scheme.Scheme), server.Namespace(t), names.OSD, sixOSDs)
 	operator := func(version string) { w.customize = func(d *appsv1.Deployment) { d.Labels["rook-version"] = version } }
 	operator("one")
 	w.expect("", "")

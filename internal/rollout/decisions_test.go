@@ -21,12 +21,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/decisiontest"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // daemonOf returns a function that returns a daemon that runs as desired, on the image v1.
 func daemonOf(t *testing.T, name string) func() Daemon {
-	w := &world{Group: Group{Type: release.OSD, Cluster: &cephv1.CephCluster{}}, customize: func(*appsv1.Deployment) {}}
+	w := &world{Group: Group{Type: names.OSD, Cluster: &cephv1.CephCluster{}}, customize: func(*appsv1.Deployment) {}}
 	w.setImage("v1")
 	desired := w.desired(name)
 	live := target(Daemon{Desired: desired}, "")
@@ -46,7 +46,7 @@ func outcome(s State) string {
 	case len(ask) > 0:
 		summary = "ask about"
 		for _, batch := range ask {
-			summary += " " + strings.Join(names(batch), "+")
+			summary += " " + strings.Join(namesOf(batch), "+")
 		}
 	case r.Wait != nil:
 		summary, _, _ = strings.Cut(decisiontest.Wait(r.Wait, nil), " | ")
@@ -81,7 +81,7 @@ func TestPlanDecisions(t *testing.T) {
 	template := func(d Daemon) string { return (&member{Daemon: d}).template() }
 	decisiontest.Run(t, "testdata/plan.txt", decisiontest.Table[facts]{
 		New: func() *facts {
-			f := &facts{State: State{kind: release.OSD, now: decisiontest.Now, limit: 2}}
+			f := &facts{State: State{kind: names.OSD, now: decisiontest.Now, limit: 2}}
 			for _, d := range []Daemon{a(), b(), c()} {
 				f.members = append(f.members, &member{Daemon: d, managed: true, ready: true, up: true, domain: d.Name})
 			}

@@ -9,11 +9,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func failedCanary(t *testing.T) (*world, *corev1.ConfigMap) {
-	w := newWorld(t, release.OSD, "a b c")
+	w := newWorld(t, names.OSD, "a b c")
 	w.FailureRecord, w.MayStop = "failure", nil
 	w.setImage("bad")
 	w.expect("a", ReasonNotBack)

@@ -4,13 +4,13 @@ import (
 	"context"
 	"slices"
 
-	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Forecast is the rest of a group's rollout, provided that MayStop allows every batch and every daemon
 // comes back.
 type Forecast struct {
-	Type release.Type
+	Type names.DaemonType
 	// Batches holds the names of the daemons that restart together, in order.
 	Batches [][]string
 	// Deployments has an entry for each existing Deployment: whether it is written without a restart.
@@ -44,7 +44,7 @@ func (s State) forecast(ctx context.Context, g Group) error {
 	for limit := s.batchLimit(); len(left) > 0; limit = s.limit {
 		batch := filter(left, func(m *member) bool { return m.domain == left[0].domain && m.running() == left[0].running() })
 		batch = batch[:min(len(batch), limit)]
-		f.Batches = append(f.Batches, names(batch))
+		f.Batches = append(f.Batches, namesOf(batch))
 		left = slices.DeleteFunc(left, func(m *member) bool { return slices.Contains(batch, m) })
 	}
 	notify(f)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -26,7 +26,7 @@ const (
 // observeSoak finds the updated mons and OSDs that are back but have not run for long enough.
 func (s *State) observeSoak(ctx context.Context, g Group) error {
 	updated := s.where((*member).updated)
-	if g.Type != release.Mon && g.Type != release.OSD || len(updated) == 0 {
+	if g.Type != names.Mon && g.Type != names.OSD || len(updated) == 0 {
 		return nil
 	}
 	list, err := kube.List(ctx, g.Cache, &corev1.PodList{}, client.InNamespace(g.Cluster.Namespace), client.MatchingLabels{"app": "rook-ceph-" + string(g.Type)})
@@ -71,7 +71,7 @@ func (s State) soak() *kit.Wait {
 		}
 	}
 	young := s.where(func(m *member) bool { return m.young })
-	if len(young) == 0 || s.kind != release.Mon && len(young) < len(s.where((*member).updated)) {
+	if len(young) == 0 || s.kind != names.Mon && len(young) < len(s.where((*member).updated)) {
 		return nil
 	}
 	return &kit.Wait{Reason: ReasonRestarting, Message: fmt.Sprintf("%s must stay up for %v", describe(young), soakTime), Object: young[0].Name, For: pollRestart}

@@ -10,7 +10,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
-	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // justStarted gives the named daemons a container that has started now, after last ended.
@@ -26,13 +26,13 @@ func (w *world) justStarted(last *corev1.ContainerStateTerminated, names ...stri
 }
 
 func TestCanaryMustStayUp(t *testing.T) {
-	for _, kind := range []release.Type{release.Mon, release.OSD} {
+	for _, kind := range []names.DaemonType{names.Mon, names.OSD} {
 		w := newWorld(t, kind, "a b c")
 		w.setImage("v2")
 		w.justStarted(nil, "a")
 		w.expect("a", "a must stay up for 30s")
 		w.now = w.now.Add(soakTime)
-		if w.justStarted(nil, "b"); kind == release.OSD {
+		if w.justStarted(nil, "b"); kind == names.OSD {
 			w.expect("b c", "")
 			continue
 		}
@@ -44,7 +44,7 @@ func TestCanaryMustStayUp(t *testing.T) {
 
 func TestCrashLoopingCanaryIsNotBack(t *testing.T) {
 	for _, revert := range []bool{false, true} {
-		w := newWorld(t, release.OSD, "a b c")
+		w := newWorld(t, names.OSD, "a b c")
 		w.setImage("v2")
 		w.justStarted(&corev1.ContainerStateTerminated{Reason: "OOMKilled"}, "a")
 		w.now = w.now.Add(time.Minute)
@@ -59,7 +59,7 @@ func TestCrashLoopingCanaryIsNotBack(t *testing.T) {
 }
 
 func TestDaemonOnACordonedNodeKeepsRunning(t *testing.T) {
-	w := newWorld(t, release.Mon, "a b c")
+	w := newWorld(t, names.Mon, "a b c")
 	cordoned := []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{corev1.LabelHostname: "a"}}, Spec: corev1.NodeSpec{Unschedulable: true}}}
 	w.nodes = cordoned
 	w.setImage("v2")
@@ -78,7 +78,7 @@ func TestDaemonOnACordonedNodeKeepsRunning(t *testing.T) {
 
 func TestFloatingTagDoesNotBlockNewDaemons(t *testing.T) {
 	for _, version := range []string{"20.2.3", "20.2.5"} {
-		w := newWorld(t, release.OSD, "a")
+		w := newWorld(t, names.OSD, "a")
 		w.names, w.Ceph = []string{"a", "b"}, gateCeph{mon: version}
 		if w.expect("", ""); w.get("b") == nil {
 			t.Errorf("b was not created with mons at %s", version)
@@ -87,7 +87,7 @@ func TestFloatingTagDoesNotBlockNewDaemons(t *testing.T) {
 }
 
 func TestNothingRestartsWithoutItsNetwork(t *testing.T) {
-	w := newWorld(t, release.OSD, "a b c")
+	w := newWorld(t, names.OSD, "a b c")
 	w.Cluster.Status.Conditions = []cephv1.Condition{{Type: network.Condition, Reason: network.ReasonNoAttachment}}
 	w.setImage("v2")
 	w.expect("", network.ReasonNoAttachment)

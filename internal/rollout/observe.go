@@ -257,9 +257,9 @@ func (s *State) observeBatch(ctx context.Context, g Group) error {
 	for _, batch := range s.next().ask {
 		var answer budget.Answer
 		if g.MayStop != nil {
-			if answer, err = g.MayStop(ctx, budget.Request{Holder: Holder, Daemons: names(batch), AcceptOutage: true}); err != nil {
+			if answer, err = g.MayStop(ctx, budget.Request{Holder: Holder, Daemons: namesOf(batch), AcceptOutage: true}); err != nil {
 				// No answer is a refusal, so that broken daemons can still be repaired.
-				s.refusal = budget.Unanswered(kit.Few(names(batch)), err)
+				s.refusal = budget.Unanswered(kit.Few(namesOf(batch)), err)
 				break
 			}
 		}

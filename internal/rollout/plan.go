@@ -9,6 +9,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
@@ -21,7 +22,7 @@ const (
 // State is the observed state of a Group. The zero State plans nothing.
 type State struct {
 	gates
-	kind release.Type
+	kind names.DaemonType
 	now  time.Time
 	// image and version are the accepted ones.
 	image   string
@@ -96,7 +97,7 @@ type decision struct {
 // Plan returns the next step. It is pure, and the caller may modify the result.
 func (s State) Plan() Result {
 	next := s.next()
-	r := Result{Restart: names(next.batch)}
+	r := Result{Restart: namesOf(next.batch)}
 	wait := next.wait
 	if slices.Equal(next.batch, s.approved) {
 		for _, obj := range s.claim {
@@ -127,7 +128,7 @@ func (s State) Plan() Result {
 		w := *wait
 		w.Message = fmt.Sprintf("%d of %d %s daemons updated; %s", r.Done, r.Total, s.kind, w.Message)
 		if old := s.where(func(m *member) bool { return m.newImage }); len(old) > 0 {
-			w.Message += "; on another image: " + kit.Few(names(old))
+			w.Message += "; on another image: " + kit.Few(namesOf(old))
 		}
 		r.Wait = &w
 	}
@@ -293,7 +294,8 @@ func (s State) batchLimit() int {
 }
 
 func restart(batch []*member) decision {
-	return decision{batch: batch, wait: &kit.Wait{Reason: ReasonRestarting, Message: "restarting " + kit.Few(names(batch)), Object: batch[0].Name, For: pollRestart}}
+	wait := &kit.Wait{Reason: ReasonRestarting, Message: "restarting " + kit.Few(namesOf(batch)), Object: batch[0].Name, For: pollRestart}
+	return decision{batch: batch, wait: wait}
 }
 
 // notBack returns the wait for restarted daemons, or nil if there are none.
@@ -335,7 +337,7 @@ func filter(list []*member, keep func(*member) bool) []*member {
 	return slices.DeleteFunc(slices.Clone(list), func(m *member) bool { return !keep(m) })
 }
 
-func names(list []*member) []string {
+func namesOf(list []*member) []string {
 	var out []string
 	for _, m := range list {
 		out = append(out, m.Name)
@@ -345,7 +347,7 @@ func names(list []*member) []string {
 
 // describe names daemons, with the problem of the first.
 func describe(list []*member) string {
-	out := names(list)
+	out := namesOf(list)
 	if p := list[0].problem; p != "" {
 		out[0] += " (" + p + ")"
 	}

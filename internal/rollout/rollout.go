@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
@@ -75,7 +76,7 @@ type Recipe struct {
 // callbacks run only during a rollout and must query live state.
 type Group struct {
 	// Type determines the group's turn in an upgrade: mon, mgr, OSD, then all others.
-	Type    release.Type
+	Type    names.DaemonType
 	Cluster *cephv1.CephCluster
 	// NodeImage is the image of castellan-node. A change of it alone restarts nothing.
 	NodeImage string

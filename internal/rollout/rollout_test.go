@@ -17,7 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
@@ -27,7 +27,7 @@ const (
 )
 
 func TestCanaryThenOneDomainAtATime(t *testing.T) {
-	w := newWorld(t, release.OSD, "a0 a1 a2 b0 b1 b2")
+	w := newWorld(t, names.OSD, "a0 a1 a2 b0 b1 b2")
 	w.Limit = 2
 	w.setImage("v2")
 	w.reconcile()
@@ -42,7 +42,7 @@ func TestCanaryThenOneDomainAtATime(t *testing.T) {
 }
 
 func TestForeignEditIsUndoneByARollout(t *testing.T) {
-	w := newWorld(t, release.OSD, sixOSDs)
+	w := newWorld(t, names.OSD, sixOSDs)
 	for _, name := range w.names {
 		w.edit(name, func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Image = "mirror/v1" })
 	}
@@ -50,22 +50,22 @@ func TestForeignEditIsUndoneByARollout(t *testing.T) {
 }
 
 func TestMetadataChangeRestartsNothing(t *testing.T) {
-	var names []string
+	var ids []string
 	for i := range maxDryRuns + 5 {
-		names = append(names, fmt.Sprint("a", i))
+		ids = append(ids, fmt.Sprint("a", i))
 	}
-	w := newWorld(t, release.OSD, strings.Join(names, " "))
+	w := newWorld(t, names.OSD, strings.Join(ids, " "))
 	w.writes, w.customize = 0, func(d *appsv1.Deployment) { d.Labels["rook-version"] = "two" }
 	if r := w.reconcile(); r.Wait == nil || w.writes != maxDryRuns {
 		t.Errorf("first reconcile: %d writes, wait %v", w.writes, r.Wait)
 	}
-	if w.expect("", ""); w.writes != len(names) {
+	if w.expect("", ""); w.writes != len(ids) {
 		t.Errorf("%d writes", w.writes)
 	}
 }
 
 func TestRebootDuringABadRollout(t *testing.T) {
-	for _, kind := range []release.Type{release.Mon, release.Mgr, release.OSD} {
+	for _, kind := range []names.DaemonType{names.Mon, names.Mgr, names.OSD} {
 		t.Run(string(kind), func(t *testing.T) {
 			w := newWorld(t, kind, "a b c")
 			w.Cluster.Spec.SkipUpgradeChecks = true
@@ -87,7 +87,7 @@ func TestRebootDuringABadRollout(t *testing.T) {
 }
 
 func TestPowerFailureDuringARollout(t *testing.T) {
-	w := newWorld(t, release.OSD, sixOSDs)
+	w := newWorld(t, names.OSD, sixOSDs)
 	w.setImage("v2")
 	for _, name := range w.names {
 		w.starting[name] = true
@@ -98,7 +98,7 @@ func TestPowerFailureDuringARollout(t *testing.T) {
 }
 
 func TestAllMonsAreRepairedWithoutQuorum(t *testing.T) {
-	w := newWorld(t, release.Mon, "a b c")
+	w := newWorld(t, names.Mon, "a b c")
 	for _, name := range w.names {
 		w.edit(name, func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Image = "bad" })
 	}
@@ -106,7 +106,7 @@ func TestAllMonsAreRepairedWithoutQuorum(t *testing.T) {
 }
 
 func TestReadyMonIsNotRestartedWithoutQuorum(t *testing.T) {
-	w := newWorld(t, release.Mon, "a b c")
+	w := newWorld(t, names.Mon, "a b c")
 	w.refused["b"], w.refused["c"] = true, true
 	w.setImage("v2")
 	w.expect("a", "NotOkToStop")
@@ -116,7 +116,7 @@ func TestReadyMonIsNotRestartedWithoutQuorum(t *testing.T) {
 }
 
 func TestDeadDaemonsGoLast(t *testing.T) {
-	w := newWorld(t, release.OSD, sixOSDs)
+	w := newWorld(t, names.OSD, sixOSDs)
 	w.dead["a0"], w.dead["b0"] = true, true
 	w.setImage("v2")
 	w.expect("a1 b1 c0+c1 a0", ReasonNotBack)
@@ -126,7 +126,7 @@ func TestDeadDaemonsGoLast(t *testing.T) {
 }
 
 func TestFailureAfterComingBackHoldsTheRollout(t *testing.T) {
-	w := newWorld(t, release.OSD, "a b c")
+	w := newWorld(t, names.OSD, "a b c")
 	w.refused["c"] = true
 	w.setImage("v2")
 	w.expect("a b", "2 of 3")
@@ -137,7 +137,7 @@ func TestFailureAfterComingBackHoldsTheRollout(t *testing.T) {
 }
 
 func TestBackMeansReadyAndUp(t *testing.T) {
-	w := newWorld(t, release.OSD, "a b")
+	w := newWorld(t, names.OSD, "a b")
 	up := map[string]bool{"a": true, "b": true}
 	w.MayStop, w.Up = nil, func(context.Context) (map[string]bool, error) { return up, nil }
 	w.setImage("v2")
@@ -150,7 +150,7 @@ func TestBackMeansReadyAndUp(t *testing.T) {
 }
 
 func TestEvictionThatCephHasNotNoticed(t *testing.T) {
-	w := newWorld(t, release.OSD, "a b")
+	w := newWorld(t, names.OSD, "a b")
 	w.MayStop, w.Up = nil, func(context.Context) (map[string]bool, error) { return map[string]bool{"a": true, "b": true}, nil }
 	w.customize = func(d *appsv1.Deployment) { d.Spec.Template.Spec.HostNetwork = d.Name == "a" }
 	w.starting["b"] = true
@@ -158,7 +158,7 @@ func TestEvictionThatCephHasNotNoticed(t *testing.T) {
 }
 
 func TestStaleCacheRestartsNoSecondDomain(t *testing.T) {
-	w := newWorld(t, release.OSD, "a b")
+	w := newWorld(t, names.OSD, "a b")
 	w.MayStop, w.frozen = nil, w.deployments()
 	w.setImage("v2")
 	w.reconcile()
@@ -167,7 +167,7 @@ func TestStaleCacheRestartsNoSecondDomain(t *testing.T) {
 }
 
 func TestRefusedDomainDoesNotBlockOthers(t *testing.T) {
-	w := newWorld(t, release.OSD, sixOSDs)
+	w := newWorld(t, names.OSD, sixOSDs)
 	w.refused["b1"] = true
 	w.setImage("v2")
 	w.expect("a0 a1 b0 c0+c1", "because of b1")
@@ -178,7 +178,7 @@ func TestRefusedDomainDoesNotBlockOthers(t *testing.T) {
 }
 
 func TestPauseAndWithdrawnImage(t *testing.T) {
-	w := newWorld(t, release.OSD, "a b c")
+	w := newWorld(t, names.OSD, "a b c")
 	w.setImage("v2")
 	w.reconcile()
 	clear(w.starting)
@@ -191,7 +191,7 @@ func TestPauseAndWithdrawnImage(t *testing.T) {
 }
 
 func TestScalingKeepsTheTemplate(t *testing.T) {
-	w := newWorld(t, release.Mgr, "a b")
+	w := newWorld(t, names.Mgr, "a b")
 	w.setImage("bad")
 	w.expect("a", ReasonNotBack)
 	w.edit("b", func(d *appsv1.Deployment) { d.Spec.Replicas = ptr.To[int32](0) })
@@ -201,8 +201,8 @@ func TestScalingKeepsTheTemplate(t *testing.T) {
 }
 
 func TestChildrenWaitForOSDs(t *testing.T) {
-	osds := newWorld(t, release.OSD, "a b")
-	mds := worldOn(t, osds.api, "ns", release.MDS, "x y")
+	osds := newWorld(t, names.OSD, "a b")
+	mds := worldOn(t, osds.api, "ns", names.MDS, "x y")
 	osds.setImage("v2")
 	mds.setImage("v2")
 	if mds.expect("", "a, b must run v2 first").Upgrading {
@@ -232,15 +232,15 @@ func (c gateCeph) Mon(_ context.Context, cmd ceph.Command) (ceph.Reply, error) {
 
 func TestHealthGateInTheMiddleOfAnUpgrade(t *testing.T) {
 	for _, c := range []struct {
-		kind          release.Type
+		kind          names.DaemonType
 		code          string
 		muted, blocks bool
 	}{
-		{release.OSD, "AUTH_INSECURE_SERVICE_KEY_TYPE", false, false},
-		{release.OSD, "PG_DAMAGED", false, true},
-		{release.OSD, "PG_DAMAGED", true, false},
-		{release.Mgr, "MGR_MODULE_ERROR", false, false},
-		{release.OSD, "MGR_MODULE_ERROR", false, true},
+		{names.OSD, "AUTH_INSECURE_SERVICE_KEY_TYPE", false, false},
+		{names.OSD, "PG_DAMAGED", false, true},
+		{names.OSD, "PG_DAMAGED", true, false},
+		{names.Mgr, "MGR_MODULE_ERROR", false, false},
+		{names.OSD, "MGR_MODULE_ERROR", false, true},
 	} {
 		w := newWorld(t, c.kind, "a b")
 		w.setImage("v2")
@@ -255,7 +255,7 @@ func TestHealthGateInTheMiddleOfAnUpgrade(t *testing.T) {
 }
 
 func TestNewAndDownDaemonsWaitForTheMons(t *testing.T) {
-	w := newWorld(t, release.OSD, "a")
+	w := newWorld(t, names.OSD, "a")
 	w.dead["a"], w.names, w.Ceph = true, []string{"a", "b"}, gateCeph{mon: "19.2.3"}
 	w.setImage("v2")
 	if w.expect("", "3 mon at 19.2.3"); w.get("b") != nil {
@@ -268,7 +268,7 @@ func TestNewAndDownDaemonsWaitForTheMons(t *testing.T) {
 }
 
 func TestSkippedDaemonOnAnotherVersionIsListed(t *testing.T) {
-	w := newWorld(t, release.OSD, "a b")
+	w := newWorld(t, names.OSD, "a b")
 	w.edit("a", func(d *appsv1.Deployment) { d.Labels[kube.SkipLabel] = "true" })
 	w.setImage("v2")
 	w.Cluster.Status.CephVersion.Version = "20.2.5-0"
@@ -277,7 +277,7 @@ func TestSkippedDaemonOnAnotherVersionIsListed(t *testing.T) {
 
 // Adoption restarts nothing, unless resources were edited after the former operator stopped.
 func TestAdoption(t *testing.T) {
-	w := newWorld(t, release.OSD, "")
+	w := newWorld(t, names.OSD, "")
 	w.names = []string{"a", "b"}
 	for _, name := range w.names {
 		d := w.desired(name)
@@ -301,7 +301,7 @@ func TestRandomEditsAndReboots(t *testing.T) {
 	}
 	for seed := range seeds {
 		rnd := rand.New(rand.NewPCG(seed, 1))
-		w := newWorld(t, []release.Type{release.OSD, release.Mon}[seed%2], []string{sixOSDs, "a b c"}[seed%2])
+		w := newWorld(t, []names.DaemonType{names.OSD, names.Mon}[seed%2], []string{sixOSDs, "a b c"}[seed%2])
 		for range 80 {
 			switch rnd.IntN(8) {
 			case 0:

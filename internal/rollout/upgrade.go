@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
@@ -41,7 +42,7 @@ func (s *State) observeGates(ctx context.Context, g Group) error {
 		return nil
 	}
 	// A provider may be ahead of the image, and is never behind an accepted one.
-	if g.Type != release.Mon && !g.Cluster.Spec.IsExternal() && (upgrade || s.has((*member).missing)) {
+	if g.Type != names.Mon && !g.Cluster.Spec.IsExternal() && (upgrade || s.has((*member).missing)) {
 		running, err := Running(ctx, g.Ceph)
 		if err != nil {
 			return err
@@ -68,11 +69,11 @@ func (s *State) observeGates(ctx context.Context, g Group) error {
 // observeOrder checks the Deployments of earlier daemon types. Ceph's versions alone cannot
 // distinguish two images of one release, and omit a canary that never started.
 func (s *State) observeOrder(ctx context.Context, g Group) error {
-	for _, t := range []release.Type{release.Mon, release.Mgr, release.OSD} {
+	for _, t := range names.CoreDaemons() {
 		if t == g.Type {
 			break
 		}
-		list, err := kube.List(ctx, g.Cache, &appsv1.DeploymentList{}, client.InNamespace(g.Cluster.Namespace), client.MatchingLabels{"app": "rook-ceph-" + string(t)})
+		list, err := kube.List(ctx, g.Cache, &appsv1.DeploymentList{}, client.InNamespace(g.Cluster.Namespace), client.MatchingLabels{"app": t.App()})
 		if err != nil {
 			return err
 		}
@@ -80,7 +81,7 @@ func (s *State) observeOrder(ctx context.Context, g Group) error {
 		for i := range list.Items {
 			d := &list.Items[i]
 			// An OSD may be down for good. Mons and mgrs are replaced or updated in the end.
-			old := imageOf(d) != s.image && (t != release.OSD || d.Status.ReadyReplicas > 0)
+			old := imageOf(d) != s.image && (t != names.OSD || d.Status.ReadyReplicas > 0)
 			if !kube.Skipped(d) && replicas(d) > 0 && (old || d.Annotations[stoppedAnnotation] != "" && !kube.RolledOut(d)) {
 				pending = append(pending, d.Name)
 			}
@@ -105,7 +106,7 @@ func Running(ctx context.Context, commander ceph.Commander) (release.Running, er
 
 // HealthGate returns a wait that names the health errors that block upgrading daemons of type t,
 // or nil. Warnings, muted errors and errors that the rest of the upgrade can cure do not block.
-func HealthGate(t release.Type, health status.Health) *kit.Wait {
+func HealthGate(t names.DaemonType, health status.Health) *kit.Wait {
 	var errs []string
 	for _, code := range slices.Sorted(maps.Keys(health.Checks)) {
 		if c := health.Checks[code]; c.Severity == status.HealthErr && !c.Muted && !curable(t, code) {
@@ -122,7 +123,7 @@ func HealthGate(t release.Type, health status.Health) *kit.Wait {
 }
 
 // curable reports whether upgrading daemons of type t, or later ones, can clear a health error.
-func curable(t release.Type, code string) bool {
+func curable(t names.DaemonType, code string) bool {
 	switch code {
 	case "AUTH_INSECURE_SERVICE_KEY_TYPE", "AUTH_INSECURE_SERVICE_TICKETS":
 		// Upgraded mons raise these, and keys can be rotated only when all daemons are upgraded.
@@ -130,7 +131,7 @@ func curable(t release.Type, code string) bool {
 	case "DAEMON_OLD_VERSION", "MDS_ALL_DOWN":
 		return true
 	case "MGR_MODULE_ERROR":
-		return t == release.Mon || t == release.Mgr
+		return t == names.Mon || t == names.Mgr
 	}
 	return false
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // world runs daemons named after their host and slot ("a0") on an API server. Deployment status,
@@ -49,15 +49,15 @@ type world struct {
 	writes  int
 }
 
-func newWorld(t *testing.T, kind release.Type, names string) *world {
+func newWorld(t *testing.T, kind names.DaemonType, daemons string) *world {
 	store, err := kittest.NewStore(scheme.Scheme)
 	must(t, err)
-	return worldOn(t, store.Client(), "ns", kind, names)
+	return worldOn(t, store.Client(), "ns", kind, daemons)
 }
 
-func worldOn(t *testing.T, api client.Client, ns string, kind release.Type, names string) *world {
+func worldOn(t *testing.T, api client.Client, ns string, kind names.DaemonType, daemons string) *world {
 	w := &world{
-		t: t, api: api, now: time.Unix(1790000010, 0), names: strings.Fields(names), customize: func(*appsv1.Deployment) {},
+		t: t, api: api, now: time.Unix(1790000010, 0), names: strings.Fields(daemons), customize: func(*appsv1.Deployment) {},
 		off: map[string]bool{}, dead: map[string]bool{}, starting: map[string]bool{}, refused: map[string]bool{},
 	}
 	w.Group = Group{Type: kind, Cluster: &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: ns}}, Cache: modelCache{api, w}, Live: api, Limit: 20}
@@ -181,7 +181,7 @@ func (w *world) reconcile() Result {
 		}
 		g.Daemons = append(g.Daemons, d)
 	}
-	if g.NoQuorum = g.Type == release.Mon && 2*len(up) <= len(w.names); g.NoQuorum {
+	if g.NoQuorum = g.Type == names.Mon && 2*len(up) <= len(w.names); g.NoQuorum {
 		clear(up)
 	}
 	if g.Up == nil {

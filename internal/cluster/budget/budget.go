@@ -21,6 +21,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Condition of a CephCluster is false while the budget is in use, and names who holds it and who waits
@@ -103,7 +104,7 @@ func (s *State) Ask(ctx context.Context, r Request) (Answer, error) {
 }
 
 func (s *State) refusal(ctx context.Context, r Request) (*kit.Wait, error) {
-	if s.kind != osds || r.IgnorePGs || s.question(r).servesNothing() {
+	if s.kind != names.OSD || r.IgnorePGs || s.question(r).servesNothing() {
 		return s.decide(r, nil), nil
 	}
 	if err := s.readPGs(ctx); err != nil {
@@ -124,23 +125,11 @@ func Unanswered(daemons string, err error) *kit.Wait {
 	return &kit.Wait{Reason: ReasonCheckFailed, Message: fmt.Sprintf("cannot check whether %s may stop: %v", daemons, err), For: Poll}
 }
 
-// kind is a type of daemon. It is the prefix of their names.
-type kind string
-
-const (
-	osds     kind = "osd"
-	mons     kind = "mon"
-	mgrs     kind = "mgr"
-	gateways kind = "nvmeof"
-)
-
 const deploymentPrefix = "rook-ceph-"
-
-func (k kind) app() string { return deploymentPrefix + string(k) }
 
 // Gateway returns the name in a Request of the NVMe-oF gateway with this Deployment.
 func Gateway(deployment string) string {
-	return string(gateways) + "." + strings.TrimPrefix(deployment, gateways.app()+"-")
+	return string(names.NVMeOF) + "." + strings.TrimPrefix(deployment, names.NVMeOF.App()+"-")
 }
 
 func deploymentOf(daemon string) string {

@@ -26,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const ns = "ns"
@@ -321,7 +322,7 @@ func TestOSDs(t *testing.T) {
 			w.stop(0)
 			w.ok(cephosd.New(w.ceph).PurgeUnchecked(t.Context(), 0))
 			w.ceph.Settle()
-			pod := metav1.ObjectMeta{Namespace: ns, Name: "pod", Labels: map[string]string{"app": osds.app(), osdLabel: "0"}}
+			pod := metav1.ObjectMeta{Namespace: ns, Name: "pod", Labels: map[string]string{"app": names.OSD.App(), osdLabel: "0"}}
 			w.ok(w.api.Create(t.Context(), &corev1.Pod{ObjectMeta: pod}))
 		}, osd2, "", "1 except 0"},
 		"no mgr, checks skipped": {func(w *world) { w.ceph.StopMgr("a"); w.ceph.StopMgr("b"); w.ceph.Tick(10) }, unchecked, "", "0"},

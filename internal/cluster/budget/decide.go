@@ -19,13 +19,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // State is everything that a decision about the daemons of one type depends on. It is valid for one
 // reconcile.
 type State struct {
 	budget  Budget
-	kind    kind
+	kind    names.DaemonType
 	daemons []daemon
 	ledger  Grants
 	// deployments is keyed by name and shared with the cache.
@@ -112,13 +113,13 @@ type question struct {
 // check returns why the daemons must not stop, or nil.
 type check func(question) *kit.Wait
 
-func checksOf(k kind, r Request) []check {
+func checksOf(k names.DaemonType, r Request) []check {
 	switch {
-	case k == mons:
+	case k == names.Mon:
 		return []check{noStopElsewhere, noEvictionElsewhere, otherMonsInQuorum, majorityRemains}
-	case k == mgrs:
+	case k == names.Mgr:
 		return []check{noStopElsewhere, anotherMgrRuns}
-	case k == gateways:
+	case k == names.NVMeOF:
 		return []check{anotherPathRemains, noPathSwitches, noStopElsewhere}
 	case r.IgnorePGs:
 		return []check{keysOpenVolumes, noStopElsewhere, noEvictionElsewhere, noDrainElsewhere}
@@ -166,7 +167,7 @@ func (s *State) question(r Request) question {
 // servesNothing reports whether stopping the daemons changes nothing. A mon or OSD that is down but runs
 // may be back at any moment. A gateway may need the restart to serve at all.
 func (q question) servesNothing() bool {
-	if q.kind == gateways {
+	if q.kind == names.NVMeOF {
 		return !slices.ContainsFunc(q.asked, isUp)
 	}
 	harmless := func(d daemon) bool { return d.idle() || q.Permanent && !d.up && d.unready }
@@ -223,7 +224,7 @@ func noDrainElsewhere(q question) *kit.Wait {
 	}
 	node := drained[0].cordoned
 	return &kit.Wait{
-		Reason: ReasonHeld, Object: "Node " + node, Message: fmt.Sprintf("the drain of node %s has stopped %s", node, kit.Few(names(drained))),
+		Reason: ReasonHeld, Object: "Node " + node, Message: fmt.Sprintf("the drain of node %s has stopped %s", node, kit.Few(namesOf(drained))),
 		Hint: "uncordon " + node + " when its maintenance is over",
 	}
 }
@@ -417,7 +418,7 @@ func where(list []daemon, keep func(daemon) bool) (kept []daemon) {
 	return kept
 }
 
-func names(list []daemon) (out []string) {
+func namesOf(list []daemon) (out []string) {
 	for _, d := range list {
 		out = append(out, d.name)
 	}
@@ -426,7 +427,7 @@ func names(list []daemon) (out []string) {
 
 // describe names daemons, with the cause of the first one's stop.
 func describe(list []daemon) string {
-	out := names(list)
+	out := namesOf(list)
 	out[0] = list[0].String()
 	return kit.Few(out)
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/decisiontest"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // facts is what Kubernetes and Ceph have of the daemons of one Type. Unlike a world, it can hold any
@@ -34,7 +35,7 @@ import (
 type facts struct {
 	Request
 	decisiontest.Fault
-	Type kind
+	Type names.DaemonType
 	// Ask names another question than the Request.
 	Ask     string
 	Cluster cephv1.CephCluster
@@ -71,7 +72,7 @@ func (f *facts) kubernetes() client.Reader {
 	objects, grants := []client.Object{f.PDB, f.Key}, map[string]grant{}
 	for _, id := range slices.Sorted(maps.Keys(f.Daemon)) {
 		d, name := f.Daemon[id], string(f.Type)+"."+id
-		labels := map[string]string{"app": f.Type.app(), osdLabel: id}
+		labels := map[string]string{"app": f.Type.App(), osdLabel: id}
 		if d.Pod != nil {
 			d.Pod.Labels = labels
 		}
@@ -175,11 +176,11 @@ func (f *facts) decide(ctx context.Context) string {
 		g, err := b.Grants(ctx)
 		return fmt.Sprintf("%v, %d to save, failed: %t | ", g.Holders(), len(b.Save(g)), err != nil)
 	}
-	answer, err := map[kind]func() (Answer, error){
-		osds:     func() (Answer, error) { return b.AskOSDs(ctx, f.Request) },
-		mons:     func() (Answer, error) { return b.AskMons(ctx, f.Request) },
-		mgrs:     func() (Answer, error) { return b.AskMgrs(ctx, slices.Sorted(maps.Keys(f.Daemon)), f.Request) },
-		gateways: func() (Answer, error) { return b.AskGateways(ctx, nvmegw.Group{}, f.Named, f.Request) },
+	answer, err := map[names.DaemonType]func() (Answer, error){
+		names.OSD:    func() (Answer, error) { return b.AskOSDs(ctx, f.Request) },
+		names.Mon:    func() (Answer, error) { return b.AskMons(ctx, f.Request) },
+		names.Mgr:    func() (Answer, error) { return b.AskMgrs(ctx, slices.Sorted(maps.Keys(f.Daemon)), f.Request) },
+		names.NVMeOF: func() (Answer, error) { return b.AskGateways(ctx, nvmegw.Group{}, f.Named, f.Request) },
 	}[f.Type]()
 	if len(answer.Claim) > 0 {
 		return fmt.Sprintf("granted | %d writes", len(answer.Claim))

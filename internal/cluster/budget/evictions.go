@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Names of the PDBs, part of the compatibility contract.
@@ -64,10 +65,10 @@ const (
 // desiredPDB covers all daemons but the exempt ones, so that a new daemon is always protected. It keeps
 // Kubernetes' default for unready pods, because such a daemon may still serve.
 func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDisruptionBudget {
-	ofType := map[string]string{"app": s.kind.app(), "rook_cluster": s.budget.Cluster.Namespace}
+	ofType := map[string]string{"app": s.kind.App(), "rook_cluster": s.budget.Cluster.Namespace}
 	selector := &metav1.LabelSelector{MatchLabels: ofType}
 	pdb := &policyv1.PodDisruptionBudget{
-		ObjectMeta: s.budget.meta(s.kind.pdb(), ""),
+		ObjectMeta: s.budget.meta(pdbOf(s.kind), ""),
 		Spec:       policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.FromInt(maxUnavailable)), Selector: selector},
 	}
 	if s.pdb != nil {
@@ -77,7 +78,7 @@ func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDis
 		metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, recoveredAnnotation, recovered)
 	}
 	ids := metav1.LabelSelectorRequirement{Key: osdLabel, Operator: metav1.LabelSelectorOpNotIn}
-	if s.kind == osds {
+	if s.kind == names.OSD {
 		pdb.Labels = maps.Clone(ofType)
 	} else {
 		// A canary has no scalable controller, so Kubernetes could not count the expected pods and
@@ -93,7 +94,9 @@ func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDis
 	return pdb
 }
 
-func (k kind) pdb() string { return map[kind]string{osds: OSDPDB, mons: MonPDB}[k] }
+func pdbOf(k names.DaemonType) string {
+	return map[names.DaemonType]string{names.OSD: OSDPDB, names.Mon: MonPDB}[k]
+}
 
 // edited names the change to a PDB that applying cannot undo, or returns "".
 func edited(pdb *policyv1.PodDisruptionBudget) string {
@@ -134,9 +137,9 @@ type Evictions struct {
 // domain, because some tools cordon all nodes before they drain any. The rest of that domain follows once
 // Ceph can spare it. A failed read is returned as a refusal.
 func (b Budget) Evictions(ctx context.Context) Evictions {
-	s, err := b.read(ctx, osds, b.Cache)
+	s, err := b.read(ctx, names.OSD, b.Cache)
 	if err != nil {
-		s = &State{budget: b, kind: osds}
+		s = &State{budget: b, kind: names.OSD}
 	} else {
 		err = s.readOSDs(ctx)
 	}
@@ -167,7 +170,7 @@ func (b Budget) Evictions(ctx context.Context) Evictions {
 		inDomain := func(d daemon) bool { return d.domain == e.Draining[0] }
 		if pgErr != nil {
 			e.Blocked = e.Closed
-		} else if e.Blocked, err = s.refusal(ctx, Request{Daemons: names(where(s.daemons, inDomain)), eviction: true}); err != nil {
+		} else if e.Blocked, err = s.refusal(ctx, Request{Daemons: namesOf(where(s.daemons, inDomain)), eviction: true}); err != nil {
 			e.Blocked = Unanswered("the OSDs of "+e.Draining[0], err)
 		}
 		if e.Blocked == nil {
@@ -186,7 +189,7 @@ func (b Budget) Evictions(ctx context.Context) Evictions {
 // a healthy cluster cost one small query. Otherwise call Evictions.
 func (b Budget) StaysOpen(ctx context.Context) (kit.Plan, bool) {
 	b.Live = b.Cache
-	s, err := b.read(ctx, osds, b.Cache)
+	s, err := b.read(ctx, names.OSD, b.Cache)
 	if err != nil || s.allows() != 1 || s.pdb.Spec.Selector == nil || s.recoveredRecord() != "" ||
 		len(s.ledger.byDaemon)+len(s.locked)+len(s.untested)+len(s.pdb.Spec.Selector.MatchExpressions) > 0 {
 		return kit.Plan{}, false
@@ -234,11 +237,11 @@ func (b Budget) MonEvictions(ctx context.Context, inQuorum map[string]bool, stre
 	var s *State
 	for _, from := range []Budget{cached, b} {
 		var err error
-		if s, err = from.read(ctx, mons, from.Live); err != nil {
+		if s, err = from.read(ctx, names.Mon, from.Live); err != nil {
 			return kit.Plan{}, err
 		}
 		for _, id := range slices.Sorted(maps.Keys(inQuorum)) {
-			s.add(daemon{name: string(mons) + "." + id, up: inQuorum[id]})
+			s.add(daemon{name: string(names.Mon) + "." + id, up: inQuorum[id]})
 		}
 		if s.allows() >= s.spareMons(tolerated) {
 			break // only opening the PDB needs the latest grants

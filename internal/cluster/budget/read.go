@@ -30,22 +30,23 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // read reads Kubernetes' side. The order follows a stop, which shows in the PDB or the Ledger, then in
 // the Deployment, then in Ceph: whichever has just dropped it, a later read has it.
-func (b Budget) read(ctx context.Context, k kind, deployments client.Reader) (*State, error) {
+func (b Budget) read(ctx context.Context, k names.DaemonType, deployments client.Reader) (*State, error) {
 	s := &State{budget: b, kind: k, deployments: map[string]*appsv1.Deployment{}, covers: labels.Nothing(), locked: sets.New[string](), untested: sets.New[string]()}
 	var err error
-	if k == mons || k == osds && b.Cluster.Spec.DisruptionManagement.ManagePodBudgets {
-		if s.pdb, err = kube.Lookup[policyv1.PodDisruptionBudget](ctx, b.Live, b.key(k.pdb())); err != nil {
-			return nil, fmt.Errorf("reading PodDisruptionBudget %s: %w", k.pdb(), err)
+	if k == names.Mon || k == names.OSD && b.Cluster.Spec.DisruptionManagement.ManagePodBudgets {
+		if s.pdb, err = kube.Lookup[policyv1.PodDisruptionBudget](ctx, b.Live, b.key(pdbOf(k))); err != nil {
+			return nil, fmt.Errorf("reading PodDisruptionBudget %s: %w", pdbOf(k), err)
 		}
 	}
 	if s.ledger, err = b.readLedger(ctx, b.Live); err != nil {
 		return nil, err
 	}
-	list, err := kube.List(ctx, deployments, &appsv1.DeploymentList{}, client.InNamespace(b.Cluster.Namespace), client.MatchingLabels{"app": k.app()})
+	list, err := kube.List(ctx, deployments, &appsv1.DeploymentList{}, client.InNamespace(b.Cluster.Namespace), client.MatchingLabels{"app": k.App()})
 	if err != nil {
 		return nil, fmt.Errorf("listing the Deployments of %s daemons: %w", k, err)
 	}
@@ -98,7 +99,7 @@ func (s *State) add(d daemon) {
 
 // AskMons decides a request about the mons in the monmap.
 func (b Budget) AskMons(ctx context.Context, r Request) (Answer, error) {
-	s, err := b.read(ctx, mons, b.Live)
+	s, err := b.read(ctx, names.Mon, b.Live)
 	if err != nil {
 		return Answer{}, err
 	}
@@ -107,14 +108,14 @@ func (b Budget) AskMons(ctx context.Context, r Request) (Answer, error) {
 		return Answer{}, err
 	}
 	for _, m := range quorum.Monmap.Mons {
-		s.add(daemon{name: string(mons) + "." + m.Name, up: quorum.In(m.Name)})
+		s.add(daemon{name: string(names.Mon) + "." + m.Name, up: quorum.In(m.Name)})
 	}
 	return s.Ask(ctx, r)
 }
 
 // AskMgrs decides a request about the mgrs with these IDs. Leave out those that cannot be expected to run.
 func (b Budget) AskMgrs(ctx context.Context, ids []string, r Request) (Answer, error) {
-	s, err := b.read(ctx, mgrs, b.Live)
+	s, err := b.read(ctx, names.Mgr, b.Live)
 	if err != nil {
 		return Answer{}, err
 	}
@@ -123,14 +124,14 @@ func (b Budget) AskMgrs(ctx context.Context, ids []string, r Request) (Answer, e
 		return Answer{}, err
 	}
 	for _, id := range ids {
-		s.add(daemon{name: string(mgrs) + "." + id, up: m.Runs(id)})
+		s.add(daemon{name: string(names.Mgr) + "." + id, up: m.Runs(id)})
 	}
 	return s.Ask(ctx, r)
 }
 
 // AskGateways decides a request about the NVMe-oF gateways with these Deployments. Nil means the whole group.
 func (b Budget) AskGateways(ctx context.Context, group nvmegw.Group, deployments []string, r Request) (Answer, error) {
-	s, err := b.read(ctx, gateways, b.Live)
+	s, err := b.read(ctx, names.NVMeOF, b.Live)
 	if err != nil {
 		return Answer{}, err
 	}
@@ -160,7 +161,7 @@ func (b Budget) AskOSDs(ctx context.Context, r Request) (Answer, error) {
 
 // OSDs reads the state of the OSDs in the OSD map.
 func (b Budget) OSDs(ctx context.Context) (*State, error) {
-	s, err := b.read(ctx, osds, b.Cache)
+	s, err := b.read(ctx, names.OSD, b.Cache)
 	if err != nil {
 		return nil, err
 	}
@@ -210,11 +211,11 @@ func lastBoot(o cephosd.OSD) string { return fmt.Sprintf("%d@%d", o.ID, o.UpFrom
 // readPurged adds the OSDs that Ceph no longer has but that still have a pod. Kubernetes would count it
 // against the PDB forever.
 func (s *State) readPurged(ctx context.Context) error {
-	list, err := kube.List(ctx, s.budget.Cache, &corev1.PodList{}, client.InNamespace(s.budget.Cluster.Namespace), client.MatchingLabels{"app": osds.app()})
+	list, err := kube.List(ctx, s.budget.Cache, &corev1.PodList{}, client.InNamespace(s.budget.Cluster.Namespace), client.MatchingLabels{"app": names.OSD.App()})
 	if err != nil {
 		return fmt.Errorf("listing the OSDs' pods: %w", err)
 	}
-	known, purged := sets.New(names(s.daemons)...), sets.New[string]()
+	known, purged := sets.New(namesOf(s.daemons)...), sets.New[string]()
 	for i := range list.Items {
 		if id, err := strconv.Atoi(list.Items[i].Labels[osdLabel]); err == nil && !known.Has(ceph.OSDName(id)) {
 			purged.Insert(ceph.OSDName(id))
@@ -255,7 +256,7 @@ func (s *State) readCordons(ctx context.Context) error {
 // cordonOfPortable returns the cordoned node that a portable OSD is on or may have been evicted from,
 // or "". One that fails on another node is not waiting for a drain.
 func (s *State) cordonOfPortable(ctx context.Context, d *appsv1.Deployment, cordoned []*corev1.Node) (string, error) {
-	ofOSD := client.MatchingLabels{"app": osds.app(), osdLabel: d.Labels[osdLabel]}
+	ofOSD := client.MatchingLabels{"app": names.OSD.App(), osdLabel: d.Labels[osdLabel]}
 	list, err := kube.List(ctx, s.budget.Cache, &corev1.PodList{}, client.InNamespace(d.Namespace), ofOSD)
 	if err != nil {
 		return "", fmt.Errorf("listing the pods of Deployment %s: %w", d.Name, err)

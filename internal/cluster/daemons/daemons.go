@@ -30,8 +30,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
-	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
@@ -44,7 +44,7 @@ const (
 // Set describes the daemons of one resource. Its functions take a daemon's ID, and all but Up and
 // MayStop are pure. The package adds owner references and Labels to the objects that they return.
 type Set struct {
-	Type  release.Type
+	Type  names.DaemonType
 	Owner kit.Object
 	// Labels select the Deployments and pods of the set, including those of a former operator.
 	// IDLabel is their label with the daemon's ID, by default ceph_daemon_id.

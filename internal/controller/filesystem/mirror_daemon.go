@@ -16,8 +16,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
-	"github.com/castellan-storage/castellan/internal/release"
 )
 
 const (
@@ -45,7 +45,7 @@ func (c *mirrorDaemon) Observe(ctx context.Context, m *cephv1.CephFilesystemMirr
 		return s, err
 	}
 	s.daemon, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
-		Type: release.CephFSMirror, Owner: m, Labels: map[string]string{"app": mirrorApp}, IDs: []string{mirrorID}, Remove: deleting(m),
+		Type: names.CephFSMirror, Owner: m, Labels: map[string]string{"app": mirrorApp}, IDs: []string{mirrorID}, Remove: deleting(m),
 		User:       mirrorUser,
 		Deployment: func(id, keyVersion string) *appsv1.Deployment { return mirrorDeployment(m, cluster, id, keyVersion) },
 	})

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
@@ -42,7 +43,7 @@ func (c *controller) observeRollout(ctx context.Context, f *cephv1.CephFilesyste
 
 func (c *controller) group(f *cephv1.CephFilesystem, cluster access.Cluster, s *state) rollout.Group {
 	g := rollout.Group{
-		Type: release.MDS, Cluster: cluster.Object, NodeImage: cluster.Pods.NodeImage, Cache: c.reader.Cache, Live: c.reader.Live, Ceph: cluster.Ceph,
+		Type: names.MDS, Cluster: cluster.Object, NodeImage: cluster.Pods.NodeImage, Cache: c.reader.Cache, Live: c.reader.Live, Ceph: cluster.Ceph,
 		Up: func(ctx context.Context) (map[string]bool, error) {
 			up := map[string]bool{}
 			for _, id := range s.ids {

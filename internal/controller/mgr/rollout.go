@@ -15,8 +15,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
-	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
@@ -38,7 +38,7 @@ func (c *Controller) group(cl *cephv1.CephCluster, commander ceph.Commander, obs
 		}
 	}
 	return rollout.Group{
-		Type: release.Mgr, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Daemons: slices.Concat(standbys, active),
+		Type: names.Mgr, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Daemons: slices.Concat(standbys, active),
 		Cache: c.Cache, Live: c.Live, Ceph: commander,
 		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {
 			return c.Budget(ctx, cl, commander).AskMgrs(ctx, expected(observed), r)

@@ -14,7 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
@@ -23,7 +23,7 @@ const namePrefix = "mon."
 func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
 	up := map[string]bool{}
 	g := rollout.Group{
-		Type: release.Mon, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Cache: c.Cache, Live: c.Live,
+		Type: names.Mon, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Cache: c.Cache, Live: c.Live,
 		Ceph: observed.Stored.Ceph, NoQuorum: !observed.State.Quorum,
 		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {
 			if why := observed.State.MembershipChange(); why != "" {

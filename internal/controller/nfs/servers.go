@@ -29,7 +29,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // kerberosObject is where Rook keeps the Kerberos settings. If the index includes it, it stays in use,
@@ -146,7 +146,7 @@ func (c *controller) observeServers(ctx context.Context, s *state, cluster acces
 		}
 	}
 	s.servers, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
-		Type: release.NFS, Owner: s.NFS, Labels: s.Labels(), IDLabel: spec.IDLabel, IDs: s.ids(), Remove: s.removing(),
+		Type: names.NFS, Owner: s.NFS, Labels: s.Labels(), IDLabel: spec.IDLabel, IDs: s.ids(), Remove: s.removing(),
 		User: s.User, Deployment: s.Deployment, Registered: registered,
 		Register: ifMember(false, s.Ganesha().AddMember), Unregister: ifMember(true, s.Ganesha().RemoveMember),
 		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {

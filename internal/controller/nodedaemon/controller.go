@@ -31,6 +31,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/facts"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/rollout"
@@ -95,13 +96,7 @@ func image(cl *cephv1.CephCluster) string {
 }
 
 // isDaemon reports whether app is a Ceph daemon, which produces crash dumps and perf counters.
-func isDaemon(app string) bool {
-	switch app {
-	case "rook-ceph-mon", "rook-ceph-mgr", "rook-ceph-osd", "rook-ceph-mds", "rook-ceph-rgw", "rook-ceph-rbd-mirror", "rook-ceph-fs-mirror", "rook-ceph-nfs":
-		return true
-	}
-	return false
-}
+func isDaemon(app string) bool { return names.DaemonOfApp(app).Monitored }
 
 // Observed is the input to Plan.
 type Observed struct {

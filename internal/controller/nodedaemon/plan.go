@@ -18,9 +18,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/facts"
 	"github.com/castellan-storage/castellan/internal/podspec"
-	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
@@ -63,7 +63,7 @@ func (s *Observed) inspected() podspec.Cluster {
 // its Deployments, which come from Rollout.
 type Set struct {
 	kit.Plan
-	Type    release.Type
+	Type    names.DaemonType
 	Daemons []rollout.Daemon
 	Rollout rollout.State
 }
@@ -148,7 +148,7 @@ func users(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 
 // crashCollectors plans a crash collector for each node with Ceph daemons.
 func crashCollectors(cl *cephv1.CephCluster, observed Observed, on bool) Set {
-	p := Set{Type: "crashcollector"}
+	p := Set{Type: names.CrashCollector}
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCrashCollector, cephv1.ResourcesKeyCrashCollector)
 	ready := on && observed.Facts != nil && observed.Keys[spec.CrashSecret] != ""
 	syncDeployments(observed, on, ready, observed.Crash, &p, builder{
@@ -162,7 +162,7 @@ func crashCollectors(cl *cephv1.CephCluster, observed Observed, on bool) Set {
 
 // exporterPods plans an exporter for each node with Ceph daemons, and their Service.
 func exporterPods(cl *cephv1.CephCluster, observed Observed, metrics, on bool) Set {
-	p := Set{Type: "exporter"}
+	p := Set{Type: names.Exporter}
 	e := spec.ExporterOf(&cl.Spec.Monitoring, observed.Cluster.HostNetwork)
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCephExporter, cephv1.ResourcesKeyCephExporter)
 	// Keep existing exporters until the image has been inspected.

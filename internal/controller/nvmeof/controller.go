@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/daemons"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
@@ -191,7 +192,7 @@ func (c controller) observeDaemons(ctx context.Context, s *state, cluster access
 		return err
 	}
 	s.daemons, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
-		Type: release.NVMeOF, Owner: s.gw, Labels: s.labels(), IDs: ids, Remove: s.remove,
+		Type: names.NVMeOF, Owner: s.gw, Labels: s.labels(), IDs: ids, Remove: s.remove,
 		User: s.user, Deployment: s.deployment, Objects: s.objects, Register: s.register, Unregister: s.deregister,
 		Up: func(ctx context.Context) (map[string]bool, error) { return c.up(ctx, s, ids) },
 		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {

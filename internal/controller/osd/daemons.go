@@ -471,7 +471,7 @@ func starting(observed DaemonObserved) *kit.Wait {
 	if len(never) == 0 {
 		return nil
 	}
-	w := &kit.Wait{Reason: "OSDsNotUp", Message: "waiting for " + names(never) + " to come up", Object: names(never), For: 2 * time.Second}
+	w := &kit.Wait{Reason: "OSDsNotUp", Message: "waiting for " + osdNames(never) + " to come up", Object: osdNames(never), For: 2 * time.Second}
 	for _, id := range never {
 		if why := observed.fenced(id); why != "" {
 			w.Message += "; " + why
@@ -512,7 +512,7 @@ func notUp(observed DaemonObserved) (never, down []int) {
 	return never, down
 }
 
-func names(ids []int) string {
+func osdNames(ids []int) string {
 	parts := make([]string, len(ids))
 	for i, id := range ids {
 		parts[i] = ceph.OSDName(id)

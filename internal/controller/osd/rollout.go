@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
@@ -31,7 +32,7 @@ func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, co
 	}
 	var state *budget.State // read once for all batches
 	observed.Rollout, err = rollout.Observe(ctx, rollout.Group{
-		Type: release.OSD, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Daemons: daemons, Cache: c.Cache, Live: c.Live, Ceph: commander,
+		Type: names.OSD, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Daemons: daemons, Cache: c.Cache, Live: c.Live, Ceph: commander,
 		Limit:   cl.Spec.Storage.EffectiveOSDMaxUpdatesInParallel(),
 		Up:      func(context.Context) (map[string]bool, error) { return up, nil },
 		Domains: func(ctx context.Context) (map[string]string, error) { return domains(ctx, commander, observed.Map) },

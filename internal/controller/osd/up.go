@@ -23,7 +23,7 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 		parts = append(parts, fmt.Sprintf(format, args...))
 	}
 	if _, down := notUp(observed); len(down) > 0 {
-		add("OSDDown", "%s went down", names(down))
+		add("OSDDown", "%s went down", osdNames(down))
 		if hours := cl.Spec.Storage.FlappingRestartIntervalHours; hours > 0 {
 			parts[0] += fmt.Sprintf(" (spec.storage.flappingRestartIntervalHours keeps a flapping OSD down for %d hours, or until its pod is deleted)", hours)
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
-	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
@@ -45,7 +45,7 @@ func (c daemonController) Observe(ctx context.Context, obj *cephv1.CephRBDMirror
 		return s, err
 	}
 	s.State, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
-		Type: release.RBDMirror, Owner: obj, Labels: map[string]string{"app": app}, IDs: daemons.Letters(1), Remove: obj.DeletionTimestamp != nil,
+		Type: names.RBDMirror, Owner: obj, Labels: map[string]string{"app": app}, IDs: daemons.Letters(1), Remove: obj.DeletionTimestamp != nil,
 		User: daemonUser, Deployment: func(id, keyVersion string) *appsv1.Deployment { return deployment(obj, cluster, id, keyVersion) },
 	})
 	return s, err

@@ -3,11 +3,14 @@ package migrate
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -16,6 +19,7 @@ import (
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
@@ -46,40 +50,30 @@ func (in *Installation) checkDaemons(cl *cephv1.CephCluster, r *Report) {
 // container returns what the owner of a Deployment asks of its daemon's container. The name is ""
 // if it is not a daemon, and the image is "" for that of the cluster.
 func (in *Installation) container(cl *cephv1.CephCluster, d *appsv1.Deployment) corev1.Container {
-	switch resources := cl.Spec.Resources; d.Labels["app"] {
-	case "rook-ceph-mon":
-		return corev1.Container{Name: "mon", Resources: resources[cephv1.ResourcesKeyMon]}
-	case "rook-ceph-mgr":
-		return corev1.Container{Name: "mgr", Resources: resources[cephv1.ResourcesKeyMgr]}
-	case "rook-ceph-crashcollector":
-		return corev1.Container{Name: "ceph-crash", Resources: resources[cephv1.ResourcesKeyCrashCollector]}
-	case "rook-ceph-exporter":
-		return corev1.Container{Name: "ceph-exporter", Resources: resources[cephv1.ResourcesKeyCephExporter]}
-	case osdspec.App:
+	daemon := names.DaemonOfApp(d.Labels["app"])
+	if daemon.Type == names.OSD {
 		if d.Labels[osdspec.PVCLabel] == "" {
 			return corev1.Container{Name: "osd", Resources: osdspec.Resources(&cl.Spec, d.Labels[osdspec.ClassLabel], d.Labels[osdspec.HostLabel])}
 		}
 		return corev1.Container{Name: "osd", Resources: osdspec.SetPodOf(&cl.Spec, d.Labels[osdspec.SetLabel], d.Labels[osdspec.ClassLabel], d).Resources}
 	}
+	if daemon.OwnerKind == "" {
+		return corev1.Container{Name: daemon.Container, Resources: cl.Spec.Resources[string(daemon.Type)]}
+	}
 	i := slices.IndexFunc(in.resources, func(owner client.Object) bool { return metav1.IsControlledBy(d, owner) })
 	if i < 0 {
 		return corev1.Container{}
 	}
-	switch owner := in.resources[i].(type) {
-	case *cephv1.CephFilesystem:
-		return corev1.Container{Name: "mds", Resources: owner.Spec.MetadataServer.Resources}
-	case *cephv1.CephObjectStore:
-		return corev1.Container{Name: "rgw", Resources: owner.Spec.Gateway.Resources}
-	case *cephv1.CephRBDMirror:
-		return corev1.Container{Name: "rbd-mirror", Resources: owner.Spec.Resources}
-	case *cephv1.CephFilesystemMirror:
-		return corev1.Container{Name: "fs-mirror", Resources: owner.Spec.Resources}
-	case *cephv1.CephNFS:
-		return corev1.Container{Name: "nfs-ganesha", Image: owner.Spec.Server.Image, Resources: owner.Spec.Server.Resources}
-	case *cephv1.CephNVMeOFGateway:
-		return corev1.Container{Name: "nvmeof-gateway", Image: cmp.Or(owner.Spec.Image, d.Spec.Template.Spec.Containers[0].Image), Resources: owner.Spec.Resources}
+	// The conversions cannot fail, because the owner was decoded from JSON.
+	var own corev1.Container
+	owner, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(in.resources[i])
+	settings, _, _ := unstructured.NestedMap(owner, strings.Split(daemon.Spec, ".")...)
+	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(map[string]any{"image": settings["image"], "resources": settings["resources"]}, &own)
+	if daemon.Type == names.NVMeOF { // its default image is not the cluster's
+		own.Image = cmp.Or(own.Image, d.Spec.Template.Spec.Containers[0].Image)
 	}
-	return corev1.Container{}
+	own.Name = daemon.Container
+	return own
 }
 
 // checkDriver builds a driver's workloads as the operator would, and compares them with the live ones.

@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -124,8 +125,10 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		var pods corev1.PodList
 		q.list(f, &pods, client.InNamespace(namespace), client.MatchingLabels{"app": name + "-nodeplugin"})
 		q.workloads(f, obj).needs(follow(unready(pods.Items), q.pod)...)
-	case "CephNFS", "CephNVMeOFGateway", "CephRBDMirror", "CephFilesystemMirror", "CephCOSIDriver":
-		q.workloads(f, obj)
+	default:
+		if kind == "CephCOSIDriver" || names.DaemonOfOwner(kind).Type != "" {
+			q.workloads(f, obj)
+		}
 	}
 	return f
 }

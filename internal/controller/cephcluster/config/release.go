@@ -6,6 +6,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
@@ -25,7 +26,7 @@ func requiredRelease(ctx context.Context, commander ceph.Commander, m cephosd.Ma
 	for _, o := range all {
 		versions[o.ID], _ = release.Parse(o.Version) // an unknown version counts as old
 	}
-	major := running.Oldest(release.OSD).Major
+	major := running.Oldest(names.OSD).Major
 	for _, o := range m.OSDs {
 		if !o.Destroyed() && o.UpFrom > 0 && versions[o.ID].Major < major {
 			name, behind = "", append(behind, ceph.OSDName(o.ID))

@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
@@ -81,7 +82,7 @@ func (p *Provider) query(ctx context.Context, c ceph.Commander, mgrs bool) error
 		return err
 	}
 	running, err := rollout.Running(ctx, c)
-	if p.Monmap, p.Version = quorum.Monmap, running.Oldest(release.Mon); err == nil && mgrs {
+	if p.Monmap, p.Version = quorum.Monmap, running.Oldest(names.Mon); err == nil && mgrs {
 		p.Mgrs, err = mgr.New(c).Dump(ctx)
 	}
 	return err

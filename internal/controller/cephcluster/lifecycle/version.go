@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
@@ -136,7 +137,7 @@ func healthGate(cl *cephv1.CephCluster, observed Observed, accepted, detected re
 		return &kit.Wait{Reason: rollout.ReasonHealth, Message: "the Ceph upgrade is blocked while the mons are unreachable", Blocked: true, For: 15 * time.Second,
 			Hint: "restore the quorum, or set spec.skipUpgradeChecks"}
 	}
-	return rollout.HealthGate(release.Mon, observed.Health)
+	return rollout.HealthGate(names.Mon, observed.Health)
 }
 
 // detectVersion runs the version Job for the desired image.

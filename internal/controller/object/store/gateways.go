@@ -27,7 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/release"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/rollout"
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
@@ -106,7 +106,7 @@ func (c *controller) observeRollout(ctx context.Context, s *state, cluster acces
 	}
 	name := "rgw." + s.Store.Name
 	observed, err := rollout.Observe(ctx, rollout.Group{
-		Type: release.RGW, Cluster: cluster.Object, NodeImage: s.Cluster.NodeImage, Cache: c.reader.Cache, Live: c.reader.Live, Ceph: cluster.Ceph,
+		Type: names.RGW, Cluster: cluster.Object, NodeImage: s.Cluster.NodeImage, Cache: c.reader.Cache, Live: c.reader.Live, Ceph: cluster.Ceph,
 		Daemons: []rollout.Daemon{{Name: name, Live: s.deployment, Desired: desired}},
 		// The Deployment's own strategy keeps gateways in service, so it can always take a new template.
 		Up: func(context.Context) (map[string]bool, error) { return map[string]bool{name: true}, nil },
