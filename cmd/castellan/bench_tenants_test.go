@@ -31,7 +31,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/rgw/rgwtest"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/envtestx"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
@@ -150,7 +150,7 @@ func exampleOfEachKind(t testing.TB) (objs []*unstructured.Unstructured) {
 // serveStore creates a store's connection Secret, and the StorageClass "<name>-bucket".
 func (r *scaleRig) serveStore(namespace, name, endpoint string) {
 	r.must(r.c.Create(r.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: objectstore.SecretName(name), Labels: map[string]string{kube.OwnedLabel: "true"}},
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: objectstore.SecretName(name), Labels: map[string]string{names.OwnedLabel: "true"}},
 		StringData: map[string]string{"endpoint": endpoint, "accessKey": "a", "secretKey": "s"},
 	}))
 	r.must(r.c.Create(r.Context(), &storagev1.StorageClass{

@@ -19,8 +19,8 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore/objectstoretest"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/controller/conflict"
 	"github.com/castellan-storage/castellan/internal/former"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func TestNoWritesWhileAFormerOperatorRuns(t *testing.T) {
@@ -48,7 +48,7 @@ func TestNoWritesWhileAFormerOperatorRuns(t *testing.T) {
 		eventually(t, "the conditions", func() error {
 			check(c.Get(ctx, client.ObjectKeyFromObject(cl), cl))
 			check(c.Get(ctx, client.ObjectKeyFromObject(driver), driver))
-			a, b := cephv1.FindCondition(cl.Status.Conditions, conflict.Condition), meta.FindStatusCondition(driver.Status.Conditions, conflict.Condition)
+			a, b := cephv1.FindCondition(cl.Status.Conditions, names.ConditionOperatorConflict), meta.FindStatusCondition(driver.Status.Conditions, names.ConditionOperatorConflict)
 			if want == "" && a == nil && b == nil && len(cl.Finalizers) > 0 || want != "" && a != nil && b != nil && strings.Contains(a.Message, want) {
 				return nil
 			}

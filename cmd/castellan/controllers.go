@@ -81,7 +81,7 @@ func selectControllers(list []entry, words string) ([]entry, error) {
 			continue
 		}
 		if !known[w] {
-			return nil, fmt.Errorf("--controllers: unknown controller %q; valid values are all, %s, %s and %s", w, groupCeph, groupCSI, strings.Join(names(list), ", "))
+			return nil, fmt.Errorf("--controllers: unknown controller %q; valid values are all, %s, %s and %s", w, groupCeph, groupCSI, strings.Join(controllerNames(list), ", "))
 		}
 		want[w] = true
 	}
@@ -97,7 +97,7 @@ func selectControllers(list []entry, words string) ([]entry, error) {
 	return got, nil
 }
 
-func names(list []entry) []string {
+func controllerNames(list []entry) []string {
 	out := make([]string, len(list))
 	for i, e := range list {
 		out[i] = e.name

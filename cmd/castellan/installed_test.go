@@ -36,8 +36,8 @@ func TestMissingKindsDisableOnlyTheirControllers(t *testing.T) {
 	} {
 		got, missing, err := runnable(fakeMapper{kind: &meta.NoKindMatchError{}}, scheme(), all)
 		want := slices.DeleteFunc(slices.Clone(all), disabled)
-		if err != nil || len(missing) != 1 || missing[0].Kind != kind || !slices.Equal(names(got), names(want)) {
-			t.Errorf("without %s: running %v, missing %v, error %v", kind, names(got), missing, err)
+		if err != nil || len(missing) != 1 || missing[0].Kind != kind || !slices.Equal(controllerNames(got), controllerNames(want)) {
+			t.Errorf("without %s: running %v, missing %v, error %v", kind, controllerNames(got), missing, err)
 		}
 	}
 	if _, _, err := runnable(fakeMapper{"ClientProfile": errors.New("timeout")}, scheme(), all); err == nil {

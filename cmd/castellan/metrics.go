@@ -39,7 +39,7 @@ func (o metricsOptions) server() metricsserver.Options {
 
 // exportStatus serves metrics about the primary resources of the running controllers.
 func exportStatus(mgr manager.Manager, cache client.Client, running []entry) error {
-	if slices.Contains(names(running), "pool-mirroring") {
+	if slices.Contains(controllerNames(running), "pool-mirroring") {
 		if err := mgr.Add(export(rbdmirror.Metrics{Cache: cache})); err != nil {
 			return err
 		}

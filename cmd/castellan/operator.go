@@ -358,7 +358,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 		return err
 	}
 	if len(missing) > 0 {
-		disabled := slices.DeleteFunc(names(selected), func(name string) bool { return slices.Contains(names(list), name) })
+		disabled := slices.DeleteFunc(controllerNames(selected), func(name string) bool { return slices.Contains(controllerNames(list), name) })
 		p.log.Info("some CRDs are not installed", "kinds", fmt.Sprint(missing), "disabledControllers", disabled, "hint", "apply deploy/crds")
 		if err := mgr.Add(awaitKinds(p.mapper, missing, func() { restart(errInstalled) })); err != nil {
 			return err
@@ -374,7 +374,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 	if list, err = p.unlessConflict(ctx, s, list, func() { restart(errConflict) }); err != nil {
 		return err
 	}
-	p.planner.Store(newPlanner(deps, names(list)))
+	p.planner.Store(newPlanner(deps, controllerNames(list)))
 	if err := register(ctx, mgr, env, set, list, missing); err != nil {
 		return err
 	}

@@ -54,7 +54,7 @@ func TestSelectControllers(t *testing.T) {
 	}
 	for words, want := range tests {
 		got, err := selectControllers(list, words)
-		s := strings.Join(names(got), " ")
+		s := strings.Join(controllerNames(got), " ")
 		if err != nil {
 			s = "error"
 		}

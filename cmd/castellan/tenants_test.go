@@ -19,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore/objectstoretest"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // With the RBAC in deploy/, claims and users work in a namespace that the operator does not watch.
@@ -40,7 +40,7 @@ func TestTenantsOutsideTheScope(t *testing.T) {
 	store := &cephv1.CephObjectStore{ObjectMeta: named(own, "s"), Spec: cephv1.ObjectStoreSpec{AllowUsersInNamespaces: []string{tenant}}}
 	store.Spec.Gateway.Port = 80
 	connection := &corev1.Secret{ObjectMeta: named(own, objectstore.SecretName("s")), StringData: map[string]string{"endpoint": gateway.URL, "accessKey": "a", "secretKey": "s"}}
-	connection.Labels = map[string]string{kube.OwnedLabel: "true"}
+	connection.Labels = map[string]string{names.OwnedLabel: "true"}
 	class := &storagev1.StorageClass{ObjectMeta: named("", tenant), Provisioner: own + ".ceph.rook.io/bucket", Parameters: map[string]string{"objectStoreName": "s"}}
 	claim := &bucketv1alpha1.ObjectBucketClaim{ObjectMeta: named(tenant, "app"), Spec: bucketv1alpha1.ObjectBucketClaimSpec{StorageClassName: tenant, GenerateBucketName: "app"}}
 	user := &cephv1.CephObjectStoreUser{ObjectMeta: named(tenant, "ann"), Spec: cephv1.ObjectStoreUserSpec{Store: "s", ClusterNamespace: own}}

@@ -35,8 +35,8 @@ func fieldsOf(labels map[string]string) fields {
 			at = "spec.controllerPlugin"
 		}
 		return fields{at + ".affinity and tolerations", at + ".resources", at, "spec.liveness", "spec.imageSet"}
-	case labels["ceph.rook.io/DeviceSet"] != "":
-		f, of := fieldsOf(map[string]string{"app": labels["app"]}), " of the device set "+labels["ceph.rook.io/DeviceSet"]
+	case labels[names.DeviceSetLabel] != "":
+		f, of := fieldsOf(map[string]string{"app": labels["app"]}), " of the device set "+labels[names.DeviceSetLabel]
 		if f.placement = "the placement and StorageClass" + of; key == "osd" {
 			f.resources = "the resources" + of
 		}

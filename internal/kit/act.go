@@ -19,8 +19,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/castellan-storage/castellan/internal/diagnose"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // actionKey holds the run in the context of a Doer's action.
@@ -275,7 +275,7 @@ func (p *run) create(ctx context.Context, want Object, ask confirm) error {
 	if err != nil || live != nil {
 		return err
 	}
-	if host := u.GetLabels()[naming.WritesDisksLabel]; host != "" && p.dry == nil {
+	if host := u.GetLabels()[names.WritesDisksLabel]; host != "" && p.dry == nil {
 		return p.createAlone(ctx, u.GetNamespace(), host, func() error { return p.createNow(ctx, want, u, ask) })
 	}
 	return p.createNow(ctx, want, u, ask)

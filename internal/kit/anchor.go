@@ -20,15 +20,13 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // A finalizer does not protect what a resource owns: a foreground deletion collects it at once, and an
 // orphan deletion detaches it. So everything that a resource with the finalizer "<kind>.<group>" owns
 // gets a second owner, the resource's anchor. That is an empty ConfigMap without an owner, which kit
 // deletes just before it removes the finalizer. Every propagation then acts like a background deletion.
-
-// AnchorLabel holds the kind of an anchor's resource.
-const AnchorLabel = "castellan.ceph.io/anchor"
 
 // Anchors configures the anchoring of a controller's objects. The zero value suits most.
 type Anchors struct {
@@ -50,7 +48,7 @@ type anchoring struct {
 
 func anchorOf(namespace, kind, name string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
-		Namespace: namespace, Name: naming.Anchor(kind, name), Labels: map[string]string{AnchorLabel: kind},
+		Namespace: namespace, Name: naming.Anchor(kind, name), Labels: map[string]string{names.AnchorLabel: kind},
 		Annotations: map[string]string{
 			"kubernetes.io/description": "Keeps the objects of " + kind + " " + name + " until its deletion is complete. Do not delete.",
 		},
@@ -182,7 +180,7 @@ func (p *run) releaseAnchor(ctx context.Context, heir *metav1.OwnerReference) er
 		return nil
 	}
 	anchor, err := p.read(ctx, p.env.Live, anchorOf(p.obj.GetNamespace(), KindOf(p.obj), p.obj.GetName()))
-	if err != nil || anchor == nil || anchor.GetLabels()[AnchorLabel] == "" {
+	if err != nil || anchor == nil || anchor.GetLabels()[names.AnchorLabel] == "" {
 		return err
 	}
 	if heir == nil {

@@ -9,8 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // creatingDiskJob makes the check for other writers and the creation of a Job one step for all
@@ -26,7 +26,7 @@ func (p *run) createAlone(ctx context.Context, namespace, host string, create fu
 	case <-ctx.Done():
 		return fmt.Errorf("waiting to start a Job on node %s: %w", host, ctx.Err())
 	}
-	onHost := []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{naming.WritesDisksLabel: host}}
+	onHost := []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{names.WritesDisksLabel: host}}
 	// Jobs first: one that is deleted in between has left its pod.
 	jobs, err := kube.List(ctx, p.env.Live, &batchv1.JobList{}, onHost...)
 	if err != nil {

@@ -15,11 +15,11 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func onDisksOf(host, name string) metav1.ObjectMeta {
-	return metav1.ObjectMeta{Namespace: "ns", Name: name, Labels: map[string]string{naming.WritesDisksLabel: host}}
+	return metav1.ObjectMeta{Namespace: "ns", Name: name, Labels: map[string]string{names.WritesDisksLabel: host}}
 }
 
 // diskWriter creates a Job on node n1 without looking at anything.

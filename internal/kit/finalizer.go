@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func (p *run) hasFinalizer() bool {
@@ -71,9 +72,9 @@ type deletion struct {
 
 func (d *deletion) condition() Condition {
 	if d.blocker == nil {
-		return Condition{Type: "DeletionIsBlocked", Status: metav1.ConditionFalse, Reason: ReasonNoDependents, Message: "no dependents remain"}
+		return Condition{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionFalse, Reason: ReasonNoDependents, Message: "no dependents remain"}
 	}
-	return Condition{Type: "DeletionIsBlocked", Status: metav1.ConditionTrue, Reason: d.blocker.Reason, Message: d.blocker.text()}
+	return Condition{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionTrue, Reason: d.blocker.Reason, Message: d.blocker.text()}
 }
 
 // dependents finds the objects that depend on the primary resource. It returns nil if the
@@ -110,7 +111,7 @@ func (p *run) workBlocked(ctx context.Context, del *deletion, teardown Plan, pla
 	}
 	if w := teardown.Wait; w != nil && w.Blocked {
 		report.Await(w)
-		report.Conditions = slices.DeleteFunc(slices.Clone(teardown.Conditions), func(c Condition) bool { return c.Type == "DeletionIsBlocked" })
+		report.Conditions = slices.DeleteFunc(slices.Clone(teardown.Conditions), func(c Condition) bool { return c.Type == names.ConditionDeletionIsBlocked })
 	}
 	if observeErr != nil {
 		report.Await(&Wait{Message: "cannot check for other blockers: " + observeErr.Error()})

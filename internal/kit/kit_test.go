@@ -23,7 +23,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func request(ns, name string) reconcile.Request {
@@ -108,7 +108,7 @@ func (b *bench) skipWorkload(change func(*appsv1.Deployment)) *appsv1.Deployment
 	if err := b.c.Get(b.Context(), key("ns", "a"), d); err != nil {
 		b.Fatal(err)
 	}
-	d.Labels[kube.SkipLabel] = "yes"
+	d.Labels[names.DoNotReconcileLabel] = "yes"
 	change(d)
 	if err := b.c.Update(b.Context(), d); err != nil {
 		b.Fatal(err)
@@ -668,7 +668,7 @@ func TestDependentsAreReadLive(t *testing.T) {
 func TestSkipLabel(t *testing.T) {
 	t.Run("on the object", func(t *testing.T) {
 		k := newKeep("ns", "a", 2)
-		k.Labels = map[string]string{kube.SkipLabel: ""}
+		k.Labels = map[string]string{names.DoNotReconcileLabel: ""}
 		b := newBench(t, keepOptions(), k)
 		for range 3 {
 			if _, err := b.reconcile(); err != nil {

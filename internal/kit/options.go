@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Env holds the dependencies shared by all controllers. EnvOf builds it from a manager.
@@ -156,13 +157,12 @@ type Report struct {
 }
 
 // DefaultReport is what the zero Report means.
-func DefaultReport() Report { return Report{Ready: "Ready", Progressing: "Progressing"} }
-
-// SubjectReport returns a single prefixed condition type, such as "MonReady", for one
-// of several controllers of an object.
-func SubjectReport(subject string) Report {
-	return Report{Ready: subject + "Ready", Shared: true}
+func DefaultReport() Report {
+	return Report{Ready: names.ConditionReady, Progressing: names.ConditionProgressing}
 }
+
+// SharedReport reports a single condition, such as MonReady, for one of several controllers of an object.
+func SharedReport(condition string) Report { return Report{Ready: condition, Shared: true} }
 
 // Phases maps reconcile outcomes to values of status.phase.
 type Phases struct {

@@ -13,7 +13,7 @@ import (
 
 // Patch is the Action that sends the difference between From and To as a merge patch. Use it for an
 // object that the controller does not own, or to remove a field that someone else wrote. Unlike Apply,
-// it is always sent, even to an object with kube.SkipLabel, so plan it only if it is needed.
+// it is always sent, even to an object with names.DoNotReconcileLabel, so plan it only if it is needed.
 //
 // It fails with a conflict unless the object still has the resourceVersion of From.
 type Patch struct {

@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Backoff for consecutive reconciles that each make a change. It starts short because workflows
@@ -254,7 +255,7 @@ func (p *run) work(ctx context.Context) (e runResult) {
 // planUnreadable replaces the controller for an object that lacks fields. Even its teardown waits,
 // because any of them might have prevented a deletion.
 func (p *run) planUnreadable() Plan {
-	problem := p.obj.GetAnnotations()[kube.UnreadableAnnotation]
+	problem := p.obj.GetAnnotations()[names.UnreadableAnnotation]
 	remedy := "nothing is changed until this is corrected"
 	if isDeleting(p.obj) {
 		remedy = "the deletion waits until this is corrected"
@@ -264,7 +265,7 @@ func (p *run) planUnreadable() Plan {
 	}
 	plan := Plan{Err: Terminal("", "%s; %s", problem, remedy)}
 	if p.opt.Report.Ready == "" { // the controller's plan would have set it
-		plan.Conditions = []Condition{{Type: "Ready", Status: metav1.ConditionFalse, Reason: ReasonInvalidSpec, Message: plan.Err.Error()}}
+		plan.Conditions = []Condition{{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonInvalidSpec, Message: plan.Err.Error()}}
 	}
 	return plan
 }

@@ -21,6 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Condition and event reasons set by kit. They match Rook's where an equivalent exists.
@@ -478,6 +479,6 @@ func (p *run) send(ev Event) {
 // skipped emits one event for an object with the skip label, without modifying it.
 func (p *run) skipped() {
 	if p.env.Recorder != nil && p.sent.first(p.key.String(), ReasonSkipped) {
-		p.send(Event{Reason: ReasonSkipped, Message: "reconciliation is paused; to resume, remove the label " + kube.SkipLabel})
+		p.send(Event{Reason: ReasonSkipped, Message: "reconciliation is paused; to resume, remove the label " + names.DoNotReconcileLabel})
 	}
 }

@@ -11,10 +11,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func unreadable() map[string]string {
-	return map[string]string{kube.UnreadableAnnotation: "spec.size: must be a number"}
+	return map[string]string{names.UnreadableAnnotation: "spec.size: must be a number"}
 }
 
 func TestUnreadableObjectIsNotTornDown(t *testing.T) {

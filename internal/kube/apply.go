@@ -13,6 +13,8 @@ import (
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
+
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // FromApplyConfiguration turns a typed apply configuration of client-go into an
@@ -30,7 +32,7 @@ func FromApplyConfiguration(ac runtime.ApplyConfiguration) (*unstructured.Unstru
 }
 
 // ToApply returns the apply configuration of obj. It removes server-populated fields, status and
-// the zero values of typed objects, and adds OwnedLabel and AppliedHash. obj may be typed,
+// the zero values of typed objects, and adds names.OwnedLabel and names.AppliedHashAnnotation. obj may be typed,
 // unstructured or from FromApplyConfiguration, and is not modified.
 func ToApply(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructured, error) {
 	u, err := toDesired(scheme, obj)
@@ -45,7 +47,7 @@ func ToApply(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructu
 	if annotations == nil {
 		annotations = map[string]string{}
 	}
-	annotations[AppliedHash] = hash
+	annotations[names.AppliedHashAnnotation] = hash
 	u.SetAnnotations(annotations)
 	return u, nil
 }
@@ -56,7 +58,7 @@ func ToCreate(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstruct
 	return toDesired(scheme, obj)
 }
 
-// toDesired converts obj to a cleaned unstructured object with OwnedLabel.
+// toDesired converts obj to a cleaned unstructured object with names.OwnedLabel.
 func toDesired(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructured, error) {
 	gvk, err := apiutil.GVKForObject(obj, scheme)
 	if err != nil {
@@ -76,7 +78,7 @@ func toDesired(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstruc
 	if labels == nil {
 		labels = map[string]string{}
 	}
-	labels[OwnedLabel] = "true"
+	labels[names.OwnedLabel] = "true"
 	u.SetLabels(labels)
 	return u, nil
 }
@@ -114,7 +116,7 @@ func clean(m map[string]any) {
 			delete(meta, key)
 		}
 		if annotations, ok := meta["annotations"].(map[string]any); ok {
-			delete(annotations, AppliedHash)
+			delete(annotations, names.AppliedHashAnnotation)
 		}
 	}
 	dropNoise(m)

@@ -5,6 +5,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Selected is a kind of which the cache holds only some objects.
@@ -23,7 +25,7 @@ type CacheConfig struct {
 	// Namespaces limits the cache; empty means all namespaces.
 	Namespaces []string
 	// OwnedOnly lists common kinds (Secrets, ConfigMaps, Deployments, Pods) for which only objects
-	// with OwnedLabel are cached.
+	// with names.OwnedLabel are cached.
 	OwnedOnly []client.Object
 	// Selected lists kinds with custom selectors. It takes precedence over OwnedOnly.
 	Selected []Selected
@@ -31,7 +33,7 @@ type CacheConfig struct {
 
 // OwnedSelector selects the objects that the operator applied or created.
 func OwnedSelector() labels.Selector {
-	return labels.SelectorFromSet(labels.Set{OwnedLabel: "true"})
+	return labels.SelectorFromSet(labels.Set{names.OwnedLabel: "true"})
 }
 
 // CacheOptions returns manager cache options that apply c's selectors and strip managedFields.

@@ -53,7 +53,7 @@ func difference(path string, live, want any) string {
 // listDifference compares lists the way server-side apply merges them: by key where
 // the schema says so, as a whole otherwise. The order of keyed lists is not
 // compared, since others may have added elements; when the order desired changes,
-// AppliedHash does.
+// names.AppliedHashAnnotation does.
 func listDifference(path string, live, want []any) string {
 	keys := MergeKeys(path)
 	if keys == nil || !keyed(want, keys) {

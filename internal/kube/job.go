@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // JobEnd returns when a Job finished, whether it succeeded, and whether it has finished at all. A
@@ -38,14 +38,14 @@ func DiskWriters(jobs []batchv1.Job, pods []corev1.Pod) map[string]string {
 	for i := range jobs {
 		j := &jobs[i]
 		exists[j.UID] = true
-		host := j.Labels[naming.WritesDisksLabel]
+		host := j.Labels[names.WritesDisksLabel]
 		if _, _, ended := JobEnd(j); host != "" && !ended {
 			writers[host] = max(writers[host], "Job "+j.Name)
 		}
 	}
 	for i := range pods {
 		p := &pods[i]
-		host := p.Labels[naming.WritesDisksLabel]
+		host := p.Labels[names.WritesDisksLabel]
 		if host == "" || PodEnded(p) {
 			continue
 		}

@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func scheme(t testing.TB) *runtime.Scheme {
@@ -73,7 +74,7 @@ metadata:
   name: a
   namespace: ns
   labels: {app: a, castellan.ceph.io/owned: "true"}
-  annotations: {castellan.ceph.io/applied-hash: ` + u.GetAnnotations()[kube.AppliedHash] + `}
+  annotations: {castellan.ceph.io/applied-hash: ` + u.GetAnnotations()[names.AppliedHashAnnotation] + `}
 spec:
   replicas: 1
   selector: {matchLabels: {app: a}}
@@ -95,10 +96,10 @@ spec:
 	if diff := cmp.Diff(m, u.Object); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if d.Labels[kube.OwnedLabel] != "" || d.ResourceVersion != "7" {
+	if d.Labels[names.OwnedLabel] != "" || d.ResourceVersion != "7" {
 		t.Error("the object handed in was changed")
 	}
-	if u.GetAnnotations()[kube.AppliedHash] == "" {
+	if u.GetAnnotations()[names.AppliedHashAnnotation] == "" {
 		t.Error("no hash")
 	}
 }
@@ -109,12 +110,12 @@ func TestHashTracksDesiredState(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return u.GetAnnotations()[kube.AppliedHash]
+		return u.GetAnnotations()[names.AppliedHashAnnotation]
 	}
 	base := hash(deployment())
 	same := deployment()
 	same.UID, same.ResourceVersion = "other", "9"
-	same.Annotations = map[string]string{kube.AppliedHash: "something old"}
+	same.Annotations = map[string]string{names.AppliedHashAnnotation: "something old"}
 	if hash(same) != base {
 		t.Error("the hash depends on what the server sets")
 	}
@@ -153,13 +154,13 @@ func TestChanges(t *testing.T) {
 		"another image":    {func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Image = "x" }, "spec.template.spec.containers[a].image"},
 		"replicas":         {func(d *appsv1.Deployment) { *d.Spec.Replicas = 0 }, "spec.replicas"},
 		"a label gone":     {func(d *appsv1.Deployment) { delete(d.Labels, "app") }, "metadata.labels.app"},
-		"owned label gone": {func(d *appsv1.Deployment) { delete(d.Labels, kube.OwnedLabel) }, "metadata.labels.castellan.ceph.io/owned"},
+		"owned label gone": {func(d *appsv1.Deployment) { delete(d.Labels, names.OwnedLabel) }, "metadata.labels.castellan.ceph.io/owned"},
 		"a container gone": {func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers = nil }, "spec.template.spec.containers"},
 		"more cpu": {func(d *appsv1.Deployment) {
 			d.Spec.Template.Spec.Containers[0].Resources.Limits["cpu"] = resource.MustParse("2")
 		}, "spec.template.spec.containers[a].resources.limits.cpu"},
 		"an env variable changed": {func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Env[1].Value = "3" }, "spec.template.spec.containers[a].env[B].value"},
-		"another hash":            {func(d *appsv1.Deployment) { d.Annotations[kube.AppliedHash] = "x" }, "metadata.annotations.castellan.ceph.io/applied-hash"},
+		"another hash":            {func(d *appsv1.Deployment) { d.Annotations[names.AppliedHashAnnotation] = "x" }, "metadata.annotations.castellan.ceph.io/applied-hash"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -168,8 +169,8 @@ func TestChanges(t *testing.T) {
 				t.Fatal(err)
 			}
 			live := deployment()
-			live.Labels[kube.OwnedLabel] = "true"
-			live.Annotations = map[string]string{kube.AppliedHash: u.GetAnnotations()[kube.AppliedHash]}
+			live.Labels[names.OwnedLabel] = "true"
+			live.Annotations = map[string]string{names.AppliedHashAnnotation: u.GetAnnotations()[names.AppliedHashAnnotation]}
 			tt.live(live)
 			got, err := kube.Changes(scheme(t), live, u)
 			if err != nil {
@@ -296,7 +297,7 @@ func TestCacheOptions(t *testing.T) {
 		kinds++
 		switch obj.(type) {
 		case *corev1.Secret:
-			if by.Label == nil || by.Label.String() != kube.OwnedLabel+"=true" {
+			if by.Label == nil || by.Label.String() != names.OwnedLabel+"=true" {
 				t.Errorf("Secrets are selected by %v", by.Label)
 			}
 		case *corev1.Pod:
@@ -376,11 +377,11 @@ func TestMaps(t *testing.T) {
 
 func TestSkipped(t *testing.T) {
 	for label, want := range map[string]bool{
-		kube.SkipLabel + "=":            true,
-		kube.SkipLabel + "=false":       true, // any value
-		kube.LegacySkipLabel + "=true":  true,
-		kube.LegacySkipLabel + "=false": false,
-		"other=":                        false,
+		names.DoNotReconcileLabel + "=":            true,
+		names.DoNotReconcileLabel + "=false":       true, // any value
+		names.LegacyDoNotReconcileLabel + "=true":  true,
+		names.LegacyDoNotReconcileLabel + "=false": false,
+		"other=": false,
 	} {
 		name, value, _ := cut(label)
 		u := &unstructured.Unstructured{}

@@ -16,6 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
+
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Get reads an object into obj and reports whether it exists. Any failure other than NotFound is
@@ -103,8 +105,8 @@ func NewLike(scheme *runtime.Scheme, obj client.Object) (client.Object, error) {
 // Skipped reports whether obj has a do-not-reconcile label.
 func Skipped(obj client.Object) bool {
 	labels := obj.GetLabels()
-	_, skip := labels[SkipLabel]
-	return skip || labels[LegacySkipLabel] == "true"
+	_, skip := labels[names.DoNotReconcileLabel]
+	return skip || labels[names.LegacyDoNotReconcileLabel] == "true"
 }
 
 // NewList returns an empty list of obj's kind. It is unstructured if obj is.
@@ -129,7 +131,7 @@ func NewList(scheme *runtime.Scheme, obj client.Object) (client.ObjectList, erro
 }
 
 // CacheFirst returns a reader that repeats a Get on the API server if the cache lacks the object,
-// which may be new or lack OwnedLabel. List reads only the cache.
+// which may be new or lack names.OwnedLabel. List reads only the cache.
 func CacheFirst(cache, live client.Reader) client.Reader { return cacheFirst{cache, live} }
 
 type cacheFirst struct {

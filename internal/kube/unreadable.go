@@ -9,16 +9,16 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-)
 
-// UnreadableAnnotation marks an object from which package lenient has removed fields. Its value gives
-// a field and its problem. It exists only in the operator's memory.
-const UnreadableAnnotation = "castellan.ceph.io/unreadable"
+	"github.com/castellan-storage/castellan/internal/names"
+)
 
 // Unreadable reports whether fields are missing from obj, because they do not decode or are too large.
 // Lists contain such objects, with their names and all other fields. Never plan from one, and never
 // conclude from it that something is unused.
-func Unreadable(obj client.Object) bool { return obj.GetAnnotations()[UnreadableAnnotation] != "" }
+func Unreadable(obj client.Object) bool {
+	return obj.GetAnnotations()[names.UnreadableAnnotation] != ""
+}
 
 type acceptKey struct{}
 
@@ -33,7 +33,7 @@ func CheckReadable(ctx context.Context, obj client.Object) error {
 		return nil
 	}
 	kind, name := reflect.TypeOf(obj).Elem().Name(), path.Join(obj.GetNamespace(), obj.GetName())
-	return fmt.Errorf("%s %s is invalid: %s", kind, name, obj.GetAnnotations()[UnreadableAnnotation])
+	return fmt.Errorf("%s %s is invalid: %s", kind, name, obj.GetAnnotations()[names.UnreadableAnnotation])
 }
 
 type requireKey struct{}

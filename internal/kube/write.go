@@ -15,6 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/util/csaupgrade"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Absent is the resourceVersion of an object to apply that must not exist yet.
@@ -37,7 +39,7 @@ func AdoptPatch(live client.Object, managers sets.Set[string]) (client.Patch, er
 	if managers.Len() == 0 {
 		return nil, nil
 	}
-	if _, ours := live.GetAnnotations()[AppliedHash]; ours {
+	if _, ours := live.GetAnnotations()[names.AppliedHashAnnotation]; ours {
 		return nil, nil
 	}
 	managers = managers.Union(creators(live))

@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
@@ -114,7 +115,7 @@ func collect(out chan<- prometheus.Metric, kind string, obj kit.Object) string {
 }
 
 func collectCluster(out chan<- prometheus.Metric, cluster *cephv1.CephCluster) {
-	if c := cephv1.FindCondition(cluster.Status.Conditions, "Degraded"); c != nil && c.Status == corev1.ConditionTrue {
+	if c := cephv1.FindCondition(cluster.Status.Conditions, names.ConditionDegraded); c != nil && c.Status == corev1.ConditionTrue {
 		out <- gauge(degradedMetric, 1, cluster.Namespace, cluster.Name, string(c.Reason))
 	}
 	if cluster.Status.CephStorage == nil {
@@ -147,22 +148,22 @@ const (
 
 // stateOf interprets the conditions described on kit.Report. Only a blocked resource has a reason.
 func stateOf(conditions []cephv1.Condition) (state, reason string) {
-	if c := cephv1.FindCondition(conditions, "DeletionIsBlocked"); c != nil && c.Status == corev1.ConditionTrue {
+	if c := cephv1.FindCondition(conditions, names.ConditionDeletionIsBlocked); c != nil && c.Status == corev1.ConditionTrue {
 		return blocked, string(c.Reason)
 	}
-	c := cephv1.FindCondition(conditions, "Ready")
+	c := cephv1.FindCondition(conditions, names.ConditionReady)
 	if c == nil {
 		return progressing, ""
 	}
 	switch reason = string(c.Reason); {
 	case c.Status == corev1.ConditionTrue:
-		if m := cephv1.FindCondition(conditions, "MirroringReady"); m != nil && m.Status == corev1.ConditionFalse {
+		if m := cephv1.FindCondition(conditions, names.ConditionMirroringReady); m != nil && m.Status == corev1.ConditionFalse {
 			return blocked, string(m.Reason)
 		}
 		return ready, ""
 	case inRollout(reason), reason == rollout.ReasonOrder: // these have their own metric
 		return progressing, ""
-	case reason == kit.ReasonFailed, reason == kit.ReasonPanic, !cephv1.IsConditionTrue(conditions, "Progressing"):
+	case reason == kit.ReasonFailed, reason == kit.ReasonPanic, !cephv1.IsConditionTrue(conditions, names.ConditionProgressing):
 		return blocked, reason
 	}
 	return progressing, ""

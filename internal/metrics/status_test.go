@@ -42,7 +42,7 @@ func TestStates(t *testing.T) {
 		progress          int64
 	}{
 		{"", progressing, 0},
-		{"Ready/True/x DisruptionBudgetsAtRest/False/PGsNotClean", ready, 0},
+		{"Ready/True/x DisruptionBudgetIdle/False/PGsNotClean", ready, 0},
 		{"Ready/True/x DeletionIsBlocked/True/x", blocked, 0},
 		{"Ready/True/x MirroringReady/True/x", ready, 0},
 		{"Ready/True/x MirroringReady/False/SyncFailed", blocked, 0},

@@ -39,18 +39,6 @@ func Conditions(obj client.Object) []metav1.Condition {
 	return view.Status.Conditions
 }
 
-// IsProblem reports whether a condition with this status needs attention or is unfinished.
-func IsProblem(condition string, status metav1.ConditionStatus) bool {
-	switch condition {
-	case "Degraded", "DeletionIsBlocked", "OperatorConflict", "MgrUnschedulable", "MonListDeleted", "IdentityDeleted",
-		"PlacementPending", "RedundancyReduced", "AutoscalerBlocked", "PoolSettingsIgnored", "Warning", "StretchDegraded", "Suspicious":
-		return status == metav1.ConditionTrue
-	case "Progressing", "CSIDriversInstalled", "Deleting", "Connecting", "PoolDeletionIsBlocked", "RadosNamespaceDeletionIsBlocked":
-		return false
-	}
-	return status == metav1.ConditionFalse
-}
-
 // NodePressure names the resources that a node is short of, or returns "".
 func NodePressure(n *corev1.Node) string {
 	var found []string

@@ -22,9 +22,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/csi/handle"
+	"github.com/castellan-storage/castellan/internal/names"
 )
-
-const conditionMirroring = "MirroringReady"
 
 // storage holds the block storage and CSI objects of all namespaces.
 type storage struct {
@@ -98,14 +97,14 @@ func (r *drReport) addProblems(name string, conditions []cephv1.Condition, types
 }
 
 func (r *drReport) add(name string, enabled bool, conditions []cephv1.Condition, info *cephv1.MirroringInfoSpec, status *cephv1.MirroringStatusSpec) {
-	ready := cephv1.FindCondition(conditions, conditionMirroring)
+	ready := cephv1.FindCondition(conditions, names.ConditionMirroringReady)
 	if ready == nil {
 		if enabled {
 			r.Problems = append(r.Problems, drProblem{name, "NoStatus", "the operator has not reported on its mirroring"})
 		}
 		return
 	}
-	r.addProblems(name, conditions, conditionMirroring, "MirroringHealthy")
+	r.addProblems(name, conditions, names.ConditionMirroringReady, "MirroringHealthy")
 	m := drMirrored{Name: name, Link: string(ready.Reason), Status: ptr.Deref(status, cephv1.MirroringStatusSpec{})}
 	if ready.Status == corev1.ConditionTrue {
 		m.Link = "Ready"
@@ -117,7 +116,7 @@ func (r *drReport) add(name string, enabled bool, conditions []cephv1.Condition,
 }
 
 func (r *drReport) addFilesystem(f *cephv1.CephFilesystem) {
-	r.addProblems("filesystem/"+f.Name, f.Status.Conditions, conditionMirroring)
+	r.addProblems("filesystem/"+f.Name, f.Status.Conditions, names.ConditionMirroringReady)
 	for _, d := range ptr.Deref(f.Status.MirroringStatus, cephv1.FilesystemMirroringInfoSpec{}).Directories {
 		r.Directories = append(r.Directories, drDirectory{f.Name, d})
 	}
@@ -180,7 +179,7 @@ func (p *Plugin) DRHealth(ctx context.Context, w Target, format Format) error {
 			r.addFilesystem(o)
 		}
 	}
-	r.addProblems("cluster/"+c.Name, c.Status.Conditions, "CSIPoolMapping")
+	r.addProblems("cluster/"+c.Name, c.Status.Conditions, "CSIPoolsMapped")
 	switch {
 	case len(r.Problems) > 0:
 		err = errors.New("mirroring is not healthy")

@@ -11,6 +11,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // operatorTimeout is how long a request may go unnoticed before the user is warned that the
@@ -46,7 +47,7 @@ func Evaluate(o OSD, previous Progress, begun, now time.Time) Progress {
 	v.abandoned, v.removed = previous.abandoned, previous.removed
 	if o.Deployment != nil {
 		v.removed = o.operation() == spec.Remove
-		v.abandoned = o.annotation(spec.AbandonAnnotation) == spec.AbandonConfirmation(o.ID)
+		v.abandoned = o.annotation(names.ReplaceAbandonAnnotation) == spec.AbandonConfirmation(o.ID)
 	}
 	return v
 }
@@ -81,7 +82,7 @@ func present(name string, o OSD, last cephv1.OSDReplacementPhase, begun, now tim
 			line += fmt.Sprintf(" for %s; is it running? kubectl -n %s get pods -l app=rook-ceph-operator", duration.HumanDuration(waited.Round(time.Second)), o.Deployment.Namespace)
 		}
 		return ongoing(last, line, "operator")
-	case o.hasAnnotation(spec.ReplacedAnnotation) || last != "" && o.Deployment.Status.AvailableReplicas == 0:
+	case o.hasAnnotation(names.ReplacedAnnotation) || last != "" && o.Deployment.Status.AvailableReplicas == 0:
 		return ongoing(last, name+"  starting", "starting")
 	}
 	return ended(name, last)

@@ -14,6 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -63,11 +64,11 @@ func (p *Plugin) SubmitMetadataSiblings(ctx context.Context, w Target, id int, o
 // being replaced.
 func (p *Plugin) CancelMetadataSiblings(ctx context.Context, w Target, id int) error {
 	all, err := p.onMetadataDevice(ctx, w, id)
-	if err != nil || !all[0].hasAnnotation(spec.MetadataAnnotation) && all[0].metadataSet() == nil {
+	if err != nil || !all[0].hasAnnotation(names.ReplaceMetadataDeviceAnnotation) && all[0].metadataSet() == nil {
 		return err
 	}
 	for _, o := range all[1:] {
-		if !o.hasAnnotation(spec.MetadataAnnotation) || o.gone() {
+		if !o.hasAnnotation(names.ReplaceMetadataDeviceAnnotation) || o.gone() {
 			continue
 		}
 		if _, err := p.Submit(ctx, w, o.ID, RequestCancel); err != nil {

@@ -18,6 +18,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // CheckNetwork has the operator repeat its network checks, and prints the results. It returns an
@@ -31,7 +32,7 @@ func (p *Plugin) CheckNetwork(ctx context.Context, w Target, format Format) erro
 		return errors.New("the network of an external cluster is not checked")
 	}
 	patch, request := client.MergeFrom(cl.DeepCopy()), p.Now().UTC().Format(time.RFC3339Nano)
-	metav1.SetMetaDataAnnotation(&cl.ObjectMeta, network.RecheckAnnotation, request)
+	metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.CheckNetworkAnnotation, request)
 	if err := p.Client.Patch(ctx, cl, patch); err != nil {
 		return Explain(err, "requesting the network check")
 	}
@@ -41,7 +42,7 @@ func (p *Plugin) CheckNetwork(ctx context.Context, w Target, format Format) erro
 		results = network.ResultsOf(cm)
 		return results.Completed == request, cmp.Or(err, p.Client.Get(ctx, client.ObjectKeyFromObject(cl), cl))
 	})
-	if c := cephv1.FindCondition(cl.Status.Conditions, network.Condition); (err != nil || len(results.Checks) == 0) && c != nil && c.Status != corev1.ConditionTrue {
+	if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionNetworkReady); (err != nil || len(results.Checks) == 0) && c != nil && c.Status != corev1.ConditionTrue {
 		return errors.New(c.Message)
 	}
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // site is one of two clusters that are being paired.
@@ -120,7 +121,7 @@ func (s site) await(ctx context.Context, name, what string, done func(*cephv1.Ce
 	err := wait.PollUntilContextCancel(ctx, cmp.Or(s.PollInterval, 500*time.Millisecond), true, func(ctx context.Context) (bool, error) {
 		var pool cephv1.CephBlockPool
 		err := s.Client.Get(ctx, s.key(name), &pool)
-		last = ptr.Deref(cephv1.FindCondition(pool.Status.Conditions, conditionMirroring), last)
+		last = ptr.Deref(cephv1.FindCondition(pool.Status.Conditions, names.ConditionMirroringReady), last)
 		return err == nil && done(&pool, last), err
 	})
 	if err != nil {
@@ -155,7 +156,7 @@ func (s site) importToken(ctx context.Context, other site, name string) error {
 }
 
 func (s site) awaitLink(ctx context.Context, _ site, name string) error {
-	if err := s.await(ctx, name, conditionMirroring, func(p *cephv1.CephBlockPool, c cephv1.Condition) bool {
+	if err := s.await(ctx, name, names.ConditionMirroringReady, func(p *cephv1.CephBlockPool, c cephv1.Condition) bool {
 		return c.Status == corev1.ConditionTrue && c.ObservedGeneration == p.Generation
 	}); err != nil {
 		return err

@@ -23,6 +23,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Plugin implements the commands.
@@ -224,7 +225,7 @@ func (p *Plugin) Confirm(what, word, given string) error {
 func (p *Plugin) Follow(ctx context.Context, c *cephv1.CephCluster, id int, submitted Request) error {
 	s := &screen{out: p.Out, terminal: p.Terminal, width: p.Width}
 	begun := p.Now()
-	last := Progress{abandoned: submitted.Set[spec.AbandonAnnotation] != "", removed: submitted.Set[spec.RemoveAnnotation] != ""}
+	last := Progress{abandoned: submitted.Set[names.ReplaceAbandonAnnotation] != "", removed: submitted.Set[names.RemoveAnnotation] != ""}
 	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
 	defer tick.Stop()
 	for {

@@ -19,6 +19,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -51,7 +52,7 @@ func golden(t *testing.T, name, got string) {
 // deployment returns osd.5's Deployment with the given annotation key-value pairs.
 func deployment(pairs ...string) *appsv1.Deployment {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
-		Name: spec.Name(5), Namespace: "rook-ceph", Labels: map[string]string{"app": spec.App, spec.IDLabel: "5"}, Annotations: map[string]string{},
+		Name: spec.Name(5), Namespace: "rook-ceph", Labels: map[string]string{"app": spec.App, names.OSDIDLabel: "5"}, Annotations: map[string]string{},
 	}}
 	for i := 0; i < len(pairs); i += 2 {
 		d.Annotations[pairs[i]] = pairs[i+1]
@@ -67,21 +68,21 @@ func replacement(phase cephv1.OSDReplacementPhase) *cephv1.OSDReplacement {
 const byID = "/dev/disk/by-id/wwn-0x5000c500a1b2c3d4"
 
 var (
-	asked      = []string{spec.ReplaceAnnotation, "yes-really-replace-osd-5"}
-	inProgress = append(append([]string{}, asked...), spec.InProgressAnnotation, "true")
-	ready      = append(append([]string{}, inProgress...), spec.ReadyAnnotation, "true")
+	asked      = []string{names.ReplaceAnnotation, "yes-really-replace-osd-5"}
+	inProgress = append(append([]string{}, asked...), names.ReplaceInProgressAnnotation, "true")
+	ready      = append(append([]string{}, inProgress...), names.ReadyForSwapAnnotation, "true")
 )
 
 // rebuilt returns an OSD's Deployment after handover.
 func rebuilt(pairs ...string) *appsv1.Deployment {
 	saved := plan.SavedState{UUID: "u", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u"}, Replaced: "v"}
-	return deployment(append([]string{spec.ReplacedAnnotation, saved.Encode()}, pairs...)...)
+	return deployment(append([]string{names.ReplacedAnnotation, saved.Encode()}, pairs...)...)
 }
 
 // attempted is the Deployment of a destroyed OSD for which a disk was tried.
 func attempted(failed string) *appsv1.Deployment {
 	saved := plan.SavedState{UUID: "u", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Failed: failed}}
-	return deployment(append([]string{spec.StateAnnotation, saved.Encode()}, ready...)...)
+	return deployment(append([]string{names.ReplacementStateAnnotation, saved.Encode()}, ready...)...)
 }
 
 func TestRequests(t *testing.T) {
@@ -89,11 +90,11 @@ func TestRequests(t *testing.T) {
 		return func(o OSD) (Request, error) { return RequestReplace(o, with) }
 	}
 	fenced := deployment()
-	fenced.Labels[fenceLabel] = "true"
+	fenced.Labels[names.DoNotReconcileLabel] = "true"
 	clone := deployment()
 	clone.Name += "-maintenance"
 	fencedByUs := deployment(inProgress...)
-	fencedByUs.Labels[fenceLabel] = "true"
+	fencedByUs.Labels[names.DoNotReconcileLabel] = "true"
 	for _, c := range []struct {
 		name  string
 		ask   func(OSD) (Request, error)
@@ -102,38 +103,38 @@ func TestRequests(t *testing.T) {
 		gone  []string
 		error string
 	}{
-		{"replace", replace(""), OSD{Deployment: deployment()}, map[string]string{spec.ReplaceAnnotation: "yes-really-replace-osd-5"}, nil, ""},
-		{"replace by a disk", replace(byID), OSD{Deployment: deployment()}, map[string]string{spec.ReplaceAnnotation: "yes-really-replace-osd-5", spec.WithAnnotation: byID}, nil, ""},
+		{"replace", replace(""), OSD{Deployment: deployment()}, map[string]string{names.ReplaceAnnotation: "yes-really-replace-osd-5"}, nil, ""},
+		{"replace by a disk", replace(byID), OSD{Deployment: deployment()}, map[string]string{names.ReplaceAnnotation: "yes-really-replace-osd-5", names.ReplaceWithAnnotation: byID}, nil, ""},
 		{"replace again", replace(""), OSD{Deployment: fencedByUs, Replacement: replacement(cephv1.OSDReplacementDraining)}, map[string]string{}, nil, ""},
-		{"name the disk later", replace(byID), OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementReadyForSwap)}, map[string]string{spec.WithAnnotation: byID}, nil, ""},
-		{"a wrong confirmation is put right", replace(""), OSD{Deployment: deployment(spec.ReplaceAnnotation, "yes")}, map[string]string{spec.ReplaceAnnotation: "yes-really-replace-osd-5"}, nil, ""},
+		{"name the disk later", replace(byID), OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementReadyForSwap)}, map[string]string{names.ReplaceWithAnnotation: byID}, nil, ""},
+		{"a wrong confirmation is put right", replace(""), OSD{Deployment: deployment(names.ReplaceAnnotation, "yes")}, map[string]string{names.ReplaceAnnotation: "yes-really-replace-osd-5"}, nil, ""},
 		{"a name that can change", replace("/dev/sdb"), OSD{Deployment: deployment()}, nil, nil, "by-id"},
 		{"a path elsewhere", replace("/dev/disk/../../etc/passwd"), OSD{Deployment: deployment()}, nil, nil, "below /dev"},
 		{"a relative path", replace("sdb"), OSD{Deployment: deployment()}, nil, nil, "below /dev"},
 		{"fenced by an administrator", replace(""), OSD{Deployment: fenced}, nil, nil, "label deployment rook-ceph-osd-5 ceph.rook.io/do-not-reconcile-"},
-		{"being cancelled", replace(""), OSD{Deployment: deployment(spec.InProgressAnnotation, "true"), Replacement: replacement(cephv1.OSDReplacementCancelling)}, nil, nil, "cancelled"},
+		{"being cancelled", replace(""), OSD{Deployment: deployment(names.ReplaceInProgressAnnotation, "true"), Replacement: replacement(cephv1.OSDReplacementCancelling)}, nil, nil, "cancelled"},
 		{"being abandoned", replace(""), OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementAbandoning)}, nil, nil, "being abandoned"},
 		{"another Deployment", replace(""), OSD{Deployment: clone}, nil, nil, "not an OSD Deployment"},
 
-		{"cancel", RequestCancel, OSD{Deployment: deployment(inProgress...), Replacement: replacement(cephv1.OSDReplacementDraining)}, nil, []string{spec.ReplaceAnnotation}, ""},
-		{"cancel with a disk", RequestCancel, OSD{Deployment: deployment(append(asked, spec.WithAnnotation, byID)...)}, nil, []string{spec.ReplaceAnnotation, spec.WithAnnotation}, ""},
-		{"cancel what was refused", RequestCancel, OSD{Deployment: deployment(spec.ReplaceAnnotation, "yes"), Replacement: replacement(cephv1.OSDReplacementRefused)}, nil, []string{spec.ReplaceAnnotation}, ""},
-		{"cancel twice", RequestCancel, OSD{Deployment: deployment(spec.InProgressAnnotation, "true"), Replacement: replacement(cephv1.OSDReplacementCancelling)}, nil, nil, ""},
+		{"cancel", RequestCancel, OSD{Deployment: deployment(inProgress...), Replacement: replacement(cephv1.OSDReplacementDraining)}, nil, []string{names.ReplaceAnnotation}, ""},
+		{"cancel with a disk", RequestCancel, OSD{Deployment: deployment(append(asked, names.ReplaceWithAnnotation, byID)...)}, nil, []string{names.ReplaceAnnotation, names.ReplaceWithAnnotation}, ""},
+		{"cancel what was refused", RequestCancel, OSD{Deployment: deployment(names.ReplaceAnnotation, "yes"), Replacement: replacement(cephv1.OSDReplacementRefused)}, nil, []string{names.ReplaceAnnotation}, ""},
+		{"cancel twice", RequestCancel, OSD{Deployment: deployment(names.ReplaceInProgressAnnotation, "true"), Replacement: replacement(cephv1.OSDReplacementCancelling)}, nil, nil, ""},
 		{"cancel nothing", RequestCancel, OSD{Deployment: deployment()}, nil, nil, "nothing to cancel"},
 		{"cancel too late, by the mark", RequestCancel, OSD{Deployment: deployment(ready...)}, nil, nil, "replace abandon 5"},
 		{"cancel too late, by the status", RequestCancel, OSD{Deployment: deployment(inProgress...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "replace abandon 5"},
 
-		{"abandon", RequestAbandon, OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementReadyForSwap)}, map[string]string{spec.AbandonAnnotation: "yes-really-purge-osd-5"}, nil, ""},
-		{"abandon twice", RequestAbandon, OSD{Deployment: deployment(append(ready, spec.AbandonAnnotation, "yes-really-purge-osd-5")...)}, nil, nil, ""},
+		{"abandon", RequestAbandon, OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementReadyForSwap)}, map[string]string{names.ReplaceAbandonAnnotation: "yes-really-purge-osd-5"}, nil, ""},
+		{"abandon twice", RequestAbandon, OSD{Deployment: deployment(append(ready, names.ReplaceAbandonAnnotation, "yes-really-purge-osd-5")...)}, nil, nil, ""},
 		{"abandon what runs", RequestAbandon, OSD{Deployment: deployment()}, nil, nil, "not being replaced"},
 		{"abandon before the end", RequestAbandon, OSD{Deployment: deployment(inProgress...), Replacement: replacement(cephv1.OSDReplacementDraining)}, nil, nil, "replace cancel 5"},
-		{"replace an OSD that does not come up on its new disk", replace(""), OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, map[string]string{spec.ReplaceAnnotation: "yes-really-replace-osd-5"}, nil, ""},
-		{"the same by its metadata device", func(o OSD) (Request, error) { return RequestMetadata(o, "", false) }, OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, map[string]string{spec.MetadataAnnotation: spec.MetadataConfirmation(5)}, nil, ""},
-		{"take that request back at once", RequestCancel, OSD{Deployment: rebuilt(asked...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, []string{spec.ReplaceAnnotation}, ""},
+		{"replace an OSD that does not come up on its new disk", replace(""), OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, map[string]string{names.ReplaceAnnotation: "yes-really-replace-osd-5"}, nil, ""},
+		{"the same by its metadata device", func(o OSD) (Request, error) { return RequestMetadata(o, "", false) }, OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, map[string]string{names.ReplaceMetadataDeviceAnnotation: spec.MetadataConfirmation(5)}, nil, ""},
+		{"take that request back at once", RequestCancel, OSD{Deployment: rebuilt(asked...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, []string{names.ReplaceAnnotation}, ""},
 		{"cancel what starts", RequestCancel, OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "nothing to cancel"},
 		{"abandon what starts", RequestAbandon, OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "request its replacement again"},
 		{"abandon what starts and was asked for again", RequestAbandon, OSD{Deployment: rebuilt(asked...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "request its replacement again"},
-		{"abandon after a disk has failed", RequestAbandon, OSD{Deployment: attempted("mkfs failed"), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, map[string]string{spec.AbandonAnnotation: "yes-really-purge-osd-5"}, nil, ""},
+		{"abandon after a disk has failed", RequestAbandon, OSD{Deployment: attempted("mkfs failed"), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, map[string]string{names.ReplaceAbandonAnnotation: "yes-really-purge-osd-5"}, nil, ""},
 		{"abandon while another disk is prepared", RequestAbandon, OSD{Deployment: attempted(""), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "being prepared"},
 		{"abandon while a disk is prepared", RequestAbandon, OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "being prepared"},
 	} {
@@ -174,7 +175,7 @@ func TestEvaluate(t *testing.T) {
 		return OSD{ID: 5, Deployment: deployment(pairs...), Replacement: r}
 	}
 	plain := func(pairs ...string) OSD { return OSD{ID: 5, Deployment: deployment(pairs...)} }
-	notYet := plain(spec.ReplacedAnnotation, "{}")
+	notYet := plain(names.ReplacedAnnotation, "{}")
 	for name, polls := range map[string][]poll{
 		"replaced": {
 			{plain(asked...), "osd.5  waiting for the operator"},
@@ -187,7 +188,7 @@ func TestEvaluate(t *testing.T) {
 		},
 		"cancelled": {
 			{at(cephv1.OSDReplacementDraining, "", "", inProgress...), "osd.5  Draining  for 2m"},
-			{at(cephv1.OSDReplacementCancelling, "", "", spec.InProgressAnnotation, "true"), "osd.5  Cancelling  for 2m"},
+			{at(cephv1.OSDReplacementCancelling, "", "", names.ReplaceInProgressAnnotation, "true"), "osd.5  Cancelling  for 2m"},
 			{plain(), "done osd.5: cancelled, and running as before"},
 		},
 		"abandoned": {
@@ -195,7 +196,7 @@ func TestEvaluate(t *testing.T) {
 			{OSD{ID: 5}, "done osd.5: abandoned and purged"},
 		},
 		"abandoned between two polls": {
-			{at(cephv1.OSDReplacementReadyForSwap, "", "", spec.AbandonAnnotation, spec.AbandonConfirmation(5)), "osd.5  ReadyForSwap  for 2m"},
+			{at(cephv1.OSDReplacementReadyForSwap, "", "", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(5)), "osd.5  ReadyForSwap  for 2m"},
 			{OSD{ID: 5, Replacement: at(cephv1.OSDReplacementReadyForSwap, "", "").Replacement}, "osd.5  ReadyForSwap  for 2m"},
 			{OSD{ID: 5}, "done osd.5: abandoned and purged"},
 		},
@@ -373,8 +374,8 @@ func TestChoose(t *testing.T) {
 
 func TestMetadataDevice(t *testing.T) {
 	saved := `{"uuid":"u5","node":"n","record":{"id":5,"uuid":"u5"},"set":{"kind":"metadata","members":[{"id":4,"uuid":"u4"},{"id":5,"uuid":"u5"}]}}`
-	withdrawn := []string{spec.StateAnnotation, saved, spec.InProgressAnnotation, "true"}
-	member := append(slices.Clone(withdrawn), spec.MetadataAnnotation, spec.MetadataConfirmation(5))
+	withdrawn := []string{names.ReplacementStateAnnotation, saved, names.ReplaceInProgressAnnotation, "true"}
+	member := append(slices.Clone(withdrawn), names.ReplaceMetadataDeviceAnnotation, spec.MetadataConfirmation(5))
 	ask := func(loss bool) func(OSD) (Request, error) {
 		return func(o OSD) (Request, error) { return RequestMetadata(o, "", loss) }
 	}
@@ -387,14 +388,14 @@ func TestMetadataDevice(t *testing.T) {
 		gone  []string
 		fails string
 	}{
-		{"new", nil, ask(false), map[string]string{spec.MetadataAnnotation: "yes-really-replace-metadata-of-osd-5"}, nil, ""},
-		{"new, with loss", nil, ask(true), map[string]string{spec.MetadataAnnotation: "yes-really-replace-metadata-of-osd-5-accept-data-on-it-is-lost"}, nil, ""},
-		{"loss afterwards", member, ask(true), map[string]string{spec.MetadataAnnotation: spec.LossConfirmation(5)}, nil, ""},
+		{"new", nil, ask(false), map[string]string{names.ReplaceMetadataDeviceAnnotation: "yes-really-replace-metadata-of-osd-5"}, nil, ""},
+		{"new, with loss", nil, ask(true), map[string]string{names.ReplaceMetadataDeviceAnnotation: "yes-really-replace-metadata-of-osd-5-accept-data-on-it-is-lost"}, nil, ""},
+		{"loss afterwards", member, ask(true), map[string]string{names.ReplaceMetadataDeviceAnnotation: spec.LossConfirmation(5)}, nil, ""},
 		{"again", member, ask(false), nil, nil, ""},
-		{"while its disk is replaced", []string{spec.ReplaceAnnotation, spec.Confirmation(5)}, ask(false), nil, nil, "on its own"},
+		{"while its disk is replaced", []string{names.ReplaceAnnotation, spec.Confirmation(5)}, ask(false), nil, nil, "on its own"},
 		{"its disk, while its metadata device is replaced", member, plain, nil, nil, "metadata device of osd.5 is being replaced"},
 		{"its disk, while that is being cancelled", withdrawn, plain, nil, nil, "metadata device of osd.5 is being replaced"},
-		{"cancel", member, RequestCancel, nil, []string{spec.MetadataAnnotation}, ""},
+		{"cancel", member, RequestCancel, nil, []string{names.ReplaceMetadataDeviceAnnotation}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r, err := c.ask(OSD{ID: 5, Deployment: deployment(c.pairs...)})

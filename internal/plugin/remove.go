@@ -18,11 +18,12 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // operation returns the operation in progress, or else the requested one, or else spec.Replace.
 func (o OSD) operation() spec.Operation {
-	if saved, _ := plan.ParseSavedState(o.annotation(spec.StateAnnotation), o.ID); saved != nil {
+	if saved, _ := plan.ParseSavedState(o.annotation(names.ReplacementStateAnnotation), o.ID); saved != nil {
 		return saved.Operation
 	}
 	return append(spec.Requests(o.Deployment.Annotations), spec.Replace)[0]
@@ -41,18 +42,18 @@ func requestRemoval(o OSD, value string) (Request, error) {
 			return Request{}, err
 		}
 	}
-	return Request{Set: map[string]string{spec.RemoveAnnotation: value}, Message: fmt.Sprintf("osd.%d: removal requested", o.ID)}, nil
+	return Request{Set: map[string]string{names.RemoveAnnotation: value}, Message: fmt.Sprintf("osd.%d: removal requested", o.ID)}, nil
 }
 
 // cancelRemoval builds a request that withdraws a removal.
 func cancelRemoval(o OSD) (Request, error) {
 	if spec.Shrinking(o.Deployment) {
-		return Request{}, fmt.Errorf("osd.%d is beyond the count of device set %s: raise that to cancel", o.ID, o.Deployment.Labels[spec.SetLabel])
+		return Request{}, fmt.Errorf("osd.%d is beyond the count of device set %s: raise that to cancel", o.ID, o.Deployment.Labels[names.DeviceSetLabel])
 	}
-	if !o.hasAnnotation(spec.RemoveAnnotation) {
+	if !o.hasAnnotation(names.RemoveAnnotation) {
 		return Request{Message: fmt.Sprintf("osd.%d: no removal is requested", o.ID)}, nil
 	}
-	return Request{Remove: []string{spec.RemoveAnnotation}, Message: fmt.Sprintf("osd.%d: cancellation requested; it has no effect if the OSD is already purged", o.ID)}, nil
+	return Request{Remove: []string{names.RemoveAnnotation}, Message: fmt.Sprintf("osd.%d: cancellation requested; it has no effect if the OSD is already purged", o.ID)}, nil
 }
 
 // Removal selects OSDs to remove.
@@ -91,7 +92,7 @@ func (p *Plugin) Remove(ctx context.Context, w Target, r Removal) error {
 		}
 		req, err := requestRemoval(o, spec.Remove.Confirmation(o.ID))
 		if err == nil && r.PreservePVCs {
-			req.Set[spec.PreserveAnnotation] = "true"
+			req.Set[names.PreservePVCAnnotation] = "true"
 		}
 		return req, err
 	}
@@ -217,12 +218,12 @@ func (p *Plugin) purgeStep(ctx context.Context, namespace string, id int, preser
 		return "removed", true, nil
 	case err != nil:
 		return "", true, err
-	case requested && !o.hasAnnotation(spec.RemoveAnnotation):
+	case requested && !o.hasAnnotation(names.RemoveAnnotation):
 		// After a failure, the Job's next pod would request the removal again.
 		return "skipped because its removal was cancelled", true, nil
-	case requested && o.hasAnnotation(spec.RefusedAnnotation):
+	case requested && o.hasAnnotation(names.ReplaceRefusedAnnotation):
 		// Withdraw the request, which would otherwise take effect after the Job has failed.
-		return "", true, cmp.Or(p.patch(ctx, d, Request{Remove: []string{spec.RemoveAnnotation}}), errors.New("refused: "+o.annotation(spec.RefusedAnnotation)))
+		return "", true, cmp.Or(p.patch(ctx, d, Request{Remove: []string{names.RemoveAnnotation}}), errors.New("refused: "+o.annotation(names.ReplaceRefusedAnnotation)))
 	case requested:
 		return "", false, nil
 	case d.Status.ReadyReplicas > 0:
@@ -231,7 +232,7 @@ func (p *Plugin) purgeStep(ctx context.Context, namespace string, id int, preser
 	}
 	r, err := requestRemoval(o, spec.Remove.Confirmation(id))
 	if err == nil && preservePVCs {
-		r.Set[spec.PreserveAnnotation] = "true"
+		r.Set[names.PreservePVCAnnotation] = "true"
 	}
 	if err == nil {
 		err = p.patch(ctx, d, r)

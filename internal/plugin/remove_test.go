@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -32,7 +33,7 @@ func TestRemove(t *testing.T) {
 		{plugin.Removal{Host: "n1", Confirm: "yes-really-remove-node-n1"}, "<nil>", "yes-really-remove-node-n1"},
 	} {
 		err := w.plugin.Remove(t.Context(), w.where(), c.r)
-		if got := w.annotations()[spec.RemoveAnnotation]; got != c.want || !strings.Contains(fmt.Sprint(err), c.err) {
+		if got := w.annotations()[names.RemoveAnnotation]; got != c.want || !strings.Contains(fmt.Sprint(err), c.err) {
 			t.Errorf("%+v: annotation %q, error %v", c.r, got, err)
 		}
 	}
@@ -56,7 +57,7 @@ func TestPurgeJob(t *testing.T) {
 		}
 		out := ""
 		w.plugin.Out = onWrite(func(line string) {
-			if out += line; strings.Contains(line, "requested") && w.annotations()[spec.RemoveAnnotation] == "yes-really-remove-osd-5" && spec.Preserved(w.osd) {
+			if out += line; strings.Contains(line, "requested") && w.annotations()[names.RemoveAnnotation] == "yes-really-remove-osd-5" && spec.Preserved(w.osd) {
 				operator()
 			}
 		})
@@ -69,7 +70,7 @@ func TestPurgeJob(t *testing.T) {
 		t.Error(got)
 	}
 	withdraw := func() {
-		delete(w.osd.Annotations, spec.RemoveAnnotation)
+		delete(w.osd.Annotations, names.RemoveAnnotation)
 		if err := w.Update(t.Context(), w.osd); err != nil {
 			t.Fatal(err)
 		}
@@ -77,7 +78,7 @@ func TestPurgeJob(t *testing.T) {
 	if got := purge(0, withdraw, 5); !strings.HasSuffix(got, "cancelled\n<nil>") {
 		t.Error(got)
 	}
-	if got := purge(0, func() { w.annotate(spec.RefusedAnnotation, "NoRoom") }, 5); !strings.Contains(got, "refused: NoRoom") || w.annotations()[spec.RemoveAnnotation] != "" {
+	if got := purge(0, func() { w.annotate(names.ReplaceRefusedAnnotation, "NoRoom") }, 5); !strings.Contains(got, "refused: NoRoom") || w.annotations()[names.RemoveAnnotation] != "" {
 		t.Error(got, w.annotations())
 	}
 	got := purge(0, func() {
@@ -94,7 +95,7 @@ func TestRemoveStopped(t *testing.T) {
 	w := newWorld(t)
 	remove := func(meanwhile func() error) string {
 		w.plugin.Err = onWrite(func(line string) {
-			if strings.Contains(line, "requested") && w.annotations()[spec.RemoveAnnotation] != "" {
+			if strings.Contains(line, "requested") && w.annotations()[names.RemoveAnnotation] != "" {
 				if err := meanwhile(); err != nil {
 					t.Fatal(err)
 				}
@@ -104,7 +105,7 @@ func TestRemoveStopped(t *testing.T) {
 		defer cancel()
 		return fmt.Sprint(w.plugin.RemoveStopped(ctx, w.where(), plugin.Removal{IDs: []int{5}, Confirm: "yes-really-remove-osd-5"}))
 	}
-	contains(t, remove(func() error { delete(w.osd.Annotations, spec.RemoveAnnotation); return w.Update(t.Context(), w.osd) }), "was cancelled")
+	contains(t, remove(func() error { delete(w.osd.Annotations, names.RemoveAnnotation); return w.Update(t.Context(), w.osd) }), "was cancelled")
 	contains(t, remove(func() error { return w.Delete(t.Context(), w.osd) }), "osd.5: removed", "<nil>")
 	if out := w.out.String(); out != "" {
 		t.Errorf("progress would corrupt the JSON on standard output: %s", out)

@@ -16,7 +16,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/budget"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -141,7 +141,7 @@ func renderCluster(out io.Writer, c *cephv1.CephCluster, now time.Time) error {
 	if s.OSD != nil {
 		t.row("OSDs", fmt.Sprintf("%d up, %d in, of %d", s.OSD.Up, s.OSD.In, s.OSD.Total))
 	}
-	if c := cephv1.FindCondition(s.Conditions, budget.Condition); c != nil && c.Status == corev1.ConditionFalse {
+	if c := cephv1.FindCondition(s.Conditions, names.ConditionDisruptionBudgetIdle); c != nil && c.Status == corev1.ConditionFalse {
 		t.row("Disruptions", c.Message)
 	}
 	return t.end()

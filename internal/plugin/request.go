@@ -12,10 +12,8 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 )
-
-// fenceLabel tells the operator not to modify a Deployment.
-const fenceLabel = "ceph.rook.io/do-not-reconcile"
 
 // OSD is the state that a request is validated against.
 type OSD struct {
@@ -52,7 +50,7 @@ func (o OSD) hasAnnotation(name string) bool {
 
 // metadataSet returns the OSDs that are being replaced with this OSD's metadata device, or nil.
 func (o OSD) metadataSet() *plan.Set {
-	saved, err := plan.ParseSavedState(o.annotation(spec.StateAnnotation), o.ID)
+	saved, err := plan.ParseSavedState(o.annotation(names.ReplacementStateAnnotation), o.ID)
 	if err != nil || saved == nil || saved.Set == nil || saved.Set.Kind != plan.OnMetadata {
 		return nil
 	}
@@ -61,7 +59,7 @@ func (o OSD) metadataSet() *plan.Set {
 
 func (o OSD) askedMetadata() bool { return plan.OnMetadata.Requested(o.Deployment.Annotations, o.ID) }
 
-func (o OSD) asked() bool { return o.annotation(spec.ReplaceAnnotation) == spec.Confirmation(o.ID) }
+func (o OSD) asked() bool { return o.annotation(names.ReplaceAnnotation) == spec.Confirmation(o.ID) }
 
 // requested reports whether any request annotation is present, with any value.
 func (o OSD) requested() bool {
@@ -78,18 +76,18 @@ func (o OSD) phase() cephv1.OSDReplacementPhase {
 // rebuilt reports whether the OSD has been handed over on its new disk. The operator accepts a new
 // request from then on, since the OSD may never come up.
 func (o OSD) rebuilt() bool {
-	return o.hasAnnotation(spec.ReplacedAnnotation) && !spec.Replacing(o.Deployment.Annotations)
+	return o.hasAnnotation(names.ReplacedAnnotation) && !spec.Replacing(o.Deployment.Annotations)
 }
 
 // failed reports whether the last attempt to prepare a disk failed.
 func (o OSD) failed() bool {
-	saved, err := plan.ParseSavedState(o.annotation(spec.StateAnnotation), o.ID)
+	saved, err := plan.ParseSavedState(o.annotation(names.ReplacementStateAnnotation), o.ID)
 	return err == nil && saved != nil && saved.Attempt != nil && saved.Attempt.Failed != ""
 }
 
 // gone reports whether the OSD is known to be destroyed, so that it is too late to cancel.
 func (o OSD) gone() bool {
-	return !o.rebuilt() && (o.hasAnnotation(spec.ReadyAnnotation) || slices.Contains([]cephv1.OSDReplacementPhase{
+	return !o.rebuilt() && (o.hasAnnotation(names.ReadyForSwapAnnotation) || slices.Contains([]cephv1.OSDReplacementPhase{
 		cephv1.OSDReplacementReadyForSwap, cephv1.OSDReplacementProvisioning, cephv1.OSDReplacementAbandoning,
 	}, o.phase()))
 }
@@ -115,7 +113,7 @@ func RequestReplace(o OSD, with string) (Request, error) {
 	if err := checkDevice(with); err != nil {
 		return Request{}, err
 	}
-	if o.hasAnnotation(spec.MetadataAnnotation) || o.metadataSet() != nil {
+	if o.hasAnnotation(names.ReplaceMetadataDeviceAnnotation) || o.metadataSet() != nil {
 		return Request{}, fmt.Errorf("the metadata device of osd.%d is being replaced: replace its disk when that is done", o.ID)
 	}
 	if err := o.free(o.asked()); err != nil {
@@ -123,7 +121,7 @@ func RequestReplace(o OSD, with string) (Request, error) {
 	}
 	r := Request{Set: map[string]string{}}
 	if !o.asked() {
-		r.Set[spec.ReplaceAnnotation] = spec.Confirmation(o.ID)
+		r.Set[names.ReplaceAnnotation] = spec.Confirmation(o.ID)
 		r.Message = fmt.Sprintf("osd.%d: replacement requested", o.ID)
 	} else {
 		r.Message = fmt.Sprintf("osd.%d: its replacement was already requested", o.ID)
@@ -134,8 +132,8 @@ func RequestReplace(o OSD, with string) (Request, error) {
 
 // name adds the replace-with annotation to r.
 func (o OSD) name(r *Request, with string) {
-	if with != "" && o.annotation(spec.WithAnnotation) != with {
-		r.Set[spec.WithAnnotation] = with
+	if with != "" && o.annotation(names.ReplaceWithAnnotation) != with {
+		r.Set[names.ReplaceWithAnnotation] = with
 		r.Message += fmt.Sprintf(", using %s", with)
 	}
 }
@@ -149,7 +147,7 @@ func RequestMetadata(o OSD, with string, loss bool) (Request, error) {
 	if err := checkDevice(with); err != nil {
 		return Request{}, err
 	}
-	if o.hasAnnotation(spec.ReplaceAnnotation) {
+	if o.hasAnnotation(names.ReplaceAnnotation) {
 		return Request{}, fmt.Errorf("osd.%d is being replaced on its own: replace its metadata device when that is done, or cancel that", o.ID)
 	}
 	if err := o.free(o.askedMetadata()); err != nil {
@@ -159,11 +157,11 @@ func RequestMetadata(o OSD, with string, loss bool) (Request, error) {
 	if loss {
 		want = spec.LossConfirmation(o.ID)
 	}
-	switch have := o.annotation(spec.MetadataAnnotation); {
+	switch have := o.annotation(names.ReplaceMetadataDeviceAnnotation); {
 	case have == want, have == spec.LossConfirmation(o.ID):
 		r.Message = fmt.Sprintf("osd.%d: the replacement of its metadata device was already requested", o.ID)
 	default:
-		r.Set[spec.MetadataAnnotation] = want
+		r.Set[names.ReplaceMetadataDeviceAnnotation] = want
 		r.Message = fmt.Sprintf("osd.%d: requested the replacement of its metadata device", o.ID)
 		if loss {
 			r.Message += "; data stored only on it may be lost, if it is dead"
@@ -193,9 +191,9 @@ func (o OSD) otherOperation() error {
 
 // unfenced returns an error if the user has paused the OSD.
 func (o OSD) unfenced() error {
-	if o.Deployment.Labels[fenceLabel] != "" && !spec.Replacing(o.Deployment.Annotations) {
+	if o.Deployment.Labels[names.DoNotReconcileLabel] != "" && !spec.Replacing(o.Deployment.Annotations) {
 		return fmt.Errorf("the label %s is set on the Deployment %s, so the operator would not act: remove it with kubectl -n %s label deployment %s %s-",
-			fenceLabel, o.Deployment.Name, o.Deployment.Namespace, o.Deployment.Name, fenceLabel)
+			names.DoNotReconcileLabel, o.Deployment.Name, o.Deployment.Namespace, o.Deployment.Name, names.DoNotReconcileLabel)
 	}
 	return nil
 }
@@ -232,7 +230,7 @@ func RequestCancel(o OSD) (Request, error) {
 		return Request{}, fmt.Errorf("osd.%d is not being replaced: there is nothing to cancel", o.ID)
 	}
 	r := Request{Message: fmt.Sprintf("osd.%d: cancellation requested", o.ID)}
-	for _, a := range []string{spec.ReplaceAnnotation, spec.MetadataAnnotation, spec.WithAnnotation} {
+	for _, a := range []string{names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation} {
 		if o.hasAnnotation(a) {
 			r.Remove = append(r.Remove, a)
 		}
@@ -246,7 +244,7 @@ func RequestAbandon(o OSD) (Request, error) {
 		return Request{}, err
 	}
 	switch {
-	case o.annotation(spec.AbandonAnnotation) == spec.AbandonConfirmation(o.ID):
+	case o.annotation(names.ReplaceAbandonAnnotation) == spec.AbandonConfirmation(o.ID):
 		return Request{Message: fmt.Sprintf("osd.%d: abandonment was already requested", o.ID)}, nil
 	case o.rebuilt():
 		return Request{}, fmt.Errorf("osd.%d is replaced and starting on its new disk; if that has failed, request its replacement again: kubectl castellan osd replace %d", o.ID, o.ID)
@@ -258,7 +256,7 @@ func RequestAbandon(o OSD) (Request, error) {
 		return Request{}, fmt.Errorf("a new disk is being prepared for osd.%d: wait until that succeeds or fails", o.ID)
 	}
 	return Request{
-		Set:     map[string]string{spec.AbandonAnnotation: spec.AbandonConfirmation(o.ID)},
+		Set:     map[string]string{names.ReplaceAbandonAnnotation: spec.AbandonConfirmation(o.ID)},
 		Message: fmt.Sprintf("osd.%d: abandonment requested", o.ID),
 	}, nil
 }

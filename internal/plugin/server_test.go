@@ -26,6 +26,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/envtestx"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
@@ -61,7 +62,7 @@ func newWorld(t *testing.T) *world {
 	w.cluster = &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: w.ns}}
 	w.cluster.Spec.DataDirHostPath = "/var/lib/rook"
 	w.create(w.cluster)
-	labels := map[string]string{"app": spec.App, spec.IDLabel: "5"}
+	labels := map[string]string{"app": spec.App, names.OSDIDLabel: "5"}
 	w.osd = &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Name: spec.Name(5), Namespace: w.ns, Labels: labels, Annotations: map[string]string{"mine": "stays"}},
 		Spec: appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{MatchLabels: labels}, Template: corev1.PodTemplateSpec{
@@ -153,7 +154,7 @@ func TestWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.annotations()
-	w.annotate(spec.InProgressAnnotation, "true", spec.ReadyAnnotation, "true")
+	w.annotate(names.ReplaceInProgressAnnotation, "true", names.ReadyForSwapAnnotation, "true")
 	w.report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementReadyForSwap})
 	if err := w.ask(plugin.RequestCancel); err == nil || !strings.Contains(err.Error(), "destroyed already") {
 		t.Errorf("cancelling a destroyed OSD: %v", err)
@@ -168,14 +169,14 @@ func TestWrites(t *testing.T) {
 		}
 	}
 	for _, given := range []string{"", "yes", "yes-really-purge-osd-6"} {
-		if err := w.ask(confirm(given)); err == nil || w.annotations()[spec.AbandonAnnotation] != "" {
+		if err := w.ask(confirm(given)); err == nil || w.annotations()[names.ReplaceAbandonAnnotation] != "" {
 			t.Errorf("%q: %v, %v", given, err, w.annotations())
 		}
 	}
 	w.plugin.Interactive = true
 	for _, typed := range []string{"yes\n", ""} {
 		w.plugin.In = strings.NewReader(typed)
-		if err := w.ask(confirm("")); err == nil || w.annotations()[spec.AbandonAnnotation] != "" {
+		if err := w.ask(confirm("")); err == nil || w.annotations()[names.ReplaceAbandonAnnotation] != "" {
 			t.Errorf("typed %q: %v", typed, err)
 		}
 	}
@@ -183,7 +184,7 @@ func TestWrites(t *testing.T) {
 	if err := w.ask(confirm("")); err != nil {
 		t.Fatal(err)
 	}
-	if got := w.annotations()[spec.AbandonAnnotation]; got != "yes-really-purge-osd-5" {
+	if got := w.annotations()[names.ReplaceAbandonAnnotation]; got != "yes-really-purge-osd-5" {
 		t.Errorf("abandoned: %q", got)
 	}
 }
@@ -196,15 +197,15 @@ func TestRace(t *testing.T) {
 		if !raced {
 			raced = true
 			w.annotations()
-			w.annotate(spec.InProgressAnnotation, "true", spec.ReplaceAnnotation, "yes-really-replace-osd-5", spec.ReadyAnnotation, "true")
-			return plugin.Request{Remove: []string{spec.ReplaceAnnotation}, Message: "made on an old state"}, nil
+			w.annotate(names.ReplaceInProgressAnnotation, "true", names.ReplaceAnnotation, "yes-really-replace-osd-5", names.ReadyForSwapAnnotation, "true")
+			return plugin.Request{Remove: []string{names.ReplaceAnnotation}, Message: "made on an old state"}, nil
 		}
 		return plugin.RequestCancel(o)
 	})
 	if err == nil || !strings.Contains(err.Error(), "destroyed already") {
 		t.Errorf("%v", err)
 	}
-	if w.annotations()[spec.ReplaceAnnotation] == "" {
+	if w.annotations()[names.ReplaceAnnotation] == "" {
 		t.Error("the request made on an old state was carried out")
 	}
 }
@@ -248,15 +249,15 @@ func TestFollow(t *testing.T) {
 		}
 	}
 	expect("waiting for the operator")
-	w.annotate(spec.InProgressAnnotation, "true")
+	w.annotate(names.ReplaceInProgressAnnotation, "true")
 	w.report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementDraining, Progress: "10% (9 of 10 PGs left)", Since: metav1.Now()})
 	expect("Draining  10%")
-	w.annotate(spec.ReadyAnnotation, "true")
+	w.annotate(names.ReadyForSwapAnnotation, "true")
 	w.report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementReadyForSwap, WaitingFor: "pull the disk (serial S1)", Since: metav1.Now()})
 	expect("pull the disk (serial S1)")
 	w.report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementProvisioning, Since: metav1.Now()})
 	expect("Provisioning")
-	w.annotate(spec.InProgressAnnotation, "", spec.ReadyAnnotation, "", spec.ReplaceAnnotation, "")
+	w.annotate(names.ReplaceInProgressAnnotation, "", names.ReadyForSwapAnnotation, "", names.ReplaceAnnotation, "")
 	w.report()
 	expect("starting")
 	before := w.osd.DeepCopy()
@@ -278,7 +279,7 @@ func TestFollowAbandonedBeforeFirstPoll(t *testing.T) {
 	if err := w.Delete(t.Context(), w.osd); err != nil {
 		t.Fatal(err)
 	}
-	err := w.plugin.Follow(t.Context(), w.cluster, 5, plugin.Request{Set: map[string]string{spec.AbandonAnnotation: spec.AbandonConfirmation(5)}})
+	err := w.plugin.Follow(t.Context(), w.cluster, 5, plugin.Request{Set: map[string]string{names.ReplaceAbandonAnnotation: spec.AbandonConfirmation(5)}})
 	if err != nil || !strings.Contains(w.out.String(), "abandoned and purged") {
 		t.Errorf("%q, %v", w.out.String(), err)
 	}
@@ -394,10 +395,10 @@ func TestRequestForAMetadataDevice(t *testing.T) {
 	record := func(id int, device string) string {
 		return fmt.Sprintf(`{"id":%d,"uuid":"u%[1]d","data":{"serial":"HDD%[1]d"},"db":{"serial":%q}}`, id, device)
 	}
-	w.annotate(spec.RecordAnnotation, record(5, "FAST"))
+	w.annotate(names.OSDRecordAnnotation, record(5, "FAST"))
 	for id, o := range map[int]struct{ host, device string }{6: {"", "FAST"}, 7: {"", "OTHER"}, 8: {"elsewhere", "FAST"}} {
 		d := &appsv1.Deployment{Spec: *w.osd.Spec.DeepCopy(), ObjectMeta: metav1.ObjectMeta{Name: spec.Name(id), Namespace: w.ns,
-			Labels: map[string]string{"app": spec.App, spec.IDLabel: fmt.Sprint(id)}, Annotations: map[string]string{spec.RecordAnnotation: record(id, o.device)}}}
+			Labels: map[string]string{"app": spec.App, names.OSDIDLabel: fmt.Sprint(id)}, Annotations: map[string]string{names.OSDRecordAnnotation: record(id, o.device)}}}
 		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: o.host}
 		w.create(d)
 	}
@@ -409,7 +410,7 @@ func TestRequestForAMetadataDevice(t *testing.T) {
 		}
 		var got []string
 		for _, d := range list.Items {
-			if value := d.Annotations[spec.MetadataAnnotation]; value != "" {
+			if value := d.Annotations[names.ReplaceMetadataDeviceAnnotation]; value != "" {
 				got = append(got, value)
 			}
 		}

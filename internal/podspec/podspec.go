@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Cluster holds the cluster-wide pod settings.
@@ -127,7 +128,7 @@ const ConfigOverride = "rook-config-override"
 
 // Selector returns the Deployment's selector labels, which never change for a daemon.
 func Selector(c Cluster, d Daemon) map[string]string {
-	return map[string]string{"app": d.App, "rook_cluster": c.Namespace, d.Type: d.ID, "ceph_daemon_id": d.ID}
+	return map[string]string{"app": d.App, names.ClusterLabel: c.Namespace, d.Type: d.ID, "ceph_daemon_id": d.ID}
 }
 
 // Labels of the daemon's pods.
@@ -143,7 +144,7 @@ func Labels(c Cluster, d Daemon) map[string]string {
 		"app.kubernetes.io/created-by": "rook-ceph-operator",
 	})
 	if c.OperatorNamespace != "" {
-		l["rook.io/operator-namespace"] = c.OperatorNamespace
+		l[names.OperatorNamespaceLabel] = c.OperatorNamespace
 	}
 	addAbsent(l, d.Labels)
 	return l

@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Template completes a pod with the user's labels, annotations and priority class and with the
@@ -57,9 +58,6 @@ func complete(c *corev1.Container) {
 	}
 }
 
-// settingsAnnotation on a Job is a hash of the user's pod settings.
-const settingsAnnotation = "castellan.ceph.io/pod-settings"
-
 // Job wraps a pod in a Job. retries is its backoff limit; a zero deadline means none.
 func Job(c Cluster, name string, labels map[string]string, pod corev1.PodSpec, u User, retries int32, deadline time.Duration) *batchv1.Job {
 	template := Template(labels, pod, u)
@@ -70,7 +68,7 @@ func Job(c Cluster, name string, labels map[string]string, pod corev1.PodSpec, u
 		},
 		Spec: batchv1.JobSpec{BackoffLimit: &retries, Template: template},
 	}
-	job.Annotations[settingsAnnotation] = u.hash()
+	job.Annotations[names.PodSettingsAnnotation] = u.hash()
 	if deadline > 0 {
 		job.Spec.ActiveDeadlineSeconds = ptr.To(int64(deadline.Seconds()))
 	}
@@ -81,7 +79,7 @@ func Job(c Cluster, name string, labels map[string]string, pod corev1.PodSpec, u
 // runs beside another such Job.
 func WritesDisks(job *batchv1.Job) *batchv1.Job {
 	if host := job.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; host != "" {
-		job.Labels[naming.WritesDisksLabel], job.Spec.Template.Labels[naming.WritesDisksLabel] = host, host
+		job.Labels[names.WritesDisksLabel], job.Spec.Template.Labels[names.WritesDisksLabel] = host, host
 	}
 	return job
 }
@@ -89,13 +87,13 @@ func WritesDisks(job *batchv1.Job) *batchv1.Job {
 // SettingsChanged reports whether the user's pod settings differ between two Jobs. Jobs are
 // immutable, so one that cannot run must be recreated for a correction to take effect.
 func SettingsChanged(live, want *batchv1.Job) bool {
-	was := live.Annotations[settingsAnnotation]
-	return was != "" && was != want.Annotations[settingsAnnotation]
+	was := live.Annotations[names.PodSettingsAnnotation]
+	return was != "" && was != want.Annotations[names.PodSettingsAnnotation]
 }
 
 // ChangedSince is SettingsChanged for callers that have not built the new Job yet.
 func (u User) ChangedSince(live *batchv1.Job) bool {
-	was := live.Annotations[settingsAnnotation]
+	was := live.Annotations[names.PodSettingsAnnotation]
 	return was != "" && was != u.hash()
 }
 

@@ -11,16 +11,17 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 // Foreign reports whether a Deployment is a former operator's and has not been adopted.
-func Foreign(d *appsv1.Deployment) bool { return d.Annotations[pods.HashAnnotation] == "" }
+func Foreign(d *appsv1.Deployment) bool { return d.Annotations[names.TemplateHashAnnotation] == "" }
 
 // adoptable reports whether the daemon's pods are a former operator's and can be kept.
 func (m *member) adoptable(want *appsv1.Deployment) bool {
 	if !Foreign(m.Live) {
-		return m.Live.Annotations[AdoptedAnnotation] != "" && pods.UpToDate(m.Live, want)
+		return m.Live.Annotations[names.AdoptedAnnotation] != "" && pods.UpToDate(m.Live, want)
 	}
 	return AdoptionRestart(daemonContainer(want), m.Live) == "" && (!m.edited || hasSettings(want, m.Live))
 }

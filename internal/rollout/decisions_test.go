@@ -58,7 +58,7 @@ func outcome(s State) string {
 			text += " on " + daemonContainer(d).Image
 		}
 		for _, key := range slices.Sorted(maps.Keys(obj.GetAnnotations())) {
-			if slices.Contains([]string{stoppedAnnotation, repairedAnnotation, admittedAnnotation, AdoptedAnnotation}, key) {
+			if slices.Contains([]string{names.RolloutStoppedAnnotation, names.RolloutRepairedAnnotation, names.AdmittedGenerationAnnotation, names.AdoptedAnnotation}, key) {
 				text += " " + strings.TrimPrefix(key, "castellan.ceph.io/")
 			}
 		}
@@ -197,7 +197,7 @@ func TestAdoptionDecisions(t *testing.T) {
 		Decide: func(f *facts) string {
 			if want := f.Desired; f.Ask == "KeepPods" {
 				KeepPods(want, f.Live, f.nodeImage, func(_, _ corev1.PodTemplateSpec) bool { return f.Compatible })
-				return fmt.Sprintf("adopted: %t | runs %s", want.Annotations[AdoptedAnnotation] != "", daemonContainer(want).Image)
+				return fmt.Sprintf("adopted: %t | runs %s", want.Annotations[names.AdoptedAnnotation] != "", daemonContainer(want).Image)
 			}
 			return fmt.Sprintf("adoptable: %t | %s", f.adoptable(f.want()), AdoptionRestart(daemonContainer(f.Desired), f.Live))
 		},

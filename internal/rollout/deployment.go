@@ -12,35 +12,16 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
-// Rollout state on a Deployment.
-const (
-	// stepLabel numbers the batch that restarted the daemon. It and the next two annotations are
-	// removed once no daemon is outdated and this one is back.
-	stepLabel = "castellan.ceph.io/rollout-step"
-	// stoppedAnnotation is the time at which the rollout stopped a running daemon, and
-	// repairedAnnotation that at which it updated one that was already down.
-	stoppedAnnotation  = "castellan.ceph.io/rollout-stopped"
-	repairedAnnotation = "castellan.ceph.io/rollout-repaired"
-	// imageAnnotation is the daemon's image before any rewriting by admission.
-	imageAnnotation = "castellan.ceph.io/image"
-	// admittedAnnotation is a generation written by the operator. In that generation, whatever
-	// differs from the applied object is the work of admission, and writing again is futile.
-	admittedAnnotation = "castellan.ceph.io/admitted-generation"
-	// AdoptedAnnotation marks a Deployment whose pods are still those of a former operator.
-	AdoptedAnnotation = "castellan.ceph.io/adopted"
-
-	versionLabel = "ceph-version"
-)
-
 // Stopped reports whether a rollout that is not complete has stopped the Deployment's daemon.
-func Stopped(d *appsv1.Deployment) bool { return d.Annotations[stoppedAnnotation] != "" }
+func Stopped(d *appsv1.Deployment) bool { return d.Annotations[names.RolloutStoppedAnnotation] != "" }
 
 // VersionOf returns the Ceph version of a Deployment's template, or zero if it is unknown.
 func VersionOf(d *appsv1.Deployment) release.Version {
-	v, _ := release.ParseLabel(d.Labels[versionLabel])
+	v, _ := release.ParseLabel(d.Labels[names.CephVersionLabel])
 	return v
 }
 
@@ -57,7 +38,7 @@ func daemonContainer(d *appsv1.Deployment) corev1.Container {
 }
 
 func imageOf(d *appsv1.Deployment) string {
-	return cmp.Or(d.Annotations[imageAnnotation], daemonContainer(d).Image)
+	return cmp.Or(d.Annotations[names.ImageAnnotation], daemonContainer(d).Image)
 }
 
 // target returns the Deployment that creates or restarts a daemon. Every decision is derived from
@@ -68,7 +49,7 @@ func target(d Daemon, nodeImage string) *appsv1.Deployment {
 		want = d.Recipe.Build()
 	}
 	pods.Stamp(want, nodeImage)
-	want.Annotations[imageAnnotation] = daemonContainer(want).Image
+	want.Annotations[names.ImageAnnotation] = daemonContainer(want).Image
 	if d.Live == nil {
 		return want
 	}
@@ -104,7 +85,7 @@ func (m *member) withoutRestart(want *appsv1.Deployment) *appsv1.Deployment {
 		// The hash is that of the desired template, so the next change to it replaces the pods.
 		d.Spec = *live.Spec.DeepCopy()
 		d.Spec.Replicas = want.Spec.Replicas
-		d.Annotations[AdoptedAnnotation] = "the pods are those of the former operator until their specification changes"
+		d.Annotations[names.AdoptedAnnotation] = "the pods are those of the former operator until their specification changes"
 		return d
 	}
 	pods.KeepNodeImage(&d.Spec.Template.Spec, &live.Spec.Template.Spec, nodeImage)
@@ -114,8 +95,8 @@ func (m *member) withoutRestart(want *appsv1.Deployment) *appsv1.Deployment {
 // withState returns a copy of want with live's rollout state.
 func withState(want, live *appsv1.Deployment) *appsv1.Deployment {
 	d := want.DeepCopy()
-	carry(&d.Labels, live.Labels, stepLabel)
-	carry(&d.Annotations, live.Annotations, stoppedAnnotation, repairedAnnotation, admittedAnnotation)
+	carry(&d.Labels, live.Labels, names.RolloutStepLabel)
+	carry(&d.Annotations, live.Annotations, names.RolloutStoppedAnnotation, names.RolloutRepairedAnnotation, names.AdmittedGenerationAnnotation)
 	return d
 }
 
@@ -151,8 +132,8 @@ func (m *member) unchanged() *appsv1.Deployment {
 	}
 	d := withState(m.want(), m.Live)
 	d.Spec.Template = *m.Live.Spec.Template.DeepCopy()
-	carry(&d.Labels, m.Live.Labels, versionLabel)
-	carry(&d.Annotations, m.Live.Annotations, pods.HashAnnotation, imageAnnotation, AdoptedAnnotation)
+	carry(&d.Labels, m.Live.Labels, names.CephVersionLabel)
+	carry(&d.Annotations, m.Live.Annotations, names.TemplateHashAnnotation, names.ImageAnnotation, names.AdoptedAnnotation)
 	return d
 }
 
@@ -162,11 +143,11 @@ func (m *member) restart(step int, now time.Time, running bool) *appsv1.Deployme
 	if m.scaledDown {
 		return d
 	}
-	key := repairedAnnotation
+	key := names.RolloutRepairedAnnotation
 	if running || m.stopped {
-		key = stoppedAnnotation
+		key = names.RolloutStoppedAnnotation
 	}
-	d.Annotations[key], d.Annotations[admittedAnnotation] = now.UTC().Format(time.RFC3339), nextGeneration(m.Live)
-	metav1.SetMetaDataLabel(&d.ObjectMeta, stepLabel, strconv.Itoa(step))
+	d.Annotations[key], d.Annotations[names.AdmittedGenerationAnnotation] = now.UTC().Format(time.RFC3339), nextGeneration(m.Live)
+	metav1.SetMetaDataLabel(&d.ObjectMeta, names.RolloutStepLabel, strconv.Itoa(step))
 	return d
 }

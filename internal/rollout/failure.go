@@ -12,6 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // A daemon that fails with its new template holds the rollout through an annotation on its Deployment.
@@ -44,7 +45,7 @@ func (s *State) observeFailure(ctx context.Context, g Group) (err error) {
 	return err
 }
 
-func (m *member) template() string { return m.want().Annotations[pods.HashAnnotation] }
+func (m *member) template() string { return m.want().Annotations[names.TemplateHashAnnotation] }
 
 // failedBefore returns the wait for a recorded failure. It is nil once the template has changed, the daemon
 // works with it, or the user has excluded the daemon.

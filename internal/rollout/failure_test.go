@@ -8,7 +8,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -28,7 +27,7 @@ func TestFailedTemplateOutlivesItsCanary(t *testing.T) {
 			w.removed = map[string]bool{"a": true}
 		},
 		"it is being replaced": func(w *world) {
-			w.edit("a", func(d *appsv1.Deployment) { d.Labels[kube.SkipLabel] = "true" })
+			w.edit("a", func(d *appsv1.Deployment) { d.Labels[names.DoNotReconcileLabel] = "true" })
 			w.retiring = map[string]bool{"a": true}
 		},
 	} {
@@ -49,7 +48,7 @@ func TestFailedTemplateOutlivesItsCanary(t *testing.T) {
 
 func TestUserOverridesAFailedTemplate(t *testing.T) {
 	w, _ := failedCanary(t)
-	w.edit("a", func(d *appsv1.Deployment) { d.Labels[kube.SkipLabel] = "true" })
+	w.edit("a", func(d *appsv1.Deployment) { d.Labels[names.DoNotReconcileLabel] = "true" })
 	w.expect("b", ReasonNotBack)
 
 	w, record := failedCanary(t)

@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
@@ -69,7 +70,7 @@ func (s *State) newMember(d Daemon, nodeImage string) *member {
 	if d.Live == nil {
 		return m
 	}
-	m.step, _ = strconv.Atoi(d.Live.Labels[stepLabel])
+	m.step, _ = strconv.Atoi(d.Live.Labels[names.RolloutStepLabel])
 	s.step = max(s.step, m.step)
 	m.ready, m.scaledDown = kube.RolledOut(d.Live), replicas(d.Live) == 0
 	m.up = m.ready
@@ -79,7 +80,7 @@ func (s *State) newMember(d Daemon, nodeImage string) *member {
 		}
 		return m
 	}
-	stopped, repaired := d.Live.Annotations[stoppedAnnotation], d.Live.Annotations[repairedAnnotation]
+	stopped, repaired := d.Live.Annotations[names.RolloutStoppedAnnotation], d.Live.Annotations[names.RolloutRepairedAnnotation]
 	m.stopped, m.repaired = stopped != "", repaired != ""
 	// A time that is malformed or from a clock that was ahead must not prolong a wait.
 	at, _ := time.Parse(time.RFC3339, cmp.Or(stopped, repaired))
@@ -105,7 +106,7 @@ func (s *State) compare(ctx context.Context, m *member) error {
 	}
 	m.steady = m.keepingPods()
 	if diff.drifted || m.restarted() {
-		m.steady.Annotations[admittedAnnotation] = nextGeneration(m.Live)
+		m.steady.Annotations[names.AdmittedGenerationAnnotation] = nextGeneration(m.Live)
 	}
 	if m.unchecked = m.ready && s.dryRuns >= maxDryRuns; m.unchecked {
 		return nil
@@ -143,8 +144,8 @@ func (m *member) difference() (difference, error) {
 	if err != nil {
 		return diff, err
 	}
-	diff.desired = u.GetAnnotations()[kube.AppliedHash] != m.Live.Annotations[kube.AppliedHash]
-	if diff.desired || m.Live.Annotations[admittedAnnotation] == strconv.FormatInt(m.Live.Generation, 10) {
+	diff.desired = u.GetAnnotations()[names.AppliedHashAnnotation] != m.Live.Annotations[names.AppliedHashAnnotation]
+	if diff.desired || m.Live.Annotations[names.AdmittedGenerationAnnotation] == strconv.FormatInt(m.Live.Generation, 10) {
 		return diff, nil
 	}
 	field, err := kube.Changes(scheme.Scheme, m.Live, u)
@@ -221,8 +222,8 @@ func (s *State) observeCompletion(ctx context.Context, _ Group) error {
 			continue
 		}
 		d := m.keepingPods()
-		carry(&d.Labels, nil, stepLabel)
-		carry(&d.Annotations, nil, stoppedAnnotation, repairedAnnotation, admittedAnnotation)
+		carry(&d.Labels, nil, names.RolloutStepLabel)
+		carry(&d.Annotations, nil, names.RolloutStoppedAnnotation, names.RolloutRepairedAnnotation, names.AdmittedGenerationAnnotation)
 		restarts, err := s.restarts(ctx, d, m.Live)
 		if err != nil {
 			return err
@@ -243,7 +244,7 @@ func (s *State) observeBatch(ctx context.Context, g Group) error {
 	if err := s.observeDomains(ctx, g); err != nil {
 		return err
 	}
-	later, err := labels.Parse(fmt.Sprintf("%s>%d", stepLabel, s.step))
+	later, err := labels.Parse(fmt.Sprintf("%s>%d", names.RolloutStepLabel, s.step))
 	if err != nil {
 		return err
 	}

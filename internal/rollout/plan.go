@@ -150,7 +150,7 @@ func (s State) next() decision {
 		return decision{wait: notBack(s.where(func(m *member) bool { return m.stopped && m.awaited() }))}
 	case s.paused:
 		return decision{wait: &kit.Wait{Reason: ReasonPaused, Message: "the rollout is paused", Blocked: true, For: pollBlocked,
-			Hint: "remove the annotation " + PauseAnnotation + " from the CephCluster to resume"}}
+			Hint: "remove the annotation " + names.PauseRolloutAnnotation + " from the CephCluster to resume"}}
 	case s.detached != nil:
 		return decision{wait: s.detached}
 	case s.stale:

@@ -21,12 +21,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
-// PauseAnnotation set to "true" on a CephCluster pauses all restarts, including those of child
-// daemons. Missing daemons are still created.
-const PauseAnnotation = "castellan.ceph.io/pause-rollout"
-
-// Paused reports whether a cluster has PauseAnnotation.
-func Paused(cl *cephv1.CephCluster) bool { return cl.Annotations[PauseAnnotation] == "true" }
+// Paused reports whether a cluster has names.PauseRolloutAnnotation.
+func Paused(cl *cephv1.CephCluster) bool {
+	return cl.Annotations[names.PauseRolloutAnnotation] == "true"
+}
 
 // Holder names a rollout in the disruption budget.
 const Holder = "the rollout"

@@ -36,7 +36,7 @@ func TestCanaryThenOneDomainAtATime(t *testing.T) {
 	if r := w.expect("a1+a2 b0+b1 b2", ""); r.Done != 6 || r.Total != 6 || r.InFlight {
 		t.Errorf("%+v", r)
 	}
-	if d := w.get("a0"); d.Labels[stepLabel]+d.Annotations[stoppedAnnotation] != "" {
+	if d := w.get("a0"); d.Labels[names.RolloutStepLabel]+d.Annotations[names.RolloutStoppedAnnotation] != "" {
 		t.Errorf("rollout state is left: %v", d.ObjectMeta)
 	}
 }
@@ -132,7 +132,7 @@ func TestFailureAfterComingBackHoldsTheRollout(t *testing.T) {
 	w.expect("a b", "2 of 3")
 	w.dead["a"], w.refused["c"], w.now = true, false, w.now.Add(time.Hour)
 	w.expect("", ReasonNotBack)
-	w.edit("a", func(d *appsv1.Deployment) { d.Labels[kube.SkipLabel] = "true" })
+	w.edit("a", func(d *appsv1.Deployment) { d.Labels[names.DoNotReconcileLabel] = "true" })
 	w.expect("c", "")
 }
 
@@ -182,7 +182,7 @@ func TestPauseAndWithdrawnImage(t *testing.T) {
 	w.setImage("v2")
 	w.reconcile()
 	clear(w.starting)
-	w.Cluster.Annotations = map[string]string{PauseAnnotation: "true"}
+	w.Cluster.Annotations = map[string]string{names.PauseRolloutAnnotation: "true"}
 	w.expect("a", "RolloutPaused: 1 of 3")
 	w.Cluster.Annotations, w.Cluster.Spec.CephVersion.Image = nil, "v1"
 	w.expect("", "no further daemon gets v2")
@@ -269,7 +269,7 @@ func TestNewAndDownDaemonsWaitForTheMons(t *testing.T) {
 
 func TestSkippedDaemonOnAnotherVersionIsListed(t *testing.T) {
 	w := newWorld(t, names.OSD, "a b")
-	w.edit("a", func(d *appsv1.Deployment) { d.Labels[kube.SkipLabel] = "true" })
+	w.edit("a", func(d *appsv1.Deployment) { d.Labels[names.DoNotReconcileLabel] = "true" })
 	w.setImage("v2")
 	w.Cluster.Status.CephVersion.Version = "20.2.5-0"
 	w.expect("b", "not on Ceph 20.2.5: a (20.2.4)")

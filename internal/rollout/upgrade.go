@@ -82,7 +82,7 @@ func (s *State) observeOrder(ctx context.Context, g Group) error {
 			d := &list.Items[i]
 			// An OSD may be down for good. Mons and mgrs are replaced or updated in the end.
 			old := imageOf(d) != s.image && (t != names.OSD || d.Status.ReadyReplicas > 0)
-			if !kube.Skipped(d) && replicas(d) > 0 && (old || d.Annotations[stoppedAnnotation] != "" && !kube.RolledOut(d)) {
+			if !kube.Skipped(d) && replicas(d) > 0 && (old || d.Annotations[names.RolloutStoppedAnnotation] != "" && !kube.RolledOut(d)) {
 				pending = append(pending, d.Name)
 			}
 		}

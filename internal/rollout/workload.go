@@ -6,7 +6,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // KeepPods prepares a workload that is not a Ceph daemon and that Kubernetes rolls by itself, such as
@@ -15,15 +15,15 @@ import (
 func KeepPods[W *appsv1.Deployment | *appsv1.DaemonSet](want, live W, nodeImage string, compatible func(want, live corev1.PodTemplateSpec) bool) {
 	meta, template := partsOf(want)
 	hash := pods.Hash(*template, nodeImage)
-	metav1.SetMetaDataAnnotation(meta, pods.HashAnnotation, hash)
+	metav1.SetMetaDataAnnotation(meta, names.TemplateHashAnnotation, hash)
 	if live == nil {
 		return
 	}
 	have, running := partsOf(live)
 	meta.ResourceVersion = have.ResourceVersion
-	unchanged, foreign := have.Annotations[pods.HashAnnotation] == hash, have.Annotations[kube.AppliedHash] == ""
-	if unchanged && have.Annotations[AdoptedAnnotation] != "" || foreign && compatible(*template, *running) {
-		*template, meta.Annotations[AdoptedAnnotation] = *running.DeepCopy(), "true"
+	unchanged, foreign := have.Annotations[names.TemplateHashAnnotation] == hash, have.Annotations[names.AppliedHashAnnotation] == ""
+	if unchanged && have.Annotations[names.AdoptedAnnotation] != "" || foreign && compatible(*template, *running) {
+		*template, meta.Annotations[names.AdoptedAnnotation] = *running.DeepCopy(), "true"
 	} else if unchanged {
 		pods.KeepNodeImage(&template.Spec, &running.Spec, nodeImage)
 	}

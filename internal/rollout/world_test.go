@@ -96,7 +96,7 @@ func (w *world) setImage(image string) {
 
 func (w *world) desired(name string) *appsv1.Deployment {
 	v := w.Cluster.Status.CephVersion
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: w.Cluster.Namespace, Name: name, Labels: map[string]string{"app": "rook-ceph-" + string(w.Type), versionLabel: v.Version}}}
+	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: w.Cluster.Namespace, Name: name, Labels: map[string]string{"app": "rook-ceph-" + string(w.Type), names.CephVersionLabel: v.Version}}}
 	d.Spec.Replicas, d.Spec.Selector = ptr.To[int32](1), &metav1.LabelSelector{MatchLabels: map[string]string{"name": name}}
 	d.Spec.Template.Labels = map[string]string{"name": name}
 	d.Spec.Template.Spec = corev1.PodSpec{NodeSelector: map[string]string{corev1.LabelHostname: name[:1]}, Containers: []corev1.Container{{Name: "daemon", Image: v.Image}}}

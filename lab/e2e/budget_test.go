@@ -84,7 +84,7 @@ func (b *budgetLab) untilClean(t *testing.T) {
 	t.Helper()
 	testlab.Until(t, rolloutTimeout, "Ceph is healthy and the budget at rest", func(ctx context.Context) error {
 		s, err := b.state(ctx)
-		if status, message := s.condition("DisruptionBudgetsAtRest"); err == nil && status != "True" {
+		if status, message := s.condition("DisruptionBudgetIdle"); err == nil && status != "True" {
 			err = errors.New(message)
 		}
 		return errors.Join(err, b.healthy(ctx, b.ceph.OSDs))

@@ -382,7 +382,7 @@ func TestManuallyDeletedMonObjects(t *testing.T) {
 	if err := r.c.Delete(t.Context(), cm); err != nil {
 		t.Fatal(err)
 	}
-	r.condition("MonListDeleted", "True", "docs/operations/mons.md")
+	r.condition("MonEndpointsDeleted", "True", "docs/operations/mons.md")
 	if err := r.c.Patch(t.Context(), cm, client.RawPatch(types.MergePatchType, []byte(`{"data":{"outOfQuorum":"c"}}`))); err != nil {
 		t.Fatal(err)
 	}

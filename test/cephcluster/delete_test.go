@@ -24,7 +24,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/sim"
 )
@@ -337,7 +337,7 @@ func TestDeadNodeIsReportedAndCanBeSkipped(t *testing.T) {
 	if n := len(r.world.Cleaned()); n != 0 {
 		t.Fatalf("%d hosts were cleaned while daemons may run", n)
 	}
-	r.edit(func(cl *cephv1.CephCluster) { cl.Annotations = map[string]string{cleanup.SkipAnnotation: dead} })
+	r.edit(func(cl *cephv1.CephCluster) { cl.Annotations = map[string]string{names.SkipCleanupAnnotation: dead} })
 	r.gone(60 * time.Second)
 	done := r.world.Cleaned()
 	for i, want := range []int{0, 0, 1} {

@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/rollout"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/test/rook"
 )
 
@@ -54,8 +54,8 @@ func migrated(ctx context.Context, b *fixture) error {
 	}
 	for _, d := range list.Items {
 		s := d.Spec.Template.Spec
-		if s.Containers[0].Image != newImage || d.Annotations[rollout.AdoptedAnnotation] != "" {
-			return fmt.Errorf("%s runs %s, adopted %q", d.Name, s.Containers[0].Image, d.Annotations[rollout.AdoptedAnnotation])
+		if s.Containers[0].Image != newImage || d.Annotations[names.AdoptedAnnotation] != "" {
+			return fmt.Errorf("%s runs %s, adopted %q", d.Name, s.Containers[0].Image, d.Annotations[names.AdoptedAnnotation])
 		}
 		for _, c := range s.InitContainers {
 			if len(c.Command) > 0 && c.Command[0] == "chown" {

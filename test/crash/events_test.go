@@ -20,6 +20,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
@@ -187,7 +188,7 @@ func (s *simulation) power(node string, on bool) {
 }
 
 func (s *simulation) request(o osd, op spec.Operation) error {
-	if o.Deployment == nil || o.Annotations[spec.ReplaceAnnotation]+o.Annotations[spec.RemoveAnnotation]+o.Annotations[spec.RefusedAnnotation] != "" || spec.Replacing(o.Annotations) {
+	if o.Deployment == nil || o.Annotations[names.ReplaceAnnotation]+o.Annotations[names.RemoveAnnotation]+o.Annotations[names.ReplaceRefusedAnnotation] != "" || spec.Replacing(o.Annotations) {
 		return nil
 	}
 	s.logf("%s osd.%d", op.Verb(), o.id)
@@ -198,7 +199,7 @@ func (s *simulation) request(o osd, op spec.Operation) error {
 
 // remove leaves small clusters alone, so that a failed disk always has somewhere to recover to.
 func (s *simulation) remove(pick int) error {
-	leaving := slices.ContainsFunc(s.osds(), func(o osd) bool { return o.Annotations[spec.RemoveAnnotation] != "" })
+	leaving := slices.ContainsFunc(s.osds(), func(o osd) bool { return o.Annotations[names.RemoveAnnotation] != "" })
 	if len(s.osds()) < 8 || leaving {
 		return nil
 	}
@@ -207,7 +208,7 @@ func (s *simulation) remove(pick int) error {
 
 func (s *simulation) cancellable() []osd {
 	return slices.DeleteFunc(s.osds(), func(o osd) bool {
-		return o.Annotations[spec.ReplaceAnnotation]+o.Annotations[spec.RemoveAnnotation] == "" || spec.Remove.Automatic(o.Deployment)
+		return o.Annotations[names.ReplaceAnnotation]+o.Annotations[names.RemoveAnnotation] == "" || spec.Remove.Automatic(o.Deployment)
 	})
 }
 
@@ -217,15 +218,15 @@ func (s *simulation) cancel(o osd) error {
 	}
 	s.logf("cancel the request for osd.%d", o.id)
 	d := o.DeepCopy()
-	delete(d.Annotations, spec.ReplaceAnnotation)
-	delete(d.Annotations, spec.RemoveAnnotation)
+	delete(d.Annotations, names.ReplaceAnnotation)
+	delete(d.Annotations, names.RemoveAnnotation)
 	return s.c.Update(s.ctx, d)
 }
 
 // withdraw cancels all requests but an accepted one for a failed disk.
 func (s *simulation) withdraw() (err error) {
 	for _, o := range s.cancellable() {
-		if o.uuid != s.deadDisk || o.Annotations[spec.RefusedAnnotation] != "" {
+		if o.uuid != s.deadDisk || o.Annotations[names.ReplaceRefusedAnnotation] != "" {
 			err = errors.Join(err, s.cancel(o))
 		}
 	}
@@ -244,7 +245,7 @@ func (s *simulation) replaceDeadDisk() error {
 // swap exchanges every disk that the operator says may be pulled.
 func (s *simulation) swap(int) error {
 	for _, o := range s.osds() {
-		if node, disk := s.sim.DiskOfOSD(o.uuid); disk != nil && o.Annotations[spec.ReadyAnnotation] != "" {
+		if node, disk := s.sim.DiskOfOSD(o.uuid); disk != nil && o.Annotations[names.ReadyForSwapAnnotation] != "" {
 			s.logf("swap the disk of osd.%d", o.id)
 			s.sim.Pull(node, disk.Name)
 			s.plug(node, disk.Name)
@@ -304,7 +305,7 @@ func (s *simulation) killDisk(pick int) error {
 	}
 	trial := s.ceph.Fork(s.t)
 	trial.StopOSD(o.id)
-	if trial.WipeOSD(o.id); len(trial.DataLost()) > 0 || o.Annotations[spec.ReadyAnnotation] != "" {
+	if trial.WipeOSD(o.id); len(trial.DataLost()) > 0 || o.Annotations[names.ReadyForSwapAnnotation] != "" {
 		return nil
 	}
 	s.fault("the disk of osd.%d fails", o.id)

@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // invariants checks the rules below. "effect" is after every effect of
@@ -347,7 +348,7 @@ func (i *invariants) order(ctx context.Context) error {
 		}
 		// A new OSD, which has no old image to run, waits only for daemons of an older release. So does
 		// any daemon whose Deployment was pruned.
-		daemon := string(d.UID) + d.Annotations[spec.RecordAnnotation]
+		daemon := string(d.UID) + d.Annotations[names.OSDRecordAnnotation]
 		switch d.Spec.Template.Spec.Containers[0].Image {
 		case oldImage:
 			i.ranOldImage[daemon] = !spec.Replacing(d.Annotations)

@@ -37,6 +37,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/test/operator"
 	"github.com/castellan-storage/castellan/test/sim"
 )
@@ -310,7 +311,7 @@ func (s *simulation) requested(o osd) bool {
 	if spec.Remove.Automatic(o.Deployment) {
 		return o.uuid == s.deadDisk || s.noup || s.heldDown[o.uuid]
 	}
-	return o.Annotations[spec.ReplaceAnnotation] != "" || o.Annotations[spec.RemoveAnnotation] != ""
+	return o.Annotations[names.ReplaceAnnotation] != "" || o.Annotations[names.RemoveAnnotation] != ""
 }
 
 // unlucky selects a quarter of the requests, differently in each round and regardless of their order.

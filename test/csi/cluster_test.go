@@ -23,7 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/csi/replication"
 	"github.com/castellan-storage/castellan/internal/controller/csi/users"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // cephs are the in-memory clusters of tests, by namespace.
@@ -61,7 +61,7 @@ func TestCephCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	cephs.put(w.ns, c)
-	mons := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon-endpoints", Labels: map[string]string{kube.OwnedLabel: "true"}},
+	mons := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon-endpoints", Labels: map[string]string{names.OwnedLabel: "true"}},
 		Data: map[string]string{"data": "b=10.0.0.2:6789,a=10.0.0.1:6789", "maxMonId": "1"}}
 	w.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: identity.Secret}, Data: map[string][]byte{
 		"fsid": []byte(c.FSID()), "mon-secret": []byte("m"), "ceph-username": []byte("client.admin"), "ceph-secret": []byte("k")}}, mons)
@@ -85,7 +85,7 @@ func TestCephCluster(t *testing.T) {
 	w.eventually("CSIReady", func() string { return condition("CSIReady") })
 	w.eventually("no connection problem", func() string {
 		notReady := condition("CSIReady")
-		if c := cephv1.FindCondition(cl.Status.Conditions, users.ConditionConnected); c != nil {
+		if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected); c != nil {
 			return c.Message
 		}
 		return notReady
@@ -145,11 +145,11 @@ func TestCephCluster(t *testing.T) {
 		if err := w.Get(t.Context(), client.ObjectKeyFromObject(r), r); err != nil {
 			return err.Error()
 		}
-		cond := meta.FindStatusCondition(r.Status.Conditions, replication.ConditionSuspicious)
+		cond := meta.FindStatusCondition(r.Status.Conditions, names.ConditionWarning)
 		if cond == nil || cond.Status != "True" || cond.Reason != replication.ReasonPoolNotFound || !strings.Contains(cond.Message, "'renamed'") || strings.Contains(cond.Message, "'rbd'") {
 			return fmt.Sprintf("%+v", cond)
 		}
-		if ready := meta.FindStatusCondition(r.Status.Conditions, csiv1.ConditionReady); ready == nil || ready.Status != "True" || !strings.Contains(ready.Message, "since") {
+		if ready := meta.FindStatusCondition(r.Status.Conditions, names.ConditionReady); ready == nil || ready.Status != "True" || !strings.Contains(ready.Message, "since") {
 			return fmt.Sprintf("%+v", ready)
 		}
 		return ""

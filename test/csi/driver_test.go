@@ -21,6 +21,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/controller/csi"
 	"github.com/castellan-storage/castellan/internal/controller/csi/layout"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // driver is a Driver with a name of the test's own, since a CSIDriver is cluster
@@ -73,7 +74,7 @@ func TestDriverLifecycle(t *testing.T) {
 	w := newWorld(t)
 	d := w.driver("rbd")
 	w.create(d)
-	c := w.condition(d, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonServiceAccountNotFound)
+	c := w.condition(d, names.ConditionReady, metav1.ConditionFalse, csi.ReasonServiceAccountNotFound)
 	if !strings.Contains(c.Message, "ceph-csi-operator-rbd-ctrlplugin-sa and ceph-csi-operator-rbd-nodeplugin-sa") {
 		t.Errorf("the missing accounts are not named: %s", c.Message)
 	}
@@ -81,7 +82,7 @@ func TestDriverLifecycle(t *testing.T) {
 	change(w, d, func(d *csiv1.Driver) { d.Spec.Liveness = &csiv1.LivenessSpec{MetricsPort: 9090} })
 	// The previous generation can be RollingOut too, and runPods must see the updated workloads.
 	w.eventually("the edit is applied", func() string {
-		if c := w.condition(d, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonRollingOut); c.ObservedGeneration != d.Generation {
+		if c := w.condition(d, names.ConditionReady, metav1.ConditionFalse, csi.ReasonRollingOut); c.ObservedGeneration != d.Generation {
 			return "the condition is of an earlier generation"
 		}
 		return ""
@@ -89,7 +90,7 @@ func TestDriverLifecycle(t *testing.T) {
 	get(w, strings.ReplaceAll(d.Name, ".", "-")+"-liveness", &corev1.Service{})
 	get(w, d.Name+"-ctrlplugin", &networkingv1.NetworkPolicy{})
 	w.runPods(d)
-	w.condition(d, csiv1.ConditionReady, metav1.ConditionTrue, "ReconcileSucceeded")
+	w.condition(d, names.ConditionReady, metav1.ConditionTrue, "ReconcileSucceeded")
 	if d.Status.Phase != "Ready" || *d.Status.NodePlugin != (csiv1.PodCount{Desired: 3, Updated: 3, Available: 3}) || d.Status.ObservedGeneration != d.Generation {
 		t.Errorf("status %+v", d.Status)
 	}
@@ -180,13 +181,13 @@ func TestDriverDefaultsAndImages(t *testing.T) {
 	d.Spec.ImageSet = &corev1.LocalObjectReference{Name: "high"}
 	d.Spec.ControllerPlugin = &csiv1.ControllerPluginSpec{}
 	w.create(d)
-	c := w.condition(d, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonImageSetNotFound)
+	c := w.condition(d, names.ConditionReady, metav1.ConditionFalse, csi.ReasonImageSetNotFound)
 	if !strings.Contains(c.Message, operatorNamespace+"/low") {
 		t.Errorf("the missing image set is not named: %s", c.Message)
 	}
-	w.condition(oc, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonImageSetNotFound)
+	w.condition(oc, names.ConditionReady, metav1.ConditionFalse, csi.ReasonImageSetNotFound)
 	w.create(low)
-	w.condition(oc, csiv1.ConditionReady, metav1.ConditionTrue, "InUse")
+	w.condition(oc, names.ConditionReady, metav1.ConditionTrue, "InUse")
 	w.images(d, "high/plugin:1", "low/resizer:1", "--v=4")
 	change(w, high, func(cm *corev1.ConfigMap) { cm.Data["plugin"] = "high/plugin:2" })
 	w.images(d, "high/plugin:2", "low/resizer:1", "--v=4")
@@ -194,7 +195,7 @@ func TestDriverDefaultsAndImages(t *testing.T) {
 	w.images(d, "high/plugin:2", "low/resizer:1", "--v=2")
 	other := &csiv1.OperatorConfig{ObjectMeta: metav1.ObjectMeta{Name: "other"}}
 	w.create(other)
-	w.condition(other, csiv1.ConditionReady, metav1.ConditionFalse, "NotInUse")
+	w.condition(other, names.ConditionReady, metav1.ConditionFalse, "NotInUse")
 }
 
 func (w *world) images(d *csiv1.Driver, plugin, resizer, arg string) {
@@ -232,7 +233,7 @@ func TestDriverRefused(t *testing.T) {
 	}
 	long := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Name: strings.Repeat("x", 30) + ".rbd.csi.ceph.com"}, Spec: csiv1.DriverSpec{DeployCsiAddons: ptr.To(true)}}
 	w.create(long)
-	c := w.condition(long, csiv1.ConditionReady, metav1.ConditionFalse, "InvalidSpec")
+	c := w.condition(long, names.ConditionReady, metav1.ConditionFalse, "InvalidSpec")
 	if !strings.Contains(c.Message, "leaves 41 with deployCsiAddons") {
 		t.Errorf("message %q", c.Message)
 	}
@@ -255,10 +256,10 @@ func TestDriverNameTaken(t *testing.T) {
 	second := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Name: first.Name}}
 	other.accounts("rbd")
 	other.create(second)
-	other.condition(second, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonNameTaken)
+	other.condition(second, names.ConditionReady, metav1.ConditionFalse, csi.ReasonNameTaken)
 	w.delete(first)
 	w.gone(first)
-	other.condition(second, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonRollingOut)
+	other.condition(second, names.ConditionReady, metav1.ConditionFalse, csi.ReasonRollingOut)
 	other.eventually("the CSIDriver", func() string {
 		cd := &storagev1.CSIDriver{}
 		if err := w.Get(w.Context(), types.NamespacedName{Name: first.Name}, cd); err != nil {
@@ -276,7 +277,7 @@ func TestDriverNameTaken(t *testing.T) {
 	}
 	third := w.driver("nfs")
 	w.create(third)
-	w.condition(third, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonNameTaken)
+	w.condition(third, names.ConditionReady, metav1.ConditionFalse, csi.ReasonNameTaken)
 	w.delete(third)
 	w.gone(third)
 	if err := w.Get(w.Context(), client.ObjectKeyFromObject(foreign), foreign); err != nil {
@@ -292,7 +293,7 @@ func TestBrokenConfig(t *testing.T) {
 	cm := w.files()
 	change(w, cm, func(cm *corev1.ConfigMap) { cm.Data["config.json"] = "[{ broken" })
 	p := w.profile("p")
-	c := w.condition(p, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonConfigBroken)
+	c := w.condition(p, names.ConditionReady, metav1.ConditionFalse, csi.ReasonConfigBroken)
 	if !strings.HasPrefix(p.Status.Message, "failed to reconcile ConfigMap: ") || !strings.Contains(c.Message, "fix the file") {
 		t.Errorf("message %q, condition %q", p.Status.Message, c.Message)
 	}
@@ -301,7 +302,7 @@ func TestBrokenConfig(t *testing.T) {
 	}
 	change(w, cm, func(cm *corev1.ConfigMap) { delete(cm.Data, "config.json") })
 	w.published("p")
-	w.condition(p, csiv1.ConditionReady, metav1.ConditionTrue, csi.ReasonPublished)
+	w.condition(p, names.ConditionReady, metav1.ConditionTrue, csi.ReasonPublished)
 }
 
 // Status reports a profile's missing connection and a connection's users.
@@ -309,7 +310,7 @@ func TestConnectionMissingAndUsed(t *testing.T) {
 	w := newWorld(t)
 	p := w.profile("p")
 	w.create(p)
-	w.condition(p, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonConnectionNotFound)
+	w.condition(p, names.ConditionReady, metav1.ConditionFalse, csi.ReasonConnectionNotFound)
 	if want := "failed to reconcile CephConnection: CephConnection 'c' not found"; p.Status.Message != want {
 		t.Errorf("message %q, want %q", p.Status.Message, want)
 	}
@@ -334,7 +335,7 @@ func TestConnectionMissingAndUsed(t *testing.T) {
 	})
 	// Deleting the connection leaves the record unchanged.
 	w.delete(c)
-	w.condition(p, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonConnectionNotFound)
+	w.condition(p, names.ConditionReady, metav1.ConditionFalse, csi.ReasonConnectionNotFound)
 	w.published("p")
 }
 
@@ -364,7 +365,7 @@ func TestAdoptNodePlugin(t *testing.T) {
 		}
 	}
 	w.eventually("the adoption", adopted(1, true))
-	w.condition(d, csiv1.ConditionReady, metav1.ConditionFalse, csi.ReasonRollingOut)
+	w.condition(d, names.ConditionReady, metav1.ConditionFalse, csi.ReasonRollingOut)
 	change(w, d, func(d *csiv1.Driver) { d.Spec.Log = &csiv1.LogSpec{Verbosity: 3} })
 	w.eventually("the update", adopted(2, false))
 }

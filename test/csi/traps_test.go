@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/csi/publish"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/csi/destination"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // hold is a foreign finalizer.
@@ -112,14 +113,14 @@ func TestTrap06StatusWritesEnd(t *testing.T) {
 	w.create(w.replication("a", "p", "ra"), w.replication("b", "p", "rb"))
 	w.published("p>ra")
 	a := w.replication("a", "", "")
-	w.condition(a, csiv1.ConditionReady, metav1.ConditionTrue, "Published")
+	w.condition(a, names.ConditionReady, metav1.ConditionTrue, "Published")
 	if a.Status.ObservedGeneration != a.Generation {
 		t.Errorf("observedGeneration %d, generation %d", a.Status.ObservedGeneration, a.Generation)
 	}
 	w.waitForPhases("b", lostTo("a", "p"))
 	w.eventually("the profile's status", func() string {
 		p := w.profile("p")
-		if w.condition(p, csiv1.ConditionReady, metav1.ConditionTrue, "Published"); p.Status.ActiveReplication != "a" {
+		if w.condition(p, names.ConditionReady, metav1.ConditionTrue, "Published"); p.Status.ActiveReplication != "a" {
 			return "the active replication is " + p.Status.ActiveReplication
 		}
 		return ""
@@ -258,7 +259,7 @@ func TestTrap11NoOwnerReferences(t *testing.T) {
 	w.create(r)
 	w.waitForPhases("r", accepted)
 	c := w.connection("c")
-	w.condition(c, csiv1.ConditionReady, metav1.ConditionTrue, "Accepted")
+	w.condition(c, names.ConditionReady, metav1.ConditionTrue, "Accepted")
 	for _, o := range []client.Object{r, c} {
 		if err := w.Get(w.Context(), client.ObjectKeyFromObject(o), o); err != nil {
 			t.Fatal(err)
@@ -372,7 +373,7 @@ func TestTrap16ForeignRecords(t *testing.T) {
 	w.create(w.connection("c"))
 	p := w.profile("p")
 	w.create(p)
-	w.condition(p, csiv1.ConditionReady, metav1.ConditionTrue, csi.ReasonPublished)
+	w.condition(p, names.ConditionReady, metav1.ConditionTrue, csi.ReasonPublished)
 	cm := w.files()
 	text := cm.Data[clusterconfig.ConfigKey]
 	for _, want := range []string{hand, `"future":{"a":[1]}`, `"netNamespaceFilePath":"/x"`, `"monitors":["10.0.0.1:3300"]`} {
@@ -409,7 +410,7 @@ func TestTrap18Pools(t *testing.T) {
 	shared := w.replication("shared", "q", "r", "a", "1", "b", "1")
 	w.create(shared)
 	w.waitForPhases("shared", accepted)
-	c := w.condition(shared, "Suspicious", metav1.ConditionTrue, "SharedRemotePool")
+	c := w.condition(shared, "Warning", metav1.ConditionTrue, "SharedRemotePool")
 	if want := "pools 'a' and 'b' both map to remote pool 1"; c.Message != want {
 		t.Errorf("message %q, want %q", c.Message, want)
 	}
@@ -510,7 +511,7 @@ func TestTrap24Migration(t *testing.T) {
 		{LocalClientProfile: "cluster-a", RemoteClientProfile: "cluster-d", BlockPoolIdMapping: []csiv1.BlockPoolIDPair{{"1", "3"}}}}}}
 	w.create(m)
 	w.start("cluster-d")
-	w.condition(m, csiv1.ConditionReady, metav1.ConditionTrue, csi.ReasonPublished)
+	w.condition(m, names.ConditionReady, metav1.ConditionTrue, csi.ReasonPublished)
 	mapping := w.files().Data[clusterconfig.MappingKey]
 	if mapping != `[{"clusterIdMapping":{"cluster-a":"cluster-d"},"RBDPoolIDMapping":[{"1":"3"}]}]` {
 		t.Errorf("cluster-mapping.json: %s", mapping)
@@ -559,7 +560,7 @@ func TestTrap26PublishedTime(t *testing.T) {
 	w.start("p")
 	r := w.replication("r", "p", "x")
 	w.create(r)
-	c := w.condition(r, csiv1.ConditionReady, metav1.ConditionTrue, "Published")
+	c := w.condition(r, names.ConditionReady, metav1.ConditionTrue, "Published")
 	if r.Status.Published == nil || time.Since(r.Status.Published.Since.Time) > time.Minute || !strings.Contains(c.Message, r.Status.Published.Since.UTC().Format(time.RFC3339)) {
 		t.Errorf("since when: %+v, %q", r.Status.Published, c.Message)
 	}

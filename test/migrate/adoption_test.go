@@ -13,9 +13,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	nodespec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
-	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/rollout"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/rook"
 )
@@ -44,7 +43,7 @@ func (f *fixture) adopt() {
 	}
 	for _, kind := range []kit.Object{&appsv1.Deployment{}, &appsv1.DaemonSet{}} {
 		for _, obj := range list(f, kind) {
-			if workloads[obj.GetName()] != "" && obj.GetAnnotations()[rollout.AdoptedAnnotation] == "" {
+			if workloads[obj.GetName()] != "" && obj.GetAnnotations()[names.AdoptedAnnotation] == "" {
 				f.T.Errorf("%s was not adopted", kit.Name(obj))
 			}
 		}
@@ -117,16 +116,16 @@ func TestOSDWithoutScan(t *testing.T) {
 	f.patch(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node3"}}, `metadata: {labels: {topology.kubernetes.io/zone: new}}`)
 	f.patch(cluster(), `spec: {storage: {nodes: [{name: node1}, {name: node2}]}}`)
 	f.adopt()
-	f.equal("record", "", get(f, daemon("osd-5")).Annotations[osdspec.RecordAnnotation])
+	f.equal("record", "", get(f, daemon("osd-5")).Annotations[names.OSDRecordAnnotation])
 
 	before := f.workloads()
 	disk.Name, disk.Path = "sdx", "/dev/sdx"
 	f.patch(cluster(), `spec: {storage: {nodes: [{name: node1}, {name: node2}, {name: node3}]}}`)
-	f.patch(daemon("osd-4"), `metadata: {annotations: {`+rollout.AdoptedAnnotation+`: null}}`) // asks for Castellan's pod
+	f.patch(daemon("osd-4"), `metadata: {annotations: {`+names.AdoptedAnnotation+`: null}}`) // asks for Castellan's pod
 	f.reconcile()
 	f.equal("restarted", "osd-4", f.restarted(before))
 	f.expectOwnPods("rook-ceph-osd-4", "--crush-location=root=default host=node3 --")
-	if record := get(f, daemon("osd-5")).Annotations[osdspec.RecordAnnotation]; !strings.Contains(record, "/dev/sdx") {
+	if record := get(f, daemon("osd-5")).Annotations[names.OSDRecordAnnotation]; !strings.Contains(record, "/dev/sdx") {
 		t.Errorf("record after the scan: %s", record)
 	}
 }

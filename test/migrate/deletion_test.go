@@ -17,6 +17,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
@@ -88,7 +89,7 @@ func (f *fixture) expectNoDaemons() {
 	for _, o := range f.store.All() {
 		anchored := slices.ContainsFunc(o.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.Kind == "ConfigMap" })
 		runs := slices.Contains([]string{"Deployment", "Job", "CronJob", "Pod"}, o.GetKind()) && o.GetLabels()["rook_cluster"] != ""
-		if runs || anchored || o.GetLabels()[kit.AnchorLabel] != "" {
+		if runs || anchored || o.GetLabels()[names.AnchorLabel] != "" {
 			f.T.Errorf("%s remains", kit.Name(o))
 		}
 	}

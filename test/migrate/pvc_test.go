@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
-	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/rook"
 )
@@ -42,7 +42,7 @@ func TestAdoptOSDsOnPVCs(t *testing.T) {
 		f.equal("finalizers of "+pvc.Name, []string{"ceph.rook.io/disaster-protection"}, pvc.Finalizers)
 	}
 	for _, job := range list(f, &batchv1.Job{}) {
-		f.equal("PVC held by "+job.Name, "", job.Labels[osdspec.PVCLabel])
+		f.equal("PVC held by "+job.Name, "", job.Labels[names.PVCLabel])
 	}
 	t.Run("then upgrade and shrink", func(t *testing.T) {
 		testlevel.Slow(t)
@@ -80,7 +80,7 @@ func TestAdoptPVCsWithoutDeployment(t *testing.T) {
 	f.check(f.Client.Delete(t.Context(), f.PVCOSD(0, nil)))
 	f.reconcile()
 	f.expectReady()
-	f.equal("PVC", "set-data-0x7k2p", get(f, daemon("osd-3")).Labels[osdspec.PVCLabel])
+	f.equal("PVC", "set-data-0x7k2p", get(f, daemon("osd-3")).Labels[names.PVCLabel])
 	f.expectOwnPods("rook-ceph-osd-3", `"db":"set-metadata-0x7k2p"`)
 }
 

@@ -15,7 +15,7 @@ import (
 func TestMaintenanceWaitsForARestartingMon(t *testing.T) {
 	w := newWorld(t)
 	w.quorum = true
-	w.patch(get[appsv1.Deployment](w, "rook-ceph-mon-a"), `{"metadata":{"annotations":{"castellan.ceph.io/rollout-stopped":"2026-01-01T00:00:00Z"}}}`)
+	w.patch(get[appsv1.Deployment](w, "rook-ceph-mon-a"), `{"metadata":{"annotations":{"castellan.ceph.io/rollout-stopped-at":"2026-01-01T00:00:00Z"}}}`)
 	w.patch(get[appsv1.Deployment](w, "rook-ceph-mon-b"), `{"status":{"readyReplicas":1}}`)
 	if done, err := maintain("mon.b", "")(w); err == nil {
 		t.Errorf("without a confirmation, while mon a is being restarted and has no ready pod: %s", done.Message)

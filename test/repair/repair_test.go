@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/repair"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -111,7 +112,7 @@ func TestAbortNeverLeavesTwoQuorums(t *testing.T) {
 
 func TestAbortKeepsTheOperatorsNewMons(t *testing.T) {
 	w := newWorld(t) // mon b was added after the rebuild of mon a
-	w.patch(get[cephv1.CephCluster](w, "c"), `{"metadata":{"annotations":{"`+endpoints.RepairAnnotation+`-progress":"{\"mon\":\"a\",\"rebuild\":true,\"step\":\"daemons\"}"}}}`)
+	w.patch(get[cephv1.CephCluster](w, "c"), `{"metadata":{"annotations":{"`+names.MonRepairAnnotation+`-progress":"{\"mon\":\"a\",\"rebuild\":true,\"step\":\"daemons\"}"}}}`)
 	w.succeeds(abort)
 	w.expectDaemons(allDaemons)
 }

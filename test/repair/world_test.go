@@ -31,6 +31,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
@@ -256,7 +257,7 @@ func (w *world) exec(ctx context.Context, pod *corev1.Pod, _ string, command []s
 }
 
 func (w *world) monStore(pod *corev1.Pod, verb string, s plugin.Streams) error {
-	if get[cephv1.CephCluster](w, "c").Annotations[endpoints.RepairAnnotation] == "" || *get[appsv1.Deployment](w, "rook-ceph-mon-b").Spec.Replicas > 0 {
+	if get[cephv1.CephCluster](w, "c").Annotations[names.MonRepairAnnotation] == "" || *get[appsv1.Deployment](w, "rook-ceph-mon-b").Spec.Replicas > 0 {
 		w.t.Errorf("%s runs while the operator or mon b does", verb)
 	}
 	switch id := pod.Labels["osd"]; verb {

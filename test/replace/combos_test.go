@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/operator"
@@ -289,16 +290,16 @@ func recorded(name string, change func(*wire.OSD)) event {
 	return event{name: name, happen: func(ctx context.Context, b *fixture, _ int) (bool, error) {
 		return true, b.change(ctx, 3, func(d *appsv1.Deployment) {
 			if change == nil {
-				delete(d.Annotations, spec.RecordAnnotation)
+				delete(d.Annotations, names.OSDRecordAnnotation)
 				return
 			}
 			var r wire.OSD
-			if err := json.Unmarshal([]byte(d.Annotations[spec.RecordAnnotation]), &r); err != nil {
+			if err := json.Unmarshal([]byte(d.Annotations[names.OSDRecordAnnotation]), &r); err != nil {
 				b.violation("the record on the Deployment: %v", err)
 			}
 			change(&r)
 			v, _ := json.Marshal(r)
-			d.Annotations[spec.RecordAnnotation] = string(v)
+			d.Annotations[names.OSDRecordAnnotation] = string(v)
 		})
 	}}
 }

@@ -12,8 +12,8 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/sim"
 )
@@ -91,7 +91,7 @@ func TestEncryptedPVCCases(t *testing.T) {
 	for name, s := range map[string]story{
 		"retained":    {encrypted, []kittest.Act{deleteCluster, bs.luksKeysWith(4, 0, 1)}},
 		"destroyed":   {encrypted, []kittest.Act{confirm, deleteCluster, bs.luksKeys(0, 0)}},
-		"preserved":   {encrypted, []kittest.Act{bs.annotate(spec.PreserveAnnotation, "true", 3), bs.setCount(3, 3), bs.removed(3), confirm, deleteCluster, bs.luksKeys(1, 0)}},
+		"preserved":   {encrypted, []kittest.Act{bs.annotate(names.PreservePVCAnnotation, "true", 3), bs.setCount(3, 3), bs.removed(3), confirm, deleteCluster, bs.luksKeys(1, 0)}},
 		"never bound": {encrypted, []kittest.Act{class(sim.ExhaustedClass), bs.setCount(5), bs.luksKeys(5, 1), bs.setCount(4), bs.luksKeys(4, 1)}},
 		"bad KMS":     {encrypted, []kittest.Act{badKMS, bs.setCount(5), bs.reports("VAULT_ADDR: is required"), bs.osds(4, 4), bs.luksKeys(4, 1)}},
 		"no KMS yet":  {onPVCs(false), []kittest.Act{badKMS, migrate, bs.reports("VAULT_ADDR: is required"), bs.osds(4, 4), bs.pvcs(8, 0)}},

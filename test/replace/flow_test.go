@@ -10,9 +10,9 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/overview"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/sim"
 )
@@ -48,15 +48,15 @@ func TestReplace(t *testing.T) {
 	_, disk := r.world.DiskOfOSD(before.UUID)
 	r.guard.ask(id)
 	r.replace(id)
-	accepted := r.until(10*time.Second, "accepted", func() bool { return r.marked(id, spec.InProgressAnnotation) })
+	accepted := r.until(10*time.Second, "accepted", func() bool { return r.marked(id, names.ReplaceInProgressAnnotation) })
 	out := r.until(10*time.Second, "out", func() bool { o, _ := r.osd(id); return !bool(o.In) })
 	drained := r.until(60*time.Second, "drained", func() bool {
 		s, err := cephosd.New(r.ceph).Safety(t.Context(), id)
 		return err == nil && s.Safe
 	})
-	ready := r.until(10*time.Second, "ready for swap", func() bool { return r.marked(id, spec.ReadyAnnotation) })
+	ready := r.until(10*time.Second, "ready for swap", func() bool { return r.marked(id, names.ReadyForSwapAnnotation) })
 	d := r.deployment(id)
-	if *d.Spec.Replicas != 0 || d.Labels["ceph.rook.io/do-not-reconcile"] == "" || d.Annotations[spec.InProgressAnnotation] != "true" {
+	if *d.Spec.Replicas != 0 || d.Labels["ceph.rook.io/do-not-reconcile"] == "" || d.Annotations[names.ReplaceInProgressAnnotation] != "true" {
 		t.Errorf("replicas %d, labels %v, annotations %v", *d.Spec.Replicas, d.Labels, d.Annotations)
 	}
 	if o, _ := r.osd(id); !o.Destroyed() {
@@ -115,7 +115,7 @@ func TestReplace(t *testing.T) {
 	}
 	r.ready(8)
 	r.until(10*time.Second, "no watch is left", func() bool { return r.job(spec.WatchName(r.nodeOfID(id))) == nil })
-	if c := cephv1.FindCondition(r.get().Status.Conditions, overview.ConditionType); c != nil {
+	if c := cephv1.FindCondition(r.get().Status.Conditions, names.ConditionOSDReplacement); c != nil {
 		t.Errorf("condition %+v", c)
 	}
 }

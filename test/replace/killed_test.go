@@ -15,8 +15,8 @@ import (
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/sim"
 )
@@ -96,7 +96,7 @@ func (k *killer) die(e kit.Effect) {
 func (r *rig) onePodEach() {
 	r.t.Helper()
 	var list corev1.PodList
-	if err := r.c.List(r.t.Context(), &list, client.InNamespace(r.ns), client.HasLabels{spec.IDLabel}); err != nil {
+	if err := r.c.List(r.t.Context(), &list, client.InNamespace(r.ns), client.HasLabels{names.OSDIDLabel}); err != nil {
 		r.t.Fatal(err)
 	}
 	seen := map[string]string{}
@@ -104,10 +104,10 @@ func (r *rig) onePodEach() {
 		if p.Spec.NodeName == "" {
 			continue
 		}
-		if other := seen[p.Labels[spec.IDLabel]]; other != "" {
+		if other := seen[p.Labels[names.OSDIDLabel]]; other != "" {
 			r.t.Errorf("D4: pods %s and %s run one OSD", p.Name, other)
 		}
-		seen[p.Labels[spec.IDLabel]] = p.Name
+		seen[p.Labels[names.OSDIDLabel]] = p.Name
 	}
 }
 
@@ -154,7 +154,7 @@ func TestKilledAgainAndAgain(t *testing.T) {
 			r.start()
 		}
 		r.onePodEach()
-		if !swapped && r.marked(id, spec.ReadyAnnotation) {
+		if !swapped && r.marked(id, names.ReadyForSwapAnnotation) {
 			r.swapDisk(id, before.UUID)
 			swapped = true
 		}

@@ -30,6 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/operator"
 	"github.com/castellan-storage/castellan/test/sim"
@@ -276,7 +277,7 @@ func (b *fixture) command(_ ceph.Target, cmd ceph.Command) {
 			}
 		}
 		var list corev1.PodList
-		err = b.c.List(ctx, &list, client.InNamespace(b.ns), client.MatchingLabels{spec.IDLabel: fmt.Sprint(id)})
+		err = b.c.List(ctx, &list, client.InNamespace(b.ns), client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)})
 		switch {
 		case err != nil:
 			b.violation("D2: %s: listing pods: %v", cmd, err)
@@ -289,7 +290,7 @@ func (b *fixture) command(_ ceph.Target, cmd ceph.Command) {
 // pods checks that no OSD has two pods (D4).
 func (b *fixture) pods(ctx context.Context) {
 	var list corev1.PodList
-	if err := b.c.List(ctx, &list, client.InNamespace(b.ns), client.HasLabels{spec.IDLabel}); err != nil {
+	if err := b.c.List(ctx, &list, client.InNamespace(b.ns), client.HasLabels{names.OSDIDLabel}); err != nil {
 		b.violation("listing pods: %v", err)
 		return
 	}
@@ -298,10 +299,10 @@ func (b *fixture) pods(ctx context.Context) {
 		if p.Spec.NodeName == "" {
 			continue
 		}
-		if other := seen[p.Labels[spec.IDLabel]]; other != "" {
+		if other := seen[p.Labels[names.OSDIDLabel]]; other != "" {
 			b.violation("D4: pods %s and %s run one OSD", p.Name, other)
 		}
-		seen[p.Labels[spec.IDLabel]] = p.Name
+		seen[p.Labels[names.OSDIDLabel]] = p.Name
 	}
 }
 
@@ -473,7 +474,7 @@ func (bs fixtures) annotate(key, value string, ids ...int) kittest.Act {
 		for _, id := range ids {
 			b.asked[id] = true
 			v := value
-			if key == spec.ReplaceAnnotation && value == "yes" {
+			if key == names.ReplaceAnnotation && value == "yes" {
 				v = spec.Confirmation(id)
 			}
 			if err := b.change(ctx, id, func(d *appsv1.Deployment) { d.Annotations[key] = v }); err != nil {
@@ -485,7 +486,7 @@ func (bs fixtures) annotate(key, value string, ids ...int) kittest.Act {
 }
 
 func (bs fixtures) replace(ids ...int) kittest.Act {
-	annotate := bs.annotate(spec.ReplaceAnnotation, "yes", ids...)
+	annotate := bs.annotate(names.ReplaceAnnotation, "yes", ids...)
 	return bs.act(fmt.Sprintf("replace %v", ids), func(ctx context.Context, b *fixture) error {
 		for _, id := range ids {
 			b.track(ctx, id)
@@ -528,7 +529,7 @@ func (b *fixture) change(ctx context.Context, id int, f func(*appsv1.Deployment)
 func (bs fixtures) withdraw(ids ...int) kittest.Act {
 	return bs.act(fmt.Sprintf("take back %v", ids), func(ctx context.Context, b *fixture) error {
 		for _, id := range ids {
-			if err := b.change(ctx, id, func(d *appsv1.Deployment) { delete(d.Annotations, spec.ReplaceAnnotation) }); err != nil {
+			if err := b.change(ctx, id, func(d *appsv1.Deployment) { delete(d.Annotations, names.ReplaceAnnotation) }); err != nil {
 				return err
 			}
 		}

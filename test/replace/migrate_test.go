@@ -9,6 +9,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/sim"
@@ -82,7 +83,7 @@ func TestMigrationCases(t *testing.T) {
 		"the erased disk is not provisioned": {two, []kittest.Act{bs.guard(true), failing(100, sim.Failure{}), migrate(3, 5), bs.rescan(), bs.is(3, cephv1.OSDReplacementProvisioning, "mkfs"), bs.osds(8, 7)}},
 		"the id is claimed":                  {small, []kittest.Act{failing(1, sim.Failure{Claimed: true}), confirmed, bs.deleteJob(spec.MakeName(2)), bs.done(2, 3)}},
 		"the id is lost":                     {small, []kittest.Act{failing(1, sim.Failure{Gone: true}), confirmed, bs.deleteJob(spec.MakeName(2)), bs.done(2, 3)}},
-		"abandoned":                          {small, []kittest.Act{failing(100, sim.Failure{}), migrate(3), bs.annotate(spec.AbandonAnnotation, spec.AbandonConfirmation(3), 3), bs.removed(3)}},
+		"abandoned":                          {small, []kittest.Act{failing(100, sim.Failure{}), migrate(3), bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(3), 3), bs.removed(3)}},
 	} {
 		t.Run(name, func(t *testing.T) { bs.play(t, s.o, s.acts...) })
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
@@ -28,7 +29,7 @@ func (b *fixture) oneJobPerNode(ctx context.Context) {
 	for _, j := range list.Items {
 		host := j.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
 		writes := slices.Contains([]string{spec.PrepareApp, spec.MakeApp, spec.CloseApp, spec.ZapApp}, j.Labels["app"])
-		if _, _, ended := kube.JobEnd(&j); ended || !writes || host == "" || j.Labels[spec.PVCLabel] != "" {
+		if _, _, ended := kube.JobEnd(&j); ended || !writes || host == "" || j.Labels[names.PVCLabel] != "" {
 			continue
 		}
 		if other := writer[host]; other != "" {

@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/sim"
 )
@@ -127,7 +128,7 @@ func TestPVCCases(t *testing.T) {
 		return b.c.Create(ctx, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, AllowVolumeExpansion: new(true)})
 	})
 	mark := bs.member(1, "mark its PVC", func(ctx context.Context, b *fixture, m deviceset.Member) error {
-		m.PVC.Annotations[deviceset.FirstAnnotation] = "true"
+		m.PVC.Annotations[names.RemoveFirstAnnotation] = "true"
 		return b.c.Update(ctx, m.PVC)
 	})
 	lose := bs.member(1, "lose its PVC", func(ctx context.Context, b *fixture, m deviceset.Member) error {
@@ -141,12 +142,12 @@ func TestPVCCases(t *testing.T) {
 	kill := bs.act("kill the prepare Job", func(ctx context.Context, b *fixture) error {
 		b.sim.Hold("n2", false)
 		var jobs batchv1.JobList
-		return errors.Join(b.c.List(ctx, &jobs, client.HasLabels{spec.PVCLabel}), b.c.Delete(ctx, &jobs.Items[0]))
+		return errors.Join(b.c.List(ctx, &jobs, client.HasLabels{names.PVCLabel}), b.c.Delete(ctx, &jobs.Items[0]))
 	})
 	loseNode := bs.act("lose n2", func(_ context.Context, b *fixture) error { b.sim.DeleteNode("n2"); return nil })
 	evict := bs.act("evict osd.1, with nowhere to go", func(ctx context.Context, b *fixture) error {
 		nodes, pods := corev1.NodeList{}, corev1.PodList{}
-		err := errors.Join(b.c.List(ctx, &nodes), b.c.List(ctx, &pods, client.MatchingLabels{spec.IDLabel: "1"}))
+		err := errors.Join(b.c.List(ctx, &nodes), b.c.List(ctx, &pods, client.MatchingLabels{names.OSDIDLabel: "1"}))
 		for _, n := range nodes.Items {
 			n.Spec.Unschedulable = true
 			err = errors.Join(err, b.c.Update(ctx, &n))
@@ -182,7 +183,7 @@ func TestPVCCases(t *testing.T) {
 		"set removed":    {portable, []kittest.Act{dropSet, bs.reports("not in the spec"), notRestarted, bs.replace(2), bs.is(2, cephv1.OSDReplacementRefused, "no set"), bs.remove(1), bs.removed(1), bs.pvcs(6, 0)}},
 		"too few":        {pinned, []kittest.Act{bs.setCount(2), bs.is(2, cephv1.OSDReplacementRefused, "only 2 are left"), bs.osds(4, 4), bs.setCount(3, 3), bs.removed(3), bs.osds(3, 3)}},
 		"cancelled":      {pinned, []kittest.Act{bs.holdData(), bs.setCount(3, 3), bs.osds(4, 3), bs.setCount(4), bs.asBefore(3), bs.pvcs(8, 0)}},
-		"marked":         {pinned, []kittest.Act{mark, bs.annotate(spec.PreserveAnnotation, "true", 1), bs.setCount(3, 1), bs.removed(1), bs.osds(3, 3), bs.pvcs(8, 0)}},
+		"marked":         {pinned, []kittest.Act{mark, bs.annotate(names.PreservePVCAnnotation, "true", 1), bs.setCount(3, 1), bs.removed(1), bs.osds(3, 3), bs.pvcs(8, 0)}},
 		"count is kept":  {pinned, []kittest.Act{bs.remove(1), bs.osds(4, 4), bs.podHas(1, "set-data-4"), bs.pvcs(8, 0)}},
 		"node removed":   {pinned, []kittest.Act{bs.holdData(), bs.request(spec.Remove, spec.NodeConfirmation("n2"), 1), bs.setCount(3), bs.moveData(), bs.removed(1), bs.osds(3, 3), bs.pvcs(6, 0)}},
 		"failed":         {pinned, []kittest.Act{bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true }), bs.fail(1), bs.minute(), data(sim.ExhaustedClass, "10Gi"), bs.outForAnHour(1), bs.minute(), bs.removed(1)}},
@@ -192,7 +193,7 @@ func TestPVCCases(t *testing.T) {
 		"both deleted":   {pinned, []kittest.Act{deletePVCs, deleteCluster, left(8)}},
 		"node lost":      {pinned, []kittest.Act{loseNode, bs.replace(1), bs.osds(4, 4), bs.podHas(1, "host=n1"), bs.pvcs(8, 0)}},
 		"prepare killed": {pinned, []kittest.Act{hold, bs.replace(1), bs.is(1, cephv1.OSDReplacementProvisioning, "waiting for the new OSD"), kill, bs.done(1), bs.pvcs(8, 0)}},
-		"abandoned":      {pinned, []kittest.Act{data(sim.ExhaustedClass, "10Gi"), bs.replace(1), bs.annotate(spec.AbandonAnnotation, spec.AbandonConfirmation(1), 1), bs.removed(1)}},
+		"abandoned":      {pinned, []kittest.Act{data(sim.ExhaustedClass, "10Gi"), bs.replace(1), bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(1), 1), bs.removed(1)}},
 		"drain":          {portable, []kittest.Act{evict, bs.reports("held by the drain of")}},
 	} {
 		t.Run(name, func(t *testing.T) { bs.play(t, s.o, s.acts...) })

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -107,7 +108,7 @@ func TestEveryRefusalIsReported(t *testing.T) {
 			s := plan.State{ID: 5, Requested: true, Answered: true, Refusal: refusal}
 			p := act.Effect(cl, observe.Observed{Deployment: d, State: s}, plan.Next(s))
 			expectWarnings(t, reason, d, p.Events, refusal.Message)
-			s.RefusedText = *p.Do[0].(act.Patch).Annotations[spec.RefusedAnnotation]
+			s.RefusedText = *p.Do[0].(act.Patch).Annotations[names.ReplaceRefusedAnnotation]
 			a := plan.Next(s)
 			if a.Kind != plan.Wait || a.Phase != cephv1.OSDReplacementRefused || a.Reason != reason {
 				t.Errorf("%s: when it was reported: %+v", reason, a)
@@ -166,7 +167,7 @@ func expectWarnings(t *testing.T, reason string, d *appsv1.Deployment, events []
 func expectCondition(t *testing.T, reason string, p kit.Plan, wantText string) {
 	t.Helper()
 	for _, c := range p.Conditions {
-		if c.Type == overview.ConditionType && c.Status == metav1.ConditionFalse && c.Reason == "Refused" && strings.Contains(c.Message, wantText) {
+		if c.Type == names.ConditionOSDReplacement && c.Status == metav1.ConditionFalse && c.Reason == "Refused" && strings.Contains(c.Message, wantText) {
 			return
 		}
 	}

@@ -22,9 +22,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/sim"
 )
@@ -67,7 +67,7 @@ func (bs fixtures) edit(change func(*cephv1.CephCluster)) kittest.Act {
 
 func (bs fixtures) rescan() kittest.Act {
 	return bs.edit(func(cl *cephv1.CephCluster) {
-		metav1.SetMetaDataAnnotation(&cl.ObjectMeta, osdplan.RescanAnnotation, "again")
+		metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.RescanAnnotation, "again")
 	})
 }
 
@@ -141,8 +141,8 @@ func (bs fixtures) fail(id int) kittest.Act {
 func (bs fixtures) outForAnHour(id int) kittest.Act {
 	return bs.act("an hour passes", func(ctx context.Context, b *fixture) error {
 		return b.change(ctx, id, func(d *appsv1.Deployment) {
-			_, epoch, _ := strings.Cut(d.Annotations[spec.OutSinceAnnotation], " ")
-			d.Annotations[spec.OutSinceAnnotation] = b.sim.Clock().Add(-time.Hour).Format(time.RFC3339) + " " + epoch
+			_, epoch, _ := strings.Cut(d.Annotations[names.OSDOutSinceAnnotation], " ")
+			d.Annotations[names.OSDOutSinceAnnotation] = b.sim.Clock().Add(-time.Hour).Format(time.RFC3339) + " " + epoch
 		})
 	})
 }
@@ -195,7 +195,7 @@ func TestRemoval(t *testing.T) {
 	bs.stories(t, "raw", map[string]story{
 		"raw":                       {small, []kittest.Act{bs.guard(true, 3), bs.remove(3), bs.removed(3), bs.rescan(), bs.removed(3)}},
 		"encrypted with a database": {sealed, []kittest.Act{bs.guard(true, 3), bs.remove(3), bs.removed(3), onlyData}},
-		"cancelled":                 {small, []kittest.Act{bs.holdData(), bs.remove(3), placed(true), bs.unannotate(spec.RemoveAnnotation, 3), bs.asBefore(3), placed(false)}},
+		"cancelled":                 {small, []kittest.Act{bs.holdData(), bs.remove(3), placed(true), bs.unannotate(names.RemoveAnnotation, 3), bs.asBefore(3), placed(false)}},
 		"a node":                    {two, []kittest.Act{bs.guard(true, 2, 3), bs.request(spec.Remove, spec.NodeConfirmation("n2"), 2, 3), bs.removed(2, 3)}},
 	})
 }
@@ -276,9 +276,9 @@ func TestRemovalCases(t *testing.T) {
 		"one too many":           {small, []kittest.Act{bs.remove(2, 3), bs.removed(2), refused(3, "only 2 are left"), bs.osds(5, 5)}},
 		"two requests":           {small, []kittest.Act{bs.request(spec.Migrate, "no", 3), bs.remove(3), refused(3, "both a removal and a migration")}},
 		"one of a shared disk":   {shared, []kittest.Act{bs.guard(true, 3), bs.remove(3), bs.rescan(), bs.removed(3), bs.osds(11, 11)}},
-		"no disk record":         {small, []kittest.Act{bs.fail(3), do(func(b *fixture) { b.pull(3) }), bs.rescan(), bs.unannotate(spec.RecordAnnotation, 3), bs.remove(3), bs.removed(3)}},
-		"saved state lost":       {small, []kittest.Act{bs.holdData(), bs.remove(3), bs.unannotate(spec.StateAnnotation, 3), bs.moveData(), bs.is(3, "", "restore its CRUSH weight"), bs.osds(6, 5)}},
-		"cancelled when stopped": {encrypted, []kittest.Act{stuckClose, bs.remove(3), bs.is(3, cephv1.OSDReplacementDestroying, ""), bs.unannotate(spec.RemoveAnnotation, 3), bs.asBefore(3)}},
+		"no disk record":         {small, []kittest.Act{bs.fail(3), do(func(b *fixture) { b.pull(3) }), bs.rescan(), bs.unannotate(names.OSDRecordAnnotation, 3), bs.remove(3), bs.removed(3)}},
+		"saved state lost":       {small, []kittest.Act{bs.holdData(), bs.remove(3), bs.unannotate(names.ReplacementStateAnnotation, 3), bs.moveData(), bs.is(3, "", "restore its CRUSH weight"), bs.osds(6, 5)}},
+		"cancelled when stopped": {encrypted, []kittest.Act{stuckClose, bs.remove(3), bs.is(3, cephv1.OSDReplacementDestroying, ""), bs.unannotate(names.RemoveAnnotation, 3), bs.asBefore(3)}},
 		"id reused at once":      {small, []kittest.Act{reuseID, bs.remove(3), bs.rescan(), bs.osds(6, 6), bs.reports("phase Ready")}},
 		"refused, then id reused": {options{nodes: 3, disks: 1}, []kittest.Act{bs.fail(2), bs.remove(2), purge, refused(2, "Ceph has no osd.2"),
 			do(func(b *fixture) {

@@ -32,10 +32,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/config"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/overview"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/envtestx"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/test/operator"
 	"github.com/castellan-storage/castellan/test/sim"
 )
@@ -248,7 +248,7 @@ func (r *rig) annotate(id int, key, value string) {
 	})
 }
 
-func (r *rig) replace(id int) { r.annotate(id, spec.ReplaceAnnotation, spec.Confirmation(id)) }
+func (r *rig) replace(id int) { r.annotate(id, names.ReplaceAnnotation, spec.Confirmation(id)) }
 
 // osd returns the OSD map entry.
 func (r *rig) osd(id int) (cephosd.OSD, bool) {
@@ -301,7 +301,7 @@ func (r *rig) describe() error {
 		}
 	}
 	for _, c := range cl.Status.Conditions {
-		if string(c.Status) != "True" || string(c.Type) == overview.ConditionType {
+		if string(c.Status) != "True" || string(c.Type) == names.ConditionOSDReplacement {
 			lines = append(lines, fmt.Sprintf("condition %s=%s %s: %s", c.Type, c.Status, c.Reason, c.Message))
 		}
 	}
@@ -408,7 +408,7 @@ func (g *guard) command(_ ceph.Target, cmd ceph.Command) {
 			g.violation("%s: osd.%d is up=%v safe=%v (%s)", cmd, id, safety.Up, safety.Safe, safety.Why)
 		}
 		var list corev1.PodList
-		if err := g.r.c.List(context.Background(), &list, client.InNamespace(g.r.ns), client.MatchingLabels{spec.IDLabel: fmt.Sprint(id)}); err == nil && len(list.Items) > 0 {
+		if err := g.r.c.List(context.Background(), &list, client.InNamespace(g.r.ns), client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)}); err == nil && len(list.Items) > 0 {
 			g.violation("%s: pod %s is there", cmd, list.Items[0].Name)
 		}
 	}

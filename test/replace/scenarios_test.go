@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/sim"
 )
@@ -78,7 +79,7 @@ func TestCrashWhileCancelled(t *testing.T) {
 
 func TestCrashWhileAbandoned(t *testing.T) {
 	bs := fixtures{}
-	bs.crash(t, small, bs.guard(true, 3), bs.replace(3), bs.annotate(spec.AbandonAnnotation, spec.AbandonConfirmation(3), 3), bs.act("nothing is left", func(ctx context.Context, b *fixture) error {
+	bs.crash(t, small, bs.guard(true, 3), bs.replace(3), bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(3), 3), bs.act("nothing is left", func(ctx context.Context, b *fixture) error {
 		m, err := cephosd.New(b.ceph).Dump(ctx)
 		if err != nil {
 			return err
@@ -179,7 +180,7 @@ func TestANamedDisk(t *testing.T) {
 		node, _ := b.pull(3)
 		d := b.plug(node, "sdy", 9)
 		return b.change(ctx, 3, func(dep *appsv1.Deployment) {
-			dep.Annotations[spec.WithAnnotation] = "/dev/disk/by-id/ata-SIM_" + d.Serial
+			dep.Annotations[names.ReplaceWithAnnotation] = "/dev/disk/by-id/ata-SIM_" + d.Serial
 		})
 	}), bs.done(3))
 }
@@ -195,7 +196,7 @@ func TestAnotherValueIsACancel(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
-	bs.play(t, two, hold, bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.annotate(spec.ReplaceAnnotation, "no", 3), bs.asBefore(3))
+	bs.play(t, two, hold, bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.annotate(names.ReplaceAnnotation, "no", 3), bs.asBefore(3))
 }
 
 // An OSD that was already out stays out after a cancel.
@@ -272,7 +273,7 @@ func TestRefused(t *testing.T) {
 				id = 2
 			}
 			b, _ := bs.play(t, c.o, bs.act("note", func(ctx context.Context, b *fixture) error { b.track(ctx, id); return nil }), c.prepare(bs),
-				bs.annotate(spec.ReplaceAnnotation, c.value, id), bs.is(id, cephv1.OSDReplacementRefused, c.wantText), bs.act("untouched", func(ctx context.Context, b *fixture) error {
+				bs.annotate(names.ReplaceAnnotation, c.value, id), bs.is(id, cephv1.OSDReplacementRefused, c.wantText), bs.act("untouched", func(ctx context.Context, b *fixture) error {
 					m, err := cephosd.New(b.ceph).Dump(ctx)
 					if o, _ := m.Find(id); err != nil || !bool(o.Up) || !bool(o.In) {
 						return fmt.Errorf("%+v, %w", o, errors.Join(err, errors.New("not as it was")))
@@ -338,7 +339,7 @@ func TestAStaleReport(t *testing.T) {
 		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(3)}, &d); err != nil {
 			return err
 		}
-		if _, ok := d.Annotations[spec.ReadyAnnotation]; !ok || *d.Spec.Replicas != 0 {
+		if _, ok := d.Annotations[names.ReadyForSwapAnnotation]; !ok || *d.Spec.Replicas != 0 {
 			return fmt.Errorf("replicas %d, %v", *d.Spec.Replicas, d.Annotations)
 		}
 		return nil

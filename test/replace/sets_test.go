@@ -15,6 +15,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 	"github.com/castellan-storage/castellan/test/sim"
 )
@@ -119,7 +120,7 @@ func (bs fixtures) allDone() kittest.Act {
 
 func (bs fixtures) askAll() kittest.Act {
 	return bs.each("ask for all", func(ctx context.Context, b *fixture, id int) error {
-		return b.change(ctx, id, func(d *appsv1.Deployment) { d.Annotations[spec.ReplaceAnnotation] = spec.Confirmation(id) })
+		return b.change(ctx, id, func(d *appsv1.Deployment) { d.Annotations[names.ReplaceAnnotation] = spec.Confirmation(id) })
 	})
 }
 
@@ -128,8 +129,8 @@ func (bs fixtures) askAll() kittest.Act {
 func (bs fixtures) askMetadata(confirmation func(id int) string) kittest.Act {
 	return bs.each("change the request for the metadata device", func(ctx context.Context, b *fixture, id int) error {
 		return b.change(ctx, id, func(d *appsv1.Deployment) {
-			if delete(d.Annotations, spec.MetadataAnnotation); confirmation != nil {
-				d.Annotations[spec.MetadataAnnotation] = confirmation(id)
+			if delete(d.Annotations, names.ReplaceMetadataDeviceAnnotation); confirmation != nil {
+				d.Annotations[names.ReplaceMetadataDeviceAnnotation] = confirmation(id)
 				b.lost[id] = confirmation(id) == spec.LossConfirmation(id)
 			}
 		})
@@ -197,7 +198,7 @@ func TestTwoOSDsOnADisk(t *testing.T) {
 	bs := fixtures{}
 	b, _ := bs.play(t, shared, bs.trackSet(isBlock),
 		bs.act("ask for one", func(ctx context.Context, b *fixture) error {
-			return b.change(ctx, 0, func(d *appsv1.Deployment) { d.Annotations[spec.ReplaceAnnotation] = spec.Confirmation(0) })
+			return b.change(ctx, 0, func(d *appsv1.Deployment) { d.Annotations[names.ReplaceAnnotation] = spec.Confirmation(0) })
 		}),
 		bs.is(0, cephv1.OSDReplacementRefused, "osd.rook.io/replace=yes-really-replace-osd-"),
 		bs.askAll(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isBlock), bs.allDone(),
@@ -230,7 +231,7 @@ func TestCancelOneOfTwo(t *testing.T) {
 	bs := fixtures{}
 	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
 	back := bs.act("take back the other", func(ctx context.Context, b *fixture) error {
-		if err := b.change(ctx, b.set()[1], func(d *appsv1.Deployment) { delete(d.Annotations, spec.ReplaceAnnotation) }); err != nil {
+		if err := b.change(ctx, b.set()[1], func(d *appsv1.Deployment) { delete(d.Annotations, names.ReplaceAnnotation) }); err != nil {
 			return err
 		}
 		return cephosd.New(b.ceph).UnsetFlag(ctx, "norecover")
@@ -252,7 +253,7 @@ func TestCancelOneOfTwo(t *testing.T) {
 // data disks.
 func TestMetadataDevice(t *testing.T) {
 	bs := fixtures{}
-	b, _ := bs.play(t, fast, bs.trackSet(isDB), bs.dataOn(true), bs.annotate(spec.MetadataAnnotation, spec.MetadataConfirmation(0), 0),
+	b, _ := bs.play(t, fast, bs.trackSet(isDB), bs.dataOn(true), bs.annotate(names.ReplaceMetadataDeviceAnnotation, spec.MetadataConfirmation(0), 0),
 		bs.is(0, cephv1.OSDReplacementRefused, "osd.rook.io/replace-metadata-device=yes-really-replace-metadata-of-osd-"), bs.askMetadata(spec.MetadataConfirmation),
 		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isDB), bs.allDone(), bs.dataOn(false),
 		bs.act("their databases are on the new device", func(ctx context.Context, b *fixture) error {

@@ -12,6 +12,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
@@ -55,7 +56,7 @@ func TestReplacementWithStaleCaches(t *testing.T) {
 	}{
 		"two on a disk":   {shared, []kittest.Act{bs.trackSet(isBlock), bs.askAll(), bs.swapShared(isBlock), bs.allDone()}},
 		"metadata device": {fast, []kittest.Act{bs.trackSet(isDB), bs.askMetadata(spec.MetadataConfirmation), bs.swapShared(isDB), bs.allDone()}},
-		"abandoned":       {small, []kittest.Act{bs.replace(3), bs.annotate(spec.AbandonAnnotation, spec.AbandonConfirmation(3), 3)}},
+		"abandoned":       {small, []kittest.Act{bs.replace(3), bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(3), 3)}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, want := bs.play(t, c.o, c.acts...)

@@ -14,6 +14,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 )
 
@@ -116,7 +117,7 @@ func (bs fixtures) tamper(seed int) (in, out kittest.Act) {
 					b.t.Logf("osd.%d was scaled down after its Deployment was rebuilt", id)
 					d.Spec.Replicas = new(int32(1)) // the operator leaves that to the user
 				}
-				if d.Annotations[spec.ReplacedAnnotation] == "" && d.Annotations[spec.StateAnnotation] == "" {
+				if d.Annotations[names.ReplacedAnnotation] == "" && d.Annotations[names.ReplacementStateAnnotation] == "" {
 					one := int32(1)
 					d.Spec.Replicas = &one // what it left behind outside of the replacement is the user's
 					if !spec.Replacing(d.Annotations) {
@@ -147,7 +148,7 @@ func (b *fixture) made(ctx context.Context, id int) bool {
 // has finished.
 func restoreAnnotations(d *appsv1.Deployment, took map[string]string) (gave bool) {
 	for k, v := range took {
-		if d.Annotations[k] == "" && d.Annotations[spec.ReplacedAnnotation] == "" {
+		if d.Annotations[k] == "" && d.Annotations[names.ReplacedAnnotation] == "" {
 			d.Annotations[k], gave = v, true
 		}
 	}
@@ -160,9 +161,9 @@ func tamperOnce(d *appsv1.Deployment, kind int) map[string]string {
 	case 0:
 		delete(d.Labels, "ceph.rook.io/do-not-reconcile")
 	case 1:
-		delete(d.Annotations, spec.InProgressAnnotation)
+		delete(d.Annotations, names.ReplaceInProgressAnnotation)
 	case 2:
-		delete(d.Annotations, spec.ReadyAnnotation)
+		delete(d.Annotations, names.ReadyForSwapAnnotation)
 	case 3:
 		one := int32(1)
 		d.Spec.Replicas = &one
@@ -170,15 +171,15 @@ func tamperOnce(d *appsv1.Deployment, kind int) map[string]string {
 		zero := int32(0)
 		d.Spec.Replicas = &zero
 	case 5:
-		if _, ok := d.Annotations[spec.InProgressAnnotation]; ok {
-			d.Annotations[spec.ReadyAnnotation] = "true"
+		if _, ok := d.Annotations[names.ReplaceInProgressAnnotation]; ok {
+			d.Annotations[names.ReadyForSwapAnnotation] = "true"
 		}
 	case 6:
 		d.Annotations["example.com/mine"] = "kept"
 	case 7:
-		return take(d, spec.ReplaceAnnotation, spec.MetadataAnnotation)
+		return take(d, names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation)
 	case 8:
-		return take(d, spec.StateAnnotation)
+		return take(d, names.ReplacementStateAnnotation)
 	}
 	return nil
 }
@@ -225,7 +226,7 @@ func TestSavedStateRemoved(t *testing.T) {
 	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
 	reset := bs.act("reset the OSD by hand", func(ctx context.Context, b *fixture) error {
 		return errors.Join(cephosd.New(b.ceph).In(ctx, 3), b.change(ctx, 3, func(d *appsv1.Deployment) {
-			take(d, spec.ReplaceAnnotation, spec.InProgressAnnotation)
+			take(d, names.ReplaceAnnotation, names.ReplaceInProgressAnnotation)
 			delete(d.Labels, "ceph.rook.io/do-not-reconcile")
 		}))
 	})
@@ -233,11 +234,11 @@ func TestSavedStateRemoved(t *testing.T) {
 		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: b.ns, Name: spec.Name(3)}}
 		return errors.Join(cephosd.New(b.ceph).PurgeUnchecked(ctx, 3), b.c.Delete(ctx, d))
 	})
-	swapAndRemove := swapAnd(bs, remove(spec.StateAnnotation))
+	swapAndRemove := swapAnd(bs, remove(names.ReplacementStateAnnotation))
 	for name, acts := range map[string][]kittest.Act{
 		"restored":                      {bs.replace(3), swapAndRemove, bs.is(3, "", "has lost the annotation"), restore, bs.done(3)},
-		"restored with all annotations": {bs.replace(3), swapAnd(bs, remove(spec.StateAnnotation, spec.ReadyAnnotation, spec.InProgressAnnotation)), restore, bs.done(3)},
-		"reset while it drains":         {hold, bs.replace(3), bs.act("remove it", remove(spec.StateAnnotation)), bs.is(3, "", "ceph osd in 3"), reset, bs.asBefore(3)},
+		"restored with all annotations": {bs.replace(3), swapAnd(bs, remove(names.ReplacementStateAnnotation, names.ReadyForSwapAnnotation, names.ReplaceInProgressAnnotation)), restore, bs.done(3)},
+		"reset while it drains":         {hold, bs.replace(3), bs.act("remove it", remove(names.ReplacementStateAnnotation)), bs.is(3, "", "ceph osd in 3"), reset, bs.asBefore(3)},
 		"purged":                        {bs.replace(3), swapAndRemove, bs.is(3, "", "ceph osd purge 3"), purge, bs.done(3)},
 	} {
 		t.Run(name, func(t *testing.T) { bs.play(t, small, append([]kittest.Act{bs.guard(true, 3)}, acts...)...) })

@@ -9,8 +9,7 @@ import (
 // status.phase.
 type ConditionType string
 
-// Condition types and phases that users, scripts and dashboards of Rook look for. Kinds may report
-// additional condition types of their own.
+// Phases that users, scripts and dashboards of Rook look for.
 const (
 	// ConditionConnecting means that an external cluster is being reached.
 	ConditionConnecting ConditionType = "Connecting"
@@ -25,15 +24,6 @@ const (
 	// ConditionDeleting means that the object was deleted and is being torn down. This
 	// phase is never left.
 	ConditionDeleting ConditionType = "Deleting"
-	// ConditionDeletionIsBlocked means that the teardown waits for other objects; the
-	// message names each of them.
-	ConditionDeletionIsBlocked ConditionType = "DeletionIsBlocked"
-	// ConditionPoolDeletionIsBlocked means that a pool still holds RBD images, images in
-	// the trash count too.
-	ConditionPoolDeletionIsBlocked ConditionType = "PoolDeletionIsBlocked"
-	// ConditionRadosNamespaceDeletionIsBlocked means that a RADOS namespace still holds
-	// RBD images.
-	ConditionRadosNamespaceDeletionIsBlocked ConditionType = "RadosNamespaceDeletionIsBlocked"
 )
 
 // ConditionReason is a machine-readable CamelCase reason for a condition's status.

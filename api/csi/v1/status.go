@@ -2,15 +2,6 @@ package v1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// Types of the conditions that the kinds of this group carry.
-const (
-	// ConditionReady is True when the spec is in effect.
-	ConditionReady = "Ready"
-	// ConditionProgressing is True while the operator or Kubernetes is still working towards the
-	// desired state.
-	ConditionProgressing = "Progressing"
-)
-
 // CommonStatus is what every kind of this group reports in the same way.
 type CommonStatus struct {
 	// The generation that this status describes. If it is behind metadata.generation, the latest

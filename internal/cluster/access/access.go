@@ -30,6 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
@@ -250,9 +251,9 @@ func (r Reader) read(ctx context.Context, from client.Reader, namespace string, 
 				c.Owners = append(c.Owners, r.UID)
 			}
 		}
-		c.Protected = slices.Contains(secret.Finalizers, identity.Finalizer)
+		c.Protected = slices.Contains(secret.Finalizers, names.DisasterProtectionFinalizer)
 		c.Deleted = !secret.DeletionTimestamp.IsZero()
-		c.BootstrappedFor = types.UID(secret.Annotations[identity.BootstrappedForAnnotation])
+		c.BootstrappedFor = types.UID(secret.Annotations[names.BootstrappedForAnnotation])
 		if c.Identity, err = identity.Parse(secret.Data); err != nil {
 			return Cluster{}, fmt.Errorf("reading the cluster's identity: %w", err)
 		}
@@ -268,7 +269,7 @@ func (r Reader) read(ctx context.Context, from client.Reader, namespace string, 
 		}
 		c.Sources = append(c.Sources, &corev1.ConfigMap{ObjectMeta: cm.ObjectMeta})
 		c.CSI, c.ListVersion = cm.Data["csi-cluster-config-json"], cm.ResourceVersion
-		c.store = cm.Annotations[endpoints.StoreAnnotation]
+		c.store = cm.Annotations[names.MonStoreAnnotation]
 	}
 	r.connect(namespace, &c)
 	return c, nil

@@ -12,10 +12,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
-	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Reasons of the waits in this package.
@@ -29,13 +29,10 @@ const (
 	ReasonLockedOut = "AdminKeyRejected"
 )
 
-// TeardownAnnotation on a CephCluster holds its UID from the moment when nothing blocks its deletion.
-const TeardownAnnotation = "castellan.ceph.io/teardown"
-
 // Stopping reports whether the teardown of a cluster has started. Until then a deletion changes
 // nothing, because it may stay blocked for weeks. A cluster that has never run is not started any more.
 func Stopping(cl *cephv1.CephCluster) bool {
-	started, recorded := cl.Annotations[TeardownAnnotation]
+	started, recorded := cl.Annotations[names.TeardownAnnotation]
 	return !cl.DeletionTimestamp.IsZero() && (recorded && started == string(cl.UID) || NeverRan(cl))
 }
 
@@ -104,7 +101,7 @@ func unmanaged(cl *cephv1.CephCluster) *kit.Wait {
 // underRepair pauses a cluster whose mons are being recovered. Until that is done, Ceph may deny the
 // existence of users and filesystems.
 func underRepair(cl *cephv1.CephCluster) *kit.Wait {
-	command := cl.Annotations[endpoints.RepairAnnotation]
+	command := cl.Annotations[names.MonRepairAnnotation]
 	if command == "" {
 		return nil
 	}

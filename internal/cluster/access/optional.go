@@ -9,6 +9,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Optional says whether an object's kind is installed, and whether the operator has applied the object.
@@ -22,6 +23,6 @@ func (r Reader) LookupOptional(ctx context.Context, obj kit.Object, wanted bool)
 		if meta.IsNoMatchError(err) || apierrors.IsForbidden(err) && !wanted {
 			return Optional{}, nil
 		}
-		return Optional{true, found && obj.GetLabels()[kube.OwnedLabel] == "true"}, err
+		return Optional{true, found && obj.GetLabels()[names.OwnedLabel] == "true"}, err
 	})
 }

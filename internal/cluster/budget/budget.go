@@ -24,10 +24,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Condition of a CephCluster is false while the budget is in use, and names who holds it and who waits
-// for it. It does not affect the cluster's phase.
-const Condition = "DisruptionBudgetsAtRest"
-
 // Reasons of a refusal.
 const (
 	ReasonHeld        = "DisruptionBudgetHeld"

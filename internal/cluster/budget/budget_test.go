@@ -84,7 +84,7 @@ func (w *world) command(prefix string, args ...any) {
 func (w *world) deploy(name, host string) {
 	kind, id, _ := strings.Cut(name, ".")
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: deploymentOf(name)}}
-	d.Labels = map[string]string{"app": deploymentPrefix + kind, "rook_cluster": ns, osdLabel: id, monLabel: id}
+	d.Labels = map[string]string{"app": deploymentPrefix + kind, "rook_cluster": ns, names.OSDIDLabel: id, monLabel: id}
 	d.Spec.Template.Labels, d.Spec.Template.Spec.NodeSelector = d.Labels, map[string]string{corev1.LabelHostname: host}
 	w.ok(w.api.Create(w.t.Context(), d))
 	w.setReady(name, true)
@@ -139,8 +139,8 @@ func (w *world) markOut(id int) { w.ok(cephosd.New(w.ceph).Out(w.t.Context(), id
 
 func (w *world) encrypt(name, state string) {
 	w.editDeployment(name, func(d *appsv1.Deployment) { d.Labels["encrypted"], d.Labels["ceph.rook.io/pvc"] = "true", "data" })
-	key := metav1.ObjectMeta{Namespace: ns, Name: kms.Prefix + "data", Labels: map[string]string{osdkey.StateLabel: state}}
-	key.Annotations = map[string]string{osdkey.CheckedAnnotation: w.Now.Format(time.RFC3339)}
+	key := metav1.ObjectMeta{Namespace: ns, Name: kms.Prefix + "data", Labels: map[string]string{names.KeyStateLabel: state}}
+	key.Annotations = map[string]string{names.KeyCheckedAnnotation: w.Now.Format(time.RFC3339)}
 	w.ok(w.api.Create(w.t.Context(), &corev1.Secret{ObjectMeta: key}))
 }
 
@@ -322,7 +322,7 @@ func TestOSDs(t *testing.T) {
 			w.stop(0)
 			w.ok(cephosd.New(w.ceph).PurgeUnchecked(t.Context(), 0))
 			w.ceph.Settle()
-			pod := metav1.ObjectMeta{Namespace: ns, Name: "pod", Labels: map[string]string{"app": names.OSD.App(), osdLabel: "0"}}
+			pod := metav1.ObjectMeta{Namespace: ns, Name: "pod", Labels: map[string]string{"app": names.OSD.App(), names.OSDIDLabel: "0"}}
 			w.ok(w.api.Create(t.Context(), &corev1.Pod{ObjectMeta: pod}))
 		}, osd2, "", "1 except 0"},
 		"no mgr, checks skipped": {func(w *world) { w.ceph.StopMgr("a"); w.ceph.StopMgr("b"); w.ceph.Tick(10) }, unchecked, "", "0"},
@@ -459,7 +459,7 @@ func TestStretchMode(t *testing.T) {
 func TestMonsAndMgrs(t *testing.T) {
 	skip := func(w *world) {
 		w.ceph.StopMon("a")
-		w.editDeployment("mon.a", func(d *appsv1.Deployment) { d.Labels[kube.SkipLabel] = "true" })
+		w.editDeployment("mon.a", func(d *appsv1.Deployment) { d.Labels[names.DoNotReconcileLabel] = "true" })
 	}
 	leaving := Request{Daemons: []string{"mon.b"}, Permanent: true}
 	for name, c := range map[string]struct {

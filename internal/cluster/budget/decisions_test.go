@@ -72,7 +72,7 @@ func (f *facts) kubernetes() client.Reader {
 	objects, grants := []client.Object{f.PDB, f.Key}, map[string]grant{}
 	for _, id := range slices.Sorted(maps.Keys(f.Daemon)) {
 		d, name := f.Daemon[id], string(f.Type)+"."+id
-		labels := map[string]string{"app": f.Type.App(), osdLabel: id}
+		labels := map[string]string{"app": f.Type.App(), names.OSDIDLabel: id}
 		if d.Pod != nil {
 			d.Pod.Labels = labels
 		}

@@ -24,23 +24,14 @@ const (
 	MonPDB = "rook-ceph-mon-pdb"
 )
 
-// Annotations of a PDB.
-const (
-	// closedAnnotation names the grant that has just closed it.
-	closedAnnotation = "castellan.ceph.io/closed-for"
-	// recoveredAnnotation lists the OSDs that are down and no longer missed, so that they are not blamed
-	// for the PGs that the next drain degrades.
-	recoveredAnnotation = "castellan.ceph.io/recovered-osds"
-)
-
 func (s *State) recoveredRecord() string {
 	if s.pdb == nil {
 		return ""
 	}
-	return s.pdb.Annotations[recoveredAnnotation]
+	return s.pdb.Annotations[names.RecoveredOSDsAnnotation]
 }
 
-// recovered returns the next value of recoveredAnnotation.
+// recovered returns the next value of names.RecoveredOSDsAnnotation.
 func (s *State) recovered() string {
 	if s.pgs == nil {
 		return s.recoveredRecord()
@@ -56,16 +47,12 @@ func (s *State) recovered() string {
 }
 
 // Labels of pods, part of the compatibility contract.
-const (
-	osdLabel    = "ceph-osd-id"
-	monLabel    = "mon"
-	canaryLabel = "mon_canary"
-)
+const monLabel = "mon"
 
 // desiredPDB covers all daemons but the exempt ones, so that a new daemon is always protected. It keeps
 // Kubernetes' default for unready pods, because such a daemon may still serve.
 func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDisruptionBudget {
-	ofType := map[string]string{"app": s.kind.App(), "rook_cluster": s.budget.Cluster.Namespace}
+	ofType := map[string]string{"app": s.kind.App(), names.ClusterLabel: s.budget.Cluster.Namespace}
 	selector := &metav1.LabelSelector{MatchLabels: ofType}
 	pdb := &policyv1.PodDisruptionBudget{
 		ObjectMeta: s.budget.meta(pdbOf(s.kind), ""),
@@ -75,15 +62,15 @@ func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDis
 		pdb.ResourceVersion = s.pdb.ResourceVersion
 	}
 	if recovered := s.recovered(); recovered != "" {
-		metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, recoveredAnnotation, recovered)
+		metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, names.RecoveredOSDsAnnotation, recovered)
 	}
-	ids := metav1.LabelSelectorRequirement{Key: osdLabel, Operator: metav1.LabelSelectorOpNotIn}
+	ids := metav1.LabelSelectorRequirement{Key: names.OSDIDLabel, Operator: metav1.LabelSelectorOpNotIn}
 	if s.kind == names.OSD {
 		pdb.Labels = maps.Clone(ofType)
 	} else {
 		// A canary has no scalable controller, so Kubernetes could not count the expected pods and
 		// would deny every eviction.
-		ids.Key, selector.MatchExpressions = monLabel, []metav1.LabelSelectorRequirement{{Key: canaryLabel, Operator: metav1.LabelSelectorOpDoesNotExist}}
+		ids.Key, selector.MatchExpressions = monLabel, []metav1.LabelSelectorRequirement{{Key: names.MonCanaryLabel, Operator: metav1.LabelSelectorOpDoesNotExist}}
 	}
 	for _, d := range exempt {
 		ids.Values = append(ids.Values, idOf(d.name))
@@ -102,7 +89,7 @@ func pdbOf(k names.DaemonType) string {
 func edited(pdb *policyv1.PodDisruptionBudget) string {
 	switch {
 	case kube.Skipped(pdb):
-		return "the label " + kube.SkipLabel
+		return "the label " + names.DoNotReconcileLabel
 	case pdb.Spec.MinAvailable != nil:
 		return "minAvailable"
 	}

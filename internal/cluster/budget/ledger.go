@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Ledger is the ConfigMap with the grants. It is never deleted, so that its resourceVersion orders them.
@@ -135,6 +136,6 @@ func (s *State) claim(r Request) []kit.Object {
 	}
 	// The annotation forces a write, and so a conflict, even if the PDB is closed already.
 	pdb := s.desiredPDB(0, where(s.daemons, func(d daemon) bool { return d.released() || r.ScaleDown && slices.Contains(r.Daemons, d.name) }))
-	metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, closedAnnotation, fmt.Sprintf("%s (%s) at %s", r.Holder, kit.Few(r.Daemons), now.Format(time.RFC3339Nano)))
+	metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, names.DisruptionGrantAnnotation, fmt.Sprintf("%s (%s) at %s", r.Holder, kit.Few(r.Daemons), now.Format(time.RFC3339Nano)))
 	return append(claim, pdb)
 }

@@ -217,7 +217,7 @@ func (s *State) readPurged(ctx context.Context) error {
 	}
 	known, purged := sets.New(namesOf(s.daemons)...), sets.New[string]()
 	for i := range list.Items {
-		if id, err := strconv.Atoi(list.Items[i].Labels[osdLabel]); err == nil && !known.Has(ceph.OSDName(id)) {
+		if id, err := strconv.Atoi(list.Items[i].Labels[names.OSDIDLabel]); err == nil && !known.Has(ceph.OSDName(id)) {
 			purged.Insert(ceph.OSDName(id))
 		}
 	}
@@ -256,7 +256,7 @@ func (s *State) readCordons(ctx context.Context) error {
 // cordonOfPortable returns the cordoned node that a portable OSD is on or may have been evicted from,
 // or "". One that fails on another node is not waiting for a drain.
 func (s *State) cordonOfPortable(ctx context.Context, d *appsv1.Deployment, cordoned []*corev1.Node) (string, error) {
-	ofOSD := client.MatchingLabels{"app": names.OSD.App(), osdLabel: d.Labels[osdLabel]}
+	ofOSD := client.MatchingLabels{"app": names.OSD.App(), names.OSDIDLabel: d.Labels[names.OSDIDLabel]}
 	list, err := kube.List(ctx, s.budget.Cache, &corev1.PodList{}, client.InNamespace(d.Namespace), ofOSD)
 	if err != nil {
 		return "", fmt.Errorf("listing the pods of Deployment %s: %w", d.Name, err)

@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // users is a minimal child controller: one Ceph user per CephClient.
@@ -105,7 +106,7 @@ func TestDeletionFollowsTheCluster(t *testing.T) {
 		cl.Spec.CleanupPolicy.Confirmation = cephv1.DeleteDataDirOnHostsConfirmation
 	})
 	teardown := childtest.Edit(cl, func(cl *cephv1.CephCluster) {
-		cl.Annotations = map[string]string{access.TeardownAnnotation: string(cl.UID)}
+		cl.Annotations = map[string]string{names.TeardownAnnotation: string(cl.UID)}
 	})
 	for name, c := range map[string]struct {
 		acts               []kittest.Act

@@ -4,15 +4,10 @@ import (
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// ForceAnnotation lets the deletion of an object destroy its data when set to "true".
-const ForceAnnotation = "rook.io/force-deletion"
-
-// Forced reports whether obj has ForceAnnotation.
+// Forced reports whether obj has names.ForceDeletionAnnotation.
 func Forced(obj kit.Object) bool {
-	return strings.EqualFold(obj.GetAnnotations()[ForceAnnotation], "true")
+	return strings.EqualFold(obj.GetAnnotations()[names.ForceDeletionAnnotation], "true")
 }
-
-// ConditionMirroring reports whether mirroring is configured as the spec asks. It is absent without mirroring.
-const ConditionMirroring = "MirroringReady"

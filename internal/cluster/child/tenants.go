@@ -9,6 +9,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Keys of a CephObjectStoreUser's status.info. Rook sets only InfoSecret, once the user is ready.
@@ -17,10 +18,6 @@ const (
 	InfoStore          = "store"
 	InfoStoreNamespace = "storeNamespace"
 )
-
-// ConditionBound has the "namespace/name" of a topic's store as its message. It is set before the
-// topic is created, and tells the store even if the spec is changed.
-const ConditionBound = "BoundToStore"
 
 // ReasonNotAllowed is the reason of the wait of a user or topic whose namespace the store does not allow.
 const ReasonNotAllowed = "NamespaceNotAllowed"
@@ -35,7 +32,7 @@ func StoreOfUser(u *cephv1.CephObjectStoreUser) (store kit.Key, established bool
 
 // StoreOfTopic is StoreOfUser for a topic.
 func StoreOfTopic(t *cephv1.CephBucketTopic) (store kit.Key, established bool) {
-	if c := cephv1.FindCondition(t.GetConditions(), ConditionBound); c != nil {
+	if c := cephv1.FindCondition(t.GetConditions(), names.ConditionBoundToStore); c != nil {
 		store.Namespace, store.Name, _ = strings.Cut(c.Message, "/")
 		return store, true
 	}

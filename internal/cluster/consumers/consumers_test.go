@@ -16,7 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func parse[T any](name, spec string) *T {
@@ -146,7 +146,7 @@ func TestFailedReadIsAnError(t *testing.T) {
 func TestUnreadableObjectMayUseAnything(t *testing.T) {
 	r, f := newResolver(t)
 	store := parse[cephv1.CephObjectStore]("broken", "")
-	store.SetAnnotations(map[string]string{kube.UnreadableAnnotation: "spec.sharedPools: must be an object"})
+	store.SetAnnotations(map[string]string{names.UnreadableAnnotation: "spec.sharedPools: must be an object"})
 	f.Play(t, childtest.Create(store))
 	if _, err := r.Find(t.Context(), consumers.Pool("unused")); err == nil {
 		t.Error("the pool counts as unused")

@@ -245,7 +245,7 @@ func (s State) planRemoval(id string) kit.Plan {
 	})
 	switch {
 	case deployment != nil && kube.Skipped(deployment):
-		p.Wait.Hint, p.Wait.Blocked, p.Wait.For = "remove the label "+kube.SkipLabel+" from Deployment "+deployment.Name, true, 0
+		p.Wait.Hint, p.Wait.Blocked, p.Wait.For = "remove the label "+names.DoNotReconcileLabel+" from Deployment "+deployment.Name, true, 0
 	case deployment != nil:
 		p.Apply, p.Delete = []kit.Object{s.secret(id)}, []kit.Object{deployment}
 	case running >= 0:

@@ -36,14 +36,6 @@ const (
 	VersionKey = "cephVersion"
 )
 
-// Annotations that kubectl castellan mons sets.
-const (
-	// RepairAnnotation on a CephCluster holds the unfinished subcommand, and pauses all its controllers.
-	RepairAnnotation = "castellan.ceph.io/mon-repair"
-	// StoreAnnotation on the ConfigMap changes whenever the mons' store is replaced.
-	StoreAnnotation = "castellan.ceph.io/mon-store"
-)
-
 // Ports of a mon: messenger v1 and v2.
 const (
 	PortV1 = 6789

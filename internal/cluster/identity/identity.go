@@ -21,15 +21,9 @@ const (
 	Secret       = "rook-ceph-mon"
 	MonsKeyring  = "rook-ceph-mons-keyring"
 	AdminKeyring = "rook-ceph-admin-keyring"
-	// Finalizer protects the Secret and the mon endpoints until a confirmed teardown.
-	Finalizer = "ceph.rook.io/disaster-protection"
 	// SecretType marks every Secret that the operator makes.
 	SecretType = "kubernetes.io/rook"
 )
-
-// BootstrappedForAnnotation on the Secret holds the UID of the CephCluster the identity was
-// created for. A different UID means the identity is from an earlier cluster.
-const BootstrappedForAnnotation = "castellan.ceph.io/founded-for"
 
 // AdminUser is the cephx entity the operator authenticates as.
 const AdminUser = "client.admin"

@@ -6,20 +6,17 @@ import (
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
-const (
-	// OperatorCredentials is the Secret (userID, userKey) that some imports of an external cluster use
-	// in place of ceph-username and ceph-secret.
-	OperatorCredentials = "rook-ceph-operator-creds"
-	// ImportedAnnotation marks the Secret once a CephCluster has used it as that of an external cluster.
-	ImportedAnnotation = "castellan.ceph.io/imported"
-)
+// OperatorCredentials is the Secret (userID, userKey) that some imports of an external cluster use
+// in place of ceph-username and ceph-secret.
+const OperatorCredentials = "rook-ceph-operator-creds"
 
 // Imported reports whether the Secret is known to describe an external cluster. An import fills keys
 // that it does not have with their own names.
 func Imported(annotations map[string]string, data map[string][]byte) bool {
-	return annotations[ImportedAnnotation] != "" || strings.TrimSpace(string(data["mon-secret"])) == "mon-secret"
+	return annotations[names.ImportedAnnotation] != "" || strings.TrimSpace(string(data["mon-secret"])) == "mon-secret"
 }
 
 // HasMonKey reports whether the Secret holds the mons' key, and so may be the only copy of an identity.

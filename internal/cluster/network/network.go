@@ -11,11 +11,9 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
-
-// Condition is the network controller's condition on a CephCluster.
-const Condition = "NetworkReady"
 
 // Reasons of Condition for problems that leave a running cluster ready, though degraded.
 const (
@@ -90,7 +88,7 @@ func Dedicated(n *cephv1.NetworkSpec) bool { return n.IsMultus() || n.AddressRan
 
 // AwaitFirst returns why a cluster that has not started must wait for its network, or nil.
 func AwaitFirst(cl *cephv1.CephCluster) *kit.Wait {
-	c := cephv1.FindCondition(cl.Status.Conditions, Condition)
+	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionNetworkReady)
 	reported := c != nil && c.Status != "True"
 	if cl.Status.Network != nil || cl.Spec.External.Enable || !reported && !Pending(cl) {
 		return nil
@@ -145,7 +143,7 @@ func Exported(cl *cephv1.CephCluster, service string) (addr netip.Addr) {
 // Detached returns a wait if a network in use has lost its definition, or nil. A daemon that stopped
 // then could not start again.
 func Detached(cl *cephv1.CephCluster) *kit.Wait {
-	c := cephv1.FindCondition(cl.Status.Conditions, Condition)
+	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionNetworkReady)
 	if c == nil || c.Reason != ReasonNoAttachment || Pending(cl) {
 		return nil
 	}

@@ -10,18 +10,13 @@ import (
 const (
 	// CheckApp is the app label of check pods, and the name of the ConfigMap with their Results.
 	CheckApp = "rook-ceph-network-check"
-	// RecheckAnnotation on a CephCluster repeats all checks whenever its value changes.
-	RecheckAnnotation = "castellan.ceph.io/check-network"
-	// SkipAnnotation on a CephCluster accepts a valid spec.network without checks. Its value must be
-	// metadata.generation, so that it covers only one change.
-	SkipAnnotation = "castellan.ceph.io/skip-network-check"
 
 	resultsKey = "results"
 )
 
 // Results are the outcomes of a cluster's network checks.
 type Results struct {
-	// Completed is the value of RecheckAnnotation once all checks have an outcome.
+	// Completed is the value of names.CheckNetworkAnnotation once all checks have an outcome.
 	Completed string `json:"completed,omitempty"`
 	// Checks is keyed by what was checked: "node worker-1".
 	Checks map[string]Result `json:"checks"`

@@ -31,6 +31,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // region is accepted by every zone group. With it, a new bucket needs no location constraint.
@@ -219,7 +220,7 @@ func Watches(dependents func(ctx context.Context, cache client.Reader, store kit
 			return dependents(ctx, cache, client.ObjectKeyFromObject(obj))
 		}},
 		{Object: &corev1.Secret{}, When: kube.Changed(), Map: func(ctx context.Context, cache client.Reader, obj kit.Object) []kit.Key {
-			if store := obj.GetLabels()[Label]; obj.GetName() == SecretName(store) {
+			if store := obj.GetLabels()[names.ObjectStoreLabel]; obj.GetName() == SecretName(store) {
 				return dependents(ctx, cache, kit.Key{Namespace: obj.GetNamespace(), Name: store})
 			}
 			return nil

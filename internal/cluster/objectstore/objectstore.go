@@ -31,9 +31,6 @@ const (
 	DashboardUser = "dashboard-admin"
 )
 
-// Label names the store on its Deployment, Service and Secrets.
-const Label = "rook_object_store"
-
 // Reasons of the waits that Open and requests return.
 const (
 	ReasonNotFound    = "ObjectStoreNotFound"

@@ -10,24 +10,17 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
-	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Annotations of the Secret that permit deleting the key.
-const (
-	// DiscardAnnotation, with the value DiscardConfirmation, deletes a key whose PVC and OSD are gone.
-	DiscardAnnotation   = "castellan.ceph.io/discard-key"
-	DiscardConfirmation = "yes-really-destroy-data"
-	// DiscardVersionAnnotation is the resourceVersion at which the PVC is about to be deleted. If the
-	// PVC lives on with another, it may hold data again, and both annotations are removed.
-	DiscardVersionAnnotation = "castellan.ceph.io/discard-pvc-version"
-)
+// DiscardConfirmation is the value of names.DiscardKeyAnnotation that permits deleting the key.
+const DiscardConfirmation = "yes-really-destroy-data"
 
 // Discarded reports whether a key's Secret permits its deletion.
 func Discarded(s metav1.Object) bool {
-	return s.GetAnnotations()[DiscardAnnotation] == DiscardConfirmation
+	return s.GetAnnotations()[names.DiscardKeyAnnotation] == DiscardConfirmation
 }
 
 // DeletePVC returns the action that deletes an OSD's PVC, and with it any key. Use it only if the data
@@ -55,13 +48,13 @@ type Writer interface {
 // Send executes the action. It fails if the PVC has changed since it was read.
 func (d Discard) Send(ctx context.Context, c Writer) error {
 	pvc := d.PVC.DeepCopy()
-	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q,%q:%q}}}`, DiscardAnnotation, DiscardConfirmation, DiscardVersionAnnotation, pvc.ResourceVersion)
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q,%q:%q}}}`, names.DiscardKeyAnnotation, DiscardConfirmation, names.DiscardPVCVersionAnnotation, pvc.ResourceVersion)
 	s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: pvc.Namespace, Name: SecretName(pvc.Name)}}
 	if err := c.Patch(ctx, s, client.RawPatch(types.MergePatchType, patch), client.FieldOwner(kube.FieldOwner)); client.IgnoreNotFound(err) != nil {
 		return err
 	}
 	return kit.Step(ctx, "delete", "deleting "+kit.Name(pvc), func(ctx context.Context) error {
-		if pvc.DeletionTimestamp != nil && controllerutil.RemoveFinalizer(pvc, identity.Finalizer) {
+		if pvc.DeletionTimestamp != nil && controllerutil.RemoveFinalizer(pvc, names.DisasterProtectionFinalizer) {
 			return client.IgnoreNotFound(c.Patch(ctx, pvc, client.MergeFromWithOptions(d.PVC, client.MergeFromWithOptimisticLock{}), client.FieldOwner(kube.FieldOwner)))
 		}
 		return client.IgnoreNotFound(c.Delete(ctx, pvc, client.Preconditions{UID: &pvc.UID, ResourceVersion: &pvc.ResourceVersion}))

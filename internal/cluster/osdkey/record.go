@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Fields of the Secret.
@@ -34,26 +35,13 @@ const (
 	ProposedField = "castellan-proposed"
 )
 
-// Labels and annotations of the Secret.
+// PVCLabel on the Secret names the data PVC.
 const (
-	PVCLabel      = "pvc_name"
-	ProviderLabel = "castellan.ceph.io/kms"
-	// StateLabel is one of the states below, or the reason why the key is unavailable.
-	StateLabel = "castellan.ceph.io/key-state"
-	// FingerprintAnnotation identifies the current key. Removing it accepts whatever key is stored.
-	FingerprintAnnotation = "castellan.ceph.io/key-fingerprint"
-	// CheckedAnnotation is when the stored key was last tested on the volumes, in RFC 3339. Removing it
-	// requests a test. RejectedAnnotation is the fingerprint of the key if it did not open them.
-	CheckedAnnotation  = "castellan.ceph.io/key-checked"
-	RejectedAnnotation = "castellan.ceph.io/key-rejected"
-	// OwnerAnnotation is the UID of the Secret that may rotate and delete the key in its KMS. A copy of
-	// the Secret has another UID, and becomes the owner when the annotation is removed. So does a Secret
-	// with UnknownOwner, which was made for a key that existed already.
-	OwnerAnnotation = "castellan.ceph.io/key-owner"
-	UnknownOwner    = "unknown"
+	PVCLabel     = "pvc_name"
+	UnknownOwner = "unknown"
 )
 
-// Values of StateLabel.
+// Values of names.KeyStateLabel.
 const (
 	Pending  = "Pending"
 	Ready    = "Ready"
@@ -138,28 +126,25 @@ func (inline) Validity(context.Context) kms.Validity { return kms.Validity{} }
 
 func (inline) Close(context.Context) {}
 
-// Condition is on the CephCluster. ReasonKMSUnavailable is one of its reasons.
-const (
-	Condition            = "EncryptionKeysAvailable"
-	ReasonKMSUnavailable = "KMSUnavailable"
-)
+// ReasonKMSUnavailable is a reason of names.ConditionEncryptionKeysAvailable.
+const ReasonKMSUnavailable = "KMSUnavailable"
 
 // KMSFailing reports whether the latest check found a KMS unusable, or its settings invalid.
 func KMSFailing(cl *cephv1.CephCluster) bool {
-	c := cephv1.FindCondition(cl.Status.Conditions, Condition)
+	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionEncryptionKeysAvailable)
 	return c != nil && (c.Reason == ReasonKMSUnavailable || c.Reason == kit.ReasonInvalidSpec)
 }
 
 // Unavailable is the message for an OSD that waits for its key.
-const Unavailable = "its encryption key is not available (see the condition " + Condition + ")"
+const Unavailable = "its encryption key is not available (see the condition " + names.ConditionEncryptionKeysAvailable + ")"
 
 // Available returns the data PVCs whose keys could be read at the latest check, and were not rejected
 // by their volumes. No other may be formatted, or have its OSD restarted.
 func Available(ctx context.Context, from client.Reader, namespace string) (sets.Set[string], error) {
-	secrets, err := kube.List(ctx, from, &corev1.SecretList{}, client.InNamespace(namespace), client.HasLabels{StateLabel})
+	secrets, err := kube.List(ctx, from, &corev1.SecretList{}, client.InNamespace(namespace), client.HasLabels{names.KeyStateLabel})
 	pvcs := sets.New[string]()
 	for _, s := range secrets.Items {
-		if state := s.Labels[StateLabel]; (state == Ready || state == Rotating) && !Discarded(&s) {
+		if state := s.Labels[names.KeyStateLabel]; (state == Ready || state == Rotating) && !Discarded(&s) {
 			pvcs.Insert(strings.TrimPrefix(s.Name, kms.Prefix))
 		}
 	}
@@ -173,10 +158,10 @@ const RotationInterval = 48 * time.Hour
 // Untested returns the data PVCs whose Secrets may come from a backup so old that rotations have removed
 // their keys since. Their running OSDs must not stop before the next check.
 func Untested(ctx context.Context, from client.Reader, namespace string, now time.Time) (sets.Set[string], error) {
-	secrets, err := kube.List(ctx, from, &corev1.SecretList{}, client.InNamespace(namespace), client.HasLabels{StateLabel})
+	secrets, err := kube.List(ctx, from, &corev1.SecretList{}, client.InNamespace(namespace), client.HasLabels{names.KeyStateLabel})
 	pvcs := sets.New[string]()
 	for _, s := range secrets.Items {
-		if at, err := time.Parse(time.RFC3339, s.Annotations[CheckedAnnotation]); err == nil && now.Sub(at) >= RotationInterval {
+		if at, err := time.Parse(time.RFC3339, s.Annotations[names.KeyCheckedAnnotation]); err == nil && now.Sub(at) >= RotationInterval {
 			pvcs.Insert(strings.TrimPrefix(s.Name, kms.Prefix))
 		}
 	}

@@ -1,15 +1,13 @@
 package pods
 
-import cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-
-// DefaultImageAnnotation on a CephCluster holds a Ceph image that the Helm chart chose because the
-// user set none. Under "helm template" the chart cannot tell that a cluster exists, so the operator
-// keeps a new default from upgrading it.
-const DefaultImageAnnotation = "castellan.ceph.io/default-image"
+import (
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
+)
 
 // ImageIsDefault reports whether spec.cephVersion.image is only the chart's default.
 func ImageIsDefault(cl *cephv1.CephCluster) bool {
-	image, ok := cl.Annotations[DefaultImageAnnotation]
+	image, ok := cl.Annotations[names.DefaultImageAnnotation]
 	return ok && image == cl.Spec.CephVersion.Image
 }
 

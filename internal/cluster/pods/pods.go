@@ -18,6 +18,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
@@ -85,9 +86,6 @@ func Owner(cl *cephv1.CephCluster) metav1.OwnerReference {
 	}
 }
 
-// HashAnnotation on a Deployment is a hash of the pod template it was made from.
-const HashAnnotation = "castellan.ceph.io/template-hash"
-
 // helper reports whether a container runs one of the operator's images.
 func helper(c corev1.Container, nodeImage string) bool {
 	return c.Image == nodeImage || len(c.Command) > 0 && c.Command[0] == "castellan"
@@ -138,13 +136,13 @@ func Stamp(d *appsv1.Deployment, nodeImage string) *appsv1.Deployment {
 	if d.Annotations == nil {
 		d.Annotations = map[string]string{}
 	}
-	d.Annotations[HashAnnotation] = Hash(d.Spec.Template, nodeImage)
+	d.Annotations[names.TemplateHashAnnotation] = Hash(d.Spec.Template, nodeImage)
 	return d
 }
 
 // UpToDate reports whether live was made from the same template as want.
 func UpToDate(live, want *appsv1.Deployment) bool {
-	return live.Annotations[HashAnnotation] == want.Annotations[HashAnnotation]
+	return live.Annotations[names.TemplateHashAnnotation] == want.Annotations[names.TemplateHashAnnotation]
 }
 
 // FormerOperators returns the field managers whose objects are adopted.

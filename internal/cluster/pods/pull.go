@@ -13,6 +13,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // podPath returns where a kind has its pod spec, or nil.
@@ -32,8 +33,8 @@ func podPath(kind string) []string {
 // images. Running pods keep theirs until their template changes for another reason.
 func AddPullSecrets(op Operator, accounts client.Reader) func(context.Context, *unstructured.Unstructured, kit.Object) error {
 	return func(ctx context.Context, want *unstructured.Unstructured, live kit.Object) error {
-		path, hash := podPath(want.GetKind()), want.GetAnnotations()[HashAnnotation]
-		samePods := live != nil && hash != "" && live.GetAnnotations()[HashAnnotation] == hash
+		path, hash := podPath(want.GetKind()), want.GetAnnotations()[names.TemplateHashAnnotation]
+		samePods := live != nil && hash != "" && live.GetAnnotations()[names.TemplateHashAnnotation] == hash
 		if len(op.PullSecrets) == 0 || path == nil || samePods {
 			return nil
 		}

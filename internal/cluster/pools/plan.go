@@ -15,20 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/kit"
-)
-
-// Advisory conditions. Each is present, and True, only while it applies.
-const (
-	// ConditionPlacementPending means that a pool's CRUSH rule differs from the spec and is left
-	// as it is.
-	ConditionPlacementPending = "PlacementPending"
-	// ConditionRedundancyReduced means that the CRUSH map cannot separate all replicas.
-	ConditionRedundancyReduced = "RedundancyReduced"
-	// ConditionAutoscalerBlocked means that the PG autoscaler skips a pool.
-	ConditionAutoscalerBlocked = "AutoscalerBlocked"
-	// ConditionIgnored means that a pool of a filesystem or object store has settings for RBD, or
-	// a pool of a stretch cluster its own placement.
-	ConditionIgnored = "PoolSettingsIgnored"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Reasons of events and waits.
@@ -67,10 +54,10 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 		overlaps = append(overlaps, s.overlap(have))
 	}
 	p.Conditions = []kit.Condition{
-		advisory(ConditionPlacementPending, "CrushUpdateNotAllowed", pending),
-		advisory(ConditionRedundancyReduced, "TooFewFailureDomains", redundancy),
-		advisory(ConditionAutoscalerBlocked, "OverlappingRoots", overlaps),
-		advisory(ConditionIgnored, "Unsupported", append(rbdOnly(desired), s.ignoredInStretch(desired)...)),
+		advisory(names.ConditionPlacementPending, "CrushUpdateNotAllowed", pending),
+		advisory(names.ConditionRedundancyReduced, "TooFewFailureDomains", redundancy),
+		advisory(names.ConditionAutoscalerBlocked, "OverlappingRoots", overlaps),
+		advisory(names.ConditionPoolSettingsIgnored, "Unsupported", append(rbdOnly(desired), s.ignoredInStretch(desired)...)),
 	}
 	return p
 }
@@ -203,7 +190,7 @@ func (s State) update(d Desired, have pool.Detail) (do []kit.Action) {
 // placement is the decision about an existing pool's CRUSH rule.
 type placement struct {
 	move bool
-	// held is the value for record.Held, and pending the message for ConditionPlacementPending.
+	// held is the value for record.Held, and pending the message for names.ConditionPlacementPending.
 	held, pending string
 }
 

@@ -150,7 +150,7 @@ func (s State) unknownName(d Desired) (field, problem string) {
 	return "", ""
 }
 
-// redundancy returns the message for ConditionRedundancyReduced, or "".
+// redundancy returns the message for names.ConditionRedundancyReduced, or "".
 func (s State) redundancy(d Desired, have pool.Detail) string {
 	rule, ok := s.ruleByID(have.CrushRule)
 	if n := s.capacity(rule); ok && n < have.Size {
@@ -170,7 +170,7 @@ func (s State) redundancy(d Desired, have pool.Detail) string {
 		d.Name, domain, h.PrimaryDeviceClass, h.SecondaryDeviceClass)
 }
 
-// overlap returns the message for ConditionAutoscalerBlocked, or "". The autoscaler skips pools
+// overlap returns the message for names.ConditionAutoscalerBlocked, or "". The autoscaler skips pools
 // whose rules start from different subtrees that share an OSD.
 func (s State) overlap(have pool.Detail) string {
 	if have.AutoscaleMode == "off" {

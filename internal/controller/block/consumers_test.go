@@ -13,9 +13,9 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
-	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // After a failover, a volume keeps the clusterID of the other site, which a ClientProfileMapping leads
@@ -57,7 +57,7 @@ func TestAllBlockersOfAPoolAreInOneMessage(t *testing.T) {
 		childtest.Delete(p), blocked(p, kit.ReasonHasDependents,
 			"CephBlockPoolRadosNamespace rook-ceph/a; CephObjectZone rook-ceph/z; PersistentVolume pv-rook-ceph", "1 image (p/i)"),
 		childtest.Verify(p, func(p *cephv1.CephBlockPool) error {
-			if message := fmt.Sprint(p.Status.Conditions); strings.Contains(message, child.ForceAnnotation) {
+			if message := fmt.Sprint(p.Status.Conditions); strings.Contains(message, names.ForceDeletionAnnotation) {
 				return fmt.Errorf("the annotation is suggested although it would not help: %s", message)
 			}
 			return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func writeObject(namespace, name string) kittest.Act {
@@ -32,7 +33,7 @@ func TestStoredDataBlocksDeletionUnlessForced(t *testing.T) {
 	} {
 		t.Run(want, func(t *testing.T) {
 			p := blockPool("p", size3)
-			play(t, childtest.Create(p), store, childtest.Delete(p), blocked(p, "PoolNotEmpty", want, child.ForceAnnotation),
+			play(t, childtest.Create(p), store, childtest.Delete(p), blocked(p, "PoolNotEmpty", want, names.ForceDeletionAnnotation),
 				childtest.Expect(p, "PoolDeletionIsBlocked", "PoolNotEmpty", want), poolHas("p", "size=3"),
 				force(p), childtest.Gone(p), pristine(), event(want))
 		})

@@ -21,11 +21,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
-	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 type acts = []kittest.Act
@@ -103,7 +103,7 @@ func setSpec(p *cephv1.CephBlockPool, spec string) kittest.Act {
 }
 
 func force(obj kit.Object) kittest.Act {
-	return childtest.Edit(obj, func(obj kit.Object) { obj.SetAnnotations(map[string]string{child.ForceAnnotation: "True"}) })
+	return childtest.Edit(obj, func(obj kit.Object) { obj.SetAnnotations(map[string]string{names.ForceDeletionAnnotation: "True"}) })
 }
 
 func ready(obj kit.Object) kittest.Act { return childtest.Expect(obj, "Ready", kit.ReasonSucceeded) }

@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Reasons of a namespace's waits for its pool.
@@ -198,7 +199,7 @@ func (namespaceController) Teardown(obj *radosNamespace, _ access.Cluster, s nam
 		}})
 	}
 	return s.Usage.teardown("RADOS namespace "+s.At.String(), child.Forced(obj), remove,
-		cephv1.ConditionRadosNamespaceDeletionIsBlocked, cephv1.RadosNamespaceNotEmptyReason, cephv1.RadosNamespaceEmptyReason)
+		names.ConditionRadosNamespaceDeletionIsBlocked, cephv1.RadosNamespaceNotEmptyReason, cephv1.RadosNamespaceEmptyReason)
 }
 
 func (c namespaceController) Confirm(ctx context.Context, obj *radosNamespace, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {

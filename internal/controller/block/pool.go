@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // ReasonRecreated is the event for a pool whose ID has changed.
@@ -166,7 +167,7 @@ func (poolController) Teardown(obj *cephv1.CephBlockPool, _ access.Cluster, s po
 		return kit.Plan{Do: s.Delete(name)}
 	}
 	return s.Usage.teardown("pool "+name, child.Forced(obj), s.Delete(name),
-		cephv1.ConditionPoolDeletionIsBlocked, cephv1.PoolNotEmptyReason, cephv1.PoolEmptyReason)
+		names.ConditionPoolDeletionIsBlocked, cephv1.PoolNotEmptyReason, cephv1.PoolEmptyReason)
 }
 
 func (c poolController) Confirm(ctx context.Context, obj *cephv1.CephBlockPool, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {

@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
@@ -170,16 +171,16 @@ func TestDataMovesOnlyOnRequest(t *testing.T) {
 			setSpec(p, size3+updates+", failureDomain: host, crushRoot: default"), poolHas("p", "rule=old"),
 			setSpec(p, size3+updates+", failureDomain: rack"), childtest.Expect(p, "Ready", kit.ReasonInvalidSpec), poolHas("p", "rule=old"),
 			setSpec(p, size3+", deviceClass: hdd"), ready(p), poolHas("p", "rule=old"),
-			childtest.Expect(p, pools.ConditionPlacementPending, "CrushUpdateNotAllowed", "5.0 GiB", "spec.enableCrushUpdates"),
+			childtest.Expect(p, names.ConditionPlacementPending, "CrushUpdateNotAllowed", "5.0 GiB", "spec.enableCrushUpdates"),
 			setSpec(p, size3+updates+", deviceClass: hdd"), poolHas("p", "rule=p_host_hdd"), event("its data (5.0 GiB) is being moved"),
-			childtest.Expect(p, pools.ConditionAutoscalerBlocked, "OverlappingRoots", "default~hdd", "pool .mgr"))
+			childtest.Expect(p, names.ConditionAutoscalerBlocked, "OverlappingRoots", "default~hdd", "pool .mgr"))
 	})
 	t.Run("field that Rook ignored", func(t *testing.T) {
 		const spec = "replicated: {size: 6, replicasPerFailureDomain: 3, subFailureDomain: osd}"
 		p := blockPool("p", spec+updates)
 		play(t, existingPool(6, crush.Step{Op: "choose_firstn", Type: "host"}, crush.Step{Op: "chooseleaf_firstn", Num: 2, Type: "osd"}),
 			childtest.Create(p), ready(p), poolHas("p", "rule=old"),
-			childtest.Expect(p, pools.ConditionPlacementPending, "CrushUpdateNotAllowed", "does not come from an edit"),
+			childtest.Expect(p, names.ConditionPlacementPending, "CrushUpdateNotAllowed", "does not come from an edit"),
 			setSpec(p, spec), setSpec(p, spec+updates), poolHas("p", "rule=p_host"))
 	})
 	t.Run("rule set by hand", func(t *testing.T) {
@@ -193,7 +194,7 @@ func TestDataMovesOnlyOnRequest(t *testing.T) {
 		p := blockPool("p", size3+updates)
 		play(t, childtest.Create(p),
 			childtest.Edit(childtest.Cluster(), func(cl *cephv1.CephCluster) { cl.Spec.Storage.Config = map[string]string{"crushRoot": "other"} }),
-			ready(p), childtest.Expect(p, pools.ConditionPlacementPending, "CrushUpdateNotAllowed", "from other"), poolHas("p", "rule=p"))
+			ready(p), childtest.Expect(p, names.ConditionPlacementPending, "CrushUpdateNotAllowed", "from other"), poolHas("p", "rule=p"))
 	})
 	t.Run("autoscaled pg_num", func(t *testing.T) {
 		p := blockPool("p", size3+", parameters: {pg_num: '2'}")
@@ -216,7 +217,7 @@ func TestBuiltInPools(t *testing.T) {
 func TestAdvisories(t *testing.T) {
 	p := blockPool("p", "replicated: {size: 4}, deviceClass: hdd")
 	play(t, childtest.Create(p), ready(p),
-		childtest.Expect(p, pools.ConditionRedundancyReduced, "TooFewFailureDomains", "only 3"),
+		childtest.Expect(p, names.ConditionRedundancyReduced, "TooFewFailureDomains", "only 3"),
 		inCeph("delete the pool", func(ctx context.Context, c *cephtest.Cluster) error { return pool.New(c).Delete(ctx, "p") }),
 		ready(p), event("the new pool (ID 3)"))
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Reasons of deletion waits and events.
@@ -241,14 +242,14 @@ func (u usage) contents() []string {
 // teardown plans the deletion of subject. It runs remove once nothing blocks it and no image is
 // left. Images are destroyed one by one even if their pool follows, so that their data and clone
 // references in other pools are released.
-func (u usage) teardown(subject string, force bool, remove []kit.Action, condition cephv1.ConditionType, notEmpty, empty cephv1.ConditionReason) (p kit.Plan) {
+func (u usage) teardown(subject string, force bool, remove []kit.Action, condition string, notEmpty, empty cephv1.ConditionReason) (p kit.Plan) {
 	block := func(reason, problem, hint string) {
 		p.Await(&kit.Wait{Reason: reason, Message: subject + " " + problem, Hint: hint, Blocked: true, For: blockedFor})
 	}
 	contents := strings.Join(u.contents(), " and ")
-	p.Conditions = []kit.Condition{{Type: string(condition), Status: metav1.ConditionFalse, Reason: string(empty), Message: subject + " has no data to delete"}}
+	p.Conditions = []kit.Condition{{Type: condition, Status: metav1.ConditionFalse, Reason: string(empty), Message: subject + " has no data to delete"}}
 	if contents != "" {
-		p.Conditions[0] = kit.Condition{Type: string(condition), Status: metav1.ConditionTrue, Reason: string(notEmpty), Message: subject + " holds " + contents}
+		p.Conditions[0] = kit.Condition{Type: condition, Status: metav1.ConditionTrue, Reason: string(notEmpty), Message: subject + " holds " + contents}
 	}
 	p.Await(u.Consumers.Wait())
 	if u.InZone {
@@ -258,7 +259,7 @@ func (u usage) teardown(subject string, force bool, remove []kit.Action, conditi
 	for _, outside := range count(u.Outside, "other image") {
 		block(ReasonInUse, "holds the data or parent of "+outside, "delete, flatten or migrate them first")
 	}
-	const forceHint = "remove the data, or set the annotation " + child.ForceAnnotation + "=true to destroy it"
+	const forceHint = "remove the data, or set the annotation " + names.ForceDeletionAnnotation + "=true to destroy it"
 	switch {
 	case contents == "" || force:
 	case len(u.Consumers) > 0 || u.InZone: // the data is theirs, and the annotation would not help

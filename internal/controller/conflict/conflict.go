@@ -10,13 +10,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Condition exists, as True with Reason, while Castellan stands by.
-const (
-	Condition = "OperatorConflict"
-	Reason    = "FormerOperatorRunning"
-)
+// Reason is that of names.ConditionOperatorConflict.
+const Reason = "FormerOperatorRunning"
 
 // Define returns the controller for the objects of one kind. An empty message removes the condition.
 func Define(kind kit.Object, message string) kit.Definition {
@@ -39,10 +37,10 @@ func (controller) Observe(context.Context, kit.Object) (struct{}, error) { retur
 // Plan implements kit.Controller.
 func (c controller) Plan(kit.Object, struct{}) kit.Plan {
 	if c.message == "" {
-		return kit.Plan{Conditions: []kit.Condition{{Type: Condition}}}
+		return kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionOperatorConflict}}}
 	}
 	return kit.Plan{
-		Conditions: []kit.Condition{{Type: Condition, Status: metav1.ConditionTrue, Reason: Reason, Message: c.message}},
+		Conditions: []kit.Condition{{Type: names.ConditionOperatorConflict, Status: metav1.ConditionTrue, Reason: Reason, Message: c.message}},
 		// The other operator may drop the condition, so it is restored periodically.
 		Wait: &kit.Wait{Reason: Reason, Message: c.message, Blocked: true, For: 30 * time.Second},
 	}

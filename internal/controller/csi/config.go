@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Wait and condition reasons, in addition to those in kit.
@@ -151,7 +152,7 @@ func withUnreadableParts(ns plan.Namespace) (names []string) {
 }
 
 func ownedOnly(cm *corev1.ConfigMap) bool {
-	if cm.Labels[kube.OwnedLabel] != "true" || len(cm.BinaryData) > 0 {
+	if cm.Labels[names.OwnedLabel] != "true" || len(cm.BinaryData) > 0 {
 		return false
 	}
 	for key := range cm.Data {

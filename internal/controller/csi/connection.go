@@ -12,6 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // connectionController reports in a CephConnection's status how many profiles use it.
@@ -24,7 +25,7 @@ func connectionParts(env kit.Env, _ *store.Store, _ Options) (kit.Controller[*cs
 	c := &connectionController{client: env.Client}
 	return c, kit.Options{
 		Name:   "csi-connection",
-		Report: kit.Report{Progressing: csiv1.ConditionProgressing},
+		Report: kit.Report{Progressing: names.ConditionProgressing},
 		Phases: &kit.Phases{Failed: "Failed"},
 		Watches: []kit.Watch{{Object: &csiv1.ClientProfile{}, When: kube.SpecChanged(), Map: func(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
 			p, ok := obj.(*csiv1.ClientProfile)
@@ -57,7 +58,7 @@ func (*connectionController) Plan(obj *csiv1.CephConnection, s connectionState) 
 		status.Status.Message = "not used by any client profile"
 	}
 	return kit.Plan{Status: status, Phase: "Ready", Conditions: []kit.Condition{
-		{Type: csiv1.ConditionReady, Status: metav1.ConditionTrue, Reason: "Accepted", Message: status.Status.Message},
+		{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: "Accepted", Message: status.Status.Message},
 	}}
 }
 

@@ -25,11 +25,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
-
-// DriverFinalizer holds a Driver until its CSIDriver is deleted. The CSIDriver is cluster-scoped,
-// so an owner reference cannot garbage-collect it.
-const DriverFinalizer = "castellan.ceph.io/csidriver"
 
 // Reasons of a Driver's conditions.
 const (
@@ -42,9 +39,6 @@ const (
 
 // prerequisitePoll is how often a missing prerequisite of the pods is looked for. It is not watched.
 const prerequisitePoll = 5 * time.Second
-
-// ConditionWarning is True if a Driver may behave differently than the user expects.
-const ConditionWarning = "Warning"
 
 // driverController reconciles Drivers.
 type driverController struct {
@@ -86,7 +80,7 @@ func driverParts(env kit.Env, files *store.Store, opt Options) (kit.Controller[*
 	node.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Node"))
 	return c, kit.Options{
 		Name:      "csi-driver",
-		Finalizer: DriverFinalizer,
+		Finalizer: names.CSIDriverFinalizer,
 		Phases:    &kit.Phases{Ready: "Ready", Waiting: "Progressing", Failed: "Failed", Deleting: "Deleting"},
 		AdoptFrom: sets.New("manager", "ceph-csi-operator"),
 		Owns:      []kit.Object{&appsv1.Deployment{}, &appsv1.DaemonSet{}, &corev1.Service{}, &networkingv1.NetworkPolicy{}},
@@ -411,9 +405,9 @@ func applied(o *layout.Objects) []kit.Object {
 
 func warning(texts []string) kit.Condition {
 	if len(texts) == 0 {
-		return kit.Condition{Type: ConditionWarning, Status: metav1.ConditionFalse, Reason: "NoWarning", Message: "no warnings"}
+		return kit.Condition{Type: names.ConditionWarning, Status: metav1.ConditionFalse, Reason: "NoWarning", Message: "no warnings"}
 	}
-	return kit.Condition{Type: ConditionWarning, Status: metav1.ConditionTrue, Reason: "SeeMessage", Message: strings.Join(texts, "; ")}
+	return kit.Condition{Type: names.ConditionWarning, Status: metav1.ConditionTrue, Reason: "SeeMessage", Message: strings.Join(texts, "; ")}
 }
 
 // blocked completes the plan of a Driver that needs user action.

@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // mappingWriter writes cluster-mapping.json, keyed on the ConfigMap of a
@@ -130,7 +131,7 @@ func mappingStatusParts(env kit.Env, files *store.Store, _ Options) (kit.Control
 	siblings := kube.ToAll(&csiv1.ClientProfileMappingList{})
 	return m, kit.Options{
 		Name:    "csi-mapping",
-		Report:  kit.Report{Progressing: csiv1.ConditionProgressing},
+		Report:  kit.Report{Progressing: names.ConditionProgressing},
 		Phases:  &kit.Phases{},
 		Watches: []kit.Watch{{Object: &csiv1.ClientProfileMapping{}, Map: siblings, When: kube.SpecChanged()}},
 		Sources: []source.Source{files.Source(func(ctx context.Context, cm *corev1.ConfigMap) []types.NamespacedName {
@@ -150,10 +151,6 @@ func (m *mappingReporter) Observe(ctx context.Context, obj *csiv1.ClientProfileM
 	return observeMappings(ctx, m.client, m.files, obj.Namespace)
 }
 
-// ConditionConsistent is False on a ClientProfileMapping with pool pairs that
-// contradict each other or those of another one.
-const ConditionConsistent = "Consistent"
-
 // Plan implements kit.Controller.
 func (*mappingReporter) Plan(obj *csiv1.ClientProfileMapping, s mappingState) kit.Plan {
 	text, bad, err := s.desired()
@@ -164,13 +161,13 @@ func (*mappingReporter) Plan(obj *csiv1.ClientProfileMapping, s mappingState) ki
 	p := kit.Plan{Status: status, Conditions: []kit.Condition{consistent(obj.Name, bad)}}
 	if s.files.HasMapping && s.files.Mapping == text {
 		p.Phase, status.Status.Message = "Ready", "in "+clusterconfig.MappingKey
-		p.Conditions = append(p.Conditions, kit.Condition{Type: csiv1.ConditionReady, Status: metav1.ConditionTrue, Reason: ReasonPublished,
+		p.Conditions = append(p.Conditions, kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: ReasonPublished,
 			Message: clusterconfig.MappingKey + " holds the mapping; drivers see it within about two minutes"})
 		return p
 	}
 	p.Phase, status.Status.Message = "Pending", "being written to "+clusterconfig.MappingKey
 	p.Await(&kit.Wait{Reason: ReasonPublishing, Message: status.Status.Message, Object: "ConfigMap " + clusterconfig.ConfigMapName})
-	p.Conditions = append(p.Conditions, kit.Condition{Type: csiv1.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonPublishing, Message: p.Wait.Message})
+	p.Conditions = append(p.Conditions, kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonPublishing, Message: p.Wait.Message})
 	return p
 }
 
@@ -184,9 +181,9 @@ func consistent(name string, bad []clusterconfig.Contradiction) kit.Condition {
 		}
 	}
 	if len(texts) == 0 {
-		return kit.Condition{Type: ConditionConsistent, Status: metav1.ConditionTrue, Reason: "NoContradiction", Message: "no pool pair contradicts another"}
+		return kit.Condition{Type: names.ConditionConsistent, Status: metav1.ConditionTrue, Reason: "NoContradiction", Message: "no pool pair contradicts another"}
 	}
-	return kit.Condition{Type: ConditionConsistent, Status: metav1.ConditionFalse, Reason: "Contradiction",
+	return kit.Condition{Type: names.ConditionConsistent, Status: metav1.ConditionFalse, Reason: "Contradiction",
 		Message: strings.Join(texts, "; ") + ": drivers try one after the other, so a volume may be looked up in the wrong pool"}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // operatorConfigController reports in an OperatorConfig's status whether it is in use.
@@ -36,7 +37,7 @@ func operatorConfigParts(env kit.Env, files *store.Store, opt Options) (kit.Cont
 	toInUse := func(context.Context, client.Reader, client.Object) []kit.Key { return []kit.Key{opt.operatorConfig()} }
 	return c, kit.Options{
 		Name:    "csi-operator-config",
-		Report:  kit.Report{Progressing: csiv1.ConditionProgressing},
+		Report:  kit.Report{Progressing: names.ConditionProgressing},
 		Phases:  &kit.Phases{Failed: "Failed"},
 		Watches: []kit.Watch{{Object: &csiv1.Driver{}, Map: toInUse, When: kube.SpecChanged()}},
 		Sources: []source.Source{files.Source(func(_ context.Context, cm *corev1.ConfigMap) []types.NamespacedName {
@@ -71,7 +72,7 @@ func (c *operatorConfigController) Observe(ctx context.Context, obj *csiv1.Opera
 func (*operatorConfigController) Plan(obj *csiv1.OperatorConfig, s operatorConfigState) kit.Plan {
 	status := obj.DeepCopy()
 	p := kit.Plan{Status: status, Phase: "Ready"}
-	ready := kit.Condition{Type: csiv1.ConditionReady, Status: metav1.ConditionTrue, Reason: "InUse"}
+	ready := kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: "InUse"}
 	status.Status.Drivers = 0
 	switch {
 	case client.ObjectKeyFromObject(obj) != s.inUse:
@@ -87,7 +88,7 @@ func (*operatorConfigController) Plan(obj *csiv1.OperatorConfig, s operatorConfi
 		status.Status.Message = fmt.Sprintf("provides defaults for %d drivers", s.drivers)
 	}
 	ready.Message = status.Status.Message
-	ignored := kit.Condition{Type: "SettingsIgnored"}
+	ignored := kit.Condition{Type: names.ConditionSettingsIgnored}
 	if log := obj.Spec.Log; log != nil && log.Verbosity > 0 {
 		ignored.Status, ignored.Reason = metav1.ConditionTrue, "Unsupported"
 		ignored.Message = "spec.log.verbosity has no effect: set ROOK_LOG_LEVEL for the operator, or spec.driverSpecDefaults.log for drivers"

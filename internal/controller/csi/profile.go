@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // ClientProfile status messages, in the wording that existing users expect.
@@ -53,7 +54,7 @@ func profileParts(env kit.Env, files *store.Store, _ Options) (kit.Controller[*c
 		// Reconciles mostly wait for the API server, and a namespace may have a thousand profiles.
 		Concurrency: 16,
 		Finalizer:   csiv1.ClientProfileFinalizer,
-		Report:      kit.Report{Progressing: csiv1.ConditionProgressing},
+		Report:      kit.Report{Progressing: names.ConditionProgressing},
 		Phases:      &kit.Phases{},
 		When:        kube.Changed(),
 		Watches: []kit.Watch{
@@ -154,12 +155,12 @@ func (*profileController) Plan(p *csiv1.ClientProfile, s profileState) kit.Plan 
 	if !s.files.Config.Holds(record) {
 		out.Phase, status.Status.Message = csiv1.ClientProfilePhasePending, messagePublishing
 		out.Wait = &kit.Wait{Reason: ReasonPublishing, Message: messagePublishing, Object: "ConfigMap " + clusterconfig.ConfigMapName}
-		out.Conditions = []kit.Condition{{Type: csiv1.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonPublishing, Message: messagePublishing}}
+		out.Conditions = []kit.Condition{{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonPublishing, Message: messagePublishing}}
 		return out
 	}
 	out.Phase, status.Status.Message = csiv1.ClientProfilePhaseReady, messageProfileReady
 	status.Status.Published = publish.Since(p.Status.Published, record, s.now)
-	out.Conditions = []kit.Condition{{Type: csiv1.ConditionReady, Status: metav1.ConditionTrue, Reason: ReasonPublished, Message: publish.Message(status.Status.Published)}}
+	out.Conditions = []kit.Condition{{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: ReasonPublished, Message: publish.Message(status.Status.Published)}}
 	return out
 }
 
@@ -167,7 +168,7 @@ func (*profileController) Plan(p *csiv1.ClientProfile, s profileState) kit.Plan 
 func failed(out kit.Plan, status *csiv1.ClientProfile, reason, message, hint string) kit.Plan {
 	out.Phase, status.Status.Message = csiv1.ClientProfilePhaseFailed, message
 	out.Wait = &kit.Wait{Reason: reason, Message: message, Hint: hint, Blocked: true, For: 10 * time.Minute}
-	out.Conditions = []kit.Condition{{Type: csiv1.ConditionReady, Status: metav1.ConditionFalse, Reason: reason, Message: message + " (" + hint + ")"}}
+	out.Conditions = []kit.Condition{{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: reason, Message: message + " (" + hint + ")"}}
 	return out
 }
 
@@ -182,7 +183,7 @@ func (*profileController) Teardown(p *csiv1.ClientProfile, s profileState) kit.P
 	if _, there, err := s.files.Config.Get(p.Name); there || err != nil {
 		out.Phase, status.Status.Message = csiv1.ClientProfilePhasePending, messageRemovingEntry
 		out.Wait = &kit.Wait{Reason: ReasonRemoving, Message: messageRemovingEntry, Object: "ConfigMap " + clusterconfig.ConfigMapName}
-		out.Conditions = []kit.Condition{{Type: csiv1.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonRemoving, Message: messageRemovingEntry}}
+		out.Conditions = []kit.Condition{{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonRemoving, Message: messageRemovingEntry}}
 		return out
 	}
 	return kit.Plan{Do: s.disown}

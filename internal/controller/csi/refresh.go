@@ -12,10 +12,8 @@ import (
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
-
-// configHashAnnotation on a driver pod identifies the config.json that it was last refreshed for.
-const configHashAnnotation = "castellan.ceph.io/config-hash"
 
 // refreshLimit caps the pods that are refreshed per workload, to bound the writes in large clusters.
 const refreshLimit = 32
@@ -30,7 +28,7 @@ func (w *configWriter) refreshPods(ctx context.Context, namespace, config string
 	if err != nil {
 		return err
 	}
-	patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"%.8x"}}}`, configHashAnnotation, sha256.Sum256([]byte(config))))
+	patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"%.8x"}}}`, names.ConfigHashAnnotation, sha256.Sum256([]byte(config))))
 	for _, workload := range []string{"-ctrlplugin", "-nodeplugin"} {
 		for _, d := range drivers.Items {
 			pods, err := kube.List(ctx, w.live, &corev1.PodList{}, client.InNamespace(namespace), client.MatchingLabels{"app": d.Name + workload}, client.Limit(refreshLimit))

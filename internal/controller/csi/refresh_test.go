@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func TestNewConfigRefreshesDriverPods(t *testing.T) {
@@ -20,7 +21,7 @@ func TestNewConfigRefreshesDriverPods(t *testing.T) {
 	for _, profile := range []string{"first", "second"} {
 		play(t, w, create(profileOf(profile, "conn")))
 		for app, want := range refreshed {
-			hash := stored(t, w, app, &corev1.Pod{}).Annotations[configHashAnnotation]
+			hash := stored(t, w, app, &corev1.Pod{}).Annotations[names.ConfigHashAnnotation]
 			if (hash != hashes[app]) != want {
 				t.Errorf("%s profile: the annotation of pod %s went from %q to %q", profile, app, hashes[app], hash)
 			}

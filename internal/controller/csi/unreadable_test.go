@@ -16,7 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func TestUnreadableObjectsLeaveTheFilesAlone(t *testing.T) {
@@ -52,7 +52,7 @@ func TestUnreadableObjectsLeaveTheFilesAlone(t *testing.T) {
 				return f.Text + f.Mapping
 			}
 			before := write(t.Context())
-			damage := `{"metadata":{"annotations":{"` + kube.UnreadableAnnotation + `":"x"}},"spec":{"` + lost + `":null}}`
+			damage := `{"metadata":{"annotations":{"` + names.UnreadableAnnotation + `":"x"}},"spec":{"` + lost + `":null}}`
 			if err := c.Patch(t.Context(), obj.DeepCopyObject().(client.Object), client.RawPatch(client.Merge.Type(), []byte(damage))); err != nil {
 				t.Fatal(err)
 			}

@@ -22,11 +22,11 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
-	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Names of objects and keys, part of the compatibility contract.
@@ -48,10 +48,10 @@ type Controller struct{ access.Reader }
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
-	isKey := predicate.NewPredicateFuncs(func(o client.Object) bool { return o.GetLabels()[osdkey.StateLabel] != "" })
+	isKey := predicate.NewPredicateFuncs(func(o client.Object) bool { return o.GetLabels()[names.KeyStateLabel] != "" })
 	return kit.Options{
 		Name: "disruption", Gate: gate, AdoptFrom: pods.FormerOperators(),
-		Report: kit.Report{Ready: budget.Condition, Shared: true},
+		Report: kit.Report{Ready: names.ConditionDisruptionBudgetIdle, Shared: true},
 		Owns:   []kit.Object{&policyv1.PodDisruptionBudget{}, &corev1.ConfigMap{}},
 		Watches: []kit.Watch{
 			{Object: &appsv1.Deployment{}, When: readyChanged(), Map: kube.OnlyApp(App, toAll)},

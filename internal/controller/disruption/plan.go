@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
@@ -131,7 +132,7 @@ func report(cl *cephv1.CephCluster, holders []string, e budget.Evictions) *kit.W
 		holders, w.Reason = append(slices.Clip(holders), "the drain of "+domain), "Draining"
 	}
 	// Its grant ends with the ready pod, which is before Ceph has recovered.
-	if c := cephv1.FindCondition(cl.Status.Conditions, "OSDReady"); len(holders) == 0 && e.Closed != nil && c != nil && c.Reason == rollout.ReasonRestarting {
+	if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionOSDReady); len(holders) == 0 && e.Closed != nil && c != nil && c.Reason == rollout.ReasonRestarting {
 		holders = []string{rollout.Holder}
 	}
 	var parts []string

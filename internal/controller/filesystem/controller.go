@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Reasons of conditions and events, in addition to those of kit, pools and rollout.
@@ -55,7 +56,7 @@ const defaultGroup = consumers.DefaultGroup
 func Define(r access.Reader) kit.Definition {
 	watches := []kit.Watch{{Object: &cephv1.CephFilesystemSubVolumeGroup{}, Map: toFilesystem, When: kube.Gone()}, access.WatchKeys(&cephv1.CephFilesystemList{})}
 	for _, kind := range []kit.Object{&appsv1.Deployment{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}} {
-		watches = append(watches, kit.Watch{Object: kind, Map: kube.ToLabel(spec.FilesystemLabel), When: kube.Changed()})
+		watches = append(watches, kit.Watch{Object: kind, Map: kube.ToLabel(names.FilesystemLabel), When: kube.Changed()})
 	}
 	return child.Define(r, &controller{r}, kit.Options{Watches: watches, PlanWhileBlocked: true})
 }

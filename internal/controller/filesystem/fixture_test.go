@@ -29,6 +29,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -133,7 +134,7 @@ func runPods(ctx context.Context, f *fixture, running map[string]corev1.PodTempl
 		if _, ok := running[id]; ok {
 			want.ReadyReplicas = 1
 		} else if !stopped && d.Spec.Template.Spec.Containers[0].Image != brokenImage {
-			f.Ceph.BootMDS(id, d.Labels[spec.FilesystemLabel], cephtest.Version(strings.TrimSuffix(d.Labels["ceph-version"], "-0")))
+			f.Ceph.BootMDS(id, d.Labels[names.FilesystemLabel], cephtest.Version(strings.TrimSuffix(d.Labels["ceph-version"], "-0")))
 			running[id], want.ReadyReplicas, changed = *d.Spec.Template.DeepCopy(), 1, true
 		}
 		if !reflect.DeepEqual(d.Status, want) {

@@ -12,9 +12,9 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func tenant(edits ...func(*group)) *group {
@@ -106,7 +106,9 @@ func TestTwoObjectsForOneGroup(t *testing.T) {
 func TestForcedDeletionOfDefaultGroup(t *testing.T) {
 	const volume = "/volumes/csi/csi-vol-00000000-0000-0000-0000-000000000001"
 	entry := ceph.Object{Pool: "myfs-metadata", Namespace: "csi", Name: "csi.volume.00000000-0000-0000-0000-000000000001"}
-	g := tenant(func(g *group) { g.Spec.Name, g.Annotations = "csi", map[string]string{child.ForceAnnotation: "true"} })
+	g := tenant(func(g *group) {
+		g.Spec.Name, g.Annotations = "csi", map[string]string{names.ForceDeletionAnnotation: "true"}
+	})
 	withCrashes(t, twoPools(), childtest.Create(g), setup(together(write(volume+"/.snap/s/data"), putObject(entry, "entry"), childtest.Create(pv(ns)))),
 		childtest.Delete(g), held(g, "pv-rook-ceph"), sent("fs subvolume snapshot rm", 0),
 		childtest.Delete(pv(ns)), childtest.Gone(g),
@@ -119,7 +121,7 @@ func TestForcedDeletionOfDefaultGroup(t *testing.T) {
 }
 
 func TestMappedVolumeBlocksForcedGroupDeletion(t *testing.T) {
-	g := tenant(func(g *group) { g.Annotations = map[string]string{child.ForceAnnotation: "true"} })
+	g := tenant(func(g *group) { g.Annotations = map[string]string{names.ForceDeletionAnnotation: "true"} })
 	mapping := &csiv1.ClientProfileMapping{ObjectMeta: named("dr"), Spec: csiv1.ClientProfileMappingSpec{
 		Mappings: []csiv1.MappingsSpec{{LocalClientProfile: g.ClusterID(), RemoteClientProfile: "there"}},
 	}}

@@ -20,9 +20,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/mgr"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
-	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Reasons of the condition MirroringReady.
@@ -39,17 +39,17 @@ const (
 // slow mgr or peer never delays the MDS daemons.
 func DefineMirroring(r access.Reader) kit.Definition {
 	return child.Define(r, &mirroring{r}, kit.Options{
-		Name: "cephfilesystem-mirroring", Report: kit.Report{Ready: child.ConditionMirroring, Shared: true},
-		Watches: []kit.Watch{{Object: &corev1.Secret{}, Map: kube.OnlyApp(tokenApp, kube.ToLabel(spec.FilesystemLabel)), When: kube.Changed()}},
+		Name: "cephfilesystem-mirroring", Report: kit.Report{Ready: names.ConditionMirroringReady, Shared: true},
+		Watches: []kit.Watch{{Object: &corev1.Secret{}, Map: kube.OnlyApp(tokenApp, kube.ToLabel(names.FilesystemLabel)), When: kube.Changed()}},
 		Gate: func(obj kit.Object) *kit.Plan {
 			// The condition precedes the first change and outlasts the last.
 			switch f := obj.(*cephv1.CephFilesystem); {
-			case cephv1.FindCondition(f.Status.Conditions, child.ConditionMirroring) != nil:
+			case cephv1.FindCondition(f.Status.Conditions, names.ConditionMirroringReady) != nil:
 				return nil
 			case mirrored(f):
 				return new(child.Record(nil, "enabling mirroring"))
 			}
-			return &kit.Plan{Conditions: []kit.Condition{{Type: child.ConditionMirroring}}}
+			return &kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionMirroringReady}}}
 		},
 	})
 }

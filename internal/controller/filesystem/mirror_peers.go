@@ -20,9 +20,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
-	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -126,7 +126,7 @@ func (s *mirrorState) planToken(f *cephv1.CephFilesystem, cluster access.Cluster
 	}
 	token := fs.Token{FSID: s.fsid, Site: s.fsid, Filesystem: f.Name, User: s.entities[i].Name, Key: s.entities[i].Key, MonHost: cluster.List.MonHost()}
 	secret := keyring.Opaque(cluster.Pods, tokenSecret(f).Name, map[string][]byte{"token": []byte(token.Encode().Reveal()), "fs": []byte(f.Name)})
-	secret.Labels = map[string]string{"app": tokenApp, spec.FilesystemLabel: f.Name}
+	secret.Labels = map[string]string{"app": tokenApp, names.FilesystemLabel: f.Name}
 	secret.OwnerReferences = podspec.ChildOwners("CephFilesystem", f)
 	return kit.Plan{Apply: []kit.Object{secret}}
 }

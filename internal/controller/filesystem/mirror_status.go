@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -57,7 +58,7 @@ func clearMirrorStatus(f *cephv1.CephFilesystem) kit.Plan {
 	updated := f.DeepCopy()
 	updated.Status.MirroringStatus, updated.Status.SnapshotScheduleStatus = nil, nil
 	delete(updated.Status.Info, tokenInfo)
-	return kit.Plan{Status: updated, Conditions: []kit.Condition{{Type: child.ConditionMirroring}}}
+	return kit.Plan{Status: updated, Conditions: []kit.Condition{{Type: names.ConditionMirroringReady}}}
 }
 
 // planMirrorStatus reports the progress. The times move only when something else does, so an idle

@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -78,7 +79,7 @@ func mirrorHas(words ...string) kittest.Act {
 }
 
 func mirroringIs(reason string, words ...string) kittest.Act {
-	return childtest.Expect(myfs(), child.ConditionMirroring, reason, words...)
+	return childtest.Expect(myfs(), names.ConditionMirroringReady, reason, words...)
 }
 
 func answer(prefix, reply string) kittest.Act {

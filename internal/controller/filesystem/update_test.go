@@ -10,6 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/rollout"
 	"github.com/castellan-storage/castellan/internal/testlevel"
 )
@@ -62,7 +63,7 @@ func TestBusyMDSNeedsConsent(t *testing.T) {
 func TestPausedRolloutLeavesRanksAlone(t *testing.T) {
 	f := myfs(servers(2, 0, false))
 	play(t, accept("ceph:old", "20.2.3"), childtest.Create(f),
-		childtest.Edit(childtest.Cluster(), func(cl *cephv1.CephCluster) { cl.Annotations = map[string]string{rollout.PauseAnnotation: "true"} }),
+		childtest.Edit(childtest.Cluster(), func(cl *cephv1.CephCluster) { cl.Annotations = map[string]string{names.PauseRolloutAnnotation: "true"} }),
 		accept("ceph:new", "20.2.4"), childtest.Expect(f, "Ready", rollout.ReasonPaused), everyPod("ceph:old"), cephHas("users=2 active=2"),
 	)
 }

@@ -30,6 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
@@ -52,7 +53,7 @@ type Controller struct {
 func Options() kit.Options {
 	return kit.Options{
 		Name: "mgr", Gate: access.AwaitBootstrap,
-		Report: kit.SubjectReport("Mgr"), When: access.When(), AdoptFrom: pods.FormerOperators(),
+		Report: kit.SharedReport(names.ConditionMgrReady), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns:      []kit.Object{&appsv1.Deployment{}, &corev1.Service{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}},
 		OwnsNamed: access.Named(spec.App, spec.App+"-", PasswordSecret),
 		// Only pod labels matter here; readiness comes from the Deployment and Ceph.
@@ -274,7 +275,7 @@ func roles(observed Observed, p *kit.Plan) {
 		if pod.Labels["mgr"] == observed.Stat.Active && observed.Stat.Active != "" {
 			role = "active"
 		}
-		if pod.Labels[spec.RoleLabel] != role {
+		if pod.Labels[names.MgrRoleLabel] != role {
 			p.Do = append(p.Do, Label{Pod: types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name}, Role: role})
 		}
 	}

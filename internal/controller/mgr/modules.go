@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Label sets the role label on a mgr pod.
@@ -133,7 +134,7 @@ func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	if rest := slices.Clone(p.Do[independent:]); len(rest) > 1 {
 		p.Do = append(p.Do[:independent], kit.Each(rest))
 	}
-	c := kit.Condition{Type: "MgrModules"}
+	c := kit.Condition{Type: names.ConditionMgrModulesConfigured}
 	if len(problems) > 0 {
 		c.Status, c.Reason, c.Message = metav1.ConditionFalse, "ModuleNotAvailable", strings.Join(problems, "; ")
 	}
@@ -214,7 +215,7 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 	}
 	if l, ok := action.(Label); ok {
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.Pod.Namespace, Name: l.Pod.Name}}
-		patch := client.RawPatch(types.MergePatchType, []byte(fmt.Sprintf(`{"metadata":{"labels":{%q:%q}}}`, spec.RoleLabel, l.Role)))
+		patch := client.RawPatch(types.MergePatchType, []byte(fmt.Sprintf(`{"metadata":{"labels":{%q:%q}}}`, names.MgrRoleLabel, l.Role)))
 		return client.IgnoreNotFound(c.Write.Patch(ctx, pod, patch, client.FieldOwner(kube.FieldOwner)))
 	}
 	if g, ok := action.(ForceDelete); ok {

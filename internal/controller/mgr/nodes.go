@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // forceDeleteAfter is how long past its deletion timestamp a stuck pod is force-deleted.
@@ -94,7 +95,7 @@ func unschedulableReason(observed Observed, id string) string {
 // unschedulableCondition returns an informational condition, present only while a mgr is
 // unschedulable.
 func unschedulableCondition(observed Observed, count int) kit.Condition {
-	c := kit.Condition{Type: "MgrUnschedulable"}
+	c := kit.Condition{Type: names.ConditionMgrUnschedulable}
 	var parts []string
 	for i := range count {
 		if why := unschedulableReason(observed, spec.ID(i)); why != "" {

@@ -36,6 +36,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/monmap"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/rollout"
@@ -52,7 +53,7 @@ func Options() kit.Options {
 	}
 	return kit.Options{
 		Name: "mon", Gate: access.WhileRunning,
-		Report: kit.SubjectReport("Mon"), When: access.When(), AdoptFrom: pods.FormerOperators(),
+		Report: kit.SharedReport(names.ConditionMonReady), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns: []kit.Object{&appsv1.Deployment{}, &corev1.Service{}, &corev1.ConfigMap{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}, &discoveryv1.EndpointSlice{}},
 		// The identity, keyring, endpoints, Deployments, Services, PDB and client-facing objects.
 		OwnsNamed: kube.Named(spec.App, spec.App+"-", "rook-ceph-mons-keyring", endpoints.Secret, endpoints.Service, endpoints.Service+"-"),
@@ -271,8 +272,8 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, fr
 			m.Deployed, m.Created, m.Skipped = true, d.CreationTimestamp.Time, m.Skipped || kube.Skipped(d)
 			m.Stopped = d.Spec.Replicas != nil && *d.Spec.Replicas == 0
 			m.WrongNetwork = d.Spec.Template.Spec.HostNetwork != observed.State.Spec.HostNetwork
-			m.Leaving = d.Annotations[spec.LeavingAnnotation] != ""
-			m.OutSince, m.VacatedAt = annotationTime(d, spec.OutSinceAnnotation, observed.Now), annotationTime(d, spec.VacatedAnnotation, observed.Now)
+			m.Leaving = d.Annotations[names.MonRemovingAnnotation] != ""
+			m.OutSince, m.VacatedAt = annotationTime(d, names.MonOutSinceAnnotation, observed.Now), annotationTime(d, names.MonStoppedForFailoverAnnotation, observed.Now)
 		})
 	}
 	return nil
@@ -303,14 +304,14 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, observed 
 	}
 	for _, p := range list.Items {
 		id := p.Labels["mon"]
-		if p.Labels[spec.CanaryLabel] == "true" {
+		if p.Labels[names.MonCanaryLabel] == "true" {
 			if p.Name != spec.CanaryName(id) || p.DeletionTimestamp != nil {
 				continue
 			}
 			observed.set(id, func(m *plan.Mon) {
 				m.Canary.Exists, m.Canary.Created = true, p.CreationTimestamp.Time
 				if p.Spec.NodeName == "" {
-					observed.Pending[id] = p.Annotations[pods.HashAnnotation]
+					observed.Pending[id] = p.Annotations[names.TemplateHashAnnotation]
 				} else {
 					m.Canary.Place = &endpoints.Place{Name: p.Spec.NodeName, Hostname: p.Spec.NodeName}
 				}
@@ -455,7 +456,7 @@ func internalIP(n *corev1.Node, v6 bool) string {
 
 // monIP returns a host-network mon's address: the node's annotation, or else its internal IP.
 func monIP(n *corev1.Node, v6 bool) string {
-	return cmp.Or(n.Annotations["network.rook.io/mon-ip"], internalIP(n, v6))
+	return cmp.Or(n.Annotations[names.MonIPAnnotation], internalIP(n, v6))
 }
 
 // quorum reads the quorum status. Unreachable mons are input to the plan, not a reconcile error.

@@ -17,10 +17,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
@@ -53,7 +53,7 @@ func cluster() (*cephv1.CephCluster, []client.Object) {
 	cl.Spec.CephVersion.Image = cl.Status.CephVersion.Image
 	in := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "rook-ceph", Name: name} }
 	bootstrapped := in("rook-ceph-mon")
-	bootstrapped.Annotations = map[string]string{identity.BootstrappedForAnnotation: "u"}
+	bootstrapped.Annotations = map[string]string{names.BootstrappedForAnnotation: "u"}
 	return cl, []client.Object{
 		&corev1.Secret{ObjectMeta: bootstrapped, Data: map[string][]byte{"fsid": []byte("f"), "mon-secret": []byte("m"), "ceph-username": []byte("client.admin"), "ceph-secret": []byte("k")}},
 		&corev1.Secret{ObjectMeta: in("rook-ceph-mons-keyring")},

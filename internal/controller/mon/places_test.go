@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -41,7 +42,7 @@ func TestAMonIsNotPinnedByALabelThatTwoNodesHave(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: spec.CanaryName("a"), Labels: map[string]string{"app": spec.App, "mon": "a", spec.CanaryLabel: "true"}}, Spec: corev1.PodSpec{NodeName: "n1"}}
+			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: spec.CanaryName("a"), Labels: map[string]string{"app": spec.App, "mon": "a", names.MonCanaryLabel: "true"}}, Spec: corev1.PodSpec{NodeName: "n1"}}
 			if err := s.cache.Create(t.Context(), pod); err != nil {
 				t.Fatal(err)
 			}
@@ -71,8 +72,8 @@ func TestInvalidTimestampIsRewritten(t *testing.T) {
 		"no time":          {"yesterday", time.Time{}},
 	} {
 		d := monDeployment("a", corev1.PodSpec{})
-		d.Annotations = map[string]string{spec.OutSinceAnnotation: c.value}
-		got := annotationTime(d, spec.OutSinceAnnotation, now)
+		d.Annotations = map[string]string{names.MonOutSinceAnnotation: c.value}
+		got := annotationTime(d, names.MonOutSinceAnnotation, now)
 		if !got.Equal(c.want) {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
@@ -171,7 +172,7 @@ func TestEndpointsReportOutOfQuorumMons(t *testing.T) {
 		ceph.StopMon("b")
 		for _, o := range objs {
 			if o.GetName() == "rook-ceph-mon-b" && len(o.GetAnnotations()) == 0 {
-				o.SetAnnotations(map[string]string{spec.OutSinceAnnotation: kittest.Epoch().Add(-c.since).UTC().Format(time.RFC3339)})
+				o.SetAnnotations(map[string]string{names.MonOutSinceAnnotation: kittest.Epoch().Add(-c.since).UTC().Format(time.RFC3339)})
 			}
 		}
 		_, p := observeWith(t, newStores(t, objs...), cl, ceph)

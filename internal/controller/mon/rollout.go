@@ -62,7 +62,7 @@ func (s *Observed) desired(cl *cephv1.CephCluster, id string) *appsv1.Deployment
 		}
 	}
 	// Only steps change the state annotations and the replicas.
-	for _, a := range []string{spec.LeavingAnnotation, spec.OutSinceAnnotation, spec.VacatedAnnotation} {
+	for _, a := range []string{names.MonRemovingAnnotation, names.MonOutSinceAnnotation, names.MonStoppedForFailoverAnnotation} {
 		if v := live.Annotations[a]; v != "" {
 			d.Annotations[a] = v
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
@@ -43,7 +43,7 @@ func TestMaintenanceCopyFencesItsMon(t *testing.T) {
 		}
 		clone := monDeployment("a", corev1.PodSpec{})
 		if clone.Name += "-maintenance"; fenced {
-			clone.Labels[kube.SkipLabel] = "true"
+			clone.Labels[names.DoNotReconcileLabel] = "true"
 		}
 		_, p := observe(t, newStores(t, append(objs, clone)...), cl)
 		if written := slices.ContainsFunc(p.Apply, func(o kit.Object) bool { return kit.KindOf(o) == "Deployment" }); written == fenced {
@@ -57,7 +57,7 @@ func TestMonInMaintenanceIsListedAsOutOfQuorum(t *testing.T) {
 	ceph.StopMon("b")
 	for _, o := range objs {
 		if d, ok := o.(*appsv1.Deployment); ok && d.Name == spec.Name("b") {
-			d.Labels[kube.SkipLabel], d.Spec.Replicas = "true", ptr.To[int32](0)
+			d.Labels[names.DoNotReconcileLabel], d.Spec.Replicas = "true", ptr.To[int32](0)
 		}
 	}
 	if _, p := observeWith(t, newStores(t, objs...), cl, ceph); !slices.ContainsFunc(p.Apply, func(o kit.Object) bool {

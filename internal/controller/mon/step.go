@@ -28,6 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -119,7 +120,7 @@ func (s *Observed) zone(cl *cephv1.CephCluster, id string) string {
 // canary builds a canary pod annotated with its spec hash.
 func canary(c podspec.Cluster, m spec.Mon, user podspec.User) *corev1.Pod {
 	p := spec.Canary(c, m, user)
-	p.Annotations[pods.HashAnnotation] = pods.Hash(corev1.PodTemplateSpec{Spec: p.Spec}, c.NodeImage)
+	p.Annotations[names.TemplateHashAnnotation] = pods.Hash(corev1.PodTemplateSpec{Spec: p.Spec}, c.NodeImage)
 	return p
 }
 
@@ -132,7 +133,7 @@ func (s *Observed) markStaleCanaries(cl *cephv1.CephCluster) {
 		}
 	}
 	for id, hash := range s.Pending {
-		if !s.State.Mons[id].Listed && hash != "" && hash != canary(s.Cluster, s.build(cl, id), s.user(cl, id)).Annotations[pods.HashAnnotation] {
+		if !s.State.Mons[id].Listed && hash != "" && hash != canary(s.Cluster, s.build(cl, id), s.user(cl, id)).Annotations[names.TemplateHashAnnotation] {
 			s.set(id, func(m *plan.Mon) { m.Canary.Stale = true })
 		}
 	}
@@ -349,7 +350,7 @@ func start(observed Observed, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
 		d := observed.Rollout.Unchanged(namePrefix + id)
 		d.Spec.Replicas = ptr.To[int32](1)
-		delete(d.Annotations, spec.VacatedAnnotation)
+		delete(d.Annotations, names.MonStoppedForFailoverAnnotation)
 		p.Apply = append(without(p.Apply, d.Name), d)
 	}
 	p.Await(&kit.Wait{Reason: "MonStarting", Message: "mon " + join(a.IDs) + " is starting", For: 500 * time.Millisecond})
@@ -365,17 +366,17 @@ func annotate(observed Observed, a plan.Action, p *kit.Plan) {
 		now := observed.Now.UTC().Format(time.RFC3339)
 		switch a.Kind {
 		case plan.MarkOut:
-			d.Annotations[spec.OutSinceAnnotation] = now
+			d.Annotations[names.MonOutSinceAnnotation] = now
 		case plan.MarkIn:
-			delete(d.Annotations, spec.OutSinceAnnotation)
-			delete(d.Annotations, spec.VacatedAnnotation)
+			delete(d.Annotations, names.MonOutSinceAnnotation)
+			delete(d.Annotations, names.MonStoppedForFailoverAnnotation)
 		case plan.Vacate:
-			d.Annotations[spec.VacatedAnnotation] = now
+			d.Annotations[names.MonStoppedForFailoverAnnotation] = now
 			d.Spec.Replicas = ptr.To[int32](0)
 		case plan.MarkLeave:
-			d.Annotations[spec.LeavingAnnotation] = now
+			d.Annotations[names.MonRemovingAnnotation] = now
 		case plan.CancelRemoval:
-			delete(d.Annotations, spec.LeavingAnnotation)
+			delete(d.Annotations, names.MonRemovingAnnotation)
 		}
 		p.Apply = append(without(p.Apply, d.Name), d)
 	}

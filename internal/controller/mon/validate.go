@@ -14,12 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-)
-
-// Conditions that are present only while true.
-const (
-	conditionListDeleted = "MonListDeleted"
-	conditionMessengerV1 = "MonMessengerV1"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // check returns a terminal error if the mon spec is invalid.
@@ -77,7 +72,7 @@ func (c *Controller) list(ctx context.Context, cl *cephv1.CephCluster, observed 
 
 // advisoryConditions returns informational conditions that block nothing.
 func advisoryConditions(cl *cephv1.CephCluster, observed Observed) []kit.Condition {
-	deleted, v1 := kit.Condition{Type: conditionListDeleted}, kit.Condition{Type: conditionMessengerV1}
+	deleted, v1 := kit.Condition{Type: names.ConditionMonEndpointsDeleted}, kit.Condition{Type: names.ConditionMonMessengerV1}
 	if observed.ListDeleted {
 		deleted.Status, deleted.Reason = metav1.ConditionTrue, "HeldByFinalizer"
 		deleted.Message = "ConfigMap " + endpoints.ConfigMap + " has been deleted, and only its finalizer keeps it: " +

@@ -166,8 +166,8 @@ func TestAdvisoryConditions(t *testing.T) {
 			}
 		}
 		_, p := observeWith(t, s, cl, ceph)
-		if got := status(p, "MonListDeleted"); got != want {
-			t.Errorf("%s: MonListDeleted is %q", name, got)
+		if got := status(p, "MonEndpointsDeleted"); got != want {
+			t.Errorf("%s: MonEndpointsDeleted is %q", name, got)
 		}
 		if got := status(p, "MonMessengerV1"); got != c.v1 {
 			t.Errorf("%s: MonMessengerV1 is %q", name, got)

@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
@@ -31,9 +32,6 @@ const (
 	ReasonServerDown   = "ServerDown"
 )
 
-// ConditionIgnored is present while spec.rados names another location than the one in use.
-const ConditionIgnored = "SettingsIgnored"
-
 type controller struct {
 	reader access.Reader
 	write  client.Writer
@@ -43,7 +41,7 @@ type controller struct {
 func Define(r access.Reader, write client.Writer) kit.Definition {
 	return child.Define(r, &controller{r, write}, kit.Options{
 		PlanWhileBlocked: true,
-		Watches:          daemons.Watches(spec.App, &cephv1.CephNFSList{}, kube.ToLabel(spec.OwnerLabel), &corev1.Service{}, &corev1.ConfigMap{}),
+		Watches:          daemons.Watches(spec.App, &cephv1.CephNFSList{}, kube.ToLabel(names.NFSLabel), &corev1.Service{}, &corev1.ConfigMap{}),
 	})
 }
 
@@ -103,7 +101,7 @@ func (*controller) Plan(n *cephv1.CephNFS, cluster access.Cluster, s state) kit.
 }
 
 func ignored(n *cephv1.CephNFS) kit.Condition {
-	c := kit.Condition{Type: ConditionIgnored}
+	c := kit.Condition{Type: names.ConditionSettingsIgnored}
 	if fields := unhandled.OfChild(n); len(fields) > 0 {
 		c.Status, c.Reason, c.Message = metav1.ConditionTrue, "Deprecated", unhandled.Join(fields)
 	}

@@ -26,7 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
@@ -64,7 +64,7 @@ func TestNoRestartWhileAnotherServerIsDown(t *testing.T) {
 	n, b := myNFS(active(2)), &appsv1.Deployment{ObjectMeta: named("rook-ceph-nfs-my-b")}
 	image := func(image string) kittest.Act {
 		return childtest.Edit(b, func(d *appsv1.Deployment) {
-			d.Labels[kube.SkipLabel], d.Spec.Template.Spec.Containers[0].Image = "true", image
+			d.Labels[names.DoNotReconcileLabel], d.Spec.Template.Spec.Containers[0].Image = "true", image
 		})
 	}
 	play(t, childtest.Create(n), image("broken"), childtest.Edit(n, func(n *nfs) { n.Spec.Server.Image = "ganesha:9" }),
@@ -181,7 +181,7 @@ func TestPrerequisites(t *testing.T) {
 		return childtest.Edit(childtest.Cluster(), func(cl *cephv1.CephCluster) { cl.Spec.Mgr.Modules = []cephv1.Module{{Name: "nfs", Enabled: enabled}} })
 	}
 	play(t, module(false), childtest.ByHand(mgr.DisableModule("nfs")), childtest.Create(declared), childtest.Create(n),
-		childtest.Expect(n, "Ready", ReasonNoPool, "builtin-nfs"), childtest.Expect(n, ConditionIgnored, "Deprecated", "spec.rados"),
+		childtest.Expect(n, "Ready", ReasonNoPool, "builtin-nfs"), childtest.Expect(n, names.ConditionSettingsIgnored, "Deprecated", "spec.rados"),
 		childtest.ByHand(createPool(ganesha.Pool)), childtest.Expect(n, "Ready", child.ReasonModule, "spec.mgr.modules"), childtest.Runs(serverA),
 		childtest.Together(module(true), childtest.ReconcileFor(4), childtest.Expect(n, "Ready", child.ReasonRefused, "spec.exports[0].path"), cephHas("/a:"),
 			childtest.Step("mkdir", func(_ context.Context, f *fixture) error { f.Ceph.WriteFile("myfs", "/late/file", 1); return nil })),
@@ -224,7 +224,7 @@ func TestSecurity(t *testing.T) {
 func TestPodOfALostNodeIsDeleted(t *testing.T) {
 	n, node := myNFS(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n0"}}
 	pod := &corev1.Pod{ObjectMeta: named("evicted"), Spec: corev1.PodSpec{NodeName: node.Name}}
-	pod.Labels, pod.Finalizers = map[string]string{"app": spec.App, spec.OwnerLabel: "my", spec.IDLabel: "a"}, []string{"example.com/kubelet"}
+	pod.Labels, pod.Finalizers = map[string]string{"app": spec.App, names.NFSLabel: "my", spec.IDLabel: "a"}, []string{"example.com/kubelet"}
 	lost := func(count int, taints ...corev1.Taint) kittest.Act {
 		return childtest.Step("observe", func(ctx context.Context, f *fixture) error {
 			s, tainted := state{Builder: spec.Builder{NFS: n}}, node.DeepCopy()

@@ -37,10 +37,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
-// Condition reports the state of the node daemons. It has no Ready suffix, so it does not affect
-// the cluster's phase.
-const Condition = "NodeDaemonsRunning"
-
 // Controller runs the node daemons of CephClusters.
 type Controller struct{ access.Reader }
 
@@ -49,7 +45,7 @@ func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
 		Name: "nodedaemon", Gate: access.AwaitBootstrap, AdoptFrom: pods.FormerOperators(),
-		Report:    kit.Report{Ready: Condition, Shared: true},
+		Report:    kit.Report{Ready: names.ConditionNodeDaemonsRunning, Shared: true},
 		Owns:      []kit.Object{&appsv1.Deployment{}, &corev1.Secret{}, &corev1.ConfigMap{}, &batchv1.Job{}, &batchv1.CronJob{}, &corev1.Service{}},
 		OwnsNamed: access.Named(spec.CrashApp+"-", spec.ExporterApp, spec.ExporterApp+"-", spec.CrashSecret, spec.FactsApp),
 		Watches: []kit.Watch{
@@ -187,14 +183,14 @@ func due(cl *cephv1.CephCluster, now time.Time) bool {
 
 // nodes finds the nodes with daemons of this cluster.
 func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"rook_cluster": cl.Namespace})
+	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{names.ClusterLabel: cl.Namespace})
 	if err != nil {
 		return fmt.Errorf("listing the cluster's pods: %w", err)
 	}
 	for i := range list.Items {
 		p := &list.Items[i]
 		over := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
-		if isDaemon(p.Labels["app"]) && p.Labels["mon_canary"] != "true" && p.Spec.NodeName != "" && !over {
+		if isDaemon(p.Labels["app"]) && p.Labels[names.MonCanaryLabel] != "true" && p.Spec.NodeName != "" && !over {
 			observed.Daemons[p.Spec.NodeName] = append(observed.Daemons[p.Spec.NodeName], p)
 		}
 	}
@@ -241,7 +237,7 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, ob
 // listDeployments adds the cached Deployments of app, and a previous operator's, which are not cached.
 func (c *Controller) listDeployments(ctx context.Context, namespace, app string, to map[string]*appsv1.Deployment) error {
 	foreign, err := kit.Unwatched(ctx, app, func() (*appsv1.DeploymentList, error) {
-		selector, err := labels.Parse("app=" + app + ",!" + kube.OwnedLabel)
+		selector, err := labels.Parse("app=" + app + ",!" + names.OwnedLabel)
 		if err != nil {
 			return nil, err
 		}

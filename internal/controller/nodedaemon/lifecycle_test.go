@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/facts"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -164,7 +165,7 @@ func (w *world) answer(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	j := jobs.Items[0]
-	f := facts.Facts{UID: 167, GID: 167, Exporter: w.exporter[j.Annotations[spec.ImageAnnotation]]}
+	f := facts.Facts{UID: 167, GID: 167, Exporter: w.exporter[j.Annotations[names.ImageAnnotation]]}
 	p := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: j.Name + "-" + string(j.UID), Namespace: ns, Labels: j.Spec.Template.Labels, OwnerReferences: []metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "Job", Name: j.Name, UID: j.UID}}},
 		Spec:       j.Spec.Template.Spec,
@@ -339,11 +340,11 @@ func TestIdle(t *testing.T) {
 		return set.Plan
 	}
 	p := with(func(*Observed, *appsv1.Deployment) {})
-	if len(p.Apply) != 1 || p.Apply[0].GetAnnotations()[spec.IdleAnnotation] != now.UTC().Format(time.RFC3339) || p.Next != idleGrace {
+	if len(p.Apply) != 1 || p.Apply[0].GetAnnotations()[names.IdleSinceAnnotation] != now.UTC().Format(time.RFC3339) || p.Next != idleGrace {
 		t.Errorf("at first: %s, next %v", p, p.Next)
 	}
 	p = with(func(_ *Observed, d *appsv1.Deployment) {
-		d.Annotations[spec.IdleAnnotation] = now.Add(-idleGrace).UTC().Format(time.RFC3339)
+		d.Annotations[names.IdleSinceAnnotation] = now.Add(-idleGrace).UTC().Format(time.RFC3339)
 	})
 	if !strings.Contains(p.String(), "delete Deployment rook-ceph/rook-ceph-crashcollector-n1") {
 		t.Errorf("after the grace: %s", p)

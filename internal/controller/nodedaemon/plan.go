@@ -87,7 +87,7 @@ func inspectImage(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	job, live := spec.FactsJob(observed.Cluster, want, podspec.UserOf(&cl.Spec, cephv1.KeyCmdReporter, cephv1.ResourcesKeyCmdReporter)), observed.Job
 	policy := jobs.Policy{Access: jobs.ReadOnly, Retry: retryAfter, NoResult: true}
 	if live != nil {
-		policy.OtherRequest, policy.OtherSettings = live.Annotations[spec.ImageAnnotation] != want, podspec.SettingsChanged(live, job)
+		policy.OtherRequest, policy.OtherSettings = live.Annotations[names.ImageAnnotation] != want, podspec.SettingsChanged(live, job)
 	}
 	run := jobs.Evaluate(job.Name, live, observed.JobPods, observed.Now, policy)
 	if run.Output != "" && !policy.OtherRequest {
@@ -199,7 +199,7 @@ func syncDeployments(observed Observed, on, ready bool, live map[string]*appsv1.
 	}
 	for _, name := range slices.Sorted(maps.Keys(live)) {
 		d := live[name]
-		node := d.Annotations[spec.NodeAnnotation]
+		node := d.Annotations[names.NodeAnnotation]
 		switch {
 		case wanted[name] || kube.Skipped(d) || on && !ready:
 		case !on || observed.Nodes[node] == nil && node != "":
@@ -251,7 +251,7 @@ func idle(observed Observed, d *appsv1.Deployment, node string, p *Set, b builde
 		p.Delete = append(p.Delete, ref(d)) // of a former operator
 		return
 	}
-	since, err := time.Parse(time.RFC3339, d.Annotations[spec.IdleAnnotation])
+	since, err := time.Parse(time.RFC3339, d.Annotations[names.IdleSinceAnnotation])
 	if err != nil {
 		since = observed.Now
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 type gateway = cephv1.CephNVMeOFGateway
@@ -121,7 +122,7 @@ func invariants(ctx context.Context, f *ct.Fixture) error {
 		}
 	}
 	if n := len(slices.DeleteFunc(deployments.Items, func(d appsv1.Deployment) bool {
-		return d.Generation == 1 || kube.RolledOut(&d) || d.Annotations["castellan.ceph.io/rollout-stopped"] == ""
+		return d.Generation == 1 || kube.RolledOut(&d) || d.Annotations["castellan.ceph.io/rollout-stopped-at"] == ""
 	})); n > 1 {
 		return fmt.Errorf("%d gateways restart at once", n)
 	}
@@ -205,7 +206,7 @@ func TestDeletionIsBlockedWhileInUse(t *testing.T) {
 		}),
 		become(nvmegw.Unavailable, a), blocked("2 NVMe namespaces"),
 		ct.Create(volume("ours", b)), blocked("PersistentVolume ours; 2 NVMe namespaces"),
-		ct.Edit(newGateway(), func(gw *gateway) { gw.Annotations = map[string]string{child.ForceAnnotation: "true"} }),
+		ct.Edit(newGateway(), func(gw *gateway) { gw.Annotations = map[string]string{names.ForceDeletionAnnotation: "true"} }),
 		blocked("PersistentVolume ours ("), ct.Delete(volume("ours", "")), ct.Gone(newGateway()), only())
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
@@ -27,10 +28,6 @@ const (
 	userPrefix     = "nvmeof."
 	externalSuffix = "-external"
 	configKey      = "config"
-	// configAnnotation restarts a pod when its nvmeof.conf changes.
-	configAnnotation = "castellan.ceph.io/config-hash"
-	// inheritedAnnotation on a Deployment holds the image that its group had under a former operator.
-	inheritedAnnotation = "castellan.ceph.io/inherited-image"
 	// cephDir is where the gateway's monitor client insists on finding ceph.conf and keyring.
 	cephDir    = "/etc/ceph"
 	configDir  = "/etc/nvmeof"
@@ -53,7 +50,7 @@ func inheritedImage(d *appsv1.Deployment) string {
 			return c.Image
 		}
 	}
-	return d.Annotations[inheritedAnnotation]
+	return d.Annotations[names.InheritedImageAnnotation]
 }
 
 // idsOf returns the IDs of the first n gateways: <name>-a, <name>-b, ...
@@ -152,9 +149,9 @@ func (s *state) deployment(id, keyVersion string) *appsv1.Deployment {
 	podspec.AddAntiAffinity(&pod, s.labels(), corev1.LabelHostname, false)
 	podspec.AddUnreachableToleration(&pod, c)
 	deployment := podspec.Deployment(c, d, pod, s.settings)
-	deployment.Spec.Template.Annotations[configAnnotation] = naming.Hash(s.config(id))
+	deployment.Spec.Template.Annotations[names.ConfigHashAnnotation] = naming.Hash(s.config(id))
 	if s.inherited != "" {
-		metav1.SetMetaDataAnnotation(&deployment.ObjectMeta, inheritedAnnotation, s.inherited)
+		metav1.SetMetaDataAnnotation(&deployment.ObjectMeta, names.InheritedImageAnnotation, s.inherited)
 	}
 	return deployment
 }
@@ -179,7 +176,7 @@ func (s *state) objects(id string) []kit.Object {
 	if s.gw.Spec.ExternalServiceType != "" {
 		list = append(list, s.externalService(id))
 	}
-	if d := s.daemons.Deployments[id]; d != nil && d.Spec.Template.Annotations[configAnnotation] == "" && !s.daemons.Rollout.Outdated(id) {
+	if d := s.daemons.Deployments[id]; d != nil && d.Spec.Template.Annotations[names.ConfigHashAnnotation] == "" && !s.daemons.Rollout.Outdated(id) {
 		return list // a pod of Rook has another key, and could not start with our configuration
 	}
 	service, headless := s.service(id, "", s.servicePorts()), s.hostNetwork()

@@ -17,7 +17,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	ct "github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // admits checks who may connect to each of the ports of gateway a.
@@ -54,7 +54,7 @@ func admits(want string, ports ...int32) kittest.Act {
 func TestManagementPortsAreClosedToTenants(t *testing.T) {
 	driver := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: "drivers", Name: "nvmeof.csi.ceph.com", UID: "driver"}}
 	plugin := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
-		Namespace: driver.Namespace, Name: driver.Name + "-ctrlplugin", Labels: map[string]string{kube.OwnedLabel: "true"},
+		Namespace: driver.Namespace, Name: driver.Name + "-ctrlplugin", Labels: map[string]string{names.OwnedLabel: "true"},
 		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(driver, csiv1.SchemeGroupVersion.WithKind("Driver"))},
 	}}
 	plugin.Spec.Template.Spec = corev1.PodSpec{HostNetwork: true, Containers: []corev1.Container{{Name: "plugin"}}}

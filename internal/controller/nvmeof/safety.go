@@ -12,6 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // serving returns the gateways among ids that serve I/O.
@@ -64,7 +65,7 @@ func (c controller) observeUse(ctx context.Context, s *state, cluster access.Clu
 		blockers = append(blockers, fmt.Sprintf("%d NVMe namespaces of group %s", namespaces, groupOf(s.gw).Name))
 	}
 	if len(volumes) == 0 {
-		hint += ", or set the annotation " + child.ForceAnnotation + "=true to cut off their initiators"
+		hint += ", or set the annotation " + names.ForceDeletionAnnotation + "=true to cut off their initiators"
 	}
 	s.inUse = blockers.Wait(hint)
 	s.remove = s.inUse == nil

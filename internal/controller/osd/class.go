@@ -13,7 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // classes queries Ceph for the device class of booted OSDs that have none recorded; a raw-mode
@@ -45,7 +45,7 @@ func (s *DaemonObserved) classes(ctx context.Context, commander ceph.Commander) 
 func (s *DaemonObserved) recordedClass(d plan.Decision) string {
 	label := ""
 	if live := s.Live[d.ID]; live != nil && d.Action != plan.Rebuild {
-		label = live.Labels[spec.ClassLabel]
+		label = live.Labels[names.DeviceClassLabel]
 	}
 	return cmp.Or(d.Record.DeviceClass, label)
 }
@@ -69,13 +69,13 @@ func keepPodClassLabel(want, live *appsv1.Deployment, nodeImage string) {
 	if pods.UpToDate(live, want) {
 		return
 	}
-	for _, label := range []string{live.Spec.Template.Labels[spec.ClassLabel], ""} {
-		if label == want.Spec.Template.Labels[spec.ClassLabel] {
+	for _, label := range []string{live.Spec.Template.Labels[names.DeviceClassLabel], ""} {
+		if label == want.Spec.Template.Labels[names.DeviceClassLabel] {
 			continue
 		}
 		same := want.DeepCopy()
-		if same.Spec.Template.Labels[spec.ClassLabel] = label; label == "" {
-			delete(same.Spec.Template.Labels, spec.ClassLabel)
+		if same.Spec.Template.Labels[names.DeviceClassLabel] = label; label == "" {
+			delete(same.Spec.Template.Labels, names.DeviceClassLabel)
 		}
 		if pods.UpToDate(live, pods.Stamp(same, nodeImage)) {
 			*want = *same

@@ -13,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/rollout"
@@ -62,29 +63,29 @@ func build(t *testing.T, cl *cephv1.CephCluster, observed DaemonObserved, c ceph
 func TestRawOSDDeviceClass(t *testing.T) {
 	cl, c := &cephv1.CephCluster{}, &tree{}
 	made, _ := build(t, cl, singleOSD(false, nil), c)
-	if got := made.Labels[spec.ClassLabel]; got != "hdd" || c.asked != 0 {
+	if got := made.Labels[names.DeviceClassLabel]; got != "hdd" || c.asked != 0 {
 		t.Errorf("a new OSD on a spinning disk: %q, asked %d times", got, c.asked)
 	}
 	// A booted OSD whose Deployment was deleted with a previous CephCluster.
-	if taken, _ := build(t, cl, singleOSD(true, nil), c); taken.Labels[spec.ClassLabel] != "nvme" || c.asked != 1 {
+	if taken, _ := build(t, cl, singleOSD(true, nil), c); taken.Labels[names.DeviceClassLabel] != "nvme" || c.asked != 1 {
 		t.Errorf("taken up again: %v, asked %d times", taken.Labels, c.asked)
 	}
 	c.asked = 0
 	// A Deployment created before the class was known.
 	old := made.DeepCopy()
-	delete(old.Labels, spec.ClassLabel)
-	delete(old.Spec.Template.Labels, spec.ClassLabel)
+	delete(old.Labels, names.DeviceClassLabel)
+	delete(old.Spec.Template.Labels, names.DeviceClassLabel)
 	pods.Stamp(old, "n")
 	kept, restarts := build(t, cl, singleOSD(true, old), c)
-	if kept.Labels[spec.ClassLabel] != "nvme" || kept.Spec.Template.Labels[spec.ClassLabel] != "" || restarts || c.asked != 1 {
+	if kept.Labels[names.DeviceClassLabel] != "nvme" || kept.Spec.Template.Labels[names.DeviceClassLabel] != "" || restarts || c.asked != 1 {
 		t.Errorf("labels %v, of pods %v, restarts %v, asked %d times", kept.Labels, kept.Spec.Template.Labels, restarts, c.asked)
 	}
-	if again, restarts := build(t, cl, singleOSD(true, kept), c); again.Labels[spec.ClassLabel] != "nvme" || restarts || c.asked != 1 {
+	if again, restarts := build(t, cl, singleOSD(true, kept), c); again.Labels[names.DeviceClassLabel] != "nvme" || restarts || c.asked != 1 {
 		t.Errorf("the next reconcile: %v, restarts %v, asked %d times", again.Labels, restarts, c.asked)
 	}
 	cl.Spec.Resources = cephv1.ResourceSpec{"osd-nvme": {Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("8Gi")}}}
 	more, restarts := build(t, cl, singleOSD(true, kept), c)
-	if got := more.Spec.Template.Spec.Containers[0].Resources.Limits.Memory().String(); got != "8Gi" || !restarts || more.Spec.Template.Labels[spec.ClassLabel] != "nvme" {
+	if got := more.Spec.Template.Spec.Containers[0].Resources.Limits.Memory().String(); got != "8Gi" || !restarts || more.Spec.Template.Labels[names.DeviceClassLabel] != "nvme" {
 		t.Errorf("with resources for the class: %s, restarts %v, labels %v", got, restarts, more.Spec.Template.Labels)
 	}
 }

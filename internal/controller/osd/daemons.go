@@ -30,6 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
@@ -42,7 +43,7 @@ func DaemonOptions() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
 		Name: "osd", Gate: access.AwaitBootstrap,
-		Report: kit.SubjectReport("OSD"), When: access.When(), AdoptFrom: pods.FormerOperators(),
+		Report: kit.SharedReport(names.ConditionOSDReady), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns: []kit.Object{&appsv1.Deployment{}, &corev1.Secret{}}, OwnsNamed: access.Named(spec.App + "-"),
 		Watches: []kit.Watch{
 			{Object: &corev1.ConfigMap{}, Map: kube.OnlyApp("rook-ceph-osd", toAll), When: kube.Changed()},
@@ -226,7 +227,7 @@ const idsPerList = 250
 // selectOSDs calls list with selectors that together match the objects of the given OSDs.
 func selectOSDs(ids []string, list func(client.ListOption) error) error {
 	for chunk := range slices.Chunk(ids, idsPerList) {
-		selector, err := labels.Parse(fmt.Sprintf("app=%s,%s in (%s)", spec.App, spec.IDLabel, strings.Join(chunk, ",")))
+		selector, err := labels.Parse(fmt.Sprintf("app=%s,%s in (%s)", spec.App, names.OSDIDLabel, strings.Join(chunk, ",")))
 		if err != nil {
 			return err
 		}
@@ -250,7 +251,7 @@ func (c *Daemons) lingering(ctx context.Context, cl *cephv1.CephCluster, observe
 	return selectOSDs(ids, func(selected client.ListOption) error {
 		list, err := kube.List(ctx, c.Live, &corev1.PodList{}, client.InNamespace(cl.Namespace), selected)
 		for _, p := range list.Items {
-			if id, err := strconv.Atoi(p.Labels[spec.IDLabel]); err == nil {
+			if id, err := strconv.Atoi(p.Labels[names.OSDIDLabel]); err == nil {
 				observed.Lingering[id] = p.Name + " on node " + p.Spec.NodeName
 			}
 		}
@@ -266,7 +267,7 @@ func readDeployments(ctx context.Context, from client.Reader, observed *DaemonOb
 	}
 	for i := range deps.Items {
 		d := &deps.Items[i]
-		id, err := strconv.Atoi(d.Labels[spec.IDLabel])
+		id, err := strconv.Atoi(d.Labels[names.OSDIDLabel])
 		if err != nil || d.Name != spec.Name(id) {
 			continue // a copy, such as a maintenance Deployment
 		}
@@ -280,7 +281,7 @@ func readDeployments(ctx context.Context, from client.Reader, observed *DaemonOb
 func liveOf(d *appsv1.Deployment) plan.Live {
 	l := plan.Live{
 		Replacing: spec.Replacing(d.Annotations), Skipped: kube.Skipped(d), Stopped: d.Spec.Replicas != nil && *d.Spec.Replicas == 0,
-		Host: spec.HostOf(d), OnPVC: d.Labels[spec.PVCLabel] != "",
+		Host: spec.HostOf(d), OnPVC: d.Labels[names.PVCLabel] != "",
 	}
 	if r, ok := reports.OnDeployment(d); ok {
 		l.UUID, l.Record = r.UUID, r
@@ -340,7 +341,7 @@ func (in *daemonInputs) deployment(live *appsv1.Deployment) *appsv1.Deployment {
 	spec.AddKeyring(want, in.keys)
 	pods.Stamp(want, in.cluster.NodeImage)
 	if in.unscanned {
-		delete(want.Annotations, spec.RecordAnnotation) // a replacement must not rely on it
+		delete(want.Annotations, names.OSDRecordAnnotation) // a replacement must not rely on it
 	}
 	if live == nil {
 		return want
@@ -488,7 +489,7 @@ func (s *DaemonObserved) fenced(id int) string {
 	if !live.Skipped {
 		return ""
 	}
-	why := fmt.Sprintf("%s is not reconciled because its Deployment has the label %s", ceph.OSDName(id), kube.SkipLabel)
+	why := fmt.Sprintf("%s is not reconciled because its Deployment has the label %s", ceph.OSDName(id), names.DoNotReconcileLabel)
 	if live.UUID != "" && live.UUID != known.UUID {
 		why += fmt.Sprintf(", and is for uuid %s, which is %s now: remove the label to rebuild the Deployment for the new disk", live.UUID, known.UUID)
 	}

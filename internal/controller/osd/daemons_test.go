@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
@@ -30,7 +31,7 @@ func deployment(id int, image string) *appsv1.Deployment {
 func TestLingeringPodBlocksStart(t *testing.T) {
 	pod := func(name, id string) *corev1.Pod {
 		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, Labels: map[string]string{"app": spec.App, spec.IDLabel: id}},
+			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, Labels: map[string]string{"app": spec.App, names.OSDIDLabel: id}},
 			Spec:       corev1.PodSpec{NodeName: "lost"},
 		}
 	}

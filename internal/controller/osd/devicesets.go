@@ -28,6 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -71,7 +72,7 @@ func (c *Provisioner) deviceSets(ctx context.Context, cl *cephv1.CephCluster, cl
 // hasUncachedPVCs looks for the PVCs of a former operator. Without device sets it does so only once.
 func (c *Provisioner) hasUncachedPVCs(ctx context.Context, namespace string, inUse bool) (bool, error) {
 	look := func() (bool, error) {
-		selector, err := labels.Parse(deviceset.IDLabel + ",!" + kube.OwnedLabel)
+		selector, err := labels.Parse(names.DeviceSetPVCIDLabel + ",!" + names.OwnedLabel)
 		if err != nil {
 			return false, err
 		}
@@ -87,7 +88,7 @@ func (c *Provisioner) hasUncachedPVCs(ctx context.Context, namespace string, inU
 // readSets reads the objects of device sets. Jobs are read before their pods, so that a finished Job's
 // report is not missed.
 func readSets(ctx context.Context, from client.Reader, namespace string, observed *deviceset.Observed) error {
-	preparing := []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{"app": spec.PrepareApp}, client.HasLabels{spec.PVCLabel}}
+	preparing := []client.ListOption{client.InNamespace(namespace), client.MatchingLabels{"app": spec.PrepareApp}, client.HasLabels{names.PVCLabel}}
 	jobs, jobErr := kube.List(ctx, from, &batchv1.JobList{}, preparing...)
 	pods, podErr := kube.List(ctx, from, &corev1.PodList{}, preparing...)
 	keys, keyErr := kube.List(ctx, from, &corev1.SecretList{}, preparing...)

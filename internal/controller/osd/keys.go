@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
@@ -44,7 +45,7 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 		case rollout.Foreign(live): // Rook may rotate a key without updating the disk
 			return everRotated || spec.KeyGeneration(live) > 1
 		}
-		return live.Annotations[spec.KeyringAnnotation] == name
+		return live.Annotations[names.KeyringAnnotation] == name
 	}
 	if len(rotation.Verified) == 0 && !slices.ContainsFunc(s.Decisions, hasKeyring) {
 		return nil

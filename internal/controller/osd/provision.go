@@ -38,6 +38,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Provisioner runs the prepare Jobs that create OSDs on nodes and PVCs.
@@ -53,7 +54,7 @@ func ProvisionOptions() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
 		Name: "osd-provision", Gate: access.AwaitBootstrap,
-		Report: kit.SubjectReport("Provisioning"), When: access.When(), AdoptFrom: pods.FormerOperators(),
+		Report: kit.SharedReport(names.ConditionProvisioningReady), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns: []kit.Object{&batchv1.Job{}, &corev1.Secret{}}, OwnsNamed: access.Named(spec.App+"-", spec.BootstrapSecret),
 		Watches: []kit.Watch{
 			{Object: &corev1.Node{}, Map: toAll, When: NodeChanged()},
@@ -76,7 +77,7 @@ func allClusters(ctx context.Context, cache client.Reader, _ client.Object) []ki
 // onlyReplacing filters for Deployments whose disk is being or has been replaced.
 func onlyReplacing(next kube.MapFunc) kube.MapFunc {
 	return func(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-		if _, replaced := obj.GetAnnotations()[spec.ReplacedAnnotation]; !replaced && !spec.Replacing(obj.GetAnnotations()) {
+		if _, replaced := obj.GetAnnotations()[names.ReplacedAnnotation]; !replaced && !spec.Replacing(obj.GetAnnotations()) {
 			return nil
 		}
 		return next(ctx, cache, obj)

@@ -15,9 +15,9 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
@@ -35,7 +35,7 @@ func TestCustomHostLabelAndDeletedNodes(t *testing.T) {
 		Decisions: []plan.Decision{{ID: 0, Action: plan.Create, Record: record}},
 	}
 	observed.build(cl)
-	if d := observed.Desired[0].Build(); d == nil || !strings.HasPrefix(d.Annotations[spec.LocationAnnotation], "root=fast host=n1") {
+	if d := observed.Desired[0].Build(); d == nil || !strings.HasPrefix(d.Annotations[names.CrushLocationAnnotation], "root=fast host=n1") {
 		t.Fatalf("%v %+v", observed.Problems, d)
 	}
 	// Deleting the Node does not change the pod template.

@@ -109,7 +109,7 @@ func (s *DaemonObserved) mayStop(ctx context.Context, cl *cephv1.CephCluster, st
 // continueAfterTimeout reports whether ok-to-stop has failed for the configured timeout and the
 // spec allows the update to continue anyway. The elapsed time comes from the OSDReady condition.
 func continueAfterTimeout(cl *cephv1.CephCluster, now time.Time) bool {
-	c := cephv1.FindCondition(cl.Status.Conditions, "OSDReady")
+	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionOSDReady)
 	return cl.Spec.ContinueUpgradeAfterChecksEvenIfNotHealthy && c != nil && string(c.Reason) == budget.ReasonOSD &&
 		!c.LastTransitionTime.IsZero() && now.Sub(c.LastTransitionTime.Time) >= cl.Spec.EffectiveOSDWait()
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // degraded is a Ceph whose PGs lack copies.
@@ -105,7 +105,7 @@ func TestChecksBeforeARestart(t *testing.T) {
 }
 
 func TestUnmanagedOSDsAreLeftAloneAndListed(t *testing.T) {
-	onPVC, unreported, uncached := runningOSD(map[string]string{spec.PVCLabel: "data-0"}), runningOSD(nil), runningOSD(nil)
+	onPVC, unreported, uncached := runningOSD(map[string]string{names.PVCLabel: "data-0"}), runningOSD(nil), runningOSD(nil)
 	unreported.State.Records = nil
 	uncached.State.Records, uncached.State.Live, uncached.Live = nil, nil, nil
 	for name, observed := range map[string]DaemonObserved{"on a PVC": onPVC, "unreported": unreported, "not in the cache": uncached} {

@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // rescanAfterPrepare is how long a successful replacement Job may remain before it is assumed not
@@ -40,7 +41,7 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 	for i := range deps.Items {
 		host := spec.HostOf(&deps.Items[i])
 		observed.Hosts[host] = true
-		if deps.Items[i].Labels[spec.HostLabel] != host {
+		if deps.Items[i].Labels[names.FailureDomainLabel] != host {
 			observed.Unlabelled[host] = true
 		}
 	}
@@ -50,7 +51,7 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 	if err != nil {
 		return fmt.Errorf("listing the Jobs of replacements: %w", err)
 	}
-	writing, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.HasLabels{naming.WritesDisksLabel})
+	writing, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.HasLabels{names.WritesDisksLabel})
 	if err != nil {
 		return err
 	}
@@ -71,7 +72,7 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 	}
 	for _, n := range observed.Resolved.Nodes {
 		rep := observed.Reports[n.Name]
-		r := scan.Triggers{Slots: pending.Hash(observed.Slots[n.Name]), After: rep.Labels[pending.AfterLabel], Attempt: rep.Labels[pending.RetryLabel]}
+		r := scan.Triggers{Slots: pending.Hash(observed.Slots[n.Name]), After: rep.Labels[names.AfterWatchLabel], Attempt: rep.Labels[names.AfterAttemptLabel]}
 		if uid := watches[spec.WatchName(n.Name)]; uid != "" {
 			r.After = uid
 		}
@@ -94,7 +95,7 @@ func unknownSlots(ctx context.Context, stored access.Cluster, deps []appsv1.Depl
 	for i := range deps {
 		d := &deps[i]
 		id, err := spec.IDOf(d)
-		if err != nil || slices.Contains(known, id) || !hasReplacement(d.Annotations) || d.Labels[spec.PVCLabel] != "" {
+		if err != nil || slices.Contains(known, id) || !hasReplacement(d.Annotations) || d.Labels[names.PVCLabel] != "" {
 			continue
 		}
 		if m == nil {
@@ -107,11 +108,11 @@ func unknownSlots(ctx context.Context, stored access.Cluster, deps []appsv1.Depl
 		}
 		rec, recorded := reports.OnDeployment(d)
 		o, exists := m.Find(id)
-		if !exists && d.Annotations[spec.RefusedAnnotation] != "" && !spec.Replacing(d.Annotations) {
+		if !exists && d.Annotations[names.ReplaceRefusedAnnotation] != "" && !spec.Replacing(d.Annotations) {
 			continue // it was purged by hand, and its replacement is refused: no slot waits for a disk
 		}
 		if !exists || o.Destroyed() || recorded && o.UUID != rec.UUID {
-			out[spec.HostOf(d)] = fmt.Sprintf("osd.%d no longer has a disk, and its Deployment does not record which disk should replace it; to replace it manually, remove the annotation %s, or purge the OSD", id, spec.ReplaceAnnotation)
+			out[spec.HostOf(d)] = fmt.Sprintf("osd.%d no longer has a disk, and its Deployment does not record which disk should replace it; to replace it manually, remove the annotation %s, or purge the OSD", id, names.ReplaceAnnotation)
 			// A migrating OSD's own disk is blank for a moment, so it must not be scanned either.
 			if ops := spec.Requests(d.Annotations); len(ops) > 0 && ops[0] != spec.Replace {
 				out[spec.HostOf(d)] = fmt.Sprintf("the %s of osd.%d has to finish first", ops[0].Noun(), id)
@@ -134,7 +135,7 @@ func osdMap(ctx context.Context, stored access.Cluster) (m cephosd.Map, why stri
 
 // hasReplacement reports whether a replacement is requested or in progress.
 func hasReplacement(annotations map[string]string) bool {
-	return annotations[spec.ReplaceAnnotation] != "" || annotations[spec.MetadataAnnotation] != "" || annotations[spec.MigrateAnnotation] != "" || spec.Replacing(annotations)
+	return annotations[names.ReplaceAnnotation] != "" || annotations[names.ReplaceMetadataDeviceAnnotation] != "" || annotations[names.MigrateAnnotation] != "" || spec.Replacing(annotations)
 }
 
 // Confirm implements kit.Confirmer.
@@ -149,7 +150,7 @@ func (c *Provisioner) Confirm(ctx context.Context, cl *cephv1.CephCluster, check
 	}
 	selector := client.MatchingLabels{"app": spec.App}
 	if !a.Unlabelled {
-		selector[spec.HostLabel] = a.Host
+		selector[names.FailureDomainLabel] = a.Host
 	}
 	deps, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), selector)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // A node gets no prepare Job while the slot of an OSD under replacement is unknown. An OSD
@@ -35,14 +36,14 @@ func TestUnknownSlots(t *testing.T) {
 		holds       bool
 	}{
 		{"not requested", purged, nil, false},
-		{"requested, still running", runs, []string{spec.ReplaceAnnotation}, false},
-		{"requested, not yet reconciled", purged, []string{spec.ReplaceAnnotation}, true},
-		{"purged by hand, and refused", purged, []string{spec.ReplaceAnnotation, spec.RefusedAnnotation}, false},
-		{"purged by hand, for a metadata device", purged, []string{spec.MetadataAnnotation, spec.RefusedAnnotation}, false},
-		{"its id was lost, and annotations remain", purged, []string{spec.ReplaceAnnotation, spec.RefusedAnnotation, spec.InProgressAnnotation}, true},
-		{"destroyed, and state annotations removed", destroyed, []string{spec.ReplaceAnnotation, spec.RefusedAnnotation}, true},
+		{"requested, still running", runs, []string{names.ReplaceAnnotation}, false},
+		{"requested, not yet reconciled", purged, []string{names.ReplaceAnnotation}, true},
+		{"purged by hand, and refused", purged, []string{names.ReplaceAnnotation, names.ReplaceRefusedAnnotation}, false},
+		{"purged by hand, for a metadata device", purged, []string{names.ReplaceMetadataDeviceAnnotation, names.ReplaceRefusedAnnotation}, false},
+		{"its id was lost, and annotations remain", purged, []string{names.ReplaceAnnotation, names.ReplaceRefusedAnnotation, names.ReplaceInProgressAnnotation}, true},
+		{"destroyed, and state annotations removed", destroyed, []string{names.ReplaceAnnotation, names.ReplaceRefusedAnnotation}, true},
 	} {
-		d := appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(c.id), Labels: map[string]string{"app": spec.App, spec.IDLabel: string(rune('0' + c.id))}, Annotations: map[string]string{}}}
+		d := appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(c.id), Labels: map[string]string{"app": spec.App, names.OSDIDLabel: string(rune('0' + c.id))}, Annotations: map[string]string{}}}
 		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "n1"}
 		for _, a := range c.annotations {
 			d.Annotations[a] = "x"

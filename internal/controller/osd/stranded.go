@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // stranded finds OSDs that can no longer start in their current pod. A briefly disconnected disk
@@ -42,7 +43,7 @@ func (c *Daemons) stranded(ctx context.Context, cl *cephv1.CephCluster, observed
 	}
 	for i := range list.Items {
 		p := &list.Items[i]
-		id, is := down[p.Labels[spec.IDLabel]]
+		id, is := down[p.Labels[names.OSDIDLabel]]
 		if n := observed.Nodes[p.Spec.NodeName]; is && n != nil && kube.NodeReady(n) && cannotStart(p) {
 			observed.Stranded = append(observed.Stranded, Stranded{ID: id, Pod: p})
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -30,7 +31,7 @@ func TestStrandedOSDGetsNewPod(t *testing.T) {
 			s.State.Waiting = &corev1.ContainerStateWaiting{Reason: waiting}
 		}
 		return &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "pod", Labels: map[string]string{"app": spec.App, spec.IDLabel: "0"}},
+			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "pod", Labels: map[string]string{"app": spec.App, names.OSDIDLabel: "0"}},
 			Spec:       corev1.PodSpec{NodeName: "n1"},
 			Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{s}, Conditions: []corev1.PodCondition{
 				{Type: corev1.PodInitialized, Status: corev1.ConditionTrue, LastTransitionTime: at(1)},

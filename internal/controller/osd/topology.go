@@ -11,7 +11,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // topologyConflicts returns, by CRUSH host name, why a host's first OSD must not start. Hosts in
@@ -20,7 +20,7 @@ import (
 func (s *DaemonObserved) topologyConflicts(cl *cephv1.CephCluster, tree cephosd.Tree) map[string]string {
 	placed, pending := hostLocations(tree), map[string]selection.Location{}
 	for _, d := range s.Live { // started, but possibly not in the tree yet
-		if l := selection.ParseLocation(d.Annotations[spec.LocationAnnotation]); placed[l["host"]] == nil {
+		if l := selection.ParseLocation(d.Annotations[names.CrushLocationAnnotation]); placed[l["host"]] == nil {
 			placed[l["host"]] = l
 		}
 	}

@@ -8,15 +8,15 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // upCondition returns the OSDsUp condition, which exists while an OSD is down, stopped, destroyed
 // or purged outside a replacement.
 func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition {
-	c := kit.Condition{Type: "OSDsUp"}
+	c := kit.Condition{Type: names.ConditionOSDsUp}
 	var parts []string
 	add := func(reason, format string, args ...any) {
 		c.Status, c.Reason = metav1.ConditionFalse, cmp.Or(c.Reason, reason)
@@ -36,7 +36,7 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 		case live.Replacing, known.Up:
 		case known.Destroyed:
 			add("OSDDestroyed", "osd.%[1]d was destroyed outside a replacement. To reprovision its wiped or new disk, run `ceph osd purge %[1]d --yes-i-really-mean-it`, "+
-				"`%[2]s delete deployment %[3]s` and `%[2]s annotate --overwrite cephcluster %[4]s %[5]s=$(date +%%s)`", id, kubectl, spec.Name(id), observed.Cluster.Name, plan.RescanAnnotation)
+				"`%[2]s delete deployment %[3]s` and `%[2]s annotate --overwrite cephcluster %[4]s %[5]s=$(date +%%s)`", id, kubectl, spec.Name(id), observed.Cluster.Name, names.RescanAnnotation)
 		case !exists:
 			add("OSDPurged", "osd.%d no longer exists in Ceph: run `%s delete deployment %s`", id, kubectl, spec.Name(id))
 		case live.Stopped:

@@ -23,9 +23,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Reasons of the condition child.ConditionMirroring.
+// Reasons of the condition names.ConditionMirroringReady.
 const (
 	ReasonNotReady        = "PoolNotReady"
 	ReasonNoPeer          = "NoPeer"
@@ -46,7 +47,7 @@ type radosNamespace = cephv1.CephBlockPoolRadosNamespace
 // DefinePools returns the controller of the mirroring of CephBlockPools.
 func DefinePools(r access.Reader, peers *Peers) kit.Definition {
 	return child.Define(r, controller[*cephv1.CephBlockPool]{r, peers, func() *cephv1.CephBlockPool { return &cephv1.CephBlockPool{} }}, kit.Options{
-		Name: "pool-mirroring", Report: kit.SubjectReport("Mirroring"), Gate: ifMirrored, Owns: []kit.Object{&corev1.Secret{}},
+		Name: "pool-mirroring", Report: kit.SharedReport(names.ConditionMirroringReady), Gate: ifMirrored, Owns: []kit.Object{&corev1.Secret{}},
 		Watches: []kit.Watch{{Object: &radosNamespace{}, When: kube.SpecChanged(), Map: func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
 			return []kit.Key{{Namespace: obj.GetNamespace(), Name: obj.(*radosNamespace).Spec.BlockPoolName}}
 		}}},
@@ -56,7 +57,7 @@ func DefinePools(r access.Reader, peers *Peers) kit.Definition {
 // DefineNamespaces returns the controller of the mirroring of CephBlockPoolRadosNamespaces.
 func DefineNamespaces(r access.Reader, peers *Peers) kit.Definition {
 	return child.Define(r, controller[*radosNamespace]{r, peers, func() *radosNamespace { return &radosNamespace{} }}, kit.Options{
-		Name: "namespace-mirroring", Report: kit.SubjectReport("Mirroring"), Gate: ifMirrored,
+		Name: "namespace-mirroring", Report: kit.SharedReport(names.ConditionMirroringReady), Gate: ifMirrored,
 		Watches: []kit.Watch{{Object: &cephv1.CephBlockPool{}, When: kube.Changed(), Map: func(ctx context.Context, cache client.Reader, pool kit.Object) (keys []kit.Key) {
 			// The cache fails only before its first sync, which enqueues every object anyway.
 			list, _ := mirroredNamespaces(ctx, cache, pool.GetNamespace(), pool.GetName())
@@ -103,7 +104,7 @@ func ifMirrored(obj kit.Object) *kit.Plan {
 	if f := fieldsOf(obj); f.enabled || f.managed() {
 		return nil
 	}
-	return &kit.Plan{Conditions: []kit.Condition{{Type: child.ConditionMirroring}}}
+	return &kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionMirroringReady}}}
 }
 
 // target is the desired mirroring of a pool or namespace.

@@ -22,9 +22,6 @@ import (
 
 const app = "rook-ceph-rbd-mirror"
 
-// ConditionIgnored is present on a CephRBDMirror that sets the deprecated spec.peers.
-const ConditionIgnored = "SettingsIgnored"
-
 // DefineDaemons returns the CephRBDMirror controller.
 func DefineDaemons(r access.Reader) kit.Definition {
 	return child.Define(r, daemonController{r}, kit.Options{Watches: daemons.Watches(app, &cephv1.CephRBDMirrorList{}, kube.ToAll(&cephv1.CephRBDMirrorList{}))})
@@ -74,7 +71,7 @@ func (daemonController) Plan(obj *cephv1.CephRBDMirror, _ access.Cluster, s daem
 	if s.Rival != "" {
 		return child.Conflict("metadata.name", "CephRBDMirror %s already runs this cluster's daemons; delete this one and raise spec.count there", s.Rival)
 	}
-	p, status, ignored := s.Plan(), obj.DeepCopy(), kit.Condition{Type: ConditionIgnored}
+	p, status, ignored := s.Plan(), obj.DeepCopy(), kit.Condition{Type: names.ConditionSettingsIgnored}
 	status.Status.Cephx.Daemon = s.KeyStatus(obj.Status.Cephx.Daemon)
 	if fields := unhandled.OfChild(obj); len(fields) > 0 {
 		ignored.Status, ignored.Reason, ignored.Message = metav1.ConditionTrue, "Deprecated", unhandled.Join(fields)

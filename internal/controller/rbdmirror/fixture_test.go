@@ -22,12 +22,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/rbd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/controller/block"
 	"github.com/castellan-storage/castellan/internal/controller/csi/poolmapping"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -213,7 +213,7 @@ func replicates(from, to string) kittest.Act {
 }
 
 func expect(obj kit.Object, reason string, words ...string) kittest.Act {
-	return childtest.Expect(obj, child.ConditionMirroring, reason, words...)
+	return childtest.Expect(obj, names.ConditionMirroringReady, reason, words...)
 }
 
 func unmirrored(obj kit.Object) kittest.Act {

@@ -26,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/csi/poolmapping"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const succeeded = kit.ReasonSucceeded
@@ -41,7 +42,7 @@ func TestPoolLifecycle(t *testing.T) {
 			return nil
 		}),
 		addSecret(), expect(p, succeeded), has(`p: image to "" [{1h 14:00:00}], 0 images, 1 peers west rx-tx`), replicates("rook-ceph", "west-ceph"),
-		ct.Expect(p, ConditionHealthy, ReasonDaemons, "CephRBDMirror"),
+		ct.Expect(p, names.ConditionMirroringHealthy, ReasonDaemons, "CephRBDMirror"),
 		ct.ByHand(rbd.AddSchedule("p", rbd.Level{WholePool: true}, rbd.Schedule{Interval: "1d"})),
 		setPool(paired+", snapshotSchedules: [{interval: 5m}]"), has("[{5m } {1d }]"),
 		setToken("west", peerKey+"-2"), has("127.0.0.1:13"), setSecret("direction", "rx-only"), has("west rx-only"),
@@ -55,7 +56,7 @@ func TestNamespaceLifecycle(t *testing.T) {
 	withCrashes(t, ct.Together(addSecret(), ct.Create(pool("")), ct.Create(n)), expect(n, kit.ReasonInvalidSpec, "spec.mirroring.enabled"),
 		setPool("enabled: true, mode: init-only, peers: {secretNames: [west]}"), expect(n, ReasonPeerDisabled, "p/copy"), has("p: init-only", `p/ns: image to "copy" [{1h }]`),
 		atPeer(rbd.SetMirroring(there, images.ModeImage, "ns")), expect(n, succeeded),
-		ct.Expect(ct.Cluster(), poolmapping.Condition, poolmapping.ReasonProfile, poolmapping.ProfileAnnotation),
+		ct.Expect(ct.Cluster(), names.ConditionCSIPoolsMapped, poolmapping.ReasonProfile, names.PeerClientProfileAnnotation),
 		atPeer(saveRecord{"p", rbd.Level{Namespace: "copy"}, record{Profile: "custom"}}), replicates("tenant", "custom"),
 		ct.Gone(parse[csiv1.ClientProfileReplication]("rook-ceph-mirrored-pools", "")),
 		setNamespace("mirroring: {mode: pool, remoteNamespace: <implicit>}"), has(`p/ns: pool to "" []`), expect(n, ReasonPeerDisabled),
@@ -194,14 +195,14 @@ func TestAdoptPool(t *testing.T) {
 // The fake counts a subprocess as a change in Ceph.
 func TestSteadyStateWith100Pools(t *testing.T) {
 	f, ctx := newFixture(t), t.Context()
-	var names []string
+	var pools []string
 	for i := range 100 {
-		names = append(names, "p"+strconv.Itoa(i))
+		pools = append(pools, "p"+strconv.Itoa(i))
 	}
-	f.Ceph.AddRBDPools(names...)
-	west(f).AddRBDPools(names...)
+	f.Ceph.AddRBDPools(pools...)
+	west(f).AddRBDPools(pools...)
 	err := addSecret().Do(ctx, f.World)
-	for _, name := range names {
+	for _, name := range pools {
 		p, enable := pool(paired+", snapshotSchedules: [{interval: 1h}]"), rbd.SetMirroring(images.Location{Pool: name}, images.ModeImage, "")
 		p.Name = name
 		err = errors.Join(err, enable.Do(ctx, f.Ceph), enable.Do(ctx, west(f)), f.Client.Create(ctx, p))
@@ -209,7 +210,7 @@ func TestSteadyStateWith100Pools(t *testing.T) {
 		err = errors.Join(err, f.Client.Status().Update(ctx, p))
 	}
 	f.World.Drivers = f.World.Drivers[2:] // package block has its own test
-	err = errors.Join(err, ct.Together(ct.ReconcileFor(5), ct.Expect(ct.Cluster(), poolmapping.Condition, poolmapping.ReasonMapped, "100 ")).Do(ctx, f.World))
+	err = errors.Join(err, ct.Together(ct.ReconcileFor(5), ct.Expect(ct.Cluster(), names.ConditionCSIPoolsMapped, poolmapping.ReasonMapped, "100 ")).Do(ctx, f.World))
 	west(f).Reset()
 	f.World.Env.Clock = clocktesting.NewFakePassiveClock(time.Now().Add(time.Hour))
 	if err = errors.Join(err, ct.Steady().Do(ctx, f.World)); err != nil || west(f).Counters().Mutations > 0 {
@@ -273,7 +274,7 @@ func TestDaemonLifecycle(t *testing.T) {
 		ct.Edit(m, func(m *cephv1.CephRBDMirror) {
 			m.Spec = parse[cephv1.CephRBDMirror]("", "count: 3, priorityClassName: high, peers: {secretNames: [west]}").Spec
 		}),
-		replicas(3), ct.Runs(name, "high"), ct.Expect(m, ConditionIgnored, "Deprecated", "spec.peers"),
+		replicas(3), ct.Runs(name, "high"), ct.Expect(m, names.ConditionSettingsIgnored, "Deprecated", "spec.peers"),
 		ct.Delete(m), ct.Gone(m), ct.Gone(d), ct.Gone(secret(name + "-keyring")),
 	}})
 }

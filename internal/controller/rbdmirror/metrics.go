@@ -8,8 +8,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Metrics exports the mirroring status of the cached pools and namespaces. It keeps no state, so series
@@ -61,7 +61,7 @@ func collect(out chan<- prometheus.Metric, obj kit.Object) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(value), append([]string{obj.GetNamespace(), kit.KindOf(obj), obj.GetName()}, labels...)...)
 	}
 	var healthy int64
-	if cephv1.IsConditionTrue(f.conditions, child.ConditionMirroring) && cephv1.IsConditionTrue(f.conditions, ConditionHealthy) {
+	if cephv1.IsConditionTrue(f.conditions, names.ConditionMirroringReady) && cephv1.IsConditionTrue(f.conditions, names.ConditionMirroringHealthy) {
 		healthy = 1
 	}
 	gauge(healthyMetric, healthy)

@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
 )
@@ -125,7 +126,7 @@ func (s state) planMode(wasPaired bool) (p kit.Plan) {
 	case have.Mode == s.Mode && !moved:
 		return p
 	case !s.ownsMode() || !s.Level.WholePool && s.Local.Pool.Mode == images.ModeDisabled:
-		p.Wait = &kit.Wait{Reason: ReasonNotReady, Message: "see the condition " + child.ConditionMirroring + " of CephBlockPool " + s.Pool.Name, For: 5 * time.Second}
+		p.Wait = &kit.Wait{Reason: ReasonNotReady, Message: "see the condition " + names.ConditionMirroringReady + " of CephBlockPool " + s.Pool.Name, For: 5 * time.Second}
 	case s.starting() && s.PeerProblem != nil: // the peer may still be paired with a pool that was lost
 		p.Wait = s.PeerProblem
 	case s.starting() && wasPaired && s.Remote == nil:

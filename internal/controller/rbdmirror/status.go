@@ -18,15 +18,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
-	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/csi/handle"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// ConditionHealthy reports whether images are being copied. It is absent without a peer.
-const ConditionHealthy = "MirroringHealthy"
-
-// Reasons of ConditionHealthy.
+// Reasons of names.ConditionMirroringHealthy.
 const (
 	ReasonHealthy    = "Replicating"
 	ReasonSplitBrain = "SplitBrain"
@@ -65,7 +62,7 @@ func forget(obj kit.Object) kit.Plan {
 		delete(pool.Status.Info, blocknames.InfoToken)
 		pool.Status.Cephx = cephv1.PeerTokenCephxStatus{}
 	}
-	return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: child.ConditionMirroring}, {Type: ConditionHealthy}}}
+	return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: names.ConditionMirroringReady}, {Type: names.ConditionMirroringHealthy}}}
 }
 
 // report returns the status. Its timestamps move only with the results, so polling writes nothing.
@@ -83,7 +80,7 @@ func (s state) report(obj kit.Object, cluster access.Cluster) kit.Plan {
 	update(f.info, s.info(f.lastInfo().Remote), s.Now, func(v *cephv1.MirroringInfoSpec, t string) { v.LastChecked, v.LastChanged = t, t })
 	if check.Disabled {
 		*f.status, *f.schedules = nil, nil
-		return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: ConditionHealthy}}, Next: slowPoll}
+		return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: names.ConditionMirroringHealthy}}, Next: slowPoll}
 	}
 	status, condition := s.health(ptr.Deref(*f.status, cephv1.MirroringStatusSpec{}))
 	update(f.status, status, s.Now, func(v *cephv1.MirroringStatusSpec, t string) { v.LastChecked, v.LastChanged = t, t })
@@ -262,7 +259,7 @@ func (s state) health(last cephv1.MirroringStatusSpec) (cephv1.MirroringStatusSp
 		// A daemon that loses its peer may drop the time from its reports, just when it matters.
 		status.LastSyncedSnapshot, status.OldestImage = last.LastSyncedSnapshot, last.OldestImage
 	}
-	c := kit.Condition{Type: ConditionHealthy, Status: metav1.ConditionFalse}
+	c := kit.Condition{Type: names.ConditionMirroringHealthy, Status: metav1.ConditionFalse}
 	switch {
 	case len(s.Local.Pool.Peers) == 0:
 		c.Status = ""

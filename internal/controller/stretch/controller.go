@@ -17,13 +17,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
-)
-
-// Conditions of a stretch cluster. The second is present only while it is true.
-const (
-	conditionReady    = "StretchReady"
-	conditionDegraded = "StretchDegraded"
 )
 
 // Controller reconciles the stretch mode of CephClusters.
@@ -31,13 +26,13 @@ type Controller struct{ access.Reader }
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
-	return kit.Options{Name: "stretch", Gate: gate, When: access.When(), Report: kit.SubjectReport("Stretch")}
+	return kit.Options{Name: "stretch", Gate: gate, When: access.When(), Report: kit.SharedReport(names.ConditionStretchReady)}
 }
 
 func gate(obj kit.Object) *kit.Plan {
 	cl, ok := obj.(*cephv1.CephCluster)
 	if !ok || !cl.Spec.IsStretchCluster() || cl.Spec.External.Enable {
-		return &kit.Plan{Conditions: []kit.Condition{{Type: conditionReady}, {Type: conditionDegraded}}}
+		return &kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionStretchReady}, {Type: names.ConditionStretchDegraded}}}
 	}
 	if err := zones.Validate(&cl.Spec); err != nil {
 		return &kit.Plan{Err: err}

@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
 )
@@ -29,7 +30,7 @@ const (
 
 // Plan implements kit.Controller.
 func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
-	p := kit.Plan{Next: pollSteady, Conditions: []kit.Condition{{Type: conditionDegraded}}}
+	p := kit.Plan{Next: pollSteady, Conditions: []kit.Condition{{Type: names.ConditionStretchDegraded}}}
 	sites := s.sites()
 	topology := cmp.Or(s.misplaced(), s.tooSmall(sites))
 	_, hasRule := s.rule()
@@ -39,7 +40,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 		p.Do = []kit.Action{pools.AddRule{Rule: s.newRule(cmp.Or(cl.Spec.Storage.Config[storageconfig.CrushRoot], "default"))}}
 	case s.Map.StretchMode.Enabled:
 		if w := cmp.Or(s.outage(sites), topology, s.unbalanced(sites, tolerance), s.ruleDiffers(), s.unprotectedPool(), s.externalMon(cl)); w != nil {
-			p.Conditions[0] = kit.Condition{Type: conditionDegraded, Status: metav1.ConditionTrue, Reason: w.Reason, Message: w.Message}
+			p.Conditions[0] = kit.Condition{Type: names.ConditionStretchDegraded, Status: metav1.ConditionTrue, Reason: w.Reason, Message: w.Message}
 		}
 	default:
 		allowed := 0.0

@@ -20,6 +20,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
@@ -31,10 +32,6 @@ const (
 	SecretCephFSProvisioner = "rook-csi-cephfs-provisioner"
 	SecretCephFSNode        = "rook-csi-cephfs-node"
 )
-
-// ClusterAnnotation on a CephConnection names the CephCluster that it connects to, as
-// namespace/name.
-const ClusterAnnotation = "castellan.ceph.io/ceph-cluster"
 
 // Cluster holds the CephCluster settings that profiles need.
 type Cluster struct {
@@ -158,9 +155,9 @@ func (c Cluster) Connection(monitors []string, affinity *csiv1.ReadAffinitySpec,
 		ObjectMeta: c.meta(c.Namespace),
 		Spec:       csiv1.CephConnectionSpec{Monitors: monitors, ReadAffinity: affinity, RbdMirrorDaemonCount: mirrors},
 	}
-	obj.Annotations = map[string]string{ClusterAnnotation: fmt.Sprintf("%s/%s", c.Namespace, c.Name)}
+	obj.Annotations = map[string]string{names.CephClusterAnnotation: fmt.Sprintf("%s/%s", c.Namespace, c.Name)}
 	for key, options := range map[string]map[string]string{
-		clusterconfig.KernelMountOptionsAnnotation: c.Kernel, clusterconfig.FuseMountOptionsAnnotation: c.Fuse,
+		names.KernelMountOptionsAnnotation: c.Kernel, names.FuseMountOptionsAnnotation: c.Fuse,
 	} {
 		if len(options) > 0 {
 			obj.Annotations[key] = clusterconfig.MountOptions(options)

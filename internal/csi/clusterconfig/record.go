@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Record is one client profile as the drivers read it. Field order is the order
@@ -82,13 +83,6 @@ type RemotePool struct {
 	PoolID string `json:"poolID"`
 }
 
-// CephConnection annotations with the cluster's comma-separated CephFS mount options. They apply
-// to every profile of the connection that sets none.
-const (
-	KernelMountOptionsAnnotation = "castellan.ceph.io/kernel-mount-options"
-	FuseMountOptionsAnnotation   = "castellan.ceph.io/fuse-mount-options"
-)
-
 // Build creates the record of a profile. replication is the one that is in effect for the profile,
 // or nil.
 func Build(profile *csiv1.ClientProfile, connection *csiv1.CephConnection, replication *csiv1.ClientProfileReplication) Record {
@@ -99,8 +93,8 @@ func Build(profile *csiv1.ClientProfile, connection *csiv1.CephConnection, repli
 	if fs := profile.Spec.CephFs; fs != nil {
 		r.CephFS = CephFS{
 			SubvolumeGroup:             fs.SubVolumeGroup,
-			KernelMountOptions:         orElse(MountOptions(fs.KernelMountOptions), connection.Annotations[KernelMountOptionsAnnotation]),
-			FuseMountOptions:           orElse(MountOptions(fs.FuseMountOptions), connection.Annotations[FuseMountOptionsAnnotation]),
+			KernelMountOptions:         orElse(MountOptions(fs.KernelMountOptions), connection.Annotations[names.KernelMountOptionsAnnotation]),
+			FuseMountOptions:           orElse(MountOptions(fs.FuseMountOptions), connection.Annotations[names.FuseMountOptionsAnnotation]),
 			RadosNamespace:             deref(fs.RadosNamespace),
 			ControllerPublishSecretRef: controllerSecret(fs.CephCsiSecrets),
 		}

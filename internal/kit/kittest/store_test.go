@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/envtestx"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 var server = envtestx.Server{NoRepositoryCRDs: true}
@@ -240,7 +241,7 @@ func (s *script) statuses() {
 	s.result("patch the status", s.c.Status().Patch(s, d, client.RawPatch(types.MergePatchType, []byte(`{"status":{"readyReplicas":7},"metadata":{"labels":{"x":"y"}}}`))))
 	s.say("ready %d, label %q", d.Status.ReadyReplicas, d.Labels["x"])
 	list := &appsv1.DeploymentList{}
-	s.result("list", s.c.List(s, list, client.InNamespace(s.ns), client.MatchingLabels{kube.OwnedLabel: "true"}))
+	s.result("list", s.c.List(s, list, client.InNamespace(s.ns), client.MatchingLabels{names.OwnedLabel: "true"}))
 	s.say("%d owned Deployments", len(list.Items))
 	u := &unstructured.UnstructuredList{}
 	u.SetAPIVersion("v1")

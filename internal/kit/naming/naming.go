@@ -15,10 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
-// WritesDisksLabel is on a Job that writes to a node's disks, and on its pods. Its value is the node's
-// hostname label. kit creates such a Job only while its namespace has no other for that node.
-const WritesDisksLabel = "castellan.ceph.io/writes-disks"
-
 // MaxLabel is the longest label value, and the longest name that is usable as one
 // (RFC 1123 label).
 const MaxLabel = validation.LabelValueMaxLength

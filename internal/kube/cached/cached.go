@@ -16,12 +16,13 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Options limits the cache of common kinds to the operator's objects. Pods lack the owned label, so
 // they are selected by their cluster label. No namespaces means all.
 func Options(namespaces ...string) cache.Options {
-	ofClusters, err := labels.Parse("rook_cluster")
+	ofClusters, err := labels.Parse(names.ClusterLabel)
 	if err != nil {
 		panic("selecting pods: " + err.Error()) // the selector is a constant
 	}

@@ -19,6 +19,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -66,7 +67,7 @@ func TestRepair(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			problem := obj.(client.Object).GetAnnotations()[kube.UnreadableAnnotation]
+			problem := obj.(client.Object).GetAnnotations()[names.UnreadableAnnotation]
 			if !strings.HasPrefix(problem, tc.problem) || (problem == "") != (tc.problem == "") {
 				t.Errorf("the problem is %q, want %q", problem, tc.problem)
 			}
@@ -122,7 +123,7 @@ func TestWatchDeliversEachEventAtOnce(t *testing.T) {
 	const depth = 10000 - 2 // encoding/json's limit, less the object and its spec
 	deepest := `{"spec":{"quotas":` + strings.Repeat("[", depth) + strings.Repeat("]", depth) + "}," + manifest(user)[1:]
 	for _, tc := range [][2]string{
-		{manifest(user + `, spec: 1`), kube.UnreadableAnnotation}, {deepest, kube.UnreadableAnnotation}, {`{"kind":"Status","code":410}`, "410"},
+		{manifest(user + `, spec: 1`), names.UnreadableAnnotation}, {deepest, names.UnreadableAnnotation}, {`{"kind":"Status","code":410}`, "410"},
 	} {
 		go func() { _, _ = fmt.Fprintf(to, `{"type":"ADDED","object":%s}`, tc[0]) }()
 		if line, err := events.ReadString('\n'); err != nil || !strings.Contains(line, `"type":"ADDED"`) || !strings.Contains(line, tc[1]) {

@@ -17,7 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/validate"
 )
 
@@ -62,7 +62,7 @@ func (d *Decoder) Repair(raw []byte) []byte {
 		annotations, _ := metadata["annotations"].(object)
 		marked := object{}
 		maps.Copy(marked, annotations)
-		marked[kube.UnreadableAnnotation], metadata["annotations"] = problem, marked
+		marked[names.UnreadableAnnotation], metadata["annotations"] = problem, marked
 	}
 	return encode(obj)
 }

@@ -3,6 +3,7 @@ package discover
 import (
 	"context"
 
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/statusmap"
 )
 
@@ -20,7 +21,7 @@ func MapName(node string) string { return "local-device-" + node }
 
 // Map returns the ConfigMap for a device list. The operator's cache selects on the "owned" label.
 func Map(namespace, node string, devices []byte) map[string]any {
-	labels := map[string]any{"app": App, "castellan.ceph.io/owned": "true"}
+	labels := map[string]any{"app": App, names.OwnedLabel: "true"}
 	if len(node) <= maxLabel {
 		labels[NodeLabel] = node
 	}

@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -177,7 +178,7 @@ func placementGroups(s status.Status) Check {
 func reconciled(cl *cephv1.CephCluster) Check {
 	var problems []string
 	for _, c := range plugin.Conditions(cl) {
-		if (c.Type == "Ready" || c.Type == "Degraded") && plugin.IsProblem(c.Type, c.Status) {
+		if (c.Type == names.ConditionReady || c.Type == names.ConditionDegraded) && names.IsProblem(c.Type, c.Status) {
 			problems = append(problems, c.Reason+": "+c.Message)
 		}
 	}

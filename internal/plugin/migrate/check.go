@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
 	"github.com/castellan-storage/castellan/internal/settings"
@@ -100,7 +101,7 @@ func (in *Installation) Check() Report {
 		if !obj.GetDeletionTimestamp().IsZero() {
 			r.Unfinished.add(obj, true, "it is being deleted, and Castellan would go on with that; finish the deletion or restore it")
 		} else if kube.Skipped(obj) {
-			r.Unfinished.add(obj, false, "it is not adopted while it has the label %s", kube.SkipLabel)
+			r.Unfinished.add(obj, false, "it is not adopted while it has the label %s", names.DoNotReconcileLabel)
 		} else if kit.Unreconciled(obj) {
 			r.Unfinished.add(obj, true, "Rook has not finished applying generation %d of its spec; wait for that, or fix the spec", obj.GetGeneration())
 		}
@@ -148,7 +149,7 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 		}
 	}
 	for _, d := range all[*appsv1.Deployment](in, cl.Namespace) {
-		if r, _ := osdspec.RookRecord(d); d.Labels[osdspec.PVCLabel] != "" && r.Volumes == nil && rollout.Foreign(d) {
+		if r, _ := osdspec.RookRecord(d); d.Labels[names.PVCLabel] != "" && r.Volumes == nil && rollout.Foreign(d) {
 			f.add(d, true, "only raw-mode OSDs on PVCs are adopted, and this one is in LVM mode or has an unknown pod layout; have Rook replace it first")
 		}
 	}
@@ -288,18 +289,18 @@ func (in *Installation) checkWorkloads(cl *cephv1.CephCluster, f *findings) {
 		}
 	}
 	for _, d := range all[*appsv1.Deployment](in, cl.Namespace) {
-		replacing := slices.ContainsFunc(slices.Collect(maps.Keys(d.Annotations)), func(key string) bool { return strings.HasPrefix(key, osdspec.ReplaceAnnotation) })
+		replacing := slices.ContainsFunc(slices.Collect(maps.Keys(d.Annotations)), func(key string) bool { return strings.HasPrefix(key, names.ReplaceAnnotation) })
 		switch {
 		case !strings.HasPrefix(d.Name, "rook-ceph-"):
 		case replacing:
-			f.add(d, true, "its disk is being replaced (annotations %s*); finish or cancel the replacement", osdspec.ReplaceAnnotation)
+			f.add(d, true, "its disk is being replaced (annotations %s*); finish or cancel the replacement", names.ReplaceAnnotation)
 		case strings.HasSuffix(d.Name, "-maintenance"):
 			f.add(d, true, "the daemon is in maintenance; end it with `kubectl rook-ceph maintenance stop`")
 		case strings.HasSuffix(d.Name, "-canary"):
 			f.add(d, true, "a mon is being placed; let Rook finish")
 		case kube.Skipped(d):
-			f.add(d, true, "it has the label %s; finish the manual work and remove the label", kube.SkipLabel)
-		case ptr.Deref(d.Spec.Replicas, 1) > 0 || d.Labels["rook_cluster"] == "":
+			f.add(d, true, "it has the label %s; finish the manual work and remove the label", names.DoNotReconcileLabel)
+		case ptr.Deref(d.Spec.Replicas, 1) > 0 || d.Labels[names.ClusterLabel] == "":
 		case d.Labels["app"] == osdspec.App:
 			f.add(d, false, "it is scaled to 0, and stays so")
 		default:

@@ -52,10 +52,10 @@ func (in *Installation) checkDaemons(cl *cephv1.CephCluster, r *Report) {
 func (in *Installation) container(cl *cephv1.CephCluster, d *appsv1.Deployment) corev1.Container {
 	daemon := names.DaemonOfApp(d.Labels["app"])
 	if daemon.Type == names.OSD {
-		if d.Labels[osdspec.PVCLabel] == "" {
-			return corev1.Container{Name: "osd", Resources: osdspec.Resources(&cl.Spec, d.Labels[osdspec.ClassLabel], d.Labels[osdspec.HostLabel])}
+		if d.Labels[names.PVCLabel] == "" {
+			return corev1.Container{Name: "osd", Resources: osdspec.Resources(&cl.Spec, d.Labels[names.DeviceClassLabel], d.Labels[names.FailureDomainLabel])}
 		}
-		return corev1.Container{Name: "osd", Resources: osdspec.SetPodOf(&cl.Spec, d.Labels[osdspec.SetLabel], d.Labels[osdspec.ClassLabel], d).Resources}
+		return corev1.Container{Name: "osd", Resources: osdspec.SetPodOf(&cl.Spec, d.Labels[names.DeviceSetLabel], d.Labels[names.DeviceClassLabel], d).Resources}
 	}
 	if daemon.OwnerKind == "" {
 		return corev1.Container{Name: daemon.Container, Resources: cl.Spec.Resources[string(daemon.Type)]}

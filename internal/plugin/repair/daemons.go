@@ -28,15 +28,13 @@ import (
 	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 const (
-	// heldAnnotation marks a Deployment that the plugin has stopped. It lists what to preserve.
-	heldAnnotation = "castellan.ceph.io/held"
-	wasStopped     = "stopped"
-	wasLabeled     = "labeled"
+	wasStopped = "stopped"
+	wasLabeled = "labeled"
 	// copySuffix ends the name of a maintenance Deployment, as with Rook's plugin.
 	copySuffix = "-maintenance"
 	// parallel limits concurrent requests.
@@ -127,14 +125,16 @@ func (c cluster) pods(ctx context.Context) (map[string][]corev1.Pod, error) {
 		if strings.HasPrefix(pod.Name, name+copySuffix+"-") {
 			name += copySuffix
 		}
-		if pod.Status.Phase != corev1.PodFailed && pod.Status.Phase != corev1.PodSucceeded && pod.Labels[monspec.CanaryLabel] == "" {
+		if pod.Status.Phase != corev1.PodFailed && pod.Status.Phase != corev1.PodSucceeded && pod.Labels[names.MonCanaryLabel] == "" {
 			pods[name] = append(pods[name], pod)
 		}
 	}
 	return pods, nil
 }
 
-func held(d *appsv1.Deployment) bool { return metav1.HasAnnotation(d.ObjectMeta, heldAnnotation) }
+func held(d *appsv1.Deployment) bool {
+	return metav1.HasAnnotation(d.ObjectMeta, names.StoppedForRepairAnnotation)
+}
 
 func stopped(d *appsv1.Deployment) bool { return ptr.Deref(d.Spec.Replicas, 1) == 0 }
 
@@ -146,13 +146,13 @@ func (c cluster) hold(ctx context.Context, daemons ...*appsv1.Deployment) error 
 			if stopped(d) {
 				was = append(was, wasStopped)
 			}
-			if metav1.HasLabel(d.ObjectMeta, kube.SkipLabel) {
+			if metav1.HasLabel(d.ObjectMeta, names.DoNotReconcileLabel) {
 				was = append(was, wasLabeled)
 			}
 			if !held(d) {
-				metav1.SetMetaDataAnnotation(&d.ObjectMeta, heldAnnotation, strings.Join(was, ","))
+				metav1.SetMetaDataAnnotation(&d.ObjectMeta, names.StoppedForRepairAnnotation, strings.Join(was, ","))
 			}
-			d.Labels[kube.SkipLabel], d.Spec.Replicas = "true", new(int32(0))
+			d.Labels[names.DoNotReconcileLabel], d.Spec.Replicas = "true", new(int32(0))
 			return nil
 		})
 	})
@@ -160,7 +160,7 @@ func (c cluster) hold(ctx context.Context, daemons ...*appsv1.Deployment) error 
 
 // asBefore is the argument of release that starts only daemons that hold has stopped.
 func asBefore(d *appsv1.Deployment) bool {
-	return held(d) && !strings.Contains(d.Annotations[heldAnnotation], wasStopped)
+	return held(d) && !strings.Contains(d.Annotations[names.StoppedForRepairAnnotation], wasStopped)
 }
 
 func always(*appsv1.Deployment) bool { return true }
@@ -179,10 +179,10 @@ func (c cluster) release(ctx context.Context, start func(*appsv1.Deployment) boo
 			if start(d) {
 				d.Spec.Replicas = new(int32(1))
 			}
-			if held(d) && !strings.Contains(d.Annotations[heldAnnotation], wasLabeled) {
-				delete(d.Labels, kube.SkipLabel)
+			if held(d) && !strings.Contains(d.Annotations[names.StoppedForRepairAnnotation], wasLabeled) {
+				delete(d.Labels, names.DoNotReconcileLabel)
 			}
-			delete(d.Annotations, heldAnnotation)
+			delete(d.Annotations, names.StoppedForRepairAnnotation)
 			return nil
 		})
 	})
@@ -226,10 +226,10 @@ func maintenanceCopy(d *appsv1.Deployment) *appsv1.Deployment {
 		ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: d.Name + copySuffix, Labels: maps.Clone(d.Labels), OwnerReferences: d.OwnerReferences},
 		Spec:       *d.Spec.DeepCopy(),
 	}
-	m.Labels[kube.SkipLabel], m.Spec.Replicas = "true", new(int32(1))
+	m.Labels[names.DoNotReconcileLabel], m.Spec.Replicas = "true", new(int32(1))
 	pod := &m.Spec.Template.Spec
 	// A ready pod would count as a working daemon in the disruption budgets.
-	pod.ReadinessGates = []corev1.PodReadinessGate{{ConditionType: "castellan.ceph.io/serving"}}
+	pod.ReadinessGates = []corev1.PodReadinessGate{{ConditionType: names.ServingReadinessGate}}
 	pod.ShareProcessNamespace = new(!pod.HostPID) // as PID 1, sleep would ignore SIGTERM
 	// This one refuses a lost store or, in Rook's pods, creates an empty one.
 	pod.InitContainers = slices.DeleteFunc(pod.InitContainers, func(c corev1.Container) bool { return c.Name == monspec.StoreContainer })

@@ -21,7 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -64,7 +64,7 @@ func RecoverKeys(ctx context.Context, p *plugin.Plugin, w plugin.Target) (none p
 func (c cluster) saveKeys(ctx context.Context, secret *corev1.Secret, id identity.Identity) error {
 	// The backup may predate the first rotation, until which the operator trusts some Secrets.
 	record := &corev1.ConfigMap{ObjectMeta: c.meta(cephx.RotationMap), Data: map[string]string{cephx.RotationKey: "{}"}}
-	record.Labels = map[string]string{kube.OwnedLabel: "true"}
+	record.Labels = map[string]string{names.OwnedLabel: "true"}
 	record.OwnerReferences = []metav1.OwnerReference{pods.Owner(c.object)}
 	if err := c.Client.Create(ctx, record); client.IgnoreAlreadyExists(err) != nil {
 		return err
@@ -86,7 +86,7 @@ func (c cluster) markStoppedOSDsDown(ctx context.Context) error {
 		// Unlike the pod's condition, this does not change when a node is merely unreachable.
 		stopped := slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == "osd" && !s.Ready })
 		if stopped && pod.Status.Phase != corev1.PodFailed && pod.Status.Phase != corev1.PodSucceeded {
-			ids = append(ids, pod.Labels[osdspec.IDLabel])
+			ids = append(ids, pod.Labels[names.OSDIDLabel])
 		}
 	}
 	if len(ids) == 0 {

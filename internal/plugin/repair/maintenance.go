@@ -16,11 +16,11 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
-	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -37,10 +37,10 @@ func Daemons(ctx context.Context, p *plugin.Plugin, w plugin.Target) ([]string, 
 		return nil, err
 	}
 	all, err := c.daemons(ctx, monspec.App, osdspec.App)
-	return names(all), err
+	return deploymentNames(all), err
 }
 
-func names(daemons []*appsv1.Deployment) (list []string) {
+func deploymentNames(daemons []*appsv1.Deployment) (list []string) {
 	for _, d := range daemons {
 		list = append(list, d.Name)
 	}
@@ -62,9 +62,9 @@ func find(ctx context.Context, p *plugin.Plugin, w plugin.Target, name string) (
 	if err = cmp.Or(err, m.noRepair()); err != nil {
 		return m, err
 	}
-	i := slices.Index(names(all), "rook-ceph-"+strings.NewReplacer("rook-ceph-", "", copySuffix, "", ".", "-").Replace(name))
+	i := slices.Index(deploymentNames(all), "rook-ceph-"+strings.NewReplacer("rook-ceph-", "", copySuffix, "", ".", "-").Replace(name))
 	if i < 0 {
-		return m, fmt.Errorf("there is no mon or OSD %q in namespace %s; there are %s", name, m.namespace, cmp.Or(kit.Few(names(all)), "none"))
+		return m, fmt.Errorf("there is no mon or OSD %q in namespace %s; there are %s", name, m.namespace, cmp.Or(kit.Few(deploymentNames(all)), "none"))
 	}
 	m.daemon = all[i]
 	m.copied, err = kube.Lookup[appsv1.Deployment](ctx, p.Client, m.key(m.daemon.Name+copySuffix))
@@ -72,7 +72,7 @@ func find(ctx context.Context, p *plugin.Plugin, w plugin.Target, name string) (
 }
 
 func (c cluster) noRepair() error {
-	if command := c.object.Annotations[endpoints.RepairAnnotation]; command != "" {
+	if command := c.object.Annotations[names.MonRepairAnnotation]; command != "" {
 		return fmt.Errorf("the repair `mons %s` is unfinished: run it again, or run `mons abort`", command)
 	}
 	return nil

@@ -24,13 +24,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
-
-// progressAnnotation on the CephCluster holds a progress.
-const progressAnnotation = endpoints.RepairAnnotation + "-progress"
 
 // MonRepair holds the arguments of restore-quorum and rebuild.
 type MonRepair struct {
@@ -112,9 +110,9 @@ func loadRepair(ctx context.Context, p *plugin.Plugin, w plugin.Target) (r *monR
 	if r.cluster, err = open(ctx, p, w); err != nil {
 		return nil, err
 	}
-	if saved := r.object.Annotations[progressAnnotation]; saved != "" {
+	if saved := r.object.Annotations[names.MonRepairProgressAnnotation]; saved != "" {
 		if err := json.Unmarshal([]byte(saved), &r.progress); err != nil {
-			return nil, fmt.Errorf("reading the annotation %s of the CephCluster: %w", progressAnnotation, err)
+			return nil, fmt.Errorf("reading the annotation %s of the CephCluster: %w", names.MonRepairProgressAnnotation, err)
 		}
 	}
 	if err := p.Require(ctx, r.namespace, "patch cephclusters.ceph.rook.io", "get,create,patch,delete deployments.apps", "list,delete pods", "create pods/exec",
@@ -135,7 +133,7 @@ func loadRepair(ctx context.Context, p *plugin.Plugin, w plugin.Target) (r *monR
 
 // keep separates the Deployment of Mon from the others.
 func (r *monRepair) keep() error {
-	i := slices.Index(names(r.others), monspec.Name(r.Mon))
+	i := slices.Index(deploymentNames(r.others), monspec.Name(r.Mon))
 	if _, listed := r.list.Mons[r.Mon]; !listed || i < 0 {
 		return fmt.Errorf("there is no mon %q with a Deployment; the mons are %s", r.Mon, r.list.Members())
 	}
@@ -151,7 +149,7 @@ func RecoverMons(ctx context.Context, p *plugin.Plugin, w plugin.Target, want Mo
 		return none, err
 	}
 	for _, id := range want.Skip {
-		if !slices.Contains(names(r.osds), osdspec.Name(id)) {
+		if !slices.Contains(deploymentNames(r.osds), osdspec.Name(id)) {
 			return none, fmt.Errorf("--skip-osd: osd.%d has no Deployment in namespace %s", id, r.namespace)
 		}
 	}
@@ -221,20 +219,20 @@ func (r *monRepair) resume(ctx context.Context, want MonRepair) error {
 
 // save records the next step, or with "" the end. It fails if another run has saved its own since.
 func (r *monRepair) save(ctx context.Context, next string) error {
-	previous := r.object.Annotations[progressAnnotation]
+	previous := r.object.Annotations[names.MonRepairProgressAnnotation]
 	r.Step = next
 	return edit(ctx, r.Client, r.object, func(c *cephv1.CephCluster) error {
-		if c.Annotations[progressAnnotation] != previous {
+		if c.Annotations[names.MonRepairProgressAnnotation] != previous {
 			return errors.New("another run of the plugin is repairing the mons")
 		}
 		text, err := json.Marshal(r.progress)
-		metav1.SetMetaDataAnnotation(&c.ObjectMeta, progressAnnotation, string(text))
-		c.Annotations[endpoints.RepairAnnotation] = r.command()
+		metav1.SetMetaDataAnnotation(&c.ObjectMeta, names.MonRepairProgressAnnotation, string(text))
+		c.Annotations[names.MonRepairAnnotation] = r.command()
 		if next == "" || next == stepDaemons {
-			delete(c.Annotations, endpoints.RepairAnnotation)
+			delete(c.Annotations, names.MonRepairAnnotation)
 		}
 		if next == "" {
-			delete(c.Annotations, progressAnnotation)
+			delete(c.Annotations, names.MonRepairProgressAnnotation)
 		}
 		return err
 	})
@@ -318,7 +316,7 @@ func (r *monRepair) commit(ctx context.Context) error {
 		r.note("The old store of mon %s is in /var/lib/ceph/mon/ceph-%[1]s/%s of its pod.", r.Mon, backup)
 	}
 	if len(r.others) > 0 {
-		r.note("Any stores of %s remain on their hosts or PVCs. Never start them again. Delete them once the cluster is healthy and its encrypted OSDs have restarted: a damaged store blocks the cleanup of its host.", strings.Join(names(r.others), ", "))
+		r.note("Any stores of %s remain on their hosts or PVCs. Never start them again. Delete them once the cluster is healthy and its encrypted OSDs have restarted: a damaged store blocks the cleanup of its host.", strings.Join(deploymentNames(r.others), ", "))
 	}
 	return err
 }
@@ -341,7 +339,7 @@ func (r *monRepair) discard(ctx context.Context) error {
 		}
 		list.Mons[r.Mon], list.Joined, list.External = kept, []string{r.Mon}, nil
 		r.list = list
-		metav1.SetMetaDataAnnotation(&cm.ObjectMeta, endpoints.StoreAnnotation, strconv.FormatInt(r.Stamp, 10))
+		metav1.SetMetaDataAnnotation(&cm.ObjectMeta, names.MonStoreAnnotation, strconv.FormatInt(r.Stamp, 10))
 		cm.Data, err = list.Data(cm.Data["csi-cluster-config-json"])
 		return err
 	})
@@ -356,7 +354,7 @@ func (r *monRepair) discard(ctx context.Context) error {
 	}
 	if err := edit(ctx, r.Client, r.kept, func(d *appsv1.Deployment) error {
 		r.move(&d.Spec.Template.Spec)
-		for _, a := range []string{monspec.LeavingAnnotation, monspec.OutSinceAnnotation, monspec.VacatedAnnotation} {
+		for _, a := range []string{names.MonRemovingAnnotation, names.MonOutSinceAnnotation, names.MonStoppedForFailoverAnnotation} {
 			delete(d.Annotations, a)
 		}
 		return nil

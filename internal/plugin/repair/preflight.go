@@ -15,10 +15,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
-	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
-	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -62,7 +61,7 @@ func (r *monRepair) begin(ctx context.Context, want MonRepair) error {
 
 // behind reports whether the operator has seen a quorum without this mon, and none with it since.
 func (r *monRepair) behind(d *appsv1.Deployment) bool {
-	return d.Annotations[monspec.OutSinceAnnotation] != "" || r.list.Mons[d.Labels["mon"]].OutOfQuorum
+	return d.Annotations[names.MonOutSinceAnnotation] != "" || r.list.Mons[d.Labels["mon"]].OutOfQuorum
 }
 
 // choose settles which mon to keep, and checks that its pod has a node.
@@ -146,9 +145,9 @@ func (r *monRepair) confirm() error {
 	word := "yes-really-rebuild"
 	r.note("Remount every volume, and restart other Ceph clients. Recreate users, settings and mirroring peers that were made by hand.")
 	if lvm := slices.DeleteFunc(slices.Clone(r.osds), func(d *appsv1.Deployment) bool {
-		return d.Labels["encrypted"] != "true" || d.Labels[osdspec.PVCLabel] != ""
+		return d.Labels["encrypted"] != "true" || d.Labels[names.PVCLabel] != ""
 	}); len(lvm) > 0 {
-		warning := "DO NOT REBOOT the nodes of " + kit.Few(names(lvm)) + " until these OSDs are replaced, because their dm-crypt keys were in the lost store"
+		warning := "DO NOT REBOOT the nodes of " + kit.Few(deploymentNames(lvm)) + " until these OSDs are replaced, because their dm-crypt keys were in the lost store"
 		what += "; " + warning
 		word += "-and-lose-dmcrypt-keys" // --confirm hides the warning
 		r.note("%s. Keep all old mon stores until then.", warning)

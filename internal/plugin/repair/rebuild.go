@@ -30,6 +30,7 @@ import (
 	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -180,7 +181,7 @@ func (r *monRepair) rebuildRequest(keys map[string]string) wire.MonStore {
 // ignore the new maps, whose epochs are lower.
 func (r *monRepair) restart(ctx context.Context, match func(app string) bool) error {
 	var pods corev1.PodList
-	if err := r.Client.List(ctx, &pods, client.InNamespace(r.namespace), client.MatchingLabels{"rook_cluster": r.namespace}, client.HasLabels{"pod-template-hash"}); err != nil {
+	if err := r.Client.List(ctx, &pods, client.InNamespace(r.namespace), client.MatchingLabels{names.ClusterLabel: r.namespace}, client.HasLabels{"pod-template-hash"}); err != nil {
 		return err
 	}
 	return each(pods.Items, func(pod corev1.Pod) error {
@@ -219,7 +220,7 @@ func (r *monRepair) startOSDs(ctx context.Context) error {
 			return "the OSD map: " + err.Error(), nil
 		}
 		var down, missing []string
-		started := sets.New(names(r.sources())...)
+		started := sets.New(deploymentNames(r.sources())...)
 		for _, o := range m.OSDs {
 			switch {
 			case o.Destroyed():

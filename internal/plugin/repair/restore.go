@@ -22,14 +22,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 const (
-	// savedLabel holds the kind on the ConfigMap of an unfinished restoration, whose savedKey has the data.
-	savedLabel = "castellan.ceph.io/restoring"
-	savedKey   = "restoration"
-	// restoring is the value of kube.SkipLabel on the resource meanwhile.
+	savedKey = "restoration"
+	// restoring is the value of names.DoNotReconcileLabel on the resource meanwhile.
 	restoring = "restoring"
 )
 
@@ -48,7 +47,7 @@ type restoration struct {
 func restorations(ctx context.Context, p *plugin.Plugin, namespace string, kind schema.GroupVersionKind) (map[string]*restoration, error) {
 	var saved corev1.ConfigMapList
 	objects, err := p.Objects(ctx, namespace, kind)
-	if err = cmp.Or(err, p.Client.List(ctx, &saved, client.InNamespace(namespace), client.MatchingLabels{savedLabel: kind.Kind})); err != nil {
+	if err = cmp.Or(err, p.Client.List(ctx, &saved, client.InNamespace(namespace), client.MatchingLabels{names.RestoringLabel: kind.Kind})); err != nil {
 		return nil, err
 	}
 	found := map[string]*restoration{}
@@ -188,24 +187,26 @@ func (r *restoration) begin(ctx context.Context, confirm string) error {
 		return err
 	}
 	r.saved = &corev1.ConfigMap{Data: map[string]string{savedKey: string(text)}, ObjectMeta: metav1.ObjectMeta{
-		Namespace: namespace, Name: naming.Fit("restoring-%s", strings.ToLower(r.Old.GetKind())+"-"+r.Old.GetName(), 253), Labels: map[string]string{savedLabel: r.Old.GetKind()},
+		Namespace: namespace, Name: naming.Fit("restoring-%s", strings.ToLower(r.Old.GetKind())+"-"+r.Old.GetName(), 253), Labels: map[string]string{names.RestoringLabel: r.Old.GetKind()},
 	}}
 	return r.p.Client.Create(ctx, r.saved)
 }
 
-// holdValue is the value of kube.SkipLabel on the resources that wait for this restoration.
+// holdValue is the value of names.DoNotReconcileLabel on the resources that wait for this restoration.
 func (r *restoration) holdValue() string { return restoring + "-" + string(r.Old.GetUID()) }
 
 // holdDeletions pauses the namespace's other deletions. The resource may be all that blocks that of its
 // cluster, filesystem or store, and it is about to be absent.
 func (r *restoration) holdDeletions(ctx context.Context) error {
 	return r.relabel(ctx, func(o *unstructured.Unstructured) bool { return r.alsoDeleted(o) && !kube.Skipped(o) },
-		func(l labels.Set) { l[kube.SkipLabel] = r.holdValue() })
+		func(l labels.Set) { l[names.DoNotReconcileLabel] = r.holdValue() })
 }
 
 func (r *restoration) resumeDeletions(ctx context.Context) error {
-	return r.relabel(ctx, func(o *unstructured.Unstructured) bool { return o.GetLabels()[kube.SkipLabel] == r.holdValue() },
-		func(l labels.Set) { delete(l, kube.SkipLabel) })
+	return r.relabel(ctx, func(o *unstructured.Unstructured) bool {
+		return o.GetLabels()[names.DoNotReconcileLabel] == r.holdValue()
+	},
+		func(l labels.Set) { delete(l, names.DoNotReconcileLabel) })
 }
 
 // relabel changes the labels of the matching Ceph resources.
@@ -225,7 +226,7 @@ func (r *restoration) relabel(ctx context.Context, match func(*unstructured.Unst
 }
 
 func pause(o *unstructured.Unstructured) error {
-	o.SetLabels(labels.Merge(o.GetLabels(), labels.Set{kube.SkipLabel: restoring}))
+	o.SetLabels(labels.Merge(o.GetLabels(), labels.Set{names.DoNotReconcileLabel: restoring}))
 	return nil
 }
 
@@ -237,7 +238,7 @@ func (r *restoration) successor() *unstructured.Unstructured {
 		unstructured.RemoveNestedField(o.Object, "metadata", field)
 	}
 	unstructured.RemoveNestedField(o.Object, "spec", "cleanupPolicy", "confirmation")
-	unstructured.RemoveNestedField(o.Object, "metadata", "annotations", "rook.io/force-deletion")
+	unstructured.RemoveNestedField(o.Object, "metadata", "annotations", names.ForceDeletionAnnotation)
 	unstructured.RemoveNestedField(o.Object, "status", "observedGeneration")
 	if conditions, ok, _ := unstructured.NestedSlice(o.Object, "status", "conditions"); ok {
 		_ = unstructured.SetNestedSlice(o.Object, slices.DeleteFunc(conditions, func(c any) bool { // the path exists
@@ -264,7 +265,7 @@ func (r *restoration) removeOld(ctx context.Context) error {
 			return "", client.IgnoreNotFound(err)
 		}
 		const what = "Kubernetes to detach the dependents"
-		if o.GetLabels()[kube.SkipLabel] != restoring {
+		if o.GetLabels()[names.DoNotReconcileLabel] != restoring {
 			return what, edit(ctx, r.p.Client, o, pause)
 		}
 		err := r.p.Client.Delete(ctx, o, client.PropagationPolicy(metav1.DeletePropagationOrphan), client.Preconditions{UID: new(o.GetUID())})
@@ -289,7 +290,7 @@ func (r *restoration) createNew(ctx context.Context) error {
 		return err
 	}
 	// Without the label, this step has already run or a GitOps tool was faster.
-	if o.Object["status"] = status; status != nil && o.GetLabels()[kube.SkipLabel] == restoring {
+	if o.Object["status"] = status; status != nil && o.GetLabels()[names.DoNotReconcileLabel] == restoring {
 		if err := c.Status().Update(ctx, o); err != nil {
 			return err
 		}

@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -89,7 +90,7 @@ func (q *inquiry) ceph(namespace string) *cephState {
 }
 
 func lockedOut(cl *cephv1.CephCluster) bool {
-	c := cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionReady)
+	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionReady)
 	return c != nil && c.Reason == "AdminKeyRejected"
 }
 

@@ -11,9 +11,9 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
-	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
@@ -36,7 +36,7 @@ func (q *inquiry) cluster(namespace string) *Finding {
 		}
 		var summaries []*Finding
 		for _, c := range plugin.Conditions(cl) {
-			if !plugin.IsProblem(c.Type, c.Status) || awaitsCluster(c.Reason) {
+			if !names.IsProblem(c.Type, c.Status) || awaitsCluster(c.Reason) {
 				continue
 			}
 			finding := about("condition "+c.Type).is(Problem, "%s: %s", c.Reason, c.Message)
@@ -46,10 +46,10 @@ func (q *inquiry) cluster(namespace string) *Finding {
 				q.conditionCauses(finding, cl, c.Type, c.Reason)
 				finding.do("the operator keeps trying, as it has since %s; if the message stays the same, remove the obstacle that it names", c.LastTransitionTime.UTC().Format(time.RFC3339))
 			}
-			if c.Type == "Ready" {
+			if c.Type == names.ConditionReady {
 				f.State = Problem
 			}
-			if c.Type == "Ready" || c.Type == "Degraded" && c.Reason != "FieldsWithoutEffect" {
+			if c.Type == names.ConditionReady || c.Type == names.ConditionDegraded && c.Reason != "FieldsWithoutEffect" {
 				summaries = append(summaries, finding)
 			} else {
 				f.needs(finding)
@@ -74,7 +74,7 @@ func (q *inquiry) conditionCauses(f *Finding, cl *cephv1.CephCluster, condition,
 	case condition == "MgrReady", condition == "MgrUnschedulable":
 		f.needs(q.down(namespace, "mgr")...)
 	case reason == "OSDDestroyed", reason == "OSDPurged":
-	case condition == "OSDReady", condition == "OSDsUp", condition == budget.Condition:
+	case condition == "OSDReady", condition == "OSDsUp", condition == names.ConditionDisruptionBudgetIdle:
 		f.needs(q.down(namespace, "osd")...)
 	case condition == "NodeDaemonsRunning":
 		f.State = Warning

@@ -45,7 +45,7 @@ func (q *inquiry) home(namespace string) string {
 // unattended reports whether the operator has not seen an object's current spec, and says so in f.
 func (q *inquiry) unattended(f *Finding, obj client.Object) bool {
 	if kube.Skipped(obj) {
-		f.is(Problem, "is labeled %s", kube.SkipLabel).do("remove the label to let the operator reconcile it")
+		f.is(Problem, "is labeled %s", names.DoNotReconcileLabel).do("remove the label to let the operator reconcile it")
 		return true
 	}
 	if slices.ContainsFunc(plugin.Conditions(obj), func(c metav1.Condition) bool { return c.ObservedGeneration >= obj.GetGeneration() }) {
@@ -73,9 +73,9 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		return value
 	}
 	home, conditions := cmp.Or(field("spec.clusterNamespace"), field("spec.objectStoreNamespace"), namespace), plugin.Conditions(obj)
-	state := meta.FindStatusCondition(conditions, "Ready")
-	if meta.IsStatusConditionTrue(conditions, "DeletionIsBlocked") {
-		state = meta.FindStatusCondition(conditions, "DeletionIsBlocked")
+	state := meta.FindStatusCondition(conditions, names.ConditionReady)
+	if meta.IsStatusConditionTrue(conditions, names.ConditionDeletionIsBlocked) {
+		state = meta.FindStatusCondition(conditions, names.ConditionDeletionIsBlocked)
 	}
 	var offline []*Finding
 	usesVolumesModule := kind == "CephFilesystem" || kind == "CephFilesystemSubVolumeGroup"
@@ -84,7 +84,7 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	}
 	switch f.needs(offline...); {
 	case q.unattended(f, obj):
-	case state == nil || !plugin.IsProblem(state.Type, state.Status):
+	case state == nil || !names.IsProblem(state.Type, state.Status):
 		f.is(OK, "ready")
 	case state.Reason == kit.ReasonInvalidSpec:
 		return f.is(Problem, "%s", state.Message).do("kubectl -n %s edit %s %s", namespace, strings.ToLower(kind), name)
@@ -94,7 +94,7 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		f.is(Problem, "%s: %s", state.Reason, state.Message).do("kubectl -n %s describe %s %s", namespace, strings.ToLower(kind), name)
 	}
 	for _, c := range conditions {
-		if c.Type != "Ready" && c.Type != "DeletionIsBlocked" && plugin.IsProblem(c.Type, c.Status) {
+		if c.Type != names.ConditionReady && c.Type != names.ConditionDeletionIsBlocked && names.IsProblem(c.Type, c.Status) {
 			f.needs(about("condition "+c.Type).is(Warning, "%s", c.Message))
 		}
 	}

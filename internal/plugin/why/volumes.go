@@ -13,9 +13,9 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -31,7 +31,7 @@ func (q *inquiry) pvc(namespace, name, node string) *Finding {
 	switch {
 	case !found:
 		return f
-	case pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, identity.Finalizer):
+	case pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer):
 		return f.is(Problem, "deleted, and held for its data").do("recreate it, or replace its OSD: see docs/guides/osds-on-pvcs.md")
 	case pvc.DeletionTimestamp != nil:
 		return f.is(Problem, "terminating, held by %s", kit.Few(pvc.Finalizers)).do("delete the pods that use it: kubectl -n %s describe pvc %s", namespace, name)
@@ -113,7 +113,7 @@ func (q *inquiry) volume(f *Finding, driver string, parameters map[string]string
 		return f.needs(about("Ceph").is(Unknown, "found no CephCluster for clusterID %s", id))
 	}
 	cluster := q.cephCluster(namespace)
-	if c := cephv1.FindCondition(cluster.Status.Conditions, "CSIReady"); c == nil || c.Status != corev1.ConditionTrue {
+	if c := cephv1.FindCondition(cluster.Status.Conditions, names.ConditionCSIReady); c == nil || c.Status != corev1.ConditionTrue {
 		for _, s := range setup {
 			if s.absent { // the operator has yet to create it
 				s.needs(q.cluster(namespace))

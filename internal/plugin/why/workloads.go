@@ -18,10 +18,10 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
-	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -48,7 +48,7 @@ func (q *inquiry) node(name string, scheduling bool) *Finding {
 func (q *inquiry) nodeAndPods(name string) *Finding {
 	f := q.node(name, true)
 	var pods corev1.PodList
-	if f.State != OK && f.Message != "cordoned" || !q.list(f, &pods, client.HasLabels{"rook_cluster"}, client.MatchingFields{"spec.nodeName": name}) {
+	if f.State != OK && f.Message != "cordoned" || !q.list(f, &pods, client.HasLabels{names.ClusterLabel}, client.MatchingFields{"spec.nodeName": name}) {
 		return f
 	}
 	if f.State == OK {
@@ -76,7 +76,7 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 // budgetUse returns who holds a cluster's disruption budget and who waits for it, after a colon, or "".
 func (q *inquiry) budgetUse(namespace string) string {
 	if cl := q.cephCluster(namespace); cl != nil {
-		if c := cephv1.FindCondition(cl.Status.Conditions, budget.Condition); c != nil && c.Status == corev1.ConditionFalse {
+		if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDisruptionBudgetIdle); c != nil && c.Status == corev1.ConditionFalse {
 			return ": " + c.Message
 		}
 	}
@@ -134,14 +134,14 @@ func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
 	case why == "":
 		verb = "describe"
 		f.is(Problem, "created %s ago and not ready: %s", duration.HumanDuration(q.Now().Sub(p.CreationTimestamp.Time)), cmp.Or(q.lastWarning(f, p), "no failure is reported"))
-	case p.Labels["rook_cluster"] == "" && !strings.Contains(p.Labels["app"], driverSuffix):
+	case p.Labels[names.ClusterLabel] == "" && !strings.Contains(p.Labels["app"], driverSuffix):
 		verb = "describe"
 		f.is(Problem, "%s", why).Remedy = "" // the advice names fields of Ceph resources
 	default:
 		f.is(Problem, "%s", why)
 	}
 	f.do("kubectl -n %s %s pod/%s", p.Namespace, verb, p.Name)
-	if id := p.Labels[osdspec.IDLabel]; id != "" && strings.HasPrefix(f.Message, "failed in container") {
+	if id := p.Labels[names.OSDIDLabel]; id != "" && strings.HasPrefix(f.Message, "failed in container") {
 		f.Remedy += "; if the disk is missing, reattach it; if it has failed: kubectl castellan -n " + p.Namespace + " osd replace " + id
 	}
 	var nodes corev1.NodeList
@@ -194,7 +194,7 @@ func (q *inquiry) stopped(f *Finding, d *appsv1.Deployment) *Finding {
 		return f.is(Problem, "stopped for maintenance").do("kubectl castellan -n %s maintenance stop %s, when the work is done", d.Namespace, d.Name)
 	case osdspec.Replacing(d.Annotations):
 		return f.is(Problem, "stopped for a replacement or removal").do("kubectl castellan -n %s osd replace status", d.Namespace)
-	case d.Annotations[monspec.LeavingAnnotation] != "":
+	case d.Annotations[names.MonRemovingAnnotation] != "":
 		return f.is(Problem, "stopped for a mon failover").do("see the condition MonReady of the CephCluster")
 	case kube.Skipped(d) || !maintenance.absent:
 		return f.is(Problem, "scaled to 0, possibly for a repair").do("finish the repair before you start it")

@@ -2,7 +2,7 @@
 // that remove it.
 //
 // It is pure. A failed read or a down node never drops a host from the list: only a successful Job
-// or SkipAnnotation does.
+// or names.SkipCleanupAnnotation does.
 package cleanup
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
-	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -31,9 +31,6 @@ const (
 	// hostsKey holds the list, fsidKey the cluster's fsid.
 	hostsKey = "hosts"
 	fsidKey  = "fsid"
-	// SkipAnnotation on a CephCluster is a comma-separated list of permanently lost hosts to
-	// exclude from cleanup. Their data is left in place.
-	SkipAnnotation = "castellan.ceph.io/skip-cleanup-of"
 )
 
 // Host is a machine that holds cluster data.
@@ -107,7 +104,7 @@ func Find(f Facts) (Hosts, error) {
 				h.Mons = []string{id}
 			}
 		case "rook-ceph-osd":
-			if o, ok := osdOf(d); ok && d.Labels[osdspec.PVCLabel] == "" {
+			if o, ok := osdOf(d); ok && d.Labels[names.PVCLabel] == "" {
 				h.OSDs = []task.OSD{o}
 			}
 		default:
@@ -136,7 +133,7 @@ func Find(f Facts) (Hosts, error) {
 // same in Rook's Deployments.
 func osdOf(d *appsv1.Deployment) (task.OSD, bool) {
 	var o task.OSD
-	if _, err := fmt.Sscan(d.Labels["ceph-osd-id"], &o.ID); err != nil {
+	if _, err := fmt.Sscan(d.Labels[names.OSDIDLabel], &o.ID); err != nil {
 		return o, false
 	}
 	for _, c := range d.Spec.Template.Spec.Containers {
@@ -199,7 +196,7 @@ func (hs Hosts) With(more Hosts) Hosts {
 // Names returns the sorted host names.
 func (hs Hosts) Names() []string { return slices.Sorted(maps.Keys(hs)) }
 
-// Without returns the hosts not listed, by host or node name, in a SkipAnnotation value. Listing a host
+// Without returns the hosts not listed, by host or node name, in a names.SkipCleanupAnnotation value. Listing a host
 // also skips the PVCs of the OSDs that are pinned to it.
 func (hs Hosts) Without(annotation string) Hosts {
 	left := maps.Clone(hs)

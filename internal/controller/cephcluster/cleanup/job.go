@@ -14,6 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -22,8 +23,6 @@ import (
 const (
 	// App is the app label of cleanup Jobs and their pods.
 	App = "rook-ceph-cleanup"
-	// requestAnnotation holds the hash of the request a Job was created for.
-	requestAnnotation = "castellan.ceph.io/request"
 	// container is the name of the cleanup container.
 	container = "host-cleanup"
 	// serviceAccount is allowed to run privileged pods.
@@ -106,8 +105,8 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 			pod.Tolerations = append(pod.Tolerations, set.Placement.Tolerations...)
 		}
 	}
-	job := podspec.Job(c, JobName(h.Name), map[string]string{"app": App, "rook_cluster": c.Namespace}, pod, u, retries, 0)
-	job.Annotations[requestAnnotation] = hex.EncodeToString(sum[:8])
+	job := podspec.Job(c, JobName(h.Name), map[string]string{"app": App, names.ClusterLabel: c.Namespace}, pod, u, retries, 0)
+	job.Annotations[names.RequestAnnotation] = hex.EncodeToString(sum[:8])
 	return podspec.WritesDisks(job), nil
 }
 
@@ -137,7 +136,7 @@ func Progress(want, job *batchv1.Job, pods []corev1.Pod, now time.Time) (State, 
 	// Wiping can take days and is simply repeated, so a changed request does not wait for it.
 	policy := jobs.Policy{Access: jobs.Interruptible, Retry: RetryAfter}
 	if job != nil {
-		policy.OtherRequest = job.Annotations[requestAnnotation] != want.Annotations[requestAnnotation]
+		policy.OtherRequest = job.Annotations[names.RequestAnnotation] != want.Annotations[names.RequestAnnotation]
 		policy.OtherSettings = podspec.SettingsChanged(job, want)
 	}
 	switch run := jobs.Evaluate(want.Name, job, pods, now, policy); {

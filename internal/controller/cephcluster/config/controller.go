@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/options"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
 )
@@ -35,7 +36,7 @@ type Controller struct{ access.Reader }
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
-	return kit.Options{Name: "config", Gate: access.AwaitBootstrap, Report: kit.SubjectReport("Config"), When: access.When(), Owns: []kit.Object{&corev1.Secret{}}, OwnsNamed: access.Named(RecordSecret)}
+	return kit.Options{Name: "config", Gate: access.AwaitBootstrap, Report: kit.SharedReport(names.ConditionConfigReady), When: access.When(), Owns: []kit.Object{&corev1.Secret{}}, OwnsNamed: access.Named(RecordSecret)}
 }
 
 // Observed is the input to Plan.
@@ -148,7 +149,7 @@ func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster) (map[o
 // label and must be read live.
 func (c *Controller) overrides(ctx context.Context, cl *cephv1.CephCluster) (map[options.Option]options.Value, []string, error) {
 	list, err := kit.Unwatched(ctx, "node overrides", func() (*corev1.ConfigMapList, error) {
-		return kube.List(ctx, c.Live, &corev1.ConfigMapList{}, client.InNamespace(cl.Namespace), client.HasLabels{NodeLabel})
+		return kube.List(ctx, c.Live, &corev1.ConfigMapList{}, client.InNamespace(cl.Namespace), client.HasLabels{names.NodeConfigLabel})
 	})
 	if err != nil {
 		return nil, nil, fmt.Errorf("looking for settings of nodes: %w", err)

@@ -13,8 +13,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
-	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // networkOptions adds the options of spec.network. Those of clients follow the spec, so that volumes
@@ -54,7 +54,7 @@ func (c *Controller) adoptRanges(ctx context.Context, cl *cephv1.CephCluster, ob
 		return nil
 	}
 	list, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.HasLabels{"ceph_daemon_type"})
-	if err != nil || !network.Inherited(cl) && !slices.ContainsFunc(list.Items, func(d appsv1.Deployment) bool { return d.Annotations[rollout.AdoptedAnnotation] != "" }) {
+	if err != nil || !network.Inherited(cl) && !slices.ContainsFunc(list.Items, func(d appsv1.Deployment) bool { return d.Annotations[names.AdoptedAnnotation] != "" }) {
 		return err
 	}
 	for _, have := range observed.Have {

@@ -8,11 +8,9 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
-
-// NodeLabel marks a ConfigMap with settings for the OSDs of one node.
-const NodeLabel = "node.config.rook.io/osd"
 
 // nodePrefix precedes the node name in the name of a per-node ConfigMap.
 const nodePrefix = podspec.ConfigOverride + "-"
@@ -73,7 +71,7 @@ func nodeSettings(nodes []Override, common Override) (opts map[options.Option]op
 	for _, cm := range nodes {
 		node, ok := strings.CutPrefix(cm.Name, nodePrefix)
 		if !ok || node == "" {
-			problems = append(problems, fmt.Sprintf("ConfigMap %s: it has the label %s, but its name is not %s<node>", cm.Name, NodeLabel, nodePrefix))
+			problems = append(problems, fmt.Sprintf("ConfigMap %s: it has the label %s, but its name is not %s<node>", cm.Name, names.NodeConfigLabel, nodePrefix))
 			continue
 		}
 		list, bad := parseConf(cm.Conf)

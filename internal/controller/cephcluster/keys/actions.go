@@ -20,7 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/rollout"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // verify logs in with a key.
@@ -83,7 +83,7 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 			return err
 		}
 		return kit.Step(ctx, "patch", "annotating Secret "+a.Secret, func(ctx context.Context) error {
-			return patch(ctx, a.Secret, corev1.Secret{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{storedAnnotation: a.Version}}})
+			return patch(ctx, a.Secret, corev1.Secret{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{names.KeyVersionOnDiskAnnotation: a.Version}}})
 		})
 	case ceph.Change:
 		return a.Do(ctx, cluster.Ceph)
@@ -166,7 +166,7 @@ func (a adminUnused) confirm(ctx context.Context, live client.Reader, namespace 
 	for i := range gateways.Items {
 		// Rook's gateways copy the key when they start.
 		if pod := &gateways.Items[i]; pod.Status.Phase == corev1.PodRunning && slices.Contains(mountedSecrets(pod), identity.AdminKeyring) {
-			return held("remove the annotation "+rollout.AdoptedAnnotation+" from its Deployment; see docs/guides/nvmeof.md", "the NVMe-oF gateway in pod %s uses the admin key", pod.Name), nil
+			return held("remove the annotation "+names.AdoptedAnnotation+" from its Deployment; see docs/guides/nvmeof.md", "the NVMe-oF gateway in pod %s uses the admin key", pod.Name), nil
 		}
 	}
 	names, err := volumes.AttachedWith(ctx, live, a.Key)

@@ -35,10 +35,8 @@ import (
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
-
-// Condition reports the rotation. It does not affect the cluster's phase.
-const Condition = "CephxKeysRotated"
 
 // Reasons of Condition.
 const (
@@ -66,7 +64,7 @@ type Controller struct {
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	return kit.Options{
-		Name: "cephx", Gate: access.IfBootstrapped, When: access.When(), Report: kit.Report{Ready: Condition, Shared: true},
+		Name: "cephx", Gate: access.IfBootstrapped, When: access.When(), Report: kit.Report{Ready: names.ConditionCephxKeysRotated, Shared: true},
 		Owns:      []kit.Object{&corev1.Secret{}, &corev1.ConfigMap{}},
 		OwnsNamed: func(name string) bool { return name == identity.Secret || name == cephx.RotationMap || isKeyring(name) },
 	}
@@ -177,7 +175,7 @@ func (s *Observed) readObjects(ctx context.Context, cache client.Reader) error {
 // readUnadopted finds the daemons that the cache lacks. A rotation would revoke the admin and mon keys
 // without restarting them, and would report their own keys as rotated.
 func (s *Observed) readUnadopted(ctx context.Context, live client.Reader) error {
-	selector, err := labels.Parse("rook_cluster,ceph_daemon_id,!" + kube.OwnedLabel)
+	selector, err := labels.Parse("rook_cluster,ceph_daemon_id,!" + names.OwnedLabel)
 	if err != nil || !s.due() {
 		return err
 	}

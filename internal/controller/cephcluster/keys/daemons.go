@@ -19,12 +19,10 @@ import (
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
-
-// storedAnnotation on an OSD's Secret is the version whose key the OSD has written to its label.
-const storedAnnotation = "castellan.ceph.io/stored-on-disk"
 
 // gatewayPrefix and the name of its Deployment form the user of an NVMe-oF gateway.
 const gatewayPrefix = "client.nvmeof."
@@ -185,10 +183,10 @@ func (p *planner) planOSD(o cephosd.OSD) *kit.Wait {
 	unissued := slices.DeleteFunc([]auth.Entity{lockbox, e}, func(e auth.Entity) bool { return !p.needsKey(e) })
 	pending := verified.Has(e.PendingKey) || verified.Has(lockbox.PendingKey)
 	switch {
-	case len(unissued) == 0 && !pending && (secret == nil || secret.Annotations[storedAnnotation] == keyring.Version(secret)):
+	case len(unissued) == 0 && !pending && (secret == nil || secret.Annotations[names.KeyVersionOnDiskAnnotation] == keyring.Version(secret)):
 		return nil
 	case d == nil || kube.Skipped(d):
-		return held("remove the label "+kube.SkipLabel+" if it is set, or purge the OSD", "%s is not managed by the operator", e.Name)
+		return held("remove the label "+names.DoNotReconcileLabel+" if it is set, or purge the OSD", "%s is not managed by the operator", e.Name)
 	case len(unissued) > 0 && !pending:
 		// Both keys are published together, so that the OSD restarts once.
 		if i := slices.IndexFunc(unissued, func(e auth.Entity) bool { return e.PendingKey.IsZero() }); i >= 0 {

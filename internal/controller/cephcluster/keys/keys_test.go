@@ -36,9 +36,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/podspec"
-	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 const ns = childtest.Namespace
@@ -217,7 +217,7 @@ func rotate(n uint32) kittest.Act {
 }
 
 func reports(reason string, words ...string) kittest.Act {
-	return childtest.Expect(childtest.Cluster(), Condition, reason, words...)
+	return childtest.Expect(childtest.Cluster(), names.ConditionCephxKeysRotated, reason, words...)
 }
 
 func do(f func()) kittest.Act {
@@ -302,7 +302,7 @@ func TestPeerKeyType(t *testing.T) {
 func TestHolds(t *testing.T) {
 	for want, change := range map[string]func(*cephv1.CephCluster){
 		"needs Ceph 19.2.3": func(cl *cephv1.CephCluster) { cl.Status.CephVersion.Version = "19.2.2-0" },
-		"paused":            func(cl *cephv1.CephCluster) { cl.Annotations = map[string]string{rollout.PauseAnnotation: "true"} },
+		"paused":            func(cl *cephv1.CephCluster) { cl.Annotations = map[string]string{names.PauseRolloutAnnotation: "true"} },
 		"allowedCiphers": func(cl *cephv1.CephCluster) {
 			cl.Spec.Security.CephX.Daemon.KeyType, cl.Spec.Security.CephX.AllowedCiphers = "aes", []cephv1.CephxKeyType{"aes256k"}
 		},
@@ -424,7 +424,7 @@ func TestUnadoptedDaemon(t *testing.T) {
 	mds, toolbox := &appsv1.Deployment{ObjectMeta: meta("rook-ceph-mds-myfs-a")}, &appsv1.Deployment{ObjectMeta: meta("rook-ceph-tools")}
 	mds.Labels, toolbox.Labels = map[string]string{"rook_cluster": ns, "ceph_daemon_id": "myfs-a"}, map[string]string{"rook_cluster": ns}
 	w.Play(t, childtest.Create(mds), childtest.Create(toolbox), rotate(2), reports(ReasonHeld, mds.Name), do(func() { w.expect("admin=0/1 mon=0/1 mgr=0/1") }),
-		childtest.Edit(mds, func(d *appsv1.Deployment) { d.Labels[kube.OwnedLabel] = "true" }), reports(kit.ReasonSucceeded))
+		childtest.Edit(mds, func(d *appsv1.Deployment) { d.Labels[names.OwnedLabel] = "true" }), reports(kit.ReasonSucceeded))
 	w.expect("admin=2/2 mon=2/2 mgr=2/2")
 }
 

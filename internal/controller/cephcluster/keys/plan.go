@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
@@ -124,10 +125,10 @@ func (p *planner) holdDaemons() *kit.Wait {
 		return w
 	}
 	if rollout.Paused(p.cluster.Object) {
-		return held("remove the annotation "+rollout.PauseAnnotation, "keys are not rotated while restarts are paused")
+		return held("remove the annotation "+names.PauseRolloutAnnotation, "keys are not rotated while restarts are paused")
 	}
 	if len(p.unadopted) > 0 {
-		return held("see the conditions of their resources, and remove the label "+kube.SkipLabel+" if it is set",
+		return held("see the conditions of their resources, and remove the label "+names.DoNotReconcileLabel+" if it is set",
 			"keys are not rotated until these Deployments are adopted: %s", kit.Few(p.unadopted))
 	}
 	have := p.defaultType()

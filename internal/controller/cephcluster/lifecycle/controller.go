@@ -47,14 +47,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
-
-// Finalizer is the CephCluster finalizer.
-const Finalizer = "cephcluster.ceph.rook.io"
 
 // Controller reconciles the lifecycle of CephClusters.
 type Controller struct {
@@ -65,11 +63,11 @@ type Controller struct {
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
-	report := kit.SubjectReport("Lifecycle")
+	report := kit.SharedReport(names.ConditionLifecycleReady)
 	report.Teardown = true
 	return kit.Options{
 		Name:             "cluster",
-		Finalizer:        Finalizer,
+		Finalizer:        names.CephClusterFinalizer,
 		Dependents:       child.Dependents(),
 		PlanWhileBlocked: true,
 		Anchors:          kit.Anchors{Existing: ownedKinds(), Except: isRetained},
@@ -453,8 +451,8 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 			return
 		}
 		s := keyring.Opaque(observed.Cluster, identity.Secret, observed.Fresh.Data())
-		s.OwnerReferences, s.Finalizers = nil, []string{identity.Finalizer}
-		s.Annotations = map[string]string{identity.BootstrappedForAnnotation: string(cl.UID)}
+		s.OwnerReferences, s.Finalizers = nil, []string{names.DisasterProtectionFinalizer}
+		s.Annotations = map[string]string{names.BootstrappedForAnnotation: string(cl.UID)}
 		p.Create = append(p.Create, s)
 		p.Events = append(p.Events, kit.Event{Reason: "ClusterBootstrapped", Message: fmt.Sprintf("bootstrapping a new Ceph cluster with fsid %s, Ceph %s", observed.Fresh.FSID, v)})
 		return
@@ -480,7 +478,7 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 			p.Do = append(p.Do, kit.Confirmed{Check: NamespaceActive{Name: cl.Namespace}, Then: h})
 		}
 	}
-	lost := kit.Condition{Type: "IdentityDeleted"}
+	lost := kit.Condition{Type: names.ConditionIdentityDeleted}
 	if observed.Stored.Deleted {
 		lost.Status, lost.Reason = metav1.ConditionTrue, "HeldByFinalizer"
 		lost.Message = "Secret " + identity.Secret + " has been deleted, and only its finalizer keeps it: the cluster's data is unusable without it. Back it up and recreate it; see docs/operations/mons.md"

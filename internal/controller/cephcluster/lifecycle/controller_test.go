@@ -17,10 +17,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Two clusters using one directory on a node would share a mon store. The second reports the
@@ -126,9 +125,9 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 // kept and reported.
 func TestReplacementDoesNotBlockDeletion(t *testing.T) {
 	fenced := func(name string, annotations map[string]string) *appsv1.Deployment {
-		return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: name, Labels: map[string]string{kube.SkipLabel: "true"}, Annotations: annotations}}
+		return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: name, Labels: map[string]string{names.DoNotReconcileLabel: "true"}, Annotations: annotations}}
 	}
-	ours := fenced("rook-ceph-osd-0", map[string]string{osdspec.InProgressAnnotation: "true"})
+	ours := fenced("rook-ceph-osd-0", map[string]string{names.ReplaceInProgressAnnotation: "true"})
 	users := fenced("rook-ceph-osd-1", nil)
 	p := stop(&Deletion{Workloads: []kit.Object{ours, users}}, []string{"Pod rook-ceph-osd-0-x"})
 	got := map[string]bool{}

@@ -15,9 +15,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
-	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/decisiontest"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
@@ -80,7 +80,7 @@ func TestTeardownDecisions(t *testing.T) {
 	decisiontest.Run(t, "testdata/teardown.txt", decisiontest.Table[deletedCluster]{
 		Names: map[string]any{
 			"confirmation": string(cephv1.DeleteDataDirOnHostsConfirmation), "identitySecret": identity.Secret,
-			"finalizer": identity.Finalizer, "keyField": osdkey.KeyField, "idLabel": deviceset.IDLabel,
+			"finalizer": names.DisasterProtectionFinalizer, "keyField": osdkey.KeyField, "idLabel": names.DeviceSetPVCIDLabel,
 		},
 		Decide: func(f *deletedCluster) string { return f.decide(t) },
 	})

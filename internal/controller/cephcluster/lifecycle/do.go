@@ -9,10 +9,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Writer is the part of the API client that Releaser needs.
@@ -71,7 +71,7 @@ func (r Releaser) confirmRestorable(ctx context.Context, cl *cephv1.CephCluster)
 func (r Releaser) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
 	if _, ok := action.(StartTeardown); ok {
 		before := cl.DeepCopy()
-		metav1.SetMetaDataAnnotation(&cl.ObjectMeta, access.TeardownAnnotation, string(cl.UID))
+		metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.TeardownAnnotation, string(cl.UID))
 		return r.Write.Patch(ctx, cl, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
 	}
 	if m, ok := action.(markImported); ok {

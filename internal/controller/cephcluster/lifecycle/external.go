@@ -89,25 +89,25 @@ func (p *Provider) query(ctx context.Context, c ceph.Commander, mgrs bool) error
 }
 
 // findLocalCluster looks for a managed or retained cluster before the Secret is first used as an import.
-func (c *Controller) findLocalCluster(ctx context.Context, secret *corev1.Secret) (names []string, err error) {
-	if secret.Annotations[identity.ImportedAnnotation] != "" {
+func (c *Controller) findLocalCluster(ctx context.Context, secret *corev1.Secret) (local []string, err error) {
+	if secret.Annotations[names.ImportedAnnotation] != "" {
 		return nil, nil
 	}
-	if secret.Annotations[identity.BootstrappedForAnnotation] != "" {
-		return []string{"annotation " + identity.BootstrappedForAnnotation + " of Secret " + secret.Name}, nil
+	if secret.Annotations[names.BootstrappedForAnnotation] != "" {
+		return []string{"annotation " + names.BootstrappedForAnnotation + " of Secret " + secret.Name}, nil
 	}
 	retained, err := c.listRetained(ctx, secret.Namespace)
 	if err != nil {
 		return nil, err
 	}
 	for _, obj := range slices.DeleteFunc(retained, protected) {
-		names = append(names, kit.Name(obj))
+		local = append(local, kit.Name(obj))
 	}
 	mons, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(secret.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"})
 	for i := range mons.Items {
-		names = append(names, kit.Name(&mons.Items[i]))
+		local = append(local, kit.Name(&mons.Items[i]))
 	}
-	return names, err
+	return local, err
 }
 
 // runsDaemons reports whether child resources may run daemons against the provider. The Helm chart
@@ -125,7 +125,7 @@ func planExternal(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return child.Invalid(kit.Terminal("spec.external.enable", "this namespace holds a cluster that is not external (%s); unset the field, or use another namespace", kit.Few(provider.Local)))
 	}
 	p := kit.Plan{Wait: provider.Failure, Next: cl.Spec.HealthCheck.DaemonHealth.Monitor.EffectiveInterval(providerPoll)}
-	if s := imported.Secret; s.Annotations[identity.ImportedAnnotation] == "" || s.Labels[kube.OwnedLabel] == "" {
+	if s := imported.Secret; s.Annotations[names.ImportedAnnotation] == "" || s.Labels[names.OwnedLabel] == "" {
 		p.Do = []kit.Action{markImported{&corev1.Secret{ObjectMeta: s.ObjectMeta}}}
 	}
 	if p.Wait != nil || len(p.Do) > 0 {
@@ -142,8 +142,8 @@ func (m markImported) String() string { return "marking " + kit.Name(m.Secret) +
 
 func (m markImported) do(ctx context.Context, w Writer) error {
 	marked := m.Secret.DeepCopy()
-	metav1.SetMetaDataAnnotation(&marked.ObjectMeta, identity.ImportedAnnotation, "true")
-	metav1.SetMetaDataLabel(&marked.ObjectMeta, kube.OwnedLabel, "true")
+	metav1.SetMetaDataAnnotation(&marked.ObjectMeta, names.ImportedAnnotation, "true")
+	metav1.SetMetaDataLabel(&marked.ObjectMeta, names.OwnedLabel, "true")
 	return w.Patch(ctx, marked, client.MergeFromWithOptions(m.Secret, client.MergeFromWithOptimisticLock{}))
 }
 
@@ -178,7 +178,7 @@ func planImage(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 	if v := cl.Status.CephVersion; v == nil || v.Image == "" || !runsDaemons(observed.Stored) {
 		next.Status.CephVersion = &cephv1.ClusterVersion{Version: provider.Label()}
 	}
-	p.Status, p.Conditions = next, []kit.Condition{{Type: "CephImageAccepted"}}
+	p.Status, p.Conditions = next, []kit.Condition{{Type: names.ConditionCephImageAccepted}}
 	refuse := func(reason, message string) {
 		c := &p.Conditions[0]
 		c.Status, c.Reason, c.Message = metav1.ConditionFalse, reason, message

@@ -19,6 +19,7 @@ import (
 	daemonspec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // The Service that leads to the mgrs of an external cluster, and its port, named as in Rook.
@@ -51,7 +52,7 @@ func planMetrics(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 	spec := &cl.Spec.Monitoring
 	meta := func(name string) metav1.ObjectMeta {
 		return metav1.ObjectMeta{Namespace: cl.Namespace, Name: name, OwnerReferences: []metav1.OwnerReference{observed.Cluster.Owner},
-			Labels: map[string]string{"app": "rook-ceph-mgr", "rook_cluster": cl.Namespace}}
+			Labels: map[string]string{"app": "rook-ceph-mgr", names.ClusterLabel: cl.Namespace}}
 	}
 	want := func(obj kit.Object, needed bool) {
 		if spec.Enabled && needed {
@@ -60,7 +61,7 @@ func planMetrics(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 			p.Delete = append(p.Delete, obj)
 		}
 	}
-	addrs, valid := []netip.Addr{activeMgr(observed.Provider.Mgrs)}, kit.Condition{Type: "ExternalMetrics"}
+	addrs, valid := []netip.Addr{activeMgr(observed.Provider.Mgrs)}, kit.Condition{Type: names.ConditionExternalMetricsConfigured}
 	switch monitor, err := observed.Provider.Monitor, observed.Provider.MonitorErr; {
 	case spec.Enabled && (err != nil || !monitor.Installed):
 		valid.Status, valid.Reason = metav1.ConditionFalse, "NoServiceMonitors"

@@ -7,8 +7,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -27,7 +27,7 @@ func TestChartDefaultNeverUpgradesCeph(t *testing.T) {
 		"restored with the same major": {annotation: "ceph:20", recorded: "20.2.3-0", accepted: true},
 	} {
 		cl := &cephv1.CephCluster{}
-		cl.Annotations = map[string]string{pods.DefaultImageAnnotation: c.annotation}
+		cl.Annotations = map[string]string{names.DefaultImageAnnotation: c.annotation}
 		cl.Spec.CephVersion.Image, cl.Status.CephVersion = "ceph:20", c.status
 		observed := Observed{JobOutput: "ceph version 20.2.4"}
 		observed.Stored.List.CephVersion = c.recorded

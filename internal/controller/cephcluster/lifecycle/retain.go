@@ -28,6 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Retained objects are those that cannot be recreated: the identity, the mon endpoints with their
@@ -56,9 +57,9 @@ func (h Retain) String() string {
 // has them.
 func (h Retain) desiredMetadata(live client.Object) (owners []metav1.OwnerReference, finalizers []string, ok bool) {
 	owners = slices.DeleteFunc(slices.Clone(live.GetOwnerReferences()), access.IsCluster)
-	finalizers = slices.DeleteFunc(slices.Clone(live.GetFinalizers()), func(f string) bool { return f == identity.Finalizer })
+	finalizers = slices.DeleteFunc(slices.Clone(live.GetFinalizers()), func(f string) bool { return f == names.DisasterProtectionFinalizer })
 	if h.Protected {
-		finalizers = append(finalizers, identity.Finalizer)
+		finalizers = append(finalizers, names.DisasterProtectionFinalizer)
 	}
 	return owners, finalizers, len(owners) == len(live.GetOwnerReferences()) && len(finalizers) == len(live.GetFinalizers())
 }
@@ -73,7 +74,7 @@ func (r Releaser) retain(ctx context.Context, h Retain) error {
 	if err != nil || !found {
 		return err
 	}
-	if !live.GetDeletionTimestamp().IsZero() && !slices.Contains(live.GetFinalizers(), identity.Finalizer) {
+	if !live.GetDeletionTimestamp().IsZero() && !slices.Contains(live.GetFinalizers(), names.DisasterProtectionFinalizer) {
 		h.Protected = false // no finalizer can be added any more
 	}
 	owners, finalizers, ok := h.desiredMetadata(live)
@@ -88,7 +89,7 @@ func (r Releaser) retain(ctx context.Context, h Retain) error {
 	live.SetFinalizers(finalizers)
 	if h.Protected {
 		// The label brings the object into the cache, where access.Reader looks first.
-		live.SetLabels(labels.Merge(live.GetLabels(), labels.Set{kube.OwnedLabel: "true"}))
+		live.SetLabels(labels.Merge(live.GetLabels(), labels.Set{names.OwnedLabel: "true"}))
 	}
 	if err := r.Write.Patch(ctx, live, client.MergeFromWithOptions(base, client.MergeFromWithOptimisticLock{})); err != nil {
 		return fmt.Errorf("%s: %w", h, err)
@@ -112,7 +113,7 @@ func isRetained(obj client.Object) bool {
 
 func isOSDKey(obj client.Object) bool { return strings.HasPrefix(obj.GetName(), kms.Prefix) }
 
-func isOSDVolume(obj client.Object) bool { return obj.GetLabels()[deviceset.IDLabel] != "" }
+func isOSDVolume(obj client.Object) bool { return obj.GetLabels()[names.DeviceSetPVCIDLabel] != "" }
 
 func isMonVolume(obj client.Object) bool {
 	_, pvc := obj.(*corev1.PersistentVolumeClaim)
@@ -221,7 +222,7 @@ func (c *Controller) findMonPVCs(ctx context.Context, cl *cephv1.CephCluster, ob
 	seen := map[string]bool{}
 	for _, pvc := range pvcs {
 		want := guarded && pvc.DeletionTimestamp == nil
-		if isMonVolume(&pvc) && !seen[pvc.Name] && want != slices.Contains(pvc.Finalizers, identity.Finalizer) {
+		if isMonVolume(&pvc) && !seen[pvc.Name] && want != slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer) {
 			observed.MonPVCs = append(observed.MonPVCs, Retain{Object: &pvc, Protected: want})
 		}
 		seen[pvc.Name] = true
@@ -243,7 +244,7 @@ func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster
 				continue
 			}
 			fsid = strings.TrimSpace(string(o.Data["fsid"]))
-			l.Ran = l.Ran || o.Annotations[identity.BootstrappedForAnnotation] != string(cl.UID)
+			l.Ran = l.Ran || o.Annotations[names.BootstrappedForAnnotation] != string(cl.UID)
 		case *corev1.ConfigMap:
 			if o.Name == endpoints.ConfigMap {
 				mons, err := endpoints.Parse(o.Data)
@@ -260,18 +261,18 @@ func guardsData(o kit.Object) bool {
 	if s, ok := o.(*corev1.Secret); ok {
 		return len(s.Data[osdkey.KeyField]) > 0
 	}
-	return isOSDVolume(o) && slices.Contains(o.GetFinalizers(), identity.Finalizer)
+	return isOSDVolume(o) && slices.Contains(o.GetFinalizers(), names.DisasterProtectionFinalizer)
 }
 
 // releaseRetained leaves the retained objects for a later CephCluster to adopt. It removes their
 // finalizers so that they do not block namespace deletion, except where guardsData. If that
 // holds for an OSD's PVC, everything else that a restore needs stays protected too.
 func releaseRetained(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
-	var names []string
+	var retained []string
 	guarded := slices.ContainsFunc(observed.Deletion.Retained, func(o kit.Object) bool { return isOSDVolume(o) && guardsData(o) })
 	for _, o := range observed.Deletion.Retained {
-		names = append(names, kit.Name(o))
-		h := Retain{Object: o, Protected: guardsData(o) || guarded && slices.Contains(o.GetFinalizers(), identity.Finalizer)}
+		retained = append(retained, kit.Name(o))
+		h := Retain{Object: o, Protected: guardsData(o) || guarded && slices.Contains(o.GetFinalizers(), names.DisasterProtectionFinalizer)}
 		if _, _, ok := h.desiredMetadata(o); ok {
 			continue
 		}
@@ -279,14 +280,14 @@ func releaseRetained(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 			p.Do = append(p.Do, h)
 		} else {
 			p.Do = append(p.Do, kit.Confirmed{Check: NamespaceTerminating{Object: o}, Then: h})
-			p.Conditions = []kit.Condition{{Type: "DeletionIsBlocked", Status: metav1.ConditionTrue, Reason: reasonRetainedDeleted, Message: kit.Name(o) + " is being deleted, either directly or with its namespace"}}
+			p.Conditions = []kit.Condition{{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionTrue, Reason: reasonRetainedDeleted, Message: kit.Name(o) + " is being deleted, either directly or with its namespace"}}
 		}
 	}
-	if len(names) > 0 {
+	if len(retained) > 0 {
 		p.Events = append(p.Events, kit.Event{Reason: "ClusterRetained", Message: fmt.Sprintf(
 			"the disks and the mons' stores of the Ceph cluster %s are untouched; retained objects: %s. A new CephCluster in namespace %s will adopt the cluster. "+
 				"To destroy it, create one with spec.cleanupPolicy.confirmation: %s and delete that",
-			observed.Cluster.FSID, kit.Few(names), cl.Namespace, cephv1.DeleteDataDirOnHostsConfirmation)})
+			observed.Cluster.FSID, kit.Few(retained), cl.Namespace, cephv1.DeleteDataDirOnHostsConfirmation)})
 	}
 }
 

@@ -19,9 +19,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
@@ -102,7 +102,7 @@ func TestWhetherACephClusterMayHaveData(t *testing.T) {
 	bootstrappedFor := func(uid string) func(client.Object) {
 		return func(o client.Object) {
 			if o.GetName() == identity.Secret {
-				o.SetAnnotations(map[string]string{identity.BootstrappedForAnnotation: uid})
+				o.SetAnnotations(map[string]string{names.BootstrappedForAnnotation: uid})
 			}
 		}
 	}
@@ -163,7 +163,7 @@ func (w writer) Create(_ context.Context, _ client.Object, opts ...client.Create
 
 // A deleted Secret keeps its finalizer unless its namespace is terminating.
 func TestADeletedIdentityIsNotReleased(t *testing.T) {
-	l := newRetainedFixture(t, func(o client.Object) { o.SetFinalizers([]string{identity.Finalizer}) })
+	l := newRetainedFixture(t, func(o client.Object) { o.SetFinalizers([]string{names.DisasterProtectionFinalizer}) })
 	cl := cluster("u")
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: identity.Secret}}
 	if err := l.c.Delete(t.Context(), secret); err != nil {
@@ -228,7 +228,7 @@ func TestMonPVCIsKeptOnlyInADeletedNamespace(t *testing.T) {
 	}
 	expect("with host OSDs", nil, false)
 	ok(l.c.Create(ctx, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
-		Namespace: "ns", Name: "data", Labels: map[string]string{deviceset.IDLabel: "set"}, Finalizers: []string{identity.Finalizer},
+		Namespace: "ns", Name: "data", Labels: map[string]string{names.DeviceSetPVCIDLabel: "set"}, Finalizers: []string{names.DisasterProtectionFinalizer},
 	}}))
 	expect("with an OSD on a PVC", nil, true)
 	ok(l.c.Delete(ctx, mon))

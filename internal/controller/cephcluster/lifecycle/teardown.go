@@ -25,7 +25,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/jobs"
-	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
@@ -34,6 +33,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -185,7 +185,7 @@ func orphan(obj client.Object) bool {
 			return true
 		}
 	}
-	return labels[kube.OwnedLabel] == "true" && labels["rook_cluster"] == obj.GetNamespace()
+	return labels[names.OwnedLabel] == "true" && labels[names.ClusterLabel] == obj.GetNamespace()
 }
 
 // daemons reads the cluster's workloads and pods.
@@ -225,7 +225,7 @@ func ownedBy(obj client.Object, cl *cephv1.CephCluster) bool {
 // maintenance copy of either.
 func isDaemon(obj client.Object, cl *cephv1.CephCluster) bool {
 	labels := obj.GetLabels()
-	if labels["rook_cluster"] != cl.Namespace {
+	if labels[names.ClusterLabel] != cl.Namespace {
 		return ownedBy(obj, cl)
 	}
 	app := labels["app"]
@@ -320,7 +320,7 @@ func (Restorable) String() string { return "no retained object has been deleted"
 func blocked(reason, message, hint string, after time.Duration, stuck bool) kit.Plan {
 	return kit.Plan{
 		Wait:       &kit.Wait{Reason: reason, Message: message, Hint: hint, For: after, Blocked: stuck},
-		Conditions: []kit.Condition{{Type: "DeletionIsBlocked", Status: metav1.ConditionTrue, Reason: reason, Message: message}},
+		Conditions: []kit.Condition{{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionTrue, Reason: reason, Message: message}},
 	}
 }
 
@@ -330,7 +330,7 @@ func finishDeletion(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	l := observed.Deletion
 	p := kit.Plan{
 		Delete:     l.Leftovers,
-		Conditions: []kit.Condition{{Type: "DeletionIsBlocked", Status: metav1.ConditionFalse, Reason: kit.ReasonNoDependents, Message: "deletion is no longer blocked"}},
+		Conditions: []kit.Condition{{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionFalse, Reason: kit.ReasonNoDependents, Message: "deletion is no longer blocked"}},
 	}
 	if l.Ran && !destroys(cl) {
 		releaseRetained(cl, observed, &p)
@@ -354,7 +354,7 @@ func confirmed(a kit.Action) kit.Action { return kit.Confirmed{Check: Confirmed{
 func destroy(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	l := observed.Deletion
 	all := l.Stored.With(l.Found)
-	left := all.Without(cl.Annotations[cleanup.SkipAnnotation])
+	left := all.Without(cl.Annotations[names.SkipCleanupAnnotation])
 	data, err := all.Data(observed.Cluster.FSID)
 	stored, storedErr := l.Stored.Data(l.StoredFSID)
 	running := remainingPods(l, all, left)
@@ -385,7 +385,7 @@ func hostsMap(c podspec.Cluster, data map[string]string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{
-			Name: cleanup.ConfigMap, Namespace: c.Namespace, Labels: map[string]string{"app": cleanup.App, "rook_cluster": c.Namespace},
+			Name: cleanup.ConfigMap, Namespace: c.Namespace, Labels: map[string]string{"app": cleanup.App, names.ClusterLabel: c.Namespace},
 			OwnerReferences: []metav1.OwnerReference{c.Owner},
 		},
 		Data: data,
@@ -407,7 +407,7 @@ func remainingPods(l *Deletion, all, left cleanup.Hosts) []string {
 			ready[n.Name] = ready[n.Name] || c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
 		}
 	}
-	var names []string
+	var found []string
 	for i := range l.Daemons {
 		p := &l.Daemons[i]
 		name := "Pod " + p.Name
@@ -417,12 +417,12 @@ func remainingPods(l *Deletion, all, left cleanup.Hosts) []string {
 		case node != "" && !ready[node]:
 			name += " (node " + node + " is not ready)"
 		case kube.Skipped(p):
-			name += " (has label " + kube.SkipLabel + ")"
+			name += " (has label " + names.DoNotReconcileLabel + ")"
 		}
-		names = append(names, name)
+		found = append(found, name)
 	}
-	slices.Sort(names)
-	return names
+	slices.Sort(found)
+	return found
 }
 
 // stop deletes the workloads and waits for their pods. It also deletes cleanup Jobs, because a
@@ -432,17 +432,17 @@ func stop(l *Deletion, running []string) kit.Plan {
 	stuck := slices.ContainsFunc(running, func(s string) bool { return strings.Contains(s, "(") })
 	var hints []string
 	if stuck {
-		hints = append(hints, "bring the node back, force-delete its pods once the machine is confirmed off, or list the host in the annotation "+cleanup.SkipAnnotation+" of this object")
+		hints = append(hints, "bring the node back, force-delete its pods once the machine is confirmed off, or list the host in the annotation "+names.SkipCleanupAnnotation+" of this object")
 	}
 	var fenced []string
 	for _, w := range l.Workloads {
 		if kube.Skipped(w) && !fencedByUs(w) {
-			fenced = append(fenced, kit.Name(w)+" (has label "+kube.SkipLabel+")")
+			fenced = append(fenced, kit.Name(w)+" (has label "+names.DoNotReconcileLabel+")")
 		}
 	}
 	if len(fenced) > 0 {
 		stuck = true
-		hints = append(hints, "remove the label "+kube.SkipLabel)
+		hints = append(hints, "remove the label "+names.DoNotReconcileLabel)
 	}
 	if running = slices.Concat(running, fenced); len(running) > 0 {
 		message += "; remaining: " + kit.Few(running)
@@ -523,7 +523,7 @@ func clean(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.P
 		end, deletions := finishDeletion(cl, observed), deleteOSDVolumes(l.Sets, hosts)
 		if keys := keysToDelete(l, deletions); len(keys) > 0 {
 			end, done = blocked("DeletingKeys", "the encryption keys are being deleted: "+kit.Few(keys),
-				"see the condition EncryptionKeysAvailable; to leave a key behind, remove the annotation "+osdkey.DiscardAnnotation+" from its Secret", 2*time.Second, false), nil
+				"see the condition EncryptionKeysAvailable; to leave a key behind, remove the annotation "+names.DiscardKeyAnnotation+" from its Secret", 2*time.Second, false), nil
 		}
 		end.Do = append(deletions, end.Do...)
 		end.Delete = append(end.Delete, p.Delete...)
@@ -546,6 +546,6 @@ func waiting(busy, failing []string, hosts int) kit.Plan {
 	if len(busy) > 0 {
 		message += fmt.Sprintf("; %d are being cleaned: %s", len(busy), kit.Few(busy))
 	}
-	return blocked("HostCleanupFailed", message, "cleanup will be retried; to skip a permanently lost host, list it in the annotation "+cleanup.SkipAnnotation+" of this object, which leaves its data in place",
+	return blocked("HostCleanupFailed", message, "cleanup will be retried; to skip a permanently lost host, list it in the annotation "+names.SkipCleanupAnnotation+" of this object, which leaves its data in place",
 		blockedRequeue, true)
 }

@@ -30,9 +30,6 @@ import (
 // VersionJob is the name and app label of the Job that detects an image's Ceph version.
 const VersionJob = "rook-ceph-detect-version"
 
-// imageAnnotation records the image that a version Job inspects.
-const imageAnnotation = "castellan.ceph.io/image"
-
 // versionRetry is how long a version Job without a usable result is kept.
 const versionRetry = 30 * time.Second
 
@@ -94,7 +91,7 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 
 // imageHeld returns the condition that explains why the cluster does not run the image in its spec.
 func imageHeld(cl *cephv1.CephCluster) kit.Condition {
-	c := kit.Condition{Type: "CephImageHeld"}
+	c := kit.Condition{Type: names.ConditionCephImagePinned}
 	if image := pods.DesiredImage(cl); image != cl.Spec.CephVersion.Image {
 		c.Status, c.Reason = metav1.ConditionTrue, "ImageIsChartDefault"
 		c.Message = fmt.Sprintf("keeping %s because %s is only the Helm chart's default; set cephImage.tag to change the image", image, cl.Spec.CephVersion.Image)
@@ -160,7 +157,7 @@ func detectVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 // message, so the pod needs no RBAC.
 func NewVersionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
 	u := podspec.UserOf(&cl.Spec, "cmdreporter", cephv1.ResourcesKeyCmdReporter)
-	labels := map[string]string{"app": VersionJob, "rook_cluster": c.Namespace}
+	labels := map[string]string{"app": VersionJob, names.ClusterLabel: c.Namespace}
 	pod := corev1.PodSpec{
 		RestartPolicy:  corev1.RestartPolicyNever,
 		InitContainers: []corev1.Container{podspec.CopyBin(c)},
@@ -173,7 +170,7 @@ func NewVersionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
 	}
 	podspec.Place(&pod, u.Placement)
 	job := podspec.Job(c, VersionJob, labels, pod, u, 3, 15*time.Minute)
-	job.Annotations[imageAnnotation] = c.CephImage
+	job.Annotations[names.ImageAnnotation] = c.CephImage
 	return job
 }
 
@@ -197,7 +194,7 @@ func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, observ
 	}
 	policy := jobs.Policy{
 		Access: jobs.ReadOnly, Retry: versionRetry, NoResult: true,
-		OtherRequest:  job.Annotations[imageAnnotation] != pods.DesiredImage(cl),
+		OtherRequest:  job.Annotations[names.ImageAnnotation] != pods.DesiredImage(cl),
 		OtherSettings: podspec.SettingsChanged(&job, NewVersionJob(cl, observed.Cluster)),
 	}
 	run := jobs.Evaluate(VersionJob, &job, list.Items, observed.Now, policy)

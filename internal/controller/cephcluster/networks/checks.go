@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/netcheck"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -29,8 +30,6 @@ const (
 	retryAfter = time.Minute
 
 	checkContainer = "check"
-	// targetsAnnotation on a check pod is the number of addresses that it tries.
-	targetsAnnotation = "castellan.ceph.io/targets"
 )
 
 // check is one test in one pod.
@@ -54,7 +53,7 @@ type check struct {
 type checks struct {
 	now  time.Time
 	user podspec.User
-	// request is the value of network.RecheckAnnotation, and input is part of every check's input.
+	// request is the value of names.CheckNetworkAnnotation, and input is part of every check's input.
 	request, input string
 	stored         network.Results
 	// pods are the existing check pods, and stuck says why some have not started, both by name.
@@ -95,7 +94,7 @@ func (c *checks) run(k check) (found netcheck.Addresses) {
 			out.Problem = "cannot be checked: " + cmp.Or(diagnose.Pod(pod), c.stuck[name], "pod "+name+" has not started")
 		}
 		known, found, result = true, out.Addresses, network.Result{Input: input, Problem: out.Problem}
-		result.Targets, _ = strconv.Atoi(pod.Annotations[targetsAnnotation])
+		result.Targets, _ = strconv.Atoi(pod.Annotations[names.CheckTargetsAnnotation])
 		if out.Problem != "" {
 			result.Started = pod.CreationTimestamp.UTC()
 		}
@@ -147,7 +146,7 @@ func (c *checks) pod(name string, k check) *corev1.Pod {
 	} else {
 		spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
 	}
-	t := podspec.Template(map[string]string{"app": network.CheckApp, "rook_cluster": k.from.Namespace}, spec, c.user)
+	t := podspec.Template(map[string]string{"app": network.CheckApp, names.ClusterLabel: k.from.Namespace}, spec, c.user)
 	req, main := podspec.Attach(k.from, &t, k.osd), &t.Spec.Containers[0]
 	req.Targets = k.targets
 	podspec.NetworkCommand(main, "castellan-node", "check", req)
@@ -156,7 +155,7 @@ func (c *checks) pod(name string, k check) *corev1.Pod {
 		main.Name, main.Command = "hold", []string{"castellan-node", "pause"}
 	}
 	t.Name, t.Namespace, t.OwnerReferences = name, k.from.Namespace, []metav1.OwnerReference{k.from.Owner}
-	t.Annotations[targetsAnnotation] = strconv.Itoa(len(k.targets))
+	t.Annotations[names.CheckTargetsAnnotation] = strconv.Itoa(len(k.targets))
 	return &corev1.Pod{ObjectMeta: t.ObjectMeta, Spec: t.Spec}
 }
 

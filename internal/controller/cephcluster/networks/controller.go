@@ -29,6 +29,7 @@ import (
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/netcheck"
 )
 
@@ -67,7 +68,7 @@ type controller struct {
 // Define returns the controller. A nil n means the real network.
 func Define(r access.Reader, n Net) kit.Definition {
 	return kit.Define(&controller{r, cmp.Or[Net](n, system{net.DefaultResolver})}, kit.Options{
-		Name: "network", Gate: access.IfManaged, Report: kit.SubjectReport("Network"), When: access.When(), AdoptFrom: pods.FormerOperators(),
+		Name: "network", Gate: access.IfManaged, Report: kit.SharedReport(names.ConditionNetworkReady), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns: []kit.Object{&corev1.Pod{}, &corev1.ConfigMap{}}, OwnsNamed: kube.Named(network.CheckApp, network.CheckApp+"-"),
 		Watches: []kit.Watch{
 			{Object: &corev1.Node{}, Map: concerned, When: nodeChanged()},
@@ -122,7 +123,7 @@ func (c *controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (*stat
 	if err != nil || active != nil && access.Precedes(active, cl) {
 		return &state{inactive: true}, err
 	}
-	s := &state{skip: cl.Annotations[network.SkipAnnotation] == strconv.FormatInt(cl.Generation, 10)}
+	s := &state{skip: cl.Annotations[names.SkipNetworkCheckAnnotation] == strconv.FormatInt(cl.Generation, 10)}
 	if s.cluster, err = c.Open(ctx, cl); err != nil {
 		return nil, err
 	}
@@ -169,7 +170,7 @@ func (*controller) Plan(cl *cephv1.CephCluster, s *state) kit.Plan {
 	switch {
 	case !s.changing:
 		status.Accepted = cephv1.AcceptedNetwork(*desired)
-		if c := cephv1.FindCondition(cl.Status.Conditions, network.Condition); c != nil && string(c.Reason) == handover.Reason && s.checks.now.Sub(c.LastTransitionTime.Time).Abs() < handoverTime {
+		if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionNetworkReady); c != nil && string(c.Reason) == handover.Reason && s.checks.now.Sub(c.LastTransitionTime.Time).Abs() < handoverTime {
 			p.Wait = handover
 		}
 	case p.Err == nil && (p.Wait == nil || s.skip):
@@ -201,7 +202,7 @@ func (s *state) checkWait(cl *cephv1.CephCluster) *kit.Wait {
 // refusal explains why a change is not applied, and how to apply it regardless.
 func refusal(cl *cephv1.CephCluster, reason, problem, remedy string) *kit.Wait {
 	return &kit.Wait{Reason: reason, Message: "spec.network is not applied: " + problem, Blocked: true, For: pollBlocked,
-		Hint: fmt.Sprintf("%s; to apply it anyway, annotate the CephCluster with %s=%d", remedy, network.SkipAnnotation, cl.Generation)}
+		Hint: fmt.Sprintf("%s; to apply it anyway, annotate the CephCluster with %s=%d", remedy, names.SkipNetworkCheckAnnotation, cl.Generation)}
 }
 
 // Teardown implements kit.Controller. All objects are garbage-collected with their owners.

@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/test/sim"
 )
 
@@ -108,7 +109,7 @@ func set(spec string) kittest.Act {
 }
 
 func reports(reason string, words ...string) kittest.Act {
-	return ct.Expect(ct.Cluster(), network.Condition, reason, words...)
+	return ct.Expect(ct.Cluster(), names.ConditionNetworkReady, reason, words...)
 }
 
 // has expects words in the effective network, status.network and the number of check pods.
@@ -167,9 +168,9 @@ func TestBadChangesAreNotApplied(t *testing.T) {
 func TestSkippingCoversOneChange(t *testing.T) {
 	f := newFixture(t)
 	f.intercept = func(string) (string, error) { return "", errors.New("timed out") }
-	f.play(t, set(multus), reports("MonsNotReady", network.SkipAnnotation+"=2"), has(unchanged),
+	f.play(t, set(multus), reports("MonsNotReady", names.SkipNetworkCheckAnnotation+"=2"), has(unchanged),
 		ct.Edit(ct.Cluster(), func(cl *cephv1.CephCluster) {
-			cl.Annotations = map[string]string{network.SkipAnnotation: strconv.FormatInt(cl.Generation, 10)}
+			cl.Annotations = map[string]string{names.SkipNetworkCheckAnnotation: strconv.FormatInt(cl.Generation, 10)}
 		}), has(attached), set(""), has(attached))
 }
 
@@ -231,7 +232,9 @@ func TestUnresolvedExportOfAMonIsKept(t *testing.T) {
 	kept := ct.Verify(export, func(*unstructured.Unstructured) error { return nil })
 	newFixture(t).play(t, ct.Create(monService("10.96.0.1")), ct.Create(export),
 		set("multiClusterService: {enabled: true, clusterID: typo}"),
-		ct.Edit(ct.Cluster(), func(cl *cephv1.CephCluster) { cl.Annotations = map[string]string{network.SkipAnnotation: "2"} }),
+		ct.Edit(ct.Cluster(), func(cl *cephv1.CephCluster) {
+			cl.Annotations = map[string]string{names.SkipNetworkCheckAnnotation: "2"}
+		}),
 		set(""), has(unchanged, `"rook-ceph-mon-a":"192.0.2.1"`), kept,
 		ct.Edit(monService(""), func(s *corev1.Service) { s.Labels = nil }), kept)
 }

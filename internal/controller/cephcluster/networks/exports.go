@@ -26,6 +26,7 @@ import (
 	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/netcheck"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -161,7 +162,7 @@ func (c *controller) exportedServices(ctx context.Context, cl *cephv1.CephCluste
 		}
 	}
 	for i := range osds.Items {
-		if d := &osds.Items[i]; d.Name == osdspec.App+"-"+d.Labels[osdspec.IDLabel] && d.DeletionTimestamp == nil {
+		if d := &osds.Items[i]; d.Name == osdspec.App+"-"+d.Labels[names.OSDIDLabel] && d.DeletionTimestamp == nil {
 			e.wanted[d.Name] = d
 		}
 	}

@@ -27,9 +27,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
-	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/netcheck"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -100,7 +100,7 @@ func (c *controller) loadChecks(ctx context.Context, cl *cephv1.CephCluster, k *
 		return err
 	}
 	*k = checks{
-		now: kit.Now(ctx), request: cl.Annotations[network.RecheckAnnotation], stored: network.ResultsOf(cm),
+		now: kit.Now(ctx), request: cl.Annotations[names.CheckNetworkAnnotation], stored: network.ResultsOf(cm),
 		user: podspec.UserOf(&cl.Spec, cephv1.KeyCmdReporter, cephv1.ResourcesKeyCmdReporter),
 		pods: map[string]*corev1.Pod{}, stuck: map[string]string{}, results: map[string]network.Result{}, keep: map[string]bool{},
 	}
@@ -217,7 +217,7 @@ func (c *controller) topology(ctx context.Context, cl *cephv1.CephCluster, s *st
 			t.daemons[node] = t.daemons[node] || kind == "osd"
 		}
 		if kind == "osd" && ready[node] != nil && p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil {
-			osdNodes[p.Labels[osdspec.IDLabel]] = node
+			osdNodes[p.Labels[names.OSDIDLabel]] = node
 		}
 	}
 	maps.DeleteFunc(t.daemons, func(node string, _ bool) bool { return ready[node] == nil })

@@ -5,39 +5,31 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
 // optional lists the conditions of the components that a cluster can serve data without. Every
 // other component has a condition named <Name>Ready.
-var optional = [...]string{"NodeDaemonsRunning", "DisruptionBudgetsAtRest", "OSDSettingsApplied", "EncryptionKeysAvailable", "CephxKeysRotated"}
+var optional = names.ClusterConditions(names.RoleOptional)
 
-// problemWhen maps the conditions that exist only in a special situation to the status in which
-// they make the cluster Degraded.
-var problemWhen = map[cephv1.ConditionType]corev1.ConditionStatus{
-	"OSDsUp": "False", "MgrModules": "False", "CSIConnected": "False", "CSIPoolMapping": "False", "OSDReplacement": "False",
-	"OSDRemoval": "False", "OSDMigration": "False",
-	"StretchDegraded":   "True",
-	"CephImageAccepted": "False", "ExternalMetrics": "False",
-	"MgrUnschedulable": "True", "MonListDeleted": "True", "MonMessengerV1": "True", "IdentityDeleted": "True",
-}
+// degrading lists the conditions that exist only in a special situation, and can make the cluster Degraded.
+var degrading = slices.Sorted(slices.Values(names.ClusterConditions(names.RoleDegrades)))
 
 // obsolete reports whether only Rook or an earlier release writes a condition, or
 // reportConnection, which overrides the removal.
 func obsolete(t cephv1.ConditionType) bool {
 	switch t {
-	case "FoundationReady", "SpecHandled", cephv1.ConditionFailure, cephv1.ConditionConnecting, cephv1.ConditionConnected, "FieldsIgnored":
+	case "FoundationReady", "SpecHandled", cephv1.ConditionFailure, names.ConditionConnecting, names.ConditionConnected, names.ConditionFieldsIgnored:
 		return true
 	}
-	return t != cephv1.ConditionProgressing && strings.HasSuffix(string(t), "Progressing")
+	return t != names.ConditionProgressing && strings.HasSuffix(string(t), "Progressing")
 }
 
 // finding is one difference between the cluster and its spec.
@@ -73,7 +65,7 @@ func assess(cl *cephv1.CephCluster, observed Observed) (work, problems []finding
 		}
 	}
 	for _, name := range observed.Paused {
-		problems = append(problems, finding{kit.ReasonSkipped, "Deployment " + name + " is not reconciled while it has the label " + kube.SkipLabel})
+		problems = append(problems, finding{kit.ReasonSkipped, "Deployment " + name + " is not reconciled while it has the label " + names.DoNotReconcileLabel})
 	}
 	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() && !cl.Spec.IsExternal() {
 		problems = append(problems, finding{kit.ReasonSkipped, "only mons and disruption budgets are reconciled while spec.cleanupPolicy.confirmation is set"})
@@ -92,8 +84,8 @@ func assess(cl *cephv1.CephCluster, observed Observed) (work, problems []finding
 
 func conditionProblems(cl *cephv1.CephCluster) []finding {
 	var out []finding
-	for _, t := range slices.Sorted(maps.Keys(problemWhen)) {
-		if c := cephv1.FindCondition(cl.Status.Conditions, t); c != nil && c.Status == problemWhen[t] {
+	for _, t := range degrading {
+		if c := cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(t)); c != nil && names.IsProblem(t, metav1.ConditionStatus(c.Status)) {
 			out = append(out, finding{string(c.Reason), c.Message})
 		}
 	}
@@ -104,9 +96,9 @@ func conditionProblems(cl *cephv1.CephCluster) []finding {
 // reason it is not ready, or nil.
 func summarize(cl *cephv1.CephCluster, observed Observed, wait *kit.Wait) (string, []kit.Condition) {
 	work, problems := assess(cl, observed)
-	ready := kit.Condition{Type: "Ready", Status: metav1.ConditionTrue, Reason: kit.ReasonSucceeded, Message: "the cluster matches the spec"}
-	progressing := kit.Condition{Type: "Progressing", Status: metav1.ConditionFalse, Reason: kit.ReasonSucceeded, Message: "nothing is in progress"}
-	degraded := kit.Condition{Type: "Degraded", Status: metav1.ConditionFalse, Reason: "NoProblems", Message: "no problems found"}
+	ready := kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: kit.ReasonSucceeded, Message: "the cluster matches the spec"}
+	progressing := kit.Condition{Type: names.ConditionProgressing, Status: metav1.ConditionFalse, Reason: kit.ReasonSucceeded, Message: "nothing is in progress"}
+	degraded := kit.Condition{Type: names.ConditionDegraded, Status: metav1.ConditionFalse, Reason: "NoProblems", Message: "no problems found"}
 	if len(work) > 0 {
 		progressing.Status, progressing.Reason, progressing.Message = metav1.ConditionTrue, work[0].reason, text(work)
 		ready.Reason, ready.Message = "Progressing", "the cluster is running; in progress: "+text(work)

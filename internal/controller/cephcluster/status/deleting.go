@@ -6,6 +6,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // lifecycleSubject is the subject of the controller that deletes the cluster.
@@ -17,7 +18,7 @@ func (*Controller) Teardown(cl *cephv1.CephCluster, _ Observed) kit.Plan {
 	next := cl.DeepCopy()
 	next.Status.BlockedBy = nil
 	reportDeletion(cl, &next.Status)
-	return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: "Degraded"}}}
+	return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: names.ConditionDegraded}}}
 }
 
 // planBlocked reports on a cluster whose teardown has not started as on any other, but puts the
@@ -36,7 +37,7 @@ func reportDeletion(cl *cephv1.CephCluster, st *cephv1.ClusterStatus) {
 			continue
 		}
 		st.Message = s.Message
-		blocked := cephv1.FindCondition(cl.Status.Conditions, "DeletionIsBlocked")
+		blocked := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDeletionIsBlocked)
 		if blocked != nil && blocked.Status == "True" {
 			st.Message = cmp.Or(blocked.Message, s.Message)
 			st.BlockedBy = slices.Insert(st.BlockedBy, 0,

@@ -8,13 +8,14 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
 // reportConnection adds the phase, state and conditions that Rook gives an external cluster.
 func reportConnection(cl *cephv1.CephCluster, st *cephv1.ClusterStatus, p *kit.Plan) {
-	connected := kit.Condition{Type: string(cephv1.ConditionConnected), Status: metav1.ConditionTrue, Reason: string(cephv1.ClusterConnectedReason), Message: "connected to the external cluster"}
-	connecting := kit.Condition{Type: string(cephv1.ConditionConnecting)}
+	connected := kit.Condition{Type: names.ConditionConnected, Status: metav1.ConditionTrue, Reason: string(cephv1.ClusterConnectedReason), Message: "connected to the external cluster"}
+	connecting := kit.Condition{Type: names.ConditionConnecting}
 	st.State = cephv1.ClusterStateConnected
 	if w := p.Wait; w != nil {
 		st.State = cephv1.ClusterStateConnecting
@@ -22,7 +23,7 @@ func reportConnection(cl *cephv1.CephCluster, st *cephv1.ClusterStatus, p *kit.P
 		connecting.Status, connecting.Reason, connecting.Message = metav1.ConditionTrue, string(cephv1.ClusterConnectingReason), w.Message
 	}
 	// This does not degrade the cluster, because the Helm chart's defaults set some of these fields.
-	ignored := kit.Condition{Type: "FieldsIgnored"}
+	ignored := kit.Condition{Type: names.ConditionFieldsIgnored}
 	if paths := unhandled.External(&cl.Spec); len(paths) > 0 {
 		ignored.Status, ignored.Reason = metav1.ConditionTrue, access.ReasonExternal
 		ignored.Message = "without effect on this external cluster: " + strings.Join(paths, ", ")

@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -49,7 +50,7 @@ func diagnosisChanged() predicate.Predicate {
 func (c *Controller) observePods(ctx context.Context, namespace string, observed *Observed) error {
 	pods, deployments, jobs := &corev1.PodList{}, &appsv1.DeploymentList{}, &batchv1.JobList{}
 	for _, list := range []client.ObjectList{pods, deployments, jobs} {
-		if _, err := kube.List(ctx, c.Cache, list, client.InNamespace(namespace), client.MatchingLabels{"rook_cluster": namespace}); err != nil {
+		if _, err := kube.List(ctx, c.Cache, list, client.InNamespace(namespace), client.MatchingLabels{names.ClusterLabel: namespace}); err != nil {
 			return fmt.Errorf("listing the cluster's workloads: %w", err)
 		}
 	}
@@ -93,7 +94,7 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 // withoutSandbox reports whether the kubelet is still setting up a pod's volumes or network. Mon
 // canaries never get further, by design.
 func withoutSandbox(p *corev1.Pod) bool {
-	return p.Status.Phase == corev1.PodPending && p.Labels["mon_canary"] == "" && slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+	return p.Status.Phase == corev1.PodPending && p.Labels[names.MonCanaryLabel] == "" && slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReadyToStartContainers && c.Status == corev1.ConditionFalse
 	})
 }

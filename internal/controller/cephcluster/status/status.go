@@ -22,12 +22,12 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	mgrspec "github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // fastRequeue is the requeue interval of a cluster that is not ready.
@@ -104,8 +104,8 @@ func subjects(cl *cephv1.CephCluster) []Subject {
 		required = []string{lifecycleSubject, "CSI"}
 	}
 	var out []Subject
-	for _, name := range slices.Concat(required, optional[:]) {
-		s := Subject{Name: name, Reason: notReported, Message: "not reported yet", Optional: slices.Contains(optional[:], name)}
+	for _, name := range slices.Concat(required, optional) {
+		s := Subject{Name: name, Reason: notReported, Message: "not reported yet", Optional: slices.Contains(optional, name)}
 		if c := cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(s.condition())); c != nil {
 			s.Ready, s.Reason, s.Message = c.Status == "True", string(c.Reason), c.Message
 			s.Since, s.Changed, s.Current = c.LastTransitionTime, c.LastHeartbeatTime, c.ObservedGeneration >= cl.Generation
@@ -127,7 +127,7 @@ func (s Subject) condition() string {
 
 // reportedAsBlocked stands in for the board after a restart, so that Degraded does not flap.
 func reportedAsBlocked(cl *cephv1.CephCluster, message string) bool {
-	c := cephv1.FindCondition(cl.Status.Conditions, "Degraded")
+	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDegraded)
 	return c != nil && strings.Contains("; "+c.Message+"; ", "; "+message+"; ")
 }
 
@@ -179,7 +179,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	// This controller only reads, and must report the outage while the others are paused for its repair.
 	unpaused := cl.DeepCopy()
-	delete(unpaused.Annotations, endpoints.RepairAnnotation)
+	delete(unpaused.Annotations, names.MonRepairAnnotation)
 	cluster, err := c.ReadingProviders().Open(ctx, unpaused)
 	if err != nil {
 		return Observed{}, err
@@ -293,7 +293,7 @@ func waitFor(observed Observed) *kit.Wait {
 // tolerated reports whether the subject's problem leaves the cluster ready, though degraded: a
 // dead disk, a cordoned node or a broken dashboard must not make it look as if it never came up.
 func (s Subject) tolerated() bool {
-	if s.condition() == network.Condition {
+	if s.condition() == names.ConditionNetworkReady {
 		return s.Reason == network.ReasonUnreachable || s.Reason == network.ReasonNoAttachment || s.Reason == "PodDenied"
 	}
 	return s.Name == "Provisioning" && (s.Reason == spec.ReasonDeviceMissing || s.Reason == spec.ReasonNodeAway) || s.Reason == mgrspec.ReasonModuleFailed

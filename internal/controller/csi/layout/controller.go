@@ -10,6 +10,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // tlsVolume is the name of the user's volume with the certificate of the snapshot
@@ -46,7 +47,7 @@ func (d driver) deployment() *appsv1.Deployment {
 	volumes, mounts := d.controllerVolumes()
 	more := map[string]string{}
 	if d.controllerLiveness() {
-		more[MetricsLabel] = d.Name
+		more[names.CSIMetricsLabel] = d.Name
 	}
 	strategy := appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType}
 	if c.DeploymentStrategy != nil {

@@ -17,10 +17,6 @@ import (
 // CSIDriver is cluster scoped and cannot carry an owner reference to it.
 const OwnerRefAnnotation = "csi.ceph.io/ownerref"
 
-// MetricsLabel is set on the pods that serve liveness metrics; its value is the
-// name of the driver, and the metrics Service selects by it.
-const MetricsLabel = "castellan.ceph.io/csi-metrics"
-
 // maxLabel is the longest value of a Kubernetes label.
 const maxLabel = 63
 

@@ -12,6 +12,7 @@ import (
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // kubelet returns a path below the kubelet's directory.
@@ -41,7 +42,7 @@ func (d driver) daemonSet() *appsv1.DaemonSet {
 	more := map[string]string{}
 	if d.liveness() {
 		more["contains"] = name + "-metrics"
-		more[MetricsLabel] = d.Name
+		more[names.CSIMetricsLabel] = d.Name
 	}
 	containers := []corev1.Container{d.nodePlugin(mounts), d.registrar()}
 	if d.liveness() {

@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Objects is everything that is created for one Driver. A nil field is an object that must not
@@ -100,9 +101,9 @@ func (d driver) csiDriver() (*storagev1.CSIDriver, error) {
 
 // livenessService is where metrics of all pods of the driver are found.
 func (d driver) livenessService() *corev1.Service {
-	labels := map[string]string{MetricsLabel: d.Name}
+	labels := map[string]string{names.CSIMetricsLabel: d.Name}
 	m := d.meta(d.livenessName())
-	m.Labels = map[string]string{"app": "csi-metrics", MetricsLabel: d.Name}
+	m.Labels = map[string]string{"app": "csi-metrics", names.CSIMetricsLabel: d.Name}
 	return &corev1.Service{ObjectMeta: m, Spec: corev1.ServiceSpec{
 		Selector: labels,
 		Ports: []corev1.ServicePort{{

@@ -16,6 +16,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	ct "github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func named(name string) metav1.ObjectMeta {
@@ -59,7 +60,7 @@ func published(replications, mapping string) kittest.Act {
 }
 
 func condition(reason string, words ...string) kittest.Act {
-	return ct.Expect(ct.Cluster(), Condition, reason, words...)
+	return ct.Expect(ct.Cluster(), names.ConditionCSIPoolsMapped, reason, words...)
 }
 
 func TestLifecycle(t *testing.T) {
@@ -82,7 +83,9 @@ func TestCases(t *testing.T) {
 			{LocalClientProfile: ct.Namespace, RemoteClientProfile: "west", BlockPoolIdMapping: []csiv1.BlockPoolIDPair{{local, remote}}},
 		}}})
 	}
-	annotate := ct.Edit(pool("a"), func(p *cephv1.CephBlockPool) { p.Annotations = map[string]string{ProfileAnnotation: "x"} })
+	annotate := ct.Edit(pool("a"), func(p *cephv1.CephBlockPool) {
+		p.Annotations = map[string]string{names.PeerClientProfileAnnotation: "x"}
+	})
 	noCRDs := ct.Step("no CRDs", func(_ context.Context, f *ct.Fixture) error {
 		f.Store.Fail(func(_, kind string, _ types.NamespacedName) error {
 			if strings.HasPrefix(kind, "ClientProfile") {
@@ -108,7 +111,9 @@ func TestCases(t *testing.T) {
 
 func TestPeerIsNotTrusted(t *testing.T) {
 	annotate := func(profile string) kittest.Act {
-		return ct.Edit(pool("a"), func(p *cephv1.CephBlockPool) { p.Annotations = map[string]string{ProfileAnnotation: profile} })
+		return ct.Edit(pool("a"), func(p *cephv1.CephBlockPool) {
+			p.Annotations = map[string]string{names.PeerClientProfileAnnotation: profile}
+		})
 	}
 	var recreated []kittest.Act
 	for id := range maxPairs + 1 {
@@ -123,7 +128,7 @@ func TestPeerIsNotTrusted(t *testing.T) {
 		"invalid ID":   {reports("a", 2, "west", -1), published("", ""), condition(ReasonPeerUnknown)},
 		"another local profile": {
 			ct.Create(&csiv1.ClientProfile{ObjectMeta: named("other")}), reports("a", 2, "other", 5),
-			published("", ""), condition(ReasonRefused, ProfileAnnotation), annotate("other"), published("other[{a 5}]", "other[[2 5]]"),
+			published("", ""), condition(ReasonRefused, names.PeerClientProfileAnnotation), annotate("other"), published("other[{a 5}]", "other[[2 5]]"),
 		},
 		"changed name": {
 			reports("a", 2, "west", 5), reports("a", 2, "south", 5), published("west[{a 5}]", "west[[2 5]]"),

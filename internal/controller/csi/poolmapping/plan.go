@@ -14,15 +14,11 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
-	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/csi/handle"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
-
-// Condition is True on a CephCluster whose mirrored pools are mapped. It is absent if none has a peer.
-const Condition = "CSIPoolMapping"
 
 // Reasons of the condition.
 const (
@@ -35,14 +31,8 @@ const (
 	ReasonNameTaken    = "NameTaken"
 )
 
-// ProfileAnnotation on a pool or RADOS namespace overrides the name of the peer's client profile.
-const ProfileAnnotation = "castellan.ceph.io/peer-client-profile"
-
 // maxPairs limits how often a peer can add to the mapping, which all clusters share, by recreating a pool.
 const maxPairs = 8
-
-// clusterLabel gives the namespace of the CephCluster that an object was generated for.
-const clusterLabel = "rook_cluster"
 
 // link connects the volumes of one profile and pool with their copies. Unknown values are zero.
 type link struct {
@@ -73,8 +63,8 @@ func linkOf(obj kit.Object) link {
 	}
 	// Mirroring outlasts the spec while images use it.
 	if info.Remote != nil && info.Mode != images.ModeDisabled {
-		l.Mirrored, l.RemoteID, l.RemoteProfile = true, info.Remote.PoolID, cmp.Or(obj.GetAnnotations()[ProfileAnnotation], info.Remote.ClusterID)
-		l.Annotated = obj.GetAnnotations()[ProfileAnnotation] != ""
+		l.Mirrored, l.RemoteID, l.RemoteProfile = true, info.Remote.PoolID, cmp.Or(obj.GetAnnotations()[names.PeerClientProfileAnnotation], info.Remote.ClusterID)
+		l.Annotated = obj.GetAnnotations()[names.PeerClientProfileAnnotation] != ""
 	}
 	return l
 }
@@ -100,7 +90,7 @@ func links(pools []cephv1.CephBlockPool, namespaces []cephv1.CephBlockPoolRadosN
 func (l link) problem() *kit.Wait {
 	switch {
 	case l.ID == 0 || l.RemoteID <= 0:
-		return &kit.Wait{Reason: ReasonPeerUnknown, Message: l.Object + ": the peer has not been read; it needs the peer's token and the condition " + child.ConditionMirroring}
+		return &kit.Wait{Reason: ReasonPeerUnknown, Message: l.Object + ": the peer has not been read; it needs the peer's token and the condition " + names.ConditionMirroringReady}
 	case !handle.ValidClusterID(l.RemoteProfile):
 		return &kit.Wait{Reason: ReasonProfile, Message: l.Object + ": " + annotateHint}
 	case l.Refusal != "":
@@ -109,7 +99,7 @@ func (l link) problem() *kit.Wait {
 	return nil
 }
 
-const annotateHint = "set the annotation " + ProfileAnnotation + " to the clusterID of its counterpart"
+const annotateHint = "set the annotation " + names.PeerClientProfileAnnotation + " to the clusterID of its counterpart"
 
 // refusal returns why the values that a link has from its peer are not added to the mapping, or "".
 // Drivers follow a mapping in both directions, and nothing is ever removed from it.
@@ -158,10 +148,10 @@ func (s state) mapped() []csiv1.MappingsSpec {
 func nameFor(profile string) string { return profile + "-mirrored-pools" }
 
 func (s state) meta(profile string) metav1.ObjectMeta {
-	return metav1.ObjectMeta{Namespace: s.Drivers, Name: nameFor(profile), Labels: map[string]string{clusterLabel: s.Cluster}}
+	return metav1.ObjectMeta{Namespace: s.Drivers, Name: nameFor(profile), Labels: map[string]string{names.ClusterLabel: s.Cluster}}
 }
 
-func generated(obj kit.Object) bool { return obj.GetLabels()[kube.OwnedLabel] == "true" }
+func generated(obj kit.Object) bool { return obj.GetLabels()[names.OwnedLabel] == "true" }
 
 func taken(obj kit.Object) kit.Plan {
 	return kit.Plan{Wait: &kit.Wait{Reason: ReasonNameTaken, Message: kit.Name(obj) + " is not managed by the operator; rename it"}}
@@ -175,7 +165,7 @@ func (s state) plan(cl *cephv1.CephCluster) kit.Plan {
 	}
 	p, byProfile := s.planMapping(), map[string][]link{}
 	for i := range s.Replications.Items {
-		if r := &s.Replications.Items[i]; generated(r) && cmp.Or(r.Labels[clusterLabel], r.Spec.LocalClientProfile) == s.Cluster {
+		if r := &s.Replications.Items[i]; generated(r) && cmp.Or(r.Labels[names.ClusterLabel], r.Spec.LocalClientProfile) == s.Cluster {
 			byProfile[r.Spec.LocalClientProfile] = nil
 		}
 	}
@@ -186,7 +176,7 @@ func (s state) plan(cl *cephv1.CephCluster) kit.Plan {
 	for _, profile := range slices.Sorted(maps.Keys(byProfile)) {
 		p = kit.Join(p, s.planReplication(profile, byProfile[profile], clientprofile.Of(cl, s.Drivers).Owner))
 	}
-	c := kit.Condition{Type: Condition, Status: metav1.ConditionFalse}
+	c := kit.Condition{Type: names.ConditionCSIPoolsMapped, Status: metav1.ConditionFalse}
 	switch {
 	case len(s.Links) == 0:
 		c.Status = ""

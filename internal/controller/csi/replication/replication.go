@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // ReasonPublishing is the reason of the Ready condition while the destination is not
@@ -33,10 +34,7 @@ const ReasonPublishing = "Publishing"
 // ReasonPublished is the Ready reason once the destination is in config.json.
 const ReasonPublished = "Published"
 
-// ConditionSuspicious is True if a replication is valid but probably misconfigured.
-const ConditionSuspicious = "Suspicious"
-
-// ReasonSharedPool and ReasonPoolNotFound are reasons of the condition Suspicious.
+// ReasonSharedPool and ReasonPoolNotFound are reasons of the condition Warning.
 const (
 	ReasonSharedPool   = "SharedRemotePool"
 	ReasonPoolNotFound = "PoolNotFound"
@@ -83,7 +81,7 @@ func Parts(env kit.Env, files *store.Store, pools PoolLister) (kit.Controller[*c
 		// Reconciles mostly wait for the API server, and a namespace may have a thousand
 		// replications.
 		Concurrency: 16,
-		Report:      kit.Report{Progressing: csiv1.ConditionProgressing},
+		Report:      kit.Report{Progressing: names.ConditionProgressing},
 		Phases:      &kit.Phases{},
 		// Correct a phase written by another client.
 		When: kube.Changed(),
@@ -192,7 +190,7 @@ func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 	if s.Ours {
 		p.Next = resyncInterval
 	}
-	ready := kit.Condition{Type: csiv1.ConditionReady, Status: metav1.ConditionFalse, Reason: v.Reason, Message: v.Message}
+	ready := kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: v.Reason, Message: v.Message}
 	switch {
 	case !v.Accepted():
 	case !publish.Same(s.Published, clusterconfig.BuildDestination(r)):
@@ -208,15 +206,15 @@ func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 	return p
 }
 
-// suspicious returns the Suspicious condition. An existing pool warning is kept while the cluster
+// suspicious returns the Warning condition. An existing pool warning is kept while the cluster
 // is unreachable.
 func suspicious(r *csiv1.ClientProfileReplication, s State) kit.Condition {
-	cond := kit.Condition{Type: ConditionSuspicious, Status: metav1.ConditionFalse, Reason: "NothingFound", Message: "every pool maps to a distinct remote pool"}
+	cond := kit.Condition{Type: names.ConditionWarning, Status: metav1.ConditionFalse, Reason: "NothingFound", Message: "every pool maps to a distinct remote pool"}
 	texts := plan.Warnings(&r.Spec)
 	if len(texts) > 0 {
 		cond.Status, cond.Reason = metav1.ConditionTrue, ReasonSharedPool
 	}
-	was := meta.FindStatusCondition(r.Status.Conditions, ConditionSuspicious)
+	was := meta.FindStatusCondition(r.Status.Conditions, names.ConditionWarning)
 	switch {
 	case s.Pools != nil:
 		if absent := plan.AbsentPools(&r.Spec, s.Pools.Has); len(absent) > 0 {

@@ -9,6 +9,7 @@ import (
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func TestSuspicious(t *testing.T) {
@@ -20,7 +21,7 @@ func TestSuspicious(t *testing.T) {
 		return r
 	}
 	known := mapping("gone", "7")
-	known.Status.Conditions = []metav1.Condition{{Type: ConditionSuspicious, Status: "True", Reason: ReasonPoolNotFound, Message: "as it was", ObservedGeneration: 2}}
+	known.Status.Conditions = []metav1.Condition{{Type: names.ConditionWarning, Status: "True", Reason: ReasonPoolNotFound, Message: "as it was", ObservedGeneration: 2}}
 	stale := known.DeepCopy()
 	stale.Generation = 3
 	const gone = "pool 'gone' does not exist in the local cluster; if it was renamed, its volumes are looked up under their local pool id in the destination"
@@ -40,7 +41,7 @@ func TestSuspicious(t *testing.T) {
 		"nor of another's":       {known, State{}, kit.Condition{Status: "False", Reason: "NothingFound", Message: "every pool maps to a distinct remote pool"}},
 		"nothing mapped":         {&csiv1.ClientProfileReplication{}, State{Ours: true, Pools: sets.New("a")}, kit.Condition{Status: "False", Reason: "NothingFound", Message: "every pool maps to a distinct remote pool"}},
 	} {
-		tt.want.Type = ConditionSuspicious
+		tt.want.Type = names.ConditionWarning
 		if d := cmp.Diff(tt.want, suspicious(tt.r, tt.state)); d != "" {
 			t.Errorf("%s (-want +got):\n%s", name, d)
 		}

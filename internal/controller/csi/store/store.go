@@ -28,6 +28,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Field owners of the two files.
@@ -35,10 +36,6 @@ const (
 	ConfigOwner  = kube.FieldOwner + "-csi-config"
 	MappingOwner = kube.FieldOwner + "-csi-mapping"
 )
-
-// OursAnnotation holds the names of the client profiles whose records are in
-// config.json, as a JSON list.
-const OursAnnotation = "castellan.ceph.io/client-profiles"
 
 // Store is the ConfigMap ceph-csi-config of every namespace.
 type Store struct {
@@ -70,7 +67,7 @@ type Files struct {
 	// Mapping is the raw cluster-mapping.json; HasMapping is true if the key exists.
 	Mapping    string
 	HasMapping bool
-	// Ours are the names in OursAnnotation.
+	// Ours are the names in names.ClientProfilesAnnotation.
 	Ours []string
 }
 
@@ -197,9 +194,9 @@ func Read(cm *corev1.ConfigMap) (Files, error) {
 	f := Files{Exists: true, Version: cm.ResourceVersion, Text: cm.Data[clusterconfig.ConfigKey]}
 	f.Mapping, f.HasMapping = cm.Data[clusterconfig.MappingKey]
 	f.Config, f.Broken = clusterconfig.Parse(f.Text)
-	if text, ok := cm.Annotations[OursAnnotation]; ok {
+	if text, ok := cm.Annotations[names.ClientProfilesAnnotation]; ok {
 		if err := json.Unmarshal([]byte(text), &f.Ours); err != nil {
-			return Files{}, fmt.Errorf("reading annotation %s of ConfigMap %s/%s: %w", OursAnnotation, cm.Namespace, cm.Name, err)
+			return Files{}, fmt.Errorf("reading annotation %s of ConfigMap %s/%s: %w", names.ClientProfilesAnnotation, cm.Namespace, cm.Name, err)
 		}
 	}
 	return f, nil
@@ -213,11 +210,11 @@ func (s *Store) WriteConfig(ctx context.Context, namespace, version, text string
 	if ours == nil {
 		ours = []string{}
 	}
-	names, err := json.Marshal(ours)
+	encoded, err := json.Marshal(ours)
 	if err != nil {
 		return fmt.Errorf("encoding the names of client profiles: %w", err)
 	}
-	annotations := map[string]any{OursAnnotation: string(names)}
+	annotations := map[string]any{names.ClientProfilesAnnotation: string(encoded)}
 	return s.write(ctx, namespace, version, clusterconfig.ConfigKey, text, ConfigOwner, annotations)
 }
 
@@ -227,7 +224,7 @@ func (s *Store) WriteMapping(ctx context.Context, namespace, version, text strin
 }
 
 func (s *Store) write(ctx context.Context, namespace, version, key, text, owner string, annotations map[string]any) error {
-	meta := map[string]any{"name": clusterconfig.ConfigMapName, "namespace": namespace, "labels": map[string]any{kube.OwnedLabel: "true"}}
+	meta := map[string]any{"name": clusterconfig.ConfigMapName, "namespace": namespace, "labels": map[string]any{names.OwnedLabel: "true"}}
 	if annotations != nil {
 		meta["annotations"] = annotations
 	}

@@ -34,16 +34,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
 )
-
-// ConditionConnected exists, as False, while the CephConnection or ClientProfile is not as specified,
-// or a StorageClass of the cluster has no working driver.
-const ConditionConnected = "CSIConnected"
-
-// ConditionKeysInUse exists while mounts keep more old users than keepPriorKeyCountMax.
-const ConditionKeysInUse = "CSIPriorKeysInUse"
 
 // Reasons of the conditions.
 const (
@@ -65,7 +59,7 @@ type Controller struct{ access.Reader }
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	o := kit.Options{
-		Name: "csi-users", Report: kit.SubjectReport("CSI"), When: access.When(), AdoptFrom: sets.New("rook"),
+		Name: "csi-users", Report: kit.SharedReport(names.ConditionCSIReady), When: access.When(), AdoptFrom: sets.New("rook"),
 		Owns: []kit.Object{&corev1.Secret{}}, OwnsNamed: access.Named("rook-csi-"),
 		Watches: []kit.Watch{
 			{Object: &corev1.ConfigMap{}, Map: onlyMons},
@@ -220,7 +214,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		}
 	}
 	p.Conditions = []kit.Condition{c.connect(cl, observed, version, &p), observed.Drivers.condition()}
-	inUse := kit.Condition{Type: ConditionKeysInUse}
+	inUse := kit.Condition{Type: names.ConditionCSIPriorKeysInUse}
 	if len(observed.Mounted) > 0 {
 		inUse.Status, inUse.Reason, p.Next = metav1.ConditionTrue, "VolumesMounted", 30*time.Second
 		inUse.Message = "old keys are kept until their volumes are remounted: " + kit.FewOf(slices.Sorted(maps.Values(observed.Mounted)), "; ")
@@ -299,7 +293,7 @@ func cipherWait(keyType string) *kit.Wait {
 
 // connect adds the connection and profile to the plan and returns their condition.
 func (c *Controller) connect(cl *cephv1.CephCluster, observed Observed, version release.Version, p *kit.Plan) kit.Condition {
-	cond := kit.Condition{Type: ConditionConnected, Status: metav1.ConditionFalse}
+	cond := kit.Condition{Type: names.ConditionCSIConnected, Status: metav1.ConditionFalse}
 	switch {
 	case observed.Missing != "":
 		cond.Reason = ReasonCRDsMissing
@@ -307,7 +301,7 @@ func (c *Controller) connect(cl *cephv1.CephCluster, observed Observed, version 
 		p.Next = time.Minute
 		return cond
 	case len(observed.Mons.Mons) == 0:
-		return kit.Condition{Type: ConditionConnected} // MonReady reports it
+		return kit.Condition{Type: names.ConditionCSIConnected} // MonReady reports it
 	}
 	ref := clientprofile.Of(cl, c.Operator.Namespace)
 	if cl.Spec.IsExternal() {
@@ -321,7 +315,7 @@ func (c *Controller) connect(cl *cephv1.CephCluster, observed Observed, version 
 		return cond
 	}
 	if !withheld {
-		return kit.Condition{Type: ConditionConnected}
+		return kit.Condition{Type: names.ConditionCSIConnected}
 	}
 	cond.Reason, cond.Message = ReasonWithheld, "spec.csi.readAffinity is not applied because it is broken in Ceph 20.2.0"
 	return cond

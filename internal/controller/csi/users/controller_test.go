@@ -32,6 +32,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -287,7 +288,7 @@ func TestObjects(t *testing.T) {
 					t.Errorf("(-want +got):\n%s", d)
 				}
 			}
-			if c := cephv1.FindCondition(cl.Status.Conditions, ConditionConnected); c != nil {
+			if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected); c != nil {
 				t.Errorf("condition %v", c)
 			}
 			if got := cl.Status.Cephx.CSI; got == nil || got.KeyGeneration != 1 || got.KeyType != "aes" || got.KeyCephVersion != "20.2.4-0" {
@@ -314,7 +315,7 @@ func TestMissingCRDs(t *testing.T) {
 			b := newFixture(t, operatorNS)
 			b.missing[kind] = true
 			cl := b.settle(operatorNS)
-			if c := cephv1.FindCondition(cl.Status.Conditions, ConditionConnected); c == nil || c.Status != "False" || c.Reason != ReasonCRDsMissing || !strings.Contains(c.Message, kind) {
+			if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected); c == nil || c.Status != "False" || c.Reason != ReasonCRDsMissing || !strings.Contains(c.Message, kind) {
 				t.Errorf("condition %v", c)
 			}
 			if c := cephv1.FindCondition(cl.Status.Conditions, "CSIReady"); c == nil || c.Status != "True" {
@@ -325,7 +326,7 @@ func TestMissingCRDs(t *testing.T) {
 			}
 			b.missing[kind] = false
 			cl = b.settle(operatorNS)
-			if c := cephv1.FindCondition(cl.Status.Conditions, ConditionConnected); c != nil {
+			if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected); c != nil {
 				t.Errorf("condition %v", c)
 			}
 		})

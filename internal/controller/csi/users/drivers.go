@@ -16,11 +16,8 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
-
-// ConditionDrivers exists, as False, while no Ceph CSI driver is installed. It does not make the
-// cluster Degraded, because object storage needs no driver.
-const ConditionDrivers = "CSIDriversInstalled"
 
 const installDrivers = "install or upgrade the chart ceph-csi-drivers (docs/guides/csi-drivers.md)"
 
@@ -102,8 +99,8 @@ func (c *Controller) drivers(ctx context.Context, namespace string) (Drivers, er
 
 func (d Drivers) condition() kit.Condition {
 	if !d.None {
-		return kit.Condition{Type: ConditionDrivers}
+		return kit.Condition{Type: names.ConditionCSIDriversInstalled}
 	}
-	return kit.Condition{Type: ConditionDrivers, Status: metav1.ConditionFalse, Reason: ReasonNoDrivers,
+	return kit.Condition{Type: names.ConditionCSIDriversInstalled, Status: metav1.ConditionFalse, Reason: ReasonNoDrivers,
 		Message: "no Ceph CSI driver is installed, so pods cannot mount volumes: " + installDrivers}
 }

@@ -12,6 +12,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func TestMissingDriversAreReported(t *testing.T) {
@@ -56,7 +57,7 @@ func TestMissingDriversAreReported(t *testing.T) {
 			if err := c.Get(t.Context(), client.ObjectKeyFromObject(cl), cl); err != nil {
 				t.Fatal(err)
 			}
-			none, problem := cephv1.FindCondition(cl.Status.Conditions, ConditionDrivers), cephv1.FindCondition(cl.Status.Conditions, ConditionConnected)
+			none, problem := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIDriversInstalled), cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected)
 			if (none != nil) != tc.none || (problem != nil) != (tc.problem != "") || problem != nil && !strings.Contains(problem.Message, tc.problem) {
 				t.Errorf("conditions: %+v", cl.Status.Conditions)
 			}

@@ -17,14 +17,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 const (
 	// App is the app label of MDS daemons.
 	App = "rook-ceph-mds"
-	// FilesystemLabel names the filesystem that an object belongs to.
-	FilesystemLabel = "rook_file_system"
 	// IDLabel names the daemon.
 	IDLabel = "mds"
 )
@@ -46,7 +45,7 @@ func Name(id string) string { return App + "-" + id }
 
 // Labels returns the labels that select the objects of a filesystem's daemons.
 func Labels(f *cephv1.CephFilesystem) map[string]string {
-	return map[string]string{"app": App, FilesystemLabel: f.Name}
+	return map[string]string{"app": App, names.FilesystemLabel: f.Name}
 }
 
 // User returns a daemon's Ceph user.
@@ -92,7 +91,7 @@ func Deployment(c podspec.Cluster, cluster *cephv1.ClusterSpec, f *cephv1.CephFi
 	podspec.AddUnreachableToleration(&pod, c)
 	dep := podspec.Deployment(c, d, pod, u)
 	dep.OwnerReferences = owners(f)
-	dep.Spec.Selector.MatchLabels[FilesystemLabel] = f.Name
+	dep.Spec.Selector.MatchLabels[names.FilesystemLabel] = f.Name
 	return dep
 }
 
@@ -124,7 +123,7 @@ func Budget(c podspec.Cluster, f *cephv1.CephFilesystem) *policyv1.PodDisruption
 		ObjectMeta: metav1.ObjectMeta{Name: Name(f.Name), Namespace: f.Namespace, Labels: Labels(f), OwnerReferences: owners(f)},
 		Spec: policyv1.PodDisruptionBudgetSpec{
 			MinAvailable:               ptr.To(intstr.FromInt32(int32(f.Spec.MetadataServer.DaemonCount() - 1))),
-			Selector:                   &metav1.LabelSelector{MatchLabels: map[string]string{FilesystemLabel: f.Name}},
+			Selector:                   &metav1.LabelSelector{MatchLabels: map[string]string{names.FilesystemLabel: f.Name}},
 			UnhealthyPodEvictionPolicy: ptr.To(policyv1.AlwaysAllow),
 		},
 	}

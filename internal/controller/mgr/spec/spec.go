@@ -18,14 +18,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 // App is the app label of mgrs.
 const App = "rook-ceph-mgr"
-
-// RoleLabel marks a mgr pod as active or standby. Services select on it.
-const RoleLabel = "mgr_role"
 
 // Name returns the name of a mgr's objects.
 func Name(id string) string { return App + "-" + id }
@@ -110,9 +108,9 @@ func Deployment(c podspec.Cluster, m Mgr, u podspec.User) *appsv1.Deployment {
 		Volumes:                      podspec.Volumes(c, d),
 	}
 	podspec.Place(&pod, u.Placement)
-	podspec.AddAntiAffinity(&pod, map[string]string{"app": App, "rook_cluster": c.Namespace}, corev1.LabelHostname, !m.AllowMultiplePerNode)
+	podspec.AddAntiAffinity(&pod, map[string]string{"app": App, names.ClusterLabel: c.Namespace}, corev1.LabelHostname, !m.AllowMultiplePerNode)
 	if m.ZoneLabel != "" {
-		podspec.AddAntiAffinity(&pod, map[string]string{"app": App, "rook_cluster": c.Namespace}, m.ZoneLabel, false)
+		podspec.AddAntiAffinity(&pod, map[string]string{"app": App, names.ClusterLabel: c.Namespace}, m.ZoneLabel, false)
 	}
 	podspec.AddUnreachableToleration(&pod, c)
 	d.Labels = map[string]string{"instance": m.ID}
@@ -155,11 +153,11 @@ func container(c podspec.Cluster, d podspec.Daemon, m Mgr, u podspec.User) corev
 
 // Services builds the active mgr's metrics and dashboard Services, if enabled.
 func Services(c podspec.Cluster, metricsPort int32, dash *Dashboard) []*corev1.Service {
-	selector := map[string]string{"app": App, "rook_cluster": c.Namespace, RoleLabel: "active"}
+	selector := map[string]string{"app": App, names.ClusterLabel: c.Namespace, names.MgrRoleLabel: "active"}
 	service := func(name, port string, n int32) *corev1.Service {
 		return &corev1.Service{
 			TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
-			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: c.Namespace, Labels: map[string]string{"app": App, "rook_cluster": c.Namespace}, OwnerReferences: []metav1.OwnerReference{c.Owner}},
+			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: c.Namespace, Labels: map[string]string{"app": App, names.ClusterLabel: c.Namespace}, OwnerReferences: []metav1.OwnerReference{c.Owner}},
 			Spec: corev1.ServiceSpec{
 				Selector: selector,
 				Ports:    []corev1.ServicePort{{Name: port, Port: n, TargetPort: intstr.FromInt32(n), Protocol: corev1.ProtocolTCP}},
@@ -187,7 +185,7 @@ func Budget(c podspec.Cluster, count int) *policyv1.PodDisruptionBudget {
 		ObjectMeta: metav1.ObjectMeta{Name: App + "-pdb", Namespace: c.Namespace, OwnerReferences: []metav1.OwnerReference{c.Owner}},
 		Spec: policyv1.PodDisruptionBudgetSpec{
 			MaxUnavailable: ptr.To(intstr.FromInt(1)),
-			Selector:       &metav1.LabelSelector{MatchLabels: map[string]string{"app": App, "rook_cluster": c.Namespace}},
+			Selector:       &metav1.LabelSelector{MatchLabels: map[string]string{"app": App, names.ClusterLabel: c.Namespace}},
 		},
 	}
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -44,17 +45,6 @@ const (
 
 // App is the app label of mons and the prefix of their object names.
 const App = "rook-ceph-mon"
-
-// Mon Deployment annotations, for state that cannot be derived and must survive an operator
-// restart.
-const (
-	LeavingAnnotation  = "castellan.ceph.io/mon-leaving"
-	OutSinceAnnotation = "castellan.ceph.io/mon-out-since"
-	VacatedAnnotation  = "castellan.ceph.io/mon-room-made"
-
-	// CanaryLabel marks canary pods. Users depend on this name.
-	CanaryLabel = "mon_canary"
-)
 
 // Mon is one mon to build.
 type Mon struct {
@@ -243,7 +233,7 @@ func ports(m Mon) []corev1.ContainerPort {
 // place applies the scheduling constraints shared by a mon and its canary.
 func place(c podspec.Cluster, pod *corev1.PodSpec, m Mon, u podspec.User) {
 	podspec.Place(pod, u.Placement)
-	podspec.AddAntiAffinity(pod, map[string]string{"app": App, "rook_cluster": c.Namespace}, corev1.LabelHostname, !m.AllowMultiplePerNode || m.HostNetwork)
+	podspec.AddAntiAffinity(pod, map[string]string{"app": App, names.ClusterLabel: c.Namespace}, corev1.LabelHostname, !m.AllowMultiplePerNode || m.HostNetwork)
 	if m.Zone != "" {
 		zones.Require(pod, m.ZoneLabel, m.Zone)
 	}
@@ -273,7 +263,7 @@ const NonexistentConfigMap = "rook-ceph-mon-canary-is-placed-but-never-started"
 // mon is pinned to its node. A deadline keeps a leaked canary from reserving resources forever.
 func Canary(c podspec.Cluster, m Mon, u podspec.User) *corev1.Pod {
 	labels := podspec.Labels(c, Daemon(c, m))
-	labels[CanaryLabel] = "true"
+	labels[names.MonCanaryLabel] = "true"
 	c.HostNetwork = m.HostNetwork
 	pod := corev1.PodSpec{
 		RestartPolicy: corev1.RestartPolicyNever, HostNetwork: m.HostNetwork,
@@ -334,7 +324,7 @@ func Service(c podspec.Cluster, id string, v2only bool, families []corev1.IPFami
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
 		ObjectMeta: metav1.ObjectMeta{Name: d.Name, Namespace: c.Namespace, Labels: podspec.Labels(c, d)},
 		Spec: corev1.ServiceSpec{
-			Selector:                 map[string]string{"app": App, "mon": id, "rook_cluster": c.Namespace},
+			Selector:                 map[string]string{"app": App, "mon": id, names.ClusterLabel: c.Namespace},
 			Ports:                    ports,
 			PublishNotReadyAddresses: true,
 			IPFamilies:               families,
@@ -377,7 +367,7 @@ func EndpointObjects(c podspec.Cluster, l endpoints.List, csi string) (*corev1.C
 	}
 	cm := &corev1.ConfigMap{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
-		ObjectMeta: metav1.ObjectMeta{Name: endpoints.ConfigMap, Namespace: c.Namespace, Finalizers: []string{identity.Finalizer}},
+		ObjectMeta: metav1.ObjectMeta{Name: endpoints.ConfigMap, Namespace: c.Namespace, Finalizers: []string{names.DisasterProtectionFinalizer}},
 		Data:       data,
 	}
 	secret := &corev1.Secret{

@@ -17,14 +17,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 const (
 	// App is the app label of NFS servers.
 	App = "rook-ceph-nfs"
-	// OwnerLabel names the CephNFS.
-	OwnerLabel = "ceph_nfs"
 	// IDLabel names the server: a, b, ...
 	IDLabel = "instance"
 
@@ -56,11 +55,11 @@ func hostname(n *cephv1.CephNFS) string { return n.Namespace + "-" + n.Name }
 
 // Labels returns the labels that select the objects of all servers.
 func (b Builder) Labels() map[string]string {
-	return map[string]string{"app": App, OwnerLabel: b.NFS.Name}
+	return map[string]string{"app": App, names.NFSLabel: b.NFS.Name}
 }
 
 func (b Builder) selector(id string) map[string]string {
-	return map[string]string{"app": App, OwnerLabel: b.NFS.Name, IDLabel: id}
+	return map[string]string{"app": App, names.NFSLabel: b.NFS.Name, IDLabel: id}
 }
 
 // HostNetwork reports whether the servers use the host network.

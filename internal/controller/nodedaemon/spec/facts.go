@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/facts"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -18,13 +19,10 @@ const FactsApp = "rook-ceph-image-facts"
 // FactsContainer is the container whose termination message holds the result.
 const FactsContainer = "facts"
 
-// ImageAnnotation records the image that the Job inspects.
-const ImageAnnotation = "castellan.ceph.io/image"
-
 // FactsJob builds the Job that inspects image. The result is the pod's termination message, so the
 // pod needs no RBAC.
 func FactsJob(c podspec.Cluster, image string, u podspec.User) *batchv1.Job {
-	labels := map[string]string{"app": FactsApp, "rook_cluster": c.Namespace}
+	labels := map[string]string{"app": FactsApp, names.ClusterLabel: c.Namespace}
 	pod := corev1.PodSpec{
 		RestartPolicy:  corev1.RestartPolicyNever,
 		InitContainers: []corev1.Container{podspec.CopyBin(c)},
@@ -37,7 +35,7 @@ func FactsJob(c podspec.Cluster, image string, u podspec.User) *batchv1.Job {
 	}
 	podspec.Place(&pod, u.Placement)
 	job := podspec.Job(c, FactsApp, labels, pod, u, 3, 15*time.Minute)
-	job.Annotations[ImageAnnotation] = image
+	job.Annotations[names.ImageAnnotation] = image
 	return job
 }
 
@@ -46,7 +44,7 @@ func FactsMap(c podspec.Cluster, image string, f facts.Facts) *corev1.ConfigMap 
 	return &corev1.ConfigMap{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{
-			Name: FactsApp, Namespace: c.Namespace, Labels: map[string]string{"app": FactsApp, "rook_cluster": c.Namespace}, OwnerReferences: []metav1.OwnerReference{c.Owner},
+			Name: FactsApp, Namespace: c.Namespace, Labels: map[string]string{"app": FactsApp, names.ClusterLabel: c.Namespace}, OwnerReferences: []metav1.OwnerReference{c.Owner},
 		},
 		Data: map[string]string{"image": image, "facts": f.String()},
 	}

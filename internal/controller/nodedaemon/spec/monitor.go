@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -45,7 +46,7 @@ func ServiceMonitor(c podspec.Cluster, app, port string, interval *metav1.Durati
 	u := &unstructured.Unstructured{Object: map[string]any{
 		"spec": map[string]any{
 			"namespaceSelector": map[string]any{"matchNames": []any{c.Namespace}},
-			"selector":          map[string]any{"matchLabels": map[string]any{"app": app, "rook_cluster": c.Namespace}},
+			"selector":          map[string]any{"matchLabels": map[string]any{"app": app, names.ClusterLabel: c.Namespace}},
 			"endpoints":         []any{endpoint},
 		},
 	}}

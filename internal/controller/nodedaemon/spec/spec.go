@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -32,14 +33,6 @@ const (
 	NodeLabel = "node_name"
 	// ExporterPort is the name of the exporter's port.
 	ExporterPort = "ceph-exporter-http-metrics"
-)
-
-const (
-	// NodeAnnotation on a Deployment holds the full node name, which may not fit in a label.
-	NodeAnnotation = "castellan.ceph.io/node"
-	// IdleAnnotation on a Deployment holds the RFC 3339 time at which its node lost its last Ceph
-	// daemon.
-	IdleAnnotation = "castellan.ceph.io/idle-since"
 )
 
 // maxName leaves room for what Kubernetes appends to the names of pods.
@@ -176,9 +169,9 @@ func deployment(c podspec.Cluster, d podspec.Daemon, p Place, pod corev1.PodSpec
 	if dep.Annotations == nil {
 		dep.Annotations = map[string]string{}
 	}
-	dep.Annotations[NodeAnnotation] = p.Node
+	dep.Annotations[names.NodeAnnotation] = p.Node
 	if p.IdleSince != "" {
-		dep.Annotations[IdleAnnotation] = p.IdleSince
+		dep.Annotations[names.IdleSinceAnnotation] = p.IdleSince
 	}
 	return dep
 }
@@ -232,7 +225,7 @@ func has(list []corev1.Toleration, t corev1.Toleration) bool {
 
 // CrashPruner builds the CronJob that deletes crash reports older than days.
 func CrashPruner(c podspec.Cluster, days uint, u podspec.User) *batchv1.CronJob {
-	labels := map[string]string{"app": CrashApp, "rook_cluster": c.Namespace}
+	labels := map[string]string{"app": CrashApp, names.ClusterLabel: c.Namespace}
 	pod := corev1.PodSpec{
 		RestartPolicy: corev1.RestartPolicyNever,
 		HostNetwork:   c.HostNetwork,
@@ -264,7 +257,7 @@ func CrashPruner(c podspec.Cluster, days uint, u podspec.User) *batchv1.CronJob 
 
 // ExporterService builds the Service through which Prometheus reaches the exporters.
 func ExporterService(c podspec.Cluster, e Exporter) *corev1.Service {
-	labels := map[string]string{"app": ExporterApp, "rook_cluster": c.Namespace}
+	labels := map[string]string{"app": ExporterApp, names.ClusterLabel: c.Namespace}
 	return &corev1.Service{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
 		ObjectMeta: metav1.ObjectMeta{Name: ExporterApp, Namespace: c.Namespace, Labels: labels, OwnerReferences: []metav1.OwnerReference{c.Owner}},

@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
 )
 
@@ -135,7 +136,7 @@ func (s state) check() error {
 
 // refusal returns the gateway's refusal of the current spec. It is not sent again until it changes.
 func (s state) refusal() error {
-	if c := meta.FindStatusCondition(s.claim.Status.Conditions, "Ready"); c != nil && c.Reason == ReasonRefused && c.ObservedGeneration == s.claim.Generation {
+	if c := meta.FindStatusCondition(s.claim.Status.Conditions, names.ConditionReady); c != nil && c.Reason == ReasonRefused && c.ObservedGeneration == s.claim.Generation {
 		return blocked(ReasonRefused, "%s", c.Message)
 	}
 	return nil

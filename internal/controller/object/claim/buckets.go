@@ -8,22 +8,20 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
-
-// conditionReadable is on an ObjectBucket, as False, while it is kube.Unreadable.
-const conditionReadable = "Readable"
 
 // DefineBuckets returns the controller through which kit reports an unreadable ObjectBucket. All else
 // about ObjectBuckets is up to the controller of their claims.
 func DefineBuckets() kit.Definition {
 	return kit.Define(buckets{}, kit.Options{
-		Name: "objectbucket", Concurrency: 1, Report: kit.Report{Ready: conditionReadable},
+		Name: "objectbucket", Concurrency: 1, Report: kit.Report{Ready: names.ConditionReadable},
 		When: predicate.NewPredicateFuncs(func(obj kit.Object) bool { return kube.Unreadable(obj) || reported(obj.(*objectBucket)) }),
 	})
 }
 
 func reported(ob *objectBucket) bool {
-	return meta.FindStatusCondition(ob.Status.Conditions, conditionReadable) != nil
+	return meta.FindStatusCondition(ob.Status.Conditions, names.ConditionReadable) != nil
 }
 
 type buckets struct{}
@@ -36,7 +34,7 @@ func (buckets) Observe(context.Context, *objectBucket) (struct{}, error) { retur
 
 // Plan implements kit.Controller. It removes the condition.
 func (buckets) Plan(*objectBucket, struct{}) kit.Plan {
-	return kit.Plan{Conditions: []kit.Condition{{Type: conditionReadable}}}
+	return kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionReadable}}}
 }
 
 // Teardown implements kit.Controller.

@@ -25,11 +25,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore/objectstoretest"
-	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	objectuser "github.com/castellan-storage/castellan/internal/controller/object/user"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
 )
@@ -126,13 +125,13 @@ func putRule(id, filter string) string {
 func TestLifecycle(t *testing.T) {
 	obc, old := newClaim("app", "delete", "photos", "maxSize", "2Mi", "colour", "red"), objectstoretest.Secret("team", "old")
 	objectstoretest.Lifecycle(t, fixture,
-		create(obc), bound(obc), expect(obc, ConditionIgnored, "NoEffect", "colour"), ownerShows(`"max_size":2097152`),
+		create(obc), bound(obc), expect(obc, names.ConditionSettingsIgnored, "NoEffect", "colour"), ownerShows(`"max_size":2097152`),
 		shows(obc, `"objectBucketName":"obc-team-app"`, `"bucket-provisioner":"rook-ceph.ceph.rook.io-bucket"`),
 		shows(addressOf(obc), `{"BUCKET_HOST":"rook-ceph-rgw-my-store.rook-ceph.svc","BUCKET_NAME":"photos","BUCKET_PORT":"80","BUCKET_REGION":"","BUCKET_SUBREGION":""}`),
 		callAs(keysOf(obc), "PUT /photos/cat data"), callAs(keysOf(obc), "PUT /second", "TooManyBuckets"),
-		configure(obc), ownerShows(`!"enabled":true`), shows(obc, "!"+ConditionIgnored),
+		configure(obc), ownerShows(`!"enabled":true`), shows(obc, "!"+names.ConditionSettingsIgnored),
 		change(objectstoretest.Store(), `spec: {hosting: {advertiseEndpoint: {dnsName: s3.example.net, port: 443, useTls: true}}}`), shows(addressOf(obc), "s3.example.net", "443"),
-		objectstoretest.Copy(keysOf(obc), old), change(obc, `metadata: {annotations: {`+rgwuser.RotateAnnotation+`: a, `+rgwuser.OverlapAnnotation+`: 0s}}`),
+		objectstoretest.Copy(keysOf(obc), old), change(obc, `metadata: {annotations: {`+names.RotateKeyAnnotation+`: a, `+names.KeyOverlapAnnotation+`: 0s}}`),
 		callAs(old, "GET /photos/cat", "InvalidAccessKeyId"), callAs(keysOf(obc), "GET /photos/cat", "data"),
 
 		remove(newClass("delete")), bound(obc),
@@ -178,7 +177,7 @@ func TestSharedBucket(t *testing.T) {
 	a, b := newClaim("a", "photos", "", "bucketLifecycle", expire("all", 1)), newClaim("b", "photos", "", "bucketOwner", "ann")
 	objectstoretest.Lifecycle(t, fixture,
 		call("", addAnn), create(a), expect(a, "Ready", ReasonNoBucket), create(owner), create(b), bound(a), bound(b),
-		expect(a, ConditionIgnored, "NoEffect", "bucketLifecycle"), callAs(keysOf(owner), "GET /photos?lifecycle", "NoSuchLifecycleConfiguration"),
+		expect(a, names.ConditionSettingsIgnored, "NoEffect", "bucketLifecycle"), callAs(keysOf(owner), "GET /photos?lifecycle", "NoSuchLifecycleConfiguration"),
 		call("ann", "PUT /photos/cat data"), remove(b), callAs(keysOf(owner), "GET /photos?policy", `"own"`, "obc-team-a", "!user/ann"),
 		remove(owner), expect(owner, deletion, kit.ReasonHasDependents, "team/a"), callAs(keysOf(a), "GET /photos/cat"),
 		remove(a), gone(owner), call("", getPhotos, "NoSuchBucket"), call("", listUsers, "ann", "!obc-"),
@@ -187,7 +186,7 @@ func TestSharedBucket(t *testing.T) {
 
 func TestBucketOwner(t *testing.T) {
 	obc := newClaim("app", "delete", "photos", "bucketOwner", "ann", "bucketLifecycle", expire("tmp", 1))
-	obc.Annotations = map[string]string{rgwuser.RotateAnnotation: "a", rgwuser.OverlapAnnotation: "0s"}
+	obc.Annotations = map[string]string{names.RotateKeyAnnotation: "a", names.KeyOverlapAnnotation: "0s"}
 	objectstoretest.Lifecycle(t, fixture,
 		call("", addAnn+"&access-key=ANN&secret-key=s"), call("", "PUT /admin/user?uid=bo&display-name=bo"),
 		create(obc), bound(obc), shows(keysOf(obc), "AWS_ACCESS_KEY_ID:ANN"), call("", listUsers, "!obc-"), call("ann", "GET /photos?lifecycle", "tmp"),
@@ -414,7 +413,7 @@ func TestSharerInAnotherStoreOfTheRealm(t *testing.T) {
 
 func TestUnreadableRecordMayShareTheBucket(t *testing.T) {
 	owner, guest := newClaim("owner", "delete", "photos"), newClaim("guest", "photos", "")
-	damage := change(recordOf(guest), `{metadata: {annotations: {`+kube.UnreadableAnnotation+`: x}}, spec: {additionalState: null}}`)
+	damage := change(recordOf(guest), `{metadata: {annotations: {`+names.UnreadableAnnotation+`: x}}, spec: {additionalState: null}}`)
 	deleteOwner := childtest.Together(remove(owner), childtest.ReconcileFor(8))
 	deleteOwner.ReadOnly = true // the error is retried, so the controller never becomes idle
 	fixture(t).Play(t, create(owner), create(guest), damage, deleteOwner,
@@ -427,8 +426,8 @@ func TestClaimFollowsRotationOfItsOwner(t *testing.T) {
 	ann := &cephv1.CephObjectStoreUser{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: "ann"}}
 	ann.Spec.Store = objectstoretest.StoreName
 	fixtureWith(t, objectuser.Define).Play(t, create(ann), create(obc), bound(obc),
-		change(ann, `metadata: {annotations: {`+rgwuser.RotateAnnotation+`: a, `+rgwuser.OverlapAnnotation+`: 24h}}`), objectstoretest.Copy(keysOf(obc), pod),
-		change(ann, `metadata: {annotations: {`+rgwuser.OverlapAnnotation+`: 0s}}`), callAs(pod, "PUT /photos/cat data"))
+		change(ann, `metadata: {annotations: {`+names.RotateKeyAnnotation+`: a, `+names.KeyOverlapAnnotation+`: 24h}}`), objectstoretest.Copy(keysOf(obc), pod),
+		change(ann, `metadata: {annotations: {`+names.KeyOverlapAnnotation+`: 0s}}`), callAs(pod, "PUT /photos/cat data"))
 }
 
 func TestRestoredClaim(t *testing.T) {

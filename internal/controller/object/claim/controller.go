@@ -43,9 +43,6 @@ const (
 	ReasonPurging  = "DeletingObjects"
 )
 
-// ConditionIgnored is present while spec.additionalConfig has keys without effect.
-const ConditionIgnored = "SettingsIgnored"
-
 const (
 	// provisioner ends the names that StorageClasses use.
 	provisioner = "ceph.rook.io/bucket"

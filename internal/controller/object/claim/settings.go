@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/validate"
 	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
 )
@@ -70,9 +71,9 @@ func parseConfig(values map[string]string, allowed []string, granted bool) (c co
 
 func (c config) condition() kit.Condition {
 	if len(c.ignored) == 0 {
-		return kit.Condition{Type: ConditionIgnored}
+		return kit.Condition{Type: names.ConditionSettingsIgnored}
 	}
-	return kit.Condition{Type: ConditionIgnored, Status: metav1.ConditionTrue, Reason: "NoEffect", Message: kit.FewOf(c.ignored, "; ")}
+	return kit.Condition{Type: names.ConditionSettingsIgnored, Status: metav1.ConditionTrue, Reason: "NoEffect", Message: kit.FewOf(c.ignored, "; ")}
 }
 
 // itemPending is among the managed items while they are being changed.

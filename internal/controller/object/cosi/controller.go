@@ -21,11 +21,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
-
-// ConditionAvailable is True while the driver runs. Ready is also True if it is not meant to run.
-const ConditionAvailable = "Available"
 
 // Reasons of the conditions.
 const (
@@ -155,7 +153,7 @@ func stop(d *cephv1.CephCOSIDriver, s state) kit.Plan {
 }
 
 func available(status metav1.ConditionStatus, reason, message string) []kit.Condition {
-	return []kit.Condition{{Type: ConditionAvailable, Status: status, Reason: reason, Message: message}}
+	return []kit.Condition{{Type: names.ConditionAvailable, Status: status, Reason: reason, Message: message}}
 }
 
 // Teardown leaves the Deployment to garbage collection. Buckets and their credentials stay.

@@ -16,6 +16,7 @@ import (
 	ct "github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Name: name} }
@@ -38,7 +39,7 @@ func setImage(image string) kittest.Act {
 	return ct.Edit(newDriver(), func(d *cephv1.CephCOSIDriver) { d.Spec.Image = image })
 }
 
-func is(reason string) kittest.Act { return ct.Expect(newDriver(), ConditionAvailable, reason) }
+func is(reason string) kittest.Act { return ct.Expect(newDriver(), names.ConditionAvailable, reason) }
 
 func stopped() kittest.Act { return ct.Gone(&appsv1.Deployment{ObjectMeta: named(app)}) }
 
@@ -91,7 +92,7 @@ func TestBadInput(t *testing.T) {
 		ct.Create(ct.FormerDeployment(app, "unrelated", map[string]string{"a": "b"})),
 		ct.Create(newDriver()), ct.Expect(newDriver(), "Ready", child.ReasonConflict, "not a COSI driver"), strategy("Never"),
 		ct.Create(second), ct.Expect(second, "Ready", child.ReasonConflict, "only one"),
-		ct.Delete(newDriver()), ct.Runs(app, "unrelated"), ct.Expect(second, ConditionAvailable, ReasonRunning))
+		ct.Delete(newDriver()), ct.Runs(app, "unrelated"), ct.Expect(second, names.ConditionAvailable, ReasonRunning))
 }
 
 func TestAdoptDriver(t *testing.T) {

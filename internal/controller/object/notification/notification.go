@@ -23,17 +23,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
-const (
-	// LabelPrefix followed by a notification's name is the label that attaches it to a claim. The
-	// value is that name again.
-	LabelPrefix = "bucket-notification-"
-	// BucketsAnnotation lists the buckets that may have a notification, as "namespace/store/bucket"
-	// separated by spaces. It outlasts a claim's label, and the claim itself. Since users can edit it,
-	// it only leads to the removal of entries that point at their own topics.
-	BucketsAnnotation = "castellan.ceph.io/buckets"
-)
+// LabelPrefix followed by a notification's name is the label that attaches it to a claim. The
+// value is that name again.
+const LabelPrefix = "bucket-notification-"
 
 // Reasons of waits, in addition to those of packages objectstore and child.
 const (
@@ -120,7 +115,7 @@ type state struct {
 	// topic is nil if it does not exist. arns are those of all topics in the namespace, by store.
 	topic *cephv1.CephBucketTopic
 	arns  map[kit.Key][]string
-	// targets are by their form in BucketsAnnotation.
+	// targets are by their form in names.BucketsAnnotation.
 	targets map[string]target
 	// unusable says why labelled claims cannot have the notification.
 	unusable []string
@@ -142,7 +137,7 @@ func (c *notifications) Observe(ctx context.Context, n *cephv1.CephBucketNotific
 			s.topic = t
 		}
 	}
-	for id := range strings.FieldsSeq(n.Annotations[BucketsAnnotation]) {
+	for id := range strings.FieldsSeq(n.Annotations[names.BucketsAnnotation]) {
 		if parts := strings.Split(id, "/"); len(parts) == 3 && parts[2] != "" {
 			if store := (kit.Key{Namespace: parts[0], Name: parts[1]}); s.arns[store] != nil {
 				s.targets[id] = target{store: store}
@@ -276,7 +271,7 @@ func (s state) plan(n *cephv1.CephBucketNotification, attach func(*bucket) []obj
 		}
 		recorded = append(recorded, id)
 	}
-	if list := strings.Join(recorded, " "); list != n.Annotations[BucketsAnnotation] {
+	if list := strings.Join(recorded, " "); list != n.Annotations[names.BucketsAnnotation] {
 		p.Do = append(p.Do, record(list))
 	}
 	if len(changes) > 0 {
@@ -290,7 +285,7 @@ type inStore struct {
 	store kit.Key
 }
 
-// record is the action that sets BucketsAnnotation.
+// record is the action that sets names.BucketsAnnotation.
 type record string
 
 // String implements kit.Action.
@@ -303,7 +298,7 @@ func (c *notifications) Do(ctx context.Context, n *cephv1.CephBucketNotification
 		return c.stores.Do(ctx, a.store, a.Change)
 	case record:
 		updated := n.DeepCopy()
-		metav1.SetMetaDataAnnotation(&updated.ObjectMeta, BucketsAnnotation, string(a))
+		metav1.SetMetaDataAnnotation(&updated.ObjectMeta, names.BucketsAnnotation, string(a))
 		return c.write.Patch(ctx, updated, client.MergeFromWithOptions(n, client.MergeFromWithOptimisticLock{}), client.FieldOwner(kube.FieldOwner))
 	}
 	return fmt.Errorf("unknown action %T", action)

@@ -27,7 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore/objectstoretest"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -156,7 +156,7 @@ func TestNamespacesAreIsolated(t *testing.T) {
 	ours, n := newTopic("shared", hook), newNotification(`topic: shared`)
 	rival, own, forged := newTopic("shared", `endpoint: {http: {uri: "http://127.0.0.1:2"}}`), newTopic("own", hook), newNotification(`topic: own`)
 	rival.Namespace, own.Namespace, forged.Namespace = "evil", "evil", "evil"
-	forged.Annotations = map[string]string{BucketsAnnotation: "rook-ceph/my-store/photos nonsense"}
+	forged.Annotations = map[string]string{names.BucketsAnnotation: "rook-ceph/my-store/photos nonsense"}
 	f := newFixture(t)
 	f.Play(t, owned("photos"), label("photos", n.Name), childtest.Create(ours), childtest.Create(n))
 	f.Requests = nil
@@ -198,7 +198,7 @@ func TestClaimTooLargeToReadKeepsItsNotification(t *testing.T) {
 	f.Play(t, owned("photos"), label("photos", n.Name), childtest.Create(topic), childtest.Create(n))
 	c := claim("photos")
 	err := f.Client.Get(t.Context(), client.ObjectKeyFromObject(c), c)
-	c.Labels, c.Annotations = nil, map[string]string{kube.UnreadableAnnotation: "metadata.labels: must be smaller"}
+	c.Labels, c.Annotations = nil, map[string]string{names.UnreadableAnnotation: "metadata.labels: must be smaller"}
 	err = errors.Join(err, f.Client.Update(t.Context(), c))
 	c.Status.Phase = bucketv1alpha1.ObjectBucketClaimBound
 	if err := errors.Join(err, f.Client.Status().Update(t.Context(), c)); err != nil {

@@ -30,6 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -72,7 +73,7 @@ func specStore(t *cephv1.CephBucketTopic) kit.Key {
 }
 
 func isBound(t *cephv1.CephBucketTopic) bool {
-	return cephv1.FindCondition(t.GetConditions(), child.ConditionBound) != nil
+	return cephv1.FindCondition(t.GetConditions(), names.ConditionBoundToStore) != nil
 }
 
 func storeOf(t *cephv1.CephBucketTopic) kit.Key {
@@ -225,7 +226,7 @@ func (c *topics) Plan(t *cephv1.CephBucketTopic, _ access.Cluster, s topicState)
 		return kit.Join(p, child.Conflict("metadata.name", "%s", s.conflict))
 	case !isBound(t):
 		p = child.Record(updated, "recording the topic's store")
-		p.Conditions = []kit.Condition{{Type: child.ConditionBound, Status: metav1.ConditionTrue, Reason: "Bound", Message: storeOf(t).String()}}
+		p.Conditions = []kit.Condition{{Type: names.ConditionBoundToStore, Status: metav1.ConditionTrue, Reason: "Bound", Message: storeOf(t).String()}}
 	case !s.upToDate():
 		p.Do = append(p.Do, c.write(t, s.have, "configuring", func(ctx context.Context, api *sns.Client) error {
 			_, err := api.CreateTopic(ctx, &sns.CreateTopicInput{Name: &t.Name, Attributes: s.merged(t.Namespace)})

@@ -16,15 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
-)
-
-const (
-	// RotateAnnotation replaces the generated key whenever it gets a new value.
-	RotateAnnotation = "castellan.ceph.io/rotate-key"
-	// OverlapAnnotation is how long the previous keys stay valid, such as "10m". Default: one hour.
-	OverlapAnnotation = "castellan.ceph.io/key-overlap"
-	// rotatedAnnotation is on the Secret during the overlap, with the time at which it began.
-	rotatedAnnotation = "castellan.ceph.io/key-rotated-at"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Credentials is the observed state of a user's keys and of the Secret that publishes one of them.
@@ -47,13 +39,13 @@ type Credentials struct {
 // Plan adds missing keys or, if none is missing, adds a key to secret, applies it and then removes
 // surplus keys. A key that is already published stays. settled means that no key changes.
 func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
-	overlap, err := time.ParseDuration(cmp.Or(c.Annotations[OverlapAnnotation], "1h"))
+	overlap, err := time.ParseDuration(cmp.Or(c.Annotations[names.KeyOverlapAnnotation], "1h"))
 	if err != nil || overlap < 0 {
-		return kit.Plan{Err: kit.Terminal("metadata.annotations", "%s must be a duration such as 10m or 24h", OverlapAnnotation)}, false
+		return kit.Plan{Err: kit.Terminal("metadata.annotations", "%s must be a duration such as 10m or 24h", names.KeyOverlapAnnotation)}, false
 	}
 	have, old := objectstore.Keys(c.User), ptr.Deref(c.Published, corev1.Secret{})
 	published, want := string(old.Data[c.AccessField]), c.Supplied
-	rotating := len(want) == 0 && c.Annotations[RotateAnnotation] != ""
+	rotating := len(want) == 0 && c.Annotations[names.RotateKeyAnnotation] != ""
 	switch current := cmp.Or(c.Preferred, find(have, published)); {
 	case len(want) > 0:
 	case rotating:
@@ -73,12 +65,12 @@ func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
 	p.Do = []kit.Action{kit.Apply{Object: secret}}
 
 	revoke := len(c.Supplied) > 0 || c.Exclusive
-	since, err := time.Parse(time.RFC3339, old.Annotations[rotatedAnnotation])
+	since, err := time.Parse(time.RFC3339, old.Annotations[names.KeyRotatedAtAnnotation])
 	if begins := published != key.Access.Reveal(); rotating && len(surplus) > 0 && (begins || err == nil) {
 		if begins {
 			since = c.Now
 		}
-		secret.Annotations = map[string]string{rotatedAnnotation: since.UTC().Format(time.RFC3339)}
+		secret.Annotations = map[string]string{names.KeyRotatedAtAnnotation: since.UTC().Format(time.RFC3339)}
 		left := overlap - c.Now.Sub(since)
 		revoke, p.Next = revoke || !begins && left <= 0, min(max(left, time.Second), time.Minute)
 	}
@@ -102,7 +94,7 @@ func RotatedKey(u *admin.User, annotations map[string]string) *rgw.Key {
 }
 
 func rotationKey(u *admin.User, annotations map[string]string) rgw.Key {
-	return derivedKey(u.ID, "rotate "+annotations[RotateAnnotation])
+	return derivedKey(u.ID, "rotate "+annotations[names.RotateKeyAnnotation])
 }
 
 // derivedKey returns an access key ID that a retry recognizes. The gateway generates its secret.

@@ -59,13 +59,6 @@ const (
 	ReasonAwaitingSync = "AwaitingSync"
 )
 
-const (
-	// ConditionIgnored is present while the spec has settings without effect.
-	ConditionIgnored = "SettingsIgnored"
-	// ConditionDegraded is present while only some of the gateways are ready.
-	ConditionDegraded = "Degraded"
-)
-
 // poll is the interval for probing the gateways and reading the user's Secrets, which are not watched.
 const poll = 30 * time.Second
 

@@ -50,9 +50,9 @@ func (s state) planKey() (p kit.Plan) {
 
 // adopted reports whether the pod template or a serving pod is still that of a former operator.
 func (s state) adopted() bool {
-	return s.deployment != nil && s.deployment.Spec.Template.Annotations[spec.ConfigAnnotation] == "" ||
+	return s.deployment != nil && s.deployment.Spec.Template.Annotations[names.ConfigVersionAnnotation] == "" ||
 		slices.ContainsFunc(s.pods, func(p corev1.Pod) bool {
-			return p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil && p.Annotations[spec.ConfigAnnotation] == ""
+			return p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil && p.Annotations[names.ConfigVersionAnnotation] == ""
 		})
 }
 
@@ -278,7 +278,7 @@ func (s state) advisories() []kit.Condition {
 			degraded = append(degraded, cause)
 		}
 	}
-	return []kit.Condition{advisory(ConditionIgnored, ReasonUnsupported, ignored), advisory(ConditionDegraded, ReasonNoGateway, degraded)}
+	return []kit.Condition{advisory(names.ConditionSettingsIgnored, ReasonUnsupported, ignored), advisory(names.ConditionDegraded, ReasonNoGateway, degraded)}
 }
 
 // advisory returns a condition that is absent without messages.

@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func TestLifecycleDedicatedPools(t *testing.T) {
@@ -184,8 +185,8 @@ func TestGatewaySettings(t *testing.T) {
 		"--rgw-enable-apis=swift,", "127.0.0.1:80/info", "--rgw-dns-name=s3.example.net,", ".svc.cluster.local", "--rgw-crypt-vault-prefix=/v1/rgw/data",
 		"--rgw-crypt-sse-s3-vault-ssl-cacert", "!sse-s3-vault-token", "read-policy=localize", `"--debug-rgw=9"]`, "/var/rgw/ldap", "requiredDuringScheduling"),
 		shows(inventory, "rgw_keystone_accepted_roles=a,b", "!canary"), shows(stored(s), `"endpoint":"https://s3.example.net:443"`),
-		childtest.Expect(s, ConditionIgnored, ReasonUnsupported, "revocationInterval"),
-		respec(s, dedicated), shows(inventory, "!keystone", "!-files-"), shows(stored(s), "!"+ConditionIgnored))
+		childtest.Expect(s, names.ConditionSettingsIgnored, ReasonUnsupported, "revocationInterval"),
+		respec(s, dedicated), shows(inventory, "!keystone", "!-files-"), shows(stored(s), "!"+names.ConditionSettingsIgnored))
 }
 
 func TestStoresShareRootPoolAndDashboard(t *testing.T) {

@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const westURL = "http://127.0.0.1:1"
@@ -171,12 +172,12 @@ func TestLifecycleMasterZone(t *testing.T) {
 		childtest.Create(s), childtest.Expect(s, "Ready", ReasonNoZone, "spec.zone.name"),
 		childtest.Create(zone), childtest.Expect(zone, "Ready", ReasonNoGroup, "spec.zoneGroup"),
 		childtest.Create(group), childtest.Expect(group, "Ready", ReasonNoRealm, "spec.realm"), shows(inventory, "!.rgw."),
-		childtest.Create(realm), all(isReady, realm, group, zone, s), shows(stored(zone), "!"+ConditionSynced),
+		childtest.Create(realm), all(isReady, realm, group, zone, s), shows(stored(zone), "!"+names.ConditionSynced),
 		shows(localPeriod, `"epoch":1,`, "rgw-my-store.rook-ceph.svc:80"), shows(objectsOf(rgw.RootPool), "default.realm"),
 		shows(objectsOf("west.rgw.meta"), "world-system-user", objectstore.AdminUser), shows(inventory, "!my-store.rgw", "!default.rgw", "rgw_zonegroup=eu"),
 		shows(stored(gateways()), "--rgw-realm=world", "--rgw-zonegroup=eu", "--rgw-zone=west"),
 
-		childtest.Delete(realmKeys()), shows(inventory, "Secret world-keys"), shows(stored(zone), "!"+ConditionIgnored), // the same keys again
+		childtest.Delete(realmKeys()), shows(inventory, "Secret world-keys"), shows(stored(zone), "!"+names.ConditionSettingsIgnored), // the same keys again
 		childtest.Create(second), isReady(second), shows(localPeriod, `"epoch":2,`, "rgw-second", "rgw-my-store"),
 		respec(second, `zone: {name: west}, gateway: {disableMultisiteSyncTraffic: true}`), shows(localPeriod, `"epoch":3,`, "!rgw-second"),
 		rezone(zone, dedicated+`, customEndpoints: ["http://localhost:1"]`), shows(localPeriod, `"epoch":4,`, "localhost:1", "!rgw-my-store"),
@@ -202,7 +203,7 @@ func TestLifecyclePulledRealm(t *testing.T) {
 		shows(masterPeriod, `"epoch":2,`, "rgw-my-store", `"log_data":true`, `"master_zone":"zone-west-id-remote"`),
 		childtest.Expect(s, "Ready", ReasonAwaitingSync, "master zone west"),
 		shows(func(_ context.Context, f *fixture) any { return f.peer.Users }, objectstore.AdminUser, "buckets"),
-		adminArrives("east"), isReady(s), childtest.Expect(zone, ConditionSynced, ReasonCaughtUp, "metadata from zone west", "data from zone west"),
+		adminArrives("east"), isReady(s), childtest.Expect(zone, names.ConditionSynced, ReasonCaughtUp, "metadata from zone west", "data from zone west"),
 
 		// This cluster does not hear of the new zone, and must not drop it.
 		atMaster(inZone("north").Command("zone create"), inZone("west").Command("period update", "--commit")),
@@ -212,7 +213,9 @@ func TestLifecyclePulledRealm(t *testing.T) {
 
 		write(ceph.Object{Pool: "east.rgw.meta", Namespace: "root", Name: "photos"}), all(childtest.Delete, realm, group, zone, s), childtest.Gone(s),
 		childtest.Expect(zone, blocked, kit.ReasonHasDependents, "bucket photos", "in all zones"), masterDown(true),
-		childtest.Edit(zone, func(z *cephv1.CephObjectZone) { z.Annotations = map[string]string{child.ForceAnnotation: "true"} }),
+		childtest.Edit(zone, func(z *cephv1.CephObjectZone) {
+			z.Annotations = map[string]string{names.ForceDeletionAnnotation: "true"}
+		}),
 		childtest.Expect(zone, blocked, ReasonNoMaster), shows(inventory, "pool east.rgw.buckets.data"),
 		masterDown(false), all(childtest.Gone, realm, group, zone), shows(masterPeriod, "!east", "west", "north"), shows(inventory, "!.rgw.", "Secret world-keys"),
 	)
@@ -247,7 +250,7 @@ func TestAdoptMultisite(t *testing.T) {
 	f.play(change(west.Set("zone", document), west.PutSystemUser(key), auth.Create(entity, spec.User(s).Caps, "")), adminArrives("west"))
 	f.runs = nil
 	f.play(all(childtest.Create, childtest.FormerDeployment(gateways().Name, "rgw", spec.Selector(s)), realmKeys(), realm, group, zone, s),
-		all(isReady, realm, group, zone, s), childtest.Expect(zone, ConditionIgnored, ReasonKept, westURL, "Secret world-keys"))
+		all(isReady, realm, group, zone, s), childtest.Expect(zone, names.ConditionSettingsIgnored, ReasonKept, westURL, "Secret world-keys"))
 	f.play(change()) // with a new process
 	if changes := slices.DeleteFunc(f.runs, func(run string) bool { return strings.HasSuffix(run, " get") || run == "user info" }); len(changes) > 0 {
 		t.Errorf("adoption ran %q", changes)
@@ -294,14 +297,14 @@ func TestSyncStatus(t *testing.T) {
 	}), shows(func(context.Context, *fixture) any { return f.runs }, "null"))
 
 	f.World.Check, f.peer.pending = nil, kittest.Epoch().Add(-5*time.Minute)
-	f.play(change(), childtest.Expect(zone, ConditionSynced, ReasonBehind, "data from zone west: lag 5m on 1 "), isReady(zone))
+	f.play(change(), childtest.Expect(zone, names.ConditionSynced, ReasonBehind, "data from zone west: lag 5m on 1 "), isReady(zone))
 	f.peer.pending = time.Time{}
 	failed := ceph.Object{Pool: "east.rgw.log", Name: "datalog.sync-status.shard.zone-west-id-remote.0.retry"}
 	must(0, f.SetOmap(t.Context(), failed, map[string][]byte{"photos:1": nil}))
-	f.play(change(), childtest.Expect(zone, ConditionSynced, ReasonSyncErrors, "1 bucket shards"))
+	f.play(change(), childtest.Expect(zone, names.ConditionSynced, ReasonSyncErrors, "1 bucket shards"))
 	f.peer.down = true
-	f.play(change(), childtest.Expect(zone, ConditionSynced, ReasonSyncUnknown, "refused"), isReady(zone),
-		respec(s, `zone: {name: east}, gateway: {disableMultisiteSyncTraffic: true}`), childtest.Expect(zone, ConditionSynced, ReasonSyncUnknown, "sync traffic"))
+	f.play(change(), childtest.Expect(zone, names.ConditionSynced, ReasonSyncUnknown, "refused"), isReady(zone),
+		respec(s, `zone: {name: east}, gateway: {disableMultisiteSyncTraffic: true}`), childtest.Expect(zone, names.ConditionSynced, ReasonSyncUnknown, "sync traffic"))
 }
 
 func TestZoneDoesNotRejoinWithOldData(t *testing.T) {
@@ -385,7 +388,7 @@ func TestRenamedZoneReportsUnusedPool(t *testing.T) {
 	zone := newZone("west", dedicated)
 	oneCluster(t).play(change(byHand()...), editWest(func(zone rgw.Document) {
 		zone.List("placement_pools")[0].Child("val").Child("storage_classes").Child("STANDARD")["data_pool"] = "old.rgw.buckets.data"
-	}), all(childtest.Create, newRealm(""), newGroup("eu"), zone), childtest.Expect(zone, ConditionIgnored, ReasonKept, "spec.dataPool"))
+	}), all(childtest.Create, newRealm(""), newGroup("eu"), zone), childtest.Expect(zone, names.ConditionSettingsIgnored, ReasonKept, "spec.dataPool"))
 }
 
 func TestBadRealm(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func intact() kittest.Act {
@@ -59,7 +59,7 @@ func TestOnlyEstablishedTenantsBlockDeletion(t *testing.T) {
 	user := &cephv1.CephObjectStoreUser{ObjectMeta: foreign, Spec: cephv1.ObjectStoreUserSpec{Store: s.Name, ClusterNamespace: s.Namespace}}
 	topic := &cephv1.CephBucketTopic{ObjectMeta: foreign, Spec: cephv1.BucketTopicSpec{ObjectStoreName: s.Name, ObjectStoreNamespace: s.Namespace}}
 	redirected, ours := topic.DeepCopy(), topic.DeepCopy()
-	redirected.Name, redirected.Status = "redirected", &cephv1.BucketTopicStatus{Conditions: []cephv1.Condition{{Type: child.ConditionBound, Message: "rook-ceph/other"}}}
+	redirected.Name, redirected.Status = "redirected", &cephv1.BucketTopicStatus{Conditions: []cephv1.Condition{{Type: names.ConditionBoundToStore, Message: "rook-ceph/other"}}}
 	ours.Namespace, ours.Status = "team", &cephv1.BucketTopicStatus{ARN: new("arn")}
 	f.play(childtest.Create(user), childtest.Create(topic), createWithStatus(redirected), createWithStatus(ours), childtest.Delete(s),
 		childtest.Expect(s, blocked, kit.ReasonHasDependents, "CephBucketTopic team/x"), childtest.Delete(ours), childtest.Gone(s))
@@ -68,7 +68,7 @@ func TestOnlyEstablishedTenantsBlockDeletion(t *testing.T) {
 func TestUnreadableBucketMayBeInTheStore(t *testing.T) {
 	f, s := running(t, "")
 	ob := &bucketv1alpha1.ObjectBucket{ObjectMeta: named("b")}
-	ob.Annotations = map[string]string{kube.UnreadableAnnotation: "spec.additionalState: must be an object"}
+	ob.Annotations = map[string]string{names.UnreadableAnnotation: "spec.additionalState: must be an object"}
 	f.play(childtest.Create(ob))
 	if _, err := (&controller{reader: f.Reader()}).otherDependents(t.Context(), s); err == nil {
 		t.Error("the ObjectBucket counts as one of another store")
@@ -99,7 +99,7 @@ func TestRefusedEditDoesNotReleaseASharedPool(t *testing.T) {
 			poolPlacements: [{name: main, default: true, metadataPoolName: meta, dataPoolName: ` + data + `}]}`
 	}
 	s, meta, data := newStore("my-store", layout("data")), blockPool("meta", ""), blockPool("data", "")
-	data.Annotations = map[string]string{child.ForceAnnotation: "true"}
+	data.Annotations = map[string]string{names.ForceDeletionAnnotation: "true"}
 	newFixture(t, withBlockPools).play(all(childtest.Create, meta, data), childtest.Create(s), childtest.Expect(s, "Ready", ready),
 		respec(s, layout("meta")), childtest.Expect(s, "Ready", kit.ReasonInvalidSpec),
 		childtest.Delete(data), childtest.Expect(data, blocked, block.ReasonInUse, "zone in Ceph"), shows(inventory, "pool data"),
@@ -149,7 +149,9 @@ func TestDataOutlivesTheLastPod(t *testing.T) {
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "rgw", Labels: spec.Selector(s)}}
 	guest := newStore("guest", `sharedPools: {metadataPoolName: my-store.rgw.log, dataPoolName: my-store.rgw.buckets.data}`)
 	f.play(childtest.Create(pod), childtest.Create(guest),
-		childtest.Edit(guest, func(g *cephv1.CephObjectStore) { g.Finalizers, g.Labels = nil, map[string]string{kube.SkipLabel: ""} }),
+		childtest.Edit(guest, func(g *cephv1.CephObjectStore) {
+			g.Finalizers, g.Labels = nil, map[string]string{names.DoNotReconcileLabel: ""}
+		}),
 		childtest.Delete(guest), childtest.Gone(guest), // only its zone still names the pools
 		childtest.Delete(s), childtest.Expect(s, blocked, ReasonStopping), shows(inventory, "pool my-store.rgw.meta"),
 		childtest.Delete(pod), childtest.Gone(s), shows(inventory, "!pool my-store.rgw.meta", "pool my-store.rgw.log", "pool my-store.rgw.buckets.data"))

@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -139,7 +140,7 @@ func (*zoneController) New() *cephv1.CephObjectZone { return &cephv1.CephObjectZ
 
 // Observe implements child.Controller.
 func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZone, cluster access.Cluster) (s zoneState, err error) {
-	s.zone, s.owners, s.sync.Type = zone, podspec.ChildOwners("CephObjectZone", zone), ConditionSynced
+	s.zone, s.owners, s.sync.Type = zone, podspec.ChildOwners("CephObjectZone", zone), names.ConditionSynced
 	if s.record, s.recorded, err = readZoneRecord(ctx, c.reader, zone); err != nil || s.record.Site.Realm == "" {
 		return s, err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Plan implements child.Controller. It also runs while stores block a deletion.
@@ -26,7 +27,7 @@ func (*zoneController) Plan(_ *cephv1.CephObjectZone, _ access.Cluster, s zoneSt
 	if !refused(p) {
 		p, ignored = s.plan(), s.ignored()
 	}
-	p.Conditions, p.Next = append(p.Conditions, s.sync, advisory(ConditionIgnored, ReasonKept, ignored)), syncInterval
+	p.Conditions, p.Next = append(p.Conditions, s.sync, advisory(names.ConditionSettingsIgnored, ReasonKept, ignored)), syncInterval
 	return keepPolling(p)
 }
 

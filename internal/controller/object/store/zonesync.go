@@ -16,13 +16,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// ConditionSynced says how far a zone lags behind the zones that it copies from. It is absent if there
-// are none, and does not affect Ready.
-const ConditionSynced = "Synced"
-
-// Reasons of ConditionSynced, from best to worst.
+// Reasons of names.ConditionSynced, from best to worst.
 const (
 	ReasonCaughtUp    = "CaughtUp"
 	ReasonInitialSync = "InitialSync"
@@ -134,7 +131,7 @@ func describeProgress(p rgw.Progress, err error, now time.Time) (reason, text st
 }
 
 func syncCondition(reasons, messages []string) kit.Condition {
-	c := kit.Condition{Type: ConditionSynced, Status: metav1.ConditionTrue, Reason: ReasonCaughtUp, Message: kit.FewOf(messages, "; ")}
+	c := kit.Condition{Type: names.ConditionSynced, Status: metav1.ConditionTrue, Reason: ReasonCaughtUp, Message: kit.FewOf(messages, "; ")}
 	for _, reason := range []string{ReasonInitialSync, ReasonBehind, ReasonSyncErrors, ReasonSyncUnknown} {
 		if slices.Contains(reasons, reason) {
 			c.Status, c.Reason = metav1.ConditionFalse, reason

@@ -11,6 +11,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // leaving reports whether the zone is being deleted and has no stores left.
@@ -82,7 +83,7 @@ func (s zoneState) awaitStores() *kit.Wait {
 }
 
 func (s zoneState) blocked() *kit.Wait {
-	const force = "annotate the zone with " + child.ForceAnnotation + "=true to give up the data in this zone"
+	const force = "annotate the zone with " + names.ForceDeletionAnnotation + "=true to give up the data in this zone"
 	var followers kit.Blockers
 	followers.Add("zone", s.realm.Followers()...)
 	p := kit.Plan{Wait: s.awaitStores()}

@@ -22,9 +22,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
-const forceHint = "delete them, or set the annotation " + child.ForceAnnotation + "=true to destroy the account with its data"
+const forceHint = "delete them, or set the annotation " + names.ForceDeletionAnnotation + "=true to destroy the account with its data"
 
 const reasonAccountsDenied = "AccountsDenied"
 

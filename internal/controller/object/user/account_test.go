@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore/objectstoretest"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -51,7 +52,7 @@ func TestAccountLifecycle(t *testing.T) {
 
 func TestForeignAccount(t *testing.T) {
 	sameID, sameName := newAccount("other", teamID), newAccount("team", "")
-	sameID.Annotations = map[string]string{child.ForceAnnotation: "true"}
+	sameID.Annotations = map[string]string{names.ForceDeletionAnnotation: "true"}
 	fixture(t).Play(t, call("", "POST /admin/account?name=team&id="+teamID),
 		create(sameID), expect(sameID, "Ready", child.ReasonConflict, "spec.accountID"), remove(sameID), gone(sameID),
 		create(sameName), expect(sameName, "Ready", child.ReasonConflict, "spec.name"), remove(sameName), gone(sameName),
@@ -92,8 +93,8 @@ func TestForcedAccountDeletion(t *testing.T) {
 	if p.Cluster.Cluster, p.gateway = f.Ceph, f.Gateway; f.Gateway == nil {
 		t.Skip("needs the fake gateway; TestObjectTenants in lab/e2e covers the real one")
 	}
-	f.Play(t, create(a), callAs(rootSecret, "PUT /shared"), remove(a), expect(a, blocked, kit.ReasonHasDependents, child.ForceAnnotation),
-		patch(a, `metadata: {annotations: {`+child.ForceAnnotation+`: "true"}}`), gone(a))
+	f.Play(t, create(a), callAs(rootSecret, "PUT /shared"), remove(a), expect(a, blocked, kit.ReasonHasDependents, names.ForceDeletionAnnotation),
+		patch(a, `metadata: {annotations: {`+names.ForceDeletionAnnotation+`: "true"}}`), gone(a))
 	if got := strings.Join(p.args, " "); got != "account rm --account-id="+teamID+" --purge-data --rgw-realm=my-store --rgw-zonegroup=my-store --rgw-zone=my-store" {
 		t.Errorf("ran radosgw-admin %s", got)
 	}

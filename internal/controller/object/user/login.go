@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // ReasonNoAccount is the reason of a wait, in addition to those of packages objectstore and child.
@@ -112,7 +113,7 @@ func (l login) checkSecret(owner kit.Object) *kit.Plan {
 	if problems := validation.IsDNS1123Subdomain(l.secretName); len(problems) > 0 {
 		return &kit.Plan{Err: kit.Terminal("metadata.name", "the name of its Secret %s", problems[0])}
 	}
-	if l.Published != nil && !rgwuser.MayOverwrite(l.Published, owner, objectstore.Label) {
+	if l.Published != nil && !rgwuser.MayOverwrite(l.Published, owner, names.ObjectStoreLabel) {
 		return new(child.Conflict("metadata.name", "Secret %s exists and belongs to something else", l.secretName))
 	}
 	return nil
@@ -125,8 +126,8 @@ func (l login) secret(owner kit.Object, label string) *corev1.Secret {
 			Namespace: owner.GetNamespace(), Name: l.secretName,
 			OwnerReferences: []metav1.OwnerReference{naming.Owner(owner, cephv1.SchemeGroupVersion.WithKind(kit.KindOf(owner)))},
 			Labels: map[string]string{
-				"app": "rook-ceph-rgw", "rook_cluster": owner.GetNamespace(),
-				objectstore.Label: naming.LabelValue(l.store.Name), label: naming.LabelValue(owner.GetName()),
+				"app": "rook-ceph-rgw", names.ClusterLabel: owner.GetNamespace(),
+				names.ObjectStoreLabel: naming.LabelValue(l.store.Name), label: naming.LabelValue(owner.GetName()),
 			},
 		},
 		Type: "kubernetes.io/rook", Data: map[string][]byte{"Endpoint": []byte(objectstore.Advertised(l.store).URL())},

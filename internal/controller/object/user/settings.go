@@ -17,13 +17,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/validate"
 )
-
-// CapabilitiesAnnotation on a CephObjectStore lists the other namespaces, separated by commas, whose
-// users may have capabilities, or is "*". Capabilities apply to all tenants: users=read reveals
-// every key.
-const CapabilitiesAnnotation = "castellan.ceph.io/allow-capabilities-in-namespaces"
 
 // defaultMaxBuckets is Rook's default, and that of rgw_user_max_buckets.
 const defaultMaxBuckets = 1000
@@ -48,9 +44,9 @@ func (s userState) planSettings(u *cephv1.CephObjectStoreUser) (p kit.Plan) {
 	}
 	haveCaps, wantCaps := capSet(have.Caps), capSet(capabilities(u.Spec.Capabilities))
 	add, remove := strings.Join(sets.List(wantCaps.Difference(haveCaps)), ";"), strings.Join(sets.List(haveCaps.Difference(wantCaps)), ";")
-	switch trusted := strings.Fields(strings.ReplaceAll(s.store.Annotations[CapabilitiesAnnotation], ",", " ")); {
+	switch trusted := strings.Fields(strings.ReplaceAll(s.store.Annotations[names.AllowCapabilitiesAnnotation], ",", " ")); {
 	case add != "" && !child.Allows(trusted, storeOf(u).Namespace, u.Namespace):
-		p.Err = kit.Terminal("spec.capabilities", "they apply to all tenants, so %s must list %s in its annotation %s", kit.Name(s.store), u.Namespace, CapabilitiesAnnotation)
+		p.Err = kit.Terminal("spec.capabilities", "they apply to all tenants, so %s must list %s in its annotation %s", kit.Name(s.store), u.Namespace, names.AllowCapabilitiesAnnotation)
 	case s.account != "" && !iamName.MatchString(want.DisplayName):
 		p.Err = kit.Terminal("spec.displayName", "in an account it must be at most 64 letters, digits and _+=,.@-")
 	case s.User == nil:

@@ -17,10 +17,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore/objectstoretest"
-	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -94,9 +94,9 @@ func TestRotation(t *testing.T) {
 	u, old := newUser(ns, "ann", ""), newSecret(ns, "old")
 	objectstoretest.Lifecycle(t, fixture,
 		create(u), objectstoretest.Copy(secretOf(u), old),
-		patch(u, `metadata: {annotations: {`+rgwuser.RotateAnnotation+`: first}}`), ready(u), callAs(old, "GET /"), callAs(secretOf(u), "GET /"),
-		patch(u, `metadata: {annotations: {`+rgwuser.OverlapAnnotation+`: soon}}`), expect(u, "Ready", kit.ReasonInvalidSpec, rgwuser.OverlapAnnotation),
-		patch(u, `metadata: {annotations: {`+rgwuser.OverlapAnnotation+`: 1m}}`), callAs(old, "GET /", "InvalidAccessKeyId"), callAs(secretOf(u), "GET /"),
+		patch(u, `metadata: {annotations: {`+names.RotateKeyAnnotation+`: first}}`), ready(u), callAs(old, "GET /"), callAs(secretOf(u), "GET /"),
+		patch(u, `metadata: {annotations: {`+names.KeyOverlapAnnotation+`: soon}}`), expect(u, "Ready", kit.ReasonInvalidSpec, names.KeyOverlapAnnotation),
+		patch(u, `metadata: {annotations: {`+names.KeyOverlapAnnotation+`: 1m}}`), callAs(old, "GET /", "InvalidAccessKeyId"), callAs(secretOf(u), "GET /"),
 		call("", "PUT /admin/user?key&uid=ann&access-key=BYHAND&secret-key=s"), call("", getAnn, "BYHAND"),
 	)
 }
@@ -109,7 +109,7 @@ func TestNamespaces(t *testing.T) {
 		create(b), create(admins), expect(b, "Ready", child.ReasonConflict), expect(admins, "Ready", child.ReasonConflict), gone(secretOf(b)),
 		objectstoretest.Copy(secretOf(a), newSecret(ns, "old")), remove(b), remove(admins), gone(b), callAs(newSecret(ns, "old"), "GET /"),
 		patch(a, `spec: {capabilities: {users: read}}`), expect(a, "Ready", kit.ReasonInvalidSpec, "spec.capabilities"), call("", getAnn, `!"perm"`),
-		patch(store, `metadata: {annotations: {`+CapabilitiesAnnotation+`: "team-c, team-a"}}`), call("", getAnn, `"perm"`),
+		patch(store, `metadata: {annotations: {`+names.AllowCapabilitiesAnnotation+`: "team-c, team-a"}}`), call("", getAnn, `"perm"`),
 	)
 }
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -22,28 +22,28 @@ import (
 // unadopted reports whether a PVC was not created or adopted by this operator.
 func unadopted(pvc *corev1.PersistentVolumeClaim) bool {
 	_, recorded := RecordOf(pvc)
-	return pvc.DeletionTimestamp == nil && !recorded && pvc.Annotations[dataAnnotation] == ""
+	return pvc.DeletionTimestamp == nil && !recorded && pvc.Annotations[names.DataPVCAnnotation] == ""
 }
 
 // adopt records the PVCs of a former operator, and returns the sets that have any.
 func (p *planner) adopt() sets.Set[string] {
 	pending, groups := sets.New[string](), map[[2]string][]*corev1.PersistentVolumeClaim{}
 	key := func(pvc *corev1.PersistentVolumeClaim) [2]string {
-		return [2]string{pvc.Labels[spec.SetLabel], pvc.Labels[indexLabel]}
+		return [2]string{pvc.Labels[names.DeviceSetLabel], pvc.Labels[names.DeviceSetIndexLabel]}
 	}
-	names := slices.Sorted(maps.Keys(p.PVCs))
-	for _, name := range names {
+	sorted := slices.Sorted(maps.Keys(p.PVCs))
+	for _, name := range sorted {
 		groups[key(p.PVCs[name])] = append(groups[key(p.PVCs[name])], p.PVCs[name])
 	}
-	for _, name := range names {
+	for _, name := range sorted {
 		pvc := p.PVCs[name]
 		if !unadopted(pvc) {
 			continue
 		}
 		r, err := p.formerRecord(pvc, groups[key(pvc)])
 		if err != nil {
-			pending.Insert(pvc.Labels[spec.SetLabel])
-			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s cannot be adopted: %v; to have it ignored, remove its label %s", name, err, IDLabel))
+			pending.Insert(pvc.Labels[names.DeviceSetLabel])
+			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s cannot be adopted: %v; to have it ignored, remove its label %s", name, err, names.DeviceSetPVCIDLabel))
 			continue
 		}
 		if name == r.Volumes.Data {
@@ -51,7 +51,7 @@ func (p *planner) adopt() sets.Set[string] {
 		}
 		change := patch("adopting", pvc)
 		describe(change.To, r)
-		change.To.Labels[kube.OwnedLabel] = "true"
+		change.To.Labels[names.OwnedLabel] = "true"
 		change.To.OwnerReferences = slices.DeleteFunc(change.To.OwnerReferences, func(r metav1.OwnerReference) bool { return r.Kind == "CephCluster" })
 		p.do(change)
 	}
@@ -62,10 +62,10 @@ func (p *planner) adopt() sets.Set[string] {
 // several OSDs if a template was renamed. Without a Deployment the record is that of an unprepared
 // member, whose prepare Job finds the OSD if there is one.
 func (p *planner) formerRecord(of *corev1.PersistentVolumeClaim, group []*corev1.PersistentVolumeClaim) (Record, error) {
-	name, taken := of.Labels[spec.SetLabel], sets.New[string]()
-	index, err := strconv.Atoi(of.Labels[indexLabel])
+	name, taken := of.Labels[names.DeviceSetLabel], sets.New[string]()
+	index, err := strconv.Atoi(of.Labels[names.DeviceSetIndexLabel])
 	if err != nil {
-		return Record{}, fmt.Errorf("its label %s is not a number", indexLabel)
+		return Record{}, fmt.Errorf("its label %s is not a number", names.DeviceSetIndexLabel)
 	}
 	for _, pvc := range group {
 		r, ok := RecordOf(pvc)
@@ -95,7 +95,7 @@ func (p *planner) formerRecord(of *corev1.PersistentVolumeClaim, group []*corev1
 		}
 		into := &v.Data
 		for role, field := range map[device.Role]*string{device.RoleDB: &v.DB, device.RoleWAL: &v.WAL} {
-			if id := pvc.Labels[IDLabel]; id != set.id(device.RoleBlock, index) && strings.HasSuffix(id, fmt.Sprintf("-%s-%d", templateName(role), index)) {
+			if id := pvc.Labels[names.DeviceSetPVCIDLabel]; id != set.id(device.RoleBlock, index) && strings.HasSuffix(id, fmt.Sprintf("-%s-%d", templateName(role), index)) {
 				into = field
 			}
 		}

@@ -8,19 +8,19 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Read lists the Inventory of a namespace.
 func Read(ctx context.Context, from client.Reader, namespace string) (Inventory, error) {
 	// Deployments come first: they outlast the PVCs of a removal, and follow those of a replacement.
-	deps, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(namespace), client.HasLabels{spec.PVCLabel})
+	deps, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(namespace), client.HasLabels{names.PVCLabel})
 	if err != nil {
 		return Inventory{}, fmt.Errorf("listing the OSDs on PVCs: %w", err)
 	}
-	pvcs, err := kube.List(ctx, from, &corev1.PersistentVolumeClaimList{}, client.InNamespace(namespace), client.HasLabels{IDLabel})
+	pvcs, err := kube.List(ctx, from, &corev1.PersistentVolumeClaimList{}, client.InNamespace(namespace), client.HasLabels{names.DeviceSetPVCIDLabel})
 	if err != nil {
 		return Inventory{}, fmt.Errorf("listing the PVCs of device sets: %w", err)
 	}
@@ -35,7 +35,7 @@ func Watch(next kube.MapFunc) kit.Watch {
 // OnlyMembers passes the objects of device sets on to next.
 func OnlyMembers(next kube.MapFunc) kube.MapFunc {
 	return func(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-		if obj.GetLabels()[spec.SetLabel] == "" {
+		if obj.GetLabels()[names.DeviceSetLabel] == "" {
 			return nil
 		}
 		return next(ctx, cache, obj)

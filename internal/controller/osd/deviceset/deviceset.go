@@ -22,22 +22,10 @@ import (
 	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/volume"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-)
-
-// Labels and annotations of PVCs. The labels are Rook's.
-const (
-	// IDLabel is "<set>-<template>-<index>". A PVC without it is not the operator's.
-	IDLabel    = "ceph.rook.io/DeviceSetPVCId"
-	indexLabel = "ceph.rook.io/setIndex"
-	// RecordAnnotation on a data PVC holds its Record as JSON.
-	RecordAnnotation = "castellan.ceph.io/pvc-record"
-	// dataAnnotation on a metadata or WAL PVC names its data PVC.
-	dataAnnotation = "castellan.ceph.io/data-pvc"
-	// FirstAnnotation, set to "true" on a data PVC, makes its OSD the first to go when count is lowered.
-	FirstAnnotation = "osd.rook.io/remove-first"
 )
 
 // Record is what is known of an OSD on PVCs.
@@ -63,7 +51,7 @@ func (r Record) encode() string {
 // RecordOf returns the record on a data PVC, or false if there is none or it describes another PVC.
 func RecordOf(pvc *corev1.PersistentVolumeClaim) (Record, bool) {
 	var r Record
-	ok := pvc != nil && pvc.Labels[IDLabel] != "" && json.Unmarshal([]byte(pvc.Annotations[RecordAnnotation]), &r) == nil
+	ok := pvc != nil && pvc.Labels[names.DeviceSetPVCIDLabel] != "" && json.Unmarshal([]byte(pvc.Annotations[names.PVCRecordAnnotation]), &r) == nil
 	return r, ok && r.Volumes != nil && r.Volumes.Data == pvc.Name
 }
 
@@ -80,7 +68,7 @@ func (m Member) newUUID() string { return volume.Named("pvc", string(m.PVC.UID))
 
 // Inventory holds the device set PVCs of a namespace.
 type Inventory struct {
-	// PVCs are those with IDLabel, by name.
+	// PVCs are those with names.DeviceSetPVCIDLabel, by name.
 	PVCs map[string]*corev1.PersistentVolumeClaim
 	// Members are sorted by set and index.
 	Members []Member
@@ -92,13 +80,13 @@ type Inventory struct {
 func NewInventory(pvcs []corev1.PersistentVolumeClaim, deps []appsv1.Deployment) Inventory {
 	in := Inventory{PVCs: map[string]*corev1.PersistentVolumeClaim{}, deployments: map[string]*appsv1.Deployment{}}
 	for i := range deps {
-		if d := &deps[i]; d.Labels[spec.PVCLabel] != "" && d.Name == spec.App+"-"+d.Labels[spec.IDLabel] {
-			in.deployments[d.Labels[spec.PVCLabel]] = d
+		if d := &deps[i]; d.Labels[names.PVCLabel] != "" && d.Name == spec.App+"-"+d.Labels[names.OSDIDLabel] {
+			in.deployments[d.Labels[names.PVCLabel]] = d
 		}
 	}
 	for i := range pvcs {
 		pvc, d := &pvcs[i], in.deployments[pvcs[i].Name]
-		if pvc.Labels[IDLabel] != "" {
+		if pvc.Labels[names.DeviceSetPVCIDLabel] != "" {
 			in.PVCs[pvc.Name] = pvc
 		}
 		if r, ok := RecordOf(pvc); ok && (pvc.DeletionTimestamp == nil || held(pvc) || d != nil) {
@@ -168,7 +156,7 @@ func (in Inventory) Remaining(osd wire.OSD) []*corev1.PersistentVolumeClaim {
 	}
 	var out []*corev1.PersistentVolumeClaim
 	for role, name := range osd.Volumes.All() {
-		if pvc := in.PVCs[name]; pvc != nil && (pvc.DeletionTimestamp == nil || held(pvc)) && (role == device.RoleBlock || pvc.Annotations[dataAnnotation] == osd.Volumes.Data) {
+		if pvc := in.PVCs[name]; pvc != nil && (pvc.DeletionTimestamp == nil || held(pvc)) && (role == device.RoleBlock || pvc.Annotations[names.DataPVCAnnotation] == osd.Volumes.Data) {
 			out = append(out, pvc)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -53,7 +54,7 @@ func TestInvalidSetDelaysNoOther(t *testing.T) {
 			t.Fatalf("%s: %v\n%s", sets, r.Broken, r.Plan)
 		}
 		pvc := r.Do[0].(kit.Each)[0].(kit.Create).Object
-		if l := pvc.GetLabels(); l[spec.SetLabel] != "good.one" || l[IDLabel] != "good-one-data-0" || l["team"] != "red" || len(pvc.GetOwnerReferences()) > 0 {
+		if l := pvc.GetLabels(); l[names.DeviceSetLabel] != "good.one" || l[names.DeviceSetPVCIDLabel] != "good-one-data-0" || l["team"] != "red" || len(pvc.GetOwnerReferences()) > 0 {
 			t.Errorf("%+v", pvc)
 		}
 	}
@@ -80,8 +81,8 @@ func inventory(t *testing.T, cl *cephv1.CephCluster, zones string) Inventory {
 func TestSurplus(t *testing.T) {
 	for want, change := range map[string]func([]Member){
 		"531": func([]Member) {},
-		"053": func(m []Member) { m[0].PVC.Annotations[FirstAnnotation] = "true" },
-		"251": func(m []Member) { m[2].Deployment.Annotations[spec.RemoveAnnotation] = spec.Remove.Confirmation(2) },
+		"053": func(m []Member) { m[0].PVC.Annotations[names.RemoveFirstAnnotation] = "true" },
+		"251": func(m []Member) { m[2].Deployment.Annotations[names.RemoveAnnotation] = spec.Remove.Confirmation(2) },
 		"153": func(m []Member) { m[1].Deployment.Spec.Replicas = new(int32) },
 		"431": func(m []Member) { m[4].Deployment = nil },
 		"":    func(m []Member) { m[0].CountedBy = "an earlier CephCluster" },
@@ -106,7 +107,7 @@ func TestRaisedCountInvalidatesRequests(t *testing.T) {
 	for count := 3; count <= 6; count++ {
 		cl.Spec.Storage.StorageClassDeviceSets[0].Count = count
 		staying := slices.DeleteFunc(slices.Clone(in.Members), func(m Member) bool {
-			m.Deployment.Annotations[spec.RemoveAnnotation] = requests[m.Deployment.Name]
+			m.Deployment.Annotations[names.RemoveAnnotation] = requests[m.Deployment.Name]
 			return spec.Remove.Requested(m.Deployment, m.ID, &cl.Spec)
 		})
 		if len(staying) != count {
@@ -142,7 +143,7 @@ func TestAdoptOSDsThatShareAnIndex(t *testing.T) {
 	var pvcs []corev1.PersistentVolumeClaim
 	var deps []appsv1.Deployment
 	for _, m := range inventory(t, cl, "abc").Members {
-		m.PVC.Annotations, m.PVC.Labels[indexLabel] = nil, "0"
+		m.PVC.Annotations, m.PVC.Labels[names.DeviceSetIndexLabel] = nil, "0"
 		pvcs, deps = append(pvcs, *m.PVC), append(deps, *m.Deployment)
 	}
 	actions := Plan(cl, Observed{Inventory: NewInventory(pvcs, deps[:2])}).Do[0].(kit.Each)

@@ -17,16 +17,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
-
-// Condition is on the CephCluster, and false, while existing OSDs differ from their sets. It does not
-// affect the phase.
-const Condition = "DeviceSetsApplied"
 
 // maxUnprepared limits the members of a set that wait for their OSD, so that a mistyped count does not
 // create PVCs without end.
@@ -82,11 +78,11 @@ func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 	p := &planner{Observed: observed, cl: cl}
 	p.collect()
 	p.protect()
-	adopting, names := p.adopt(), sets.New[string]()
+	adopting, setNames := p.adopt(), sets.New[string]()
 	for _, set := range cl.Spec.Storage.StorageClassDeviceSets {
-		names.Insert(set.Name)
+		setNames.Insert(set.Name)
 	}
-	for _, name := range sets.List(names) {
+	for _, name := range sets.List(setNames) {
 		if set, err := Resolve(&cl.Spec, name); err != nil {
 			p.Broken = append(p.Broken, err.Error())
 		} else if !adopting.Has(name) {
@@ -94,21 +90,21 @@ func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 		}
 	}
 	for _, m := range p.Members {
-		if !names.Has(m.Volumes.Set) && !p.discard(m) {
+		if !setNames.Has(m.Volumes.Set) && !p.discard(m) {
 			p.differ("PVC %s belongs to the set %q, which is not in the spec: restore the set, or remove its OSD", m.Volumes.Data, m.Volumes.Set)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.PVCs)) {
-		if data := p.PVCs[name].Annotations[dataAnnotation]; data != "" && p.PVCs[data] == nil && p.PVCs[name].DeletionTimestamp == nil {
+		if data := p.PVCs[name].Annotations[names.DataPVCAnnotation]; data != "" && p.PVCs[data] == nil && p.PVCs[name].DeletionTimestamp == nil {
 			p.differ("PVC %s has lost its data PVC %s", name, data)
 		}
 	}
 	if len(p.actions) > 0 {
 		p.Do = []kit.Action{p.actions}
 	}
-	p.Conditions = []kit.Condition{{Type: Condition}}
+	p.Conditions = []kit.Condition{{Type: names.ConditionDeviceSetsApplied}}
 	if len(p.differs) > 0 {
-		p.Conditions[0] = kit.Condition{Type: Condition, Status: metav1.ConditionFalse, Reason: "OSDsDiffer", Message: kit.FewOf(p.differs, "; ")}
+		p.Conditions[0] = kit.Condition{Type: names.ConditionDeviceSetsApplied, Status: metav1.ConditionFalse, Reason: "OSDsDiffer", Message: kit.FewOf(p.differs, "; ")}
 		p.Next = time.Minute // StorageClasses are not watched
 	}
 	return p.Result
@@ -118,7 +114,7 @@ func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 // from being deleted.
 func (p *planner) collect() {
 	done := func(obj kit.Object) bool {
-		name := obj.GetLabels()[spec.PVCLabel]
+		name := obj.GetLabels()[names.PVCLabel]
 		r, _ := RecordOf(p.PVCs[name])
 		return obj.GetDeletionTimestamp() == nil && (p.PVCs[name] == nil || p.PVCs[name].DeletionTimestamp != nil || r.UUID != "" || p.deployments[name] != nil)
 	}
@@ -146,12 +142,12 @@ func (p *planner) planSet(set Set) {
 		switch {
 		case m.PVC == nil || m.PVC.DeletionTimestamp != nil: // the daemon controller reports it
 		case m.UUID != "" && m.FSID != p.Cluster.FSID:
-			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s holds an OSD of another cluster, %s; if you need its data, restore that cluster's Secret rook-ceph-mon; to set it aside, remove its label %s", m.PVC.Name, m.FSID, IDLabel))
+			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s holds an OSD of another cluster, %s; if you need its data, restore that cluster's Secret rook-ceph-mon; to set it aside, remove its label %s", m.PVC.Name, m.FSID, names.DeviceSetPVCIDLabel))
 		case p.protecting.Has(m.Volumes.Data):
 		case (unwanted || m.Template != template) && p.discard(m):
 		case m.CountedBy != p.cl.UID && len(members) <= set.Count:
 			m.CountedBy = p.cl.UID
-			p.do(patch("counting", m.PVC).annotate(RecordAnnotation, m.encode()))
+			p.do(patch("counting", m.PVC).annotate(names.PVCRecordAnnotation, m.encode()))
 		case p.expand(set, m):
 		case m.UUID == "":
 			p.prepare(set, m)

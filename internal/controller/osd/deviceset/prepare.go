@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -39,13 +40,13 @@ func (p *planner) prepare(set Set, m Member) {
 		*list = append(*list, "PVC "+name+": "+fmt.Sprintf(format, args...))
 	}
 	var job *batchv1.Job
-	if i := slices.IndexFunc(p.Jobs, func(j batchv1.Job) bool { return j.Labels[spec.PVCLabel] == name }); i >= 0 {
+	if i := slices.IndexFunc(p.Jobs, func(j batchv1.Job) bool { return j.Labels[names.PVCLabel] == name }); i >= 0 {
 		job = &p.Jobs[i]
 	}
 	active := false
 	for i := range p.Pods {
 		pod := &p.Pods[i]
-		if pod.Labels[spec.PVCLabel] != name {
+		if pod.Labels[names.PVCLabel] != name {
 			continue
 		}
 		node := slices.IndexFunc(p.Nodes, func(n corev1.Node) bool { return n.Name == pod.Spec.NodeName })
@@ -61,7 +62,7 @@ func (p *planner) prepare(set Set, m Member) {
 	if !slices.ContainsFunc(p.Secrets, func(s corev1.Secret) bool { return s.Name == spec.JobName(name) }) {
 		// The key is kept until the OSD is recorded, so that every attempt registers the same OSD.
 		key := keyring.Opaque(p.Cluster, spec.JobName(name), map[string][]byte{wire.KeyFile: []byte(p.Keys[name].Reveal())})
-		key.Labels = map[string]string{"app": spec.PrepareApp, spec.PVCLabel: name}
+		key.Labels = map[string]string{"app": spec.PrepareApp, names.PVCLabel: name}
 		key.OwnerReferences = []metav1.OwnerReference{naming.CoOwner(m.PVC, corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"))}
 		p.do(kit.Create{Object: key})
 	}
@@ -72,7 +73,7 @@ func (p *planner) prepare(set Set, m Member) {
 	}
 	// A Job that succeeded has lost its pod, and with it the report.
 	_, reportLost, _ := kube.JobEnd(job)
-	outdated := job != nil && (reportLost && !active || !complete || job.Labels[spec.RequestLabel] != want.Labels[spec.RequestLabel])
+	outdated := job != nil && (reportLost && !active || !complete || job.Labels[names.RequestLabel] != want.Labels[names.RequestLabel])
 	switch run := jobs.Evaluate(want.Name, job, p.Pods, p.Now, jobs.Policy{Retry: retryAfter, OtherRequest: outdated}); {
 	case run.State == jobs.Terminating, job == nil && (active || !complete):
 		report(&p.Busy, "waiting for its other PVCs, or for an earlier prepare pod to stop")

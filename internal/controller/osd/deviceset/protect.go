@@ -8,16 +8,16 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
-	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // held reports whether a PVC has been deleted, and the operator's finalizer keeps it.
 func held(pvc *corev1.PersistentVolumeClaim) bool {
-	return pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, identity.Finalizer)
+	return pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer)
 }
 
 // protect adds the finalizer to the PVCs that may hold data, and reports those that it holds.
@@ -32,9 +32,9 @@ func (p *planner) protect() {
 			leaving.Insert(m.Volumes.Data, m.Volumes.DB, m.Volumes.WAL)
 		}
 		for _, pvc := range p.Remaining(m.OSD) {
-			if !slices.Contains(pvc.Finalizers, identity.Finalizer) && !kube.Skipped(pvc) {
+			if !slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer) && !kube.Skipped(pvc) {
 				change := patch("protecting", pvc)
-				controllerutil.AddFinalizer(change.To, identity.Finalizer)
+				controllerutil.AddFinalizer(change.To, names.DisasterProtectionFinalizer)
 				p.do(change)
 				p.protecting.Insert(m.Volumes.Data)
 			}
@@ -43,7 +43,7 @@ func (p *planner) protect() {
 	deleted := slices.DeleteFunc(slices.Sorted(maps.Keys(p.PVCs)), func(name string) bool { return !held(p.PVCs[name]) || leaving.Has(name) })
 	if len(deleted) > 0 {
 		p.differ("the finalizer %s keeps the deleted PVC %s, which no new pod can use; replace or remove the OSD, or recreate the PVC as described in docs/guides/osds-on-pvcs.md",
-			identity.Finalizer, kit.Few(deleted))
+			names.DisasterProtectionFinalizer, kit.Few(deleted))
 	}
 }
 
@@ -55,7 +55,7 @@ func Delete(pvc *corev1.PersistentVolumeClaim) kit.Action {
 		return action
 	}
 	p := patch("removing the finalizer of", pvc)
-	controllerutil.RemoveFinalizer(p.To, identity.Finalizer)
+	controllerutil.RemoveFinalizer(p.To, names.DisasterProtectionFinalizer)
 	return p
 }
 
@@ -63,9 +63,9 @@ func Delete(pvc *corev1.PersistentVolumeClaim) kit.Action {
 // deleted one keeps the finalizer.
 func Release(pvc *corev1.PersistentVolumeClaim) Patch {
 	p := patch("releasing", pvc)
-	delete(p.To.Labels, IDLabel)
+	delete(p.To.Labels, names.DeviceSetPVCIDLabel)
 	if !held(pvc) {
-		controllerutil.RemoveFinalizer(p.To, identity.Finalizer)
+		controllerutil.RemoveFinalizer(p.To, names.DisasterProtectionFinalizer)
 	}
 	return p
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -99,7 +100,7 @@ func (s *Set) addTemplate(t *cephv1.VolumeClaimTemplate, field string) error {
 	return nil
 }
 
-// id returns the value of IDLabel.
+// id returns the value of names.DeviceSetPVCIDLabel.
 func (s Set) id(role device.Role, index int) string {
 	return strings.NewReplacer(".", "-", " ", "-").Replace(fmt.Sprintf("%s-%s-%d", s.Name, cmp.Or(s.templates[role].Name, "data"), index))
 }
@@ -135,7 +136,7 @@ func (s Set) pvc(c podspec.Cluster, r Record, role device.Role, name string) *co
 	}
 	pvc := s.templates[role].ToPVC()
 	pvc.ObjectMeta = metav1.ObjectMeta{Namespace: c.Namespace, Name: name, Annotations: pvc.Annotations, Labels: labels.Merge(pvc.Labels, labels.Set{
-		spec.SetLabel: s.Name, indexLabel: strconv.Itoa(r.Volumes.Index), IDLabel: s.id(role, r.Volumes.Index),
+		names.DeviceSetLabel: s.Name, names.DeviceSetIndexLabel: strconv.Itoa(r.Volumes.Index), names.DeviceSetPVCIDLabel: s.id(role, r.Volumes.Index),
 		"ceph.rook.io/cephImageAtCreation": image(c.CephImage), "ceph.rook.io/rookImageAtCreation": image(c.NodeImage),
 	})}
 	describe(pvc, r)
@@ -145,10 +146,10 @@ func (s Set) pvc(c podspec.Cluster, r Record, role device.Role, name string) *co
 // describe annotates one of r's PVCs.
 func describe(pvc *corev1.PersistentVolumeClaim, r Record) {
 	if pvc.Name != r.Volumes.Data {
-		metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, dataAnnotation, r.Volumes.Data)
+		metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, names.DataPVCAnnotation, r.Volumes.Data)
 		return
 	}
-	metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, RecordAnnotation, r.encode())
+	metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, names.PVCRecordAnnotation, r.encode())
 	pvc.Labels["encrypted"] = strconv.FormatBool(r.Encrypted)
 }
 

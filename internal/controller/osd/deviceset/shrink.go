@@ -9,10 +9,11 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Surplus returns the members of a set beyond its count, in the order in which they go: those that are
-// leaving anyway, those without a Deployment, those that are stopped or have FirstAnnotation, then
+// leaving anyway, those without a Deployment, those that are stopped or have names.RemoveFirstAnnotation, then
 // those of the zone and node with the most members, highest index first.
 //
 // It returns none for an invalid set, or one whose count has not included all members since this
@@ -57,17 +58,17 @@ func (m Member) priority() int {
 	switch {
 	case d == nil:
 		return 2
-	case d.Annotations[spec.RemoveAnnotation] != "" && !spec.Shrinking(d):
+	case d.Annotations[names.RemoveAnnotation] != "" && !spec.Shrinking(d):
 		return 4
 	case spec.Shrinking(d) && spec.Replacing(d.Annotations):
 		return 3
-	case m.PVC == nil || m.PVC.Annotations[FirstAnnotation] == "true" || ptr.Deref(d.Spec.Replicas, 1) == 0 && !spec.Replacing(d.Annotations):
+	case m.PVC == nil || m.PVC.Annotations[names.RemoveFirstAnnotation] == "true" || ptr.Deref(d.Spec.Replicas, 1) == 0 && !spec.Replacing(d.Annotations):
 		return 1
 	}
 	return 0
 }
 
-// Requests returns the values of spec.RemoveAnnotation that follow from the counts, by Deployment name.
+// Requests returns the values of names.RemoveAnnotation that follow from the counts, by Deployment name.
 func (in Inventory) Requests(cl *cephv1.CephCluster) map[string]string {
 	out := map[string]string{}
 	for _, set := range cl.Spec.Storage.StorageClassDeviceSets {

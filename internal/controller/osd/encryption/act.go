@@ -19,12 +19,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -92,11 +91,11 @@ func (t *transaction) ensure(ctx context.Context, ref *kms.Ref, generate bool) (
 func (t *transaction) setCurrent(fingerprint string) {
 	if t.record.New {
 		setChecked(&t.secret.ObjectMeta, t.now) // the volumes will be formatted with it
-	} else if t.secret.Annotations[osdkey.FingerprintAnnotation] != fingerprint {
-		delete(t.secret.Annotations, osdkey.CheckedAnnotation)
+	} else if t.secret.Annotations[names.KeyFingerprintAnnotation] != fingerprint {
+		delete(t.secret.Annotations, names.KeyCheckedAnnotation)
 	}
 	t.record.New = false
-	metav1.SetMetaDataAnnotation(&t.secret.ObjectMeta, osdkey.FingerprintAnnotation, fingerprint)
+	metav1.SetMetaDataAnnotation(&t.secret.ObjectMeta, names.KeyFingerprintAnnotation, fingerprint)
 	if id := t.record.Current.ID; id != "" {
 		t.secret.Data[osdkey.KeyField] = []byte(id)
 	}
@@ -185,12 +184,12 @@ func (c *Controller) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.A
 
 func (c *Controller) erase(ctx context.Context, a change) error {
 	claim, claimErr := c.liveClaim(ctx, a.secret.Namespace, a.pvc)
-	osds, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(a.secret.Namespace), client.MatchingLabels{spec.PVCLabel: a.pvc})
+	osds, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(a.secret.Namespace), client.MatchingLabels{names.PVCLabel: a.pvc})
 	if err := errors.Join(claimErr, err); err != nil || claim != nil || len(osds.Items) > 0 {
 		return cmp.Or(err, kit.Waiting(kit.Wait{Reason: kit.ReasonTerminating, Message: "the key of PVC " + a.pvc + " is kept until that PVC and its Deployments are deleted", For: probePeriod}))
 	}
 	a.secret = a.secret.DeepCopy()
-	a.secret.Finalizers = slices.DeleteFunc(a.secret.Finalizers, func(f string) bool { return f == identity.Finalizer })
+	a.secret.Finalizers = slices.DeleteFunc(a.secret.Finalizers, func(f string) bool { return f == names.DisasterProtectionFinalizer })
 	if err := c.change(ctx, a); err != nil {
 		return err
 	}

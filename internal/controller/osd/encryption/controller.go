@@ -32,6 +32,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -54,7 +55,7 @@ func Options() kit.Options {
 		return toAll(ctx, cache, obj)
 	}
 	return kit.Options{
-		Name: "osd-encryption", When: access.When(), Report: kit.Report{Ready: osdkey.Condition, Shared: true},
+		Name: "osd-encryption", When: access.When(), Report: kit.Report{Ready: names.ConditionEncryptionKeysAvailable, Shared: true},
 		Gate: func(obj kit.Object) *kit.Plan {
 			if !access.Serving(obj) {
 				return nil // the deletion waits for discarded keys
@@ -156,9 +157,9 @@ type inventory struct {
 	cronJobs    batchv1.CronJobList
 }
 
-// list reads the objects with kube.OwnedLabel, or those without.
+// list reads the objects with names.OwnedLabel, or those without.
 func list(ctx context.Context, from client.Reader, namespace string, owned bool) (in inventory, err error) {
-	ownership := kube.OwnedLabel
+	ownership := names.OwnedLabel
 	if !owned {
 		ownership = "!" + ownership
 	}
@@ -169,7 +170,7 @@ func list(ctx context.Context, from client.Reader, namespace string, owned bool)
 		}
 		return err
 	}
-	err = errors.Join(read(&in.secrets, ","+osdkey.PVCLabel), read(&in.deployments, ",app="+spec.App+","+spec.PVCLabel))
+	err = errors.Join(read(&in.secrets, ","+osdkey.PVCLabel), read(&in.deployments, ",app="+spec.App+","+names.PVCLabel))
 	if err == nil && !owned {
 		err = read(&in.cronJobs, "")
 	}
@@ -187,7 +188,7 @@ func (c *Controller) liveClaim(ctx context.Context, namespace, name string) (*co
 }
 
 func (c *Controller) findKeys(ctx context.Context, cl *cephv1.CephCluster, o *Observed) error {
-	claims, claimsErr := kube.List(ctx, c.Cache, &corev1.PersistentVolumeClaimList{}, client.InNamespace(cl.Namespace), client.HasLabels{deviceset.IDLabel})
+	claims, claimsErr := kube.List(ctx, c.Cache, &corev1.PersistentVolumeClaimList{}, client.InNamespace(cl.Namespace), client.HasLabels{names.DeviceSetPVCIDLabel})
 	own, err := list(ctx, c.Cache, cl.Namespace, true)
 	if err := errors.Join(claimsErr, err); err != nil || len(cl.Spec.Storage.StorageClassDeviceSets)+len(claims.Items)+len(own.secrets.Items) == 0 {
 		return err
@@ -214,8 +215,8 @@ func (c *Controller) findKeys(ctx context.Context, cl *cephv1.CephCluster, o *Ob
 		}
 	}
 	for _, d := range slices.Concat(rook.deployments.Items, own.deployments.Items) {
-		if id, err := spec.IDOf(&d); err == nil && d.Name == spec.Name(id) && (d.Labels["encrypted"] == "true" || keys[d.Labels[spec.PVCLabel]] != nil) {
-			of(d.Labels[spec.PVCLabel]).OSD = &d
+		if id, err := spec.IDOf(&d); err == nil && d.Name == spec.Name(id) && (d.Labels["encrypted"] == "true" || keys[d.Labels[names.PVCLabel]] != nil) {
+			of(d.Labels[names.PVCLabel]).OSD = &d
 		}
 	}
 	for _, pvc := range slices.Sorted(maps.Keys(keys)) {

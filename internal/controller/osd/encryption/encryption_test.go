@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -40,9 +41,9 @@ func settled(w *world) {
 	w.t.Helper()
 	w.expect(kit.ReasonSucceeded, "")
 	s := w.secret("0")
-	w.want(s.Labels[osdkey.StateLabel] == osdkey.Ready && s.Labels[spec.IDLabel] == "0" && len(s.Finalizers) == 1 && len(s.OwnerReferences) == 0, "%+v", s.ObjectMeta)
+	w.want(s.Labels[names.KeyStateLabel] == osdkey.Ready && s.Labels[names.OSDIDLabel] == "0" && len(s.Finalizers) == 1 && len(s.OwnerReferences) == 0, "%+v", s.ObjectMeta)
 	held := string(s.Data[osdkey.KeyField])
-	if s.Labels[osdkey.ProviderLabel] == kms.Secrets {
+	if s.Labels[names.KMSLabel] == kms.Secrets {
 		w.want(held == w.volumes["0"] && len(s.Data) == 2, "the Secret holds %s", s.Data)
 		return
 	}
@@ -101,9 +102,9 @@ func TestKeysOutliveEverythingUnlessDiscarded(t *testing.T) {
 	play(t, kms.Vault, create, func(w *world) { w.discard("0", true) }, func(w *world) {
 		w.remove(osd0(), pvc0(), &cephv1.CephCluster{ObjectMeta: meta("c")}, &corev1.Secret{ObjectMeta: meta("credential")})
 	}, func(w *world) {
-		edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { s.Annotations[osdkey.DiscardAnnotation] = "yes" })
+		edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { s.Annotations[names.DiscardKeyAnnotation] = "yes" })
 	}, func(w *world) {
-		w.want(len(w.keys) == 1 && w.secret("0").Labels[osdkey.StateLabel] == osdkey.Orphaned, "%v", w.secret("0"))
+		w.want(len(w.keys) == 1 && w.secret("0").Labels[names.KeyStateLabel] == osdkey.Orphaned, "%v", w.secret("0"))
 		w.ok(w.c.Create(w.t.Context(), pvc0())) // without labels, as when it was preserved
 		w.discard("0", true)
 	}, func(w *world) {
@@ -191,7 +192,7 @@ func TestProviderChangeNeedsACopy(t *testing.T) {
 			w.useKMS(kms.Secrets)
 		}, func(w *world) {
 			w.expect(reasonRefused, "Kubernetes Secrets")
-			w.want(!w.blocked("0") && w.secret("0").Labels[osdkey.ProviderLabel] == provider, "%v", w.secret("0").Labels)
+			w.want(!w.blocked("0") && w.secret("0").Labels[names.KMSLabel] == provider, "%v", w.secret("0").Labels)
 		})
 	}
 }
@@ -280,7 +281,7 @@ func TestAdoptionUsesTheKeyThatRookPodUses(t *testing.T) {
 		edit(w, "c", func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 1 }) // Rook's objects are not watched
 	}, func(w *world) {
 		w.expect(kit.ReasonSucceeded, "")
-		w.want(w.secret("0").Labels[osdkey.ProviderLabel] == kms.Vault, "%v", w.secret("0").Labels)
+		w.want(w.secret("0").Labels[names.KMSLabel] == kms.Vault, "%v", w.secret("0").Labels)
 	})
 }
 
@@ -357,7 +358,7 @@ func TestCloneLeavesTheKMSAlone(t *testing.T) {
 		w.rotateSoon()
 	}
 	play(t, kms.Vault, create, clone, func(w *world) {
-		w.expect(reasonRotation, osdkey.OwnerAnnotation)
+		w.expect(reasonRotation, names.KeyOwnerAnnotation)
 		w.want(!w.blocked("0"), "the OSD cannot start")
 		delete(w.volumes, "0")
 		w.discard("0", false)
@@ -366,7 +367,7 @@ func TestCloneLeavesTheKMSAlone(t *testing.T) {
 		w.want(len(w.keys) == 1 && w.keys[0].value == w.first["0"] && w.secret("0") == nil, "the KMS holds %v; Secret %v", w.keys, w.secret("0"))
 	})
 	play(t, kms.Vault, create, clone, func(w *world) {
-		edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { delete(s.Annotations, osdkey.OwnerAnnotation) })
+		edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { delete(s.Annotations, names.KeyOwnerAnnotation) })
 	}, rotated)
 	play(t, kms.Secrets, create, clone, rotated)
 }
@@ -375,7 +376,7 @@ func TestCloneLeavesTheKMSAlone(t *testing.T) {
 func TestCloneWithoutAnOwnerLeavesTheKMSAlone(t *testing.T) {
 	const key = "the original's key"
 	owned := func(w *world) *cephv1.Condition {
-		return cephv1.FindCondition(w.cluster().Status.Conditions, conditionOwned)
+		return cephv1.FindCondition(w.cluster().Status.Conditions, names.ConditionEncryptionKeysOwned)
 	}
 	for name, byRook := range map[string]bool{"without Secrets": false, "from Rook": true} {
 		restore := []func(*world){func(w *world) {
@@ -389,12 +390,12 @@ func TestCloneWithoutAnOwnerLeavesTheKMSAlone(t *testing.T) {
 		}, func(w *world) {
 			recovered(w)
 			c := owned(w)
-			w.want(c != nil && c.Status == corev1.ConditionFalse && strings.Contains(c.Message, osdkey.OwnerAnnotation+"-"), "condition %+v", c)
+			w.want(c != nil && c.Status == corev1.ConditionFalse && strings.Contains(c.Message, names.KeyOwnerAnnotation+"-"), "condition %+v", c)
 			w.remove(osd0())
 			w.addOSD("0", key, false)
 			w.schedule("* * * * *")
 		}, func(w *world) { w.age("0", rotationInterval) }, func(w *world) {
-			w.expect(reasonRotation, osdkey.OwnerAnnotation)
+			w.expect(reasonRotation, names.KeyOwnerAnnotation)
 		}}
 		t.Run(name, func(t *testing.T) {
 			play(t, kms.Vault, append(restore, func(w *world) {
@@ -405,7 +406,7 @@ func TestCloneWithoutAnOwnerLeavesTheKMSAlone(t *testing.T) {
 				w.want(len(w.keys) == 1 && w.keys[0].value == key && w.secret("0") == nil, "the KMS holds %v", w.keys)
 			})...)
 			play(t, kms.Vault, append(restore, func(w *world) {
-				edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { delete(s.Annotations, osdkey.OwnerAnnotation) })
+				edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { delete(s.Annotations, names.KeyOwnerAnnotation) })
 			}, func(w *world) {
 				rotated(w)
 				w.want(owned(w) == nil, "condition %+v", owned(w))

@@ -19,7 +19,6 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
@@ -28,9 +27,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
-	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // Reasons of EncryptionKeysAvailable.
@@ -47,12 +46,9 @@ const (
 	reasonTesting     = "TestingKMSChange"
 )
 
-// conditionOwned is False, and blocks nothing, while keys in the KMS may belong to another cluster.
+// names.ConditionEncryptionKeysOwned is False, and blocks nothing, while keys in the KMS may belong to another cluster.
 // Otherwise it is absent.
-const (
-	conditionOwned = "EncryptionKeysOwned"
-	reasonRestored = "RestoredFromBackup"
-)
+const reasonRestored = "RestoredFromBackup"
 
 // bySeverity orders the problems of a reconcile.
 var bySeverity = []string{
@@ -63,7 +59,7 @@ var hints = map[string]string{
 	reasonUnavailable: "running OSDs stay up, but none of these can start until the KMS and its credential work",
 	reasonNotFound:    "do not restart these OSDs before the keys are restored",
 	reasonChanged: "do not overwrite it: it is accepted if it opens the volumes of its running OSD; to accept it untested, " +
-		"remove the annotation " + osdkey.FingerprintAnnotation + " from its Secret",
+		"remove the annotation " + names.KeyFingerprintAnnotation + " from its Secret",
 	reasonRejected: "do not restart these OSDs or their nodes; save the stored key and put in the one from a newer backup, " +
 		"or replace the OSDs while they run; see docs/guides/osd-encryption.md",
 	reasonRefused:  "the previous settings stay in use; revert the change, or copy the keys and let the operator and the OSDs read them; see docs/guides/osd-encryption.md",
@@ -178,18 +174,18 @@ func (k *key) since() time.Time { return cmp.Or(k.Record, &osdkey.Record{}).Sinc
 
 func (k *key) inUse() bool { return k.Claim != nil || k.OSD != nil }
 
-func (k *key) unverified() bool { return k.Secret.Annotations[osdkey.FingerprintAnnotation] == "" }
+func (k *key) unverified() bool { return k.Secret.Annotations[names.KeyFingerprintAnnotation] == "" }
 
 // shared reports whether the key is in a KMS and its Secret is not the original. The original cluster
 // may then still depend on the key.
 func (k *key) shared() bool {
-	owner := k.Secret.Annotations[osdkey.OwnerAnnotation]
+	owner := k.Secret.Annotations[names.KeyOwnerAnnotation]
 	return k.Record.KMS.Provider() != kms.Secrets && owner != "" && owner != string(k.Secret.UID)
 }
 
 const sharedMessage = "its Secret was restored or recreated, so another cluster may use the same key"
 
-// ownership returns conditionOwned.
+// ownership returns names.ConditionEncryptionKeysOwned.
 func ownership(cl *cephv1.CephCluster, keys []*key) []kit.Condition {
 	var pvcs []string
 	for _, k := range keys {
@@ -198,11 +194,11 @@ func ownership(cl *cephv1.CephCluster, keys []*key) []kit.Condition {
 		}
 	}
 	if len(pvcs) == 0 {
-		return []kit.Condition{{Type: conditionOwned}}
+		return []kit.Condition{{Type: names.ConditionEncryptionKeysOwned}}
 	}
-	return []kit.Condition{{Type: conditionOwned, Status: metav1.ConditionFalse, Reason: reasonRestored, Message: fmt.Sprintf(
+	return []kit.Condition{{Type: names.ConditionEncryptionKeysOwned, Status: metav1.ConditionFalse, Reason: reasonRestored, Message: fmt.Sprintf(
 		"the keys of PVC %s are not rotated or deleted in the KMS, because this cluster may be a clone of one that uses them; "+
-			"if that is gone for good, run `kubectl -n %s annotate secrets -l %s %s-`", kit.Few(pvcs), cl.Namespace, osdkey.PVCLabel, osdkey.OwnerAnnotation)}}
+			"if that is gone for good, run `kubectl -n %s annotate secrets -l %s %s-`", kit.Few(pvcs), cl.Namespace, osdkey.PVCLabel, names.KeyOwnerAnnotation)}}
 }
 
 // inherited reports whether Rook ran the key's OSD for this very CephCluster. A restored CephCluster has
@@ -231,7 +227,7 @@ func (k *key) testJobName() string {
 // original place.
 func (k *key) rookPod() bool { return k.OSD != nil && len(spec.Mappings(k.OSD)) == 0 }
 
-const rookPodMessage = "the OSD still runs Rook's pod; remove the annotation " + rollout.AdoptedAnnotation + " from its Deployment to have it restarted"
+const rookPodMessage = "the OSD still runs Rook's pod; remove the annotation " + names.AdoptedAnnotation + " from its Deployment to have it restarted"
 
 // hasPod reports whether the OSD has a pod that tries both keys.
 func (k *key) hasPod() bool {
@@ -264,24 +260,24 @@ func (p *planner) change(k *key, r osdkey.Record, what string, op operation) cha
 		s = k.Secret.DeepCopy()
 	}
 	s.Labels = labels.Merge(s.Labels, labels.Set{
-		kube.OwnedLabel: "true", osdkey.PVCLabel: naming.LabelValue(k.PVC), osdkey.ProviderLabel: r.KMS.Provider(), osdkey.StateLabel: k.state(),
+		names.OwnedLabel: "true", osdkey.PVCLabel: naming.LabelValue(k.PVC), names.KMSLabel: r.KMS.Provider(), names.KeyStateLabel: k.state(),
 	})
-	if delete(s.Labels, spec.IDLabel); k.OSD != nil {
-		s.Labels[spec.IDLabel] = k.OSD.Labels[spec.IDLabel]
+	if delete(s.Labels, names.OSDIDLabel); k.OSD != nil {
+		s.Labels[names.OSDIDLabel] = k.OSD.Labels[names.OSDIDLabel]
 	}
-	if k.Claim != nil && k.Claim.ResourceVersion != s.Annotations[osdkey.DiscardVersionAnnotation] {
-		delete(s.Annotations, osdkey.DiscardAnnotation)
-		delete(s.Annotations, osdkey.DiscardVersionAnnotation)
+	if k.Claim != nil && k.Claim.ResourceVersion != s.Annotations[names.DiscardPVCVersionAnnotation] {
+		delete(s.Annotations, names.DiscardKeyAnnotation)
+		delete(s.Annotations, names.DiscardPVCVersionAnnotation)
 	}
 	if delete(s.Data, osdkey.ProposedField); k.Proposed != nil {
 		s.Data[osdkey.ProposedField] = k.Proposed
 	}
-	if s.UID != "" && s.Annotations[osdkey.OwnerAnnotation] == "" {
-		metav1.SetMetaDataAnnotation(&s.ObjectMeta, osdkey.OwnerAnnotation, string(s.UID))
+	if s.UID != "" && s.Annotations[names.KeyOwnerAnnotation] == "" {
+		metav1.SetMetaDataAnnotation(&s.ObjectMeta, names.KeyOwnerAnnotation, string(s.UID))
 	}
 	s.OwnerReferences = nil
-	if !access.Stopping(p.cluster) && s.DeletionTimestamp == nil && !slices.Contains(s.Finalizers, identity.Finalizer) {
-		s.Finalizers = append(s.Finalizers, identity.Finalizer)
+	if !access.Stopping(p.cluster) && s.DeletionTimestamp == nil && !slices.Contains(s.Finalizers, names.DisasterProtectionFinalizer) {
+		s.Finalizers = append(s.Finalizers, names.DisasterProtectionFinalizer)
 	}
 	return change{what: what, pvc: k.PVC, secret: s, record: r, op: op}
 }
@@ -326,7 +322,7 @@ func (p *planner) next(k *key) kit.Action {
 // rookRotates reports whether a CronJob of Rook may still change the key. One whose pod is on a dead
 // node remains indefinitely, so it must not hold up other keys.
 func (p *planner) rookRotates(k *key) bool {
-	return k.OSD != nil && slices.ContainsFunc(p.CronJobs, func(c batchv1.CronJob) bool { return c.Name == spec.RotationApp+"-"+k.OSD.Labels[spec.IDLabel] })
+	return k.OSD != nil && slices.ContainsFunc(p.CronJobs, func(c batchv1.CronJob) bool { return c.Name == spec.RotationApp+"-"+k.OSD.Labels[names.OSDIDLabel] })
 }
 
 // needsKey reports whether no volume can depend on an earlier key. An adopted volume may hold an OSD
@@ -377,9 +373,9 @@ func (p *planner) track(k *key) kit.Action {
 		return nil
 	}
 	tracking := p.change(k, r, "tracking", nil)
-	claimed := k.Secret != nil && k.Secret.Annotations[osdkey.OwnerAnnotation] != ""
+	claimed := k.Secret != nil && k.Secret.Annotations[names.KeyOwnerAnnotation] != ""
 	if !r.New && !claimed && !k.inherited(p.cluster) {
-		metav1.SetMetaDataAnnotation(&tracking.secret.ObjectMeta, osdkey.OwnerAnnotation, osdkey.UnknownOwner)
+		metav1.SetMetaDataAnnotation(&tracking.secret.ObjectMeta, names.KeyOwnerAnnotation, osdkey.UnknownOwner)
 	}
 	return tracking
 }
@@ -412,7 +408,7 @@ func (p *planner) rotate(k *key) kit.Action {
 	switch r := *k.Record; {
 	case k.shared():
 		if k.inUse() && (p.schedule != nil || r.Next != nil || r.Retired != nil) {
-			p.report(k, reasonRotation, sharedMessage+"; if none does, remove the annotation "+osdkey.OwnerAnnotation+" from the Secret")
+			p.report(k, reasonRotation, sharedMessage+"; if none does, remove the annotation "+names.KeyOwnerAnnotation+" from the Secret")
 		}
 	case r.Retired != nil:
 		return p.change(k, r, "deleting the leftover of", deleteRetired)

@@ -14,6 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -48,7 +49,7 @@ func get(ctx context.Context, store kms.Store, ref kms.Ref, fingerprint string) 
 // verify reads every key that the volumes may depend on.
 func verify(ctx context.Context, store kms.Store, s *corev1.Secret, r osdkey.Record) (err error) {
 	if !r.NextInstalled {
-		_, _, err = get(ctx, store, r.Current, s.Annotations[osdkey.FingerprintAnnotation])
+		_, _, err = get(ctx, store, r.Current, s.Annotations[names.KeyFingerprintAnnotation])
 	}
 	if err == nil && r.Next != nil && r.NextFingerprint != "" {
 		_, _, err = get(ctx, store, *r.Next, r.NextFingerprint)
@@ -109,7 +110,7 @@ func (s *session) read(ctx context.Context, dial kms.Dial, purpose string, secre
 		}
 		result := reading{Validity: s.validity}
 		if !r.NextInstalled {
-			result.Current = secret.Annotations[osdkey.FingerprintAnnotation]
+			result.Current = secret.Annotations[names.KeyFingerprintAnnotation]
 		}
 		return result
 	}

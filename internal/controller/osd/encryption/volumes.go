@@ -12,6 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -29,7 +30,7 @@ const (
 // rejected reports whether the latest check found a key that does not open the volumes. Storing another
 // does not change that until it is checked too.
 func (k *key) rejected() bool {
-	return k.Stored.Current != "" && k.Secret.Annotations[osdkey.RejectedAnnotation] != ""
+	return k.Stored.Current != "" && k.Secret.Annotations[names.KeyRejectedAnnotation] != ""
 }
 
 // checkJobName returns the name of the Job that checks the stored key, or "" if no check is due. Each
@@ -38,10 +39,10 @@ func (k *key) checkJobName(now time.Time) string {
 	if k.Stored.Current == "" || k.OSD == nil || k.rookPod() {
 		return ""
 	}
-	checked := k.Secret.Annotations[osdkey.CheckedAnnotation]
+	checked := k.Secret.Annotations[names.KeyCheckedAnnotation]
 	at, _ := time.Parse(time.RFC3339, checked)
 	due := now.Sub(at) >= checkPeriod || k.Stored.Reason != "" || k.rejected()
-	if k.Secret.Annotations[osdkey.RejectedAnnotation] == k.Stored.Current {
+	if k.Secret.Annotations[names.KeyRejectedAnnotation] == k.Stored.Current {
 		due = now.Sub(at) >= retryAfter
 	}
 	if !due {
@@ -68,7 +69,7 @@ func (p *planner) checkVolumes(k *key) kit.Action {
 	result := p.change(k, *k.Record, "recording the check of", nil)
 	setChecked(&result.secret.ObjectMeta, at)
 	if foundWrongKey(job) {
-		result.secret.Annotations[osdkey.RejectedAnnotation], result.secret.Labels[osdkey.StateLabel] = k.Stored.Current, reasonRejected
+		result.secret.Annotations[names.KeyRejectedAnnotation], result.secret.Labels[names.KeyStateLabel] = k.Stored.Current, reasonRejected
 		return result
 	}
 	if step, succeeded := p.await(k, job, reasonCheck); !succeeded {
@@ -103,8 +104,8 @@ func foundWrongKey(job *batchv1.Job) bool {
 
 // setChecked records when the current key opened the volumes.
 func setChecked(secret *metav1.ObjectMeta, at time.Time) {
-	metav1.SetMetaDataAnnotation(secret, osdkey.CheckedAnnotation, at.UTC().Format(time.RFC3339))
-	delete(secret.Annotations, osdkey.RejectedAnnotation)
+	metav1.SetMetaDataAnnotation(secret, names.KeyCheckedAnnotation, at.UTC().Format(time.RFC3339))
+	delete(secret.Annotations, names.KeyRejectedAnnotation)
 }
 
 // accept makes the record follow a stored key that opens the volumes. It changes nothing in the store.

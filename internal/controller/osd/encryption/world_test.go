@@ -26,12 +26,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/test/sim"
@@ -237,19 +237,19 @@ func (w *world) expect(reason, part string) {
 // addPVC adds the PVC of an OSD. It is named after the OSD's id.
 func (w *world) addPVC(pvc string) {
 	claim := &corev1.PersistentVolumeClaim{ObjectMeta: meta(pvc)}
-	claim.Labels = map[string]string{deviceset.IDLabel: "set1", "encrypted": "true"}
-	claim.Annotations = map[string]string{deviceset.RecordAnnotation: `{"encrypted":true,"volumes":{"data":"` + pvc + `"}}`}
+	claim.Labels = map[string]string{names.DeviceSetPVCIDLabel: "set1", "encrypted": "true"}
+	claim.Annotations = map[string]string{names.PVCRecordAnnotation: `{"encrypted":true,"volumes":{"data":"` + pvc + `"}}`}
 	w.ok(w.c.Create(w.t.Context(), claim))
 }
 
 func (w *world) addOSD(pvc, key string, byRook bool) {
 	w.volumes[pvc], w.first[pvc], w.slots[pvc] = key, key, sim.KeySlots{key: false}
 	d := &appsv1.Deployment{ObjectMeta: meta(spec.App + "-" + pvc)}
-	d.Labels = map[string]string{"app": spec.App, spec.IDLabel: pvc, spec.PVCLabel: pvc, "encrypted": "true"}
+	d.Labels = map[string]string{"app": spec.App, names.OSDIDLabel: pvc, names.PVCLabel: pvc, "encrypted": "true"}
 	d.Spec.Template.Spec = corev1.PodSpec{InitContainers: []corev1.Container{{Name: "activate"}}, Containers: []corev1.Container{{Name: "osd"}}}
 	d.OwnerReferences = []metav1.OwnerReference{{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Name: "c", UID: w.cluster().UID}}
 	if !byRook {
-		d.Labels[kube.OwnedLabel] = "true"
+		d.Labels[names.OwnedLabel] = "true"
 		spec.Encrypt(podspec.Cluster{}, &d.Spec.Template.Spec, wire.PVCs{Data: pvc})
 	}
 	w.ok(w.c.Create(w.t.Context(), d))

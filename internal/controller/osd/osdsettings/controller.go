@@ -22,12 +22,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
-
-// Condition reports whether all OSD settings match the spec. It has no "Ready" suffix, so it does
-// not affect the cluster's phase.
-const Condition = "OSDSettingsApplied"
 
 // resyncInterval is how often managed settings are checked for drift in Ceph.
 const resyncInterval = 5 * time.Minute
@@ -44,7 +41,7 @@ func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
 		Name: "osd-settings", Gate: access.IfBootstrapped,
-		Report: kit.Report{Ready: Condition, Shared: true},
+		Report: kit.Report{Ready: names.ConditionOSDSettingsApplied, Shared: true},
 		Watches: []kit.Watch{
 			{Object: &appsv1.Deployment{}, When: firstUp(), Map: kube.OnlyApp(spec.App, toAll)},
 			{Object: &corev1.Node{}, When: classChanged(), Map: toAll},
@@ -57,13 +54,13 @@ func firstUp() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*appsv1.Deployment)
 		b, okB := e.ObjectNew.(*appsv1.Deployment)
-		return !okA || !okB || a.Status.ReadyReplicas == 0 && b.Status.ReadyReplicas > 0 || a.Annotations[spec.RecordAnnotation] != b.Annotations[spec.RecordAnnotation]
+		return !okA || !okB || a.Status.ReadyReplicas == 0 && b.Status.ReadyReplicas > 0 || a.Annotations[names.OSDRecordAnnotation] != b.Annotations[names.OSDRecordAnnotation]
 	}}
 }
 
 func classChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		return e.ObjectOld.GetLabels()[selection.DeviceClassLabel] != e.ObjectNew.GetLabels()[selection.DeviceClassLabel]
+		return e.ObjectOld.GetLabels()[names.NodeDeviceClassLabel] != e.ObjectNew.GetLabels()[names.NodeDeviceClassLabel]
 	}}
 }
 
@@ -137,7 +134,7 @@ func (c *Controller) readDesired(ctx context.Context, cl *cephv1.CephCluster, ob
 	for _, d := range deps.Items {
 		sel, ok := byHost[spec.HostOf(&d)]
 		var r wire.OSD
-		if !ok || kube.Skipped(&d) || d.Labels[spec.PVCLabel] != "" || json.Unmarshal([]byte(d.Annotations[spec.RecordAnnotation]), &r) != nil || r.UUID == "" {
+		if !ok || kube.Skipped(&d) || d.Labels[names.PVCLabel] != "" || json.Unmarshal([]byte(d.Annotations[names.OSDRecordAnnotation]), &r) != nil || r.UUID == "" {
 			continue // on an unselected node, or unmanaged
 		}
 		observed.Desired = append(observed.Desired, Of(r, sel))

@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -103,7 +104,7 @@ func world(t testing.TB) (*kittest.World, *cephtest.Cluster) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-" + strconv.Itoa(osd), Namespace: ns, Labels: map[string]string{"app": spec.App}, Annotations: map[string]string{spec.RecordAnnotation: string(record)}}}
+		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-" + strconv.Itoa(osd), Namespace: ns, Labels: map[string]string{"app": spec.App}, Annotations: map[string]string{names.OSDRecordAnnotation: string(record)}}}
 		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: host}
 		objs = append(objs, d, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: host, Labels: map[string]string{corev1.LabelHostname: host}}})
 	}

@@ -13,17 +13,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-)
-
-// Labels on a node's report that identify the inputs of its device scan.
-const (
-	// SlotsLabel is the Hash of the pending replacements passed to the scan.
-	SlotsLabel = "castellan.ceph.io/pending"
-	// AfterLabel identifies the watch Job that finished before the scan.
-	AfterLabel = "castellan.ceph.io/after-watch"
-	// RetryLabel identifies the failed attempt that preceded the scan.
-	RetryLabel = "castellan.ceph.io/after-attempt"
 )
 
 // Of returns the ready-for-swap replacements among the OSD Deployments deps, by node.
@@ -35,11 +26,11 @@ func Of(deps []appsv1.Deployment) map[string][]wire.Pending {
 		if err != nil {
 			continue
 		}
-		saved, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], id)
-		if _, ready := d.Annotations[spec.ReadyAnnotation]; err != nil || saved == nil || !ready {
+		saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], id)
+		if _, ready := d.Annotations[names.ReadyForSwapAnnotation]; err != nil || saved == nil || !ready {
 			continue
 		}
-		out[saved.Node] = append(out[saved.Node], saved.Pending(d.Annotations[spec.WithAnnotation]))
+		out[saved.Node] = append(out[saved.Node], saved.Pending(d.Annotations[names.ReplaceWithAnnotation]))
 	}
 	for _, list := range out {
 		slices.SortFunc(list, func(a, b wire.Pending) int { return a.OSD - b.OSD })

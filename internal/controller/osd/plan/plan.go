@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -136,7 +137,7 @@ func (s State) decide(id int, records []Record) Decision {
 	current, why := s.current(id, records)
 	switch {
 	case len(current) > 1:
-		d.Action, d.Why = Conflict, fmt.Sprintf("osd.%d (%s) is reported by %s; it will not be started on a new node; if its disk was moved, set the annotation %s of the CephCluster to a new value to rescan all nodes", id, current[0].UUID, nodesOf(current), RescanAnnotation)
+		d.Action, d.Why = Conflict, fmt.Sprintf("osd.%d (%s) is reported by %s; it will not be started on a new node; if its disk was moved, set the annotation %s of the CephCluster to a new value to rescan all nodes", id, current[0].UUID, nodesOf(current), names.RescanAnnotation)
 		if has {
 			d.Record = live.Record
 		}
@@ -216,6 +217,3 @@ func nodesOf(records []Record) string {
 	slices.Sort(nodes)
 	return "nodes " + strings.Join(nodes, " and ")
 }
-
-// RescanAnnotation on a CephCluster triggers a device scan on every node when its value changes.
-const RescanAnnotation = "castellan.ceph.io/rescan"

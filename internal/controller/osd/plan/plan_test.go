@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -99,7 +100,7 @@ func TestMovedDisks(t *testing.T) {
 	}{
 		{"old node gone", []Record{gone, rec(5, "u", "n2")}, nil, Create, ""},
 		{"old node gone, Deployment there", []Record{gone, rec(5, "u", "n2")}, map[int]Live{5: {UUID: "u", Host: "n1"}}, Keep, ""},
-		{"reported by both nodes", []Record{rec(5, "u", "n1"), rec(5, "u", "n2")}, nil, Conflict, RescanAnnotation},
+		{"reported by both nodes", []Record{rec(5, "u", "n1"), rec(5, "u", "n2")}, nil, Conflict, names.RescanAnnotation},
 		{"node gone with its disk", []Record{gone}, nil, Ignore, "n1, which does not exist"},
 		{"node gone, Deployment there", []Record{gone}, map[int]Live{5: {UUID: "u", Host: "n1"}}, Keep, ""},
 	} {

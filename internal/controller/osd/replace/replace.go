@@ -44,6 +44,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Controller replaces OSD disks. It is keyed by OSD Deployment, so a failing replacement does not
@@ -87,7 +88,7 @@ func (x *index) toSet(ctx context.Context, cache client.Reader, obj client.Objec
 	x.mu.Lock()
 	x.keys.Insert(client.ObjectKeyFromObject(obj))
 	x.mu.Unlock()
-	saved := obj.GetAnnotations()[spec.StateAnnotation]
+	saved := obj.GetAnnotations()[names.ReplacementStateAnnotation]
 	if saved != "" && !strings.Contains(saved, `"set":{`) {
 		return toSelf(ctx, cache, obj)
 	}
@@ -132,11 +133,11 @@ func (x *index) ofJob(ctx context.Context, cache client.Reader, obj client.Objec
 }
 
 func ofPod(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-	if obj.GetLabels()[spec.IDLabel] == "" {
+	if obj.GetLabels()[names.OSDIDLabel] == "" {
 		return nil
 	}
 	var d appsv1.Deployment
-	key := kit.Key{Namespace: obj.GetNamespace(), Name: spec.App + "-" + obj.GetLabels()[spec.IDLabel]}
+	key := kit.Key{Namespace: obj.GetNamespace(), Name: spec.App + "-" + obj.GetLabels()[names.OSDIDLabel]}
 	if found, err := kube.Get(ctx, cache, key, &d); err != nil || !found {
 		return nil
 	}

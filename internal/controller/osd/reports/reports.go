@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -122,7 +123,7 @@ func SharedRecords(ctx context.Context, cm *corev1.ConfigMap) ([]plan.Record, er
 // The node name is unknown, so Node is set to the hostname label.
 func OnDeployment(d *appsv1.Deployment) (plan.Record, bool) {
 	var r wire.OSD
-	if json.Unmarshal([]byte(d.Annotations[spec.RecordAnnotation]), &r) != nil || r.UUID == "" {
+	if json.Unmarshal([]byte(d.Annotations[names.OSDRecordAnnotation]), &r) != nil || r.UUID == "" {
 		return plan.Record{}, false
 	}
 	return plan.OnHost(r, spec.HostOf(d)), true

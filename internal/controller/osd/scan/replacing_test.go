@@ -11,6 +11,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -35,7 +36,7 @@ func TestReplacementIsNotProvisioningFailure(t *testing.T) {
 	if !ok {
 		t.Fatalf("%T", p.Create[0])
 	}
-	hash := job.Labels[spec.RequestLabel]
+	hash := job.Labels[names.RequestLabel]
 	report := func(missing ...string) Report {
 		return Report{State: "completed", Request: hash, Missing: missing}
 	}
@@ -66,7 +67,7 @@ func TestReplacementIsNotProvisioningFailure(t *testing.T) {
 		t.Errorf("without a replacement: %s", p)
 	}
 	job, _ = p.Create[0].(*batchv1.Job)
-	observed.Reports["n1"] = Report{State: "completed", Request: job.Labels[spec.RequestLabel], Missing: []string{"/dev/disk/by-id/ata-X_S1"}}
+	observed.Reports["n1"] = Report{State: "completed", Request: job.Labels[names.RequestLabel], Missing: []string{"/dev/disk/by-id/ata-X_S1"}}
 	if p = Plan(cl, observed); p.Wait == nil || p.Wait.Reason != spec.ReasonDeviceMissing {
 		t.Errorf("without a replacement: %s", p)
 	}

@@ -7,7 +7,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -39,6 +39,6 @@ func RequestOf(job *batchv1.Job) wire.Provision {
 // wipeWithdrawn reports whether a Job may wipe disks that the current request spares.
 func wipeWithdrawn(job *batchv1.Job, current wire.Provision) bool {
 	req := RequestOf(job)
-	return len(req.Wipe) > 0 && job.Labels[spec.RequestLabel] != current.Labels[spec.RequestLabel] &&
+	return len(req.Wipe) > 0 && job.Labels[names.RequestLabel] != current.Labels[names.RequestLabel] &&
 		(!slices.Equal(req.Wipe, current.Wipe) || !reflect.DeepEqual(req.Selection, current.Selection))
 }

@@ -19,13 +19,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
-	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -75,7 +75,7 @@ type Observed struct {
 	// but unrecorded slot to a message naming the OSD.
 	Hosts        map[string]bool
 	UnknownSlots map[string]string
-	// Unlabelled is the set of hosts with an OSD Deployment that spec.HostLabel does not select.
+	// Unlabelled is the set of hosts with an OSD Deployment that names.FailureDomainLabel does not select.
 	Unlabelled map[string]bool
 }
 
@@ -101,7 +101,7 @@ func ReadReport(cm *corev1.ConfigMap) Report {
 		Status  string `json:"status"`
 		Message string `json:"message"`
 	}
-	r := Report{Request: cm.Labels[spec.RequestLabel], Name: cm.Name, Labels: cm.Labels}
+	r := Report{Request: cm.Labels[names.RequestLabel], Name: cm.Name, Labels: cm.Labels}
 	if err := json.Unmarshal([]byte(cm.Data["status"]), &status); err != nil {
 		r.Message = "its report cannot be read: " + err.Error()
 		return r
@@ -126,7 +126,7 @@ func ReadReport(cm *corev1.ConfigMap) Report {
 // Lingering describes a prepare Job that has reported a failure or a problem and has not ended, or
 // returns "". A pod cannot end while one of its reads waits for a disk.
 func (r Report) Lingering(job *batchv1.Job) string {
-	if _, _, ended := kube.JobEnd(job); job == nil || ended || r.Request != job.Labels[spec.RequestLabel] {
+	if _, _, ended := kube.JobEnd(job); job == nil || ended || r.Request != job.Labels[names.RequestLabel] {
 		return ""
 	}
 	reported := r.Problems
@@ -191,7 +191,7 @@ func replacing(observed Observed, n selection.Node) string {
 		ids = append(ids, fmt.Sprintf("osd.%d", s.OSD))
 	}
 	// The device scan that follows a replacement counts as part of it.
-	if len(ids) == 0 && (observed.Preparing[n.Host] || observed.Reports[n.Name].Labels[pending.SlotsLabel] != "") {
+	if len(ids) == 0 && (observed.Preparing[n.Host] || observed.Reports[n.Name].Labels[names.PendingReplacementsLabel] != "") {
 		return "an OSD"
 	}
 	return strings.Join(ids, ", ")
@@ -282,13 +282,13 @@ func node(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Pl
 		return nodeBusy, "a new disk of an OSD is being prepared", nil
 	case job == nil:
 		return start(cl, observed, n, req, p)
-	case !ended && rep.Request != job.Labels[spec.RequestLabel] && wipeWithdrawn(job, req):
+	case !ended && rep.Request != job.Labels[names.RequestLabel] && wipeWithdrawn(job, req):
 		// A Job wipes before its first report, and creates OSDs only after it.
 		p.Delete = append(p.Delete, jobs.Ref(job))
 		return nodeBusy, "its prepare Job is being deleted because the disks to wipe have changed", nil
 	}
 	run := jobs.Evaluate(job.Name, job, observed.Pods[n.Name], observed.Now, jobs.Policy{
-		Retry: retryAfter, NoResult: true, OtherRequest: job.Labels[spec.RequestLabel] != hash,
+		Retry: retryAfter, NoResult: true, OtherRequest: job.Labels[names.RequestLabel] != hash,
 		OtherSettings: !answered && podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD).ChangedSince(job),
 	})
 	switch {
@@ -316,12 +316,12 @@ func completed(cl *cephv1.CephCluster, observed Observed, n selection.Node, req 
 			field = fmt.Sprintf("spec.storage.nodes[%d].devices", n.Index)
 		}
 		return nodeMissingDevices, fmt.Sprintf("%s: the node has no device %s; correct or remove the entry, "+
-			"or attach the device and set the annotation %s of the CephCluster to a new value", field, strings.Join(devices, ", "), plan.RescanAnnotation)
+			"or attach the device and set the annotation %s of the CephCluster to a new value", field, strings.Join(devices, ", "), names.RescanAnnotation)
 	}
 	if len(req.Wipe) > 0 {
 		// Not retried: a retry could catch the OSDs of a running cluster while they restart.
 		return nodeBroken, fmt.Sprintf("spec.cleanupPolicy.wipeDevicesFromOtherClusters: %s; deselect the disks, "+
-			"or retry with a new value of the annotation %s", strings.Join(rep.Problems, "; "), plan.RescanAnnotation)
+			"or retry with a new value of the annotation %s", strings.Join(rep.Problems, "; "), names.RescanAnnotation)
 	}
 	return nodeDone, ""
 }
@@ -365,7 +365,7 @@ func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wi
 	}
 	// Rescan if the machine was reinstalled or replaced under the same node name, or if the
 	// CephCluster was recreated: the disks may have changed in between.
-	reason := cl.Annotations[plan.RescanAnnotation] + "/" + observed.Devices[n.Name] + n.Machine + "/" + string(cl.UID)
+	reason := cl.Annotations[names.RescanAnnotation] + "/" + observed.Devices[n.Name] + n.Machine + "/" + string(cl.UID)
 	if len(req.Pending) > 0 {
 		reason += observed.Triggers[n.Name].String()
 	}
@@ -373,7 +373,7 @@ func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wi
 	question.Pending = pending.ScanInput(req.Pending)
 	hash := spec.RequestHash(question, reason)
 	req.Labels = map[string]string{
-		spec.RequestLabel: hash, kube.OwnedLabel: "true", "rook_cluster": cl.Namespace, "node": naming.LabelValue(n.Name),
+		names.RequestLabel: hash, names.OwnedLabel: "true", names.ClusterLabel: cl.Namespace, "node": naming.LabelValue(n.Name),
 	}
 	observed.Triggers[n.Name].label(req)
 	return req, hash
@@ -382,7 +382,7 @@ func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wi
 // activity describes a running Job. hash is that of the current request.
 func activity(job *batchv1.Job, hash string, now time.Time) string {
 	switch begun := job.CreationTimestamp.Time; {
-	case job.Labels[spec.RequestLabel] != hash:
+	case job.Labels[names.RequestLabel] != hash:
 		return "finishing an earlier request"
 	case now.Sub(begun) > slowScanThreshold:
 		return fmt.Sprintf("scanning devices since %s; Job %s times out after %v", begun.UTC().Format(time.RFC3339), job.Name, spec.PrepareDeadline)
@@ -414,7 +414,7 @@ func (r Triggers) String() string { return "/" + r.After + "/" + r.Attempt }
 
 // label adds the triggers to the labels of the request's report.
 func (r Triggers) label(req wire.Provision) {
-	for k, v := range map[string]string{pending.SlotsLabel: r.Slots, pending.AfterLabel: r.After, pending.RetryLabel: r.Attempt} {
+	for k, v := range map[string]string{names.PendingReplacementsLabel: r.Slots, names.AfterWatchLabel: r.After, names.AfterAttemptLabel: r.Attempt} {
 		if v != "" && len(req.Pending) > 0 {
 			req.Labels[k] = v
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -68,7 +69,7 @@ func TestStuckPrepareJob(t *testing.T) {
 	}}}
 	reconcile(nodeBroken, "pod x is unschedulable: none")
 	// When the request changes, a Job that never started is deleted immediately.
-	job.Labels[spec.RequestLabel] = "old"
+	job.Labels[names.RequestLabel] = "old"
 	p = kit.Plan{}
 	if state, _, err := node(cl, observed, n, &p); err != nil || state != nodeBusy || len(p.Delete) != 1 {
 		t.Errorf("%v %v %s", state, err, p)
@@ -86,7 +87,7 @@ func TestMissingDevice(t *testing.T) {
 		t.Fatalf("%s %v", p, err)
 	}
 	observed.Reports["n1"] = ReadReport(&corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{spec.RequestLabel: p.Create[0].GetLabels()[spec.RequestLabel]}},
+		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{names.RequestLabel: p.Create[0].GetLabels()[names.RequestLabel]}},
 		Data:       map[string]string{"status": `{"status":"completed"}`, "problems": "[]", "devices": `[{"path":"/dev/sdb","reason":"NotSelected"},{"path":"/dev/nowhere","reason":"NoSuchDevice"}]`},
 	})
 	p = kit.Plan{}
@@ -118,7 +119,7 @@ func TestReinstalledNodeIsRescanned(t *testing.T) {
 	if len(jobs) != 1 {
 		t.Fatalf("%v", jobs)
 	}
-	observed.Reports["n1"] = Report{Request: jobs[0].GetLabels()[spec.RequestLabel], State: "completed"}
+	observed.Reports["n1"] = Report{Request: jobs[0].GetLabels()[names.RequestLabel], State: "completed"}
 	for _, c := range []struct {
 		machine  string
 		cordoned bool
@@ -191,7 +192,7 @@ func TestWithdrawnWipe(t *testing.T) {
 		case "deselected":
 			n.Selection.UseAll = false
 		case "already wiped":
-			observed.Reports["n1"] = Report{Request: job.Labels[spec.RequestLabel]}
+			observed.Reports["n1"] = Report{Request: job.Labels[names.RequestLabel]}
 		}
 		if _, _, err := node(cl, observed, n, &p); err != nil || len(p.Delete) != deleted {
 			t.Errorf("%s: %v %s", change, err, p)
@@ -206,7 +207,7 @@ func TestJobThatLingersNamesTheDisk(t *testing.T) {
 	job := Plan(cl, observed).Create[0].(*batchv1.Job)
 	job.Status.Active, observed.Jobs = 1, map[string]*batchv1.Job{"n1": job}
 	const stalled = "sdc (serial S3): reading /dev/sdc: no answer within 10s"
-	hash := job.Labels[spec.RequestLabel]
+	hash := job.Labels[names.RequestLabel]
 	for _, c := range []struct {
 		report Report
 		named  bool

@@ -17,13 +17,11 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/choice"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
 )
-
-// DeviceClassLabel on a node sets the device class of all OSDs created there.
-const DeviceClassLabel = "osd.rook.io/device-class"
 
 // Node is a node selected to run OSDs.
 type Node struct {
@@ -130,10 +128,10 @@ func (r *Result) add(node *corev1.Node, i int, n cephv1.Node, spec *cephv1.Clust
 		field = fmt.Sprintf("spec.storage.nodes[%d]", i)
 	}
 	settings, problems := Config(n.Config, field+".config", base)
-	if class := node.Labels[DeviceClassLabel]; class != "" && len(problems) == 0 {
+	if class := node.Labels[names.NodeDeviceClassLabel]; class != "" && len(problems) == 0 {
 		if settings.Device.DeviceClass != "" && settings.Device.DeviceClass != class {
 			problems = append(problems, Problem{Field: field + ".config[deviceClass]",
-				Message: fmt.Sprintf("is %q, but the node's label %s is %q; set both to the same value", settings.Device.DeviceClass, DeviceClassLabel, class)})
+				Message: fmt.Sprintf("is %q, but the node's label %s is %q; set both to the same value", settings.Device.DeviceClass, names.NodeDeviceClassLabel, class)})
 		}
 		settings.Device.DeviceClass = class
 	}

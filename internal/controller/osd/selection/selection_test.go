@@ -10,6 +10,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -24,7 +25,7 @@ func node(name string, change ...func(*corev1.Node)) corev1.Node {
 	return n
 }
 
-func names(r Result) []string {
+func nodeNames(r Result) []string {
 	var out []string
 	for _, n := range r.Nodes {
 		out = append(out, n.Name)
@@ -45,7 +46,7 @@ func TestAllNodesByPlacement(t *testing.T) {
 	}
 	spec := cephv1.ClusterSpec{Storage: cephv1.StorageScopeSpec{UseAllNodes: true, Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}}}
 	r := Resolve(&spec, nodes, corev1.LabelHostname)
-	if diff := cmp.Diff([]string{"cordoned", "n1", "n2"}, names(r)); diff != "" {
+	if diff := cmp.Diff([]string{"cordoned", "n1", "n2"}, nodeNames(r)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if r.Waiting["cordoned"] == "" || len(r.Waiting) != 1 {
@@ -56,7 +57,7 @@ func TestAllNodesByPlacement(t *testing.T) {
 			{MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "role", Operator: corev1.NodeSelectorOpIn, Values: []string{"storage"}}}},
 		}}},
 	}}
-	if diff := cmp.Diff([]string{"n2"}, names(Resolve(&spec, nodes, corev1.LabelHostname))); diff != "" {
+	if diff := cmp.Diff([]string{"n2"}, nodeNames(Resolve(&spec, nodes, corev1.LabelHostname))); diff != "" {
 		t.Errorf("by affinity (-want +got):\n%s", diff)
 	}
 }
@@ -98,11 +99,11 @@ func TestProblemsNameFieldAndAffectOneNode(t *testing.T) {
 		{"nameless device", cephv1.Node{Name: "n2", Selection: cephv1.Selection{Devices: []cephv1.Device{{}}}}, "spec.storage.nodes[1].devices[0]"},
 		{"class against label", cephv1.Node{Name: "n2", Config: map[string]string{"deviceClass": "hdd"}}, "spec.storage.nodes[1].config[deviceClass]"},
 	}
-	nodes := []corev1.Node{node("n1"), node("n2", func(n *corev1.Node) { n.Labels[DeviceClassLabel] = "ssd" })}
+	nodes := []corev1.Node{node("n1"), node("n2", func(n *corev1.Node) { n.Labels[names.NodeDeviceClassLabel] = "ssd" })}
 	for _, c := range cases {
 		spec := cephv1.ClusterSpec{Storage: cephv1.StorageScopeSpec{Nodes: []cephv1.Node{ok, c.bad}}}
 		r := Resolve(&spec, nodes, corev1.LabelHostname)
-		if diff := cmp.Diff([]string{"n1"}, names(r)); diff != "" {
+		if diff := cmp.Diff([]string{"n1"}, nodeNames(r)); diff != "" {
 			t.Errorf("%s: the other node must get its OSDs (-want +got):\n%s", c.name, diff)
 		}
 		if len(r.Problems) != 1 || r.Problems[0].Field != c.field || r.Problems[0].Message == "" {
@@ -159,7 +160,7 @@ func TestNodesWithOneHostnameGetNoOSDs(t *testing.T) {
 	} {
 		c.storage.UseAllDevices = ptr.To(true)
 		r := Resolve(&cephv1.ClusterSpec{Storage: c.storage}, nodes, corev1.LabelHostname)
-		if diff := cmp.Diff(c.names, names(r)); diff != "" {
+		if diff := cmp.Diff(c.names, nodeNames(r)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 		if (len(r.Problems) > 0) != (c.field != "") || c.field != "" && (r.Problems[0].Field != c.field || !strings.Contains(r.Problems[0].Message, "n2, n3")) {

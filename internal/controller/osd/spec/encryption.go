@@ -14,6 +14,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -116,7 +117,7 @@ func FetchesKey(d *appsv1.Deployment) bool {
 // RotationJobName names the Job that installs the key with a fingerprint, so that its success
 // cannot be taken for that of another.
 func RotationJobName(osd *appsv1.Deployment, fingerprint string) string {
-	return RotationApp + "-" + osd.Labels[IDLabel] + "-" + fingerprint
+	return RotationApp + "-" + osd.Labels[names.OSDIDLabel] + "-" + fingerprint
 }
 
 // RotationJob builds the Job that installs the next key on the volumes of a running OSD.
@@ -146,13 +147,13 @@ func luksPod(c podspec.Cluster, osd *appsv1.Deployment, container, command, fing
 		InitContainers: []corev1.Container{podspec.CopyBin(c)}, Containers: []corev1.Container{main},
 		Volumes: append(deviceVolumes(), corev1.Volume{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}),
 	}
-	AddKeys(c, &pod, osd.Labels[PVCLabel], container)
+	AddKeys(c, &pod, osd.Labels[names.PVCLabel], container)
 	return pod
 }
 
 // KMSTestJob builds a Job that only fetches an OSD's key as its pod would with osdkey.ProposedField.
 func KMSTestJob(c podspec.Cluster, osd *appsv1.Deployment, name string, u podspec.User) *batchv1.Job {
-	fetch, volumes := fetchKeys(c, osd.Labels[PVCLabel], corev1.KeyToPath{Key: osdkey.ProposedField, Path: osdkey.RecordField})
+	fetch, volumes := fetchKeys(c, osd.Labels[names.PVCLabel], corev1.KeyToPath{Key: osdkey.ProposedField, Path: osdkey.RecordField})
 	fetch.Resources = u.Resources
 	return jobBeside(c, osd, name, corev1.PodSpec{Containers: []corev1.Container{fetch}, Volumes: volumes}, u)
 }
@@ -164,5 +165,5 @@ func jobBeside(c podspec.Cluster, osd *appsv1.Deployment, name string, pod corev
 		Tolerations: slices.Concat(u.Placement.Tolerations, osd.Spec.Template.Spec.Tolerations),
 		PodAffinity: &corev1.PodAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{LabelSelector: osd.Spec.Selector, TopologyKey: corev1.LabelHostname}}},
 	})
-	return podspec.Job(c, name, map[string]string{"app": RotationApp, "rook_cluster": c.Namespace}, pod, u, 2, RotationDeadline)
+	return podspec.Job(c, name, map[string]string{"app": RotationApp, names.ClusterLabel: c.Namespace}, pod, u, 2, RotationDeadline)
 }

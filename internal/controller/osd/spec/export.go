@@ -10,6 +10,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -47,7 +48,7 @@ func DesiredExport(cl *cephv1.CephCluster, live *appsv1.Deployment) string {
 // Service builds the Service that exports an OSD, and is deleted with its Deployment. An OSD that is
 // alone in its pod serves clients on the first two ports of Ceph's range.
 func Service(d *appsv1.Deployment, family cephv1.IPFamilyType) *corev1.Service {
-	labels := map[string]string{"app": App, "rook_cluster": d.Namespace, IDLabel: d.Labels[IDLabel]}
+	labels := map[string]string{"app": App, names.ClusterLabel: d.Namespace, names.OSDIDLabel: d.Labels[names.OSDIDLabel]}
 	port := func(name string, n int32) corev1.ServicePort {
 		return corev1.ServicePort{Name: name, Port: n, TargetPort: intstr.FromInt32(n), Protocol: corev1.ProtocolTCP}
 	}

@@ -12,6 +12,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -19,12 +20,8 @@ import (
 // An OSD starts with the keys on its disk. From its first rotation on, it gets them from a Secret
 // instead, so that it does not depend on when the disk is updated.
 
-const (
-	// KeyringApp labels those Secrets.
-	KeyringApp = App + "-keyring"
-	// KeyringAnnotation names the Secret on the Deployment, whose pods may still be Rook's.
-	KeyringAnnotation = "castellan.ceph.io/keyring"
-)
+// KeyringApp labels those Secrets.
+const KeyringApp = App + "-keyring"
 
 // KeyringName returns the name of an OSD's Secret. Unlike the ID, the uuid is never reused.
 func KeyringName(uuid string) string { return App + "-" + uuid + "-keyring" }
@@ -54,7 +51,7 @@ func AddKeyring(dep *appsv1.Deployment, k Keys) {
 		return
 	}
 	pod := &dep.Spec.Template
-	dep.Annotations[KeyringAnnotation], pod.Annotations[podspec.KeyAnnotation] = k.Secret, k.Version
+	dep.Annotations[names.KeyringAnnotation], pod.Annotations[podspec.KeyAnnotation] = k.Secret, k.Version
 	if k.Status.KeyGeneration > 0 {
 		pod.Annotations[CephxAnnotation] = fmt.Sprintf(`{"keyGeneration":%d,"keyCephVersion":%q}`, k.Status.KeyGeneration, k.Status.KeyCephVersion)
 	}

@@ -9,18 +9,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-)
-
-// Annotations on an OSD's Deployment for removal and migration. Both operations keep their state in
-// the annotations of a replacement.
-const (
-	// RemoveAnnotation requests that the OSD is drained and purged.
-	RemoveAnnotation = "osd.rook.io/remove"
-	// MigrateAnnotation requests that the OSD is drained and recreated on its own disk.
-	MigrateAnnotation = "osd.rook.io/migrate"
-	// OutSinceAnnotation holds when the OSD was first observed down and out, in RFC 3339, followed
-	// by a space and the epoch of its last boot.
-	OutSinceAnnotation = "castellan.ceph.io/osd-out-since"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Values of the requests that the operator makes. Each is valid only while the field it names is set.
@@ -31,13 +20,13 @@ const (
 
 const shrinkPrefix = "spec.storage.storageClassDeviceSets.count<"
 
-// ShrinkRequest returns the RemoveAnnotation value that is valid while the count of the OSD's device
+// ShrinkRequest returns the names.RemoveAnnotation value that is valid while the count of the OSD's device
 // set is below n.
 func ShrinkRequest(n int) string { return shrinkPrefix + strconv.Itoa(n) }
 
 // Shrinking reports whether d has such a request.
 func Shrinking(d *appsv1.Deployment) bool {
-	return strings.HasPrefix(d.Annotations[RemoveAnnotation], shrinkPrefix)
+	return strings.HasPrefix(d.Annotations[names.RemoveAnnotation], shrinkPrefix)
 }
 
 // Operation is what happens to an OSD after it is drained.
@@ -71,7 +60,7 @@ func (o Operation) EventReason(reason string) string {
 	return strings.Replace(reason, "Replace", cmp.Or(string(o), "Replace"), 1)
 }
 
-// NodeConfirmation returns the RemoveAnnotation value for all OSDs of the node with the given
+// NodeConfirmation returns the names.RemoveAnnotation value for all OSDs of the node with the given
 // hostname label. Such a request is refused unless the cluster can lose the whole node.
 func NodeConfirmation(host string) string { return "yes-really-remove-node-" + host }
 
@@ -84,8 +73,8 @@ func (o Operation) Automatic(d *appsv1.Deployment) bool {
 // cluster may be nil unless the request is Automatic.
 func (o Operation) Requested(d *appsv1.Deployment, id int, cluster *cephv1.ClusterSpec) bool {
 	if o == Remove && Shrinking(d) {
-		n, err := strconv.Atoi(strings.TrimPrefix(d.Annotations[RemoveAnnotation], shrinkPrefix))
-		set := SetOf(cluster, d.Labels[SetLabel])
+		n, err := strconv.Atoi(strings.TrimPrefix(d.Annotations[names.RemoveAnnotation], shrinkPrefix))
+		set := SetOf(cluster, d.Labels[names.DeviceSetLabel])
 		return err == nil && set != nil && set.Count < n
 	}
 	switch d.Annotations[o.Annotation()] {
@@ -105,13 +94,13 @@ func (o Operation) Requested(d *appsv1.Deployment, id int, cluster *cephv1.Clust
 func Requests(annotations map[string]string) []Operation {
 	has := func(a string) bool { _, ok := annotations[a]; return ok }
 	var out []Operation
-	if has(ReplaceAnnotation) || has(MetadataAnnotation) {
+	if has(names.ReplaceAnnotation) || has(names.ReplaceMetadataDeviceAnnotation) {
 		out = append(out, Replace)
 	}
-	if has(RemoveAnnotation) {
+	if has(names.RemoveAnnotation) {
 		out = append(out, Remove)
 	}
-	if has(MigrateAnnotation) {
+	if has(names.MigrateAnnotation) {
 		out = append(out, Migrate)
 	}
 	return out

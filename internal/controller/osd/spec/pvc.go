@@ -14,23 +14,14 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// Labels and annotations of OSDs on PVCs. The labels are Rook's.
-const (
-	// SetLabel names the storageClassDeviceSet on PVCs, prepare Jobs, Deployments and pods.
-	SetLabel = "ceph.rook.io/DeviceSet"
-	// PreserveAnnotation, set to "true" on a Deployment, keeps its PVCs when the OSD is removed or replaced.
-	PreserveAnnotation = "osd.rook.io/preserve-pvc"
-	// sizesAnnotation on a pod restarts it when a volume has grown.
-	sizesAnnotation = "castellan.ceph.io/pvc-sizes"
-)
-
 // Preserved reports whether an OSD's PVCs are to be kept. A mistyped value keeps them too.
 func Preserved(d *appsv1.Deployment) bool {
-	value, set := d.Annotations[PreserveAnnotation]
+	value, set := d.Annotations[names.PreservePVCAnnotation]
 	return set && value != "false"
 }
 
@@ -76,7 +67,7 @@ func SetPodOf(cluster *cephv1.ClusterSpec, name, class string, live *appsv1.Depl
 	set = cmp.Or(set, &cephv1.StorageClassDeviceSet{Name: name})
 	// Prepare pods, including its own, still count when an OSD is scheduled. Without this heavier term
 	// they would keep it off the very node that has no OSD.
-	osds := avoid(100, &metav1.LabelSelector{MatchLabels: map[string]string{"app": App, SetLabel: name}}, corev1.LabelHostname)
+	osds := avoid(100, &metav1.LabelSelector{MatchLabels: map[string]string{"app": App, names.DeviceSetLabel: name}}, corev1.LabelHostname)
 	p := SetPod{Placement: setPlacement(cluster, name, set.Placement, osds), Resources: set.Resources, Scheduler: cmp.Or(set.SchedulerName, corev1.DefaultSchedulerName)}
 	if len(p.Resources.Requests)+len(p.Resources.Limits) == 0 {
 		p.Resources = cluster.Resources.ForOSD(class)
@@ -111,8 +102,8 @@ func setPlacement(cluster *cephv1.ClusterSpec, set string, p cephv1.Placement, m
 	if p.PodAntiAffinity != nil || len(p.TopologySpreadConstraints) > 0 {
 		return p
 	}
-	own := &metav1.LabelSelector{MatchLabels: map[string]string{SetLabel: set}}
-	all := &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: SetLabel, Operator: metav1.LabelSelectorOpExists}}}
+	own := &metav1.LabelSelector{MatchLabels: map[string]string{names.DeviceSetLabel: set}}
+	all := &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: names.DeviceSetLabel, Operator: metav1.LabelSelectorOpExists}}}
 	p.PodAntiAffinity = &corev1.PodAntiAffinity{PreferredDuringSchedulingIgnoredDuringExecution: append([]corev1.WeightedPodAffinityTerm{
 		avoid(100, own, corev1.LabelTopologyZone), avoid(25, own, corev1.LabelHostname), avoid(4, all, corev1.LabelTopologyZone), avoid(1, all, corev1.LabelHostname),
 	}, more...)}
@@ -171,7 +162,7 @@ func onPVCs(c podspec.Cluster, pod *corev1.PodSpec, o OSD) {
 }
 
 // PVCJob builds the Job that creates an OSD on the volumes v. It reads the OSD's key from the Secret
-// of its own name, and does not use the API. RequestLabel holds the hash of its pod.
+// of its own name, and does not use the API. names.RequestLabel holds the hash of its pod.
 func PVCJob(c podspec.Cluster, cluster *cephv1.ClusterSpec, set *cephv1.StorageClassDeviceSet, v *wire.Volumes, req wire.PreparePVC) (*batchv1.Job, error) {
 	user, name := podspec.UserOf(cluster, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD), JobName(v.Data)
 	pod, err := preparePod(c, "prepare-pvc", req, user)
@@ -195,20 +186,20 @@ func PVCJob(c podspec.Cluster, cluster *cephv1.ClusterSpec, set *cephv1.StorageC
 	main.TerminationMessagePath = wire.ReportFile
 	main.VolumeMounts = append(main.VolumeMounts, corev1.VolumeMount{Name: "osd-key", MountPath: wire.KeyDir, ReadOnly: true})
 	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: "osd-key", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name, DefaultMode: ptr.To[int32](0o400)}}})
-	labels := map[string]string{"app": PrepareApp, "rook_cluster": c.Namespace, PVCLabel: v.Data, SetLabel: set.Name}
+	labels := map[string]string{"app": PrepareApp, names.ClusterLabel: c.Namespace, names.PVCLabel: v.Data, names.DeviceSetLabel: set.Name}
 	if req.DeviceClass != "" {
-		labels[ClassLabel] = req.DeviceClass
+		labels[names.DeviceClassLabel] = req.DeviceClass
 	}
 	job := podspec.Job(c, name, labels, pod, user, 2, PrepareDeadline)
 	job.Spec.PodReplacementPolicy = ptr.To(batchv1.Failed) // two pods must not write at once
-	job.Labels[RequestLabel] = pods.Hash(job.Spec.Template, c.NodeImage)
+	job.Labels[names.RequestLabel] = pods.Hash(job.Spec.Template, c.NodeImage)
 	return job, nil
 }
 
 // rookVolumes completes the record of an OSD that Rook runs on PVCs. It leaves r.Volumes nil unless it
 // knows the role of every PVC and where the OSD may run. OSDs in LVM mode need Rook's program to start.
 func rookVolumes(d *appsv1.Deployment, r *wire.OSD) {
-	v := wire.Volumes{Set: d.Labels[SetLabel], Portable: d.Labels["portable"] == "true", Topology: envOf(d, "ROOK_TOPOLOGY_AFFINITY"), Location: LocationOf(d)}
+	v := wire.Volumes{Set: d.Labels[names.DeviceSetLabel], Portable: d.Labels["portable"] == "true", Topology: envOf(d, "ROOK_TOPOLOGY_AFFINITY"), Location: LocationOf(d)}
 	claims := map[string]string{}
 	for _, volume := range d.Spec.Template.Spec.Volumes {
 		if volume.PersistentVolumeClaim != nil {
@@ -226,7 +217,7 @@ func rookVolumes(d *appsv1.Deployment, r *wire.OSD) {
 	if !v.Portable {
 		v.Host = HostOf(d)
 	}
-	if r.Mode == "raw" && len(claims) == 0 && v.Data == d.Labels[PVCLabel] && v.Set != "" && v.Location != "" && (v.Portable || v.Host != "") {
+	if r.Mode == "raw" && len(claims) == 0 && v.Data == d.Labels[names.PVCLabel] && v.Set != "" && v.Location != "" && (v.Portable || v.Host != "") {
 		r.Volumes, r.Data.Path = &v, PVCPath(v.Data)
 	}
 }

@@ -12,43 +12,15 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// Annotations on an OSD's Deployment that make up the disk replacement API.
-const (
-	// ReplaceAnnotation requests a replacement. Its value must be Confirmation.
-	ReplaceAnnotation = "osd.rook.io/replace"
-	// MetadataAnnotation requests replacement of the OSD's metadata (DB) device. Every OSD that
-	// uses it needs one. Its value must be MetadataConfirmation or LossConfirmation.
-	MetadataAnnotation = "osd.rook.io/replace-metadata-device"
-	// InProgressAnnotation is set once the request is accepted.
-	InProgressAnnotation = "osd.rook.io/replace-in-progress"
-	// ReadyAnnotation is set once the disk may be pulled.
-	ReadyAnnotation = "osd.rook.io/replace-ready-for-swap"
-	// WithAnnotation names the new disk, by a path under /dev.
-	WithAnnotation = "osd.rook.io/replace-with"
-	// AbandonAnnotation abandons the replacement and purges the OSD. Its value must be
-	// AbandonConfirmation.
-	AbandonAnnotation = "osd.rook.io/replace-abandon"
-	// StateAnnotation holds the replacement's persisted state as JSON.
-	StateAnnotation = "castellan.ceph.io/osd-replacement"
-	// ReplacedAnnotation holds that state from when the Deployment is released to run on the new
-	// disk until the OSD is up.
-	ReplacedAnnotation = "castellan.ceph.io/osd-replaced"
-	// RefusedAnnotation holds the reason the request was refused.
-	RefusedAnnotation = "castellan.ceph.io/osd-replace-refused"
-	// RefusedSinceAnnotation holds the time the request was first refused.
-	RefusedSinceAnnotation = "castellan.ceph.io/osd-replace-refused-since"
-	// RefusedUUIDAnnotation holds the OSD's uuid at that time.
-	RefusedUUIDAnnotation = "castellan.ceph.io/osd-replace-refused-uuid"
-)
-
-// Confirmation returns the value ReplaceAnnotation must have for OSD id.
+// Confirmation returns the value names.ReplaceAnnotation must have for OSD id.
 func Confirmation(id int) string { return Replace.Confirmation(id) }
 
-// MetadataConfirmation returns the MetadataAnnotation value that requests replacement of OSD id's
+// MetadataConfirmation returns the names.ReplaceMetadataDeviceAnnotation value that requests replacement of OSD id's
 // metadata device.
 func MetadataConfirmation(id int) string {
 	return "yes-really-replace-metadata-of-osd-" + strconv.Itoa(id)
@@ -60,13 +32,13 @@ func LossConfirmation(id int) string {
 	return MetadataConfirmation(id) + "-accept-data-on-it-is-lost"
 }
 
-// AbandonConfirmation returns the value AbandonAnnotation must have for OSD id.
+// AbandonConfirmation returns the value names.ReplaceAbandonAnnotation must have for OSD id.
 func AbandonConfirmation(id int) string { return "yes-really-purge-osd-" + strconv.Itoa(id) }
 
 // Replacing reports whether an OSD's Deployment is part of an accepted replacement, removal or
 // migration. Other controllers must not modify such a Deployment, regardless of its labels.
 func Replacing(annotations map[string]string) bool {
-	for _, a := range []string{InProgressAnnotation, ReadyAnnotation, StateAnnotation} {
+	for _, a := range []string{names.ReplaceInProgressAnnotation, names.ReadyForSwapAnnotation, names.ReplacementStateAnnotation} {
 		if _, ok := annotations[a]; ok {
 			return true
 		}
@@ -80,8 +52,6 @@ const (
 	MakeApp  = "rook-ceph-osd-replace"
 	ZapApp   = "rook-ceph-osd-zap"
 	WatchApp = "rook-ceph-osd-watch"
-	// UUIDLabel on a Job and its pods holds the target OSD's UUID.
-	UUIDLabel = "castellan.ceph.io/osd-uuid"
 )
 
 // StalledRemedy is the advice for a Job on a storage node that does not end.
@@ -120,7 +90,7 @@ type NodeJob struct {
 }
 
 // JobUUID returns the UUID of the Job's target OSD.
-func JobUUID(j *batchv1.Job) string { return j.Labels[UUIDLabel] }
+func JobUUID(j *batchv1.Job) string { return j.Labels[names.OSDUUIDLabel] }
 
 // NodeJobOf builds the Job for n. Like the prepare Job, it mounts the host's devices.
 func NodeJobOf(c podspec.Cluster, n NodeJob) (*batchv1.Job, error) {
@@ -128,9 +98,9 @@ func NodeJobOf(c podspec.Cluster, n NodeJob) (*batchv1.Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	labels := map[string]string{"app": n.App, "rook_cluster": c.Namespace}
+	labels := map[string]string{"app": n.App, names.ClusterLabel: c.Namespace}
 	if n.UUID != "" {
-		labels[UUIDLabel] = n.UUID
+		labels[names.OSDUUIDLabel] = n.UUID
 	}
 	mounts := append(deviceMounts(),
 		corev1.VolumeMount{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true},
@@ -177,7 +147,7 @@ func HostOf(d *appsv1.Deployment) string {
 // IDOf returns the OSD ID from a Deployment's label. It returns an error for anything but the
 // OSD's own Deployment, such as a maintenance copy.
 func IDOf(d *appsv1.Deployment) (int, error) {
-	id, err := strconv.Atoi(d.Labels[IDLabel])
+	id, err := strconv.Atoi(d.Labels[names.OSDIDLabel])
 	if err != nil || d.Name != Name(id) || d.Labels["app"] != App {
 		return 0, fmt.Errorf("the Deployment %s is not an OSD Deployment", d.Name)
 	}

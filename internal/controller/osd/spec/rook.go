@@ -9,6 +9,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -49,7 +50,7 @@ func FlagOf(d *appsv1.Deployment, flag string) string {
 
 // LocationOf returns the CRUSH location that an OSD was created with, or "".
 func LocationOf(d *appsv1.Deployment) string {
-	return cmp.Or(d.Annotations[LocationAnnotation], FlagOf(d, locationFlag))
+	return cmp.Or(d.Annotations[names.CrushLocationAnnotation], FlagOf(d, locationFlag))
 }
 
 func blockPath(d *appsv1.Deployment) string {
@@ -64,7 +65,7 @@ func RookRecord(d *appsv1.Deployment) (wire.OSD, bool) {
 		ID: id, UUID: envOf(d, "ROOK_OSD_UUID"), Mode: cmp.Or(envOf(d, "ROOK_CV_MODE"), "lvm"),
 		Encrypted: d.Labels["encrypted"] == "true" || strings.Contains(blockPath(d), "-dmcrypt"),
 	}
-	if d.Labels[PVCLabel] != "" {
+	if d.Labels[names.PVCLabel] != "" {
 		rookVolumes(d, &r)
 	}
 	return r, err == nil && r.UUID != ""

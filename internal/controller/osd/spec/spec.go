@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -33,12 +34,6 @@ import (
 const (
 	App        = "rook-ceph-osd"
 	PrepareApp = "rook-ceph-osd-prepare"
-	// IDLabel holds the OSD ID on Deployments and pods.
-	IDLabel = "ceph-osd-id"
-	// HostLabel holds the hostname label of the OSD's node.
-	HostLabel = "failure-domain"
-	// ClassLabel holds the OSD's device class.
-	ClassLabel = "device-class"
 	// ServiceAccount is used by OSD and prepare pods.
 	ServiceAccount = "rook-ceph-osd"
 	// BootstrapSecret holds only the client.bootstrap-osd key.
@@ -48,19 +43,8 @@ const (
 // WeightFlag is the ceph-osd flag that sets the initial CRUSH weight.
 const WeightFlag = "--osd-crush-initial-weight="
 
-// Annotations and labels for state that is not available anywhere else.
-const (
-	// RecordAnnotation is the node's record of the OSD's disks, as JSON.
-	RecordAnnotation = "castellan.ceph.io/osd-record"
-	// LocationAnnotation holds the CRUSH location the OSD was created with.
-	LocationAnnotation = "castellan.ceph.io/crush-location"
-	// PVCLabel names the data PVC of an OSD.
-	PVCLabel = "ceph.rook.io/pvc"
-	// FailedTemplateMap is the ConfigMap that exists while the OSDs' new pod template is known to fail.
-	FailedTemplateMap = App + "-failed-template"
-	// RequestLabel on a status ConfigMap holds the hash of the request that produced it.
-	RequestLabel = "castellan.ceph.io/request"
-)
+// FailedTemplateMap is the ConfigMap that exists while the OSDs' new pod template is known to fail.
+const FailedTemplateMap = App + "-failed-template"
 
 // ReasonDeviceMissing is the ProvisioningReady reason when provisioning is complete except for
 // devices in spec.storage that do not exist, or PVCs without a volume. It blocks nothing else.
@@ -117,7 +101,7 @@ func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
 		return nil, err
 	}
 	pod.Volumes, pod.Containers[0].VolumeMounts = append(pod.Volumes, volumes...), append(pod.Containers[0].VolumeMounts, mounts...)
-	labels := map[string]string{"app": PrepareApp, "rook_cluster": c.Namespace, RequestLabel: p.Request.Labels[RequestLabel]}
+	labels := map[string]string{"app": PrepareApp, names.ClusterLabel: c.Namespace, names.RequestLabel: p.Request.Labels[names.RequestLabel]}
 	pod.AutomountServiceAccountToken, pod.NodeSelector = ptr.To(true), map[string]string{corev1.LabelHostname: p.Host}
 	podspec.Place(&pod, cephv1.Placement{Tolerations: p.User.Placement.Tolerations})
 	return podspec.WritesDisks(podspec.Job(c, JobName(p.Node), labels, pod, p.User, 2, PrepareDeadline)), nil
@@ -266,7 +250,7 @@ func Deployment(c podspec.Cluster, o OSD, u podspec.User) *appsv1.Deployment {
 	if dep.Annotations == nil {
 		dep.Annotations = map[string]string{}
 	}
-	dep.Annotations[RecordAnnotation], dep.Annotations[LocationAnnotation] = string(record), o.Location
+	dep.Annotations[names.OSDRecordAnnotation], dep.Annotations[names.CrushLocationAnnotation] = string(record), o.Location
 	return dep
 }
 
@@ -287,22 +271,22 @@ func topology(location string) map[string]string {
 func labels(dep *appsv1.Deployment, o OSD) {
 	id := strconv.Itoa(o.Record.ID)
 	add := map[string]string{
-		IDLabel: id, "osd": id, HostLabel: o.Host, "portable": "false", "osd-store": "bluestore",
+		names.OSDIDLabel: id, "osd": id, names.FailureDomainLabel: o.Host, "portable": "false", "osd-store": "bluestore",
 		"encrypted": strconv.FormatBool(o.Record.Encrypted),
 	}
 	if o.DeviceClass != "" {
-		add[ClassLabel] = o.DeviceClass
+		add[names.DeviceClassLabel] = o.DeviceClass
 	}
 	if v := o.Record.Volumes; v != nil {
-		add[PVCLabel], add[SetLabel], add[HostLabel], add["portable"] = v.Data, v.Set, cmp.Or(v.Host, v.Data), strconv.FormatBool(v.Portable)
-		dep.Spec.Template.Annotations[sizesAnnotation] = o.Set.Sizes
+		add[names.PVCLabel], add[names.DeviceSetLabel], add[names.FailureDomainLabel], add["portable"] = v.Data, v.Set, cmp.Or(v.Host, v.Data), strconv.FormatBool(v.Portable)
+		dep.Spec.Template.Annotations[names.PVCSizesAnnotation] = o.Set.Sizes
 	}
 	maps.Copy(add, topology(o.Location))
 	for k, v := range add {
 		dep.Labels[k] = v
 		dep.Spec.Template.Labels[k] = v
 	}
-	dep.Spec.Selector.MatchLabels = map[string]string{"app": App, "rook_cluster": dep.Namespace, IDLabel: id}
+	dep.Spec.Selector.MatchLabels = map[string]string{"app": App, names.ClusterLabel: dep.Namespace, names.OSDIDLabel: id}
 }
 
 func container(c podspec.Cluster, d podspec.Daemon, o OSD, env []corev1.EnvVar, mounts []corev1.VolumeMount, u podspec.User) corev1.Container {

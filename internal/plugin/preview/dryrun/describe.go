@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
@@ -123,7 +124,7 @@ func (c *reconciliation) describe(ctx context.Context) error {
 		note(&c.out.Waits, "%s: %s", c.owner(), w)
 	}
 	for _, next := range c.plan.Conditions {
-		if next.Type == "Ready" || !plugin.IsProblem(next.Type, next.Status) {
+		if next.Type == names.ConditionReady || !names.IsProblem(next.Type, next.Status) {
 			continue
 		}
 		if now := meta.FindStatusCondition(plugin.Conditions(c.primary), next.Type); now == nil || now.Message != next.Message {

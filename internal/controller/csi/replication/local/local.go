@@ -15,7 +15,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // listTimeout limits a query to one cluster.
@@ -30,8 +30,8 @@ type Lister struct {
 
 // Pools returns the pool names of the connection's cluster. ours is false if the operator does not
 // manage it; names is nil if it is unreachable.
-func (l Lister) Pools(ctx context.Context, connection *csiv1.CephConnection) (names sets.Set[string], ours bool) {
-	namespace, _, ok := strings.Cut(connection.Annotations[clientprofile.ClusterAnnotation], "/")
+func (l Lister) Pools(ctx context.Context, connection *csiv1.CephConnection) (pools sets.Set[string], ours bool) {
+	namespace, _, ok := strings.Cut(connection.Annotations[names.CephClusterAnnotation], "/")
 	if !ok || connection.Namespace != l.Namespace || namespace != connection.Name {
 		return nil, false
 	}

@@ -20,8 +20,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/controller/csi/replication/local"
-	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func TestPools(t *testing.T) {
@@ -42,7 +42,7 @@ func TestPools(t *testing.T) {
 	}
 	l := local.Lister{Namespace: "operators", Access: access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return c }}}
 	connection := func(namespace, name, cluster string) *csiv1.CephConnection {
-		return &csiv1.CephConnection{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Annotations: map[string]string{clientprofile.ClusterAnnotation: cluster}}}
+		return &csiv1.CephConnection{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Annotations: map[string]string{names.CephClusterAnnotation: cluster}}}
 	}
 	for name, tt := range map[string]struct {
 		connection *csiv1.CephConnection

@@ -11,6 +11,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
 )
@@ -53,7 +54,7 @@ func (b Builder) Deployment(cluster *cephv1.ClusterSpec, startupOptions map[stri
 	dep.Spec.Selector.MatchLabels = Selector(b.Store)
 	dep.Spec.Replicas = new(g.EffectiveInstances())
 	dep.Spec.Strategy = strategy(g.EffectiveInstances(), pod.Affinity.PodAntiAffinity)
-	dep.Spec.Template.Annotations[ConfigAnnotation] = b.fingerprint(startupOptions, mimeTypes, b.Config.Mounted)
+	dep.Spec.Template.Annotations[names.ConfigVersionAnnotation] = b.fingerprint(startupOptions, mimeTypes, b.Config.Mounted)
 	return dep
 }
 

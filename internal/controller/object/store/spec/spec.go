@@ -17,9 +17,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
-	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -38,9 +38,6 @@ const (
 
 	filesDir      = "/var/lib/ceph/private"
 	additionalDir = "/var/rgw"
-
-	// ConfigAnnotation on the pod template changes with the settings that gateways read only once.
-	ConfigAnnotation = "castellan.ceph.io/config-version"
 
 	// drainSeconds is how long a terminating gateway keeps accepting connections, until every
 	// kube-proxy and ingress has dropped it. It then has rgw_exit_timeout_secs to finish requests.
@@ -76,7 +73,7 @@ func User(store *cephv1.CephObjectStore) keyring.User {
 // Selector returns the labels that select a store's pods and Secrets.
 func Selector(store *cephv1.CephObjectStore) map[string]string {
 	name := naming.LabelValue(store.Name)
-	return map[string]string{"app": App, "rook_cluster": store.Namespace, "ceph_daemon_id": name, IDLabel: name, objectstore.Label: name}
+	return map[string]string{"app": App, names.ClusterLabel: store.Namespace, "ceph_daemon_id": name, IDLabel: name, names.ObjectStoreLabel: name}
 }
 
 // Builder builds the Kubernetes objects of a store.

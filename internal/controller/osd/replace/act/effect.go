@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -114,7 +115,7 @@ func patch(edit func(*builder)) effect {
 func save(edit func(*builder)) effect {
 	return patch(func(b *builder) {
 		edit(b)
-		b.set(spec.StateAnnotation, b.saved.Encode())
+		b.set(names.ReplacementStateAnnotation, b.saved.Encode())
 	})
 }
 
@@ -133,35 +134,35 @@ func scaleDown(b *builder) { b.patch.Replicas = new(int32(0)) }
 func scaleUp(b *builder) { b.patch.Replicas = new(b.saved.Before.Replicas) }
 
 func fence(b *builder) {
-	b.set(spec.InProgressAnnotation, "true")
-	b.patch.Labels[kube.SkipLabel] = new("true")
+	b.set(names.ReplaceInProgressAnnotation, "true")
+	b.patch.Labels[names.DoNotReconcileLabel] = new("true")
 }
 
 func unfence(b *builder) {
 	clearRefusal(b)
-	b.unset(spec.InProgressAnnotation, spec.ReadyAnnotation, spec.StateAnnotation)
-	b.patch.Labels[kube.SkipLabel] = nil
+	b.unset(names.ReplaceInProgressAnnotation, names.ReadyForSwapAnnotation, names.ReplacementStateAnnotation)
+	b.patch.Labels[names.DoNotReconcileLabel] = nil
 }
 
 func refuse(b *builder) {
 	b.patch.What = "refusing the request"
-	b.set(spec.RefusedAnnotation, b.Refusal.Text())
+	b.set(names.ReplaceRefusedAnnotation, b.Refusal.Text())
 	if b.RefusedText == "" {
-		b.set(spec.RefusedSinceAnnotation, b.observed.Now.UTC().Format(time.RFC3339))
+		b.set(names.ReplaceRefusedSinceAnnotation, b.observed.Now.UTC().Format(time.RFC3339))
 		record, _ := reports.OnDeployment(b.observed.Deployment)
-		b.set(spec.RefusedUUIDAnnotation, cmp.Or(b.Fresh.UUID, record.UUID))
+		b.set(names.ReplaceRefusedUUIDAnnotation, cmp.Or(b.Fresh.UUID, record.UUID))
 	}
 }
 
 func clearRefusal(b *builder) {
-	b.unset(spec.RefusedAnnotation, spec.RefusedSinceAnnotation, spec.RefusedUUIDAnnotation)
+	b.unset(names.ReplaceRefusedAnnotation, names.ReplaceRefusedSinceAnnotation, names.ReplaceRefusedUUIDAnnotation)
 }
 
 func accept(b *builder) {
 	fence(b)
 	clearRefusal(b)
-	b.unset(spec.ReplacedAnnotation)
-	b.set(spec.StateAnnotation, b.Fresh.Encode())
+	b.unset(names.ReplacedAnnotation)
+	b.set(names.ReplacementStateAnnotation, b.Fresh.Encode())
 	b.message = "the disk " + b.Fresh.Disk() + " is going to be replaced" + with(b.Fresh.Set, b.ID)
 	if b.Operation != spec.Replace {
 		b.message = b.action.Message + " for the disk " + b.Fresh.Disk()
@@ -178,7 +179,7 @@ func drainStart(b *builder) {
 func release(b *builder) {
 	unfence(b)
 	if b.unset(b.Operation.Annotation()); b.Operation == spec.Replace {
-		b.unset(spec.MetadataAnnotation)
+		b.unset(names.ReplaceMetadataDeviceAnnotation)
 	}
 	b.patch.Replicas = new(b.saved.Before.Replicas)
 	b.message = "the " + b.Operation.Noun() + " is cancelled and the OSD is restored to its previous state"
@@ -186,7 +187,7 @@ func release(b *builder) {
 
 func readyForSwap(b *builder) {
 	fence(b)
-	b.set(spec.ReadyAnnotation, "true")
+	b.set(names.ReadyForSwapAnnotation, "true")
 }
 
 // claimDisk claims the matched disk, or the last attempt's if the node no longer reports one.
@@ -221,13 +222,13 @@ func idLost(b *builder) {
 func handover(b *builder) {
 	unfence(b)
 	// Every request was for the old OSD.
-	b.unset(spec.ReplaceAnnotation, spec.MetadataAnnotation, spec.RemoveAnnotation, spec.MigrateAnnotation, spec.WithAnnotation, spec.AbandonAnnotation)
+	b.unset(names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, names.RemoveAnnotation, names.MigrateAnnotation, names.ReplaceWithAnnotation, names.ReplaceAbandonAnnotation)
 	b.saved.Replaced = b.UUID
-	b.set(spec.ReplacedAnnotation, b.saved.Encode())
+	b.set(names.ReplacedAnnotation, b.saved.Encode())
 	// The osd controller rebuilds a Deployment whose recorded uuid differs from the OSD's, so the
 	// old record must be present.
 	if record, err := json.Marshal(b.saved.Record); err == nil {
-		b.set(spec.RecordAnnotation, string(record))
+		b.set(names.OSDRecordAnnotation, string(record))
 	}
 	if r := b.observed.Replaced; r != nil && r.Reason == wire.SiblingChanged {
 		b.warnings = []string{b.Volumes}
@@ -235,7 +236,7 @@ func handover(b *builder) {
 }
 
 func complete(b *builder) {
-	b.unset(spec.ReplacedAnnotation)
+	b.unset(names.ReplacedAnnotation)
 	disk := "new"
 	if b.Operation == spec.Migrate && b.saved.Record.Volumes == nil {
 		disk = "own"
@@ -291,7 +292,7 @@ func reclaim(b *builder) kit.Action {
 
 func purgeDestroyed(b *builder) kit.Action {
 	if b.Operation != spec.Remove {
-		b.message = "purged from Ceph, as " + spec.AbandonAnnotation + " confirms"
+		b.message = "purged from Ceph, as " + names.ReplaceAbandonAnnotation + " confirms"
 	}
 	return b.ofEmptyOSD("purging osd.%d", cephosd.Client.Purge, cephosd.Client.PurgeUnchecked)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -26,7 +27,7 @@ import (
 // noted returns the saved state that a plan writes.
 func noted(t *testing.T, p kit.Plan) *plan.SavedState {
 	t.Helper()
-	n, err := plan.ParseSavedState(*p.Do[0].(Patch).Annotations[spec.StateAnnotation], 5)
+	n, err := plan.ParseSavedState(*p.Do[0].(Patch).Annotations[names.ReplacementStateAnnotation], 5)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +73,7 @@ func TestRefusalTimestamp(t *testing.T) {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
 	for before, noted := range map[string]bool{"": true, "NoRoom: another": false} {
 		p := Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: d, State: plan.State{ID: 5, RefusedText: before, Refusal: &plan.Refusal{Reason: "R"}}}, plan.Action{Kind: plan.Refuse})
-		if _, got := p.Do[0].(Patch).Annotations[spec.RefusedSinceAnnotation]; got != noted {
+		if _, got := p.Do[0].(Patch).Annotations[names.ReplaceRefusedSinceAnnotation]; got != noted {
 			t.Errorf("refused before by %q: %v", before, got)
 		}
 	}

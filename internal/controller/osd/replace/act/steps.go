@@ -8,8 +8,8 @@ import (
 	need "github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // step defines one plan.Kind.
@@ -46,7 +46,7 @@ func steps() map[plan.Kind]step {
 		plan.ClearRefusal:      {0, patch(clearRefusal), none},
 		plan.Accept:            {0, patch(accept), normal("OSDReplaceAccepted")},
 		plan.Fence:             {0, patch(fence), none},
-		plan.ClearReadyForSwap: {0, patch(unset(spec.ReadyAnnotation)), warning("OSDReplaceNotReady")},
+		plan.ClearReadyForSwap: {0, patch(unset(names.ReadyForSwapAnnotation)), warning("OSDReplaceNotReady")},
 
 		// Drain and stop.
 		plan.RecordDrainStart: {0, save(drainStart), none},
@@ -100,7 +100,7 @@ func steps() map[plan.Kind]step {
 		plan.SetCrushWeight:    {need.OfNewOSD | need.Intact, func(b *builder) kit.Action { return b.crushWeight(b.DesiredWeight) }, normal("OSDReplaceWeight")},
 		plan.SetOverrideWeight: {need.OfNewOSD | need.Intact, restoreOverrideWeight, normal("OSDReplaceWeight")},
 		plan.Complete:          {0, patch(complete), normal("OSDReplaceCompleted")},
-		plan.DropSavedState:    {0, patch(unset(spec.ReplacedAnnotation)), warning("OSDReplaceEnded")},
+		plan.DropSavedState:    {0, patch(unset(names.ReplacedAnnotation)), warning("OSDReplaceEnded")},
 
 		// Purge and clean up.
 		plan.PurgeDrained:          {retired | need.Safe, func(b *builder) kit.Action { return b.command("purging osd.%d", cephosd.Client.Purge) }, normal("OSDRemovePurged")},

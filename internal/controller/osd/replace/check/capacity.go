@@ -269,7 +269,7 @@ func (c Capacity) Turn(mine, ahead []int) string {
 	if len(set) == 0 {
 		return "it has to wait: " + why
 	}
-	return fmt.Sprintf("it waits for %s: together, %s", names(set), why)
+	return fmt.Sprintf("it waits for %s: together, %s", osdNames(set), why)
 }
 
 func (c Capacity) out(id int) bool {

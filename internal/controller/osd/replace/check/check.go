@@ -14,6 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -90,10 +91,10 @@ func confirmation(r Request) *plan.Refusal {
 	case len(r.Also) > 0:
 		return refuse("TwoRequests", "both a %s and a %s are requested for osd.%d; remove one of the annotations", r.Operation.Noun(), r.Also[0].Noun(), r.ID)
 	case r.Both:
-		return refuse("TwoRequests", "both %s and %s are set on osd.%d; replace one after the other", spec.ReplaceAnnotation, spec.MetadataAnnotation, r.ID)
+		return refuse("TwoRequests", "both %s and %s are set on osd.%d; replace one after the other", names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, r.ID)
 	case r.Metadata && r.Value != spec.MetadataConfirmation(r.ID) && r.Value != spec.LossConfirmation(r.ID):
 		return refuse("WrongConfirmation", "the annotation %s of osd.%d is %q; it is confirmed by %s, or by %s if its device is dead and data stored only on it may be lost",
-			spec.MetadataAnnotation, r.ID, short(r.Value), spec.MetadataConfirmation(r.ID), spec.LossConfirmation(r.ID))
+			names.ReplaceMetadataDeviceAnnotation, r.ID, short(r.Value), spec.MetadataConfirmation(r.ID), spec.LossConfirmation(r.ID))
 	case r.Metadata, r.Value == want, r.Confirmed:
 		return nil
 	}
@@ -127,7 +128,7 @@ func adopted(r Request) *plan.Refusal {
 // deviceSet requires the templates for the new PVCs.
 func deviceSet(r Request) *plan.Refusal {
 	if r.Metadata {
-		return refuse("OnPVC", "all PVCs of osd.%d are replaced together; use the annotation %s", r.ID, spec.ReplaceAnnotation)
+		return refuse("OnPVC", "all PVCs of osd.%d are replaced together; use the annotation %s", r.ID, names.ReplaceAnnotation)
 	}
 	if _, err := deviceset.Resolve(r.Spec, r.Record.Volumes.Set); err != nil {
 		return refuse("InvalidDeviceSet", "osd.%d could not be recreated: %v", r.ID, err)
@@ -224,7 +225,7 @@ var (
 	ofPartition = regexp.MustCompile(`^(?:([a-z]+)[0-9]+|(.*[0-9])p[0-9]+)$`)
 )
 
-func names(ids []int) string {
+func osdNames(ids []int) string {
 	parts := make([]string, len(ids))
 	for i, id := range ids {
 		parts[i] = fmt.Sprintf("osd.%d", id)
@@ -237,11 +238,11 @@ func room(r Request) *plan.Refusal {
 	case r.Room == "" || r.lossAllowed():
 		return nil
 	case r.Operation == spec.Remove:
-		return refuse("NoRoom", "the cluster cannot lose %s: %s; %s", names(r.Leaving), r.Room, r.Hint)
+		return refuse("NoRoom", "the cluster cannot lose %s: %s; %s", osdNames(r.Leaving), r.Room, r.Hint)
 	case r.Metadata && r.Dead:
 		return refuse("NoRoom", "%s can never become safe to destroy: %s; %s; or, since the device seems dead, confirm that data stored only on it may be lost: "+
 			"run kubectl castellan osd replace %d --metadata --accept-loss, or annotate each OSD on it like this one: %s=%s",
-			r.all(), r.Room, r.Hint, r.ID, spec.MetadataAnnotation, spec.LossConfirmation(r.ID))
+			r.all(), r.Room, r.Hint, r.ID, names.ReplaceMetadataDeviceAnnotation, spec.LossConfirmation(r.ID))
 	}
 	return refuse("NoRoom", "%s can never become safe to destroy: %s; %s", r.all(), r.Room, r.Hint)
 }
@@ -253,7 +254,7 @@ func (r Request) lossAllowed() bool {
 
 func (r Request) all() string {
 	if set := Set(r); set != nil && r.Operation == spec.Replace {
-		return names(set.IDs())
+		return osdNames(set.IDs())
 	}
-	return names([]int{r.ID})
+	return osdNames([]int{r.ID})
 }

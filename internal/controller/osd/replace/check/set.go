@@ -93,7 +93,7 @@ func sharedDataDisk(r Request) *plan.Refusal {
 		return nil
 	}
 	if meta := pick(r.ID, r.Others, func(o wire.OSD) bool { return !SameDisk(o.Data, r.Record.Data) && has(o, r.Record.Data) }); len(meta) > 0 {
-		return refuse("SharedDisk", "the disk %s holds the database of %s too, so it cannot be pulled for osd.%d: move that away first", r.Record.Data.Path, names(ids(meta)), r.ID)
+		return refuse("SharedDisk", "the disk %s holds the database of %s too, so it cannot be pulled for osd.%d: move that away first", r.Record.Data.Path, osdNames(ids(meta)), r.ID)
 	}
 	siblings := onData(*r.Record, r.Others)
 	if refusal := allRequested(r, plan.OnDisk, r.Record.Data, siblings); refusal != nil {
@@ -115,17 +115,17 @@ func sharedMetadataDevice(r Request) *plan.Refusal {
 		return refuse("NoMetadataDevice", "osd.%d has no database or WAL on another device than its data", r.ID)
 	}
 	if len(r.Unrecorded) > 0 {
-		return refuse("DiskUnknown", "no disk records exist for %s on the same node, which may have a database on %s too; trigger a device scan by changing the annotation castellan.ceph.io/rescan of the CephCluster", names(r.Unrecorded), disk(*device))
+		return refuse("DiskUnknown", "no disk records exist for %s on the same node, which may have a database on %s too; trigger a device scan by changing the annotation castellan.ceph.io/rescan of the CephCluster", osdNames(r.Unrecorded), disk(*device))
 	}
 	if data := pick(r.ID, r.Others, func(o wire.OSD) bool { return sameDevice(o.Data, *device) }); len(data) > 0 {
-		return refuse("SharedDisk", "the metadata device %s holds the data of %s too: replace that OSD first, onto another disk", disk(*device), names(ids(data)))
+		return refuse("SharedDisk", "the metadata device %s holds the data of %s too: replace that OSD first, onto another disk", disk(*device), osdNames(ids(data)))
 	}
 	if far := pick(r.ID, r.Others, func(o wire.OSD) bool {
 		return slices.ContainsFunc([]*wire.Part{o.DB, o.WAL}, func(p *wire.Part) bool {
 			return p != nil && p.VG != "" && p.VG == device.VG && !sameDevice(*p, *device)
 		})
 	}); len(far) > 0 {
-		return refuse("ManyDevices", "the volume group %s spans several devices: the device of %s differs from that of osd.%d", device.VG, names(ids(far)), r.ID)
+		return refuse("ManyDevices", "the volume group %s spans several devices: the device of %s differs from that of osd.%d", device.VG, osdNames(ids(far)), r.ID)
 	}
 	siblings := onMetadata(r.ID, *device, r.Others)
 	return cmp.Or(onVolumes(append(slices.Clone(siblings), *r.Record), true), allRequested(r, plan.OnMetadata, *device, siblings))
@@ -153,7 +153,7 @@ func allRequested(r Request, kind plan.SetKind, device wire.Part, siblings []wir
 	}
 	return refuse("SharedDisk", "the disk %s holds %s too, which would be lost when it is pulled: "+
 		"request the replacement of all OSDs on it, each with its own annotation (%s); they are then replaced together",
-		disk(device), names(missing), strings.Join(annotations, "; "))
+		disk(device), osdNames(missing), strings.Join(annotations, "; "))
 }
 
 // onVolumes requires LVM, without which OSDs that share a device cannot be distinguished or

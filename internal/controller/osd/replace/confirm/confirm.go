@@ -28,6 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Precondition is the live check before a step that is irreversible or that the user can still
@@ -138,15 +139,15 @@ func (s Precondition) checkDeployment(cl *cephv1.CephCluster, d *appsv1.Deployme
 	if s.Set != nil {
 		asked = s.Set.Kind.Requested(d.Annotations, s.ID)
 	}
-	abandoned := d.Annotations[spec.AbandonAnnotation] == spec.AbandonConfirmation(s.ID)
+	abandoned := d.Annotations[names.ReplaceAbandonAnnotation] == spec.AbandonConfirmation(s.ID)
 	if s.Operation == spec.Remove {
 		abandoned = asked || s.needs(UUIDGone) // it cannot be cancelled after the purge
 	}
-	saved, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], s.ID)
+	saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], s.ID)
 	if err == nil && saved == nil && s.needs(AnyState|OfNewOSD) {
-		saved, err = plan.ParseSavedState(d.Annotations[spec.ReplacedAnnotation], s.ID)
+		saved, err = plan.ParseSavedState(d.Annotations[names.ReplacedAnnotation], s.ID)
 	}
-	_, inProgress := d.Annotations[spec.InProgressAnnotation]
+	_, inProgress := d.Annotations[names.ReplaceInProgressAnnotation]
 	switch {
 	case err != nil:
 		return unmet("%v", err)
@@ -193,7 +194,7 @@ func (c Checker) noPods(ctx context.Context, s Precondition, d *appsv1.Deploymen
 
 // noPodOf checks that no pod has the OSD's id, regardless of the Deployment's labels.
 func (c Checker) noPodOf(ctx context.Context, s Precondition, id int) (*kit.Wait, error) {
-	list, err := kube.List(ctx, c.Access.Live, &corev1.PodList{}, client.InNamespace(s.Namespace), client.MatchingLabels{spec.IDLabel: fmt.Sprint(id)})
+	list, err := kube.List(ctx, c.Access.Live, &corev1.PodList{}, client.InNamespace(s.Namespace), client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)})
 	if err != nil {
 		return nil, err
 	}

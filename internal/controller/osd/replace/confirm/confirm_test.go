@@ -28,6 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -39,7 +40,7 @@ func endedJob(uid string, at time.Time, ok bool) *batchv1.Job {
 		kind = batchv1.JobComplete
 	}
 	return &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{Name: spec.MakeName(5), UID: types.UID(uid), Labels: map[string]string{spec.UUIDLabel: "u5"}},
+		ObjectMeta: metav1.ObjectMeta{Name: spec.MakeName(5), UID: types.UID(uid), Labels: map[string]string{names.OSDUUIDLabel: "u5"}},
 		Status:     batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: kind, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(at)}}},
 	}
 }
@@ -124,8 +125,8 @@ func TestAnAcceptedLossNeedsADeadDeviceToSkipTheQueue(t *testing.T) {
 			if c.accepted {
 				value = spec.LossConfirmation(0)
 			}
-			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(0), Labels: map[string]string{"app": spec.App, spec.IDLabel: "0"},
-				Annotations: map[string]string{spec.MetadataAnnotation: value, spec.StateAnnotation: saved.Encode()}}}
+			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(0), Labels: map[string]string{"app": spec.App, names.OSDIDLabel: "0"},
+				Annotations: map[string]string{names.ReplaceMetadataDeviceAnnotation: value, names.ReplacementStateAnnotation: saved.Encode()}}}
 			node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n0"}, Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: c.node}}}}
 			if c.pods {
 				d.Status.ReadyReplicas = 1
@@ -188,11 +189,11 @@ func TestVolumesOfExistingOSDAreNotWiped(t *testing.T) {
 		{"Ceph has it under another id", held.UUID, spec.AbandonConfirmation(5), 0, false, true},
 	} {
 		saved := plan.SavedState{UUID: c.uuid, Node: "n0", Host: "n0", Record: wire.OSD{ID: 5, UUID: c.uuid}}
-		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5), Annotations: map[string]string{spec.AbandonAnnotation: c.word, spec.StateAnnotation: saved.Encode()}},
+		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5), Annotations: map[string]string{names.ReplaceAbandonAnnotation: c.word, names.ReplacementStateAnnotation: saved.Encode()}},
 			Spec: appsv1.DeploymentSpec{Replicas: &c.replicas}}
 		objects := append(accesstest.Bootstrapped(t, "ns"), d)
 		if c.pod {
-			objects = append(objects, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{spec.IDLabel: "5"}}})
+			objects = append(objects, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{names.OSDIDLabel: "5"}}})
 		}
 		store, err := kittest.NewStore(scheme, objects...)
 		if err != nil {
@@ -235,15 +236,15 @@ func TestNoCommandIsSentToAReusedID(t *testing.T) {
 				replicas = 0
 			}
 			saved := plan.SavedState{UUID: uuid, Node: "n0", Host: "n0", Record: wire.OSD{ID: 0, UUID: uuid}}
-			key, asked := spec.StateAnnotation, ""
+			key, asked := names.ReplacementStateAnnotation, ""
 			switch k {
 			case plan.Out, plan.Down:
 				asked = spec.Confirmation(0)
 			case plan.SetCrushWeight:
-				saved.UUID, saved.Record.UUID, saved.Replaced, key = "u-old", "u-old", uuid, spec.ReplacedAnnotation
+				saved.UUID, saved.Record.UUID, saved.Replaced, key = "u-old", "u-old", uuid, names.ReplacedAnnotation
 			}
-			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(0), Labels: map[string]string{"app": spec.App, spec.IDLabel: "0"},
-				Annotations: map[string]string{key: saved.Encode(), spec.InProgressAnnotation: "true", spec.ReplaceAnnotation: asked}}, Spec: appsv1.DeploymentSpec{Replicas: &replicas}}
+			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(0), Labels: map[string]string{"app": spec.App, names.OSDIDLabel: "0"},
+				Annotations: map[string]string{key: saved.Encode(), names.ReplaceInProgressAnnotation: "true", names.ReplaceAnnotation: asked}}, Spec: appsv1.DeploymentSpec{Replicas: &replicas}}
 			store, err := kittest.NewStore(scheme, append(accesstest.Bootstrapped(t, "ns"), d)...)
 			if err != nil {
 				t.Fatal(err)

@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/decisiontest"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // facts is a step that was planned for osd.0, and what Kubernetes and Ceph have by now.
@@ -50,7 +51,7 @@ type osd struct {
 }
 
 func (o *osd) objects(id int) (objects []client.Object) {
-	meta := metav1.ObjectMeta{Name: spec.Name(id), Labels: map[string]string{"app": spec.App, spec.IDLabel: strconv.Itoa(id)}}
+	meta := metav1.ObjectMeta{Name: spec.Name(id), Labels: map[string]string{"app": spec.App, names.OSDIDLabel: strconv.Itoa(id)}}
 	if o.Pod {
 		objects = append(objects, &corev1.Pod{ObjectMeta: meta})
 	}
@@ -58,7 +59,7 @@ func (o *osd) objects(id int) (objects []client.Object) {
 		return objects
 	}
 	o.Deployment.Name, o.Deployment.Labels = meta.Name, meta.Labels
-	for key, saved := range map[string]*plan.SavedState{spec.StateAnnotation: o.Saved, spec.ReplacedAnnotation: o.Replaced} {
+	for key, saved := range map[string]*plan.SavedState{names.ReplacementStateAnnotation: o.Saved, names.ReplacedAnnotation: o.Replaced} {
 		if saved != nil {
 			saved.Node, saved.Record.ID, saved.Record.UUID = "n1", id, saved.UUID
 			metav1.SetMetaDataAnnotation(&o.Deployment.ObjectMeta, key, saved.Encode())

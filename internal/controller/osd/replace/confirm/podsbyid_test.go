@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Pods are selected by OSD id, even if the Deployment is relabeled after planning.
@@ -26,9 +27,9 @@ func TestPodsAreThoseOfTheOSDAndNotOfALabel(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(0), Labels: map[string]string{"app": spec.App}}}
 			if label != "" {
-				d.Labels[spec.IDLabel] = label
+				d.Labels[names.OSDIDLabel] = label
 			}
-			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-osd-0-x", Labels: map[string]string{spec.IDLabel: "0"}}}
+			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-osd-0-x", Labels: map[string]string{names.OSDIDLabel: "0"}}}
 			scheme := runtime.NewScheme()
 			if err := clientgoscheme.AddToScheme(scheme); err != nil {
 				t.Fatal(err)
@@ -91,7 +92,7 @@ func TestCancelStartsNoSecondPod(t *testing.T) {
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-osd-0-x", Labels: map[string]string{spec.IDLabel: "0"}}}
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-osd-0-x", Labels: map[string]string{names.OSDIDLabel: "0"}}}
 	store, err := kittest.NewStore(scheme, pod)
 	if err != nil {
 		t.Fatal(err)

@@ -26,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Each fact that may change between planning and the purge stops it on its own.
@@ -60,10 +61,10 @@ func TestPurgeIsConfirmedLive(t *testing.T) {
 		cached := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}, Spec: cephv1.ClusterSpec{RemoveOSDsIfOutAndSafeToRemove: true}}
 		live := cached.DeepCopy()
 		d := &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Replicas: new(int32(0))}, ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(0),
-			Annotations: map[string]string{spec.RemoveAnnotation: spec.AutoRemove, spec.InProgressAnnotation: "true"}}}
+			Annotations: map[string]string{names.RemoveAnnotation: spec.AutoRemove, names.ReplaceInProgressAnnotation: "true"}}}
 		switch change {
 		case "cancelled":
-			delete(d.Annotations, spec.RemoveAnnotation)
+			delete(d.Annotations, names.RemoveAnnotation)
 		case "policy off":
 			live.Spec.RemoveOSDsIfOutAndSafeToRemove = false
 		case "now a replacement":
@@ -71,7 +72,7 @@ func TestPurgeIsConfirmedLive(t *testing.T) {
 		case "scaled up":
 			*d.Spec.Replicas = 1
 		case "pod":
-			objects = append(objects, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{spec.IDLabel: "0"}}})
+			objects = append(objects, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{names.OSDIDLabel: "0"}}})
 		case "id reused":
 			saved.UUID = "earlier"
 		case "in":
@@ -81,7 +82,7 @@ func TestPurgeIsConfirmedLive(t *testing.T) {
 		}
 		mem.Tick(30)
 		saved.Record.UUID = saved.UUID
-		d.Annotations[spec.StateAnnotation] = saved.Encode()
+		d.Annotations[names.ReplacementStateAnnotation] = saved.Encode()
 		store, err := kittest.NewStore(scheme, append(objects, d, live)...)
 		must(err)
 		must(store.Client().Get(t.Context(), client.ObjectKeyFromObject(d), d))

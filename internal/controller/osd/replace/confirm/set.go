@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // siblings reads the Deployments of all members of the set, including this OSD, from the API
@@ -79,7 +80,7 @@ func (c Checker) confirmSibling(ctx context.Context, s Precondition, sibling pla
 	if d == nil {
 		return unmet("osd.%d of the set has no Deployment", sibling.ID), nil
 	}
-	saved, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], sibling.ID)
+	saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], sibling.ID)
 	switch {
 	case err != nil || saved == nil || saved.UUID != sibling.UUID || !s.Set.Same(saved.Set):
 		return unmet("osd.%d is not in the set any more", sibling.ID), nil
@@ -108,7 +109,7 @@ func (c Checker) confirmLoss(ctx context.Context, s Precondition, commander ceph
 	if mine == nil {
 		return unmet("osd.%d has no Deployment", s.ID), nil
 	}
-	saved, err := plan.ParseSavedState(mine.Annotations[spec.StateAnnotation], s.ID)
+	saved, err := plan.ParseSavedState(mine.Annotations[names.ReplacementStateAnnotation], s.ID)
 	if err != nil || saved == nil || saved.Dead == nil || kit.Now(ctx).Sub(*saved.Dead) < view.DeadAfter {
 		return unmet("osd.%d has not been down long enough to count as failed", s.ID), nil
 	}
@@ -193,7 +194,7 @@ func (c Checker) turnNow(ctx context.Context, commander ceph.Commander, osdMap c
 	if mine == nil {
 		return unmet("the Deployment is gone"), nil
 	}
-	saved, err := plan.ParseSavedState(mine.Annotations[spec.StateAnnotation], s.ID)
+	saved, err := plan.ParseSavedState(mine.Annotations[names.ReplacementStateAnnotation], s.ID)
 	if err != nil || saved == nil {
 		return unmet("the saved replacement state is missing or has changed"), nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -45,7 +46,7 @@ func Close(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error
 	}
 	job, err := in.build(cl, s, spec.NodeJob{Name: spec.CloseName(s.ID), App: spec.CloseApp, Command: "close", Request: req, Retries: 1, Deadline: closeDeadline})
 	if err == nil && req.Lost != nil {
-		job.Annotations[lostAnnotation] = "true"
+		job.Annotations[names.DeviceLostAnnotation] = "true"
 	}
 	return job, err
 }
@@ -73,7 +74,7 @@ func (in Inputs) build(cl *cephv1.CephCluster, s plan.State, n spec.NodeJob) (*b
 	if err != nil {
 		return nil, fmt.Errorf("building the Job %s: %w", n.Name, err)
 	}
-	job.Annotations[generationAnnotation], job.Annotations[askedAnnotation] = strconv.FormatInt(in.Generation, 10), in.Now.UTC().Format(time.RFC3339)
+	job.Annotations[names.DeploymentGenerationAnnotation], job.Annotations[names.RequestedAtAnnotation] = strconv.FormatInt(in.Generation, 10), in.Now.UTC().Format(time.RFC3339)
 	return podspec.WritesDisks(job), nil
 }
 

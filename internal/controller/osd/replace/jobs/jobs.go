@@ -18,8 +18,8 @@ import (
 	runner "github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Job timeouts and retries.
@@ -45,20 +45,10 @@ const (
 	hungAfter = time.Minute
 )
 
-// generationAnnotation on a close Job is the Deployment's generation. A later change of replicas
-// may have reopened the mappings.
-const generationAnnotation = "castellan.ceph.io/deployment-generation"
-
-// askedAnnotation is a Job's creation time by the operator's clock.
-const askedAnnotation = "castellan.ceph.io/asked-at"
-
-// lostAnnotation identifies a close Job that succeeds only if the metadata device is lost.
-const lostAnnotation = "castellan.ceph.io/device-lost"
-
 // ChecksDeviceLost reports whether the success of close Job j confirms that the metadata device is
 // lost.
 func ChecksDeviceLost(j *batchv1.Job) bool {
-	return j != nil && j.Annotations[lostAnnotation] == "true"
+	return j != nil && j.Annotations[names.DeviceLostAnnotation] == "true"
 }
 
 // Found holds the Jobs of one replacement; missing Jobs are nil.
@@ -91,7 +81,7 @@ type Status struct {
 
 // CloseStatus evaluates the close Job of OSD id with the given uuid and Deployment generation.
 func CloseStatus(id int, j *batchv1.Job, pods []corev1.Pod, uuid string, generation int64, now time.Time) Status {
-	other := j != nil && (spec.JobUUID(j) != uuid || j.Annotations[generationAnnotation] != strconv.FormatInt(generation, 10))
+	other := j != nil && (spec.JobUUID(j) != uuid || j.Annotations[names.DeploymentGenerationAnnotation] != strconv.FormatInt(generation, 10))
 	s := evaluate(spec.CloseName(id), j, pods, now, runner.Policy{Access: runner.Interruptible, Retry: retry, OtherRequest: other})
 	if s.State == plan.Succeeded && s.Age > closeFresh {
 		s.State = plan.Expired
@@ -142,7 +132,7 @@ func skew(j *batchv1.Job) time.Duration {
 	if j == nil || j.CreationTimestamp.IsZero() {
 		return 0
 	}
-	asked, err := time.Parse(time.RFC3339, j.Annotations[askedAnnotation])
+	asked, err := time.Parse(time.RFC3339, j.Annotations[names.RequestedAtAnnotation])
 	if ahead := j.CreationTimestamp.Sub(asked); err == nil && ahead.Abs() > slack {
 		return ahead
 	}
@@ -155,7 +145,7 @@ func Hung(pods []corev1.Pod, now time.Time, host string) string {
 	for i := range pods {
 		p := &pods[i]
 		overdue := p.DeletionTimestamp != nil && now.Sub(p.DeletionTimestamp.Time) >= hungAfter && !kube.PodEnded(p)
-		if overdue && host != "" && p.Labels[naming.WritesDisksLabel] == host {
+		if overdue && host != "" && p.Labels[names.WritesDisksLabel] == host {
 			return fmt.Sprintf("the pod %s on node %s should have terminated at %s but is still running",
 				p.Name, p.Spec.NodeName, p.DeletionTimestamp.UTC().Format("15:04:05 UTC"))
 		}

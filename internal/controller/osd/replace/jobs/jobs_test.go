@@ -12,7 +12,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 var begun = time.Unix(1790000000, 0).UTC()
@@ -23,7 +23,7 @@ func endedJob(uid string, at time.Time, ok bool) *batchv1.Job {
 		kind = batchv1.JobComplete
 	}
 	return &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{Name: spec.CloseName(5), UID: types.UID(uid), Labels: map[string]string{spec.UUIDLabel: "u5"}, Annotations: map[string]string{generationAnnotation: "3"}},
+		ObjectMeta: metav1.ObjectMeta{Name: spec.CloseName(5), UID: types.UID(uid), Labels: map[string]string{names.OSDUUIDLabel: "u5"}, Annotations: map[string]string{names.DeploymentGenerationAnnotation: "3"}},
 		Status:     batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: kind, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(at)}}},
 	}
 }
@@ -42,7 +42,7 @@ func TestClocksThatDiffer(t *testing.T) {
 		for age, want := range map[time.Duration]plan.JobState{10 * time.Second: plan.Succeeded, 2 * time.Minute: plan.Expired} {
 			job := endedJob("x", begun.Add(30*time.Second+ahead), true)
 			job.CreationTimestamp = metav1.NewTime(begun.Add(ahead))
-			job.Annotations[askedAnnotation] = begun.Format(time.RFC3339)
+			job.Annotations[names.RequestedAtAnnotation] = begun.Format(time.RFC3339)
 			if got := CloseStatus(5, job, nil, "u5", 3, begun.Add(30*time.Second+age)).State; got != want {
 				t.Errorf("Kubernetes is %v ahead, the proof %v old: %v, want %v", ahead, age, got, want)
 			}
@@ -61,11 +61,11 @@ func TestAPodThatHangs(t *testing.T) {
 		{"just deleted", func(p *corev1.Pod) { p.DeletionTimestamp = &metav1.Time{Time: begun.Add(-10 * time.Second)} }, false},
 		{"not deleted", func(p *corev1.Pod) { p.DeletionTimestamp = nil }, false},
 		{"it has ended", func(p *corev1.Pod) { p.Status.Phase = corev1.PodFailed }, false},
-		{"of another OSD", func(p *corev1.Pod) { p.Labels[spec.UUIDLabel] = "u6" }, true},
-		{"of another host", func(p *corev1.Pod) { p.Labels[naming.WritesDisksLabel] = "h2" }, false},
+		{"of another OSD", func(p *corev1.Pod) { p.Labels[names.OSDUUIDLabel] = "u6" }, true},
+		{"of another host", func(p *corev1.Pod) { p.Labels[names.WritesDisksLabel] = "h2" }, false},
 		{"the OSD's own", func(p *corev1.Pod) { p.Labels = map[string]string{"app": spec.App} }, false},
 	} {
-		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "close-x", Labels: map[string]string{naming.WritesDisksLabel: "h1", spec.UUIDLabel: "u5"}, DeletionTimestamp: &metav1.Time{Time: begun.Add(-2 * time.Minute)}}}
+		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "close-x", Labels: map[string]string{names.WritesDisksLabel: "h1", names.OSDUUIDLabel: "u5"}, DeletionTimestamp: &metav1.Time{Time: begun.Add(-2 * time.Minute)}}}
 		p.Spec.NodeName = "n1"
 		c.change(&p)
 		what := Hung([]corev1.Pod{p}, begun, "h1")

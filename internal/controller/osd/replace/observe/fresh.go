@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -87,10 +88,10 @@ func (s *facts) validate(ctx context.Context, live client.Reader, cl *cephv1.Cep
 	req.Also = slices.DeleteFunc(spec.Requests(d.Annotations), func(o spec.Operation) bool { return o == s.Operation })
 	req.Confirmed = s.Operation.Requested(d, s.ID, &cl.Spec)
 	value, plain := d.Annotations[s.Operation.Annotation()]
-	if meta, ok := d.Annotations[spec.MetadataAnnotation]; ok {
+	if meta, ok := d.Annotations[names.ReplaceMetadataDeviceAnnotation]; ok {
 		value, req.Metadata, req.Both = meta, true, plain
 	}
-	req.ID, req.Value, req.PVC, req.Copies, req.Spec = s.ID, value, d.Labels[spec.PVCLabel], copies, &cl.Spec
+	req.ID, req.Value, req.PVC, req.Copies, req.Spec = s.ID, value, d.Labels[names.PVCLabel], copies, &cl.Spec
 	req.Exists, req.Destroyed = s.Exists, s.Destroyed
 	set := []int{s.ID}
 	if s.Fresh.Set != nil {
@@ -109,7 +110,7 @@ func (s *facts) validate(ctx context.Context, live client.Reader, cl *cephv1.Cep
 		req.Room, req.Hint = c.Eventual().Fits(set)
 	}
 	s.Refusal = check.Check(req)
-	if was := d.Annotations[spec.RefusedUUIDAnnotation]; s.Refusal == nil && was != "" && was != s.UUID {
+	if was := d.Annotations[names.ReplaceRefusedUUIDAnnotation]; s.Refusal == nil && was != "" && was != s.UUID {
 		// The OSD was purged manually after the refusal, and a new one inherited its Deployment.
 		s.Refusal = &plan.Refusal{Reason: "RequestTooOld", Message: fmt.Sprintf("the request was made for an earlier osd.%d (uuid %s): remove its annotation", s.ID, was)}
 	}
@@ -122,12 +123,12 @@ func (s *facts) validate(ctx context.Context, live client.Reader, cl *cephv1.Cep
 // tooOld refuses a request that became valid after more than refusalTTL. By then the user would
 // not expect, for example, a new host to trigger a drain.
 func tooOld(annotations map[string]string, now time.Time) *plan.Refusal {
-	since, err := time.Parse(time.RFC3339, annotations[spec.RefusedSinceAnnotation])
+	since, err := time.Parse(time.RFC3339, annotations[names.ReplaceRefusedSinceAnnotation])
 	if err != nil || now.Sub(since) <= refusalTTL {
 		return nil
 	}
 	return &plan.Refusal{Reason: "RequestTooOld", Message: fmt.Sprintf("the request is now valid, but has been refused since %s and may be stale: remove its annotation, and set it again when %s is gone too",
-		since.UTC().Format(time.RFC3339), spec.RefusedAnnotation)}
+		since.UTC().Format(time.RFC3339), names.ReplaceRefusedAnnotation)}
 }
 
 // newSavedState builds the saved state from the OSD's current state.
@@ -200,7 +201,7 @@ func othersOn(v *view.View, node string) []wire.OSD {
 
 // requestOf collects the validation inputs about an OSD's disks and the OSDs that share them.
 func requestOf(v *view.View, id int, rec osdplan.Record, d *appsv1.Deployment) check.Request {
-	_, metadata := d.Annotations[spec.MetadataAnnotation]
+	_, metadata := d.Annotations[names.ReplaceMetadataDeviceAnnotation]
 	r := check.Request{ID: id, Metadata: metadata, Record: &rec.OSD, Others: othersOn(v, rec.Node), Requested: map[int]bool{}, Busy: map[int]string{}}
 	set := check.Set(r)
 	host := ""
@@ -218,19 +219,19 @@ func requestOf(v *view.View, id int, rec osdplan.Record, d *appsv1.Deployment) c
 		if set == nil || !slices.Contains(set.IDs(), o) {
 			continue
 		}
-		saved, err := plan.ParseSavedState(other.Annotations[spec.StateAnnotation], o)
+		saved, err := plan.ParseSavedState(other.Annotations[names.ReplacementStateAnnotation], o)
 		r.Requested[o] = set.Kind.Requested(other.Annotations, o)
 		if err == nil && saved != nil && set.Same(saved.Set) {
 			continue
 		}
-		_, wantsMetadata := other.Annotations[spec.MetadataAnnotation]
+		_, wantsMetadata := other.Annotations[names.ReplaceMetadataDeviceAnnotation]
 		switch why := view.JoinBlocker(other, saved, err); {
 		case why != "":
 			r.Busy[o] = why
 		case wantsMetadata && !metadata, metadata && plan.OnDisk.Requested(other.Annotations, o):
 			r.Busy[o] = "another kind of replacement is requested for it"
-		case other.Labels[spec.PVCLabel] != "":
-			r.Busy[o] = "it is on the PersistentVolumeClaim " + other.Labels[spec.PVCLabel]
+		case other.Labels[names.PVCLabel] != "":
+			r.Busy[o] = "it is on the PersistentVolumeClaim " + other.Labels[names.PVCLabel]
 		}
 	}
 	slices.Sort(r.Unrecorded)
@@ -240,7 +241,7 @@ func requestOf(v *view.View, id int, rec osdplan.Record, d *appsv1.Deployment) c
 // copies returns other Deployments with the OSD's id. It reads live because the cache holds only
 // the operator's objects.
 func copies(ctx context.Context, live client.Reader, d *appsv1.Deployment) ([]string, error) {
-	list, err := kube.List(ctx, live, &appsv1.DeploymentList{}, client.InNamespace(d.Namespace), client.MatchingLabels{spec.IDLabel: d.Labels[spec.IDLabel]})
+	list, err := kube.List(ctx, live, &appsv1.DeploymentList{}, client.InNamespace(d.Namespace), client.MatchingLabels{names.OSDIDLabel: d.Labels[names.OSDIDLabel]})
 	if err != nil {
 		return nil, err
 	}

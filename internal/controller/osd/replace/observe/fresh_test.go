@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -30,13 +31,13 @@ func TestANewRequestWhileTheOSDStarts(t *testing.T) {
 		want        bool
 	}{
 		{"no request", nil, cephosd.OSD{ID: 4, UUID: "v4", State: []string{"exists", "new"}}, false},
-		{"by its disk", map[string]string{spec.ReplaceAnnotation: "x"}, cephosd.OSD{ID: 4, UUID: "v4", State: []string{"exists", "new"}}, true},
-		{"by its metadata device", map[string]string{spec.MetadataAnnotation: spec.LossConfirmation(4)}, cephosd.OSD{ID: 4, UUID: "v4", In: true}, true},
-		{"up and in: that one ends first", map[string]string{spec.ReplaceAnnotation: spec.Confirmation(4)}, cephosd.OSD{ID: 4, UUID: "v4", Up: true, In: true}, false},
-		{"another OSD by now", map[string]string{spec.ReplaceAnnotation: spec.Confirmation(4)}, cephosd.OSD{ID: 4, UUID: "w4"}, false},
-		{"destroyed manually", map[string]string{spec.ReplaceAnnotation: spec.Confirmation(4)}, cephosd.OSD{ID: 4, UUID: "v4", State: []string{"destroyed"}}, false},
+		{"by its disk", map[string]string{names.ReplaceAnnotation: "x"}, cephosd.OSD{ID: 4, UUID: "v4", State: []string{"exists", "new"}}, true},
+		{"by its metadata device", map[string]string{names.ReplaceMetadataDeviceAnnotation: spec.LossConfirmation(4)}, cephosd.OSD{ID: 4, UUID: "v4", In: true}, true},
+		{"up and in: that one ends first", map[string]string{names.ReplaceAnnotation: spec.Confirmation(4)}, cephosd.OSD{ID: 4, UUID: "v4", Up: true, In: true}, false},
+		{"another OSD by now", map[string]string{names.ReplaceAnnotation: spec.Confirmation(4)}, cephosd.OSD{ID: 4, UUID: "w4"}, false},
+		{"destroyed manually", map[string]string{names.ReplaceAnnotation: spec.Confirmation(4)}, cephosd.OSD{ID: 4, UUID: "v4", State: []string{"destroyed"}}, false},
 	} {
-		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(4), Annotations: map[string]string{spec.ReplacedAnnotation: former.Encode()}}}
+		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(4), Annotations: map[string]string{names.ReplacedAnnotation: former.Encode()}}}
 		for k, v := range c.annotations {
 			d.Annotations[k] = v
 		}
@@ -54,7 +55,7 @@ func TestANewRequestWhileTheOSDStarts(t *testing.T) {
 
 // A request refused for more than a day is no longer accepted automatically.
 func TestAForgottenRequest(t *testing.T) {
-	since := map[string]string{spec.RefusedSinceAnnotation: begun.Format(time.RFC3339)}
+	since := map[string]string{names.ReplaceRefusedSinceAnnotation: begun.Format(time.RFC3339)}
 	for _, c := range []struct {
 		name        string
 		annotations map[string]string

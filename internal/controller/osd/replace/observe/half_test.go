@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -52,7 +53,7 @@ func newHalf(t *testing.T) *half {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.v.Deployments[4].Annotations[spec.RecordAnnotation] = string(record)
+	h.v.Deployments[4].Annotations[names.OSDRecordAnnotation] = string(record)
 	h.deployment(t, 5)
 	h.deployment(t, 6)
 	return h
@@ -61,11 +62,11 @@ func newHalf(t *testing.T) *half {
 // deployment builds the OSD's Deployment from its saved state.
 func (h *half) deployment(t *testing.T, id int) {
 	t.Helper()
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(id), Labels: map[string]string{"app": spec.App, spec.IDLabel: string(rune('0' + id))}, Annotations: map[string]string{}}}
+	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(id), Labels: map[string]string{"app": spec.App, names.OSDIDLabel: string(rune('0' + id))}, Annotations: map[string]string{}}}
 	d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "n1"}
 	d.Spec.Replicas = ptr.To[int32](1)
 	if n := h.notes[id]; n != nil {
-		d.Annotations[spec.StateAnnotation], d.Annotations[spec.ReadyAnnotation], d.Annotations[spec.InProgressAnnotation] = n.Encode(), "true", "true"
+		d.Annotations[names.ReplacementStateAnnotation], d.Annotations[names.ReadyForSwapAnnotation], d.Annotations[names.ReplaceInProgressAnnotation] = n.Encode(), "true", "true"
 		d.Spec.Replicas = ptr.To[int32](0)
 	}
 	h.v.Deployments[id] = d
@@ -84,7 +85,7 @@ func endedJob(uid string, at time.Time, ok bool) *batchv1.Job {
 		kind = batchv1.JobComplete
 	}
 	return &batchv1.Job{
-		ObjectMeta: metav1.ObjectMeta{Name: spec.MakeName(5), UID: types.UID(uid), Labels: map[string]string{spec.UUIDLabel: "u5"}},
+		ObjectMeta: metav1.ObjectMeta{Name: spec.MakeName(5), UID: types.UID(uid), Labels: map[string]string{names.OSDUUIDLabel: "u5"}},
 		Status:     batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: kind, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(at)}}},
 	}
 }

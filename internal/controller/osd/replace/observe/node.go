@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/volume"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -116,13 +117,13 @@ func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 		s.MinSize = 0 // the user has seen how large it is
 	}
 	cm, hash := observed.New.Report, pending.Hash(slots)
-	if s.ScanPending = cm == nil || observed.Jobs.Busy || hash == "" || cm.Labels[pending.SlotsLabel] != hash; s.ScanPending {
+	if s.ScanPending = cm == nil || observed.Jobs.Busy || hash == "" || cm.Labels[names.PendingReplacementsLabel] != hash; s.ScanPending {
 		return
 	}
 	// Only a running watch shows that the disks are still those of the report.
 	watch := v.Jobs[spec.WatchName(saved.Node)]
 	_, _, ended := kube.JobEnd(watch)
-	s.ScanPending = watch == nil || ended || watch.Labels[pending.SlotsLabel] != hash
+	s.ScanPending = watch == nil || ended || watch.Labels[names.PendingReplacementsLabel] != hash
 	if devices, err := reports.Devices(cm); err == nil {
 		s.Disks = wire.Identities(devices)
 	}

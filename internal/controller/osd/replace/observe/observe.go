@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -110,17 +111,17 @@ func (s *facts) again(d *appsv1.Deployment) {
 
 // readDeployment reads d's annotations and labels.
 func (s *facts) readDeployment(d *appsv1.Deployment) {
-	_, s.InProgress = d.Annotations[spec.InProgressAnnotation]
-	_, s.Ready = d.Annotations[spec.ReadyAnnotation]
+	_, s.InProgress = d.Annotations[names.ReplaceInProgressAnnotation]
+	_, s.Ready = d.Annotations[names.ReadyForSwapAnnotation]
 	s.Fenced = kube.Skipped(d)
-	s.RefusedText = d.Annotations[spec.RefusedAnnotation]
+	s.RefusedText = d.Annotations[names.ReplaceRefusedAnnotation]
 	s.Replicas = 1
 	if d.Spec.Replicas != nil {
 		s.Replicas = *d.Spec.Replicas
 	}
-	saved, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], s.ID)
+	saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], s.ID)
 	if err == nil && saved == nil && !spec.Replacing(d.Annotations) {
-		if saved, err = plan.ParseSavedState(d.Annotations[spec.ReplacedAnnotation], s.ID); err == nil && saved != nil && saved.Replaced == "" {
+		if saved, err = plan.ParseSavedState(d.Annotations[names.ReplacedAnnotation], s.ID); err == nil && saved != nil && saved.Replaced == "" {
 			err = errors.New("reading the saved replacement state: it has no new uuid")
 		}
 	}
@@ -133,7 +134,7 @@ func (s *facts) readDeployment(d *appsv1.Deployment) {
 	} else if len(requests) > 0 && !s.Ready {
 		s.Operation = requests[0]
 	}
-	s.Requested, s.OnlyIfOut = len(requests) > 0, d.Annotations[spec.RemoveAnnotation] == spec.AutoRemove
+	s.Requested, s.OnlyIfOut = len(requests) > 0, d.Annotations[names.RemoveAnnotation] == spec.AutoRemove
 	// After acceptance, any other value cancels the request.
 	if s.Saved != nil && s.Saved.Set != nil {
 		s.Requested = s.Saved.Set.Kind.Requested(d.Annotations, s.ID)
@@ -141,7 +142,7 @@ func (s *facts) readDeployment(d *appsv1.Deployment) {
 		s.Requested = s.Operation.Requested(d, s.ID, s.cluster)
 	}
 	s.PodReady = d.Status.ReadyReplicas > 0
-	if v, ok := d.Annotations[spec.AbandonAnnotation]; ok {
+	if v, ok := d.Annotations[names.ReplaceAbandonAnnotation]; ok {
 		s.Abandon = plan.WrongAbandon
 		if v == spec.AbandonConfirmation(s.ID) {
 			s.Abandon = plan.ConfirmedAbandon
@@ -153,7 +154,7 @@ func (s *facts) readDeployment(d *appsv1.Deployment) {
 func (s *facts) pods(v *view.View) {
 	for i := range v.Pods {
 		p := &v.Pods[i]
-		if p.Labels[spec.IDLabel] != fmt.Sprint(s.ID) {
+		if p.Labels[names.OSDIDLabel] != fmt.Sprint(s.ID) {
 			continue
 		}
 		s.Pods = append(s.Pods, p.Name)

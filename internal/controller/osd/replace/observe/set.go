@@ -7,7 +7,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -68,7 +68,7 @@ func minSize(n plan.SavedState, v *view.View) uint64 {
 			if d == nil {
 				continue
 			}
-			other, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], m.ID)
+			other, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], m.ID)
 			if err != nil || other == nil || !n.Set.Same(other.Set) {
 				continue // abandoned or already replaced
 			}

@@ -7,6 +7,7 @@ import (
 	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // With one OSD on it, the new device is no longer blank.
@@ -27,13 +28,13 @@ func TestEveryOSDMustAcceptTheLoss(t *testing.T) {
 	h := newHalf(t)
 	for i, id := range []int{5, 6} {
 		h.v.OSDMap.OSDs[i] = cephosd.OSD{ID: id, UUID: h.notes[id].UUID, State: []string{"exists"}}
-		h.v.Deployments[id].Annotations[spec.MetadataAnnotation] = spec.MetadataConfirmation(id)
+		h.v.Deployments[id].Annotations[names.ReplaceMetadataDeviceAnnotation] = spec.MetadataConfirmation(id)
 	}
 	for _, id := range []int{6, 5} {
 		if h.state(5).Loss || h.state(6).Loss {
 			t.Errorf("the loss counts as accepted without the confirmation of osd.%d", id)
 		}
-		h.v.Deployments[id].Annotations[spec.MetadataAnnotation] = spec.LossConfirmation(id)
+		h.v.Deployments[id].Annotations[names.ReplaceMetadataDeviceAnnotation] = spec.LossConfirmation(id)
 	}
 	if !h.state(5).Loss {
 		t.Error("the loss is confirmed on both, and does not count as accepted")

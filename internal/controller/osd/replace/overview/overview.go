@@ -34,16 +34,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
-
-// ConditionType is the CephCluster condition that summarizes replacements and migrations. It is
-// present only while there is one.
-const ConditionType = "OSDReplacement"
-
-// RemovalCondition is the same for removals.
-const RemovalCondition = "OSDRemoval"
 
 // Controller reports replacement status and manages the watch Jobs.
 type Controller struct{ access.Reader }
@@ -162,7 +156,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		next.Status.CephStorage.Replacements = list
 		p.Status = next
 	}
-	p.Conditions = []kit.Condition{condition(observed, ConditionType), condition(observed, RemovalCondition)}
+	p.Conditions = []kit.Condition{condition(observed, names.ConditionOSDReplacement), condition(observed, names.ConditionOSDRemoval)}
 	p.Events = newlyBlocked(observed.Entries, old)
 	for _, e := range observed.Entries {
 		if e.Action.Kind == plan.None {
@@ -289,7 +283,7 @@ func condition(observed Observed, kind string) kit.Condition {
 	for _, e := range observed.Entries {
 		line := fmt.Sprintf("osd.%d: %s", e.State.ID, e.Action.Text())
 		switch {
-		case e.Action.Kind == plan.None || e.Action.Phase == "", (e.State.Operation == spec.Remove) != (kind == RemovalCondition):
+		case e.Action.Kind == plan.None || e.Action.Phase == "", (e.State.Operation == spec.Remove) != (kind == names.ConditionOSDRemoval):
 		case e.Action.Phase == cephv1.OSDReplacementRefused:
 			refused = append(refused, line)
 		case e.stuck():
@@ -323,12 +317,12 @@ func watches(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 		name := spec.WatchName(node)
 		hash := pending.Hash(observed.Pending[node])
 		job, cm := observed.Watches[name], observed.Maps[spec.StatusMap(node)]
-		if cm == nil || cm.Labels[pending.SlotsLabel] != hash || observed.Hosts[node] == "" {
+		if cm == nil || cm.Labels[names.PendingReplacementsLabel] != hash || observed.Hosts[node] == "" {
 			continue // not scanned for these replacements yet
 		}
 		if job != nil {
 			_, _, ended := kube.JobEnd(job)
-			desired[name] = job.Labels[pending.SlotsLabel] == hash && (!ended || cm.Labels[pending.AfterLabel] != string(job.UID))
+			desired[name] = job.Labels[names.PendingReplacementsLabel] == hash && (!ended || cm.Labels[names.AfterWatchLabel] != string(job.UID))
 			continue
 		}
 		if observed.Busy[observed.Hosts[node]] {
@@ -365,7 +359,7 @@ func watch(cl *cephv1.CephCluster, observed Observed, node string, cm *corev1.Co
 	if err != nil {
 		return nil, fmt.Errorf("building the Job that watches the disks of node %s: %w", node, err)
 	}
-	job.Labels[pending.SlotsLabel] = pending.Hash(req.Pending)
+	job.Labels[names.PendingReplacementsLabel] = pending.Hash(req.Pending)
 	return job, nil
 }
 

@@ -9,6 +9,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Kind identifies a step of a replacement.
@@ -117,7 +118,7 @@ func (s State) next() Action {
 		return s.notStarted()
 	case s.SavedProblem != "":
 		return s.block(s.inferredPhase(), "SavedStateUnreadable", fmt.Sprintf("cannot continue replacing osd.%d: %s", s.ID, s.SavedProblem),
-			fmt.Sprintf("restore the annotation %s of %s; if its value is lost, remove it to see how to continue", spec.StateAnnotation, spec.Name(s.ID)))
+			fmt.Sprintf("restore the annotation %s of %s; if its value is lost, remove it to see how to continue", names.ReplacementStateAnnotation, spec.Name(s.ID)))
 	case !s.Answered:
 		return s.wait(s.inferredPhase(), "CephUnreachable", "paused because Ceph is unreachable: "+s.Unreachable)
 	case s.Saved == nil:
@@ -143,7 +144,7 @@ func (s State) stateMissing() Action {
 	if intact && s.Operation == spec.Remove {
 		remedy += ", and restore its CRUSH weight if it is 0"
 	}
-	return s.block(phase, "SavedStateMissing", fmt.Sprintf("cannot continue: Deployment %s has lost the annotation %s", spec.Name(s.ID), spec.StateAnnotation),
+	return s.block(phase, "SavedStateMissing", fmt.Sprintf("cannot continue: Deployment %s has lost the annotation %s", spec.Name(s.ID), names.ReplacementStateAnnotation),
 		"restore it; or "+remedy)
 }
 
@@ -289,7 +290,7 @@ func (s State) drain(phase cephv1.OSDReplacementPhase) Action {
 		a.Blocked = s.Settled
 		a.Hint = fmt.Sprintf("Ceph recovers from other copies where they exist; to accept losing data stored only on this device, "+
 			"run kubectl castellan osd replace %d --metadata --accept-loss, or annotate each OSD on it like this one: %s=%s",
-			s.ID, spec.MetadataAnnotation, spec.LossConfirmation(s.ID))
+			s.ID, names.ReplaceMetadataDeviceAnnotation, spec.LossConfirmation(s.ID))
 		return a
 	}
 	return s.wait(phase, "Draining", "data is being moved to other OSDs: "+s.why()).poll(PollData)
@@ -434,7 +435,7 @@ func (s State) awaitDisk() Action {
 	case s.Match == nil && len(s.Saved.Disks) == 0 && len(s.Disks) > 0:
 		return s.do(RecordNodeDisks, phase, "recording the node's current disks")
 	case s.Match == nil && s.NodeProblem != "":
-		return s.block(phase, "NodeGone", "a new disk for "+s.Saved.Disk()+" is needed, but "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID)))
+		return s.block(phase, "NodeGone", "a new disk for "+s.Saved.Disk()+" is needed, but "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID)))
 	case s.Match == nil:
 		return s.awaitSwap()
 	case s.Match.Size > 0 && s.Match.Size < s.MinSize:
@@ -463,10 +464,10 @@ func (s State) awaitSwap() Action {
 		a.Hint = "if this lasts, see the condition ProvisioningReady"
 	}
 	if !s.Requested {
-		a.Hint = fmt.Sprintf("the OSD is destroyed, so it is too late to cancel; to give it up, set %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID))
+		a.Hint = fmt.Sprintf("the OSD is destroyed, so it is too late to cancel; to give it up, set %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID))
 	}
 	if s.Abandon == WrongAbandon {
-		a.Hint = fmt.Sprintf("%s only accepts the value %s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID))
+		a.Hint = fmt.Sprintf("%s only accepts the value %s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID))
 	}
 	return a
 }
@@ -480,7 +481,7 @@ func Truncate(text string, bytes int) string { return text[:min(len(text), bytes
 
 // namingHint returns the command that selects the new disk.
 func (s State) namingHint() string {
-	return fmt.Sprintf("name the disk: kubectl annotate deployment %s %s=/dev/disk/by-id/...", spec.Name(s.ID), spec.WithAnnotation)
+	return fmt.Sprintf("name the disk: kubectl annotate deployment %s %s=/dev/disk/by-id/...", spec.Name(s.ID), names.ReplaceWithAnnotation)
 }
 
 func (s State) needs() string {
@@ -498,7 +499,7 @@ func (s State) preparing() string {
 // annotation names the annotation that requests this replacement.
 func (s State) annotation() string {
 	if s.kind() == OnMetadata {
-		return spec.MetadataAnnotation + " of each OSD on the device"
+		return names.ReplaceMetadataDeviceAnnotation + " of each OSD on the device"
 	}
 	return s.Operation.Annotation()
 }
@@ -561,7 +562,7 @@ func (s State) failed(phase cephv1.OSDReplacementPhase, a *Attempt) Action {
 	}
 	switch {
 	case s.Operation == spec.Migrate:
-		hint += "; to give up the OSD, set " + spec.AbandonAnnotation + "=" + spec.AbandonConfirmation(s.ID)
+		hint += "; to give up the OSD, set " + names.ReplaceAbandonAnnotation + "=" + spec.AbandonConfirmation(s.ID)
 	case s.RetryAt.IsZero():
 		hint += "; another blank disk in its place would be used automatically"
 	}
@@ -680,7 +681,7 @@ func (s State) verify(phase cephv1.OSDReplacementPhase) Action {
 	case s.Prepare != NoJob:
 		return s.do(DeletePrepareJob, phase, "deleting the Job that did not verify the OSD")
 	case s.NodeProblem != "":
-		return s.block(phase, "NotProven", found+": "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", spec.AbandonAnnotation, spec.AbandonConfirmation(s.ID))).poll(PollNode)
+		return s.block(phase, "NotProven", found+": "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID))).poll(PollNode)
 	}
 	return s.do(StartVerifyJob, phase, "verifying the discovered OSD on its node")
 }
@@ -822,9 +823,9 @@ func (s State) starting() Action {
 // ask returns the annotation and value that request this OSD's replacement.
 func (s State) ask() string {
 	if s.kind() == OnMetadata {
-		return fmt.Sprintf("%s=%s, or %s=%s", spec.ReplaceAnnotation, spec.Confirmation(s.ID), spec.MetadataAnnotation, spec.MetadataConfirmation(s.ID))
+		return fmt.Sprintf("%s=%s, or %s=%s", names.ReplaceAnnotation, spec.Confirmation(s.ID), names.ReplaceMetadataDeviceAnnotation, spec.MetadataConfirmation(s.ID))
 	}
-	return spec.ReplaceAnnotation + "=" + spec.Confirmation(s.ID)
+	return names.ReplaceAnnotation + "=" + spec.Confirmation(s.ID)
 }
 
 // inferredPhase derives the phase from the Deployment alone.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // PVCs is the part of State that is only set for an OSD on PVCs.
@@ -30,7 +30,7 @@ func (s State) awaitSet(phase cephv1.OSDReplacementPhase) (Action, bool) {
 func (s State) dispose(phase cephv1.OSDReplacementPhase) Action {
 	switch {
 	case s.PVCs.Preserve:
-		return s.do(ReleasePVC, phase, "PVC "+s.PVCs.Old+" is kept, as "+spec.PreserveAnnotation+" requests")
+		return s.do(ReleasePVC, phase, "PVC "+s.PVCs.Old+" is kept, as "+names.PreservePVCAnnotation+" requests")
 	case !s.Saved.Drained:
 		return s.do(ReleasePVC, phase, "PVC "+s.PVCs.Old+" is kept because the OSD was not known to be drained; delete it once all PGs are clean")
 	}

@@ -5,6 +5,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // sequence holds the stages in which the operations differ. All of them accept, drain, stop and
@@ -102,7 +103,7 @@ func (s State) cleanUp() Action {
 	wiped := !s.leavesVolumes() || s.Saved.Zapped || s.NodeGone
 	switch {
 	case s.Destroyed && !s.Requested:
-		return s.block(phase, "AlreadyDestroyed", "the OSD was destroyed manually, so its removal cannot be cancelled", "set "+spec.RemoveAnnotation+"="+spec.Remove.Confirmation(s.ID))
+		return s.block(phase, "AlreadyDestroyed", "the OSD was destroyed manually, so its removal cannot be cancelled", "set "+names.RemoveAnnotation+"="+spec.Remove.Confirmation(s.ID))
 	case s.Destroyed:
 		return s.abandon(phase)
 	case s.StaleOption != "":

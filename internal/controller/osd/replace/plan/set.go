@@ -8,6 +8,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -47,18 +48,18 @@ func (s *Set) Same(o *Set) bool {
 // Requested reports whether the annotations of OSD id request the replacement of this kind of device.
 func (k SetKind) Requested(annotations map[string]string, id int) bool {
 	if k == OnDisk {
-		return annotations[spec.ReplaceAnnotation] == spec.Confirmation(id)
+		return annotations[names.ReplaceAnnotation] == spec.Confirmation(id)
 	}
-	value := annotations[spec.MetadataAnnotation]
+	value := annotations[names.ReplaceMetadataDeviceAnnotation]
 	return value == spec.MetadataConfirmation(id) || value == spec.LossConfirmation(id)
 }
 
 // Annotation returns the annotation that requests the replacement of this kind of device.
 func (k SetKind) Annotation() string {
 	if k == OnDisk {
-		return spec.ReplaceAnnotation
+		return names.ReplaceAnnotation
 	}
-	return spec.MetadataAnnotation
+	return names.ReplaceMetadataDeviceAnnotation
 }
 
 // IDs returns the members' ids.

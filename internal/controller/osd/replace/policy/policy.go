@@ -36,14 +36,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
-
-// MigrationCondition reports the progress of spec.storage.migration.
-const MigrationCondition = "OSDMigration"
-
-// RemovalCondition reports whether spec.removeOSDsIfOutAndSafeToRemove is in effect.
-const RemovalCondition = "OSDAutoRemoval"
 
 const reasonInherited = "ConfirmationInherited"
 
@@ -117,7 +112,7 @@ func inherited(cl *cephv1.CephCluster, condition cephv1.ConditionType) bool {
 }
 
 func removing(cl *cephv1.CephCluster) bool {
-	return cl.Spec.RemoveOSDsIfOutAndSafeToRemove && !inherited(cl, RemovalCondition)
+	return cl.Spec.RemoveOSDsIfOutAndSafeToRemove && !inherited(cl, names.ConditionOSDAutoRemoval)
 }
 
 // Observe implements kit.Controller. It queries Ceph only if a policy is on or has left annotations.
@@ -132,7 +127,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err != nil || !slices.ContainsFunc(deps.Items, func(d appsv1.Deployment) bool {
 		a := d.Annotations
 		return shrink[d.Name] != "" || spec.Shrinking(&d) ||
-			migrating(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove || a[spec.OutSinceAnnotation] != "" || a[spec.RemoveAnnotation] == spec.AutoRemove || a[spec.MigrateAnnotation] == spec.AutoMigrate
+			migrating(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove || a[names.OSDOutSinceAnnotation] != "" || a[names.RemoveAnnotation] == spec.AutoRemove || a[names.MigrateAnnotation] == spec.AutoMigrate
 	}) {
 		return observed, err
 	}
@@ -190,7 +185,7 @@ func read(cl *cephv1.CephCluster, v *view.View, id int) OSD {
 	if record.Volumes != nil && record.Volumes.Portable {
 		// Only a pod that has got its volumes shows that the OSD itself has failed.
 		for i := range v.Pods {
-			if p := &v.Pods[i]; p.Labels[spec.IDLabel] == strconv.Itoa(id) && slices.ContainsFunc(p.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Ready }) {
+			if p := &v.Pods[i]; p.Labels[names.OSDIDLabel] == strconv.Itoa(id) && slices.ContainsFunc(p.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Ready }) {
 				record.Node = p.Spec.NodeName
 			}
 		}
@@ -204,7 +199,7 @@ func read(cl *cephv1.CephCluster, v *view.View, id int) OSD {
 		}
 	}
 	o.Encrypted = record.Encrypted
-	o.Intact = known && (o.Deployment.Labels[spec.PVCLabel] == "" || record.Volumes != nil)
+	o.Intact = known && (o.Deployment.Labels[names.PVCLabel] == "" || record.Volumes != nil)
 	if o.Migrate = o.Intact && migrating(cl) && v.NeedsEncryption(cl, record); o.Migrate {
 		o.Blocker = v.MigrationBlocker(record)
 	}
@@ -222,7 +217,7 @@ func excuse(d *appsv1.Deployment, pods []corev1.Pod, unlockable sets.Set[string]
 	why := "its pod has not started, so nothing has tried its disk"
 	for i := range pods {
 		switch p := &pods[i]; {
-		case p.Labels["app"] != spec.App || p.Labels[spec.IDLabel] != d.Labels[spec.IDLabel]:
+		case p.Labels["app"] != spec.App || p.Labels[names.OSDIDLabel] != d.Labels[names.OSDIDLabel]:
 		case diagnose.Misconfigured(p):
 			return diagnose.Pod(p)
 		case diagnose.Started(p):
@@ -246,7 +241,7 @@ func (o OSD) idle() bool {
 // outSince returns the recorded time, unless the OSD has booted since. If its node became ready
 // later, it returns that time.
 func (o OSD) outSince() (time.Time, bool) {
-	at, epoch, _ := strings.Cut(o.Deployment.Annotations[spec.OutSinceAnnotation], " ")
+	at, epoch, _ := strings.Cut(o.Deployment.Annotations[names.OSDOutSinceAnnotation], " ")
 	since, err := time.Parse(time.RFC3339, at)
 	if o.NodeReadySince != nil && o.NodeReadySince.After(since) {
 		since = *o.NodeReadySince
@@ -276,21 +271,21 @@ func (o OSD) next(cl *cephv1.CephCluster, now time.Time, hold bool) kit.Action {
 	switch {
 	case kube.Skipped(d) && !spec.Replacing(d.Annotations):
 	case o.obsolete(spec.Remove, spec.AutoRemove, remove):
-		return o.annotate("withdrawing its removal", spec.RemoveAnnotation, nil)
+		return o.annotate("withdrawing its removal", names.RemoveAnnotation, nil)
 	case o.obsolete(spec.Migrate, spec.AutoMigrate, o.Migrate):
-		return o.annotate("withdrawing its migration", spec.MigrateAnnotation, nil)
-	case spec.Shrinking(d) && o.obsolete(spec.Remove, d.Annotations[spec.RemoveAnnotation], o.Shrink != ""):
-		return o.annotate("withdrawing its removal", spec.RemoveAnnotation, nil)
-	case o.Shrink != "" && o.Intact && o.Shrink != d.Annotations[spec.RemoveAnnotation] && (spec.Shrinking(d) || !view.Involved(d)):
-		return o.annotate("requesting its removal", spec.RemoveAnnotation, &o.Shrink)
+		return o.annotate("withdrawing its migration", names.MigrateAnnotation, nil)
+	case spec.Shrinking(d) && o.obsolete(spec.Remove, d.Annotations[names.RemoveAnnotation], o.Shrink != ""):
+		return o.annotate("withdrawing its removal", names.RemoveAnnotation, nil)
+	case o.Shrink != "" && o.Intact && o.Shrink != d.Annotations[names.RemoveAnnotation] && (spec.Shrinking(d) || !view.Involved(d)):
+		return o.annotate("requesting its removal", names.RemoveAnnotation, &o.Shrink)
 	case !remove || !o.idle():
-		if d.Annotations[spec.OutSinceAnnotation] != "" {
-			return o.annotate("clearing the time since which it is out", spec.OutSinceAnnotation, nil)
+		if d.Annotations[names.OSDOutSinceAnnotation] != "" {
+			return o.annotate("clearing the time since which it is out", names.OSDOutSinceAnnotation, nil)
 		}
 	case !timed:
-		return o.annotate("recording that it is down and out", spec.OutSinceAnnotation, new(fmt.Sprintf("%s %d", now.UTC().Format(time.RFC3339), o.UpFrom)))
+		return o.annotate("recording that it is down and out", names.OSDOutSinceAnnotation, new(fmt.Sprintf("%s %d", now.UTC().Format(time.RFC3339), o.UpFrom)))
 	case o.Safe && !hold:
-		return o.annotate("requesting its removal", spec.RemoveAnnotation, new(spec.AutoRemove))
+		return o.annotate("requesting its removal", names.RemoveAnnotation, new(spec.AutoRemove))
 	}
 	return nil
 }
@@ -323,7 +318,7 @@ func removal(cl *cephv1.CephCluster, observed Observed) kit.Condition {
 			kept = append(kept, strings.TrimSuffix(ceph.OSDName(o.ID)+": "+cmp.Or(observed.Hold, o.Excuse), ": "))
 		}
 	}
-	c := kit.Condition{Type: RemovalCondition, Status: metav1.ConditionTrue, Reason: "Enabled", Message: "OSDs that have been down and out for an hour are purged"}
+	c := kit.Condition{Type: names.ConditionOSDAutoRemoval, Status: metav1.ConditionTrue, Reason: "Enabled", Message: "OSDs that have been down and out for an hour are purged"}
 	switch {
 	case !cl.Spec.RemoveOSDsIfOutAndSafeToRemove:
 		c.Reason, c.Message = "NotRequested", field+" is not set"
@@ -347,7 +342,7 @@ func migration(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	pending, encrypted := 0, 0
 	for _, o := range observed.OSDs {
 		name, a := ceph.OSDName(o.ID), o.Deployment.Annotations
-		if o.Migrate || a[spec.MigrateAnnotation] == spec.AutoMigrate {
+		if o.Migrate || a[names.MigrateAnnotation] == spec.AutoMigrate {
 			pending++
 		}
 		if o.Encrypted {
@@ -360,17 +355,17 @@ func migration(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		case o.Blocker != "":
 			blocked = append(blocked, name+": "+o.Blocker)
 		case !o.idle() || !bool(o.Up) || !bool(o.In):
-			blocked = append(blocked, name+": it is down, out or labelled "+kube.SkipLabel)
+			blocked = append(blocked, name+": it is down, out or labelled "+names.DoNotReconcileLabel)
 		default:
 			ready = append(ready, o)
 		}
 	}
 	var p kit.Plan
-	c := kit.Condition{Type: MigrationCondition, Status: metav1.ConditionTrue, Reason: "InProgress", Message: fmt.Sprintf("OSDs left to encrypt: %d; ", pending)}
+	c := kit.Condition{Type: names.ConditionOSDMigration, Status: metav1.ConditionTrue, Reason: "InProgress", Message: fmt.Sprintf("OSDs left to encrypt: %d; ", pending)}
 	switch {
 	case !migrating(cl):
 		c.Reason, c.Message = "NotRequested", "spec.storage.migration.confirmation is not set"
-	case inherited(cl, MigrationCondition):
+	case inherited(cl, names.ConditionOSDMigration):
 		c.Reason = reasonInherited
 		c.Message += "spec.storage.migration.confirmation is ignored because it was set before Castellan managed the cluster; remove it, and set it again to recreate them"
 		if pending > 0 {
@@ -388,7 +383,7 @@ func migration(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		c.Message, p.Next = c.Message+"waiting for all PGs to be active+clean", 10*time.Second
 	default:
 		c.Message += ceph.OSDName(ready[0].ID) + " is next"
-		p.Do = []kit.Action{ready[0].annotate("requesting its migration", spec.MigrateAnnotation, new(spec.AutoMigrate))}
+		p.Do = []kit.Action{ready[0].annotate("requesting its migration", names.MigrateAnnotation, new(spec.AutoMigrate))}
 	}
 	p.Conditions = []kit.Condition{c}
 	if st := cl.Status.CephStorage; st != nil && st.OSD.MigrationStatus.Pending != pending {

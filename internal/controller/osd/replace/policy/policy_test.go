@@ -19,10 +19,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/decisiontest"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-var names = map[string]any{
+var tableNames = map[string]any{
 	"confirmed": cephv1.MigrationConfirmation, "autoRemove": spec.AutoRemove, "autoMigrate": spec.AutoMigrate,
 	"twoHoursAgo": "2026-11-30T10:00:00Z 0", "aMinuteAgo": "2026-11-30T11:59:00Z 0", "shrink": "spec.storage.storageClassDeviceSets.count<3",
 }
@@ -33,7 +34,7 @@ func TestPlanDecisions(t *testing.T) {
 		Cluster cephv1.CephCluster
 	}
 	decisiontest.Run(t, "testdata/plan.txt", decisiontest.Table[facts]{
-		Names: names,
+		Names: tableNames,
 		Decide: func(f *facts) string {
 			f.Now = decisiontest.Now
 			p := (&Controller{}).Plan(&f.Cluster, f.Observed)
@@ -63,11 +64,11 @@ func TestObserveDecisions(t *testing.T) {
 		t.Fatal(err)
 	}
 	decisiontest.Run(t, "testdata/observe.txt", decisiontest.Table[facts]{
-		Names: names,
+		Names: tableNames,
 		Decide: func(f *facts) string {
 			if f.Map.FSID = cmp.Or(f.Map.FSID, id.FSID); f.Record != nil {
 				record, _ := json.Marshal(f.Record)
-				f.Deployment.Annotations[spec.RecordAnnotation] = string(record)
+				f.Deployment.Annotations[names.OSDRecordAnnotation] = string(record)
 			}
 			ceph := f.Ceph(map[string]any{"osd dump": f.Map, "osd safe-to-destroy": f.Answer, "pg stat": decisiontest.PGStat(f.PGs)})
 			objects := append([]client.Object{&f.Deployment, f.Pod, f.Node, f.Key, f.Failure}, stored...)

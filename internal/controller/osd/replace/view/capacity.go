@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Capacity reads the CRUSH tree, rules and usage from Ceph. why is the read error, or "".
@@ -32,11 +33,11 @@ func (v *View) Capacity(ctx context.Context) (c check.Capacity, why string) {
 		return c, err.Error()
 	}
 	for id, d := range v.Deployments {
-		saved, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], id)
+		saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], id)
 		if o, ok := v.OSDMap.Find(id); err == nil && saved != nil && saved.Drain != nil && ok && !bool(o.In) && o.UUID == saved.UUID {
 			c.Held[id] = saved.Drain.Bytes / 1024
 		}
-		_, replaced := d.Annotations[spec.ReplacedAnnotation]
+		_, replaced := d.Annotations[names.ReplacedAnnotation]
 		c.Returning[id] = replaced || err == nil && saved != nil && saved.Before.In && saved.Operation != spec.Remove
 	}
 	return c, ""
@@ -50,7 +51,7 @@ func (v *View) Turn(c check.Capacity, mine *plan.SavedState, ids []int) string {
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
 		a := v.Deployments[id].Annotations
-		other, err := plan.ParseSavedState(cmp.Or(a[spec.StateAnnotation], a[spec.ReplacedAnnotation]), id)
+		other, err := plan.ParseSavedState(cmp.Or(a[names.ReplacementStateAnnotation], a[names.ReplacedAnnotation]), id)
 		if err != nil || other == nil || other.Operation != spec.Migrate || id == mine.Record.ID {
 			continue
 		}
@@ -66,16 +67,16 @@ func (v *View) Turn(c check.Capacity, mine *plan.SavedState, ids []int) string {
 // that are not validated yet, the lower id is the earlier.
 func (v *View) Leaving(cl *cephv1.CephCluster, id int) []int {
 	host := spec.HostOf(v.Deployments[id])
-	wholeNode := v.Deployments[id].Annotations[spec.RemoveAnnotation] == spec.NodeConfirmation(host)
+	wholeNode := v.Deployments[id].Annotations[names.RemoveAnnotation] == spec.NodeConfirmation(host)
 	var ids []int
 	for other, d := range v.Deployments {
-		earlier := spec.Replacing(d.Annotations) || other < id && d.Annotations[spec.RefusedAnnotation] == "" && !kube.Skipped(d)
+		earlier := spec.Replacing(d.Annotations) || other < id && d.Annotations[names.ReplaceRefusedAnnotation] == "" && !kube.Skipped(d)
 		if other == id || wholeNode && spec.HostOf(d) == host || earlier && spec.Remove.Requested(d, other, &cl.Spec) {
 			ids = append(ids, other)
 		}
 	}
 	if d := v.Deployments[id]; spec.Shrinking(d) {
-		for _, m := range v.Sets.Surplus(cl, d.Labels[spec.SetLabel]) {
+		for _, m := range v.Sets.Surplus(cl, d.Labels[names.DeviceSetLabel]) {
 			if m.Deployment != nil {
 				ids = append(ids, m.ID)
 			}
@@ -95,14 +96,14 @@ func (v *View) Ahead(id int, mine *plan.SavedState) []int {
 	}
 	var others []other
 	for o, d := range v.Deployments {
-		saved, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], o)
+		saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], o)
 		if o == id || err != nil || mine.Set.Same(setOf(saved)) {
 			continue
 		}
 		osd, ok := v.OSDMap.Find(o)
 		when := v.Now.UTC().Truncate(time.Second)
 		switch {
-		case saved == nil && (d.Annotations[spec.ReplaceAnnotation] != spec.Confirmation(o) || d.Annotations[spec.RefusedAnnotation] != "" || kube.Skipped(d) || spec.Replacing(d.Annotations) || !ok || osd.Destroyed()):
+		case saved == nil && (d.Annotations[names.ReplaceAnnotation] != spec.Confirmation(o) || d.Annotations[names.ReplaceRefusedAnnotation] != "" || kube.Skipped(d) || spec.Replacing(d.Annotations) || !ok || osd.Destroyed()):
 			continue
 		case saved == nil:
 		case !ok || osd.Destroyed() || osd.UUID != saved.UUID:

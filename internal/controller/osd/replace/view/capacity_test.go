@@ -11,6 +11,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -40,9 +41,9 @@ func TestTheOrderOfRequests(t *testing.T) {
 	} {
 		v := &View{Now: now, Deployments: map[int]*appsv1.Deployment{}}
 		for id, n := range c.notes {
-			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{spec.ReplaceAnnotation: spec.Confirmation(id)}}}
+			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{names.ReplaceAnnotation: spec.Confirmation(id)}}}
 			if n != nil {
-				d.Annotations[spec.StateAnnotation] = n.Encode()
+				d.Annotations[names.ReplacementStateAnnotation] = n.Encode()
 			}
 			v.Deployments[id] = d
 			v.OSDMap.OSDs = append(v.OSDMap.OSDs, cephosd.OSD{ID: id, UUID: "u", In: id != c.out, Up: true})

@@ -9,6 +9,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/decisiontest"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func TestDecisions(t *testing.T) {
@@ -26,7 +27,7 @@ func TestDecisions(t *testing.T) {
 		Decide: func(f *facts) string {
 			if d := f.Deployments[0]; d != nil && f.Saved != nil {
 				f.Saved.Record.UUID = f.Saved.UUID
-				d.Annotations[spec.StateAnnotation] = f.Saved.Encode()
+				d.Annotations[names.ReplacementStateAnnotation] = f.Saved.Encode()
 			}
 			switch o, _ := f.OSDMap.Find(0); f.Ask {
 			case "NoData":

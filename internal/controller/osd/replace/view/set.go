@@ -14,6 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // DeadAfter is how long all OSDs of a metadata device must be down, while scaled up on a ready
@@ -35,13 +36,13 @@ func (v *View) Sibling(m plan.Member, mine *plan.SavedState) plan.Sibling {
 	}
 	out.Running = out.Running || d.Status.ReadyReplicas > 0
 	out.Stopped = d.Spec.Replicas != nil && *d.Spec.Replicas == 0 && !v.hasPods(m.ID) && !bool(o.Up)
-	saved, err := plan.ParseSavedState(d.Annotations[spec.StateAnnotation], m.ID)
+	saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], m.ID)
 	out.Claimed = err == nil && saved != nil && saved.UUID == m.UUID && mine.Set.Same(saved.Set)
 	out.Requested = mine.Set.Kind.Requested(d.Annotations, m.ID)
 	found := recreated && slices.ContainsFunc(v.Records, func(r osdplan.Record) bool { return r.ID == m.ID && r.UUID == o.UUID })
 	if !out.Claimed {
 		out.Prepared = out.Gone && recreated
-		out.Why = d.Annotations[spec.RefusedAnnotation]
+		out.Why = d.Annotations[names.ReplaceRefusedAnnotation]
 		if !out.Requested {
 			out.Why = "the annotation " + mine.Set.Kind.Annotation() + " of its Deployment is missing or invalid"
 		}
@@ -54,7 +55,7 @@ func (v *View) Sibling(m plan.Member, mine *plan.SavedState) plan.Sibling {
 }
 
 func (v *View) hasPods(id int) bool {
-	return slices.ContainsFunc(v.Pods, func(p corev1.Pod) bool { return p.Labels[spec.IDLabel] == fmt.Sprint(id) })
+	return slices.ContainsFunc(v.Pods, func(p corev1.Pod) bool { return p.Labels[names.OSDIDLabel] == fmt.Sprint(id) })
 }
 
 // JoinBlocker returns what other than its request keeps an OSD from joining a set, or "". saved and err
@@ -70,7 +71,7 @@ func JoinBlocker(d *appsv1.Deployment, saved *plan.SavedState, err error) string
 	case spec.Replacing(d.Annotations):
 		return "it has replacement annotations but no saved state"
 	case kube.Skipped(d):
-		return "the label " + kube.SkipLabel + " is set on its Deployment"
+		return "the label " + names.DoNotReconcileLabel + " is set on its Deployment"
 	}
 	return ""
 }
@@ -101,7 +102,7 @@ func LossAccepted(set *plan.Set, deployments map[int]*appsv1.Deployment, m cepho
 			continue
 		}
 		d := deployments[member.ID]
-		if accepted = d != nil && d.Annotations[spec.MetadataAnnotation] == spec.LossConfirmation(member.ID); !accepted {
+		if accepted = d != nil && d.Annotations[names.ReplaceMetadataDeviceAnnotation] == spec.LossConfirmation(member.ID); !accepted {
 			return false
 		}
 	}

@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
@@ -40,7 +41,7 @@ func Involved(d client.Object) bool {
 	if d.GetLabels()["app"] != spec.App {
 		return false
 	}
-	for _, a := range []string{spec.ReplaceAnnotation, spec.MetadataAnnotation, spec.RemoveAnnotation, spec.MigrateAnnotation, spec.RefusedAnnotation, spec.ReplacedAnnotation} {
+	for _, a := range []string{names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, names.RemoveAnnotation, names.MigrateAnnotation, names.ReplaceRefusedAnnotation, names.ReplacedAnnotation} {
 		if _, ok := d.GetAnnotations()[a]; ok {
 			return true
 		}

@@ -1,0 +1,310 @@
+package names
+
+// Annotations that users set to request something.
+const (
+	// AllowCapabilitiesAnnotation lists the other namespaces, separated by commas, whose users may have capabilities,
+	// or is "*". Capabilities apply to all tenants: users=read reveals every key.
+	// +on=CephObjectStore +setBy=user
+	AllowCapabilitiesAnnotation = "castellan.ceph.io/allow-capabilities-in-namespaces"
+
+	// CheckNetworkAnnotation repeats all network checks whenever its value changes.
+	// +on=CephCluster +setBy=user
+	CheckNetworkAnnotation = "castellan.ceph.io/check-network"
+
+	// SkipNetworkCheckAnnotation accepts a valid spec.network without checks. Its value must be metadata.generation,
+	// so that it covers only one change.
+	// +on=CephCluster +setBy=user
+	SkipNetworkCheckAnnotation = "castellan.ceph.io/skip-network-check"
+
+	// PauseRolloutAnnotation pauses all restarts, including those of child daemons, while it is "true". Missing
+	// daemons are still created.
+	// +on=CephCluster +setBy=user
+	PauseRolloutAnnotation = "castellan.ceph.io/pause-rollout"
+
+	// RescanAnnotation triggers a device scan on every node whenever its value changes.
+	// +on=CephCluster +setBy=user
+	RescanAnnotation = "castellan.ceph.io/rescan"
+
+	// SkipCleanupAnnotation lists permanently lost hosts, separated by commas, to exclude from cleanup. Their data is
+	// left in place.
+	// +on=CephCluster +setBy=user
+	SkipCleanupAnnotation = "castellan.ceph.io/skip-cleanup-hosts"
+
+	// DiscardKeyAnnotation deletes a key whose PVC and OSD are gone. Its value must be "yes-really-destroy-data".
+	// +on=Secret of an OSD's encryption key +setBy=user, operator
+	DiscardKeyAnnotation = "castellan.ceph.io/discard-key"
+
+	// PeerClientProfileAnnotation overrides the name of the mirroring peer's client profile.
+	// +on=CephBlockPool, CephBlockPoolRadosNamespace +setBy=user
+	PeerClientProfileAnnotation = "castellan.ceph.io/peer-client-profile"
+
+	// KernelMountOptionsAnnotation lists the CephFS kernel mount options, separated by commas, for every profile of
+	// the connection that sets none.
+	// +on=CephConnection +setBy=user, operator
+	KernelMountOptionsAnnotation = "castellan.ceph.io/kernel-mount-options"
+
+	// FuseMountOptionsAnnotation lists the CephFS FUSE mount options, separated by commas, for every profile of the
+	// connection that sets none.
+	// +on=CephConnection +setBy=user, operator
+	FuseMountOptionsAnnotation = "castellan.ceph.io/fuse-mount-options"
+
+	// RotateKeyAnnotation replaces the generated S3 key whenever its value changes.
+	// +on=CephObjectStoreUser, CephObjectStoreAccount, ObjectBucketClaim +setBy=user
+	RotateKeyAnnotation = "castellan.ceph.io/rotate-key"
+
+	// KeyOverlapAnnotation is how long the previous S3 keys stay valid after a rotation, such as "10m". The default is
+	// one hour.
+	// +on=CephObjectStoreUser, CephObjectStoreAccount, ObjectBucketClaim +setBy=user
+	KeyOverlapAnnotation = "castellan.ceph.io/key-overlap"
+)
+
+// Annotations that hold the state of a cluster and its mons.
+const (
+	// TeardownAnnotation holds the cluster's UID from the moment when nothing blocks its deletion.
+	// +on=CephCluster +setBy=operator
+	TeardownAnnotation = "castellan.ceph.io/teardown"
+
+	// DefaultImageAnnotation holds a Ceph image that the chart chose because the user set none. Under "helm template"
+	// the chart cannot tell that a cluster exists, so the operator keeps a new default from upgrading it.
+	// +on=CephCluster +setBy=chart
+	DefaultImageAnnotation = "castellan.ceph.io/default-image"
+
+	// DiffersFromValuesAnnotation lists the immutable fields that the chart kept although its values differ.
+	// +on=StorageClass +setBy=chart
+	DiffersFromValuesAnnotation = "castellan.ceph.io/differs-from-values"
+
+	// BootstrappedForAnnotation holds the UID of the CephCluster that the identity was created for. A different UID
+	// means that the identity is from an earlier cluster.
+	// +on=Secret rook-ceph-mon +setBy=operator
+	BootstrappedForAnnotation = "castellan.ceph.io/bootstrapped-for"
+
+	// ImportedAnnotation is set once a CephCluster has used the Secret as that of an external cluster.
+	// +on=Secret rook-ceph-mon +setBy=operator
+	ImportedAnnotation = "castellan.ceph.io/imported"
+
+	// MonRepairAnnotation holds the unfinished subcommand of "kubectl castellan mons", and pauses all controllers of
+	// the cluster.
+	// +on=CephCluster +setBy=plugin
+	MonRepairAnnotation = "castellan.ceph.io/mon-repair"
+
+	// MonRepairProgressAnnotation records how far the unfinished repair of the mons has come, as JSON.
+	// +on=CephCluster +setBy=plugin
+	MonRepairProgressAnnotation = "castellan.ceph.io/mon-repair-progress"
+
+	// MonStoreAnnotation changes whenever the mons' store is replaced.
+	// +on=ConfigMap rook-ceph-mon-endpoints +setBy=plugin
+	MonStoreAnnotation = "castellan.ceph.io/mon-store"
+
+	// MonRemovingAnnotation is the time at which the mon's removal began. The mon runs until it is out of the monmap.
+	// +on=mon Deployment +setBy=operator
+	MonRemovingAnnotation = "castellan.ceph.io/mon-removing-since"
+
+	// MonOutSinceAnnotation is the time at which the mon was first observed out of quorum.
+	// +on=mon Deployment +setBy=operator
+	MonOutSinceAnnotation = "castellan.ceph.io/mon-out-since"
+
+	// MonStoppedForFailoverAnnotation is the time at which the mon was stopped to free its node for its replacement.
+	// +on=mon Deployment +setBy=operator
+	MonStoppedForFailoverAnnotation = "castellan.ceph.io/mon-stopped-for-failover"
+
+	// StoppedForRepairAnnotation marks a daemon that a repair has stopped. It lists whether the daemon was already
+	// stopped or labelled do-not-reconcile.
+	// +on=Deployment +setBy=plugin
+	StoppedForRepairAnnotation = "castellan.ceph.io/stopped-for-repair"
+
+	// DisruptionGrantAnnotation names the grant of the disruption budget for which evictions have just been
+	// disallowed.
+	// +on=PodDisruptionBudget +setBy=operator
+	DisruptionGrantAnnotation = "castellan.ceph.io/disruption-grant"
+
+	// RecoveredOSDsAnnotation lists the OSDs that are down and whose data has been recovered, so that they are not
+	// blamed for the PGs that the next drain degrades.
+	// +on=PodDisruptionBudget +setBy=operator
+	RecoveredOSDsAnnotation = "castellan.ceph.io/recovered-osds"
+)
+
+// Annotations that hold the state of rollouts, Jobs and other owned objects.
+const (
+	// AppliedHashAnnotation is the hash of the last applied configuration. It detects removed fields, which comparing
+	// desired fields with live ones cannot.
+	// +on=every applied object +setBy=operator
+	AppliedHashAnnotation = "castellan.ceph.io/applied-hash"
+
+	// UnreadableAnnotation gives a field that could not be decoded, and its problem.
+	// +on=any object, in the operator's memory only +setBy=operator
+	UnreadableAnnotation = "castellan.ceph.io/unreadable"
+
+	// TemplateHashAnnotation is the hash of the pod template that the Deployment was made from.
+	// +on=Deployment +setBy=operator
+	TemplateHashAnnotation = "castellan.ceph.io/template-hash"
+
+	// ImageAnnotation is a daemon's image before any rewriting by admission, or the image that a Job inspects.
+	// +on=Deployment, Job +setBy=operator
+	ImageAnnotation = "castellan.ceph.io/image"
+
+	// AdmittedGenerationAnnotation is a generation written by the operator. In that generation, whatever differs from
+	// the applied object is the work of admission, and writing again is futile.
+	// +on=Deployment +setBy=operator
+	AdmittedGenerationAnnotation = "castellan.ceph.io/admitted-generation"
+
+	// AdoptedAnnotation marks a Deployment whose pods are still those of a former operator.
+	// +on=Deployment +setBy=operator
+	AdoptedAnnotation = "castellan.ceph.io/adopted"
+
+	// RolloutStoppedAnnotation is the time at which the rollout stopped the running daemon.
+	// +on=Deployment +setBy=operator
+	RolloutStoppedAnnotation = "castellan.ceph.io/rollout-stopped-at"
+
+	// RolloutRepairedAnnotation is the time at which the rollout updated a daemon that was already down.
+	// +on=Deployment +setBy=operator
+	RolloutRepairedAnnotation = "castellan.ceph.io/rollout-repaired-at"
+
+	// ConfigHashAnnotation identifies the config.json that a driver pod was last refreshed for, or the nvmeof.conf
+	// that a gateway started with.
+	// +on=CSI driver pod, NVMe-oF gateway pod +setBy=operator
+	ConfigHashAnnotation = "castellan.ceph.io/config-hash"
+
+	// ConfigVersionAnnotation changes with the settings that gateways read only at startup, and so restarts them.
+	// +on=RGW pod +setBy=operator
+	ConfigVersionAnnotation = "castellan.ceph.io/config-version"
+
+	// InheritedImageAnnotation holds the image that the gateway group had under a former operator.
+	// +on=NVMe-oF gateway Deployment +setBy=operator
+	InheritedImageAnnotation = "castellan.ceph.io/inherited-image"
+
+	// NodeAnnotation holds the full node name, which may not fit in a label.
+	// +on=crash collector and exporter Deployments +setBy=operator
+	NodeAnnotation = "castellan.ceph.io/node"
+
+	// IdleSinceAnnotation is the time at which the node lost its last Ceph daemon.
+	// +on=crash collector and exporter Deployments +setBy=operator
+	IdleSinceAnnotation = "castellan.ceph.io/idle-since"
+
+	// PodSettingsAnnotation is a hash of the user's pod settings.
+	// +on=Job +setBy=operator
+	PodSettingsAnnotation = "castellan.ceph.io/pod-settings"
+
+	// RequestAnnotation is the hash of the request that the Job was created for.
+	// +on=cleanup Job +setBy=operator
+	RequestAnnotation = "castellan.ceph.io/request"
+
+	// CheckTargetsAnnotation is the number of addresses that the pod tries.
+	// +on=network check pod +setBy=operator
+	CheckTargetsAnnotation = "castellan.ceph.io/targets"
+)
+
+// Annotations that hold the state of OSDs.
+const (
+	// OSDRecordAnnotation is the node's record of the OSD's disks, as JSON.
+	// +on=OSD Deployment +setBy=operator
+	OSDRecordAnnotation = "castellan.ceph.io/osd-record"
+
+	// CrushLocationAnnotation holds the CRUSH location that the OSD was created with.
+	// +on=OSD Deployment +setBy=operator
+	CrushLocationAnnotation = "castellan.ceph.io/crush-location"
+
+	// KeyringAnnotation names the Secret with the OSD's cephx key, even while the pods are still Rook's.
+	// +on=OSD Deployment +setBy=operator
+	KeyringAnnotation = "castellan.ceph.io/keyring"
+
+	// KeyVersionOnDiskAnnotation is the version of the key that the OSD has written to its BlueStore label.
+	// +on=Secret of an OSD's cephx key +setBy=operator
+	KeyVersionOnDiskAnnotation = "castellan.ceph.io/key-version-on-disk"
+
+	// OSDOutSinceAnnotation holds the time at which the OSD was first observed down and out, a space, and the epoch of
+	// its last boot.
+	// +on=OSD Deployment +setBy=operator
+	OSDOutSinceAnnotation = "castellan.ceph.io/osd-out-since"
+
+	// ReplacementStateAnnotation holds the state of a replacement, removal or migration, as JSON.
+	// +on=OSD Deployment +setBy=operator
+	ReplacementStateAnnotation = "castellan.ceph.io/osd-replacement"
+
+	// ReplacedAnnotation holds the state of a replacement from when the Deployment is released to run on the new disk
+	// until the OSD is up.
+	// +on=OSD Deployment +setBy=operator
+	ReplacedAnnotation = "castellan.ceph.io/osd-replaced"
+
+	// ReplaceRefusedAnnotation holds the reason why a request was refused.
+	// +on=OSD Deployment +setBy=operator
+	ReplaceRefusedAnnotation = "castellan.ceph.io/osd-replace-refused"
+
+	// ReplaceRefusedSinceAnnotation is the time at which the request was first refused.
+	// +on=OSD Deployment +setBy=operator
+	ReplaceRefusedSinceAnnotation = "castellan.ceph.io/osd-replace-refused-since"
+
+	// ReplaceRefusedUUIDAnnotation is the UUID that the OSD had when the request was first refused.
+	// +on=OSD Deployment +setBy=operator
+	ReplaceRefusedUUIDAnnotation = "castellan.ceph.io/osd-replace-refused-uuid"
+
+	// DeploymentGenerationAnnotation is the generation of the OSD's Deployment. A later change of replicas may have
+	// reopened the mappings.
+	// +on=Job that closes an OSD's dm-crypt mappings +setBy=operator
+	DeploymentGenerationAnnotation = "castellan.ceph.io/deployment-generation"
+
+	// DeviceLostAnnotation identifies a Job that succeeds only if the metadata device is lost.
+	// +on=Job that closes an OSD's dm-crypt mappings +setBy=operator
+	DeviceLostAnnotation = "castellan.ceph.io/device-lost"
+
+	// RequestedAtAnnotation is the Job's creation time by the operator's clock.
+	// +on=Job of an OSD replacement +setBy=operator
+	RequestedAtAnnotation = "castellan.ceph.io/requested-at"
+
+	// PVCRecordAnnotation records the OSD on the PVC, as JSON.
+	// +on=data PVC of an OSD +setBy=operator
+	PVCRecordAnnotation = "castellan.ceph.io/pvc-record"
+
+	// DataPVCAnnotation names the OSD's data PVC.
+	// +on=metadata or WAL PVC of an OSD +setBy=operator
+	DataPVCAnnotation = "castellan.ceph.io/data-pvc"
+
+	// PVCSizesAnnotation changes when a volume has grown, and so restarts the OSD.
+	// +on=OSD pod +setBy=operator
+	PVCSizesAnnotation = "castellan.ceph.io/pvc-sizes"
+
+	// KeyFingerprintAnnotation identifies the current key. Remove it to accept whatever key is stored.
+	// +on=Secret of an OSD's encryption key +setBy=operator
+	KeyFingerprintAnnotation = "castellan.ceph.io/key-fingerprint"
+
+	// KeyCheckedAnnotation is the time at which the stored key was last tested on the volumes. Remove it to request a
+	// test.
+	// +on=Secret of an OSD's encryption key +setBy=operator
+	KeyCheckedAnnotation = "castellan.ceph.io/key-checked-at"
+
+	// KeyRejectedAnnotation is the fingerprint of a stored key that did not open the volumes.
+	// +on=Secret of an OSD's encryption key +setBy=operator
+	KeyRejectedAnnotation = "castellan.ceph.io/key-rejected"
+
+	// KeyOwnerAnnotation is the UID of the Secret that may rotate and delete the key in its KMS. A copy of the Secret
+	// has another UID, and a Secret made for an existing key has no known owner. Remove it to make this Secret the
+	// owner.
+	// +on=Secret of an OSD's encryption key +setBy=operator
+	KeyOwnerAnnotation = "castellan.ceph.io/key-owner"
+
+	// DiscardPVCVersionAnnotation is the resourceVersion at which the PVC is about to be deleted. If the PVC remains
+	// with another, it may hold data again, and the request to discard the key is removed.
+	// +on=Secret of an OSD's encryption key +setBy=operator
+	DiscardPVCVersionAnnotation = "castellan.ceph.io/discard-pvc-version"
+)
+
+// Annotations that hold the state of CSI and object storage.
+const (
+	// CephClusterAnnotation names the CephCluster that the connection leads to, as namespace/name.
+	// +on=CephConnection +setBy=operator
+	CephClusterAnnotation = "castellan.ceph.io/ceph-cluster"
+
+	// ClientProfilesAnnotation lists the client profiles whose records the operator has written to config.json, as
+	// JSON.
+	// +on=ConfigMap ceph-csi-config +setBy=operator
+	ClientProfilesAnnotation = "castellan.ceph.io/client-profiles"
+
+	// BucketsAnnotation lists the buckets that may have the notification, as "namespace/store/bucket" separated by
+	// spaces. It outlasts a bucket claim and its label. Since users can edit it, it only leads to the removal of
+	// entries that point at their own topics.
+	// +on=CephBucketNotification +setBy=operator
+	BucketsAnnotation = "castellan.ceph.io/buckets"
+
+	// KeyRotatedAtAnnotation is the time of the last rotation. It exists while the previous keys are valid.
+	// +on=Secret with S3 keys +setBy=operator
+	KeyRotatedAtAnnotation = "castellan.ceph.io/key-rotated-at"
+)

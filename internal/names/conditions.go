@@ -1,0 +1,274 @@
+package names
+
+// Conditions of several kinds.
+const (
+	// ConditionReady is True when the spec is in effect.
+	// +on=every kind but ObjectBucket +polarity=healthy
+	ConditionReady = "Ready"
+
+	// ConditionProgressing is True while the operator is working, or waiting for something that needs no intervention.
+	// +on=every kind but ObjectBucket +polarity=info
+	ConditionProgressing = "Progressing"
+
+	// ConditionDegraded is True while a cluster needs attention, or only some of a store's gateways are ready.
+	// +on=CephCluster, CephObjectStore +polarity=problem
+	ConditionDegraded = "Degraded"
+
+	// ConditionDeleting is written only by Rook, while it deletes a cluster.
+	// +on=CephCluster +polarity=info
+	ConditionDeleting = "Deleting"
+
+	// ConditionDeletionIsBlocked is True while the deletion waits. The message names the dependents.
+	// +on=every kind with a finalizer +polarity=problem +see=operations/deletion.md
+	ConditionDeletionIsBlocked = "DeletionIsBlocked"
+
+	// ConditionSettingsIgnored is present while the spec has settings without effect.
+	// +on=CephNFS, CephObjectStore, CephRBDMirror, ObjectBucketClaim, OperatorConfig +polarity=problem
+	ConditionSettingsIgnored = "SettingsIgnored"
+
+	// ConditionOperatorConflict is present while Rook or ceph-csi-operator still runs, so that Castellan changes
+	// nothing.
+	// +on=CephCluster, Driver +polarity=problem +see=getting-started/migrate-from-rook.md#3-verify
+	ConditionOperatorConflict = "OperatorConflict"
+)
+
+// Components that a CephCluster needs to be Ready. Their types end in Ready.
+const (
+	// ConditionLifecycleReady covers the identity, the Ceph version and the deletion.
+	// +on=CephCluster +polarity=healthy +cluster=required
+	ConditionLifecycleReady = "LifecycleReady"
+
+	// ConditionMonReady covers the mons.
+	// +on=CephCluster +polarity=healthy +cluster=required
+	ConditionMonReady = "MonReady"
+
+	// ConditionNetworkReady covers network changes, routes and exports. The cluster stays Ready with the reasons
+	// PublicNetworkUnreachable, NetworkAttachmentNotFound and PodDenied.
+	// +on=CephCluster +polarity=healthy +cluster=required +see=guides/networking.md#what-can-go-wrong
+	ConditionNetworkReady = "NetworkReady"
+
+	// ConditionMgrReady covers the mgrs. The cluster stays Ready with the reason MgrModuleFailed.
+	// +on=CephCluster +polarity=healthy +cluster=required
+	ConditionMgrReady = "MgrReady"
+
+	// ConditionProvisioningReady covers device scans and new OSDs. The cluster stays Ready with the reasons
+	// DeviceMissing and NodeAway.
+	// +on=CephCluster +polarity=healthy +cluster=required
+	ConditionProvisioningReady = "ProvisioningReady"
+
+	// ConditionOSDReady covers starting and updating OSDs.
+	// +on=CephCluster +polarity=healthy +cluster=required
+	ConditionOSDReady = "OSDReady"
+
+	// ConditionStretchReady is True once stretch mode is on. Only a stretch cluster has it.
+	// +on=CephCluster +polarity=healthy +cluster=required +see=guides/stretch-cluster.md
+	ConditionStretchReady = "StretchReady"
+
+	// ConditionConfigReady covers Ceph options, ratios and ciphers.
+	// +on=CephCluster +polarity=healthy +cluster=required +see=operations/cephx-keys.md
+	ConditionConfigReady = "ConfigReady"
+
+	// ConditionCSIReady covers the CSI users and their Secrets.
+	// +on=CephCluster +polarity=healthy +cluster=required
+	ConditionCSIReady = "CSIReady"
+)
+
+// Components that a CephCluster can serve data without.
+const (
+	// ConditionNodeDaemonsRunning covers crash collectors, exporters and ServiceMonitors.
+	// +on=CephCluster +polarity=healthy +cluster=optional
+	ConditionNodeDaemonsRunning = "NodeDaemonsRunning"
+
+	// ConditionDisruptionBudgetIdle is False while the disruption budget is in use, and names who holds it and who
+	// waits for it.
+	// +on=CephCluster +polarity=healthy +cluster=optional +see=reference/disruption-budget.md
+	ConditionDisruptionBudgetIdle = "DisruptionBudgetIdle"
+
+	// ConditionOSDSettingsApplied covers device classes, weights and primary affinity.
+	// +on=CephCluster +polarity=healthy +cluster=optional
+	ConditionOSDSettingsApplied = "OSDSettingsApplied"
+
+	// ConditionEncryptionKeysAvailable covers the keys of encrypted OSDs on PVCs.
+	// +on=CephCluster +polarity=healthy +cluster=optional +see=guides/osd-encryption.md#what-can-go-wrong
+	ConditionEncryptionKeysAvailable = "EncryptionKeysAvailable"
+
+	// ConditionCephxKeysRotated covers the rotation of cephx keys.
+	// +on=CephCluster +polarity=healthy +cluster=optional +see=operations/key-rotation.md
+	ConditionCephxKeysRotated = "CephxKeysRotated"
+)
+
+// Conditions of a CephCluster that exist only when they apply, and can make it Degraded.
+const (
+	// ConditionOSDsUp is False while an OSD is down, scaled to 0, or was destroyed or purged manually.
+	// +on=CephCluster +polarity=healthy +cluster=degrades
+	ConditionOSDsUp = "OSDsUp"
+
+	// ConditionStretchDegraded is present while a stretch cluster has lost a zone, or is not prepared to lose one.
+	// +on=CephCluster +polarity=problem +cluster=degrades +see=guides/stretch-cluster.md#when-a-zone-fails
+	ConditionStretchDegraded = "StretchDegraded"
+
+	// ConditionMgrModulesConfigured is False while a mgr module is missing from the image or cannot be configured.
+	// +on=CephCluster +polarity=healthy +cluster=degrades
+	ConditionMgrModulesConfigured = "MgrModulesConfigured"
+
+	// ConditionMgrUnschedulable is present while a mgr has no node.
+	// +on=CephCluster +polarity=problem +cluster=degrades
+	ConditionMgrUnschedulable = "MgrUnschedulable"
+
+	// ConditionMonEndpointsDeleted is present while only a finalizer keeps the ConfigMap with the mon endpoints.
+	// +on=CephCluster +polarity=problem +cluster=degrades
+	ConditionMonEndpointsDeleted = "MonEndpointsDeleted"
+
+	// ConditionIdentityDeleted is present while only a finalizer keeps the Secret with the cluster's identity.
+	// +on=CephCluster +polarity=problem +cluster=degrades
+	ConditionIdentityDeleted = "IdentityDeleted"
+
+	// ConditionMonMessengerV1 is present while older mons still accept msgr1.
+	// +on=CephCluster +polarity=problem +cluster=degrades
+	ConditionMonMessengerV1 = "MonMessengerV1"
+
+	// ConditionCSIConnected is False while the CSI CRDs are missing, the driver of a StorageClass is missing or has
+	// failed, or read affinity is withheld.
+	// +on=CephCluster +polarity=healthy +cluster=degrades
+	ConditionCSIConnected = "CSIConnected"
+
+	// ConditionCSIPoolsMapped is True when the mirrored pools are mapped to those of their peers. It is absent if no
+	// pool has a peer.
+	// +on=CephCluster +polarity=healthy +cluster=degrades
+	ConditionCSIPoolsMapped = "CSIPoolsMapped"
+
+	// ConditionCephImageAccepted is Unknown while the image for an external cluster's local daemons is being checked,
+	// and False if it is refused.
+	// +on=CephCluster +polarity=healthy +cluster=degrades
+	ConditionCephImageAccepted = "CephImageAccepted"
+
+	// ConditionExternalMetricsConfigured is False while an entry of externalMgrEndpoints is invalid, or the
+	// ServiceMonitor cannot be created.
+	// +on=CephCluster +polarity=healthy +cluster=degrades
+	ConditionExternalMetricsConfigured = "ExternalMetricsConfigured"
+
+	// ConditionOSDReplacement is present while a disk is being replaced or an OSD migrated, and False if that is
+	// blocked.
+	// +on=CephCluster +polarity=healthy +cluster=degrades +see=operations/osd-replacement.md
+	ConditionOSDReplacement = "OSDReplacement"
+
+	// ConditionOSDRemoval is present while an OSD is being removed, and False if that is blocked.
+	// +on=CephCluster +polarity=healthy +cluster=degrades +see=operations/osd-removal.md
+	ConditionOSDRemoval = "OSDRemoval"
+
+	// ConditionOSDMigration is False if a confirmed spec.storage.migration cannot proceed. Otherwise its reason shows
+	// the progress.
+	// +on=CephCluster +polarity=healthy +cluster=degrades +see=operations/osd-migration.md
+	ConditionOSDMigration = "OSDMigration"
+)
+
+// Conditions of a CephCluster that exist only when they apply, and never make it Degraded.
+const (
+	// ConditionOSDAutoRemoval is False while an OSD that is down and out is not removed although
+	// spec.removeOSDsIfOutAndSafeToRemove is set.
+	// +on=CephCluster +polarity=healthy +see=operations/osd-removal.md#remove-failed-osds-automatically
+	ConditionOSDAutoRemoval = "OSDAutoRemoval"
+
+	// ConditionDeviceSetsApplied is False while existing OSDs differ from their device set, or a finalizer holds a
+	// deleted PVC.
+	// +on=CephCluster +polarity=healthy +see=guides/osds-on-pvcs.md#troubleshooting
+	ConditionDeviceSetsApplied = "DeviceSetsApplied"
+
+	// ConditionEncryptionKeysOwned is False while keys in the KMS may belong to another cluster, so that they are not
+	// rotated or deleted.
+	// +on=CephCluster +polarity=healthy +see=guides/osd-encryption.md
+	ConditionEncryptionKeysOwned = "EncryptionKeysOwned"
+
+	// ConditionCSIDriversInstalled is False while no Ceph CSI driver is installed. Object storage needs none.
+	// +on=CephCluster +polarity=info
+	ConditionCSIDriversInstalled = "CSIDriversInstalled"
+
+	// ConditionCSIPriorKeysInUse is present while mounts keep more old CSI keys than keepPriorKeyCountMax.
+	// +on=CephCluster +polarity=info +see=operations/key-rotation.md#csi
+	ConditionCSIPriorKeysInUse = "CSIPriorKeysInUse"
+
+	// ConditionCephImagePinned is present while the image in the spec is only the Helm chart's default, so that the
+	// cluster keeps its own.
+	// +on=CephCluster +polarity=info +see=reference/charts.md#the-ceph-version
+	ConditionCephImagePinned = "CephImagePinned"
+
+	// ConditionConnected is True while an external cluster is reachable. Its only components are LifecycleReady and
+	// CSIReady.
+	// +on=CephCluster +polarity=healthy +see=guides/external-cluster.md
+	ConditionConnected = "Connected"
+
+	// ConditionConnecting is present while the operator tries to reach an external cluster.
+	// +on=CephCluster +polarity=info
+	ConditionConnecting = "Connecting"
+
+	// ConditionFieldsIgnored is present while the spec has fields that do not apply to an external cluster.
+	// +on=CephCluster +polarity=info
+	ConditionFieldsIgnored = "FieldsIgnored"
+)
+
+// Conditions of pools and mirroring.
+const (
+	// ConditionPlacementPending is present while a pool's CRUSH rule differs from the spec and is left as it is.
+	// +on=kinds with pools +polarity=problem
+	ConditionPlacementPending = "PlacementPending"
+
+	// ConditionRedundancyReduced is present while the CRUSH map cannot separate all replicas.
+	// +on=kinds with pools +polarity=problem
+	ConditionRedundancyReduced = "RedundancyReduced"
+
+	// ConditionAutoscalerBlocked is present while the PG autoscaler skips a pool.
+	// +on=kinds with pools +polarity=problem
+	ConditionAutoscalerBlocked = "AutoscalerBlocked"
+
+	// ConditionPoolSettingsIgnored is present while a pool of a filesystem or object store has settings for RBD, or a
+	// pool of a stretch cluster has its own placement.
+	// +on=kinds with pools +polarity=problem
+	ConditionPoolSettingsIgnored = "PoolSettingsIgnored"
+
+	// ConditionPoolDeletionIsBlocked is True while a deleted pool still holds data. DeletionIsBlocked reports the
+	// problem.
+	// +on=CephBlockPool +polarity=info
+	ConditionPoolDeletionIsBlocked = "PoolDeletionIsBlocked"
+
+	// ConditionRadosNamespaceDeletionIsBlocked is True while a deleted RADOS namespace still holds data.
+	// DeletionIsBlocked reports the problem.
+	// +on=CephBlockPoolRadosNamespace +polarity=info
+	ConditionRadosNamespaceDeletionIsBlocked = "RadosNamespaceDeletionIsBlocked"
+
+	// ConditionMirroringReady is True when mirroring is configured as the spec asks. It is absent without mirroring.
+	// +on=CephBlockPool, CephBlockPoolRadosNamespace, CephFilesystem +polarity=healthy
+	ConditionMirroringReady = "MirroringReady"
+
+	// ConditionMirroringHealthy is True while images are being copied. It is absent without a peer.
+	// +on=CephBlockPool, CephBlockPoolRadosNamespace +polarity=healthy
+	ConditionMirroringHealthy = "MirroringHealthy"
+)
+
+// Conditions of object storage and CSI.
+const (
+	// ConditionSynced reports how far the zone lags behind the zones that it copies from. It is absent if there are
+	// none, and does not affect Ready.
+	// +on=CephObjectZone +polarity=healthy
+	ConditionSynced = "Synced"
+
+	// ConditionBoundToStore has the "namespace/name" of the topic's store as its message. It is set before the topic
+	// is created, and identifies the store even if the spec is changed.
+	// +on=CephBucketTopic +polarity=healthy
+	ConditionBoundToStore = "BoundToStore"
+
+	// ConditionReadable is False while the object has a field that cannot be decoded.
+	// +on=ObjectBucket +polarity=healthy +see=reference/invalid-objects.md
+	ConditionReadable = "Readable"
+
+	// ConditionAvailable is True while the driver runs. Ready is also True if it is not meant to run.
+	// +on=CephCOSIDriver +polarity=healthy
+	ConditionAvailable = "Available"
+
+	// ConditionConsistent is False if pool pairs contradict each other or those of another mapping.
+	// +on=ClientProfileMapping +polarity=healthy
+	ConditionConsistent = "Consistent"
+
+	// ConditionWarning is True if the spec is valid but probably does not do what the user expects.
+	// +on=Driver, ClientProfileReplication +polarity=problem
+	ConditionWarning = "Warning"
+)
