@@ -106,7 +106,6 @@ func planCmd(c *connection) *cobra.Command {
 	f := cmd.Flags()
 	f.StringSliceVarP(&files, "filename", "f", nil, "manifest file, or - for standard input; may be repeated")
 	f.BoolVar(&opt.ServerSide, "server-side", false, "merge as kubectl apply --server-side --force-conflicts does")
-	f.StringVar(&opt.FieldManager, "field-manager", "kubectl", "with --server-side: the manager that will apply the manifests")
 	_ = cmd.MarkFlagRequired("filename") // the flag exists
 	return withOutput(&format, cmd)
 }

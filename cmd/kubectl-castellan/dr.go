@@ -29,7 +29,7 @@ func drCmd(c *connection) *cobra.Command {
 }
 
 func peerCmd(c *connection) *cobra.Command {
-	var kubeconfig, kubeContext, namespace string
+	var kubeContext, namespace string
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use: "peer POOL...", Short: "Pair the CephBlockPools of two clusters for mirroring, or renew their tokens", Args: cobra.MinimumNArgs(1),
@@ -37,11 +37,11 @@ func peerCmd(c *connection) *cobra.Command {
   kubectl castellan -n rook-ceph dr peer replicapool --peer-namespace site-b`,
 	}
 	cmd.RunE = c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, pools []string) error {
-		peer := connection{rules: clientcmd.NewDefaultClientConfigLoadingRules(), overrides: c.overrides}
-		if kubeconfig != "" || kubeContext != "" { // flags such as --token must not go to another server
+		peer := connection{rules: c.rules, overrides: c.overrides}
+		if kubeContext != "" { // flags such as --token must not go to another server
 			peer.overrides = clientcmd.ConfigOverrides{CurrentContext: kubeContext}
 		}
-		peer.rules.ExplicitPath, peer.overrides.Context.Namespace = cmp.Or(kubeconfig, c.rules.ExplicitPath), cmp.Or(namespace, c.overrides.Context.Namespace)
+		peer.overrides.Context.Namespace = cmp.Or(namespace, c.overrides.Context.Namespace)
 		other, otherTarget, err := peer.open(cmd)
 		if err != nil {
 			return err
@@ -51,10 +51,9 @@ func peerCmd(c *connection) *cobra.Command {
 		return p.Peer(ctx, w, other, otherTarget, pools)
 	})
 	f := cmd.Flags()
-	f.StringVar(&kubeconfig, "peer-kubeconfig", "", "kubeconfig file of the other cluster (default: the same)")
 	f.StringVar(&kubeContext, "peer-context", "", "kubeconfig context of the other cluster")
 	f.StringVar(&namespace, "peer-namespace", "", "namespace of the other CephCluster (default: that of -n)")
 	f.DurationVar(&timeout, "timeout", 2*time.Minute, "how long to wait for the operators")
-	cmd.MarkFlagsOneRequired("peer-kubeconfig", "peer-context", "peer-namespace")
+	cmd.MarkFlagsOneRequired("peer-context", "peer-namespace")
 	return cmd
 }

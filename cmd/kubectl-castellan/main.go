@@ -177,16 +177,13 @@ func statusCmd(c *connection) *cobra.Command {
 
 func csiCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "csi", Short: "Inspect CSI volumes"}
-	var pools []string
-	d := &cobra.Command{
+	cmd.AddCommand(&cobra.Command{
 		Use: "destination HANDLE", Short: "Show where a replicated volume is found in the other cluster, and why", Args: cobra.ExactArgs(1),
 		Example: "  kubectl castellan csi destination $(kubectl get pv NAME -o jsonpath='{.spec.csi.volumeHandle}')",
 		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
-			return p.Destination(ctx, w, args[0], pools)
+			return p.Destination(ctx, w, args[0])
 		}),
-	}
-	d.Flags().StringArrayVar(&pools, "pool", nil, "name of a pool that has no CephBlockPool, as PROFILE:ID=NAME; may be repeated")
-	cmd.AddCommand(d)
+	})
 	return cmd
 }
 

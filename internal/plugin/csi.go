@@ -11,21 +11,17 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/csi/destination"
 	"github.com/castellan-storage/castellan/internal/csi/destinationserver"
 )
 
-// Destination prints where a replicated volume is located in the peer cluster, and why. given
-// supplies pool names as PROFILE:ID=NAME; pools with a CephBlockPool are resolved automatically.
-func (p *Plugin) Destination(ctx context.Context, w Target, handle string, given []string) error {
+// Destination prints where a replicated volume is located in the peer cluster, and why.
+func (p *Plugin) Destination(ctx context.Context, w Target, handle string) error {
 	h, err := destination.Read(handle)
 	if err != nil {
 		return fmt.Errorf("%w; the handle is in spec.csi.volumeHandle of a PersistentVolume", err)
-	}
-	fromFlags, err := destinationserver.ParsePools(given)
-	if err != nil {
-		return err
 	}
 	cm, err := p.files(ctx, w, h.ClusterID)
 	if err != nil {
@@ -35,8 +31,7 @@ func (p *Plugin) Destination(ctx context.Context, w Target, handle string, given
 	if err != nil {
 		return fmt.Errorf("reading the ConfigMap %s/%s: %w", cm.Namespace, cm.Name, err)
 	}
-	pools := pools{fromFlags: fromFlags, plugin: p}
-	text, err := destinationserver.Explain(ctx, cfg, handle, pools, nil)
+	text, err := destinationserver.Explain(ctx, cfg, handle, pools{p}, nil)
 	if err != nil {
 		return err
 	}
@@ -81,18 +76,11 @@ func (p *Plugin) files(ctx context.Context, w Target, profile string) (*corev1.C
 	return nil, fmt.Errorf("drivers have configurations in several namespaces: name one with -n: %s", strings.Join(names, ", "))
 }
 
-// pools resolves pool names from --pool flags and CephBlockPools. A pool found in neither may
-// still exist.
-type pools struct {
-	fromFlags destinationserver.StaticPools
-	plugin    *Plugin
-}
+// pools resolves pool names from CephBlockPools. A pool without one may still exist.
+type pools struct{ plugin *Plugin }
 
 // PoolName implements destinationserver.Pools.
 func (p pools) PoolName(ctx context.Context, profile string, pool int64) (string, error) {
-	if name, ok := p.fromFlags[profile][pool]; ok {
-		return name, nil
-	}
 	// The default profile of a CephCluster has the name of its namespace.
 	var list cephv1.CephBlockPoolList
 	if err := p.plugin.Client.List(ctx, &list, client.InNamespace(profile)); err != nil && !meta.IsNoMatchError(err) {
@@ -105,10 +93,7 @@ func (p pools) PoolName(ctx context.Context, profile string, pool int64) (string
 	}
 	for i := range list.Items {
 		if bp := &list.Items[i]; pool != 0 && int64(bp.Status.PoolID) == pool {
-			if bp.Spec.Name != "" {
-				return bp.Spec.Name, nil
-			}
-			return bp.Name, nil
+			return blocknames.Pool(bp), nil
 		}
 	}
 	return destinationserver.NoPools{}.PoolName(ctx, profile, pool)

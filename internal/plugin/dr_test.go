@@ -137,7 +137,7 @@ func TestDestinationInARadosNamespace(t *testing.T) {
 	w.create(config)
 	patch := client.MergeFrom(p.DeepCopy())
 	p.Status.PoolID = 2
-	err := errors.Join(w.Status().Patch(t.Context(), p, patch), w.plugin.Destination(t.Context(), w.where(), "0001-0006-tenant-0000000000000002-"+uuid, nil), w.Delete(t.Context(), config))
+	err := errors.Join(w.Status().Patch(t.Context(), p, patch), w.plugin.Destination(t.Context(), w.where(), "0001-0006-tenant-0000000000000002-"+uuid), w.Delete(t.Context(), config))
 	if out := w.out.String(); err != nil || !strings.Contains(out, "05-"+uuid) || strings.Contains(out, "06-"+uuid) {
 		t.Errorf("%v: %s", err, out)
 	}

@@ -362,24 +362,20 @@ func TestDestination(t *testing.T) {
 	if err := w.Status().Patch(t.Context(), pool, client.MergeFrom(before)); err != nil {
 		t.Fatal(err)
 	}
-	if err := w.plugin.Destination(t.Context(), w.where(), handle(w.ns, "2"), nil); err != nil {
+	if err := w.plugin.Destination(t.Context(), w.where(), handle(w.ns, "2")); err != nil {
 		t.Fatal(err)
 	}
 	if want := "0001-0004-west-0000000000000005-" + uuid; !strings.Contains(w.out.String(), want) || !strings.Contains(w.out.String(), `"replicapool" is mapped`) {
 		t.Errorf("the answer is without %s:\n%s", want, w.out.String())
 	}
 	w.out.Reset()
-	if err := w.plugin.Destination(t.Context(), w.where(), handle(w.ns, "7"), nil); err != nil || !strings.Contains(w.out.String(), "if it is any other") {
+	if err := w.plugin.Destination(t.Context(), w.where(), handle(w.ns, "7")); err != nil || !strings.Contains(w.out.String(), "if it is any other") {
 		t.Errorf("an unknown pool: %v\n%s", err, w.out.String())
 	}
-	w.out.Reset()
-	if err := w.plugin.Destination(t.Context(), w.where(), handle(w.ns, "7"), []string{w.ns + ":7=replicapool"}); err != nil || !strings.Contains(w.out.String(), "0001-0004-west-0000000000000005-"+uuid) {
-		t.Errorf("a pool named by the user: %v\n%s", err, w.out.String())
-	}
-	if err := w.plugin.Destination(t.Context(), w.where(), "my-volume", nil); err == nil || !strings.Contains(err.Error(), "spec.csi.volumeHandle") {
+	if err := w.plugin.Destination(t.Context(), w.where(), "my-volume"); err == nil || !strings.Contains(err.Error(), "spec.csi.volumeHandle") {
 		t.Errorf("no handle: %v", err)
 	}
-	if err := w.plugin.Destination(t.Context(), plugin.Target{Namespace: "default", Explicit: true}, handle(w.ns, "2"), nil); err == nil || !strings.Contains(err.Error(), "no CSI driver is installed") {
+	if err := w.plugin.Destination(t.Context(), plugin.Target{Namespace: "default", Explicit: true}, handle(w.ns, "2")); err == nil || !strings.Contains(err.Error(), "no CSI driver is installed") {
 		t.Errorf("no configuration: %v", err)
 	}
 }

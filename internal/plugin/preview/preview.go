@@ -43,9 +43,8 @@ type Object struct {
 
 // Options says how the manifests would be applied.
 type Options struct {
-	// ServerSide selects server-side apply as FieldManager, instead of kubectl's three-way merge.
-	ServerSide   bool
-	FieldManager string
+	// ServerSide selects kubectl's server-side apply instead of its three-way merge.
+	ServerSide bool
 }
 
 // Read decodes YAML or JSON documents and expands lists.
@@ -142,7 +141,7 @@ func apply(ctx context.Context, c client.Client, w plugin.Target, obj *unstructu
 	case err != nil:
 		return "created", c.Create(ctx, obj)
 	case opt.ServerSide:
-		err = c.Apply(ctx, client.ApplyConfigurationFromUnstructured(obj), client.FieldOwner(opt.FieldManager), client.ForceOwnership)
+		err = c.Apply(ctx, client.ApplyConfigurationFromUnstructured(obj), client.FieldOwner("kubectl"), client.ForceOwnership)
 	default:
 		err = merge(ctx, c, obj, live)
 	}
