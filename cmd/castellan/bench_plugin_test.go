@@ -44,7 +44,12 @@ func (r *scaleRig) plugin() {
 		slices.Sort(took)
 		fmt.Printf("  %s: %.2f s, median of 3 (%v)\n", name, took[1].Seconds(), result)
 	}
-	timed("status", func() any { r.must(p.Status(ctx, w, "")); return "ok" })
+	timed("status", func() any {
+		view, err := p.Status(ctx, w)
+		r.must(err)
+		r.must(view.Render(p.Out))
+		return "ok"
+	})
 	timed("health", func() any { return health.Run(ctx, p, benchCluster()).Summary })
 	c, err := p.Connect(ctx, benchNamespace)
 	r.must(err)

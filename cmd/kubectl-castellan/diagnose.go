@@ -25,8 +25,7 @@ func whileSlow(p *plugin.Plugin, line string) (done func() bool) {
 }
 
 func whyCmd(c *connection) *cobra.Command {
-	var format plugin.Format
-	return withOutput(&format, &cobra.Command{
+	return verb(c, &cobra.Command{
 		Use: "why KIND/NAME", Short: "Follow a problem to its root cause and say what to do", Args: cobra.RangeArgs(1, 2),
 		Example: `  kubectl castellan why cluster
   kubectl castellan why pvc/data -n shop
@@ -39,75 +38,50 @@ func whyCmd(c *connection) *cobra.Command {
 			}
 			return why.Complete(cmd.Context(), p, w, prefix), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 		},
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
-			defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
-			answer, err := why.Ask(ctx, p, w, strings.Join(args, "/"))
-			if err != nil {
-				return err
-			}
-			return format.Print(p.Out, answer, answer.Render)
-		}),
+	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (why.Answer, error) {
+		defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
+		return why.Ask(ctx, p, w, strings.Join(args, "/"))
 	})
 }
 
 func healthCmd(c *connection) *cobra.Command {
-	var format plugin.Format
-	var verbose bool
 	cmd := &cobra.Command{
 		Use: "health", Short: "Check Ceph, its pods and its nodes; exit with 2 if a check is critical or cannot be made", Args: cobra.NoArgs,
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) error {
-			defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
-			cluster, err := p.Cluster(ctx, w)
-			if err != nil {
-				return err
-			}
-			r := health.Run(ctx, p, cluster)
-			if err = format.Print(p.Out, r, func(out io.Writer) error { return r.Render(out, verbose) }); err == nil && r.Summary[health.Critical]+r.Summary[health.Error] > 0 {
-				return plugin.ExitCode(2)
-			}
-			return err
-		}),
 	}
-	cmd.Flags().BoolVar(&verbose, "verbose", false, "also list what was checked")
-	return withOutput(&format, cmd)
+	verbose := cmd.Flags().Bool("verbose", false, "also list what was checked")
+	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (r health.Report, _ error) {
+		defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
+		cluster, err := p.Cluster(ctx, w)
+		if err == nil {
+			r = health.Run(ctx, p, cluster)
+			r.Verbose = *verbose
+		}
+		return r, err
+	})
 }
 
 func planCmd(c *connection) *cobra.Command {
-	var format plugin.Format
-	var files []string
 	var opt preview.Options
 	cmd := &cobra.Command{
 		Use: "plan -f FILE", Short: "Show what applying manifests would do; exit with 2 if the operator would refuse them", Args: cobra.NoArgs,
 		Example: `  kubectl castellan plan -f cluster.yaml
   kubectl kustomize . | kubectl castellan plan -f -`,
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) error {
-			var objects []*unstructured.Unstructured
-			for _, file := range files {
-				more, err := readManifests(file, p.In)
-				if err != nil {
-					return fmt.Errorf("-f %s: %w", file, err)
-				}
-				objects = append(objects, more...)
-			}
-			defer whileSlow(p, "Waiting for the operator's planners")()
-			r, err := preview.Run(ctx, p, w, objects, opt)
-			if err == nil {
-				err = format.Print(p.Out, r, r.Render)
-			}
-			switch {
-			case err == nil && len(r.Failed) > 0:
-				return errors.New("the plan is incomplete")
-			case err == nil && len(r.Refused) > 0:
-				return plugin.ExitCode(2)
-			}
-			return err
-		}),
 	}
-	f := cmd.Flags()
-	f.StringSliceVarP(&files, "filename", "f", nil, "manifest file, or - for standard input; may be repeated")
-	f.BoolVar(&opt.ServerSide, "server-side", false, "merge as kubectl apply --server-side --force-conflicts does")
+	files := cmd.Flags().StringSliceP("filename", "f", nil, "manifest file, or - for standard input; may be repeated")
+	cmd.Flags().BoolVar(&opt.ServerSide, "server-side", false, "merge as kubectl apply --server-side --force-conflicts does")
 	_ = cmd.MarkFlagRequired("filename") // the flag exists
-	return withOutput(&format, cmd)
+	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (preview.Result, error) {
+		var objects []*unstructured.Unstructured
+		for _, file := range *files {
+			more, err := readManifests(file, p.In)
+			if err != nil {
+				return preview.Result{}, fmt.Errorf("-f %s: %w", file, err)
+			}
+			objects = append(objects, more...)
+		}
+		defer whileSlow(p, "Waiting for the operator's planners")()
+		return preview.Run(ctx, p, w, objects, opt)
+	})
 }
 
 func readManifests(file string, stdin io.Reader) ([]*unstructured.Unstructured, error) {
@@ -122,38 +96,34 @@ func readManifests(file string, stdin io.Reader) ([]*unstructured.Unstructured, 
 }
 
 func bundleCmd(c *connection) *cobra.Command {
-	var format plugin.Format
 	var opt bundle.Options
 	cmd := &cobra.Command{
 		Use: "support-bundle [FILE]", Short: "Collect objects, logs and Ceph's state in an archive, without secrets", Args: cobra.MaximumNArgs(1),
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
-			if opt.Tail < 0 || opt.Pods < 0 {
-				return errors.New("--tail and --pods must not be negative")
-			}
-			cluster, err := p.Cluster(ctx, w)
-			if err != nil {
-				return err
-			}
-			name := append(args, "castellan-"+cluster.Namespace+p.Now().UTC().Format("-20060102-150405")+".tar.gz")[0]
-			file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // the user names the file
-			if err != nil {
-				return err
-			}
-			summary, err := bundle.Write(ctx, p, cluster, file, opt)
-			if err = errors.Join(err, file.Close()); err != nil {
-				return errors.Join(err, os.Remove(name))
-			}
-			summary.File = name
-			return format.Print(p.Out, summary, func(out io.Writer) error {
-				if n := len(summary.Missing); n > 0 {
-					p.Progress("%d item(s) could not be collected; see summary.json. The first: %s", n, summary.Missing[0])
-				}
-				_, err := fmt.Fprintf(out, "Wrote %d files to %s. Secrets are removed; names and addresses are not.\n", summary.Files, name)
-				return err
-			})
-		}),
+		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault), // file names
 	}
 	cmd.Flags().Int64Var(&opt.Tail, "tail", 2000, "log lines per container")
 	cmd.Flags().IntVar(&opt.Pods, "pods", 20, "collect the logs of this many healthy, and as many troubled, pods of each type")
-	return withOutput(&format, cmd)
+	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (none bundle.Summary, _ error) {
+		if opt.Tail < 0 || opt.Pods < 0 {
+			return none, errors.New("--tail and --pods must not be negative")
+		}
+		cluster, err := p.Cluster(ctx, w)
+		if err != nil {
+			return none, err
+		}
+		name := append(args, "castellan-"+cluster.Namespace+p.Now().UTC().Format("-20060102-150405")+".tar.gz")[0]
+		file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // the user names the file
+		if err != nil {
+			return none, err
+		}
+		summary, err := bundle.Write(ctx, p, cluster, file, opt)
+		if err = errors.Join(err, file.Close()); err != nil {
+			return none, errors.Join(err, os.Remove(name))
+		}
+		if n := len(summary.Missing); n > 0 {
+			p.Progress("%d item(s) could not be collected; see summary.json. The first: %s", n, summary.Missing[0])
+		}
+		summary.File = name
+		return summary, nil
+	})
 }

@@ -13,13 +13,10 @@ import (
 
 func drCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "dr", Short: "Set up and inspect disaster recovery"}
-	var format plugin.Format
-	cmd.AddCommand(peerCmd(c), withOutput(&format, &cobra.Command{
+	health := &cobra.Command{
 		Use: "health", Short: "Show the link to the peer, the recovery point and the mappings; fail if there are problems", Args: cobra.NoArgs,
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) error {
-			return p.DRHealth(ctx, w, format)
-		}),
-	}), &cobra.Command{
+	}
+	cmd.AddCommand(peerCmd(c), verb(c, health, noArgs((*plugin.Plugin).DRHealth)), &cobra.Command{
 		Use: "stale-handles", Short: "List the PersistentVolumes that still need a ClientProfileMapping", Args: cobra.NoArgs,
 		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, _ plugin.Target, _ []string) error {
 			return p.StaleHandles(ctx)

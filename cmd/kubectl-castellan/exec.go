@@ -35,8 +35,9 @@ func (c podClient) exec(ctx context.Context, pod *corev1.Pod, container string, 
 	if s.Out == nil {
 		s.Out = io.Discard // the API server requires a stream
 	}
+	opt := &corev1.PodExecOptions{Container: container, Command: command, Stdin: s.In != nil, Stdout: true, Stderr: s.Err != nil}
 	url := c.core.RESTClient().Post().Namespace(pod.Namespace).Resource("pods").Name(pod.Name).SubResource("exec").
-		VersionedParams(&corev1.PodExecOptions{Container: container, Command: command, Stdin: s.In != nil, Stdout: true, Stderr: s.Err != nil}, scheme.ParameterCodec).URL()
+		VersionedParams(opt, scheme.ParameterCodec).URL()
 	websocket, err := remotecommand.NewWebSocketExecutor(c.cfg, http.MethodGet, url.String())
 	if err != nil {
 		return err

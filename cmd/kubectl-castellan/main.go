@@ -100,13 +100,6 @@ func rejectUnknown(cmd *cobra.Command) {
 	}
 }
 
-// withOutput adds the flag -o to cmd and returns cmd.
-func withOutput(format *plugin.Format, cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().VarP(format, "output", "o", "output format: text, json or yaml")
-	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"text", "json", "yaml"}, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
-	return cmd
-}
-
 // open creates the client without contacting the API server.
 func (c *connection) open(cmd *cobra.Command) (*plugin.Plugin, plugin.Target, error) {
 	config := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.rules, &c.overrides)
@@ -166,13 +159,8 @@ func (c *connection) runE(do run) func(*cobra.Command, []string) error {
 }
 
 func statusCmd(c *connection) *cobra.Command {
-	var format plugin.Format
-	return withOutput(&format, &cobra.Command{
-		Use: "status", Short: "Show cluster health, blockers, OSD replacements and why disks are unused", Args: cobra.NoArgs,
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) error {
-			return p.Status(ctx, w, format)
-		}),
-	})
+	cmd := &cobra.Command{Use: "status", Short: "Show cluster health, blockers, OSD replacements and why disks are unused", Args: cobra.NoArgs}
+	return verb(c, cmd, noArgs((*plugin.Plugin).Status))
 }
 
 func csiCmd(c *connection) *cobra.Command {
@@ -222,7 +210,8 @@ have their database on it are rebuilt, with their ids, on their existing data di
 				if err != nil {
 					return err
 				}
-				if request, err = p.SubmitMetadataSiblings(ctx, w, id, plugin.MetadataOptions{With: with, Loss: loss, Confirm: confirm}); err != nil {
+				opt := plugin.MetadataOptions{With: with, Loss: loss, Confirm: confirm}
+				if request, err = p.SubmitMetadataSiblings(ctx, w, id, opt); err != nil {
 					return err
 				}
 			}
@@ -237,26 +226,16 @@ have their database on it are rebuilt, with their ids, on their existing data di
 	cmd.Flags().StringVar(&with, "with", "", "the new disk, as /dev/disk/by-id/... (default: detect it)")
 	cmd.Flags().BoolVar(&metadata, "metadata", false, "replace the device that holds the OSD's database, with all OSDs on it")
 	cmd.Flags().BoolVar(&loss, "accept-loss", false, "with --metadata: if the device is dead, data stored only on it may be lost")
-	cmd.Flags().StringVar(&confirm, "confirm", "", "the confirmation of --accept-loss, yes-really-replace-metadata-of-osd-ID-accept-data-on-it-is-lost, for non-interactive use")
+	cmd.Flags().StringVar(&confirm, "confirm", "",
+		"the confirmation of --accept-loss, yes-really-replace-metadata-of-osd-ID-accept-data-on-it-is-lost, for non-interactive use")
 	watched(cmd, &watch)
-	cmd.AddCommand(replaceStatusCmd(c), cancelCmd(c), abandonCmd(c))
+	status := &cobra.Command{Use: "status", Short: "Show all replacements, removals and migrations", Args: cobra.NoArgs}
+	cmd.AddCommand(verb(c, status, noArgs((*plugin.Plugin).Replacements)), cancelCmd(c), abandonCmd(c))
 	return cmd
 }
 
 func watched(cmd *cobra.Command, watch *bool) {
 	cmd.Flags().BoolVarP(watch, "watch", "w", false, "show progress until the operation finishes")
-}
-
-func replaceStatusCmd(c *connection) *cobra.Command {
-	var format string
-	cmd := &cobra.Command{
-		Use: "status", Short: "Show all replacements, removals and migrations", Args: cobra.NoArgs,
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) error {
-			return p.Replacements(ctx, w, format)
-		}),
-	}
-	cmd.Flags().StringVarP(&format, "output", "o", "", "output format: json (default: a table)")
-	return cmd
 }
 
 func cancelCmd(c *connection) *cobra.Command {
@@ -296,7 +275,8 @@ undone, so it has to be confirmed.`,
 				if err != nil || r.Empty() {
 					return r, err
 				}
-				return r, p.Confirm(fmt.Sprintf("osd.%d will be permanently purged from Ceph; its disk cannot be replaced afterwards.", id), spec.AbandonConfirmation(id), confirm)
+				what := fmt.Sprintf("osd.%d will be permanently purged from Ceph; its disk cannot be replaced afterwards.", id)
+				return r, p.Confirm(what, spec.AbandonConfirmation(id), confirm)
 			})
 		}),
 	}

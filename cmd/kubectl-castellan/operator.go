@@ -14,10 +14,9 @@ import (
 
 func operatorCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "operator", Short: "Restart or configure the operator, or read its log"}
-	cmd.AddCommand(logsCmd(c), verb(c, &cobra.Command{Use: "restart", Short: "Restart the operator", Args: cobra.NoArgs},
-		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plugin.Outcome, error) {
-			return p.RestartOperator(ctx, w)
-		}), verb(c, &cobra.Command{Use: "set KEY VALUE", Short: "Change a setting, such as ROOK_LOG_LEVEL", Args: cobra.ExactArgs(2)},
+	restart := verb(c, &cobra.Command{Use: "restart", Short: "Restart the operator", Args: cobra.NoArgs}, noArgs((*plugin.Plugin).RestartOperator))
+	set := &cobra.Command{Use: "set KEY VALUE", Short: "Change a setting, such as ROOK_LOG_LEVEL", Args: cobra.ExactArgs(2)}
+	cmd.AddCommand(logsCmd(c), restart, verb(c, set,
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
 			return p.SetOperator(ctx, w, args[0], args[1])
 		}))
@@ -50,7 +49,8 @@ func logsCmd(c *connection) *cobra.Command {
 // rookCmd has the commands that Rook's plugin groups under this name.
 func rookCmd(c *connection) *cobra.Command {
 	status := verb(c, &cobra.Command{
-		Use: "status [all|RESOURCE]", Short: "Print the status of resources (default: cephclusters)", Args: cobra.MaximumNArgs(1), ValidArgsFunction: c.completeFirst(cephResources),
+		Use: "status [all|RESOURCE]", Short: "Print the status of resources (default: cephclusters)", Args: cobra.MaximumNArgs(1),
+		ValidArgsFunction: c.completeFirst(cephResources),
 	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Statuses, error) {
 		return p.Statuses(ctx, w, append(args, "cephclusters")[0])
 	})

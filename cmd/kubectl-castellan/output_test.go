@@ -3,7 +3,6 @@ package main
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
 
@@ -24,7 +23,7 @@ func TestNodesCannotControlTheTerminal(t *testing.T) {
 	const hostile = "é\x1b]52;c;aWQ=\a\u009b\x9b\u202e"
 	view := plugin.View{Cluster: &cephv1.CephCluster{}, Problems: []string{hostile},
 		Nodes: []plugin.NodeDevices{{Node: hostile + "\r\nforged", Devices: make([]wire.Device, 1)}}}
-	if err := plugin.RenderStatus(p.Out, view, time.Now()); err != nil {
+	if err := view.Render(p.Out); err != nil {
 		t.Fatal(err)
 	}
 	if got := out.String(); strings.Count(got, "é\ufffd]52;c;aWQ=\ufffd\ufffd\ufffd\ufffd") != 2 || strings.Contains(got, "\nforged") {

@@ -22,16 +22,18 @@ func monsCmd(c *connection) *cobra.Command {
 		}
 		return names, err
 	})
-	restore := verb(c, &cobra.Command{Use: "restore-quorum MON", Short: "Regain quorum from one surviving mon", Args: cobra.ExactArgs(1), ValidArgsFunction: complete},
-		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-			opt.Mon, opt.Confirm = strings.TrimPrefix(args[0], "mon."), orSkipped(opt.Confirm, repair.ConfirmRestore)
-			return repair.RecoverMons(ctx, p, w, opt)
-		})
-	rebuild := verb(c, &cobra.Command{Use: "rebuild [MON]", Short: "Rebuild the mons from the OSDs when all their stores are lost", Args: cobra.MaximumNArgs(1), ValidArgsFunction: complete},
-		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-			opt.Mon, opt.Rebuild = strings.TrimPrefix(append(args, "")[0], "mon."), true
-			return repair.RecoverMons(ctx, p, w, opt)
-		})
+	restore := verb(c, &cobra.Command{
+		Use: "restore-quorum MON", Short: "Regain quorum from one surviving mon", Args: cobra.ExactArgs(1), ValidArgsFunction: complete,
+	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+		opt.Mon, opt.Confirm = strings.TrimPrefix(args[0], "mon."), orSkipped(opt.Confirm, repair.ConfirmRestore)
+		return repair.RecoverMons(ctx, p, w, opt)
+	})
+	rebuild := verb(c, &cobra.Command{
+		Use: "rebuild [MON]", Short: "Rebuild the mons from the OSDs when all their stores are lost", Args: cobra.MaximumNArgs(1), ValidArgsFunction: complete,
+	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+		opt.Mon, opt.Rebuild = strings.TrimPrefix(append(args, "")[0], "mon."), true
+		return repair.RecoverMons(ctx, p, w, opt)
+	})
 	rebuild.Flags().StringVar(&opt.Node, "node", "", "hostname label of the node to move the mon to")
 	rebuild.Flags().IntSliceVar(&opt.Skip, "skip-osd", nil, "IDs of OSDs that are lost for good")
 	abort := verb(c, &cobra.Command{Use: "abort", Short: "Give up an unfinished repair and resume the operator", Args: cobra.NoArgs},

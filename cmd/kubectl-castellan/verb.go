@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"io"
 	"os"
 	"time"
 
@@ -12,10 +11,18 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
-type result interface{ Render(io.Writer) error }
+// producer is the body of a command that prints one result.
+type producer[R plugin.Result] func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (R, error)
+
+// noArgs adapts a method of plugin.Plugin that takes no arguments.
+func noArgs[R plugin.Result](method func(*plugin.Plugin, context.Context, plugin.Target) (R, error)) producer[R] {
+	return func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (R, error) {
+		return method(p, ctx, w)
+	}
+}
 
 // verb makes cmd print the result of do in the format of -o.
-func verb[R result](c *connection, cmd *cobra.Command, do func(context.Context, *plugin.Plugin, plugin.Target, []string) (R, error)) *cobra.Command {
+func verb[R plugin.Result](c *connection, cmd *cobra.Command, do producer[R]) *cobra.Command {
 	var format plugin.Format
 	if cmd.ValidArgsFunction == nil {
 		cmd.ValidArgsFunction = cobra.NoFileCompletions
@@ -26,9 +33,12 @@ func verb[R result](c *connection, cmd *cobra.Command, do func(context.Context, 
 		if err != nil {
 			return err
 		}
-		return format.Print(p.Out, r, r.Render)
+		return format.Print(p.Out, r)
 	})
-	return withOutput(&format, cmd)
+	cmd.Flags().VarP(&format, "output", "o", "output format: text, json or yaml")
+	formats := cobra.FixedCompletions([]string{"text", "json", "yaml"}, cobra.ShellCompDirectiveNoFileComp)
+	_ = cmd.RegisterFlagCompletionFunc("output", formats) // the flag exists
+	return cmd
 }
 
 // waiting adds the flag --timeout to a verb.

@@ -31,7 +31,7 @@ func listAllImages(ctx context.Context, p *plugin.Plugin, w plugin.Target, comma
 	if err != nil {
 		return true, err
 	}
-	return true, format.Print(p.Out, images, images.Render)
+	return true, format.Print(p.Out, images)
 }
 
 func flattenCmd(c *connection) *cobra.Command {
@@ -53,7 +53,9 @@ func flattenCmd(c *connection) *cobra.Command {
 }
 
 // cephfsVerb is verb with an open volume.CephFS.
-func cephfsVerb[R result](c *connection, scope *volume.Scope, cmd *cobra.Command, do func(context.Context, *volume.CephFS, []string) (R, error)) *cobra.Command {
+func cephfsVerb[R plugin.Result](
+	c *connection, scope *volume.Scope, cmd *cobra.Command, do func(context.Context, *volume.CephFS, []string) (R, error),
+) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&scope.Filesystem, "filesystem", "", "name of the filesystem (default: all)")
 	f.StringVar(&scope.Group, "svg", "csi", "name of the subvolume group")
@@ -112,9 +114,10 @@ func snapshotCmd(c *connection) *cobra.Command {
 		})
 	list.Flags().BoolVar(&orphaned, "orphaned", false, "list only orphaned snapshots")
 	cmd := &cobra.Command{Use: "cephfs-snap", Short: "Find and delete orphaned CephFS snapshots"}
-	cmd.AddCommand(list, confirmed(&confirm, cephfsVerb(c, &scope, &cobra.Command{Use: "delete SUBVOLUME SNAPSHOT", Short: "Delete an orphaned snapshot", Args: cobra.ExactArgs(2)},
-		func(ctx context.Context, fs *volume.CephFS, args []string) (plugin.Outcome, error) {
-			return fs.Delete(ctx, args[0], args[1], confirm)
-		})))
+	cmd.AddCommand(list, confirmed(&confirm, cephfsVerb(c, &scope, &cobra.Command{
+		Use: "delete SUBVOLUME SNAPSHOT", Short: "Delete an orphaned snapshot", Args: cobra.ExactArgs(2),
+	}, func(ctx context.Context, fs *volume.CephFS, args []string) (plugin.Outcome, error) {
+		return fs.Delete(ctx, args[0], args[1], confirm)
+	})))
 	return cmd
 }

@@ -52,14 +52,16 @@ func (s storage) clusterOf(profile string) string {
 	return ""
 }
 
-// drReport is the result of DRHealth.
-type drReport struct {
+// DRReport is the result of DRHealth.
+type DRReport struct {
 	Cluster     string        `json:"cluster"`
 	Healthy     bool          `json:"healthy"`
 	Mirrored    []drMirrored  `json:"mirrored,omitempty"`
 	Directories []drDirectory `json:"directories,omitempty"`
 	Mappings    []drMapping   `json:"mappings,omitempty"`
 	Problems    []drProblem   `json:"problems,omitempty"`
+
+	now time.Time
 }
 
 type drMirrored struct {
@@ -88,7 +90,7 @@ type drProblem struct {
 	Message string `json:"message"`
 }
 
-func (r *drReport) addProblems(name string, conditions []cephv1.Condition, types ...cephv1.ConditionType) {
+func (r *DRReport) addProblems(name string, conditions []cephv1.Condition, types ...cephv1.ConditionType) {
 	for _, c := range conditions {
 		if slices.Contains(types, c.Type) && c.Status != corev1.ConditionTrue {
 			r.Problems = append(r.Problems, drProblem{name, string(c.Reason), c.Message})
@@ -96,7 +98,7 @@ func (r *drReport) addProblems(name string, conditions []cephv1.Condition, types
 	}
 }
 
-func (r *drReport) add(name string, enabled bool, conditions []cephv1.Condition, info *cephv1.MirroringInfoSpec, status *cephv1.MirroringStatusSpec) {
+func (r *DRReport) add(name string, enabled bool, conditions []cephv1.Condition, info *cephv1.MirroringInfoSpec, status *cephv1.MirroringStatusSpec) {
 	ready := cephv1.FindCondition(conditions, names.ConditionMirroringReady)
 	if ready == nil {
 		if enabled {
@@ -115,22 +117,35 @@ func (r *drReport) add(name string, enabled bool, conditions []cephv1.Condition,
 	r.Mirrored = append(r.Mirrored, m)
 }
 
-func (r *drReport) addFilesystem(f *cephv1.CephFilesystem) {
+func (r *DRReport) addFilesystem(f *cephv1.CephFilesystem) {
 	r.addProblems("filesystem/"+f.Name, f.Status.Conditions, names.ConditionMirroringReady)
 	for _, d := range ptr.Deref(f.Status.MirroringStatus, cephv1.FilesystemMirroringInfoSpec{}).Directories {
 		r.Directories = append(r.Directories, drDirectory{f.Name, d})
 	}
 }
 
-func (r *drReport) render(out io.Writer, now time.Time) error {
+// Err returns an error if there are problems, or if nothing is mirrored.
+func (r *DRReport) Err() error {
+	switch {
+	case len(r.Problems) > 0:
+		return errors.New("mirroring is not healthy")
+	case len(r.Mirrored)+len(r.Directories) == 0:
+		return errors.New("nothing is mirrored")
+	}
+	return nil
+}
+
+// Render writes the report as tables.
+func (r *DRReport) Render(out io.Writer) error {
 	var mirrored, directories, mappings, problems [][]string
 	for _, m := range r.Mirrored {
 		synced, lag := "-", "-"
 		if at, err := time.Parse(time.RFC3339, m.Status.LastSyncedSnapshot); err == nil {
-			synced, lag = age(now, at)+" ago", (time.Duration(m.Status.LagSeconds) * time.Second).String()
+			synced, lag = age(r.now, at)+" ago", (time.Duration(m.Status.LagSeconds) * time.Second).String()
 		}
 		health := ptr.Deref(m.Status.Summary, cephv1.PoolMirroringStatusSummary{}).Health
-		mirrored = append(mirrored, []string{m.Name, dash(strings.Join(m.Peers, ",")), m.Link, dash(health), synced, lag, strconv.Itoa(m.Status.UnsyncedImages)})
+		peers, unsynced := strings.Join(m.Peers, ","), strconv.Itoa(m.Status.UnsyncedImages)
+		mirrored = append(mirrored, []string{m.Name, dash(peers), m.Link, dash(health), synced, lag, unsynced})
 	}
 	for _, d := range r.Directories {
 		lag := "-"
@@ -153,17 +168,17 @@ func (r *drReport) render(out io.Writer, now time.Time) error {
 		section(out, "Problems", []string{"NAME", "REASON", "MESSAGE"}, problems))
 }
 
-// DRHealth prints the mirroring of a cluster and its mappings. It returns an error if there are problems.
-func (p *Plugin) DRHealth(ctx context.Context, w Target, format Format) error {
+// DRHealth reads the mirroring of a cluster and its mappings.
+func (p *Plugin) DRHealth(ctx context.Context, w Target) (*DRReport, error) {
 	c, err := p.Cluster(ctx, w)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	s, err := p.storage(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	r := drReport{Cluster: c.Namespace + "/" + c.Name, Mappings: s.mappingRows(c.Namespace)}
+	r := &DRReport{Cluster: c.Namespace + "/" + c.Name, Mappings: s.mappingRows(c.Namespace), now: p.Now()}
 	for _, o := range s.pools.Items {
 		if o.Namespace == c.Namespace {
 			r.add("pool/"+o.Name, o.Spec.Mirroring.Enabled, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
@@ -179,15 +194,9 @@ func (p *Plugin) DRHealth(ctx context.Context, w Target, format Format) error {
 			r.addFilesystem(o)
 		}
 	}
-	r.addProblems("cluster/"+c.Name, c.Status.Conditions, "CSIPoolsMapped")
-	switch {
-	case len(r.Problems) > 0:
-		err = errors.New("mirroring is not healthy")
-	case len(r.Mirrored)+len(r.Directories) == 0:
-		err = errors.New("nothing is mirrored")
-	}
-	r.Healthy = err == nil
-	return cmp.Or(format.Print(p.Out, r, func(out io.Writer) error { return r.render(out, p.Now()) }), err)
+	r.addProblems("cluster/"+c.Name, c.Status.Conditions, names.ConditionCSIPoolsMapped)
+	r.Healthy = r.Err() == nil
+	return r, nil
 }
 
 func (s storage) mappingRows(cluster string) (rows []drMapping) {
@@ -232,7 +241,8 @@ func (p *Plugin) StaleHandles(ctx context.Context) error {
 			return false
 		}
 		claim := ptr.Deref(pv.Spec.ClaimRef, corev1.ObjectReference{})
-		rows = append(rows, []string{pv.Name, dash(path.Join(claim.Namespace, claim.Name)), cmp.Or(strings.Join(mappings, ","), "MISSING"), cmp.Or(local, "unknown")})
+		mapping := cmp.Or(strings.Join(mappings, ","), "MISSING")
+		rows = append(rows, []string{pv.Name, dash(path.Join(claim.Namespace, claim.Name)), mapping, cmp.Or(local, "unknown")})
 		return true
 	})
 	if err != nil {
@@ -263,11 +273,11 @@ func (s storage) staleHandle(pv *corev1.PersistentVolume) (mappings []string, lo
 		return nil, ""
 	}
 	block := v.Driver == volumes.RBD || v.Driver == volumes.NVMeoF
-	candidates := []string{v.ClusterID, h.ClusterID}
+	candidates, poolID := []string{v.ClusterID, h.ClusterID}, strconv.FormatInt(h.Pool, 10)
 	for _, o := range s.mappings.Items {
 		for _, m := range o.Spec.Mappings {
 			pair := []string{m.LocalClientProfile, m.RemoteClientProfile}
-			hasPool := slices.ContainsFunc(m.BlockPoolIdMapping, func(ids csiv1.BlockPoolIDPair) bool { return slices.Contains(ids, strconv.FormatInt(h.Pool, 10)) })
+			hasPool := slices.ContainsFunc(m.BlockPoolIdMapping, func(ids csiv1.BlockPoolIDPair) bool { return slices.Contains(ids, poolID) })
 			if slices.Contains(pair, h.ClusterID) && (block && hasPool || !block && s.clusterOf(h.ClusterID) == "") {
 				mappings, candidates = append(mappings, o.Namespace+"/"+o.Name), append(candidates, pair...)
 			}

@@ -62,7 +62,7 @@ func TestPeerAndHealth(t *testing.T) {
 	}
 	contains(t, peer(east, east, "p"), "same cluster")
 	contains(t, peer(east, west, "q"), "pool q", "not found")
-	if err := errors.Join(peer(east, west, "p"), peer(west, east, "p"), east.plugin.DRHealth(ctx, east.where(), "")); err != nil {
+	if err := errors.Join(peer(east, west, "p"), peer(west, east, "p"), show(east.plugin, "")(east.plugin.DRHealth(ctx, east.where()))); err != nil {
 		t.Fatal(err)
 	}
 	contains(t, peer(south, east, "p"), "another cluster")
@@ -80,9 +80,9 @@ func TestPeerAndHealth(t *testing.T) {
 		}
 	}
 	contains(t, &east.out, "pool p is paired", "until it has a CephRBDMirror", "pool/p - Ready -", "m ago 1m30s")
-	contains(t, south.plugin.DRHealth(ctx, south.where(), ""), "not healthy")
+	contains(t, show(south.plugin, "")(south.plugin.DRHealth(ctx, south.where())), "not healthy")
 	contains(t, &south.out, "pool/p PeerUnreachable no answer")
-	contains(t, south.plugin.DRHealth(ctx, south.where(), "json"), "not healthy")
+	contains(t, show(south.plugin, "json")(south.plugin.DRHealth(ctx, south.where())), "not healthy")
 	contains(t, &south.out, `"healthy": false`, `"lagSeconds": 90`, `"reason": "PeerUnreachable"`)
 }
 

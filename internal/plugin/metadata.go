@@ -7,9 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
@@ -85,25 +83,21 @@ func (p *Plugin) onMetadataDevice(ctx context.Context, w Target, id int) ([]OSD,
 	if err != nil {
 		return nil, err
 	}
-	named, err := p.osd(ctx, c.Namespace, c.Name, id)
+	named, err := p.existingOSD(ctx, c, id)
 	if err != nil {
 		return nil, err
 	}
-	if named.Deployment == nil {
-		return nil, p.absent(ctx, c.Namespace, id)
-	}
-	var list appsv1.DeploymentList
-	if err := p.Client.List(ctx, &list, client.InNamespace(c.Namespace), client.MatchingLabels{"app": spec.App}); err != nil {
-		return nil, Explain(err, "listing the OSDs in namespace "+c.Namespace)
+	deployments, err := p.osdDeployments(ctx, c.Namespace)
+	if err != nil {
+		return nil, err
 	}
 	mine, _ := reports.OnDeployment(named.Deployment)
 	request := check.Request{ID: id, Metadata: true, Record: &mine.OSD}
-	for i := range list.Items {
-		d := &list.Items[i]
+	for _, d := range deployments {
 		record, known := reports.OnDeployment(d)
 		// From the handover until the Deployment is rebuilt, its record is still that of the old OSD.
 		outdated := OSD{Deployment: d}.rebuilt() && ptr.Deref(d.Spec.Replicas, 1) == 0
-		if _, err := spec.IDOf(d); err == nil && known && !outdated && record.Host == mine.Host {
+		if known && !outdated && record.Host == mine.Host {
 			request.Others = append(request.Others, record.OSD)
 		}
 	}
@@ -113,7 +107,7 @@ func (p *Plugin) onMetadataDevice(ctx context.Context, w Target, id int) ([]OSD,
 		if other.ID == id || !set.Has(other.ID, other.UUID) {
 			continue
 		}
-		o, err := p.osd(ctx, c.Namespace, c.Name, other.ID)
+		o, err := p.osd(ctx, c, other.ID)
 		if err != nil {
 			return nil, err
 		}

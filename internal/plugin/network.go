@@ -21,20 +21,20 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// CheckNetwork has the operator repeat its network checks, and prints the results. It returns an
-// error if a check fails, if there is nothing to check, or if ctx ends first.
-func (p *Plugin) CheckNetwork(ctx context.Context, w Target, format Format) error {
+// CheckNetwork has the operator repeat its network checks, and returns the results. It is an error if
+// there is nothing to check, or if ctx ends first.
+func (p *Plugin) CheckNetwork(ctx context.Context, w Target) (report NetworkReport, _ error) {
 	cl, err := p.Cluster(ctx, w)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if cl.Spec.External.Enable {
-		return errors.New("the network of an external cluster is not checked")
+		return nil, errors.New("the network of an external cluster is not checked")
 	}
 	patch, request := client.MergeFrom(cl.DeepCopy()), p.Now().UTC().Format(time.RFC3339Nano)
 	metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.CheckNetworkAnnotation, request)
 	if err := p.Client.Patch(ctx, cl, patch); err != nil {
-		return Explain(err, "requesting the network check")
+		return nil, Explain(err, "requesting the network check")
 	}
 	var results network.Results
 	err = wait.PollUntilContextCancel(ctx, cmp.Or(p.PollInterval, time.Second), false, func(ctx context.Context) (bool, error) {
@@ -42,25 +42,20 @@ func (p *Plugin) CheckNetwork(ctx context.Context, w Target, format Format) erro
 		results = network.ResultsOf(cm)
 		return results.Completed == request, cmp.Or(err, p.Client.Get(ctx, client.ObjectKeyFromObject(cl), cl))
 	})
-	if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionNetworkReady); (err != nil || len(results.Checks) == 0) && c != nil && c.Status != corev1.ConditionTrue {
-		return errors.New(c.Message)
+	switch c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionNetworkReady); {
+	case err == nil && len(results.Checks) > 0:
+	case c != nil && c.Status != corev1.ConditionTrue:
+		return nil, errors.New(c.Message)
+	case err != nil:
+		return nil, Explain(err, "waiting for the results, which need a running operator and an OSD that is up")
+	default:
+		return nil, errors.New("nothing to check: spec.network selects no public network")
 	}
-	if err != nil {
-		return Explain(err, "waiting for the results, which need a running operator and an OSD that is up")
-	}
-	if len(results.Checks) == 0 {
-		return errors.New("nothing to check: spec.network selects no public network")
-	}
-	var report networkReport
-	var failure error
 	for _, name := range slices.Sorted(maps.Keys(results.Checks)) {
 		problem := results.Checks[name].Problem
-		if problem != "" {
-			failure = errors.New("the network check failed; see docs/guides/networking.md")
-		}
 		report = append(report, networkCheck{name, problem == "", problem})
 	}
-	return cmp.Or(format.Print(p.Out, report, report.render), failure)
+	return report, nil
 }
 
 type networkCheck struct {
@@ -69,9 +64,19 @@ type networkCheck struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-type networkReport []networkCheck
+// NetworkReport is the result of CheckNetwork.
+type NetworkReport []networkCheck
 
-func (r networkReport) render(out io.Writer) error {
+// Err returns an error if a check has failed.
+func (r NetworkReport) Err() error {
+	if slices.ContainsFunc(r, func(c networkCheck) bool { return !c.OK }) {
+		return errors.New("the network check failed; see docs/guides/networking.md")
+	}
+	return nil
+}
+
+// Render writes one line per check.
+func (r NetworkReport) Render(out io.Writer) error {
 	for _, c := range r {
 		line := "ok      " + c.Name
 		if !c.OK {
@@ -90,7 +95,7 @@ type NetworkConfig struct {
 }
 
 // Render writes the configuration as YAML.
-func (c NetworkConfig) Render(out io.Writer) error { return new(Format("yaml")).Print(out, c, nil) }
+func (c NetworkConfig) Render(out io.Writer) error { return PrintYAML(out, c) }
 
 // NetworkConfig returns what CheckNetwork would check.
 func (p *Plugin) NetworkConfig(ctx context.Context, w Target) (NetworkConfig, error) {

@@ -35,11 +35,11 @@ func TestCheckNetwork(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := &plugin.Plugin{Client: f.Client, Out: out, PollInterval: time.Millisecond, Now: func() time.Time { return time.Unix(0, 0) }}
-		err := p.CheckNetwork(ctx, plugin.Target{Namespace: childtest.Namespace}, "")
+		err := show(p, "")(p.CheckNetwork(ctx, plugin.Target{Namespace: childtest.Namespace}))
 		contains(t, fmt.Sprint(out, err), want)
 		if strings.HasPrefix(want, "FAILED") {
 			out.Reset()
-			contains(t, p.CheckNetwork(ctx, plugin.Target{Namespace: childtest.Namespace}, "json"), "failed")
+			contains(t, show(p, "json")(p.CheckNetwork(ctx, plugin.Target{Namespace: childtest.Namespace})), "failed")
 			contains(t, out, `[ { "name": "node a", "ok": false, "problem": "has no route" } ]`)
 		}
 	}

@@ -28,22 +28,35 @@ func (f *Format) Set(value string) error {
 	return nil
 }
 
-// Print writes v as JSON or YAML, or calls text.
-func (f *Format) Print(out io.Writer, v any, text func(io.Writer) error) error {
+// Result is what a command prints. If it also has a method Err, that decides whether the command fails.
+type Result interface{ Render(io.Writer) error }
+
+// Print writes r in the format. It then returns r's own error, if it has one.
+func (f *Format) Print(out io.Writer, r Result) (err error) {
 	switch *f {
 	case "json":
 		enc := json.NewEncoder(out)
 		enc.SetIndent("", "  ")
 		enc.SetEscapeHTML(false)
-		return enc.Encode(v)
+		err = enc.Encode(r)
 	case "yaml":
-		data, err := yaml.Marshal(v)
-		if err == nil {
-			_, err = out.Write(data)
-		}
-		return err
+		err = PrintYAML(out, r)
+	default:
+		err = r.Render(out)
 	}
-	return text(out)
+	if verdict, ok := r.(interface{ Err() error }); ok && err == nil {
+		return verdict.Err()
+	}
+	return err
+}
+
+// PrintYAML writes v as YAML.
+func PrintYAML(out io.Writer, v any) error {
+	data, err := yaml.Marshal(v)
+	if err == nil {
+		_, err = out.Write(data)
+	}
+	return err
 }
 
 // Progress writes a line to standard error.
@@ -67,14 +80,4 @@ func Done(format string, args ...any) Outcome { return Outcome{Message: fmt.Spri
 func (o Outcome) Render(out io.Writer) error {
 	_, err := fmt.Fprintln(out, strings.Join(append([]string{o.Message}, o.Notes...), "\n- "))
 	return err
-}
-
-// Table writes one row per item, below the space-separated column names in header.
-func Table[T any](out io.Writer, header string, items []T, row func(T) []string) error {
-	t := newTable(out)
-	t.row(strings.Fields(header)...)
-	for _, item := range items {
-		t.row(row(item)...)
-	}
-	return t.end()
 }

@@ -4,11 +4,12 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -16,13 +17,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -67,7 +68,8 @@ func (p *Plugin) Cluster(ctx context.Context, w Target) (*cephv1.CephCluster, er
 	}
 	if len(list.Items) == 0 && !w.Explicit {
 		if err := p.Client.List(ctx, &list); err != nil {
-			return nil, fmt.Errorf("there is no CephCluster in namespace %s, and other namespaces could not be listed: name the namespace with -n: %w", w.Namespace, err)
+			return nil, fmt.Errorf("there is no CephCluster in namespace %s, and other namespaces could not be listed: "+
+				"name the namespace with -n: %w", w.Namespace, err)
 		}
 	}
 	return choose(list.Items, w)
@@ -110,47 +112,58 @@ func Explain(err error, doing string) error {
 }
 
 // osd reads an OSD's replacement status and Deployment, which is nil if it does not exist.
-func (p *Plugin) osd(ctx context.Context, namespace, cluster string, id int) (OSD, error) {
-	o := OSD{ID: id}
-	var c cephv1.CephCluster
-	if err := p.Client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: cluster}, &c); err != nil {
-		return o, Explain(err, "reading the CephCluster "+namespace+"/"+cluster)
+func (p *Plugin) osd(ctx context.Context, cluster *cephv1.CephCluster, id int) (o OSD, err error) {
+	o.ID = id
+	c, key := &cephv1.CephCluster{}, client.ObjectKeyFromObject(cluster)
+	if err := p.Client.Get(ctx, key, c); err != nil {
+		return o, Explain(err, "reading the CephCluster "+key.String())
 	}
-	for i, r := range replacementsOf(&c) {
+	for _, r := range replacementsOf(c) {
 		if r.ID == id {
-			o.Replacement = &replacementsOf(&c)[i]
+			o.Replacement = &r
 		}
 	}
-	var d appsv1.Deployment
-	err := p.Client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: spec.Name(id)}, &d)
-	if apierrors.IsNotFound(err) {
-		return o, nil
+	if o.Deployment, err = kube.Lookup[appsv1.Deployment](ctx, p.Client, client.ObjectKey{Namespace: c.Namespace, Name: spec.Name(id)}); err != nil {
+		return o, Explain(err, fmt.Sprintf("reading the Deployment of osd.%d", id))
 	}
-	if err != nil {
-		return o, Explain(err, "reading the Deployment of "+fmt.Sprintf("osd.%d", id))
-	}
-	o.Deployment = &d
 	return o, nil
 }
 
-// absent returns a not-found error that lists the existing OSDs.
-func (p *Plugin) absent(ctx context.Context, namespace string, id int) error {
+// osdDeployments returns the OSDs' own Deployments by id.
+func (p *Plugin) osdDeployments(ctx context.Context, namespace string) (map[int]*appsv1.Deployment, error) {
 	var list appsv1.DeploymentList
 	if err := p.Client.List(ctx, &list, client.InNamespace(namespace), client.MatchingLabels{"app": spec.App}); err != nil {
-		return Explain(err, "listing the OSDs in namespace "+namespace)
+		return nil, Explain(err, "listing the OSDs in namespace "+namespace)
 	}
-	var ids []int
+	byID := map[int]*appsv1.Deployment{}
 	for i := range list.Items {
 		if id, err := spec.IDOf(&list.Items[i]); err == nil {
-			ids = append(ids, id)
+			byID[id] = &list.Items[i]
 		}
 	}
-	slices.Sort(ids)
-	known := "none"
-	if len(ids) > 0 {
-		known = strings.Join(strings.Fields(strings.Trim(fmt.Sprint(ids), "[]")), ", ")
+	return byID, nil
+}
+
+// existingOSD is osd, but fails with a list of the OSDs if there is no Deployment.
+func (p *Plugin) existingOSD(ctx context.Context, c *cephv1.CephCluster, id int) (OSD, error) {
+	o, err := p.osd(ctx, c, id)
+	if err != nil || o.Deployment != nil {
+		return o, err
 	}
-	return fmt.Errorf("there is no osd.%d in namespace %s (no Deployment %s); OSDs there: %s", id, namespace, spec.Name(id), known)
+	all, err := p.osdDeployments(ctx, c.Namespace)
+	if err != nil {
+		return o, err
+	}
+	known := cmp.Or(joinIDs(slices.Sorted(maps.Keys(all)), ", "), "none")
+	return o, fmt.Errorf("there is no osd.%d in namespace %s (no Deployment %s); OSDs there: %s", id, c.Namespace, spec.Name(id), known)
+}
+
+func joinIDs(ids []int, separator string) string {
+	var texts []string
+	for _, id := range ids {
+		texts = append(texts, strconv.Itoa(id))
+	}
+	return strings.Join(texts, separator)
 }
 
 // tries limits the attempts after update conflicts.
@@ -164,12 +177,9 @@ func (p *Plugin) Submit(ctx context.Context, w Target, id int, request func(OSD)
 		return nil, err
 	}
 	for try := 1; ; try++ {
-		o, err := p.osd(ctx, c.Namespace, c.Name, id)
+		o, err := p.existingOSD(ctx, c, id)
 		if err != nil {
 			return nil, err
-		}
-		if o.Deployment == nil {
-			return nil, p.absent(ctx, c.Namespace, id)
 		}
 		r, err := request(o)
 		if err != nil {
@@ -229,7 +239,7 @@ func (p *Plugin) Follow(ctx context.Context, c *cephv1.CephCluster, id int, subm
 	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
 	defer tick.Stop()
 	for {
-		o, err := p.osd(ctx, c.Namespace, c.Name, id)
+		o, err := p.osd(ctx, c, id)
 		if err != nil && ctx.Err() == nil {
 			// The replacement continues during an API server outage, so keep polling.
 			err = s.show(Progress{Line: fmt.Sprintf("osd.%d  status unavailable: %v", id, err), Key: "unseen"})
@@ -260,41 +270,24 @@ func (p *Plugin) Follow(ctx context.Context, c *cephv1.CephCluster, id int, subm
 	}
 }
 
-// Replacements prints a cluster's replacements as a table or, for format "json", as the
-// status.storage.replacements array ([] if empty).
-func (p *Plugin) Replacements(ctx context.Context, w Target, format string) error {
-	if format != "" && format != "json" {
-		return fmt.Errorf("-o %s: only json is supported; omit -o for a table", format)
-	}
+// Replacements reads a cluster's replacements, removals and migrations.
+func (p *Plugin) Replacements(ctx context.Context, w Target) (Replacements, error) {
 	c, err := p.Cluster(ctx, w)
-	if err != nil {
-		return err
-	}
-	list := replacementsOf(c)
-	if format == "json" {
-		enc := json.NewEncoder(p.Out)
-		enc.SetIndent("", "  ")
-		return enc.Encode(append([]cephv1.OSDReplacement{}, list...))
-	}
-	if len(list) == 0 {
-		_, err := fmt.Fprintf(p.Out, "no OSD of %s/%s is being replaced\n", c.Namespace, c.Name)
-		return err
-	}
-	return RenderReplacements(p.Out, list, p.Now(), "")
+	return Replacements{c, p.Now()}, err
 }
 
-// Status prints a cluster's health, its blockers, and why disks are unused.
-func (p *Plugin) Status(ctx context.Context, w Target, format Format) error {
+// Status reads a cluster's health, its blockers, and why disks are unused.
+func (p *Plugin) Status(ctx context.Context, w Target) (View, error) {
 	c, err := p.Cluster(ctx, w)
 	if err != nil {
-		return err
+		return View{}, err
 	}
-	v := View{Cluster: c}
-	maps, err := reports.StatusMaps(ctx, p.Client, c.Namespace)
+	v := View{Cluster: c, Now: p.Now()}
+	statusMaps, err := reports.StatusMaps(ctx, p.Client, c.Namespace)
 	if err != nil {
 		v.Problems = append(v.Problems, err.Error())
 	}
-	for _, cm := range maps {
+	for _, cm := range statusMaps {
 		devices, err := reports.Devices(cm)
 		if err != nil {
 			v.Problems = append(v.Problems, err.Error())
@@ -311,5 +304,5 @@ func (p *Plugin) Status(ctx context.Context, w Target, format Format) error {
 	}
 	v.Drivers = drivers.Items
 	c.ManagedFields = nil
-	return format.Print(p.Out, v, func(out io.Writer) error { return RenderStatus(out, v, p.Now()) })
+	return v, nil
 }

@@ -290,7 +290,7 @@ func view() View {
 		}},
 	}
 	return View{
-		Cluster: c,
+		Cluster: c, Now: now,
 		Nodes: []NodeDevices{
 			{Node: "worker-1", Devices: []wire.Device{
 				{Path: "/dev/sda", Type: "disk", Size: 240 << 30, Reason: "Mounted", Message: "mounted at /"},
@@ -309,12 +309,13 @@ func view() View {
 
 func TestRenderStatus(t *testing.T) {
 	var b bytes.Buffer
-	if err := RenderStatus(&b, view(), now); err != nil {
+	if err := view().Render(&b); err != nil {
 		t.Fatal(err)
 	}
 	golden(t, "status.txt", b.String())
 	b.Reset()
-	if err := RenderStatus(&b, View{Cluster: &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "new", Namespace: "ns"}}}, now); err != nil {
+	fresh := View{Cluster: &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "new", Namespace: "ns"}}, Now: now}
+	if err := fresh.Render(&b); err != nil {
 		t.Fatal(err)
 	}
 	golden(t, "status-new.txt", b.String())
@@ -324,7 +325,7 @@ func TestRenderStatus(t *testing.T) {
 func TestRenderFails(t *testing.T) {
 	for n := range 12 {
 		w := &failing{left: n}
-		if err := RenderStatus(w, view(), now); !errors.Is(err, errFull) {
+		if err := view().Render(w); !errors.Is(err, errFull) {
 			t.Errorf("after %d writes: %v", n, err)
 		}
 	}

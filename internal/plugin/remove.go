@@ -6,15 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
@@ -53,7 +51,8 @@ func cancelRemoval(o OSD) (Request, error) {
 	if !o.hasAnnotation(names.RemoveAnnotation) {
 		return Request{Message: fmt.Sprintf("osd.%d: no removal is requested", o.ID)}, nil
 	}
-	return Request{Remove: []string{names.RemoveAnnotation}, Message: fmt.Sprintf("osd.%d: cancellation requested; it has no effect if the OSD is already purged", o.ID)}, nil
+	message := fmt.Sprintf("osd.%d: cancellation requested; it has no effect if the OSD is already purged", o.ID)
+	return Request{Remove: []string{names.RemoveAnnotation}, Message: message}, nil
 }
 
 // Removal selects OSDs to remove.
@@ -96,26 +95,21 @@ func (p *Plugin) Remove(ctx context.Context, w Target, r Removal) error {
 		}
 		return req, err
 	}
-	var ids []string
 	var submitted Request
 	for _, id := range r.IDs {
-		o, err := p.osd(ctx, c.Namespace, c.Name, id)
+		o, err := p.existingOSD(ctx, c, id)
 		if err != nil {
 			return err
-		}
-		if o.Deployment == nil {
-			return p.absent(ctx, c.Namespace, id)
 		}
 		if submitted, err = request(o); err != nil {
 			return err
 		}
-		ids = append(ids, strconv.Itoa(id))
 	}
-	if word := "yes-really-remove-osd-" + strings.Join(ids, ","); !r.Cancel {
+	if word := "yes-really-remove-osd-" + joinIDs(r.IDs, ","); !r.Cancel {
 		if r.Host != "" {
 			word = spec.NodeConfirmation(r.Host)
 		}
-		if err := p.Confirm("osd."+strings.Join(ids, ", osd.")+" will be drained and permanently purged", word, r.Confirm); err != nil {
+		if err := p.Confirm("osd."+joinIDs(r.IDs, ", osd.")+" will be drained and permanently purged", word, r.Confirm); err != nil {
 			return err
 		}
 	}
@@ -145,32 +139,24 @@ func (p *Plugin) RemoveStopped(ctx context.Context, w Target, r Removal) (Outcom
 	if err := cmp.Or(progress.Remove(ctx, w, r), ctx.Err()); err != nil {
 		return Outcome{}, err
 	}
-	var names []string
 	for _, id := range r.IDs {
-		if o, err := p.osd(ctx, c.Namespace, c.Name, id); err != nil || o.Deployment != nil {
+		if o, err := p.osd(ctx, c, id); err != nil || o.Deployment != nil {
 			return Outcome{}, cmp.Or(err, fmt.Errorf("osd.%d exists: its removal was cancelled, or a new OSD has taken its id", id))
 		}
-		names = append(names, "osd."+strconv.Itoa(id))
 	}
-	return Done("%s: removed", strings.Join(names, ", ")), nil
+	return Done("osd.%s: removed", joinIDs(r.IDs, ", osd.")), nil
 }
 
 // onHost returns the sorted ids of a node's OSDs. Having none is an error.
 func (p *Plugin) onHost(ctx context.Context, namespace, host string) ([]int, error) {
-	var list appsv1.DeploymentList
-	if err := p.Client.List(ctx, &list, client.InNamespace(namespace), client.MatchingLabels{"app": spec.App}); err != nil {
-		return nil, Explain(err, "listing the OSDs in namespace "+namespace)
+	all, err := p.osdDeployments(ctx, namespace)
+	if err != nil {
+		return nil, err
 	}
-	var ids []int
-	for i := range list.Items {
-		if id, err := spec.IDOf(&list.Items[i]); err == nil && spec.HostOf(&list.Items[i]) == host {
-			ids = append(ids, id)
-		}
-	}
+	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(id int) bool { return spec.HostOf(all[id]) != host })
 	if len(ids) == 0 {
 		return nil, fmt.Errorf("no OSD in namespace %s is on a node with the label kubernetes.io/hostname=%s", namespace, host)
 	}
-	slices.Sort(ids)
 	return ids, nil
 }
 
@@ -223,7 +209,8 @@ func (p *Plugin) purgeStep(ctx context.Context, namespace string, id int, preser
 		return "skipped because its removal was cancelled", true, nil
 	case requested && o.hasAnnotation(names.ReplaceRefusedAnnotation):
 		// Withdraw the request, which would otherwise take effect after the Job has failed.
-		return "", true, cmp.Or(p.patch(ctx, d, Request{Remove: []string{names.RemoveAnnotation}}), errors.New("refused: "+o.annotation(names.ReplaceRefusedAnnotation)))
+		err := p.patch(ctx, d, Request{Remove: []string{names.RemoveAnnotation}})
+		return "", true, cmp.Or(err, errors.New("refused: "+o.annotation(names.ReplaceRefusedAnnotation)))
 	case requested:
 		return "", false, nil
 	case d.Status.ReadyReplicas > 0:

@@ -2,6 +2,7 @@ package plugin
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -27,6 +28,8 @@ type View struct {
 	Drivers []csiv1.Driver      `json:"drivers"`
 	// Problems are read errors.
 	Problems []string `json:"problems,omitempty"`
+	// Now is the time that ages refer to.
+	Now time.Time `json:"-"`
 }
 
 // NodeDevices lists the disks that a node has reported.
@@ -35,82 +38,53 @@ type NodeDevices struct {
 	Devices []wire.Device `json:"devices"`
 }
 
-// table writes rows with aligned columns.
-type table struct {
-	w   *tabwriter.Writer
-	err error
-}
+// Table writes rows with aligned columns.
+func Table(out io.Writer, rows ...[]string) error { return table(out, "", rows) }
 
-func newTable(out io.Writer) *table { return &table{w: tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)} }
-
-func (t *table) row(cells ...string) {
-	cells = slices.Clone(cells)
-	for i := range cells {
-		cells[i] = OneLine(cells[i])
+func table(out io.Writer, indent string, rows [][]string) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		cells := slices.Clone(row)
+		for i := range cells {
+			cells[i] = OneLine(cells[i])
+		}
+		if _, err := fmt.Fprintln(w, indent+strings.TrimRight(strings.Join(cells, "\t"), "\t")); err != nil {
+			return err
+		}
 	}
-	if t.err == nil {
-		_, t.err = fmt.Fprintln(t.w, strings.TrimRight(strings.Join(cells, "\t"), "\t"))
-	}
+	return w.Flush()
 }
-
-func (t *table) end() error { return cmp.Or(t.err, t.w.Flush()) }
 
 // section writes a heading and a table below it, if there are rows.
 func section(out io.Writer, heading string, header []string, rows [][]string) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	if _, err := fmt.Fprintf(out, "\n%s\n", heading); err != nil {
-		return err
-	}
-	t := newTable(out)
-	t.row(indent(header)...)
-	for _, r := range rows {
-		t.row(indent(r)...)
-	}
-	return t.end()
+	_, err := fmt.Fprintf(out, "\n%s\n", heading)
+	return cmp.Or(err, table(out, "  ", slices.Insert(rows, 0, header)))
 }
 
-func indent(cells []string) []string {
-	out := slices.Clone(cells)
-	out[0] = "  " + out[0]
-	return out
-}
-
-// RenderStatus writes a human-readable cluster status.
-func RenderStatus(out io.Writer, v View, now time.Time) error {
-	if err := renderCluster(out, v.Cluster, now); err != nil {
-		return err
-	}
-	steps := []func() error{
-		func() error {
-			return section(out, "Blocked by", []string{"SUBJECT", "SINCE", "REASON", "MESSAGE"}, blockedRows(v.Cluster, now))
-		},
-		func() error { return RenderReplacements(out, replacementsOf(v.Cluster), now, "\nReplacements") },
-		func() error {
-			return section(out, "Disks", []string{"NODE", "DEVICE", "SIZE", "TYPE", "USED", "REASON", "WHY"}, deviceRows(v.Nodes))
-		},
-		func() error {
-			return section(out, "CSI drivers", []string{"NAME", "PHASE", "CONTROLLER", "NODES", "MESSAGE"}, driverRows(v.Drivers))
-		},
-	}
-	for _, step := range steps {
-		if err := step(); err != nil {
-			return err
-		}
-	}
+// Render writes the status for people.
+func (v View) Render(out io.Writer) error {
+	err := cmp.Or(
+		Table(out, clusterRows(v.Cluster, v.Now)...),
+		section(out, "Blocked by", []string{"SUBJECT", "SINCE", "REASON", "MESSAGE"}, blockedRows(v.Cluster, v.Now)),
+		section(out, "Replacements", replacementHeader(), replacementRows(v.Cluster, v.Now)),
+		section(out, "Disks", []string{"NODE", "DEVICE", "SIZE", "TYPE", "USED", "REASON", "WHY"}, deviceRows(v.Nodes)),
+		section(out, "CSI drivers", []string{"NAME", "PHASE", "CONTROLLER", "NODES", "MESSAGE"}, driverRows(v.Drivers)),
+	)
 	for _, p := range v.Problems {
-		if _, err := fmt.Fprintf(out, "\nnot shown: %s\n", p); err != nil {
-			return err
+		if err == nil {
+			_, err = fmt.Fprintf(out, "\nnot shown: %s\n", p)
 		}
 	}
-	return nil
+	return err
 }
 
-func renderCluster(out io.Writer, c *cephv1.CephCluster, now time.Time) error {
+func clusterRows(c *cephv1.CephCluster, now time.Time) (rows [][]string) {
 	s := c.Status
-	t := newTable(out)
-	t.row("Cluster", c.Namespace+"/"+c.Name)
+	row := func(name, value string) { rows = append(rows, []string{name, value}) }
+	row("Cluster", c.Namespace+"/"+c.Name)
 	phase := cmp.Or(string(s.Phase), "not reconciled yet: is the operator running?")
 	if s.Message != "" {
 		phase += ": " + s.Message
@@ -118,33 +92,33 @@ func renderCluster(out io.Writer, c *cephv1.CephCluster, now time.Time) error {
 	if s.ObservedGeneration != 0 && s.ObservedGeneration < c.Generation {
 		phase += " (the newest spec is not in effect yet)"
 	}
-	t.row("Phase", phase)
+	row("Phase", phase)
 	if h := s.CephStatus; h != nil {
 		health := h.Health
 		if at, err := time.Parse(time.RFC3339, h.LastChecked); err == nil {
 			health += fmt.Sprintf(" (checked %s ago)", age(now, at))
 		}
-		t.row("Health", health)
+		row("Health", health)
 		for _, code := range slices.Sorted(maps.Keys(h.Details)) {
-			t.row("", code+": "+h.Details[code].Message)
+			row("", code+": "+h.Details[code].Message)
 		}
 		if cap := h.Capacity; cap.TotalBytes > 0 {
-			t.row("Capacity", fmt.Sprintf("%s of %s used, %s free", Size(cap.UsedBytes), Size(cap.TotalBytes), Size(cap.AvailableBytes)))
+			row("Capacity", fmt.Sprintf("%s of %s used, %s free", Size(cap.UsedBytes), Size(cap.TotalBytes), Size(cap.AvailableBytes)))
 		}
 	}
 	if s.CephVersion != nil {
-		t.row("Ceph", strings.TrimSpace(s.CephVersion.Version+" "+s.CephVersion.Image))
+		row("Ceph", strings.TrimSpace(s.CephVersion.Version+" "+s.CephVersion.Image))
 	}
 	if s.Mon != nil {
-		t.row("Mons", fmt.Sprintf("%d of %d in quorum", s.Mon.InQuorum, s.Mon.Wanted))
+		row("Mons", fmt.Sprintf("%d of %d in quorum", s.Mon.InQuorum, s.Mon.Wanted))
 	}
 	if s.OSD != nil {
-		t.row("OSDs", fmt.Sprintf("%d up, %d in, of %d", s.OSD.Up, s.OSD.In, s.OSD.Total))
+		row("OSDs", fmt.Sprintf("%d up, %d in, of %d", s.OSD.Up, s.OSD.In, s.OSD.Total))
 	}
 	if c := cephv1.FindCondition(s.Conditions, names.ConditionDisruptionBudgetIdle); c != nil && c.Status == corev1.ConditionFalse {
-		t.row("Disruptions", c.Message)
+		row("Disruptions", c.Message)
 	}
-	return t.end()
+	return rows
 }
 
 func blockedRows(c *cephv1.CephCluster, now time.Time) [][]string {
@@ -162,26 +136,38 @@ func replacementsOf(c *cephv1.CephCluster) []cephv1.OSDReplacement {
 	return c.Status.CephStorage.Replacements
 }
 
-// RenderReplacements writes a table of replacements with an optional heading.
-func RenderReplacements(out io.Writer, list []cephv1.OSDReplacement, now time.Time, heading string) error {
-	if len(list) == 0 {
-		return nil
+// Replacements is the result of "osd replace status". Its JSON form is status.storage.replacements.
+type Replacements struct {
+	cluster *cephv1.CephCluster
+	now     time.Time
+}
+
+// MarshalJSON implements json.Marshaler. It never returns null.
+func (r Replacements) MarshalJSON() ([]byte, error) {
+	return json.Marshal(append([]cephv1.OSDReplacement{}, replacementsOf(r.cluster)...))
+}
+
+// Render writes a table.
+func (r Replacements) Render(out io.Writer) error {
+	rows := replacementRows(r.cluster, r.now)
+	if len(rows) == 0 {
+		_, err := fmt.Fprintf(out, "no OSD of %s/%s is being replaced\n", r.cluster.Namespace, r.cluster.Name)
+		return err
 	}
-	pad := ""
-	if heading != "" {
-		if _, err := fmt.Fprintln(out, heading); err != nil {
-			return err
-		}
-		pad = "  "
+	return Table(out, slices.Insert(rows, 0, replacementHeader())...)
+}
+
+func replacementHeader() []string {
+	return []string{"OSD", "NODE", "PHASE", "SINCE", "PROGRESS", "DISK", "WAITING FOR"}
+}
+
+func replacementRows(c *cephv1.CephCluster, now time.Time) (rows [][]string) {
+	byID := func(a, b cephv1.OSDReplacement) int { return cmp.Compare(a.ID, b.ID) }
+	for _, r := range slices.SortedFunc(slices.Values(replacementsOf(c)), byID) {
+		name := fmt.Sprintf("osd.%d", r.ID)
+		rows = append(rows, []string{name, dash(r.Node), phaseText(r), since(now, r.Since), dash(r.Progress), dash(disk(r.Disk)), r.WaitingFor})
 	}
-	list = slices.Clone(list)
-	slices.SortFunc(list, func(a, b cephv1.OSDReplacement) int { return cmp.Compare(a.ID, b.ID) })
-	t := newTable(out)
-	t.row(pad+"OSD", "NODE", "PHASE", "SINCE", "PROGRESS", "DISK", "WAITING FOR")
-	for _, r := range list {
-		t.row(fmt.Sprintf("%sosd.%d", pad, r.ID), dash(r.Node), phaseText(r), since(now, r.Since), dash(r.Progress), dash(disk(r.Disk)), r.WaitingFor)
-	}
-	return t.end()
+	return rows
 }
 
 // disk names a disk so that it can be found in a chassis.
@@ -219,7 +205,8 @@ func deviceRows(nodes []NodeDevices) [][]string {
 func driverRows(list []csiv1.Driver) [][]string {
 	var rows [][]string
 	for _, d := range list {
-		rows = append(rows, []string{d.Namespace + "/" + d.Name, dash(d.Status.Phase), count(d.Status.ControllerPlugin), count(d.Status.NodePlugin), d.Status.Message})
+		s := d.Status
+		rows = append(rows, []string{d.Namespace + "/" + d.Name, dash(s.Phase), count(s.ControllerPlugin), count(s.NodePlugin), s.Message})
 	}
 	return rows
 }

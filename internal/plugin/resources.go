@@ -58,7 +58,7 @@ func (p *Plugin) Objects(ctx context.Context, namespace string, kinds ...schema.
 type Statuses []map[string]any
 
 // Render writes the statuses as YAML.
-func (s Statuses) Render(out io.Writer) error { return new(Format("yaml")).Print(out, s, nil) }
+func (s Statuses) Render(out io.Writer) error { return PrintYAML(out, s) }
 
 // Statuses reads the resources of one of CephKinds, or of "all". Finding none is an error.
 func (p *Plugin) Statuses(ctx context.Context, w Target, resource string) (s Statuses, _ error) {

@@ -123,6 +123,16 @@ func (w *world) ask(request func(plugin.OSD) (plugin.Request, error)) error {
 	return err
 }
 
+// show returns a function that prints a command's result as the command line does.
+func show(p *plugin.Plugin, format plugin.Format) func(plugin.Result, error) error {
+	return func(r plugin.Result, err error) error {
+		if err != nil {
+			return err
+		}
+		return format.Print(p.Out, r)
+	}
+}
+
 func replace(with string) func(plugin.OSD) (plugin.Request, error) {
 	return func(o plugin.OSD) (plugin.Request, error) { return plugin.RequestReplace(o, with) }
 }
@@ -320,7 +330,7 @@ func TestStatus(t *testing.T) {
 		Data:       map[string]string{"devices": string(devices)},
 	})
 	w.report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementDraining, Progress: "1%"})
-	if err := w.plugin.Status(t.Context(), w.where(), ""); err != nil {
+	if err := show(w.plugin, "")(w.plugin.Status(t.Context(), w.where())); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{w.ns + "/rook-ceph", "is the operator running?", "osd.5", "Draining", "worker-1", "/dev/sdb", "1 TiB", "HasData", "it has an ext4 file system"} {
@@ -329,16 +339,14 @@ func TestStatus(t *testing.T) {
 		}
 	}
 	w.out.Reset()
-	if err := w.plugin.Replacements(t.Context(), w.where(), ""); err != nil || !strings.Contains(w.out.String(), "osd.5") {
+	if err := show(w.plugin, "")(w.plugin.Replacements(t.Context(), w.where())); err != nil || !strings.Contains(w.out.String(), "osd.5") {
 		t.Errorf("%v: %s", err, w.out.String())
 	}
 	w.out.Reset()
 	var list []cephv1.OSDReplacement
-	if err := errors.Join(w.plugin.Replacements(t.Context(), w.where(), "json"), json.Unmarshal(w.out.Bytes(), &list)); err != nil || len(list) != 1 || list[0].ID != 5 || list[0].Phase != cephv1.OSDReplacementDraining {
+	err = errors.Join(show(w.plugin, "json")(w.plugin.Replacements(t.Context(), w.where())), json.Unmarshal(w.out.Bytes(), &list))
+	if err != nil || len(list) != 1 || list[0].ID != 5 || list[0].Phase != cephv1.OSDReplacementDraining {
 		t.Errorf("%v: %s", err, w.out.String())
-	}
-	if err := w.plugin.Replacements(t.Context(), w.where(), "yaml"); err == nil {
-		t.Error("-o yaml is taken")
 	}
 }
 

@@ -55,6 +55,12 @@ type Summary struct {
 	Missing []string `json:"missing"`
 }
 
+// Render writes one line.
+func (s Summary) Render(out io.Writer) error {
+	_, err := fmt.Fprintf(out, "Wrote %d files to %s. Secrets are removed; names and addresses are not.\n", s.Files, s.File)
+	return err
+}
+
 type collector struct {
 	*plugin.Plugin
 	redactor

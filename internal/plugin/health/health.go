@@ -57,6 +57,8 @@ type Report struct {
 	Checks    []Check   `json:"checks"`
 	// Summary counts the checks by result, and all of them as "total".
 	Summary map[string]int `json:"summary"`
+	// Verbose makes Render also list what was checked.
+	Verbose bool `json:"-"`
 }
 
 // Check is one result. Details are what is wrong, and Items what was looked at.
@@ -229,8 +231,16 @@ func nodesReady(nodes []corev1.Node, pods []corev1.Pod) Check {
 	return result(critical, len(problems) > 0, "%d of %d ready and without pressure", len(nodes)-len(problems), len(nodes)).with(problems, nil)
 }
 
+// Err returns the exit code 2 if a check is critical or could not be made.
+func (r Report) Err() error {
+	if r.Summary[Critical]+r.Summary[Error] > 0 {
+		return plugin.ExitCode(2)
+	}
+	return nil
+}
+
 // Render writes the checks by category, and a summary.
-func (r Report) Render(out io.Writer, verbose bool) error {
+func (r Report) Render(out io.Writer) error {
 	var b strings.Builder
 	for i, c := range r.Checks {
 		if i == 0 || c.Category != r.Checks[i-1].Category {
@@ -238,7 +248,7 @@ func (r Report) Render(out io.Writer, verbose bool) error {
 		}
 		fmt.Fprintf(&b, "  %-9s %-17s %s\n", c.Status, c.Name, plugin.OneLine(c.Message))
 		lines := c.Details
-		if verbose {
+		if r.Verbose {
 			lines = slices.Concat(lines, c.Items)
 		} else if more := len(lines) - maxDetails; more > 0 {
 			lines = append(lines[:maxDetails:maxDetails], fmt.Sprintf("%d more with --verbose", more))

@@ -2,8 +2,25 @@ package migrate
 
 import (
 	"fmt"
+	"io"
 	"strings"
+
+	"github.com/castellan-storage/castellan/internal/plugin"
 )
+
+// Err returns the exit code 2 if the migration is blocked.
+func (r Report) Err() error {
+	if !r.Ready {
+		return plugin.ExitCode(2)
+	}
+	return nil
+}
+
+// Render writes String.
+func (r Report) Render(out io.Writer) error {
+	_, err := io.WriteString(out, r.String())
+	return err
+}
 
 // String returns the report as text for a person.
 func (r Report) String() string {
@@ -31,5 +48,6 @@ func (r Report) String() string {
 	if !r.Ready {
 		return b.String() + "\nNot ready to migrate. Resolve the BLOCKING findings and run this check again.\n"
 	}
-	return b.String() + "\nReady to migrate. Back up the cluster's identity, set IMAGE to Castellan's image, and run in its source tree:\n  " + strings.Join(r.Next, "\n  ") + "\n"
+	b.WriteString("\nReady to migrate. Back up the cluster's identity, set IMAGE to Castellan's image, and run in its source tree:\n")
+	return b.String() + "  " + strings.Join(r.Next, "\n  ") + "\n"
 }

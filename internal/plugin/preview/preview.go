@@ -33,6 +33,17 @@ type Result struct {
 	remote.Preview
 }
 
+// Err returns an error if the plan is incomplete, and the exit code 2 if the operator would refuse it.
+func (r Result) Err() error {
+	switch {
+	case len(r.Failed) > 0:
+		return errors.New("the plan is incomplete")
+	case len(r.Refused) > 0:
+		return plugin.ExitCode(2)
+	}
+	return nil
+}
+
 // Object is one object of the manifests.
 type Object struct {
 	Name string `json:"name"`

@@ -59,10 +59,16 @@ type Entries []Entry
 
 // Render writes a table.
 func (l Entries) Render(out io.Writer) error {
-	if len(l) > 0 && l[0].Snapshot != "" {
-		return plugin.Table(out, "FILESYSTEM SUBVOLUME GROUP SNAPSHOT STATE", l, func(e Entry) []string { return []string{e.Filesystem, e.Subvolume, e.Group, e.Snapshot, e.State} })
+	rows := [][]string{{"FILESYSTEM", "SUBVOLUME", "GROUP", "SNAPSHOT", "STATE"}}
+	for _, e := range l {
+		rows = append(rows, []string{e.Filesystem, e.Subvolume, e.Group, e.Snapshot, e.State})
 	}
-	return plugin.Table(out, "FILESYSTEM SUBVOLUME GROUP STATE", l, func(e Entry) []string { return []string{e.Filesystem, e.Subvolume, e.Group, e.State} })
+	if len(l) == 0 || l[0].Snapshot == "" {
+		for i := range rows {
+			rows[i] = slices.Delete(rows[i], 3, 4) // the column SNAPSHOT
+		}
+	}
+	return plugin.Table(out, rows...)
 }
 
 // CephFS is a connection to the filesystems in a Scope.

@@ -43,7 +43,11 @@ type Images []Image
 
 // Render writes a table.
 func (l Images) Render(out io.Writer) error {
-	return plugin.Table(out, "POOL IMAGE NAMESPACE", l, func(i Image) []string { return []string{i.Pool, i.Name, cmp.Or(i.Namespace, "-")} })
+	rows := [][]string{{"POOL", "IMAGE", "NAMESPACE"}}
+	for _, i := range l {
+		rows = append(rows, []string{i.Pool, i.Name, cmp.Or(i.Namespace, "-")})
+	}
+	return plugin.Table(out, rows...)
 }
 
 // ListImages lists the images in all RADOS namespaces of all CephBlockPools.
