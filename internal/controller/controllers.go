@@ -69,23 +69,23 @@ type Deps struct {
 
 // Ceph returns the controllers of the ceph.rook.io kinds. To add one, add a line.
 func Ceph(d Deps) []kit.Definition {
-	r, write := d.Access, d.Env.Client
+	r := d.Access
 	peers := &rbdmirror.Peers{Dial: d.Peers}
 	stores := &objectstore.Opener{Cache: r.Cache, Live: r.Live, Transport: d.Gateways, Wrap: d.WrapGateways}
 	return keepServing(fenceProviders([]kit.Definition{
-		kit.Define(lifecycle.Releaser{Controller: &lifecycle.Controller{Reader: r, Random: d.Random}, Write: write}, lifecycle.Options()),
+		kit.Define(&lifecycle.Controller{Reader: r, Random: d.Random}, lifecycle.Options()),
 		networks.Define(r, d.Net),
 		kit.Define(&mon.Controller{Reader: r}, mon.Options()),
-		kit.Define(&mgr.Controller{Reader: r, Write: write, Random: d.Random}, mgr.Options()),
-		kit.Define(&osd.Provisioner{Reader: r, Write: write, Random: d.Random}, osd.ProvisionOptions()),
+		kit.Define(&mgr.Controller{Reader: r, Write: d.Env.Client, Random: d.Random}, mgr.Options()),
+		kit.Define(&osd.Provisioner{Reader: r, Random: d.Random}, osd.ProvisionOptions()),
 		kit.Define(&osd.Daemons{Reader: r}, osd.DaemonOptions()),
-		kit.Define(&encryption.Controller{Reader: r, Write: write, KMS: d.KMS, Random: d.Random}, encryption.Options()),
-		kit.Define(&replace.Controller{Reader: r, Write: write}, replace.Options()),
+		kit.Define(&encryption.Controller{Reader: r, KMS: d.KMS, Random: d.Random}, encryption.Options()),
+		kit.Define(&replace.Controller{Reader: r}, replace.Options()),
 		kit.Define(&overview.Controller{Reader: r}, overview.Options()),
-		kit.Define(&policy.Controller{Reader: r, Write: write}, policy.Options()),
+		kit.Define(&policy.Controller{Reader: r}, policy.Options()),
 		kit.Define(&stretch.Controller{Reader: r}, stretch.Options()),
 		kit.Define(&config.Controller{Reader: r}, config.Options()),
-		kit.Define(&keys.Controller{Reader: r, Write: write, Login: d.Peers}, keys.Options()),
+		kit.Define(&keys.Controller{Reader: r, Login: d.Peers}, keys.Options()),
 		kit.Define(&nodedaemon.Controller{Reader: r}, nodedaemon.Options()),
 		kit.Define(&disruption.Controller{Reader: r}, disruption.Options()),
 		kit.Define(&osdsettings.Controller{Reader: r}, osdsettings.Options()),
@@ -103,16 +103,16 @@ func Ceph(d Deps) []kit.Definition {
 		filesystem.DefineGroups(r),
 		filesystem.DefineMirroring(r),
 		filesystem.DefineMirrorDaemon(r),
-		nfs.Define(r, write),
+		nfs.Define(r, d.Env.Client),
 		cephclient.Define(r),
 		nvmeof.Define(r),
 		cosi.Define(r, d.Env.Served),
 		objectuser.Define(r, stores),
 		objectuser.DefineAccounts(r, stores),
-		claim.Define(r, stores, write, d.Namespaces),
+		claim.Define(r, stores, d.Namespaces),
 		claim.DefineBuckets(),
 		notification.DefineTopics(r, stores),
-		notification.Define(r, stores, write, d.Namespaces),
+		notification.Define(r, stores, d.Namespaces),
 		rgwstore.DefineRealm(r, stores),
 		rgwstore.DefineZoneGroup(r),
 		rgwstore.DefineZone(r, stores),

@@ -108,7 +108,7 @@ func TestEveryRefusalIsReported(t *testing.T) {
 			s := plan.State{ID: 5, Requested: true, Answered: true, Refusal: refusal}
 			p := act.Effect(cl, observe.Observed{Deployment: d, State: s}, plan.Next(s))
 			expectWarnings(t, reason, d, p.Events, refusal.Message)
-			s.RefusedText = *p.Do[0].(act.Patch).Annotations[names.ReplaceRefusedAnnotation]
+			s.RefusedText = p.Do[0].(kit.Patch).To.GetAnnotations()[names.ReplaceRefusedAnnotation]
 			a := plan.Next(s)
 			if a.Kind != plan.Wait || a.Phase != cephv1.OSDReplacementRefused || a.Reason != reason {
 				t.Errorf("%s: when it was reported: %+v", reason, a)

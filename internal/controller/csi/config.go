@@ -38,7 +38,7 @@ const (
 // configWriter writes config.json. It is keyed on the ConfigMap of a namespace, so one reconcile
 // brings the records of all profiles up to date, with one write.
 type configWriter struct {
-	client client.Client
+	client client.Reader
 	live   client.Reader
 	files  *store.Store
 }
@@ -210,10 +210,7 @@ func (*configWriter) Teardown(*corev1.ConfigMap, configState) kit.Plan { return 
 
 // Do implements kit.Doer.
 func (w *configWriter) Do(ctx context.Context, _ *corev1.ConfigMap, action kit.Action) error {
-	a, ok := action.(writeConfig)
-	if !ok {
-		return doDisown(ctx, w.client, action)
-	}
+	a := action.(writeConfig)
 	for _, name := range a.Orphans {
 		// The cache may be older than the write that made the record.
 		found, err := kube.Get(ctx, w.live, types.NamespacedName{Namespace: a.Namespace, Name: name}, &csiv1.ClientProfile{})
@@ -224,7 +221,7 @@ func (w *configWriter) Do(ctx context.Context, _ *corev1.ConfigMap, action kit.A
 			return kit.Waiting(kit.Wait{Reason: ReasonStale, Message: "ClientProfile " + name + " is not in the cache yet", For: time.Second})
 		}
 	}
-	if err := w.files.WriteConfig(ctx, a.Namespace, a.Version, a.Text, a.Ours); err != nil {
+	if err := store.WriteConfig(ctx, a.Namespace, a.Version, a.Text, a.Ours); err != nil {
 		return waitIfTerminating(err)
 	}
 	if err := w.refreshPods(ctx, a.Namespace, a.Text); err != nil {

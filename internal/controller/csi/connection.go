@@ -16,7 +16,7 @@ import (
 )
 
 // connectionController reports in a CephConnection's status how many profiles use it.
-type connectionController struct{ client client.Client }
+type connectionController struct{ client client.Reader }
 
 // connectionState is the number of profiles that use a connection.
 type connectionState struct{ profiles int }

@@ -42,7 +42,7 @@ const prerequisitePoll = 5 * time.Second
 
 // driverController reconciles Drivers.
 type driverController struct {
-	client client.Client
+	client client.Reader
 	live   client.Reader
 	files  *store.Store
 	opt    Options
@@ -328,7 +328,7 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 	}
 	if s.strategyChanges(objects) {
 		p.Apply = p.Apply[1:] // the Deployment is applied by the next reconcile
-		p.Do = append(p.Do, recreateStrategy{Namespace: d.Namespace, Name: objects.Deployment.Name})
+		p.Do = append(p.Do, recreateStrategy(s.deployment))
 	}
 	if s.attachChanges(objects) {
 		p.Do = append(p.Do, kit.Delete{Object: &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: d.Name}}}, kit.Apply{Object: objects.CSIDriver})
@@ -367,25 +367,12 @@ func (s driverState) strategyChanges(o *layout.Objects) bool {
 }
 
 // recreateStrategy sets a Deployment's strategy to Recreate.
-type recreateStrategy struct{ Namespace, Name string }
-
-// String implements kit.Action.
-func (a recreateStrategy) String() string {
-	return "setting strategy Recreate on Deployment " + a.Namespace + "/" + a.Name
-}
-
-// Kind is the label of the action's metric.
-func (recreateStrategy) Kind() string { return "patch-strategy" }
-
-// Do implements kit.Doer.
-func (c *driverController) Do(ctx context.Context, _ *csiv1.Driver, action kit.Action) error {
-	a, ok := action.(recreateStrategy)
-	if !ok {
-		return doDisown(ctx, c.client, action)
-	}
-	deploy := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: a.Namespace, Name: a.Name}}
-	patch := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}`))
-	return c.client.Patch(ctx, deploy, patch, client.FieldOwner(kube.FieldOwner))
+func recreateStrategy(d *appsv1.Deployment) kit.Patch {
+	p := kit.Edit("setting strategy Recreate on "+kit.Name(d), d, func(d *appsv1.Deployment) {
+		d.Spec.Strategy = appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType}
+	})
+	p.Unconditional = true
+	return p
 }
 
 // applied returns the objects to apply, Deployment first, excluding the CSIDriver.

@@ -22,7 +22,7 @@ import (
 // mappingWriter writes cluster-mapping.json, keyed on the ConfigMap of a
 // namespace.
 type mappingWriter struct {
-	client client.Client
+	client client.Reader
 	files  *store.Store
 }
 
@@ -113,16 +113,13 @@ func (*mappingWriter) Teardown(*corev1.ConfigMap, mappingState) kit.Plan { retur
 
 // Do implements kit.Doer.
 func (w *mappingWriter) Do(ctx context.Context, _ *corev1.ConfigMap, action kit.Action) error {
-	a, ok := action.(writeMapping)
-	if !ok {
-		return fmt.Errorf("%s: unknown action %T", action, action)
-	}
-	return waitIfTerminating(w.files.WriteMapping(ctx, a.Namespace, a.Version, a.Text))
+	a := action.(writeMapping)
+	return waitIfTerminating(store.WriteMapping(ctx, a.Namespace, a.Version, a.Text))
 }
 
 // mappingReporter updates the status of ClientProfileMappings.
 type mappingReporter struct {
-	client client.Client
+	client client.Reader
 	files  *store.Store
 }
 

@@ -20,7 +20,7 @@ import (
 
 // operatorConfigController reports in an OperatorConfig's status whether it is in use.
 type operatorConfigController struct {
-	client client.Client
+	client client.Reader
 	files  *store.Store
 	opt    Options
 }

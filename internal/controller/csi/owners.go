@@ -2,7 +2,6 @@ package csi
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -18,10 +17,13 @@ import (
 // disown removes the owners of group csi.ceph.io from a CephConnection or from ceph-csi-config.
 // ceph-csi-operator makes profiles and drivers owners of these shared objects, so Kubernetes would
 // collect them with the last one from before the migration.
-type disown struct{ Object kit.Object }
-
-// String implements kit.Action.
-func (a disown) String() string { return "removing the CSI owners of " + kit.Name(a.Object) }
+func disown(obj kit.Object) kit.Patch {
+	p := kit.Edit("removing the CSI owners of "+kit.Name(obj), obj, func(obj kit.Object) {
+		obj.SetOwnerReferences(slices.DeleteFunc(obj.GetOwnerReferences(), isCSIOwner))
+	})
+	p.IfExists = true
+	return p
+}
 
 func isCSIOwner(r metav1.OwnerReference) bool {
 	return strings.HasPrefix(r.APIVersion, csiv1.SchemeGroupVersion.Group+"/")
@@ -45,19 +47,8 @@ func observeOwners(ctx context.Context, cache client.Reader, files *store.Store,
 	var actions []kit.Action
 	for _, obj := range shared {
 		if slices.ContainsFunc(obj.GetOwnerReferences(), isCSIOwner) {
-			actions = append(actions, disown{obj})
+			actions = append(actions, disown(obj))
 		}
 	}
 	return actions, nil
-}
-
-// doDisown executes an action that must be a disown.
-func doDisown(ctx context.Context, c client.Client, action kit.Action) error {
-	a, ok := action.(disown)
-	if !ok {
-		return fmt.Errorf("%s: unknown action %T", action, action)
-	}
-	obj := a.Object.DeepCopyObject().(kit.Object)
-	obj.SetOwnerReferences(slices.DeleteFunc(obj.GetOwnerReferences(), isCSIOwner))
-	return client.IgnoreNotFound(c.Patch(ctx, obj, client.MergeFromWithOptions(a.Object, client.MergeFromWithOptimisticLock{}), client.FieldOwner(kube.FieldOwner)))
 }

@@ -33,7 +33,7 @@ const (
 // profileController manages the finalizer and status of a ClientProfile. configWriter writes its
 // record.
 type profileController struct {
-	client client.Client
+	client client.Reader
 	live   client.Reader
 	files  *store.Store
 }
@@ -127,11 +127,6 @@ func (c *profileController) Observe(ctx context.Context, p *csiv1.ClientProfile)
 		s.disown, err = observeOwners(ctx, c.client, c.files, p.Namespace)
 	}
 	return s, err
-}
-
-// Do implements kit.Doer.
-func (c *profileController) Do(ctx context.Context, _ *csiv1.ClientProfile, action kit.Action) error {
-	return doDisown(ctx, c.client, action)
 }
 
 // Plan implements kit.Controller.

@@ -7,10 +7,11 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
@@ -28,7 +29,7 @@ func (w *configWriter) refreshPods(ctx context.Context, namespace, config string
 	if err != nil {
 		return err
 	}
-	patch := client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"%.8x"}}}`, names.ConfigHashAnnotation, sha256.Sum256([]byte(config))))
+	hash := fmt.Sprintf("%.8x", sha256.Sum256([]byte(config)))
 	for _, workload := range []string{"-ctrlplugin", "-nodeplugin"} {
 		for _, d := range drivers.Items {
 			pods, err := kube.List(ctx, w.live, &corev1.PodList{}, client.InNamespace(namespace), client.MatchingLabels{"app": d.Name + workload}, client.Limit(refreshLimit))
@@ -36,7 +37,9 @@ func (w *configWriter) refreshPods(ctx context.Context, namespace, config string
 				return err
 			}
 			for i := range pods.Items {
-				if err := w.client.Patch(ctx, pods.Items[i].DeepCopy(), patch); client.IgnoreNotFound(err) != nil {
+				patch := kit.Edit("", &pods.Items[i], func(pod *corev1.Pod) { metav1.SetMetaDataAnnotation(&pod.ObjectMeta, names.ConfigHashAnnotation, hash) })
+				patch.Unconditional, patch.IfExists = true, true
+				if err := kit.Write(ctx, patch); err != nil {
 					return err
 				}
 			}

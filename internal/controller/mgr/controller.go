@@ -276,7 +276,7 @@ func roles(observed Observed, p *kit.Plan) {
 			role = "active"
 		}
 		if pod.Labels[names.MgrRoleLabel] != role {
-			p.Do = append(p.Do, Label{Pod: types.NamespacedName{Namespace: pod.Namespace, Name: pod.Name}, Role: role})
+			p.Do = append(p.Do, label(&pod, role))
 		}
 	}
 }

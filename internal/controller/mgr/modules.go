@@ -11,8 +11,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -21,18 +19,15 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Label sets the role label on a mgr pod.
-type Label struct {
-	Pod  types.NamespacedName
-	Role string
+// label sets the role label on a mgr pod.
+func label(pod *corev1.Pod, role string) kit.Patch {
+	p := kit.Edit("labelling pod "+pod.Name+" "+role, pod, func(pod *corev1.Pod) { metav1.SetMetaDataLabel(&pod.ObjectMeta, names.MgrRoleLabel, role) })
+	p.Unconditional, p.IfExists = true, true
+	return p
 }
-
-// String implements kit.Action.
-func (l Label) String() string { return "labelling pod " + l.Pod.Name + " " + l.Role }
 
 // Setting sets an option of a module, or removes it when Value is empty.
 type Setting struct{ Name, Value string }
@@ -212,11 +207,6 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 			return kit.Waiting(kit.Wait{Reason: spec.ReasonModuleFailed, Message: o.String() + ": " + err.Error(), Blocked: true, For: 5 * time.Second})
 		}
 		return err
-	}
-	if l, ok := action.(Label); ok {
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.Pod.Namespace, Name: l.Pod.Name}}
-		patch := client.RawPatch(types.MergePatchType, []byte(fmt.Sprintf(`{"metadata":{"labels":{%q:%q}}}`, names.MgrRoleLabel, l.Role)))
-		return client.IgnoreNotFound(c.Write.Patch(ctx, pod, patch, client.FieldOwner(kube.FieldOwner)))
 	}
 	if g, ok := action.(ForceDelete); ok {
 		return c.forceDelete(ctx, g)

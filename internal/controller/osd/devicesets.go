@@ -121,17 +121,6 @@ func (c *Provisioner) generate(observed *deviceset.Observed, bootstrap *corev1.S
 	return nil
 }
 
-// Do implements kit.Doer.
-func (c *Provisioner) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
-	switch a := action.(type) {
-	case deviceset.Patch:
-		return a.Send(ctx, c.Write)
-	case osdkey.Discard:
-		return a.Send(ctx, c.Write)
-	}
-	return c.Reader.Do(ctx, cl, action)
-}
-
 // onPVCs completes the inputs of an OSD on PVCs.
 func (s *DaemonObserved) onPVCs(cl *cephv1.CephCluster, in *daemonInputs) (err error) {
 	r := in.osd.Record

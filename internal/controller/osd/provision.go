@@ -44,7 +44,6 @@ import (
 // Provisioner runs the prepare Jobs that create OSDs on nodes and PVCs.
 type Provisioner struct {
 	access.Reader
-	Write client.Client
 	// Random generates PVC names and keys. Nil means crypto/rand.
 	Random io.Reader
 }

@@ -57,10 +57,6 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 	if err != nil {
 		return err
 	}
-	patch := func(ctx context.Context, name string, changes corev1.Secret) error {
-		changes.Namespace, changes.Name = cl.Namespace, name
-		return c.Write.Patch(ctx, &changes, client.MergeFrom(&corev1.Secret{}), client.FieldOwner(kube.FieldOwner))
-	}
 	switch a := action.(type) {
 	case verify:
 		return c.verify(ctx, cluster, a)
@@ -74,7 +70,9 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 		} else {
 			id.Key = a.Key
 		}
-		return patch(ctx, identity.Secret, corev1.Secret{ObjectMeta: metav1.ObjectMeta{ResourceVersion: cluster.Sources[0].GetResourceVersion()}, Data: id.Data()})
+		read := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}
+		read.ResourceVersion = cluster.Sources[0].GetResourceVersion()
+		return kit.Write(ctx, kit.Edit("", read, func(s *corev1.Secret) { s.Data = id.Data() }))
 	case storeOnDisk:
 		if err := accepted(ctx, cluster.Ceph, a.OSD, a.Key); err != nil {
 			return err
@@ -82,13 +80,12 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 		if _, err := cluster.Ceph.Tell(ctx, a.OSD, ceph.Cmd("rotate-stored-key").WithIn([]byte(a.Key.Reveal()))); err != nil {
 			return err
 		}
-		return kit.Step(ctx, "patch", "annotating Secret "+a.Secret, func(ctx context.Context) error {
-			return patch(ctx, a.Secret, corev1.Secret{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{names.KeyVersionOnDiskAnnotation: a.Version}}})
-		})
-	case ceph.Change:
-		return a.Do(ctx, cluster.Ceph)
+		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: a.Secret}}
+		annotate := kit.Edit("annotating Secret "+a.Secret, secret, func(s *corev1.Secret) { s.Annotations = map[string]string{names.KeyVersionOnDiskAnnotation: a.Version} })
+		annotate.Unconditional = true
+		return kit.Step(ctx, annotate.Kind(), annotate.What, func(ctx context.Context) error { return kit.Write(ctx, annotate) })
 	}
-	return fmt.Errorf("unknown action %T", action)
+	return action.(access.Action).Do(ctx, cluster.Ceph)
 }
 
 // accepted checks live that a key is still the user's, before it overwrites another copy.

@@ -56,7 +56,6 @@ const (
 // Controller rotates the keys of CephClusters.
 type Controller struct {
 	access.Reader
-	Write client.Writer
 	// Login opens a connection of its own; done closes it.
 	Login func(conn.Config) (c ceph.Commander, done func())
 }

@@ -90,7 +90,7 @@ func newWorld(t testing.TB) *world {
 	w.Fixture = childtest.New(t, func(r access.Reader) kit.Definition {
 		r.Cache = withoutPods{r.Cache}
 		r.Dial = func(_ string, cfg conn.Config) ceph.Commander { return w.Ceph.As(cfg.User, cfg.Key) }
-		return kit.Define(&Controller{Reader: r, Write: w.Client, Login: w.login}, Options())
+		return kit.Define(&Controller{Reader: r, Login: w.login}, Options())
 	})
 	w.Ceph = cephtest.Healthy(t, 1, 1, cephtest.StrictReads())
 	w.uuid = must(cephosd.New(w.Ceph).Dump(ctx)).OSDs[0].UUID

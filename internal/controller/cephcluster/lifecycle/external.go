@@ -126,7 +126,7 @@ func planExternal(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	p := kit.Plan{Wait: provider.Failure, Next: cl.Spec.HealthCheck.DaemonHealth.Monitor.EffectiveInterval(providerPoll)}
 	if s := imported.Secret; s.Annotations[names.ImportedAnnotation] == "" || s.Labels[names.OwnedLabel] == "" {
-		p.Do = []kit.Action{markImported{&corev1.Secret{ObjectMeta: s.ObjectMeta}}}
+		p.Do = []kit.Action{markImported(&corev1.Secret{ObjectMeta: s.ObjectMeta})}
 	}
 	if p.Wait != nil || len(p.Do) > 0 {
 		return p
@@ -136,15 +136,11 @@ func planExternal(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 
 // markImported keeps the operator from ever managing the Secret's cluster, and brings the Secret into
 // the cache. It is a patch, because the content remains the user's.
-type markImported struct{ Secret *corev1.Secret }
-
-func (m markImported) String() string { return "marking " + kit.Name(m.Secret) + " as imported" }
-
-func (m markImported) do(ctx context.Context, w Writer) error {
-	marked := m.Secret.DeepCopy()
-	metav1.SetMetaDataAnnotation(&marked.ObjectMeta, names.ImportedAnnotation, "true")
-	metav1.SetMetaDataLabel(&marked.ObjectMeta, names.OwnedLabel, "true")
-	return w.Patch(ctx, marked, client.MergeFromWithOptions(m.Secret, client.MergeFromWithOptimisticLock{}))
+func markImported(s *corev1.Secret) kit.Patch {
+	return kit.Edit("marking "+kit.Name(s)+" as imported", s, func(s *corev1.Secret) {
+		metav1.SetMetaDataAnnotation(&s.ObjectMeta, names.ImportedAnnotation, "true")
+		metav1.SetMetaDataLabel(&s.ObjectMeta, names.OwnedLabel, "true")
+	})
 }
 
 // followMons replaces the imported mon endpoints with the monmap. Mons out of quorum stay listed, since

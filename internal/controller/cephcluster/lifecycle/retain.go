@@ -65,12 +65,12 @@ func (h Retain) desiredMetadata(live client.Object) (owners []metav1.OwnerRefere
 }
 
 // retain executes Retain against the live object.
-func (r Releaser) retain(ctx context.Context, h Retain) error {
+func (c *Controller) retain(ctx context.Context, h Retain) error {
 	live, err := kube.NewLike(nil, h.Object)
 	if err != nil {
 		return fmt.Errorf("%s: %w", h, err)
 	}
-	found, err := kube.Get(ctx, r.Live, client.ObjectKeyFromObject(h.Object), live)
+	found, err := kube.Get(ctx, c.Live, client.ObjectKeyFromObject(h.Object), live)
 	if err != nil || !found {
 		return err
 	}
@@ -81,20 +81,14 @@ func (r Releaser) retain(ctx context.Context, h Retain) error {
 	if ok {
 		return nil
 	}
-	base, isObject := live.DeepCopyObject().(client.Object)
-	if !isObject {
-		return fmt.Errorf("%s: %T is not a client.Object", h, live)
-	}
-	live.SetOwnerReferences(owners)
-	live.SetFinalizers(finalizers)
-	if h.Protected {
-		// The label brings the object into the cache, where access.Reader looks first.
-		live.SetLabels(labels.Merge(live.GetLabels(), labels.Set{names.OwnedLabel: "true"}))
-	}
-	if err := r.Write.Patch(ctx, live, client.MergeFromWithOptions(base, client.MergeFromWithOptimisticLock{})); err != nil {
-		return fmt.Errorf("%s: %w", h, err)
-	}
-	return nil
+	return kit.Write(ctx, kit.Edit(h.String(), live, func(obj kit.Object) {
+		obj.SetOwnerReferences(owners)
+		obj.SetFinalizers(finalizers)
+		if h.Protected {
+			// The label brings the object into the cache, where access.Reader looks first.
+			obj.SetLabels(labels.Merge(obj.GetLabels(), labels.Set{names.OwnedLabel: "true"}))
+		}
+	}))
 }
 
 // isRetained reports whether obj is a retained object.
@@ -309,12 +303,12 @@ type NamespaceActive struct{ Name string }
 func (n NamespaceActive) String() string { return "namespace " + n.Name + " is not being deleted" }
 
 // probeNamespace makes a dry-run create, which fails in a terminating namespace.
-func (r Releaser) probeNamespace(ctx context.Context, name string) error {
-	return r.Write.Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: name, GenerateName: "rook-ceph-probe-"}}, client.DryRunAll)
+func probeNamespace(ctx context.Context, name string) error {
+	return kit.DryRunCreate(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: name, GenerateName: "rook-ceph-probe-"}})
 }
 
-func (r Releaser) confirmNamespaceTerminating(ctx context.Context, n NamespaceTerminating) (*kit.Wait, error) {
-	switch err := r.probeNamespace(ctx, n.Object.GetNamespace()); {
+func confirmNamespaceTerminating(ctx context.Context, n NamespaceTerminating) (*kit.Wait, error) {
+	switch err := probeNamespace(ctx, n.Object.GetNamespace()); {
 	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
 		return nil, nil
 	case err != nil:
@@ -336,32 +330,31 @@ func deleteRetained(l *Deletion, p *kit.Plan) {
 		if _, _, ok := h.desiredMetadata(o); !ok {
 			p.Do = append(p.Do, h)
 		}
-		if !isOSDVolume(o) && !isOSDKey(o) { // see deleteOSDVolumes
+		if !isOSDVolume(o) && !isOSDKey(o) { // see disposableVolumes
 			p.Do = append(p.Do, kit.Delete{Object: o})
 		}
 	}
 }
 
-// deleteOSDVolumes deletes the PVCs that were wiped or never had a volume. Any other may hold data that
-// is not the cluster's. deleteRetained then removes the finalizers.
-func deleteOSDVolumes(in deviceset.Inventory, wiped cleanup.Hosts) (actions []kit.Action) {
+// disposableVolumes returns the OSDs' PVCs that were wiped or never had a volume. Any other may hold data
+// that is not the cluster's. deleteRetained removes the finalizers once they are deleted.
+func disposableVolumes(in deviceset.Inventory, wiped cleanup.Hosts) (pvcs []*corev1.PersistentVolumeClaim) {
 	for _, m := range in.Members {
 		for _, pvc := range in.Remaining(m.OSD) {
 			if pvc.DeletionTimestamp == nil && (wiped[m.Volumes.Data].Volumes != nil || pvc.Spec.VolumeName == "") {
-				actions = append(actions, confirmed(osdkey.DeletePVC(pvc)))
+				pvcs = append(pvcs, pvc)
 			}
 		}
 	}
-	return actions
+	return pvcs
 }
 
-// keysToDelete returns the Secrets of the keys that are discarded, or will be by the actions of
-// deleteOSDVolumes. The encryption controller deletes them, and needs the CephCluster for that.
-func keysToDelete(l *Deletion, actions []kit.Action) (names []string) {
-	for _, a := range actions {
-		c, _ := a.(kit.Confirmed)
-		if d, ok := c.Then.(osdkey.Discard); ok {
-			names = append(names, osdkey.SecretName(d.PVC.Name))
+// keysToDelete returns the Secrets of the keys that are discarded, or will be with the given PVCs. The
+// encryption controller deletes them, and needs the CephCluster for that.
+func keysToDelete(l *Deletion, pvcs []*corev1.PersistentVolumeClaim) (names []string) {
+	for _, pvc := range pvcs {
+		if osdkey.HasKey(pvc) {
+			names = append(names, osdkey.SecretName(pvc.Name))
 		}
 	}
 	for _, o := range l.Retained {

@@ -30,7 +30,7 @@ import (
 type retainedFixture struct {
 	t *testing.T
 	c client.Client
-	r Releaser
+	r *Controller
 }
 
 func newRetainedFixture(t *testing.T, change func(client.Object)) retainedFixture {
@@ -52,7 +52,16 @@ func newRetainedFixture(t *testing.T, change func(client.Object)) retainedFixtur
 		t.Fatal(err)
 	}
 	c := store.Client()
-	return retainedFixture{t, c, Releaser{Write: c, Controller: &Controller{Reader: accesstest.Reader(c, cephtest.New(t), pods.Operator{})}}}
+	return retainedFixture{t, c, &Controller{Reader: accesstest.Reader(c, cephtest.New(t), pods.Operator{})}}
+}
+
+func (l retainedFixture) do(action kit.Action) error {
+	return kittest.Execute(l.t.Context(), l.c, action, func(ctx context.Context, a kit.Action) error { return l.r.Do(ctx, nil, a) })
+}
+
+// probing returns a context in which the probe of the namespace ends with err.
+func (l retainedFixture) probing(err error) context.Context {
+	return kit.WithRequest(l.t.Context(), kit.Request{DryRunClient: writer{l.c, err}})
 }
 
 func cluster(uid types.UID) *cephv1.CephCluster {
@@ -83,7 +92,7 @@ func TestRetainedObjectsLoseOwnerReferences(t *testing.T) {
 		if n := len(read()); n != 5-i {
 			t.Errorf("a crash before %s: %d are left to do, not %d", h, n, 5-i)
 		}
-		if err := l.r.Do(t.Context(), nil, h); err != nil {
+		if err := l.do(h); err != nil {
 			t.Fatal(err)
 		}
 		o := h.Object.DeepCopyObject().(client.Object)
@@ -188,9 +197,7 @@ func TestADeletedIdentityIsNotReleased(t *testing.T) {
 		err         error
 		waits, fail bool
 	}{"the namespace stays": {nil, true, false}, "it goes too": {leaves, false, false}, "the read fails": {apierrors.NewForbidden(corev1.Resource("configmaps"), "x", nil), false, true}} {
-		r := l.r
-		r.Write = writer{l.c, c.err}
-		w, err := r.Confirm(t.Context(), cl, checks[identity.Secret])
+		w, err := l.r.Confirm(l.probing(c.err), cl, checks[identity.Secret])
 		if diff := cmp.Diff([2]bool{c.waits, c.fail}, [2]bool{w != nil, err != nil}); diff != "" {
 			t.Errorf("%s: %+v, %v", name, w, err)
 		}
@@ -210,14 +217,14 @@ func TestMonPVCIsKeptOnlyInADeletedNamespace(t *testing.T) {
 		t.Helper()
 		var observed Observed
 		var p kit.Plan
-		observed.Stored.Bootstrapped, l.r.Write = true, writer{l.c, probe}
+		observed.Stored.Bootstrapped = true
 		ok(l.r.findMonPVCs(ctx, cl, &observed))
 		planIdentity(cl, observed, release.Version{}, &p)
 		for _, a := range p.Do {
 			if c, is := a.(kit.Confirmed); !is {
-				ok(l.r.Do(ctx, cl, a))
-			} else if w, err := l.r.Confirm(ctx, cl, c.Check); w == nil && err == nil {
-				ok(l.r.Do(ctx, cl, c.Then))
+				ok(l.do(a))
+			} else if w, err := l.r.Confirm(l.probing(probe), cl, c.Check); w == nil && err == nil {
+				ok(l.do(c.Then))
 			}
 		}
 		var live corev1.PersistentVolumeClaim

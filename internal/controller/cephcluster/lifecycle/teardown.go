@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/jobs"
+	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
@@ -287,7 +288,7 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Pla
 	l := observed.Deletion
 	switch {
 	case l == nil:
-		return kit.Plan{Do: []kit.Action{kit.Confirmed{Check: Restorable{}, Then: StartTeardown{}}}}
+		return kit.Plan{Do: []kit.Action{kit.Confirmed{Check: Restorable{}, Then: startTeardown(cl)}}}
 	case l.Other != "":
 		return kit.Plan{} // nothing was ever made for this one
 	case cl.Spec.IsExternal() || l.imported():
@@ -303,11 +304,12 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Pla
 	return p
 }
 
-// StartTeardown sets access.TeardownAnnotation, which stops the cluster's other controllers.
-type StartTeardown struct{}
-
-// String implements kit.Action.
-func (StartTeardown) String() string { return "starting the teardown" }
+// startTeardown sets names.TeardownAnnotation, which stops the cluster's other controllers.
+func startTeardown(cl *cephv1.CephCluster) kit.Patch {
+	return kit.Edit("starting the teardown", cl, func(cl *cephv1.CephCluster) {
+		metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.TeardownAnnotation, string(cl.UID))
+	})
+}
 
 // Restorable checks that no deleted retained object will block the teardown. The other controllers
 // keep running while one does.
@@ -520,10 +522,14 @@ func clean(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.P
 		}
 	}
 	if len(busy)+len(failing) == 0 {
-		end, deletions := finishDeletion(cl, observed), deleteOSDVolumes(l.Sets, hosts)
-		if keys := keysToDelete(l, deletions); len(keys) > 0 {
+		end, pvcs := finishDeletion(cl, observed), disposableVolumes(l.Sets, hosts)
+		if keys := keysToDelete(l, pvcs); len(keys) > 0 {
 			end, done = blocked("DeletingKeys", "the encryption keys are being deleted: "+kit.Few(keys),
 				"see the condition EncryptionKeysAvailable; to leave a key behind, remove the annotation "+names.DiscardKeyAnnotation+" from its Secret", 2*time.Second, false), nil
+		}
+		var deletions []kit.Action
+		for _, pvc := range pvcs {
+			deletions = append(deletions, confirmed(osdkey.DeletePVC(pvc)))
 		}
 		end.Do = append(deletions, end.Do...)
 		end.Delete = append(end.Delete, p.Delete...)

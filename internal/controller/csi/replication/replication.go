@@ -52,7 +52,7 @@ type PoolLister interface {
 
 // Controller implements kit.Controller for ClientProfileReplications.
 type Controller struct {
-	client client.Client
+	client client.Reader
 	files  *store.Store
 	pools  PoolLister
 }

@@ -1,6 +1,5 @@
-// Package store reads and writes the ceph-csi-config ConfigMap. Reads use a dedicated cache. Each
-// of the two files has its own field owner, so a write cannot affect the other file or keys added
-// by users.
+// Package store reads and writes the ceph-csi-config ConfigMap. Reads use a dedicated cache. A
+// write patches one of the two files, so it cannot affect the other file or keys added by users.
 //
 // Callers decide the content; the store only enforces optimistic concurrency.
 package store
@@ -15,7 +14,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -27,21 +25,15 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
-)
-
-// Field owners of the two files.
-const (
-	ConfigOwner  = kube.FieldOwner + "-csi-config"
-	MappingOwner = kube.FieldOwner + "-csi-mapping"
 )
 
 // Store is the ConfigMap ceph-csi-config of every namespace.
 type Store struct {
 	cache  cache.Cache // for events; nil if made by Direct
 	reader client.Reader
-	client client.Client
 	live   client.Reader
 
 	mu     sync.Mutex
@@ -91,12 +83,12 @@ func New(mgr ctrl.Manager, namespaces ...string) (*Store, error) {
 	if err := mgr.Add(c); err != nil {
 		return nil, fmt.Errorf("adding a cache of ConfigMaps: %w", err)
 	}
-	return &Store{cache: c, reader: c, client: mgr.GetClient(), live: mgr.GetAPIReader(), parsed: map[string]parsed{}}, nil
+	return &Store{cache: c, reader: c, live: mgr.GetAPIReader(), parsed: map[string]parsed{}}, nil
 }
 
 // Direct returns an uncached store that emits no events, for one-off reconciles.
-func Direct(c client.Client, live client.Reader) *Store {
-	return &Store{reader: c, client: c, live: live, parsed: map[string]parsed{}}
+func Direct(c, live client.Reader) *Store {
+	return &Store{reader: c, live: live, parsed: map[string]parsed{}}
 }
 
 // slim drops what is never read from the cache.
@@ -205,8 +197,8 @@ func Read(cm *corev1.ConfigMap) (Files, error) {
 // WriteConfig writes config.json on the condition that the ConfigMap still is the
 // version that was read; "" means that there is none yet. A ConfigMap that has
 // changed, or has appeared, is a Conflict or AlreadyExists error: read again,
-// decide again.
-func (s *Store) WriteConfig(ctx context.Context, namespace, version, text string, ours []string) error {
+// decide again. It must be called from an action.
+func WriteConfig(ctx context.Context, namespace, version, text string, ours []string) error {
 	if ours == nil {
 		ours = []string{}
 	}
@@ -214,31 +206,25 @@ func (s *Store) WriteConfig(ctx context.Context, namespace, version, text string
 	if err != nil {
 		return fmt.Errorf("encoding the names of client profiles: %w", err)
 	}
-	annotations := map[string]any{names.ClientProfilesAnnotation: string(encoded)}
-	return s.write(ctx, namespace, version, clusterconfig.ConfigKey, text, ConfigOwner, annotations)
+	return write(ctx, namespace, version, clusterconfig.ConfigKey, text, map[string]string{names.ClientProfilesAnnotation: string(encoded)})
 }
 
 // WriteMapping writes cluster-mapping.json, under the same condition.
-func (s *Store) WriteMapping(ctx context.Context, namespace, version, text string) error {
-	return s.write(ctx, namespace, version, clusterconfig.MappingKey, text, MappingOwner, nil)
+func WriteMapping(ctx context.Context, namespace, version, text string) error {
+	return write(ctx, namespace, version, clusterconfig.MappingKey, text, nil)
 }
 
-func (s *Store) write(ctx context.Context, namespace, version, key, text, owner string, annotations map[string]any) error {
-	meta := map[string]any{"name": clusterconfig.ConfigMapName, "namespace": namespace, "labels": map[string]any{names.OwnedLabel: "true"}}
-	if annotations != nil {
-		meta["annotations"] = annotations
-	}
-	u := &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": map[string]any{key: text},
-	}}
-	var err error
+// write sets one file and leaves the other as it is.
+func write(ctx context.Context, namespace, version, key, text string, annotations map[string]string) error {
+	from := Empty(namespace)
+	from.ResourceVersion = version
+	patch := kit.Edit("", from, func(cm *corev1.ConfigMap) {
+		cm.Labels, cm.Annotations, cm.Data = map[string]string{names.OwnedLabel: "true"}, annotations, map[string]string{key: text}
+	})
 	if version == "" {
-		err = s.client.Create(ctx, u, client.FieldOwner(owner))
-	} else {
-		meta["resourceVersion"] = version
-		err = s.client.Apply(ctx, client.ApplyConfigurationFromUnstructured(u), client.FieldOwner(owner), client.ForceOwnership)
+		patch.From = nil
 	}
-	if err != nil {
+	if err := kit.Write(ctx, patch); err != nil {
 		return fmt.Errorf("writing %s of ConfigMap %s/%s: %w", key, namespace, clusterconfig.ConfigMapName, err)
 	}
 	return nil

@@ -67,7 +67,7 @@ func (s state) bind() (p kit.Plan) {
 	case s.stored == nil:
 		p.Do = append(p.Do, kit.Create{Object: s.configured()})
 	case !reflect.DeepEqual(s.stored, s.ob):
-		p.Do = append(p.Do, patch{from: s.stored, to: s.ob})
+		p.Do = append(p.Do, patch(s.stored, s.ob))
 		return p
 	}
 	if create := s.create(); len(create) > 0 {
@@ -237,7 +237,7 @@ func (s state) setPhase(phase bucketv1alpha1.ObjectBucketPhase) []kit.Action {
 	}
 	to := s.stored.DeepCopy()
 	to.Status.Phase = phase
-	return []kit.Action{patch{s.stored, to, true}}
+	return []kit.Action{kit.Patch{From: s.stored, To: to, Status: true, Unconditional: true}}
 }
 
 // published returns the Secret and the ConfigMap that have the claim's name.

@@ -8,7 +8,6 @@ package claim
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -59,7 +58,6 @@ type (
 type controller struct {
 	reader     access.Reader
 	stores     *objectstore.Opener
-	write      client.Client
 	namespaces []string
 	// busy holds the names of the exclusive actions that are running.
 	busy sync.Map
@@ -70,11 +68,11 @@ type controller struct {
 //
 // Other provisioners use the same kinds and the same finalizer. The controller therefore selects
 // claims in Fetch, and adds the finalizer itself once it provisions one.
-func Define(r access.Reader, stores *objectstore.Opener, write client.Client, namespaces []string) kit.Definition {
+func Define(r access.Reader, stores *objectstore.Opener, namespaces []string) kit.Definition {
 	toOwner := kube.ToOwner(claimKind().GroupKind())
 	report := kit.DefaultReport()
 	report.Teardown = true
-	return kit.Define(&controller{reader: r, stores: stores, write: write, namespaces: namespaces}, kit.Options{
+	return kit.Define(&controller{reader: r, stores: stores, namespaces: namespaces}, kit.Options{
 		Name: "objectbucketclaim", Report: report, AdoptFrom: pods.FormerOperators(),
 		PerNamespace: rgwuser.Workers, Concurrency: 2 * rgwuser.Workers,
 		// A bound claim stays Bound whatever goes wrong. Its conditions say what did.
@@ -209,14 +207,16 @@ func classStore(class *storagev1.StorageClass, set settings.Claims, operatorName
 	return store, true
 }
 
-// patch is a merge patch. Unlike an apply, it can remove what Rook wrote.
-type patch struct {
-	from, to kit.Object
-	status   bool
+// patch returns the change of a claim or an ObjectBucket. Unlike an apply, it can remove what Rook wrote.
+// An ObjectBucket is guarded by Plan.IfUnchanged instead, so that one plan can patch it several times.
+func patch(from, to kit.Object) kit.Patch {
+	_, isClaim := to.(*bucketClaim)
+	return kit.Patch{
+		From: from, To: to,
+		Unconditional: !isClaim && slices.Equal(from.GetFinalizers(), to.GetFinalizers()),
+		IfExists:      !to.GetDeletionTimestamp().IsZero(),
+	}
 }
-
-// String implements kit.Action.
-func (p patch) String() string { return "updating " + kit.Name(p.to) }
 
 // edit returns the patch, if any is needed, that makes a change to obj.
 func edit[T kit.Object](obj T, change func(T)) []kit.Action {
@@ -224,7 +224,7 @@ func edit[T kit.Object](obj T, change func(T)) []kit.Action {
 	if change(to); reflect.DeepEqual(obj, to) {
 		return nil
 	}
-	return []kit.Action{patch{from: obj.DeepCopyObject().(T), to: to}}
+	return []kit.Action{patch(obj, to)}
 }
 
 // exclusive is a change that does not run at the same time as another with the same name.
@@ -241,36 +241,16 @@ type inStore struct {
 }
 
 // Do implements kit.Doer.
-func (c *controller) Do(ctx context.Context, obc *bucketClaim, action kit.Action) error {
-	switch a := action.(type) {
-	case inStore:
-		change, ok := a.Action.(exclusive)
-		if !ok {
-			return c.stores.Do(ctx, a.store, a.Action)
-		}
-		name := a.store.String() + " " + change.name
-		if _, busy := c.busy.LoadOrStore(name, nil); busy {
-			return kit.Waiting(kit.Wait{Reason: kit.ReasonInProgress, Message: "waiting for another claim before " + change.What, For: time.Second})
-		}
-		defer c.busy.Delete(name)
-		return c.stores.Do(ctx, a.store, change.Change)
-	case patch:
-		to, diff := a.to.DeepCopyObject().(kit.Object), client.MergeFrom(a.from)
-		if a.status {
-			return c.write.Status().Patch(ctx, to, diff, client.FieldOwner(kube.FieldOwner))
-		}
-		updated, isClaim := to.(*bucketClaim)
-		if isClaim || !slices.Equal(a.from.GetFinalizers(), to.GetFinalizers()) {
-			diff = client.MergeFromWithOptions(a.from, client.MergeFromWithOptimisticLock{})
-		}
-		err := c.write.Patch(ctx, to, diff, client.FieldOwner(kube.FieldOwner))
-		if err == nil && isClaim {
-			*obc = *updated // kit reports on the new generation
-		}
-		if !to.GetDeletionTimestamp().IsZero() {
-			return client.IgnoreNotFound(err)
-		}
-		return err
+func (c *controller) Do(ctx context.Context, _ *bucketClaim, action kit.Action) error {
+	a := action.(inStore)
+	change, ok := a.Action.(exclusive)
+	if !ok {
+		return c.stores.Do(ctx, a.store, a.Action)
 	}
-	return fmt.Errorf("unknown action %T", action)
+	name := a.store.String() + " " + change.name
+	if _, busy := c.busy.LoadOrStore(name, nil); busy {
+		return kit.Waiting(kit.Wait{Reason: kit.ReasonInProgress, Message: "waiting for another claim before " + change.What, For: time.Second})
+	}
+	defer c.busy.Delete(name)
+	return c.stores.Do(ctx, a.store, change.Change)
 }

@@ -144,7 +144,7 @@ func (s state) configure() (do []kit.Action) {
 	changed, all := !s.managed().Equal(c.items()), s.managed().Union(c.items())
 	save := func(to *objectBucket) {
 		if !reflect.DeepEqual(ob, to) {
-			do, ob = append(do, patch{from: ob, to: to}), to
+			do, ob = append(do, patch(ob, to)), to
 		}
 	}
 	if changed {

@@ -41,16 +41,15 @@ const resync = 5 * time.Minute
 type notifications struct {
 	reader     access.Reader
 	stores     *objectstore.Opener
-	write      client.Writer
 	namespaces []string
 }
 
 // Define returns the controller of CephBucketNotifications. It ignores those whose store is outside
 // namespaces, unless that is empty.
-func Define(r access.Reader, stores *objectstore.Opener, write client.Writer, namespaces []string) kit.Definition {
+func Define(r access.Reader, stores *objectstore.Opener, namespaces []string) kit.Definition {
 	list, report := &cephv1.CephBucketNotificationList{}, kit.DefaultReport()
 	report.Teardown = true
-	return kit.Define(&notifications{r, stores, write, namespaces}, kit.Options{
+	return kit.Define(&notifications{r, stores, namespaces}, kit.Options{
 		Name: "cephbucketnotification", Finalizer: "cephbucketnotification.ceph.rook.io", Phases: kit.RookPhases(), Report: report,
 		PerNamespace: workers, Concurrency: 2 * workers,
 		Keys: func(ctx context.Context, cache client.Reader) ([]kit.Key, error) {
@@ -272,7 +271,9 @@ func (s state) plan(n *cephv1.CephBucketNotification, attach func(*bucket) []obj
 		recorded = append(recorded, id)
 	}
 	if list := strings.Join(recorded, " "); list != n.Annotations[names.BucketsAnnotation] {
-		p.Do = append(p.Do, record(list))
+		p.Do = append(p.Do, kit.Edit("recording the notification's buckets", n, func(n *cephv1.CephBucketNotification) {
+			metav1.SetMetaDataAnnotation(&n.ObjectMeta, names.BucketsAnnotation, list)
+		}))
 	}
 	if len(changes) > 0 {
 		p.Do = append(p.Do, changes)
@@ -285,21 +286,8 @@ type inStore struct {
 	store kit.Key
 }
 
-// record is the action that sets names.BucketsAnnotation.
-type record string
-
-// String implements kit.Action.
-func (record) String() string { return "recording the notification's buckets" }
-
 // Do implements kit.Doer.
-func (c *notifications) Do(ctx context.Context, n *cephv1.CephBucketNotification, action kit.Action) error {
-	switch a := action.(type) {
-	case inStore:
-		return c.stores.Do(ctx, a.store, a.Change)
-	case record:
-		updated := n.DeepCopy()
-		metav1.SetMetaDataAnnotation(&updated.ObjectMeta, names.BucketsAnnotation, string(a))
-		return c.write.Patch(ctx, updated, client.MergeFromWithOptions(n, client.MergeFromWithOptimisticLock{}), client.FieldOwner(kube.FieldOwner))
-	}
-	return fmt.Errorf("unknown action %T", action)
+func (c *notifications) Do(ctx context.Context, _ *cephv1.CephBucketNotification, action kit.Action) error {
+	a := action.(inStore)
+	return c.stores.Do(ctx, a.store, a.Change)
 }

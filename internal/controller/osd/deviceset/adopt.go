@@ -49,11 +49,11 @@ func (p *planner) adopt() sets.Set[string] {
 		if name == r.Volumes.Data {
 			pending.Insert(r.Volumes.Set)
 		}
-		change := patch("adopting", pvc)
-		describe(change.To, r)
-		change.To.Labels[names.OwnedLabel] = "true"
-		change.To.OwnerReferences = slices.DeleteFunc(change.To.OwnerReferences, func(r metav1.OwnerReference) bool { return r.Kind == "CephCluster" })
-		p.do(change)
+		p.do(patch("adopting", pvc, func(to *claim) {
+			describe(to, r)
+			to.Labels[names.OwnedLabel] = "true"
+			to.OwnerReferences = slices.DeleteFunc(to.OwnerReferences, func(r metav1.OwnerReference) bool { return r.Kind == "CephCluster" })
+		}))
 	}
 	return pending
 }

@@ -41,8 +41,3 @@ func OnlyMembers(next kube.MapFunc) kube.MapFunc {
 		return next(ctx, cache, obj)
 	}
 }
-
-// Send executes the patch.
-func (p Patch) Send(ctx context.Context, c client.Client) error {
-	return c.Patch(ctx, p.To.DeepCopy(), client.MergeFromWithOptions(p.From, client.MergeFromWithOptimisticLock{}), client.FieldOwner(kube.FieldOwner))
-}

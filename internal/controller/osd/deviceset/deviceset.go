@@ -15,13 +15,13 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/volume"
@@ -163,21 +163,9 @@ func (in Inventory) Remaining(osd wire.OSD) []*corev1.PersistentVolumeClaim {
 	return out
 }
 
-// Patch changes a PVC, and fails if that has changed since it was read. PVCs are not applied, because
-// most of their spec is immutable.
-type Patch struct {
-	What     string
-	From, To *corev1.PersistentVolumeClaim
-}
+type claim = corev1.PersistentVolumeClaim
 
-// String implements kit.Action.
-func (p Patch) String() string { return p.What + " PVC " + p.From.Name }
-
-func patch(what string, pvc *corev1.PersistentVolumeClaim) Patch {
-	return Patch{what, pvc, pvc.DeepCopy()}
-}
-
-func (p Patch) annotate(key, value string) Patch {
-	metav1.SetMetaDataAnnotation(&p.To.ObjectMeta, key, value)
-	return p
+// patch changes a PVC. PVCs are not applied, because most of their spec is immutable.
+func patch(what string, pvc *claim, change func(*claim)) kit.Patch {
+	return kit.Edit(what+" PVC "+pvc.Name, pvc, change)
 }

@@ -148,7 +148,7 @@ func TestAdoptOSDsThatShareAnIndex(t *testing.T) {
 	}
 	actions := Plan(cl, Observed{Inventory: NewInventory(pvcs, deps[:2])}).Do[0].(kit.Each)
 	for i, uuid := range []string{"uuid0", "uuid1", ""} {
-		if r, ok := RecordOf(actions[i].(Patch).To); !ok || r.UUID != uuid {
+		if r, ok := RecordOf(actions[i].(kit.Patch).To.(*claim)); !ok || r.UUID != uuid {
 			t.Errorf("%s: %+v", actions[i], r)
 		}
 	}
@@ -165,11 +165,11 @@ func TestUncachedPVCsAreNotSurplus(t *testing.T) {
 
 func TestReleaseNeverCompletesADeletion(t *testing.T) {
 	cl := clusterWith(t, `{name: a, count: 1, $T: [{$B}]}`)
-	pvc := Plan(cl, Observed{Inventory: inventory(t, cl, "a")}).Do[0].(kit.Each)[0].(Patch).To
-	if len(pvc.Finalizers) != 1 || len(Release(pvc).To.Finalizers) != 0 {
-		t.Errorf("the finalizers %v become %v", pvc.Finalizers, Release(pvc).To.Finalizers)
+	pvc := Plan(cl, Observed{Inventory: inventory(t, cl, "a")}).Do[0].(kit.Each)[0].(kit.Patch).To.(*claim)
+	if len(pvc.Finalizers) != 1 || len(Release(pvc).To.GetFinalizers()) != 0 {
+		t.Errorf("the finalizers %v become %v", pvc.Finalizers, Release(pvc).To.GetFinalizers())
 	}
-	if pvc.DeletionTimestamp = new(metav1.Now()); !held(Release(pvc).To) {
+	if pvc.DeletionTimestamp = new(metav1.Now()); !held(Release(pvc).To.(*claim)) {
 		t.Error("a deleted PVC lost its finalizer")
 	}
 }

@@ -147,7 +147,7 @@ func (p *planner) planSet(set Set) {
 		case (unwanted || m.Template != template) && p.discard(m):
 		case m.CountedBy != p.cl.UID && len(members) <= set.Count:
 			m.CountedBy = p.cl.UID
-			p.do(patch("counting", m.PVC).annotate(names.PVCRecordAnnotation, m.encode()))
+			p.do(patch("counting", m.PVC, func(to *claim) { metav1.SetMetaDataAnnotation(&to.ObjectMeta, names.PVCRecordAnnotation, m.encode()) }))
 		case p.expand(set, m):
 		case m.UUID == "":
 			p.prepare(set, m)
@@ -181,8 +181,8 @@ func (p *planner) discard(m Member) bool {
 	}
 	for _, pvc := range pvcs {
 		// A replacement recreates its PVC under the same name, and uses the same key.
-		if discard, ok := osdkey.DeletePVC(pvc).(osdkey.Discard); ok && p.deployments[m.Replaces] == nil {
-			p.do(discard)
+		if osdkey.HasKey(pvc) && p.deployments[m.Replaces] == nil {
+			p.do(osdkey.DeletePVC(pvc))
 			continue
 		}
 		p.Delete = append(p.Delete, pvc) // its resourceVersion spares one that was bound since
@@ -207,9 +207,8 @@ func (p *planner) expand(set Set, m Member) (changed bool) {
 		case !p.Expandable[class]:
 			p.differ("%s.volumeClaimTemplates: PVC %s cannot grow to %s; set allowVolumeExpansion in StorageClass %q, or replace its OSD", set.field, name, want, class)
 		default:
-			change := patch("expanding", pvc)
-			change.To.Spec.Resources.Requests[corev1.ResourceStorage], changed = *want, true
-			p.do(change)
+			p.do(patch("expanding", pvc, func(to *claim) { to.Spec.Resources.Requests[corev1.ResourceStorage] = *want }))
+			changed = true
 		}
 	}
 	return changed

@@ -153,8 +153,7 @@ func (p *planner) record(m Member, found wire.OSD, node *corev1.Node) error {
 		event.Warning = v.Topology == ""
 		event.Message += "; portable OSDs can share a node, so pools need a failure domain above host to survive its loss"
 	}
-	change := patch("recording the OSD of", m.PVC)
-	describe(change.To, m.Record)
+	change := patch("recording the OSD of", m.PVC, func(to *claim) { describe(to, m.Record) })
 	p.do(kit.WithEvent{Event: event, Then: change})
 	return nil
 }

@@ -33,9 +33,7 @@ func (p *planner) protect() {
 		}
 		for _, pvc := range p.Remaining(m.OSD) {
 			if !slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer) && !kube.Skipped(pvc) {
-				change := patch("protecting", pvc)
-				controllerutil.AddFinalizer(change.To, names.DisasterProtectionFinalizer)
-				p.do(change)
+				p.do(patch("protecting", pvc, func(to *claim) { controllerutil.AddFinalizer(to, names.DisasterProtectionFinalizer) }))
 				p.protecting.Insert(m.Volumes.Data)
 			}
 		}
@@ -50,22 +48,19 @@ func (p *planner) protect() {
 // Delete returns the next action that gets rid of one of the PVCs from Remaining, under the conditions
 // of osdkey.DeletePVC. The finalizer goes after the deletion, when it cannot be added again.
 func Delete(pvc *corev1.PersistentVolumeClaim) kit.Action {
-	action := osdkey.DeletePVC(pvc)
-	if _, releases := action.(osdkey.Discard); releases || !held(pvc) || kube.Skipped(pvc) {
-		return action
+	if osdkey.HasKey(pvc) || !held(pvc) || kube.Skipped(pvc) {
+		return osdkey.DeletePVC(pvc)
 	}
-	p := patch("removing the finalizer of", pvc)
-	controllerutil.RemoveFinalizer(p.To, names.DisasterProtectionFinalizer)
-	return p
+	return patch("removing the finalizer of", pvc, func(to *claim) { controllerutil.RemoveFinalizer(to, names.DisasterProtectionFinalizer) })
 }
 
 // Release returns the patch after which a PVC is no longer the operator's. Its data is to be kept, so a
 // deleted one keeps the finalizer.
-func Release(pvc *corev1.PersistentVolumeClaim) Patch {
-	p := patch("releasing", pvc)
-	delete(p.To.Labels, names.DeviceSetPVCIDLabel)
-	if !held(pvc) {
-		controllerutil.RemoveFinalizer(p.To, names.DisasterProtectionFinalizer)
-	}
-	return p
+func Release(pvc *corev1.PersistentVolumeClaim) kit.Patch {
+	return patch("releasing", pvc, func(to *claim) {
+		delete(to.Labels, names.DeviceSetPVCIDLabel)
+		if !held(pvc) {
+			controllerutil.RemoveFinalizer(to, names.DisasterProtectionFinalizer)
+		}
+	})
 }

@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -17,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
@@ -45,10 +45,19 @@ type change struct {
 
 func (a change) String() string { return a.what + " the key of PVC " + a.pvc }
 
-// erase is the action that runs op, if any, and deletes the Secret of a discarded key.
-type erase struct{ change }
+// erase returns the action that runs a change and then deletes the Secret of a discarded key.
+func erase(a change) kit.Action {
+	a.what, a.secret = "deleting", a.secret.DeepCopy()
+	controllerutil.RemoveFinalizer(a.secret, names.DisasterProtectionFinalizer)
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: a.secret.Namespace, Name: a.secret.Name, UID: a.secret.UID}}
+	steps := []kit.Action{a, kit.Delete{Object: secret, IgnoreSkipLabel: true}}
+	return kit.Confirmed{Check: volumeGone(a.pvc), Then: kit.Sequence{What: a.String(), Steps: steps}}
+}
 
-func (a erase) String() string { return "deleting the key of PVC " + a.pvc }
+// volumeGone checks that neither the PVC of this name nor a Deployment that uses it exists.
+type volumeGone string
+
+func (v volumeGone) String() string { return "PVC " + string(v) + " and its Deployments are deleted" }
 
 // operation changes the store, and then the record in memory. It must be idempotent.
 type operation func(ctx context.Context, t *transaction) error
@@ -171,35 +180,22 @@ func deleteAll(ctx context.Context, t *transaction) error {
 	return t.delete(ctx, t.record.Retired, t.record.Previous, t.record.Next, &t.record.Current)
 }
 
-// Do implements kit.Doer.
+// Confirm implements kit.Confirmer for volumeGone.
+func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
+	pvc := string(check.(volumeGone))
+	claim, claimErr := c.liveClaim(ctx, cl.Namespace, pvc)
+	osds, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{names.PVCLabel: pvc})
+	if err := errors.Join(claimErr, err); err != nil || claim == nil && len(osds.Items) == 0 {
+		return nil, err
+	}
+	message := "the key of PVC " + pvc + " is kept until that PVC and its Deployments are deleted"
+	return &kit.Wait{Reason: kit.ReasonTerminating, Message: message, For: probePeriod}, nil
+}
+
+// Do implements kit.Doer for change. It patches instead of applying, so that no field ownership can
+// ever remove a key.
 func (c *Controller) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.Action) error {
-	switch a := action.(type) {
-	case change:
-		return c.change(ctx, a)
-	case erase:
-		return c.erase(ctx, a.change)
-	}
-	return fmt.Errorf("%s: no such action", action)
-}
-
-func (c *Controller) erase(ctx context.Context, a change) error {
-	claim, claimErr := c.liveClaim(ctx, a.secret.Namespace, a.pvc)
-	osds, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(a.secret.Namespace), client.MatchingLabels{names.PVCLabel: a.pvc})
-	if err := errors.Join(claimErr, err); err != nil || claim != nil || len(osds.Items) > 0 {
-		return cmp.Or(err, kit.Waiting(kit.Wait{Reason: kit.ReasonTerminating, Message: "the key of PVC " + a.pvc + " is kept until that PVC and its Deployments are deleted", For: probePeriod}))
-	}
-	a.secret = a.secret.DeepCopy()
-	a.secret.Finalizers = slices.DeleteFunc(a.secret.Finalizers, func(f string) bool { return f == names.DisasterProtectionFinalizer })
-	if err := c.change(ctx, a); err != nil {
-		return err
-	}
-	return kit.Step(ctx, "delete", "deleting "+kit.Name(a.secret), func(ctx context.Context) error {
-		return client.IgnoreNotFound(c.Write.Delete(ctx, a.secret.DeepCopy(), client.Preconditions{UID: &a.secret.UID}))
-	})
-}
-
-// change patches instead of applying, so that no field ownership can ever remove a key.
-func (c *Controller) change(ctx context.Context, a change) error {
+	a := action.(change)
 	var live corev1.Secret
 	found, err := kube.Get(ctx, c.Live, client.ObjectKeyFromObject(a.secret), &live)
 	if err != nil || live.ResourceVersion != a.secret.ResourceVersion {
@@ -222,10 +218,11 @@ func (c *Controller) change(ctx context.Context, a change) error {
 	if a.secret.Data[osdkey.RecordField], err = json.Marshal(a.record); err != nil {
 		return err
 	}
+	patch := kit.Patch{To: a.secret}
 	if found {
-		return c.Write.Patch(ctx, a.secret, client.MergeFromWithOptions(&live, client.MergeFromWithOptimisticLock{}), client.FieldOwner(kube.FieldOwner))
+		patch.From = &live
 	}
-	return c.Write.Create(ctx, a.secret, client.FieldOwner(kube.FieldOwner))
+	return kit.Write(ctx, patch)
 }
 
 func (c *Controller) operate(ctx context.Context, a *change) error {

@@ -39,8 +39,7 @@ import (
 // Controller manages the keys of a cluster.
 type Controller struct {
 	access.Reader
-	Write client.Client
-	KMS   kms.Dial
+	KMS kms.Dial
 	// Random generates keys. Nil means crypto/rand.
 	Random io.Reader
 }

@@ -151,7 +151,7 @@ func scenario(provider string, acts ...func(*world)) kittest.Scenario {
 		controller := func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
 			r := accesstest.Reader(w.c, nil, pods.Operator{Image: "castellan"})
 			r.Cache = env.Client
-			return &Controller{Reader: r, Write: w.c, KMS: w.dial}
+			return &Controller{Reader: r, KMS: w.dial}
 		}
 		return &kittest.World{
 			Env: kit.Env{Client: w.c, Live: w.c}, Data: w, Step: w.step, Check: w.invariants, Time: func(now func() time.Time) { w.now = now },
@@ -270,7 +270,7 @@ func (w *world) discard(pvc string, stale bool) {
 	if stale {
 		edit(w, pvc, func(c *corev1.PersistentVolumeClaim) { c.Spec.VolumeName = "bound-meanwhile" })
 	}
-	err := osdkey.Discard{PVC: &claim}.Send(w.t.Context(), w.c)
+	err := kittest.Execute(w.t.Context(), w.c, osdkey.DeletePVC(&claim), nil)
 	w.want((err != nil) == stale, "discarding: %v", err)
 }
 

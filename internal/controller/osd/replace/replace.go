@@ -51,7 +51,6 @@ import (
 // delay others.
 type Controller struct {
 	access.Reader
-	Write client.Client
 }
 
 // Options returns the controller's options for kit.Register.
@@ -203,11 +202,6 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed observe.Observed) kit
 	p := act.Effect(cl, observed, a)
 	p.Next = time.Second
 	return p
-}
-
-// Do implements kit.Doer.
-func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
-	return act.Doer{Access: c.Reader, Write: c.Write}.Do(ctx, cl, action)
 }
 
 // Confirm implements kit.Confirmer.

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -69,7 +71,7 @@ type builder struct {
 	action   plan.Action
 
 	saved    plan.SavedState
-	patch    Patch
+	patched  *appsv1.Deployment
 	event    event
 	message  string
 	warnings []string
@@ -102,12 +104,17 @@ func (b *builder) events(e event, message string) []kit.Event {
 	return []kit.Event{onCluster, onDeployment}
 }
 
-// patch returns the effect that updates the Deployment with b.patch.
+// patch returns the effect that updates the Deployment to b.patched.
 func patch(edit func(*builder)) effect {
 	return func(b *builder) kit.Action {
-		b.patch = NewPatch(b.observed.Deployment, b.ID, b.action.Message)
-		edit(b)
-		return b.patch
+		what := b.action.Message
+		if b.action.Kind == plan.Refuse {
+			what = "refusing the request"
+		}
+		return Patch(b.observed.Deployment, b.ID, what, func(d *appsv1.Deployment) {
+			b.patched = d
+			edit(b)
+		})
 	}
 }
 
@@ -119,33 +126,34 @@ func save(edit func(*builder)) effect {
 	})
 }
 
-func (b *builder) set(annotation, value string) { b.patch.Annotations[annotation] = &value }
+func (b *builder) set(annotation, value string) {
+	metav1.SetMetaDataAnnotation(&b.patched.ObjectMeta, annotation, value)
+}
 
 func (b *builder) unset(annotations ...string) {
 	for _, a := range annotations {
-		b.patch.Annotations[a] = nil
+		delete(b.patched.Annotations, a)
 	}
 }
 
 func unset(annotation string) func(*builder) { return func(b *builder) { b.unset(annotation) } }
 
-func scaleDown(b *builder) { b.patch.Replicas = new(int32(0)) }
+func scaleDown(b *builder) { b.patched.Spec.Replicas = new(int32(0)) }
 
-func scaleUp(b *builder) { b.patch.Replicas = new(b.saved.Before.Replicas) }
+func scaleUp(b *builder) { b.patched.Spec.Replicas = new(b.saved.Before.Replicas) }
 
 func fence(b *builder) {
 	b.set(names.ReplaceInProgressAnnotation, "true")
-	b.patch.Labels[names.DoNotReconcileLabel] = new("true")
+	metav1.SetMetaDataLabel(&b.patched.ObjectMeta, names.DoNotReconcileLabel, "true")
 }
 
 func unfence(b *builder) {
 	clearRefusal(b)
 	b.unset(names.ReplaceInProgressAnnotation, names.ReadyForSwapAnnotation, names.ReplacementStateAnnotation)
-	b.patch.Labels[names.DoNotReconcileLabel] = nil
+	delete(b.patched.Labels, names.DoNotReconcileLabel)
 }
 
 func refuse(b *builder) {
-	b.patch.What = "refusing the request"
 	b.set(names.ReplaceRefusedAnnotation, b.Refusal.Text())
 	if b.RefusedText == "" {
 		b.set(names.ReplaceRefusedSinceAnnotation, b.observed.Now.UTC().Format(time.RFC3339))
@@ -181,7 +189,7 @@ func release(b *builder) {
 	if b.unset(b.Operation.Annotation()); b.Operation == spec.Replace {
 		b.unset(names.ReplaceMetadataDeviceAnnotation)
 	}
-	b.patch.Replicas = new(b.saved.Before.Replicas)
+	b.patched.Spec.Replicas = new(b.saved.Before.Replicas)
 	b.message = "the " + b.Operation.Noun() + " is cancelled and the OSD is restored to its previous state"
 }
 
@@ -330,8 +338,7 @@ func deleteJob(j *batchv1.Job) kit.Action {
 }
 
 func deleteDeployment(b *builder) kit.Action {
-	d := b.observed.Deployment
-	return RemoveDeployment{Namespace: d.Namespace, Name: d.Name, UID: d.UID, Version: d.ResourceVersion}
+	return kit.Delete{Object: b.observed.Deployment, IgnoreSkipLabel: true} // this controller set the label
 }
 
 func deletePurged(b *builder) kit.Action {

@@ -27,7 +27,7 @@ import (
 // noted returns the saved state that a plan writes.
 func noted(t *testing.T, p kit.Plan) *plan.SavedState {
 	t.Helper()
-	n, err := plan.ParseSavedState(*p.Do[0].(Patch).Annotations[names.ReplacementStateAnnotation], 5)
+	n, err := plan.ParseSavedState(p.Do[0].(kit.Patch).To.GetAnnotations()[names.ReplacementStateAnnotation], 5)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestRefusalTimestamp(t *testing.T) {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
 	for before, noted := range map[string]bool{"": true, "NoRoom: another": false} {
 		p := Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: d, State: plan.State{ID: 5, RefusedText: before, Refusal: &plan.Refusal{Reason: "R"}}}, plan.Action{Kind: plan.Refuse})
-		if _, got := p.Do[0].(Patch).Annotations[names.ReplaceRefusedSinceAnnotation]; got != noted {
+		if _, got := p.Do[0].(kit.Patch).To.GetAnnotations()[names.ReplaceRefusedSinceAnnotation]; got != noted {
 			t.Errorf("refused before by %q: %v", before, got)
 		}
 	}

@@ -48,7 +48,6 @@ const outFor = time.Hour
 // Controller makes and withdraws automatic requests.
 type Controller struct {
 	access.Reader
-	Write client.Client
 }
 
 // Options returns the controller's options for kit.Register.
@@ -251,9 +250,13 @@ func (o OSD) outSince() (time.Time, bool) {
 
 // annotate returns the action that sets an annotation, or removes it if value is nil.
 func (o OSD) annotate(what, annotation string, value *string) kit.Action {
-	p := act.NewPatch(o.Deployment, o.ID, what)
-	p.Annotations[annotation] = value
-	return p
+	return act.Patch(o.Deployment, o.ID, what, func(d *appsv1.Deployment) {
+		if value == nil {
+			delete(d.Annotations, annotation)
+		} else {
+			metav1.SetMetaDataAnnotation(&d.ObjectMeta, annotation, *value)
+		}
+	})
 }
 
 // obsolete reports whether an automatic request can and should be withdrawn. A user's request takes
@@ -392,11 +395,6 @@ func migration(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		p.Status = next
 	}
 	return p
-}
-
-// Do implements kit.Doer.
-func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
-	return act.Doer{Access: c.Reader, Write: c.Write}.Do(ctx, cl, action)
 }
 
 // Teardown implements kit.Controller.
