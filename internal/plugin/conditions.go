@@ -1,15 +1,12 @@
 package plugin
 
 import (
-	"encoding/json"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
 // IsOwnGroup reports whether the operator reconciles the kinds of an API group.
@@ -26,17 +23,6 @@ func OwnKinds(s *runtime.Scheme) (kinds []schema.GroupVersionKind) {
 	}
 	slices.SortFunc(kinds, func(a, b schema.GroupVersionKind) int { return strings.Compare(a.Kind, b.Kind) })
 	return kinds
-}
-
-// Conditions returns status.conditions of any kind.
-func Conditions(obj client.Object) []metav1.Condition {
-	var view struct {
-		Status struct{ Conditions []metav1.Condition }
-	}
-	if data, err := json.Marshal(obj); err != nil || json.Unmarshal(data, &view) != nil {
-		return nil
-	}
-	return view.Status.Conditions
 }
 
 // NodePressure names the resources that a node is short of, or returns "".

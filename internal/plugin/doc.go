@@ -2,5 +2,6 @@
 //
 // Every request carries the caller's credentials. Ceph is reached through the operator's pod; see
 // package remote. Decisions are left to the operator: the plugin rejects a request only if the
-// operator would, or if the result could not be undone.
+// operator would, or if the result could not be undone. It reads what the operator has decided from the
+// status and from annotations, and imports nothing from internal/controller.
 package plugin

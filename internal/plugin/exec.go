@@ -21,9 +21,6 @@ import (
 // OperatorName is the name of the operator's Deployment and container, and its app label.
 const OperatorName = "rook-ceph-operator"
 
-// QuorumTimeout is how long a diagnosis waits for the mons. It covers one election.
-const QuorumTimeout = 5 * time.Second
-
 // Streams are the standard streams of a command in a pod. Each may be nil.
 type Streams struct {
 	In       io.Reader

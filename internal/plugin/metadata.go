@@ -1,19 +1,18 @@
 package plugin
 
 import (
-	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
+	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
-	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // MetadataOptions are the flags of osd replace --metadata.
@@ -62,7 +61,7 @@ func (p *Plugin) SubmitMetadataSiblings(ctx context.Context, w Target, id int, o
 // being replaced.
 func (p *Plugin) CancelMetadataSiblings(ctx context.Context, w Target, id int) error {
 	all, err := p.onMetadataDevice(ctx, w, id)
-	if err != nil || !all[0].hasAnnotation(names.ReplaceMetadataDeviceAnnotation) && all[0].metadataSet() == nil {
+	if err != nil || !all[0].replacesMetadata() {
 		return err
 	}
 	for _, o := range all[1:] {
@@ -91,23 +90,12 @@ func (p *Plugin) onMetadataDevice(ctx context.Context, w Target, id int) ([]OSD,
 	if err != nil {
 		return nil, err
 	}
-	mine, _ := reports.OnDeployment(named.Deployment)
-	request := check.Request{ID: id, Metadata: true, Record: &mine.OSD}
-	for _, d := range deployments {
-		record, known := reports.OnDeployment(d)
-		// From the handover until the Deployment is rebuilt, its record is still that of the old OSD.
-		outdated := OSD{Deployment: d}.rebuilt() && ptr.Deref(d.Spec.Replicas, 1) == 0
-		if known && !outdated && record.Host == mine.Host {
-			request.Others = append(request.Others, record.OSD)
-		}
-	}
-	set, all := cmp.Or(named.metadataSet(), check.Set(request)), []OSD{named}
-	slices.SortFunc(request.Others, func(a, b wire.OSD) int { return a.ID - b.ID })
-	for _, other := range request.Others {
-		if other.ID == id || !set.Has(other.ID, other.UUID) {
+	all := []OSD{named}
+	for _, other := range slices.Sorted(maps.Keys(deployments)) {
+		if other == id || !named.sharesMetadataDevice(deployments[other]) {
 			continue
 		}
-		o, err := p.osd(ctx, c, other.ID)
+		o, err := p.osd(ctx, c, other)
 		if err != nil {
 			return nil, err
 		}
@@ -116,4 +104,21 @@ func (p *Plugin) onMetadataDevice(ctx context.Context, w Target, id int) ([]OSD,
 		}
 	}
 	return all, nil
+}
+
+// sharesMetadataDevice reports whether another OSD is on o's metadata device. Once the operator has accepted
+// the replacement, its list of members decides.
+func (o OSD) sharesMetadataDevice(other *appsv1.Deployment) bool {
+	mine, _ := reports.OnDeployment(o.Deployment)
+	record, known := reports.OnDeployment(other)
+	// From the handover until the Deployment is rebuilt, its record is still that of the old OSD.
+	outdated := OSD{Deployment: other}.rebuilt() && ptr.Deref(other.Spec.Replicas, 1) == 0
+	if !known || outdated || record.Host != mine.Host {
+		return false
+	}
+	if members := o.accepted().OnMetadataDevice; members != nil {
+		return members[record.ID] == record.UUID
+	}
+	device := mine.MetadataPart()
+	return device != nil && record.HasMetadataOn(*device)
 }

@@ -17,8 +17,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -75,14 +74,13 @@ var (
 
 // rebuilt returns an OSD's Deployment after handover.
 func rebuilt(pairs ...string) *appsv1.Deployment {
-	saved := plan.SavedState{UUID: "u", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u"}, Replaced: "v"}
-	return deployment(append([]string{names.ReplacedAnnotation, saved.Encode()}, pairs...)...)
+	return deployment(append([]string{names.ReplacedAnnotation, "{}"}, pairs...)...)
 }
 
 // attempted is the Deployment of a destroyed OSD for which a disk was tried.
 func attempted(failed string) *appsv1.Deployment {
-	saved := plan.SavedState{UUID: "u", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Failed: failed}}
-	return deployment(append([]string{names.ReplacementStateAnnotation, saved.Encode()}, ready...)...)
+	saved := `{"attempt":{"number":1,"failed":"` + failed + `"}}`
+	return deployment(append([]string{names.ReplacementStateAnnotation, saved}, ready...)...)
 }
 
 func TestRequests(t *testing.T) {

@@ -14,14 +14,13 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // operation returns the operation in progress, or else the requested one, or else spec.Replace.
 func (o OSD) operation() spec.Operation {
-	if saved, _ := plan.ParseSavedState(o.annotation(names.ReplacementStateAnnotation), o.ID); saved != nil {
+	if saved, ok := spec.AcceptedOf(o.Deployment.Annotations); ok {
 		return saved.Operation
 	}
 	return append(spec.Requests(o.Deployment.Annotations), spec.Replace)[0]

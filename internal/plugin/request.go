@@ -10,8 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -48,16 +47,16 @@ func (o OSD) hasAnnotation(name string) bool {
 	return ok
 }
 
-// metadataSet returns the OSDs that are being replaced with this OSD's metadata device, or nil.
-func (o OSD) metadataSet() *plan.Set {
-	saved, err := plan.ParseSavedState(o.annotation(names.ReplacementStateAnnotation), o.ID)
-	if err != nil || saved == nil || saved.Set == nil || saved.Set.Kind != plan.OnMetadata {
-		return nil
-	}
-	return saved.Set
+// accepted returns what the operator has saved about the OSD's request, or the zero value.
+func (o OSD) accepted() spec.Accepted {
+	a, _ := spec.AcceptedOf(o.Deployment.Annotations)
+	return a
 }
 
-func (o OSD) askedMetadata() bool { return plan.OnMetadata.Requested(o.Deployment.Annotations, o.ID) }
+// replacesMetadata reports whether the replacement of the OSD's metadata device is requested or under way.
+func (o OSD) replacesMetadata() bool {
+	return o.hasAnnotation(names.ReplaceMetadataDeviceAnnotation) || o.accepted().OnMetadataDevice != nil
+}
 
 func (o OSD) asked() bool { return o.annotation(names.ReplaceAnnotation) == spec.Confirmation(o.ID) }
 
@@ -77,12 +76,6 @@ func (o OSD) phase() cephv1.OSDReplacementPhase {
 // request from then on, since the OSD may never come up.
 func (o OSD) rebuilt() bool {
 	return o.hasAnnotation(names.ReplacedAnnotation) && !spec.Replacing(o.Deployment.Annotations)
-}
-
-// failed reports whether the last attempt to prepare a disk failed.
-func (o OSD) failed() bool {
-	saved, err := plan.ParseSavedState(o.annotation(names.ReplacementStateAnnotation), o.ID)
-	return err == nil && saved != nil && saved.Attempt != nil && saved.Attempt.Failed != ""
 }
 
 // gone reports whether the OSD is known to be destroyed, so that it is too late to cancel.
@@ -113,7 +106,7 @@ func RequestReplace(o OSD, with string) (Request, error) {
 	if err := checkDevice(with); err != nil {
 		return Request{}, err
 	}
-	if o.hasAnnotation(names.ReplaceMetadataDeviceAnnotation) || o.metadataSet() != nil {
+	if o.replacesMetadata() {
 		return Request{}, fmt.Errorf("the metadata device of osd.%d is being replaced: replace its disk when that is done", o.ID)
 	}
 	if err := o.free(o.asked()); err != nil {
@@ -150,7 +143,7 @@ func RequestMetadata(o OSD, with string, loss bool) (Request, error) {
 	if o.hasAnnotation(names.ReplaceAnnotation) {
 		return Request{}, fmt.Errorf("osd.%d is being replaced on its own: replace its metadata device when that is done, or cancel that", o.ID)
 	}
-	if err := o.free(o.askedMetadata()); err != nil {
+	if err := o.free(spec.MetadataRequested(o.Deployment.Annotations, o.ID)); err != nil {
 		return Request{}, err
 	}
 	r, want := Request{Set: map[string]string{}}, spec.MetadataConfirmation(o.ID)
@@ -252,7 +245,7 @@ func RequestAbandon(o OSD) (Request, error) {
 		return Request{}, fmt.Errorf("osd.%d is not being replaced: only an OSD that a replacement has destroyed can be abandoned", o.ID)
 	case !o.gone():
 		return Request{}, fmt.Errorf("osd.%d is not destroyed yet: cancel its replacement with kubectl castellan osd replace cancel %d", o.ID, o.ID)
-	case o.phase() == cephv1.OSDReplacementProvisioning && !o.failed():
+	case o.phase() == cephv1.OSDReplacementProvisioning && !o.accepted().PrepareFailed:
 		return Request{}, fmt.Errorf("a new disk is being prepared for osd.%d: wait until that succeeds or fails", o.ID)
 	}
 	return Request{

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"errors"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -12,13 +13,14 @@ import (
 	"testing"
 )
 
-// Controllers communicate through the API server, so only the list imports them, and shared code
-// imports nothing from internal/controller. A controller is a package with a Teardown method.
+// Controllers communicate through the API server, so only the list imports them, and neither shared
+// code nor the plugin imports anything from internal/controller.
+// A controller is a package with a Teardown method.
 func TestImportsPointDownwards(t *testing.T) {
 	const prefix = "github.com/castellan-storage/castellan/internal/"
-	root := filepath.Join("..", "..", "internal")
+	root := filepath.Join("..", "..")
 	controllers, imports := map[string]bool{}, map[[2]string]bool{}
-	err := fs.WalkDir(os.DirFS(root), ".", func(name string, _ fs.DirEntry, err error) error {
+	read := func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
 			return err
 		}
@@ -26,16 +28,18 @@ func TestImportsPointDownwards(t *testing.T) {
 		if err != nil {
 			return err
 		}
+		pkg := strings.TrimPrefix(path.Dir(name), "internal/")
 		for _, i := range file.Imports {
-			imports[[2]string{path.Dir(name), strings.TrimPrefix(strings.Trim(i.Path.Value, `"`), prefix)}] = true
+			imports[[2]string{pkg, strings.TrimPrefix(strings.Trim(i.Path.Value, `"`), prefix)}] = true
 		}
 		for _, d := range file.Decls {
 			if f, ok := d.(*ast.FuncDecl); ok && f.Recv != nil && f.Name.Name == "Teardown" {
-				controllers[path.Dir(name)] = true
+				controllers[pkg] = true
 			}
 		}
 		return nil
-	})
+	}
+	err := errors.Join(fs.WalkDir(os.DirFS(root), "internal", read), fs.WalkDir(os.DirFS(root), "cmd/kubectl-castellan", read))
 	if err != nil || !controllers["controller/mon"] {
 		t.Fatalf("found the controllers %v: %v", controllers, err)
 	}
@@ -53,15 +57,22 @@ func TestImportsPointDownwards(t *testing.T) {
 		}
 	}
 	for edge := range imports {
-		if from := edge[0]; strings.HasPrefix(from, "plugin") && from != "plugin/preview/dryrun" && !seen[from] {
+		from, to := edge[0], edge[1]
+		if isPlugin(from) && !seen[from] {
 			portable(from, from)
 		}
-		switch from, to := edge[0], edge[1]; {
-		case from == "controller" || !strings.HasPrefix(to, "controller/"):
+		switch {
+		case isPlugin(to) && !isPlugin(from) && to != "plugin/remote":
+			t.Errorf("%s imports %s; the operator's end of the plugin is plugin/remote", from, to)
+		case from == "controller" || !within(to, "controller"):
+		case !within(from, "controller"):
+			t.Errorf("%s imports %s; move what it needs to a shared package", from, to)
 		case controllers[to]:
 			t.Errorf("%s imports the controller %s", from, to)
-		case !strings.HasPrefix(from, "controller/") && !strings.HasPrefix(from, "plugin"):
-			t.Errorf("the shared package %s imports %s", from, to)
 		}
 	}
 }
+
+func within(pkg, folder string) bool { return strings.HasPrefix(pkg+"/", folder+"/") }
+
+func isPlugin(pkg string) bool { return within(pkg, "plugin") || pkg == "cmd/kubectl-castellan" }

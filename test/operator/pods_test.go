@@ -12,13 +12,13 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
+	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/lifecycle"
 	mdsspec "github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	mgrspec "github.com/castellan-storage/castellan/internal/controller/mgr/spec"
-	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
 	nodespec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
-	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -90,7 +90,7 @@ func TestMemoryTargetNeedsALimit(t *testing.T) {
 func TestOnlyPodspecBuildsPodTemplates(t *testing.T) {
 	literal, root := regexp.MustCompile(`Template:\s+corev1.PodTemplateSpec\{`), os.DirFS("../../internal")
 	err := fs.WalkDir(root, ".", func(path string, _ fs.DirEntry, err error) error {
-		if strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") && !strings.HasPrefix(path, "controller/csi/layout/") && literal.Match(must(fs.ReadFile(root, path))) {
+		if strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") && !strings.HasPrefix(path, "csi/layout/") && literal.Match(must(fs.ReadFile(root, path))) {
 			t.Errorf("%s builds a pod without podspec.Template", path)
 		}
 		return err

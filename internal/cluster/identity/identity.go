@@ -25,6 +25,10 @@ const (
 	SecretType = "kubernetes.io/rook"
 )
 
+// CleanupConfigMap exists while a cluster's data is being destroyed. It lists the hosts to clean from before the
+// first daemon is deleted until the CephCluster is gone, because the Deployments that name them go earlier.
+const CleanupConfigMap = "rook-ceph-cleanup"
+
 // AdminUser is the cephx entity the operator authenticates as.
 const AdminUser = "client.admin"
 

@@ -10,9 +10,10 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -32,7 +33,7 @@ func (t *tree) Mon(context.Context, ceph.Command) (ceph.Reply, error) {
 
 // singleOSD returns a cluster with one raw-mode OSD whose Deployment is live.
 func singleOSD(booted bool, live *appsv1.Deployment) DaemonObserved {
-	record := plan.Record{OSD: wire.OSD{ID: 0, UUID: "u", Mode: "raw", Data: wire.Part{Path: "/dev/sdb", Rotational: true}}, Node: "n1", Host: "n1"}
+	record := reports.Record{OSD: wire.OSD{ID: 0, UUID: "u", Mode: "raw", Data: wire.Part{Path: "/dev/sdb", Rotational: true}}, Node: "n1", Host: "n1"}
 	observed := DaemonObserved{
 		Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i", NodeImage: "n"},
 		Live:    deployments(), Desired: map[int]*rollout.Recipe{},

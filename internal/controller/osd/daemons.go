@@ -21,13 +21,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
-	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -287,7 +287,7 @@ func liveOf(d *appsv1.Deployment) plan.Live {
 		l.UUID, l.Record = r.UUID, r
 	} else if r, ok := spec.RookRecord(d); ok && (l.Host != "" || r.Volumes != nil) {
 		// Its node may be cordoned or no longer in spec.storage, so adoption cannot wait for a scan.
-		l.UUID, l.Record = r.UUID, plan.Record{OSD: r, Node: l.Host, Host: l.Host, Unscanned: true}
+		l.UUID, l.Record = r.UUID, reports.Record{OSD: r, Node: l.Host, Host: l.Host, Unscanned: true}
 	}
 	return l
 }
@@ -330,7 +330,7 @@ type daemonInputs struct {
 	osd     spec.OSD
 	user    podspec.User
 	keys    spec.Keys
-	// unscanned is as in plan.Record.
+	// unscanned is as in reports.Record.
 	unscanned bool
 }
 
@@ -371,7 +371,7 @@ func (s *DaemonObserved) inputs(cl *cephv1.CephCluster, d plan.Decision, entries
 
 // specNodeName returns the name spec.storage.nodes uses for an OSD's node: the value of the
 // configured hostname label.
-func (s *DaemonObserved) specNodeName(r plan.Record) string {
+func (s *DaemonObserved) specNodeName(r reports.Record) string {
 	if n := s.Nodes[r.Node]; n != nil && s.HostLabel != "" {
 		return n.Labels[s.HostLabel]
 	}

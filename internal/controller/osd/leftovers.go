@@ -15,10 +15,9 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
@@ -47,7 +46,7 @@ func (c *Provisioner) leftovers(ctx context.Context, cl *cephv1.CephCluster, clu
 		}
 	}
 	dump := sync.OnceValues(func() (cephosd.Map, string) { return osdMap(ctx, cluster) })
-	needed := func(r plan.Record) bool {
+	needed := func(r reports.Record) bool {
 		m, unreachable := dump()
 		o, _ := m.Find(r.ID)
 		return unreachable != "" || m.FSID != r.FSID || o.UUID == r.UUID

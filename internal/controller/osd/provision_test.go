@@ -13,6 +13,7 @@ import (
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -27,11 +28,11 @@ func TestCustomHostLabelAndDeletedNodes(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	cl.Spec.Storage.Nodes = []cephv1.Node{{Name: "rack1-slot2", Config: map[string]string{"crushRoot": "fast"}}}
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1.example.com", Labels: map[string]string{corev1.LabelHostname: "n1", "example.com/slot": "rack1-slot2"}}}
-	record := plan.Record{Node: "n1.example.com", Host: "n1"}
+	record := reports.Record{Node: "n1.example.com", Host: "n1"}
 	record.ID, record.UUID, record.Mode = 0, "u", "raw"
 	observed := DaemonObserved{
 		HostLabel: "example.com/slot", Nodes: nodesOf(node), Live: deployments(), Desired: map[int]*rollout.Recipe{},
-		State:     plan.State{MapRead: true, Known: map[int]plan.Known{0: {UUID: "u"}}, Live: map[int]plan.Live{}, Records: []plan.Record{record}},
+		State:     plan.State{MapRead: true, Known: map[int]plan.Known{0: {UUID: "u"}}, Live: map[int]plan.Live{}, Records: []reports.Record{record}},
 		Decisions: []plan.Decision{{ID: 0, Action: plan.Create, Record: record}},
 	}
 	observed.build(cl)

@@ -17,6 +17,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
@@ -58,7 +59,7 @@ func runningOSD(labels map[string]string) DaemonObserved {
 	live.Labels, live.Status = labels, appsv1.DeploymentStatus{ReadyReplicas: 1}
 	observed := singleOSD(true, live)
 	observed.Now, observed.Map.OSDs = kittest.Epoch(), []cephosd.OSD{{ID: 0}}
-	observed.State.Known[0], observed.State.Records = plan.Known{UUID: "u", Up: true, Booted: true}, []plan.Record{observed.Decisions[0].Record}
+	observed.State.Known[0], observed.State.Records = plan.Known{UUID: "u", Up: true, Booted: true}, []reports.Record{observed.Decisions[0].Record}
 	return observed
 }
 

@@ -9,6 +9,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 )
 
@@ -39,7 +40,7 @@ func TestDuplicateRack(t *testing.T) {
 		s.Misplaced = s.topologyConflicts(cl, c.tree)
 		refused := ""
 		for _, name := range []string{"n1", "n2"} {
-			if _, _, err := s.place(cl, plan.Decision{Record: plan.Record{Node: name, Host: name}}, nil); err != nil {
+			if _, _, err := s.place(cl, plan.Decision{Record: reports.Record{Node: name, Host: name}}, nil); err != nil {
 				refused += name
 				for _, want := range []string{"n1", "n2", "topology.rook.io/rack"} {
 					if !strings.Contains(err.Error(), want) {

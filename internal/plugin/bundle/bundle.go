@@ -31,6 +31,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/health"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
 
@@ -231,7 +232,7 @@ func (c *collector) ceph(ctx context.Context, namespace string) {
 	}
 	q := ceph.Query
 	for _, cmd := range []ceph.Command{
-		q("status").WithTimeout(plugin.QuorumTimeout), q("health", "detail", "detail"), q("versions"), q("df", "detail", "detail"), q("quorum_status"), q("mon metadata"), q("mgr stat"),
+		q("status").WithTimeout(remote.QuorumTimeout), q("health", "detail", "detail"), q("versions"), q("df", "detail", "detail"), q("quorum_status"), q("mon metadata"), q("mgr stat"),
 		q("osd dump"), q("osd tree"), q("osd metadata"), q("osd crush dump"), q("fs dump"), q("config dump"),
 	} {
 		if !query(ceph.ToMon, cmd) {

@@ -29,6 +29,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
 
 // The results of a check. Error means that it could not be made.
@@ -110,7 +111,7 @@ func Run(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster) Report {
 	reads.Go(func() { nodesErr = p.Client.List(ctx, &nodes) })
 	operator, cephErr := p.Connect(ctx, cl.Namespace)
 	if cephErr == nil {
-		s, cephErr = ceph.MonJSON[status.Status](ctx, operator.Ceph(cl.Namespace), ceph.Query("status").WithTimeout(plugin.QuorumTimeout))
+		s, cephErr = ceph.MonJSON[status.Status](ctx, operator.Ceph(cl.Namespace), ceph.Query("status").WithTimeout(remote.QuorumTimeout))
 		operator.Close()
 	}
 	reads.Wait()
@@ -179,7 +180,7 @@ func placementGroups(s status.Status) Check {
 
 func reconciled(cl *cephv1.CephCluster) Check {
 	var problems []string
-	for _, c := range plugin.Conditions(cl) {
+	for _, c := range kube.Conditions(cl) {
 		if (c.Type == names.ConditionReady || c.Type == names.ConditionDegraded) && names.IsProblem(c.Type, c.Status) {
 			problems = append(problems, c.Reason+": "+c.Message)
 		}

@@ -20,10 +20,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
+	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
-	cosispec "github.com/castellan-storage/castellan/internal/controller/object/cosi/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
-	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -89,7 +88,7 @@ func (in *Installation) Check() Report {
 	}
 	for _, driver := range all[*cephv1.CephCOSIDriver](in, in.namespace) {
 		if d := named[*appsv1.Deployment](in, in.namespace, driver.Name); d != nil {
-			want := corev1.Container{Name: "ceph-cosi-driver", Image: cmp.Or(driver.Spec.Image, cosispec.DriverImage), Resources: driver.Spec.Resources}
+			want := corev1.Container{Name: "ceph-cosi-driver", Image: cmp.Or(driver.Spec.Image, release.COSIDriverImage), Resources: driver.Spec.Resources}
 			in.restart(&r, d, d.Spec.Selector, rollout.AdoptionRestart(want, d))
 		}
 	}
@@ -140,7 +139,7 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 		f.add(cl, field.Bootstrapping, "%s", field)
 	}
 	for _, set := range cl.Spec.Storage.StorageClassDeviceSets {
-		if _, err := deviceset.Resolve(&cl.Spec, set.Name); err != nil {
+		if _, err := selection.ResolveDeviceSet(&cl.Spec, set.Name); err != nil {
 			f.add(cl, true, "%v", err)
 		}
 		service := cl.Spec.Security.KeyManagementService

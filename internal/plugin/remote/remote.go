@@ -23,6 +23,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
+// QuorumTimeout is how long a diagnosis waits for the mons. It covers one election.
+const QuorumTimeout = 5 * time.Second
+
 // Socket is where the operator listens. /dev/shm is private to the pod, and writable even if the
 // root filesystem is not.
 const Socket = "/dev/shm/castellan.sock"

@@ -15,6 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/consumers"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
@@ -76,7 +77,7 @@ func Destroy(ctx context.Context, p *plugin.Plugin, w plugin.Target, confirm str
 		var left []string
 		for _, o := range all {
 			state := describe(o)
-			if b := meta.FindStatusCondition(plugin.Conditions(o), names.ConditionDeletionIsBlocked); b != nil && b.Status == metav1.ConditionTrue {
+			if b := meta.FindStatusCondition(kube.Conditions(o), names.ConditionDeletionIsBlocked); b != nil && b.Status == metav1.ConditionTrue {
 				state += " (" + b.Message + ")"
 			}
 			left = append(left, state)

@@ -16,12 +16,13 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
-	monspec "github.com/castellan-storage/castellan/internal/controller/mon/spec"
-	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
+	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
 
 // Maintenance holds the flags of maintenance start.
@@ -139,7 +140,7 @@ func (m maintained) claimBudget(ctx context.Context) error {
 		return m.unlessUnready(err)
 	}
 	defer operator.Close()
-	ctx, cancel := context.WithTimeout(ctx, plugin.QuorumTimeout)
+	ctx, cancel := context.WithTimeout(ctx, remote.QuorumTimeout)
 	defer cancel()
 	lostRace := func(err error) bool { return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) }
 	return retry.OnError(retry.DefaultBackoff, lostRace, func() error {

@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
 
 // begin checks that a new repair is needed, possible and confirmed. It changes nothing.
@@ -100,7 +101,7 @@ func (r *monRepair) choose(ctx context.Context) error {
 // needed refuses a cluster that has quorum, and a rebuild while a mon has an up-to-date store. It also
 // asks the mons themselves, because the operator may merely be cut off from them.
 func (r *monRepair) needed(ctx context.Context) error {
-	asking, cancel := context.WithTimeout(ctx, plugin.QuorumTimeout)
+	asking, cancel := context.WithTimeout(ctx, remote.QuorumTimeout)
 	defer cancel()
 	quorum := errors.New("the mons have quorum, so there is nothing to repair: the operator replaces failed mons by itself")
 	switch m, err := osd.New(r.ceph).Dump(asking); {
@@ -113,7 +114,7 @@ func (r *monRepair) needed(ctx context.Context) error {
 		if d.Status.ReadyReplicas == 0 {
 			return nil
 		}
-		asking, cancel := context.WithTimeout(ctx, 3*plugin.QuorumTimeout)
+		asking, cancel := context.WithTimeout(ctx, 3*remote.QuorumTimeout)
 		defer cancel()
 		var status struct {
 			State  string

@@ -18,7 +18,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -144,7 +144,7 @@ func (r *restoration) check(ctx context.Context) error {
 	for _, o := range all {
 		switch {
 		case r.Old.GetKind() != clusterKind || o.GetKind() == clusterKind:
-		case describe(o) == "ConfigMap "+cleanup.ConfigMap:
+		case describe(o) == "ConfigMap "+identity.CleanupConfigMap:
 			return errors.New("the cluster's disks may already be wiped; to stop that, remove spec.cleanupPolicy.confirmation")
 		case r.alsoDeleted(o):
 			// It would be released during the moment without a cluster.

@@ -25,7 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
 
 const fullRemedy = "add disks or delete data; kubectl castellan -n %s ceph osd df shows the full OSDs"
@@ -63,9 +63,9 @@ func (q *inquiry) ceph(namespace string) *cephState {
 	}
 	q.close = append(q.close, operator.Close)
 	c := ceph.Func(func(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
-		ctx, cancel := context.WithTimeout(ctx, plugin.QuorumTimeout+time.Second)
+		ctx, cancel := context.WithTimeout(ctx, remote.QuorumTimeout+time.Second)
 		defer cancel()
-		return ceph.Do(ctx, operator.Ceph(namespace), to, cmd.WithTimeout(plugin.QuorumTimeout))
+		return ceph.Do(ctx, operator.Ceph(namespace), to, cmd.WithTimeout(remote.QuorumTimeout))
 	})
 	s.status, err = status.New(c).Status(q.ctx)
 	if s.noQuorum = ceph.Unreachable(err); s.noQuorum {

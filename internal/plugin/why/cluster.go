@@ -11,11 +11,11 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
-	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 // cluster explains the CephCluster of a namespace: its conditions and Ceph's health checks.
@@ -35,7 +35,7 @@ func (q *inquiry) cluster(namespace string) *Finding {
 			}
 		}
 		var summaries []*Finding
-		for _, c := range plugin.Conditions(cl) {
+		for _, c := range kube.Conditions(cl) {
 			if !names.IsProblem(c.Type, c.Status) || awaitsCluster(c.Reason) {
 				continue
 			}

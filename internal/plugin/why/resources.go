@@ -48,7 +48,7 @@ func (q *inquiry) unattended(f *Finding, obj client.Object) bool {
 		f.is(Problem, "is labeled %s", names.DoNotReconcileLabel).do("remove the label to let the operator reconcile it")
 		return true
 	}
-	if slices.ContainsFunc(plugin.Conditions(obj), func(c metav1.Condition) bool { return c.ObservedGeneration >= obj.GetGeneration() }) {
+	if slices.ContainsFunc(kube.Conditions(obj), func(c metav1.Condition) bool { return c.ObservedGeneration >= obj.GetGeneration() }) {
 		return false
 	}
 	remedy := "read the operator's log, and check that it watches namespace " + obj.GetNamespace()
@@ -72,7 +72,7 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		value, _, _ := unstructured.NestedString(obj.Object, strings.Split(path, ".")...)
 		return value
 	}
-	home, conditions := cmp.Or(field("spec.clusterNamespace"), field("spec.objectStoreNamespace"), namespace), plugin.Conditions(obj)
+	home, conditions := cmp.Or(field("spec.clusterNamespace"), field("spec.objectStoreNamespace"), namespace), kube.Conditions(obj)
 	state := meta.FindStatusCondition(conditions, names.ConditionReady)
 	if meta.IsStatusConditionTrue(conditions, names.ConditionDeletionIsBlocked) {
 		state = meta.FindStatusCondition(conditions, names.ConditionDeletionIsBlocked)

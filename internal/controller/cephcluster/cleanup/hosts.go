@@ -17,18 +17,16 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
-	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 const (
-	// ConfigMap persists the host list from before the first daemon is deleted until the
-	// CephCluster is gone, because the Deployments it is derived from are deleted earlier.
-	ConfigMap = "rook-ceph-cleanup"
-	// hostsKey holds the list, fsidKey the cluster's fsid.
+	// In identity.CleanupConfigMap, hostsKey holds the list and fsidKey the cluster's fsid.
 	hostsKey = "hosts"
 	fsidKey  = "fsid"
 )
@@ -227,7 +225,7 @@ func (hs Hosts) Data(fsid string) (map[string]string, error) {
 func Parse(data map[string]string) (hs Hosts, fsid string, err error) {
 	var list []Host
 	if err := json.Unmarshal([]byte(data[hostsKey]), &list); err != nil {
-		return nil, "", fmt.Errorf("reading the list of hosts from ConfigMap %s: %w", ConfigMap, err)
+		return nil, "", fmt.Errorf("reading the list of hosts from ConfigMap %s: %w", identity.CleanupConfigMap, err)
 	}
 	hs = Hosts{}
 	for _, h := range list {

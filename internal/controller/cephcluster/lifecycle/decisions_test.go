@@ -48,7 +48,7 @@ func (f *deletedCluster) decide(t *testing.T) string {
 	if f.Hosts != nil {
 		data, _ := f.Hosts.Data(f.HostsFSID)
 		list = &corev1.ConfigMap{Data: data}
-		list.Name = cleanup.ConfigMap
+		list.Name = identity.CleanupConfigMap
 	}
 	live := f.Reader(&f.Cluster, f.Older, f.Identity, f.Key, f.Endpoints, f.Report, f.ConfigMap, list, f.PDB, f.Deployment, f.Job, f.Pod, f.Service, f.PVC, f.Node)
 	c := &Controller{Reader: accesstest.Reader(live, nil, pods.Operator{})}

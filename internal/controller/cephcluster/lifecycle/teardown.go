@@ -25,12 +25,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/jobs"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
-	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
-	osdspec "github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -241,7 +241,7 @@ func (c *Controller) hosts(ctx context.Context, cl *cephv1.CephCluster, l *Delet
 	}
 	l.Nodes = nodes.Items
 	var cm corev1.ConfigMap
-	if l.Listed, err = kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: cleanup.ConfigMap}, &cm); err != nil {
+	if l.Listed, err = kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: identity.CleanupConfigMap}, &cm); err != nil {
 		return fmt.Errorf("reading the hosts to clean: %w", err)
 	}
 	if l.Listed {
@@ -387,7 +387,7 @@ func hostsMap(c podspec.Cluster, data map[string]string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{
-			Name: cleanup.ConfigMap, Namespace: c.Namespace, Labels: map[string]string{"app": cleanup.App, names.ClusterLabel: c.Namespace},
+			Name: identity.CleanupConfigMap, Namespace: c.Namespace, Labels: map[string]string{"app": cleanup.App, names.ClusterLabel: c.Namespace},
 			OwnerReferences: []metav1.OwnerReference{c.Owner},
 		},
 		Data: data,

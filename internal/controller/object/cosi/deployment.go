@@ -11,8 +11,8 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/controller/object/cosi/spec"
 	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
@@ -21,7 +21,7 @@ const (
 	app          = "ceph-cosi-driver"
 	account      = "objectstorage-provisioner"
 	driverPrefix = "rook-ceph"
-	driverImage  = spec.DriverImage
+	driverImage  = release.COSIDriverImage
 	sidecarImage = "registry.k8s.io/sig-storage/objectstorage-sidecar:v0.2.2"
 	// entrypoint is that of the driver's image, and socket the default of both containers.
 	entrypoint = "/ceph-cosi-driver"

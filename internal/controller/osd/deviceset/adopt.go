@@ -12,8 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -95,7 +95,7 @@ func (p *planner) formerRecord(of *corev1.PersistentVolumeClaim, group []*corev1
 		}
 		into := &v.Data
 		for role, field := range map[device.Role]*string{device.RoleDB: &v.DB, device.RoleWAL: &v.WAL} {
-			if id := pvc.Labels[names.DeviceSetPVCIDLabel]; id != set.id(device.RoleBlock, index) && strings.HasSuffix(id, fmt.Sprintf("-%s-%d", templateName(role), index)) {
+			if id := pvc.Labels[names.DeviceSetPVCIDLabel]; id != set.PVCID(device.RoleBlock, index) && strings.HasSuffix(id, fmt.Sprintf("-%s-%d", templateName(role), index)) {
 				into = field
 			}
 		}

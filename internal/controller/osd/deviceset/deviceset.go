@@ -18,9 +18,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
@@ -118,18 +117,18 @@ func (in Inventory) of(set string) []Member {
 
 // Records adds the prepared OSDs of cluster fsid to those that nodes have reported. A node also finds
 // the volumes that are attached to it; those reports are dropped.
-func (in Inventory) Records(fsid string, reported []osdplan.Record) []osdplan.Record {
-	var own []osdplan.Record
+func (in Inventory) Records(fsid string, reported []reports.Record) []reports.Record {
+	var own []reports.Record
 	uuids := sets.New[string]()
 	for _, m := range in.Members {
 		if uuids.Insert(m.UUID); m.PVC == nil {
 			continue
 		}
 		if uuids.Insert(m.newUUID()); m.UUID != "" && m.FSID == fsid {
-			own = append(own, osdplan.OnHost(m.OSD, m.Volumes.Host))
+			own = append(own, reports.OnHost(m.OSD, m.Volumes.Host))
 		}
 	}
-	return append(slices.DeleteFunc(reported, func(r osdplan.Record) bool { return uuids.Has(r.UUID) }), own...)
+	return append(slices.DeleteFunc(reported, func(r reports.Record) bool { return uuids.Has(r.UUID) }), own...)
 }
 
 // Sizes lists the capacities of an OSD's PVCs. It fails if a new pod could not use them.

@@ -13,8 +13,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
@@ -118,9 +118,9 @@ func TestRaisedCountInvalidatesRequests(t *testing.T) {
 
 func TestNodesDoNotReportAttachedVolumes(t *testing.T) {
 	in := inventory(t, clusterWith(t, `{name: a, $T: [{$B}]}`), "a")
-	var reported []osdplan.Record
+	var reported []reports.Record
 	for _, uuid := range []string{"uuid0", in.Members[0].newUUID(), "on a disk"} {
-		reported = append(reported, osdplan.Record{OSD: wire.OSD{UUID: uuid}})
+		reported = append(reported, reports.Record{OSD: wire.OSD{UUID: uuid}})
 	}
 	if got := in.Records("", reported); len(got) != 2 || got[0].UUID != "on a disk" || got[1].Volumes == nil {
 		t.Errorf("%+v", got)

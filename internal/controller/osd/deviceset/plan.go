@@ -162,10 +162,10 @@ func (p *planner) planSet(set Set) {
 		p.Busy = append(p.Busy, fmt.Sprintf("set %s: creating the PVCs of index %d", set.Name, next+i))
 	}
 	for _, m := range surplus {
-		p.differ("%s.count: PVC %s is to be removed with its OSD", set.field, m.Volumes.Data)
+		p.differ("%s.count: PVC %s is to be removed with its OSD", set.Field, m.Volumes.Data)
 	}
 	if len(members) > set.Count && len(surplus) == 0 {
-		p.differ("%s.count: the set had more OSDs than that when it was adopted, so none is removed; set it to %d, and lower it again if you want fewer", set.field, len(members))
+		p.differ("%s.count: the set had more OSDs than that when it was adopted, so none is removed; set it to %d, and lower it again if you want fewer", set.Field, len(members))
 	}
 }
 
@@ -193,19 +193,19 @@ func (p *planner) discard(m Member) bool {
 // expand raises the requests of a member's PVCs to those of the templates, and reports whether it does.
 func (p *planner) expand(set Set, m Member) (changed bool) {
 	for role, name := range m.Volumes.All() {
-		pvc, template := p.PVCs[name], set.templates[role]
+		pvc, template := p.PVCs[name], set.Templates[role]
 		if pvc == nil || template == nil || pvc.Status.Phase != corev1.ClaimBound || kube.Skipped(pvc) {
 			continue
 		}
 		want, requested, have := template.Spec.Resources.Requests.Storage(), pvc.Spec.Resources.Requests.Storage(), pvc.Status.Capacity.Storage()
 		switch class := ptr.Deref(pvc.Spec.StorageClassName, ""); {
 		case want.Cmp(*requested) < 0:
-			p.differ("%s.volumeClaimTemplates: PVC %s cannot shrink from %s to %s; restore the size, or replace its OSD", set.field, name, requested, want)
+			p.differ("%s.volumeClaimTemplates: PVC %s cannot shrink from %s to %s; restore the size, or replace its OSD", set.Field, name, requested, want)
 		case want.Cmp(*have) <= 0:
 		case want.Equal(*requested):
 			p.differ("PVC %s is being expanded from %s to %s by its storage driver", name, have, want)
 		case !p.Expandable[class]:
-			p.differ("%s.volumeClaimTemplates: PVC %s cannot grow to %s; set allowVolumeExpansion in StorageClass %q, or replace its OSD", set.field, name, want, class)
+			p.differ("%s.volumeClaimTemplates: PVC %s cannot grow to %s; set allowVolumeExpansion in StorageClass %q, or replace its OSD", set.Field, name, want, class)
 		default:
 			p.do(patch("expanding", pvc, func(to *claim) { to.Spec.Resources.Requests[corev1.ResourceStorage] = *want }))
 			changed = true
@@ -224,8 +224,8 @@ func (p *planner) compare(set Set, m Member) {
 		fields = append(fields, "portable")
 	}
 	pvcs := maps.Collect(m.Volumes.All())
-	same := len(pvcs) == len(set.templates)
-	for role, t := range set.templates {
+	same := len(pvcs) == len(set.Templates)
+	for role, t := range set.Templates {
 		pvc, class := p.PVCs[pvcs[role]], t.Spec.StorageClassName
 		same = same && pvcs[role] != "" && (pvc == nil || class == nil || ptr.Equal(class, pvc.Spec.StorageClassName))
 	}
@@ -233,6 +233,6 @@ func (p *planner) compare(set Set, m Member) {
 		fields = append(fields, "volumeClaimTemplates")
 	}
 	if len(fields) > 0 {
-		p.differ("%s: osd.%d keeps its earlier %s until it is migrated", set.field, m.ID, strings.Join(fields, " and "))
+		p.differ("%s: osd.%d keeps its earlier %s until it is migrated", set.Field, m.ID, strings.Join(fields, " and "))
 	}
 }

@@ -15,10 +15,10 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
-	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
-	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -103,8 +103,8 @@ func (p *planner) createVolumes(set Set, m Member) (unbound []string, complete b
 	for role, name := range m.Volumes.All() {
 		pvc := p.PVCs[name]
 		switch complete = complete && pvc != nil && pvc.DeletionTimestamp == nil; {
-		case pvc == nil && set.templates[role] == nil:
-			p.Broken = append(p.Broken, fmt.Sprintf("%s.volumeClaimTemplates: PVC %s still needs the template %s", set.field, m.PVC.Name, templateName(role)))
+		case pvc == nil && set.Templates[role] == nil:
+			p.Broken = append(p.Broken, fmt.Sprintf("%s.volumeClaimTemplates: PVC %s still needs the template %s", set.Field, m.PVC.Name, templateName(role)))
 		case pvc == nil:
 			p.do(kit.Create{Object: set.pvc(p.Cluster, m.Record, role, name)})
 		case pvc.Status.Phase != corev1.ClaimBound:

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Known is an OSD's entry in Ceph's OSD map.
@@ -23,31 +23,12 @@ type Known struct {
 	Booted bool
 }
 
-// Record is an OSD that a node has found on its disks.
-type Record struct {
-	wire.OSD
-	Node, Host string
-	// NodeGone is true if the Node no longer exists.
-	NodeGone bool
-	// Unscanned is true if the record comes from Rook's Deployment, and so names no disk.
-	Unscanned bool
-}
-
-// OnHost returns the record of an OSD whose node is known only by its hostname label. A portable OSD
-// has none, and its PVC stands in for the node, as it does in CRUSH.
-func OnHost(o wire.OSD, host string) Record {
-	if o.Volumes != nil && o.Volumes.Portable {
-		return Record{OSD: o, Node: o.Volumes.Data}
-	}
-	return Record{OSD: o, Node: host, Host: host}
-}
-
 // Live is the observed state of an OSD's Deployment.
 type Live struct {
 	// UUID and Host are those the Deployment was created for. UUID is empty if the record
 	// annotation is unreadable.
 	UUID, Host string
-	Record     Record
+	Record     reports.Record
 	// Replacing is true while internal/controller/osd/replace owns the Deployment for a disk
 	// replacement.
 	Replacing bool
@@ -60,7 +41,7 @@ type State struct {
 	// MapRead is true if the OSD map was read successfully.
 	MapRead bool
 	Known   map[int]Known
-	Records []Record
+	Records []reports.Record
 	Live    map[int]Live
 }
 
@@ -81,7 +62,7 @@ const (
 type Decision struct {
 	ID     int
 	Action Action
-	Record Record
+	Record reports.Record
 	// Why is the user-facing explanation for actions other than Create and Keep.
 	Why string
 }
@@ -89,7 +70,7 @@ type Decision struct {
 // Decide returns one decision for each id that has a record or a Deployment, in
 // the order of ids.
 func Decide(s State) []Decision {
-	byID := map[int][]Record{}
+	byID := map[int][]reports.Record{}
 	for _, r := range s.Records {
 		byID[r.ID] = append(byID[r.ID], r)
 	}
@@ -108,7 +89,7 @@ func Decide(s State) []Decision {
 	return out
 }
 
-func (s State) decide(id int, records []Record) Decision {
+func (s State) decide(id int, records []reports.Record) Decision {
 	live, has := s.Live[id]
 	d := Decision{ID: id}
 	if has && live.Replacing {
@@ -121,9 +102,9 @@ func (s State) decide(id int, records []Record) Decision {
 	}
 	if has && live.OnPVC {
 		// A node also finds the volumes that are attached to it.
-		records = slices.DeleteFunc(slices.Clone(records), func(r Record) bool { return r.Volumes == nil && r.UUID == live.UUID })
+		records = slices.DeleteFunc(slices.Clone(records), func(r reports.Record) bool { return r.Volumes == nil && r.UUID == live.UUID })
 	}
-	if has && live.OnPVC && (live.Record.Volumes == nil || live.Record.Unscanned) && !slices.ContainsFunc(records, func(r Record) bool { return r.Volumes != nil }) {
+	if has && live.OnPVC && (live.Record.Volumes == nil || live.Record.Unscanned) && !slices.ContainsFunc(records, func(r reports.Record) bool { return r.Volumes != nil }) {
 		d.Action, d.Why = Leave, "its PVCs have not been adopted, and a host OSD's template would detach the volume"
 		return d
 	}
@@ -163,13 +144,13 @@ func (s State) decide(id int, records []Record) Decision {
 }
 
 // elsewhere reports whether r places the Deployment's OSD on another host.
-func (l Live) elsewhere(r Record) bool {
+func (l Live) elsewhere(r reports.Record) bool {
 	return l.UUID == r.UUID && l.Host != "" && !r.NodeGone && r.Host != l.Host
 }
 
 // KeepParts returns r with a missing DB or WAL filled in from the same OSD's previous record. The
 // node stops reporting them when their device fails, and nothing else records what was on it.
-func KeepParts(r, before Record) Record {
+func KeepParts(r, before reports.Record) reports.Record {
 	if r.UUID == "" || r.UUID != before.UUID {
 		return r
 	}
@@ -183,7 +164,7 @@ func KeepParts(r, before Record) Record {
 }
 
 // current returns the records whose UUID matches the OSD map, and why the others were rejected.
-func (s State) current(id int, records []Record) (current []Record, why string) {
+func (s State) current(id int, records []reports.Record) (current []reports.Record, why string) {
 	known, exists := s.Known[id]
 	switch {
 	case !exists:
@@ -203,13 +184,13 @@ func (s State) current(id int, records []Record) (current []Record, why string) 
 	}
 	// A moved disk is reported by its new node. A deleted node's report is used only if no other
 	// node reports the disk.
-	if here := slices.DeleteFunc(slices.Clone(current), func(r Record) bool { return r.NodeGone }); len(here) > 0 {
+	if here := slices.DeleteFunc(slices.Clone(current), func(r reports.Record) bool { return r.NodeGone }); len(here) > 0 {
 		current = here
 	}
 	return current, why
 }
 
-func nodesOf(records []Record) string {
+func nodesOf(records []reports.Record) string {
 	var nodes []string
 	for _, r := range records {
 		nodes = append(nodes, r.Node)

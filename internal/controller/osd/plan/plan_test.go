@@ -4,12 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-func rec(id int, uuid, node string) Record {
-	return Record{OSD: wire.OSD{ID: id, UUID: uuid, Mode: "raw"}, Node: node, Host: node}
+func rec(id int, uuid, node string) reports.Record {
+	return reports.Record{OSD: wire.OSD{ID: id, UUID: uuid, Mode: "raw"}, Node: node, Host: node}
 }
 
 func TestDecide(t *testing.T) {
@@ -21,21 +22,21 @@ func TestDecide(t *testing.T) {
 		want     Action
 		wantText string
 	}{
-		{"found, known to Ceph, no Deployment", State{MapRead: true, Known: up, Records: []Record{rec(5, "new", "n1")}}, Create, ""},
-		{"runs", State{MapRead: true, Known: up, Records: []Record{rec(5, "new", "n1")}, Live: map[int]Live{5: {UUID: "new"}}}, Keep, ""},
-		{"old disk still plugged in, nothing runs", State{MapRead: true, Known: up, Records: []Record{rec(5, "old", "n1")}}, Ignore, "old disk"},
-		{"old disk beside the new one", State{MapRead: true, Known: up, Records: []Record{rec(5, "old", "n1"), rec(5, "new", "n1")}}, Create, ""},
-		{"purged", State{MapRead: true, Known: map[int]Known{}, Records: []Record{rec(5, "new", "n1")}}, Ignore, "no osd.5"},
-		{"destroyed", State{MapRead: true, Known: map[int]Known{5: {Destroyed: true}}, Records: []Record{rec(5, "old", "n1")}}, Ignore, "destroyed"},
-		{"destroyed, Deployment still there", State{MapRead: true, Known: map[int]Known{5: {Destroyed: true}}, Records: []Record{rec(5, "old", "n1")}, Live: map[int]Live{5: {UUID: "old"}}}, Keep, "destroyed"},
-		{"new disk under the id", State{MapRead: true, Known: up, Records: []Record{rec(5, "new", "n1")}, Live: map[int]Live{5: {UUID: "old"}}}, Rebuild, "instead of old"},
-		{"one disk seen by two nodes", State{MapRead: true, Known: up, Records: []Record{rec(5, "new", "n1"), rec(5, "new", "n2")}}, Conflict, "n1 and n2"},
-		{"claimed by another node while up", State{MapRead: true, Known: up, Records: []Record{rec(5, "new", "n2")}, Live: onN1}, Conflict, "up on host n1"},
-		{"moved to another node", State{MapRead: true, Known: map[int]Known{5: {UUID: "new"}}, Records: []Record{rec(5, "new", "n2")}, Live: onN1}, Keep, ""},
-		{"fenced", State{MapRead: true, Known: up, Records: []Record{rec(5, "new", "n1")}, Live: map[int]Live{5: {UUID: "old", Skipped: true}}}, Leave, "do-not-reconcile"},
+		{"found, known to Ceph, no Deployment", State{MapRead: true, Known: up, Records: []reports.Record{rec(5, "new", "n1")}}, Create, ""},
+		{"runs", State{MapRead: true, Known: up, Records: []reports.Record{rec(5, "new", "n1")}, Live: map[int]Live{5: {UUID: "new"}}}, Keep, ""},
+		{"old disk still plugged in, nothing runs", State{MapRead: true, Known: up, Records: []reports.Record{rec(5, "old", "n1")}}, Ignore, "old disk"},
+		{"old disk beside the new one", State{MapRead: true, Known: up, Records: []reports.Record{rec(5, "old", "n1"), rec(5, "new", "n1")}}, Create, ""},
+		{"purged", State{MapRead: true, Known: map[int]Known{}, Records: []reports.Record{rec(5, "new", "n1")}}, Ignore, "no osd.5"},
+		{"destroyed", State{MapRead: true, Known: map[int]Known{5: {Destroyed: true}}, Records: []reports.Record{rec(5, "old", "n1")}}, Ignore, "destroyed"},
+		{"destroyed, Deployment still there", State{MapRead: true, Known: map[int]Known{5: {Destroyed: true}}, Records: []reports.Record{rec(5, "old", "n1")}, Live: map[int]Live{5: {UUID: "old"}}}, Keep, "destroyed"},
+		{"new disk under the id", State{MapRead: true, Known: up, Records: []reports.Record{rec(5, "new", "n1")}, Live: map[int]Live{5: {UUID: "old"}}}, Rebuild, "instead of old"},
+		{"one disk seen by two nodes", State{MapRead: true, Known: up, Records: []reports.Record{rec(5, "new", "n1"), rec(5, "new", "n2")}}, Conflict, "n1 and n2"},
+		{"claimed by another node while up", State{MapRead: true, Known: up, Records: []reports.Record{rec(5, "new", "n2")}, Live: onN1}, Conflict, "up on host n1"},
+		{"moved to another node", State{MapRead: true, Known: map[int]Known{5: {UUID: "new"}}, Records: []reports.Record{rec(5, "new", "n2")}, Live: onN1}, Keep, ""},
+		{"fenced", State{MapRead: true, Known: up, Records: []reports.Record{rec(5, "new", "n1")}, Live: map[int]Live{5: {UUID: "old", Skipped: true}}}, Leave, "do-not-reconcile"},
 		{"no record, runs", State{MapRead: true, Known: up, Live: map[int]Live{5: {UUID: "new"}}}, Keep, ""},
-		{"Ceph unreachable, runs", State{Records: []Record{rec(5, "other", "n1")}, Live: map[int]Live{5: {UUID: "new"}}}, Keep, "unreachable"},
-		{"Ceph unreachable, nothing runs", State{Records: []Record{rec(5, "new", "n1")}}, Ignore, "unreachable"},
+		{"Ceph unreachable, runs", State{Records: []reports.Record{rec(5, "other", "n1")}, Live: map[int]Live{5: {UUID: "new"}}}, Keep, "unreachable"},
+		{"Ceph unreachable, nothing runs", State{Records: []reports.Record{rec(5, "new", "n1")}}, Ignore, "unreachable"},
 	}
 	for _, c := range cases {
 		got := Decide(c.s)
@@ -93,16 +94,16 @@ func TestMovedDisks(t *testing.T) {
 	gone.NodeGone = true
 	for _, c := range []struct {
 		name     string
-		records  []Record
+		records  []reports.Record
 		live     map[int]Live
 		want     Action
 		wantText string
 	}{
-		{"old node gone", []Record{gone, rec(5, "u", "n2")}, nil, Create, ""},
-		{"old node gone, Deployment there", []Record{gone, rec(5, "u", "n2")}, map[int]Live{5: {UUID: "u", Host: "n1"}}, Keep, ""},
-		{"reported by both nodes", []Record{rec(5, "u", "n1"), rec(5, "u", "n2")}, nil, Conflict, names.RescanAnnotation},
-		{"node gone with its disk", []Record{gone}, nil, Ignore, "n1, which does not exist"},
-		{"node gone, Deployment there", []Record{gone}, map[int]Live{5: {UUID: "u", Host: "n1"}}, Keep, ""},
+		{"old node gone", []reports.Record{gone, rec(5, "u", "n2")}, nil, Create, ""},
+		{"old node gone, Deployment there", []reports.Record{gone, rec(5, "u", "n2")}, map[int]Live{5: {UUID: "u", Host: "n1"}}, Keep, ""},
+		{"reported by both nodes", []reports.Record{rec(5, "u", "n1"), rec(5, "u", "n2")}, nil, Conflict, names.RescanAnnotation},
+		{"node gone with its disk", []reports.Record{gone}, nil, Ignore, "n1, which does not exist"},
+		{"node gone, Deployment there", []reports.Record{gone}, map[int]Live{5: {UUID: "u", Host: "n1"}}, Keep, ""},
 	} {
 		got := Decide(State{MapRead: true, Known: known, Records: c.records, Live: c.live})
 		if len(got) != 1 || got[0].Action != c.want || !strings.Contains(got[0].Why, c.wantText) {

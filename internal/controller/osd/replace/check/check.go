@@ -7,13 +7,12 @@ package check
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -130,7 +129,7 @@ func deviceSet(r Request) *plan.Refusal {
 	if r.Metadata {
 		return refuse("OnPVC", "all PVCs of osd.%d are replaced together; use the annotation %s", r.ID, names.ReplaceAnnotation)
 	}
-	if _, err := deviceset.Resolve(r.Spec, r.Record.Volumes.Set); err != nil {
+	if _, err := selection.ResolveDeviceSet(r.Spec, r.Record.Volumes.Set); err != nil {
 		return refuse("InvalidDeviceSet", "osd.%d could not be recreated: %v", r.ID, err)
 	}
 	return nil
@@ -185,7 +184,7 @@ func migratable(r Request) *plan.Refusal {
 func foreignData(r Request) *plan.Refusal {
 	pull := &r.Record.Data
 	if r.Metadata {
-		pull = Metadata(*r.Record)
+		pull = r.Record.MetadataPart()
 	}
 	if pull == nil || len(pull.Beside) == 0 {
 		return nil
@@ -193,37 +192,6 @@ func foreignData(r Request) *plan.Refusal {
 	return refuse("SharedDisk", "the disk %s also holds non-OSD data, which would be lost when it is pulled: %s; move that away or remove it first, and trigger a device scan by changing the annotation castellan.ceph.io/rescan of the CephCluster",
 		disk(*pull), short(strings.Join(pull.Beside, ", ")))
 }
-
-// SameDisk reports whether two parts are on the same disk, using the strongest identifier both
-// have. Some disks without a WWN share a serial; their slots distinguish them.
-func SameDisk(a, b wire.Part) bool {
-	switch {
-	case a.Serial != "" && a.Serial == b.Serial && a.WWN == "" && b.WWN == "" && elsewhere(a, b):
-		return false
-	case a.Serial != "" && b.Serial != "":
-		return a.Serial == b.Serial && a.WWN == b.WWN
-	case a.WWN != "" && b.WWN != "":
-		return a.WWN == b.WWN
-	case a.Disk != "" && b.Disk != "":
-		return a.Disk == b.Disk
-	}
-	return a.Path == b.Path
-}
-
-// elsewhere reports whether both the slot and the kernel name of two disks differ. A difference in
-// only one may be due to a stale record.
-func elsewhere(a, b wire.Part) bool {
-	slot := func(p wire.Part) string { return partition.ReplaceAllString(p.ByPath, "") }
-	name := func(p wire.Part) string { return ofPartition.ReplaceAllString(p.Disk, "$1$2") }
-	return a.ByPath != "" && b.ByPath != "" && slot(a) != slot(b) && a.Disk != "" && b.Disk != "" && name(a) != name(b)
-}
-
-var (
-	// partition matches the suffix of a partition symlink.
-	partition = regexp.MustCompile(`-part[0-9]+$`)
-	// ofPartition is the kernel's name of a partition: sda3, nvme0n1p3.
-	ofPartition = regexp.MustCompile(`^(?:([a-z]+)[0-9]+|(.*[0-9])p[0-9]+)$`)
-)
 
 func osdNames(ids []int) string {
 	parts := make([]string, len(ids))

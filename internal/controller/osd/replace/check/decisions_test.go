@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/decisiontest"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -26,7 +26,7 @@ func TestRequestDecisions(t *testing.T) {
 		Decide: func(f *facts) string {
 			switch f.Ask {
 			case "SameDisk":
-				return fmt.Sprint(check.SameDisk(f.A, f.B))
+				return fmt.Sprint(wire.SameDisk(f.A, f.B))
 			case "SameDevice":
 				on := check.NonMembers(plan.SavedState{Record: wire.OSD{Data: f.B}, Set: &plan.Set{}}, []wire.OSD{{Data: wire.Part{Path: "elsewhere"}, DB: &f.A}})
 				return fmt.Sprint(len(on) > 0)

@@ -6,21 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
-
-// Metadata returns the OSD's database, or else its WAL, if that is on a different device than its
-// data; otherwise nil.
-func Metadata(rec wire.OSD) *wire.Part {
-	for _, p := range []*wire.Part{rec.DB, rec.WAL} {
-		if p != nil && !SameDisk(*p, rec.Data) {
-			return p
-		}
-	}
-	return nil
-}
 
 // Set returns the OSDs that must be replaced together for r. It returns nil if the OSD can be
 // replaced alone or has no disk record.
@@ -33,7 +22,7 @@ func Set(r Request) *plan.Set {
 	if r.Metadata {
 		set.Kind = plan.OnMetadata
 		others = nil
-		if device := Metadata(*r.Record); device != nil {
+		if device := r.Record.MetadataPart(); device != nil {
 			others = onMetadata(r.ID, *device, r.Others)
 		}
 	}
@@ -49,21 +38,12 @@ func Set(r Request) *plan.Set {
 
 // onData returns the other OSDs that share rec's data disk.
 func onData(rec wire.OSD, others []wire.OSD) []wire.OSD {
-	return pick(rec.ID, others, func(o wire.OSD) bool { return SameDisk(o.Data, rec.Data) })
+	return pick(rec.ID, others, func(o wire.OSD) bool { return wire.SameDisk(o.Data, rec.Data) })
 }
 
 // onMetadata returns the other OSDs with a database or WAL on device.
 func onMetadata(id int, device wire.Part, others []wire.OSD) []wire.OSD {
-	return pick(id, others, func(o wire.OSD) bool { return has(o, device) })
-}
-
-func has(o wire.OSD, device wire.Part) bool {
-	for _, p := range []*wire.Part{o.DB, o.WAL} {
-		if p != nil && sameDevice(*p, device) {
-			return true
-		}
-	}
-	return false
+	return pick(id, others, func(o wire.OSD) bool { return o.HasMetadataOn(device) })
 }
 
 func pick(id int, others []wire.OSD, f func(wire.OSD) bool) (out []wire.OSD) {
@@ -75,24 +55,13 @@ func pick(id int, others []wire.OSD, f func(wire.OSD) bool) (out []wire.OSD) {
 	return out
 }
 
-// sameDevice compares disks, or volume groups if either disk is unknown. A volume group that spans
-// devices is refused separately.
-func sameDevice(a, b wire.Part) bool {
-	if identified(a) && identified(b) {
-		return SameDisk(a, b)
-	}
-	return a.VG != "" && a.VG == b.VG || SameDisk(a, b)
-}
-
-func identified(p wire.Part) bool { return p.Serial != "" || p.WWN != "" || p.Disk != "" }
-
 // sharedDataDisk requires a request for every OSD on the disk. It uses the nodes' records, because
 // `ceph osd metadata` is empty or stale for a down OSD.
 func sharedDataDisk(r Request) *plan.Refusal {
 	if r.Metadata {
 		return nil
 	}
-	if meta := pick(r.ID, r.Others, func(o wire.OSD) bool { return !SameDisk(o.Data, r.Record.Data) && has(o, r.Record.Data) }); len(meta) > 0 {
+	if meta := pick(r.ID, r.Others, func(o wire.OSD) bool { return !wire.SameDisk(o.Data, r.Record.Data) && o.HasMetadataOn(r.Record.Data) }); len(meta) > 0 {
 		return refuse("SharedDisk", "the disk %s holds the database of %s too, so it cannot be pulled for osd.%d: move that away first", r.Record.Data.Path, osdNames(ids(meta)), r.ID)
 	}
 	siblings := onData(*r.Record, r.Others)
@@ -110,19 +79,19 @@ func sharedMetadataDevice(r Request) *plan.Refusal {
 	if !r.Metadata {
 		return nil
 	}
-	device := Metadata(*r.Record)
+	device := r.Record.MetadataPart()
 	if device == nil {
 		return refuse("NoMetadataDevice", "osd.%d has no database or WAL on another device than its data", r.ID)
 	}
 	if len(r.Unrecorded) > 0 {
 		return refuse("DiskUnknown", "no disk records exist for %s on the same node, which may have a database on %s too; trigger a device scan by changing the annotation castellan.ceph.io/rescan of the CephCluster", osdNames(r.Unrecorded), disk(*device))
 	}
-	if data := pick(r.ID, r.Others, func(o wire.OSD) bool { return sameDevice(o.Data, *device) }); len(data) > 0 {
+	if data := pick(r.ID, r.Others, func(o wire.OSD) bool { return wire.SameDevice(o.Data, *device) }); len(data) > 0 {
 		return refuse("SharedDisk", "the metadata device %s holds the data of %s too: replace that OSD first, onto another disk", disk(*device), osdNames(ids(data)))
 	}
 	if far := pick(r.ID, r.Others, func(o wire.OSD) bool {
 		return slices.ContainsFunc([]*wire.Part{o.DB, o.WAL}, func(p *wire.Part) bool {
-			return p != nil && p.VG != "" && p.VG == device.VG && !sameDevice(*p, *device)
+			return p != nil && p.VG != "" && p.VG == device.VG && !wire.SameDevice(*p, *device)
 		})
 	}); len(far) > 0 {
 		return refuse("ManyDevices", "the volume group %s spans several devices: the device of %s differs from that of osd.%d", device.VG, osdNames(ids(far)), r.ID)
@@ -166,7 +135,7 @@ func onVolumes(all []wire.OSD, metadata bool) *plan.Refusal {
 		case !metadata:
 		case o.DB == nil:
 			return refuse("NoDatabase", "osd.%d has only its WAL on the metadata device: remove that first (ceph-volume lvm migrate), or replace the OSD on its own", o.ID)
-		case o.WAL != nil && !sameDevice(*o.WAL, *o.DB):
+		case o.WAL != nil && !wire.SameDevice(*o.WAL, *o.DB):
 			return refuse("ManyDevices", "osd.%d has its database and its WAL on different devices, of which only one could be replaced", o.ID)
 		case o.DB.LV == "" || o.DB.VG == "" || o.DB.Size == 0 || o.WAL != nil && (o.WAL.LV == "" || o.WAL.Size == 0):
 			return refuse("NotOnVolumes", "the database of osd.%d is not on an LVM volume, or its size was not recorded, so it cannot be recreated", o.ID)
@@ -183,7 +152,7 @@ func NonMembers(n plan.SavedState, others []wire.OSD) []string {
 	device := n.Pull()
 	var out []string
 	for _, o := range others {
-		on := sameDevice(o.Data, device) || has(o, device)
+		on := wire.SameDevice(o.Data, device) || o.HasMetadataOn(device)
 		// A member with another uuid is one that was rebuilt.
 		if on && !slices.Contains(n.Set.IDs(), o.ID) {
 			out = append(out, fmt.Sprintf("osd.%d", o.ID))

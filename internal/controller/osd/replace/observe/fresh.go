@@ -13,12 +13,11 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
-	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
@@ -67,7 +66,7 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 }
 
 // inputs adds what a removal or migration needs to s.Fresh, and returns its part of the request.
-func (s *facts) inputs(cl *cephv1.CephCluster, v *view.View, c check.Capacity, rec osdplan.Record) check.Request {
+func (s *facts) inputs(cl *cephv1.CephCluster, v *view.View, c check.Capacity, rec reports.Record) check.Request {
 	req := check.Request{Operation: s.Operation}
 	switch s.Fresh.Operation = s.Operation; s.Operation {
 	case spec.Remove:
@@ -132,7 +131,7 @@ func tooOld(annotations map[string]string, now time.Time) *plan.Refusal {
 }
 
 // newSavedState builds the saved state from the OSD's current state.
-func newSavedState(v *view.View, id int, rec osdplan.Record, c check.Capacity) plan.SavedState {
+func newSavedState(v *view.View, id int, rec reports.Record, c check.Capacity) plan.SavedState {
 	o, _ := v.OSDMap.Find(id)
 	node, _ := c.Tree.OSD(id)
 	n := plan.SavedState{
@@ -200,7 +199,7 @@ func othersOn(v *view.View, node string) []wire.OSD {
 }
 
 // requestOf collects the validation inputs about an OSD's disks and the OSDs that share them.
-func requestOf(v *view.View, id int, rec osdplan.Record, d *appsv1.Deployment) check.Request {
+func requestOf(v *view.View, id int, rec reports.Record, d *appsv1.Deployment) check.Request {
 	_, metadata := d.Annotations[names.ReplaceMetadataDeviceAnnotation]
 	r := check.Request{ID: id, Metadata: metadata, Record: &rec.OSD, Others: othersOn(v, rec.Node), Requested: map[int]bool{}, Busy: map[int]string{}}
 	set := check.Set(r)

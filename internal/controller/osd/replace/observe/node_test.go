@@ -9,10 +9,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/volume"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -50,7 +50,7 @@ func TestReportInterpretation(t *testing.T) {
 		}
 		h := newHalf(t)
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{wire.ReplacedKey: string(b)}}}
-		h.v.Records = []osdplan.Record{{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}}}
+		h.v.Records = []reports.Record{{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}}}
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Verified: c.noted}}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
 		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
@@ -76,7 +76,7 @@ func TestOverwrittenReport(t *testing.T) {
 		id := map[string]string{"v5": "5", "v6": "6"}[c.uuid]
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{
 			wire.ReplacedKey: `{"osd":` + id + `,"oldUUID":"u` + id + `","device":"/dev/sdx","result":"done","uuid":"` + c.uuid + `"}`}}}
-		h.v.Records = []osdplan.Record{{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}}}
+		h.v.Records = []reports.Record{{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}}}
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
 		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, true)}})
@@ -135,7 +135,7 @@ func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Incomplete: c.noted}}
 		h := newHalf(t)
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
-		h.v.Records = []osdplan.Record{{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}}}
+		h.v.Records = []reports.Record{{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}}}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
 		j := Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}}
 		s.node(h.v, h.v.Deployments[5], &j)
@@ -240,7 +240,7 @@ func TestClaimedIDOwner(t *testing.T) {
 		h.v.OSDMap = cephosd.Map{OSDs: []cephosd.OSD{claimed}}
 		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace-5": c.report}}}
 		for _, n := range c.nodes {
-			h.v.Records = append(h.v.Records, osdplan.Record{Node: n, OSD: wire.OSD{ID: 5, UUID: c.uuid}})
+			h.v.Records = append(h.v.Records, reports.Record{Node: n, OSD: wire.OSD{ID: 5, UUID: c.uuid}})
 		}
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5", Mode: c.mode}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Claimed: c.claimed}}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: c.uuid, Saved: saved}}

@@ -3,7 +3,7 @@ package observe
 import (
 	"slices"
 
-	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
@@ -31,12 +31,12 @@ func (s *facts) set(v *view.View) {
 		s.Siblings = append(s.Siblings, v.Sibling(m, saved))
 	}
 	if a := saved.Attempt; a != nil && saved.Set.Kind == plan.OnMetadata {
-		s.Begun = slices.ContainsFunc(v.Records, func(r osdplan.Record) bool { return r.Node == saved.Node && inOSDMap(v, r) && on(r.OSD, *a) })
+		s.Begun = slices.ContainsFunc(v.Records, func(r reports.Record) bool { return r.Node == saved.Node && inOSDMap(v, r) && on(r.OSD, *a) })
 	}
 }
 
 // inOSDMap reports whether Ceph still has the OSD of r.
-func inOSDMap(v *view.View, r osdplan.Record) bool {
+func inOSDMap(v *view.View, r reports.Record) bool {
 	_, ok := view.Intact(v.OSDMap, r.ID, r.UUID)
 	return ok
 }

@@ -3,7 +3,7 @@ package plan
 import (
 	"testing"
 
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 

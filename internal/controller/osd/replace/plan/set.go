@@ -7,7 +7,7 @@ import (
 	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -50,8 +50,7 @@ func (k SetKind) Requested(annotations map[string]string, id int) bool {
 	if k == OnDisk {
 		return annotations[names.ReplaceAnnotation] == spec.Confirmation(id)
 	}
-	value := annotations[names.ReplaceMetadataDeviceAnnotation]
-	return value == spec.MetadataConfirmation(id) || value == spec.LossConfirmation(id)
+	return spec.MetadataRequested(annotations, id)
 }
 
 // Annotation returns the annotation that requests the replacement of this kind of device.

@@ -12,7 +12,7 @@ package plan
 import (
 	"time"
 
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 

@@ -8,17 +8,16 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
-	"github.com/castellan-storage/castellan/internal/controller/osd/selection"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // NeedsEncryption reports whether an OSD is unencrypted although spec.storage would encrypt a new
 // one on its disk. It is false if the node, or its list of devices, no longer selects the disk.
-func (v *View) NeedsEncryption(cl *cephv1.CephCluster, r osdplan.Record) bool {
+func (v *View) NeedsEncryption(cl *cephv1.CephCluster, r reports.Record) bool {
 	if r.Encrypted {
 		return false
 	}
@@ -47,7 +46,7 @@ func (v *View) NeedsEncryption(cl *cephv1.CephCluster, r osdplan.Record) bool {
 
 // MigrationBlocker returns why the node could not recreate an OSD on its own disk, or "". It must be
 // known before the OSD is destroyed.
-func (v *View) MigrationBlocker(r osdplan.Record) string {
+func (v *View) MigrationBlocker(r reports.Record) string {
 	if r.Volumes != nil {
 		return "" // it gets new PVCs
 	}
@@ -59,7 +58,7 @@ func (v *View) MigrationBlocker(r osdplan.Record) string {
 		return d.Path == "/dev/"+r.Data.Disk && d.Serial == r.Data.Serial && d.Size >= r.Data.Size && (d.Type == device.Disk || d.Type == device.Loop && v.Settings.AllowLoopDevices)
 	})
 	// The node refuses to run ceph-volume then, whose rollback destroys every volume with the id.
-	exposed := slices.ContainsFunc(v.Records, func(o osdplan.Record) bool {
+	exposed := slices.ContainsFunc(v.Records, func(o reports.Record) bool {
 		return o.Node == r.Node && o.ID == r.ID && o.UUID != r.UUID && o.Data.LV != ""
 	})
 	switch {

@@ -4,16 +4,16 @@ import (
 	"strings"
 	"testing"
 
-	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 func TestVolumeOfRemovedOSDBlocksMigration(t *testing.T) {
-	record := func(node, uuid string) osdplan.Record {
-		return osdplan.Record{Node: node, OSD: wire.OSD{ID: 3, UUID: uuid, Data: wire.Part{LV: "osd-block-" + uuid}}}
+	record := func(node, uuid string) reports.Record {
+		return reports.Record{Node: node, OSD: wire.OSD{ID: 3, UUID: uuid, Data: wire.Part{LV: "osd-block-" + uuid}}}
 	}
 	for node, want := range map[string]bool{"n1": true, "n2": false} {
-		v := View{Records: []osdplan.Record{record("n1", "new"), record(node, "removed")}}
+		v := View{Records: []reports.Record{record("n1", "new"), record(node, "removed")}}
 		if got := v.MigrationBlocker(v.Records[0]); strings.Contains(got, "earlier OSD") != want {
 			t.Errorf("old volume on %s: %q", node, got)
 		}

@@ -10,9 +10,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
@@ -39,7 +39,7 @@ func (v *View) Sibling(m plan.Member, mine *plan.SavedState) plan.Sibling {
 	saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], m.ID)
 	out.Claimed = err == nil && saved != nil && saved.UUID == m.UUID && mine.Set.Same(saved.Set)
 	out.Requested = mine.Set.Kind.Requested(d.Annotations, m.ID)
-	found := recreated && slices.ContainsFunc(v.Records, func(r osdplan.Record) bool { return r.ID == m.ID && r.UUID == o.UUID })
+	found := recreated && slices.ContainsFunc(v.Records, func(r reports.Record) bool { return r.ID == m.ID && r.UUID == o.UUID })
 	if !out.Claimed {
 		out.Prepared = out.Gone && recreated
 		out.Why = d.Annotations[names.ReplaceRefusedAnnotation]

@@ -21,10 +21,10 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/reports"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -72,7 +72,7 @@ type View struct {
 	// Writers names the Job or pod that is using a host's disks, by hostname label.
 	Writers map[string]string
 	// Records of the OSDs of this cluster that the nodes have reported, by id.
-	Records []osdplan.Record
+	Records []reports.Record
 	// Sets holds the PVCs of OSDs. Their records are in Records too.
 	Sets deviceset.Inventory
 	// Unreachable explains why the OSD map could not be read; "" if OSDMap is valid.
@@ -156,7 +156,7 @@ func (v *View) kubernetes(ctx context.Context, c client.Reader) error {
 		return err
 	}
 	v.Records = v.Sets.Records(v.Cluster.FSID, v.Records)
-	slices.SortFunc(v.Records, func(a, b osdplan.Record) int {
+	slices.SortFunc(v.Records, func(a, b reports.Record) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.UUID, b.UUID), cmp.Compare(a.Node, b.Node))
 	})
 	return nil
@@ -178,7 +178,7 @@ func (v *View) ceph(ctx context.Context) {
 }
 
 // Record looks up an OSD's disk record by uuid, in the node reports or on its Deployment.
-func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool) (osdplan.Record, bool) {
+func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool) (reports.Record, bool) {
 	for _, r := range v.Records {
 		if r.ID == id && r.UUID == uuid && !v.fromOtherNode(r, d) {
 			if r.Volumes != nil {
@@ -189,34 +189,34 @@ func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool)
 	}
 	r, ok := reports.OnDeployment(d)
 	if !ok || r.ID != id || !destroyed && r.UUID != uuid {
-		return osdplan.Record{}, false
+		return reports.Record{}, false
 	}
 	return v.withNode(r), true
 }
 
 // fromOtherNode reports whether a node claims an OSD whose Deployment is pinned to another. Only the osd
 // controller follows a moved disk.
-func (v *View) fromOtherNode(r osdplan.Record, d *appsv1.Deployment) bool {
+func (v *View) fromOtherNode(r reports.Record, d *appsv1.Deployment) bool {
 	return d != nil && r.Volumes == nil && v.Nodes[r.Node] != nil && spec.HostOf(d) != "" && spec.HostOf(d) != r.Host
 }
 
 // AnyRecord is Record, but falls back to what Rook recorded, which names no disk. That is all there
 // is of an OSD whose disk failed before adoption, and enough to remove it.
-func (v *View) AnyRecord(id int, d *appsv1.Deployment, uuid string, destroyed bool) (osdplan.Record, bool) {
+func (v *View) AnyRecord(id int, d *appsv1.Deployment, uuid string, destroyed bool) (reports.Record, bool) {
 	if r, ok := v.Record(id, d, uuid, destroyed); ok {
 		return r, true
 	}
 	r, ok := spec.RookRecord(d)
 	host := spec.HostOf(d)
 	if !ok || r.UUID != uuid || host == "" {
-		return osdplan.Record{}, false
+		return reports.Record{}, false
 	}
 	r.Data.Path = "(unknown)"
-	return v.withNode(osdplan.Record{OSD: r, Node: host, Host: host}), true
+	return v.withNode(reports.Record{OSD: r, Node: host, Host: host}), true
 }
 
 // withNode sets the record's node name from its hostname label.
-func (v *View) withNode(r osdplan.Record) osdplan.Record {
+func (v *View) withNode(r reports.Record) reports.Record {
 	for name, n := range v.Nodes {
 		if r.Host != "" && n.Labels[corev1.LabelHostname] == r.Host {
 			r.Node = name

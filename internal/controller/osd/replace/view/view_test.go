@@ -6,7 +6,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
-	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -15,7 +15,7 @@ func TestAnotherNodeCannotClaimAReplacement(t *testing.T) {
 	d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "good"}
 	v := View{
 		Nodes:   map[string]*corev1.Node{"bad": {}, "good": {}},
-		Records: []osdplan.Record{osdplan.OnHost(osd, "bad"), osdplan.OnHost(osd, "good")},
+		Records: []reports.Record{reports.OnHost(osd, "bad"), reports.OnHost(osd, "good")},
 	}
 	if r, _ := v.Record(1, d, "u", false); r.Node != "good" {
 		t.Errorf("the disk of osd.1 is on node %q", r.Node)

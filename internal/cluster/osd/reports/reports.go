@@ -18,8 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -101,12 +100,31 @@ func OSD(text []byte) (o wire.OSD, err error) {
 	return o, err
 }
 
+// Record is an OSD that a node has found on its disks.
+type Record struct {
+	wire.OSD
+	Node, Host string
+	// NodeGone is true if the Node no longer exists.
+	NodeGone bool
+	// Unscanned is true if the record comes from Rook's Deployment, and so names no disk.
+	Unscanned bool
+}
+
+// OnHost returns the record of an OSD whose node is known only by its hostname label. A portable OSD
+// has none, and its PVC stands in for the node, as it does in CRUSH.
+func OnHost(o wire.OSD, host string) Record {
+	if o.Volumes != nil && o.Volumes.Portable {
+		return Record{OSD: o, Node: o.Volumes.Data}
+	}
+	return Record{OSD: o, Node: host, Host: host}
+}
+
 // Records returns the OSDs in a node's status ConfigMap. There are none while its first scan runs.
-func Records(cm *corev1.ConfigMap) ([]plan.Record, error) {
+func Records(cm *corev1.ConfigMap) ([]Record, error) {
 	node := Node(cm)
-	records, err := decodeList(cm, "osds", func(text []byte) (plan.Record, error) {
+	records, err := decodeList(cm, "osds", func(text []byte) (Record, error) {
 		o, err := OSD(text)
-		return plan.Record{OSD: o, Node: node, Host: node}, err
+		return Record{OSD: o, Node: node, Host: node}, err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("ConfigMap %s: its list of OSDs cannot be read: %w", cm.Name, err)
@@ -115,18 +133,18 @@ func Records(cm *corev1.ConfigMap) ([]plan.Record, error) {
 }
 
 // SharedRecords is Records through kit.Memo. The result must not be modified.
-func SharedRecords(ctx context.Context, cm *corev1.ConfigMap) ([]plan.Record, error) {
-	return kit.Memo(ctx, cm.Name, cm.Data, func() ([]plan.Record, error) { return Records(cm) })
+func SharedRecords(ctx context.Context, cm *corev1.ConfigMap) ([]Record, error) {
+	return kit.Memo(ctx, cm.Name, cm.Data, func() ([]Record, error) { return Records(cm) })
 }
 
 // OnDeployment returns the record on an OSD's Deployment, or false if it is missing or unreadable.
 // The node name is unknown, so Node is set to the hostname label.
-func OnDeployment(d *appsv1.Deployment) (plan.Record, bool) {
+func OnDeployment(d *appsv1.Deployment) (Record, bool) {
 	var r wire.OSD
 	if json.Unmarshal([]byte(d.Annotations[names.OSDRecordAnnotation]), &r) != nil || r.UUID == "" {
-		return plan.Record{}, false
+		return Record{}, false
 	}
-	return plan.OnHost(r, spec.HostOf(d)), true
+	return OnHost(r, spec.HostOf(d)), true
 }
 
 // Swaps returns the node's scan result for pending replacements. A missing entry yields an empty

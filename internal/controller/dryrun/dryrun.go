@@ -32,7 +32,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
-	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
@@ -171,7 +170,7 @@ func (r *run) add(ctx context.Context, obj client.Object, environment map[string
 		}
 		cluster, err := r.deps.Access.ReadingProviders().OpenFor(ctx, namespace)
 		if err == nil && cluster.HasMons() {
-			_, err = cluster.Ceph.Mon(ctx, ceph.Query("fsid").WithTimeout(plugin.QuorumTimeout))
+			_, err = cluster.Ceph.Mon(ctx, ceph.Query("fsid").WithTimeout(remote.QuorumTimeout))
 		}
 		if err != nil {
 			return fmt.Errorf("cannot plan without Ceph's current state (see kubectl castellan -n %s why cluster): %w", namespace, err)

@@ -9,8 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/scheme"
 
-	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
-	"github.com/castellan-storage/castellan/internal/controller/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -33,7 +32,7 @@ func TestNodeComesFromTheName(t *testing.T) {
 		t.Fatalf("%d reports: %v", len(maps), err)
 	}
 	got, err := Records(maps[spec.StatusMap(node)])
-	if diff := cmp.Diff([]plan.Record{{OSD: wire.OSD{ID: 1}, Node: node, Host: node}}, got); diff != "" || err != nil {
+	if diff := cmp.Diff([]Record{{OSD: wire.OSD{ID: 1}, Node: node, Host: node}}, got); diff != "" || err != nil {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
 }

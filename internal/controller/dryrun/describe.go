@@ -23,7 +23,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
@@ -127,7 +126,7 @@ func (c *reconciliation) describe(ctx context.Context) error {
 		if next.Type == names.ConditionReady || !names.IsProblem(next.Type, next.Status) {
 			continue
 		}
-		if now := meta.FindStatusCondition(plugin.Conditions(c.primary), next.Type); now == nil || now.Message != next.Message {
+		if now := meta.FindStatusCondition(kube.Conditions(c.primary), next.Type); now == nil || now.Message != next.Message {
 			note(&c.out.Warnings, "%s: %s: %s", c.owner(), next.Type, next.Message)
 		}
 	}

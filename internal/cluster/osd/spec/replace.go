@@ -46,6 +46,12 @@ func Replacing(annotations map[string]string) bool {
 	return false
 }
 
+// MetadataRequested reports whether the annotations of OSD id request the replacement of its metadata device.
+func MetadataRequested(annotations map[string]string, id int) bool {
+	value := annotations[names.ReplaceMetadataDeviceAnnotation]
+	return value == MetadataConfirmation(id) || value == LossConfirmation(id)
+}
+
 // App labels and name prefixes of replacement Jobs.
 const (
 	CloseApp = "rook-ceph-osd-crypt-close"

@@ -26,7 +26,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/controller/csi/layout"
+	"github.com/castellan-storage/castellan/internal/csi/layout"
 )
 
 var update = flag.Bool("update", false, "write the golden files")

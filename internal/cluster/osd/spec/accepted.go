@@ -1,0 +1,44 @@
+package spec
+
+import (
+	"encoding/json"
+
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// Accepted is what the plugin reads of an accepted request's saved state. Unlike the CephCluster's status, it
+// changes in the same write as the Deployment's other annotations.
+type Accepted struct {
+	Operation Operation
+	// OnMetadataDevice holds the old UUIDs, by id, of the OSDs whose metadata device is being replaced. It is
+	// nil for any other request.
+	OnMetadataDevice map[int]string
+	// PrepareFailed is true if the last attempt to prepare a new disk has failed.
+	PrepareFailed bool
+}
+
+// AcceptedOf reads the annotations of an OSD's Deployment. It returns false if there is no readable state.
+func AcceptedOf(annotations map[string]string) (Accepted, bool) {
+	var saved struct {
+		Operation Operation
+		Attempt   struct{ Failed string }
+		Set       struct {
+			Kind    string
+			Members []struct {
+				ID   int
+				UUID string
+			}
+		}
+	}
+	if json.Unmarshal([]byte(annotations[names.ReplacementStateAnnotation]), &saved) != nil {
+		return Accepted{}, false
+	}
+	a := Accepted{Operation: saved.Operation, PrepareFailed: saved.Attempt.Failed != ""}
+	if saved.Set.Kind == "metadata" {
+		a.OnMetadataDevice = map[int]string{}
+		for _, m := range saved.Set.Members {
+			a.OnMetadataDevice[m.ID] = m.UUID
+		}
+	}
+	return a, true
+}

@@ -1,0 +1,34 @@
+package plan_test
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// The plugin reads the saved state through spec.Accepted.
+func TestAcceptedMatchesSavedState(t *testing.T) {
+	members := []plan.Member{{ID: 4, UUID: "u4"}, {ID: 5, UUID: "u5"}}
+	for _, c := range []struct {
+		saved plan.SavedState
+		want  spec.Accepted
+	}{
+		{plan.SavedState{Operation: spec.Remove}, spec.Accepted{Operation: spec.Remove}},
+		{plan.SavedState{Attempt: &plan.Attempt{Number: 1}}, spec.Accepted{}},
+		{plan.SavedState{Attempt: &plan.Attempt{Failed: "mkfs failed"}}, spec.Accepted{PrepareFailed: true}},
+		{plan.SavedState{Set: &plan.Set{Kind: plan.OnDisk, Members: members}}, spec.Accepted{}},
+		{plan.SavedState{Set: &plan.Set{Kind: plan.OnMetadata, Members: members}}, spec.Accepted{OnMetadataDevice: map[int]string{4: "u4", 5: "u5"}}},
+	} {
+		got, ok := spec.AcceptedOf(map[string]string{names.ReplacementStateAnnotation: c.saved.Encode()})
+		if diff := cmp.Diff(c.want, got); !ok || diff != "" {
+			t.Errorf("%s: readable: %t (-want +got):\n%s", c.saved.Encode(), ok, diff)
+		}
+	}
+	if _, ok := spec.AcceptedOf(nil); ok {
+		t.Error("a Deployment without saved state has an accepted request")
+	}
+}

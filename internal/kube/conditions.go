@@ -1,0 +1,19 @@
+package kube
+
+import (
+	"encoding/json"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// Conditions returns status.conditions of any kind.
+func Conditions(obj client.Object) []metav1.Condition {
+	var view struct {
+		Status struct{ Conditions []metav1.Condition }
+	}
+	if data, err := json.Marshal(obj); err != nil || json.Unmarshal(data, &view) != nil {
+		return nil
+	}
+	return view.Status.Conditions
+}
