@@ -54,7 +54,7 @@ func (r *scaleRig) plugin() {
 	c, err := p.Connect(ctx, benchNamespace)
 	r.must(err)
 	defer c.Close()
-	r.must(pool.New(c.Ceph(benchNamespace)).Create(ctx, pool.Spec{Name: "bench", PGNum: 8}))
+	r.must(pool.Create(pool.Spec{Name: "bench", PGNum: 8}).Do(ctx, c.Ceph(benchNamespace)))
 	for _, subject := range []string{"cluster", "osd.1", "pool/bench"} {
 		timed("why "+subject, func() any {
 			answer, err := why.Ask(ctx, p, w, subject)

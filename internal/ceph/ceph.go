@@ -196,23 +196,10 @@ func Do(ctx context.Context, c Commander, to Target, cmd Command) (Reply, error)
 	}
 }
 
-// Sent is one command that went through Observe.
-type Sent struct {
-	To      Target
-	Command Command
-	// Took is the time until the reply, timeout or cancellation.
-	Took time.Duration
-	Err  error
-}
-
-// Observe calls f after each command, for metrics and traces. f must be safe for
-// concurrent use.
-func Observe(c Commander, f func(context.Context, Sent)) Commander {
+// WithTimeout returns a Commander that gives every command the timeout d.
+func WithTimeout(c Commander, d time.Duration) Commander {
 	return Func(func(ctx context.Context, to Target, cmd Command) (Reply, error) {
-		start := time.Now()
-		r, err := Do(ctx, c, to, cmd)
-		f(ctx, Sent{To: to, Command: cmd, Took: time.Since(start), Err: err})
-		return r, err
+		return Do(ctx, c, to, cmd.WithTimeout(d))
 	})
 }
 

@@ -148,7 +148,7 @@ func TestBit(t *testing.T) {
 
 func TestErrors(t *testing.T) {
 	e := fmt.Errorf("marking osd.5 out: %w", &Error{Prefix: "osd out", Errno: syscall.EBUSY, Status: "no"})
-	if !errors.Is(e, syscall.EBUSY) || !Busy(e) || NotFound(e) || Errno(e) != syscall.EBUSY {
+	if !errors.Is(e, syscall.EBUSY) || NotFound(e) || Errno(e) != syscall.EBUSY {
 		t.Errorf("%v", e)
 	}
 	if d := cmp.Diff("marking osd.5 out: ceph osd out: no (EBUSY)", e.Error()); d != "" {
@@ -208,14 +208,14 @@ func TestFuncAndDo(t *testing.T) {
 	}
 }
 
-func TestObserve(t *testing.T) {
-	fails := &Error{Prefix: "x", Errno: syscall.EPERM}
-	var got []Sent
-	c := Observe(Func(func(context.Context, Target, Command) (Reply, error) { return Reply{Status: "s"}, fails }),
-		func(_ context.Context, s Sent) { got = append(got, s) })
-	r, err := c.Tell(t.Context(), "osd.1", Cmd("x"))
-	if !errors.Is(err, syscall.EPERM) || r.Status != "s" || len(got) != 1 || got[0].To != "osd.1" || !errors.Is(got[0].Err, syscall.EPERM) {
-		t.Errorf("%v %v %v", r, err, got)
+func TestWithTimeout(t *testing.T) {
+	var got string
+	c := WithTimeout(Func(func(_ context.Context, to Target, cmd Command) (Reply, error) {
+		got = fmt.Sprint(to, " ", cmd.Timeout)
+		return Reply{}, nil
+	}), time.Second)
+	if _, err := c.Mgr(t.Context(), Query("x")); err != nil || got != "mgr 1s" {
+		t.Error(got, err)
 	}
 }
 

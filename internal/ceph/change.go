@@ -17,6 +17,12 @@ type Change struct {
 	Command Command
 }
 
+// For returns the change with its cause, such as a field of a spec, added to the description.
+func (c Change) For(cause string) Change {
+	c.What += " (" + cause + ")"
+	return c
+}
+
 // String returns What.
 func (c Change) String() string { return c.What }
 

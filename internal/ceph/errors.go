@@ -98,9 +98,6 @@ func Errno(err error) syscall.Errno {
 // NotFound reports whether Ceph itself returned ENOENT.
 func NotFound(err error) bool { return Errno(err) == syscall.ENOENT }
 
-// Busy reports whether Ceph refused because it is unsafe or in use now.
-func Busy(err error) bool { return Errno(err) == syscall.EBUSY }
-
 // Again reports whether Ceph returned EAGAIN (peering, missing statistics).
 func Again(err error) bool { return Errno(err) == syscall.EAGAIN }
 

@@ -2,10 +2,12 @@ package ceph_test
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/mgr"
@@ -21,17 +23,13 @@ func from(t *testing.T, prefix, folder, file string) *replay.Commander {
 }
 
 func TestCrushReplies(t *testing.T) {
-	m, err := crush.New(from(t, "osd crush dump", "crush", "osd-crush-dump.json")).Dump(t.Context())
+	m, err := crush.Recent(t.Context(), ceph.Recently(from(t, "osd crush dump", "crush", "osd-crush-dump.json")))
 	if err != nil || len(m.Devices) != 3 || m.Devices[0].Class != "ssd" || len(m.Types) != 12 || len(m.Buckets) != 8 || m.Buckets[0].Weight != 1158 {
 		t.Errorf("%+v %v", m, err)
 	}
 	r, err := crush.New(from(t, "osd crush rule dump", "crush", "osd-crush-rule-dump.json")).Rules(t.Context())
 	want := []crush.Rule{{Name: "replicated_rule", Type: 1, Steps: []crush.Step{{Op: "take", Item: -1, ItemName: "default"}, {Op: "chooseleaf_firstn", Type: "host"}, {Op: "emit"}}}}
 	if d := cmp.Diff(want, r); d != "" || err != nil {
-		t.Error(err, d)
-	}
-	cl, err := crush.New(from(t, "osd crush class ls", "crush", "osd-crush-class-ls.json")).Classes(t.Context())
-	if d := cmp.Diff([]string{"ssd"}, cl); d != "" || err != nil {
 		t.Error(err, d)
 	}
 }
@@ -63,18 +61,6 @@ func TestPoolReplies(t *testing.T) {
 	if d := cmp.Diff(map[string]map[string]string{"rbd": {}}, l[1].Applications); d != "" {
 		t.Error(d)
 	}
-	p, err := pool.New(from(t, "osd pool get", "pool", "osd-pool-get-rbdpool-all.json")).Get(t.Context(), "rbdpool")
-	if err != nil || p.String("size") != "3" || p.String("crush_rule") != "replicated_rule" || p.String("bulk") != "false" || p.String("none") != "" {
-		t.Errorf("%+v %v", p, err)
-	}
-	a, err := pool.New(from(t, "osd pool autoscale-status", "pool", "osd-pool-autoscale-status.json")).AutoscaleStatus(t.Context())
-	if err != nil || len(a) != 8 || a[0].Name != ".mgr" || a[0].PGNumFinal != 1 {
-		t.Errorf("%+v %v", a, err)
-	}
-	e, err := pool.New(from(t, "osd erasure-code-profile get", "pool", "osd-erasure-code-profile-get-default.json")).Profile(t.Context(), "default")
-	if d := cmp.Diff([]string{"k=2", "m=2", "plugin=isa", "technique=reed_sol_van"}, e.Args()); d != "" || err != nil {
-		t.Error(err, d)
-	}
 }
 
 func TestMgrReplies(t *testing.T) {
@@ -89,9 +75,6 @@ func TestMgrReplies(t *testing.T) {
 	l, err := mgr.New(from(t, "mgr module ls", "mgr", "mgr-module-ls.json")).Modules(t.Context())
 	if err != nil || !l.On("balancer") || !l.On("nfs") || l.On("dashboard") || len(l.Disabled) != 16 {
 		t.Errorf("%+v %v", l, err)
-	}
-	if sv, err := mgr.New(from(t, "mgr services", "mgr", "mgr-services.json")).Services(t.Context()); err != nil || len(sv) != 0 {
-		t.Errorf("%v %v", sv, err)
 	}
 }
 
@@ -126,16 +109,13 @@ func TestStatusReplies(t *testing.T) {
 		t.Errorf("%v %v", v, err)
 	}
 	for line, n := range v["overall"] {
-		if status.Short(line) != "20.2.4" || n != 10 {
+		if !strings.HasPrefix(line, "ceph version 20.2.4 ") || n != 10 {
 			t.Errorf("%s %d", line, n)
 		}
 	}
 	d, err := status.New(from(t, "df", "status", "df-detail.json")).DF(t.Context())
 	if err != nil || d.Stats.Total != 19327352832 || d.ByClass["ssd"].Total != d.Stats.Total || d.Pools[0].Name != ".mgr" || d.Pools[0].Stats.MaxAvail != 6072519168 {
 		t.Errorf("%+v %v", d, err)
-	}
-	if c, err := status.New(from(t, "crash ls-new", "status", "crash-ls.json")).Crashes(t.Context()); err != nil || len(c) != 0 {
-		t.Errorf("%v %v", c, err)
 	}
 }
 

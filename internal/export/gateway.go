@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -88,21 +87,9 @@ func (e *export) addStore() error {
 // findSite takes the zone from the running gateways. For any other, even reading a user would create
 // pools.
 func (e *export) findSite(ctx context.Context) (rgw.Site, error) {
-	dump, err := ceph.MgrJSON[struct {
-		Services struct {
-			RGW struct{ Daemons map[string]json.RawMessage }
-		}
-	}](ctx, e.ceph, ceph.Query("service dump"))
+	sites, err := rgw.ServedSites(ctx, e.ceph)
 	if err != nil {
 		return rgw.Site{}, err
-	}
-	sites := map[string]rgw.Site{}
-	for _, raw := range dump.Services.RGW.Daemons {
-		var daemon struct{ Metadata map[string]string }
-		if json.Unmarshal(raw, &daemon) == nil { // the entry "summary" is a string
-			m := daemon.Metadata
-			sites[m["zone_name"]] = rgw.Site{Realm: m["realm_name"], Group: m["zonegroup_name"], Zone: m["zone_name"]}
-		}
 	}
 	for zone, site := range sites {
 		if zone == e.Zone || e.Zone == "" && len(sites) == 1 {

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"encoding/json"
 	"os"
 	"testing"
 
@@ -9,35 +10,27 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-func TestParseRunning(t *testing.T) {
+func TestRunningOf(t *testing.T) {
 	// Captured from a real cluster of Ceph 20.2.4.
 	reply, err := os.ReadFile("testdata/versions-20.2.4.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := ParseRunning(reply)
-	if err != nil {
+	var versions map[string]map[string]int
+	if err := json.Unmarshal(reply, &versions); err != nil {
 		t.Fatal(err)
 	}
+	got := RunningOf(versions)
 	v := Version{20, 2, 4, 0, "7f793731f1b39eb4f465e960113d2363c311b964"}
 	want := Running{names.Mon: {v: 3}, names.Mgr: {v: 1}, names.OSD: {v: 3}, names.MDS: {v: 2}, names.RGW: {v: 1}}
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("ParseRunning (-want +got):\n%s", diff)
+		t.Errorf("RunningOf (-want +got):\n%s", diff)
 	}
 
-	got, err = ParseRunning([]byte(`{"mon":{"ceph version 19.2.3 (aaaaaaaa) squid (stable)":2,"unknown":1},"osd":{},"overall":{}}`))
-	if err != nil {
-		t.Fatal(err)
-	}
+	got = RunningOf(map[string]map[string]int{"mon": {"ceph version 19.2.3 (aaaaaaaa) squid (stable)": 2, "unknown": 1}, "osd": {}, "overall": {}})
 	want = Running{names.Mon: {Version{19, 2, 3, 0, "aaaaaaaa"}: 2, {}: 1}}
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("ParseRunning (-want +got):\n%s", diff)
-	}
-
-	for _, bad := range []string{"", "[]", `{"mon":3}`} {
-		if _, err := ParseRunning([]byte(bad)); err == nil {
-			t.Errorf("ParseRunning(%q) gave no error", bad)
-		}
+		t.Errorf("RunningOf (-want +got):\n%s", diff)
 	}
 }
 

@@ -1,8 +1,6 @@
 package release
 
 import (
-	"encoding/json"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -13,15 +11,11 @@ import (
 // daemon whose version Ceph does not know is counted under the zero Version.
 type Running map[names.DaemonType]map[Version]int
 
-// ParseRunning parses the output of "ceph versions". It keeps unrecognized daemon types and drops
+// RunningOf converts the output of "ceph versions". It keeps unrecognized daemon types and drops
 // the "overall" total.
-func ParseRunning(reply []byte) (Running, error) {
-	var raw map[string]map[string]int
-	if err := json.Unmarshal(reply, &raw); err != nil {
-		return nil, fmt.Errorf("decoding the versions of daemons: %w", err)
-	}
+func RunningOf(versions map[string]map[string]int) Running {
 	running := Running{}
-	for t, counts := range raw {
+	for t, counts := range versions {
 		if t == "overall" || len(counts) == 0 {
 			continue
 		}
@@ -35,7 +29,7 @@ func ParseRunning(reply []byte) (Running, error) {
 		}
 		running[names.DaemonType(t)] = by
 	}
-	return running, nil
+	return running
 }
 
 // Count returns how many daemons of a type run.

@@ -97,11 +97,11 @@ func (s *State) observeOrder(ctx context.Context, g Group) error {
 
 // Running queries the versions of the running daemons.
 func Running(ctx context.Context, commander ceph.Commander) (release.Running, error) {
-	r, err := commander.Mon(ctx, ceph.Query("versions"))
+	versions, err := status.New(commander).Versions(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("querying daemon versions: %w", err)
 	}
-	return release.ParseRunning(r.Out)
+	return release.RunningOf(versions), nil
 }
 
 // HealthGate returns a wait that names the health errors that block upgrading daemons of type t,

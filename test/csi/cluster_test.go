@@ -57,7 +57,7 @@ func TestCephCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The config controller, which does not run here, allows the CSI users' key type.
-	if err := cephmon.New(c).SetCiphers(t.Context(), cephmon.AllowedCiphers, "aes", "aes256k"); err != nil {
+	if err := cephmon.SetCiphers(cephmon.AllowedCiphers, "aes", "aes256k").Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 	cephs.put(w.ns, c)

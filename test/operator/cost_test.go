@@ -236,8 +236,8 @@ func TestLiveReadsAreProportionalToTheChange(t *testing.T) {
 	}
 
 	s.cluster.StopOSD(0)
-	must(cephosd.New(s.cluster).Down(ctx, 0))
-	must(cephosd.New(s.cluster).PurgeUnchecked(ctx, 0))
+	must(cephosd.Down(0).Do(ctx, s.cluster))
+	must(cephosd.PurgeUnchecked(0).Do(ctx, s.cluster))
 	must(c.Delete(ctx, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "rook-ceph-osd-0"}}))
 	if rounds(1); len(live.reads) > 0 {
 		t.Errorf("with the disk of a purged OSD: %v", live.reads)

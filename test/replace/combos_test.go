@@ -126,7 +126,7 @@ func fenced() event {
 		}
 		b.asked[6] = true
 		defer func() { b.asked[6] = false }()
-		return true, cephosd.New(b.ceph).Out(ctx, 6)
+		return true, cephosd.Out(6).Do(ctx, b.ceph)
 	}, end: func(ctx context.Context, b *fixture) error {
 		m, err := cephosd.New(b.ceph).Dump(ctx)
 		if err != nil {
@@ -176,7 +176,7 @@ func copied() event {
 func purged() event {
 	done := "purged by hand"
 	return event{name: "a purge by hand", ends: true, happen: func(ctx context.Context, b *fixture, _ int) (bool, error) {
-		if err := cephosd.New(b.ceph).PurgeUnchecked(ctx, 3); err == nil {
+		if err := cephosd.PurgeUnchecked(3).Do(ctx, b.ceph); err == nil {
 			b.events = append(b.events, done)
 		}
 		return true, nil
@@ -204,7 +204,7 @@ func purged() event {
 func retaken() event {
 	made := "another OSD has the id: "
 	return event{name: "a purge by hand, and another OSD gets the id", ends: true, happen: func(ctx context.Context, b *fixture, n int) (bool, error) {
-		if n == 0 && cephosd.New(b.ceph).PurgeUnchecked(ctx, 3) != nil {
+		if n == 0 && cephosd.PurgeUnchecked(3).Do(ctx, b.ceph) != nil {
 			return true, nil // Ceph refuses it of one that is up
 		}
 		if n == 0 {

@@ -238,7 +238,7 @@ func TestSafeNowAndNotSafeNext(t *testing.T) {
 					lies++
 					return l
 				}
-				return cephosd.New(b.ceph).SetFlag(ctx, "norecover")
+				return cephtest.SetFlag("norecover").Do(ctx, b.ceph)
 			}), bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.act("still there", func(ctx context.Context, b *fixture) error {
 				m, err := cephosd.New(b.ceph).Dump(ctx)
 				if err != nil {
@@ -248,7 +248,7 @@ func TestSafeNowAndNotSafeNext(t *testing.T) {
 					return fmt.Errorf("osd.3 is destroyed: %+v", o)
 				}
 				b.lie = nil
-				return cephosd.New(b.ceph).UnsetFlag(ctx, "norecover")
+				return cephtest.UnsetFlag("norecover").Do(ctx, b.ceph)
 			}), bs.swap(3), bs.done(3))
 			if lies == 0 {
 				t.Error("no false reply was injected")

@@ -133,7 +133,7 @@ func (bs fixtures) fail(id int) kittest.Act {
 		b.track(ctx, id)
 		b.asked[id] = true
 		b.sim.Break(ceph.OSDName(id), true)
-		return cephosd.New(b.ceph).Out(ctx, id)
+		return cephosd.Out(id).Do(ctx, b.ceph)
 	})
 }
 
@@ -208,7 +208,7 @@ func TestRemovalCases(t *testing.T) {
 	do := func(f func(*fixture)) kittest.Act {
 		return bs.act("a change outside", func(_ context.Context, b *fixture) error { f(b); return nil })
 	}
-	purge := bs.act("purge manually", func(ctx context.Context, b *fixture) error { return cephosd.New(b.ceph).PurgeUnchecked(ctx, 2) })
+	purge := bs.act("purge manually", func(ctx context.Context, b *fixture) error { return cephosd.PurgeUnchecked(2).Do(ctx, b.ceph) })
 	stuckClose := do(func(b *fixture) { b.sim.Replacing(func(r *sim.Replacements) { r.FailClose = 100 }) })
 	forecastFirst := do(func(b *fixture) {
 		b.tamper = func(ctx context.Context) {

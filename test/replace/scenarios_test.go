@@ -72,7 +72,7 @@ func TestCrashWhileADiskFails(t *testing.T) {
 func TestCrashWhileCancelled(t *testing.T) {
 	bs := fixtures{}
 	slow := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error {
-		return cephosd.New(b.ceph).SetFlag(ctx, "norecover")
+		return cephtest.SetFlag("norecover").Do(ctx, b.ceph)
 	})
 	bs.crash(t, small, bs.guard(true), slow, bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, "moved"), bs.withdraw(3), bs.asBefore(3))
 }
@@ -195,7 +195,7 @@ func TestCancelTooLate(t *testing.T) {
 func TestAnotherValueIsACancel(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
+	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephtest.SetFlag("norecover").Do(ctx, b.ceph) })
 	bs.play(t, two, hold, bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.annotate(names.ReplaceAnnotation, "no", 3), bs.asBefore(3))
 }
 
@@ -205,10 +205,10 @@ func TestCancelKeepsPreviouslyOutOSDOut(t *testing.T) {
 	bs := fixtures{}
 	bs.play(t, two, bs.act("out by hand, and nothing moves", func(ctx context.Context, b *fixture) error {
 		b.asked[3] = true
-		if err := cephosd.New(b.ceph).SetFlag(ctx, "norecover"); err != nil {
+		if err := cephtest.SetFlag("norecover").Do(ctx, b.ceph); err != nil {
 			return err
 		}
-		return cephosd.New(b.ceph).Out(ctx, 3)
+		return cephosd.Out(3).Do(ctx, b.ceph)
 	}), bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.withdraw(3), bs.act("still out", func(ctx context.Context, b *fixture) error {
 		m, err := cephosd.New(b.ceph).Dump(ctx)
 		if o, _ := m.Find(3); err != nil || bool(o.In) || !bool(o.Up) {
@@ -353,13 +353,13 @@ func TestALyingCeph(t *testing.T) {
 	bs.play(t, two, bs.act("hold the recovery, and lie twice", func(ctx context.Context, b *fixture) error {
 		b.ceph.Inject(cephtestLie(3))
 		lies++
-		return cephosd.New(b.ceph).SetFlag(ctx, "norecover")
+		return cephtest.SetFlag("norecover").Do(ctx, b.ceph)
 	}), bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.act("still there", func(ctx context.Context, b *fixture) error {
 		m, err := cephosd.New(b.ceph).Dump(ctx)
 		if o, _ := m.Find(3); err != nil || o.UUID != b.uuid[3] || !bool(o.Up) {
 			return fmt.Errorf("%+v, %w", o, errors.Join(err, errors.New("not as it was")))
 		}
-		return cephosd.New(b.ceph).UnsetFlag(ctx, "norecover")
+		return cephtest.UnsetFlag("norecover").Do(ctx, b.ceph)
 	}), bs.swap(3), bs.done(3))
 	if lies == 0 {
 		t.Error("no false reply was injected")
@@ -371,7 +371,7 @@ func TestPurgedByHand(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
 	bs.play(t, two, bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("purge", func(ctx context.Context, b *fixture) error {
-		return cephosd.New(b.ceph).PurgeUnchecked(ctx, 3)
+		return cephosd.PurgeUnchecked(3).Do(ctx, b.ceph)
 	}), bs.act("its Deployment is gone", func(ctx context.Context, b *fixture) error {
 		err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(3)}, &appsv1.Deployment{})
 		if err == nil || client.IgnoreNotFound(err) != nil {

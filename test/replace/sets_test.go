@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
@@ -229,12 +230,12 @@ func TestCrashTwoOSDsOnADisk(t *testing.T) {
 func TestCancelOneOfTwo(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
+	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephtest.SetFlag("norecover").Do(ctx, b.ceph) })
 	back := bs.act("take back the other", func(ctx context.Context, b *fixture) error {
 		if err := b.change(ctx, b.set()[1], func(d *appsv1.Deployment) { delete(d.Annotations, names.ReplaceAnnotation) }); err != nil {
 			return err
 		}
-		return cephosd.New(b.ceph).UnsetFlag(ctx, "norecover")
+		return cephtest.UnsetFlag("norecover").Do(ctx, b.ceph)
 	})
 	bs.play(t, shared, bs.trackSet(isBlock), hold, bs.askAll(), bs.allAre(cephv1.OSDReplacementDraining, ""), back,
 		bs.act("nothing is stopped", func(ctx context.Context, b *fixture) error {
@@ -282,7 +283,7 @@ func TestCrashMetadataDevice(t *testing.T) {
 func TestMetadataCancel(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
+	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephtest.SetFlag("norecover").Do(ctx, b.ceph) })
 	bs.play(t, fast, bs.trackSet(isDB), hold, bs.askMetadata(spec.MetadataConfirmation), bs.allAre(cephv1.OSDReplacementDraining, ""), bs.askMetadata(nil),
 		bs.each("as before", func(ctx context.Context, b *fixture, id int) error {
 			m, err := cephosd.New(b.ceph).Dump(ctx)

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
@@ -223,16 +224,16 @@ func TestSavedStateRemoved(t *testing.T) {
 		}
 		return b.change(ctx, 3, func(d *appsv1.Deployment) { restoreAnnotations(d, took) })
 	})
-	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.New(b.ceph).SetFlag(ctx, "norecover") })
+	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephtest.SetFlag("norecover").Do(ctx, b.ceph) })
 	reset := bs.act("reset the OSD by hand", func(ctx context.Context, b *fixture) error {
-		return errors.Join(cephosd.New(b.ceph).In(ctx, 3), b.change(ctx, 3, func(d *appsv1.Deployment) {
+		return errors.Join(cephosd.In(3).Do(ctx, b.ceph), b.change(ctx, 3, func(d *appsv1.Deployment) {
 			take(d, names.ReplaceAnnotation, names.ReplaceInProgressAnnotation)
 			delete(d.Labels, "ceph.rook.io/do-not-reconcile")
 		}))
 	})
 	purge := bs.act("purge the OSD by hand", func(ctx context.Context, b *fixture) error {
 		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: b.ns, Name: spec.Name(3)}}
-		return errors.Join(cephosd.New(b.ceph).PurgeUnchecked(ctx, 3), b.c.Delete(ctx, d))
+		return errors.Join(cephosd.PurgeUnchecked(3).Do(ctx, b.ceph), b.c.Delete(ctx, d))
 	})
 	swapAndRemove := swapAnd(bs, remove(names.ReplacementStateAnnotation))
 	for name, acts := range map[string][]kittest.Act{

@@ -98,7 +98,7 @@ func publishSecret(driver string) string {
 }
 
 func (b *Builder) csiUsers() {
-	b.check(mon.New(b.Ceph).SetCiphers(b.ctx(), mon.AllowedCiphers, "aes", "aes256k"))
+	b.check(mon.SetCiphers(mon.AllowedCiphers, "aes", "aes256k").Do(b.ctx(), b.Ceph))
 	b.Sim.Ceph.Settle()
 	add := func(name string, caps auth.Caps) {
 		caps["mgr"] = "allow rw"

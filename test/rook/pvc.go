@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/node/device"
 )
@@ -22,7 +22,7 @@ func (b *Builder) PVCOSD(index int, change func(*appsv1.Deployment)) *appsv1.Dep
 	own, uuid, data := b.ownedBy(b.Cluster), b.Sim.Ceph.NewUUID(), fmt.Sprintf("set-data-%dx7k2p", index)
 	key, err := identity.NewKey(rand.Reader, identity.AES256K, time.Now())
 	b.check(err)
-	n, err := cephosd.New(b.Ceph).NewOSD(b.ctx(), uuid, -1, cephosd.Secrets{CephxSecret: key})
+	n, err := cephtest.NewOSD(b.ctx(), b.Ceph, uuid, -1, key)
 	b.check(err)
 	id := strconv.Itoa(n)
 	d := b.deployment("osd", "app=rook-ceph-osd,rook_cluster=$NS,ceph-osd-id="+id,

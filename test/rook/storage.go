@@ -39,9 +39,9 @@ func (b *Builder) Everything(disks ...string) {
 
 // Pool creates a pool in Ceph with a CRUSH rule of the same name.
 func (b *Builder) Pool(name, application string) {
-	b.check(crush.New(b.Ceph).CreateReplicatedRule(b.ctx(), name, "default", "host", ""))
+	b.check(crush.CreateReplicatedRule(name, "default", "host", "").Do(b.ctx(), b.Ceph))
 	b.command("osd pool create", "pool", name, "pg_num", 8, "pool_type", "replicated", "rule", name, "size", 3, "yes_i_really_mean_it", true)
-	b.check(pool.New(b.Ceph).EnableApplication(b.ctx(), name, application))
+	b.check(pool.EnableApplication(name, application, true).Do(b.ctx(), b.Ceph))
 	b.Sim.Ceph.Settle()
 }
 
@@ -116,7 +116,7 @@ func (b *Builder) Multisite() {
 
 func (b *Builder) metadataPool(name string) {
 	b.Pool(name, "rgw")
-	b.check(pool.New(b.Ceph).Set(b.ctx(), name, "pg_num_min", "8"))
+	b.check(pool.Set(name, "pg_num_min", "8").Do(b.ctx(), b.Ceph))
 }
 
 // store creates a CephObjectStore with its gateway, and the realm, zone and pools that it serves.

@@ -14,7 +14,6 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
-	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -115,7 +114,7 @@ func (w *World) pvcJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod) err
 	}
 	d, end := w.Volume(req.PVCs.Data), corev1.ContainerStateTerminated{ExitCode: 1, Message: "PVC " + req.PVCs.Data + " is not used: Has a FileSystem"}
 	if d.OSD == nil && d.FSType == "" {
-		id, err := cephosd.New(w.Ceph).NewOSD(ctx, req.UUID, req.ID, cephosd.Secrets{CephxSecret: ceph.NewSecret(string(key.Data[wire.KeyFile]))})
+		id, err := cephtest.NewOSD(ctx, w.Ceph, req.UUID, req.ID, ceph.NewSecret(string(key.Data[wire.KeyFile])))
 		w.mu.Lock()
 		if err == nil && !w.hold[pod.Spec.NodeName] {
 			d.OSD, d.Encrypted = &device.OSD{ID: id, UUID: req.UUID, FSID: req.FSID, Role: device.RoleBlock}, req.Encrypted

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/node/choice"
@@ -265,7 +266,7 @@ func (w *World) make(ctx context.Context, node *Node, req wire.Replace, replaced
 	if req.Data != nil || len(req.Set) > 0 || req.DB != nil {
 		return w.rebuild(ctx, node, disk, req, uuid, key, replaced)
 	}
-	if _, err := cephosd.New(w.Ceph).NewOSD(ctx, uuid, req.OSD, cephosd.Secrets{CephxSecret: key}); err != nil {
+	if _, err := cephtest.NewOSD(ctx, w.Ceph, uuid, req.OSD, key); err != nil {
 		return err
 	}
 	disk.OSD = &device.OSD{ID: req.OSD, UUID: uuid, FSID: req.FSID, Role: device.RoleBlock}
@@ -280,12 +281,12 @@ func (w *World) fail(ctx context.Context, f Failure, id int, uuid string, key ce
 	switch {
 	case f.Gone:
 		replaced.Slot = wire.SlotGone
-		if err := cephosd.New(w.Ceph).PurgeUnchecked(ctx, id); err != nil {
+		if err := cephosd.PurgeUnchecked(id).Do(ctx, w.Ceph); err != nil {
 			return err
 		}
 	case f.Claimed:
 		replaced.Slot, replaced.SlotUUID = wire.SlotNew, uuid
-		if _, err := cephosd.New(w.Ceph).NewOSD(ctx, uuid, id, cephosd.Secrets{CephxSecret: key}); err != nil {
+		if _, err := cephtest.NewOSD(ctx, w.Ceph, uuid, id, key); err != nil {
 			return err
 		}
 	}

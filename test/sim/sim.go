@@ -30,7 +30,6 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
-	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	daemonspec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
@@ -992,7 +991,7 @@ func (w *World) provision(ctx context.Context, node *Node, req wire.Provision) (
 		if err != nil {
 			return provision.Report{}, err
 		}
-		id, err := cephosd.New(w.Ceph).NewOSD(ctx, uuid, -1, cephosd.Secrets{CephxSecret: key})
+		id, err := cephtest.NewOSD(ctx, w.Ceph, uuid, -1, key)
 		if err != nil {
 			r.State, r.Message = provision.Failed, err.Error()
 			continue
@@ -1066,7 +1065,7 @@ func (w *World) Prepare(ctx context.Context, node, disk, fsid string) (int, stri
 	if err != nil {
 		return 0, "", err
 	}
-	id, err := cephosd.New(w.Ceph).NewOSD(ctx, uuid, -1, cephosd.Secrets{CephxSecret: key})
+	id, err := cephtest.NewOSD(ctx, w.Ceph, uuid, -1, key)
 	if err != nil {
 		return 0, "", err
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
-	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/node/choice"
 	"github.com/castellan-storage/castellan/internal/node/device"
@@ -70,7 +70,7 @@ func (w *World) volumes(ctx context.Context, node *Node, v choice.Verdict, fsid 
 		if err != nil {
 			return err
 		}
-		id, err := cephosd.New(w.Ceph).NewOSD(ctx, uuid, -1, cephosd.Secrets{CephxSecret: key})
+		id, err := cephtest.NewOSD(ctx, w.Ceph, uuid, -1, key)
 		if err != nil {
 			return err
 		}
@@ -116,7 +116,7 @@ func (w *World) rebuild(ctx context.Context, node *Node, disk *Disk, req wire.Re
 	if err != nil {
 		return err
 	}
-	if _, err := cephosd.New(w.Ceph).NewOSD(ctx, uuid, req.OSD, cephosd.Secrets{CephxSecret: key}); err != nil {
+	if _, err := cephtest.NewOSD(ctx, w.Ceph, uuid, req.OSD, key); err != nil {
 		return err
 	}
 	disk.Volumes = append(keep, block)

@@ -14,24 +14,16 @@ import (
 )
 
 // Client sends auth commands through a Commander.
-type Client struct {
-	c       ceph.Commander
-	keyType string
-}
+type Client struct{ c ceph.Commander }
 
 // New returns a stateless Client.
-func New(c ceph.Commander) Client { return Client{c: c} }
+func New(c ceph.Commander) Client { return Client{c} }
 
-// WithKeyType sets the cipher ("aes", "aes256k") that GetOrCreate and Rotate request. It requires
-// Ceph 20 or newer. Empty selects Ceph's default.
-func (c Client) WithKeyType(cipher string) Client {
-	c.keyType = cipher
-	return c
-}
-
-func (c Client) typed(cmd ceph.Command) ceph.Command {
-	if c.keyType != "" {
-		cmd.Args["key_type"] = c.keyType
+// withKeyType requests a cipher ("aes", "aes256k") for a new key, which requires Ceph 20 or newer.
+// Empty selects Ceph's default.
+func withKeyType(cmd ceph.Command, keyType string) ceph.Command {
+	if keyType != "" {
+		cmd.Args["key_type"] = keyType
 	}
 	return cmd
 }
@@ -119,7 +111,16 @@ type entities struct {
 
 // Get reads one entity. ENOENT: no such entity.
 func (c Client) Get(ctx context.Context, entity string) (Entity, error) {
-	return c.one(ctx, ceph.Query("auth get", "entity", entity))
+	cmd := ceph.Query("auth get", "entity", entity)
+	list, err := ceph.MonJSON[[]Entity](ctx, c.c, cmd)
+	if err != nil {
+		return Entity{}, err
+	}
+	if len(list) != 1 || list[0].Key.IsZero() {
+		return Entity{}, &ceph.DecodeError{Prefix: cmd.Prefix,
+			Err: fmt.Errorf("expected one entity with a key, got %d entities", len(list))}
+	}
+	return list[0], nil
 }
 
 // GetKey reads one entity's key. ENOENT: no such entity.
@@ -134,42 +135,23 @@ func (c Client) GetKey(ctx context.Context, entity string) (ceph.Secret, error) 
 	return r.Key, err
 }
 
-// Create creates an entity unless it exists. keyType is as in WithKeyType. EINVAL: it exists with
+// Create creates an entity unless it exists. keyType may be empty. EINVAL: it exists with
 // other caps.
 func Create(entity string, caps Caps, keyType string) ceph.Change {
 	cmd := ceph.Cmd("auth get-or-create", "entity", entity, "caps", caps.Args())
-	return ceph.Change{What: "creating user " + entity, Command: Client{keyType: keyType}.typed(cmd)}
-}
-
-// GetOrCreate returns the entity, created with these caps if it was missing. EINVAL: it exists
-// with other caps (see SetCaps).
-func (c Client) GetOrCreate(ctx context.Context, entity string, caps Caps) (Entity, error) {
-	return c.one(ctx, Create(entity, caps, c.keyType).Command)
-}
-
-// Add creates the entity with the key and caps given. EEXIST: it exists with another key; EINVAL:
-// with other caps.
-func (c Client) Add(ctx context.Context, e Entity) error {
-	keyring := fmt.Sprintf("[%s]\n\tkey = %s\n", e.Name, e.Key.Reveal())
-	return ceph.Discard(c.c.Mon(ctx,
-		ceph.Cmd("auth add", "entity", e.Name, "caps", e.Caps.Args()).WithIn([]byte(keyring))))
+	return ceph.Change{What: "creating user " + entity, Command: withKeyType(cmd, keyType)}
 }
 
 // Import creates or overwrites entities from the content of a keyring file. EINVAL: invalid
 // keyring.
-func (c Client) Import(ctx context.Context, keyring ceph.Secret) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("auth import").WithIn([]byte(keyring.Reveal()))))
+func Import(keyring ceph.Secret) ceph.Change {
+	return ceph.Change{What: "importing a keyring", Command: ceph.Cmd("auth import").WithIn([]byte(keyring.Reveal()))}
 }
 
 // SetCaps replaces all caps of an entity. ENOENT: no such entity; EINVAL: a cap
 // that does not parse.
 func SetCaps(entity string, caps Caps) ceph.Change {
 	return ceph.Change{What: "setting the caps of " + entity, Command: ceph.Cmd("auth caps", "entity", entity, "caps", caps.Args())}
-}
-
-// SetCaps executes the change [SetCaps].
-func (c Client) SetCaps(ctx context.Context, entity string, caps Caps) error {
-	return SetCaps(entity, caps).Do(ctx, c.c)
 }
 
 // Remove removes an entity. It succeeds if the target does not exist.
@@ -180,22 +162,11 @@ func Remove(entity string) ceph.Change {
 // Rotate replaces an entity's key immediately; clients that use the old key lose access. ENOENT:
 // no such entity; EINVAL: Ceph is older than 19.2.3. Every call makes another key.
 func Rotate(entity, keyType string) ceph.Change {
-	return ceph.Change{What: "rotating the key of " + entity, Command: Client{keyType: keyType}.typed(ceph.Cmd("auth rotate", "entity", entity))}
+	return ceph.Change{What: "rotating the key of " + entity, Command: withKeyType(ceph.Cmd("auth rotate", "entity", entity), keyType)}
 }
 
-// Rotate executes the change [Rotate] and returns the entity.
-func (c Client) Rotate(ctx context.Context, entity string) (Entity, error) {
-	return c.one(ctx, Rotate(entity, c.keyType).Command)
-}
-
-func (c Client) one(ctx context.Context, cmd ceph.Command) (Entity, error) {
-	list, err := ceph.MonJSON[[]Entity](ctx, c.c, cmd)
-	if err != nil {
-		return Entity{}, err
-	}
-	if len(list) != 1 || list[0].Key.IsZero() {
-		return Entity{}, &ceph.DecodeError{Prefix: cmd.Prefix,
-			Err: fmt.Errorf("expected one entity with a key, got %d entities", len(list))}
-	}
-	return list[0], nil
+// StoreKey has a running OSD write a key to its disk, where it reads it at the next start.
+func StoreKey(osd string, key ceph.Secret) ceph.Change {
+	return ceph.Change{What: "storing the key of " + osd + " on its disk", To: ceph.Target(osd),
+		Command: ceph.Cmd("rotate-stored-key").WithIn([]byte(key.Reveal()))}
 }

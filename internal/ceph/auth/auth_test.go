@@ -14,16 +14,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/replay"
 )
 
-func client(t *testing.T, prefix, file string) (Client, *replay.Commander) {
+func client(t *testing.T, prefix, file string) Client {
 	t.Helper()
-	r := replay.New(t, map[string]string{prefix: filepath.Join("testdata", file)})
-	return New(r), r
+	return New(replay.New(t, map[string]string{prefix: filepath.Join("testdata", file)}))
 }
 
 const key = "AgAOvQxrMDHgASAAiThwj08V24ConfBxiJmpK91Jq/FWkM/shturspTW+Ks="
 
 func TestList(t *testing.T) {
-	c, _ := client(t, "auth ls", "auth-ls.json")
+	c := client(t, "auth ls", "auth-ls.json")
 	l, err := c.List(t.Context())
 	if err != nil || len(l) != 15 {
 		t.Fatalf("%d %v", len(l), err)
@@ -38,21 +37,22 @@ func TestList(t *testing.T) {
 	}
 }
 
-func TestGetOrCreate(t *testing.T) {
-	c, r := client(t, "auth get-or-create", "auth-get-or-create.json")
+func TestCreateAndGet(t *testing.T) {
 	caps := Caps{"osd": "profile rbd pool=rbdpool", "mon": "profile rbd"}
-	e, err := c.WithKeyType("aes256k").GetOrCreate(t.Context(), "client.fixture", caps)
+	const sent = "auth get-or-create caps=[mon profile rbd osd profile rbd pool=rbdpool] entity=client.fixture key_type=aes256k"
+	if got := Create("client.fixture", caps, "aes256k").Command.String(); got != sent {
+		t.Error(got)
+	}
+	c := client(t, "auth get", "auth-get-or-create.json") // both commands have the same reply
+	e, err := c.Get(t.Context(), "client.fixture")
 	want := Entity{Name: "client.fixture", Key: ceph.NewSecret(key), Caps: caps}
 	if d := cmp.Diff(want, e); d != "" || err != nil {
 		t.Errorf("%v %s", err, d)
 	}
-	if d := cmp.Diff([]string{`mon {"caps":["mon","profile rbd","osd","profile rbd pool=rbdpool"],"entity":"client.fixture","format":"json","key_type":"aes256k","prefix":"auth get-or-create"}`}, r.Sent()); d != "" {
-		t.Error(d)
-	}
 }
 
 func TestGetKey(t *testing.T) {
-	c, _ := client(t, "auth get-key", "auth-get-or-create-key.json")
+	c := client(t, "auth get-key", "auth-get-or-create-key.json")
 	k, err := c.GetKey(t.Context(), "client.fixture")
 	if err != nil || k.Reveal() != key {
 		t.Errorf("%v", err)
@@ -75,19 +75,8 @@ func TestAReplyWithoutAKeyIsAnError(t *testing.T) {
 }
 
 func TestKeysArePassedAsInput(t *testing.T) {
-	var got ceph.Command
-	c := New(ceph.Func(func(_ context.Context, _ ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
-		got = cmd
-		return ceph.Reply{}, nil
-	}))
 	e := Entity{Name: "client.x", Key: ceph.NewSecret(key), Caps: Caps{"mon": "allow r"}}
-	for _, f := range []func() error{
-		func() error { return c.Add(t.Context(), e) },
-		func() error { return c.Import(t.Context(), e.Keyring()) },
-	} {
-		if err := f(); err != nil {
-			t.Fatal(err)
-		}
+	for _, got := range []ceph.Command{Import(e.Keyring()).Command, StoreKey("osd.0", e.Key).Command} {
 		if !strings.Contains(string(got.In), key) || strings.Contains(fmt.Sprint(got.Args), key) || strings.Contains(got.String(), key) {
 			t.Errorf("%v", got)
 		}

@@ -153,32 +153,6 @@ func authCommands() map[string]*spec {
 			c.entities[name] = &entity{key: key, caps: caps}
 			return one(name)(c)
 		}),
-		"auth add": entry(rw, "entity:str caps:strs? key_type:str?", func(c *Cluster, a args) reply {
-			name := a.str("entity")
-			caps, err := capsArg(a.list("caps"))
-			if err != nil {
-				return fail(syscall.EINVAL, "%v", err)
-			}
-			key := c.newKey()
-			if len(a.in) > 0 {
-				ring, ok := parseKeyring(a.in)
-				if !ok || ring[name] == nil {
-					return fail(syscall.EINVAL, "key for %s not found in provided keyring", name)
-				}
-				key = ring[name].key
-			}
-			if e := c.entities[name]; e != nil {
-				if e.key != key {
-					return fail(syscall.EEXIST, "entity %s exists but key does not match", name)
-				}
-				if !maps.Equal(e.caps, caps) {
-					return fail(syscall.EINVAL, "entity %s exists but caps do not match", name)
-				}
-				return reply{}
-			}
-			c.entities[name] = &entity{key: key, caps: caps}
-			return done("added key for %s", name)
-		}),
 		"auth import": entry(rw, "", func(c *Cluster, a args) reply {
 			ring, ok := parseKeyring(a.in)
 			if !ok || len(ring) == 0 {

@@ -129,15 +129,12 @@ func TestQuorum(t *testing.T) {
 	if q, err = m.QuorumStatus(t.Context()); err != nil || q.Leader != "b" || q.In("a") {
 		t.Fatalf("%+v %v", q, err)
 	}
-	if v, err := m.OkToStop(t.Context(), "b"); err != nil || v.OK {
-		t.Errorf("%+v %v", v, err)
-	}
 	// A fourth mon makes the majority three of four.
 	c.BootMon("d", MonAddrs("10.0.0.4", true))
 	if q, err = m.QuorumStatus(t.Context()); err != nil || !q.In("d") || len(q.Monmap.Mons) != 4 {
 		t.Fatalf("%+v %v", q, err)
 	}
-	if err := m.Remove(t.Context(), "a"); err != nil {
+	if err := mon.Remove("a").Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 	c.StopMon("b")
@@ -167,12 +164,6 @@ func TestMgrFailover(t *testing.T) {
 	if s, err := m.Stat(t.Context()); err != nil || s.Active != "b" || !s.Available || s.NumStandby != 0 {
 		t.Errorf("%+v %v", s, err)
 	}
-	if err := m.Fail(t.Context(), "b"); err != nil {
-		t.Fatal(err)
-	}
-	if s, err := m.Stat(t.Context()); err != nil || s.Active != "b" {
-		t.Errorf("the only mgr comes back: %+v %v", s, err)
-	}
 }
 
 func TestNewClusterBecomesHealthy(t *testing.T) {
@@ -190,7 +181,7 @@ func TestNewClusterBecomesHealthy(t *testing.T) {
 func drained(t *testing.T, c *Cluster, id, ticks int) bool {
 	t.Helper()
 	o := osd.New(c)
-	if err := o.Out(t.Context(), id); err != nil {
+	if err := osd.Out(id).Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 	for range ticks {
@@ -208,11 +199,10 @@ func drained(t *testing.T, c *Cluster, id, ticks int) bool {
 
 func withData(t *testing.T, c *Cluster) {
 	t.Helper()
-	p := pool.New(c)
-	if err := p.Create(t.Context(), pool.Spec{Name: "data", PGNum: 32, Size: 3}); err != nil {
+	if err := pool.Create(pool.Spec{Name: "data", PGNum: 32, Size: 3}).Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
-	if err := p.EnableApplication(t.Context(), "data", "rbd"); err != nil {
+	if err := pool.EnableApplication("data", "rbd", false).Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 	c.PutData("data", 1000, 1<<30)
@@ -241,29 +231,29 @@ func TestReplacement(t *testing.T) {
 	ctx := t.Context()
 	o := osd.New(c)
 	before, _ := mustTree(t, o).OSD(1)
-	if err := o.Destroy(ctx, 1); !ceph.Busy(err) {
+	if err := osd.Destroy(1).Do(ctx, c); ceph.Errno(err) != syscall.EBUSY {
 		t.Fatalf("destroying an OSD in use: %v", err)
 	}
 	if !drained(t, c, 1, 300) {
 		t.Fatalf("never drained: %v", c)
 	}
-	if err := o.DestroyUnchecked(ctx, 1); !ceph.Busy(err) {
+	if err := osd.DestroyUnchecked(1).Do(ctx, c); ceph.Errno(err) != syscall.EBUSY {
 		t.Fatalf("destroying an OSD that is up: %v", err)
 	}
 	c.Settle()
 	c.StopOSD(1)
-	if err := o.Destroy(ctx, 1); err != nil {
+	if err := osd.Destroy(1).Do(ctx, c); err != nil {
 		t.Fatal(err)
 	}
 	m, err := o.Dump(ctx)
-	if x, ok := m.Find(1); err != nil || !ok || !x.Destroyed() || x.UUID != osd.ZeroUUID {
+	if x, ok := m.Find(1); err != nil || !ok || !x.Destroyed() || x.UUID != "00000000-0000-0000-0000-000000000000" {
 		t.Fatalf("%+v %v", x, err)
 	}
 	if err := c.BootOSD(1, before.Name, OSDSpec{Host: "n1"}); err == nil {
 		t.Error("a destroyed OSD booted")
 	}
 	u := c.NewUUID()
-	id, err := o.NewOSD(ctx, u, 1, osd.Secrets{CephxSecret: ceph.NewSecret("key")})
+	id, err := NewOSD(ctx, c, u, 1, ceph.NewSecret("key"))
 	if err != nil || id != 1 {
 		t.Fatalf("%d %v", id, err)
 	}
@@ -305,7 +295,7 @@ func TestRunningOSDIsSafeToDestroyBeforeItsDataHasMoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	holders := pgs[len(pgs)-1].Acting
-	if err := osd.New(c).Out(ctx, holders...); err != nil {
+	if _, err := c.Mon(ctx, ceph.Cmd("osd out", "ids", ceph.IDStrings(holders))); err != nil {
 		t.Fatal(err)
 	}
 	for _, id := range holders {
@@ -342,7 +332,7 @@ func TestSafety(t *testing.T) {
 	c.Settle()
 	c.StopOSD(1)
 	ask(1, osd.Safety{Exists: true, Safe: true})
-	if err := o.Destroy(t.Context(), 1); err != nil {
+	if err := osd.Destroy(1).Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 	ask(1, osd.Safety{Exists: true, Destroyed: true, Safe: true})
@@ -366,7 +356,7 @@ func TestStoppedBeforePeeringReturnsEAGAIN(t *testing.T) {
 	if err != nil || !slices.Contains(a.MissingStats, 2) {
 		t.Errorf("%+v %v", a, err)
 	}
-	if err := osd.New(c).Destroy(t.Context(), 2); !ceph.Again(err) {
+	if err := osd.Destroy(2).Do(t.Context(), c); !ceph.Again(err) {
 		t.Errorf("%v", err)
 	}
 }
@@ -376,7 +366,7 @@ func TestDestroyingTheLastCopyIsSeen(t *testing.T) {
 	withData(t, c)
 	for _, id := range []int{0, 1, 2} {
 		c.StopOSD(id)
-		if err := osd.New(c).DestroyUnchecked(t.Context(), id); err != nil {
+		if err := osd.DestroyUnchecked(id).Do(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -422,14 +412,14 @@ func TestDownForLongIsMarkedOut(t *testing.T) {
 	if !in() {
 		t.Fatal("out too early")
 	}
-	if err := osd.New(c).SetGroup(t.Context(), "noout", "n3"); err != nil {
+	if err := osd.SetGroup("noout", "n3").Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 	c.Tick(10)
 	if !in() {
 		t.Fatal("out in spite of noout")
 	}
-	if err := osd.New(c).UnsetGroup(t.Context(), "noout", "n3"); err != nil {
+	if err := osd.UnsetGroup("noout", "n3").Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 	c.Tick(1)
@@ -443,11 +433,11 @@ func TestFaults(t *testing.T) {
 	o := osd.New(c)
 	ctx := t.Context()
 	c.Inject(Fault{Prefix: "osd out", Errno: syscall.EAGAIN, Times: 1})
-	if err := o.Out(ctx, 1); !ceph.Again(err) {
+	if err := osd.Out(1).Do(ctx, c); !ceph.Again(err) {
 		t.Errorf("%v", err)
 	}
 	c.Inject(Fault{Prefix: "osd out", ReplyLost: true, Times: 1})
-	if err := o.Out(ctx, 1); !ceph.Unreachable(err) {
+	if err := osd.Out(1).Do(ctx, c); !ceph.Unreachable(err) {
 		t.Errorf("%v", err)
 	}
 	if m, err := o.Dump(ctx); err != nil || bool(m.OSDs[1].In) {
@@ -473,7 +463,7 @@ func TestFaults(t *testing.T) {
 	}
 	c.Inject(Fault{Prefix: "osd in", Errno: syscall.EPERM, Skip: 1, Times: 1})
 	for _, want := range []syscall.Errno{0, syscall.EPERM, 0} {
-		if err := o.In(ctx, 1); ceph.Errno(err) != want {
+		if err := osd.In(1).Do(ctx, c); ceph.Errno(err) != want {
 			t.Errorf("%v, want %v", err, want)
 		}
 	}
@@ -487,7 +477,7 @@ func TestCounters(t *testing.T) {
 	if d := cmp.Diff(Counters{Reads: 2}, c.Counters()); d != "" {
 		t.Error(d)
 	}
-	_ = osd.New(c).Out(t.Context(), 1)
+	_ = osd.Out(1).Do(t.Context(), c)
 	if d := cmp.Diff(Counters{Reads: 2, Mutations: 1}, c.Counters()); d != "" {
 		t.Error(d)
 	}
@@ -499,10 +489,11 @@ func TestCounters(t *testing.T) {
 
 func TestSecretsAreNotInTheTrace(t *testing.T) {
 	c := cluster(t, 0)
-	if err := auth.New(c).Add(t.Context(), auth.Entity{Name: "client.x", Key: ceph.NewSecret("canary"), Caps: auth.Caps{"mon": "allow r"}}); err != nil {
+	user := auth.Entity{Name: "client.x", Key: ceph.NewSecret("canary"), Caps: auth.Caps{"mon": "allow r"}}
+	if err := auth.Import(user.Keyring()).Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
-	if err := config.New(c).SetSecret(t.Context(), "client.x", "rgw_crypt_s3_kms_backend", ceph.NewSecret("canary")); err != nil {
+	if err := config.SetSecret("client.x", "rgw_crypt_s3_kms_backend", ceph.NewSecret("canary")).Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 	if s := fmt.Sprintf("%+v", c.Commands()); strings.Contains(s, "canary") {
@@ -542,7 +533,7 @@ func TestAutoTick(t *testing.T) {
 	withData(t, c)
 	AutoTick()(c)
 	o := osd.New(c)
-	if err := o.Out(t.Context(), 0); err != nil {
+	if err := osd.Out(0).Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 	for range 300 {
@@ -590,7 +581,7 @@ func TestFilesystem(t *testing.T) {
 	c := cluster(t, 3)
 	ctx := t.Context()
 	for _, n := range []string{"meta", "data"} {
-		if err := pool.New(c).Create(ctx, pool.Spec{Name: n, PGNum: 4}); err != nil {
+		if err := pool.Create(pool.Spec{Name: n, PGNum: 4}).Do(ctx, c); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -599,13 +590,7 @@ func TestFilesystem(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.BootMDS("myfs-a", "myfs")
-	if ok, why, err := f.OkToStop(ctx, "myfs-a"); err != nil || ok {
-		t.Errorf("%v %s %v", ok, why, err)
-	}
 	c.BootMDS("myfs-b", "myfs")
-	if ok, why, err := f.OkToStop(ctx, "myfs-a"); err != nil || !ok {
-		t.Errorf("%v %s %v", ok, why, err)
-	}
 	c.StopMDS("myfs-a")
 	g, err := f.Get(ctx, "myfs")
 	if m, ok := g.MDSMap.Rank(0); err != nil || !ok || m.Name != "myfs-b" {
@@ -626,7 +611,7 @@ func TestCancelledContext(t *testing.T) {
 	c := cluster(t, 0)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := status.New(c).FSID(ctx); !errors.Is(err, context.Canceled) {
+	if err := status.New(c).Ping(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("%v", err)
 	}
 }
@@ -642,7 +627,7 @@ func TestUpgradeGates(t *testing.T) {
 	}
 	c.Settle()
 	o := osd.New(c)
-	if err := o.RequireRelease(t.Context(), "tentacle"); !errors.Is(err, syscall.EPERM) {
+	if err := osd.RequireRelease("tentacle").Do(t.Context(), c); !errors.Is(err, syscall.EPERM) {
 		t.Errorf("with old OSDs: %v", err)
 	}
 	m, err := o.Dump(t.Context())
@@ -658,7 +643,7 @@ func TestUpgradeGates(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := o.RequireRelease(t.Context(), "tentacle"); err != nil {
+	if err := osd.RequireRelease("tentacle").Do(t.Context(), c); err != nil {
 		t.Error(err)
 	}
 	v, err := status.New(c).Versions(t.Context())
@@ -679,12 +664,12 @@ func BenchmarkLargeCluster(b *testing.B) {
 	for i := range 300 {
 		c.AddOSD(OSDSpec{Host: fmt.Sprintf("n%d", i/10)})
 	}
-	if err := pool.New(c).Create(b.Context(), pool.Spec{Name: "p", PGNum: 2048}); err != nil {
+	if err := pool.Create(pool.Spec{Name: "p", PGNum: 2048}).Do(b.Context(), c); err != nil {
 		b.Fatal(err)
 	}
 	c.Settle()
 	for b.Loop() {
-		if err := osd.New(c).Out(b.Context(), 7); err != nil {
+		if err := osd.Out(7).Do(b.Context(), c); err != nil {
 			b.Fatal(err)
 		}
 		if _, err := status.New(c).Status(b.Context()); err != nil {

@@ -95,8 +95,6 @@ type Cluster struct {
 	health    map[string]extraCheck
 	mutes     map[string]bool
 	dashboard map[string]string
-	crashes   []map[string]any
-	blocklist map[string]time.Time
 	objects   map[ceph.Object]*object
 	exports   []ganesha.Export
 
@@ -123,8 +121,6 @@ func New(t testing.TB, opts ...Option) *Cluster {
 		health:    map[string]extraCheck{},
 		mutes:     map[string]bool{},
 		dashboard: map[string]string{},
-		crashes:   []map[string]any{},
-		blocklist: map[string]time.Time{},
 		objects:   map[ceph.Object]*object{},
 	}
 	Seed(1)(c)

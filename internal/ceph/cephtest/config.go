@@ -130,16 +130,6 @@ func configCommands() map[string]*spec {
 			})
 			return jsonReply(out)
 		}),
-		"config get": entry(0, "who:str key:str?", func(c *Cluster, a args) reply {
-			if !a.has("key") {
-				c.t.Errorf("cephtest: config get knows only one key")
-				return fail(syscall.EINVAL, "not known")
-			}
-			if c.rejects[a.str("key")] {
-				return fail(syscall.ENOENT, "unrecognized key '%s'", a.str("key"))
-			}
-			return reply{out: []byte(c.optionFor(a.str("who"), optionName(a.str("key"))) + "\n")}
-		}),
 		"config set": entry(rw, "who:str name:str value:str force:bool?", func(c *Cluster, a args) reply {
 			if _, _, ok := splitWho(a.str("who")); !ok {
 				return fail(syscall.EINVAL, "unrecognized config target '%s'", a.str("who"))
@@ -163,7 +153,6 @@ func configCommands() map[string]*spec {
 			c.serveModules()
 			return reply{}
 		}),
-		"config assimilate-conf": entry(rw, "", (*Cluster).assimilate),
 		"config-key ls": entry(0, "", func(c *Cluster, _ args) reply {
 			return jsonReply(append([]string{}, slices.Sorted(maps.Keys(c.keys))...))
 		}),
@@ -204,40 +193,4 @@ func configCommands() map[string]*spec {
 			return done("key deleted")
 		}),
 	}
-}
-
-// assimilate takes what the database can hold and returns the rest.
-func (c *Cluster) assimilate(a args) reply {
-	type line struct{ section, name, value string }
-	var take []line
-	rest := map[string][]string{}
-	section := "global"
-	for _, l := range strings.Split(string(a.in), "\n") {
-		l = strings.TrimSpace(l)
-		if l == "" || strings.HasPrefix(l, "#") || strings.HasPrefix(l, ";") {
-			continue
-		}
-		if strings.HasPrefix(l, "[") && strings.HasSuffix(l, "]") {
-			section = l[1 : len(l)-1]
-			continue
-		}
-		k, v, ok := strings.Cut(l, "=")
-		if !ok {
-			return fail(syscall.EINVAL, "error parsing conf")
-		}
-		name, v := optionName(strings.TrimSpace(k)), strings.TrimSpace(v)
-		if c.checkOption(name, v) != nil {
-			rest[section] = append(rest[section], "\t"+name+" = "+v)
-			continue
-		}
-		take = append(take, line{section, name, v})
-	}
-	for _, t := range take {
-		c.setOption(t.section, t.name, t.value)
-	}
-	var b strings.Builder
-	for _, s := range slices.Sorted(maps.Keys(rest)) {
-		b.WriteString("\n[" + s + "]\n" + strings.Join(rest[s], "\n") + "\n")
-	}
-	return reply{out: []byte(b.String())}
 }

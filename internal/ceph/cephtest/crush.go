@@ -180,19 +180,9 @@ func Weight(bytes int64) float64 { return float64(int64(float64(bytes)/(1<<40)*6
 
 func crushCommands() map[string]*spec {
 	return map[string]*spec{
-		"osd crush dump":      entry(0, "", (*Cluster).crushDump),
-		"osd crush rule ls":   entry(0, "", func(c *Cluster, _ args) reply { return jsonReply(c.ruleNames()) }),
-		"osd crush rule dump": entry(0, "name:str?", (*Cluster).ruleDump),
-		"osd crush class ls": entry(0, "", func(c *Cluster, _ args) reply {
-			classes := []string{}
-			for _, it := range c.crush.items {
-				if it.class != "" && !slices.Contains(classes, it.class) {
-					classes = append(classes, it.class)
-				}
-			}
-			sort.Strings(classes)
-			return jsonReply(classes)
-		}),
+		"osd crush dump":                   entry(0, "", (*Cluster).crushDump),
+		"osd crush rule ls":                entry(0, "", func(c *Cluster, _ args) reply { return jsonReply(c.ruleNames()) }),
+		"osd crush rule dump":              entry(0, "name:str?", (*Cluster).ruleDump),
 		"osd crush rule create-replicated": entry(rw, "name:str root:str type:str class:str?", (*Cluster).ruleCreate),
 		"osd crush rule create-erasure":    entry(rw, "name:str profile:str?", (*Cluster).ruleCreateErasure),
 		"osd crush rule rm":                entry(rw, "name:str", (*Cluster).ruleRm),

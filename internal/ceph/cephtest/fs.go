@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -366,24 +365,6 @@ func fsCommands() map[string]*spec {
 			}
 			c.assignMDS()
 			return reply{}
-		}),
-		"mds ok-to-stop": entry(0, "ids:strs", func(c *Cluster, a args) reply {
-			ids := a.list("ids")
-			for _, m := range c.fs.mds {
-				if !slices.Contains(ids, m.name) || m.fs == "" || m.replay {
-					continue
-				}
-				spare := false
-				for _, s := range c.fs.mds {
-					if !slices.Contains(ids, s.name) && (s.fs == "" || s.replay && s.fs == m.fs) && (s.join == "" || s.join == m.fs) {
-						spare = true
-					}
-				}
-				if !spare {
-					return fail(syscall.EBUSY, "one or more filesystems would be offline or degraded by stopping [%s]", strings.Join(ids, ","))
-				}
-			}
-			return done("should be safe to stop [%s]", strings.Join(ids, ","))
 		}),
 		"mds fail": entry(rw, "role_or_gid:str yes_i_really_mean_it:bool?", func(c *Cluster, a args) reply {
 			who := a.str("role_or_gid")

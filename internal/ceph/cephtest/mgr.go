@@ -141,50 +141,12 @@ func mgrCommands() map[string]*spec {
 			return jsonReply(obj{"epoch": c.mgr.epoch, "available": c.mgr.active != nil, "active_name": name,
 				"num_standby": len(c.mgr.standbys)})
 		}),
-		"mgr dump":     entry(0, "epoch:int?", (*Cluster).mgrDump),
-		"mgr services": entry(0, "", func(c *Cluster, _ args) reply { return jsonReply(c.mgr.services) }),
-		"mgr metadata": entry(0, "who:str?", func(c *Cluster, a args) reply {
-			out := []obj{}
-			for _, m := range c.mgrs() {
-				d := obj{"name": m.name, "hostname": m.host, "ceph_release": releaseName(m.version),
-					"ceph_version": versionLine(m.version), "ceph_version_short": m.version}
-				if a.str("who") == m.name {
-					return jsonReply(d)
-				}
-				out = append(out, d)
-			}
-			if a.has("who") {
-				return fail(syscall.ENOENT, "mgr.%s does not exist", a.str("who"))
-			}
-			return jsonReply(out)
-		}),
+		"mgr dump":           entry(0, "epoch:int?", (*Cluster).mgrDump),
 		"mgr module ls":      entry(0, "", (*Cluster).moduleLs),
 		"mgr module enable":  entry(rw, "module:str force:bool?", (*Cluster).moduleEnable),
 		"mgr module disable": entry(rw, "module:str", (*Cluster).moduleDisable),
-		"mgr fail": entry(rw, "who:str?", func(c *Cluster, a args) reply {
-			who := a.str("who")
-			if act := c.mgr.active; act != nil && (who == "" || who == act.name || who == fmt.Sprint(act.gid)) {
-				// A mgr that was failed comes back as a standby.
-				c.failActive()
-				if act.running {
-					c.mgr.nextGID += 6
-					act.gid = c.mgr.nextGID
-					c.mgr.standbys = append(c.mgr.standbys, act)
-					if c.mgr.active == nil {
-						c.failActive()
-					}
-				}
-				return reply{}
-			}
-			for _, m := range c.mgr.standbys {
-				if m.name == who {
-					return reply{}
-				}
-			}
-			return done("Daemon not found '%s', already failed?", who)
-		}),
-		"service dump": entry(onMgr, "", func(*Cluster, args) reply { return jsonReply(obj{"services": obj{}}) }),
-		"crash ls-new": entry(onMgr, "", func(c *Cluster, _ args) reply { return jsonReply(c.crashes) }),
+		"service dump":       entry(onMgr, "", func(*Cluster, args) reply { return jsonReply(obj{"services": obj{}}) }),
+		"crash ls-new":       entry(onMgr, "", func(c *Cluster, _ args) reply { return jsonReply([]obj{}) }),
 		"osd pool autoscale-status": entry(onMgr, "", func(c *Cluster, _ args) reply {
 			out := []obj{}
 			for _, p := range c.pools {
@@ -327,12 +289,4 @@ func (c *Cluster) moduleDisable(a args) reply {
 	c.mgr.epoch++
 	c.serveModules()
 	return reply{}
-}
-
-// AddCrash records a crash of a daemon, as ceph-crash posts it.
-func (c *Cluster) AddCrash(id, entity string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.crashes = append(c.crashes, obj{"crash_id": id, "entity_name": entity,
-		"timestamp": strings.Replace(stamp(c.now), "+0000", "Z", 1)})
 }

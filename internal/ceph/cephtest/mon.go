@@ -218,16 +218,11 @@ func (c *Cluster) findMon(name string) *monDaemon {
 
 func monCommands() map[string]*spec {
 	return map[string]*spec{
-		"quorum_status":    entry(0, "", (*Cluster).quorumStatus),
-		"mon dump":         entry(0, "epoch:int?", (*Cluster).monDump),
-		"mon metadata":     entry(0, "id:str?", (*Cluster).monMetadata),
-		"mon ok-to-stop":   entry(0, "ids:strs", (*Cluster).monOkToStop),
-		"mon ok-to-rm":     entry(0, "id:str", (*Cluster).monOkToRm),
-		"mon rm":           entry(rw, "name:str", (*Cluster).monRm),
-		"mon set":          entry(rw, "name:str value:str", (*Cluster).monSet),
-		"mon set-addrs":    entry(rw, "name:str addrs:str", (*Cluster).monSetAddrs),
-		"mon set-rank":     entry(rw, "name:str rank:int", (*Cluster).monSetRank),
-		"mon enable-msgr2": entry(rw, "", (*Cluster).monEnableMsgr2),
+		"quorum_status": entry(0, "", (*Cluster).quorumStatus),
+		"mon dump":      entry(0, "epoch:int?", (*Cluster).monDump),
+		"mon metadata":  entry(0, "id:str?", (*Cluster).monMetadata),
+		"mon rm":        entry(rw, "name:str", (*Cluster).monRm),
+		"mon set":       entry(rw, "name:str value:str", (*Cluster).monSet),
 		"mon set_location": entry(rw, "name:str args:strs", func(c *Cluster, a args) reply {
 			m := c.findMon(a.str("name"))
 			if m == nil {
@@ -247,12 +242,6 @@ func monCommands() map[string]*spec {
 				c.newMonmap()
 			}
 			return reply{}
-		}),
-		"mon ok-to-add-offline": entry(0, "", func(c *Cluster, _ args) reply {
-			if len(c.quorum()) < (len(c.mon.mons)+1)/2+1 {
-				return fail(syscall.EBUSY, "adding a monitor may break quorum (until that monitor starts)")
-			}
-			return done("adding another mon that is not yet started will not break quorum")
 		}),
 		"mon enable_stretch_mode": entry(rw, "tiebreaker_mon:str new_crush_rule:str dividing_bucket:str", (*Cluster).enableStretchMode),
 		"mon set_new_tiebreaker":  entry(rw, "name:str yes_i_really_mean_it:bool?", (*Cluster).setTiebreaker),
@@ -290,37 +279,6 @@ func (c *Cluster) monMetadata(a args) reply {
 	return jsonReply(out)
 }
 
-func (c *Cluster) monOkToStop(a args) reply {
-	stop := a.list("ids")
-	var left []string
-	for _, n := range c.quorumNames() {
-		if !slices.Contains(stop, n) {
-			left = append(left, n)
-		}
-	}
-	which := strings.Join(stop, ",")
-	if len(left) < len(c.mon.mons)/2+1 {
-		return fail(syscall.EBUSY, "not enough monitors would be available (%s) after stopping mons [%s]",
-			strings.Join(left, ","), which)
-	}
-	return done("quorum should be preserved (%s) after stopping [%s]", strings.Join(left, ","), which)
-}
-
-func (c *Cluster) monOkToRm(a args) reply {
-	name := a.str("id")
-	if c.findMon(name) == nil {
-		return done("mon.%s does not exist", name)
-	}
-	left := len(c.quorum())
-	if slices.Contains(c.quorumNames(), name) {
-		left--
-	}
-	if left < (len(c.mon.mons)-1)/2+1 {
-		return fail(syscall.EBUSY, "removing mon.%s would break quorum", name)
-	}
-	return done("safe to remove mon.%s", name)
-}
-
 func (c *Cluster) monRm(a args) reply {
 	name := a.str("name")
 	i := slices.IndexFunc(c.mon.mons, func(m *monDaemon) bool { return m.name == name })
@@ -338,54 +296,6 @@ func (c *Cluster) monRm(a args) reply {
 	c.mon.disallowed = slices.DeleteFunc(c.mon.disallowed, func(n string) bool { return n == name })
 	c.newMonmap()
 	return done("removing mon.%s, there will be %d monitors", name, len(c.mon.mons))
-}
-
-func (c *Cluster) monSetAddrs(a args) reply {
-	m := c.findMon(a.str("name"))
-	if m == nil {
-		return fail(syscall.ENOENT, "mon.%s does not exist", a.str("name"))
-	}
-	var v ceph.Addrs
-	for _, p := range strings.Split(strings.Trim(a.str("addrs"), "[]"), ",") {
-		kind, addr, ok := strings.Cut(p, ":")
-		if !ok || kind != "v1" && kind != "v2" {
-			return fail(syscall.EINVAL, "failed to parse addrs '%s'", a.str("addrs"))
-		}
-		v.Vec = append(v.Vec, ceph.Addr{Type: kind, Addr: strings.TrimSuffix(addr, "/0")})
-	}
-	m.addrs = v
-	c.newMonmap()
-	return reply{}
-}
-
-func (c *Cluster) monSetRank(a args) reply {
-	i := slices.IndexFunc(c.mon.mons, func(m *monDaemon) bool { return m.name == a.str("name") })
-	r := a.num("rank")
-	if i < 0 {
-		return fail(syscall.ENOENT, "mon.%s does not exist", a.str("name"))
-	}
-	if r < 0 || r >= len(c.mon.mons) {
-		return fail(syscall.EINVAL, "rank %d is invalid", r)
-	}
-	m := c.mon.mons[i]
-	c.mon.mons = slices.Insert(slices.Delete(c.mon.mons, i, i+1), r, m)
-	c.newMonmap()
-	return reply{}
-}
-
-func (c *Cluster) monEnableMsgr2(args) reply {
-	changed := false
-	for _, m := range c.mon.mons {
-		if m.addrs.Of("v2") == "" && strings.HasSuffix(m.addrs.Of("v1"), ":6789") {
-			v2 := strings.TrimSuffix(m.addrs.Of("v1"), "6789") + "3300"
-			m.addrs.Vec = slices.Insert(m.addrs.Vec, 0, ceph.Addr{Type: "v2", Addr: v2})
-			changed = true
-		}
-	}
-	if changed {
-		c.newMonmap()
-	}
-	return reply{}
 }
 
 var cipherNumbers = map[string]int{"aes": 1, "aes256k": 2}

@@ -230,11 +230,6 @@ func (c *Cluster) tickOSDs() {
 			changed = true
 		}
 	}
-	for a, until := range c.blocklist {
-		if c.now.After(until) {
-			delete(c.blocklist, a)
-		}
-	}
 	if changed {
 		c.bumpOSD()
 	}
@@ -309,7 +304,6 @@ func osdCommands() map[string]*spec {
 		"osd dump":     entry(0, "epoch:int?", (*Cluster).osdDump),
 		"osd tree":     entry(0, "epoch:int? states:strs?", (*Cluster).osdTree),
 		"osd metadata": entry(0, "id:int?", (*Cluster).osdMetadata),
-		"osd find":     entry(0, "id:int", (*Cluster).osdFind),
 		"osd df":       entry(onMgr|pgs, "output_method:str? filter_by:str? filter:str?", (*Cluster).osdDF),
 		"osd out": entry(rw, "ids:strs", eachOSD(func(_ *Cluster, o *osdDaemon) string {
 			if o.weight == 0 {
@@ -342,18 +336,6 @@ func osdCommands() map[string]*spec {
 		"osd destroy":   entry(onMgr|rw|pgs, "id:int force:bool? yes_i_really_mean_it:bool?", osdRemoval((*Cluster).destroy)),
 		"osd purge":     entry(onMgr|rw|pgs, "id:int force:bool? yes_i_really_mean_it:bool?", osdRemoval((*Cluster).purge)),
 		"osd purge-new": entry(rw, "id:int yes_i_really_mean_it:bool?", (*Cluster).purgeNew),
-		"osd lost": entry(rw, "id:int yes_i_really_mean_it:bool?", func(c *Cluster, a args) reply {
-			o := c.osd.byID[a.num("id")]
-			switch {
-			case !a.yes("yes_i_really_mean_it"):
-				return fail(syscall.EPERM, "are you SURE?  this might mean real, permanent data loss.  pass --yes-i-really-mean-it if you really do.")
-			case o == nil:
-				return fail(syscall.ENOENT, "osd.%d does not exist", a.num("id"))
-			case o.up:
-				return fail(syscall.EBUSY, "osd.%d is not down", o.id)
-			}
-			return done("marked osd lost in epoch %d", c.osd.epoch)
-		}),
 		"osd reweight": entry(rw, "id:int weight:float", func(c *Cluster, a args) reply {
 			o := c.osd.byID[a.num("id")]
 			if o == nil {
@@ -393,27 +375,6 @@ func osdCommands() map[string]*spec {
 		"osd set-full-ratio":         entry(rw, "ratio:float", ratio(func(c *Cluster, r float64) { c.osd.full = r })),
 		"osd set-backfillfull-ratio": entry(rw, "ratio:float", ratio(func(c *Cluster, r float64) { c.osd.backfillfull = r })),
 		"osd set-nearfull-ratio":     entry(rw, "ratio:float", ratio(func(c *Cluster, r float64) { c.osd.nearfull = r })),
-		"osd blocklist ls": entry(0, "", func(c *Cluster, _ args) reply {
-			// Ceph writes two lists one after the other.
-			lists := map[string][]obj{"addr": {}, "range": {}}
-			for _, a := range slices.Sorted(maps.Keys(c.blocklist)) {
-				key, addr := "addr", a
-				if r, ok := strings.CutPrefix(a, "cidr:"); ok {
-					key, addr = "range", r
-				}
-				lists[key] = append(lists[key], obj{key: addr, "until": stamp(c.blocklist[a])})
-			}
-			r := jsonReply(lists["addr"])
-			r.out = append(r.out, jsonReply(lists["range"]).out[1:]...)
-			r.status = fmt.Sprintf("listed %d entries", len(c.blocklist))
-			return r
-		}),
-		"osd blocklist clear": entry(rw, "", func(c *Cluster, _ args) reply {
-			clear(c.blocklist)
-			c.bumpOSD()
-			return done(" removed all blocklist entries")
-		}),
-		"osd blocklist": entry(rw, "range:str? blocklistop:str addr:str expire:float?", (*Cluster).blocklistOp),
 	}
 }
 
@@ -605,40 +566,4 @@ func (c *Cluster) setGroup(a args, on bool) reply {
 	}
 	c.bumpOSD()
 	return reply{}
-}
-
-func (c *Cluster) blocklistOp(a args) reply {
-	addr := a.str("addr")
-	if a.str("range") == "range" {
-		ip, bits, ok := strings.Cut(addr, "/")
-		if !ok {
-			return fail(syscall.EINVAL, "unable to parse range '%s'", addr)
-		}
-		addr = "cidr:" + ip + ":0/" + bits
-	} else {
-		if !strings.Contains(addr, ":") {
-			addr += ":0"
-		}
-		if !strings.Contains(addr, "/") {
-			addr += "/0"
-		}
-	}
-	switch a.str("blocklistop") {
-	case "add":
-		d := time.Hour
-		if a.has("expire") {
-			d = time.Duration(a.real("expire") * float64(time.Second))
-		}
-		c.blocklist[addr] = c.now.Add(d)
-		c.bumpOSD()
-		return done("blocklisting %s until %s (%g sec)", addr, stamp(c.now.Add(d)), d.Seconds())
-	case "rm":
-		if _, ok := c.blocklist[addr]; !ok {
-			return done("%s isn't blocklisted", addr)
-		}
-		delete(c.blocklist, addr)
-		c.bumpOSD()
-		return done("un-blocklisting %s", addr)
-	}
-	return fail(syscall.EINVAL, "invalid blocklistop %s", a.str("blocklistop"))
 }

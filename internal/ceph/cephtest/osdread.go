@@ -57,16 +57,12 @@ func (c *Cluster) osdDump(args) reply {
 		flags = append(flags, f)
 	}
 	sort.Strings(flags)
-	blocked := map[string]string{}
-	for a, until := range c.blocklist {
-		blocked[a] = stamp(until)
-	}
 	return jsonReply(obj{"epoch": c.osd.epoch, "fsid": c.fsid, "created": stamp(c.now), "modified": stamp(c.now),
 		"flags_set": flags, "crush_version": c.crush.version, "full_ratio": c.osd.full,
 		"backfillfull_ratio": c.osd.backfillfull, "nearfull_ratio": c.osd.nearfull, "pool_max": c.poolMax,
 		"max_osd": c.osd.maxOSD, "require_min_compat_client": c.osd.oldestClient, "min_compat_client": "jewel",
 		"require_osd_release": c.osd.require, "pools": pools, "osds": osds, "osd_xinfo": []obj{}, "pg_upmap": []obj{},
-		"pg_upmap_items": []obj{}, "pg_temp": []obj{}, "blocklist": blocked, "range_blocklist": obj{},
+		"pg_upmap_items": []obj{}, "pg_temp": []obj{}, "blocklist": obj{}, "range_blocklist": obj{},
 		"erasure_code_profiles": c.profiles, "crush_node_flags": c.osd.nodeFlags, "device_class_flags": c.osd.classFlags,
 		"stretch_mode": c.stretchJSON()})
 }
@@ -203,18 +199,6 @@ func (c *Cluster) osdMetadata(a args) reply {
 		out = append(out, c.metadataJSON(c.osd.byID[id]))
 	}
 	return jsonReply(out)
-}
-
-func (c *Cluster) osdFind(a args) reply {
-	o := c.osd.byID[a.num("id")]
-	if o == nil {
-		return fail(syscall.ENOENT, "osd.%d does not exist", a.num("id"))
-	}
-	d := obj{"osd": o.id, "osd_fsid": o.uuid, "addrs": ceph.Addrs{Vec: []ceph.Addr{}}, "crush_location": c.locationOf(o.id)}
-	if o.booted {
-		d["host"] = o.osdHost
-	}
-	return jsonReply(d)
 }
 
 func (c *Cluster) osdDF(args) reply {

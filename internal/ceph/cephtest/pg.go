@@ -153,7 +153,6 @@ func pgCommands() map[string]*spec {
 			return jsonReply(obj{"pg_ready": true, "pg_summary": s})
 		}),
 		"pg dump":        entry(onMgr|pgs, "dumpcontents:strs?", (*Cluster).pgDump),
-		"pg dump_stuck":  entry(onMgr|pgs, "stuckops:strs? threshold:int?", (*Cluster).pgStuck),
 		"pg ls-by-osd":   entry(onMgr|pgs, "osd:int pool:int? states:strs?", (*Cluster).pgLsByOSD),
 		"osd ok-to-stop": entry(onMgr|pgs, "ids:strs max:int?", (*Cluster).okToStop),
 		"osd safe-to-destroy": entry(onMgr|pgs, "ids:strs", func(c *Cluster, a args) reply {
@@ -245,28 +244,6 @@ func (c *Cluster) pgDump(a args) reply {
 	r := jsonReply(obj{"pg_ready": true, "pg_stats": out})
 	r.status = "dumped pgs_brief"
 	return r
-}
-
-func (c *Cluster) pgStuck(a args) reply {
-	want := a.list("stuckops")
-	if len(want) == 0 {
-		want = []string{"unclean"}
-	}
-	out := []obj{}
-	for _, p := range c.reportedPGs() {
-		is := map[string]bool{
-			"inactive": !hasWord(p.State, "active"), "unclean": !hasWord(p.State, "clean"),
-			"stale": hasWord(p.State, "stale"), "undersized": hasWord(p.State, "undersized"),
-			"degraded": hasWord(p.State, "degraded"),
-		}
-		for _, w := range want {
-			if is[w] {
-				out = append(out, pgJSON(p))
-				break
-			}
-		}
-	}
-	return jsonReply(obj{"stuck_pg_stats": out})
 }
 
 func (c *Cluster) pgLsByOSD(a args) reply {

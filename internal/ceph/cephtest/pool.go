@@ -150,17 +150,6 @@ func poolCommands() map[string]*spec {
 			return done("set-quota %s = %d for pool %s", a.str("field"), n, p.name)
 		}),
 		"osd pool application enable":  entry(rw, "pool:str app:str yes_i_really_mean_it:bool?", (*Cluster).appEnable),
-		"osd pool application disable": entry(rw, "pool:str app:str yes_i_really_mean_it:bool?", (*Cluster).appDisable),
-		"osd erasure-code-profile ls": entry(0, "", func(c *Cluster, _ args) reply {
-			return jsonReply(slices.Sorted(maps.Keys(c.profiles)))
-		}),
-		"osd erasure-code-profile get": entry(0, "name:str", func(c *Cluster, a args) reply {
-			p, ok := c.profiles[a.str("name")]
-			if !ok {
-				return fail(syscall.ENOENT, "unknown erasure code profile '%s'", a.str("name"))
-			}
-			return jsonReply(p)
-		}),
 		"osd erasure-code-profile set": entry(rw, "name:str profile:strs? force:bool? yes_i_really_mean_it:bool?", (*Cluster).profileSet),
 		"osd erasure-code-profile rm": entry(rw, "name:str", func(c *Cluster, a args) reply {
 			if c.profiles[a.str("name")] == nil {
@@ -437,22 +426,6 @@ func (c *Cluster) appEnable(a args) reply {
 	p.apps[app] = map[string]string{}
 	c.osd.epoch++
 	return done("enabled application '%s' on pool '%s'", app, p.name)
-}
-
-func (c *Cluster) appDisable(a args) reply {
-	p := c.findPool(a.str("pool"))
-	if p == nil {
-		return fail(syscall.ENOENT, "unrecognized pool '%s'", a.str("pool"))
-	}
-	if _, ok := p.apps[a.str("app")]; !ok {
-		return done("application '%s' is not enabled on pool '%s'", a.str("app"), p.name)
-	}
-	if !a.yes("yes_i_really_mean_it") {
-		return fail(syscall.EPERM, "Are you SURE? Disabling an application within a pool might result in loss of application functionality; pass --yes-i-really-mean-it to proceed anyway")
-	}
-	delete(p.apps, a.str("app"))
-	c.osd.epoch++
-	return done("disable application '%s' on pool '%s'", a.str("app"), p.name)
 }
 
 func (c *Cluster) profileSet(a args) reply {

@@ -51,9 +51,6 @@ func (c *Cluster) healthChecks() checks {
 	c.osdChecks(k)
 	c.pgChecks(k)
 	c.poolChecks(k)
-	if len(c.crashes) > 0 {
-		k.add("RECENT_CRASH", "HEALTH_WARN", fmt.Sprintf("%d daemons have recently crashed", len(c.crashes)))
-	}
 	return k
 }
 
@@ -191,13 +188,6 @@ func statusCommands() map[string]*spec {
 		"versions": entry(0, "", func(c *Cluster, _ args) reply { return jsonReply(c.versionsJSON()) }),
 		"fsid":     entry(0, "", func(c *Cluster, _ args) reply { return jsonReply(obj{"fsid": c.fsid}) }),
 		"df":       entry(pgs, "detail:str?", func(c *Cluster, _ args) reply { return jsonReply(c.dfJSON()) }),
-		"time-sync-status": entry(0, "", func(c *Cluster, _ args) reply {
-			skew := obj{}
-			for _, n := range c.quorumNames() {
-				skew[n] = obj{"skew": 0.0, "latency": 0.0, "health": "HEALTH_OK"}
-			}
-			return jsonReply(obj{"time_skew_status": skew, "timechecks": obj{"epoch": c.mon.electionEpoch, "round": 1, "round_status": "finished"}})
-		}),
 	}
 }
 

@@ -5,7 +5,6 @@ package config
 
 import (
 	"context"
-	"errors"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
@@ -48,18 +47,6 @@ func Recent(ctx context.Context, r ceph.Recent) ([]Option, error) {
 	return ceph.RecentMonJSON[[]Option](ctx, r, ceph.Query("config dump"))
 }
 
-// Get reads the value an option has for a daemon or section, the default
-// included. ENOENT: no such option.
-func (c Client) Get(ctx context.Context, who, name string) (string, error) {
-	cmd := ceph.Query("config get", "who", who, "key", name)
-	cmd.Plain = true // with format json a single key is still a bare word
-	r, err := c.c.Mon(ctx, cmd)
-	if err != nil {
-		return "", err
-	}
-	return trimNewline(string(r.Out)), nil
-}
-
 // Set sets an option. force allows a name that no daemon knows yet. EINVAL: unknown option or
 // invalid value.
 func Set(who, name, value string, force bool) ceph.Change {
@@ -70,38 +57,15 @@ func Set(who, name, value string, force bool) ceph.Change {
 	return ceph.Change{What: "setting " + name + " for " + who, Command: cmd}
 }
 
-// Set executes the change [Set].
-func (c Client) Set(ctx context.Context, who, name, value string, force bool) error {
-	return Set(who, name, value, force).Do(ctx, c.c)
-}
-
 // SetSecret sets an option whose value must not be printed.
-func (c Client) SetSecret(ctx context.Context, who, name string, value ceph.Secret) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("config set", "who", who, "name", name, "value", value)))
+func SetSecret(who, name string, value ceph.Secret) ceph.Change {
+	return ceph.Change{What: "setting " + name + " for " + who,
+		Command: ceph.Cmd("config set", "who", who, "name", name, "value", value)}
 }
 
 // Remove clears an option. It succeeds if the option is not set.
 func Remove(who, name string) ceph.Change {
 	return ceph.Change{What: "removing " + name + " for " + who, Command: ceph.Cmd("config rm", "who", who, "name", name)}
-}
-
-// Remove executes the change [Remove].
-func (c Client) Remove(ctx context.Context, who, name string) error {
-	return Remove(who, name).Do(ctx, c.c)
-}
-
-// Assimilate imports a ceph.conf into the database and returns, in the same format, the options
-// that cannot be stored there. EINVAL: invalid value; nothing was set.
-func (c Client) Assimilate(ctx context.Context, conf []byte) (rest []byte, err error) {
-	cmd := ceph.Cmd("config assimilate-conf").WithIn(conf)
-	cmd.Plain = true
-	r, err := c.c.Mon(ctx, cmd)
-	return r.Out, err
-}
-
-// Keys lists the keys of the key-value store.
-func (c Client) Keys(ctx context.Context) ([]string, error) {
-	return ceph.MonJSON[[]string](ctx, c.c, ceph.Query("config-key ls"))
 }
 
 // GetKey reads a value of the key-value store as it was stored. ENOENT: no such
@@ -118,33 +82,17 @@ func (c Client) GetKey(ctx context.Context, key string) (ceph.Secret, error) {
 
 // SetKey stores a value, at most 64 KiB (mon_config_key_max_entry_size; EFBIG above). It is sent
 // in the input buffer to keep it out of the audit log.
-func (c Client) SetKey(ctx context.Context, key string, value ceph.Secret) error {
-	if value.IsZero() {
-		return errors.New("config-key set: value must not be empty")
-	}
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("config-key set", "key", key).WithIn([]byte(value.Reveal()))))
+func SetKey(key string, value []byte) ceph.Change {
+	return ceph.Change{What: "setting config key " + key, Command: ceph.Cmd("config-key set", "key", key).WithIn(value)}
 }
 
 // RemoveKey removes a key. It succeeds if the target does not exist.
-func (c Client) RemoveKey(ctx context.Context, key string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("config-key rm", "key", key)))
+func RemoveKey(key string) ceph.Change {
+	return ceph.Change{What: "removing config key " + key, Command: ceph.Cmd("config-key rm", "key", key)}
 }
 
-// HasKey reports whether a key exists.
-func (c Client) HasKey(ctx context.Context, key string) (bool, error) {
-	_, err := c.c.Mon(ctx, ceph.Query("config-key exists", "key", key))
-	switch {
-	case err == nil:
-		return true, nil
-	case ceph.NotFound(err):
-		return false, nil
-	}
-	return false, err
-}
-
-func trimNewline(s string) string {
-	for len(s) > 0 && s[len(s)-1] == '\n' {
-		s = s[:len(s)-1]
-	}
-	return s
+// RecentKeys reads the keys that start with prefix, and their values. The result may be up to
+// ceph.RecentAge old. It is shared and must not be modified.
+func RecentKeys(ctx context.Context, r ceph.Recent, prefix string) (map[string]string, error) {
+	return ceph.RecentMonJSON[map[string]string](ctx, r, ceph.Query("config-key dump", "key", prefix))
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -12,17 +11,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-func answering(out string, err error) (Client, *ceph.Command) {
-	var got ceph.Command
-	return New(ceph.Func(func(_ context.Context, _ ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
-		got = cmd
-		return ceph.Reply{Out: []byte(out)}, err
-	})), &got
+func answering(out string) Client {
+	return New(ceph.Func(func(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) {
+		return ceph.Reply{Out: []byte(out)}, nil
+	}))
 }
 
 func TestDump(t *testing.T) {
 	// As Ceph 20.2.4 writes it.
-	c, _ := answering("\n"+`[{"section":"osd","name":"osd_max_backfills","value":"2","level":"advanced","can_update_at_runtime":true,"mask":"class:hdd"},{"section":"global","name":"mon_allow_pool_delete","value":"true","level":"advanced","can_update_at_runtime":true,"mask":""}]`, nil)
+	c := answering("\n" + `[{"section":"osd","name":"osd_max_backfills","value":"2","level":"advanced","can_update_at_runtime":true,"mask":"class:hdd"},{"section":"global","name":"mon_allow_pool_delete","value":"true","level":"advanced","can_update_at_runtime":true,"mask":""}]`)
 	l, err := c.Dump(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -32,46 +29,18 @@ func TestDump(t *testing.T) {
 	}
 }
 
-func TestGetIsPlain(t *testing.T) {
-	c, got := answering("939524096\n", nil)
-	v, err := c.Get(t.Context(), "osd.0", "osd_memory_target")
-	if err != nil || v != "939524096" || !got.Plain {
-		t.Errorf("%q %v %v", v, err, got)
-	}
-}
-
 func TestSecretsDoNotShow(t *testing.T) {
-	c, got := answering("canary", nil)
-	s := ceph.NewSecret("canary")
-	if err := c.SetSecret(t.Context(), "client.rgw", "rgw_keystone_admin_password", s); err != nil || strings.Contains(fmt.Sprintf("%+v", *got), "canary") {
-		t.Errorf("%+v %v", *got, err)
-	}
-	if err := c.SetKey(t.Context(), "k", s); err != nil || strings.Contains(fmt.Sprintf("%+v", *got), "canary") || string(got.In) != "canary" {
-		t.Errorf("%+v %v", *got, err)
+	c := answering("canary")
+	for _, change := range []ceph.Change{SetSecret("client.rgw", "password", ceph.NewSecret("canary")), SetKey("k", []byte("canary"))} {
+		wire, err := change.Command.Wire()
+		if printed := fmt.Sprintf("%+v %#v", change, change); strings.Contains(printed, "canary") {
+			t.Error(printed)
+		}
+		if err != nil || !strings.Contains(string(wire)+string(change.Command.In), "canary") {
+			t.Errorf("%v does not send the value: %v", change, err)
+		}
 	}
 	if v, err := c.GetKey(t.Context(), "k"); err != nil || strings.Contains(fmt.Sprint(v), "canary") || v.Reveal() != "canary" {
 		t.Errorf("%v %v", v, err)
-	}
-	if err := c.SetKey(t.Context(), "k", ceph.Secret{}); err == nil {
-		t.Error("an empty value was sent")
-	}
-}
-
-func TestHasKey(t *testing.T) {
-	for _, tc := range []struct {
-		err  error
-		want bool
-		fail bool
-	}{
-		{nil, true, false},
-		{&ceph.Error{Errno: syscall.ENOENT}, false, false},
-		{&ceph.Error{Errno: syscall.EACCES}, false, true},
-		{&ceph.UnreachableError{Err: syscall.ENOENT}, false, true},
-	} {
-		c, _ := answering("", tc.err)
-		got, err := c.HasKey(t.Context(), "k")
-		if got != tc.want || (err != nil) != tc.fail {
-			t.Errorf("%v: %v %v", tc.err, got, err)
-		}
 	}
 }

@@ -99,12 +99,11 @@ func TestRealWrongKey(t *testing.T) {
 
 func TestRealObjects(t *testing.T) {
 	c := realCluster(t)
-	p := pool.New(c)
-	if err := p.Create(t.Context(), pool.Spec{Name: "conn-test", PGNum: 4, AutoscaleMode: "off"}); err != nil {
+	if err := pool.Create(pool.Spec{Name: "conn-test", PGNum: 4, AutoscaleMode: "off"}).Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 	defer func() {
-		if err := p.Delete(t.Context(), "conn-test"); err != nil {
+		if err := pool.Delete("conn-test").Do(t.Context(), c); err != nil {
 			t.Error(err)
 		}
 	}()

@@ -67,9 +67,9 @@ type Map struct {
 	Rules   []Rule   `json:"rules"`
 }
 
-// Dump reads the map.
-func (c Client) Dump(ctx context.Context) (Map, error) {
-	return ceph.MonJSON[Map](ctx, c.c, ceph.Query("osd crush dump"))
+// Recent reads the map, which may be up to ceph.RecentAge old. It is shared and must not be modified.
+func Recent(ctx context.Context, r ceph.Recent) (Map, error) {
+	return ceph.RecentMonJSON[Map](ctx, r, ceph.Query("osd crush dump"))
 }
 
 // Rules reads all rules.
@@ -77,36 +77,38 @@ func (c Client) Rules(ctx context.Context) ([]Rule, error) {
 	return ceph.MonJSON[[]Rule](ctx, c.c, ceph.Query("osd crush rule dump"))
 }
 
-// Rule reads one rule. ENOENT: no such rule.
-func (c Client) Rule(ctx context.Context, name string) (Rule, error) {
-	return ceph.MonJSON[Rule](ctx, c.c, ceph.Query("osd crush rule dump", "name", name))
-}
-
 // CreateReplicatedRule creates a rule that places each replica in a different bucket of type
 // domain under root, restricted to a device class if one is given. It succeeds if the name exists,
 // even with different steps, so read the rule back. ENOENT: no such root; EINVAL: no such type or
 // class.
-func (c Client) CreateReplicatedRule(ctx context.Context, name, root, domain, class string) error {
+func CreateReplicatedRule(name, root, domain, class string) ceph.Change {
 	cmd := ceph.Cmd("osd crush rule create-replicated", "name", name, "root", root, "type", domain)
 	if class != "" {
 		cmd.Args["class"] = class
 	}
-	return ceph.Discard(c.c.Mon(ctx, cmd))
+	return ceph.Change{What: "creating CRUSH rule " + name, Command: cmd}
+}
+
+// CreateErasureRule creates the rule that an erasure code profile describes. EINVAL: no such profile.
+func CreateErasureRule(name, profile string) ceph.Change {
+	return ceph.Change{What: "creating CRUSH rule " + name,
+		Command: ceph.Cmd("osd crush rule create-erasure", "name", name, "profile", profile)}
+}
+
+// RenameRule renames a rule.
+func RenameRule(from, to string) ceph.Change {
+	return ceph.Change{What: "renaming CRUSH rule " + from + " to " + to,
+		Command: ceph.Cmd("osd crush rule rename", "srcname", from, "dstname", to)}
 }
 
 // RemoveRule removes a rule. It succeeds if the target does not exist. EBUSY: a pool uses it.
-func (c Client) RemoveRule(ctx context.Context, name string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd crush rule rm", "name", name)))
+func RemoveRule(name string) ceph.Change {
+	return ceph.Change{What: "removing CRUSH rule " + name, Command: ceph.Cmd("osd crush rule rm", "name", name)}
 }
 
 // Reweight sets the CRUSH weight of an item, in TiB by convention. ENOENT: not in the map.
 func Reweight(name string, weight float64) ceph.Change {
 	return ceph.Change{What: fmt.Sprintf("setting the CRUSH weight of %s to %g", name, weight), Command: ceph.Cmd("osd crush reweight", "name", name, "weight", ceph.Float(weight))}
-}
-
-// Reweight executes the change [Reweight].
-func (c Client) Reweight(ctx context.Context, name string, weight float64) error {
-	return Reweight(name, weight).Do(ctx, c.c)
 }
 
 // RemoveBucket removes an empty bucket. It succeeds if there is none of that name. ENOTEMPTY: it
@@ -125,9 +127,4 @@ func SetDeviceClass(class string, ids ...int) ceph.Change {
 // RemoveDeviceClass clears the device class of OSDs. It is idempotent.
 func RemoveDeviceClass(ids ...int) ceph.Change {
 	return ceph.Change{What: fmt.Sprintf("removing the device class of OSDs %v", ids), Command: ceph.Cmd("osd crush rm-device-class", "ids", ceph.IDStrings(ids))}
-}
-
-// Classes lists the device classes in use.
-func (c Client) Classes(ctx context.Context) ([]string, error) {
-	return ceph.MonJSON[[]string](ctx, c.c, ceph.Query("osd crush class ls"))
 }

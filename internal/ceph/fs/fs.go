@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"syscall"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
@@ -127,6 +126,14 @@ func Create(name, metadataPool, dataPool string) ceph.Change {
 	return ceph.Change{What: "creating filesystem " + name, Command: ceph.Cmd("fs new", "fs_name", name, "metadata", metadataPool, "data", dataPool)}
 }
 
+// Recover creates a file system with a given ID over pools that hold one already. Unlike after Create,
+// the first MDS does not write an empty file system over the metadata.
+func Recover(name, metadataPool, dataPool string, id int64) ceph.Change {
+	cmd := Create(name, metadataPool, dataPool).Command
+	cmd.Args["recover"], cmd.Args["force"], cmd.Args["fscid"] = true, true, id
+	return ceph.Change{What: "recovering filesystem " + name, Command: cmd}
+}
+
 // Set sets one property, e.g. allow_standby_replay, joinable, standby_count_wanted. ENOENT: no such
 // file system; EINVAL: invalid value.
 func Set(name, property string, value any) ceph.Change {
@@ -168,20 +175,6 @@ func Fail(name string) ceph.Change {
 // ranks are still up (see Fail).
 func Remove(name string) ceph.Change {
 	return ceph.Change{What: "removing filesystem " + name, Command: ceph.Cmd("fs rm", "fs_name", name, "yes_i_really_mean_it", true)}
-}
-
-// OkToStop checks whether the file systems stay served when these MDS daemons stop. Ceph returns
-// only an exit code and a message (EBUSY).
-func (c Client) OkToStop(ctx context.Context, names ...string) (ok bool, why string, err error) {
-	r, err := c.c.Mon(ctx, ceph.Query("mds ok-to-stop", "ids", names))
-	if err == nil {
-		return true, r.Status, nil
-	}
-	var e *ceph.Error
-	if errors.As(err, &e) && e.Errno == syscall.EBUSY {
-		return false, e.Status, nil
-	}
-	return false, "", err
 }
 
 // FailMDS hands a daemon's rank to a standby. The daemon returns as a standby with a new GID, so

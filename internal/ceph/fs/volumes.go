@@ -112,6 +112,25 @@ func (g Group) RemoveSubvolume(subvolume string) ceph.Change {
 	return g.change("removing subvolume "+subvolume+" from", "fs subvolume rm", "sub_name", subvolume, "force", true)
 }
 
+// RemoveKeepingSnapshots is like RemoveSubvolume, but a subvolume with snapshots stays until they are gone.
+func (g Group) RemoveKeepingSnapshots(subvolume string) ceph.Change {
+	change := g.RemoveSubvolume(subvolume)
+	change.Command.Args["retain_snapshots"] = true
+	return change
+}
+
+// SubvolumeState reads the state of a subvolume, such as complete or snapshot-retained. ENOENT: it
+// does not exist.
+func (g Group) SubvolumeState(ctx context.Context, c ceph.Commander, subvolume string) (string, error) {
+	info, err := ceph.MgrJSON[struct{ State string }](ctx, c, ceph.Query("fs subvolume info", g.args("sub_name", subvolume)...))
+	return info.State, err
+}
+
+// Groups lists the subvolume groups of a filesystem.
+func Groups(ctx context.Context, c ceph.Commander, filesystem string) ([]string, error) {
+	return names(ctx, c, ceph.Query("fs subvolumegroup ls", "vol_name", filesystem))
+}
+
 func names(ctx context.Context, c ceph.Commander, cmd ceph.Command) ([]string, error) {
 	list, err := ceph.MgrJSON[[]struct{ Name string }](ctx, c, cmd)
 	var out []string

@@ -51,6 +51,11 @@ func (c Cluster) Exports(ctx context.Context, commander ceph.Commander) ([]Expor
 	return ceph.MgrJSON[[]Export](ctx, commander, ceph.Query("nfs export ls", "cluster_id", string(c), "detailed", true).WithTimeout(5*time.Second))
 }
 
+// PseudoPaths asks the mgr for the pseudo paths of the cluster's exports. ENOENT: there is no Index.
+func (c Cluster) PseudoPaths(ctx context.Context, commander ceph.Commander) ([]string, error) {
+	return ceph.MgrJSON[[]string](ctx, commander, ceph.Query("nfs export ls", "cluster_id", string(c)))
+}
+
 // Apply creates or updates the export and notifies the servers. It hangs unless the filesystem has
 // active ranks. EINVAL: an export with another ID has the pseudo path; ENOENT: no such filesystem or
 // directory.

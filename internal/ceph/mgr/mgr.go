@@ -4,7 +4,6 @@ package mgr
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -61,11 +60,6 @@ func (c Client) Dump(ctx context.Context) (Map, error) {
 	return ceph.MonJSON[Map](ctx, c.c, ceph.Query("mgr dump"))
 }
 
-// Services reads the URLs the active mgr serves, by module.
-func (c Client) Services(ctx context.Context) (map[string]string, error) {
-	return ceph.MonJSON[map[string]string](ctx, c.c, ceph.Query("mgr services"))
-}
-
 // Modules lists which modules are on.
 type Modules struct {
 	AlwaysOn []string       `json:"always_on_modules"`
@@ -113,38 +107,9 @@ func EnableModule(name string, force bool) ceph.Change {
 	return ceph.Change{What: "enabling mgr module " + name, Command: cmd}
 }
 
-// EnableModule executes the change [EnableModule].
-func (c Client) EnableModule(ctx context.Context, name string, force bool) error {
-	return EnableModule(name, force).Do(ctx, c.c)
-}
-
 // DisableModule disables a module. It is idempotent. EPERM: the module is always on.
 func DisableModule(name string) ceph.Change {
 	return ceph.Change{What: "disabling mgr module " + name, Command: ceph.Cmd("mgr module disable", "module", name)}
-}
-
-// DisableModule executes the change [DisableModule].
-func (c Client) DisableModule(ctx context.Context, name string) error {
-	return DisableModule(name).Do(ctx, c.c)
-}
-
-// Fail fails the named active mgr over to a standby, or drops the named standby. It succeeds for
-// an unknown name.
-func (c Client) Fail(ctx context.Context, name string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mgr fail", "who", name)))
-}
-
-// Metadata is what a mgr reported about itself.
-type Metadata struct {
-	Name     string `json:"name"`
-	Hostname string `json:"hostname"`
-	Version  string `json:"ceph_version"`
-	Short    string `json:"ceph_version_short"`
-}
-
-// Metadata reads what every mgr reported about itself.
-func (c Client) Metadata(ctx context.Context) ([]Metadata, error) {
-	return ceph.MonJSON[[]Metadata](ctx, c.c, ceph.Query("mgr metadata"))
 }
 
 // DashboardUser is a user of the dashboard.
@@ -164,21 +129,15 @@ func (c Client) DashboardUser(ctx context.Context, name string) (DashboardUser, 
 
 // CreateDashboardUser creates a user with one role, e.g. administrator. It succeeds without
 // changing an existing user. EINVAL: the password is empty.
-func (c Client) CreateDashboardUser(ctx context.Context, name, role string, password ceph.Secret) error {
-	if password.IsZero() {
-		return errors.New("dashboard ac-user-create: the password is empty")
-	}
-	return ceph.Discard(c.c.Mgr(ctx, ceph.Cmd("dashboard ac-user-create", "username", name,
-		"rolename", role, "force_password", true).WithIn([]byte(password.Reveal()))))
+func CreateDashboardUser(name, role string, password ceph.Secret) ceph.Change {
+	cmd := ceph.Cmd("dashboard ac-user-create", "username", name, "rolename", role, "force_password", true)
+	return ceph.Change{What: "creating dashboard user " + name, To: ceph.ToMgr, Command: cmd.WithIn([]byte(password.Reveal()))}
 }
 
 // SetDashboardPassword changes a user's password. ENOENT: no such user.
-func (c Client) SetDashboardPassword(ctx context.Context, name string, password ceph.Secret) error {
-	if password.IsZero() {
-		return errors.New("dashboard ac-user-set-password: the password is empty")
-	}
-	return ceph.Discard(c.c.Mgr(ctx, ceph.Cmd("dashboard ac-user-set-password", "username", name,
-		"force_password", true).WithIn([]byte(password.Reveal()))))
+func SetDashboardPassword(name string, password ceph.Secret) ceph.Change {
+	cmd := ceph.Cmd("dashboard ac-user-set-password", "username", name, "force_password", true)
+	return ceph.Change{What: "setting the password of dashboard user " + name, To: ceph.ToMgr, Command: cmd.WithIn([]byte(password.Reveal()))}
 }
 
 // HasDashboardCertificate asks the mons whether the dashboard has a cluster-wide certificate,
@@ -194,9 +153,4 @@ func (c Client) HasDashboardCertificate(ctx context.Context) (bool, error) {
 // CreateDashboardCertificate creates a self-signed dashboard certificate.
 func CreateDashboardCertificate() ceph.Change {
 	return ceph.Change{What: "creating a dashboard certificate", To: ceph.ToMgr, Command: ceph.Cmd("dashboard create-self-signed-cert")}
-}
-
-// CreateDashboardCertificate executes the change [CreateDashboardCertificate].
-func (c Client) CreateDashboardCertificate(ctx context.Context) error {
-	return CreateDashboardCertificate().Do(ctx, c.c)
 }

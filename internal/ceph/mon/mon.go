@@ -1,13 +1,11 @@
-// Package mon provides the commands for mons and their quorum: reading the monmap, asking before a
-// mon is stopped or removed, and changing membership. It must not decide which mon to fail over;
-// that is the mon plan's work.
+// Package mon provides the commands for mons and their quorum: reading the monmap and changing
+// membership. It must not decide which mon to fail over; that is the mon plan's work.
 package mon
 
 import (
 	"context"
 	"errors"
 	"strings"
-	"syscall"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
@@ -35,7 +33,6 @@ type Mon struct {
 // Election strategies as the monmap numbers them.
 const (
 	StrategyClassic      = 1
-	StrategyDisallow     = 2
 	StrategyConnectivity = 3
 )
 
@@ -132,66 +129,10 @@ func Recent(ctx context.Context, r ceph.Recent) (Map, error) {
 	return ceph.RecentMonJSON[Map](ctx, r, ceph.Query("mon dump"))
 }
 
-// Metadata of one mon, as the mon itself reported it at start.
-type Metadata struct {
-	Name        string `json:"name"`
-	Addrs       string `json:"addrs"`
-	Hostname    string `json:"hostname"`
-	Version     string `json:"ceph_version"`
-	VersionName string `json:"ceph_release"`
-	Short       string `json:"ceph_version_short"`
-}
-
-// Metadata reads what every mon reported about itself.
-func (c Client) Metadata(ctx context.Context) ([]Metadata, error) {
-	return ceph.MonJSON[[]Metadata](ctx, c.c, ceph.Query("mon metadata"))
-}
-
-// Verdict is the result of an ok-to-* check. A failed call returns an error instead.
-type Verdict struct {
-	OK bool
-	// Why is Ceph's status message.
-	Why string
-}
-
-// OkToStop checks whether quorum survives stopping these mons. Ceph returns only an exit code and
-// a message. Unknown names are ignored.
-func (c Client) OkToStop(ctx context.Context, names ...string) (Verdict, error) {
-	return c.verdict(ctx, ceph.Query("mon ok-to-stop", "ids", names))
-}
-
-// OkToAddOffline checks whether the quorum survives when a mon is added to the map before it runs.
-func (c Client) OkToAddOffline(ctx context.Context) (Verdict, error) {
-	return c.verdict(ctx, ceph.Query("mon ok-to-add-offline"))
-}
-
-// OkToRemove checks whether the quorum survives when this mon is taken out of the map. A name that
-// is not a mon is OK.
-func (c Client) OkToRemove(ctx context.Context, name string) (Verdict, error) {
-	return c.verdict(ctx, ceph.Query("mon ok-to-rm", "id", name))
-}
-
-func (c Client) verdict(ctx context.Context, cmd ceph.Command) (Verdict, error) {
-	r, err := c.c.Mon(ctx, cmd)
-	if err == nil {
-		return Verdict{OK: true, Why: r.Status}, nil
-	}
-	var e *ceph.Error
-	if errors.As(err, &e) && e.Errno == syscall.EBUSY {
-		return Verdict{Why: e.Status}, nil
-	}
-	return Verdict{}, err
-}
-
 // Remove takes a mon out of the map. Removing one that is not in it succeeds.
 // EINVAL: it is the last one, or the tiebreaker.
 func Remove(name string) ceph.Change {
 	return ceph.Change{What: "removing mon " + name + " from the monmap", Command: ceph.Cmd("mon rm", "name", name)}
-}
-
-// Remove executes the change [Remove].
-func (c Client) Remove(ctx context.Context, name string) error {
-	return Remove(name).Do(ctx, c.c)
 }
 
 // Cipher settings of the monmap.
@@ -203,6 +144,7 @@ const (
 
 // SetCiphers changes a cipher setting, which starts an election. Ceph does not check whether the
 // change locks anyone out. EINVAL: unknown cipher.
-func (c Client) SetCiphers(ctx context.Context, setting string, ciphers ...string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("mon set", "name", setting, "value", strings.Join(ciphers, ","))))
+func SetCiphers(setting string, ciphers ...string) ceph.Change {
+	value := strings.Join(ciphers, ",")
+	return ceph.Change{What: "setting " + setting + " to " + value, Command: ceph.Cmd("mon set", "name", setting, "value", value)}
 }

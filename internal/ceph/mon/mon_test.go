@@ -2,9 +2,7 @@ package mon
 
 import (
 	"context"
-	"errors"
 	"path/filepath"
-	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -48,34 +46,6 @@ func TestDump(t *testing.T) {
 	}
 }
 
-func TestVerdictComesFromTheExitCode(t *testing.T) {
-	for _, tc := range []struct {
-		err     error
-		want    Verdict
-		wantErr bool
-	}{
-		{nil, Verdict{OK: true, Why: "said"}, false},
-		{&ceph.Error{Errno: syscall.EBUSY, Status: "no"}, Verdict{Why: "no"}, false},
-		{&ceph.Error{Errno: syscall.EPERM}, Verdict{}, true},
-		{&ceph.UnreachableError{Err: context.DeadlineExceeded}, Verdict{}, true},
-		{errors.New("other"), Verdict{}, true},
-	} {
-		c := New(ceph.Func(func(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) {
-			return ceph.Reply{Status: "said"}, tc.err
-		}))
-		for _, ask := range []func() (Verdict, error){
-			func() (Verdict, error) { return c.OkToStop(t.Context(), "a") },
-			func() (Verdict, error) { return c.OkToRemove(t.Context(), "a") },
-			func() (Verdict, error) { return c.OkToAddOffline(t.Context()) },
-		} {
-			v, err := ask()
-			if d := cmp.Diff(tc.want, v); d != "" || (err != nil) != tc.wantErr {
-				t.Errorf("%v: %s %v", tc.err, d, err)
-			}
-		}
-	}
-}
-
 func TestElectionStrategy(t *testing.T) {
 	var got ceph.Command
 	c := New(ceph.Func(func(_ context.Context, _ ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
@@ -100,7 +70,6 @@ func FuzzMaps(f *testing.F) {
 			q.Monmap.Find("a")
 		}
 		_, _ = c.Dump(ctx)
-		_, _ = c.Metadata(ctx)
 	})
 }
 

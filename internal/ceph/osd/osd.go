@@ -4,17 +4,12 @@
 package osd
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
@@ -53,11 +48,6 @@ func (c Client) MetadataOf(ctx context.Context, id int) (Metadata, error) {
 // DF reads the usage of each OSD, from the mgr.
 func (c Client) DF(ctx context.Context) (Usage, error) {
 	return ceph.MgrJSON[Usage](ctx, c.c, ceph.Query("osd df", "output_method", "plain"))
-}
-
-// Find reads where an OSD is in the CRUSH map. ENOENT: no such id.
-func (c Client) Find(ctx context.Context, id int) (Place, error) {
-	return ceph.MonJSON[Place](ctx, c.c, ceph.Query("osd find", "id", id))
 }
 
 // OkToStop checks whether all PGs stay active when the whole set stops at once. With max above
@@ -144,66 +134,55 @@ func (c Client) Safety(ctx context.Context, id int) (Safety, error) {
 	return s, nil
 }
 
-// Out marks OSDs out, so that their PGs move away. It is idempotent. A missing id is skipped by
+// Out marks an OSD out, so that its PGs move away. It is idempotent. A missing id is skipped by
 // Ceph with exit 0.
-func (c Client) Out(ctx context.Context, ids ...int) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd out", "ids", ceph.IDStrings(ids))))
+func Out(id int) ceph.Change {
+	return ceph.Change{What: fmt.Sprintf("marking osd.%d out", id), Command: ceph.Cmd("osd out", "ids", ceph.IDStrings([]int{id}))}
 }
 
-// In marks OSDs in again, with the reweight they had when they were marked out.
-func (c Client) In(ctx context.Context, ids ...int) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd in", "ids", ceph.IDStrings(ids))))
+// In marks an OSD in again, with the reweight it had when it was marked out.
+func In(id int) ceph.Change {
+	return ceph.Change{What: fmt.Sprintf("marking osd.%d in", id), Command: ceph.Cmd("osd in", "ids", ceph.IDStrings([]int{id}))}
 }
 
-// Down marks OSDs down. One that runs marks itself up again. It is idempotent.
-func (c Client) Down(ctx context.Context, ids ...int) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd down", "ids", ceph.IDStrings(ids))))
+// Down marks an OSD down. One that runs marks itself up again. It is idempotent.
+func Down(id int) ceph.Change {
+	return ceph.Change{What: fmt.Sprintf("marking osd.%d down", id), Command: ceph.Cmd("osd down", "ids", ceph.IDStrings([]int{id}))}
 }
 
 // Destroy removes an OSD's keys and uuid and keeps its id, weight and CRUSH location for a
 // replacement. Ceph checks first: EBUSY when it is up or holds data that is not safe elsewhere,
 // EAGAIN when it cannot tell yet (just stopped, peering). A missing id exits 0.
-func (c Client) Destroy(ctx context.Context, id int) error {
-	return ceph.Discard(c.c.Mgr(ctx, ceph.Cmd("osd destroy", "id", id)))
+func Destroy(id int) ceph.Change {
+	return ceph.Change{What: fmt.Sprintf("destroying osd.%d", id), To: ceph.ToMgr, Command: ceph.Cmd("osd destroy", "id", id)}
 }
 
 // DestroyUnchecked is Destroy without Ceph's safety check: it can silently destroy the only copy
 // of a PG. Use it only right after a successful SafeToDestroy, or if the user has confirmed the
 // data loss. EBUSY: the OSD is up.
-func (c Client) DestroyUnchecked(ctx context.Context, id int) error {
-	return ceph.Discard(c.c.Mgr(ctx, ceph.Cmd("osd destroy", "id", id,
-		"yes_i_really_mean_it", true)))
+func DestroyUnchecked(id int) ceph.Change {
+	change := Destroy(id)
+	change.Command.Args["yes_i_really_mean_it"] = true
+	return change
 }
 
 // Purge removes all traces of an OSD: id, keys, CRUSH item. Ceph checks first,
 // as for Destroy.
-func (c Client) Purge(ctx context.Context, id int) error {
-	return ceph.Discard(c.c.Mgr(ctx, ceph.Cmd("osd purge", "id", id)))
+func Purge(id int) ceph.Change {
+	return ceph.Change{What: fmt.Sprintf("purging osd.%d", id), To: ceph.ToMgr, Command: ceph.Cmd("osd purge", "id", id)}
 }
 
 // PurgeUnchecked is Purge without Ceph's own check; see DestroyUnchecked.
-func (c Client) PurgeUnchecked(ctx context.Context, id int) error {
-	return ceph.Discard(c.c.Mgr(ctx, ceph.Cmd("osd purge", "id", id,
-		"yes_i_really_mean_it", true)))
-}
-
-// PurgeNew removes an id that was claimed by `osd new` and never booted. EBUSY:
-// it is up; EINVAL or EPERM: it is not new.
-func (c Client) PurgeNew(ctx context.Context, id int) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd purge-new", "id", id,
-		"yes_i_really_mean_it", true)))
-}
-
-// Lost declares that a down OSD's data will never come back, so that PGs stop
-// waiting for it. EBUSY: it is up; ENOENT: no such id.
-func (c Client) Lost(ctx context.Context, id int) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd lost", "id", id,
-		"yes_i_really_mean_it", true)))
+func PurgeUnchecked(id int) ceph.Change {
+	change := Purge(id)
+	change.Command.Args["yes_i_really_mean_it"] = true
+	return change
 }
 
 // Reweight sets the override weight, 0 to 1. ENOENT: no such id.
-func (c Client) Reweight(ctx context.Context, id int, weight float64) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd reweight", "id", id, "weight", ceph.Float(weight))))
+func Reweight(id int, weight float64) ceph.Change {
+	return ceph.Change{What: fmt.Sprintf("setting the override weight of osd.%d to %g", id, weight),
+		Command: ceph.Cmd("osd reweight", "id", id, "weight", ceph.Float(weight))}
 }
 
 // PrimaryAffinity sets how readily an OSD becomes primary, 0 to 1. ENOENT: no
@@ -212,80 +191,15 @@ func PrimaryAffinity(id int, weight float64) ceph.Change {
 	return ceph.Change{What: fmt.Sprintf("setting the primary affinity of osd.%d to %g", id, weight), Command: ceph.Cmd("osd primary-affinity", "id", id, "weight", ceph.Float(weight))}
 }
 
-// PrimaryAffinity executes the change [PrimaryAffinity].
-func (c Client) PrimaryAffinity(ctx context.Context, id int, weight float64) error {
-	return PrimaryAffinity(id, weight).Do(ctx, c.c)
-}
-
-// NewOSD claims an id for the uuid: the given one, or the lowest free one when id is negative.
-// EINVAL: the id is in use and not destroyed. An id that does not exist is created, whatever its
-// number: check that it is destroyed first. Claiming again with the same uuid, id and secrets
-// gives the same id; EEXIST when they differ.
-func (c Client) NewOSD(ctx context.Context, uuid string, id int, s Secrets) (int, error) {
-	cmd := ceph.Cmd("osd new", "uuid", uuid)
-	if id >= 0 {
-		cmd.Args["id"] = id
-	}
-	in := map[string]string{}
-	for k, v := range map[string]string{
-		"cephx_secret":         s.CephxSecret.Reveal(),
-		"cephx_lockbox_secret": s.CephxLockboxSecret.Reveal(),
-		"dmcrypt_key":          s.DmcryptKey.Reveal(),
-		"crush_device_class":   s.DeviceClass,
-	} {
-		if v != "" {
-			in[k] = v
-		}
-	}
-	if len(in) > 0 {
-		b, err := json.Marshal(in)
-		if err != nil {
-			return 0, fmt.Errorf("encoding the secrets of a new OSD: %w", err)
-		}
-		cmd.In = b
-	}
-	r, err := ceph.MonJSON[struct {
-		OSDID *int `json:"osdid"`
-	}](ctx, c.c, cmd)
-	if err != nil {
-		return 0, err
-	}
-	if r.OSDID == nil {
-		return 0, &ceph.DecodeError{Prefix: cmd.Prefix, Err: errors.New("reply contains no osdid")}
-	}
-	return *r.OSDID, nil
-}
-
-// SetFlag sets a flag of the whole map: noout, noin, noup, nodown, norebalance, nobackfill,
-// norecover, pause, noscrub, nodeep-scrub, ... It is idempotent.
-func (c Client) SetFlag(ctx context.Context, flag string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd set", "key", flag)))
-}
-
-// UnsetFlag clears a flag of the whole map. It is idempotent.
-func (c Client) UnsetFlag(ctx context.Context, flag string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd unset", "key", flag)))
-}
-
 // SetGroup sets flags (a comma list of noup, nodown, noin, noout) on OSDs, CRUSH
 // nodes or device classes, by name. EINVAL: a name that is none of them.
 func SetGroup(flags string, who ...string) ceph.Change {
 	return ceph.Change{What: "setting " + flags + " of " + strings.Join(who, ", "), Command: ceph.Cmd("osd set-group", "flags", flags, "who", who)}
 }
 
-// SetGroup executes the change [SetGroup].
-func (c Client) SetGroup(ctx context.Context, flags string, who ...string) error {
-	return SetGroup(flags, who...).Do(ctx, c.c)
-}
-
 // UnsetGroup clears what SetGroup set.
 func UnsetGroup(flags string, who ...string) ceph.Change {
 	return ceph.Change{What: "clearing " + flags + " of " + strings.Join(who, ", "), Command: ceph.Cmd("osd unset-group", "flags", flags, "who", who)}
-}
-
-// UnsetGroup executes the change [UnsetGroup].
-func (c Client) UnsetGroup(ctx context.Context, flags string, who ...string) error {
-	return UnsetGroup(flags, who...).Do(ctx, c.c)
 }
 
 // RequireClient shuts out clients older than a release, by name. EPERM: such a client is connected.
@@ -299,19 +213,9 @@ func RequireRelease(release string) ceph.Change {
 	return ceph.Change{What: "requiring OSDs of release " + release, Command: ceph.Cmd("osd require-osd-release", "release", release)}
 }
 
-// RequireRelease executes the change [RequireRelease].
-func (c Client) RequireRelease(ctx context.Context, release string) error {
-	return RequireRelease(release).Do(ctx, c.c)
-}
-
 // SetFullRatio sets the usage, 0 to 1, at which writes stop.
 func SetFullRatio(ratio float64) ceph.Change {
 	return ceph.Change{What: fmt.Sprintf("setting the full ratio to %g", ratio), Command: ceph.Cmd("osd set-full-ratio", "ratio", ceph.Float(ratio))}
-}
-
-// SetFullRatio executes the change [SetFullRatio].
-func (c Client) SetFullRatio(ctx context.Context, ratio float64) error {
-	return SetFullRatio(ratio).Do(ctx, c.c)
 }
 
 // SetBackfillfullRatio sets the usage, 0 to 1, at which an OSD takes no
@@ -320,76 +224,7 @@ func SetBackfillfullRatio(ratio float64) ceph.Change {
 	return ceph.Change{What: fmt.Sprintf("setting the backfillfull ratio to %g", ratio), Command: ceph.Cmd("osd set-backfillfull-ratio", "ratio", ceph.Float(ratio))}
 }
 
-// SetBackfillfullRatio executes the change [SetBackfillfullRatio].
-func (c Client) SetBackfillfullRatio(ctx context.Context, ratio float64) error {
-	return SetBackfillfullRatio(ratio).Do(ctx, c.c)
-}
-
 // SetNearfullRatio sets the usage, 0 to 1, at which Ceph warns.
 func SetNearfullRatio(ratio float64) ceph.Change {
 	return ceph.Change{What: fmt.Sprintf("setting the nearfull ratio to %g", ratio), Command: ceph.Cmd("osd set-nearfull-ratio", "ratio", ceph.Float(ratio))}
-}
-
-// SetNearfullRatio executes the change [SetNearfullRatio].
-func (c Client) SetNearfullRatio(ctx context.Context, ratio float64) error {
-	return SetNearfullRatio(ratio).Do(ctx, c.c)
-}
-
-// Blocklist reads the blocked client addresses and networks, sorted. The
-// reply is two JSON lists, one after the other, in no order.
-func (c Client) Blocklist(ctx context.Context) ([]BlocklistEntry, error) {
-	cmd := ceph.Query("osd blocklist ls")
-	r, err := c.c.Mon(ctx, cmd)
-	if err != nil {
-		return nil, err
-	}
-	return decodeBlocklist(r.Out)
-}
-
-func decodeBlocklist(out []byte) ([]BlocklistEntry, error) {
-	all := []BlocklistEntry{}
-	d := json.NewDecoder(bytes.NewReader(out))
-	for lists := 0; ; lists++ {
-		var l []BlocklistEntry
-		err := d.Decode(&l)
-		if errors.Is(err, io.EOF) && lists > 0 {
-			slices.SortFunc(all, func(a, b BlocklistEntry) int {
-				return cmp.Or(cmp.Compare(a.Addr, b.Addr), cmp.Compare(a.Range, b.Range))
-			})
-			return all, nil
-		}
-		if err != nil {
-			return nil, &ceph.DecodeError{Prefix: "osd blocklist ls", Err: err}
-		}
-		all = append(all, l...)
-	}
-}
-
-// BlocklistAdd blocks one client address ("ip:port/nonce", or an ip with port and nonce 0 for all
-// of it) for a time; 0 means Ceph's default of one hour. EINVAL: invalid address.
-func (c Client) BlocklistAdd(ctx context.Context, addr string, expire time.Duration) error {
-	cmd := ceph.Cmd("osd blocklist", "blocklistop", "add", "addr", addr)
-	if expire > 0 {
-		cmd.Args["expire"] = ceph.Float(expire.Seconds())
-	}
-	return ceph.Discard(c.c.Mon(ctx, cmd))
-}
-
-// BlocklistAddRange blocks a CIDR network in the same way.
-func (c Client) BlocklistAddRange(ctx context.Context, cidr string, expire time.Duration) error {
-	cmd := ceph.Cmd("osd blocklist", "range", "range", "blocklistop", "add", "addr", cidr)
-	if expire > 0 {
-		cmd.Args["expire"] = ceph.Float(expire.Seconds())
-	}
-	return ceph.Discard(c.c.Mon(ctx, cmd))
-}
-
-// BlocklistRemove unblocks a client. It is idempotent.
-func (c Client) BlocklistRemove(ctx context.Context, addr string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd blocklist", "blocklistop", "rm", "addr", addr)))
-}
-
-// BlocklistRemoveRange unblocks a CIDR network.
-func (c Client) BlocklistRemoveRange(ctx context.Context, cidr string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd blocklist", "range", "range", "blocklistop", "rm", "addr", cidr)))
 }

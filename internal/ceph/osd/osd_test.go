@@ -5,9 +5,9 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -27,7 +27,7 @@ func TestDump(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m.Epoch != 93 || m.RequireOSDRelease != "tentacle" || m.MaxOSD != 3 || len(m.Pools) != 8 || !m.HasFlag("sortbitwise") || m.HasFlag("noout") {
+	if m.Epoch != 93 || m.RequireOSDRelease != "tentacle" || m.MaxOSD != 3 || len(m.Pools) != 8 || !slices.Contains(m.FlagsSet, "sortbitwise") {
 		t.Errorf("%+v", m)
 	}
 	if d := cmp.Diff(Pool{ID: 2, Name: "rbdpool", Size: 3, MinSize: 2, PGNum: 32, Type: 1}, m.Pools[1]); d != "" {
@@ -51,7 +51,7 @@ func TestDumpOfADestroyedAndOfANewOSD(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o, _ := m.Find(1); !o.Destroyed() || o.UUID != ZeroUUID || bool(o.Up) || bool(o.In) {
+	if o, _ := m.Find(1); !o.Destroyed() || o.UUID != "00000000-0000-0000-0000-000000000000" || bool(o.Up) || bool(o.In) {
 		t.Errorf("%+v", o)
 	}
 	c, _ = client(t, "osd dump", "prepared-osd-dump.json")
@@ -69,9 +69,6 @@ func TestTree(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if d := cmp.Diff([]int{1}, tr.OSDIDs()); d != "" {
-		t.Error(d)
-	}
 	if d := cmp.Diff(map[string]string{"host": "node2", "root": "default"}, tr.Location(1)); d != "" {
 		t.Error(d)
 	}
@@ -86,8 +83,8 @@ func TestTree(t *testing.T) {
 	if tr, err = c.Tree(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if d := cmp.Diff([]int{0, 1, 2}, tr.OSDIDs()); d != "" {
-		t.Error(d)
+	if _, ok := tr.OSD(2); !ok {
+		t.Error("the stray osd.2 is missing")
 	}
 	if len(tr.Location(0)) != 0 {
 		t.Errorf("a stray OSD is at %v", tr.Location(0))
@@ -171,78 +168,28 @@ func TestSafeToDestroy(t *testing.T) {
 	}
 }
 
-func TestFindAndBlocklist(t *testing.T) {
-	c, _ := client(t, "osd find", "osd-find-0.json")
-	p, err := c.Find(t.Context(), 0)
-	want := Place{UUID: "9dc8f4d7-0bbb-44fa-9147-6dadec71a49d", Host: "node1", CrushLocation: map[string]string{"host": "node1", "root": "default"}}
-	if d := cmp.Diff(want, p); err != nil || d != "" {
-		t.Error(err, d)
-	}
-	c, _ = client(t, "osd blocklist ls", "osd-blocklist-ls.json")
-	if l, err := c.Blocklist(t.Context()); err != nil || len(l) != 0 {
-		t.Errorf("%v %v", l, err)
-	}
-	if _, err := decodeBlocklist(nil); err == nil {
-		t.Error("no list at all is no blocklist")
-	}
-	if _, err := decodeBlocklist([]byte(`[][{"addr":`)); err == nil {
-		t.Error("a list that ends early is no blocklist")
-	}
-}
-
-// sent collects the commands of mutating calls.
-func sent(t *testing.T, f func(Client) error) string {
-	t.Helper()
-	var got string
-	c := New(ceph.Func(func(_ context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
-		b, err := cmd.Wire()
-		if err != nil {
-			t.Fatal(err)
-		}
-		got = string(to) + " " + string(b) + string(cmd.In)
-		return ceph.Reply{Out: []byte(`{"osdid":3}`)}, nil
-	}))
-	if err := f(c); err != nil {
-		t.Fatal(err)
-	}
-	return got
-}
-
 func TestCommands(t *testing.T) {
-	ctx := t.Context()
-	for want, f := range map[string]func(Client) error{
-		`mon {"format":"json","ids":["3"],"prefix":"osd out"}`:                                        func(c Client) error { return c.Out(ctx, 3) },
-		`mon {"format":"json","ids":["3","4"],"prefix":"osd in"}`:                                     func(c Client) error { return c.In(ctx, 3, 4) },
-		`mon {"format":"json","ids":["3"],"prefix":"osd down"}`:                                       func(c Client) error { return c.Down(ctx, 3) },
-		`mgr {"format":"json","id":3,"prefix":"osd destroy"}`:                                         func(c Client) error { return c.Destroy(ctx, 3) },
-		`mgr {"format":"json","id":3,"prefix":"osd destroy","yes_i_really_mean_it":true}`:             func(c Client) error { return c.DestroyUnchecked(ctx, 3) },
-		`mgr {"format":"json","id":3,"prefix":"osd purge"}`:                                           func(c Client) error { return c.Purge(ctx, 3) },
-		`mgr {"format":"json","id":3,"prefix":"osd purge","yes_i_really_mean_it":true}`:               func(c Client) error { return c.PurgeUnchecked(ctx, 3) },
-		`mon {"format":"json","id":3,"prefix":"osd reweight","weight":1.0}`:                           func(c Client) error { return c.Reweight(ctx, 3, 1) },
-		`mon {"flags":"noout","format":"json","prefix":"osd set-group","who":["n1"]}`:                 func(c Client) error { return c.SetGroup(ctx, "noout", "n1") },
-		`mon {"format":"json","prefix":"osd set-full-ratio","ratio":0.95}`:                            func(c Client) error { return c.SetFullRatio(ctx, 0.95) },
-		`mon {"addr":"a","blocklistop":"add","expire":60.0,"format":"json","prefix":"osd blocklist"}`: func(c Client) error { return c.BlocklistAdd(ctx, "a", time.Minute) },
-		`mon {"format":"json","id":3,"prefix":"osd new","uuid":"u"}{"cephx_secret":"k"}`: func(c Client) error {
-			_, err := c.NewOSD(ctx, "u", 3, Secrets{CephxSecret: ceph.NewSecret("k")})
-			return err
-		},
-		`mon {"format":"json","prefix":"osd new","uuid":"u"}`: func(c Client) error {
-			_, err := c.NewOSD(ctx, "u", -1, Secrets{})
-			return err
-		},
+	for want, change := range map[string]ceph.Change{
+		`mon {"format":"json","ids":["3"],"prefix":"osd out"}`:                            Out(3),
+		`mon {"format":"json","ids":["3"],"prefix":"osd in"}`:                             In(3),
+		`mon {"format":"json","ids":["3"],"prefix":"osd down"}`:                           Down(3),
+		`mgr {"format":"json","id":3,"prefix":"osd destroy"}`:                             Destroy(3),
+		`mgr {"format":"json","id":3,"prefix":"osd destroy","yes_i_really_mean_it":true}`: DestroyUnchecked(3),
+		`mgr {"format":"json","id":3,"prefix":"osd purge"}`:                               Purge(3),
+		`mgr {"format":"json","id":3,"prefix":"osd purge","yes_i_really_mean_it":true}`:   PurgeUnchecked(3),
+		`mon {"format":"json","id":3,"prefix":"osd reweight","weight":1.0}`:               Reweight(3, 1),
+		`mon {"flags":"noout","format":"json","prefix":"osd set-group","who":["n1"]}`:     SetGroup("noout", "n1"),
+		`mon {"format":"json","prefix":"osd set-full-ratio","ratio":0.95}`:                SetFullRatio(0.95),
 	} {
-		if d := cmp.Diff(want, sent(t, f)); d != "" {
-			t.Error(d)
+		var got string
+		err := change.Do(t.Context(), ceph.Func(func(_ context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+			wire, err := cmd.Wire()
+			got = string(to) + " " + string(wire)
+			return ceph.Reply{}, err
+		}))
+		if err != nil || got != want {
+			t.Errorf("sent %s, want %s: %v", got, want, err)
 		}
-	}
-}
-
-func TestNewOSDWithoutAnID(t *testing.T) {
-	c := New(ceph.Func(func(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) {
-		return ceph.Reply{Out: []byte(`{}`)}, nil
-	}))
-	if id, err := c.NewOSD(t.Context(), "u", -1, Secrets{}); err == nil {
-		t.Errorf("an answer without an id gave %d", id)
 	}
 }
 
@@ -268,14 +215,12 @@ func FuzzMaps(f *testing.F) {
 	fuzz(f, func(c Client) {
 		if m, err := c.Dump(ctx); err == nil {
 			m.Find(0)
-			m.HasFlag("noout")
 		}
 		if tr, err := c.Tree(ctx); err == nil {
-			for _, id := range tr.OSDIDs() {
-				tr.Location(id)
+			for _, n := range tr.Nodes {
+				tr.Location(n.ID)
 			}
 		}
-		_, _ = c.Blocklist(ctx)
 		if a, err := c.SafeToDestroy(ctx, 1); err == nil {
 			a.IsSafe(1)
 		}

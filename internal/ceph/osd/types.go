@@ -6,9 +6,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// ZeroUUID is what the OSD map shows for a destroyed OSD.
-const ZeroUUID = "00000000-0000-0000-0000-000000000000"
-
 // Map is the part of the OSD map that is used.
 type Map struct {
 	Epoch             int      `json:"epoch"`
@@ -52,9 +49,6 @@ func (m Map) Find(id int) (OSD, bool) {
 	return OSD{}, false
 }
 
-// HasFlag reports whether a flag such as "noout" is set on the whole map.
-func (m Map) HasFlag(flag string) bool { return slices.Contains(m.FlagsSet, flag) }
-
 // Pool is the part of a pool that placement needs; pool.Detail has the rest.
 type Pool struct {
 	ID        int    `json:"pool"`
@@ -73,7 +67,7 @@ type Pool struct {
 // OSD is one OSD of the map.
 type OSD struct {
 	ID int `json:"osd"`
-	// UUID is the osd fsid, on disk and in the map; ZeroUUID when destroyed.
+	// UUID is the osd fsid, on disk and in the map; all zeros when destroyed.
 	UUID string   `json:"uuid"`
 	Up   ceph.Bit `json:"up"`
 	In   ceph.Bit `json:"in"`
@@ -151,19 +145,6 @@ func (t Tree) Location(id int) map[string]string {
 		loc[p.Type] = p.Name
 	}
 	return loc
-}
-
-// OSDIDs lists every OSD of the tree in the order of the reply, strays last.
-func (t Tree) OSDIDs() []int {
-	var ids []int
-	for _, list := range [][]Node{t.Nodes, t.Stray} {
-		for _, n := range list {
-			if n.Type == "osd" && !slices.Contains(ids, n.ID) {
-				ids = append(ids, n.ID)
-			}
-		}
-	}
-	return ids
 }
 
 // Metadata is what an OSD reported about itself when it last booted. That of a
@@ -260,31 +241,4 @@ type SafeAnswer struct {
 func (a SafeAnswer) IsSafe(id int) bool {
 	return slices.Contains(a.Safe, id) && !slices.Contains(a.Active, id) &&
 		!slices.Contains(a.MissingStats, id) && !slices.Contains(a.StoredPGs, id)
-}
-
-// Place is where an OSD is, by `osd find`.
-type Place struct {
-	ID            int               `json:"osd"`
-	UUID          string            `json:"osd_fsid"`
-	Host          string            `json:"host"`
-	CrushLocation map[string]string `json:"crush_location"`
-}
-
-// Secrets is the input of `osd new`. With the zero value nothing is sent and Ceph creates no key.
-type Secrets struct {
-	// CephxSecret is the OSD's key.
-	CephxSecret ceph.Secret
-	// CephxLockboxSecret and DmcryptKey are both set for an encrypted OSD.
-	CephxLockboxSecret ceph.Secret
-	DmcryptKey         ceph.Secret
-	// DeviceClass is the CRUSH class to set when the OSD is created.
-	DeviceClass string
-}
-
-// BlocklistEntry is one blocked client or network.
-type BlocklistEntry struct {
-	// Addr is "ip:port/nonce", Range "ip:0/bits"; one of them is empty.
-	Addr  string `json:"addr,omitempty"`
-	Range string `json:"range,omitempty"`
-	Until string `json:"until"`
 }

@@ -22,6 +22,11 @@ type Map struct {
 	StretchMode osd.Stretch
 }
 
+// Dump reads the Map.
+func (c Client) Dump(ctx context.Context) (Map, error) {
+	return ceph.MonJSON[Map](ctx, c.c, ceph.Query("osd dump"))
+}
+
 // Recent reads the Map, which may be up to ceph.RecentAge old. It is shared and must not be
 // modified.
 func Recent(ctx context.Context, r ceph.Recent) (Map, error) {

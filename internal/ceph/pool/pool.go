@@ -4,9 +4,10 @@ package pool
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
+	"maps"
 	"sort"
+	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
@@ -67,95 +68,72 @@ func (c Client) Names(ctx context.Context) ([]string, error) {
 	return ceph.MonJSON[[]string](ctx, c.c, ceph.Query("osd pool ls"))
 }
 
-// Properties are the settings of a pool by name, as `osd pool get all` gives
-// them; numbers are json.Number.
-type Properties map[string]any
-
-// Get reads all properties. ENOENT: no such pool.
-func (c Client) Get(ctx context.Context, name string) (Properties, error) {
-	return ceph.MonJSON[Properties](ctx, c.c, ceph.Query("osd pool get", "pool", name, "var", "all"))
+// Probe reads one variable of a pool and discards it. EINVAL: Ceph does not know the variable; ENOENT:
+// it is not set, or there is no such pool.
+func (c Client) Probe(ctx context.Context, name, variable string) error {
+	return ceph.Discard(c.c.Mon(ctx, ceph.Query("osd pool get", "pool", name, "var", variable)))
 }
 
 // Spec specifies what pool to create; zero values are left to Ceph.
 type Spec struct {
-	Name  string
-	PGNum int
-	// ECProfile makes the pool erasure-coded.
+	Name string
+	// Type is replicated or erasure.
+	Type string
+	// ECProfile is the profile of an erasure-coded pool.
 	ECProfile string
 	// Rule is a CRUSH rule's name.
 	Rule string
 	// Size is the number of copies.
-	Size int
+	Size                      int
+	PGNum, PGNumMin, PGNumMax int
 	// AutoscaleMode is on, off or warn.
 	AutoscaleMode string
-	Bulk          bool
 }
 
 // Create creates a pool. It succeeds if the pool exists, even with different settings. ENOENT: no
 // such rule; EINVAL: no such profile; ERANGE: it would exceed mon_max_pg_per_osd; EPERM: size 1 is
 // not allowed.
-func (c Client) Create(ctx context.Context, s Spec) error {
-	cmd := ceph.Cmd("osd pool create", "pool", s.Name)
-	if s.PGNum > 0 {
-		cmd.Args["pg_num"] = s.PGNum
-		cmd.Args["pgp_num"] = s.PGNum
+func Create(s Spec) ceph.Change {
+	cmd := ceph.Cmd("osd pool create", "pool", s.Name, "pool_type", s.Type, "erasure_code_profile", s.ECProfile, "rule", s.Rule, "size", s.Size,
+		"pg_num", s.PGNum, "pg_num_min", s.PGNumMin, "pg_num_max", s.PGNumMax, "autoscale_mode", s.AutoscaleMode)
+	maps.DeleteFunc(cmd.Args, func(_ string, value any) bool {
+		n, isNumber := value.(int)
+		return value == "" || isNumber && n <= 0
+	})
+	if strings.HasPrefix(s.Name, ".") { // Ceph reserves these names
+		cmd.Args["yes_i_really_mean_it"] = true
 	}
-	cmd.Args["pool_type"] = "replicated"
-	if s.ECProfile != "" {
-		cmd.Args["pool_type"] = "erasure"
-		cmd.Args["erasure_code_profile"] = s.ECProfile
-	}
-	if s.Rule != "" {
-		cmd.Args["rule"] = s.Rule
-	}
-	if s.Size > 0 {
-		cmd.Args["size"] = s.Size
-	}
-	if s.AutoscaleMode != "" {
-		cmd.Args["autoscale_mode"] = s.AutoscaleMode
-	}
-	if s.Bulk {
-		cmd.Args["bulk"] = true
-	}
-	return ceph.Discard(c.c.Mon(ctx, cmd))
+	return ceph.Change{What: "creating pool " + s.Name, Command: cmd}
 }
 
-// Set sets one property. ENOENT: no such pool or rule; EINVAL or EPERM: invalid value; EOPNOTSUPP:
-// not on an erasure-coded pool.
-func (c Client) Set(ctx context.Context, name, property, value string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd pool set", "pool", name, "var", property, "val", value)))
+// Set sets one property or quota, as named by Detail.Setting. ENOENT: no such pool or rule; EINVAL or
+// EPERM: invalid value; EOPNOTSUPP: not on an erasure-coded pool.
+func Set(name, key, value string) ceph.Change {
+	cmd := ceph.Cmd("osd pool set", "pool", name, "var", key, "val", value)
+	switch {
+	case key == "max_bytes" || key == "max_objects":
+		cmd = ceph.Cmd("osd pool set-quota", "pool", name, "field", key, "val", value)
+	case key == "size" && value == "1":
+		cmd.Args["yes_i_really_mean_it"] = true
+	}
+	return ceph.Change{What: fmt.Sprintf("setting %s of pool %s to %s", key, name, value), Command: cmd}
 }
 
 // Delete removes a pool and everything in it. It succeeds if the target does not exist. EPERM:
 // mon_allow_pool_delete is off; EBUSY: a file system uses it.
-func (c Client) Delete(ctx context.Context, name string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd pool rm", "pool", name, "pool2", name,
-		"yes_i_really_really_mean_it", true)))
+func Delete(name string) ceph.Change {
+	return ceph.Change{What: "deleting pool " + name,
+		Command: ceph.Cmd("osd pool rm", "pool", name, "pool2", name, "yes_i_really_really_mean_it", true)}
 }
 
 // EnableApplication tags a pool with what uses it: rbd, rgw, cephfs, ... It is idempotent. EPERM:
-// it has another one already; ENOENT: no such pool.
-func (c Client) EnableApplication(ctx context.Context, name, app string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd pool application enable", "pool", name, "app", app,
-		"yes_i_really_mean_it", true)))
-}
-
-// Autoscale is the PG autoscaler status of a pool.
-type Autoscale struct {
-	ID          int     `json:"pool_id"`
-	Name        string  `json:"pool_name"`
-	Mode        string  `json:"pg_autoscale_mode"`
-	PGNumTarget int     `json:"pg_num_target"`
-	PGNumFinal  int     `json:"pg_num_final"`
-	WouldAdjust bool    `json:"would_adjust"`
-	TargetRatio float64 `json:"target_ratio"`
-	Bulk        bool    `json:"bulk"`
-}
-
-// AutoscaleStatus reads what the PG autoscaler would do, from the mgr.
-// EOPNOTSUPP: the module does not run.
-func (c Client) AutoscaleStatus(ctx context.Context) ([]Autoscale, error) {
-	return ceph.MgrJSON[[]Autoscale](ctx, c.c, ceph.Query("osd pool autoscale-status"))
+// it has another tag, unless forced; ENOENT: no such pool.
+func EnableApplication(name, app string, force bool) ceph.Change {
+	cmd := ceph.Cmd("osd pool application enable", "pool", name, "app", app)
+	if force {
+		cmd.Args["yes_i_really_mean_it"] = true
+	}
+	return ceph.Change{What: "tagging pool " + name + " as " + app, Command: cmd}
 }
 
 // Profile is an erasure code profile: k, m, plugin, crush-failure-domain, ...
@@ -171,50 +149,15 @@ func (p Profile) Args() []string {
 	return out
 }
 
-// Profile reads one. ENOENT: no such profile.
-func (c Client) Profile(ctx context.Context, name string) (Profile, error) {
-	return ceph.MonJSON[Profile](ctx, c.c, ceph.Query("osd erasure-code-profile get", "name", name))
-}
-
 // SetProfile creates a profile. It is idempotent; EPERM: one of that name differs (pools keep
 // using what they were created with, so it is never overwritten); EINVAL: the plugin rejects it.
-func (c Client) SetProfile(ctx context.Context, name string, p Profile) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd erasure-code-profile set", "name", name, "profile", p.Args())))
+func SetProfile(name string, p Profile) ceph.Change {
+	return ceph.Change{What: "creating erasure code profile " + name,
+		Command: ceph.Cmd("osd erasure-code-profile set", "name", name, "profile", p.Args())}
 }
 
 // RemoveProfile removes a profile. It succeeds if the target does not exist. EBUSY: a pool uses
 // it.
-func (c Client) RemoveProfile(ctx context.Context, name string) error {
-	return ceph.Discard(c.c.Mon(ctx, ceph.Cmd("osd erasure-code-profile rm", "name", name)))
-}
-
-// String returns a property as text, "" when it is not there.
-func (p Properties) String(name string) string {
-	v, ok := p[name]
-	if !ok {
-		return ""
-	}
-	return fmt.Sprint(v)
-}
-
-// UnmarshalJSON keeps numbers as they are written.
-func (p *Properties) UnmarshalJSON(b []byte) error {
-	var raw map[string]json.RawMessage
-	if err := json.Unmarshal(b, &raw); err != nil {
-		return err
-	}
-	*p = make(Properties, len(raw))
-	for k, v := range raw {
-		var n json.Number
-		if len(v) > 0 && v[0] != '"' && json.Unmarshal(v, &n) == nil {
-			(*p)[k] = n
-			continue
-		}
-		var a any
-		if err := json.Unmarshal(v, &a); err != nil {
-			return err
-		}
-		(*p)[k] = a
-	}
-	return nil
+func RemoveProfile(name string) ceph.Change {
+	return ceph.Change{What: "removing erasure code profile " + name, Command: ceph.Cmd("osd erasure-code-profile rm", "name", name)}
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
@@ -165,11 +166,6 @@ func MuteCode(code string) ceph.Change {
 	return ceph.Change{What: "muting " + code, Command: ceph.Cmd("health mute", "code", code, "sticky", true)}
 }
 
-// Mute executes the change [MuteCode].
-func (c Client) Mute(ctx context.Context, code string) error {
-	return MuteCode(code).Do(ctx, c.c)
-}
-
 // UnmuteCode unmutes a health check. It is idempotent.
 func UnmuteCode(code string) ceph.Change {
 	return ceph.Change{What: "unmuting " + code, Command: ceph.Cmd("health unmute", "code", code)}
@@ -184,22 +180,9 @@ func (c Client) Versions(ctx context.Context) (Versions, error) {
 	return ceph.MonJSON[Versions](ctx, c.c, ceph.Query("versions"))
 }
 
-// Short returns the number in a version line, "ceph version 20.2.4 (7f79...) tentacle (stable)",
-// or "".
-func Short(line string) string {
-	f := strings.Fields(line)
-	if len(f) < 3 || f[0] != "ceph" || f[1] != "version" {
-		return ""
-	}
-	return f[2]
-}
-
-// FSID reads the cluster's id.
-func (c Client) FSID(ctx context.Context) (string, error) {
-	r, err := ceph.MonJSON[struct {
-		FSID string `json:"fsid"`
-	}](ctx, c.c, ceph.Query("fsid"))
-	return r.FSID, err
+// Ping checks that the mons answer.
+func (c Client) Ping(ctx context.Context) error {
+	return ceph.Discard(c.c.Mon(ctx, ceph.Query("fsid")))
 }
 
 // DF is the output of `df detail`; sizes in bytes.
@@ -237,16 +220,21 @@ func (c Client) DF(ctx context.Context) (DF, error) {
 	return ceph.MonJSON[DF](ctx, c.c, ceph.Query("df", "detail", "detail"))
 }
 
-// Crash is one recorded crash of a daemon.
-type Crash struct {
-	ID        string `json:"crash_id"`
-	Entity    string `json:"entity_name"`
-	Timestamp string `json:"timestamp"`
-	// Archived is set once the user has seen it.
-	Archived string `json:"archived,omitempty"`
+// RecentDF is like Client.DF, but the result may be up to ceph.RecentAge old.
+func RecentDF(ctx context.Context, r ceph.Recent) (DF, error) {
+	return ceph.RecentMonJSON[DF](ctx, r, ceph.Query("df", "detail", "detail"))
 }
 
-// Crashes lists recorded crashes that are not archived, from the mgr.
-func (c Client) Crashes(ctx context.Context) ([]Crash, error) {
-	return ceph.MgrJSON[[]Crash](ctx, c.c, ceph.Query("crash ls-new"))
+// Diagnostics returns the queries to the mons and to the mgr whose replies describe a cluster in a
+// support bundle. The first has the given timeout, so that a lost quorum shows early.
+func Diagnostics(timeout time.Duration) (mon, mgr []ceph.Command) {
+	q := ceph.Query
+	mon = []ceph.Command{
+		q("status").WithTimeout(timeout), q("health", "detail", "detail"), q("versions"), q("df", "detail", "detail"), q("quorum_status"),
+		q("mon metadata"), q("mgr stat"), q("osd dump"), q("osd tree"), q("osd metadata"), q("osd crush dump"), q("fs dump"), q("config dump"),
+	}
+	mgr = []ceph.Command{
+		q("osd df"), q("pg dump", "dumpcontents", []string{"pgs_brief"}), q("osd pool autoscale-status"), q("crash ls-new"), q("service status"),
+	}
+	return mon, mgr
 }

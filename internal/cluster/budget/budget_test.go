@@ -135,7 +135,7 @@ func (w *world) start(id int) {
 	w.ceph.Tick(2)
 }
 
-func (w *world) markOut(id int) { w.ok(cephosd.New(w.ceph).Out(w.t.Context(), id)); w.ceph.Tick(2) }
+func (w *world) markOut(id int) { w.ok(cephosd.Out(id).Do(w.t.Context(), w.ceph)); w.ceph.Tick(2) }
 
 func (w *world) encrypt(name, state string) {
 	w.editDeployment(name, func(d *appsv1.Deployment) { d.Labels["encrypted"], d.Labels["ceph.rook.io/pvc"] = "true", "data" })
@@ -320,7 +320,7 @@ func TestOSDs(t *testing.T) {
 		}, osd2, "", "0 except 0 2 3"},
 		"a purged OSD still has a pod": {func(w *world) {
 			w.stop(0)
-			w.ok(cephosd.New(w.ceph).PurgeUnchecked(t.Context(), 0))
+			w.ok(cephosd.PurgeUnchecked(0).Do(t.Context(), w.ceph))
 			w.ceph.Settle()
 			pod := metav1.ObjectMeta{Namespace: ns, Name: "pod", Labels: map[string]string{"app": names.OSD.App(), names.OSDIDLabel: "0"}}
 			w.ok(w.api.Create(t.Context(), &corev1.Pod{ObjectMeta: pod}))

@@ -18,6 +18,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
@@ -200,7 +201,7 @@ func gone(c access.Cluster) bool {
 func probe(ctx context.Context, c access.Cluster) error {
 	type result struct{ err error }
 	r, err := ceph.Shared(ctx, c.Recent(), "fsid", func(ctx context.Context, c ceph.Commander) (result, error) {
-		_, err := c.Mon(ctx, ceph.Query("fsid").WithTimeout(probeTimeout))
+		err := status.New(ceph.WithTimeout(c, probeTimeout)).Ping(ctx)
 		return result{err}, ctx.Err()
 	})
 	return cmp.Or(err, r.err)

@@ -109,11 +109,11 @@ func (s Set) String() string { return "setting " + s.Option.String() }
 
 // Do sends the command. Ceph echoes rejected values, so its error text is dropped for values from
 // Secrets.
-func (s Set) Do(ctx context.Context, conf cephconfig.Client) error {
+func (s Set) Do(ctx context.Context, commander ceph.Commander) error {
 	if !s.Value.FromSecret {
-		return conf.Set(ctx, s.Option.Who, s.Option.Name, s.Value.Text.Reveal(), false)
+		return cephconfig.Set(s.Option.Who, s.Option.Name, s.Value.Text.Reveal(), false).Do(ctx, commander)
 	}
-	err := conf.SetSecret(ctx, s.Option.Who, s.Option.Name, s.Value.Text)
+	err := cephconfig.SetSecret(s.Option.Who, s.Option.Name, s.Value.Text).Do(ctx, commander)
 	if errno := ceph.Errno(err); errno != 0 {
 		return &ceph.Error{Prefix: "config set", Errno: errno}
 	}
@@ -272,10 +272,9 @@ func (Apply) Kind() string { return "config" }
 
 // Do sends each command as a separate effect.
 func (s Apply) Do(ctx context.Context, commander ceph.Commander) error {
-	conf := cephconfig.New(commander)
 	var refused []string
 	for _, x := range s.Set {
-		err := kit.Step(ctx, "config", x.String(), func(ctx context.Context) error { return x.Do(ctx, conf) })
+		err := kit.Step(ctx, "config", x.String(), func(ctx context.Context) error { return x.Do(ctx, commander) })
 		if isRefusal(err) {
 			refused = append(refused, x.refusal(err))
 		} else if err != nil {
@@ -283,7 +282,8 @@ func (s Apply) Do(ctx context.Context, commander ceph.Commander) error {
 		}
 	}
 	for _, x := range s.Remove {
-		if err := kit.Step(ctx, "config", x.String(), func(ctx context.Context) error { return conf.Remove(ctx, x.Option.Who, x.Option.Name) }); err != nil {
+		remove := cephconfig.Remove(x.Option.Who, x.Option.Name)
+		if err := kit.Step(ctx, "config", x.String(), func(ctx context.Context) error { return remove.Do(ctx, commander) }); err != nil {
 			return err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -87,31 +87,22 @@ func advisory(condition, reason string, messages []string) kit.Condition {
 // create creates a pool with everything that determines its placement. The next reconcile applies
 // the other settings.
 func (s State) create(d Desired) (do []kit.Action) {
-	cmd := ceph.Cmd("osd pool create", "pool", d.Name)
+	rule, creation := s.ensureRule(d)
+	spec := pool.Spec{
+		Name: d.Name, Rule: rule, AutoscaleMode: d.Spec.Parameters["pg_autoscale_mode"],
+		PGNum: d.number("pg_num"), PGNumMin: d.number("pg_num_min"), PGNumMax: d.number("pg_num_max"),
+	}
 	if d.Spec.IsErasureCoded() {
-		cmd.Args["pool_type"], cmd.Args["erasure_code_profile"] = "erasure", d.Name+profileSuffix
+		spec.Type, spec.ECProfile = "erasure", d.Name+profileSuffix
 		do = s.ensureProfile(d)
 	} else {
-		cmd.Args["pool_type"], cmd.Args["size"] = "replicated", d.size()
-	}
-	rule, creation := s.ensureRule(d)
-	cmd.Args["rule"] = rule
-	for _, key := range []string{"pg_num", "pg_num_min", "pg_num_max"} {
-		if n := d.number(key); n > 0 {
-			cmd.Args[key] = n
-		}
-	}
-	if mode := d.Spec.Parameters["pg_autoscale_mode"]; mode != "" {
-		cmd.Args["autoscale_mode"] = mode
-	}
-	if strings.HasPrefix(d.Name, ".") {
-		cmd.Args["yes_i_really_mean_it"] = true
+		spec.Type, spec.Size = "replicated", d.size()
 	}
 	field := d.Field
-	if cmd.Args["pg_num"] != nil {
+	if spec.PGNum > 0 {
 		field += ".parameters.pg_num"
 	}
-	return append(append(do, creation...), change(cmd, "creating pool %s (%s)", d.Name, field))
+	return append(append(do, creation...), pool.Create(spec).For(field))
 }
 
 // ensureProfile creates the profile of a new pool. A different one from an earlier attempt is
@@ -138,22 +129,16 @@ func (s State) ensureProfile(d Desired) (do []kit.Action) {
 		if maps.Equal(merged, have) && have["stripe_unit"] == want["stripe_unit"] {
 			return nil
 		}
-		do = append(do, removeProfile(name))
+		do = append(do, pool.RemoveProfile(name))
 	}
-	return append(do, change(ceph.Cmd("osd erasure-code-profile set", "name", name, "profile", want.Args()),
-		"creating erasure code profile %s (%s.erasureCoded)", name, d.Field))
-}
-
-func removeProfile(name string) kit.Action {
-	return change(ceph.Cmd("osd erasure-code-profile rm", "name", name), "removing erasure code profile %s", name)
+	return append(do, pool.SetProfile(name, want).For(d.Field+".erasureCoded"))
 }
 
 // update changes an existing pool. A setting is recorded before it is set and forgotten after it
 // is reset, so that a crash never leaves one behind.
 func (s State) update(d Desired, have pool.Detail) (do []kit.Action) {
 	if d.Tag() != "" && !have.HasApplication(d.Tag()) {
-		do = append(do, change(ceph.Cmd("osd pool application enable", "pool", d.Name, "app", d.Tag(), "yes_i_really_mean_it", true),
-			"tagging pool %s as %s (%s.application)", d.Name, d.Tag(), d.Field))
+		do = append(do, pool.EnableApplication(d.Name, d.Tag(), true).For(d.Field+".application"))
 	}
 	old, recorded := s.record(have)
 	place := s.placement(d, have)
@@ -225,7 +210,7 @@ func (s State) placement(d Desired, have pool.Detail) placement {
 // that is gone, its unused rules, profile and record. It returns none when nothing is left.
 func (s State) Delete(name string) (do []kit.Action) {
 	if _, exists := s.Pools[name]; exists {
-		return []kit.Action{change(ceph.Cmd("osd pool rm", "pool", name, "pool2", name, "yes_i_really_really_mean_it", true), "deleting pool %s", name)}
+		return []kit.Action{pool.Delete(name)}
 	}
 	for _, r := range s.UnusedRules() {
 		if s.namedAfter(r, name) {
@@ -237,10 +222,10 @@ func (s State) Delete(name string) (do []kit.Action) {
 		unused = unused && p.ECProfile != name+profileSuffix
 	}
 	if unused {
-		do = append(do, removeProfile(name+profileSuffix))
+		do = append(do, pool.RemoveProfile(name+profileSuffix))
 	}
 	if _, exists := s.Records[recordPrefix+name]; exists {
-		do = append(do, change(ceph.Cmd("config-key rm", "key", recordPrefix+name), "removing the record of pool %s", name))
+		do = append(do, config.RemoveKey(recordPrefix+name))
 	}
 	return do
 }

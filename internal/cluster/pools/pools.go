@@ -76,16 +76,16 @@ func Observe(ctx context.Context, c ceph.Commander, cluster *cephv1.ClusterSpec,
 		return s, err
 	}
 	s.Stretch = !cluster.External.Enable && (cluster.IsStretchCluster() || s.StretchMode.Enabled)
-	if s.Crush, err = ceph.RecentMonJSON[crush.Map](ctx, recent, ceph.Query("osd crush dump")); err != nil {
+	if s.Crush, err = crush.Recent(ctx, recent); err != nil {
 		return s, err
 	}
 	if s.Config, err = config.Recent(ctx, recent); err != nil {
 		return s, err
 	}
-	if s.Records, err = ceph.RecentMonJSON[map[string]string](ctx, recent, ceph.Query("config-key dump", "key", recordPrefix)); err != nil {
+	if s.Records, err = config.RecentKeys(ctx, recent, recordPrefix); err != nil {
 		return s, err
 	}
-	df, err := ceph.RecentMonJSON[status.DF](ctx, recent, ceph.Query("df", "detail", "detail"))
+	df, err := status.RecentDF(ctx, recent)
 	if err != nil {
 		return s, err
 	}
@@ -106,7 +106,7 @@ func (s State) probeParameters(ctx context.Context, c ceph.Commander, desired []
 			if !p.Unknown {
 				continue
 			}
-			_, err := c.Mon(ctx, ceph.Query("osd pool get", "pool", s.Usage[0].Name, "var", p.Key))
+			err := pool.New(c).Probe(ctx, s.Usage[0].Name, p.Key)
 			if ceph.Errno(err) == syscall.EINVAL {
 				unknown[p.Key] = err.Error()
 			} else if ceph.Unreachable(err) {
@@ -169,11 +169,7 @@ func (s State) record(p pool.Detail) (r record, found bool) {
 
 func (r record) save(pool string) kit.Action {
 	raw, _ := json.Marshal(r) // strings and numbers always encode
-	return change(ceph.Cmd("config-key set", "key", recordPrefix+pool).WithIn(raw), "recording the settings of pool %s", pool)
-}
-
-func change(cmd ceph.Command, format string, args ...any) ceph.Change {
-	return ceph.Change{What: fmt.Sprintf(format, args...), Command: cmd}
+	return config.SetKey(recordPrefix+pool, raw)
 }
 
 // AddRule adds a CRUSH rule for which Ceph has no command.

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
@@ -160,19 +159,13 @@ func (s State) ensureRule(d Desired) (string, []kit.Action) {
 	for n := 2; taken(want.Name); n++ {
 		want.Name = later + "_" + strconv.Itoa(n)
 	}
-	var cmd ceph.Command
 	switch {
 	case isPlain(want):
-		cmd = ceph.Cmd("osd crush rule create-replicated", "name", want.Name, "root", root, "type", domain)
-		if class != "" {
-			cmd.Args["class"] = class
-		}
+		return want.Name, []kit.Action{crush.CreateReplicatedRule(want.Name, root, domain, class).For(d.Field)}
 	case d.Spec.IsErasureCoded() && !exists:
-		cmd = ceph.Cmd("osd crush rule create-erasure", "name", want.Name, "profile", d.Name+profileSuffix)
-	default:
-		return want.Name, []kit.Action{AddRule{want}}
+		return want.Name, []kit.Action{crush.CreateErasureRule(want.Name, d.Name+profileSuffix).For(d.Field)}
 	}
-	return want.Name, []kit.Action{change(cmd, "creating CRUSH rule %s (%s)", want.Name, d.Field)}
+	return want.Name, []kit.Action{AddRule{want}}
 }
 
 // namedAfter reports whether a rule has one of the names that ensureRule gives to a pool's rules.
@@ -201,7 +194,7 @@ func RemoveRule(r crush.Rule) (do []kit.Action) {
 	name := r.Name
 	if !strings.Contains(name, retiredMark) {
 		name += retiredMark + strconv.Itoa(r.ID)
-		do = append(do, change(ceph.Cmd("osd crush rule rename", "srcname", r.Name, "dstname", name), "retiring CRUSH rule %s", r.Name))
+		do = append(do, crush.RenameRule(r.Name, name))
 	}
-	return append(do, change(ceph.Cmd("osd crush rule rm", "name", name), "removing CRUSH rule %s", name))
+	return append(do, crush.RemoveRule(name))
 }

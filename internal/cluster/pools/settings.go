@@ -123,13 +123,4 @@ func (s State) defaultOf(d Desired, have pool.Detail, key string) (current, rese
 	return current, reset
 }
 
-func set(pool string, s setting) ceph.Change {
-	cmd := ceph.Cmd("osd pool set", "pool", pool, "var", s.key, "val", s.value)
-	switch {
-	case s.key == "max_bytes" || s.key == "max_objects":
-		cmd = ceph.Cmd("osd pool set-quota", "pool", pool, "field", s.key, "val", s.value)
-	case s.key == "size" && s.value == "1":
-		cmd.Args["yes_i_really_mean_it"] = true
-	}
-	return change(cmd, "setting %s of pool %s to %s (%s)", s.key, pool, s.value, s.field)
-}
+func set(name string, s setting) ceph.Change { return pool.Set(name, s.key, s.value).For(s.field) }

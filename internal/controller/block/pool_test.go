@@ -159,7 +159,7 @@ func existingPool(size int, choices ...crush.Step) kittest.Act {
 		steps := slices.Concat([]crush.Step{{Op: "take", ItemName: "default"}}, choices, []crush.Step{{Op: "emit"}})
 		defer c.PutData("p", 10, 5<<30)
 		return errors.Join(crush.New(c).AddRule(ctx, crush.Rule{Name: "old", Type: crush.TypeReplicated, Steps: steps}),
-			pool.New(c).Create(ctx, pool.Spec{Name: "p", Rule: "old", Size: size}))
+			pool.Create(pool.Spec{Name: "p", Rule: "old", Size: size}).Do(ctx, c))
 	})
 }
 
@@ -218,7 +218,7 @@ func TestAdvisories(t *testing.T) {
 	p := blockPool("p", "replicated: {size: 4}, deviceClass: hdd")
 	play(t, childtest.Create(p), ready(p),
 		childtest.Expect(p, names.ConditionRedundancyReduced, "TooFewFailureDomains", "only 3"),
-		inCeph("delete the pool", func(ctx context.Context, c *cephtest.Cluster) error { return pool.New(c).Delete(ctx, "p") }),
+		inCeph("delete the pool", func(ctx context.Context, c *cephtest.Cluster) error { return pool.Delete("p").Do(ctx, c) }),
 		ready(p), event("the new pool (ID 3)"))
 }
 
@@ -246,8 +246,8 @@ func TestUnusedRules(t *testing.T) {
 			return DefineHousekeeping(r)
 		})
 		playFor(t, f, c.after, inCeph("create rules", func(ctx context.Context, c *cephtest.Cluster) error {
-			return errors.Join(crush.New(c).CreateReplicatedRule(ctx, "used", "default", "host", ""),
-				crush.New(c).CreateReplicatedRule(ctx, "unused", "default", "host", ""), pool.New(c).Set(ctx, ".mgr", "crush_rule", "used"))
+			return errors.Join(crush.CreateReplicatedRule("used", "default", "host", "").Do(ctx, c),
+				crush.CreateReplicatedRule("unused", "default", "host", "").Do(ctx, c), pool.Set(".mgr", "crush_rule", "used").Do(ctx, c))
 		}), cephHas(c.rules, func(s pools.State) string { return strconv.Itoa(len(s.Crush.Rules)) }), poolHas(".mgr", "rule=used"))
 	}
 }

@@ -33,8 +33,8 @@ func populate(t testing.TB, f *childtest.Fixture, n int) {
 	f.Ceph.AddRBDPools(names...)
 	for _, name := range names {
 		c := parse[cephv1.CephClient](name, "caps: {mon: profile rbd}")
-		record := ceph.NewSecret(fmt.Sprintf(`{"poolID":%d,"held":"from *, by host"}`, f.Ceph.PoolID(name)))
-		err := errors.Join(f.Client.Create(ctx, blockPool(name, size3)), config.New(f.Ceph).SetKey(ctx, "castellan/pools/"+name, record),
+		record := []byte(fmt.Sprintf(`{"poolID":%d,"held":"from *, by host"}`, f.Ceph.PoolID(name)))
+		err := errors.Join(f.Client.Create(ctx, blockPool(name, size3)), config.SetKey("castellan/pools/"+name, record).Do(ctx, f.Ceph),
 			f.Client.Create(ctx, c), auth.Create(c.EntityName(), c.Spec.Caps, "").Do(ctx, f.Ceph))
 		c.Status.ObservedGeneration = 1
 		if err = errors.Join(err, f.Client.Status().Update(ctx, c)); err != nil {

@@ -142,7 +142,7 @@ func TestMountedKeyIsNotRevoked(t *testing.T) {
 			return nil
 		}}
 	}
-	if err := cephmon.New(f.Ceph).SetCiphers(t.Context(), cephmon.AllowedCiphers, "aes", "aes256k"); err != nil {
+	if err := cephmon.SetCiphers(cephmon.AllowedCiphers, "aes", "aes256k").Do(t.Context(), f.Ceph); err != nil {
 		t.Fatal(err)
 	}
 	f.Play(t, childtest.Create(c), childtest.Create(pv), connect("mon.b"),

@@ -176,7 +176,7 @@ func (c *reconciliation) step(ctx context.Context, action kit.Action, checks []s
 }
 
 func (c *reconciliation) poolMoves(ctx context.Context, change ceph.Change) error {
-	df, err := ceph.RecentMonJSON[status.DF](ctx, ceph.Recently(c.deps.Access.Dial(c.key.Namespace, conn.Config{})), ceph.Query("df", "detail", "detail"))
+	df, err := status.RecentDF(ctx, ceph.Recently(c.deps.Access.Dial(c.key.Namespace, conn.Config{})))
 	move := remote.DataMove{Pool: fmt.Sprint(change.Command.Args["pool"]), Cause: change.What}
 	for _, p := range df.Pools {
 		if p.Name == move.Pool {

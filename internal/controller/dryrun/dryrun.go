@@ -26,6 +26,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -170,7 +171,7 @@ func (r *run) add(ctx context.Context, obj client.Object, environment map[string
 		}
 		cluster, err := r.deps.Access.ReadingProviders().OpenFor(ctx, namespace)
 		if err == nil && cluster.HasMons() {
-			_, err = cluster.Ceph.Mon(ctx, ceph.Query("fsid").WithTimeout(remote.QuorumTimeout))
+			err = status.New(ceph.WithTimeout(cluster.Ceph, remote.QuorumTimeout)).Ping(ctx)
 		}
 		if err != nil {
 			return fmt.Errorf("cannot plan without Ceph's current state (see kubectl castellan -n %s why cluster): %w", namespace, err)

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
@@ -72,7 +73,7 @@ type record struct {
 
 // readRecords returns all records by config key, and decodes the named one if it exists.
 func readRecords(ctx context.Context, cluster access.Cluster, name string, into any) (map[string]string, error) {
-	all, err := ceph.RecentMonJSON[map[string]string](ctx, cluster.Recent(), ceph.Query("config-key dump", "key", recordPrefix))
+	all, err := config.RecentKeys(ctx, cluster.Recent(), recordPrefix)
 	if raw, ok := all[recordPrefix+name]; ok {
 		if err := json.Unmarshal([]byte(raw), into); err != nil {
 			return nil, fmt.Errorf("reading config key %s: %w", recordPrefix+name, err)
@@ -87,14 +88,14 @@ func saveRecord(all map[string]string, name string, value any) []kit.Action {
 	if all[recordPrefix+name] == string(raw) {
 		return nil
 	}
-	return []kit.Action{ceph.Change{What: "recording the state of " + name, Command: ceph.Cmd("config-key set", "key", recordPrefix+name).WithIn(raw)}}
+	return []kit.Action{config.SetKey(recordPrefix+name, raw)}
 }
 
 // removeRecords returns the actions that remove a record and those below it.
 func removeRecords(all map[string]string, name string) (do []kit.Action) {
 	for _, key := range slices.Sorted(maps.Keys(all)) {
 		if strings.HasPrefix(key+"/", recordPrefix+name+"/") {
-			do = append(do, ceph.Change{What: "removing config key " + key, Command: ceph.Cmd("config-key rm", "key", key)})
+			do = append(do, config.RemoveKey(key))
 		}
 	}
 	return do

@@ -116,7 +116,7 @@ func TestMirroringAdoption(t *testing.T) {
 	f, b := myfs(), token("b", listen(t, true))
 	c := token("c", b.MonHost)
 	publish := step("publish", func(ctx context.Context, f *fixture) error {
-		user, err := auth.New(f.Ceph).GetOrCreate(ctx, "client.mirror", auth.Caps{"mon": "allow r fsname=myfs"})
+		user, err := cephtest.NewUser(ctx, f.Ceph, "client.mirror", auth.Caps{"mon": "allow r fsname=myfs"})
 		cluster, readErr := f.Reader().Read(ctx, ns)
 		own := token(cluster.Identity.FSID, b.MonHost)
 		own.Key = user.Key

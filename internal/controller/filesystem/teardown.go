@@ -232,7 +232,7 @@ func (p poolDisposable) confirm(ctx context.Context, resolver consumers.Resolver
 	if users, err := resolver.Find(ctx, consumers.Pool(p.Name)); err != nil || len(users) > 0 {
 		return users.Wait(), err
 	}
-	live, err := ceph.MonJSON[pool.Map](ctx, cluster.Ceph, ceph.Query("osd dump"))
+	live, err := pool.New(cluster.Ceph).Dump(ctx)
 	ok := err == nil && live.Pools[p.Name].ID == p.ID
 	if ok && !p.Emptied {
 		ok, err = poolIsEmpty(ctx, cluster, p.Name)

@@ -188,15 +188,18 @@ func stored(ctx context.Context, from client.Reader, namespace string) (password
 }
 
 // setPassword carries out AdminUser.
-func (c *Controller) setPassword(ctx context.Context, namespace string, m cephmgr.Client, a AdminUser) error {
+func (c *Controller) setPassword(ctx context.Context, namespace string, commander ceph.Commander, a AdminUser) error {
 	password, _, err := stored(ctx, c.Live, namespace)
 	if err != nil {
 		return err
 	}
-	if !a.Exists {
-		return m.CreateDashboardUser(ctx, user, "administrator", password)
+	if password.IsZero() {
+		return errors.New("the dashboard password is empty")
 	}
-	return m.SetDashboardPassword(ctx, user, password)
+	if !a.Exists {
+		return cephmgr.CreateDashboardUser(user, "administrator", password).Do(ctx, commander)
+	}
+	return cephmgr.SetDashboardPassword(user, password).Do(ctx, commander)
 }
 
 // passwords caches the last bcrypt comparison per namespace, because each takes about 250 ms.

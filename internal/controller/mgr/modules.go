@@ -216,7 +216,7 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 		if err != nil {
 			return err
 		}
-		return c.setPassword(ctx, cl.Namespace, cephmgr.New(cluster.Ceph), a)
+		return c.setPassword(ctx, cl.Namespace, cluster.Ceph, a)
 	}
 	return c.Reader.Do(ctx, cl, action)
 }

@@ -19,7 +19,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
@@ -89,12 +88,11 @@ func (s *state) planPrerequisites() (p kit.Plan) {
 		p.Wait = &kit.Wait{Reason: ReasonNoPool, Message: "CephBlockPool " + s.poolOwner + " has not created pool " + ganesha.Pool, For: time.Second}
 	case s.pool == nil:
 		// One PG is enough for a few small objects, and becomes active soonest.
-		step(ceph.Change{What: "creating pool " + ganesha.Pool,
-			Command: ceph.Cmd("osd pool create", "pool", ganesha.Pool, "pool_type", "replicated", "pg_num", 1, "pg_num_min", 1, "yes_i_really_mean_it", true)})
+		step(pool.Create(pool.Spec{Name: ganesha.Pool, Type: "replicated", PGNum: 1, PGNumMin: 1}))
 	case s.pool.Type != pool.TypeReplicated:
 		p.Wait = child.Blocked(ReasonNoPool, "pool "+ganesha.Pool+" is erasure coded", "replace it with a replicated pool")
 	case len(s.pool.Applications) == 0:
-		step(ceph.Change{What: "tagging pool " + ganesha.Pool, Command: ceph.Cmd("osd pool application enable", "pool", ganesha.Pool, "app", ganesha.Module)})
+		step(pool.EnableApplication(ganesha.Pool, ganesha.Module, false))
 	case s.index == nil:
 		step(g.Write(g.Index(), nil))
 	case s.members == nil:

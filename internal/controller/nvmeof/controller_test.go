@@ -257,7 +257,7 @@ func TestPrerequisites(t *testing.T) {
 	for reason, remove := range map[string]func(*ct.Fixture){
 		ReasonPoolNotFound: func(f *ct.Fixture) {
 			f.Ceph.SetOption("global", "mon_allow_pool_delete", "true")
-			if err := pool.New(f.Ceph).Delete(t.Context(), cephv1.NVMeOFPoolName); err != nil {
+			if err := pool.Delete(cephv1.NVMeOFPoolName).Do(t.Context(), f.Ceph); err != nil {
 				t.Fatal(err)
 			}
 		},

@@ -18,14 +18,13 @@ import (
 // replaced manually after a refused request has no slot, so its new disk becomes a new OSD.
 func TestUnknownSlots(t *testing.T) {
 	mem := cephtest.Healthy(t, 4, 1)
-	osds := cephosd.New(mem)
-	if err := osds.Out(t.Context(), 0); err != nil {
+	if err := cephosd.Out(0).Do(t.Context(), mem); err != nil {
 		t.Fatal(err)
 	}
 	mem.Settle()
 	mem.StopOSD(0)
 	mem.Settle()
-	if err := osds.Destroy(t.Context(), 0); err != nil {
+	if err := cephosd.Destroy(0).Do(t.Context(), mem); err != nil {
 		t.Fatal(err)
 	}
 	const destroyed, runs, purged = 0, 1, 9

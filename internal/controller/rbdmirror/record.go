@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/rbd"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
@@ -46,7 +47,7 @@ func readRecord(ctx context.Context, objects ceph.Objects, pool string, l rbd.Le
 const copiedPrefix = "castellan/rbd-mirror/copied/"
 
 func readCopied(ctx context.Context, r ceph.Recent, at images.Location) (bool, error) {
-	all, err := ceph.RecentMonJSON[map[string]string](ctx, r, ceph.Query("config-key dump", "key", copiedPrefix))
+	all, err := config.RecentKeys(ctx, r, copiedPrefix)
 	return all[copiedPrefix+at.String()] != "", err
 }
 
@@ -57,9 +58,9 @@ func (s state) planCopied() []kit.Action {
 	case copied == s.Copied || !s.ownsMode():
 		return nil
 	case copied:
-		return []kit.Action{ceph.Change{What: "recording that " + s.At.String() + " has mirrored images", Command: ceph.Cmd("config-key set", "key", key).WithIn([]byte("true"))}}
+		return []kit.Action{config.SetKey(key, []byte("true"))}
 	}
-	return []kit.Action{child.IfStillPlanned(ceph.Change{What: "recording that " + s.At.String() + " has no mirrored images", Command: ceph.Cmd("config-key rm", "key", key)})}
+	return []kit.Action{child.IfStillPlanned(config.RemoveKey(key))}
 }
 
 type saveRecord struct {

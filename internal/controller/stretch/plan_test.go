@@ -2,6 +2,7 @@ package stretch
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,7 +17,7 @@ import (
 
 // addOSD adds an OSD on its own host. OSD i is Tree.Nodes[3+2*i].
 func (s *Observed) addOSD(zone int) {
-	id := len(s.Tree.OSDIDs())
+	id := len(slices.DeleteFunc(slices.Clone(s.Tree.Nodes), func(n cephosd.Node) bool { return n.Type != "osd" }))
 	s.Tree.Nodes[zone].Children = append(s.Tree.Nodes[zone].Children, -10-id)
 	s.Tree.Nodes = append(s.Tree.Nodes, cephosd.Node{ID: id, Name: ceph.OSDName(id), Type: "osd", Status: "up", CrushWeight: 1},
 		cephosd.Node{ID: -10 - id, Name: fmt.Sprint("node", id), Type: "host", Children: []int{id}})

@@ -29,6 +29,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/health"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
@@ -230,16 +231,13 @@ func (c *collector) ceph(ctx context.Context, namespace string) {
 		}
 		return true
 	}
-	q := ceph.Query
-	for _, cmd := range []ceph.Command{
-		q("status").WithTimeout(remote.QuorumTimeout), q("health", "detail", "detail"), q("versions"), q("df", "detail", "detail"), q("quorum_status"), q("mon metadata"), q("mgr stat"),
-		q("osd dump"), q("osd tree"), q("osd metadata"), q("osd crush dump"), q("fs dump"), q("config dump"),
-	} {
+	toMon, toMgr := status.Diagnostics(remote.QuorumTimeout)
+	for _, cmd := range toMon {
 		if !query(ceph.ToMon, cmd) {
 			return
 		}
 	}
-	for _, cmd := range []ceph.Command{q("osd df"), q("pg dump", "dumpcontents", []string{"pgs_brief"}), q("osd pool autoscale-status"), q("crash ls-new"), q("service status")} {
+	for _, cmd := range toMgr {
 		if !query(ceph.ToMgr, cmd) {
 			return
 		}

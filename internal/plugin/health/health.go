@@ -111,7 +111,7 @@ func Run(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster) Report {
 	reads.Go(func() { nodesErr = p.Client.List(ctx, &nodes) })
 	operator, cephErr := p.Connect(ctx, cl.Namespace)
 	if cephErr == nil {
-		s, cephErr = ceph.MonJSON[status.Status](ctx, operator.Ceph(cl.Namespace), ceph.Query("status").WithTimeout(remote.QuorumTimeout))
+		s, cephErr = status.New(ceph.WithTimeout(operator.Ceph(cl.Namespace), remote.QuorumTimeout)).Status(ctx)
 		operator.Close()
 	}
 	reads.Wait()

@@ -44,7 +44,7 @@ func TestCommandsKeepTheirMeaning(t *testing.T) {
 	if got, err := c.Mon(t.Context(), cmd); err != nil || !bytes.Equal(got.Out, want.Out) {
 		t.Errorf("got %q, %v; want %q", got.Out, err, want.Out)
 	}
-	if got, err := c.Mgr(t.Context(), cmd); !ceph.Busy(err) || string(got.Out) != "pgs" || got.Status != "unsafe" {
+	if got, err := c.Mgr(t.Context(), cmd); ceph.Errno(err) != syscall.EBUSY || string(got.Out) != "pgs" || got.Status != "unsafe" {
 		t.Errorf("a refusal: %v, %v", got, err)
 	}
 	if _, err := c.Tell(t.Context(), "osd.1", cmd); !ceph.Unreachable(err) || ceph.NotFound(err) {

@@ -123,10 +123,7 @@ func (r *monRepair) recoverFilesystem(ctx context.Context, name string, id int64
 	if f := current.Find(name); f != nil {
 		attached = f.MDSMap.DataPools
 	} else {
-		create := fs.Create(name, metadata, data[0].Name)
-		// Without recover, the first MDS would write an empty filesystem over the metadata.
-		create.What, create.Command.Args["recover"], create.Command.Args["force"], create.Command.Args["fscid"] = "recovering filesystem "+name, true, true, id
-		changes = append(changes, create)
+		changes = append(changes, fs.Recover(name, metadata, data[0].Name, id))
 	}
 	// Attaching a pool requires removing its tag, so remember the pools first.
 	if r.DataPools[name] == nil {

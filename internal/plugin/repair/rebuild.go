@@ -22,6 +22,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
@@ -203,7 +204,7 @@ func (r *monRepair) startOSDs(ctx context.Context) error {
 			if len(ranges) == 0 {
 				continue
 			}
-			if _, err := r.ceph.Mon(ctx, ceph.Cmd("config set", "who", "global", "name", name, "value", strings.Join(ranges, ","))); err != nil {
+			if err := config.Set("global", name, strings.Join(ranges, ","), false).Do(ctx, r.ceph); err != nil {
 				return err
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -131,8 +132,8 @@ func (c *CephFS) unusedState(ctx context.Context, e Entry) (string, error) {
 	} else if len(snapshots) == 0 {
 		return Stale, err
 	}
-	info, err := ceph.MgrJSON[struct{ State string }](ctx, c.ceph, ceph.Query("fs subvolume info", "vol_name", e.Filesystem, "sub_name", e.Subvolume, "group_name", e.Group))
-	if info.State == retained {
+	state, err := e.group().SubvolumeState(ctx, c.ceph, e.Subvolume)
+	if state == retained {
 		return retained, err
 	}
 	return StaleWithSnapshot, err
@@ -219,8 +220,7 @@ func (c *CephFS) Delete(ctx context.Context, subvolume, snapshot, confirm string
 	e, name := Entry{Filesystem: c.filesystems[0].Name, Group: c.Group, Subvolume: subvolume, Snapshot: snapshot}, cmp.Or(snapshot, subvolume)
 	prefix, directory, requestKey, remove := "csi.snap.", "csi.snaps.default", "csi.snapname", e.group().RemoveSnapshot(subvolume, snapshot)
 	if snapshot == "" {
-		prefix, directory, requestKey, remove = "csi.volume.", "csi.volumes.default", "csi.volname", e.group().RemoveSubvolume(subvolume)
-		remove.Command.Args["retain_snapshots"] = true
+		prefix, directory, requestKey, remove = "csi.volume.", "csi.volumes.default", "csi.volname", e.group().RemoveKeepingSnapshots(subvolume)
 	}
 	object := prefix + uuidOf(name)
 	request, err := c.journalValue(ctx, object, requestKey)
@@ -261,10 +261,10 @@ func (c *CephFS) checkJournal(ctx context.Context, e Entry, object string) error
 			return cmp.Or(err, fmt.Errorf("%s is not in CSI's journal in RADOS namespace %q: it is already deleted, or this cluster's CSI did not create it", e.name(), c.RadosNamespace))
 		}
 	}
-	groups, err := ceph.MgrJSON[[]struct{ Name string }](ctx, c.ceph, ceph.Query("fs subvolumegroup ls", "vol_name", e.Filesystem))
+	groups, err := fs.Groups(ctx, c.ceph, e.Filesystem)
 	for _, g := range groups {
-		if names, err := (fs.Group{FS: e.Filesystem, Name: g.Name}).Subvolumes(ctx, c.ceph); err != nil || g.Name != e.Group && slices.Contains(names, e.Subvolume) {
-			return cmp.Or(err, fmt.Errorf("%s is in group %s, not %s", e.Subvolume, g.Name, e.Group))
+		if names, err := (fs.Group{FS: e.Filesystem, Name: g}).Subvolumes(ctx, c.ceph); err != nil || g != e.Group && slices.Contains(names, e.Subvolume) {
+			return cmp.Or(err, fmt.Errorf("%s is in group %s, not %s", e.Subvolume, g, e.Group))
 		}
 	}
 	return err
@@ -348,9 +348,9 @@ func (c *CephFS) removeExport(ctx context.Context, object string) error {
 	if server == "" {
 		return err
 	}
-	exports, err := ceph.MgrJSON[[]string](ctx, c.ceph, ceph.Query("nfs export ls", "cluster_id", server))
+	exports, err := ganesha.Cluster(server).PseudoPaths(ctx, c.ceph)
 	if i := slices.IndexFunc(exports, func(pseudo string) bool { return uuidOf(pseudo) == uuidOf(object) }); i >= 0 {
-		_, err = c.ceph.Mgr(ctx, ceph.Cmd("nfs export rm", "cluster_id", server, "pseudo_path", exports[i]))
+		err = ganesha.Export{Cluster: ganesha.Cluster(server), Pseudo: exports[i]}.Remove().Do(ctx, c.ceph)
 	}
 	if ceph.NotFound(err) {
 		return nil

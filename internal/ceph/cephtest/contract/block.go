@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
@@ -36,7 +37,7 @@ func (s *suite) poolDetail(t *testing.T, name string) pool.Detail {
 // customRules checks that a rule added to the binary map reads back and changes nothing else.
 func (s *suite) customRules(t *testing.T) {
 	c := crush.New(s.c)
-	before, err := c.Dump(t.Context())
+	before, err := crush.Recent(t.Context(), ceph.Recently(s.c))
 	succeeds(t, err)
 	all, class := crush.Step{Op: "take", ItemName: "default"}, crush.Step{Op: "take", ItemName: "default~" + before.Devices[0].Class}
 	emit := crush.Step{Op: "emit"}
@@ -50,22 +51,23 @@ func (s *suite) customRules(t *testing.T) {
 	}
 	for i, want := range rules {
 		if i == 2 { // leaves a free slot before the end
-			s.monOK(t, ceph.Cmd("osd crush rule rename", "srcname", rules[0].Name, "dstname", "contract-renamed"))
-			succeeds(t, c.RemoveRule(t.Context(), "contract-renamed"))
+			s.apply(t, 0, crush.RenameRule(rules[0].Name, "contract-renamed"))
+			s.apply(t, 0, crush.RemoveRule("contract-renamed"))
 		}
 		succeeds(t, c.AddRule(t.Context(), want))
 		succeeds(t, c.AddRule(t.Context(), want))
-		got, err := c.Rule(t.Context(), want.Name)
+		stored, err := c.Rules(t.Context())
 		succeeds(t, err)
-		if d := cmp.Diff(want, got, cmpopts.IgnoreFields(crush.Rule{}, "ID"), cmpopts.IgnoreFields(crush.Step{}, "Item")); d != "" {
+		got := slices.DeleteFunc(stored, func(r crush.Rule) bool { return r.Name != want.Name })
+		if d := cmp.Diff([]crush.Rule{want}, got, cmpopts.IgnoreFields(crush.Rule{}, "ID"), cmpopts.IgnoreFields(crush.Step{}, "Item")); d != "" {
 			t.Error(d)
 		}
 	}
 	s.refused(t, syscall.EPERM, ceph.Cmd("osd setcrushmap", "prior_version", 1).WithIn(s.monOK(t, ceph.Cmd("osd getcrushmap")).Out))
 	for _, r := range rules[1:] {
-		succeeds(t, c.RemoveRule(t.Context(), r.Name))
+		s.apply(t, 0, crush.RemoveRule(r.Name))
 	}
-	after, err := c.Dump(t.Context())
+	after, err := crush.Recent(t.Context(), ceph.Recently(s.c))
 	succeeds(t, err)
 	if d := cmp.Diff(before, after); d != "" {
 		t.Errorf("the map changed:\n%s", d)
@@ -75,13 +77,12 @@ func (s *suite) customRules(t *testing.T) {
 // poolSettings checks that settings read back as they were set, and can be cleared.
 func (s *suite) poolSettings(t *testing.T) {
 	const name = "contract-settings"
-	c := pool.New(s.c)
 	s.monOK(t, ceph.Cmd("osd pool create", "pool", ".contract"))
 	if s.poolDetail(t, ".contract").ID != 0 {
 		t.Error("a pool with a leading dot was created without confirmation")
 	}
-	succeeds(t, c.SetProfile(t.Context(), name, pool.Profile{"k": "2", "m": "1", "stripe_unit": "16384"}))
-	s.monOK(t, ceph.Cmd("osd pool create", "pool", name, "pool_type", "erasure", "erasure_code_profile", name, "pg_num", 2, "pg_num_max", 16))
+	s.apply(t, 0, pool.SetProfile(name, pool.Profile{"k": "2", "m": "1", "stripe_unit": "16384"}))
+	s.apply(t, 0, pool.Create(pool.Spec{Name: name, Type: "erasure", ECProfile: name, PGNum: 2, PGNumMax: 16}))
 	if d := s.poolDetail(t, name); d.StripeWidth != 32768 || d.MinSize != 2 || d.Options["pg_num_max"] != 16.0 {
 		t.Errorf("new pool: %+v", d)
 	}
@@ -91,31 +92,36 @@ func (s *suite) poolSettings(t *testing.T) {
 	} {
 		_, unset := s.poolDetail(t, name).Setting(key)
 		for _, want := range strings.Fields(value + " " + unset) {
-			succeeds(t, c.Set(t.Context(), name, key, want))
+			s.apply(t, 0, pool.Set(name, key, want))
 			if got, _ := s.poolDetail(t, name).Setting(key); got != want {
 				t.Errorf("%s is %q, want %q", key, got, want)
 			}
 		}
 	}
-	s.refused(t, syscall.EINVAL, ceph.Cmd("osd pool get", "pool", name, "var", "no_such_variable"))
-	s.refused(t, syscall.EINVAL, ceph.Cmd("osd pool set", "pool", name, "var", "pg_num_min", "val", "8"))
-	succeeds(t, c.Delete(t.Context(), name))
-	succeeds(t, c.RemoveProfile(t.Context(), name))
+	prints(t, syscall.EINVAL.Error())(ceph.Errno(pool.New(s.c).Probe(t.Context(), name, "no_such_variable")), nil)
+	s.apply(t, syscall.EINVAL, pool.Set(name, "pg_num_min", "8"))
+	s.apply(t, 0, pool.Delete(name))
+	s.apply(t, 0, pool.RemoveProfile(name))
 
-	s.monOK(t, ceph.Cmd("config-key set", "key", "contract-dump/a").WithIn([]byte(`{"a":1}`)))
-	s.read(t, ceph.ToMon, ceph.Cmd("config-key dump", "key", "contract-dump/")).is("", map[string]string{"contract-dump/a": `{"a":1}`})
-	s.monOK(t, ceph.Cmd("config-key rm", "key", "contract-dump/a"))
+	s.apply(t, 0, config.SetKey("contract-dump/a", []byte(`{"a":1}`)))
+	prints(t, `map[contract-dump/a:{"a":1}]`)(config.RecentKeys(t.Context(), ceph.Recently(s.c), "contract-dump/"))
+	s.apply(t, 0, config.RemoveKey("contract-dump/a"))
+}
+
+// useRBDPool creates a pool for the rest of the test.
+func (s *suite) useRBDPool(t *testing.T, name string) {
+	s.monOK(t, ceph.Cmd("osd pool create", "pool", name, "pg_num", 2, "pgp_num", 2, "pool_type", "replicated"))
+	s.apply(t, 0, pool.EnableApplication(name, "rbd", true))
+	t.Cleanup(func() { s.apply(t, 0, pool.Delete(name)) })
 }
 
 // rbd checks that what the rbd program creates is found without it, and can be destroyed.
 func (s *suite) rbd(t *testing.T) {
 	const name, data = "contract-rbd", "contract-rbd-data"
 	ctx, objects, runner := t.Context(), s.c.(ceph.Objects), s.c.(tool.Runner)
-	reader, client, pools := images.New(objects), rbd.New(s.c), pool.New(s.c)
+	reader, client := images.New(objects), rbd.New(s.c)
 	for _, p := range []string{name, data} {
-		succeeds(t, pools.Create(ctx, pool.Spec{Name: p, PGNum: 2}))
-		succeeds(t, pools.EnableApplication(ctx, p, "rbd"))
-		defer func() { succeeds(t, pools.Delete(ctx, p)) }()
+		s.useRBDPool(t, p)
 	}
 	at := images.Location{Pool: name, Namespace: "ns"}
 	for range 2 {

@@ -7,13 +7,14 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/mon"
 )
 
 func (s *suite) ciphers(t *testing.T) {
 	allow := func(list string) ceph.Command {
-		return ceph.Cmd("mon set", "name", "auth_allowed_ciphers", "value", list)
+		return mon.SetCiphers(mon.AllowedCiphers, list).Command
 	}
-	create := ceph.Cmd("auth get-or-create", "entity", "client.aes", "caps", []string{"mon", "allow r"}, "key_type", "aes")
+	create := auth.Create("client.aes", auth.Caps{"mon": "allow r"}, "aes").Command
 	s.refused(t, syscall.EINVAL, create)
 	s.refused(t, syscall.EINVAL, allow("rot13"))
 	s.monOK(t, allow("aes,aes256k"))
@@ -25,7 +26,7 @@ func (s *suite) ciphers(t *testing.T) {
 		t.Errorf("an aes key has %d characters", len(key))
 	}
 	s.monOK(t, allow("aes256k")) // Ceph does not protect client.aes
-	s.monOK(t, ceph.Cmd("auth rm", "entity", "client.aes"))
+	s.apply(t, 0, auth.Remove("client.aes"))
 }
 
 func (s *suite) pendingKeys(t *testing.T) {
@@ -38,10 +39,10 @@ func (s *suite) pendingKeys(t *testing.T) {
 		return list[slices.IndexFunc(list, func(e auth.Entity) bool { return e.Name == name })]
 	}
 	after := func(change ceph.Change) auth.Entity {
-		s.monOK(t, change.Command)
+		s.apply(t, 0, change)
 		return find(users.Export(t.Context()))
 	}
-	s.refused(t, syscall.ENOENT, auth.CreatePending(name).Command)
+	s.apply(t, syscall.ENOENT, auth.CreatePending(name))
 	old := after(auth.Create(name, auth.Caps{"mon": "allow r"}, "")).Key
 	after(auth.CreatePending(name))
 	if e := after(auth.ClearPending(name)); !e.Key.Equal(old) || !e.PendingKey.IsZero() {
@@ -59,5 +60,5 @@ func (s *suite) pendingKeys(t *testing.T) {
 			t.Error("commit-pending did not replace the key")
 		}
 	}
-	s.monOK(t, auth.Remove(name).Command)
+	s.apply(t, 0, auth.Remove(name))
 }

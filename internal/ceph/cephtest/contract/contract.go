@@ -26,6 +26,8 @@ import (
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
 )
 
 // Options describes the cluster under test.
@@ -236,8 +238,7 @@ func (s *suite) allClean(t *testing.T) bool {
 // clean removes what an earlier run left behind.
 func (s *suite) clean(t *testing.T) {
 	t.Helper()
-	s.monOK(t, ceph.Cmd("config set", "who", "mon", "name", "mon_allow_pool_delete", "value", "true"))
-	s.monOK(t, ceph.Cmd("osd blocklist clear"))
+	s.apply(t, 0, config.Set("mon", "mon_allow_pool_delete", "true", false))
 	s.monOK(t, ceph.Cmd("osd unset", "key", "noup"))
 	list, _ := s.read(t, ceph.ToMon, ceph.Cmd("osd dump")).at("osds").([]any)
 	for _, o := range list {
@@ -249,7 +250,7 @@ func (s *suite) clean(t *testing.T) {
 	}
 	for _, p := range s.read(t, ceph.ToMon, ceph.Cmd("osd pool ls")).strings("") {
 		if strings.HasPrefix(p, "contract") {
-			s.monOK(t, ceph.Cmd("osd pool rm", "pool", p, "pool2", p, "yes_i_really_really_mean_it", true))
+			s.apply(t, 0, pool.Delete(p))
 		}
 	}
 	s.eventually(t, "a mgr serves", func() bool {

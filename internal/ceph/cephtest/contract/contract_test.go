@@ -48,7 +48,7 @@ func TestCephtest(t *testing.T) {
 	}})
 
 	t.Run("every command has a case", func(t *testing.T) {
-		uses := FindUses(t, "../../../..", func(file string, n ast.Node) []string {
+		uses := FindUses(t, repository, func(file string, n ast.Node) []string {
 			return slices.Concat(cephCommands(n), radosgwAdminCommands(n), rbdCommands(file, n))
 		})
 		// These cover the commands whose names the product computes: the fake fails the test on any other.

@@ -10,8 +10,10 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/mgr"
 	"github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
 )
 
 func (s *suite) status(t *testing.T) {
@@ -31,7 +33,6 @@ func (s *suite) status(t *testing.T) {
 	d.has("stats.total_bytes", "stats.total_avail_bytes", "stats.total_used_bytes", "stats.total_used_raw_bytes",
 		"stats.total_used_raw_ratio", "stats_by_class", "pools.0.name", "pools.0.id", "pools.0.stats.stored", "pools.0.stats.objects",
 		"pools.0.stats.bytes_used", "pools.0.stats.percent_used", "pools.0.stats.max_avail")
-	s.read(t, ceph.ToMon, ceph.Cmd("time-sync-status")).has("timechecks.round_status")
 
 	s.monOK(t, ceph.Cmd("osd set", "key", "noscrub"))
 	s.eventually(t, "OSDMAP_FLAGS is raised", func() bool {
@@ -47,15 +48,15 @@ func (s *suite) status(t *testing.T) {
 	h.is("health.checks.OSDMAP_FLAGS.muted", true)
 	h.is("health.mutes.0.code", "OSDMAP_FLAGS")
 	h.is("health.mutes.0.sticky", false)
-	s.monOK(t, ceph.Cmd("health unmute", "code", "OSDMAP_FLAGS"))
+	s.apply(t, 0, status.UnmuteCode("OSDMAP_FLAGS"))
 	// A check that is not raised can only be muted with sticky.
 	s.refused(t, syscall.ENOENT, ceph.Cmd("health mute", "code", "BLUEFS_SPILLOVER"))
-	s.monOK(t, ceph.Cmd("health mute", "code", "BLUEFS_SPILLOVER", "sticky", true))
+	s.apply(t, 0, status.MuteCode("BLUEFS_SPILLOVER"))
 	h = s.read(t, ceph.ToMon, ceph.Cmd("health"))
 	h.is("mutes.0.code", "BLUEFS_SPILLOVER")
 	h.is("mutes.0.sticky", true)
-	s.monOK(t, ceph.Cmd("health unmute", "code", "BLUEFS_SPILLOVER"))
-	s.monOK(t, ceph.Cmd("health unmute", "code", "BLUEFS_SPILLOVER"))
+	s.apply(t, 0, status.UnmuteCode("BLUEFS_SPILLOVER"))
+	s.apply(t, 0, status.UnmuteCode("BLUEFS_SPILLOVER"))
 	s.monOK(t, ceph.Cmd("osd unset", "key", "noscrub"))
 	s.read(t, ceph.ToMgr, ceph.Cmd("crash ls-new")).is("", []string{})
 	if services, ok := s.read(t, ceph.ToMgr, ceph.Cmd("service dump")).at("services").(map[string]any); !ok || services["rgw"] != nil {
@@ -70,36 +71,20 @@ func (s *suite) mon(t *testing.T) {
 		"monmap.stretch_mode", "monmap.tiebreaker_mon", "monmap.removed_ranks", "monmap.mons.0.rank", "monmap.mons.0.name",
 		"monmap.mons.0.public_addrs.addrvec.0.type", "monmap.mons.0.public_addrs.addrvec.0.addr",
 		"monmap.mons.0.public_addrs.addrvec.0.nonce", "monmap.mons.0.priority", "monmap.mons.0.weight", "monmap.mons.0.crush_location")
-	name := q.strings("quorum_names")[0]
 	d := s.read(t, ceph.ToMon, ceph.Cmd("mon dump"))
 	d.has("epoch", "fsid", "mons.0.name", "quorum.0")
 	m := s.read(t, ceph.ToMon, ceph.Cmd("mon metadata"))
 	m.has("0.name", "0.hostname", "0.ceph_version", "0.ceph_version_short", "0.addrs")
-	all := q.strings("quorum_names")
-	s.refused(t, syscall.EBUSY, ceph.Cmd("mon ok-to-stop", "ids", all))
-	s.monOK(t, ceph.Cmd("mon ok-to-stop", "ids", []string{"contract-none"}))
-	s.monOK(t, ceph.Cmd("mon ok-to-rm", "id", "contract-none"))
-	if len(all) == 1 {
-		s.refused(t, syscall.EBUSY, ceph.Cmd("mon ok-to-rm", "id", name))
-		s.refused(t, syscall.EBUSY, ceph.Cmd("mon ok-to-add-offline"))
-		s.refused(t, syscall.EINVAL, ceph.Cmd("mon rm", "name", name))
+	if names := q.strings("quorum_names"); len(names) == 1 {
+		s.apply(t, syscall.EINVAL, mon.Remove(names[0]))
 	}
-	if n := len(all); n >= 3 {
-		s.monOK(t, ceph.Cmd("mon ok-to-stop", "ids", all[:n-n/2-1]))
-		s.refused(t, syscall.EBUSY, ceph.Cmd("mon ok-to-stop", "ids", all[:n-n/2]))
-		s.monOK(t, ceph.Cmd("mon ok-to-rm", "id", name))
-		s.monOK(t, ceph.Cmd("mon ok-to-add-offline"))
-	}
-	s.monOK(t, ceph.Cmd("mon rm", "name", "contract-none"))
-	s.refused(t, syscall.ENOENT, ceph.Cmd("mon set-rank", "name", "contract-none", "rank", 0))
-	s.refused(t, syscall.ENOENT, ceph.Cmd("mon set-addrs", "name", "contract-none", "addrs", "[v2:127.0.0.9:3300/0]"))
+	s.apply(t, 0, mon.Remove("contract-none"))
 	s.refused(t, syscall.ENOENT, ceph.Cmd("mon set_location", "name", "contract-none", "args", []string{"datacenter=a"}))
 	s.refused(t, syscall.EINVAL, ceph.Cmd("mon set election_strategy", "strategy", "contract-none"))
-	s.monOK(t, ceph.Cmd("mon set election_strategy", "strategy", "connectivity"))
+	s.apply(t, 0, mon.ElectByConnectivity())
 	s.read(t, ceph.ToMon, ceph.Cmd("mon dump")).is("election_strategy", 3)
 	s.monOK(t, ceph.Cmd("mon set election_strategy", "strategy", "classic"))
 	s.read(t, ceph.ToMon, ceph.Cmd("mon dump")).is("election_strategy", 1)
-	s.monOK(t, ceph.Cmd("mon enable-msgr2"))
 }
 
 func (s *suite) mgr(t *testing.T) {
@@ -109,18 +94,15 @@ func (s *suite) mgr(t *testing.T) {
 	d := s.read(t, ceph.ToMon, ceph.Cmd("mgr dump"))
 	d.is("active_name", st.at("active_name"))
 	d.has("epoch", "active_gid", "active_addrs.addrvec.0.addr", "available", "standbys", "modules", "services", "always_on_modules")
-	s.read(t, ceph.ToMon, ceph.Cmd("mgr services"))
-	s.read(t, ceph.ToMon, ceph.Cmd("mgr metadata")).has("0.name", "0.hostname", "0.ceph_version", "0.ceph_version_short")
 	l := s.read(t, ceph.ToMon, ceph.Cmd("mgr module ls"))
 	l.has("always_on_modules.0", "enabled_modules", "disabled_modules.0.name", "disabled_modules.0.can_run", "disabled_modules.0.error_string")
 	if !slices.Contains(l.strings("always_on_modules"), "balancer") {
 		t.Error("the balancer is not always on")
 	}
-	s.refused(t, syscall.ENOENT, ceph.Cmd("mgr module enable", "module", "contract_none"))
-	s.monOK(t, ceph.Cmd("mgr module enable", "module", "balancer"))
-	s.refused(t, syscall.EPERM, ceph.Cmd("mgr module disable", "module", "balancer"))
-	s.monOK(t, ceph.Cmd("mgr module disable", "module", "contract_none"))
-	s.monOK(t, ceph.Cmd("mgr fail", "who", "contract-none"))
+	s.apply(t, syscall.ENOENT, mgr.EnableModule("contract_none", false))
+	s.apply(t, 0, mgr.EnableModule("balancer", false))
+	s.apply(t, syscall.EPERM, mgr.DisableModule("balancer"))
+	s.apply(t, 0, mgr.DisableModule("contract_none"))
 	s.read(t, ceph.ToMgr, ceph.Cmd("osd pool autoscale-status"))
 }
 
@@ -128,24 +110,20 @@ func (s *suite) dashboard(t *testing.T) {
 	const name = "contract"
 	ctx, m, first, second := t.Context(), mgr.New(s.c), ceph.NewSecret("first"), ceph.NewSecret("second")
 	show := func() error { _, err := m.DashboardUser(ctx, name); return err }
-	fails := func(errno syscall.Errno, err error) {
-		t.Helper()
-		prints(t, errno.Error())(ceph.Errno(err), nil)
-	}
-	fails(syscall.EOPNOTSUPP, show())
+	prints(t, syscall.EOPNOTSUPP.Error())(ceph.Errno(show()), nil)
 	s.apply(t, 0, mgr.EnableModule("dashboard", false))
 	s.eventually(t, "the dashboard answers", func() bool { return ceph.NotFound(show()) })
-	fails(syscall.ENOENT, m.SetDashboardPassword(ctx, name, first))
-	succeeds(t, m.CreateDashboardUser(ctx, name, "administrator", first))
+	s.apply(t, syscall.ENOENT, mgr.SetDashboardPassword(name, first))
+	s.apply(t, 0, mgr.CreateDashboardUser(name, "administrator", first))
 	hasPassword := func(password ceph.Secret) {
 		t.Helper()
 		u, err := m.DashboardUser(ctx, name)
 		prints(t, "[administrator]")(u.Roles, err)
 		succeeds(t, bcrypt.CompareHashAndPassword([]byte(u.Hash.Reveal()), []byte(password.Reveal())))
 	}
-	succeeds(t, m.CreateDashboardUser(ctx, name, "administrator", second))
+	s.apply(t, 0, mgr.CreateDashboardUser(name, "administrator", second))
 	hasPassword(first)
-	succeeds(t, m.SetDashboardPassword(ctx, name, second))
+	s.apply(t, 0, mgr.SetDashboardPassword(name, second))
 	hasPassword(second)
 	prints(t, "false")(m.HasDashboardCertificate(ctx))
 	s.apply(t, 0, mgr.CreateDashboardCertificate())
@@ -168,20 +146,19 @@ func (s *suite) tell(t *testing.T) {
 	}
 	key, err := auth.New(s.c).GetKey(ctx, "osd.0")
 	succeeds(t, err)
-	store := ceph.Cmd("rotate-stored-key").WithIn([]byte(key.Reveal()))
-	s.send(t, "osd.0", 0, store)
-	s.send(t, "osd.77", syscall.ENOENT, store)
+	s.apply(t, 0, auth.StoreKey("osd.0", key))
+	s.apply(t, syscall.ENOENT, auth.StoreKey("osd.77", key))
 }
 
 func (s *suite) config(t *testing.T) {
 	set := func(who, name, value string) ceph.Command {
-		return ceph.Cmd("config set", "who", who, "name", name, "value", value)
+		return config.Set(who, name, value, false).Command
 	}
 	s.refused(t, syscall.EINVAL, set("global", "contract_no_such_option", "1"))
 	s.refused(t, syscall.EINVAL, set("global", "fsid", "1"))
 	s.refused(t, syscall.EINVAL, set("contract", "debug_osd", "1"))
 	s.refused(t, syscall.EINVAL, set("osd", "osd_memory_target", "939524095"))
-	s.monOK(t, set("osd", "osd_memory_target", "939524096"))
+	s.apply(t, 0, config.SetSecret("osd", "osd_memory_target", ceph.NewSecret("939524096")))
 	s.monOK(t, set("osd/class:hdd", "osd max backfills", "2"))
 	d := s.read(t, ceph.ToMon, ceph.Cmd("config dump"))
 	m := d.must("", "name", "osd_memory_target")
@@ -192,14 +169,9 @@ func (s *suite) config(t *testing.T) {
 	b := d.must("", "name", "osd_max_backfills")
 	b.is("section", "osd")
 	b.is("mask", "class:hdd")
-	get := ceph.Cmd("config get", "who", "osd.0", "key", "osd_memory_target")
-	get.Plain = true
-	if got := strings.TrimSpace(string(s.monOK(t, get).Out)); got != "939524096" {
-		t.Errorf("config get: %q", got)
-	}
-	s.monOK(t, ceph.Cmd("config rm", "who", "osd", "name", "osd_memory_target"))
-	s.monOK(t, ceph.Cmd("config rm", "who", "osd", "name", "osd_memory_target"))
-	s.monOK(t, ceph.Cmd("config rm", "who", "osd/class:hdd", "name", "osd_max_backfills"))
+	s.apply(t, 0, config.Remove("osd", "osd_memory_target"))
+	s.apply(t, 0, config.Remove("osd", "osd_memory_target"))
+	s.apply(t, 0, config.Remove("osd/class:hdd", "osd_max_backfills"))
 	d = s.read(t, ceph.ToMon, ceph.Cmd("config dump"))
 	if _, ok := d.find("", "name", "osd_memory_target"); ok {
 		t.Error("osd_memory_target is still set")
@@ -207,33 +179,20 @@ func (s *suite) config(t *testing.T) {
 	if _, ok := d.find("", "mask", "class:hdd"); ok {
 		t.Error("osd_max_backfills is still set")
 	}
-	conf := ceph.Cmd("config assimilate-conf").WithIn([]byte("[global]\nosd_pool_default_flag_nodelete = false\nfsid = x\n[osd]\nosd_max_scrubs = 2\n"))
-	conf.Plain = true
-	rest := string(s.monOK(t, conf).Out)
-	if !strings.Contains(rest, "fsid = x") || strings.Contains(rest, "osd_max_scrubs") {
-		t.Errorf("assimilate-conf gave back %q", rest)
-	}
-	d = s.read(t, ceph.ToMon, ceph.Cmd("config dump"))
-	d.must("", "name", "osd_max_scrubs").is("value", "2")
-	s.monOK(t, ceph.Cmd("config rm", "who", "osd", "name", "osd_max_scrubs"))
-	s.monOK(t, ceph.Cmd("config rm", "who", "global", "name", "osd_pool_default_flag_nodelete"))
 
 	key := "contract/key"
 	s.refused(t, syscall.ENOENT, ceph.Cmd("config-key exists", "key", key))
 	s.refused(t, syscall.ENOENT, ceph.Cmd("config-key get", "key", key))
-	s.monOK(t, ceph.Cmd("config-key set", "key", key).WithIn([]byte("value\nof two lines")))
+	s.apply(t, 0, config.SetKey(key, []byte("value\nof two lines")))
 	s.monOK(t, ceph.Cmd("config-key exists", "key", key))
-	plain := ceph.Cmd("config-key get", "key", key)
-	plain.Plain = true
-	if got := string(s.monOK(t, plain).Out); got != "value\nof two lines" {
-		t.Errorf("config-key get: %q", got)
-	}
+	value, err := config.New(s.c).GetKey(t.Context(), key)
+	prints(t, "value\nof two lines")(value.Reveal(), err)
 	if keys := s.read(t, ceph.ToMon, ceph.Cmd("config-key ls")).strings(""); !slices.Contains(keys, key) {
 		t.Errorf("config-key ls does not list it: %v", keys)
 	}
-	s.refused(t, syscall.EFBIG, ceph.Cmd("config-key set", "key", key).WithIn([]byte(strings.Repeat("x", 65537))))
-	s.monOK(t, ceph.Cmd("config-key rm", "key", key))
-	s.monOK(t, ceph.Cmd("config-key rm", "key", key))
+	s.apply(t, syscall.EFBIG, config.SetKey(key, []byte(strings.Repeat("x", 65537))))
+	s.apply(t, 0, config.RemoveKey(key))
+	s.apply(t, 0, config.RemoveKey(key))
 }
 
 func (s *suite) auth(t *testing.T) {
@@ -242,9 +201,9 @@ func (s *suite) auth(t *testing.T) {
 	s.refused(t, syscall.ENOENT, ceph.Cmd("auth get", "entity", e))
 	s.refused(t, syscall.ENOENT, ceph.Cmd("auth get-key", "entity", e))
 	s.refused(t, syscall.ENOENT, ceph.Cmd("auth caps", "entity", e, "caps", caps))
-	s.refused(t, syscall.ENOENT, ceph.Cmd("auth rotate", "entity", e))
-	s.monOK(t, ceph.Cmd("auth rm", "entity", e))
-	s.refused(t, syscall.EINVAL, ceph.Cmd("auth get-or-create", "entity", e, "caps", []string{"mon", "nonsense caps"}))
+	s.apply(t, syscall.ENOENT, auth.Rotate(e, ""))
+	s.apply(t, 0, auth.Remove(e))
+	s.apply(t, syscall.EINVAL, auth.Create(e, auth.Caps{"mon": "nonsense caps"}, ""))
 	s.refused(t, syscall.EINVAL, ceph.Cmd("auth get-or-create", "entity", e, "caps", []string{"mon"}))
 	made := s.read(t, ceph.ToMon, ceph.Cmd("auth get-or-create", "entity", e, "caps", caps))
 	made.is("0.entity", e)
@@ -255,10 +214,10 @@ func (s *suite) auth(t *testing.T) {
 	}
 	again := s.read(t, ceph.ToMon, ceph.Cmd("auth get-or-create", "entity", e, "caps", caps))
 	again.is("0.key", key)
-	s.refused(t, syscall.EINVAL, ceph.Cmd("auth get-or-create", "entity", e, "caps", []string{"mon", "allow rw"}))
+	s.apply(t, syscall.EINVAL, auth.Create(e, auth.Caps{"mon": "allow rw"}, ""))
 	s.read(t, ceph.ToMon, ceph.Cmd("auth get-key", "entity", e)).is("key", key)
-	s.monOK(t, ceph.Cmd("auth caps", "entity", e, "caps", []string{"mon", "allow rw"}))
-	s.refused(t, syscall.EINVAL, ceph.Cmd("auth caps", "entity", e, "caps", []string{"mon", "nonsense caps"}))
+	s.apply(t, 0, auth.SetCaps(e, auth.Caps{"mon": "allow rw"}))
+	s.apply(t, syscall.EINVAL, auth.SetCaps(e, auth.Caps{"mon": "nonsense caps"}))
 	got := s.read(t, ceph.ToMon, ceph.Cmd("auth get", "entity", e))
 	got.is("0.caps", map[string]string{"mon": "allow rw"})
 	got.is("0.key", key)
@@ -267,25 +226,18 @@ func (s *suite) auth(t *testing.T) {
 	if _, ok := l.find("auth_dump", "entity", "client.bootstrap-osd"); !ok {
 		t.Error("client.bootstrap-osd does not exist")
 	}
-	rotated := s.read(t, ceph.ToMon, ceph.Cmd("auth rotate", "entity", e))
+	rotated := s.read(t, ceph.ToMon, auth.Rotate(e, "").Command)
 	if rotated.at("0.key") == any(key) {
 		t.Error("auth rotate kept the key")
 	}
-	s.monOK(t, ceph.Cmd("auth rm", "entity", e))
 
-	ring := []byte("[" + e + "]\n\tkey = " + key + "\n")
-	add := ceph.Cmd("auth add", "entity", e, "caps", caps)
-	s.monOK(t, add.WithIn(ring))
-	s.monOK(t, add.WithIn(ring))
 	newKey, _ := rotated.at("0.key").(string)
-	s.refused(t, syscall.EEXIST, add.WithIn([]byte("["+e+"]\n\tkey = "+newKey+"\n")))
-	s.read(t, ceph.ToMon, ceph.Cmd("auth get", "entity", e)).is("0.key", key)
-	s.monOK(t, ceph.Cmd("auth import").WithIn([]byte("["+e+"]\n\tkey = "+newKey+"\n\tcaps mon = \"allow r\"\n")))
+	s.apply(t, 0, auth.Import(ceph.NewSecret("["+e+"]\n\tkey = "+newKey+"\n\tcaps mon = \"allow r\"\n")))
 	imported := s.read(t, ceph.ToMon, ceph.Cmd("auth get", "entity", e))
 	imported.is("0.key", newKey)
 	imported.is("0.caps", map[string]string{"mon": "allow r"})
 	s.refused(t, syscall.EINVAL, ceph.Cmd("auth import"))
-	s.monOK(t, ceph.Cmd("auth rm", "entity", e))
+	s.apply(t, 0, auth.Remove(e))
 }
 
 // monRemove takes the last of three mons out of the map; its daemon ends.
@@ -296,7 +248,7 @@ func (s *suite) monRemove(t *testing.T) {
 	}
 	last := all[len(all)-1]
 	for range 2 {
-		s.monOK(t, ceph.Cmd("mon rm", "name", last))
+		s.apply(t, 0, mon.Remove(last))
 	}
 	d := s.read(t, ceph.ToMon, ceph.Cmd("mon dump"))
 	if _, ok := d.find("mons", "name", last); ok {
@@ -306,5 +258,4 @@ func (s *suite) monRemove(t *testing.T) {
 	s.eventually(t, "the rest is in quorum", func() bool {
 		return len(s.read(t, ceph.ToMon, ceph.Cmd("quorum_status")).strings("quorum_names")) == len(all)-1
 	})
-	s.refused(t, syscall.EBUSY, ceph.Cmd("mon ok-to-stop", "ids", all[:1]))
 }

@@ -10,9 +10,11 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 	"github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
 )
 
 // prints returns a function that checks the printed result of a query.
@@ -35,7 +37,7 @@ func (s *suite) usePools(t *testing.T, names ...string) {
 	for _, name := range names {
 		s.monOK(t, ceph.Cmd("osd pool create", "pool", name, "pg_num", 1, "pg_num_min", 1, "yes_i_really_mean_it", true))
 		t.Cleanup(func() {
-			s.monOK(t, ceph.Cmd("osd pool rm", "pool", name, "pool2", name, "yes_i_really_really_mean_it", true))
+			s.apply(t, 0, pool.Delete(name))
 		})
 	}
 }
@@ -80,7 +82,7 @@ func (s *suite) nfs(t *testing.T) {
 	s.apply(t, syscall.ENOENT, missing.Apply())
 	prints(t, fmt.Sprint([]ganesha.Export{e}))(g.Exports(ctx, s.c))
 	prints(t, fmt.Sprint([]ganesha.Export{{ID: e.ID, Cluster: g, Pseudo: "/p", Path: "/", FSAL: ganesha.FSAL{Filesystem: mdsFS}}}))(ganesha.StoredExports(ctx, objects))
-	s.read(t, ceph.ToMgr, ceph.Query("nfs export ls", "cluster_id", string(g))).is("", []string{"/p"})
+	prints(t, "[/p]")(g.PseudoPaths(ctx, s.c))
 	s.apply(t, 0, e.Remove(), e.Remove())
 	prints(t, "[]")(ganesha.StoredExports(ctx, objects))
 }
@@ -122,7 +124,7 @@ func (s *suite) fsPeers(t *testing.T) {
 		f, err := fs.New(s.c).Get(ctx, target)
 		return err == nil && f.MDSMap.Serving()
 	})
-	user, err := auth.New(s.c).GetOrCreate(ctx, "client."+target, auth.Caps{"mon": "allow r", "mds": "allow rwps", "osd": "allow rw"})
+	user, err := cephtest.NewUser(ctx, s.c, "client."+target, auth.Caps{"mon": "allow r", "mds": "allow rwps", "osd": "allow rw"})
 	succeeds(t, err)
 	fsid := fmt.Sprint(s.read(t, ceph.ToMon, ceph.Query("fsid")).at("fsid"))
 	token := fs.Token{FSID: fsid, Filesystem: target, User: user.Name, Key: user.Key, MonHost: cmp.Or(s.o.MonHost, "127.0.0.1")}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
 )
 
 const mdsFS = "contractfs"
@@ -54,7 +55,7 @@ func (s *suite) mds(t *testing.T) {
 	t.Run("schedules", s.fsSchedules)
 	s.apply(t, 0, fs.Fail(mdsFS), fs.Remove(mdsFS))
 	for _, name := range names {
-		s.monOK(t, ceph.Cmd("osd pool rm", "pool", name, "pool2", name, "yes_i_really_really_mean_it", true))
+		s.apply(t, 0, pool.Delete(name))
 	}
 }
 
@@ -135,16 +136,16 @@ func (s *suite) contents(t *testing.T) {
 // retained deletes a subvolume and keeps its snapshot, as CSI and the plugin do.
 func (s *suite) retained(t *testing.T, g fs.Group) {
 	at := []any{"vol_name", g.FS, "group_name", g.Name, "sub_name", "r"}
-	info, remove := ceph.Query("fs subvolume info", at...), g.RemoveSubvolume("r")
-	remove.Command.Args["retain_snapshots"] = true
-	s.read(t, ceph.ToMgr, ceph.Query("fs subvolumegroup ls", "vol_name", g.FS)).is("", []map[string]string{{"name": g.Name}})
+	remove := g.RemoveKeepingSnapshots("r")
+	prints(t, "["+g.Name+"]")(fs.Groups(t.Context(), s.c, g.FS))
 	s.mgrOK(t, ceph.Cmd("fs subvolume create", at...))
 	s.mgrOK(t, ceph.Cmd("fs subvolume snapshot create", append(at, "snap_name", "s")...))
-	s.read(t, ceph.ToMgr, info).is("state", "complete")
+	prints(t, "complete")(g.SubvolumeState(t.Context(), s.c, "r"))
 	s.apply(t, 0, remove, remove)
-	s.read(t, ceph.ToMgr, info).is("state", "snapshot-retained")
+	prints(t, "snapshot-retained")(g.SubvolumeState(t.Context(), s.c, "r"))
 	prints(t, "[r]")(g.Subvolumes(t.Context(), s.c))
 	prints(t, "[s]")(g.Snapshots(t.Context(), s.c, "r"))
 	s.apply(t, 0, g.RemoveSnapshot("r", "s"))
-	s.send(t, ceph.ToMgr, syscall.ENOENT, info)
+	_, err := g.SubvolumeState(t.Context(), s.c, "r")
+	prints(t, syscall.ENOENT.Error())(ceph.Errno(err), nil)
 }

@@ -15,7 +15,7 @@ func (s *suite) nvmeof(t *testing.T) {
 	after := func(want string, changes ...ceph.Change) {
 		t.Helper()
 		for _, change := range changes {
-			s.monOK(t, change.Command)
+			s.apply(t, 0, change)
 		}
 		m, err := g.Show(t.Context(), s.c)
 		if got := m.State("a") + "," + m.State("b"); err != nil || got != want || len(m.Gateways) > 0 && !strings.Contains(m.Gateways[0].Paths, "STANDBY") {
@@ -28,10 +28,10 @@ func (s *suite) nvmeof(t *testing.T) {
 	after("CREATED,CREATED", g.Register("b"))
 	after(",", g.Deregister("a"), g.Deregister("b"))
 	for i := range nvmegw.MaxGateways {
-		s.monOK(t, g.Register(fmt.Sprint("g", i)).Command)
+		s.apply(t, 0, g.Register(fmt.Sprint("g", i)))
 	}
-	s.refused(t, syscall.EINVAL, g.Register("a").Command)
+	s.apply(t, syscall.EINVAL, g.Register("a"))
 	for i := range nvmegw.MaxGateways {
-		s.monOK(t, g.Deregister(fmt.Sprint("g", i)).Command)
+		s.apply(t, 0, g.Deregister(fmt.Sprint("g", i)))
 	}
 }

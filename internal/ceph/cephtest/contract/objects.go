@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
 )
 
 // objects: single RADOS objects, their omap and their namespaces.
@@ -17,11 +18,11 @@ func (s *suite) objects(t *testing.T) {
 	if !ok {
 		t.Fatalf("%T does not give access to objects", s.c)
 	}
-	ctx, pool := context.Background(), "contract-objects"
-	s.monOK(t, ceph.Cmd("osd pool create", "pool", pool, "pool_type", "replicated", "pg_num", 8))
-	defer s.monOK(t, ceph.Cmd("osd pool rm", "pool", pool, "pool2", pool, "yes_i_really_really_mean_it", true))
-	at := ceph.Object{Pool: pool, Name: "x"}
-	inside := ceph.Object{Pool: pool, Namespace: "ns", Name: "x"}
+	ctx, poolName := context.Background(), "contract-objects"
+	s.monOK(t, ceph.Cmd("osd pool create", "pool", poolName, "pool_type", "replicated", "pg_num", 8))
+	defer s.apply(t, 0, pool.Delete(poolName))
+	at := ceph.Object{Pool: poolName, Name: "x"}
+	inside := ceph.Object{Pool: poolName, Namespace: "ns", Name: "x"}
 	nowhere := ceph.Object{Pool: "contract-no-such-pool", Name: "x"}
 
 	absent := func(what string, err error) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
-	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/rbd"
 )
 
@@ -17,11 +16,10 @@ import (
 // second cluster, and is left to the lab.
 func (s *suite) rbdMirror(t *testing.T) {
 	const name = "contract-rbd-mirror"
-	ctx, objects, pools := t.Context(), s.c.(ceph.Objects), pool.New(s.c)
+	ctx, objects := t.Context(), s.c.(ceph.Objects)
 	top, nested := images.Location{Pool: name}, images.Location{Pool: name, Namespace: "ns"}
-	succeeds(t, pools.Create(ctx, pool.Spec{Name: name, PGNum: 2}))
-	defer func() { succeeds(t, pools.Delete(ctx, name)) }()
-	succeeds(t, errors.Join(pools.EnableApplication(ctx, name, "rbd"), rbd.New(s.c).InitPool(ctx, name), rbd.New(s.c).CreateNamespace(ctx, nested)))
+	s.useRBDPool(t, name)
+	succeeds(t, errors.Join(rbd.New(s.c).InitPool(ctx, name), rbd.New(s.c).CreateNamespace(ctx, nested)))
 	site, err := rbd.RecentSite(ctx, ceph.Recently(s.c))
 	if id := s.poolDetail(t, name).ID; err != nil || site.FSID == "" || site.Name != site.FSID || site.Pools[name] != id {
 		t.Fatalf("site: %+v, %v", site, err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 )
 
@@ -38,7 +39,7 @@ func TestReal(t *testing.T) {
 	defer p.Close()
 	c := p.Cluster("contract", conn.Config{MonHost: host, User: "client.admin", Key: ceph.NewSecret(key)})
 	startMDS := func(t *testing.T, name, filesystem string) {
-		user, err := auth.New(c).GetOrCreate(t.Context(), "mds."+name, auth.Caps{"mon": "allow profile mds", "mds": "allow", "osd": "allow *"})
+		user, err := cephtest.NewUser(t.Context(), c, "mds."+name, auth.Caps{"mon": "allow profile mds", "mds": "allow", "osd": "allow *"})
 		succeeds(t, err)
 		dir := t.TempDir()
 		succeeds(t, os.WriteFile(dir+"/keyring", []byte(user.Keyring().Reveal()), 0o600))

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
 )
 
 const zeroUUID = "00000000-0000-0000-0000-000000000000"
@@ -77,7 +79,7 @@ func (s *suite) replace(t *testing.T) {
 	one := ceph.IDStrings([]int{id})
 	s.monOK(t, ceph.Cmd("osd pool create", "pool", "contract-r", "pg_num", 16, "pgp_num", 16, "pool_type", "replicated",
 		"size", 3, "autoscale_mode", "off"))
-	s.monOK(t, ceph.Cmd("osd pool application enable", "pool", "contract-r", "app", "rbd"))
+	s.apply(t, 0, pool.EnableApplication("contract-r", "rbd", false))
 	s.eventually(t, "all PGs are clean", func() bool { return s.allClean(t) })
 	safe := func() tree {
 		cmd := ceph.Cmd("osd safe-to-destroy", "ids", one)
@@ -97,20 +99,20 @@ func (s *suite) replace(t *testing.T) {
 	stop.is("ok_to_stop", true)
 	stop.is("osds", []int{id})
 	stop.has("ok_become_degraded.0")
-	s.send(t, ceph.ToMgr, syscall.EBUSY, ceph.Cmd("osd destroy", "id", id))
-	s.send(t, ceph.ToMgr, syscall.EBUSY, ceph.Cmd("osd purge", "id", id))
+	s.apply(t, syscall.EBUSY, osd.Destroy(id))
+	s.apply(t, syscall.EBUSY, osd.Purge(id))
 	before := s.read(t, ceph.ToMon, ceph.Cmd("osd tree")).must("nodes", "id", id)
 
-	s.monOK(t, ceph.Cmd("osd out", "ids", one))
+	s.apply(t, 0, osd.Out(id))
 	s.eventually(t, "the OSD is drained", func() bool { return len(safe().strings("safe_to_destroy")) == 1 })
-	s.send(t, ceph.ToMgr, syscall.EBUSY, ceph.Cmd("osd destroy", "id", id)) // still up
+	s.apply(t, syscall.EBUSY, osd.Destroy(id)) // still up
 	s.monOK(t, ceph.Cmd("osd set", "key", "noup"))
-	s.monOK(t, ceph.Cmd("osd down", "ids", one))
-	s.monOK(t, ceph.Cmd("osd down", "ids", one))
+	s.apply(t, 0, osd.Down(id))
+	s.apply(t, 0, osd.Down(id))
 	s.read(t, ceph.ToMon, ceph.Cmd("osd tree", "states", []string{"down"})).must("nodes", "id", id).is("status", "down")
 	s.eventually(t, "the OSD is safe to destroy while down", func() bool { return len(safe().strings("safe_to_destroy")) == 1 })
 	for range 2 {
-		s.mgrOK(t, ceph.Cmd("osd destroy", "id", id))
+		s.apply(t, 0, osd.Destroy(id))
 	}
 	o := s.read(t, ceph.ToMon, ceph.Cmd("osd dump")).must("osds", "osd", id)
 	o.is("uuid", zeroUUID)
@@ -137,12 +139,12 @@ func (s *suite) replace(t *testing.T) {
 	n.is("crush_weight", before.at("crush_weight"))
 	n.is("status", "down")
 	s.monOK(t, ceph.Cmd("osd unset", "key", "noup"))
-	s.mgrOK(t, ceph.Cmd("osd purge", "id", id, "yes_i_really_mean_it", true))
+	s.apply(t, 0, osd.PurgeUnchecked(id))
 	if _, ok := s.read(t, ceph.ToMon, ceph.Cmd("osd dump")).find("osds", "osd", id); ok {
 		t.Errorf("osd.%d is still in the map", id)
 	}
 	if _, ok := s.read(t, ceph.ToMon, ceph.Cmd("osd tree")).find("nodes", "id", id); ok {
 		t.Errorf("osd.%d is still in the CRUSH map", id)
 	}
-	s.monOK(t, ceph.Cmd("osd pool rm", "pool", "contract-r", "pool2", "contract-r", "yes_i_really_really_mean_it", true))
+	s.apply(t, 0, pool.Delete("contract-r"))
 }

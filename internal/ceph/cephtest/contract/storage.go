@@ -1,7 +1,6 @@
 package contract
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"syscall"
@@ -10,7 +9,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
 )
 
 // osds returns the ids of the cluster's OSDs that are up.
@@ -29,6 +30,14 @@ func (s *suite) osds(t *testing.T) []int {
 		t.Fatalf("the contract needs four OSDs that are up, not %v", ids)
 	}
 	return ids
+}
+
+// location returns the CRUSH buckets above an OSD, by type.
+func (s *suite) location(t *testing.T, id int) map[string]string {
+	t.Helper()
+	tree, err := osd.New(s.c).Tree(t.Context())
+	succeeds(t, err)
+	return tree.Location(id)
 }
 
 func (s *suite) osd(t *testing.T) {
@@ -56,9 +65,6 @@ func (s *suite) osd(t *testing.T) {
 		"0.device_ids", "0.osd_objectstore", "0.rotational", "0.bluestore_bdev_size", "0.bluefs_dedicated_db")
 	s.read(t, ceph.ToMon, ceph.Cmd("osd metadata", "id", ids[0])).is("id", ids[0])
 	s.refused(t, syscall.ENOENT, ceph.Cmd("osd metadata", "id", 77))
-	f := s.read(t, ceph.ToMon, ceph.Cmd("osd find", "id", ids[0]))
-	f.has("osd_fsid", "host", "crush_location.host", "crush_location.root", "addrs")
-	s.refused(t, syscall.ENOENT, ceph.Cmd("osd find", "id", 77))
 	df := s.read(t, ceph.ToMgr, ceph.Cmd("osd df", "output_method", "plain"))
 	df.has("nodes.0.id", "nodes.0.kb", "nodes.0.kb_used", "nodes.0.kb_used_data", "nodes.0.kb_avail", "nodes.0.utilization",
 		"nodes.0.pgs", "nodes.0.crush_weight", "nodes.0.reweight", "nodes.0.device_class", "nodes.0.status", "summary.total_kb",
@@ -68,26 +74,23 @@ func (s *suite) osd(t *testing.T) {
 		s.monOK(t, ceph.Cmd(verb, "ids", []string{"77"}))
 		s.refused(t, syscall.EINVAL, ceph.Cmd(verb, "ids", []string{"contract"}))
 	}
-	s.mgrOK(t, ceph.Cmd("osd destroy", "id", 77, "yes_i_really_mean_it", true))
-	s.mgrOK(t, ceph.Cmd("osd destroy", "id", 77))
-	s.mgrOK(t, ceph.Cmd("osd purge", "id", 77))
-	s.mgrOK(t, ceph.Cmd("osd purge", "id", 77, "yes_i_really_mean_it", true))
-	s.send(t, ceph.ToMgr, syscall.EBUSY, ceph.Cmd("osd destroy", "id", ids[0], "yes_i_really_mean_it", true))
-	s.refused(t, syscall.ENOENT, ceph.Cmd("osd reweight", "id", 77, "weight", ceph.Float(1)))
-	s.refused(t, syscall.ENOENT, ceph.Cmd("osd primary-affinity", "id", 77, "weight", ceph.Float(1)))
-	s.refused(t, syscall.EBUSY, ceph.Cmd("osd lost", "id", ids[0], "yes_i_really_mean_it", true))
-	s.refused(t, syscall.ENOENT, ceph.Cmd("osd lost", "id", 77, "yes_i_really_mean_it", true))
+	s.apply(t, 0, osd.DestroyUnchecked(77))
+	s.apply(t, 0, osd.Destroy(77))
+	s.apply(t, 0, osd.Purge(77))
+	s.apply(t, 0, osd.PurgeUnchecked(77))
+	s.apply(t, syscall.EBUSY, osd.DestroyUnchecked(ids[0]))
+	s.apply(t, syscall.ENOENT, osd.Reweight(77, 1))
+	s.apply(t, syscall.ENOENT, osd.PrimaryAffinity(77, 1))
 	s.refused(t, syscall.EBUSY, ceph.Cmd("osd purge-new", "id", ids[0], "yes_i_really_mean_it", true))
 	s.monOK(t, ceph.Cmd("osd purge-new", "id", 77, "yes_i_really_mean_it", true))
 
-	s.monOK(t, ceph.Cmd("osd primary-affinity", "id", ids[0], "weight", ceph.Float(0.5)))
+	s.apply(t, 0, osd.PrimaryAffinity(ids[0], 0.5))
 	s.read(t, ceph.ToMon, ceph.Cmd("osd dump")).must("osds", "osd", ids[0]).is("primary_affinity", 0.5)
-	s.monOK(t, ceph.Cmd("osd primary-affinity", "id", ids[0], "weight", ceph.Float(1)))
+	s.apply(t, 0, osd.PrimaryAffinity(ids[0], 1))
 
 	s.flags(t, ids)
 	s.outAndIn(t, ids[0])
 	s.ratios(t)
-	s.blocklist(t)
 }
 
 func (s *suite) flags(t *testing.T, ids []int) {
@@ -105,22 +108,22 @@ func (s *suite) flags(t *testing.T, ids []int) {
 	s.monOK(t, ceph.Cmd("osd unset", "key", "pause"))
 	s.refused(t, syscall.EINVAL, ceph.Cmd("osd set", "key", "contract"))
 
-	host, _ := s.read(t, ceph.ToMon, ceph.Cmd("osd find", "id", ids[0])).at("crush_location.host").(string)
+	host := s.location(t, ids[0])["host"]
 	who := []string{host, "osd.0"}
-	s.monOK(t, ceph.Cmd("osd set-group", "flags", "noout", "who", who))
-	s.monOK(t, ceph.Cmd("osd set-group", "flags", "noout", "who", who))
+	s.apply(t, 0, osd.SetGroup("noout", who...))
+	s.apply(t, 0, osd.SetGroup("noout", who...))
 	d := s.read(t, ceph.ToMon, ceph.Cmd("osd dump"))
 	d.is("crush_node_flags", map[string][]string{host: {"noout"}})
 	d.is("osds.0.state", []string{"exists", "noout", "up"})
-	s.refused(t, syscall.EINVAL, ceph.Cmd("osd set-group", "flags", "contract", "who", who))
+	s.apply(t, syscall.EINVAL, osd.SetGroup("contract", who...))
 	s.refused(t, syscall.EINVAL, ceph.Cmd("osd set-group", "flags", "noout", "who", []string{"contract-none"}))
-	s.monOK(t, ceph.Cmd("osd unset-group", "flags", "noout", "who", who))
-	s.monOK(t, ceph.Cmd("osd unset-group", "flags", "noout", "who", who))
+	s.apply(t, 0, osd.UnsetGroup("noout", who...))
+	s.apply(t, 0, osd.UnsetGroup("noout", who...))
 	s.read(t, ceph.ToMon, ceph.Cmd("osd dump")).is("crush_node_flags", map[string][]string{})
 
 	rel, _ := s.read(t, ceph.ToMon, ceph.Cmd("osd dump")).at("require_osd_release").(string)
-	s.monOK(t, ceph.Cmd("osd require-osd-release", "release", rel))
-	s.refused(t, syscall.EPERM, ceph.Cmd("osd require-osd-release", "release", "squid"))
+	s.apply(t, 0, osd.RequireRelease(rel))
+	s.apply(t, syscall.EPERM, osd.RequireRelease("squid"))
 
 	s.apply(t, syscall.EINVAL, osd.RequireClient("contract"))
 	s.apply(t, 0, osd.RequireClient("reef"), osd.RequireClient("reef"))
@@ -128,22 +131,21 @@ func (s *suite) flags(t *testing.T, ids []int) {
 }
 
 func (s *suite) outAndIn(t *testing.T, id int) {
-	one := ceph.IDStrings([]int{id})
 	weight := func() any {
 		return s.read(t, ceph.ToMon, ceph.Cmd("osd dump")).must("osds", "osd", id).at("weight")
 	}
-	s.monOK(t, ceph.Cmd("osd reweight", "id", id, "weight", ceph.Float(0.5)))
-	s.monOK(t, ceph.Cmd("osd out", "ids", one))
-	s.monOK(t, ceph.Cmd("osd out", "ids", one))
+	s.apply(t, 0, osd.Reweight(id, 0.5))
+	s.apply(t, 0, osd.Out(id))
+	s.apply(t, 0, osd.Out(id))
 	if w := weight(); w != any(0.0) {
 		t.Errorf("the weight of an OSD that is out is %v", w)
 	}
-	s.monOK(t, ceph.Cmd("osd in", "ids", one))
-	s.monOK(t, ceph.Cmd("osd in", "ids", one))
+	s.apply(t, 0, osd.In(id))
+	s.apply(t, 0, osd.In(id))
 	if w := weight(); w != any(0.5) {
 		t.Errorf("out and in again changed the reweight from 0.5 to %v", w)
 	}
-	s.monOK(t, ceph.Cmd("osd reweight", "id", id, "weight", ceph.Float(1)))
+	s.apply(t, 0, osd.Reweight(id, 1))
 	s.eventually(t, "all PGs are clean", func() bool { return s.allClean(t) })
 }
 
@@ -152,44 +154,16 @@ func (s *suite) ratios(t *testing.T) {
 		f, _ := x.(float64)
 		return f > want-0.0001 && f < want+0.0001
 	}
-	s.monOK(t, ceph.Cmd("osd set-nearfull-ratio", "ratio", ceph.Float(0.8)))
-	s.monOK(t, ceph.Cmd("osd set-backfillfull-ratio", "ratio", ceph.Float(0.91)))
-	s.monOK(t, ceph.Cmd("osd set-full-ratio", "ratio", ceph.Float(0.96)))
+	s.apply(t, 0, osd.SetNearfullRatio(0.8))
+	s.apply(t, 0, osd.SetBackfillfullRatio(0.91))
+	s.apply(t, 0, osd.SetFullRatio(0.96))
 	d := s.read(t, ceph.ToMon, ceph.Cmd("osd dump"))
 	if !near(d.at("nearfull_ratio"), 0.8) || !near(d.at("backfillfull_ratio"), 0.91) || !near(d.at("full_ratio"), 0.96) {
 		t.Errorf("ratios are %v %v %v", d.at("nearfull_ratio"), d.at("backfillfull_ratio"), d.at("full_ratio"))
 	}
-	s.monOK(t, ceph.Cmd("osd set-nearfull-ratio", "ratio", ceph.Float(0.85)))
-	s.monOK(t, ceph.Cmd("osd set-backfillfull-ratio", "ratio", ceph.Float(0.9)))
-	s.monOK(t, ceph.Cmd("osd set-full-ratio", "ratio", ceph.Float(0.95)))
-}
-
-func (s *suite) blocklist(t *testing.T) {
-	addr := "192.0.2.1:0/1234"
-	s.monOK(t, ceph.Cmd("osd blocklist", "blocklistop", "add", "addr", addr, "expire", ceph.Float(600)))
-	s.monOK(t, ceph.Cmd("osd blocklist", "blocklistop", "add", "addr", "192.0.2.2"))
-	s.monOK(t, ceph.Cmd("osd blocklist", "range", "range", "blocklistop", "add", "addr", "198.51.100.0/24"))
-	l, err := osd.New(s.c).Blocklist(context.Background())
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := range l {
-		if l[i].Until == "" {
-			t.Errorf("no end: %+v", l[i])
-		}
-		l[i].Until = ""
-	}
-	want := []osd.BlocklistEntry{{Range: "198.51.100.0:0/24"}, {Addr: addr}, {Addr: "192.0.2.2:0/0"}}
-	if d := cmp.Diff(want, l); d != "" {
-		t.Errorf("blocklist (-want +got):\n%s", d)
-	}
-	s.monOK(t, ceph.Cmd("osd blocklist", "blocklistop", "rm", "addr", addr))
-	s.monOK(t, ceph.Cmd("osd blocklist", "blocklistop", "rm", "addr", addr))
-	s.monOK(t, ceph.Cmd("osd blocklist", "blocklistop", "rm", "addr", "192.0.2.2"))
-	s.monOK(t, ceph.Cmd("osd blocklist", "range", "range", "blocklistop", "rm", "addr", "198.51.100.0/24"))
-	if l, err := osd.New(s.c).Blocklist(context.Background()); err != nil || len(l) > 0 {
-		t.Errorf("the blocklist is %v, %v", l, err)
-	}
+	s.apply(t, 0, osd.SetNearfullRatio(0.85))
+	s.apply(t, 0, osd.SetBackfillfullRatio(0.9))
+	s.apply(t, 0, osd.SetFullRatio(0.95))
 }
 
 func (s *suite) crush(t *testing.T) {
@@ -197,12 +171,9 @@ func (s *suite) crush(t *testing.T) {
 	d := s.read(t, ceph.ToMon, ceph.Cmd("osd crush dump"))
 	d.has("devices.0.id", "devices.0.name", "devices.0.class", "types.0.type_id", "types.0.name", "buckets.0.id", "buckets.0.name",
 		"buckets.0.type_name", "buckets.0.weight", "buckets.0.items.0.id", "buckets.0.items.0.weight", "rules.0.rule_name", "tunables")
-	create := func(name, root, domain string, more ...any) ceph.Command {
-		return ceph.Cmd("osd crush rule create-replicated", append([]any{"name", name, "root", root, "type", domain}, more...)...)
-	}
-	s.monOK(t, create("contract", "default", "host"))
-	s.monOK(t, create("contract", "default", "host"))
-	s.monOK(t, create("contract", "default", "osd")) // Ceph looks at the name only
+	s.apply(t, 0, crush.CreateReplicatedRule("contract", "default", "host", ""))
+	s.apply(t, 0, crush.CreateReplicatedRule("contract", "default", "host", ""))
+	s.monOK(t, crush.CreateReplicatedRule("contract", "default", "osd", "").Command) // Ceph looks at the name only
 	r := s.read(t, ceph.ToMon, ceph.Cmd("osd crush rule dump", "name", "contract"))
 	r.is("type", 1)
 	r.is("steps.0.op", "take")
@@ -210,12 +181,12 @@ func (s *suite) crush(t *testing.T) {
 	r.is("steps.1.op", "chooseleaf_firstn")
 	r.is("steps.1.type", "host")
 	r.is("steps.2.op", "emit")
-	s.refused(t, syscall.ENOENT, create("contract-2", "contract-none", "host"))
-	s.refused(t, syscall.EINVAL, create("contract-2", "default", "contract-none"))
-	s.refused(t, syscall.EINVAL, create("contract-2", "default", "host", "class", "contract-none"))
+	s.apply(t, syscall.ENOENT, crush.CreateReplicatedRule("contract-2", "contract-none", "host", ""))
+	s.apply(t, syscall.EINVAL, crush.CreateReplicatedRule("contract-2", "default", "contract-none", ""))
+	s.apply(t, syscall.EINVAL, crush.CreateReplicatedRule("contract-2", "default", "host", "contract-none"))
 	s.refused(t, syscall.ENOENT, ceph.Cmd("osd crush rule dump", "name", "contract-2"))
 	class, _ := s.read(t, ceph.ToMon, ceph.Cmd("osd tree")).must("nodes", "id", ids[0]).at("device_class").(string)
-	s.monOK(t, create("contract-class", "default", "osd", "class", class))
+	s.apply(t, 0, crush.CreateReplicatedRule("contract-class", "default", "osd", class))
 	c := s.read(t, ceph.ToMon, ceph.Cmd("osd crush rule dump", "name", "contract-class"))
 	c.is("steps.0.item_name", "default~"+class)
 	c.is("steps.1.op", "choose_firstn")
@@ -223,17 +194,16 @@ func (s *suite) crush(t *testing.T) {
 		t.Errorf("rules are %v", got)
 	}
 	for range 2 {
-		s.monOK(t, ceph.Cmd("osd crush rule rm", "name", "contract"))
+		s.apply(t, 0, crush.RemoveRule("contract"))
 	}
-	s.monOK(t, ceph.Cmd("osd crush rule rm", "name", "contract-class"))
-	s.refused(t, syscall.EBUSY, ceph.Cmd("osd crush rule rm", "name", "replicated_rule"))
+	s.apply(t, 0, crush.RemoveRule("contract-class"))
+	s.apply(t, syscall.EBUSY, crush.RemoveRule("replicated_rule"))
 
 	node := s.read(t, ceph.ToMon, ceph.Cmd("osd tree")).must("nodes", "id", ids[0])
 	name := ceph.OSDName(ids[0])
 	before := node.at("crush_weight").(float64)
-	found := s.read(t, ceph.ToMon, ceph.Cmd("osd find", "id", ids[0]))
-	place := found.at("crush_location")
-	host, _ := found.at("crush_location.host").(string)
+	place := s.location(t, ids[0])
+	host := place["host"]
 	here := []string{"host=" + host, "root=default"}
 	weight := func() any {
 		return s.read(t, ceph.ToMon, ceph.Cmd("osd tree")).must("nodes", "id", ids[0]).at("crush_weight")
@@ -245,20 +215,20 @@ func (s *suite) crush(t *testing.T) {
 	// OSDs send this at every start. If the OSD is already under its host, higher levels are
 	// ignored, so adding a zone to a node moves no data.
 	s.monOK(t, ceph.Cmd("osd crush create-or-move", "id", ids[0], "weight", ceph.Float(7), "args", append([]string{"zone=contract-zone"}, here...)))
-	if at := s.read(t, ceph.ToMon, ceph.Cmd("osd find", "id", ids[0])).at("crush_location"); !cmp.Equal(at, place) {
+	if at := s.location(t, ids[0]); !cmp.Equal(at, place) {
 		t.Errorf("create-or-move to the same host in a zone moved the OSD from %v to %v", place, at)
 	}
 	if _, ok := s.read(t, ceph.ToMon, ceph.Cmd("osd tree")).find("nodes", "name", "contract-zone"); ok {
 		t.Error("create-or-move to the same host created the zone")
 	}
 	s.refused(t, syscall.ENOENT, ceph.Cmd("osd crush create-or-move", "id", 77, "weight", ceph.Float(1), "args", here))
-	s.monOK(t, ceph.Cmd("osd crush reweight", "name", name, "weight", ceph.Float(0.5)))
+	s.apply(t, 0, crush.Reweight(name, 0.5))
 	if w := weight(); w != any(0.5) {
 		t.Errorf("the weight is %v after a reweight to 0.5", w)
 	}
-	s.monOK(t, ceph.Cmd("osd crush reweight", "name", name, "weight", ceph.Float(before)))
-	s.refused(t, syscall.ENOENT, ceph.Cmd("osd crush reweight", "name", "osd.77", "weight", ceph.Float(1)))
-	s.refused(t, syscall.EINVAL, ceph.Cmd("osd crush reweight", "name", host, "weight", ceph.Float(1)))
+	s.apply(t, 0, crush.Reweight(name, before))
+	s.apply(t, syscall.ENOENT, crush.Reweight("osd.77", 1))
+	s.apply(t, syscall.EINVAL, crush.Reweight(host, 1))
 
 	for range 2 {
 		s.monOK(t, ceph.Cmd("osd crush add-bucket", "name", "contract-rack", "type", "rack"))
@@ -268,42 +238,34 @@ func (s *suite) crush(t *testing.T) {
 	s.refused(t, syscall.ENOENT, ceph.Cmd("osd crush move", "name", "contract-none", "args", []string{"root=default"}))
 	s.monOK(t, ceph.Cmd("osd crush add-bucket", "name", "contract-host", "type", "host"))
 	s.monOK(t, ceph.Cmd("osd crush move", "name", "contract-host", "args", []string{"rack=contract-rack"}))
-	s.refused(t, syscall.ENOTEMPTY, ceph.Cmd("osd crush rm", "name", "contract-rack"))
-	s.monOK(t, ceph.Cmd("osd crush rm", "name", "contract-host"))
-	s.monOK(t, ceph.Cmd("osd crush rm", "name", "contract-rack"))
-	s.monOK(t, ceph.Cmd("osd crush rm", "name", "contract-rack"))
-	s.refused(t, syscall.ENOTEMPTY, ceph.Cmd("osd crush rm", "name", "default"))
+	s.apply(t, syscall.ENOTEMPTY, crush.RemoveBucket("contract-rack"))
+	s.apply(t, 0, crush.RemoveBucket("contract-host"))
+	s.apply(t, 0, crush.RemoveBucket("contract-rack"))
+	s.apply(t, 0, crush.RemoveBucket("contract-rack"))
+	s.apply(t, syscall.ENOTEMPTY, crush.RemoveBucket("default"))
 
-	one := []string{name}
-	s.monOK(t, ceph.Cmd("osd crush set-device-class", "class", class, "ids", one))
-	s.refused(t, syscall.EBUSY, ceph.Cmd("osd crush set-device-class", "class", "contract", "ids", one))
-	s.monOK(t, ceph.Cmd("osd crush set-device-class", "class", "contract", "ids", []string{"77"}))
+	s.apply(t, 0, crush.SetDeviceClass(class, ids[0]))
+	s.apply(t, syscall.EBUSY, crush.SetDeviceClass("contract", ids[0]))
+	s.apply(t, 0, crush.SetDeviceClass("contract", 77))
 	for range 2 {
-		s.monOK(t, ceph.Cmd("osd crush rm-device-class", "ids", one))
+		s.apply(t, 0, crush.RemoveDeviceClass(ids[0]))
 	}
-	s.monOK(t, ceph.Cmd("osd crush set-device-class", "class", "contract", "ids", one))
-	if got := s.read(t, ceph.ToMon, ceph.Cmd("osd crush class ls")).strings(""); !slices.Contains(got, "contract") {
-		t.Errorf("classes are %v", got)
-	}
-	s.monOK(t, ceph.Cmd("osd crush rm-device-class", "ids", one))
-	s.monOK(t, ceph.Cmd("osd crush set-device-class", "class", class, "ids", one))
+	s.apply(t, 0, crush.SetDeviceClass("contract", ids[0]))
+	s.read(t, ceph.ToMon, ceph.Cmd("osd tree")).must("nodes", "id", ids[0]).is("device_class", "contract")
+	s.apply(t, 0, crush.RemoveDeviceClass(ids[0]))
+	s.apply(t, 0, crush.SetDeviceClass(class, ids[0]))
 	s.eventually(t, "all PGs are clean", func() bool { return s.allClean(t) })
 }
 
 func (s *suite) pool(t *testing.T) {
 	name := "contract"
-	set := func(v, val string, more ...any) ceph.Command {
-		return ceph.Cmd("osd pool set", append([]any{"pool", name, "var", v, "val", val}, more...)...)
-	}
-	rm := func(n string) ceph.Command {
-		return ceph.Cmd("osd pool rm", "pool", n, "pool2", n, "yes_i_really_really_mean_it", true)
-	}
+	set := func(key, value string) ceph.Command { return pool.Set(name, key, value).Command }
 	s.refused(t, syscall.ENOENT, ceph.Cmd("osd pool get", "pool", name, "var", "all"))
 	s.refused(t, syscall.ENOENT, set("size", "2"))
-	s.refused(t, syscall.ENOENT, ceph.Cmd("osd pool application enable", "pool", name, "app", "rbd"))
-	s.refused(t, syscall.ENOENT, ceph.Cmd("osd pool set-quota", "pool", name, "field", "max_bytes", "val", "1"))
-	s.monOK(t, rm(name))
-	s.refused(t, syscall.ENOENT, ceph.Cmd("osd pool create", "pool", name, "pg_num", 8, "rule", "contract-none"))
+	s.apply(t, syscall.ENOENT, pool.EnableApplication(name, "rbd", false))
+	s.apply(t, syscall.ENOENT, pool.Set(name, "max_bytes", "1"))
+	s.apply(t, 0, pool.Delete(name))
+	s.apply(t, syscall.ENOENT, pool.Create(pool.Spec{Name: name, PGNum: 8, Rule: "contract-none"}))
 	create := ceph.Cmd("osd pool create", "pool", name, "pg_num", 8, "pgp_num", 8, "pool_type", "replicated",
 		"rule", "replicated_rule", "size", 3, "autoscale_mode", "off")
 	s.monOK(t, create)
@@ -329,7 +291,7 @@ func (s *suite) pool(t *testing.T) {
 	s.refused(t, syscall.EINVAL, set("contract", "1"))
 	s.refused(t, syscall.EINVAL, set("size", "x"))
 	s.refused(t, syscall.EINVAL, set("size", "11"))
-	s.refused(t, syscall.EPERM, set("size", "1"))
+	s.refused(t, syscall.EPERM, ceph.Cmd("osd pool set", "pool", name, "var", "size", "val", "1"))
 	s.refused(t, syscall.EINVAL, set("min_size", "4"))
 	s.refused(t, syscall.ENOENT, set("crush_rule", "contract-none"))
 	s.refused(t, syscall.EINVAL, set("allow_ec_overwrites", "true"))
@@ -353,51 +315,40 @@ func (s *suite) pool(t *testing.T) {
 	s.monOK(t, set("target_size_ratio", "0"))
 	s.monOK(t, set("bulk", "false"))
 
-	app := func(verb, app string, more ...any) ceph.Command {
-		return ceph.Cmd("osd pool application "+verb, append([]any{"pool", name, "app", app}, more...)...)
-	}
-	s.monOK(t, app("enable", "rbd"))
-	s.monOK(t, app("enable", "rbd"))
-	s.refused(t, syscall.EPERM, app("enable", "rgw"))
-	s.monOK(t, app("enable", "rgw", "yes_i_really_mean_it", true))
-	s.refused(t, syscall.EPERM, app("disable", "rgw"))
-	s.monOK(t, app("disable", "rgw", "yes_i_really_mean_it", true))
-	s.monOK(t, app("disable", "rgw", "yes_i_really_mean_it", true))
+	s.apply(t, 0, pool.EnableApplication(name, "rbd", false))
+	s.apply(t, 0, pool.EnableApplication(name, "rbd", false))
+	s.apply(t, syscall.EPERM, pool.EnableApplication(name, "rgw", false))
+	s.apply(t, 0, pool.EnableApplication(name, "rgw", true))
 	s.read(t, ceph.ToMon, ceph.Cmd("osd pool ls", "detail", "detail")).must("", "pool_name", name).
-		is("application_metadata", map[string]any{"rbd": map[string]any{}})
+		is("application_metadata", map[string]any{"rbd": map[string]any{}, "rgw": map[string]any{}})
 
-	s.monOK(t, ceph.Cmd("osd pool set-quota", "pool", name, "field", "max_bytes", "val", "1073741824"))
-	s.refused(t, syscall.EINVAL, ceph.Cmd("osd pool set-quota", "pool", name, "field", "max_bytes", "val", "contract"))
+	s.apply(t, 0, pool.Set(name, "max_bytes", "1073741824"))
+	s.apply(t, syscall.EINVAL, pool.Set(name, "max_bytes", "contract"))
 	p = s.read(t, ceph.ToMon, ceph.Cmd("osd pool ls", "detail", "detail")).must("", "pool_name", name)
 	p.is("quota_max_bytes", 1073741824)
 
 	s.refused(t, syscall.EPERM, ceph.Cmd("osd pool rm", "pool", name))
 	s.monOK(t, set("nodelete", "true"))
-	s.refused(t, syscall.EPERM, rm(name))
+	s.apply(t, syscall.EPERM, pool.Delete(name))
 	s.monOK(t, set("nodelete", "false"))
 	s.erasure(t)
 	s.eventually(t, "all PGs are clean", func() bool { return s.allClean(t) })
-	s.monOK(t, rm(name))
+	s.apply(t, 0, pool.Delete(name))
 }
 
 func (s *suite) erasure(t *testing.T) {
 	prof := func(kv ...string) ceph.Command {
 		return ceph.Cmd("osd erasure-code-profile set", "name", "contract", "profile", kv)
 	}
-	s.refused(t, syscall.ENOENT, ceph.Cmd("osd erasure-code-profile get", "name", "contract"))
-	s.monOK(t, ceph.Cmd("osd erasure-code-profile rm", "name", "contract"))
+	s.apply(t, 0, pool.RemoveProfile("contract"))
 	s.refused(t, syscall.EINVAL, prof("k=x", "m=1"))
 	for range 2 {
 		s.monOK(t, prof("k=2", "m=1", "crush-failure-domain=osd"))
 	}
 	s.refused(t, syscall.EPERM, prof("k=2", "m=2", "crush-failure-domain=osd"))
-	g := s.read(t, ceph.ToMon, ceph.Cmd("osd erasure-code-profile get", "name", "contract"))
-	g.is("k", "2")
-	g.is("m", "1")
-	g.is("crush-failure-domain", "osd")
-	if got := s.read(t, ceph.ToMon, ceph.Cmd("osd erasure-code-profile ls")).strings(""); !slices.Contains(got, "contract") {
-		t.Errorf("profiles are %v", got)
-	}
+	m, err := pool.New(s.c).Dump(t.Context())
+	stored := m.Profiles["contract"]
+	prints(t, "[2 1 osd]")([]string{stored["k"], stored["m"], stored["crush-failure-domain"]}, err)
 	s.refused(t, syscall.EINVAL, ceph.Cmd("osd pool create", "pool", "contract-ec", "pg_num", 4, "pool_type", "erasure",
 		"erasure_code_profile", "contract-none"))
 	s.monOK(t, ceph.Cmd("osd pool create", "pool", "contract-ec", "pg_num", 4, "pgp_num", 4, "pool_type", "erasure",
@@ -408,14 +359,14 @@ func (s *suite) erasure(t *testing.T) {
 	p.is("erasure_code_profile", "contract")
 	r := s.read(t, ceph.ToMon, ceph.Cmd("osd crush rule dump", "name", "contract-ec"))
 	r.is("type", 3)
-	s.refused(t, syscall.EOPNOTSUPP, ceph.Cmd("osd pool set", "pool", "contract-ec", "var", "size", "val", "4"))
-	s.monOK(t, ceph.Cmd("osd pool set", "pool", "contract-ec", "var", "allow_ec_overwrites", "val", "true"))
-	s.refused(t, syscall.EBUSY, ceph.Cmd("osd erasure-code-profile rm", "name", "contract"))
-	s.monOK(t, ceph.Cmd("osd pool rm", "pool", "contract-ec", "pool2", "contract-ec", "yes_i_really_really_mean_it", true))
-	s.monOK(t, ceph.Cmd("osd crush rule create-erasure", "name", "contract-ec", "profile", "contract"))
-	s.refused(t, syscall.EINVAL, ceph.Cmd("osd crush rule create-erasure", "name", "contract-ec2", "profile", "contract-none"))
-	s.monOK(t, ceph.Cmd("osd crush rule rm", "name", "contract-ec"))
-	s.monOK(t, ceph.Cmd("osd erasure-code-profile rm", "name", "contract"))
+	s.apply(t, syscall.EOPNOTSUPP, pool.Set("contract-ec", "size", "4"))
+	s.apply(t, 0, pool.Set("contract-ec", "allow_ec_overwrites", "true"))
+	s.apply(t, syscall.EBUSY, pool.RemoveProfile("contract"))
+	s.apply(t, 0, pool.Delete("contract-ec"))
+	s.apply(t, 0, crush.CreateErasureRule("contract-ec", "contract"))
+	s.apply(t, syscall.EINVAL, crush.CreateErasureRule("contract-ec2", "contract-none"))
+	s.apply(t, 0, crush.RemoveRule("contract-ec"))
+	s.apply(t, 0, pool.RemoveProfile("contract"))
 }
 
 func (s *suite) pg(t *testing.T) {
@@ -427,7 +378,6 @@ func (s *suite) pg(t *testing.T) {
 		"pg_summary.num_pgs", "pg_summary.num_bytes", "pg_summary.total_bytes", "pg_summary.total_avail_bytes")
 	s.read(t, ceph.ToMgr, ceph.Cmd("pg dump", "dumpcontents", []string{"pgs_brief"})).has("pg_ready", "pg_stats.0.pgid",
 		"pg_stats.0.state", "pg_stats.0.up.0", "pg_stats.0.acting.0", "pg_stats.0.up_primary", "pg_stats.0.acting_primary")
-	s.read(t, ceph.ToMgr, ceph.Cmd("pg dump_stuck")).is("stuck_pg_stats", []string{})
 	primary := s.read(t, ceph.ToMgr, ceph.Cmd("pg dump", "dumpcontents", []string{"pgs_brief"})).at("pg_stats.0.acting_primary")
 	s.read(t, ceph.ToMgr, ceph.Cmd("pg ls-by-osd", "osd", int(primary.(float64)))).has("pg_stats.0.pgid", "pg_stats.0.state")
 	s.send(t, ceph.ToMgr, syscall.EAGAIN, ceph.Cmd("pg ls-by-osd", "osd", 77))
@@ -451,7 +401,7 @@ func (s *suite) pg(t *testing.T) {
 }
 
 func (s *suite) fs(t *testing.T) {
-	pool := func(n string) {
+	createPool := func(n string) {
 		s.monOK(t, ceph.Cmd("osd pool create", "pool", n, "pg_num", 4, "pgp_num", 4, "pool_type", "replicated", "autoscale_mode", "off"))
 	}
 	newFS := func(name, meta, data string) ceph.Command {
@@ -460,9 +410,9 @@ func (s *suite) fs(t *testing.T) {
 	s.read(t, ceph.ToMon, ceph.Cmd("fs ls")).is("", []string{})
 	s.refused(t, syscall.ENOENT, ceph.Cmd("fs get", "fs_name", "contract"))
 	s.refused(t, syscall.ENOENT, newFS("contract", "contract-meta", "contract-data"))
-	pool("contract-meta")
-	pool("contract-data")
-	pool("contract-data2")
+	createPool("contract-meta")
+	createPool("contract-data")
+	createPool("contract-data2")
 	s.monOK(t, newFS("contract", "contract-meta", "contract-data"))
 	s.monOK(t, newFS("contract", "contract-meta", "contract-data"))
 	s.refused(t, syscall.EINVAL, newFS("contract", "contract-meta", "contract-data2"))
@@ -490,12 +440,8 @@ func (s *suite) fs(t *testing.T) {
 	s.monOK(t, add("contract-data2"))
 	s.refused(t, syscall.EINVAL, add("contract-data2"))
 	s.read(t, ceph.ToMon, ceph.Cmd("fs ls")).must("", "name", "contract").is("data_pools", []string{"contract-data", "contract-data2"})
-	s.monOK(t, ceph.Cmd("mds ok-to-stop", "ids", []string{"contract-none"}))
 	s.monOK(t, ceph.Cmd("mds fail", "role_or_gid", "contract-none", "yes_i_really_mean_it", true))
-	rm := func(n string) ceph.Command {
-		return ceph.Cmd("osd pool rm", "pool", n, "pool2", n, "yes_i_really_really_mean_it", true)
-	}
-	s.refused(t, syscall.EBUSY, rm("contract-data"))
+	s.apply(t, syscall.EBUSY, pool.Delete("contract-data"))
 	s.monOK(t, ceph.Cmd("fs fail", "fs_name", "contract", "yes_i_really_mean_it", true))
 	s.read(t, ceph.ToMon, ceph.Cmd("fs get", "fs_name", "contract")).is("mdsmap.flags_state.joinable", false)
 	s.refused(t, syscall.EPERM, ceph.Cmd("fs rm", "fs_name", "contract"))
@@ -503,7 +449,7 @@ func (s *suite) fs(t *testing.T) {
 		s.monOK(t, ceph.Cmd("fs rm", "fs_name", "contract", "yes_i_really_mean_it", true))
 	}
 	for _, p := range []string{"contract-meta", "contract-data", "contract-data2"} {
-		s.monOK(t, rm(p))
+		s.apply(t, 0, pool.Delete(p))
 	}
 }
 

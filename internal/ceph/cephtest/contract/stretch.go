@@ -25,7 +25,7 @@ func (s *suite) stretch(t *testing.T) {
 	s.apply(t, syscall.EINVAL, mon.SetTiebreaker(mons[1]))
 	s.apply(t, syscall.ENOENT, enable)
 	for id, zone := range []string{"east", "west"} {
-		host := s.read(t, ceph.ToMon, ceph.Cmd("osd find", "id", id)).at("crush_location.host")
+		host := s.location(t, id)["host"]
 		s.monOK(t, ceph.Cmd("osd crush move", "name", host, "args", []string{"root=default", "zone=" + zone}))
 		locate(mons[id], zone)
 	}
@@ -46,7 +46,7 @@ func (s *suite) stretch(t *testing.T) {
 	q, err := mon.New(s.c).QuorumStatus(t.Context())
 	prints(t, fmt.Sprint(mons[:1]))(q.InBucket("zone", "east"), err)
 
-	s.refused(t, syscall.EINVAL, ceph.Cmd("mon rm", "name", mons[2]))
+	s.apply(t, syscall.EINVAL, mon.Remove(mons[2]))
 	s.apply(t, syscall.ENOENT, mon.SetTiebreaker("contract-none"))
 	s.apply(t, 0, mon.SetTiebreaker(mons[1]))
 	d := s.read(t, ceph.ToMon, ceph.Cmd("mon dump"))

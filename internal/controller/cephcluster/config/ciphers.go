@@ -146,7 +146,7 @@ type SetCiphers struct {
 
 // String implements kit.Action.
 func (s SetCiphers) String() string {
-	return "setting " + s.Setting + " to " + strings.Join(s.Ciphers, ",")
+	return cephmon.SetCiphers(s.Setting, s.Ciphers...).What
 }
 
 // Do sends the command, after a live check that it locks nobody out.
@@ -162,5 +162,5 @@ func (s SetCiphers) Do(ctx context.Context, commander ceph.Commander) error {
 			}
 		}
 	}
-	return cephmon.New(commander).SetCiphers(ctx, s.Setting, s.Ciphers...)
+	return cephmon.SetCiphers(s.Setting, s.Ciphers...).Do(ctx, commander)
 }

@@ -16,7 +16,6 @@ import (
 func TestCiphers(t *testing.T) {
 	type list = []cephv1.CephxKeyType
 	fake, ctx := cephtest.Healthy(t, 3, 1), t.Context()
-	users := auth.New(fake)
 	var spec cephv1.ClusterSpec
 	x := &spec.Security.CephX
 	must := func(err error) {
@@ -57,23 +56,20 @@ func TestCiphers(t *testing.T) {
 	x.AllowedCiphers, x.Daemon.KeyType = nil, "aes"
 	converge("[aes aes256k] aes", "")
 
-	_, err := users.GetOrCreate(ctx, "client.old", auth.Caps{"mon": "allow r"})
-	must(err)
+	must(auth.Create("client.old", auth.Caps{"mon": "allow r"}, "").Do(ctx, fake))
 	if (SetCiphers{cephmon.AllowedCiphers, []string{"aes256k"}}).Do(ctx, fake) == nil {
 		t.Fatal("a stale plan locked out client.old")
 	}
 	x.AllowedCiphers, x.Daemon.KeyType = list{"aes256k"}, ""
 	converge("[aes aes256k] aes", "client.old")
 	must(auth.Remove("client.old").Do(ctx, fake))
-	_, err = users.Rotate(ctx, "mon.")
-	must(err)
+	must(auth.Rotate("mon.", "").Do(ctx, fake))
 	converge("[aes aes256k] aes", "mon.")
-	_, err = users.WithKeyType("aes256k").Rotate(ctx, "mon.")
-	must(err)
+	must(auth.Rotate("mon.", "aes256k").Do(ctx, fake))
 	must(auth.CreatePending("osd.0").Do(ctx, fake))
 	converge("[aes aes256k] aes", "osd.0")
 	must(auth.ClearPending("osd.0").Do(ctx, fake))
-	must(cephmon.New(fake).SetCiphers(ctx, cephmon.ServiceCipher, "aes"))
+	must(cephmon.SetCiphers(cephmon.ServiceCipher, "aes").Do(ctx, fake))
 	converge("[aes aes256k] aes", "service tickets")
 
 	// With rotation, new keys get aes256k at once, and tickets after the last daemon.

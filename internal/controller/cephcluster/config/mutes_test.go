@@ -17,7 +17,7 @@ func TestHealthMutesFollowSpec(t *testing.T) {
 	c.BootMon("a", cephtest.MonAddrs("192.0.2.1", false))
 	c.SetHealth("BLUEFS_SPILLOVER", "HEALTH_WARN", "1 OSD(s) experiencing BlueFS spillover")
 	ask := cephstatus.New(c)
-	if err := ask.Mute(t.Context(), "BY_HAND"); err != nil {
+	if err := cephstatus.MuteCode("BY_HAND").Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 	cl := &cephv1.CephCluster{}

@@ -77,7 +77,7 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 		if err := accepted(ctx, cluster.Ceph, a.OSD, a.Key); err != nil {
 			return err
 		}
-		if _, err := cluster.Ceph.Tell(ctx, a.OSD, ceph.Cmd("rotate-stored-key").WithIn([]byte(a.Key.Reveal()))); err != nil {
+		if err := auth.StoreKey(a.OSD, a.Key).Do(ctx, cluster.Ceph); err != nil {
 			return err
 		}
 		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: a.Secret}}
@@ -99,7 +99,7 @@ func accepted(ctx context.Context, commander ceph.Commander, entity string, key 
 
 func (c *Controller) verify(ctx context.Context, cluster access.Cluster, a verify) error {
 	probe := auth.Entity{Name: probeUser, Key: a.Key, Caps: auth.Caps{"mon": "allow r"}}
-	if err := auth.New(cluster.Ceph).Import(ctx, probe.Keyring()); err != nil {
+	if err := auth.Import(probe.Keyring()).Do(ctx, cluster.Ceph); err != nil {
 		return err
 	}
 	session, done := c.Login(conn.Config{FSID: cluster.Identity.FSID, MonHost: cluster.List.MonHost(), User: probeUser, Key: a.Key})

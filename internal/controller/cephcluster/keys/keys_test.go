@@ -94,8 +94,8 @@ func newWorld(t testing.TB) *world {
 	})
 	w.Ceph = cephtest.Healthy(t, 1, 1, cephtest.StrictReads())
 	w.uuid = must(cephosd.New(w.Ceph).Dump(ctx)).OSDs[0].UUID
-	w.ok(auth.New(w.Ceph).Import(ctx, ceph.NewSecret(w.identity().MonsKeyringFile())))
-	w.ok(cephmon.New(w.Ceph).SetCiphers(ctx, cephmon.AllowedCiphers, "aes", "aes256k"))
+	w.ok(auth.Import(ceph.NewSecret(w.identity().MonsKeyringFile())).Do(ctx, w.Ceph))
+	w.ok(cephmon.SetCiphers(cephmon.AllowedCiphers, "aes", "aes256k").Do(ctx, w.Ceph))
 	for _, name := range []string{"mgr.a", "client.crash", cephconf.Lockbox(w.uuid), peerUser, "mds.foreign"} {
 		w.ok(auth.Create(name, auth.Caps{"mon": "allow r"}, "aes").Do(ctx, w.Ceph))
 		w.proven.Insert(w.Ceph.Key(name))
@@ -278,7 +278,7 @@ func TestRejectedKey(t *testing.T) {
 	w.Play(t, rotate(2), reports(ReasonRotating, "ConfigReady"),
 		do(func() {
 			w.expect("admin=0/1 mon=0/1 mgr=0/1")
-			w.ok(cephmon.New(w.Ceph).SetCiphers(t.Context(), cephmon.PreferredCipher, "aes"))
+			w.ok(cephmon.SetCiphers(cephmon.PreferredCipher, "aes").Do(t.Context(), w.Ceph))
 		}), reports(kit.ReasonSucceeded))
 	w.expect("admin=2/2 mon=2/2 mgr=2/2")
 }

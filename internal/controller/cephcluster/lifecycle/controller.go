@@ -14,6 +14,7 @@ package lifecycle
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -327,13 +328,13 @@ func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, observed 
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	st := status.New(observed.Stored.Ceph)
-	r, err := observed.Stored.Ceph.Mon(ctx, ceph.Query("versions"))
-	if err != nil {
+	versions, err := st.Versions(ctx)
+	if _, undecodable := errors.AsType[*ceph.DecodeError](err); undecodable {
+		return fmt.Errorf("reading the versions of the running daemons: %w", err)
+	} else if err != nil {
 		return nil
 	}
-	if observed.Running, err = release.ParseRunning(r.Out); err != nil {
-		return fmt.Errorf("reading the versions of the running daemons: %w", err)
-	}
+	observed.Running = release.RunningOf(versions)
 	now, err := st.Status(ctx)
 	if err != nil {
 		return nil

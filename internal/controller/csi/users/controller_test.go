@@ -75,7 +75,7 @@ func newFixture(t testing.TB, ns string, change ...func(*cephv1.CephCluster)) *f
 	for _, f := range change {
 		f(cl)
 	}
-	err := cephmon.New(b.ceph).SetCiphers(t.Context(), cephmon.AllowedCiphers, "aes", "aes256k")
+	err := cephmon.SetCiphers(cephmon.AllowedCiphers, "aes", "aes256k").Do(t.Context(), b.ceph)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -204,7 +204,7 @@ func TestLifecycle(t *testing.T) {
 				return b.change(ctx, clusterNS, func(cl *cephv1.CephCluster) { cl.Spec.Security.CephX.CSI.KeyGeneration = 4 })
 			}},
 			{Name: "caps by hand", Do: func(ctx context.Context, _ *kittest.World) error {
-				return auth.New(b.ceph).SetCaps(ctx, "client.csi-rbd-node.4", auth.Caps{"mon": "allow *"})
+				return auth.SetCaps("client.csi-rbd-node.4", auth.Caps{"mon": "allow *"}).Do(ctx, b.ceph)
 			}},
 			{Name: "hand over", Do: func(ctx context.Context, _ *kittest.World) error {
 				return b.change(ctx, clusterNS, func(cl *cephv1.CephCluster) { cl.Spec.CSI.SkipUserCreation = true })
@@ -338,7 +338,7 @@ func TestAdoption(t *testing.T) {
 	b := newFixture(t, operatorNS)
 	ctx := t.Context()
 	for _, u := range Users() {
-		e, err := auth.New(b.ceph).GetOrCreate(ctx, u.Entity(2), u.Caps)
+		e, err := cephtest.NewUser(ctx, b.ceph, u.Entity(2), u.Caps)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,6 +8,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/release"
@@ -17,7 +18,7 @@ func (c *Controller) observeImport(ctx context.Context, cluster access.Cluster, 
 	if observed.Imported, err = c.SecretNames(ctx, cluster); err != nil {
 		return Observed{}, err
 	}
-	_, err = cluster.Ceph.Mon(ctx, ceph.Query("fsid").WithTimeout(access.ProviderTimeout))
+	err = status.New(ceph.WithTimeout(cluster.Ceph, access.ProviderTimeout)).Ping(ctx)
 	observed.ProviderFailure = cluster.ProviderFailed(err)
 	return observed, nil
 }

@@ -13,7 +13,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
@@ -224,9 +223,7 @@ func (s storage) planPools() kit.Plan {
 	return p
 }
 
-func tagRootPool() kit.Action {
-	return ceph.Change{What: "tagging pool " + rgw.RootPool, Command: ceph.Cmd("osd pool application enable", "pool", rgw.RootPool, "app", "rgw", "yes_i_really_mean_it", true)}
-}
+func tagRootPool() kit.Action { return pool.EnableApplication(rgw.RootPool, "rgw", true) }
 
 // like returns the spec of a pool with the size and CRUSH rule of model.
 func (s storage) like(model pool.Detail) cephv1.PoolSpec {

@@ -12,6 +12,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
@@ -185,8 +186,7 @@ func (*realmController) Plan(realm *cephv1.CephObjectRealm, cluster access.Clust
 	}
 	root, exists := s.pools.Pool(rgw.RootPool)
 	if !exists { // with Ceph's default size and rule, until a zone has others
-		p.Do = append(p.Do, ceph.Change{What: "creating pool " + rgw.RootPool,
-			Command: ceph.Cmd("osd pool create", "pool", rgw.RootPool, "pg_num", 8, "yes_i_really_mean_it", true)})
+		p.Do = append(p.Do, pool.Create(pool.Spec{Name: rgw.RootPool, PGNum: 8}))
 	}
 	if !root.HasApplication("rgw") {
 		p.Do = append(p.Do, tagRootPool())

@@ -25,21 +25,20 @@ func Patch(d *appsv1.Deployment, id int, what string, change func(*appsv1.Deploy
 
 // Command is one mutation of Ceph.
 type Command struct {
-	What string
+	Change ceph.Change
 	// NoData is true if Ceph's safety check is skipped because the OSD cannot hold data.
 	NoData bool
-	send   func(context.Context, ceph.Commander) error
 }
 
 // String implements kit.Action.
-func (c Command) String() string { return c.What }
+func (c Command) String() string { return c.Change.What }
 
 // Kind is the metric label.
 func (c Command) Kind() string { return "ceph" }
 
 // Do implements access.Action. If Ceph refuses a step as unsafe, the result is a wait.
 func (c Command) Do(ctx context.Context, commander ceph.Commander) error {
-	return refused(c.send(ctx, commander))
+	return refused(c.Change.Do(ctx, commander))
 }
 
 // refused converts Ceph's EBUSY and EAGAIN into a wait.

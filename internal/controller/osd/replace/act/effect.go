@@ -2,7 +2,6 @@ package act
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"time"
@@ -252,65 +251,60 @@ func complete(b *builder) {
 	b.message = fmt.Sprintf("up and in on its %s disk (uuid %s instead of %s)", disk, b.saved.Replaced, b.saved.UUID)
 }
 
-// osdCommand is a method of cephosd.Client that takes an OSD id.
-type osdCommand func(cephosd.Client, context.Context, int) error
-
-// command returns the action that sends a command for the OSD. format takes its id.
-func (b *builder) command(format string, send osdCommand) Command {
-	return Command{What: fmt.Sprintf(format, b.ID), send: func(ctx context.Context, c ceph.Commander) error { return send(cephosd.New(c), ctx, b.ID) }}
-}
-
-func mark(state string, send func(cephosd.Client, context.Context, ...int) error) effect {
-	return func(b *builder) kit.Action {
-		return b.command("marking osd.%d "+state, func(c cephosd.Client, ctx context.Context, id int) error { return send(c, ctx, id) })
-	}
+// command returns the effect that sends a command for the OSD.
+func command(of func(id int) ceph.Change) effect {
+	return func(b *builder) kit.Action { return change(of(b.ID)) }
 }
 
 func markOut(b *builder) kit.Action {
 	b.message = fmt.Sprintf("marked out; %d PGs are to be moved to other OSDs", b.PGs)
-	return mark("out", cephosd.Client.Out)(b)
+	return change(cephosd.Out(b.ID))
 }
 
 func restoreOverrideWeight(b *builder) kit.Action {
-	return b.command("restoring the override weight of osd.%d", func(c cephosd.Client, ctx context.Context, id int) error {
-		return c.Reweight(ctx, id, b.saved.Before.Reweight)
-	})
+	return b.described("restoring the override weight of osd.%d", cephosd.Reweight(b.ID, b.saved.Before.Reweight))
 }
 
 func (b *builder) crushWeight(weight float64) Command {
 	return change(crush.Reweight(ceph.OSDName(b.ID), weight))
 }
 
-func change(c ceph.Change) Command { return Command{What: c.What, send: c.Do} }
+func change(c ceph.Change) Command { return Command{Change: c} }
+
+// described is like change, with another description. format takes the OSD's id.
+func (b *builder) described(format string, c ceph.Change) Command {
+	c.What = fmt.Sprintf(format, b.ID)
+	return change(c)
+}
 
 // destroy omits the force flag, so that the mgr repeats its own safety check.
 func destroy(b *builder) kit.Action {
 	b.message = "destroyed in Ceph; its id, weight and CRUSH location are kept"
-	return b.command("destroying osd.%d", cephosd.Client.Destroy)
+	return change(cephosd.Destroy(b.ID))
 }
 
 func forceDestroy(b *builder) kit.Action {
 	b.message = "destroyed in Ceph although it was not safe, since its metadata device is dead and the loss of data was accepted; its id, weight and CRUSH location are kept"
-	return b.command("destroying osd.%d although Ceph does not report it safe", cephosd.Client.DestroyUnchecked)
+	return b.described("destroying osd.%d although Ceph does not report it safe", cephosd.DestroyUnchecked(b.ID))
 }
 
 func reclaim(b *builder) kit.Action {
-	return b.ofEmptyOSD("destroying the never started osd.%d", cephosd.Client.Destroy, cephosd.Client.DestroyUnchecked)
+	return b.ofEmptyOSD("destroying the never started osd.%d", cephosd.Destroy(b.ID), cephosd.DestroyUnchecked(b.ID))
 }
 
 func purgeDestroyed(b *builder) kit.Action {
 	if b.Operation != spec.Remove {
 		b.message = "purged from Ceph, as " + names.ReplaceAbandonAnnotation + " confirms"
 	}
-	return b.ofEmptyOSD("purging osd.%d", cephosd.Client.Purge, cephosd.Client.PurgeUnchecked)
+	return b.ofEmptyOSD("purging osd.%d", cephosd.Purge(b.ID), cephosd.PurgeUnchecked(b.ID))
 }
 
 // ofEmptyOSD skips Ceph's safety check only if it would fail. The step must need confirm.Empty.
-func (b *builder) ofEmptyOSD(format string, checked, unchecked osdCommand) Command {
+func (b *builder) ofEmptyOSD(format string, checked, unchecked ceph.Change) Command {
 	if b.Safety == plan.Safe {
-		return b.command(format, checked)
+		return b.described(format, checked)
 	}
-	c := b.command(format, unchecked)
+	c := b.described(format, unchecked)
 	c.NoData = true
 	return c
 }

@@ -54,13 +54,13 @@ func steps() map[plan.Kind]step {
 		plan.ZeroCrushWeight:  {need.Requested | need.Intact | need.Out, func(b *builder) kit.Action { return b.crushWeight(0) }, none},
 		plan.Stop:             {need.Requested | need.Intact | need.Out | need.Safe | need.SetOut | need.SetSafe, patch(scaleDown), normal("OSDReplaceDrained")},
 		plan.Restart:          {need.Intact | need.NoSecondPod, patch(scaleUp), warning("OSDReplaceRestarted")},
-		plan.Down:             {need.Requested | need.Intact | need.Stopped, mark("down", cephosd.Client.Down), none},
+		plan.Down:             {need.Requested | need.Intact | need.Stopped, command(cephosd.Down), none},
 		plan.StartCloseJob:    {need.Requested | need.ScaledDown, startJob(jobs.Close), none},
 		plan.DeleteCloseJob:   {0, func(b *builder) kit.Action { return deleteJob(b.observed.Jobs.Close) }, none},
 
 		// Cancel.
 		plan.RestoreCrushWeight: {need.Withdrawn | need.Intact, func(b *builder) kit.Action { return b.crushWeight(b.saved.Before.CrushWeight) }, none},
-		plan.In:                 {need.Withdrawn | need.Intact, mark("in", cephosd.Client.In), none},
+		plan.In:                 {need.Withdrawn | need.Intact, command(cephosd.In), none},
 		plan.Reweight:           {need.Withdrawn | need.Intact, restoreOverrideWeight, none},
 		plan.Release:            {need.Withdrawn | need.Intact | need.NoSecondPod, patch(release), normal("OSDReplaceCancelled")},
 
@@ -103,7 +103,7 @@ func steps() map[plan.Kind]step {
 		plan.DropSavedState:    {0, patch(unset(names.ReplacedAnnotation)), warning("OSDReplaceEnded")},
 
 		// Purge and clean up.
-		plan.PurgeDrained:          {retired | need.Safe, func(b *builder) kit.Action { return b.command("purging osd.%d", cephosd.Client.Purge) }, normal("OSDRemovePurged")},
+		plan.PurgeDrained:          {retired | need.Safe, command(cephosd.Purge), normal("OSDRemovePurged")},
 		plan.Purge:                 {need.Discarded | need.Stopped | need.Destroyed | need.Down | need.Empty, purgeDestroyed, warning("OSDReplaceAbandoned")},
 		plan.StartZapJob:           {need.Discarded | need.Stopped | need.UUIDGone, startJob(jobs.Zap), none},
 		plan.DeleteZapJob:          {0, func(b *builder) kit.Action { return deleteJob(b.observed.Jobs.Zap) }, none},

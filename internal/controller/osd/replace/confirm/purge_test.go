@@ -49,11 +49,11 @@ func TestPurgeIsConfirmedLive(t *testing.T) {
 		mem := cephtest.Healthy(t, 4, 1, cephtest.FSID(id.FSID))
 		osds := cephosd.New(mem)
 		must(ceph.Discard(mem.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", "data", "pg_num", 8, "pool_type", "replicated", "size", 3))))
-		must(osds.Out(t.Context(), 0))
+		must(cephosd.Out(0).Do(t.Context(), mem))
 		mem.Settle()
 		if change != "up" {
 			mem.StopOSD(0)
-			must(osds.Down(t.Context(), 0))
+			must(cephosd.Down(0).Do(t.Context(), mem))
 		}
 		m, err := osds.Dump(t.Context())
 		must(err)
@@ -76,7 +76,7 @@ func TestPurgeIsConfirmedLive(t *testing.T) {
 		case "id reused":
 			saved.UUID = "earlier"
 		case "in":
-			must(osds.In(t.Context(), 0))
+			must(cephosd.In(0).Do(t.Context(), mem))
 		case "degraded":
 			mem.StopOSD(1)
 		}

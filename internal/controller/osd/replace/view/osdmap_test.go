@@ -55,13 +55,13 @@ func TestADegradedClusterDoesNotHoldUpAnEmptySlot(t *testing.T) {
 		o, _ := m.Find(id)
 		return o
 	}
-	if err := osds.Out(ctx, 0); err != nil {
+	if err := cephosd.Out(0).Do(ctx, mem); err != nil {
 		t.Fatal(err)
 	}
 	mem.Settle()
 	mem.StopOSD(0)
 	mem.Settle()
-	if err := osds.Destroy(ctx, 0); err != nil {
+	if err := cephosd.Destroy(0).Do(ctx, mem); err != nil {
 		t.Fatal(err)
 	}
 	// Another host fails: three copies, and two hosts are left.
@@ -78,7 +78,7 @@ func TestADegradedClusterDoesNotHoldUpAnEmptySlot(t *testing.T) {
 	if safe, nothing := ask(0); safe || !nothing {
 		t.Errorf("the destroyed slot: safe %v, without data %v", safe, nothing)
 	}
-	if _, err := osds.NewOSD(ctx, "55555555-0000-4000-8000-000000000000", 0, cephosd.Secrets{}); err != nil {
+	if _, err := cephtest.NewOSD(ctx, mem, "55555555-0000-4000-8000-000000000000", 0, ceph.Secret{}); err != nil {
 		t.Fatal(err)
 	}
 	if o := find(0); !o.New() || bool(o.In) {
@@ -109,10 +109,10 @@ func TestADegradedClusterDoesNotHoldUpAnEmptySlot(t *testing.T) {
 	if nothing := NoData(find(0), s); !nothing || err != nil {
 		t.Errorf("PGs of others have not been reported: %v, %v", nothing, err)
 	}
-	if err := osds.Destroy(ctx, 0); err == nil {
+	if err := cephosd.Destroy(0).Do(ctx, mem); err == nil {
 		t.Error("Ceph destroys the claimed slot by its own check: this test shows nothing")
 	}
-	if err := osds.DestroyUnchecked(ctx, 0); err != nil || !find(0).Destroyed() {
+	if err := cephosd.DestroyUnchecked(0).Do(ctx, mem); err != nil || !find(0).Destroyed() {
 		t.Errorf("%v, %+v", err, find(0))
 	}
 }

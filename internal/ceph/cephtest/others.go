@@ -1,0 +1,41 @@
+package cephtest
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+)
+
+// This file has commands that the operator never sends. Tests use them to play a user or a node.
+
+// SetFlag sets a flag of the OSD map, such as norecover.
+func SetFlag(flag string) ceph.Change {
+	return ceph.Change{What: "setting " + flag, Command: ceph.Cmd("osd set", "key", flag)}
+}
+
+// UnsetFlag clears a flag of the OSD map.
+func UnsetFlag(flag string) ceph.Change {
+	return ceph.Change{What: "clearing " + flag, Command: ceph.Cmd("osd unset", "key", flag)}
+}
+
+// NewOSD claims an ID for the uuid, as a node does: the given one, or the lowest free one if id is
+// negative. Without a key, Ceph creates no cephx user.
+func NewOSD(ctx context.Context, c ceph.Commander, uuid string, id int, key ceph.Secret) (int, error) {
+	cmd := ceph.Cmd("osd new", "uuid", uuid)
+	if id >= 0 {
+		cmd.Args["id"] = id
+	}
+	if !key.IsZero() {
+		cmd.In, _ = json.Marshal(map[string]string{"cephx_secret": key.Reveal()}) // strings always encode
+	}
+	reply, err := ceph.MonJSON[struct{ OSDID int }](ctx, c, cmd)
+	return reply.OSDID, err
+}
+
+// NewUser creates a cephx user and returns it with its key.
+func NewUser(ctx context.Context, c ceph.Commander, name string, caps auth.Caps) (auth.Entity, error) {
+	users, err := ceph.MonJSON[[1]auth.Entity](ctx, c, auth.Create(name, caps, "").Command)
+	return users[0], err
+}
