@@ -146,7 +146,7 @@ mutate: ## disable each guard in the code that stops, deletes or wipes; the test
 
 # Packages that start goroutines or share state between reconciles.
 RACE := ./cmd/castellan $(addprefix ./internal/,kit kube ceph ceph/conn ceph/tool csi/destinationserver controller/mgr) \
-	$(addprefix ./internal/node/,discover inspect provision rawosd run sanitize watch)
+	$(addprefix ./internal/node/,pod/discover disk/inspect disk/watch osd/provision osd/rawosd run sanitize)
 RACE_LAB := ./guest/agent ./command ./progress ./load ./node/proc
 RACE_FLAGS := -race -short -vet=off -timeout 20m
 RACE_NAMED = CASTELLAN_CRASH=sample $(TEST_ENV) hack/test-named

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/castellan-storage/castellan/internal/node/crash"
-	"github.com/castellan-storage/castellan/internal/node/facts"
+	"github.com/castellan-storage/castellan/internal/node/pod/crash"
 	"github.com/castellan-storage/castellan/internal/node/run"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 const (
@@ -49,8 +49,8 @@ func imageFactsCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			f := facts.Facts{UID: int64(uid), GID: int64(gid), Exporter: inPath("ceph-exporter")}
-			if _, err := facts.Parse(f.String()); err != nil {
+			f := wire.ImageFacts{UID: int64(uid), GID: int64(gid), Exporter: inPath("ceph-exporter")}
+			if _, err := wire.ParseImageFacts(f.String()); err != nil {
 				return err
 			}
 			if _, err := fmt.Fprintln(cmd.OutOrStdout(), f); err != nil {

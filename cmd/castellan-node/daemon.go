@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/castellan-storage/castellan/internal/node/asok"
-	"github.com/castellan-storage/castellan/internal/node/logs"
-	"github.com/castellan-storage/castellan/internal/node/toolbox"
+	"github.com/castellan-storage/castellan/internal/node/pod/asok"
+	"github.com/castellan-storage/castellan/internal/node/pod/logs"
+	"github.com/castellan-storage/castellan/internal/node/pod/toolbox"
 )
 
 // pauseCmd blocks until terminated. It is the command of mon canary pods, which are never started.

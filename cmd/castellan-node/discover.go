@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/castellan-storage/castellan/internal/node/discover"
-	"github.com/castellan-storage/castellan/internal/node/statusmap"
+	"github.com/castellan-storage/castellan/internal/node/osd/statusmap"
+	"github.com/castellan-storage/castellan/internal/node/pod/discover"
 )
 
 // discoverCmd keeps the ConfigMap with the node's devices.

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/castellan-storage/castellan/internal/node/choice"
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/inspect"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
+	"github.com/castellan-storage/castellan/internal/node/osd/choice"
 	"github.com/castellan-storage/castellan/internal/node/sanitize"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/castellan-storage/castellan/internal/node/gateway"
+	"github.com/castellan-storage/castellan/internal/node/pod/gateway"
 )
 
 // gatewayCmd groups the commands of RGW pods.

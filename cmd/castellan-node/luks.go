@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/castellan-storage/castellan/internal/node/crypt"
+	"github.com/castellan-storage/castellan/internal/node/disk/crypt"
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/castellan-storage/castellan/internal/csi/rotate"
-	"github.com/castellan-storage/castellan/internal/node/crypt"
-	"github.com/castellan-storage/castellan/internal/node/monmap"
+	"github.com/castellan-storage/castellan/internal/node/disk/crypt"
+	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
+	"github.com/castellan-storage/castellan/internal/node/pod/rotate"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/castellan-storage/castellan/internal/node/asok"
-	"github.com/castellan-storage/castellan/internal/node/fsmirror"
+	"github.com/castellan-storage/castellan/internal/node/pod/asok"
+	"github.com/castellan-storage/castellan/internal/node/pod/fsmirror"
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
 

@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
-	"github.com/castellan-storage/castellan/internal/node/monmap"
+	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
 

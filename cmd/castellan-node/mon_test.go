@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/castellan-storage/castellan/internal/node/monmap"
+	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
 )
 
 // The mon that wins elections starts after its peers, or after a timeout.

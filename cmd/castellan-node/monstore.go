@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/castellan-storage/castellan/internal/node/monstore"
+	"github.com/castellan-storage/castellan/internal/node/mon/monstore"
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
 

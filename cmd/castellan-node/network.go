@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/castellan-storage/castellan/internal/node/netcheck"
+	"github.com/castellan-storage/castellan/internal/node/pod/netcheck"
 )
 
 // networkCmd groups the commands that take a netcheck.Request as JSON.

@@ -14,15 +14,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/castellan-storage/castellan/internal/node/activate"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
-	"github.com/castellan-storage/castellan/internal/node/choice"
-	"github.com/castellan-storage/castellan/internal/node/crypt"
-	"github.com/castellan-storage/castellan/internal/node/inspect"
-	"github.com/castellan-storage/castellan/internal/node/provision"
-	"github.com/castellan-storage/castellan/internal/node/pvc"
+	"github.com/castellan-storage/castellan/internal/node/disk/crypt"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
+	"github.com/castellan-storage/castellan/internal/node/osd/activate"
+	"github.com/castellan-storage/castellan/internal/node/osd/choice"
+	"github.com/castellan-storage/castellan/internal/node/osd/provision"
+	"github.com/castellan-storage/castellan/internal/node/osd/pvc"
+	"github.com/castellan-storage/castellan/internal/node/osd/statusmap"
 	"github.com/castellan-storage/castellan/internal/node/run"
-	"github.com/castellan-storage/castellan/internal/node/statusmap"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 

@@ -16,8 +16,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/castellan-storage/castellan/internal/node/asok"
-	"github.com/castellan-storage/castellan/internal/node/pvc"
+	"github.com/castellan-storage/castellan/internal/node/osd/pvc"
+	"github.com/castellan-storage/castellan/internal/node/pod/asok"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )

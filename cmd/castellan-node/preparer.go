@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/inspect"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/rawosd"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
+	"github.com/castellan-storage/castellan/internal/node/osd/prepare"
+	"github.com/castellan-storage/castellan/internal/node/osd/rawosd"
+	"github.com/castellan-storage/castellan/internal/node/osd/shield"
 	"github.com/castellan-storage/castellan/internal/node/run"
-	"github.com/castellan-storage/castellan/internal/node/shield"
 )
 
 // preparer creates raw OSDs directly and LVM OSDs with ceph-volume.

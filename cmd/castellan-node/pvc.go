@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/castellan-storage/castellan/internal/node/inspect"
-	"github.com/castellan-storage/castellan/internal/node/pvc"
-	"github.com/castellan-storage/castellan/internal/node/rawosd"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
+	"github.com/castellan-storage/castellan/internal/node/osd/pvc"
+	"github.com/castellan-storage/castellan/internal/node/osd/rawosd"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )

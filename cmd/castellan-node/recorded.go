@@ -4,8 +4,8 @@ import (
 	"context"
 	"os"
 
-	"github.com/castellan-storage/castellan/internal/node/activate"
-	"github.com/castellan-storage/castellan/internal/node/inspect"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
+	"github.com/castellan-storage/castellan/internal/node/osd/activate"
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
 

@@ -12,16 +12,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/castellan-storage/castellan/internal/node/crypt"
-	"github.com/castellan-storage/castellan/internal/node/inspect"
-	"github.com/castellan-storage/castellan/internal/node/lost"
-	"github.com/castellan-storage/castellan/internal/node/rawosd"
-	"github.com/castellan-storage/castellan/internal/node/renew"
+	"github.com/castellan-storage/castellan/internal/node/disk/crypt"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
+	"github.com/castellan-storage/castellan/internal/node/disk/watch"
+	"github.com/castellan-storage/castellan/internal/node/osd/rawosd"
+	"github.com/castellan-storage/castellan/internal/node/osd/renew"
+	"github.com/castellan-storage/castellan/internal/node/osd/statusmap"
+	"github.com/castellan-storage/castellan/internal/node/osd/swap"
+	"github.com/castellan-storage/castellan/internal/node/osd/zap"
 	"github.com/castellan-storage/castellan/internal/node/run"
-	"github.com/castellan-storage/castellan/internal/node/statusmap"
-	"github.com/castellan-storage/castellan/internal/node/watch"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-	"github.com/castellan-storage/castellan/internal/node/zap"
 )
 
 const (
@@ -71,7 +71,7 @@ func closeMappings(ctx context.Context, req wire.Close) error {
 			return err
 		}
 		h := cryptHost()
-		if err := lost.Verify(ctx, renew.Host{Root: "/", Node: inspect.Node{Root: "/", Run: h.Run}, Host: h}, *req.Lost); err != nil {
+		if err := swap.VerifyLost(ctx, renew.Host{Root: "/", Node: inspect.Node{Root: "/", Run: h.Run}, Host: h}, *req.Lost); err != nil {
 			return fmt.Errorf("osd.%d: %w", req.OSD, err)
 		}
 		fmt.Printf("osd.%d: its metadata device is lost\n", req.OSD)

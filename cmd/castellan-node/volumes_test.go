@@ -16,8 +16,8 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
-	"github.com/castellan-storage/castellan/internal/node/choice"
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/osd/choice"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
-	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 	provider "github.com/castellan-storage/castellan/internal/export"
 )
 

@@ -23,8 +23,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
 // Options are the flags of `castellan external export`, which errors refer to.

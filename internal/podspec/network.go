@@ -7,7 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/castellan-storage/castellan/internal/node/netcheck"
+	"github.com/castellan-storage/castellan/internal/node/pod/netcheck"
 )
 
 // NetworksAnnotation lists the networks that Multus attaches to a pod.

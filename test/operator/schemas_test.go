@@ -43,7 +43,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/lenient"
-	"github.com/castellan-storage/castellan/internal/node/netcheck"
+	"github.com/castellan-storage/castellan/internal/node/pod/netcheck"
 	"github.com/castellan-storage/castellan/test/operator"
 	"github.com/castellan-storage/castellan/test/sim"
 )

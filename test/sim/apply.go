@@ -6,7 +6,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/castellan-storage/castellan/internal/node/statusmap"
+	"github.com/castellan-storage/castellan/internal/node/osd/statusmap"
 )
 
 // apply writes a node's report as castellan-node does: by server-side apply, under

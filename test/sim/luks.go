@@ -17,7 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// KeySlots are the keys that open an encrypted volume, and whether each is retired. Package node/crypt tests
+// KeySlots are the keys that open an encrypted volume, and whether each is retired. Package crypt tests
 // the same rules with cryptsetup.
 type KeySlots map[string]bool
 

@@ -17,7 +17,7 @@ import (
 
 	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
-	"github.com/castellan-storage/castellan/internal/node/netcheck"
+	"github.com/castellan-storage/castellan/internal/node/pod/netcheck"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 

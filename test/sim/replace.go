@@ -18,12 +18,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
-	"github.com/castellan-storage/castellan/internal/node/choice"
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/inspect"
-	"github.com/castellan-storage/castellan/internal/node/provision"
-	"github.com/castellan-storage/castellan/internal/node/statusmap"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
+	"github.com/castellan-storage/castellan/internal/node/osd/choice"
+	"github.com/castellan-storage/castellan/internal/node/osd/provision"
+	"github.com/castellan-storage/castellan/internal/node/osd/statusmap"
+	"github.com/castellan-storage/castellan/internal/node/osd/swap"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 

@@ -33,12 +33,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	daemonspec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
-	"github.com/castellan-storage/castellan/internal/node/choice"
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/prepare"
-	"github.com/castellan-storage/castellan/internal/node/provision"
+	"github.com/castellan-storage/castellan/internal/node/osd/choice"
+	"github.com/castellan-storage/castellan/internal/node/osd/prepare"
+	"github.com/castellan-storage/castellan/internal/node/osd/provision"
+	"github.com/castellan-storage/castellan/internal/node/osd/statusmap"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
-	"github.com/castellan-storage/castellan/internal/node/statusmap"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 

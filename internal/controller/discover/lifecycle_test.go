@@ -17,7 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/discover/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/node/discover"
+	"github.com/castellan-storage/castellan/internal/node/pod/discover"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
-	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
 // The mons in spec.mon.externalMonIDs are published to clients, but are kept out of the endpoints

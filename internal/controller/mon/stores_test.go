@@ -20,7 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/node/monmap"
+	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 

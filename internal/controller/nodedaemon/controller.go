@@ -32,7 +32,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/node/facts"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
@@ -100,7 +100,7 @@ type Observed struct {
 	// Cluster holds the accepted image and, once known, the ceph user's UID.
 	Cluster podspec.Cluster
 	// Facts describes FactsImage. It is nil until an image has been inspected.
-	Facts      *facts.Facts
+	Facts      *wire.ImageFacts
 	FactsImage string
 	// Job inspects the accepted image.
 	Job     *batchv1.Job
@@ -328,7 +328,7 @@ func (c *Controller) facts(ctx context.Context, cl *cephv1.CephCluster, observed
 	}
 	if cm != nil {
 		// Invalid facts cause the image to be inspected again.
-		if f, err := facts.Parse(cm.Data["facts"]); err == nil {
+		if f, err := wire.ParseImageFacts(cm.Data["facts"]); err == nil {
 			observed.Facts, observed.FactsImage = &f, cm.Data["image"]
 		}
 	}

@@ -25,7 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/node/facts"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -165,7 +165,7 @@ func (w *world) answer(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	j := jobs.Items[0]
-	f := facts.Facts{UID: 167, GID: 167, Exporter: w.exporter[j.Annotations[names.ImageAnnotation]]}
+	f := wire.ImageFacts{UID: 167, GID: 167, Exporter: w.exporter[j.Annotations[names.ImageAnnotation]]}
 	p := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: j.Name + "-" + string(j.UID), Namespace: ns, Labels: j.Spec.Template.Labels, OwnerReferences: []metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "Job", Name: j.Name, UID: j.UID}}},
 		Spec:       j.Spec.Template.Spec,
@@ -324,7 +324,7 @@ func TestIdle(t *testing.T) {
 	now := time.Now().Truncate(time.Second)
 	cl := cephCluster()
 	base := func() Observed {
-		s := Observed{Now: now, Facts: &facts.Facts{UID: 167, GID: 167}, FactsImage: oldImage, Keys: map[string]string{spec.CrashSecret: "1"}, Nodes: map[string]*corev1.Node{"n1": node("n1")}}
+		s := Observed{Now: now, Facts: &wire.ImageFacts{UID: 167, GID: 167}, FactsImage: oldImage, Keys: map[string]string{spec.CrashSecret: "1"}, Nodes: map[string]*corev1.Node{"n1": node("n1")}}
 		s.Cluster.Namespace = ns
 		return s
 	}
@@ -364,7 +364,7 @@ func TestIdle(t *testing.T) {
 
 func TestMonitors(t *testing.T) {
 	cl := cephCluster(func(cl *cephv1.CephCluster) { cl.Spec.Monitoring.Enabled = true })
-	observed := Observed{Now: time.Now(), Facts: &facts.Facts{UID: 1, GID: 1, Exporter: true}, FactsImage: oldImage, Keys: map[string]string{spec.CrashSecret: "1", spec.ExporterSecret: "1"}}
+	observed := Observed{Now: time.Now(), Facts: &wire.ImageFacts{UID: 1, GID: 1, Exporter: true}, FactsImage: oldImage, Keys: map[string]string{spec.CrashSecret: "1", spec.ExporterSecret: "1"}}
 	observed.Cluster.Namespace = ns
 	c := &Controller{}
 	if p := c.Plan(cl, observed); p.Wait == nil || p.Wait.Reason != "NoServiceMonitors" || !p.Wait.Blocked {

@@ -19,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/node/facts"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
@@ -91,7 +91,7 @@ func inspectImage(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	run := jobs.Evaluate(job.Name, live, observed.JobPods, observed.Now, policy)
 	if run.Output != "" && !policy.OtherRequest {
-		f, err := facts.Parse(run.Output)
+		f, err := wire.ParseImageFacts(run.Output)
 		if err == nil {
 			return kit.Plan{Apply: []kit.Object{spec.FactsMap(observed.Cluster, want, f)}}
 		}

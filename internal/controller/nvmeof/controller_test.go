@@ -21,7 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	ct "github.com/castellan-storage/castellan/internal/cluster/child/childtest"
-	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"

@@ -1,7 +1,7 @@
 // Package osd runs a cluster's OSDs. The provisioning controller starts prepare Jobs that scan
 // each node's devices and create OSDs; the daemon controller runs the OSDs they report.
 //
-// Device selection happens on the node (internal/node/choice), and internal/controller/osd/plan
+// Device selection happens on the node (internal/node/osd/choice), and internal/controller/osd/plan
 // decides which OSDs run. A reconcile never blocks, so a hung node does not delay other nodes.
 //
 // A node is scanned only when its request changes, not on every reconcile. An OSD gets no new

@@ -1,7 +1,7 @@
 // Package device models a node's block devices, merging data from lsblk, udev, BlueStore labels
 // and LV tags.
 //
-// It only parses. I/O is in internal/node/inspect, and device selection in internal/node/choice.
+// It only parses. I/O is in internal/node/disk/inspect, and device selection in internal/node/osd/choice.
 package device
 
 import (

@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/castellan-storage/castellan/internal/node/inspect"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 )
 

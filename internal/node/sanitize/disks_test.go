@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/inspect"
-	"github.com/castellan-storage/castellan/internal/node/label"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
+	"github.com/castellan-storage/castellan/internal/node/disk/label"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/castellan-storage/castellan/internal/node/inspect"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 )
 

@@ -18,12 +18,12 @@ import (
 	"sync"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/inspect"
-	"github.com/castellan-storage/castellan/internal/node/label"
-	"github.com/castellan-storage/castellan/internal/node/pvc"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
+	"github.com/castellan-storage/castellan/internal/node/disk/label"
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
+	"github.com/castellan-storage/castellan/internal/node/osd/pvc"
 	"github.com/castellan-storage/castellan/internal/node/run"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
-	"github.com/castellan-storage/castellan/internal/node/volume"
 )
 
 // parallel is how many disks are overwritten at once: enough to keep a host's

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/castellan-storage/castellan/internal/node/crypt"
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/crypt"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 )
 

@@ -4,9 +4,9 @@ import (
 	"os"
 	"testing"
 
-	"github.com/castellan-storage/castellan/internal/node/crypt"
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/pvc"
+	"github.com/castellan-storage/castellan/internal/node/disk/crypt"
+	"github.com/castellan-storage/castellan/internal/node/osd/pvc"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/castellan-storage/castellan/internal/node/label"
+	"github.com/castellan-storage/castellan/internal/node/disk/label"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 )
 

@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/castellan-storage/castellan/internal/node/label"
+	"github.com/castellan-storage/castellan/internal/node/disk/label"
 )
 
 // chunks is a context that calls before ahead of each chunk that is written or read back. They count from 1.

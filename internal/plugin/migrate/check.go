@@ -17,12 +17,12 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"

@@ -126,7 +126,7 @@ func nodeSelector(v *wire.Volumes) map[string]string {
 }
 
 // AttachPVCs adds block volumes to a pod whose first init container is podspec.CopyBin. That
-// container publishes them for the others; see package internal/node/pvc.
+// container publishes them for the others; see package internal/node/osd/pvc.
 func AttachPVCs(pod *corev1.PodSpec, pvcs wire.PVCs) {
 	first := &pod.InitContainers[0]
 	first.SecurityContext = podspec.RestrictedSecurityContext(podspec.Cluster{})

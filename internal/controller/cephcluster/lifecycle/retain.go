@@ -17,7 +17,6 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
@@ -25,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"

@@ -17,7 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/node/netcheck"
+	"github.com/castellan-storage/castellan/internal/node/pod/netcheck"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 

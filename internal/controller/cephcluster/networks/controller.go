@@ -30,7 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/node/netcheck"
+	"github.com/castellan-storage/castellan/internal/node/pod/netcheck"
 )
 
 // Requeue delays. NetworkAttachmentDefinitions, routes and DNS records send no events.

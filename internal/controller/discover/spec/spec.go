@@ -18,7 +18,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
-	"github.com/castellan-storage/castellan/internal/node/discover"
+	"github.com/castellan-storage/castellan/internal/node/pod/discover"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
 )

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
 // Spec is the desired mon configuration.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
 // world models a small cluster: nodes that fit one mon each, Kubernetes objects and the monmap. As

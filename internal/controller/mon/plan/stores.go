@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
 // ReasonStoreGone is the wait reason for a mon that has lost its store.

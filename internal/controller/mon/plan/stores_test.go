@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
 // lose deletes mon stores, as reinstalling a node would.

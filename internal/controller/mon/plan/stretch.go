@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
 // In a stretch cluster mons are counted per zone, so that none ever moves to another zone. Any

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/castellan-storage/castellan/internal/cluster/endpoints"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
 // stretchState parses mons a, b, ... Each is its zone (W, E or the arbiter A) and flags: * is the

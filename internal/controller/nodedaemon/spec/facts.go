@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/node/facts"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -40,7 +40,7 @@ func FactsJob(c podspec.Cluster, image string, u podspec.User) *batchv1.Job {
 }
 
 // FactsMap builds the ConfigMap that stores an image's facts.
-func FactsMap(c podspec.Cluster, image string, f facts.Facts) *corev1.ConfigMap {
+func FactsMap(c podspec.Cluster, image string, f wire.ImageFacts) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{

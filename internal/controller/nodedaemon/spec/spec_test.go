@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/node/facts"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -79,7 +79,7 @@ func TestGolden(t *testing.T) {
 		"exporter-service": ExporterService(c, ExporterOf(&monitoring, false)),
 		"pruner":           CrashPruner(c, 30, user()),
 		"facts-job":        FactsJob(c, "quay.io/ceph/ceph:v20.2.5", podspec.User{}),
-		"facts-map":        FactsMap(c, "quay.io/ceph/ceph:v20.2.5", facts.Facts{UID: 167, GID: 167, Exporter: true}),
+		"facts-map":        FactsMap(c, "quay.io/ceph/ceph:v20.2.5", wire.ImageFacts{UID: 167, GID: 167, Exporter: true}),
 		"mgr-monitor":      ServiceMonitor(c, MgrMonitor, "http-metrics", nil, nil).Object,
 		"exporter-monitor": ServiceMonitor(c, ExporterMonitor, ExporterPort, &metav1.Duration{Duration: 90 * time.Second}, cephv1.Labels{"release": "prom", "rook.io/managedBy": "east"}).Object,
 	} {

@@ -23,7 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/volume"
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 

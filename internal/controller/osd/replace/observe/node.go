@@ -18,7 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/node/volume"
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/node/volume"
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/swap"
+	"github.com/castellan-storage/castellan/internal/node/osd/swap"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 

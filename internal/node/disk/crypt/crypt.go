@@ -1,0 +1,176 @@
+// Package crypt encrypts the PVCs of OSDs, and finds and closes the dm-crypt mappings of host OSDs.
+//
+// A mapping left open can lose an encrypted OSD permanently: ceph-volume skips formatting, keeps
+// the old key and reports success. Closing is therefore verified in /sys, not by exit code.
+package crypt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
+	"github.com/castellan-storage/castellan/internal/node/run"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// Mapping is an open dm-crypt mapping.
+type Mapping struct {
+	// Name in /dev/mapper, Kernel name (dm-7).
+	Name, Kernel string
+	// Of is the underlying volume, as vg/lv.
+	Of string
+	// Holders are the kernel and mapper names of devices stacked on the mapping.
+	Holders []string
+}
+
+// Host is the node. Root is "/" except in tests.
+type Host struct {
+	Root string
+	Run  run.Runner
+}
+
+// dm is one device mapper device.
+type dm struct {
+	kernel, name, uuid string
+	slaves, holders    []string
+}
+
+// Open lists the open mappings on lvs. An LV is matched by uuid, or by name if the uuid is
+// unknown. A mapping is also matched by its own name, because its disk may be gone. All non-LVM
+// mappings count: a manually created one has no dm-crypt uuid but still blocks luksFormat.
+func (h Host) Open(lvs []wire.LV) ([]Mapping, error) {
+	all, err := h.list()
+	if err != nil {
+		return nil, err
+	}
+	var open []Mapping
+	for _, d := range all {
+		if strings.HasPrefix(d.uuid, "LVM-") {
+			continue
+		}
+		for _, lv := range lvs {
+			if !mapsVolume(d, lv, all) {
+				continue
+			}
+			m := Mapping{Name: d.name, Kernel: d.kernel, Of: lv.VG + "/" + lv.Name}
+			for _, holder := range d.holders {
+				i := slices.IndexFunc(all, func(o dm) bool { return o.kernel == holder })
+				if i >= 0 {
+					holder += " (" + all[i].name + ")"
+				}
+				m.Holders = append(m.Holders, holder)
+			}
+			open = append(open, m)
+			break
+		}
+	}
+	return open, nil
+}
+
+// mapsVolume reports whether d is stacked on lv.
+func mapsVolume(d dm, lv wire.LV, all []dm) bool {
+	bare := strings.ReplaceAll(lv.UUID, "-", "")
+	if lv.UUID != "" && (d.name == lv.UUID || strings.HasSuffix(d.uuid, "-"+lv.UUID)) {
+		return true
+	}
+	for _, below := range all {
+		if !slices.Contains(d.slaves, below.kernel) {
+			continue
+		}
+		if bare != "" && strings.HasPrefix(below.uuid, "LVM-") && strings.HasSuffix(below.uuid, bare) {
+			return true
+		}
+		if bare == "" && below.name == volume.Mangled(lv.VG, lv.Name) {
+			return true
+		}
+	}
+	return false
+}
+
+// list reads all device mapper devices from /sys; without device mapper the list is empty. An
+// unreadable device is an error unless it has been removed.
+func (h Host) list() ([]dm, error) {
+	dir := filepath.Join(h.Root, "sys/block")
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, fmt.Errorf("listing the open mappings: %w", err)
+	}
+	var all []dm
+	for _, e := range entries {
+		if !strings.HasPrefix(e.Name(), "dm-") {
+			continue
+		}
+		d, err := read(filepath.Join(dir, e.Name()))
+		if err != nil {
+			if _, gone := os.Stat(filepath.Join(dir, e.Name())); errors.Is(gone, fs.ErrNotExist) {
+				continue
+			}
+			return nil, fmt.Errorf("listing the open mappings: %w", err)
+		}
+		d.kernel = e.Name()
+		all = append(all, d)
+	}
+	return all, nil
+}
+
+func read(dir string) (dm, error) {
+	var d dm
+	for file, into := range map[string]*string{"dm/name": &d.name, "dm/uuid": &d.uuid} {
+		b, err := os.ReadFile(filepath.Join(dir, file)) //nolint:gosec // a fixed file of a device that the kernel lists
+		if err != nil {
+			return dm{}, err
+		}
+		*into = strings.TrimSpace(string(b))
+	}
+	for sub, into := range map[string]*[]string{"slaves": &d.slaves, "holders": &d.holders} {
+		entries, err := os.ReadDir(filepath.Join(dir, sub))
+		if err != nil {
+			return dm{}, err
+		}
+		for _, e := range entries {
+			*into = append(*into, e.Name())
+		}
+	}
+	return d, nil
+}
+
+// Close closes the mappings on lvs, verifies that in /sys and returns the names it closed. It is
+// idempotent.
+func (h Host) Close(ctx context.Context, lvs []wire.LV) ([]string, error) {
+	open, err := h.Open(lvs)
+	if err != nil {
+		return nil, err
+	}
+	var failures []error
+	for _, m := range open {
+		if len(m.Holders) > 0 {
+			failures = append(failures, fmt.Errorf("%s is used by %s", m.Name, strings.Join(m.Holders, ", ")))
+			continue
+		}
+		if _, err := h.Run.Run(ctx, "cryptsetup", "close", m.Name); err != nil {
+			failures = append(failures, fmt.Errorf("%s, which a process or a mount on this node holds open: %w", m.Name, err))
+		}
+	}
+	left, err := h.Open(lvs)
+	if err != nil {
+		return nil, errors.Join(append(failures, err)...)
+	}
+	if len(left) > 0 {
+		var names []string
+		for _, m := range left {
+			names = append(names, m.Name+" of "+m.Of)
+		}
+		return nil, errors.Join(append([]error{fmt.Errorf("closing dm-crypt mappings: still open: %s", strings.Join(names, ", "))}, failures...)...)
+	}
+	var closed []string
+	for _, m := range open {
+		closed = append(closed, m.Name)
+	}
+	return closed, nil
+}

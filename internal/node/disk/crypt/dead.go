@@ -1,0 +1,59 @@
+package crypt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
+)
+
+// RemoveDead removes the unused mappings of Ceph volumes whose disks have left the node. LVM cannot
+// deactivate a volume that it no longer finds, so they would stay until a reboot. No disk is written, and
+// an OSD whose disk returns activates its volumes again.
+func (h Host) RemoveDead(ctx context.Context) error {
+	all, err := h.list()
+	if err != nil {
+		return err
+	}
+	all = slices.DeleteFunc(all, func(d dm) bool {
+		cephVolume := strings.HasPrefix(d.uuid, "LVM-") && strings.HasPrefix(d.name, "ceph--") && strings.Contains(d.name, "-osd--")
+		return !cephVolume || len(d.holders) > 0 || h.hasDisk(d)
+	})
+	if len(all) == 0 {
+		return nil
+	}
+	// A volume that is being activated has no disk yet either, but LVM lists it.
+	out, err := h.Run.Run(ctx, "lvs", volume.LVsArgs()...)
+	if err != nil {
+		return fmt.Errorf("listing volumes: %w", err)
+	}
+	lvs, err := volume.ParseLVs(out)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, d := range all {
+		if slices.ContainsFunc(lvs, func(l volume.LV) bool { return volume.Mangled(l.VG, l.Name) == d.name }) {
+			continue
+		}
+		// The kernel refuses while the mapping is open.
+		if _, err := h.Run.Run(ctx, "dmsetup", "remove", d.name); err != nil {
+			errs = append(errs, fmt.Errorf("removing the mapping %s, whose disk is gone: %w", d.name, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// hasDisk reports whether a device below d may still exist. The link to a removed disk dangles.
+func (h Host) hasDisk(d dm) bool {
+	return slices.ContainsFunc(d.slaves, func(name string) bool {
+		_, err := os.Stat(filepath.Join(h.Root, "sys/block", d.kernel, "slaves", name))
+		return !errors.Is(err, fs.ErrNotExist)
+	})
+}

@@ -1,0 +1,417 @@
+// Package inspect scans the local block devices. It does all the reading for device selection and
+// OSD activation.
+//
+// It never writes to a device or reads one that can hang forever: rbd, nbd, drbd, and whatever is
+// stacked on them. A device that times out is reported as unreadable, never as blank.
+package inspect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/label"
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
+	"github.com/castellan-storage/castellan/internal/node/run"
+)
+
+// readTimeout limits the reading of one label. A healthy disk answers in milliseconds; one that
+// needs longer than this is not fit for an OSD.
+const readTimeout = 10 * time.Second
+
+// Node is the machine to scan. Root is "/" except in tests.
+type Node struct {
+	Root string
+	Run  run.Runner
+	// Only, if set, names the only devices that a scan reads. It returns those and the logical volumes,
+	// whose links an activation waits for.
+	Only []string
+	// Until, if set, is the uuid of a raw OSD. A scan ends at the disk that holds its data.
+	Until string
+	// SkipLVM limits the scan to raw OSDs. LVM opens every disk, so one hung disk would block it.
+	SkipLVM bool
+	// Reprobe makes the scan correct udev where it still records a signature that has been erased.
+	Reprobe bool
+	// Stalled is set by AvoidStalled.
+	Stalled []string
+}
+
+// Result is the result of a device scan.
+type Result struct {
+	Devices []device.Device
+	// Found are the parts of OSDs on the devices, raw ones from their labels, LVM
+	// ones from their volumes' tags.
+	Found []device.Found
+	// Unreadable are devices whose label could not be read, by kernel name.
+	Unreadable map[string]error
+}
+
+// Problems describes the unreadable devices, each with the disks that it is on.
+func (r Result) Problems() []string {
+	var problems []string
+	for name, err := range r.Unreadable {
+		problems = append(problems, fmt.Sprintf("%s: %v", strings.Join(r.disksBelow(name), ", "), err))
+	}
+	slices.Sort(problems)
+	return slices.Compact(problems)
+}
+
+// Stalled reports whether a device has been left unread because it hangs. Its volumes may then be unknown.
+func (r Result) Stalled() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(r.Unreadable)), func(err error) bool { return errors.Is(err, ErrStalled) })
+}
+
+func (r Result) addStalled(names []string) {
+	for _, name := range names {
+		r.Unreadable[name] = ErrStalled
+	}
+}
+
+func (r Result) disksBelow(name string) (disks []string) {
+	i := slices.IndexFunc(r.Devices, func(d device.Device) bool { return d.Name == name })
+	if i < 0 {
+		return []string{name}
+	}
+	for _, parent := range r.Devices[i].Parents {
+		disks = append(disks, r.disksBelow(parent)...)
+	}
+	if serial := r.Devices[i].Serial; disks == nil && serial != "" {
+		name += " (serial " + serial + ")"
+	}
+	if disks == nil {
+		return []string{name}
+	}
+	return slices.Compact(disks)
+}
+
+// Scan lists the devices and the OSDs on them. Use Inventory to check whether a device is blank.
+func (n Node) Scan(ctx context.Context) (Result, error) {
+	devices, err := n.list(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	res := Result{Devices: devices, Unreadable: map[string]error{}}
+	res.addStalled(n.stalled(ctx, devices))
+	lvm := false
+	for _, d := range n.readingOrder(res.Devices) {
+		if n.done(res) {
+			break
+		}
+		if d.Network, err = n.onNetwork(ctx, d.Name); err != nil {
+			res.Unreadable[d.Name] = err
+			continue
+		}
+		lvm = lvm || !d.Network && (d.Type == device.LVM || d.FSType == "LVM2_member")
+		mustNotRead := d.Network || !d.HasNode || res.Unreadable[d.Name] != nil
+		if mustNotRead || d.Type == device.ROM || d.Type == device.LVM || multipathMember(*d, devices) {
+			continue
+		}
+		l, err := n.label(ctx, d.Path)
+		switch {
+		case errors.Is(err, label.ErrNone):
+			if n.Reprobe && n.forgetErased(ctx, *d) {
+				d.FSType = ""
+			}
+		case err != nil:
+			res.Unreadable[d.Name] = err
+		default:
+			res.Found = append(res.Found, foundFrom(l, *d))
+		}
+	}
+	var lvs []volume.LV
+	if lvm && !n.SkipLVM {
+		// The tags have everything `ceph-volume lvm list` reports, and lvs takes 0.1 s instead of
+		// seconds.
+		out, err := n.Run.Run(ctx, "lvs", volume.LVsArgs()...)
+		if err != nil {
+			// LVM's own error cannot tell which of its open disks it waits for.
+			if res.addStalled(n.stalled(ctx, devices)); errors.Is(err, context.DeadlineExceeded) && len(res.Unreadable) > 0 {
+				err = errors.New(strings.Join(res.Problems(), "; "))
+			}
+			return Result{}, fmt.Errorf("listing OSDs on volumes: %w", err)
+		}
+		if lvs, err = volume.ParseLVs(out); err != nil {
+			return Result{}, fmt.Errorf("listing OSDs on volumes: %w", err)
+		}
+		res.Found = append(res.Found, volume.Found(lvs)...)
+	}
+	if !n.done(res) {
+		n.rawOnVolumes(ctx, &res, lvs)
+	}
+	excluded := func(d device.Device) bool { return !n.admits(d) && d.Type != device.LVM }
+	res.Devices = device.Merge(slices.DeleteFunc(res.Devices, excluded), res.Found)
+	return res, nil
+}
+
+// readingOrder returns the devices that Only admits. Those that udev knows as BlueStore come first if
+// the scan ends early.
+func (n Node) readingOrder(devices []device.Device) []*device.Device {
+	var first, rest []*device.Device
+	for i := range devices {
+		switch d := &devices[i]; {
+		case !n.admits(*d):
+		case n.Until != "" && d.FSType == "ceph_bluestore":
+			first = append(first, d)
+		default:
+			rest = append(rest, d)
+		}
+	}
+	return append(first, rest...)
+}
+
+func (n Node) admits(d device.Device) bool {
+	return len(n.Only) == 0 || slices.ContainsFunc(n.Only, d.Matches)
+}
+
+// done reports whether the scan has found the OSD that Until names.
+func (n Node) done(res Result) bool {
+	return n.Until != "" && slices.ContainsFunc(res.Found, func(f device.Found) bool { return f.UUID == n.Until && f.Role == device.RoleBlock })
+}
+
+// multipathMember reports whether d is one path of a multipath device, or a partition on such a path.
+// Only the multipath device stands for the disk.
+func multipathMember(d device.Device, all []device.Device) bool {
+	return slices.ContainsFunc(all, func(o device.Device) bool {
+		isPath := func(name string) bool { return slices.Contains(o.Parents, name) }
+		return o.Type == device.Multipath && (isPath(d.Name) || d.Type == device.Partition && slices.ContainsFunc(d.Parents, isPath))
+	})
+}
+
+// rawOnVolumes adds the raw OSDs on logical volumes, as Rook 1.10 to 1.19 created them: without tags,
+// and without a DB. lvs is empty if LVM was not asked.
+func (n Node) rawOnVolumes(ctx context.Context, res *Result, lvs []volume.LV) {
+	for _, d := range n.readingOrder(res.Devices) {
+		// A volume with children may be one leg of a mirror, or the origin behind a cache.
+		if d.Type != device.LVM || d.Network || !d.HasNode || len(d.Children) > 0 || len(d.Mounts) > 0 || res.Unreadable[d.Name] != nil {
+			continue
+		}
+		i := slices.IndexFunc(lvs, func(l volume.LV) bool { return d.Matches(l.Path) || d.Matches("mapper/"+volume.Mangled(l.VG, l.Name)) })
+		if !n.SkipLVM && (i < 0 || lvs[i].Tagged()) {
+			continue
+		}
+		switch l, err := n.label(ctx, d.Path); {
+		case errors.Is(err, label.ErrNone):
+		case err != nil:
+			res.Unreadable[d.Name] = err
+		case l.Data():
+			f := foundFrom(l, *d)
+			if i >= 0 && d.Matches(lvs[i].Path) {
+				f.Path = lvs[i].Path // as the spec names it
+			}
+			res.Found = append(res.Found, f)
+		}
+	}
+}
+
+// foundFrom converts a label to a device.Found. A DB label has no OSD id or fsid.
+func foundFrom(l label.Label, d device.Device) device.Found {
+	role := device.RoleBlock
+	switch l.Description {
+	case "bluefs db":
+		role = device.RoleDB
+	case "bluefs wal":
+		role = device.RoleWAL
+	}
+	return device.Found{OSD: device.OSD{ID: l.ID, UUID: l.UUID, FSID: l.FSID, Role: role}, Path: d.Path, Mode: "raw", LabelSize: l.Size, DeviceSize: d.Size}
+}
+
+// list runs lsblk and adds what udev knows.
+func (n Node) list(ctx context.Context) ([]device.Device, error) {
+	out, err := n.Run.Run(ctx, "lsblk", "--json", "--bytes", "--all", "--output", device.LsblkColumns)
+	if err != nil {
+		return nil, fmt.Errorf("listing block devices: %w", err)
+	}
+	devices, err := device.ParseLsblk(out)
+	if err != nil {
+		return nil, err
+	}
+	for i := range devices {
+		d := &devices[i]
+		d.HasNode = n.hasNode(d)
+		entry, err := os.ReadFile(filepath.Join(n.Root, "run/udev/data", "b"+d.MajMin))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("reading udev's data of %s: %w", d.Name, err)
+		}
+		device.ApplyUdev(d, entry)
+		if d.Type == device.Disk {
+			if d.Enclosure, d.Bay, err = n.bay(d.Name); err != nil {
+				return nil, fmt.Errorf("finding the slot of %s: %w", d.Name, err)
+			}
+		}
+	}
+	return devices, nil
+}
+
+// hasNode reports whether a device node with the right major:minor exists, which rules out stale
+// nodes. It falls back to the kernel name if the container has no device mapper links.
+func (n Node) hasNode(d *device.Device) bool {
+	for _, p := range slices.Compact([]string{d.Path, "/dev/" + d.Name}) {
+		info, err := os.Stat(filepath.Join(n.Root, p))
+		if err != nil {
+			continue
+		}
+		if number, ok := BlockNumber(info); ok && number == d.MajMin {
+			d.Path = p
+			return true
+		}
+	}
+	return false
+}
+
+// checkIdentity verifies that the open device is the selected one. The kernel reuses the names of
+// removed disks.
+func (n Node) checkIdentity(f *os.File, d device.Device) error {
+	info, err := f.Stat()
+	if err != nil {
+		return fmt.Errorf("inspecting %s: %w", d.Path, err)
+	}
+	if number, ok := BlockNumber(info); ok && d.MajMin != "" && number != d.MajMin {
+		return fmt.Errorf("%s is the device %s, it was %s when it was chosen: not the same disk", d.Path, number, d.MajMin)
+	}
+	entry, err := os.ReadFile(filepath.Join(n.Root, "run/udev/data", "b"+d.MajMin))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("reading udev's data of %s: %w", d.Path, err)
+	}
+	var now device.Device
+	device.ApplyUdev(&now, entry)
+	if now.Serial != "" && d.Serial != "" && now.Serial != d.Serial {
+		return fmt.Errorf("%s has the serial %s, it had %s when it was chosen: not the same disk", d.Path, now.Serial, d.Serial)
+	}
+	return nil
+}
+
+// WithTimeout returns the result of ask, or fails after limit. The goroutine then stays blocked in
+// the kernel, and any eventual result goes to late, if not nil. doing prefixes timeout and
+// cancellation errors; errors from ask are returned unchanged.
+func WithTimeout[T any](ctx context.Context, doing string, limit time.Duration, ask func() (T, error), late func(T)) (T, error) {
+	type answer struct {
+		got T
+		err error
+	}
+	done, gone := make(chan answer), make(chan struct{})
+	defer close(gone)
+	go func() {
+		got, err := ask()
+		select {
+		case done <- answer{got, err}:
+		case <-gone:
+			if err == nil && late != nil {
+				late(got)
+			}
+		}
+	}()
+	timer := time.NewTimer(limit)
+	defer timer.Stop()
+	var none T
+	select {
+	case a := <-done:
+		return a.got, a.err
+	case <-timer.C:
+		return none, fmt.Errorf("%s: no answer within %v", doing, limit)
+	case <-ctx.Done():
+		return none, fmt.Errorf("%s: %w", doing, ctx.Err())
+	}
+}
+
+// label reads a device's label.
+func (n Node) label(ctx context.Context, path string) (label.Label, error) {
+	return WithTimeout(ctx, "reading "+path, readTimeout, func() (label.Label, error) {
+		f, err := os.Open(filepath.Join(n.Root, path)) //nolint:gosec // the path is of a device that the kernel lists
+		if err != nil {
+			return label.Label{}, fmt.Errorf("opening %s: %w", path, err)
+		}
+		defer func() { _ = f.Close() }()
+		return label.Read(f)
+	}, nil)
+}
+
+// Hold verifies that a device is the selected one and keeps it open until release is called. The
+// kernel does not reuse the name or number of a removed disk while it is open, so the path cannot
+// come to refer to another disk.
+func (n Node) Hold(ctx context.Context, d device.Device) (release func(), err error) {
+	doing := "holding " + d.Path
+	f, err := WithTimeout(ctx, doing, readTimeout, func() (*os.File, error) {
+		f, err := os.Open(filepath.Join(n.Root, d.Path))
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", doing, err)
+		}
+		if err := n.checkUnchanged(f, d); err != nil {
+			_ = f.Close()
+			return nil, fmt.Errorf("%s: %w", doing, err)
+		}
+		return f, nil
+	}, func(f *os.File) { _ = f.Close() })
+	if err != nil {
+		return nil, err
+	}
+	return func() { _ = f.Close() }, nil
+}
+
+// checkUnchanged verifies the identity and size of an open device.
+func (n Node) checkUnchanged(f *os.File, d device.Device) error {
+	if err := n.checkIdentity(f, d); err != nil {
+		return err
+	}
+	size, err := f.Seek(0, io.SeekEnd)
+	if err != nil {
+		return fmt.Errorf("measuring %s: %w", d.Path, err)
+	}
+	if uint64(size) != d.Size {
+		return fmt.Errorf("%s has %d bytes, it had %d when it was chosen: not the same disk", d.Path, size, d.Size)
+	}
+	return nil
+}
+
+// CheckUnused verifies, just before a write, that a device exists, is not in use, has the same
+// size and has no BlueStore label.
+func (n Node) CheckUnused(ctx context.Context, d device.Device) error {
+	f, err := os.OpenFile(filepath.Join(n.Root, d.Path), os.O_RDWR|os.O_EXCL, 0)
+	if errors.Is(err, syscall.EBUSY) {
+		return fmt.Errorf("%s is already in use (mounted, mapped, or part of a volume group)", d.Path)
+	}
+	if err != nil {
+		return fmt.Errorf("opening %s for writing: %w", d.Path, err)
+	}
+	defer func() { _ = f.Close() }()
+	if err := n.checkUnchanged(f, d); err != nil {
+		return err
+	}
+	switch l, err := n.label(ctx, d.Path); {
+	case errors.Is(err, label.ErrNone):
+		return nil
+	case err != nil:
+		return err
+	default:
+		return fmt.Errorf("%s now holds an OSD (id %d, uuid %s)", d.Path, l.ID, l.UUID)
+	}
+}
+
+// CheckBlank returns the final check before a program writes to a held device: its identity is
+// unchanged and Inventory finds nothing. The error lists what was found. Unlike CheckUnused it
+// does not open for writing, because on close udev would probe and lock the device just as the
+// program needs it.
+func (n Node) CheckBlank(ctx context.Context, d device.Device) error {
+	release, err := n.Hold(ctx, d)
+	if err != nil {
+		return err
+	}
+	defer release()
+	inv, err := n.Inventory(ctx, d.Path)
+	if err != nil {
+		return err
+	}
+	if !inv.Available {
+		return fmt.Errorf("%s is not blank: %s", d.Path, strings.Join(inv.Rejected, "; "))
+	}
+	return nil
+}

@@ -1,0 +1,148 @@
+package inspect
+
+import (
+	"encoding/binary"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/node/disk/label"
+)
+
+// host is a node whose devices are real loop devices under other names. Each has the label of an OSD
+// whose uuid is its name, so a scan shows which ones were read.
+type host struct {
+	t    *testing.T
+	root string
+	loop map[string]string
+}
+
+func (h *host) link(name, target string) {
+	h.t.Helper()
+	path := filepath.Join(h.root, name)
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		h.t.Fatal(err)
+	}
+	if err := os.Symlink(target, path); err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+// add creates a device and returns its entry for lsblk. A loop device is attached to below.
+func (h *host) add(name, kind, fields string, below ...string) string {
+	h.t.Helper()
+	body := append(binary.LittleEndian.AppendUint32(make([]byte, 32), 4), "main\x00\x00\x00\x00"...)
+	head := binary.LittleEndian.AppendUint32(fmt.Appendf(nil, "bluestore block device\n%-36s\n\x02\x01", name), uint32(len(body)))
+	backing := filepath.Join(h.t.TempDir(), "image")
+	if err := os.WriteFile(backing, slices.Concat(head, body, make([]byte, label.Size))[:label.Size], 0o600); err != nil {
+		h.t.Fatal(err)
+	}
+	for _, b := range below {
+		if kind == "loop" {
+			backing = h.loop[b]
+			h.link("sys/class/block/"+name+"/loop", ".")
+		} else {
+			h.link("sys/class/block/"+name+"/slaves/"+b, "../../"+b)
+		}
+	}
+	out, err := exec.Command("losetup", "--find", "--show", backing).CombinedOutput()
+	if err != nil {
+		h.t.Skipf("needs losetup and root: %v: %s", err, out)
+	}
+	loop := strings.TrimSpace(string(out))
+	h.t.Cleanup(func() { _ = exec.Command("losetup", "--detach", loop).Run() })
+	info, err := os.Stat(loop)
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	number, _ := BlockNumber(info)
+	h.loop[name] = loop
+	h.link("dev/"+name, loop)
+	h.link("sys/dev/block/"+number, "../../class/block/"+name)
+	return fmt.Sprintf(`{"kname":%q,"type":%q,"maj:min":%q%s}`, name, kind, number, fields)
+}
+
+func (h *host) node(lvs string, devices ...string) Node {
+	return Node{Root: h.root, Run: answers{
+		"lsblk": {out: `{"blockdevices":[` + strings.Join(devices, ",") + `]}`},
+		"lvs":   {out: `{"report":[{"lv":[` + lvs + `]}]}`},
+	}}
+}
+
+func (h *host) expect(n Node, want ...string) {
+	h.t.Helper()
+	observed, err := n.Scan(h.t.Context())
+	var got []string
+	for _, f := range observed.Found {
+		got = append(got, strings.TrimSpace(f.UUID))
+	}
+	if err != nil || len(observed.Unreadable) > 0 || !slices.Equal(got, want) {
+		h.t.Errorf("found %q, want %q: %v, %v", got, want, err, observed.Unreadable)
+	}
+}
+
+func newHost(t *testing.T) *host { return &host{t: t, root: t.TempDir(), loop: map[string]string{}} }
+
+func TestDevicesStackedOnRBDAreNotRead(t *testing.T) {
+	h := newHost(t)
+	n := h.node("",
+		h.add("rbd0", "disk", ""), h.add("loop0", "loop", "", "rbd0"), h.add("dm-0", "crypt", "", "loop0"), h.add("dm-1", "lvm", "", "dm-0"),
+		h.add("sda", "disk", ""))
+	h.expect(n, "sda")
+	if got, err := n.Hidden(t.Context()); err != nil || !slices.Equal(got, []string{"dm-0", "dm-1", "loop0", "rbd0"}) {
+		t.Errorf("hidden from LVM: %q, %v", got, err)
+	}
+	if _, err := n.Inventory(t.Context(), "/dev/loop0"); err == nil || !strings.Contains(err.Error(), "network block device") {
+		t.Errorf("inventory of loop0: %v", err)
+	}
+	n.SkipLVM = true
+	h.expect(n, "sda")
+}
+
+func TestScanForOneOSD(t *testing.T) {
+	h := newHost(t)
+	n := h.node("", h.add("sda", "disk", ""), h.add("sdb", "disk", `,"fstype":"ceph_bluestore"`), h.add("sdc", "disk", ""))
+	n.Until = fmt.Sprintf("%-36s", "sdb")
+	h.expect(n, "sdb")
+	n.Until, n.Only = "", []string{"/dev/sdc"}
+	h.expect(n, "sdc")
+	if got, err := n.Hidden(t.Context()); err != nil || !slices.Equal(got, []string{"sda", "sdb"}) {
+		t.Errorf("hidden from LVM: %q, %v", got, err)
+	}
+}
+
+func TestMultipathDiskIsFoundOnce(t *testing.T) {
+	h := newHost(t)
+	multipath := `,"children":[` + h.add("dm-0", "mpath", "", "sda", "sdb") + `]`
+	n := h.node("", h.add("sda", "disk", multipath), h.add("sdb", "disk", multipath))
+	h.expect(n, "dm-0")
+	if got, err := n.Hidden(t.Context()); err != nil || !slices.Equal(got, []string{"sda", "sdb"}) {
+		t.Errorf("hidden from LVM: %q, %v", got, err)
+	}
+}
+
+func TestRawOSDOnALogicalVolume(t *testing.T) {
+	h := newHost(t)
+	h.link("dev/mapper/vg-raw", "../dm-0")
+	h.link("dev/mapper/vg-tagged", "../dm-2")
+	mirror := `,"children":[` + h.add("dm-0", "lvm", `,"path":"/dev/mapper/vg-raw"`) + `]`
+	n := h.node(`{"vg_name":"vg","lv_name":"raw","lv_size":"1"},{"vg_name":"vg","lv_name":"tagged","lv_size":"1","lv_tags":"ceph.osd_id=null"}`,
+		h.add("dm-1", "lvm", mirror), h.add("dm-2", "lvm", `,"path":"/dev/mapper/vg-tagged"`))
+	h.expect(n, "dm-0")
+	n.SkipLVM = true
+	h.expect(n, "dm-0", "dm-2")
+}
+
+func TestLimitedScanListsVolumesWithoutReadingThem(t *testing.T) {
+	h := newHost(t)
+	n := h.node("", h.add("dm-0", "lvm", ""), h.add("sda", "disk", ""), h.add("sdb", "disk", ""))
+	n.Only, n.SkipLVM = []string{"/dev/sda"}, true
+	h.expect(n, "sda")
+	if observed, _ := n.Scan(t.Context()); len(observed.Devices) != 2 || observed.Devices[0].Name != "dm-0" {
+		t.Errorf("devices: %+v", observed.Devices)
+	}
+}

@@ -1,0 +1,311 @@
+// Package monstore replaces the store of a stopped mon, following "Removing Monitors from an Unhealthy
+// Cluster" and "Recovery using OSDs" in Ceph's documentation.
+//
+// The new store is staged beside the old one, which Commit then moves to a backup directory. No tool
+// ever opens the old store, and every function can be repeated after an interruption.
+package monstore
+
+import (
+	"archive/tar"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
+	"github.com/castellan-storage/castellan/internal/node/run"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+const database = "store.db"
+
+// lock waits until no other process works in dir. A command outlives the plugin that started it, and may
+// then block on its streams forever, so it must not use them while it holds the lock.
+func lock(dir string) (unlock func(), _ error) {
+	f, err := os.Open(dir) //nolint:gosec // a daemon's own directory
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return func() { _ = f.Close() }, nil
+}
+
+// OSD is the activated directory of a stopped OSD.
+type OSD struct {
+	Dir string
+	run.Runner
+}
+
+func (o OSD) tool(ctx context.Context, args ...string) ([]byte, error) {
+	unlock, err := lock(o.Dir)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	return o.Run(ctx, "ceph-objectstore-tool", append([]string{"--no-mon-config", "--data-path", o.Dir, "--op"}, args...)...)
+}
+
+// Inspect reads the OSD's superblock and key.
+func (o OSD) Inspect(ctx context.Context) (s wire.StoppedOSD, _ error) {
+	out, err := o.tool(ctx, "dump-super")
+	// On success, 20.2.4 exits with an arbitrary code.
+	if invalid := json.Unmarshal(out, &s); invalid != nil {
+		return s, fmt.Errorf("reading the superblock: %w", cmp.Or(err, invalid))
+	}
+	keyring, err := os.ReadFile(filepath.Join(o.Dir, "keyring"))
+	s.Keyring = string(keyring)
+	return s, err
+}
+
+// endMark is the last file of an archive. A tar reader cannot tell that whole files are missing.
+const endMark = "complete"
+
+// Export writes a tar archive of a mon database with the OSD's maps.
+func (o OSD) Export(ctx context.Context, out io.Writer) error {
+	dir, err := os.MkdirTemp("", "mon-store")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	// The first run claims that the maps begin at epoch 1. The second corrects that.
+	for range 2 {
+		if _, err := o.tool(ctx, "update-mon-db", "--mon-store-path", dir); err != nil {
+			return err
+		}
+	}
+	w := tar.NewWriter(out)
+	if err := w.AddFS(os.DirFS(filepath.Join(dir, database))); err != nil {
+		return err
+	}
+	return errors.Join(w.WriteHeader(&tar.Header{Name: endMark}), w.Close())
+}
+
+// Mon is the directory of a stopped mon.
+type Mon struct {
+	Dir string
+	wire.MonStore
+	run.Runner
+}
+
+func (m Mon) sub(prefix string) string {
+	return filepath.Join(m.Dir, prefix+time.UnixMilli(m.Stamp).UTC().Format("-20060102-150405"))
+}
+
+// stage has build fill a new directory, which takes its final name only when it is complete. tmp is
+// for files that must not outlive the pod.
+func (m Mon) stage(build func(dir, tmp string) error) error {
+	unlock, err := lock(m.Dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	dir := filepath.Join(m.Dir, "staging")
+	tmp, err := os.MkdirTemp("", "mon-store")
+	if err != nil {
+		return err
+	}
+	defer func() { _, _ = os.RemoveAll(tmp), os.RemoveAll(dir) }()
+	if err := errors.Join(os.RemoveAll(dir), os.RemoveAll(m.sub("staged")), os.MkdirAll(filepath.Join(dir, database), 0o700),
+		write(filepath.Join(dir, "kv_backend"), strings.NewReader("rocksdb\n"))); err != nil {
+		return err
+	}
+	if err := build(dir, tmp); err != nil {
+		return err
+	}
+	return m.rename(dir, m.sub("staged"))
+}
+
+// Isolate stages a copy of the store whose monmap has no other mon.
+func (m Mon) Isolate(ctx context.Context) error {
+	return m.stage(func(dir, tmp string) error {
+		if err := clone(filepath.Join(m.Dir, database), filepath.Join(dir, database)); err != nil {
+			return fmt.Errorf("copying the store of mon %s: %w", m.ID, err)
+		}
+		file, mon := filepath.Join(tmp, "monmap"), []string{"--id", m.ID, "--mon-data", dir, "--foreground", "--log-to-file=false"}
+		if _, err := m.Run(ctx, "ceph-mon", append(mon, "--extract-monmap", file)...); err != nil {
+			return err
+		}
+		out, err := m.Run(ctx, "monmaptool", "--print", file)
+		if err != nil {
+			return err
+		}
+		printed, remove, member := string(out), []string{"--print", file}, false
+		for _, match := range regexp.MustCompile(`(?m)^\d+: \S+ mon\.([^\s;]+)`).FindAllStringSubmatch(printed, -1) {
+			if match[1] == m.ID {
+				member = true
+			} else {
+				remove = append(remove, "--rm", match[1])
+			}
+		}
+		switch {
+		case monmap.FSID(printed) != m.FSID:
+			return fmt.Errorf("the store of mon %s belongs to cluster %s, not %s", m.ID, monmap.FSID(printed), m.FSID)
+		case !member || strings.Contains(printed, "\nepoch 0\n"):
+			return fmt.Errorf("the store of mon %s is not that of a quorum member", m.ID)
+		}
+		// A mon that was synchronizing has a monmap, but has cleared everything else.
+		return m.each(ctx,
+			[]string{"ceph-monstore-tool", dir, "get", "osdmap", "--", "--out", filepath.Join(tmp, "osdmap")},
+			append([]string{"monmaptool"}, remove...),
+			slices.Concat([]string{"ceph-mon"}, mon, []string{"--inject-monmap", file}))
+	})
+}
+
+// Rebuild stages a new store from the output of Export.
+func (m Mon) Rebuild(ctx context.Context, archive io.Reader) error {
+	received, err := os.MkdirTemp("", "mon-store")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(received) }()
+	if err := extract(archive, received); err != nil {
+		return err
+	}
+	return m.stage(func(dir, tmp string) error {
+		db, file, keys, ids := filepath.Join(dir, database), filepath.Join(tmp, "monmap"), filepath.Join(tmp, "keyring"), filepath.Join(tmp, "ids")
+		if err := errors.Join(clone(received, db), os.WriteFile(keys, []byte(m.Keyring), 0o600), os.WriteFile(ids, firstClientID(m.Stamp), 0o600),
+			write(filepath.Join(dir, "keyring"), strings.NewReader(m.MonKeyring))); err != nil {
+			return err
+		}
+		create := monmap.Args(m.FSID, []monmap.Mon{{Name: m.ID, Addrs: m.Addrs}}, file)
+		out, err := m.Run(ctx, "monmaptool", append(create, "--print")...)
+		if err == nil && strings.Contains(string(out), "auth_allowed_ciphers") {
+			_, err = m.Run(ctx, "monmaptool", append([]string{"--print", file}, m.Ciphers...)...)
+		}
+		if err != nil {
+			return err
+		}
+		return m.each(ctx,
+			[]string{"ceph-kvstore-tool", "rocksdb", db, "set", "auth", "1", "in", ids}, // it held the OSD's key, which is also in keys
+			[]string{"ceph-monstore-tool", dir, "rebuild", "--", "--keyring", keys, "--monmap", file})
+	})
+}
+
+// firstClientID encodes an AuthMonitor::Incremental of type GLOBAL_ID. A new store would reuse the old
+// cluster's client IDs, and an OSD acknowledges a write without applying it if its PG log already has
+// that client ID and sequence number.
+func firstClientID(id int64) []byte {
+	// Format 1; struct version 2, compatible with 2, 12 bytes; type 0.
+	return binary.LittleEndian.AppendUint64([]byte{1, 2, 2, 12, 0, 0, 0, 0, 0, 0, 0}, uint64(id))
+}
+
+func (m Mon) each(ctx context.Context, commands ...[]string) error {
+	for _, c := range commands {
+		if _, err := m.Run(ctx, c[0], c[1:]...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Commit puts the staged store in place. It returns the name of the directory with the old store, or ""
+// if there was none.
+func (m Mon) Commit() (string, error) {
+	unlock, err := lock(m.Dir)
+	if err != nil {
+		return "", err
+	}
+	defer unlock()
+	staged, backup := m.sub("staged"), m.sub("backup")
+	if absent(staged) && absent(backup) {
+		return "", fmt.Errorf("%s is missing", staged)
+	}
+	if err := os.MkdirAll(backup, 0o700); err != nil {
+		return "", err
+	}
+	for _, name := range []string{"keyring", "kv_backend", database} {
+		if absent(filepath.Join(staged, name)) {
+			continue
+		}
+		if err := m.rename(filepath.Join(m.Dir, name), filepath.Join(backup, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return "", err
+		}
+		if err := m.rename(filepath.Join(staged, name), filepath.Join(m.Dir, name)); err != nil {
+			return "", err
+		}
+	}
+	// external_log_to is a position in the old store's cluster log.
+	err = errors.Join(os.RemoveAll(filepath.Join(m.Dir, "external_log_to")), os.RemoveAll(staged))
+	if absent(filepath.Join(backup, database)) {
+		return "", err
+	}
+	return filepath.Base(backup), err
+}
+
+func absent(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// rename durably moves an entry of the mon's directory.
+func (m Mon) rename(from, to string) error {
+	if err := os.Rename(from, to); err != nil {
+		return err
+	}
+	dir, err := os.Open(m.Dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// clone copies a database. RocksDB never modifies a table file, so those are linked and need no space.
+func clone(from, to string) error {
+	entries, err := os.ReadDir(from)
+	for _, e := range entries {
+		source, target := filepath.Join(from, e.Name()), filepath.Join(to, e.Name())
+		if e.IsDir() || filepath.Ext(source) == ".sst" && os.Link(source, target) == nil {
+			continue
+		}
+		f, err := os.Open(source) //nolint:gosec // in the mon's own directory
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(write(target, f), f.Close()); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+func extract(archive io.Reader, dir string) error {
+	for r := tar.NewReader(archive); ; {
+		h, err := r.Next()
+		if err != nil {
+			return fmt.Errorf("the OSD maps are incomplete: %w", err)
+		}
+		if h.Name == endMark {
+			_, err := r.Next() // let the sender finish
+			if errors.Is(err, io.EOF) {
+				return nil
+			}
+			return err
+		}
+		if err := write(filepath.Join(dir, filepath.Base(h.Name)), r); err != nil {
+			return err
+		}
+	}
+}
+
+func write(path string, content io.Reader) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // in the staging directory
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(f, content)
+	return errors.Join(err, f.Sync(), f.Close())
+}

@@ -1,0 +1,205 @@
+// Package activate prepares an OSD's directory for ceph-osd. It finds the OSD's disk, whatever its
+// current name, and populates the directory from the BlueStore label.
+//
+// A disk is used only if its cluster fsid, OSD id and OSD uuid all match.
+package activate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/crypt"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
+	"github.com/castellan-storage/castellan/internal/node/disk/label"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// Request names the OSD.
+type Request struct {
+	ID   int
+	UUID string
+	FSID string
+	// Mode is "raw" or "lvm".
+	Mode string
+	// Dir is the OSD's directory, /var/lib/ceph/osd/ceph-<id>.
+	Dir string
+	// UID and GID identify the image's ceph user, who must own the OSD's files and devices.
+	UID, GID int
+	// Keys holds rotated keys by entity. They take precedence over those on the disk.
+	Keys map[string]string
+}
+
+// Node lists the disks and the open dm-crypt mappings of volumes, and opens one for
+// reading.
+type Node interface {
+	Scan(ctx context.Context) (inspect.Result, error)
+	Device(path string) (Device, error)
+	Mappings
+}
+
+// Device is an open disk, volume or mapping.
+type Device interface {
+	io.ReaderAt
+	io.Closer
+}
+
+// Mappings lists the open dm-crypt mappings of volumes.
+type Mappings interface {
+	Open(lvs []wire.LV) ([]crypt.Mapping, error)
+}
+
+// Host is the real Node.
+type Host struct {
+	inspect.Node
+	crypt.Host
+}
+
+// Device opens a device for reading.
+func (Host) Device(path string) (Device, error) {
+	return os.Open(path) //nolint:gosec // a scanned device or its mapping
+}
+
+// Runner runs programs. Feed supplies stdin, which is how keys are passed.
+type Runner interface {
+	Run(ctx context.Context, name string, args ...string) ([]byte, error)
+	Feed(ctx context.Context, in []byte, name string, args ...string) ([]byte, error)
+}
+
+// Run activates the OSD.
+func Run(ctx context.Context, node Node, runner Runner, req Request) error {
+	if req.UUID == "" || req.FSID == "" || req.ID < 0 {
+		return fmt.Errorf("activating osd.%d: id, uuid and fsid must all be known", req.ID)
+	}
+	if err := os.MkdirAll(req.Dir, 0o750); err != nil {
+		return fmt.Errorf("activating osd.%d: %w", req.ID, err)
+	}
+	observed, err := node.Scan(ctx)
+	if err != nil {
+		return fmt.Errorf("activating osd.%d: %w", req.ID, err)
+	}
+	data, err := Find(observed, req)
+	if err != nil {
+		return fmt.Errorf("activating osd.%d: %w", req.ID, err)
+	}
+	if req.Mode == "lvm" {
+		err = lvm(ctx, node, runner, req, observed, data)
+	} else {
+		err = raw(ctx, node, runner, req, data)
+	}
+	if err != nil {
+		return fmt.Errorf("activating osd.%d: %w", req.ID, err)
+	}
+	return chown(req)
+}
+
+// Find returns the OSD's data device from a scan. It skips other OSDs with the same id (a replaced
+// disk that is still attached, or another cluster's) and lists them in the error if nothing
+// matches.
+func Find(observed inspect.Result, req Request) (device.Found, error) {
+	var others []string
+	var own []device.Found
+	for _, f := range observed.Found {
+		if f.Role != device.RoleBlock || f.Mode != req.Mode {
+			continue
+		}
+		if f.UUID == req.UUID && f.FSID == req.FSID && f.ID == req.ID {
+			own = append(own, f)
+		} else if f.ID == req.ID || f.UUID == req.UUID {
+			others = append(others, fmt.Sprintf("%s holds osd.%d, uuid %s, cluster %s", f.Path, f.ID, f.UUID, f.FSID))
+		}
+	}
+	if len(own) > 1 && req.Mode == "raw" {
+		return device.Found{}, fmt.Errorf("both %s and %s carry uuid %s: deactivate the one that is a snapshot or copy",
+			own[0].Path, own[1].Path, req.UUID)
+	}
+	if len(own) > 0 {
+		return own[0], nil
+	}
+	for name, err := range observed.Unreadable {
+		others = append(others, fmt.Sprintf("%s could not be read: %v", name, err))
+	}
+	msg := fmt.Sprintf("no disk of this node carries uuid %s of cluster %s", req.UUID, req.FSID)
+	if len(others) > 0 {
+		msg += "; " + strings.Join(others, "; ")
+	}
+	return device.Found{}, errors.New(msg)
+}
+
+// raw populates the directory from the label. It needs no mon, Python or Ceph tool, so it works
+// while the mons are down.
+func raw(ctx context.Context, node Node, runner Runner, req Request, data device.Found) error {
+	if err := prime(node, req, map[device.Role]string{device.RoleBlock: data.Path}); err != nil {
+		return err
+	}
+	if data.LabelSize > 0 && data.DeviceSize >= data.LabelSize+label.Size { // BlueStore rounds sizes down to whole blocks
+		// The disk has grown. Opening the store costs seconds, so this is not done
+		// at every start.
+		_, err := runner.Run(ctx, "ceph-bluestore-tool", "bluefs-bdev-expand", "--path", req.Dir)
+		return err
+	}
+	return nil
+}
+
+// relink points link at target, replacing an older link and nothing else.
+func relink(target, link string) error {
+	if old, err := os.Readlink(link); err == nil && old == target {
+		return nil
+	}
+	if st, err := os.Lstat(link); err == nil && st.Mode()&os.ModeSymlink == 0 {
+		return fmt.Errorf("%s is not a link; it is left alone", link)
+	}
+	tmp := link + ".new"
+	_ = os.Remove(tmp)
+	if err := os.Symlink(target, tmp); err != nil {
+		return fmt.Errorf("linking the block device: %w", err)
+	}
+	if err := os.Rename(tmp, link); err != nil {
+		return fmt.Errorf("linking the block device: %w", err)
+	}
+	return nil
+}
+
+// chown makes the ceph user own the directory and the devices it links to.
+func chown(req Request) error {
+	// The directory goes first. An emptyDir in memory is sticky, and there fs.protected_symlinks keeps even
+	// root from following a link that belongs to neither itself nor the directory's owner.
+	entries, err := os.ReadDir(req.Dir)
+	if err = errors.Join(err, os.Chown(req.Dir, req.UID, req.GID)); err != nil {
+		return fmt.Errorf("osd.%d: changing the directory's owner to ceph: %w", req.ID, err)
+	}
+	var paths []string
+	for _, e := range entries {
+		p := filepath.Join(req.Dir, e.Name())
+		if e.Type()&os.ModeSymlink == 0 {
+			paths = append(paths, p)
+			continue
+		}
+		if err := os.Lchown(p, req.UID, req.GID); err != nil {
+			return fmt.Errorf("osd.%d: changing the owner of %s to ceph: %w", req.ID, p, err)
+		}
+		// Only a block device is followed: a link to anything else was not made here.
+		var st unix.Stat_t
+		if unix.Stat(p, &st) == nil && st.Mode&unix.S_IFMT == unix.S_IFBLK {
+			paths = append(paths, p)
+			// The host's udev may later replace a node in /dev/mapper with a link to this one.
+			var dm unix.Stat_t
+			if node := fmt.Sprintf("/dev/dm-%d", unix.Minor(st.Rdev)); unix.Stat(node, &dm) == nil && dm.Rdev == st.Rdev {
+				paths = append(paths, node)
+			}
+		}
+	}
+	for _, p := range paths {
+		if err := os.Chown(p, req.UID, req.GID); err != nil {
+			return fmt.Errorf("osd.%d: changing the owner of %s to ceph: %w", req.ID, p, err)
+		}
+	}
+	return nil
+}

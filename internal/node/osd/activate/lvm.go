@@ -1,0 +1,397 @@
+package activate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/node/cephconf"
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/crypt"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
+	"github.com/castellan-storage/castellan/internal/node/disk/label"
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
+	"github.com/castellan-storage/castellan/internal/node/run"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// ErrKey means that the OSD's key, as stored by the mons, does not unlock a volume.
+var ErrKey = errors.New("wrong dm-crypt key")
+
+// noKey is cryptsetup's exit code for a wrong passphrase.
+const noKey = 2
+
+// links returns the symlink name for each role in an OSD's directory.
+func links() map[device.Role]string {
+	return map[device.Role]string{device.RoleBlock: "block", device.RoleDB: "block.db", device.RoleWAL: "block.wal"}
+}
+
+// piece is one part of an OSD on LVM: a volume, or a partition for a database.
+type piece struct {
+	role device.Role
+	path string
+	// lv is the volume; only its UUID is set for a partition (its PARTUUID). A mapping on
+	// it has this uuid as its name.
+	lv wire.LV
+	// rotational is true if the underlying disk is an HDD.
+	rotational bool
+}
+
+// lvm populates the directory of an LVM OSD. It runs the same programs as `ceph-volume lvm
+// activate`, without Python. It mounts no tmpfs for encrypted OSDs, because the mount would vanish
+// with this container.
+func lvm(ctx context.Context, node Node, runner Runner, req Request, observed inspect.Result, data device.Found) error {
+	tags, lockbox, err := readTags(ctx, runner, data)
+	if err != nil {
+		return err
+	}
+	pieces, err := find(ctx, runner, req, observed, tags)
+	if err != nil {
+		return err
+	}
+	if err := activateLVs(ctx, runner, pieces); err != nil {
+		return err
+	}
+	if key := req.Keys[cephconf.Lockbox(req.UUID)]; key != "" && key != lockbox {
+		// The OSD can start without the tag, for example in a VG that is read-only because it has
+		// lost a disk. LVM logs why, and the next start tries again.
+		_, _ = runner.Feed(ctx, volume.LockboxScript(data.VG+"/"+data.LV, lockbox, key), "lvm", "/proc/self/fd/0")
+		lockbox = key
+	}
+	if tags["ceph.with_tpm"] == "1" {
+		// Only ceph-volume can fetch the key from the TPM.
+		_, err := runner.Run(ctx, "ceph-volume", "lvm", "activate", "--no-systemd", "--no-tmpfs", "--bluestore", strconv.Itoa(req.ID), req.UUID)
+		return errors.Join(err, req.writeKey())
+	}
+	paths := map[device.Role]string{}
+	for _, p := range pieces {
+		paths[p.role] = p.path
+	}
+	if data.Encrypted {
+		if paths, err = open(ctx, node, runner, req.Dir, req.UUID, pieces, lockbox); err != nil {
+			return err
+		}
+	}
+	if err := refresh(ctx, node, runner, pieces, paths); err != nil {
+		return err
+	}
+	for _, name := range links() { // an earlier start may have had a part that is gone
+		if err := unlink(filepath.Join(req.Dir, name)); err != nil {
+			return err
+		}
+	}
+	return prime(node, req, paths)
+}
+
+// readTags returns the data volume's tags and, separately, the lockbox key, which must not be
+// logged.
+func readTags(ctx context.Context, runner Runner, data device.Found) (tags map[string]string, lockbox string, err error) {
+	out, err := runner.Run(ctx, "lvs", "--noheadings", "--options", "lv_tags", data.VG+"/"+data.LV)
+	if err != nil {
+		return nil, "", fmt.Errorf("reading the tags of %s/%s: %w", data.VG, data.LV, err)
+	}
+	tags, lockbox = volume.ParseTags(string(out))
+	return tags, lockbox, nil
+}
+
+// find locates every device listed in the data volume's tags, so that an OSD never starts without
+// its DB.
+func find(ctx context.Context, runner Runner, req Request, observed inspect.Result, tags map[string]string) ([]piece, error) {
+	var pieces []piece
+	for _, role := range []device.Role{device.RoleBlock, device.RoleDB, device.RoleWAL} {
+		uuid := tags["ceph."+string(role)+"_uuid"]
+		i := slices.IndexFunc(observed.Found, func(f device.Found) bool {
+			return f.Mode == "lvm" && f.Role == role && f.UUID == req.UUID && f.FSID == req.FSID && f.ID == req.ID
+		})
+		switch {
+		case i >= 0:
+			f := observed.Found[i]
+			p := piece{role: role, path: f.Path, lv: wire.LV{VG: f.VG, Name: f.LV, UUID: f.LVUUID}}
+			for _, below := range f.Devices {
+				if d := device.Find(observed.Devices, below); d >= 0 {
+					p.rotational = p.rotational || observed.Devices[d].Rotational
+				}
+			}
+			pieces = append(pieces, p)
+		case uuid != "" && role != device.RoleBlock:
+			p, err := partition(ctx, runner, role, uuid, observed.Devices)
+			if err != nil {
+				return nil, err
+			}
+			pieces = append(pieces, p)
+		}
+	}
+	return pieces, nil
+}
+
+// partition finds a DB or WAL partition by its udev link. Without a link it falls back to blkid,
+// which is given the partitions because it would otherwise read every device.
+func partition(ctx context.Context, runner Runner, role device.Role, uuid string, devices []device.Device) (piece, error) {
+	if i := device.FindPartition(devices, uuid); i >= 0 {
+		return piece{role: role, path: devices[i].Path, lv: wire.LV{UUID: uuid}}, nil
+	}
+	var partitions []string
+	for _, d := range devices {
+		if d.Type == device.Partition && d.HasNode && !d.Network && !device.NeverOpen(d.Name) {
+			partitions = append(partitions, d.Path)
+		}
+	}
+	var out []byte
+	var err error
+	if len(partitions) > 0 {
+		out, err = runner.Run(ctx, "blkid", append([]string{"-t", "PARTUUID=" + uuid, "-o", "device"}, partitions...)...)
+	}
+	found := strings.Fields(string(out))
+	if err != nil || len(found) != 1 {
+		return piece{}, errors.Join(fmt.Errorf("the %s of the OSD, a volume or partition with the uuid %s, is not on this node", role, uuid), err)
+	}
+	return piece{role: role, path: found[0], lv: wire.LV{UUID: uuid}}, nil
+}
+
+// activateLVs activates the OSD's LVs, which may be inactive after a reboot. Other LVs in the VG
+// are skipped, so that a broken one cannot keep this OSD down.
+func activateLVs(ctx context.Context, runner Runner, pieces []piece) error {
+	if _, err := runner.Run(ctx, "lvchange", append([]string{"--activate", "y"}, volumes(pieces)...)...); err != nil {
+		return fmt.Errorf("activating the volumes: %w", err)
+	}
+	return nil
+}
+
+// volumes returns vg/lv for each piece that is an LV.
+func volumes(pieces []piece) []string {
+	var out []string
+	for _, p := range pieces {
+		if p.lv.Name != "" {
+			out = append(out, p.lv.VG+"/"+p.lv.Name)
+		}
+	}
+	return out
+}
+
+// refresh reloads the LV mappings if a part is unreadable. A disk that was briefly detached, or
+// whose controller was reset, returns as a new device while active LVs still map to the old one.
+func refresh(ctx context.Context, node Node, runner Runner, pieces []piece, paths map[device.Role]string) error {
+	var broken error
+	for _, p := range pieces {
+		broken = errors.Join(broken, readable(node, paths[p.role]))
+	}
+	if broken == nil {
+		return nil
+	}
+	if _, err := runner.Run(ctx, "lvchange", append([]string{"--refresh"}, volumes(pieces)...)...); err != nil {
+		return fmt.Errorf("refreshing the LV mappings: %w", errors.Join(broken, err))
+	}
+	return restoreLinks(ctx, node, runner, pieces)
+}
+
+const (
+	udevInterval = 250 * time.Millisecond
+	udevAttempts = 120
+)
+
+// restoreLinks recreates the links of refreshed volumes. LVM in a pod turns off udev's rules for a volume,
+// so the host's udev then deletes the links that it has made, /dev/VG/LV among them.
+func restoreLinks(ctx context.Context, node Node, runner Runner, pieces []piece) error {
+	linkedByUdev := func(d device.Device) bool {
+		return slices.ContainsFunc(pieces, func(p piece) bool { return p.lv.Name != "" && slices.Contains(d.Links, p.path) })
+	}
+	for range udevAttempts { // a udev that does not run deletes nothing
+		observed, err := node.Scan(ctx)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(observed.Devices, linkedByUdev) {
+			break
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(udevInterval):
+		}
+	}
+	if _, err := runner.Run(ctx, "vgmknodes", volumes(pieces)...); err != nil {
+		return fmt.Errorf("recreating the links of the volumes: %w", err)
+	}
+	return nil
+}
+
+// readable checks that the first block of a device can be read.
+func readable(node Node, path string) error {
+	dev, err := node.Device(path)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = dev.Close() }()
+	if _, err := dev.ReadAt(make([]byte, label.Size), 0); err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("reading %s: %w", path, err)
+	}
+	return nil
+}
+
+// open opens the dm-crypt mappings and returns their paths. Existing mappings are reused without
+// contacting a mon.
+func open(ctx context.Context, node Mappings, runner Runner, dir, uuid string, pieces []piece, lockbox string) (map[device.Role]string, error) {
+	paths := map[device.Role]string{}
+	key := ""
+	for _, p := range pieces {
+		there, err := node.Open([]wire.LV{p.lv})
+		if err != nil {
+			return nil, err
+		}
+		if len(there) > 0 {
+			paths[p.role] = "/dev/mapper/" + there[0].Name
+			continue
+		}
+		if key == "" {
+			if key, err = fetchKey(ctx, runner, dir, uuid, lockbox); err != nil {
+				return nil, err
+			}
+		}
+		args := []string{"--key-file", "-", "--allow-discards", "luksOpen", p.path, p.lv.UUID}
+		if !p.rotational {
+			args = append(args, "--perf-no_read_workqueue", "--perf-no_write_workqueue")
+		}
+		if _, err := runner.Feed(ctx, []byte(key), "cryptsetup", args...); err != nil {
+			return nil, fmt.Errorf("opening %s with its key: %w", p.path, wrapKeyError(err))
+		}
+		if there, err = node.Open([]wire.LV{p.lv}); err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(there, func(m crypt.Mapping) bool { return m.Name == p.lv.UUID }) {
+			return nil, fmt.Errorf("opening %s: cryptsetup succeeded, but there is no mapping", p.path)
+		}
+		paths[p.role] = "/dev/mapper/" + p.lv.UUID
+	}
+	return paths, nil
+}
+
+// Unlock opens an encrypted OSD's data volume with the key stored by the mons and returns the
+// mapping's path. dir holds a temporary keyring. It returns ErrKey if the key is wrong.
+func Unlock(ctx context.Context, node Mappings, runner Runner, dir string, data device.Found) (string, error) {
+	_, lockbox, err := readTags(ctx, runner, data)
+	if err != nil {
+		return "", err
+	}
+	pieces := []piece{{role: device.RoleBlock, path: data.Path, lv: wire.LV{VG: data.VG, Name: data.LV, UUID: data.LVUUID}}}
+	if err := activateLVs(ctx, runner, pieces); err != nil {
+		return "", err
+	}
+	paths, err := open(ctx, node, runner, dir, data.UUID, pieces, lockbox)
+	return paths[device.RoleBlock], err
+}
+
+// VerifyKey checks that the OSD's key stored by the mons unlocks the volumes at paths, and returns
+// ErrKey otherwise. It opens no mapping and ignores existing ones, which may use an older key that
+// Ceph has discarded.
+func VerifyKey(ctx context.Context, runner Runner, dir string, data device.Found, paths ...string) error {
+	_, lockbox, err := readTags(ctx, runner, data)
+	if err != nil {
+		return err
+	}
+	key, err := fetchKey(ctx, runner, dir, data.UUID, lockbox)
+	if err != nil {
+		return err
+	}
+	for _, p := range paths {
+		if _, err := runner.Feed(ctx, []byte(key), "cryptsetup", "--key-file", "-", "--test-passphrase", "luksOpen", p); err != nil {
+			return fmt.Errorf("trying the key of %s: %w", p, wrapKeyError(err))
+		}
+	}
+	return nil
+}
+
+// wrapKeyError adds ErrKey to cryptsetup's wrong-passphrase error.
+func wrapKeyError(err error) error {
+	if run.Exit(err) == noKey {
+		return fmt.Errorf("%w: %w", ErrKey, err)
+	}
+	return err
+}
+
+// fetchKey gets an OSD's dm-crypt key from the mons. It authenticates as the lockbox user, which
+// has no other caps. That user's key comes from the LV tags and is written temporarily to dir.
+func fetchKey(ctx context.Context, runner Runner, dir, uuid, lockbox string) (string, error) {
+	if lockbox == "" {
+		return "", errors.New("the OSD is encrypted, and its data volume does not carry the key to its lockbox")
+	}
+	user := cephconf.Lockbox(uuid)
+	ring, err := os.CreateTemp(dir, "lockbox-")
+	if err != nil {
+		return "", fmt.Errorf("writing the key of %s: %w", user, err)
+	}
+	defer func() { _ = os.Remove(ring.Name()) }()
+	_, err = ring.WriteString(cephconf.Keyring(user, lockbox))
+	if err = errors.Join(err, ring.Close()); err != nil {
+		return "", fmt.Errorf("writing the key of %s: %w", user, err)
+	}
+	out, err := runner.Run(ctx, "ceph", "--name", user, "--keyring", ring.Name(), "--connect-timeout", "60", "config-key", "get", "dm-crypt/osd/"+uuid+"/luks")
+	if err != nil {
+		return "", fmt.Errorf("asking the mons for the key of OSD %s: %w", uuid, err)
+	}
+	key := strings.TrimSpace(string(out))
+	if key == "" {
+		return "", fmt.Errorf("asking the mons for the key of OSD %s: the answer is empty", uuid)
+	}
+	return key, nil
+}
+
+// prime populates the directory from the data device's label and creates the device symlinks. The
+// label decides ownership, because LV tags can be wrong.
+func prime(node Node, req Request, paths map[device.Role]string) error {
+	dev, err := node.Device(paths[device.RoleBlock])
+	if err != nil {
+		return fmt.Errorf("opening the OSD's device: %w", err)
+	}
+	defer func() { _ = dev.Close() }()
+	if err := label.WriteDir(dev, req.Dir, req.own); err != nil {
+		return fmt.Errorf("%s: %w", paths[device.RoleBlock], err)
+	}
+	for role, path := range paths {
+		if err := relink(path, filepath.Join(req.Dir, links()[role])); err != nil {
+			return err
+		}
+	}
+	return req.writeKey()
+}
+
+// writeKey replaces the key from the label with the rotated one, if there is one.
+func (req Request) writeKey() error {
+	if key := req.Keys["osd."+strconv.Itoa(req.ID)]; key != "" {
+		return label.WriteKeyring(req.Dir, req.ID, key)
+	}
+	return nil
+}
+
+// own checks that a label belongs to the requested OSD.
+func (req Request) own(l label.Label) error {
+	if l.ID != req.ID || l.UUID != req.UUID || l.FSID != req.FSID {
+		return fmt.Errorf("the label belongs to another OSD: osd.%d, uuid %s, cluster %s", l.ID, l.UUID, l.FSID)
+	}
+	return nil
+}
+
+// unlink removes a link, and nothing else.
+func unlink(path string) error {
+	st, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("clearing the OSD's directory: %w", err)
+	}
+	if st.Mode()&os.ModeSymlink == 0 {
+		return fmt.Errorf("clearing the OSD's directory: %s is not a link; it is left alone", path)
+	}
+	if err := os.Remove(path); err != nil {
+		return fmt.Errorf("clearing the OSD's directory: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,105 @@
+package activate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
+)
+
+// disksFile in an OSD's directory lists the disks of its last start, by their stable names.
+const disksFile = "castellan-disks"
+
+// Recorded is a Node that looks at other disks only if the OSD is not on its recorded ones. A timeout
+// would not be enough: a process that has read a stalled disk cannot exit until the disk answers.
+type Recorded struct {
+	Node
+	Runner  Runner
+	Request Request
+	// Path is the device that the OSD was created on, or "". Kernel names change, so it comes second.
+	Path string
+	// ScanOnly scans the named devices, or all if there are none, and keeps LVM from opening others
+	// until it is called again.
+	ScanOnly func(ctx context.Context, only []string) (inspect.Result, error)
+}
+
+// Scan implements Node. The recorded disks are only a hint: labels and tags decide.
+func (r Recorded) Scan(ctx context.Context) (inspect.Result, error) {
+	file := filepath.Join(r.Request.Dir, disksFile)
+	var attempts [][]string
+	if last, err := os.ReadFile(file); err == nil && len(last) > 0 { //nolint:gosec // in the OSD's own directory
+		attempts = append(attempts, strings.Split(string(last), "\n"))
+	}
+	if r.Path != "" && r.Request.Mode == "raw" {
+		attempts = append(attempts, []string{r.Path})
+	}
+	var observed inspect.Result
+	var err error
+	for _, only := range append(attempts, nil) {
+		if observed, err = r.ScanOnly(ctx, only); err != nil {
+			continue
+		}
+		if disks, err := r.disks(ctx, observed); err == nil {
+			_ = os.WriteFile(file, []byte(strings.Join(disks, "\n")), 0o600) // without it, the next start searches
+			break
+		}
+	}
+	return observed, err
+}
+
+// disks returns the stable names of all disks that the OSD needs, or an error if the scan lacks one.
+func (r Recorded) disks(ctx context.Context, observed inspect.Result) ([]string, error) {
+	data, err := Find(observed, r.Request)
+	paths := []string{data.Path}
+	if err == nil && r.Request.Mode == "lvm" {
+		paths, err = r.physicalVolumes(ctx, observed, data)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for i, path := range paths {
+		j := device.Find(observed.Devices, path)
+		if j < 0 {
+			return nil, fmt.Errorf("%s is not a device of this node", path)
+		}
+		paths[i] = cmp.Or(observed.Devices[j].ByID(), observed.Devices[j].Path)
+	}
+	return paths, nil
+}
+
+// physicalVolumes returns the OSD's partitions and all disks of its volume groups. LVM cannot change a
+// tag unless it sees the whole group.
+func (r Recorded) physicalVolumes(ctx context.Context, observed inspect.Result, data device.Found) ([]string, error) {
+	tags, _, err := readTags(ctx, r.Runner, data)
+	if err != nil {
+		return nil, err
+	}
+	pieces, err := find(ctx, r.Runner, r.Request, observed, tags)
+	if err != nil {
+		return nil, err
+	}
+	out, err := r.Runner.Run(ctx, "vgs", volume.VGsArgs()...)
+	if err != nil {
+		return nil, err
+	}
+	groups, err := volume.ParseVGs(out)
+	var paths []string
+	for _, p := range pieces {
+		if p.lv.VG == "" {
+			paths = append(paths, p.path)
+		}
+	}
+	for _, g := range groups {
+		if slices.ContainsFunc(pieces, func(p piece) bool { return p.lv.VG == g.Name }) {
+			paths = append(paths, g.PVs...)
+		}
+	}
+	return paths, err
+}

@@ -1,0 +1,28 @@
+package activate
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/osd/pvc"
+)
+
+// Volumes activates an OSD on the block volumes of its pod, and expands it if any has grown.
+func Volumes(ctx context.Context, runner Runner, req Request, volumes []pvc.Volume) error {
+	paths := map[device.Role]string{}
+	for _, v := range volumes {
+		paths[v.Role] = v.Path
+	}
+	grown, err := pvc.Verify(volumes, req.UUID)
+	if err == nil {
+		err = prime(Host{}, req, paths)
+	}
+	if err == nil && grown {
+		_, err = runner.Run(ctx, "ceph-bluestore-tool", "bluefs-bdev-expand", "--path", req.Dir)
+	}
+	if err != nil {
+		return fmt.Errorf("activating osd.%d: %w", req.ID, err)
+	}
+	return chown(req)
+}

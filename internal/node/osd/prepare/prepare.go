@@ -1,0 +1,280 @@
+// Package prepare builds the ceph-volume commands that create OSDs on selected devices.
+//
+// It is pure: commands are values with fixed arguments. internal/node/osd/choice selects the devices,
+// and internal/node/disk/inspect rechecks each one just before use.
+package prepare
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/osd/choice"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// Command is one call of ceph-volume.
+type Command struct {
+	// Args follow the name of the program.
+	Args []string
+	// Devices are the data devices that the command will write to; each must be verified blank
+	// again right before.
+	Devices []string
+	// MetadataDevice is the device that gets their databases, or "".
+	MetadataDevice string
+	// OSDs is how many OSDs the command makes.
+	OSDs int
+	// Encrypted asks for dm-crypt.
+	Encrypted bool
+	// Raw is true for a single raw OSD on a whole device, which is created without ceph-volume.
+	// DeviceClass is that OSD's class, or "" to autodetect.
+	Raw         bool
+	DeviceClass string
+}
+
+// String returns the command as a person would type it.
+func (c Command) String() string { return "ceph-volume " + strings.Join(c.Args, " ") }
+
+// Commands returns the calls for the devices to be used, in the order of the
+// devices. Devices that share a metadata device without a fixed database size
+// go into one call, since ceph-volume would give the first of several calls
+// all of the space; every other device gets its own, so that one bad disk
+// fails alone.
+func Commands(verdicts []choice.Verdict, devices []device.Device) []Command {
+	var commands []Command
+	batches := map[wire.Config]int{} // index in commands
+	for _, v := range verdicts {
+		if !v.Use {
+			continue
+		}
+		c := v.Config
+		switch {
+		case needsPrepare(v, devices):
+			commands = append(commands, lvmPrepare(v, devices))
+		case !needsLVM(v):
+			commands = append(commands, raw(v))
+		case c.MetadataDevice != "" && c.DatabaseSizeMB == 0:
+			if i, ok := batches[c]; ok {
+				commands[i] = addToBatch(commands[i], v)
+				continue
+			}
+			batches[c] = len(commands)
+			commands = append(commands, batch(v, devices))
+		default:
+			commands = append(commands, batch(v, devices))
+		}
+	}
+	return commands
+}
+
+// needsLVM: encryption, several OSDs on a device and a metadata device are
+// things that ceph-volume does with LVM only.
+func needsLVM(v choice.Verdict) bool {
+	return v.Config.Encrypted || v.Config.OSDsPerDevice > 1 || v.Config.MetadataDevice != ""
+}
+
+// needsPrepare: `lvm batch` takes whole devices only. A volume as data, and a
+// partition or volume as database, go through `lvm prepare`.
+func needsPrepare(v choice.Verdict, devices []device.Device) bool {
+	if v.Device.Type == device.LVM {
+		return true
+	}
+	i := device.Find(devices, v.Config.MetadataDevice)
+	return i >= 0 && (devices[i].Type == device.LVM || devices[i].Type == device.Partition)
+}
+
+func raw(v choice.Verdict) Command {
+	args := []string{"raw", "prepare", "--bluestore", "--data", v.Device.Path}
+	if v.Config.DeviceClass != "" {
+		args = append(args, "--crush-device-class", v.Config.DeviceClass)
+	}
+	return Command{Args: args, Devices: []string{v.Device.Path}, OSDs: 1, Raw: true, DeviceClass: v.Config.DeviceClass}
+}
+
+func batch(v choice.Verdict, devices []device.Device) Command {
+	c := v.Config
+	per := max(c.OSDsPerDevice, 1)
+	args := []string{"lvm", "batch", "--prepare", "--bluestore", "--yes", "--no-systemd"}
+	if c.Encrypted {
+		args = append(args, "--dmcrypt")
+	}
+	args = append(args, "--osds-per-device", strconv.Itoa(per))
+	if c.DeviceClass != "" {
+		args = append(args, "--crush-device-class", c.DeviceClass)
+	}
+	meta := ""
+	if c.MetadataDevice != "" {
+		meta = pathOf(devices, c.MetadataDevice)
+		args = append(args, "--db-devices", meta)
+		if c.DatabaseSizeMB > 0 {
+			c.DatabaseSizeMB += c.WALSizeMB
+			args = append(args, "--block-db-size", bytesOf(c.DatabaseSizeMB))
+			args = append(args, slots(devices, c)...)
+		}
+	}
+	return Command{
+		Args: append(args, "--", v.Device.Path), Devices: []string{v.Device.Path},
+		MetadataDevice: meta, OSDs: per, Encrypted: c.Encrypted,
+	}
+}
+
+// slots returns the --block-db-slots argument. Without it ceph-volume assumes that this call
+// creates all DBs, and rejects a device that already has one.
+func slots(devices []device.Device, c wire.Config) []string {
+	i := device.Find(devices, c.MetadataDevice)
+	if i < 0 || devices[i].Size < lvmOverhead {
+		return nil
+	}
+	if n := (devices[i].Size - lvmOverhead) / (c.DatabaseSizeMB << 20); n > 0 {
+		return []string{"--block-db-slots", strconv.FormatUint(n, 10)}
+	}
+	return nil
+}
+
+// lvmOverhead is the most space LVM reserves on a device: 1 MiB of aligned metadata and a partial
+// 4 MiB extent.
+const lvmOverhead = 8 << 20
+
+func addToBatch(c Command, v choice.Verdict) Command {
+	c.Args = append(slices.Clone(c.Args), v.Device.Path)
+	c.Devices = append(slices.Clone(c.Devices), v.Device.Path)
+	c.OSDs += max(v.Config.OSDsPerDevice, 1)
+	return c
+}
+
+func lvmPrepare(v choice.Verdict, devices []device.Device) Command {
+	c := v.Config
+	args := []string{"lvm", "prepare", "--bluestore", "--no-systemd"}
+	if c.Encrypted {
+		args = append(args, "--dmcrypt")
+	}
+	if c.DeviceClass != "" {
+		args = append(args, "--crush-device-class", c.DeviceClass)
+	}
+	args = append(args, "--data", volumeOrPath(v.Device))
+	meta := ""
+	if i := device.Find(devices, c.MetadataDevice); i >= 0 {
+		meta = devices[i].Path
+		args = append(args, "--block.db", volumeOrPath(devices[i]))
+	}
+	return Command{Args: args, Devices: []string{v.Device.Path}, MetadataDevice: meta, OSDs: 1, Encrypted: c.Encrypted}
+}
+
+// volumeOrPath returns vg/lv for a volume, as ceph-volume wants it, else the path.
+func volumeOrPath(d device.Device) string {
+	if d.Type != device.LVM {
+		return d.Path
+	}
+	for _, l := range d.Links {
+		if dir, lv := path.Split(l); strings.Count(l, "/") == 3 && dir != "/dev/mapper/" && dir != "/dev/disk/" {
+			return path.Base(dir) + "/" + lv
+		}
+	}
+	return d.Path
+}
+
+func pathOf(devices []device.Device, ref string) string {
+	if i := device.Find(devices, ref); i >= 0 {
+		return devices[i].Path
+	}
+	return ref
+}
+
+// bytesOf returns a size as ceph-volume's --block-db-size takes it. A user's "MB" has always meant
+// MiB here.
+func bytesOf(mb uint64) string { return strconv.FormatUint(mb<<20, 10) }
+
+// Results groups the found devices of cluster fsid into OSDs by uuid. An OSD without a data device
+// cannot start; it is omitted and explained in skipped.
+func Results(found []device.Found, devices []device.Device, fsid string) (osds []wire.OSD, skipped []string) {
+	type parts map[device.Role]device.Found
+	byUUID := map[string]parts{}
+	var nameless []device.Found
+	for _, f := range found {
+		if f.FSID == "" && f.UUID != "" && f.Role != device.RoleBlock && onDevice(f.Path, devices) {
+			nameless = append(nameless, f)
+		}
+		if f.FSID != fsid || f.ID < 0 || f.UUID == "" {
+			continue
+		}
+		if byUUID[f.UUID] == nil {
+			byUUID[f.UUID] = parts{}
+		}
+		// lvm list has more detail than raw list about the same part.
+		if old, ok := byUUID[f.UUID][f.Role]; !ok || old.Mode == "raw" {
+			byUUID[f.UUID][f.Role] = f
+		}
+	}
+	// A DB label has only the OSD's uuid.
+	for _, f := range nameless {
+		if p := byUUID[f.UUID]; p != nil && p[f.Role].Path == "" {
+			p[f.Role] = f
+		}
+	}
+	ours := func(o device.OSD) bool { return byUUID[o.UUID] != nil }
+	for uuid, p := range byUUID {
+		data, ok := p[device.RoleBlock]
+		if !ok {
+			skipped = append(skipped, fmt.Sprintf("OSD %s: only %s found, its data device is missing", uuid, rolesOf(p)))
+			continue
+		}
+		r := wire.OSD{
+			ID: data.ID, UUID: uuid, FSID: fsid, Mode: data.Mode, Encrypted: data.Encrypted,
+			DeviceClass: data.DeviceClass, Data: part(data, devices, ours),
+		}
+		for role, into := range map[device.Role]**wire.Part{device.RoleDB: &r.DB, device.RoleWAL: &r.WAL} {
+			if f, ok := p[role]; ok {
+				*into = ptr(part(f, devices, ours))
+			} else if uuid := data.Partitions[role]; uuid != "" {
+				*into = ptr(part(device.Found{Path: "/dev/disk/by-partuuid/" + strings.ToLower(uuid)}, devices, ours))
+			}
+		}
+		osds = append(osds, r)
+	}
+	slices.SortFunc(osds, func(a, b wire.OSD) int { return cmp.Or(cmp.Compare(a.ID, b.ID), strings.Compare(a.UUID, b.UUID)) })
+	slices.Sort(skipped)
+	return osds, skipped
+}
+
+func ptr(p wire.Part) *wire.Part { return &p }
+
+func rolesOf(p map[device.Role]device.Found) string {
+	var roles []string
+	for r := range p {
+		roles = append(roles, string(r))
+	}
+	slices.Sort(roles)
+	return strings.Join(roles, ", ")
+}
+
+// onDevice reports whether a path is a disk, partition or multipath device rather than a mapping on one.
+func onDevice(path string, devices []device.Device) bool {
+	i := device.Find(devices, path)
+	return i >= 0 && slices.Contains([]device.Type{device.Disk, device.Partition, device.Loop, device.Multipath}, devices[i].Type)
+}
+
+// part describes an OSD device and its physical disk. ours reports whether an OSD belongs to this
+// cluster.
+func part(f device.Found, devices []device.Device, ours func(device.OSD) bool) wire.Part {
+	p := wire.Part{Path: f.Path, Size: f.LVSize, VG: f.VG, LV: f.LV, LVUUID: f.LVUUID}
+	i := device.Find(devices, f.Path)
+	if len(f.Devices) > 0 {
+		i = device.Find(devices, f.Devices[0])
+	}
+	if i < 0 {
+		return p
+	}
+	d := devices[i]
+	p.Disk = d.Name
+	p.ByID, p.ByPath, p.Serial, p.WWN, p.Slot, p.Model, p.Rotational = d.ByID(), d.ByPath(), d.Serial, d.WWN, d.Slot, d.Model, d.Rotational
+	p.Enclosure, p.Bay = d.Enclosure, d.Bay
+	p.Beside = colocated(d, devices, ours)
+	if p.Size == 0 {
+		p.Size = d.Size
+	}
+	return p
+}

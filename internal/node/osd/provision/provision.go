@@ -1,0 +1,296 @@
+// Package provision implements the OSD prepare Job: scan, select, prepare, rescan, report.
+//
+// Each device is rechecked just before it is written. The report comes from the second scan, not
+// from command results.
+package provision
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
+	"github.com/castellan-storage/castellan/internal/node/osd/choice"
+	"github.com/castellan-storage/castellan/internal/node/osd/prepare"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// State is the provisioning phase. The values match Rook's status ConfigMap.
+type State string
+
+// The states in their order.
+const (
+	Starting      State = "starting"
+	Orchestrating State = "orchestrating"
+	Completed     State = "completed"
+	Failed        State = "failed"
+)
+
+// Report is a node's provisioning status.
+type Report struct {
+	State   State  `json:"status"`
+	Message string `json:"message,omitempty"`
+	// OSDs of this cluster on the node's disks.
+	OSDs []wire.OSD `json:"osds"`
+	// Devices with the verdict on each.
+	Devices []wire.Device `json:"devices"`
+	// Problems are non-fatal errors that need attention.
+	Problems []string `json:"problems,omitempty"`
+	// Swaps is the result of the search for replacement disks; nil if no OSD awaits one.
+	Swaps *wire.Outcome `json:"swaps,omitempty"`
+}
+
+// Reporter stores the report where the operator reads it.
+type Reporter func(ctx context.Context, r Report) error
+
+// Node provides the device operations that provisioning needs.
+type Node interface {
+	Scan(ctx context.Context) (inspect.Result, error)
+	Inventory(ctx context.Context, path string) (device.Inventory, error)
+	CheckUnused(ctx context.Context, d device.Device) error
+	// Hold verifies a device's identity and prevents reuse of its name until release is called.
+	Hold(ctx context.Context, d device.Device) (release func(), err error)
+}
+
+// Preparer creates OSDs.
+type Preparer interface {
+	// Recover cleans up unfinished attempts of earlier runs and returns any problems.
+	Recover(ctx context.Context) []string
+	// Prepare runs a command on devices just verified blank. It is called concurrently for Raw
+	// commands.
+	Prepare(ctx context.Context, c prepare.Command, devices []device.Device) error
+}
+
+// maxParallel is how many raw OSDs are created concurrently. Each takes about a second of CPU and
+// of disk wait.
+const maxParallel = 4
+
+// Run provisions the node, then stores and returns the final report. It returns an error only if
+// scanning or storing fails; device failures are in the report.
+func Run(ctx context.Context, node Node, preparer Preparer, sel choice.Selection, facts choice.Facts, report Reporter) (Report, error) {
+	if err := report(ctx, Report{State: Orchestrating}); err != nil {
+		return Report{}, fmt.Errorf("storing the report: %w", err)
+	}
+	recoveryProblems := preparer.Recover(ctx)
+	observed, verdicts, err := scanAndSelect(ctx, node, sel, facts)
+	if err != nil {
+		failed := Report{State: Failed, Message: err.Error()}
+		return failed, errors.Join(err, report(ctx, failed))
+	}
+	problems := append(recoveryProblems, observed.Problems()...)
+	commands := prepare.Commands(verdicts, observed.Devices)
+	want := 0
+	for _, c := range commands {
+		want += c.OSDs
+	}
+	for _, err := range executeAll(ctx, node, preparer, commands, observed.Devices) {
+		problems = append(problems, err.Error())
+	}
+	before := observed
+	if len(commands) > 0 {
+		if observed, err = node.Scan(ctx); err != nil {
+			failed := Report{State: Failed, Message: "after preparing: " + err.Error(), Devices: lines(verdicts), Problems: problems}
+			return failed, errors.Join(err, report(ctx, failed))
+		}
+	}
+	osds, skipped := ActiveOSDs(observed, facts.FSID, facts.Pending)
+	r := Report{State: Completed, OSDs: osds, Swaps: swaps(facts, observed.Devices), Devices: lines(verdicts), Problems: append(problems, skipped...)}
+	if made := newOSDs(before, observed, facts.FSID); made < want {
+		r.State = Failed
+		r.Message = fmt.Sprintf("%d of %d new OSDs were created", made, want)
+	} else if want > 0 {
+		r.Message = fmt.Sprintf("%d new OSDs were created", made)
+	}
+	if err := report(ctx, r); err != nil {
+		return r, fmt.Errorf("storing the report: %w", err)
+	}
+	return r, nil
+}
+
+// scanAndSelect scans the devices, inventories the candidates and returns the verdicts.
+func scanAndSelect(ctx context.Context, node Node, sel choice.Selection, facts choice.Facts) (inspect.Result, []choice.Verdict, error) {
+	observed, err := node.Scan(ctx)
+	if err != nil {
+		return inspect.Result{}, nil, err
+	}
+	facts.Reserved = reserve(facts.Reserved, find(facts, observed.Devices).Reserved)
+	verdicts := choice.Choose(observed.Devices, sel, facts)
+	asked := false
+	observed.Devices = slices.Clone(observed.Devices)
+	for _, v := range verdicts {
+		d := v.Device
+		fresh := v.Reason == wire.NotInspected || v.Reason == wire.MetadataOnly && len(d.OSDs) == 0
+		if !fresh || observed.Unreadable[d.Name] != nil {
+			continue
+		}
+		item, err := node.Inventory(ctx, d.Path)
+		if err != nil {
+			item = device.Inventory{Rejected: []string{err.Error()}}
+		}
+		if i := slices.IndexFunc(observed.Devices, func(o device.Device) bool { return o.Name == d.Name }); i >= 0 {
+			observed.Devices[i].Inventory, asked = &item, true
+		}
+	}
+	if asked {
+		verdicts = choice.Choose(observed.Devices, sel, facts)
+	}
+	return observed, verdicts, nil
+}
+
+// executeAll runs the raw commands concurrently, since each has its own device, then the others
+// sequentially. It returns the errors in command order.
+func executeAll(ctx context.Context, node Node, preparer Preparer, commands []prepare.Command, devices []device.Device) []error {
+	errs := make([]error, len(commands))
+	var wg sync.WaitGroup
+	room := make(chan struct{}, maxParallel)
+	for i, c := range commands {
+		if c.Raw {
+			wg.Go(func() {
+				room <- struct{}{}
+				defer func() { <-room }()
+				errs[i] = execute(ctx, node, preparer, c, devices, nil)
+			})
+		}
+	}
+	wg.Wait()
+	assigned := map[string]bool{}
+	for i, c := range commands {
+		if !c.Raw {
+			errs[i] = execute(ctx, node, preparer, c, devices, assigned)
+		}
+	}
+	return slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+}
+
+// execute runs one command after rechecking that its devices are unused and blank. Allocating the
+// OSD id can take arbitrarily long, and meanwhile a removed disk's name could go to a disk with
+// data. All disks are therefore held open from before the check until the end. assigned lists the
+// metadata devices used by earlier commands.
+func execute(ctx context.Context, node Node, preparer Preparer, c prepare.Command, devices []device.Device, assigned map[string]bool) error {
+	named := strings.Join(c.Devices, ", ")
+	var release []func()
+	defer func() {
+		for _, r := range release {
+			r()
+		}
+	}()
+	for _, p := range append(slices.Clone(c.Devices), c.MetadataDevice) {
+		for _, d := range disksOf(devices, p) {
+			free, err := node.Hold(ctx, d)
+			if err != nil {
+				return fmt.Errorf("preparing %s: %w", named, err)
+			}
+			release = append(release, free)
+		}
+	}
+	blank, err := stillBlank(ctx, node, c.Devices, devices)
+	if err != nil {
+		return err
+	}
+	if i := device.Find(devices, c.MetadataDevice); i >= 0 && forDatabase(devices[i]) && !assigned[c.MetadataDevice] {
+		if err := freeForDatabase(ctx, node, devices[i]); err != nil {
+			return fmt.Errorf("preparing %s: its database: %w", named, err)
+		}
+	}
+	if c.MetadataDevice != "" {
+		assigned[c.MetadataDevice] = true
+	}
+	if err := preparer.Prepare(ctx, c, blank); err != nil {
+		return fmt.Errorf("preparing %s: %w", named, err)
+	}
+	return nil
+}
+
+// disksOf returns the devices to hold open for ref: itself, or the disks under a partition or LV.
+// Holding a partition or LV would block ceph-volume's rollback, and is unnecessary because its
+// name derives from its disk.
+func disksOf(devices []device.Device, ref string) []device.Device {
+	i := device.Find(devices, ref)
+	if i < 0 {
+		return nil
+	}
+	d := devices[i]
+	if d.Type != device.Partition && d.Type != device.LVM {
+		return []device.Device{d}
+	}
+	var disks []device.Device
+	for _, p := range d.Parents {
+		disks = append(disks, disksOf(devices, p)...)
+	}
+	return disks
+}
+
+// stillBlank rechecks the data devices.
+func stillBlank(ctx context.Context, node Node, paths []string, devices []device.Device) ([]device.Device, error) {
+	var blank []device.Device
+	for _, p := range paths {
+		i := device.Find(devices, p)
+		if i < 0 {
+			return nil, fmt.Errorf("preparing %s: the device is gone", p)
+		}
+		if err := node.CheckUnused(ctx, devices[i]); err != nil {
+			return nil, fmt.Errorf("preparing %s: %w", p, err)
+		}
+		// Earlier disks may have taken minutes, and a disk can be in use without being open or
+		// having a BlueStore label.
+		item, err := node.Inventory(ctx, devices[i].Path)
+		if err != nil {
+			return nil, fmt.Errorf("preparing %s: %w", p, err)
+		}
+		if !item.Available {
+			return nil, fmt.Errorf("preparing %s: it was free when it was chosen, and is rejected now: %s", p, strings.Join(item.Rejected, "; "))
+		}
+		blank = append(blank, devices[i])
+	}
+	return blank, nil
+}
+
+// forDatabase reports whether a metadata device was blank when it was chosen: a volume or a
+// partition, which becomes one database as it is, and a disk that has no databases yet.
+func forDatabase(d device.Device) bool {
+	return choice.WrittenWhole(d) || d.Inventory != nil && len(choice.ForDatabase(*d.Inventory)) == 0
+}
+
+// freeForDatabase rechecks a device before its first DB is created.
+func freeForDatabase(ctx context.Context, node Node, d device.Device) error {
+	if err := node.CheckUnused(ctx, d); err != nil {
+		return err
+	}
+	item, err := node.Inventory(ctx, d.Path)
+	if err != nil {
+		return err
+	}
+	if why := choice.ForDatabase(item); len(why) > 0 || !item.Available && len(item.Rejected) == 0 {
+		return fmt.Errorf("%s was free when it was chosen, and is rejected now: %s", d.Path, strings.Join(why, "; "))
+	}
+	return nil
+}
+
+// newOSDs counts the OSDs of this cluster that were not there before, by uuid.
+func newOSDs(before, after inspect.Result, fsid string) int {
+	old, _ := prepare.Results(before.Found, before.Devices, fsid)
+	now, _ := prepare.Results(after.Found, after.Devices, fsid)
+	n := 0
+	for _, o := range now {
+		if !slices.ContainsFunc(old, func(p wire.OSD) bool { return p.UUID == o.UUID }) {
+			n++
+		}
+	}
+	return n
+}
+
+func lines(verdicts []choice.Verdict) []wire.Device {
+	devices := make([]wire.Device, 0, len(verdicts))
+	for _, v := range verdicts {
+		d := v.Device
+		devices = append(devices, wire.Device{
+			Path: d.Path, Type: d.Type, Size: d.Size, Serial: d.Serial, WWN: d.WWN, Model: d.Model, ByID: d.ByID(), Slot: d.Slot, Enclosure: d.Enclosure, Bay: d.Bay,
+			Use: v.Use, Reason: v.Reason, Message: v.Message, Foreign: v.Foreign,
+		})
+	}
+	return devices
+}

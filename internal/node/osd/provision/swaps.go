@@ -1,0 +1,85 @@
+package provision
+
+import (
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
+	"github.com/castellan-storage/castellan/internal/node/osd/choice"
+	"github.com/castellan-storage/castellan/internal/node/osd/prepare"
+	"github.com/castellan-storage/castellan/internal/node/osd/swap"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// ActiveOSDs returns the cluster's OSDs on this node, except destroyed ones awaiting replacement.
+// Their old disks may still be attached and must not be started.
+func ActiveOSDs(observed inspect.Result, fsid string, pending []wire.Pending) (osds []wire.OSD, skipped []string) {
+	osds, skipped = prepare.Results(observed.Found, observed.Devices, fsid)
+	old := swap.OldUUIDs(pending)
+	return slices.DeleteFunc(osds, func(o wire.OSD) bool { return slices.Contains(old, o.UUID) }), skipped
+}
+
+// swaps returns the outcome for the report.
+func swaps(facts choice.Facts, devices []device.Device) *wire.Outcome {
+	if len(facts.Pending) == 0 {
+		return nil
+	}
+	out := find(facts, devices)
+	return &out
+}
+
+// find calls swap.Find, treating disks with only leftovers of an interrupted replacement as blank.
+// The next attempt clears them.
+func find(facts choice.Facts, devices []device.Device) wire.Outcome {
+	observed := slices.Clone(devices)
+	for i := range observed {
+		if leftover(observed[i], devices, facts.Pending, facts.FSID) {
+			observed[i].OSDs, observed[i].Children, observed[i].FSType = nil, nil, ""
+		}
+	}
+	return swap.Find(facts.Pending, observed, facts.Volumes...)
+}
+
+// leftover reports whether a disk holds only data from attempts at pending replacements: raw OSDs
+// with an attempt uuid, or this cluster's OSDs with a pending id and a new uuid on LVs with
+// replacement names.
+func leftover(d device.Device, all []device.Device, pending []wire.Pending, fsid string) bool {
+	if len(d.OSDs)+len(d.Children) == 0 || d.PartTable != "" || len(d.Mounts) > 0 {
+		return false
+	}
+	old := swap.OldUUIDs(pending)
+	if len(d.Children) == 0 && d.FSType != "LVM2_member" {
+		return !slices.ContainsFunc(d.OSDs, func(o device.OSD) bool {
+			return !slices.ContainsFunc(pending, func(p wire.Pending) bool { return volume.IsAttempt(o.UUID, fsid, p.UUID) })
+		})
+	}
+	for _, o := range d.OSDs {
+		ours := slices.ContainsFunc(pending, func(p wire.Pending) bool { return p.OSD == o.ID })
+		if !ours || fsid == "" || o.FSID != fsid || slices.Contains(old, o.UUID) || o.Role != device.RoleBlock {
+			return false
+		}
+	}
+	for _, c := range d.Children {
+		i := slices.IndexFunc(all, func(o device.Device) bool { return o.Name == c })
+		ours := i >= 0 && all[i].Type == device.LVM && slices.ContainsFunc(old, func(u string) bool {
+			return volume.MangledIs(path.Base(all[i].Path), volume.BlockName(fsid, u))
+		})
+		if !ours {
+			return false
+		}
+	}
+	return true
+}
+
+// reserve merges the reservations of replacements with those in the request.
+func reserve(held, more map[string]string) map[string]string {
+	if len(more) == 0 {
+		return held
+	}
+	all := maps.Clone(more)
+	maps.Copy(all, held)
+	return all
+}

@@ -1,0 +1,107 @@
+package pvc
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/crypt"
+	"github.com/castellan-storage/castellan/internal/node/disk/label"
+	"github.com/castellan-storage/castellan/internal/node/osd/rawosd"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// Preparer creates an OSD on a pod's volumes.
+type Preparer struct {
+	// Inventory is that of inspect.Node, and Make is rawosd.Maker.MakeStore.
+	Inventory func(ctx context.Context, path string) (device.Inventory, error)
+	Make      func(ctx context.Context, s rawosd.Store) error
+	// Volumes is the result of Find. Key is the cephx key of the new OSD.
+	Volumes []Volume
+	Key     string
+	Crypt   crypt.Host
+}
+
+// Prepare returns the OSD on the volumes, and creates it if there is none. Nothing is written unless
+// every volume is blank or holds an unfinished attempt of the same request.
+func (p Preparer) Prepare(ctx context.Context, req wire.PreparePVC) (wire.OSD, error) {
+	data := p.Volumes[len(p.Volumes)-1]
+	l, _, err := data.Read()
+	if err != nil {
+		return wire.OSD{}, err
+	}
+	if req.Encrypted && (l == nil || !l.Ready || !req.Adopt) { // an adopted OSD stays as it is
+		return p.prepareEncrypted(ctx, req)
+	}
+	if l == nil || !l.Ready || l.FSID != req.FSID || l.UUID != req.UUID && !req.Adopt {
+		if err := p.create(ctx, req); err != nil {
+			return wire.OSD{}, err
+		}
+	}
+	l, size, err := data.Read()
+	if err != nil || l == nil {
+		return wire.OSD{}, cmp.Or(err, label.ErrNone)
+	}
+	osd := wire.OSD{ID: l.ID, UUID: l.UUID, FSID: l.FSID, Mode: "raw", Data: wire.Part{Size: size, Rotational: rotational(data.Path)}}
+	if l.UUID == req.UUID {
+		osd.DeviceClass = req.DeviceClass
+	}
+	_, err = Verify(p.Volumes, l.UUID)
+	return osd, err
+}
+
+func (p Preparer) create(ctx context.Context, req wire.PreparePVC) error {
+	store := rawosd.Store{ID: req.ID, UUID: req.UUID, Key: p.Key, Class: req.DeviceClass, Devices: map[device.Role]device.Device{}}
+	for _, v := range p.Volumes {
+		l, size, err := v.Read()
+		d := device.Device{Name: v.PVC, Path: v.Path, Size: size}
+		switch store.Devices[v.Role] = d; {
+		case err != nil:
+		case l == nil:
+			err = p.CheckBlank(ctx, d)
+		case l.UUID != req.UUID && l.FSID == req.FSID: // a device scan may have taken the volume
+			err = fmt.Errorf("PVC %s is not used: it holds osd.%d of this cluster; do not wipe or delete it while `ceph osd dump` lists %s", v.PVC, l.ID, l.UUID)
+		case l.UUID != req.UUID || l.Ready:
+			err = fmt.Errorf("PVC %s is not used: it holds OSD %s of cluster %s", v.PVC, l.UUID, cmp.Or(l.FSID, "unknown"))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return p.Make(ctx, store)
+}
+
+// CheckBlank is the check for rawosd.Maker. A volume may be any type of device, and only the data
+// volume has a minimum size.
+func (p Preparer) CheckBlank(ctx context.Context, d device.Device) error {
+	if slices.ContainsFunc(p.Volumes, func(v Volume) bool { return v.PVC == d.Name && (v.Unlocked || v.Path != d.Path) }) {
+		// This is plaintext. Only this OSD's key opens it, and its random bytes can look like a partition table.
+		return nil
+	}
+	inventory, err := p.Inventory(ctx, d.Path)
+	if err != nil {
+		return err
+	}
+	why := slices.DeleteFunc(inventory.Rejected, func(reason string) bool {
+		return reason == device.PodVolume || reason == device.WrongType || reason == device.InsufficientSpace && d.Name != p.Volumes[len(p.Volumes)-1].PVC
+	})
+	if len(why) > 0 {
+		return fmt.Errorf("PVC %s is not used: %s", d.Name, strings.Join(why, "; "))
+	}
+	return nil
+}
+
+// rotational answers as BlueStore does: a partition is like its disk, and an unknown device is not.
+func rotational(path string) bool {
+	for _, file := range []string{"/queue/rotational", "/../queue/rotational"} {
+		if b, err := os.ReadFile("/sys/class/block/" + filepath.Base(path) + file); err == nil { //nolint:gosec // a device that the kernel lists
+			return strings.TrimSpace(string(b)) == "1"
+		}
+	}
+	return false
+}

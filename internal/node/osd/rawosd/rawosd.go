@@ -1,0 +1,470 @@
+// Package rawosd creates an OSD on a whole blank device. It runs the same programs as `ceph-volume
+// raw prepare`, without Python, in a fifth of the CPU time.
+//
+// The OSD's uuid is journaled before it is registered with Ceph, until mkfs has finished. After a
+// crash the attempt is rolled back: the id is purged, which Ceph allows only for an OSD that never
+// booted, and the partial store is wiped.
+//
+// A replacement (Renew) is neither journaled nor rolled back, which would lose its id, CRUSH
+// weight and location. Package renew recognizes its attempts by uuid.
+//
+// Callers select the devices, verify that they are blank and hold them open. Allocating an id can
+// take arbitrarily long, so the check is repeated just before mkfs. Keys never appear in
+// arguments, the environment or logs.
+package rawosd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/castellan-storage/castellan/internal/node/cephconf"
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/label"
+	"github.com/castellan-storage/castellan/internal/node/run"
+)
+
+const (
+	// BootstrapKeyring is where the pod mounts the key of client.bootstrap-osd.
+	BootstrapKeyring = "/var/lib/ceph/bootstrap-osd/ceph.keyring"
+	// Dir is where the directories of OSDs are.
+	Dir = "/var/lib/ceph/osd"
+	// lockTries is the number of ceph-osd attempts while another process, such as udevd, locks the
+	// device. It matches ceph-volume.
+	lockTries = 5
+	lockPause = time.Second
+	// undoTime is the timeout for rollback.
+	undoTime = time.Minute
+	// anyID requests the lowest free OSD id.
+	anyID = -1
+)
+
+// Runner runs Ceph's programs.
+type Runner interface {
+	Run(ctx context.Context, name string, args ...string) ([]byte, error)
+	Feed(ctx context.Context, in []byte, name string, args ...string) ([]byte, error)
+}
+
+// Attempt records an OSD creation that is not known to have finished.
+type Attempt struct {
+	UUID string `json:"uuid"`
+	// Path, ByID and Size identify the device.
+	Path string `json:"path"`
+	ByID string `json:"byID,omitempty"`
+	Size uint64 `json:"size"`
+}
+
+// is reports whether d is the device of b.
+func (b Attempt) is(d device.Device) bool {
+	if d.Size != b.Size {
+		return false
+	}
+	if b.ByID != "" {
+		return slices.Contains(d.Links, b.ByID)
+	}
+	return d.Path == b.Path
+}
+
+// Journal persists unfinished attempts. Set durably replaces the whole list.
+type Journal interface {
+	Get(ctx context.Context) ([]Attempt, error)
+	Set(ctx context.Context, unfinished []Attempt) error
+}
+
+// Maker creates OSDs. It may be used by several goroutines.
+type Maker struct {
+	Run     Runner
+	Journal Journal
+	// Root is "/" except in tests.
+	Root string
+	// FSID of the cluster.
+	FSID string
+	// UID and GID identify the ceph user in this image.
+	UID, GID int
+	// CheckBlank verifies that a device is still blank and unused.
+	CheckBlank func(ctx context.Context, d device.Device) error
+	// Random generates uuids; crypto/rand's reader except in tests.
+	Random io.Reader
+
+	mu         sync.Mutex
+	read       bool
+	unfinished []Attempt
+}
+
+// Make creates an OSD on a blank device. If class is empty, Ceph detects the device class.
+func (m *Maker) Make(ctx context.Context, d device.Device, class string) error {
+	uuid, err := newUUID(m.Random)
+	if err != nil {
+		return err
+	}
+	b := Attempt{UUID: uuid, Path: d.Path, ByID: d.ByID(), Size: d.Size}
+	if err := m.updateJournal(ctx, func(list []Attempt) []Attempt { return append(list, b) }); err != nil {
+		return err
+	}
+	if err = m.make(ctx, d, anyID, b.UUID, class); err == nil {
+		return m.forget(ctx, b)
+	}
+	undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTime)
+	defer cancel()
+	var taken *NotBlankError
+	if errors.As(err, &taken) {
+		// Nothing was written, so the device's contents are irrelevant to the rollback.
+		return errors.Join(err, m.undoRegistration(undo, b))
+	}
+	return errors.Join(err, m.undo(undo, b, d.Path))
+}
+
+// NotBlankError means that a device could not be verified blank after the OSD id was allocated.
+// Nothing was written to it.
+type NotBlankError struct {
+	Path string
+	Err  error
+}
+
+func (e *NotBlankError) Error() string {
+	return fmt.Sprintf("nothing is written to %s, which was blank when it was chosen: %v", e.Path, e.Err)
+}
+
+// Unwrap returns the cause.
+func (e *NotBlankError) Unwrap() error { return e.Err }
+
+// Renew creates an OSD on a blank device with a destroyed OSD's id and the caller's uuid. It does
+// not roll back: after an error the id may be claimed and the device may hold a partial store.
+func (m *Maker) Renew(ctx context.Context, d device.Device, id int, uuid, class string) error {
+	if id < 0 {
+		return fmt.Errorf("recreating an OSD: invalid id %d", id)
+	}
+	return m.make(ctx, d, id, uuid, class)
+}
+
+// newUUID returns a random uuid (RFC 9562, version 4).
+func newUUID(random io.Reader) (string, error) {
+	var u [16]byte
+	if _, err := io.ReadFull(random, u[:]); err != nil {
+		return "", fmt.Errorf("generating a uuid: %w", err)
+	}
+	u[6], u[8] = u[6]&0x0f|0x40, u[8]&0x3f|0x80
+	return fmt.Sprintf("%x-%x-%x-%x-%x", u[:4], u[4:6], u[6:8], u[8:10], u[10:]), nil
+}
+
+// make creates the OSD with id want, or with a newly allocated id for anyID.
+func (m *Maker) make(ctx context.Context, d device.Device, want int, uuid, class string) error {
+	out, err := m.Run.Run(ctx, "ceph-authtool", "--gen-print-key")
+	if err != nil {
+		return fmt.Errorf("generating a key: %w", err)
+	}
+	return m.create(ctx, Store{ID: want, UUID: uuid, Key: strings.TrimSpace(string(out)), Class: class, Devices: map[device.Role]device.Device{device.RoleBlock: d}})
+}
+
+// create registers the OSD, writes its store and verifies that.
+func (m *Maker) create(ctx context.Context, s Store) error {
+	d, want, uuid, key := s.Devices[device.RoleBlock], s.ID, s.UUID, s.Key
+	id, err := m.register(ctx, uuid, want, key, s.Class)
+	if err != nil {
+		return err
+	}
+	dir, err := m.directory(d, id, key)
+	defer func() { _ = os.RemoveAll(dir) }() // it holds the key
+	if err != nil {
+		return err
+	}
+	if err := m.linkMetadata(ctx, s, dir); err != nil {
+		return err
+	}
+	if err := m.mkfs(ctx, d, id, uuid, key, want != anyID); err != nil {
+		return err
+	}
+	l, err := m.label(d.Path)
+	switch {
+	case err != nil:
+		return fmt.Errorf("verifying the new OSD: %w", err)
+	case l.UUID != uuid || l.ID != id || l.FSID != m.FSID || !l.Ready:
+		return fmt.Errorf("verifying the new OSD: the label belongs to osd.%d, uuid %s, cluster %s, finished %v", l.ID, l.UUID, l.FSID, l.Ready)
+	}
+	return nil
+}
+
+// ceph runs a Ceph command as client.bootstrap-osd.
+func (m *Maker) ceph(ctx context.Context, in []byte, args ...string) ([]byte, error) {
+	base := []string{"--name", "client.bootstrap-osd", "--keyring", BootstrapKeyring}
+	if in != nil {
+		base = append(base, "-i", "-")
+	}
+	return m.Run.Feed(ctx, in, "ceph", append(base, args...)...)
+}
+
+// register runs `osd new` and returns the id, which equals want unless that is anyID. It is
+// idempotent per uuid. key may be empty.
+func (m *Maker) register(ctx context.Context, uuid string, want int, key, class string) (int, error) {
+	var in []byte
+	if key != "" {
+		secrets := map[string]string{"cephx_secret": key}
+		if class != "" {
+			secrets["crush_device_class"] = class
+		}
+		var err error
+		if in, err = json.Marshal(secrets); err != nil {
+			return 0, fmt.Errorf("encoding the OSD's secrets: %w", err)
+		}
+	}
+	args := []string{"osd", "new", uuid}
+	if want != anyID {
+		args = append(args, strconv.Itoa(want))
+	}
+	out, err := m.ceph(ctx, in, args...)
+	if err != nil {
+		return 0, fmt.Errorf("registering OSD %s: %w", uuid, err)
+	}
+	id, err := strconv.Atoi(strings.TrimSpace(string(out)))
+	if err != nil || id < 0 {
+		return 0, fmt.Errorf("registering OSD %s: the reply is not an OSD id", uuid)
+	}
+	if want != anyID && id != want {
+		return 0, fmt.Errorf("registering OSD %s: Ceph gave it the id %d, not %d", uuid, id, want)
+	}
+	return id, nil
+}
+
+// directory creates the OSD directory that mkfs expects.
+func (m *Maker) directory(d device.Device, id int, key string) (string, error) {
+	name := "osd." + strconv.Itoa(id)
+	dir := filepath.Join(m.Root, Dir, "ceph-"+strconv.Itoa(id))
+	if err := os.RemoveAll(dir); err != nil {
+		return dir, fmt.Errorf("creating the directory of %s: %w", name, err)
+	}
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		return dir, fmt.Errorf("creating the directory of %s: %w", name, err)
+	}
+	keyring, block := filepath.Join(dir, "keyring"), filepath.Join(dir, "block")
+	if err := os.WriteFile(keyring, []byte(cephconf.Keyring(name, key)), 0o600); err != nil {
+		return dir, fmt.Errorf("writing the key of %s: %w", name, err)
+	}
+	if err := os.Symlink(d.Path, block); err != nil {
+		return dir, fmt.Errorf("linking the device of %s: %w", name, err)
+	}
+	return dir, m.chown(dir, keyring)
+}
+
+// chown makes the ceph user own paths.
+func (m *Maker) chown(paths ...string) error {
+	for _, p := range paths {
+		if err := os.Chown(p, m.UID, m.GID); err != nil {
+			return fmt.Errorf("changing the owner of %s to ceph: %w", p, err)
+		}
+	}
+	return nil
+}
+
+// acquire verifies that the device is blank and chowns it to the ceph user. It runs just before
+// mkfs, which overwrites unconditionally.
+func (m *Maker) acquire(ctx context.Context, d device.Device) error {
+	if m.CheckBlank == nil {
+		return &NotBlankError{d.Path, errors.New("no blank check is configured")}
+	}
+	if err := m.CheckBlank(ctx, d); err != nil {
+		return &NotBlankError{d.Path, err}
+	}
+	return m.chown(filepath.Join(m.Root, d.Path))
+}
+
+// mkfs writes the store. Only replacements get Ceph's default fsck: it is two thirds of the cost,
+// a node creates all new OSDs together, and a new OSD with a bad store merely fails to start.
+func (m *Maker) mkfs(ctx context.Context, d device.Device, id int, uuid, key string, check bool) error {
+	n := strconv.Itoa(id)
+	args := []string{
+		"--cluster", "ceph", "--osd-objectstore", "bluestore", "--mkfs", "-i", n, "--keyfile", "-",
+		"--osd-data", Dir + "/ceph-" + n + "/", "--osd-uuid", uuid, "--setuser", "ceph", "--setgroup", "ceph",
+	}
+	if !check {
+		args = append(args, "--bluestore-fsck-on-mkfs=false")
+	}
+	for try := 1; ; try++ {
+		if err := m.acquire(ctx, d); err != nil {
+			return fmt.Errorf("creating the store of osd.%d: %w", id, err)
+		}
+		_, err := m.Run.Feed(ctx, []byte(key), "ceph-osd", args...)
+		if err == nil {
+			return nil
+		}
+		if run.Exit(err) != int(syscall.EWOULDBLOCK) || try == lockTries {
+			return fmt.Errorf("creating the store of osd.%d: %w", id, err)
+		}
+		timer := time.NewTimer(lockPause)
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+			timer.Stop()
+			return fmt.Errorf("creating the store of osd.%d: %w", id, ctx.Err())
+		}
+	}
+}
+
+func (m *Maker) label(path string) (label.Label, error) {
+	f, err := os.Open(filepath.Join(m.Root, path)) //nolint:gosec // a device that the kernel lists
+	if err != nil {
+		return label.Label{}, err
+	}
+	defer func() { _ = f.Close() }()
+	return label.Read(f)
+}
+
+// Recover cleans up unfinished attempts, given the node's current devices. Attempts that cannot be
+// cleaned up stay in the journal and are returned as problems.
+func (m *Maker) Recover(ctx context.Context, devices []device.Device) []string {
+	unfinished, err := m.attempts(ctx)
+	if err != nil {
+		return []string{err.Error()}
+	}
+	var problems []string
+	for _, b := range unfinished {
+		i := slices.IndexFunc(devices, b.is)
+		if i < 0 {
+			problems = append(problems, fmt.Sprintf("cannot clean up unfinished OSD %s: device %s is not there", b.UUID, b.Path))
+			continue
+		}
+		if err := m.undo(ctx, b, devices[i].Path); err != nil {
+			problems = append(problems, err.Error())
+		}
+	}
+	return problems
+}
+
+// NeedsRecovery reports whether the journal has unfinished attempts.
+func (m *Maker) NeedsRecovery(ctx context.Context) (bool, error) {
+	unfinished, err := m.attempts(ctx)
+	return len(unfinished) > 0, err
+}
+
+// undo rolls back the attempt on the device at path, unless it finished.
+func (m *Maker) undo(ctx context.Context, b Attempt, path string) error {
+	fail := func(err error) error {
+		return fmt.Errorf("rolling back the unfinished OSD on %s (OSD %s): %w", path, b.UUID, err)
+	}
+	l, err := m.label(path)
+	blank := errors.Is(err, label.ErrNone)
+	switch {
+	case err != nil && !blank:
+		return fail(err)
+	case !blank && l.UUID == b.UUID && l.Ready:
+		return m.forget(ctx, b) // it was finished
+	}
+	if err := m.unregister(ctx, b); err != nil {
+		return fail(err)
+	}
+	if !blank && l.UUID == b.UUID {
+		if err := m.wipe(path, b); err != nil {
+			return fail(err)
+		}
+	}
+	return m.forget(ctx, b)
+}
+
+// undoRegistration rolls back an attempt that wrote nothing to the device.
+func (m *Maker) undoRegistration(ctx context.Context, b Attempt) error {
+	if err := m.unregister(ctx, b); err != nil {
+		return fmt.Errorf("rolling back the unfinished OSD (OSD %s): %w", b.UUID, err)
+	}
+	return m.forget(ctx, b)
+}
+
+// unregister purges the OSD id, which Ceph allows only for an OSD that never booted.
+func (m *Maker) unregister(ctx context.Context, b Attempt) error {
+	id, err := m.register(ctx, b.UUID, anyID, "", "")
+	if err != nil {
+		return err
+	}
+	_, err = m.ceph(ctx, nil, "osd", "purge-new", "osd."+strconv.Itoa(id), "--yes-i-really-mean-it")
+	return err
+}
+
+// wipe erases an unfinished OSD's label and its copies. It opens the device exclusively and checks
+// each label before overwriting it.
+func (m *Maker) wipe(path string, b Attempt) error {
+	f, err := os.OpenFile(filepath.Join(m.Root, path), os.O_RDWR|unix.O_EXCL, 0) //nolint:gosec // the device recorded for this attempt
+	if err != nil {
+		return fmt.Errorf("opening it exclusively: %w", err)
+	}
+	defer func() { _ = f.Close() }()
+	block := make([]byte, label.Size)
+	// Erase the primary label last, so that the next scan detects an interrupted wipe.
+	places := append([]int64{0}, label.Copies()...)
+	for _, at := range slices.Backward(places) {
+		if uint64(at)+label.Size > b.Size {
+			continue
+		}
+		if _, err := f.ReadAt(block, at); err != nil {
+			return fmt.Errorf("reading its label at %d: %w", at, err)
+		}
+		l, err := label.Parse(block)
+		if errors.Is(err, label.ErrNone) || err == nil && l.UUID != b.UUID {
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("reading its label at %d: %w", at, err)
+		}
+		if _, err := f.WriteAt(make([]byte, label.Size), at); err != nil {
+			return fmt.Errorf("wiping its label at %d: %w", at, err)
+		}
+	}
+	if err := f.Sync(); err != nil && !errors.Is(err, fs.ErrInvalid) {
+		return fmt.Errorf("wiping its label: %w", err)
+	}
+	return nil
+}
+
+// attempts returns the journal's entries, loading them on first use.
+func (m *Maker) attempts(ctx context.Context) ([]Attempt, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err := m.loadJournal(ctx); err != nil {
+		return nil, err
+	}
+	return slices.Clone(m.unfinished), nil
+}
+
+func (m *Maker) loadJournal(ctx context.Context) error {
+	if m.read {
+		return nil
+	}
+	unfinished, err := m.Journal.Get(ctx)
+	if err != nil {
+		return fmt.Errorf("reading the journal of unfinished OSDs: %w", err)
+	}
+	m.unfinished, m.read = unfinished, true
+	return nil
+}
+
+// updateJournal applies change to the journal and persists it.
+func (m *Maker) updateJournal(ctx context.Context, change func([]Attempt) []Attempt) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err := m.loadJournal(ctx); err != nil {
+		return err
+	}
+	next := change(slices.Clone(m.unfinished))
+	if err := m.Journal.Set(ctx, next); err != nil {
+		return fmt.Errorf("writing the journal of unfinished OSDs: %w", err)
+	}
+	m.unfinished = next
+	return nil
+}
+
+// forget removes an attempt from the journal.
+func (m *Maker) forget(ctx context.Context, b Attempt) error {
+	return m.updateJournal(ctx, func(list []Attempt) []Attempt {
+		return slices.DeleteFunc(list, func(o Attempt) bool { return o.UUID == b.UUID })
+	})
+}

@@ -1,0 +1,696 @@
+package renew
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/label"
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
+	"github.com/castellan-storage/castellan/internal/node/osd/activate"
+	"github.com/castellan-storage/castellan/internal/node/osd/rawosd"
+	"github.com/castellan-storage/castellan/internal/node/run"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// bootstrapRing is where the pod mounts the client.bootstrap-osd keyring.
+const bootstrapRing = "/var/lib/ceph/bootstrap-osd/ceph.keyring"
+
+// zeroUUID is the uuid of a destroyed OSD in the OSD map.
+const zeroUUID = "00000000-0000-0000-0000-000000000000"
+
+// luks is the magic of a LUKS header, version 1 and 2.
+const luks = "LUKS\xba\xbe"
+
+// gather reads the OSD map, the devices and the LVM state.
+func (j *job) gather(ctx context.Context) (facts, error) {
+	var f facts
+	var err error
+	if f.slot, f.slotUUID, f.live, err = j.slot(ctx); err != nil {
+		return f, err
+	}
+	if f.observed, err = j.node.Scan(ctx); err != nil {
+		return f, fmt.Errorf("scanning the disks: %w", err)
+	}
+	f.lvs, f.vgs, err = j.volumes(ctx)
+	return f, err
+}
+
+// slot returns the state of the id in the OSD map.
+func (j *job) slot(ctx context.Context) (wire.Slot, string, map[string]bool, error) {
+	return slot(ctx, j.run, j.req.OSD)
+}
+
+func slot(ctx context.Context, runner run.Runner, id int) (wire.Slot, string, map[string]bool, error) {
+	out, err := runner.Run(ctx, "ceph", "--name", "client.bootstrap-osd", "--keyring", bootstrapRing, "--connect-timeout", "60", "osd", "dump", "--format", "json")
+	if err != nil {
+		return wire.SlotUnknown, "", nil, fmt.Errorf("asking Ceph about osd.%d: %w", id, err)
+	}
+	return parseSlot(out, id)
+}
+
+// Live returns the uuids of all OSDs in the OSD map. id is used in error messages.
+func Live(ctx context.Context, runner run.Runner, id int) (map[string]bool, error) {
+	_, _, live, err := slot(ctx, runner, id)
+	return live, err
+}
+
+func parseSlot(dump []byte, id int) (wire.Slot, string, map[string]bool, error) {
+	var doc struct {
+		OSDs []struct {
+			OSD   *int     `json:"osd"`
+			UUID  string   `json:"uuid"`
+			State []string `json:"state"`
+		} `json:"osds"`
+	}
+	if err := json.Unmarshal(dump, &doc); err != nil {
+		return wire.SlotUnknown, "", nil, fmt.Errorf("reading `ceph osd dump`: %w", err)
+	}
+	slot, uuid, live := wire.SlotGone, "", map[string]bool{}
+	for _, o := range doc.OSDs {
+		if o.OSD == nil {
+			return wire.SlotUnknown, "", nil, errors.New("reading `ceph osd dump`: an OSD has no id")
+		}
+		if o.UUID != zeroUUID && o.UUID != "" {
+			live[o.UUID] = true
+		}
+		if *o.OSD != id {
+			continue
+		}
+		uuid = o.UUID
+		switch {
+		case slices.Contains(o.State, "destroyed"):
+			slot, uuid = wire.SlotDestroyed, ""
+		case slices.Contains(o.State, "new"):
+			slot = wire.SlotNew
+		default:
+			slot = wire.SlotUsed
+		}
+	}
+	return slot, uuid, live, nil
+}
+
+// volumes lists volumes and groups; none for raw OSDs, whose image may have no LVM.
+func (j *job) volumes(ctx context.Context) ([]volume.LV, []volume.VG, error) {
+	if j.req.Mode != "lvm" {
+		return nil, nil, nil
+	}
+	lvs, err := j.list(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	out, err := j.run.Run(ctx, "vgs", volume.VGsArgs()...)
+	if err != nil {
+		return nil, nil, fmt.Errorf("listing volume groups: %w", err)
+	}
+	vgs, err := volume.ParseVGs(out)
+	return lvs, vgs, err
+}
+
+// list returns all volumes of the node, including foreign ones.
+func (j *job) list(ctx context.Context) ([]volume.LV, error) {
+	out, err := j.run.Run(ctx, "lvs", volume.LVsArgs()...)
+	if err != nil {
+		return nil, fmt.Errorf("listing volumes: %w", err)
+	}
+	return volume.ParseLVs(out)
+}
+
+// findCreated returns the new OSD if the disks and the OSD map agree that it is complete,
+// otherwise nil. The open mapping of an encrypted OSD looks like a raw OSD and is ignored.
+func (j *job) findCreated(ctx context.Context, f facts) (*device.Found, error) {
+	if f.slotUUID == "" || f.slotUUID == j.req.OldUUID {
+		return nil, nil
+	}
+	for _, o := range f.observed.Found {
+		if o.Mode != j.req.Mode || o.Role != device.RoleBlock || o.ID != j.req.OSD || o.FSID != j.req.FSID || o.UUID != f.slotUUID {
+			continue
+		}
+		whole, err := j.mkfsComplete(ctx, o)
+		if err != nil {
+			return nil, err
+		}
+		if whole {
+			return &o, nil
+		}
+	}
+	return nil, nil
+}
+
+// mkfsComplete reports whether an OSD's mkfs has finished. An encrypted OSD is unlocked first, and
+// is incomplete if its key does not work.
+func (j *job) mkfsComplete(ctx context.Context, o device.Found) (bool, error) {
+	path := o.Path
+	if o.VG != "" {
+		if err := j.activate(ctx, o.VG); err != nil {
+			return false, err
+		}
+	}
+	if o.Encrypted {
+		head, err := j.node.Head(ctx, path)
+		if err != nil {
+			return false, fmt.Errorf("reading the header of the new osd.%d: %w", j.req.OSD, err)
+		}
+		if !bytes.HasPrefix(head, []byte(luks)) {
+			return false, nil // it was tagged, and not encrypted yet
+		}
+		path, err = j.node.Unlock(ctx, o)
+		if errors.Is(err, activate.ErrKey) {
+			return false, nil
+		}
+		if err != nil {
+			return false, err
+		}
+	}
+	head, err := j.node.Head(ctx, path)
+	if err != nil {
+		return false, fmt.Errorf("reading the label of the new osd.%d: %w", j.req.OSD, err)
+	}
+	l, err := label.Parse(head)
+	if errors.Is(err, label.ErrNone) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	return l.Ready && l.UUID == o.UUID && l.ID == j.req.OSD, nil
+}
+
+// ownsMetadata reports whether the DB and WAL belong to an OSD created by an earlier run, which
+// may have died before verifying that or failed the check. Their previous headers are unknown, so
+// encrypted ones must unlock with the OSD's key.
+func (j *job) ownsMetadata(ctx context.Context, f facts, made device.Found) (bool, error) {
+	if len(j.parts()) == 0 {
+		return true, nil
+	}
+	paths := []string{made.Path}
+	for _, want := range j.parts() {
+		lv := volume.FindLV(f.lvs, want.VG, want.Name)
+		if lv == nil || lv.OSDUUID() != made.UUID {
+			return false, nil
+		}
+		if err := j.activate(ctx, want.VG); err != nil {
+			return false, err
+		}
+		head, err := j.node.Head(ctx, lv.Path)
+		if err != nil {
+			return false, fmt.Errorf("reading %s: %w", lv.Full(), err)
+		}
+		if j.req.Encrypted {
+			if !bytes.HasPrefix(head, []byte(luks)) {
+				return false, nil
+			}
+			paths = append(paths, lv.Path)
+			continue
+		}
+		l, err := label.Parse(head)
+		if errors.Is(err, label.ErrNone) || err == nil && l.UUID != made.UUID {
+			return false, nil
+		}
+		if err != nil {
+			return false, fmt.Errorf("reading %s: %w", lv.Full(), err)
+		}
+	}
+	if !j.req.Encrypted {
+		return true, nil
+	}
+	err := j.node.VerifyKey(ctx, made, paths...)
+	if errors.Is(err, activate.ErrKey) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// preflight runs before the id is claimed. It closes mappings, removes leftovers of earlier
+// attempts, recreates missing LVs and tests the disk.
+func (j *job) preflight(ctx context.Context, p *plan, f facts) error {
+	lvs := j.named(f.lvs)
+	groups := map[string]bool{}
+	for _, l := range j.parts() {
+		groups[l.VG] = p.dbDisk == nil || l.VG != p.dbVG
+	}
+	for _, vg := range slices.Sorted(maps.Keys(groups)) {
+		if groups[vg] {
+			if err := j.activate(ctx, vg); err != nil {
+				return err
+			}
+		}
+	}
+	var gone []volume.LV
+	for _, l := range []*volume.LV{p.stale, p.old} {
+		if l != nil {
+			gone, lvs = append(gone, *l), append(lvs, l.Named())
+		}
+	}
+	if err := j.closeMappings(ctx, lvs); err != nil {
+		return err
+	}
+	if p.dbDisk != nil {
+		if err := j.testDisk(ctx, *p.dbDisk); err != nil {
+			return err
+		}
+		if err := j.group(ctx, p.dbVG, *p.dbDisk); err != nil {
+			return err
+		}
+	}
+	for _, l := range gone {
+		if err := j.activate(ctx, l.VG); err != nil {
+			return err
+		}
+		head, err := j.node.Head(ctx, l.Path)
+		if err != nil {
+			return fmt.Errorf("reading %s: %w", l.Full(), err)
+		}
+		if err := j.checkNotReused(l, head, f.live, wire.DiskInUse); err != nil {
+			return err
+		}
+		if err := j.lvm(ctx, "lvremove", "--yes", l.Full()); err != nil {
+			return err
+		}
+	}
+	if p.staleRaw {
+		if err := j.node.Erase(ctx, p.disk.Path, func(uuid string) bool { return erasable(j.req, uuid) }); err != nil {
+			return refuse(wire.DiskBroken, "clearing an earlier OSD from %s: %w", j.req.Device, err)
+		}
+		if err := j.node.AwaitErased(ctx, p.disk); err != nil {
+			return err
+		}
+	}
+	if !p.haveVG {
+		if err := j.testDisk(ctx, p.disk); err != nil {
+			return err
+		}
+	}
+	for _, lv := range p.remake {
+		if err := j.remake(ctx, lv); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkNotReused refuses an LV whose header names an OSD in the OSD map. Creating a raw OSD
+// manually leaves the LV tags unchanged.
+func (j *job) checkNotReused(l volume.LV, head []byte, live map[string]bool, reason wire.Reason) error {
+	owner, err := label.Owner(head)
+	if err != nil {
+		return refuse(reason, "cannot identify the contents of %s: %w", l.Full(), err)
+	}
+	if live[owner] {
+		return refuse(reason, "%s carries the label of OSD %s, which Ceph has in its map", l.Full(), owner)
+	}
+	return nil
+}
+
+// testDisk verifies that the disk is unused, blank, readable and writable.
+func (j *job) testDisk(ctx context.Context, d device.Device) error {
+	if err := j.node.CheckUnused(ctx, d); err != nil {
+		return refuse(wire.DiskInUse, "%w", err)
+	}
+	inv, err := j.node.Inventory(ctx, d.Path)
+	if err != nil {
+		return err
+	}
+	if !inv.Available {
+		return refuse(wire.DiskInUse, "%s is not blank: %s", d.Path, strings.Join(inv.Rejected, "; "))
+	}
+	if err := j.node.Probe(ctx, d.Path); err != nil {
+		return refuse(wire.DiskBroken, "trying %s: %w", d.Path, err)
+	}
+	return nil
+}
+
+// closeMappings closes the mappings on lvs and verifies that none remain.
+func (j *job) closeMappings(ctx context.Context, lvs []wire.LV) error {
+	if len(lvs) == 0 {
+		return nil
+	}
+	if _, err := j.node.Close(ctx, lvs); err != nil {
+		return refuse(wire.MappingOpen, "%w", err)
+	}
+	return nil
+}
+
+// activate activates a VG, which may be inactive after a reboot.
+func (j *job) activate(ctx context.Context, vg string) error {
+	if err := j.lvm(ctx, "vgchange", "--activate", "y", vg); err != nil {
+		return fmt.Errorf("activating the volume group %s: %w", vg, err)
+	}
+	return nil
+}
+
+// lvm runs one of LVM's programs.
+func (j *job) lvm(ctx context.Context, name string, args ...string) error {
+	_, err := j.run.Run(ctx, name, args...)
+	return err
+}
+
+// remake recreates a DB volume with its recorded VG and size.
+func (j *job) remake(ctx context.Context, lv wire.LV) error {
+	err := j.lvm(ctx, "lvcreate", "--yes", "--wipesignatures", "y", "--size", strconv.FormatUint(lv.Size, 10)+"b", "--name", lv.Name, "--addtag", volume.RemadeTag+"="+j.req.OldUUID, lv.VG)
+	if err != nil {
+		return fmt.Errorf("recreating %s/%s: %w", lv.VG, lv.Name, err)
+	}
+	j.out.Remade = append(j.out.Remade, lv.VG+"/"+lv.Name)
+	return nil
+}
+
+// prepare creates the data LV and runs ceph-volume. A plain raw OSD bypasses ceph-volume, which
+// saves five Python processes and preserves the id, CRUSH weight and location on failure.
+func (j *job) prepare(ctx context.Context, p plan) error {
+	if j.bare() {
+		var random [8]byte
+		_, _ = rand.Read(random[:]) // never fails: crypto/rand ends the program instead
+		err := j.node.Renew(ctx, p.disk, j.req.OSD, volume.AttemptUUID(random, j.req.FSID, j.req.OldUUID), j.req.DeviceClass)
+		var taken *rawosd.NotBlankError
+		if errors.As(err, &taken) {
+			return refuse(wire.DiskInUse, "%w", err)
+		}
+		return err
+	}
+	args := []string{"raw", "prepare", "--bluestore", "--osd-id", strconv.Itoa(j.req.OSD), "--data", p.disk.Path}
+	if j.req.Mode == "lvm" {
+		if err := j.dataVolume(ctx, p); err != nil {
+			return err
+		}
+		args = []string{"lvm", "prepare", "--bluestore", "--no-systemd", "--osd-id", strconv.Itoa(j.req.OSD), "--data", p.vg + "/" + p.lv}
+	}
+	if j.req.Encrypted {
+		args = append(args, "--dmcrypt")
+	}
+	if j.req.DB != nil {
+		args = append(args, "--block.db", j.req.DB.VG+"/"+j.req.DB.Name)
+	}
+	if j.req.WAL != nil {
+		args = append(args, "--block.wal", j.req.WAL.VG+"/"+j.req.WAL.Name)
+	}
+	if j.req.DeviceClass != "" {
+		args = append(args, "--crush-device-class", j.req.DeviceClass)
+	}
+	// Final check. With a mapping open, ceph-volume keeps the old key and reports success. On
+	// failure it destroys LVs by OSD id alone.
+	lvs, err := j.list(ctx)
+	if err != nil {
+		return err
+	}
+	if err := checkRollbackSafe(j.req, lvs, p.live); err != nil {
+		return err
+	}
+	open, err := j.node.Open(j.named(lvs))
+	if err != nil {
+		return err
+	}
+	if len(open) > 0 {
+		return refuse(wire.MappingOpen, "the mapping %s of %s has been opened meanwhile", open[0].Name, open[0].Of)
+	}
+	_, err = j.run.Run(ctx, "ceph-volume", args...)
+	return err
+}
+
+// dataVolume creates the VG and LV. Doing so outside ceph-volume makes a bad disk fail before the
+// id is claimed, and gives crash leftovers recognizable names.
+func (j *job) dataVolume(ctx context.Context, p plan) error {
+	if !p.haveVG {
+		if err := j.group(ctx, p.vg, p.disk); err != nil {
+			return err
+		}
+	}
+	how, much := "--extents", "100%FREE"
+	switch {
+	case p.size > 0:
+		how, much = "--size", strconv.FormatUint(p.size, 10)+"b"
+	case p.slots > 1:
+		much = strconv.Itoa(100/p.slots) + "%VG"
+	}
+	if err := j.lvm(ctx, "lvcreate", "--yes", "--wipesignatures", "y", how, much, "--name", p.lv, p.vg); err != nil {
+		return fmt.Errorf("creating a volume on %s: %w", j.req.Device, err)
+	}
+	return nil
+}
+
+// restore recreates DB volumes that a rollback removed.
+func (j *job) restore(ctx context.Context, p plan, lvs []volume.LV, vgs []volume.VG) error {
+	var errs []error
+	var regrouped []string
+	for _, want := range j.parts() {
+		if volume.FindLV(lvs, want.VG, want.Name) != nil {
+			continue
+		}
+		if volume.FindVG(vgs, want.VG) == nil && !slices.Contains(regrouped, want.VG) {
+			regrouped = append(regrouped, want.VG)
+			if err := j.regroup(ctx, want.VG, p.below[want.VG]); err != nil {
+				errs = append(errs, fmt.Errorf("ceph-volume's rollback has removed %s/%s and its whole volume group, and it cannot be recreated: %w", want.VG, want.Name, err))
+				continue
+			}
+		}
+		errs = append(errs, j.remake(ctx, want))
+	}
+	return errors.Join(errs...)
+}
+
+// regroup recreates a VG on its original disks, which must be blank. ceph-volume's rollback
+// removes a VG with its last LV.
+func (j *job) regroup(ctx context.Context, vg string, disks []device.Device) error {
+	if len(disks) == 0 {
+		return errors.New("its original disks are unknown")
+	}
+	for _, d := range disks {
+		if err := j.testDisk(ctx, d); err != nil {
+			return err
+		}
+	}
+	return j.group(ctx, vg, disks...)
+}
+
+// group creates a VG on held disks. LVM accepts only paths, so each disk is first rechecked for
+// identity and use.
+func (j *job) group(ctx context.Context, vg string, disks ...device.Device) error {
+	args := []string{"--yes", vg}
+	for _, d := range disks {
+		if err := j.checkHeld(ctx, d); err != nil {
+			return err
+		}
+		args = append(args, d.Path)
+	}
+	if err := j.lvm(ctx, "vgcreate", args...); err != nil {
+		return fmt.Errorf("creating a volume group on %s: %w", strings.Join(args[2:], ", "), err)
+	}
+	return nil
+}
+
+// checkHeld verifies that a disk is held by this run, free, and still the one that was chosen.
+func (j *job) checkHeld(ctx context.Context, d device.Device) error {
+	if j.held[d.Path] == nil {
+		return fmt.Errorf("%s is not held open, so its name may refer to another disk", d.Path)
+	}
+	if err := j.node.CheckUnused(ctx, d); err != nil {
+		return refuse(wire.DiskInUse, "%w", err)
+	}
+	return nil
+}
+
+// hold keeps all target disks open until the run ends, so that their names cannot be reused.
+func (j *job) hold(ctx context.Context, p plan) error {
+	for _, d := range p.disks() {
+		if j.held[d.Path] != nil {
+			continue
+		}
+		release, err := j.node.Hold(ctx, d)
+		if err != nil {
+			return err // the next run rescans and reports the problem
+		}
+		j.held[d.Path] = release
+	}
+	return nil
+}
+
+// disks returns all disks that are written by path, possibly with duplicates.
+func (p plan) disks() []device.Device {
+	disks := []device.Device{p.disk}
+	if p.dbDisk != nil {
+		disks = append(disks, *p.dbDisk)
+	}
+	for _, vg := range slices.Sorted(maps.Keys(p.below)) {
+		disks = append(disks, p.below[vg]...)
+	}
+	return disks
+}
+
+// triggerUdev makes udev reprobe the disks after a failure. udev misses changes made while it is
+// probing, and a stale signature in its database would get the disk refused. Removed disks are
+// skipped.
+func (j *job) triggerUdev(p plan) {
+	for _, d := range p.disks() {
+		if err := j.node.Changed(d); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			j.out.Warnings = append(j.out.Warnings, err.Error())
+		}
+	}
+}
+
+// release closes the disks opened by hold.
+func (j *job) release() {
+	for _, r := range j.held {
+		r()
+	}
+}
+
+// attempt reports whether uuid belongs to an attempt to recreate this OSD.
+func (j *job) attempt(uuid string) bool {
+	return volume.IsAttempt(uuid, j.req.FSID, j.req.OldUUID)
+}
+
+// bare reports whether the OSD is a plain one on a whole disk.
+func (j *job) bare() bool {
+	return j.req.Mode == "raw" && !j.req.Encrypted && len(j.parts()) == 0
+}
+
+// clearDisk returns the disk to its blank state. It removes the data LV and VG if they hold no
+// Ceph data, or erases this attempt's raw OSD.
+func (j *job) clearDisk(ctx context.Context, p plan, lvs []volume.LV, vgs []volume.VG) error {
+	if j.bare() {
+		head, err := j.node.Head(ctx, p.disk.Path)
+		if err != nil {
+			return fmt.Errorf("reading what the attempt has left on %s: %w", p.disk.Path, err)
+		}
+		if l, err := label.Parse(head); err != nil || !j.attempt(l.UUID) {
+			return nil
+		}
+		return j.node.Erase(ctx, p.disk.Path, j.attempt)
+	}
+	if p.vg == "" || volume.FindVG(vgs, p.vg) == nil {
+		return nil
+	}
+	others := false
+	for _, l := range lvs {
+		if l.VG != p.vg {
+			continue
+		}
+		if l.Name != p.lv || l.OSDUUID() != "" {
+			others = true
+			continue
+		}
+		if err := j.lvm(ctx, "lvremove", "--yes", l.Full()); err != nil {
+			return err
+		}
+	}
+	if others {
+		return nil
+	}
+	if err := j.lvm(ctx, "vgremove", "--yes", p.vg); err != nil {
+		return err
+	}
+	if err := j.checkHeld(ctx, p.disk); err != nil {
+		return err
+	}
+	return j.lvm(ctx, "pvremove", "--yes", p.disk.Path)
+}
+
+// heads holds the first blocks of LVs before preparation, keyed by vg/lv.
+type heads struct {
+	siblings map[string]sibling
+	// own are the heads of our database and WAL volumes.
+	own map[string][]byte
+}
+
+type sibling struct {
+	lv   volume.LV
+	head []byte
+}
+
+// snapshot records the siblings' headers, which must not change, and this OSD's, which must.
+func (j *job) snapshot(ctx context.Context, p plan, f facts) (heads, error) {
+	h, lvs := heads{siblings: map[string]sibling{}, own: map[string][]byte{}}, f.lvs
+	for _, l := range lvs {
+		own := slices.ContainsFunc(j.parts(), func(w wire.LV) bool { return w.VG == l.VG && w.Name == l.Name })
+		shared := l.VG == p.vg || slices.ContainsFunc(j.parts(), func(w wire.LV) bool { return w.VG == l.VG })
+		if !shared || l.VG == p.vg && (l.Name == p.lv || p.old != nil && l.Name == p.old.Name) {
+			continue
+		}
+		head, err := j.node.Head(ctx, l.Path)
+		if err != nil {
+			return h, fmt.Errorf("reading %s: %w", l.Full(), err)
+		}
+		if own {
+			if err := j.checkNotReused(l, head, f.live, wire.DBForeign); err != nil {
+				return h, err
+			}
+			h.own[l.Full()] = head
+		} else {
+			h.siblings[l.Full()] = sibling{l, head}
+		}
+	}
+	for _, s := range j.req.Siblings {
+		for _, want := range s.LVs {
+			if volume.FindLV(lvs, want.VG, want.Name) == nil {
+				j.out.Warnings = append(j.out.Warnings, fmt.Sprintf("%s/%s of osd.%d was missing before anything was done", want.VG, want.Name, s.OSD))
+			}
+		}
+	}
+	return h, nil
+}
+
+// compare checks the sibling OSDs' volumes against the snapshot.
+func (j *job) compare(ctx context.Context, _ plan, before heads, lvs []volume.LV) []wire.SiblingLV {
+	var all []wire.SiblingLV
+	for full, was := range before.siblings {
+		s := wire.SiblingLV{OSD: was.lv.OSD(), VG: was.lv.VG, LV: was.lv.Name}
+		now := volume.FindLV(lvs, was.lv.VG, was.lv.Name)
+		switch {
+		case now == nil:
+			s.Changed = "it is gone"
+		case now.UUID != was.lv.UUID || now.Size != was.lv.Size:
+			s.Changed = "it is another volume"
+		case now.TagText() != was.lv.TagText():
+			s.Changed = "its tags have changed"
+		default:
+			head, err := j.node.Head(ctx, now.Path)
+			if err != nil {
+				s.Changed = fmt.Sprintf("%s cannot be read any more: %v", full, err)
+			} else if !bytes.Equal(head, was.head) {
+				s.Changed = "its first 4 KiB have changed"
+			}
+		}
+		all = append(all, s)
+	}
+	slices.SortFunc(all, func(a, b wire.SiblingLV) int { return strings.Compare(a.VG+a.LV, b.VG+b.LV) })
+	return all
+}
+
+// verifyMetadata checks that the DB and WAL carry the new OSD's uuid or, if encrypted, were
+// reformatted. An unchanged LUKS header means that the old key, which Ceph has discarded, is still
+// in use.
+func (j *job) verifyMetadata(ctx context.Context, p plan, before heads, f facts, made device.Found) error {
+	for _, want := range j.parts() {
+		full := want.VG + "/" + want.Name
+		lv := volume.FindLV(f.lvs, want.VG, want.Name)
+		if lv == nil || lv.OSDUUID() != made.UUID {
+			return refuse(wire.NotProven, "%s is not tagged for the new osd.%d", full, j.req.OSD)
+		}
+		head, err := j.node.Head(ctx, lv.Path)
+		if err != nil {
+			return fmt.Errorf("reading %s: %w", full, err)
+		}
+		if j.req.Encrypted {
+			if !bytes.HasPrefix(head, []byte(luks)) || bytes.Equal(head, before.own[full]) {
+				return refuse(wire.NotProven, "%s was not re-encrypted: the next restart would lose osd.%d, destroy it again", full, j.req.OSD)
+			}
+			continue
+		}
+		if l, err := label.Parse(head); err != nil || l.UUID != made.UUID {
+			return refuse(wire.NotProven, "%s does not carry the label of the new osd.%d", full, j.req.OSD)
+		}
+	}
+	if j.req.Encrypted != made.Encrypted {
+		return refuse(wire.NotProven, "osd.%d was to be encrypted: %v, and is: %v", j.req.OSD, j.req.Encrypted, made.Encrypted)
+	}
+	return nil
+}

@@ -1,0 +1,206 @@
+package renew
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/crypt"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
+	"github.com/castellan-storage/castellan/internal/node/disk/label"
+	"github.com/castellan-storage/castellan/internal/node/osd/activate"
+	"github.com/castellan-storage/castellan/internal/node/osd/rawosd"
+)
+
+const (
+	// probeSize is read and written at each place.
+	probeSize = 1 << 20
+	// ioTimeout limits reading and writing one device. A healthy disk needs a second.
+	ioTimeout = 30 * time.Second
+	// align is a direct I/O alignment valid for all disks.
+	align = 4096
+	// eraseSize covers BlueStore's label, LUKS' headers and LVM's.
+	eraseSize = 16 << 20
+)
+
+// Host is the real Node. Root is "/" except in tests.
+type Host struct {
+	inspect.Node
+	crypt.Host
+	Root string
+	// Raw creates raw OSDs. Its journal is not used.
+	Raw *rawosd.Maker
+	// Keys runs the commands that unlock encrypted volumes.
+	Keys activate.Runner
+}
+
+// Renew implements Node.
+func (h Host) Renew(ctx context.Context, d device.Device, id int, uuid, class string) error {
+	return h.Raw.Renew(ctx, d, id, uuid, class)
+}
+
+// Unlock implements Node.
+func (h Host) Unlock(ctx context.Context, data device.Found) (string, error) {
+	return activate.Unlock(ctx, h, h.Keys, filepath.Join(h.Root, rawosd.Dir), data)
+}
+
+// VerifyKey implements Node.
+func (h Host) VerifyKey(ctx context.Context, data device.Found, paths ...string) error {
+	return activate.VerifyKey(ctx, h.Keys, filepath.Join(h.Root, rawosd.Dir), data, paths...)
+}
+
+// bounded runs device I/O with a timeout. On timeout the goroutine stays blocked in the kernel.
+func bounded(ctx context.Context, what string, f func() error) error {
+	_, err := inspect.WithTimeout(ctx, what, ioTimeout, func() (struct{}, error) {
+		if err := f(); err != nil {
+			return struct{}{}, fmt.Errorf("%s: %w", what, err)
+		}
+		return struct{}{}, nil
+	}, nil)
+	return err
+}
+
+// Head implements Node.
+func (h Host) Head(ctx context.Context, path string) ([]byte, error) {
+	var buf []byte
+	err := bounded(ctx, "reading "+path, func() error {
+		f, err := open(filepath.Join(h.Root, path), os.O_RDONLY)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = f.Close() }()
+		b := aligned(HeadSize)
+		if _, err := f.ReadAt(b, 0); err != nil {
+			return err
+		}
+		buf = bytes.Clone(b)
+		return nil
+	})
+	return buf, err
+}
+
+// open uses direct I/O to bypass the page cache. It falls back to buffered I/O for the regular
+// files in tests.
+func open(path string, flag int) (*os.File, error) {
+	f, err := os.OpenFile(path, flag|unix.O_DIRECT, 0) //nolint:gosec // the path is of a device that the kernel lists
+	if errors.Is(err, unix.EINVAL) {
+		return os.OpenFile(path, flag, 0) //nolint:gosec // as above
+	}
+	return f, err
+}
+
+// aligned returns a buffer aligned for direct I/O.
+func aligned(n int) []byte {
+	b := make([]byte, n+align)
+	off := align - int(uintptr(unsafe.Pointer(&b[0]))%align)
+	return b[off : off+n]
+}
+
+// Probe implements Node. It writes back the bytes it read, so any existing data is preserved.
+func (h Host) Probe(ctx context.Context, path string) error {
+	return bounded(ctx, "reading and writing "+path, func() error {
+		f, err := open(filepath.Join(h.Root, path), os.O_RDWR|unix.O_EXCL)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = f.Close() }()
+		size, err := f.Seek(0, io.SeekEnd)
+		if err != nil {
+			return err
+		}
+		size -= size % align
+		n := int64(probeSize)
+		if size < n {
+			return fmt.Errorf("it has only %d bytes", size)
+		}
+		buf, again := aligned(probeSize), aligned(probeSize)
+		for _, at := range []int64{0, min(size/2&^(align-1), size-n), size - n} {
+			if _, err := f.ReadAt(buf, at); err != nil {
+				return fmt.Errorf("at byte %d: %w", at, err)
+			}
+			if _, err := f.WriteAt(buf, at); err != nil {
+				return fmt.Errorf("at byte %d: %w", at, err)
+			}
+			if err := f.Sync(); err != nil {
+				return fmt.Errorf("at byte %d: %w", at, err)
+			}
+			if _, err := f.ReadAt(again, at); err != nil {
+				return fmt.Errorf("at byte %d: %w", at, err)
+			}
+			if !bytes.Equal(buf, again) {
+				return fmt.Errorf("at byte %d: data read back differs from data written", at)
+			}
+		}
+		return nil
+	})
+}
+
+// Erase implements Node.
+func (h Host) Erase(ctx context.Context, path string, ours func(uuid string) bool) error {
+	return bounded(ctx, "erasing "+path, func() error {
+		f, err := open(filepath.Join(h.Root, path), os.O_RDWR|unix.O_EXCL)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = f.Close() }()
+		size, err := f.Seek(0, io.SeekEnd)
+		if err != nil {
+			return err
+		}
+		size -= size % align
+		head := aligned(HeadSize)
+		if _, err := f.ReadAt(head, 0); err != nil {
+			return fmt.Errorf("reading its label: %w", err)
+		}
+		switch l, err := label.Parse(head); {
+		case err != nil:
+			return fmt.Errorf("it is left alone: %w", err)
+		case !ours(l.UUID):
+			return fmt.Errorf("it is left alone: it carries osd.%d (%s)", l.ID, l.UUID)
+		}
+		return erase(f, size)
+	})
+}
+
+// syncWriter is an open device.
+type syncWriter interface {
+	io.WriterAt
+	Sync() error
+}
+
+// erase zeroes the label copies and the first eraseSize bytes of a device of size bytes. The
+// primary label goes last, once the rest is durable: without it an interrupted erase would look
+// complete and could not be repeated.
+func erase(dev syncWriter, size int64) error {
+	zero := aligned(probeSize)
+	for _, at := range label.Copies() {
+		if at+label.Size > size {
+			break
+		}
+		if _, err := dev.WriteAt(zero[:label.Size], at); err != nil {
+			return err
+		}
+	}
+	end := min(size, eraseSize)
+	for at := int64(label.Size); at < end; at += probeSize {
+		if _, err := dev.WriteAt(zero[:min(probeSize, end-at)], at); err != nil {
+			return err
+		}
+	}
+	if err := dev.Sync(); err != nil {
+		return err
+	}
+	if _, err := dev.WriteAt(zero[:label.Size], 0); err != nil {
+		return err
+	}
+	return dev.Sync()
+}

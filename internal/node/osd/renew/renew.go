@@ -1,0 +1,291 @@
+// Package renew recreates a destroyed OSD on another disk or its own, keeping its id and surviving DB volume.
+//
+// Package rawosd creates plain raw OSDs, and ceph-volume all others. All checks run before the id
+// is claimed, because ceph-volume's rollback removes the id from the CRUSH map and destroys every
+// LV tagged with it.
+//
+// A run writes only to a disk that is blank or holds its own earlier attempt or, on request, the
+// destroyed OSD. It never touches another OSD's volume.
+//
+// Success is verified on the disks and in the OSD map, not by exit code. A
+// rerun after a crash finishes the job or reports what remains; it never creates a second OSD.
+package renew
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/crypt"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
+	"github.com/castellan-storage/castellan/internal/node/osd/provision"
+	"github.com/castellan-storage/castellan/internal/node/run"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// cleanupTimeout limits cleanup after a failure, which runs even while the Job is terminating.
+const cleanupTimeout = 2 * time.Minute
+
+// Node provides the device operations that a replacement needs.
+type Node interface {
+	Scan(ctx context.Context) (inspect.Result, error)
+	Inventory(ctx context.Context, path string) (device.Inventory, error)
+	// Hold verifies a device's identity and prevents reuse of its name until release is called.
+	Hold(ctx context.Context, d device.Device) (release func(), err error)
+	// CheckUnused verifies that a device is not in use and has no label.
+	CheckUnused(ctx context.Context, d device.Device) error
+	// Probe reads a blank device at its head, middle and tail, and writes the same back.
+	Probe(ctx context.Context, path string) error
+	// Head is the first HeadSize bytes of a device.
+	Head(ctx context.Context, path string) ([]byte, error)
+	// Erase zeroes the BlueStore and LUKS headers of a device if ours accepts its label's uuid.
+	// The label is read through the descriptor used for writing, because the path may have been
+	// reused.
+	Erase(ctx context.Context, path string, ours func(uuid string) bool) error
+	// Changed triggers a change uevent for the device.
+	Changed(d device.Device) error
+	// AwaitErased waits until udev has forgotten the signature of an erased device.
+	AwaitErased(ctx context.Context, d device.Device) error
+	// Renew creates a raw OSD on a blank disk with a destroyed OSD's id.
+	Renew(ctx context.Context, d device.Device, id int, uuid, class string) error
+	// VerifyKey checks that the OSD's key unlocks the volumes at paths, and returns
+	// activate.ErrKey otherwise.
+	VerifyKey(ctx context.Context, data device.Found, paths ...string) error
+	// Unlock opens an encrypted OSD's data volume if needed and returns the mapping's path, or
+	// activate.ErrKey if the key is wrong.
+	Unlock(ctx context.Context, data device.Found) (string, error)
+	Open(lvs []wire.LV) ([]crypt.Mapping, error)
+	Close(ctx context.Context, lvs []wire.LV) ([]string, error)
+}
+
+// HeadSize is the number of bytes compared per volume. It covers the BlueStore label and the first
+// LUKS header block, which change only on reformatting.
+const HeadSize = 4096
+
+// Outcome is the result of a replacement. OSDs is valid only if the result is Done.
+type Outcome struct {
+	wire.Replaced
+	OSDs []wire.OSD
+}
+
+// job is one run.
+type job struct {
+	node Node
+	run  run.Runner
+	req  wire.Replace
+	now  func() time.Time
+	out  Outcome
+	// held maps the path of each held disk to its release function.
+	held map[string]func()
+}
+
+// refusal is an error with a machine-readable reason.
+type refusal struct {
+	reason wire.Reason
+	err    error
+}
+
+func (r *refusal) Error() string { return r.err.Error() }
+func (r *refusal) Unwrap() error { return r.err }
+
+func refuse(reason wire.Reason, format string, args ...any) error {
+	return &refusal{reason, fmt.Errorf(format, args...)}
+}
+
+// Run performs the replacement. It always returns an Outcome, and also an error unless the result
+// is Done.
+func Run(ctx context.Context, node Node, runner run.Runner, req wire.Replace, now func() time.Time) (Outcome, error) {
+	req = withNewMetadataVG(req)
+	j := &job{node: node, run: runner, req: req, now: now, held: map[string]func(){}}
+	defer j.release()
+	j.out.Replaced = wire.Replaced{OSD: req.OSD, OldUUID: req.OldUUID, Device: req.Device, Serial: req.Serial, Slot: wire.SlotUnknown, DB: req.DB, WAL: req.WAL, Seconds: map[string]float64{}}
+	err := j.do(ctx)
+	if err == nil {
+		j.out.Result = wire.Done
+		return j.out, nil
+	}
+	if j.out.Result == "" {
+		j.out.Result = wire.Refused
+	}
+	var r *refusal
+	if errors.As(err, &r) && j.out.Reason == "" {
+		j.out.Reason = r.reason
+	} else if j.out.Reason == "" {
+		j.out.Reason = wire.NodeUnreadable
+	}
+	j.out.Message = err.Error()
+	return j.out, fmt.Errorf("replacing osd.%d: %s: %w", req.OSD, j.out.Result, err)
+}
+
+// timed runs a step and records how long it took.
+func (j *job) timed(name string, step func() error) error {
+	began := j.now()
+	err := step()
+	j.out.Seconds[name] += j.now().Sub(began).Seconds()
+	return err
+}
+
+func (j *job) do(ctx context.Context) error {
+	if j.req.OldUUID == "" || j.req.FSID == "" || j.req.OSD < 0 || j.req.Mode != "raw" && j.req.Mode != "lvm" {
+		return refuse(wire.NodeUnreadable, "the request is incomplete: id %d, old uuid %q, cluster %q, mode %q", j.req.OSD, j.req.OldUUID, j.req.FSID, j.req.Mode)
+	}
+	var f facts
+	if err := j.timed("scan", func() (err error) { f, err = j.gather(ctx); return err }); err != nil {
+		return err
+	}
+	j.out.Slot, j.out.SlotUUID = f.slot, f.slotUUID
+	made, err := j.findCreated(ctx, f)
+	if err != nil {
+		return err
+	}
+	if made != nil {
+		ours, err := j.ownsMetadata(ctx, f, *made)
+		if err != nil {
+			return err
+		}
+		if ours {
+			return j.finish(f, *made)
+		}
+	}
+	p, err := decide(j.req, f)
+	if r, ok := errors.AsType[*refusal](err); ok && r.reason == wire.DBMissing && f.observed.Stalled() {
+		return refuse(wire.NodeUnreadable, "the database volume may be on a stalled disk: %s", strings.Join(f.observed.Problems(), "; "))
+	}
+	if err != nil {
+		return err
+	}
+	j.out.Serial = p.disk.Serial
+	j.out.Warnings = append(j.out.Warnings, p.warnings...)
+	if err := j.hold(ctx, p); err != nil {
+		return err
+	}
+	if err := j.timed("check", func() error { return j.preflight(ctx, &p, f) }); err != nil {
+		return err
+	}
+	before, err := j.snapshot(ctx, p, f)
+	if err != nil {
+		return err
+	}
+	// The steps from here on change the OSD.
+	if err := j.timed("prepare", func() error { return j.prepare(ctx, p) }); err != nil {
+		return j.failed(ctx, p, before, err)
+	}
+	return j.verify(ctx, p, before)
+}
+
+// verify rescans the node to confirm the result.
+func (j *job) verify(ctx context.Context, p plan, before heads) error {
+	var f facts
+	err := j.timed("rescan", func() (err error) { f, err = j.gather(ctx); return err })
+	if err != nil {
+		j.out.Result = wire.Failed
+		return err
+	}
+	j.out.Slot, j.out.SlotUUID = f.slot, f.slotUUID
+	j.out.Siblings = j.compare(ctx, p, before, f.lvs)
+	made, err := j.findCreated(ctx, f)
+	if err == nil && made == nil {
+		err = refuse(wire.NotProven, "preparing succeeded, and no disk carries a new osd.%d", j.req.OSD)
+	}
+	if err == nil {
+		err = j.verifyMetadata(ctx, p, before, f, *made)
+	}
+	if err == nil {
+		err = changed(j.out.Siblings)
+	}
+	if err != nil {
+		j.out.Result = wire.Failed
+		return err
+	}
+	return j.finish(f, *made)
+}
+
+// finish fills in the outcome from the scan.
+func (j *job) finish(f facts, made device.Found) error {
+	j.out.UUID = made.UUID
+	for _, part := range []struct {
+		role device.Role
+		into **wire.LV
+	}{{device.RoleDB, &j.out.DB}, {device.RoleWAL, &j.out.WAL}} {
+		for _, l := range f.lvs {
+			if l.OSDUUID() == made.UUID && l.Tags["ceph.type"] == string(part.role) {
+				named := l.Named()
+				*part.into = &named
+			}
+		}
+	}
+	pending := append([]wire.Pending{{OSD: j.req.OSD, UUID: j.req.OldUUID}}, j.req.Pending...)
+	j.out.OSDs, _ = provision.ActiveOSDs(f.observed, j.req.FSID, pending)
+	return nil
+}
+
+// failed cleans up after a failed preparation and records the remaining state.
+func (j *job) failed(ctx context.Context, p plan, before heads, cause error) error {
+	j.out.Result, j.out.Reason = wire.Failed, wire.PrepareFailed
+	var r *refusal
+	if errors.As(cause, &r) {
+		j.out.Reason = r.reason
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	defer cancel()
+	errs := []error{cause}
+	slot, slotUUID, _, err := j.slot(ctx)
+	if err != nil {
+		errs = append(errs, err)
+	}
+	j.out.Slot, j.out.SlotUUID = slot, slotUUID
+	lvs, vgs, err := j.volumes(ctx)
+	if err != nil {
+		return errors.Join(append(errs, err)...)
+	}
+	errs = append(errs, j.restore(ctx, p, lvs, vgs), j.clearDisk(ctx, p, lvs, vgs))
+	j.triggerUdev(p)
+	if lvs, _, err = j.volumes(ctx); err != nil {
+		return errors.Join(append(errs, err)...)
+	}
+	j.out.Siblings = j.compare(ctx, p, before, lvs)
+	errs = append(errs, changed(j.out.Siblings))
+	if slot == wire.SlotDestroyed && len(j.out.Remade) == 0 && errors.Join(errs[1:]...) == nil {
+		// Nothing of the OSD was touched: the slot is as it was.
+		j.out.Result = wire.Refused
+	}
+	return errors.Join(errs...)
+}
+
+// changed returns an error listing the sibling volumes that changed, or nil.
+func changed(siblings []wire.SiblingLV) error {
+	var errs []error
+	for _, s := range siblings {
+		if s.Changed != "" {
+			errs = append(errs, refuse(wire.SiblingChanged, "%s/%s of osd.%d: %s", s.VG, s.LV, s.OSD, s.Changed))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// parts returns the database and WAL of the request.
+func (j *job) parts() []wire.LV {
+	var parts []wire.LV
+	for _, p := range []*wire.LV{j.req.DB, j.req.WAL} {
+		if p != nil {
+			parts = append(parts, *p)
+		}
+	}
+	return parts
+}
+
+// named returns the recorded DB and WAL plus the current LVs with those names. A recreated LV has
+// a new uuid, which is also the name of its mapping.
+func (j *job) named(lvs []volume.LV) []wire.LV {
+	all := j.parts()
+	for _, want := range j.parts() {
+		if l := volume.FindLV(lvs, want.VG, want.Name); l != nil && l.UUID != want.UUID {
+			all = append(all, l.Named())
+		}
+	}
+	return all
+}

@@ -1,0 +1,99 @@
+// Package shield hides other clusters' LVs from ceph-volume while it creates OSDs. On failure
+// ceph-volume destroys every LV on the node tagged with the new OSD's id, and ids are not unique
+// across clusters.
+//
+// ceph-volume runs only after LVM confirms that the LVs are hidden.
+package shield
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
+	"github.com/castellan-storage/castellan/internal/node/run"
+)
+
+// Shield runs ceph-volume for one cluster.
+type Shield struct {
+	FSID string
+	// Runner returns a runner with extra environment variables.
+	Runner func(env ...string) run.Runner
+	// Conf returns lvm.conf with more devices that it must not open, as patterns.
+	Conf func(reject ...string) string
+}
+
+// Run runs ceph-volume with other clusters' LVs hidden. It fails if one of the target devices
+// holds such an LV.
+func (s Shield) Run(ctx context.Context, devices []string, args ...string) error {
+	plain := s.Runner()
+	lvs, err := list(ctx, plain)
+	if err != nil {
+		return err
+	}
+	foreignLVs := s.foreignLVs(lvs)
+	if len(foreignLVs) == 0 {
+		_, err := plain.Run(ctx, "ceph-volume", args...)
+		return err
+	}
+	needed := slices.Clone(devices)
+	for _, l := range lvs {
+		if slices.Contains(args, l.Full()) {
+			needed = append(needed, l.Devices...)
+		}
+	}
+	var reject []string
+	for _, l := range foreignLVs {
+		for _, d := range l.Devices {
+			if slices.Contains(needed, d) {
+				return fmt.Errorf("%s holds %s, a volume of osd.%d of another cluster (%s), which ceph-volume would destroy if it got the same id and failed: use another device, or remove that volume if it is no longer needed",
+					d, l.Full(), l.OSD(), l.Tags["ceph.cluster_fsid"])
+			}
+			reject = append(reject, "^"+special.ReplaceAllString(d, ".")+"$")
+		}
+	}
+	slices.Sort(reject)
+	dir, err := os.MkdirTemp("", "lvm")
+	if err != nil {
+		return fmt.Errorf("hiding the volumes of other clusters: %w", err)
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	if err := os.WriteFile(filepath.Join(dir, "lvm.conf"), []byte(s.Conf(slices.Compact(reject)...)), 0o600); err != nil {
+		return fmt.Errorf("hiding the volumes of other clusters: %w", err)
+	}
+	filtered := s.Runner("LVM_SYSTEM_DIR=" + dir)
+	if lvs, err = list(ctx, filtered); err != nil {
+		return err
+	}
+	if foreignLVs = s.foreignLVs(lvs); len(foreignLVs) > 0 {
+		return fmt.Errorf("%s is a volume of osd.%d of another cluster (%s) and cannot be hidden from ceph-volume, which would destroy it if it got the same id and failed: pull its disk temporarily, or remove the volume if it is no longer needed",
+			foreignLVs[0].Full(), foreignLVs[0].OSD(), foreignLVs[0].Tags["ceph.cluster_fsid"])
+	}
+	_, err = filtered.Run(ctx, "ceph-volume", args...)
+	return err
+}
+
+// special are characters that mean something in LVM's patterns, or in its configuration.
+var special = regexp.MustCompile(`[^A-Za-z0-9/_-]`)
+
+func list(ctx context.Context, r run.Runner) ([]volume.LV, error) {
+	out, err := r.Run(ctx, "lvs", volume.LVsArgs()...)
+	if err != nil {
+		return nil, fmt.Errorf("looking for volumes of other clusters: %w", err)
+	}
+	return volume.ParseLVs(out)
+}
+
+// foreignLVs returns the volumes of other clusters' OSDs.
+func (s Shield) foreignLVs(lvs []volume.LV) []volume.LV {
+	var out []volume.LV
+	for _, l := range lvs {
+		if cluster := l.Tags["ceph.cluster_fsid"]; l.OSD() >= 0 && cluster != "" && cluster != s.FSID {
+			out = append(out, l)
+		}
+	}
+	return out
+}

@@ -1,0 +1,70 @@
+package statusmap
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/castellan-storage/castellan/internal/node/osd/rawosd"
+)
+
+// journalKey is the data key for unfinished OSD attempts. It has its own field manager, so storing
+// a report does not change it.
+const (
+	journalKey     = "begun"
+	journalManager = FieldManager + "-begun"
+	// readManager owns no fields. Its empty apply reads the ConfigMap without needing the get
+	// verb.
+	readManager = FieldManager + "-read"
+)
+
+// Journal stores rawosd's journal in a node's status ConfigMap.
+type Journal struct {
+	Client *Client
+	Target Target
+}
+
+// Get implements rawosd.Journal.
+func (b Journal) Get(ctx context.Context) ([]rawosd.Attempt, error) {
+	out, err := b.Client.apply(ctx, b.Target, readManager, nil)
+	if err != nil {
+		return nil, err
+	}
+	var cm struct {
+		Data map[string]string `json:"data"`
+	}
+	if err := json.Unmarshal(out, &cm); err != nil {
+		return nil, fmt.Errorf("reading ConfigMap %s: %w", b.Target.Name, err)
+	}
+	if cm.Data[journalKey] == "" {
+		return nil, nil
+	}
+	var list []rawosd.Attempt
+	if err := json.Unmarshal([]byte(cm.Data[journalKey]), &list); err != nil {
+		return nil, fmt.Errorf("reading %q of ConfigMap %s: %w", journalKey, b.Target.Name, err)
+	}
+	return list, nil
+}
+
+// Set implements rawosd.Journal.
+func (b Journal) Set(ctx context.Context, list []rawosd.Attempt) error {
+	var data map[string]any
+	if len(list) > 0 {
+		v, err := json.Marshal(list)
+		if err != nil {
+			return fmt.Errorf("encoding the journal of unfinished OSDs: %w", err)
+		}
+		data = map[string]any{journalKey: string(v)}
+	}
+	_, err := b.Client.apply(ctx, b.Target, journalManager, data)
+	return err
+}
+
+// apply applies data as manager and returns the resulting ConfigMap.
+func (c *Client) apply(ctx context.Context, t Target, manager string, data map[string]any) ([]byte, error) {
+	m := map[string]any{"apiVersion": "v1", "kind": "ConfigMap", "metadata": map[string]any{"name": t.Name, "namespace": t.Namespace}}
+	if data != nil {
+		m["data"] = data
+	}
+	return c.Apply(ctx, t.Namespace, t.Name, manager, m)
+}

@@ -1,0 +1,145 @@
+// Package statusmap stores a node's provisioning report, and its journal of unfinished OSDs, in
+// the ConfigMap rook-ceph-osd-<node>-status.
+//
+// Its only API request is a server-side apply of a ConfigMap. It uses client-go's REST client: the
+// typed one would grow castellan-node, which is also every daemon's exec probe, from 12 to 28 MB.
+// The discovery daemon uses the same Client.
+package statusmap
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
+
+	"github.com/castellan-storage/castellan/internal/node/osd/provision"
+)
+
+// FieldManager owns the report's fields.
+const FieldManager = "castellan-node"
+
+// Client stores reports.
+type Client struct{ api rest.Interface }
+
+// InCluster returns a client that uses the pod's ServiceAccount.
+func InCluster() (*Client, error) {
+	cfg, err := rest.InClusterConfig()
+	if err != nil {
+		return nil, fmt.Errorf("loading the pod's API credentials: %w", err)
+	}
+	return New(*cfg)
+}
+
+// New returns a client for the API server in cfg. Requests time out after 30 seconds.
+func New(cfg rest.Config) (*Client, error) {
+	core, scheme := schema.GroupVersion{Version: "v1"}, runtime.NewScheme()
+	metav1.AddToGroupVersion(scheme, core) // to decode errors
+	cfg.APIPath, cfg.GroupVersion, cfg.Timeout, cfg.QPS = "/api", &core, 30*time.Second, -1
+	cfg.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
+	api, err := rest.RESTClientFor(&cfg)
+	if err != nil {
+		return nil, fmt.Errorf("creating an API client: %w", err)
+	}
+	return &Client{api}, nil
+}
+
+// Target names the ConfigMap to write.
+type Target struct {
+	Namespace, Name, Node string
+	// Labels are added to the standard provisioning status labels.
+	Labels map[string]string
+}
+
+// Map returns the ConfigMap for a report. data.status has the shape that users of Rook know;
+// data.devices is the full device report, data.osds the records that replacement needs.
+func Map(t Target, r provision.Report) (map[string]any, error) {
+	status, err := json.Marshal(rookStatus(t, r))
+	if err != nil {
+		return nil, fmt.Errorf("encoding the status: %w", err)
+	}
+	data := map[string]any{"status": string(status)}
+	more := map[string]any{"devices": r.Devices, "osds": r.OSDs, "problems": r.Problems}
+	if r.Swaps != nil {
+		more["swaps"] = r.Swaps
+	}
+	for key, v := range more {
+		b, err := json.MarshalIndent(v, "", " ")
+		if err != nil {
+			return nil, fmt.Errorf("encoding the report's %s: %w", key, err)
+		}
+		data[key] = string(b)
+	}
+	labels := map[string]any{"app": "rook-ceph-osd", "status": "provisioning", "node": t.Node}
+	for k, v := range t.Labels {
+		labels[k] = v
+	}
+	return map[string]any{
+		"apiVersion": "v1", "kind": "ConfigMap",
+		"metadata": map[string]any{"name": t.Name, "namespace": t.Namespace, "labels": labels},
+		"data":     data,
+	}, nil
+}
+
+type rookOSD struct {
+	ID           int    `json:"id"`
+	Cluster      string `json:"cluster"`
+	UUID         string `json:"uuid"`
+	DeviceClass  string `json:"device-class"`
+	BlockPath    string `json:"lv-path"`
+	MetadataPath string `json:"metadata-path"`
+	WALPath      string `json:"wal-path"`
+	Mode         string `json:"lv-mode"`
+	Store        string `json:"store"`
+	Encrypted    bool   `json:"encrypted"`
+	NodeName     string `json:"nodeName"`
+}
+
+func rookStatus(t Target, r provision.Report) any {
+	osds := make([]rookOSD, 0, len(r.OSDs))
+	for _, o := range r.OSDs {
+		x := rookOSD{
+			ID: o.ID, Cluster: "ceph", UUID: o.UUID, DeviceClass: o.DeviceClass, BlockPath: o.Data.Path,
+			Mode: o.Mode, Store: "bluestore", Encrypted: o.Encrypted, NodeName: t.Node,
+		}
+		if o.DB != nil {
+			x.MetadataPath = o.DB.Path
+		}
+		if o.WAL != nil {
+			x.WALPath = o.WAL.Path
+		}
+		osds = append(osds, x)
+	}
+	return map[string]any{"status": r.State, "osds": osds, "message": r.Message, "pvc-backed-osd": false}
+}
+
+// Store applies the ConfigMap for the report.
+func (c *Client) Store(ctx context.Context, t Target, r provision.Report) error {
+	m, err := Map(t, r)
+	if err != nil {
+		return err
+	}
+	_, err = c.Apply(ctx, t.Namespace, t.Name, FieldManager, m)
+	return err
+}
+
+// Apply applies a ConfigMap as manager and returns the result as JSON. object must have the same
+// namespace and name.
+func (c *Client) Apply(ctx context.Context, namespace, name, manager string, object map[string]any) ([]byte, error) {
+	body, err := json.Marshal(object)
+	if err != nil {
+		return nil, fmt.Errorf("encoding ConfigMap %s: %w", name, err)
+	}
+	result := c.api.Patch(types.ApplyPatchType).Namespace(namespace).Resource("configmaps").Name(name).
+		Param("fieldManager", manager).Param("force", "true").Body(body).Do(ctx)
+	if err := result.Error(); err != nil {
+		return nil, fmt.Errorf("applying ConfigMap %s: %w", name, err)
+	}
+	return result.Raw()
+}

@@ -1,0 +1,205 @@
+// Package zap removes a purged OSD's LVs from a shared device.
+//
+// Neither the LV's name nor the operator's record is trusted: the Job may run after the LV was
+// reused, even by a stopped OSD with the same id. The LV's uuid, tags and label must match the
+// OSD, that uuid must be absent from the OSD map, and the LV must not be open. All LVs are checked
+// before any is removed, and each again just before its removal.
+package zap
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/node/disk/label"
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
+	"github.com/castellan-storage/castellan/internal/node/run"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// Node provides the device operations that Run needs.
+type Node interface {
+	// Close closes the mappings on volumes.
+	Close(ctx context.Context, lvs []wire.LV) ([]string, error)
+	// Head is the first label.Size bytes of a device.
+	Head(ctx context.Context, path string) ([]byte, error)
+}
+
+// Live queries the uuids of all OSDs in the current OSD map.
+type Live func(ctx context.Context) (map[string]bool, error)
+
+// zapper is one run.
+type zapper struct {
+	node Node
+	run  run.Runner
+	// live is nil where Ceph cannot be asked.
+	live Live
+	req  wire.Zap
+}
+
+// Run removes the volumes. One that is not there any more is no error. Nothing is removed when one
+// of them is not verified to be the OSD's.
+func Run(ctx context.Context, node Node, runner run.Runner, live Live, req wire.Zap) error {
+	z := zapper{node, runner, live, req}
+	switch {
+	case req.UUID == "":
+		return fmt.Errorf("removing the volumes of osd.%d: the request has no uuid", req.OSD)
+	case req.FSID == "":
+		z.live = nil
+	case live == nil:
+		return fmt.Errorf("removing the volumes of osd.%d: no Ceph connection is configured", req.OSD)
+	}
+	gone, err := z.find(ctx, req.LVs...)
+	if err != nil || len(gone) == 0 {
+		return err
+	}
+	// Use both recorded and current uuids: a recreated LV has a new uuid, which names its mapping.
+	mapped := slices.Clone(req.LVs)
+	for _, lv := range gone {
+		mapped = append(mapped, lv.Named())
+	}
+	if _, err := node.Close(ctx, mapped); err != nil {
+		return err
+	}
+	for _, lv := range gone {
+		if err := z.free(ctx, lv); err != nil {
+			return err
+		}
+	}
+	for _, lv := range gone {
+		if err := z.checkHeader(ctx, lv); err != nil {
+			return err
+		}
+	}
+	var failures []error
+	for _, lv := range gone {
+		failures = append(failures, z.remove(ctx, lv))
+	}
+	if err := errors.Join(failures...); err != nil {
+		return err
+	}
+	left, err := z.find(ctx, req.LVs...)
+	if len(left) > 0 {
+		err = fmt.Errorf("removing %s: it is still there", left[0].Full())
+	}
+	return err
+}
+
+// free verifies that an LV is unused by deactivating it, then activates it. It may have been
+// inactive since boot.
+func (z zapper) free(ctx context.Context, lv volume.LV) error {
+	return z.steps(ctx, lv, step{"checking that nothing uses", "lvchange", "--activate n"}, step{"activating", "lvchange", "--activate y"})
+}
+
+// remove rechecks and removes an LV. It wipes the header first, so that the next LV on these
+// extents does not look like this OSD.
+func (z zapper) remove(ctx context.Context, lv volume.LV) error {
+	if err := z.free(ctx, lv); err != nil {
+		return err
+	}
+	now, err := z.find(ctx, lv.Named())
+	if err != nil {
+		return err
+	}
+	if len(now) != 1 || now[0].UUID != lv.UUID || now[0].TagText() != lv.TagText() {
+		return fmt.Errorf("%s changed since it was checked: it is left alone", lv.Full())
+	}
+	if err := z.checkHeader(ctx, lv); err != nil {
+		return err
+	}
+	return z.steps(ctx, lv, step{"wiping", "wipefs", "--all"}, step{"removing", "lvremove", "--yes"})
+}
+
+type step struct{ doing, name, args string }
+
+func (z zapper) steps(ctx context.Context, lv volume.LV, steps ...step) error {
+	for _, s := range steps {
+		target := lv.Full()
+		if s.name == "wipefs" {
+			target = lv.Path
+		}
+		if _, err := z.run.Run(ctx, s.name, append(strings.Fields(s.args), target)...); err != nil {
+			return fmt.Errorf("%s %s: %w", s.doing, lv.Full(), err)
+		}
+	}
+	return nil
+}
+
+// checkHeader verifies that an LV's header belongs to this OSD or to none. `ceph-volume raw` and
+// ceph-osd do not update LV tags.
+func (z zapper) checkHeader(ctx context.Context, lv volume.LV) error {
+	head, err := z.node.Head(ctx, lv.Path)
+	if err != nil {
+		return fmt.Errorf("reading the owner of %s: %w", lv.Full(), err)
+	}
+	owner, err := label.Owner(head)
+	if err != nil {
+		return fmt.Errorf("reading the owner of %s: %w: it is left alone", lv.Full(), err)
+	}
+	if owner == "" {
+		return nil
+	}
+	return z.checkPurged(ctx, lv, "carries the label of", owner)
+}
+
+// checkPurged verifies that uuid, of the OSD or of an attempt to recreate it, is not in the OSD
+// map. Without access to Ceph it accepts only the OSD's own uuid.
+func (z zapper) checkPurged(ctx context.Context, lv volume.LV, relation, uuid string) error {
+	if z.live == nil {
+		if uuid == z.req.UUID {
+			return nil
+		}
+		return fmt.Errorf("%s %s OSD %s, not osd.%d (%s): it is left alone", lv.Full(), relation, uuid, z.req.OSD, z.req.UUID)
+	}
+	live, err := z.live(ctx)
+	if err != nil {
+		return err
+	}
+	if live[uuid] {
+		return fmt.Errorf("%s %s OSD %s, which Ceph has in its map: it is left alone", lv.Full(), relation, uuid)
+	}
+	return nil
+}
+
+// find returns the requested LVs that exist, or an error if one is not this OSD's. A failed
+// replacement may have retagged the recorded LV under the same id, or recreated it with RemadeTag.
+// Ceph allocates an id before the LV is tagged, so tags are read before the OSD map.
+func (z zapper) find(ctx context.Context, wanted ...wire.LV) ([]volume.LV, error) {
+	out, err := z.run.Run(ctx, "lvs", volume.LVsArgs()...)
+	if err != nil {
+		return nil, fmt.Errorf("listing volumes: %w", err)
+	}
+	all, err := volume.ParseLVs(out)
+	if err != nil {
+		return nil, err
+	}
+	req := z.req
+	var found []volume.LV
+	for _, want := range wanted {
+		lv := volume.FindLV(all, want.VG, want.Name)
+		if lv == nil {
+			continue
+		}
+		remade := lv.Tags[volume.RemadeTag] == req.UUID
+		recorded := want.UUID != "" && lv.UUID == want.UUID
+		cluster := lv.Tags["ceph.cluster_fsid"]
+		switch {
+		case want.UUID != "" && !recorded && !remade:
+			return nil, fmt.Errorf("%s has the uuid %s, the recorded one had %s: it is left alone", lv.Full(), lv.UUID, want.UUID)
+		case req.FSID != "" && cluster != "" && cluster != req.FSID:
+			return nil, fmt.Errorf("%s is tagged for cluster %s: it is left alone", lv.Full(), cluster)
+		case remade && lv.OSDUUID() == "":
+			found = append(found, *lv)
+			continue
+		case lv.OSD() != req.OSD || lv.OSDUUID() == "" || lv.OSDUUID() != req.UUID && !recorded && !remade:
+			return nil, fmt.Errorf("%s is tagged for osd.%d (uuid %q), not for osd.%d (%s): it is left alone", lv.Full(), lv.OSD(), lv.OSDUUID(), req.OSD, req.UUID)
+		}
+		if err := z.checkPurged(ctx, *lv, "is tagged for", lv.OSDUUID()); err != nil {
+			return nil, err
+		}
+		found = append(found, *lv)
+	}
+	return found, nil
+}

@@ -1,0 +1,38 @@
+package wire
+
+import (
+	"encoding/json"
+	"fmt"
+)
+
+// ImageFacts describes a Ceph image: the ceph user's ids and the optional programs that it contains.
+type ImageFacts struct {
+	// UID and GID of the ceph user: 167 in the upstream images, another number in distributions.
+	UID int64 `json:"uid"`
+	GID int64 `json:"gid"`
+	// Exporter is true if ceph-exporter is in the image.
+	Exporter bool `json:"exporter"`
+}
+
+// String returns the JSON encoding.
+func (f ImageFacts) String() string {
+	b, err := json.Marshal(f)
+	if err != nil {
+		// Numbers and a boolean always encode.
+		panic("encoding the facts of an image: " + err.Error())
+	}
+	return string(b)
+}
+
+// ParseImageFacts decodes facts from JSON. A missing or zero uid or gid is an error, because pods would run
+// as root.
+func ParseImageFacts(s string) (ImageFacts, error) {
+	var f ImageFacts
+	if err := json.Unmarshal([]byte(s), &f); err != nil {
+		return ImageFacts{}, fmt.Errorf("reading the facts of an image: %w", err)
+	}
+	if f.UID <= 0 || f.GID <= 0 {
+		return ImageFacts{}, fmt.Errorf("reading the facts of an image: Ceph's user has uid %d and gid %d", f.UID, f.GID)
+	}
+	return f, nil
+}
