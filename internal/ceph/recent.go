@@ -40,12 +40,19 @@ func recentJSON[T any](ctx context.Context, r Recent, to Target, cmd Command) (T
 	})
 }
 
+type unsharedKey struct{}
+
+// Unshared returns a context in which Shared always reads.
+func Unshared(ctx context.Context) context.Context {
+	return context.WithValue(ctx, unsharedKey{}, true)
+}
+
 // Shared returns the result of read, which runs once for all callers with the same name and type.
 // The result is reused for RecentAge, or until the next change. Callers share its memory and must
 // not modify it. Errors are not shared.
 func Shared[T any](ctx context.Context, r Recent, name string, read func(context.Context, Commander) (T, error)) (T, error) {
 	s, ok := r.c.(*Sharing)
-	if !ok {
+	if !ok || ctx.Value(unsharedKey{}) != nil {
 		return read(ctx, r.c)
 	}
 	key := sharedKey{name, reflect.TypeFor[T]()}

@@ -45,6 +45,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/stretch"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 // Deps holds what the controllers are built from.
@@ -70,6 +71,7 @@ type Deps struct {
 // Ceph returns the controllers of the ceph.rook.io kinds. To add one, add a line.
 func Ceph(d Deps) []kit.Definition {
 	r := d.Access
+	r.Cache = kube.Bypassable(r.Cache, r.Live) // for kit.IfStillPlanned
 	peers := &rbdmirror.Peers{Dial: d.Peers}
 	stores := &objectstore.Opener{Cache: r.Cache, Live: r.Live, Transport: d.Gateways, Wrap: d.WrapGateways}
 	return keepServing(fenceProviders([]kit.Definition{

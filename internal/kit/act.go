@@ -165,7 +165,7 @@ type confirm func(ctx context.Context) error
 func (p *run) do(ctx context.Context, action Action, ask confirm) error {
 	switch a := action.(type) {
 	case Confirmed:
-		return p.do(ctx, a.Then, p.withCheck(a.Check, ask))
+		return p.do(ctx, a.Then, p.withCheck(a, ask))
 	case WithEvent:
 		before := p.effects
 		err := p.do(ctx, a.Then, ask)
@@ -223,26 +223,32 @@ func (p *run) each(ctx context.Context, actions Each, ask confirm) error {
 	return joinErrors(all)
 }
 
-// withCheck returns a confirm that runs outer and then check.
-func (p *run) withCheck(check Check, outer confirm) confirm {
+// withCheck returns a confirm that runs outer and then the check of c.
+func (p *run) withCheck(c Confirmed, outer confirm) confirm {
+	check := p.checkOf(c)
 	return func(ctx context.Context) error {
 		if outer != nil {
 			if err := outer(ctx); err != nil {
 				return err
 			}
 		}
-		if p.ctl.Confirm == nil {
-			return fmt.Errorf("confirming that %s: %T is not a Confirmer", check, p.ctl.typed)
-		}
-		wait, err := p.ctl.Confirm(ctx, p.obj, check)
+		wait, err := check(ctx)
 		if err != nil {
-			return fmt.Errorf("confirming that %s: %w", check, err)
+			return fmt.Errorf("confirming that %s: %w", c.Check, err)
 		}
 		if wait != nil {
 			return Waiting(*wait)
 		}
 		return nil
 	}
+}
+
+// confirm has the controller evaluate one of its own checks.
+func (p *run) confirm(ctx context.Context, check Check) (*Wait, error) {
+	if p.ctl.Confirm == nil {
+		return nil, fmt.Errorf("%T is not a Confirmer", p.ctl.typed)
+	}
+	return p.ctl.Confirm(ctx, p.obj, check)
 }
 
 // ask runs the check, except in a dry run, where its result would be meaningless.

@@ -58,15 +58,11 @@ func (p *run) patch(ctx context.Context, a Patch) error {
 	if a.From == nil {
 		return p.env.Client.Create(ctx, to, owner)
 	}
-	diff := client.MergeFromWithOptions(a.From, client.MergeFromWithOptimisticLock{})
-	if a.Unconditional {
-		diff = client.MergeFrom(a.From)
-	}
 	var err error
 	if a.Status {
-		err = p.env.Client.Status().Patch(ctx, to, diff, owner)
+		err = p.env.Client.Status().Patch(ctx, to, a.diff(), owner)
 	} else {
-		err = p.env.Client.Patch(ctx, to, diff, owner)
+		err = p.env.Client.Patch(ctx, to, a.diff(), owner)
 	}
 	primary := reflect.TypeOf(to) == reflect.TypeOf(p.obj) && client.ObjectKeyFromObject(to) == client.ObjectKeyFromObject(p.obj)
 	if err == nil && primary && !a.Unconditional && a.From.GetResourceVersion() == p.obj.GetResourceVersion() {
@@ -76,4 +72,12 @@ func (p *run) patch(ctx context.Context, a Patch) error {
 		return client.IgnoreNotFound(err)
 	}
 	return err
+}
+
+// diff returns the request of a Patch with a From.
+func (a Patch) diff() client.Patch {
+	if a.Unconditional {
+		return client.MergeFrom(a.From)
+	}
+	return client.MergeFromWithOptions(a.From, client.MergeFromWithOptimisticLock{})
 }

@@ -139,7 +139,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	reconcileCtx, cancel := context.WithTimeout(WithRequest(ctx, Request{Controller: r.opt.Name, Key: p.key, Now: p.now, DryRunClient: r.env.Client}), r.opt.Timeout)
 	defer cancel()
 
-	found, err := p.fetch(reconcileCtx)
+	found, err := p.fetch(reconcileCtx, r.env.Client)
 	if err != nil {
 		r.env.Metrics.reconciled(r.opt.Name, string(failed))
 		return p.retry(err)
@@ -197,12 +197,12 @@ func (r *Reconciler) forget(key Key) reconcile.Result {
 
 // fetch reads the primary resource. Panics in a controller's Fetch are errors like
 // anywhere else.
-func (p *run) fetch(ctx context.Context) (found bool, err error) {
+func (p *run) fetch(ctx context.Context, from client.Reader) (found bool, err error) {
 	defer recovered(&err)
 	ctx = kube.AcceptUnreadable(ctx)
 	if p.ctl.Fetch == nil {
 		p.obj = p.ctl.New()
-		return kube.Get(ctx, p.env.Client, p.key, p.obj)
+		return kube.Get(ctx, from, p.key, p.obj)
 	}
 	p.obj, err = p.ctl.Fetch(ctx, p.key)
 	if apierrors.IsNotFound(err) {
@@ -235,7 +235,7 @@ func (p *run) work(ctx context.Context) (e runResult) {
 	if kube.Unreadable(p.obj) {
 		return p.classify(p.planUnreadable(), nil)
 	}
-	if serving := p.opt.Serving; isDeleting(p.obj) && (serving == nil || !serving(p.obj)) {
+	if p.tearingDown() {
 		return p.workDeleting(ctx)
 	}
 	if err := p.addFinalizer(ctx); err != nil {
@@ -250,6 +250,11 @@ func (p *run) work(ctx context.Context) (e runResult) {
 		err = p.anchorExisting(ctx)
 	}
 	return p.classify(plan, err)
+}
+
+// tearingDown reports whether Teardown takes the place of Plan.
+func (p *run) tearingDown() bool {
+	return isDeleting(p.obj) && (p.opt.Serving == nil || !p.opt.Serving(p.obj))
 }
 
 // planUnreadable replaces the controller for an object that lacks fields. Even its teardown waits,
@@ -508,7 +513,7 @@ func (r *Reconciler) Explain(ctx context.Context, key types.NamespacedName) ([]E
 	p := &run{Reconciler: r, key: key, now: r.env.Clock.Now(), dry: &effects}
 	ctx, cancel := context.WithTimeout(WithRequest(ctx, Request{Controller: r.opt.Name, Key: key, Now: p.now, DryRunClient: r.env.Client}), r.opt.Timeout)
 	defer cancel()
-	found, err := p.fetch(ctx)
+	found, err := p.fetch(ctx, r.env.Client)
 	if err != nil {
 		return nil, Plan{}, err
 	}

@@ -35,6 +35,7 @@ const (
 	ReasonStalled       = "Stalled"
 	ReasonInProgress    = "InProgress"
 	ReasonTerminating   = "Terminating"
+	ReasonStateChanged  = "ReconcileRequeuing"
 	ReasonHasDependents = "ObjectHasDependents"
 	ReasonNoDependents  = "ObjectHasNoDependents"
 )

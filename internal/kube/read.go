@@ -147,6 +147,38 @@ func (c cacheFirst) Get(ctx context.Context, key client.ObjectKey, obj client.Ob
 	return c.live.Get(ctx, key, obj, opts...)
 }
 
+type bypassKey struct{}
+
+// BypassCache returns a context in which the readers from Bypassable skip the cache, or use it again.
+func BypassCache(ctx context.Context, bypass bool) context.Context {
+	return context.WithValue(ctx, bypassKey{}, bypass)
+}
+
+// BypassesCache reports what BypassCache has set.
+func BypassesCache(ctx context.Context) bool { return ctx.Value(bypassKey{}) == true }
+
+// Bypassable returns a reader of cache that reads live instead if the context BypassesCache.
+func Bypassable(cache, live client.Reader) client.Reader { return bypassable{cache, live} }
+
+type bypassable struct{ cache, live client.Reader }
+
+func (b bypassable) reader(ctx context.Context) client.Reader {
+	if BypassesCache(ctx) {
+		return b.live
+	}
+	return b.cache
+}
+
+// Get implements client.Reader.
+func (b bypassable) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
+	return b.reader(ctx).Get(ctx, key, obj, opts...)
+}
+
+// List implements client.Reader.
+func (b bypassable) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	return b.reader(ctx).List(ctx, list, opts...)
+}
+
 // Objects lists the objects of the same kind as like.
 func Objects(ctx context.Context, r client.Reader, scheme *runtime.Scheme, like client.Object, opts ...client.ListOption) ([]client.Object, error) {
 	list, err := NewList(scheme, like)

@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"reflect"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
@@ -51,38 +49,4 @@ func Conflict(field, format string, args ...any) kit.Plan {
 // changed. next describes what follows.
 func Record(status kit.Object, next string) kit.Plan {
 	return kit.Plan{Status: status, Wait: &kit.Wait{Reason: string(cephv1.ReconcileStarted), Message: next, For: 20 * time.Millisecond}}
-}
-
-type stillPlanned struct{ action kit.Action }
-
-func (stillPlanned) String() string { return "it is still needed and safe" }
-
-// IfStillPlanned guards a destructive action of Plan.Do. The controller's Confirm must call Replan.
-func IfStillPlanned(action kit.Action) kit.Action {
-	return kit.Confirmed{Check: stillPlanned{action}, Then: action}
-}
-
-// Replan evaluates the check of IfStillPlanned. It observes and plans again from live state, and
-// allows the action only if the new plan has it too. ctl must not read from a cache.
-func Replan[T kit.Object, S any](ctx context.Context, live client.Reader, ctl Controller[T, S], obj T, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
-	current := ctl.New()
-	if err := live.Get(ctx, client.ObjectKeyFromObject(obj), current); err != nil {
-		return nil, err
-	}
-	cluster.Recent().Invalidate()
-	observed, err := ctl.Observe(ctx, current, cluster)
-	if err != nil {
-		return nil, err
-	}
-	plan := ctl.Plan
-	if deleting(current) {
-		plan = ctl.Teardown
-	}
-	p := plan(current, cluster, observed)
-	for _, action := range p.Do {
-		if c, ok := action.(kit.Confirmed); ok && current.GetUID() == obj.GetUID() && !kube.Skipped(current) && reflect.DeepEqual(c.Check, check) {
-			return nil, nil
-		}
-	}
-	return cmp.Or(p.Wait, &kit.Wait{Reason: string(cephv1.ReconcileRequeuing), Message: "the state changed during the reconcile", For: time.Second}), nil
 }

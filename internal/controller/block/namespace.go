@@ -201,7 +201,3 @@ func (namespaceController) Teardown(obj *radosNamespace, _ access.Cluster, s nam
 	return s.Usage.teardown("RADOS namespace "+s.At.String(), child.Forced(obj), remove,
 		names.ConditionRadosNamespaceDeletionIsBlocked, cephv1.RadosNamespaceNotEmptyReason, cephv1.RadosNamespaceEmptyReason)
 }
-
-func (c namespaceController) Confirm(ctx context.Context, obj *radosNamespace, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
-	return child.Replan(ctx, c.reader.Live, namespaceController{c.reader.Uncached()}, obj, cluster, check)
-}

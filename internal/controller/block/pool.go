@@ -169,7 +169,3 @@ func (poolController) Teardown(obj *cephv1.CephBlockPool, _ access.Cluster, s po
 	return s.Usage.teardown("pool "+name, child.Forced(obj), s.Delete(name),
 		names.ConditionPoolDeletionIsBlocked, cephv1.PoolNotEmptyReason, cephv1.PoolEmptyReason)
 }
-
-func (c poolController) Confirm(ctx context.Context, obj *cephv1.CephBlockPool, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
-	return child.Replan(ctx, c.reader.Live, poolController{c.reader.Uncached()}, obj, cluster, check)
-}

@@ -17,7 +17,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -286,7 +285,7 @@ func (u usage) teardown(subject string, force bool, remove []kit.Action, conditi
 		p.Await(&kit.Wait{Reason: ReasonForced, Message: "destroying " + contents, For: time.Second})
 	}
 	for _, action := range remove {
-		p.Do = append(p.Do, child.IfStillPlanned(action))
+		p.Do = append(p.Do, kit.IfStillPlanned(action))
 	}
 	return p
 }

@@ -154,7 +154,7 @@ func (s state) revoke(change ceph.Change) kit.Plan {
 	if s.Mounted != "" {
 		return kit.Plan{Wait: child.Blocked("KeyInUse", change.What+" would hang mounted volumes: "+s.Mounted, "stop the pods that use them")}
 	}
-	return kit.Plan{Do: []kit.Action{child.IfStillPlanned(change)}}
+	return kit.Plan{Do: []kit.Action{kit.IfStillPlanned(change)}}
 }
 
 func validate(obj *cephv1.CephClient, cluster access.Cluster, nameField string) error {
@@ -300,8 +300,4 @@ func (controller) Teardown(obj *cephv1.CephClient, cluster access.Cluster, s sta
 		return s.revoke(auth.Remove(user.Name))
 	}
 	return kit.Plan{}
-}
-
-func (c controller) Confirm(ctx context.Context, obj *cephv1.CephClient, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
-	return child.Replan(ctx, c.reader.Live, controller{c.reader.Uncached()}, obj, cluster, check)
 }

@@ -224,8 +224,6 @@ func (c *controller) Confirm(ctx context.Context, f *cephv1.CephFilesystem, clus
 		return w, err
 	}
 	switch k := check.(type) {
-	case unused:
-		return c.deletionBlocker(ctx, f, cluster), nil
 	case dataPoolUnused:
 		return c.confirmDetach(ctx, f, cluster, string(k))
 	case daemonRemoved:

@@ -97,7 +97,7 @@ func TestGroupTeardownDecisions(t *testing.T) {
 			case "Confirm":
 				return decisiontest.Wait(c.Confirm(t.Context(), f.Object, cluster, groupUnused(f.places(f.Object))))
 			case "ConfirmAnother":
-				return decisiontest.Wait(c.Confirm(t.Context(), f.Object, cluster, unused{}))
+				return decisiontest.Wait(c.Confirm(t.Context(), f.Object, cluster, sameMap(0)))
 			case "RemoveObject":
 				return decisiontest.Wait(nil, removeObject{}.Do(t.Context(), cluster.Ceph))
 			}

@@ -66,11 +66,6 @@ func (s *state) emptied(f *cephv1.CephFilesystem, p pool.Detail) bool {
 	return ok && id == p.ID && s.record.EmptiedFor == f.UID
 }
 
-// unused is the check that nothing blocks the deletion.
-type unused struct{}
-
-func (unused) String() string { return "nothing uses the filesystem" }
-
 // deletionBlocker queries live state and returns what blocks the deletion of an existing filesystem,
 // or nil. A failed query blocks.
 func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) *kit.Wait {
@@ -187,7 +182,7 @@ func (s *state) planWhileBlocked(f *cephv1.CephFilesystem, cluster access.Cluste
 // planStop takes the filesystem offline and, unless it is preserved, removes it.
 func (s *state) planStop(f *cephv1.CephFilesystem) kit.Plan {
 	next := record{ID: s.fs.ID, DataPools: s.record.DataPools, Stopped: true}
-	stop := []kit.Action{kit.Confirmed{Check: unused{}, Then: fs.Fail(f.Name)}}
+	stop := kit.Sequence{What: "stopping filesystem " + f.Name, Steps: []kit.Action{fs.Fail(f.Name)}}
 	if !f.PreservedOnDelete() {
 		next.Emptied, next.EmptiedFor = map[string]int{}, f.UID
 		for _, d := range desiredPools(f) {
@@ -195,9 +190,9 @@ func (s *state) planStop(f *cephv1.CephFilesystem) kit.Plan {
 				next.Emptied[d.Name] = have.ID
 			}
 		}
-		stop = append(stop, fs.Remove(f.Name))
+		stop.What, stop.Steps = "stopping and removing filesystem "+f.Name, append(stop.Steps, fs.Remove(f.Name))
 	}
-	return kit.Plan{Do: append(saveRecord(s.records, f.Name, next), stop...)}
+	return kit.Plan{Do: append(saveRecord(s.records, f.Name, next), kit.IfStillPlanned(stop))}
 }
 
 func (s *state) deletePools(f *cephv1.CephFilesystem) (do []kit.Action) {

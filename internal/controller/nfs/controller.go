@@ -108,11 +108,6 @@ func ignored(n *cephv1.CephNFS) kit.Condition {
 	return c
 }
 
-// Confirm implements child.Confirmer.
-func (c *controller) Confirm(ctx context.Context, n *cephv1.CephNFS, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
-	return child.Replan(ctx, c.reader.Live, &controller{reader: c.reader.Uncached()}, n, cluster, check)
-}
-
 // Do implements child.Doer.
 func (c *controller) Do(ctx context.Context, n *cephv1.CephNFS, _ access.Cluster, action kit.Action) error {
 	lost, ok := action.(lostPod)

@@ -105,7 +105,7 @@ func (s *state) planExportRemoval(desired []ganesha.Export) (p kit.Plan) {
 			p.Await(child.Blocked(child.ReasonRefused, fmt.Sprintf("spec.exports: cannot remove %s: the mgr would drop some of the other %d exports", e.Pseudo, len(s.have)-1),
 				"put the entry back and restrict its clients"))
 		default:
-			p.Do = append(p.Do, child.IfStillPlanned(e.Remove()))
+			p.Do = append(p.Do, kit.IfStillPlanned(e.Remove()))
 		}
 	}
 	return p

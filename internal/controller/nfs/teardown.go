@@ -88,11 +88,11 @@ func (*controller) Teardown(n *cephv1.CephNFS, _ access.Cluster, s state) kit.Pl
 		return p
 	}
 	for _, user := range s.users {
-		p.Do = append(p.Do, child.IfStillPlanned(auth.Remove(user)))
+		p.Do = append(p.Do, kit.IfStillPlanned(auth.Remove(user)))
 	}
 	for _, object := range s.objects {
 		if object.Name != recordObject || len(s.objects) == 1 { // without it, declared exports would block
-			p.Do = append(p.Do, child.IfStillPlanned(s.Ganesha().Remove(object.Name)))
+			p.Do = append(p.Do, kit.IfStillPlanned(s.Ganesha().Remove(object.Name)))
 		}
 	}
 	return p

@@ -212,8 +212,3 @@ func (controller[T]) Teardown(obj T, cluster access.Cluster, s state) kit.Plan {
 	p.Apply, p.Delete, p.Do = nil, nil, nil
 	return p
 }
-
-func (c controller[T]) Confirm(ctx context.Context, obj T, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
-	c.reader = c.reader.Uncached()
-	return child.Replan[T, state](ctx, c.reader.Live, c, obj, cluster, check)
-}

@@ -144,7 +144,7 @@ func (s state) planMode(wasPaired bool) (p kit.Plan) {
 		p.Wait, set = s.inUse("spec.mirroring.remoteNamespace"), rbd.SetMirroring(s.At, off, "")
 	}
 	if p.Wait == nil {
-		p.Do = []kit.Action{child.IfStillPlanned(set)}
+		p.Do = []kit.Action{kit.IfStillPlanned(set)}
 	}
 	return p
 }
@@ -203,7 +203,7 @@ func (s state) planPeer() (p kit.Plan, site string) {
 	}
 	switch {
 	case !listed && ours:
-		p.Do = []kit.Action{child.IfStillPlanned(rbd.RemovePeer(s.At.Pool, *source))}
+		p.Do = []kit.Action{kit.IfStillPlanned(rbd.RemovePeer(s.At.Pool, *source))}
 	case s.PeerProblem != nil:
 		p.Wait = s.PeerProblem
 	case s.Remote == nil && len(s.Local.Pool.Peers) == 0:
@@ -214,7 +214,7 @@ func (s state) planPeer() (p kit.Plan, site string) {
 	case len(s.Orphans) > 0:
 		p.Wait = s.orphans()
 	case other && ours:
-		p.Do = []kit.Action{child.IfStillPlanned(rbd.RemovePeer(s.At.Pool, *source))}
+		p.Do = []kit.Action{kit.IfStillPlanned(rbd.RemovePeer(s.At.Pool, *source))}
 	case other:
 		p.Wait = peerWait(ReasonPeerConflict, s.removalHint(source), "pool %s already has the peer %s, which did not come from this field", s.At.Pool, source.SiteName)
 	default:
@@ -317,9 +317,9 @@ func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
 	save, do := s.planSchedules("")
 	if s.ownsMode() && s.Local.Own.Mode != images.ModeDisabled {
 		for _, peer := range s.Local.Own.Peers { // Ceph requires that all of them go
-			do = append(do, child.IfStillPlanned(rbd.RemovePeer(s.At.Pool, peer)))
+			do = append(do, kit.IfStillPlanned(rbd.RemovePeer(s.At.Pool, peer)))
 		}
-		do = append(do, child.IfStillPlanned(rbd.SetMirroring(s.At, images.ModeDisabled, "")))
+		do = append(do, kit.IfStillPlanned(rbd.SetMirroring(s.At, images.ModeDisabled, "")))
 	}
 	if report.Do = slices.Concat(do, save, s.planCopied()); len(report.Do) > 0 {
 		return report

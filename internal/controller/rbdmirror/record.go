@@ -8,7 +8,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/rbd"
-	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -60,7 +59,7 @@ func (s state) planCopied() []kit.Action {
 	case copied:
 		return []kit.Action{config.SetKey(key, []byte("true"))}
 	}
-	return []kit.Action{child.IfStillPlanned(config.RemoveKey(key))}
+	return []kit.Action{kit.IfStillPlanned(config.RemoveKey(key))}
 }
 
 type saveRecord struct {

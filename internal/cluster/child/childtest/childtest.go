@@ -34,6 +34,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
@@ -110,7 +111,7 @@ func Of(w *kittest.World) *Fixture { return w.Data.(*Fixture) }
 // Reader returns the reader that the controllers use. It is not safe for concurrent use.
 func (f *Fixture) Reader() access.Reader {
 	r := accesstest.Reader(kittest.Stripped(f.World.Env.Client), nil, pods.Operator{Image: "castellan:test", Namespace: Namespace, Version: "test"})
-	r.Live = f.World.Env.Live
+	r.Cache, r.Live = kube.Bypassable(r.Cache, f.World.Env.Live), f.World.Env.Live
 	r.Settings = func(context.Context) (settings.Settings, error) { return f.Settings, nil }
 	r.Dial = func(string, conn.Config) ceph.Commander {
 		if f.shared == nil {

@@ -339,8 +339,3 @@ func refused(p kit.Plan) bool { return p.Err != nil || p.Wait != nil }
 func invalidSpec(message string) kit.Plan {
 	return kit.Plan{Phase: string(cephv1.ConditionFailure), Wait: &kit.Wait{Reason: kit.ReasonInvalidSpec, Message: message, Blocked: true, For: poll / 2}}
 }
-
-// Confirm implements child.Confirmer.
-func (c *controller) Confirm(ctx context.Context, store *cephv1.CephObjectStore, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
-	return child.Replan(ctx, c.reader.Live, &controller{c.reader.Uncached(), c.stores}, store, cluster, check)
-}

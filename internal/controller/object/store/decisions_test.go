@@ -81,23 +81,13 @@ func TestTeardownDecisions(t *testing.T) {
 			if err != nil {
 				return decisiontest.Wait(nil, err)
 			}
-			var steps sequence
+			var steps []kit.Action
 			for _, action := range p.Do {
 				if c, ok := action.(kit.Confirmed); ok {
-					steps, _ = c.Then.(sequence)
+					steps = c.Then.(kit.Sequence).Steps
 				}
 			}
-			return fmt.Sprint(decisiontest.Plan(p), "; steps: ", []kit.Action(steps))
+			return fmt.Sprint(decisiontest.Plan(p), "; steps: ", steps)
 		},
 	})
-}
-
-func TestSequenceStopsAtTheFirstFailure(t *testing.T) {
-	remove := rgw.Remove{{Name: "object"}}
-	for _, first := range []kit.Action{remove, kit.Each{}} {
-		storage := decisiontest.Storage{Fault: decisiontest.Fault{Fails: "remove"}}
-		if err := (sequence{first, remove}).Do(t.Context(), storage.Connect(nil)); err == nil || storage.After < -1 {
-			t.Errorf("after %T: %v", first, err)
-		}
-	}
 }

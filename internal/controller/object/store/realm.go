@@ -211,12 +211,12 @@ func (*realmController) Teardown(realm *cephv1.CephObjectRealm, _ access.Cluster
 		return kit.Plan{Wait: zones.Wait("delete them")}
 	}
 	if !s.inUse {
-		var step sequence
+		var step []kit.Action
 		for _, s.site.Group = range s.groups {
 			step = append(step, s.site.Command("zonegroup delete"))
 		}
 		if step = append(step, s.removeRealm(s.pools.Option("mon_allow_pool_delete") == "false")...); len(step) > 0 {
-			return kit.Plan{Do: []kit.Action{child.IfStillPlanned(step)}}
+			return kit.Plan{Do: []kit.Action{deletion(step)}}
 		}
 		p.Do = s.setDashboardKey(rgw.Key{})
 	}
@@ -224,9 +224,4 @@ func (*realmController) Teardown(realm *cephv1.CephObjectRealm, _ access.Cluster
 		p.Delete = append(p.Delete, secret)
 	}
 	return p
-}
-
-// Confirm implements child.Confirmer.
-func (c *realmController) Confirm(ctx context.Context, realm *cephv1.CephObjectRealm, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
-	return child.Replan(ctx, c.reader.Live, &realmController{c.reader.Uncached(), c.stores}, realm, cluster, check)
 }

@@ -231,7 +231,7 @@ func (*controller) Teardown(store *cephv1.CephObjectStore, _ access.Cluster, s s
 	if !store.Spec.IsExternal() && !s.member() && !s.nameTaken() {
 		if step := s.nextDeletion(); len(step) > 0 {
 			return kit.Plan{
-				Do:   []kit.Action{s.save(record{Realm: realmChanging, Options: s.record.Options}), child.IfStillPlanned(step)},
+				Do:   []kit.Action{s.save(record{Realm: realmChanging, Options: s.record.Options}), deletion(step)},
 				Wait: &kit.Wait{Reason: ReasonDeleting, Message: "deleting the store's pools and realm", For: time.Second},
 			}
 		}
@@ -264,12 +264,12 @@ func (s state) blocked() *kit.Wait {
 
 // nextDeletion returns the next destructive step. The zone outlives the data, because it says where
 // the data is.
-func (s storage) nextDeletion() (step sequence) {
+func (s storage) nextDeletion() (step []kit.Action) {
 	if s.realm.Foreign() {
 		return nil
 	}
 	if len(s.contents.purge) > 0 {
-		return sequence{s.contents.purge}
+		return []kit.Action{s.contents.purge}
 	}
 	for _, name := range s.doomedPools() {
 		step = append(step, s.pools.Delete(name)...)
@@ -293,10 +293,10 @@ func (s storage) nextDeletion() (step sequence) {
 }
 
 // removeRealm removes a realm without zone groups, and after that the root pool if it is unused.
-func (s storage) removeRealm(preservePool bool) sequence {
+func (s storage) removeRealm(preservePool bool) []kit.Action {
 	root := s.contents.root
 	if s.realm.Realm != nil {
-		return sequence{root.Pointers, root.Periods, s.site.Command("realm rm")}
+		return []kit.Action{root.Pointers, root.Periods, s.site.Command("realm rm")}
 	}
 	if root.InUse || preservePool || s.neighbours.used.Has(rgw.RootPool) {
 		return nil
@@ -318,22 +318,7 @@ func (s state) removeIdentity() (do []kit.Action) {
 	return do
 }
 
-// sequence runs Ceph actions in order under one confirmation, and stops at the first failure.
-type sequence []kit.Action
-
-// String implements kit.Action.
-func (q sequence) String() string { return "deleting pools and configuration" }
-
-// Do implements access.Action.
-func (q sequence) Do(ctx context.Context, c ceph.Commander) error {
-	for _, step := range q {
-		action, ok := step.(access.Action)
-		if !ok {
-			return fmt.Errorf("unknown action %T", step)
-		}
-		if err := kit.Step(ctx, "delete", action.String(), func(ctx context.Context) error { return action.Do(ctx, c) }); err != nil {
-			return err
-		}
-	}
-	return nil
+// deletion returns the action that runs destructive steps in order, after one live check.
+func deletion(steps []kit.Action) kit.Action {
+	return kit.IfStillPlanned(kit.Sequence{What: "deleting pools and configuration", Steps: steps})
 }

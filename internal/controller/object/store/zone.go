@@ -313,8 +313,3 @@ func (c *zoneController) Do(ctx context.Context, zone *cephv1.CephObjectZone, cl
 	}
 	return kit.Waiting(kit.Wait{Reason: ReasonProvisioning, Message: "another zone is changing realm " + realm.Name, For: time.Second})
 }
-
-// Confirm implements child.Confirmer.
-func (c *zoneController) Confirm(ctx context.Context, zone *cephv1.CephObjectZone, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
-	return child.Replan(ctx, c.reader.Live, &zoneController{reader: c.reader.Uncached(), stores: c.stores}, zone, cluster, check)
-}

@@ -59,7 +59,7 @@ func (*groupController) Plan(group *cephv1.CephObjectZoneGroup, _ access.Cluster
 // from this cluster would otherwise drop them.
 func (*groupController) Teardown(_ *cephv1.CephObjectZoneGroup, _ access.Cluster, s groupState) (p kit.Plan) {
 	if s.realm.Group != nil && !s.foreign() && len(s.realm.Group.List("zones")) == 0 && s.periodGroup() == nil {
-		p.Do = append(p.Do, child.IfStillPlanned(s.site.Command("zonegroup delete")))
+		p.Do = append(p.Do, kit.IfStillPlanned(s.site.Command("zonegroup delete")))
 	}
 	return p
 }
@@ -67,9 +67,4 @@ func (*groupController) Teardown(_ *cephv1.CephObjectZoneGroup, _ access.Cluster
 // periodGroup returns the site's zone group in the current period, or nil.
 func (s storage) periodGroup() rgw.Document {
 	return s.realm.Period.Child("period_map").Find("zonegroups", "name", s.site.Group)
-}
-
-// Confirm implements child.Confirmer.
-func (c *groupController) Confirm(ctx context.Context, group *cephv1.CephObjectZoneGroup, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
-	return child.Replan(ctx, c.reader.Live, &groupController{c.reader.Uncached()}, group, cluster, check)
 }

@@ -68,7 +68,7 @@ func (*zoneController) Teardown(zone *cephv1.CephObjectZone, _ access.Cluster, s
 	if len(step) == 0 {
 		return released
 	}
-	p.Do = append(p.Do, child.IfStillPlanned(step))
+	p.Do = append(p.Do, deletion(step))
 	return p
 }
 

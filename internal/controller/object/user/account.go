@@ -98,7 +98,7 @@ func (c accounts) Observe(ctx context.Context, a *cephv1.CephObjectStoreAccount,
 	} else if !objectstore.HasCode(err, "NoSuchKey") {
 		return s, fmt.Errorf("reading account %s: %w", accountID(a), err)
 	}
-	all, err := c.inStore(ctx, &cephv1.CephObjectStoreAccountList{}, accountStore(a))
+	all, err := c.inStore(ctx, &cephv1.CephObjectStoreAccountList{}, accountStore(a), client.InNamespace(a.Namespace))
 	for _, other := range all {
 		if other.Name != a.Name && recordedID(other) == accountID(a) && (deleting || child.Precedes(other, a, true, recordedID(a) != "")) {
 			s.rival = other
@@ -191,7 +191,7 @@ func (accounts) Teardown(_ *cephv1.CephObjectStoreAccount, _ access.Cluster, s a
 	case s.account == nil || s.rival != nil:
 		return kit.Plan{}
 	case s.site != nil:
-		return kit.Plan{Do: []kit.Action{child.IfStillPlanned(s.site.Command("account rm", "--account-id="+s.account.ID, "--purge-data"))}}
+		return kit.Plan{Do: []kit.Action{kit.IfStillPlanned(s.site.Command("account rm", "--account-id="+s.account.ID, "--purge-data"))}}
 	case len(s.buckets) > 0:
 		return s.awaitBuckets(forceHint)
 	case s.User != nil:
@@ -204,9 +204,4 @@ func (accounts) Teardown(_ *cephv1.CephObjectStoreAccount, _ access.Cluster, s a
 		}
 		return objectstore.Ignore(err, "NoSuchKey")
 	}}}}
-}
-
-// Confirm implements child.Confirmer.
-func (c accounts) Confirm(ctx context.Context, a *cephv1.CephObjectStoreAccount, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
-	return child.Replan(ctx, c.reader.Live, c, a, cluster, check)
 }

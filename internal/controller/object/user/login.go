@@ -46,8 +46,8 @@ func (b base[T]) Do(ctx context.Context, obj T, _ access.Cluster, action kit.Act
 
 // inStore returns the objects of a store. list is an empty list of the kind. The objects are shared
 // with the cache.
-func (b base[T]) inStore(ctx context.Context, list client.ObjectList, store kit.Key) (objs []T, err error) {
-	if err := b.reader.Cache.List(ctx, list, client.UnsafeDisableDeepCopy); err != nil {
+func (b base[T]) inStore(ctx context.Context, list client.ObjectList, store kit.Key, opts ...client.ListOption) (objs []T, err error) {
+	if err := b.reader.Cache.List(ctx, list, append(opts, client.UnsafeDisableDeepCopy)...); err != nil {
 		return nil, err
 	}
 	items, err := meta.ExtractList(list)

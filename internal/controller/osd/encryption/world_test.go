@@ -270,6 +270,7 @@ func (w *world) discard(pvc string, stale bool) {
 	if stale {
 		edit(w, pvc, func(c *corev1.PersistentVolumeClaim) { c.Spec.VolumeName = "bound-meanwhile" })
 	}
+	metav1.SetMetaDataLabel(&claim.ObjectMeta, "encrypted", "true")
 	err := kittest.Execute(w.t.Context(), w.c, osdkey.DeletePVC(&claim), nil)
 	w.want((err != nil) == stale, "discarding: %v", err)
 }

@@ -1,0 +1,119 @@
+package kit
+
+import (
+	"cmp"
+	"context"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// IfStillPlanned guards an action against stale reads. Just before the action's first effect, kit reads
+// the primary resource, observes and plans again, all from live state, and continues only if the new
+// plan has an equal guarded action. Otherwise the reconcile ends with a wait.
+//
+// During that Observe, a reader from kube.Bypassable goes to the API server, ceph.Shared asks Ceph, and
+// Memo and Unwatched remember nothing. The action must be a value without functions, or it equals nothing.
+//
+// Planning again repeats a planner's mistakes. Put a Confirmed inside if a mistake would lose data.
+func IfStillPlanned(action Action) Action { return Confirmed{Check: stillPlanned{}, Then: action} }
+
+type stillPlanned struct{}
+
+func (stillPlanned) String() string { return "it is still needed and safe" }
+
+// checkOf returns the function that evaluates the check of c.
+func (p *run) checkOf(c Confirmed) func(context.Context) (*Wait, error) {
+	if _, ok := c.Check.(stillPlanned); !ok {
+		return func(ctx context.Context) (*Wait, error) { return p.confirm(ctx, c.Check) }
+	}
+	// The first effect of an Each changes what is planned, so there is one answer for all.
+	var (
+		once sync.Once
+		wait *Wait
+		err  error
+	)
+	return func(ctx context.Context) (*Wait, error) {
+		once.Do(func() { wait, err = p.replan(ctx, c) })
+		return wait, err
+	}
+}
+
+// replan returns a wait unless a reconcile that started now, without any cache, would run the action.
+func (p *run) replan(ctx context.Context, action Confirmed) (*Wait, error) {
+	ctx = ceph.Unshared(kube.BypassCache(context.WithValue(ctx, memoKey{}, nil), true))
+	changed := &Wait{Reason: ReasonStateChanged, Message: "the state changed during the reconcile", For: time.Second}
+	live := &run{Reconciler: p.Reconciler, key: p.key, now: p.now}
+	found, err := live.fetch(ctx, p.env.Live)
+	if err != nil {
+		return nil, err
+	}
+	if !found || live.obj.GetUID() != p.obj.GetUID() || kube.Skipped(live.obj) || kube.Unreadable(live.obj) {
+		return changed, nil
+	}
+	planWith, err := live.observe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	planner := p.ctl.Plan
+	if live.tearingDown() {
+		planner = p.ctl.Teardown
+	}
+	plan := planWith(planner)
+	if blocked := plan.Wait != nil && plan.Wait.BlocksDeletion; blocked || !contains(plan.Do, essence(action)) {
+		return cmp.Or(plan.Wait, changed), nil
+	}
+	return nil, nil
+}
+
+// contains reports whether an action with this essence is among actions, at any depth.
+func contains(actions []Action, want any) bool {
+	return slices.ContainsFunc(actions, func(a Action) bool { return reflect.DeepEqual(essence(a), want) || contains(parts(a), want) })
+}
+
+// parts returns the actions inside one of kit's wrappers.
+func parts(action Action) []Action {
+	switch a := action.(type) {
+	case Confirmed:
+		return []Action{a.Then}
+	case WithEvent:
+		return []Action{a.Then}
+	case Each:
+		return a
+	case Sequence:
+		return a.Steps
+	}
+	return nil
+}
+
+// essence returns what two actions have in common if they have the same checks and send the same
+// requests. It omits texts, and the rest of an object that is patched or deleted, since the cache strips
+// fields from that.
+func essence(action Action) any {
+	var inside []any
+	for _, part := range parts(action) {
+		inside = append(inside, essence(part))
+	}
+	switch a := action.(type) {
+	case Confirmed:
+		return []any{a.Check, inside}
+	case WithEvent, Each, Sequence:
+		return []any{reflect.TypeOf(a), inside}
+	case Delete:
+		obj := a.Object
+		a.Object = nil
+		return []any{a, Name(obj), obj.GetUID(), obj.GetResourceVersion()}
+	case Patch:
+		if a.From == nil {
+			return a
+		}
+		if body, err := a.diff().Data(a.To); err == nil {
+			return []any{Name(a.To), a.Status, a.IfExists, string(body)}
+		}
+	}
+	return action
+}
