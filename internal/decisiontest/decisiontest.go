@@ -2,7 +2,7 @@
 //
 //	let stopped = Requested Saved.Drain !Replicas
 //	stopped Safety=Safe            => Destroy
-//	stopped Safety=Safe Pods=old   => Wait PodsNotGone | terminate: old
+//	stopped Safety=Safe Pods=old   => Wait PodsTerminating | terminate: old
 //
 // A row has facts, which are applied in order to a new state, and the expected outcome. An outcome is a
 // summary, which must be equal, and after " | " a detail, of which the row gives any part. In that part, ^

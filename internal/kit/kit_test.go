@@ -1150,7 +1150,7 @@ func TestMetricsCountOutcomesAndEffects(t *testing.T) {
 			t.Errorf("%s is %v, not %v; all: %v", name, got[name], want, got)
 		}
 	}
-	if got["castellan_passes_total keep done"] == 0 {
+	if got["castellan_reconciles_total keep done"] == 0 {
 		t.Errorf("no pass is counted as done: %v", got)
 	}
 }

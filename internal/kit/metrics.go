@@ -21,11 +21,11 @@ type Metrics struct {
 func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	m := &Metrics{
 		reconciles: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "castellan_passes_total",
+			Name: "castellan_reconciles_total",
 			Help: "Reconciles by controller and outcome: done, wait, terminal, error, panic.",
-		}, []string{"controller", "end"}),
+		}, []string{"controller", "outcome"}),
 		step: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name:    "castellan_pass_step_seconds",
+			Name:    "castellan_reconcile_step_duration_seconds",
 			Help:    "Duration of the steps of a reconcile: observe, plan, act, report.",
 			Buckets: []float64{.0005, .002, .01, .05, .2, 1, 5, 30, 120},
 		}, []string{"controller", "step"}),
@@ -38,7 +38,7 @@ func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 			Help: "Reconciles that ended waiting, by reason.",
 		}, []string{"controller", "reason"}),
 		waiting: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "castellan_blocked_seconds_total",
+			Name: "castellan_wait_seconds_total",
 			Help: "Seconds for which a controller asked to wait, by reason, summed over its keys.",
 		}, []string{"controller", "reason"}),
 	}

@@ -171,7 +171,7 @@ func stateOf(conditions []cephv1.Condition) (state, reason string) {
 
 // rolloutReasons omits ReasonOrder: later daemons may wait for hours while the OSDs make progress.
 var rolloutReasons = []string{
-	rollout.ReasonRestarting, rollout.ReasonNotBack, rollout.ReasonDown, rollout.ReasonCordoned,
+	rollout.ReasonRestarting, rollout.ReasonNotRecovered, rollout.ReasonDown, rollout.ReasonCordoned,
 	rollout.ReasonPaused, rollout.ReasonHealth, rollout.ReasonUnmanaged,
 }
 

@@ -50,7 +50,7 @@ func TestStates(t *testing.T) {
 		{"Ready/False/x Progressing/False/Stalled", blocked, 0},
 		{"Ready/False/ReconcileFailed Progressing/True/x", blocked, 0},
 		{"Ready/False/UpgradeOrder Progressing/False/Stalled", progressing, 0},
-		{"Ready/False/DaemonNotBack Progressing/False/x", progressing, 100},
+		{"Ready/False/DaemonNotRecovered Progressing/False/x", progressing, 100},
 		{"Ready/True/x OSDReady/False/OSDNotOkToStop", ready, 100},
 		{"MgrReady/False/RollingOut OSDReady/False/PGsNotClean", progressing, 200},
 	} {
@@ -88,7 +88,7 @@ func TestCollect(t *testing.T) {
 	other := &corev1.ConfigMap{ObjectMeta: cluster.ObjectMeta}
 	must(t, store.Client().Create(t.Context(), other))
 	must(t, store.Client().Create(t.Context(), cluster))
-	cluster.Status.Conditions = conditions("Ready/False/InvalidSpec Degraded/True/PodNotRunning OSDReady/False/DaemonNotBack")
+	cluster.Status.Conditions = conditions("Ready/False/InvalidSpec Degraded/True/PodNotRunning OSDReady/False/DaemonNotRecovered")
 	cluster.Status.CephStorage = &cephv1.CephStorage{Replacements: []cephv1.OSDReplacement{
 		{ID: 1, Node: "n", Phase: cephv1.OSDReplacementReadyForSwap, Disk: &cephv1.OSDDisk{Serial: "S"}},
 		{ID: 2, Node: "n", Phase: "Draining", Operation: "Remove"},
@@ -119,7 +119,7 @@ castellan_resource_blocked cluster_namespace=ns kind=CephCluster name=c reason=I
 castellan_resources cluster_namespace=ns kind=CephCluster state=blocked 1
 castellan_resources cluster_namespace=ns kind=CephCluster state=progressing 0
 castellan_resources cluster_namespace=ns kind=CephCluster state=ready 0
-castellan_rollout_last_progress_timestamp_seconds cluster_namespace=ns kind=CephCluster name=c reason=DaemonNotBack 100`
+castellan_rollout_last_progress_timestamp_seconds cluster_namespace=ns kind=CephCluster name=c reason=DaemonNotRecovered 100`
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}

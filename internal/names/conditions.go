@@ -52,7 +52,7 @@ const (
 	ConditionMgrReady = "MgrReady"
 
 	// ConditionProvisioningReady covers device scans and new OSDs. The cluster stays Ready with the reasons
-	// DeviceMissing and NodeAway.
+	// DeviceMissing and StorageNodeUnavailable.
 	// +on=CephCluster +polarity=healthy +cluster=required
 	ConditionProvisioningReady = "ProvisioningReady"
 

@@ -78,7 +78,7 @@ func TestPurgeJob(t *testing.T) {
 	if got := purge(0, withdraw, 5); !strings.HasSuffix(got, "cancelled\n<nil>") {
 		t.Error(got)
 	}
-	if got := purge(0, func() { w.annotate(names.ReplaceRefusedAnnotation, "NoRoom") }, 5); !strings.Contains(got, "refused: NoRoom") || w.annotations()[names.RemoveAnnotation] != "" {
+	if got := purge(0, func() { w.annotate(names.ReplaceRefusedAnnotation, "InsufficientCapacity") }, 5); !strings.Contains(got, "refused: InsufficientCapacity") || w.annotations()[names.RemoveAnnotation] != "" {
 		t.Error(got, w.annotations())
 	}
 	got := purge(0, func() {

@@ -66,7 +66,7 @@ func (s State) failedBefore() *kit.Wait {
 		return nil
 	}
 	return &kit.Wait{
-		Reason: ReasonNotBack, Message: failed + " did not come back with the new pod template", Object: failed, Blocked: true, For: pollBlocked,
+		Reason: ReasonNotRecovered, Message: failed + " did not come back with the new pod template", Object: failed, Blocked: true, For: pollBlocked,
 		Hint: fmt.Sprintf("fix or revert the spec; if %s failed for another reason, delete ConfigMap %s", failed, record.Name),
 	}
 }

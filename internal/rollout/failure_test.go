@@ -15,7 +15,7 @@ func failedCanary(t *testing.T) (*world, *corev1.ConfigMap) {
 	w := newWorld(t, names.OSD, "a b c")
 	w.FailureRecord, w.MayStop = "failure", nil
 	w.setImage("bad")
-	w.expect("a", ReasonNotBack)
+	w.expect("a", ReasonNotRecovered)
 	return w, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: w.FailureRecord}}
 }
 
@@ -49,10 +49,10 @@ func TestFailedTemplateOutlivesItsCanary(t *testing.T) {
 func TestUserOverridesAFailedTemplate(t *testing.T) {
 	w, _ := failedCanary(t)
 	w.edit("a", func(d *appsv1.Deployment) { d.Labels[names.DoNotReconcileLabel] = "true" })
-	w.expect("b", ReasonNotBack)
+	w.expect("b", ReasonNotRecovered)
 
 	w, record := failedCanary(t)
 	w.removed = map[string]bool{"a": true}
 	must(t, w.api.Delete(t.Context(), record))
-	w.expect("b", ReasonNotBack)
+	w.expect("b", ReasonNotRecovered)
 }

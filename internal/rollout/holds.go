@@ -66,7 +66,7 @@ func soaking(p *corev1.Pod, now time.Time) (young, crashed bool) {
 func (s State) soak() *kit.Wait {
 	if crashed := s.where(func(m *member) bool { return m.crashed }); len(crashed) > 0 {
 		return &kit.Wait{
-			Reason: ReasonNotBack, Message: fmt.Sprintf("%s crashed after the update and must stay up for %v", describe(crashed), crashSoakTime),
+			Reason: ReasonNotRecovered, Message: fmt.Sprintf("%s crashed after the update and must stay up for %v", describe(crashed), crashSoakTime),
 			Object: crashed[0].Name, For: pollBlocked,
 		}
 	}

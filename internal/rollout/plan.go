@@ -308,7 +308,7 @@ func notBack(awaited []*member) *kit.Wait {
 		return restart(awaited).wait
 	}
 	return &kit.Wait{
-		Reason: ReasonNotBack, Message: "not back after the update: " + describe(stuck), Object: stuck[0].Name, Blocked: true, For: pollBlocked,
+		Reason: ReasonNotRecovered, Message: "not back after the update: " + describe(stuck), Object: stuck[0].Name, Blocked: true, For: pollBlocked,
 		Hint: "fix or revert the spec; to continue without the daemon, label its Deployment ceph.rook.io/do-not-reconcile",
 	}
 }

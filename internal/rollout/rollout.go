@@ -31,14 +31,14 @@ const Holder = "the rollout"
 
 // Wait reasons, in addition to those of Group.MayStop.
 const (
-	ReasonRestarting = "RollingOut"
-	ReasonNotBack    = "DaemonNotBack"
-	ReasonDown       = "DaemonDown"
-	ReasonCordoned   = "NodeCordoned"
-	ReasonPaused     = "RolloutPaused"
-	ReasonOrder      = "UpgradeOrder"
-	ReasonHealth     = "UpgradeWaitsForHealth"
-	ReasonUnmanaged  = "DaemonsNotUpgraded"
+	ReasonRestarting   = "RollingOut"
+	ReasonNotRecovered = "DaemonNotRecovered"
+	ReasonDown         = "DaemonDown"
+	ReasonCordoned     = "NodeCordoned"
+	ReasonPaused       = "RolloutPaused"
+	ReasonOrder        = "UpgradeOrder"
+	ReasonHealth       = "UpgradeWaitsForHealth"
+	ReasonUnmanaged    = "DaemonsNotUpgraded"
 )
 
 // StuckAfter is how long a restarted daemon may take to come back before the wait is reported as

@@ -76,7 +76,7 @@ func TestRebootDuringABadRollout(t *testing.T) {
 			w.now = w.now.Add(24 * time.Hour)
 			for _, state := range []map[string]bool{w.off, w.starting, w.dead} {
 				state["b"] = true
-				w.expect("", ReasonNotBack)
+				w.expect("", ReasonNotRecovered)
 				clear(state)
 			}
 			w.off["b"] = true // the mons have no quorum
@@ -119,7 +119,7 @@ func TestDeadDaemonsGoLast(t *testing.T) {
 	w := newWorld(t, names.OSD, sixOSDs)
 	w.dead["a0"], w.dead["b0"] = true, true
 	w.setImage("v2")
-	w.expect("a1 b1 c0+c1 a0", ReasonNotBack)
+	w.expect("a1 b1 c0+c1 a0", ReasonNotRecovered)
 	// A timestamp from a clock that was ahead does not prolong the wait.
 	w.now = w.now.AddDate(-1, 0, 0)
 	w.expect("b0", "")
@@ -131,7 +131,7 @@ func TestFailureAfterComingBackHoldsTheRollout(t *testing.T) {
 	w.setImage("v2")
 	w.expect("a b", "2 of 3")
 	w.dead["a"], w.refused["c"], w.now = true, false, w.now.Add(time.Hour)
-	w.expect("", ReasonNotBack)
+	w.expect("", ReasonNotRecovered)
 	w.edit("a", func(d *appsv1.Deployment) { d.Labels[names.DoNotReconcileLabel] = "true" })
 	w.expect("c", "")
 }
@@ -193,9 +193,9 @@ func TestPauseAndWithdrawnImage(t *testing.T) {
 func TestScalingKeepsTheTemplate(t *testing.T) {
 	w := newWorld(t, names.Mgr, "a b")
 	w.setImage("bad")
-	w.expect("a", ReasonNotBack)
+	w.expect("a", ReasonNotRecovered)
 	w.edit("b", func(d *appsv1.Deployment) { d.Spec.Replicas = ptr.To[int32](0) })
-	if w.expect("", ReasonNotBack); replicas(w.get("b")) != 1 {
+	if w.expect("", ReasonNotRecovered); replicas(w.get("b")) != 1 {
 		t.Error("b was not scaled up")
 	}
 }

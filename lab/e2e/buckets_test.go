@@ -233,10 +233,10 @@ begun=$(date +%%s%%N); curl --parallel --parallel-immediate --parallel-max 8 --f
 		noError(t, err)
 		return sum(m, name+`{controller="cephobjectstoreuser"`) + sum(m, name+`{controller="objectbucketclaim"`)
 	}
-	effects, reconciles := total("castellan_effects_total"), total("castellan_passes_total")
+	effects, reconciles := total("castellan_effects_total"), total("castellan_reconciles_total")
 	e.store.kubectl("annotate", "--overwrite", "e2e="+time.Now().String())
 	testlab.Until(t, stepTimeout, "all are reconciled", func(context.Context) error {
-		if n := int(total("castellan_passes_total") - reconciles); n < users+users/2 {
+		if n := int(total("castellan_reconciles_total") - reconciles); n < users+users/2 {
 			return fmt.Errorf("%d reconciles", n)
 		}
 		return nil

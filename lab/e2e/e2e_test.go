@@ -134,7 +134,7 @@ func testIdle(t *testing.T, c *cluster) {
 	}
 	measured(t, "idle/objects-changed-per-minute", len(diff))
 	measured(t, "idle/effects-per-minute", effects)
-	measured(t, "idle/reconciles-per-minute", sum(m2, "castellan_passes_total")-sum(m1, "castellan_passes_total"))
+	measured(t, "idle/reconciles-per-minute", sum(m2, "castellan_reconciles_total")-sum(m1, "castellan_reconciles_total"))
 	measured(t, "idle/cpu-per-minute", fmt.Sprintf("%.2fs", (p2.cpu-p1.cpu).Seconds()))
 	measured(t, "idle/processes-per-minute", 0)
 	memory(t, "idle", p2)
@@ -170,8 +170,8 @@ func testRestart(t *testing.T, c *cluster) {
 	effects := sum(m, "castellan_effects_total")
 	measured(t, "restart/effects", effects)
 	// The initial reconciles cover the whole cluster and have nothing to change.
-	measured(t, "restart/reconciles", sum(m, "castellan_passes_total"))
-	measured(t, "restart/seconds-in-reconciles", fmt.Sprintf("%.2f", sum(m, "castellan_pass_step_seconds_sum")))
+	measured(t, "restart/reconciles", sum(m, "castellan_reconciles_total"))
+	measured(t, "restart/seconds-in-reconciles", fmt.Sprintf("%.2f", sum(m, "castellan_reconcile_step_duration_seconds_sum")))
 	p, err := c.operatorProcess(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -286,11 +286,11 @@ func (c *cluster) idle(t testing.TB, limit time.Duration) time.Duration {
 			return err
 		}
 		for _, s := range coreControllers {
-			if sum(m, `castellan_passes_total{controller="`+s+`"`) == 0 {
+			if sum(m, `castellan_reconciles_total{controller="`+s+`"`) == 0 {
 				return fmt.Errorf("%s has not reconciled", s)
 			}
 		}
-		if n := sum(m, "castellan_passes_total"); n != reconciles {
+		if n := sum(m, "castellan_reconciles_total"); n != reconciles {
 			reconciles, changed = n, now
 			return fmt.Errorf("%v reconciles so far", n)
 		}

@@ -202,7 +202,7 @@ func TestMostMonsStoresAreLost(t *testing.T) {
 				return err
 			}
 			c := cephv1.FindCondition(cl.Status.Conditions, "MonReady")
-			if c == nil || c.Status != "False" || string(c.Reason) != "MonStoreGone" || !strings.Contains(c.Message, "the store of mon c on node "+node+" is gone") {
+			if c == nil || c.Status != "False" || string(c.Reason) != "MonStoreMissing" || !strings.Contains(c.Message, "the store of mon c on node "+node+" is gone") {
 				return fmt.Errorf("MonReady %+v", c)
 			}
 			if !slices.ContainsFunc(cl.Status.BlockedBy, func(e cephv1.BlockedBy) bool { return strings.Contains(e.Message, "the store of mon b") }) {

@@ -293,7 +293,7 @@ func TestBrokenConfig(t *testing.T) {
 	cm := w.files()
 	change(w, cm, func(cm *corev1.ConfigMap) { cm.Data["config.json"] = "[{ broken" })
 	p := w.profile("p")
-	c := w.condition(p, names.ConditionReady, metav1.ConditionFalse, csi.ReasonConfigBroken)
+	c := w.condition(p, names.ConditionReady, metav1.ConditionFalse, csi.ReasonConfigInvalid)
 	if !strings.HasPrefix(p.Status.Message, "failed to reconcile ConfigMap: ") || !strings.Contains(c.Message, "fix the file") {
 		t.Errorf("message %q, condition %q", p.Status.Message, c.Message)
 	}

@@ -31,8 +31,8 @@ func refusedRequests() map[string][]func(*check.Request) {
 		}
 	}
 	return map[string][]func(*check.Request){
-		"WrongConfirmation": {func(r *check.Request) { r.Value = "yes" }, metadata(func(r *check.Request) { r.Value = "yes" })},
-		"TwoRequests":       {metadata(func(r *check.Request) { r.Both = true })},
+		"WrongConfirmation":   {func(r *check.Request) { r.Value = "yes" }, metadata(func(r *check.Request) { r.Value = "yes" })},
+		"ConflictingRequests": {metadata(func(r *check.Request) { r.Both = true })},
 		"NotMigratable": {func(r *check.Request) {
 			r.Operation, r.Confirmed, r.MigrationBlocker = spec.Migrate, true, "a partition"
 		}},
@@ -52,11 +52,11 @@ func refusedRequests() map[string][]func(*check.Request) {
 			func(r *check.Request) { r.Others[1].DB.Serial = "HDD5" },
 			metadata(func(r *check.Request) { r.Busy = map[int]string{6: "fenced"} }),
 		},
-		"NoMetadataDevice": {metadata(func(r *check.Request) { r.Record.DB = nil })},
-		"ManyDevices":      {metadata(func(r *check.Request) { r.Others[1].DB.Serial = "FAST2" })},
-		"NotOnVolumes":     {metadata(func(r *check.Request) { r.Others[1].Mode = "raw" })},
-		"NoDatabase":       {metadata(func(r *check.Request) { r.Others[1].WAL, r.Others[1].DB = r.Others[1].DB, nil })},
-		"NoRoom":           {func(r *check.Request) { r.Room, r.Hint = "only 2 are left", "add a host" }, metadata(func(r *check.Request) { r.Room = "only 2 are left" })},
+		"NoMetadataDevice":     {metadata(func(r *check.Request) { r.Record.DB = nil })},
+		"MultipleDevices":      {metadata(func(r *check.Request) { r.Others[1].DB.Serial = "FAST2" })},
+		"NotOnLVM":             {metadata(func(r *check.Request) { r.Others[1].Mode = "raw" })},
+		"NoDatabase":           {metadata(func(r *check.Request) { r.Others[1].WAL, r.Others[1].DB = r.Others[1].DB, nil })},
+		"InsufficientCapacity": {func(r *check.Request) { r.Room, r.Hint = "only 2 are left", "add a host" }, metadata(func(r *check.Request) { r.Room = "only 2 are left" })},
 	}
 }
 

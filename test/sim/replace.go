@@ -237,7 +237,7 @@ func (w *World) make(ctx context.Context, node *Node, req wire.Replace, replaced
 		return nil
 	}
 	if claimed {
-		replaced.Result, replaced.Reason, replaced.Slot, replaced.SlotUUID = wire.Refused, wire.SlotClaimed, wire.SlotNew, o.UUID
+		replaced.Result, replaced.Reason, replaced.Slot, replaced.SlotUUID = wire.Refused, wire.OSDIDClaimed, wire.SlotNew, o.UUID
 	}
 	if req.EraseOld && o.Destroyed() && disk != nil && disk.OSD != nil && disk.OSD.UUID == req.OldUUID {
 		disk.OSD = nil

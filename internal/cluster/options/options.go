@@ -60,8 +60,8 @@ type Record map[string]Entry
 // Entry is one option in a Record. Have is empty until the option is set, then "set" until the
 // value is read back from Ceph.
 type Entry struct {
-	Want string `json:"want"`
-	Have string `json:"have,omitempty"`
+	Want string `json:"desired"`
+	Have string `json:"observed,omitempty"`
 }
 
 // Wants reports whether the entry was recorded for value.

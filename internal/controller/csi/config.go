@@ -26,13 +26,13 @@ import (
 // Wait and condition reasons, in addition to those in kit.
 const (
 	ReasonConnectionNotFound = "CephConnectionNotFound"
-	ReasonConfigBroken       = "ConfigBroken"
+	ReasonConfigInvalid      = "ConfigInvalid"
 	ReasonPublishing         = "Publishing"
 	ReasonPublished          = "Published"
 	ReasonReferenced         = "ReplicationReferences"
 	ReasonRemoving           = "RemovingRecord"
 	ReasonTerminating        = "NamespaceTerminating"
-	ReasonStale              = "CacheBehind"
+	ReasonStale              = "CacheStale"
 )
 
 // configWriter writes config.json. It is keyed on the ConfigMap of a namespace, so one reconcile
@@ -184,7 +184,7 @@ func (*configWriter) Plan(cm *corev1.ConfigMap, s configState) kit.Plan {
 	}
 	want, err := plan.Decide(s.namespace, s.files.Text, s.files.Ours)
 	if errors.Is(err, clusterconfig.ErrBroken) {
-		return kit.Plan{Wait: &kit.Wait{Reason: ReasonConfigBroken, Message: err.Error(), Blocked: true, For: time.Hour,
+		return kit.Plan{Wait: &kit.Wait{Reason: ReasonConfigInvalid, Message: err.Error(), Blocked: true, For: time.Hour,
 			Hint: "fix the file, or delete the key " + clusterconfig.ConfigKey + " to regenerate it"}}
 	}
 	if err != nil {

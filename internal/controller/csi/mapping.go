@@ -178,9 +178,9 @@ func consistent(name string, bad []clusterconfig.Contradiction) kit.Condition {
 		}
 	}
 	if len(texts) == 0 {
-		return kit.Condition{Type: names.ConditionConsistent, Status: metav1.ConditionTrue, Reason: "NoContradiction", Message: "no pool pair contradicts another"}
+		return kit.Condition{Type: names.ConditionConsistent, Status: metav1.ConditionTrue, Reason: "NoConflicts", Message: "no pool pair contradicts another"}
 	}
-	return kit.Condition{Type: names.ConditionConsistent, Status: metav1.ConditionFalse, Reason: "Contradiction",
+	return kit.Condition{Type: names.ConditionConsistent, Status: metav1.ConditionFalse, Reason: "ConflictingPoolPairs",
 		Message: strings.Join(texts, "; ") + ": drivers try one after the other, so a volume may be looked up in the wrong pool"}
 }
 

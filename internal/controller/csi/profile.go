@@ -140,7 +140,7 @@ func (*profileController) Plan(p *csiv1.ClientProfile, s profileState) kit.Plan 
 	out := kit.Plan{Status: status}
 	switch {
 	case s.files.Broken != nil:
-		return failed(out, status, ReasonConfigBroken, prefixConfigMap+s.files.Broken.Error(),
+		return failed(out, status, ReasonConfigInvalid, prefixConfigMap+s.files.Broken.Error(),
 			"fix the file, or delete the key "+clusterconfig.ConfigKey+" of ConfigMap "+clusterconfig.ConfigMapName+" to regenerate it")
 	case s.connection == nil:
 		return failed(out, status, ReasonConnectionNotFound,

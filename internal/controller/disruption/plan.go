@@ -95,7 +95,7 @@ func planDrain(cl *cephv1.CephCluster, observed Observed, e budget.Evictions) (p
 	case d.Domain == "" && len(e.Draining) > 0:
 		// An existing flag is somebody else's.
 		d = drain{Domain: e.Draining[0], Since: observed.Now, NoOut: !e.NoOut[e.Draining[0]]}
-		p.Events = []kit.Event{{Reason: "DrainBegan", Message: "OSDs of " + d.Domain + " are being evicted; other failure domains wait until Ceph has recovered"}}
+		p.Events = []kit.Event{{Reason: "DrainStarted", Message: "OSDs of " + d.Domain + " are being evicted; other failure domains wait until Ceph has recovered"}}
 		if d.NoOut {
 			p.Do = []kit.Action{cephosd.SetGroup("noout", d.Domain)}
 		}
@@ -103,7 +103,7 @@ func planDrain(cl *cephv1.CephCluster, observed Observed, e budget.Evictions) (p
 	case d.NoOut && flagged && (over || late):
 		p.Do = []kit.Action{cephosd.UnsetGroup("noout", d.Domain)}
 	case over:
-		d, p.Events = drain{}, []kit.Event{{Reason: "DrainEnded", Message: "the drain of " + d.Domain + " is over"}}
+		d, p.Events = drain{}, []kit.Event{{Reason: "DrainFinished", Message: "the drain of " + d.Domain + " is over"}}
 	case late:
 		d.NoOut = false // it is cleared; one that comes later is not ours
 	case d.NoOut && !flagged:

@@ -119,7 +119,7 @@ func (c *reconciliation) describe(ctx context.Context) error {
 			}
 		}
 	}
-	if w := c.plan.Wait; w != nil && !slices.Contains([]string{rollout.ReasonRestarting, rollout.ReasonOrder, "PreparingDisks", "NewSpec"}, w.Reason) {
+	if w := c.plan.Wait; w != nil && !slices.Contains([]string{rollout.ReasonRestarting, rollout.ReasonOrder, "PreparingDisks", "SpecChanged"}, w.Reason) {
 		note(&c.out.Waits, "%s: %s", c.owner(), w)
 	}
 	for _, next := range c.plan.Conditions {

@@ -63,7 +63,7 @@ func formatted(req wire.Provision, report []wire.Device, wipe bool) (disks []rem
 	if err != nil {
 		return nil, err
 	}
-	report = slices.DeleteFunc(report, func(d wire.Device) bool { return d.Reason == wire.NoSuchDevice || d.Reason == wire.NamedTwice })
+	report = slices.DeleteFunc(report, func(d wire.Device) bool { return d.Reason == wire.NoSuchDevice || d.Reason == wire.DuplicateEntry })
 	devices := make([]device.Device, len(report))
 	for i, d := range report {
 		devices[i] = device.Device{Name: path.Base(d.Path), Path: d.Path, Type: d.Type, Size: d.Size, HasNode: true, Inventory: &device.Inventory{Available: true}}
@@ -86,7 +86,7 @@ func formatted(req wire.Provision, report []wire.Device, wipe bool) (disks []rem
 		switch was := report[i].Reason; {
 		case was == wire.ForeignOSD && wipe:
 			use += ", after WIPING ANOTHER CLUSTER'S OSD"
-		case slices.Contains([]wire.DeviceReason{wire.NotSelected, wire.MustBeNamed, wire.NoMetadata, wire.MetadataOnly, wire.NotInspected}, was):
+		case slices.Contains([]wire.DeviceReason{wire.NotSelected, wire.NotSelectedByName, wire.NoMetadata, wire.MetadataOnly, wire.NotInspected}, was):
 			use += ", if it is blank"
 		default:
 			continue

@@ -97,14 +97,14 @@ func TestLiveReadBeforeBootstrap(t *testing.T) {
 		t.Fatalf("a new cluster was not bootstrapped: %s", p)
 	}
 	_, p = observe(t, newStores(t, append(objs, monDeployment("b", corev1.PodSpec{}))...), cl)
-	if p.Wait == nil || p.Wait.Reason != "MonListLost" || !strings.Contains(p.Wait.Message, "mon b has a Deployment") || len(p.Create)+len(p.Apply)+len(p.Do) > 0 {
+	if p.Wait == nil || p.Wait.Reason != "MonEndpointsLost" || !strings.Contains(p.Wait.Message, "mon b has a Deployment") || len(p.Create)+len(p.Apply)+len(p.Do) > 0 {
 		t.Errorf("mons beside one that exists: %s", p)
 	}
 	// No bootstrap either if the identity was restored without the endpoints.
 	again := cl.DeepCopy()
 	again.UID = "v"
 	_, p = observe(t, newStores(t, objs...), again)
-	if p.Wait == nil || p.Wait.Reason != "MonListLost" || !strings.Contains(p.Wait.Message, "Secret rook-ceph-mon") || len(p.Create)+len(p.Apply)+len(p.Do) > 0 {
+	if p.Wait == nil || p.Wait.Reason != "MonEndpointsLost" || !strings.Contains(p.Wait.Message, "Secret rook-ceph-mon") || len(p.Create)+len(p.Apply)+len(p.Do) > 0 {
 		t.Errorf("an empty cluster with the fsid of another: %s", p)
 	}
 	// Listed mons missing from the cache are also read live.

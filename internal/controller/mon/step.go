@@ -259,7 +259,7 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 		pod := observed.Refused[a.IDs[0]]
 		gone := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: pod.Name, Namespace: pod.Namespace, UID: pod.UID}}
 		p.Do = append(p.Do, kit.Confirmed{Check: StoreGone{Mon: a.IDs[0], Pod: pod.Name}, Then: kit.Delete{Object: gone}})
-		p.Await(&kit.Wait{Reason: plan.ReasonStoreGone, Message: "mon " + a.IDs[0] + " is rebuilding its store from the quorum", For: time.Second})
+		p.Await(&kit.Wait{Reason: plan.ReasonStoreMissing, Message: "mon " + a.IDs[0] + " is rebuilding its store from the quorum", For: time.Second})
 	case plan.Start:
 		start(observed, a, p)
 	case plan.MarkOut, plan.MarkIn, plan.Vacate, plan.MarkLeave, plan.CancelRemoval:
@@ -322,8 +322,8 @@ func store(observed Observed, a plan.Action, p *kit.Plan) error {
 		id := a.IDs[0]
 		p.Do = append(p.Do,
 			kit.Confirmed{Check: StoreGone{Mon: id, Pod: observed.Refused[id].Name, Rebuild: true}, Then: kit.Apply{Object: cm}})
-		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "MonStoreRenewed", Message: a.Message + "; it is being rebuilt from the quorum, which does not depend on it"})
-		p.Await(&kit.Wait{Reason: plan.ReasonStoreGone, Message: a.Message + "; it is being rebuilt from the quorum", For: time.Second})
+		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "MonStoreRecreated", Message: a.Message + "; it is being rebuilt from the quorum, which does not depend on it"})
+		p.Await(&kit.Wait{Reason: plan.ReasonStoreMissing, Message: a.Message + "; it is being rebuilt from the quorum", For: time.Second})
 	case observed.Stored.HasEndpoints:
 		p.Apply = append(p.Apply, cm)
 	default:
@@ -476,7 +476,7 @@ func (c *Controller) members(ctx context.Context, cl *cephv1.CephCluster, check 
 
 // confirmGone re-reads the pod live, then the quorum status.
 func (c *Controller) confirmGone(ctx context.Context, cl *cephv1.CephCluster, k StoreGone) (*kit.Wait, error) {
-	wait := &kit.Wait{Reason: plan.ReasonStoreGone, Object: "mon." + k.Mon, For: time.Second}
+	wait := &kit.Wait{Reason: plan.ReasonStoreMissing, Object: "mon." + k.Mon, For: time.Second}
 	var pod corev1.Pod
 	found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: k.Pod}, &pod)
 	if err != nil {

@@ -33,16 +33,16 @@ const (
 	WrongDisk      Reason = "WrongDisk"      // another serial than the one asked for, or not a whole disk
 	DiskInUse      Reason = "DiskInUse"      // holds something: OSD, file system, partitions, volumes, a holder
 	DiskTooSmall   Reason = "DiskTooSmall"   //
-	DiskBroken     Reason = "DiskBroken"     // cannot be read or written at its head, middle or tail
+	DiskIOError    Reason = "DiskIOError"    // cannot be read or written at its head, middle or tail
 	MappingOpen    Reason = "MappingOpen"    // a dm-crypt mapping of the old volumes is open and cannot be closed
 	DBMissing      Reason = "DBMissing"      // the database's volume group is not on this node
 	DBForeign      Reason = "DBForeign"      // the database's volume is another OSD's, or of another size
 	VolumeExposed  Reason = "VolumeExposed"  // ceph-volume's rollback would destroy an unrelated volume
-	SlotLive       Reason = "SlotLive"       // Ceph has a live OSD under this id
-	SlotClaimed    Reason = "SlotClaimed"    // claimed by an incomplete attempt: destroy the id again
+	OSDIDInUse     Reason = "OSDIDInUse"     // Ceph has a live OSD under this id
+	OSDIDClaimed   Reason = "OSDIDClaimed"   // claimed by an incomplete attempt: destroy the id again
 	SiblingChanged Reason = "SiblingChanged" // a sibling's volume is missing or not as it was
 	PrepareFailed  Reason = "PrepareFailed"  // ceph-volume
-	NotProven      Reason = "NotProven"      // ceph-volume succeeded, and the disks do not show it
+	NotVerified    Reason = "NotVerified"    // ceph-volume succeeded, and the disks do not show it
 	NodeUnreadable Reason = "NodeUnreadable" // the node or Ceph could not be read
 )
 
@@ -85,7 +85,7 @@ type Replaced struct {
 	WAL *LV `json:"wal,omitempty"`
 	// Remade are the volumes (vg/lv) that ceph-volume's rollback had removed, or that were
 	// missing, and that were recreated with the same size.
-	Remade []string `json:"remade,omitempty"`
+	Remade []string `json:"recreated,omitempty"`
 	// Siblings reports for each sibling OSD's volume whether it changed.
 	Siblings []SiblingLV `json:"siblings,omitempty"`
 	Warnings []string    `json:"warnings,omitempty"`

@@ -73,32 +73,32 @@ type DeviceReason string
 
 // The reasons. Selected is the only one with Use set.
 const (
-	Selected      DeviceReason = "Selected"
-	InUse         DeviceReason = "InUse"         // already an OSD of this cluster
-	ForeignOSD    DeviceReason = "ForeignOSD"    // an OSD of another cluster, or of an unknown one
-	NeverUsed     DeviceReason = "NeverUsed"     // rbd, nbd, drbd, zram
-	NoDeviceNode  DeviceReason = "NoDeviceNode"  // the kernel lists it, the node has no /dev entry
-	NotADisk      DeviceReason = "NotADisk"      // ROM, or a type that holds no data of its own
-	ReadOnly      DeviceReason = "ReadOnly"      //
-	Mounted       DeviceReason = "Mounted"       //
-	HasData       DeviceReason = "HasData"       // signature or partition table
-	HasHolders    DeviceReason = "HasHolders"    // partitions, LVs or mappings on it
-	TooSmall      DeviceReason = "TooSmall"      //
-	MetadataOnly  DeviceReason = "MetadataOnly"  // named as metadataDevice
-	Held          DeviceReason = "Held"          // kept for a pending replacement
-	NotSelected   DeviceReason = "NotSelected"   // the spec does not select it
-	MustBeNamed   DeviceReason = "MustBeNamed"   // LVM and loop devices are used only by name
-	Unavailable   DeviceReason = "Unavailable"   // ceph-volume rejects it
-	NotInspected  DeviceReason = "NotInspected"  // no inventory result
-	NoSuchDevice  DeviceReason = "NoSuchDevice"  // named in the spec, not on the node
-	NamedTwice    DeviceReason = "NamedTwice"    // two entries of the spec name one device
-	BeingReplaced DeviceReason = "BeingReplaced" // ceph-volume's own mark
-	NoMetadata    DeviceReason = "NoMetadata"    // its metadataDevice is missing or cannot be used
+	Selected              DeviceReason = "Selected"
+	InUse                 DeviceReason = "InUse"                 // already an OSD of this cluster
+	ForeignOSD            DeviceReason = "ForeignOSD"            // an OSD of another cluster, or of an unknown one
+	UnsupportedDeviceType DeviceReason = "UnsupportedDeviceType" // rbd, nbd, drbd, zram
+	NoDeviceNode          DeviceReason = "NoDeviceNode"          // the kernel lists it, the node has no /dev entry
+	NotADisk              DeviceReason = "NotADisk"              // ROM, or a type that holds no data of its own
+	ReadOnly              DeviceReason = "ReadOnly"              //
+	Mounted               DeviceReason = "Mounted"               //
+	HasData               DeviceReason = "HasData"               // signature or partition table
+	HasHolders            DeviceReason = "HasHolders"            // partitions, LVs or mappings on it
+	TooSmall              DeviceReason = "TooSmall"              //
+	MetadataOnly          DeviceReason = "MetadataOnly"          // named as metadataDevice
+	Held                  DeviceReason = "Held"                  // kept for a pending replacement
+	NotSelected           DeviceReason = "NotSelected"           // the spec does not select it
+	NotSelectedByName     DeviceReason = "NotSelectedByName"     // LVM and loop devices are used only by name
+	Unavailable           DeviceReason = "Unavailable"           // ceph-volume rejects it
+	NotInspected          DeviceReason = "NotInspected"          // no inventory result
+	NoSuchDevice          DeviceReason = "NoSuchDevice"          // named in the spec, not on the node
+	DuplicateEntry        DeviceReason = "DuplicateEntry"        // two entries of the spec name one device
+	BeingReplaced         DeviceReason = "BeingReplaced"         // ceph-volume's own mark
+	NoMetadata            DeviceReason = "NoMetadata"            // its metadataDevice is missing or cannot be used
 )
 
 // whole reports whether a line of the report is a disk that can be plugged in.
 func (d Device) whole() bool {
-	return (d.Type == device.Disk || d.Type == device.Loop) && d.Size > 0 && d.Reason != NoDeviceNode && d.Reason != NeverUsed
+	return (d.Type == device.Disk || d.Type == device.Loop) && d.Size > 0 && d.Reason != NoDeviceNode && d.Reason != UnsupportedDeviceType
 }
 
 // Known returns a report's disks in the format of Watch.Known.

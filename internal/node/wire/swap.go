@@ -51,7 +51,7 @@ type Match struct {
 	// Size in bytes.
 	Size uint64 `json:"size,omitempty"`
 	// Proof explains to the user why the disk matched.
-	Proof string `json:"proof"`
+	Proof string `json:"evidence"`
 	// Warnings lists tolerated differences in size or class.
 	Warnings []string `json:"warnings,omitempty"`
 }

@@ -68,7 +68,7 @@ func (q *inquiry) conditionCauses(f *Finding, cl *cephv1.CephCluster, condition,
 		q.unusedDisks(f, namespace)
 	case reason == "NoStorageNodes":
 		f.do("set spec.storage.useAllNodes, or list nodes by their kubernetes.io/hostname label")
-	case reason == "DaemonNotBack", strings.HasPrefix(reason, "MonStore"): // the message says more than the pod
+	case reason == "DaemonNotRecovered", strings.HasPrefix(reason, "MonStore"): // the message says more than the pod
 	case condition == "MonReady":
 		f.needs(q.down(namespace, "mon")...)
 	case condition == "MgrReady", condition == "MgrUnschedulable":
@@ -101,7 +101,7 @@ func (q *inquiry) unusedDisks(f *Finding, namespace string) {
 			if d.Use || d.Reason == wire.InUse {
 				return nil
 			}
-			if d.Reason != wire.NeverUsed && d.Reason != wire.NoDeviceNode {
+			if d.Reason != wire.UnsupportedDeviceType && d.Reason != wire.NoDeviceNode {
 				reasons = append(reasons, d.Path+": "+d.Message)
 			}
 		}

@@ -25,7 +25,7 @@ func TestEncryptInPlace(t *testing.T) {
 		}
 		req := n.request(old, old.Data.ByID, old.Data.Serial, nil)
 		req.Encrypt = true
-		n.replace(req, "refused", "SlotLive")
+		n.replace(req, "refused", "OSDIDInUse")
 		n.destroy(old, nil)
 		n.replace(req, "done", "")
 		now := n.osd(old.ID)

@@ -143,7 +143,7 @@ func (n *node) badDisk(req request) {
 	const middle = 5 * guesttest.GiB / 512
 	guesttest.Must(n.t, n.g, "sh", "-ec", fmt.Sprintf(
 		"modprobe scsi_debug virtual_gb=10 opts=2 medium_error_start=%d medium_error_count=8; until test -b /dev/sda; do sleep .1; done", middle))
-	if r := n.replace(req.with(map[string]any{"device": "/dev/sda", "serial": ""}), "refused", "DiskBroken"); r.Slot != "destroyed" {
+	if r := n.replace(req.with(map[string]any{"device": "/dev/sda", "serial": ""}), "refused", "DiskIOError"); r.Slot != "destroyed" {
 		n.t.Errorf("slot %s", r.Slot)
 	}
 	guesttest.Must(n.t, n.g, "sh", "-ec", "echo 1 >/sys/block/sda/device/delete")
@@ -231,7 +231,7 @@ func (n *node) replaceAfterKill(req request) replaced {
 	}
 	var r replaced
 	n.stored("replace", &r)
-	if r.Result != "refused" || r.Reason != "SlotClaimed" || r.Slot != "new" {
+	if r.Result != "refused" || r.Reason != "OSDIDClaimed" || r.Slot != "new" {
 		n.t.Fatalf("after the kill: %+v", r)
 	}
 	n.redestroy(r.OSD)

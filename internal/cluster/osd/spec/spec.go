@@ -50,9 +50,9 @@ const FailedTemplateMap = App + "-failed-template"
 // devices in spec.storage that do not exist, or PVCs without a volume. It blocks nothing else.
 const ReasonDeviceMissing = "DeviceMissing"
 
-// ReasonNodeAway is the ProvisioningReady reason when provisioning is complete except for nodes
+// ReasonNodeUnavailable is the ProvisioningReady reason when provisioning is complete except for nodes
 // that need a device scan but cannot accept pods. It blocks nothing else.
-const ReasonNodeAway = "NodeAway"
+const ReasonNodeUnavailable = "StorageNodeUnavailable"
 
 // Bootstrap returns the Ceph user that prepares OSDs. Rook deletes it after each use.
 func Bootstrap() keyring.User {

@@ -41,7 +41,7 @@ import (
 // Reasons of Condition.
 const (
 	ReasonRotating = "RotatingKeys"
-	ReasonHeld     = "RotationHeld"
+	ReasonHeld     = "RotationDeferred"
 	ReasonRejected = "KeyRejected"
 )
 

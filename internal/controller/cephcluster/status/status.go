@@ -296,12 +296,12 @@ func (s Subject) tolerated() bool {
 	if s.condition() == names.ConditionNetworkReady {
 		return s.Reason == network.ReasonUnreachable || s.Reason == network.ReasonNoAttachment || s.Reason == "PodDenied"
 	}
-	return s.Name == "Provisioning" && (s.Reason == spec.ReasonDeviceMissing || s.Reason == spec.ReasonNodeAway) || s.Reason == mgrspec.ReasonModuleFailed
+	return s.Name == "Provisioning" && (s.Reason == spec.ReasonDeviceMissing || s.Reason == spec.ReasonNodeUnavailable) || s.Reason == mgrspec.ReasonModuleFailed
 }
 
 func reason(s Subject) string {
 	if s.Ready || s.Reason == "" {
-		return "NewSpec"
+		return "SpecChanged"
 	}
 	return s.Reason
 }

@@ -206,7 +206,7 @@ func TestAMissingDeviceIsNamedAndTheClusterReady(t *testing.T) {
 	cl, observed := all(t)
 	i := slices.IndexFunc(observed.Subjects, func(s Subject) bool { return s.Name == "Provisioning" })
 	const wantText = "n1: spec.storage.nodes[0].devices: the node has no device /dev/nowhere"
-	for _, reason := range []string{spec.ReasonNodeAway, spec.ReasonDeviceMissing} {
+	for _, reason := range []string{spec.ReasonNodeUnavailable, spec.ReasonDeviceMissing} {
 		observed.Subjects[i] = Subject{Name: "Provisioning", Reason: reason, Message: wantText, Current: true}
 		p := (&Controller{}).Plan(cl, observed)
 		next := planned(t, cl, observed)

@@ -181,7 +181,7 @@ func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 	v, judged := plan.Decide(r.Spec.LocalClientProfile, s.Profile, s.Peers).Verdicts[r.Name]
 	if !judged {
 		// The index lags behind the object; a watch event will follow.
-		return kit.Plan{Wait: &kit.Wait{Reason: "CacheBehind", Message: "not in the index yet", For: time.Second}}
+		return kit.Plan{Wait: &kit.Wait{Reason: "CacheStale", Message: "not in the index yet", For: time.Second}}
 	}
 	status := r.DeepCopy()
 	status.Status.Message = v.Message
@@ -209,7 +209,7 @@ func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 // suspicious returns the Warning condition. An existing pool warning is kept while the cluster
 // is unreachable.
 func suspicious(r *csiv1.ClientProfileReplication, s State) kit.Condition {
-	cond := kit.Condition{Type: names.ConditionWarning, Status: metav1.ConditionFalse, Reason: "NothingFound", Message: "every pool maps to a distinct remote pool"}
+	cond := kit.Condition{Type: names.ConditionWarning, Status: metav1.ConditionFalse, Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}
 	texts := plan.Warnings(&r.Spec)
 	if len(texts) > 0 {
 		cond.Status, cond.Reason = metav1.ConditionTrue, ReasonSharedPool

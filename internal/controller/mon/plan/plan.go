@@ -193,14 +193,14 @@ func Next(s State) Action {
 	}
 	if ids := s.idle(); len(ids) > 0 {
 		if id, beside := s.unlistedRunning(ids); beside {
-			return await("MonListStale", true, "mon %s is running but missing from ConfigMap %s, while listed mon %s is not running and the listed mons are unreachable; "+
+			return await("MonEndpointsStale", true, "mon %s is running but missing from ConfigMap %s, while listed mon %s is not running and the listed mons are unreachable; "+
 				"starting it could create a second cluster: restore the endpoints of the running mons", id, endpoints.ConfigMap, ids[0])
 		}
 		return Action{Kind: Start, IDs: ids}
 	}
 	if !s.Quorum {
 		if lost := s.lost(); lost != "" {
-			return await(ReasonStoreGone, true, "the mons have no quorum: %s; %s; the stores will not be recreated, because that would replace the cluster with an empty one: "+
+			return await(ReasonStoreMissing, true, "the mons have no quorum: %s; %s; the stores will not be recreated, because that would replace the cluster with an empty one: "+
 				"restore the node's dataDirHostPath or the volume, or run kubectl castellan mons restore-quorum, or as a last resort mons rebuild to restore the mons' store from the OSDs", orUnknown(s.Unreachable), lost)
 		}
 		if foreign := s.foreign(); foreign != "" {
@@ -229,7 +229,7 @@ func Next(s State) Action {
 // cluster with the same fsid.
 func bootstrap(s State) Action {
 	if sign := s.hadMons(); sign != "" {
-		return await("MonListLost", true, "ConfigMap %s lists no mons, but %s; refusing to bootstrap new mons: restore the ConfigMap", endpoints.ConfigMap, sign)
+		return await("MonEndpointsLost", true, "ConfigMap %s lists no mons, but %s; refusing to bootstrap new mons: restore the ConfigMap", endpoints.ConfigMap, sign)
 	}
 	ids := make([]string, s.Spec.Count)
 	for i := range ids {
@@ -397,7 +397,7 @@ func resolveUnlisted(s State) (Action, bool) {
 		if m.Deployed && m.MapAddr.IsValid() {
 			list, err := s.List.With(endpoints.Mon{ID: id, Addr: m.MapAddr, Place: m.Place})
 			if err != nil {
-				return await("MonStray", true, "mon %s is missing in %s and cannot be put back: %v", id, endpoints.ConfigMap, err), true
+				return await("MonNotInEndpoints", true, "mon %s is missing in %s and cannot be put back: %v", id, endpoints.ConfigMap, err), true
 			}
 			return Action{Kind: Record, IDs: []string{id}, List: &list}, true
 		}
@@ -670,7 +670,7 @@ func awaitFullQuorum(s State) (Action, bool) {
 	reason, msg := "MonOutOfQuorum", fmt.Sprintf("mon %s is not in quorum", id)
 	switch {
 	case m.StoreGone:
-		reason = ReasonStoreGone
+		reason = ReasonStoreMissing
 		if msg += ": " + s.lostStore(id); !s.List.HasJoined(id) {
 			msg += " and is being rebuilt from the quorum"
 		}

@@ -585,7 +585,7 @@ func TestLostEndpointsBlockBootstrap(t *testing.T) {
 		"the list is empty, and ids are used": func(_ *world, s *State) { s.Mons, s.List.MaxID = map[string]Mon{}, 4 },
 		"the status shows that Ceph has run":  func(_ *world, s *State) { s.Mons, s.Ran = map[string]Mon{}, "it has run" },
 	} {
-		if a := lost(change); a.Kind != Await || !a.Blocked || a.Reason != "MonListLost" {
+		if a := lost(change); a.Kind != Await || !a.Blocked || a.Reason != "MonEndpointsLost" {
 			t.Errorf("%s: %s", name, a)
 		}
 	}
@@ -615,7 +615,7 @@ func TestStaleEndpointsStartNoMons(t *testing.T) {
 		m.InMap, m.InQuorum = false, false
 		s.Mons[id] = m
 	}
-	if a := Next(s); a.Kind != Await || !a.Blocked || a.Reason != "MonListStale" {
+	if a := Next(s); a.Kind != Await || !a.Blocked || a.Reason != "MonEndpointsStale" {
 		t.Errorf("%s", a)
 	}
 }

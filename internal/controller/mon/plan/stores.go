@@ -9,8 +9,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
-// ReasonStoreGone is the wait reason for a mon that has lost its store.
-const ReasonStoreGone = "MonStoreGone"
+// ReasonStoreMissing is the wait reason for a mon that has lost its store.
+const ReasonStoreMissing = "MonStoreMissing"
 
 // ReasonStoreForeign is the wait reason for a new mon that found another cluster's store.
 const ReasonStoreForeign = "MonStoreForeign"
@@ -157,7 +157,7 @@ func (s State) newID() (id string, given bool) {
 func (s State) reserve(id string) Action {
 	list, err := s.List.Allocate(id)
 	if err != nil {
-		return await("MonIDsUsedUp", true, "%v", err)
+		return await("MonIDsExhausted", true, "%v", err)
 	}
 	return Action{Kind: Reserve, IDs: []string{id}, List: &list}
 }

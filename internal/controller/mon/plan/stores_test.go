@@ -94,7 +94,7 @@ func TestMostStoresAreLost(t *testing.T) {
 	if len(w.log) != steps {
 		t.Errorf("steps without a quorum: %v", w.log[steps:])
 	}
-	if a.Reason != ReasonStoreGone || !a.Blocked {
+	if a.Reason != ReasonStoreMissing || !a.Blocked {
 		t.Errorf("%+v", a)
 	}
 	for _, word := range []string{"store of mon b on node " + w.dep["b"].node, "store of mon c on node " + w.dep["c"].node, "dataDirHostPath", "from the OSDs"} {
@@ -114,7 +114,7 @@ func TestTheStoreOfTheOnlyMonIsLost(t *testing.T) {
 	w.wait(time.Minute)
 	steps := len(w.log)
 	w.lose("a")
-	if a := w.wait(3 * time.Hour); a.Reason != ReasonStoreGone || !a.Blocked || len(w.log) != steps {
+	if a := w.wait(3 * time.Hour); a.Reason != ReasonStoreMissing || !a.Blocked || len(w.log) != steps {
 		t.Errorf("%+v; %v", a, w.log[steps:])
 	}
 	w.wantJoined("a")

@@ -55,7 +55,7 @@ const (
 	ReasonZoneNotReady = "ZoneNotReady"
 	ReasonNoMaster     = "MasterZoneUnreachable"
 	ReasonStalePools   = "PoolsNotEmpty"
-	ReasonKept         = "KeptAsInCeph"
+	ReasonKept         = "SettingsNotApplied"
 	ReasonAwaitingSync = "AwaitingSync"
 )
 

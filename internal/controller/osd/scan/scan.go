@@ -212,7 +212,7 @@ func missing(named []string, slots []wire.Pending) []string {
 type outcome struct{ busy, broken, swaps, missingDevices, unavailable []string }
 
 // summarize sets the plan's wait from the state of all nodes. If only named devices or nodes are
-// missing, it uses spec.ReasonDeviceMissing or spec.ReasonNodeAway, which signal that everything
+// missing, it uses spec.ReasonDeviceMissing or spec.ReasonNodeUnavailable, which signal that everything
 // else has been provisioned.
 func summarize(observed Observed, o outcome, p *kit.Plan) {
 	hint := ""
@@ -231,7 +231,7 @@ func summarize(observed Observed, o outcome, p *kit.Plan) {
 	case len(o.missingDevices) > 0:
 		p.Await(&kit.Wait{Reason: spec.ReasonDeviceMissing, Message: kit.FewOf(missing, "; "), Blocked: true, For: time.Minute, Hint: hint})
 	case len(o.unavailable) > 0:
-		p.Await(&kit.Wait{Reason: spec.ReasonNodeAway, Message: kit.FewOf(missing, "; "), Blocked: true, For: time.Minute})
+		p.Await(&kit.Wait{Reason: spec.ReasonNodeUnavailable, Message: kit.FewOf(missing, "; "), Blocked: true, For: time.Minute})
 	case len(o.swaps) > 0:
 		slices.Sort(o.swaps)
 		p.Wait = &kit.Wait{Reason: "ReplacingDisks", Message: kit.FewOf(o.swaps, "; "), Blocked: blocked, For: time.Minute,

@@ -153,7 +153,7 @@ func TestDeviceMissingReason(t *testing.T) {
 		{"another node is busy", outcome{missingDevices: []string{"n1: no /dev/x"}, busy: []string{"n2: looking"}}, "StorageProblem", []string{"n1: no /dev/x", "n2: looking"}},
 		{"another node has failed", outcome{missingDevices: []string{"n1: no /dev/x"}, broken: []string{"n2: mkfs"}}, "StorageProblem", []string{"n1: no /dev/x", "n2: mkfs"}},
 		{"another node's disk is replaced", outcome{missingDevices: []string{"n1: no /dev/x"}, swaps: []string{"n2: osd.3"}}, "StorageProblem", []string{"n1: no /dev/x", "n2: osd.3"}},
-		{"a node is away", outcome{unavailable: []string{"n3: cordoned"}}, spec.ReasonNodeAway, []string{"n3: cordoned"}},
+		{"a node is away", outcome{unavailable: []string{"n3: cordoned"}}, spec.ReasonNodeUnavailable, []string{"n3: cordoned"}},
 		{"a node is away, and a device missing", outcome{unavailable: []string{"n3: cordoned"}, missingDevices: []string{"n1: no /dev/x"}}, spec.ReasonDeviceMissing, []string{"n1: no /dev/x", "n3: cordoned"}},
 		{"a node is away, and another busy", outcome{unavailable: []string{"n3: cordoned"}, busy: []string{"n2: looking"}}, "StorageProblem", []string{"n3: cordoned", "n2: looking"}},
 		{"busy alone", outcome{busy: []string{"n2: looking"}}, "PreparingDisks", []string{"n2"}},

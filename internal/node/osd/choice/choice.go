@@ -131,7 +131,7 @@ func resolve(devices []device.Device, sel Selection) (map[int]wire.Named, []Verd
 		}
 		if prev, taken := named[i]; taken {
 			missing = append(missing, Verdict{
-				Device: device.Device{Path: n.Ref}, Ref: n.Ref, Reason: wire.NamedTwice,
+				Device: device.Device{Path: n.Ref}, Ref: n.Ref, Reason: wire.DuplicateEntry,
 				Message: fmt.Sprintf("devices[%d] names %q, which is the same device as %q; the first entry counts", k, n.Ref, prev.Ref),
 			})
 			continue
@@ -160,7 +160,7 @@ func metadataDevices(devices []device.Device, sel Selection) map[int]bool {
 func unusable(d device.Device, all []device.Device, facts Facts) (explanation, bool) {
 	switch {
 	case device.NeverOpen(d.Name), d.Network:
-		return explanation{wire.NeverUsed, "network block devices, devices stacked on them and compressed memory are never used"}, true
+		return explanation{wire.UnsupportedDeviceType, "network block devices, devices stacked on them and compressed memory are never used"}, true
 	case !d.HasNode:
 		return explanation{wire.NoDeviceNode, "the kernel lists this device but the node has no device node for it"}, true
 	case d.Type == device.ROM:
@@ -242,16 +242,16 @@ func plain(t device.Type) bool {
 // selects reports whether the user's selection includes the device.
 func selects(d device.Device, ref string, sel Selection, facts Facts) (explanation, bool) {
 	if ref == "" && d.Type == device.LVM {
-		return explanation{wire.MustBeNamed, "logical volumes are used only when listed in devices"}, false
+		return explanation{wire.NotSelectedByName, "logical volumes are used only when listed in devices"}, false
 	}
 	if ref == "" && !plain(d.Type) {
-		return explanation{wire.MustBeNamed, fmt.Sprintf("devices of type %q are used only when listed in devices", d.Type)}, false
+		return explanation{wire.NotSelectedByName, fmt.Sprintf("devices of type %q are used only when listed in devices", d.Type)}, false
 	}
 	if pv := wire.VolumeOn(d, facts.Volumes); ref == "" && pv != "" {
-		return explanation{wire.MustBeNamed, "it belongs to the PersistentVolume " + pv}, false
+		return explanation{wire.NotSelectedByName, "it belongs to the PersistentVolume " + pv}, false
 	}
 	if d.Type == device.Loop && !facts.AllowLoop {
-		return explanation{wire.MustBeNamed, "loop devices are used only with ROOK_CEPH_ALLOW_LOOP_DEVICES"}, false
+		return explanation{wire.NotSelectedByName, "loop devices are used only with ROOK_CEPH_ALLOW_LOOP_DEVICES"}, false
 	}
 	switch {
 	case len(sel.Named) > 0:

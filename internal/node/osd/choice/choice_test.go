@@ -38,15 +38,15 @@ func TestNothingButABlankDeviceIsUsed(t *testing.T) {
 		wantText string
 	}{
 		{"blank", blank("sdb"), wire.Selected, "useAllDevices"},
-		{"rbd", blank("rbd0"), wire.NeverUsed, "network"},
-		{"nbd", blank("nbd12"), wire.NeverUsed, "network"},
-		{"drbd", blank("drbd1000"), wire.NeverUsed, "network"},
-		{"zram", blank("zram0"), wire.NeverUsed, "memory"},
-		{"on a network device", with("dm-0", func(d *device.Device) { d.Network = true }), wire.NeverUsed, "stacked"},
+		{"rbd", blank("rbd0"), wire.UnsupportedDeviceType, "network"},
+		{"nbd", blank("nbd12"), wire.UnsupportedDeviceType, "network"},
+		{"drbd", blank("drbd1000"), wire.UnsupportedDeviceType, "network"},
+		{"zram", blank("zram0"), wire.UnsupportedDeviceType, "memory"},
+		{"on a network device", with("dm-0", func(d *device.Device) { d.Network = true }), wire.UnsupportedDeviceType, "stacked"},
 		{"multipath", with("dm-0", func(d *device.Device) { d.Type = device.Multipath }), wire.Selected, ""},
 		{"partition", with("sdb1", func(d *device.Device) { d.Type, d.PartTable = device.Partition, "gpt" }), wire.Selected, ""},
 		{"its own child", with("sdb", func(d *device.Device) { d.Children = []string{"sdb"} }), wire.HasHolders, "sdb"},
-		{"local volume", blank("sdv"), wire.MustBeNamed, "PersistentVolume local"},
+		{"local volume", blank("sdv"), wire.NotSelectedByName, "PersistentVolume local"},
 		{"volume of a pod", with("sdb", func(d *device.Device) { d.Inventory.Rejected = []string{device.PodVolume} }), wire.Unavailable, "block volume of a PVC"},
 		{"rejected without a reason", with("sdb", func(d *device.Device) { d.Inventory.Available = false }), wire.Unavailable, "without a reason"},
 		{"database of an unknown OSD", with("sdb", func(d *device.Device) {
@@ -68,10 +68,10 @@ func TestNothingButABlankDeviceIsUsed(t *testing.T) {
 		}), wire.Unavailable, "Has GPT headers; locked"},
 		{"not inspected", with("sdb", func(d *device.Device) { d.Inventory = nil }), wire.NotInspected, "not inspected"},
 		{"being replaced", with("sdb", func(d *device.Device) { d.Inventory.BeingReplaced = true }), wire.BeingReplaced, "mark"},
-		{"lv", with("dm-0", func(d *device.Device) { d.Type = device.LVM }), wire.MustBeNamed, "logical"},
-		{"loop", with("loop0", func(d *device.Device) { d.Type = device.Loop }), wire.MustBeNamed, "ROOK_CEPH_ALLOW_LOOP_DEVICES"},
-		{"dm-crypt", with("dm-1", func(d *device.Device) { d.Type = device.Crypt }), wire.MustBeNamed, "\"crypt\""},
-		{"raid set", with("md0", func(d *device.Device) { d.Type = "raid1" }), wire.MustBeNamed, "\"raid1\""},
+		{"lv", with("dm-0", func(d *device.Device) { d.Type = device.LVM }), wire.NotSelectedByName, "logical"},
+		{"loop", with("loop0", func(d *device.Device) { d.Type = device.Loop }), wire.NotSelectedByName, "ROOK_CEPH_ALLOW_LOOP_DEVICES"},
+		{"dm-crypt", with("dm-1", func(d *device.Device) { d.Type = device.Crypt }), wire.NotSelectedByName, "\"crypt\""},
+		{"raid set", with("md0", func(d *device.Device) { d.Type = "raid1" }), wire.NotSelectedByName, "\"raid1\""},
 		{"held", blank("sdz"), wire.Held, "osd.5"},
 	}
 	facts := Facts{FSID: ours, Reserved: map[string]string{"/dev/sdz": "osd.5"}, Volumes: []wire.PersistentVolume{{Name: "local", Path: "/dev/sdv"}}}
@@ -86,7 +86,7 @@ func TestNothingButABlankDeviceIsUsed(t *testing.T) {
 			{"path filter", Selection{PathFilter: regexp.MustCompile(".")}},
 		} {
 			want := c.want
-			if how.name == "named" && want == wire.MustBeNamed && c.dev.Type != device.Loop {
+			if how.name == "named" && want == wire.NotSelectedByName && c.dev.Type != device.Loop {
 				want = wire.Selected
 			}
 			got := Choose([]device.Device{c.dev}, how.sel, facts)
@@ -166,7 +166,7 @@ func TestUnmatchedNamesAreReported(t *testing.T) {
 	if got[1].Reason != wire.NoSuchDevice || !strings.Contains(got[1].Message, "devices[1]") {
 		t.Errorf("missing device: %+v", got[1])
 	}
-	if got[2].Reason != wire.NamedTwice || !strings.Contains(got[2].Message, "devices[2]") {
+	if got[2].Reason != wire.DuplicateEntry || !strings.Contains(got[2].Message, "devices[2]") {
 		t.Errorf("double name: %+v", got[2])
 	}
 }

@@ -279,7 +279,7 @@ func (j *job) preflight(ctx context.Context, p *plan, f facts) error {
 	}
 	if p.staleRaw {
 		if err := j.node.Erase(ctx, p.disk.Path, func(uuid string) bool { return erasable(j.req, uuid) }); err != nil {
-			return refuse(wire.DiskBroken, "clearing an earlier OSD from %s: %w", j.req.Device, err)
+			return refuse(wire.DiskIOError, "clearing an earlier OSD from %s: %w", j.req.Device, err)
 		}
 		if err := j.node.AwaitErased(ctx, p.disk); err != nil {
 			return err
@@ -324,7 +324,7 @@ func (j *job) testDisk(ctx context.Context, d device.Device) error {
 		return refuse(wire.DiskInUse, "%s is not blank: %s", d.Path, strings.Join(inv.Rejected, "; "))
 	}
 	if err := j.node.Probe(ctx, d.Path); err != nil {
-		return refuse(wire.DiskBroken, "trying %s: %w", d.Path, err)
+		return refuse(wire.DiskIOError, "trying %s: %w", d.Path, err)
 	}
 	return nil
 }
@@ -673,7 +673,7 @@ func (j *job) verifyMetadata(ctx context.Context, p plan, before heads, f facts,
 		full := want.VG + "/" + want.Name
 		lv := volume.FindLV(f.lvs, want.VG, want.Name)
 		if lv == nil || lv.OSDUUID() != made.UUID {
-			return refuse(wire.NotProven, "%s is not tagged for the new osd.%d", full, j.req.OSD)
+			return refuse(wire.NotVerified, "%s is not tagged for the new osd.%d", full, j.req.OSD)
 		}
 		head, err := j.node.Head(ctx, lv.Path)
 		if err != nil {
@@ -681,16 +681,16 @@ func (j *job) verifyMetadata(ctx context.Context, p plan, before heads, f facts,
 		}
 		if j.req.Encrypted {
 			if !bytes.HasPrefix(head, []byte(luks)) || bytes.Equal(head, before.own[full]) {
-				return refuse(wire.NotProven, "%s was not re-encrypted: the next restart would lose osd.%d, destroy it again", full, j.req.OSD)
+				return refuse(wire.NotVerified, "%s was not re-encrypted: the next restart would lose osd.%d, destroy it again", full, j.req.OSD)
 			}
 			continue
 		}
 		if l, err := label.Parse(head); err != nil || l.UUID != made.UUID {
-			return refuse(wire.NotProven, "%s does not carry the label of the new osd.%d", full, j.req.OSD)
+			return refuse(wire.NotVerified, "%s does not carry the label of the new osd.%d", full, j.req.OSD)
 		}
 	}
 	if j.req.Encrypted != made.Encrypted {
-		return refuse(wire.NotProven, "osd.%d was to be encrypted: %v, and is: %v", j.req.OSD, j.req.Encrypted, made.Encrypted)
+		return refuse(wire.NotVerified, "osd.%d was to be encrypted: %v, and is: %v", j.req.OSD, j.req.Encrypted, made.Encrypted)
 	}
 	return nil
 }

@@ -70,9 +70,9 @@ func decide(req wire.Replace, f facts) (plan, error) {
 	switch f.slot {
 	case wire.SlotDestroyed, wire.SlotGone:
 	case wire.SlotNew:
-		return plan{}, refuse(wire.SlotClaimed, "osd.%d is claimed by uuid %s, an incomplete attempt: it has to be destroyed again", req.OSD, f.slotUUID)
+		return plan{}, refuse(wire.OSDIDClaimed, "osd.%d is claimed by uuid %s, an incomplete attempt: it has to be destroyed again", req.OSD, f.slotUUID)
 	case wire.SlotUsed:
-		return plan{}, refuse(wire.SlotLive, "osd.%d is a live OSD with uuid %s", req.OSD, f.slotUUID)
+		return plan{}, refuse(wire.OSDIDInUse, "osd.%d is a live OSD with uuid %s", req.OSD, f.slotUUID)
 	default:
 		return plan{}, refuse(wire.NodeUnreadable, "the state of osd.%d in the OSD map is not known", req.OSD)
 	}
@@ -150,7 +150,7 @@ func onDisk(req wire.Replace, f facts) (plan, error) {
 	case len(d.Mounts) > 0:
 		return plan{}, refuse(wire.DiskInUse, "%s is mounted at %s", req.Device, strings.Join(d.Mounts, ", "))
 	case f.observed.Unreadable[d.Name] != nil:
-		return plan{}, refuse(wire.DiskBroken, "%s: %w", req.Device, f.observed.Unreadable[d.Name])
+		return plan{}, refuse(wire.DiskIOError, "%s: %w", req.Device, f.observed.Unreadable[d.Name])
 	}
 	p := plan{disk: d, slots: max(len(req.Set), 1), below: map[string][]device.Device{}}
 	if req.Mode == "lvm" {

@@ -71,12 +71,12 @@ func TestMetadataRefusals(t *testing.T) {
 		"the data disk":          {func(_ *world, r *wire.Replace) { r.DBDevice, r.DBSerial = newDev, "NEW" }, wire.WrongDisk},
 		"not blank":              {func(w *world, _ *wire.Replace) { w.disks["/dev/new"].FSType = "xfs" }, wire.DiskInUse},
 		"too small":              {func(w *world, _ *wire.Replace) { w.disks["/dev/new"].Size = 20 * gib }, wire.DiskTooSmall},
-		"broken":                 {func(w *world, _ *wire.Replace) { w.broken["/dev/new"] = true }, wire.DiskBroken},
+		"broken":                 {func(w *world, _ *wire.Replace) { w.broken["/dev/new"] = true }, wire.DiskIOError},
 		"the data volume's uuid": {func(w *world, _ *wire.Replace) { w.lvs["hdd/block5"].uuid = "X" }, wire.DiskInUse},
 		"the data volume's OSD":  {func(w *world, _ *wire.Replace) { w.lvs["hdd/block5"].tags = tagsOf(6, sibID, "block", false) }, wire.DiskInUse},
 		"the data volume given by hand to a living OSD": {func(w *world, _ *wire.Replace) { w.lvs["hdd/block5"].head = labelOf(sibID, 6, true) }, wire.DiskInUse},
 		"the data volume untagged":                      {func(w *world, _ *wire.Replace) { w.lvs["hdd/block5"].tags = map[string]string{} }, wire.DiskInUse},
-		"not destroyed":                                 {func(w *world, _ *wire.Replace) { w.slot, w.uuid = "used", oldID }, wire.SlotLive},
+		"not destroyed":                                 {func(w *world, _ *wire.Replace) { w.slot, w.uuid = "used", oldID }, wire.OSDIDInUse},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, r := lost(false)

@@ -189,7 +189,7 @@ func (j *job) verify(ctx context.Context, p plan, before heads) error {
 	j.out.Siblings = j.compare(ctx, p, before, f.lvs)
 	made, err := j.findCreated(ctx, f)
 	if err == nil && made == nil {
-		err = refuse(wire.NotProven, "preparing succeeded, and no disk carries a new osd.%d", j.req.OSD)
+		err = refuse(wire.NotVerified, "preparing succeeded, and no disk carries a new osd.%d", j.req.OSD)
 	}
 	if err == nil {
 		err = j.verifyMetadata(ctx, p, before, f, *made)

@@ -103,7 +103,7 @@ func TestRefusals(t *testing.T) {
 		"another OSD":              {func(w *world) { w.raw[newDev] = labelOf(sibID, 6, true) }, nil, wire.DiskInUse},
 		"the old OSD":              {func(w *world) { w.raw[newDev] = labelOf(oldID, 5, true) }, nil, wire.DiskInUse},
 		"rejected by ceph-volume":  {func(w *world) { w.rejects[newDev] = "locked" }, nil, wire.DiskInUse},
-		"cannot be read":           {func(w *world) { w.broken[newDev] = true }, nil, wire.DiskBroken},
+		"cannot be read":           {func(w *world) { w.broken[newDev] = true }, nil, wire.DiskIOError},
 		"mapping in use":           {func(w *world) { w.open["m"] = "fast/db5"; w.held["m"] = true }, nil, wire.MappingOpen},
 		"the metadata device gone": {func(w *world) { clear(w.vgs); clear(w.lvs) }, nil, wire.DBMissing},
 		"a disk is stalled": {func(w *world) {
@@ -116,8 +116,8 @@ func TestRefusals(t *testing.T) {
 		"a database of another":                          {func(w *world) { w.lvs["fast/db5"].tags = tagsOf(6, sibID, "db", false) }, nil, wire.DBForeign},
 		"a database that a living OSD was given by hand": {func(w *world) { w.lvs["fast/db5"].head = labelOf(sibID, -1, true) }, nil, wire.DBForeign},
 		"a database of another size":                     {func(w *world) { w.lvs["fast/db5"].size++ }, nil, wire.DBForeign},
-		"alive":                                          {func(w *world) { w.slot, w.uuid = "used", oldID }, nil, wire.SlotLive},
-		"claimed and nothing made":                       {func(w *world) { w.slot, w.uuid = "new", "u" }, nil, wire.SlotClaimed},
+		"alive":                                          {func(w *world) { w.slot, w.uuid = "used", oldID }, nil, wire.OSDIDInUse},
+		"claimed and nothing made":                       {func(w *world) { w.slot, w.uuid = "new", "u" }, nil, wire.OSDIDClaimed},
 		"half a request":                                 {nil, func(r *wire.Replace) { r.OldUUID = "" }, wire.NodeUnreadable},
 		"ceph-volume refuses":                            {func(w *world) { w.failAt = "before" }, nil, wire.PrepareFailed},
 	} {
@@ -229,11 +229,11 @@ func TestFalseSuccessIsDetected(t *testing.T) {
 	w := newWorld("lvm", true, true)
 	w.falseSuccess = true
 	out, err := Run(t.Context(), w, w, ask("lvm", true, true), now)
-	if err == nil || out.Result != wire.Failed || out.Reason != wire.NotProven || !strings.Contains(out.Message, "re-encrypted") {
+	if err == nil || out.Result != wire.Failed || out.Reason != wire.NotVerified || !strings.Contains(out.Message, "re-encrypted") {
 		t.Errorf("%+v, %v", out.Replaced, err)
 	}
 	// A rerun, as after a crash before verification, does not report Done either.
-	if out, err = Run(t.Context(), w, w, ask("lvm", true, true), now); err == nil || out.Result != wire.Refused || out.Reason != wire.SlotClaimed {
+	if out, err = Run(t.Context(), w, w, ask("lvm", true, true), now); err == nil || out.Result != wire.Refused || out.Reason != wire.OSDIDClaimed {
 		t.Errorf("again: %+v, %v", out.Replaced, err)
 	}
 	w.falseSuccess = false
@@ -251,12 +251,12 @@ func TestRerunVerifiesDatabase(t *testing.T) {
 	}{
 		"whole":                           {false, func(*world, *lv) {}, ""},
 		"whole, encrypted":                {true, func(*world, *lv) {}, ""},
-		"the label of another":            {false, func(_ *world, l *lv) { l.head = labelOf(oldID, 5, true) }, wire.SlotClaimed},
-		"no label":                        {false, func(_ *world, l *lv) { l.head = make([]byte, HeadSize) }, wire.SlotClaimed},
-		"tagged for the old one":          {false, func(_ *world, l *lv) { l.tags = tagsOf(5, oldID, "db", false) }, wire.SlotClaimed},
-		"gone":                            {false, func(w *world, _ *lv) { delete(w.lvs, "fast/db5") }, wire.SlotClaimed},
-		"encrypted with the old key":      {true, func(_ *world, l *lv) { l.head = []byte(luks + "old") }, wire.SlotClaimed},
-		"not encrypted":                   {true, func(w *world, l *lv) { l.head = labelOf(w.uuid, 5, true) }, wire.SlotClaimed},
+		"the label of another":            {false, func(_ *world, l *lv) { l.head = labelOf(oldID, 5, true) }, wire.OSDIDClaimed},
+		"no label":                        {false, func(_ *world, l *lv) { l.head = make([]byte, HeadSize) }, wire.OSDIDClaimed},
+		"tagged for the old one":          {false, func(_ *world, l *lv) { l.tags = tagsOf(5, oldID, "db", false) }, wire.OSDIDClaimed},
+		"gone":                            {false, func(w *world, _ *lv) { delete(w.lvs, "fast/db5") }, wire.OSDIDClaimed},
+		"encrypted with the old key":      {true, func(_ *world, l *lv) { l.head = []byte(luks + "old") }, wire.OSDIDClaimed},
+		"not encrypted":                   {true, func(w *world, l *lv) { l.head = labelOf(w.uuid, 5, true) }, wire.OSDIDClaimed},
 		"encrypted, and cannot be read":   {true, func(w *world, _ *lv) { w.fail = "head /dev/fast/db5" }, wire.NodeUnreadable},
 		"cannot be read":                  {false, func(w *world, _ *lv) { w.fail = "head /dev/fast/db5" }, wire.NodeUnreadable},
 		"cannot be activated":             {false, func(w *world, _ *lv) { w.fail = "vgchange --activate y fast" }, wire.NodeUnreadable},
@@ -381,7 +381,7 @@ func settle(t *testing.T, w *world, r wire.Replace, err error) (Outcome, error) 
 		if out, err = Run(context.Background(), w, w, r, now); err == nil {
 			return out, nil
 		}
-		if out.Reason == wire.SlotClaimed {
+		if out.Reason == wire.OSDIDClaimed {
 			w.slot, w.uuid, w.made = "destroyed", "", 0
 		}
 	}
@@ -415,7 +415,7 @@ func TestCephVolumeIsKilled(t *testing.T) {
 				w.lvs["fast/db5"].tags = tagsOf(5, w.uuid, "db", l[2])
 			}
 			out, err := Run(t.Context(), w, w, r, now)
-			if err == nil || out.Reason != wire.SlotClaimed {
+			if err == nil || out.Reason != wire.OSDIDClaimed {
 				t.Fatalf("%+v, %v", out.Replaced, err)
 			}
 			out, err = settle(t, w, r, err)
@@ -485,7 +485,7 @@ func TestClosedMapping(t *testing.T) {
 			clear(w.open)
 			c.change(w.lvs[vg+"/"+lvName])
 			out, err := Run(t.Context(), w, w, r, now)
-			if c.whole && (err != nil || out.UUID != first.UUID || w.made != 1) || !c.whole && (err == nil || out.Reason != wire.SlotClaimed) {
+			if c.whole && (err != nil || out.UUID != first.UUID || w.made != 1) || !c.whole && (err == nil || out.Reason != wire.OSDIDClaimed) {
 				t.Errorf("%+v, %v", out.Replaced, err)
 			}
 		})

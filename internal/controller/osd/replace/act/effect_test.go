@@ -71,7 +71,7 @@ func TestEventsAreOnBothObjects(t *testing.T) {
 // The time of the first refusal is recorded and not updated.
 func TestRefusalTimestamp(t *testing.T) {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
-	for before, noted := range map[string]bool{"": true, "NoRoom: another": false} {
+	for before, noted := range map[string]bool{"": true, "InsufficientCapacity: another": false} {
 		p := Effect(&cephv1.CephCluster{}, observe.Observed{Deployment: d, State: plan.State{ID: 5, RefusedText: before, Refusal: &plan.Refusal{Reason: "R"}}}, plan.Action{Kind: plan.Refuse})
 		if _, got := p.Do[0].(kit.Patch).To.GetAnnotations()[names.ReplaceRefusedSinceAnnotation]; got != noted {
 			t.Errorf("refused before by %q: %v", before, got)
@@ -146,9 +146,9 @@ func TestFailureIsSaved(t *testing.T) {
 		unproven string
 	}{
 		{"no report", nil, ""},
-		{"the OSD is incomplete", &wire.Replaced{Result: wire.Failed, Reason: wire.NotProven, Slot: wire.SlotNew, SlotUUID: "v5"}, "v5"},
-		{"claimed, and incomplete", &wire.Replaced{Result: wire.Refused, Reason: wire.SlotClaimed, Slot: wire.SlotNew, SlotUUID: "v5"}, "v5"},
-		{"another OSD is incomplete", &wire.Replaced{Result: wire.Failed, Reason: wire.NotProven, Slot: wire.SlotNew, SlotUUID: "w5"}, ""},
+		{"the OSD is incomplete", &wire.Replaced{Result: wire.Failed, Reason: wire.NotVerified, Slot: wire.SlotNew, SlotUUID: "v5"}, "v5"},
+		{"claimed, and incomplete", &wire.Replaced{Result: wire.Refused, Reason: wire.OSDIDClaimed, Slot: wire.SlotNew, SlotUUID: "v5"}, "v5"},
+		{"another OSD is incomplete", &wire.Replaced{Result: wire.Failed, Reason: wire.NotVerified, Slot: wire.SlotNew, SlotUUID: "w5"}, ""},
 		{"only a sibling has changed", &wire.Replaced{Result: wire.Failed, Reason: wire.SiblingChanged, Slot: wire.SlotNew, SlotUUID: "v5"}, ""},
 	} {
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx"}}

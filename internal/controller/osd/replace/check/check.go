@@ -88,9 +88,9 @@ func confirmation(r Request) *plan.Refusal {
 	want := r.Operation.Confirmation(r.ID)
 	switch {
 	case len(r.Also) > 0:
-		return refuse("TwoRequests", "both a %s and a %s are requested for osd.%d; remove one of the annotations", r.Operation.Noun(), r.Also[0].Noun(), r.ID)
+		return refuse("ConflictingRequests", "both a %s and a %s are requested for osd.%d; remove one of the annotations", r.Operation.Noun(), r.Also[0].Noun(), r.ID)
 	case r.Both:
-		return refuse("TwoRequests", "both %s and %s are set on osd.%d; replace one after the other", names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, r.ID)
+		return refuse("ConflictingRequests", "both %s and %s are set on osd.%d; replace one after the other", names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, r.ID)
 	case r.Metadata && r.Value != spec.MetadataConfirmation(r.ID) && r.Value != spec.LossConfirmation(r.ID):
 		return refuse("WrongConfirmation", "the annotation %s of osd.%d is %q; it is confirmed by %s, or by %s if its device is dead and data stored only on it may be lost",
 			names.ReplaceMetadataDeviceAnnotation, r.ID, short(r.Value), spec.MetadataConfirmation(r.ID), spec.LossConfirmation(r.ID))
@@ -164,7 +164,7 @@ func recorded(r Request) *plan.Refusal {
 func recreatable(r Request) *plan.Refusal {
 	for _, p := range []*wire.Part{r.Record.DB, r.Record.WAL} {
 		if p != nil && p.LV == "" {
-			return refuse("NotOnVolumes", "osd.%d has its database or WAL on %s, which is not an LVM volume, so the new OSD could not reuse it: move it to a volume first (ceph-volume lvm migrate), or purge the OSD and let the new disk become another one", r.ID, p.Path)
+			return refuse("NotOnLVM", "osd.%d has its database or WAL on %s, which is not an LVM volume, so the new OSD could not reuse it: move it to a volume first (ceph-volume lvm migrate), or purge the OSD and let the new disk become another one", r.ID, p.Path)
 		}
 	}
 	if r.DedicatedDB && r.Record.DB == nil {
@@ -206,13 +206,13 @@ func room(r Request) *plan.Refusal {
 	case r.Room == "" || r.lossAllowed():
 		return nil
 	case r.Operation == spec.Remove:
-		return refuse("NoRoom", "the cluster cannot lose %s: %s; %s", osdNames(r.Leaving), r.Room, r.Hint)
+		return refuse("InsufficientCapacity", "the cluster cannot lose %s: %s; %s", osdNames(r.Leaving), r.Room, r.Hint)
 	case r.Metadata && r.Dead:
-		return refuse("NoRoom", "%s can never become safe to destroy: %s; %s; or, since the device seems dead, confirm that data stored only on it may be lost: "+
+		return refuse("InsufficientCapacity", "%s can never become safe to destroy: %s; %s; or, since the device seems dead, confirm that data stored only on it may be lost: "+
 			"run kubectl castellan osd replace %d --metadata --accept-loss, or annotate each OSD on it like this one: %s=%s",
 			r.all(), r.Room, r.Hint, r.ID, names.ReplaceMetadataDeviceAnnotation, spec.LossConfirmation(r.ID))
 	}
-	return refuse("NoRoom", "%s can never become safe to destroy: %s; %s", r.all(), r.Room, r.Hint)
+	return refuse("InsufficientCapacity", "%s can never become safe to destroy: %s; %s", r.all(), r.Room, r.Hint)
 }
 
 // lossAllowed reports whether data loss is accepted and the device is dead.

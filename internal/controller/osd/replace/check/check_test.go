@@ -46,7 +46,7 @@ func TestOrder(t *testing.T) {
 		got = append(got, refusal.Reason)
 		fix()
 	}
-	want := []string{"WrongConfirmation", "AlreadyDestroyed", "OnPVC", "ConflictingSetting", "ConflictingSetting", "UnderMaintenance", "DiskUnknown", "NoRoom"}
+	want := []string{"WrongConfirmation", "AlreadyDestroyed", "OnPVC", "ConflictingSetting", "ConflictingSetting", "UnderMaintenance", "DiskUnknown", "InsufficientCapacity"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("order (-want +got):\n%s", diff)
 	}
@@ -89,8 +89,8 @@ func TestForeignDataAndLayoutRefusals(t *testing.T) {
 		{"the database is on a volume, beside something", func(r *check.Request) {
 			r.Record.DB = part(wire.Part{Path: "/dev/fast/db", VG: "fast", LV: "db", Serial: "NVME", Beside: []string{"/dev/nvme0n1p1"}})
 		}, ""},
-		{"the database is on a partition", func(r *check.Request) { r.Record.DB = part(wire.Part{Path: "/dev/nvme0n1p3"}) }, "NotOnVolumes"},
-		{"the WAL is on a partition", func(r *check.Request) { r.Record.WAL = part(wire.Part{Path: "/dev/nvme0n1p3"}) }, "NotOnVolumes"},
+		{"the database is on a partition", func(r *check.Request) { r.Record.DB = part(wire.Part{Path: "/dev/nvme0n1p3"}) }, "NotOnLVM"},
+		{"the WAL is on a partition", func(r *check.Request) { r.Record.WAL = part(wire.Part{Path: "/dev/nvme0n1p3"}) }, "NotOnLVM"},
 		{"an unreported database", func(r *check.Request) { r.DedicatedDB = true }, "DiskUnknown"},
 	} {
 		refusal := check.Check(request(c.change))

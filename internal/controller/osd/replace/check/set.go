@@ -94,7 +94,7 @@ func sharedMetadataDevice(r Request) *plan.Refusal {
 			return p != nil && p.VG != "" && p.VG == device.VG && !wire.SameDevice(*p, *device)
 		})
 	}); len(far) > 0 {
-		return refuse("ManyDevices", "the volume group %s spans several devices: the device of %s differs from that of osd.%d", device.VG, osdNames(ids(far)), r.ID)
+		return refuse("MultipleDevices", "the volume group %s spans several devices: the device of %s differs from that of osd.%d", device.VG, osdNames(ids(far)), r.ID)
 	}
 	siblings := onMetadata(r.ID, *device, r.Others)
 	return cmp.Or(onVolumes(append(slices.Clone(siblings), *r.Record), true), allRequested(r, plan.OnMetadata, *device, siblings))
@@ -131,14 +131,14 @@ func onVolumes(all []wire.OSD, metadata bool) *plan.Refusal {
 	for _, o := range all {
 		switch {
 		case o.Mode != "lvm" || o.Data.LV == "" || o.Data.LVUUID == "" || o.Data.Size == 0:
-			return refuse("NotOnVolumes", "osd.%d is not on an LVM volume, or the volume is not recorded, so it cannot be rebuilt together with others", o.ID)
+			return refuse("NotOnLVM", "osd.%d is not on an LVM volume, or the volume is not recorded, so it cannot be rebuilt together with others", o.ID)
 		case !metadata:
 		case o.DB == nil:
 			return refuse("NoDatabase", "osd.%d has only its WAL on the metadata device: remove that first (ceph-volume lvm migrate), or replace the OSD on its own", o.ID)
 		case o.WAL != nil && !wire.SameDevice(*o.WAL, *o.DB):
-			return refuse("ManyDevices", "osd.%d has its database and its WAL on different devices, of which only one could be replaced", o.ID)
+			return refuse("MultipleDevices", "osd.%d has its database and its WAL on different devices, of which only one could be replaced", o.ID)
 		case o.DB.LV == "" || o.DB.VG == "" || o.DB.Size == 0 || o.WAL != nil && (o.WAL.LV == "" || o.WAL.Size == 0):
-			return refuse("NotOnVolumes", "the database of osd.%d is not on an LVM volume, or its size was not recorded, so it cannot be recreated", o.ID)
+			return refuse("NotOnLVM", "the database of osd.%d is not on an LVM volume, or its size was not recorded, so it cannot be recreated", o.ID)
 		}
 	}
 	return nil

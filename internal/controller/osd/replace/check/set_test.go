@@ -45,7 +45,7 @@ func TestMetadataSet(t *testing.T) {
 		{"holds", func(*check.Request) {}, ""},
 		{"another value", func(r *check.Request) { r.Value = spec.Confirmation(5) }, "WrongConfirmation"},
 		{"of another OSD", func(r *check.Request) { r.Value = spec.MetadataConfirmation(6) }, "WrongConfirmation"},
-		{"both annotations", func(r *check.Request) { r.Both = true }, "TwoRequests"},
+		{"both annotations", func(r *check.Request) { r.Both = true }, "ConflictingRequests"},
 		{"no database", func(r *check.Request) { r.Record.DB = nil }, "NoMetadataDevice"},
 		{"its database on its own disk", func(r *check.Request) { r.Record.DB.Serial = "HDD5" }, "NoMetadataDevice"},
 		{"an OSD of which nothing is known", func(r *check.Request) { r.Unrecorded = []int{9} }, "DiskUnknown"},
@@ -53,16 +53,16 @@ func TestMetadataSet(t *testing.T) {
 		{"one of it is busy", func(r *check.Request) { r.Busy[6] = "fenced" }, "SharedDisk"},
 		{"one of it has no request", func(r *check.Request) { r.Requested = nil }, "SharedDisk"},
 		{"another is busy", func(r *check.Request) { r.Busy[7] = "fenced" }, ""},
-		{"a group on two devices", func(r *check.Request) { r.Others[2].DB.VG = "vg-FAST" }, "ManyDevices"},
-		{"a raw OSD", func(r *check.Request) { r.Others[1].Mode = "raw" }, "NotOnVolumes"},
-		{"a size that is not recorded", func(r *check.Request) { r.Others[1].DB.Size = 0 }, "NotOnVolumes"},
+		{"a group on two devices", func(r *check.Request) { r.Others[2].DB.VG = "vg-FAST" }, "MultipleDevices"},
+		{"a raw OSD", func(r *check.Request) { r.Others[1].Mode = "raw" }, "NotOnLVM"},
+		{"a size that is not recorded", func(r *check.Request) { r.Others[1].DB.Size = 0 }, "NotOnLVM"},
 		{"only a WAL", func(r *check.Request) { r.Others[1].WAL, r.Others[1].DB = r.Others[1].DB, nil }, "NoDatabase"},
 		{"a WAL elsewhere", func(r *check.Request) {
 			r.Others[1].WAL = &wire.Part{Serial: "FAST2", VG: "vg-FAST2", LV: "wal", Size: 1}
-		}, "ManyDevices"},
-		{"no room", func(r *check.Request) { r.Room = "only 2 are left" }, "NoRoom"},
-		{"no room, and a loss accepted of a living device", func(r *check.Request) { r.Room, r.Value = "only 2 are left", spec.LossConfirmation(5) }, "NoRoom"},
-		{"no room, and a dead device", func(r *check.Request) { r.Room, r.Dead = "only 2 are left", true }, "NoRoom"},
+		}, "MultipleDevices"},
+		{"no room", func(r *check.Request) { r.Room = "only 2 are left" }, "InsufficientCapacity"},
+		{"no room, and a loss accepted of a living device", func(r *check.Request) { r.Room, r.Value = "only 2 are left", spec.LossConfirmation(5) }, "InsufficientCapacity"},
+		{"no room, and a dead device", func(r *check.Request) { r.Room, r.Dead = "only 2 are left", true }, "InsufficientCapacity"},
 		{"no room, a dead device, and a loss accepted", func(r *check.Request) { r.Room, r.Dead, r.Value = "only 2 are left", true, spec.LossConfirmation(5) }, ""},
 	} {
 		refusal := check.Check(metadata(spec.MetadataConfirmation(5), c.change))

@@ -40,7 +40,7 @@ func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed)
 	saved := s.Saved
 	report, reportProblem := reportOf(v, s.ID, *saved)
 	// These come from a run that was interrupted, such as by a reboot, or that could not reach Ceph.
-	transient := report != nil && (report.Reason == wire.SlotClaimed || report.Reason == wire.NodeUnreadable)
+	transient := report != nil && (report.Reason == wire.OSDIDClaimed || report.Reason == wire.NodeUnreadable)
 	s.Final = report != nil && report.Result != wire.Done && !transient
 	final := s.Final || saved.Attempt != nil && saved.Attempt.Final
 

@@ -34,11 +34,11 @@ func TestReportInterpretation(t *testing.T) {
 		{"only a sibling has changed", wire.Replaced{Result: wire.Failed, Reason: wire.SiblingChanged, Slot: wire.SlotNew, SlotUUID: "v5"}, "", true, true},
 		{"mkfs, the id is claimed", wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, true},
 		{"mkfs, the id is gone", wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotGone}, "", false, true},
-		{"not proven", wire.Replaced{Result: wire.Failed, Reason: wire.NotProven, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, true},
+		{"not proven", wire.Replaced{Result: wire.Failed, Reason: wire.NotVerified, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, true},
 		{"Ceph does not answer any more", wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotUnknown}, "", false, true},
 		{"the node cannot be looked at again", wire.Replaced{Result: wire.Failed, Reason: wire.NodeUnreadable, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, false},
-		{"nothing was changed", wire.Replaced{Result: wire.Refused, Reason: wire.DiskBroken, Slot: wire.SlotDestroyed}, "", false, true},
-		{"claimed by an attempt without a report", wire.Replaced{Result: wire.Refused, Reason: wire.SlotClaimed, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, false},
+		{"nothing was changed", wire.Replaced{Result: wire.Refused, Reason: wire.DiskIOError, Slot: wire.SlotDestroyed}, "", false, true},
+		{"claimed by an attempt without a report", wire.Replaced{Result: wire.Refused, Reason: wire.OSDIDClaimed, Slot: wire.SlotNew, SlotUUID: "v5"}, "", false, false},
 	} {
 		if c.report.OSD == 0 && c.report.Result != "" {
 			c.report.OSD, c.report.OldUUID = 5, "u5"
@@ -93,9 +93,9 @@ func TestReportsOfOtherRuns(t *testing.T) {
 		name, report, wantText string
 		retry                  time.Duration
 	}{
-		{"its own", `{"osd":5,"oldUUID":"u5","attempt":4,"device":"/dev/sdx","result":"refused","reason":"DiskBroken","message":"it cannot be read"}`, "DiskBroken: it cannot be read", 0},
-		{"of a node that does not number them", `{"osd":5,"oldUUID":"u5","device":"/dev/sdx","result":"refused","reason":"DiskBroken","message":"it cannot be read"}`, "DiskBroken: it cannot be read", 0},
-		{"of an earlier attempt", `{"osd":5,"oldUUID":"u5","attempt":3,"device":"/dev/sdx","result":"refused","reason":"DiskBroken"}`, "number 4: the report on node n1 is for number 3", time.Minute},
+		{"its own", `{"osd":5,"oldUUID":"u5","attempt":4,"device":"/dev/sdx","result":"refused","reason":"DiskIOError","message":"it cannot be read"}`, "DiskIOError: it cannot be read", 0},
+		{"of a node that does not number them", `{"osd":5,"oldUUID":"u5","device":"/dev/sdx","result":"refused","reason":"DiskIOError","message":"it cannot be read"}`, "DiskIOError: it cannot be read", 0},
+		{"of an earlier attempt", `{"osd":5,"oldUUID":"u5","attempt":3,"device":"/dev/sdx","result":"refused","reason":"DiskIOError"}`, "number 4: the report on node n1 is for number 3", time.Minute},
 		{"of another OSD", `{"osd":6,"oldUUID":"u6","attempt":4,"device":"/dev/sdy","result":"done"}`, "the report on node n1 is for osd.6 (uuid u6)", time.Minute},
 		{"of an earlier replacement", `{"osd":5,"oldUUID":"t5","attempt":4,"device":"/dev/sdx","result":"failed"}`, "is for osd.5 (uuid t5)", time.Minute},
 		{"of another disk", `{"osd":5,"oldUUID":"u5","device":"/dev/sdy","result":"failed"}`, "is for the disk /dev/sdy", time.Minute},
@@ -125,8 +125,8 @@ func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 		want                bool
 	}{
 		{"done", report("done", ""), "", true},
-		{"not proven", report("failed", "NotProven"), "", false},
-		{"claimed, and incomplete", report("refused", "SlotClaimed"), "", false},
+		{"not proven", report("failed", "NotVerified"), "", false},
+		{"claimed, and incomplete", report("refused", "OSDIDClaimed"), "", false},
 		{"only a sibling has changed", report("failed", "SiblingChanged"), "", true},
 		{"not proven, and the report is written over", `{"osd":6,"oldUUID":"u6","result":"done"}`, "v5", false},
 		{"another uuid was not proven", `{"osd":6,"oldUUID":"u6","result":"done"}`, "w5", true},
@@ -206,7 +206,7 @@ func TestClaimedIDOwner(t *testing.T) {
 	failed := func(uuid string) string {
 		return `{"osd":5,"oldUUID":"u5","attempt":1,"device":"/dev/sdx","result":"failed","slot":"new","slotUUID":"` + uuid + `"}`
 	}
-	refused := `{"osd":5,"oldUUID":"u5","attempt":1,"device":"/dev/sdx","result":"refused","reason":"SlotClaimed","slot":"new","slotUUID":"v5"}`
+	refused := `{"osd":5,"oldUUID":"u5","attempt":1,"device":"/dev/sdx","result":"refused","reason":"OSDIDClaimed","slot":"new","slotUUID":"v5"}`
 	for _, c := range []struct {
 		name, uuid      string
 		mode            string

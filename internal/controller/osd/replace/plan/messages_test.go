@@ -78,7 +78,7 @@ func messages() []messageCase {
 		{"a request while Ceph is unreachable", plan.State{ID: 5, Requested: true, Unreachable: "connecting to the mons: timed out after 10 s"}},
 		{"a request that cannot be checked", plan.State{ID: 5, Requested: true, Answered: true, Unchecked: "osd df: no mgr is active"}},
 		{"a request for an OSD whose node is gone", plan.State{ID: 5, Requested: true, Answered: true, FreshProblem: "the node n1 of osd.5 does not exist"}},
-		{"a refused request", plan.State{ID: 5, Requested: true, Answered: true, Refusal: &plan.Refusal{Reason: "NoRoom", Message: "osd.5 can never become safe to destroy: ..."}, RefusedText: "NoRoom: osd.5 can never become safe to destroy: ..."}},
+		{"a refused request", plan.State{ID: 5, Requested: true, Answered: true, Refusal: &plan.Refusal{Reason: "InsufficientCapacity", Message: "osd.5 can never become safe to destroy: ..."}, RefusedText: "InsufficientCapacity: osd.5 can never become safe to destroy: ..."}},
 		{"a note that cannot be read", base(func(s *plan.State) {
 			s.Saved, s.SavedProblem = nil, "reading the saved replacement state: unexpected end of JSON input"
 		})},

@@ -235,7 +235,7 @@ func (s State) stopped(phase cephv1.OSDReplacementPhase) Action {
 	case s.Up:
 		return s.do(Down, phase, "marking the stopped OSD down")
 	case others != "":
-		return s.wait(phase, "SetNotStopped", fmt.Sprintf("all OSDs on %s are destroyed together: %s has to be stopped first", s.sharedDevice(), others))
+		return s.wait(phase, "SiblingsNotStopped", fmt.Sprintf("all OSDs on %s are destroyed together: %s has to be stopped first", s.sharedDevice(), others))
 	case s.Safety != Safe && !s.forced():
 		a := s.wait(phase, "NotSafeToDestroy", "the OSD is stopped, and Ceph does not report it safe to destroy yet: "+s.why()).poll(PollData)
 		a.Hint = "a PG that is not active+clean elsewhere can be the cause (ceph pg dump_stuck): the " + s.Operation.Noun() + " continues when safe-to-destroy succeeds; cancelling starts the OSD again"
@@ -275,18 +275,18 @@ func (s State) drain(phase cephv1.OSDReplacementPhase) Action {
 	}
 	switch {
 	case s.Safety == Safe:
-		return s.wait(phase, "SetDraining", fmt.Sprintf("the OSD is drained; waiting for %s on the same device to drain", s.siblingNames(func(m Sibling) bool { return !m.Gone && (m.In || m.Safe != Safe) }))).poll(PollData)
+		return s.wait(phase, "SiblingsDraining", fmt.Sprintf("the OSD is drained; waiting for %s on the same device to drain", s.siblingNames(func(m Sibling) bool { return !m.Gone && (m.In || m.Safe != Safe) }))).poll(PollData)
 	case s.Stuck && s.kind() == OnMetadata:
-		return s.block(phase, "NowhereToDrain", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
+		return s.block(phase, "DrainStalled", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
 			fmt.Sprintf("add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation %s; "+
 				"data loss can be accepted only for a dead device, but %s", s.annotation(), s.whyNotDead())).poll(PollData)
 	case s.Stuck:
-		return s.block(phase, "NowhereToDrain", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
+		return s.block(phase, "DrainStalled", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
 			"add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation "+s.annotation()).poll(PollData)
 	case s.Safety == Unknown:
 		return s.wait(phase, "SafetyUnknown", "Ceph cannot determine yet whether the OSD is safe to destroy: "+s.why())
 	case s.dead():
-		a := s.wait(phase, "DeviceSeemsDead", "its metadata device seems dead: no OSD on it runs, though node "+s.Saved.Node+" is ready; and Ceph does not report the OSD safe to destroy: "+s.why())
+		a := s.wait(phase, "MetadataDeviceSuspect", "its metadata device seems dead: no OSD on it runs, though node "+s.Saved.Node+" is ready; and Ceph does not report the OSD safe to destroy: "+s.why())
 		a.Blocked = s.Settled
 		a.Hint = fmt.Sprintf("Ceph recovers from other copies where they exist; to accept losing data stored only on this device, "+
 			"run kubectl castellan osd replace %d --metadata --accept-loss, or annotate each OSD on it like this one: %s=%s",
@@ -304,7 +304,7 @@ func (s State) why() string {
 }
 
 func (s State) waitPods(phase cephv1.OSDReplacementPhase) Action {
-	a := s.wait(phase, "PodsNotGone", "waiting for the OSD's pods to terminate: "+strings.Join(s.Pods, ", "))
+	a := s.wait(phase, "PodsTerminating", "waiting for the OSD's pods to terminate: "+strings.Join(s.Pods, ", "))
 	a.Hint, a.Blocked = s.PodsHint, s.PodsHint != ""
 	return a
 }
@@ -315,7 +315,7 @@ func (s State) closing(phase cephv1.OSDReplacementPhase) Action {
 	switch s.Close {
 	case NoJob:
 		if s.NodeProblem != "" {
-			return s.block(phase, "NodeGone", "the dm-crypt mappings of the OSD must be closed on its node before it is destroyed: "+s.NodeProblem, "bring the node back, or cancel by removing the annotation "+s.annotation())
+			return s.block(phase, "NodeUnavailable", "the dm-crypt mappings of the OSD must be closed on its node before it is destroyed: "+s.NodeProblem, "bring the node back, or cancel by removing the annotation "+s.annotation())
 		}
 		if s.Forcing() {
 			return s.do(StartCloseJob, phase, "verifying on the node that the metadata device is lost")
@@ -431,11 +431,11 @@ func (s State) awaitDisk() Action {
 	case s.Prepare != NoJob:
 		return s.do(DeletePrepareJob, making, "deleting the Job of the earlier attempt")
 	case s.Question != "":
-		return s.block(phase, "ReplacementNotClear", s.Question, s.namingHint())
+		return s.block(phase, "NewDiskAmbiguous", s.Question, s.namingHint())
 	case s.Match == nil && len(s.Saved.Disks) == 0 && len(s.Disks) > 0:
 		return s.do(RecordNodeDisks, phase, "recording the node's current disks")
 	case s.Match == nil && s.NodeProblem != "":
-		return s.block(phase, "NodeGone", "a new disk for "+s.Saved.Disk()+" is needed, but "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID)))
+		return s.block(phase, "NodeUnavailable", "a new disk for "+s.Saved.Disk()+" is needed, but "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID)))
 	case s.Match == nil:
 		return s.awaitSwap()
 	case s.Match.Size > 0 && s.Match.Size < s.MinSize:
@@ -443,7 +443,7 @@ func (s State) awaitDisk() Action {
 	case a == nil || s.differentDisk(a) || a.Failed != "":
 		return s.do(ClaimDisk, making, "the disk "+s.Match.Device+" is the replacement: "+s.Match.Proof)
 	case s.turn() != "":
-		return s.wait(making, "SetPreparing", "the new disk "+attempted(a)+" is prepared for one OSD at a time: "+s.turn())
+		return s.wait(making, "SiblingsPreparing", "the new disk "+attempted(a)+" is prepared for one OSD at a time: "+s.turn())
 	}
 	return s.do(StartPrepareJob, making, "preparing "+s.Match.Device)
 }
@@ -620,7 +620,7 @@ func (s State) recreated() Action {
 	case s.Found && s.Verified && s.unprepared() != "" && a != nil && a.Verified != s.UUID:
 		return s.do(RecordVerified, phase, "recording that the node verified the OSD")
 	case s.Found && s.Verified && s.unprepared() != "":
-		return s.wait(phase, "SetPreparing", "the OSD is prepared and starts once all OSDs on the disk are: "+s.unprepared()+" is not prepared yet")
+		return s.wait(phase, "SiblingsPreparing", "the OSD is prepared and starts once all OSDs on the disk are: "+s.unprepared()+" is not prepared yet")
 	case s.Found && s.Verified:
 		return s.do(Handover, phase, "the new disk carries the OSD: rebuilding its Deployment")
 	case s.Prepare == Terminating:
@@ -630,10 +630,10 @@ func (s State) recreated() Action {
 	case (s.Prepare == Failed || s.Prepare == Retry || s.Prepare == NoJob && s.New && !s.Up) && a != nil && (a.Failed == "" || s.Incomplete):
 		return s.do(RecordPrepareFailure, phase, s.FailureText()+"; "+s.leftoverText())
 	case a != nil && !s.New && a.Incomplete == s.UUID && s.Abandon != ConfirmedAbandon:
-		return s.block(phase, "NotProven", fmt.Sprintf("osd.%d (uuid %s) is not started: %s", s.ID, s.UUID, a.Failed),
+		return s.block(phase, "NotVerified", fmt.Sprintf("osd.%d (uuid %s) is not started: %s", s.ID, s.UUID, a.Failed),
 			fmt.Sprintf("it has already run, so it is not destroyed automatically: run ceph osd destroy %d to have it recreated on a matched or named disk", s.ID)).poll(PollNode)
 	case s.New && !s.Up && s.Foreign:
-		return s.block(phase, "SlotTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, which no attempt of this replacement has claimed: it is left alone", s.ID, s.UUID),
+		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, which no attempt of this replacement has claimed: it is left alone", s.ID, s.UUID),
 			fmt.Sprintf("an OSD with that uuid on a disk of another node gets the id when that node's disks are scanned (annotation castellan.ceph.io/rescan of the CephCluster); if no such OSD exists, run ceph osd destroy %d to continue the replacement", s.ID))
 	case s.New && !s.Up && a != nil && (s.Prepare == Retry || s.Prepare == NoJob && a.Failed != "" || s.Prepare == Failed && s.Question == "" && s.differentDisk(a)):
 		return s.reclaim(phase, "for "+s.attempt(a))
@@ -670,18 +670,18 @@ func (s State) verify(phase cephv1.OSDReplacementPhase) Action {
 	found := fmt.Sprintf("osd.%d (uuid %s) was found on a disk of node %s, but the node has not verified that it is complete", s.ID, s.UUID, s.Saved.Node)
 	switch {
 	case a == nil:
-		return s.block(phase, "SlotTaken", fmt.Sprintf("osd.%d (uuid %s) is on a disk of node %s that this replacement has not prepared", s.ID, s.UUID, s.Saved.Node),
+		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d (uuid %s) is on a disk of node %s that this replacement has not prepared", s.ID, s.UUID, s.Saved.Node),
 			fmt.Sprintf("to run it, delete Deployment %s, which ends the replacement; to discard it, run ceph osd destroy %d", spec.Name(s.ID), s.ID))
 	case s.Abandon == ConfirmedAbandon && s.New && !s.Up && !s.Foreign:
 		return s.reclaim(phase, "to abandon it")
 	case s.Prepare == Failed:
-		return s.block(phase, "NotProven", found+": "+s.problem(), s.retryHint()).poll(PollNode)
+		return s.block(phase, "NotVerified", found+": "+s.problem(), s.retryHint()).poll(PollNode)
 	case s.Prepare == Succeeded:
-		return s.wait(phase, "Proving", found+": waiting for its report").poll(PollNode)
+		return s.wait(phase, "Verifying", found+": waiting for its report").poll(PollNode)
 	case s.Prepare != NoJob:
 		return s.do(DeletePrepareJob, phase, "deleting the Job that did not verify the OSD")
 	case s.NodeProblem != "":
-		return s.block(phase, "NotProven", found+": "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID))).poll(PollNode)
+		return s.block(phase, "NotVerified", found+": "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID))).poll(PollNode)
 	}
 	return s.do(StartVerifyJob, phase, "verifying the discovered OSD on its node")
 }
@@ -770,7 +770,7 @@ func (s State) zapping(phase cephv1.OSDReplacementPhase) Action {
 	switch s.Zap {
 	case NoJob:
 		if s.NodeProblem != "" {
-			return s.block(phase, "NodeGone", fmt.Sprintf("osd.%d is purged, but its leftover volumes cannot be wiped: %s", s.ID, s.NodeProblem), "bring the node back")
+			return s.block(phase, "NodeUnavailable", fmt.Sprintf("osd.%d is purged, but its leftover volumes cannot be wiped: %s", s.ID, s.NodeProblem), "bring the node back")
 		}
 		return s.do(StartZapJob, phase, "wiping the volumes that the OSD had on a shared device")
 	case Failed, Retry:

@@ -286,8 +286,8 @@ func TestEveryState(t *testing.T) {
 		{"outside", []field{
 			set([]string{"", "no JSON"}, func(s *plan.State, v string) { s.SavedProblem = v }),
 			asked, inProgress, ready, fenced, answered, noted(drained, replaced), osd(gone, free, oldOSD, newOSD), in, up,
-			set([]*plan.Refusal{nil, {Reason: "NoRoom", Message: "m"}}, func(s *plan.State, v *plan.Refusal) { s.Refusal = v }),
-			set([]string{"", "NoRoom: m", "Other: x"}, func(s *plan.State, v string) { s.RefusedText = v }),
+			set([]*plan.Refusal{nil, {Reason: "InsufficientCapacity", Message: "m"}}, func(s *plan.State, v *plan.Refusal) { s.Refusal = v }),
+			set([]string{"", "InsufficientCapacity: m", "Other: x"}, func(s *plan.State, v string) { s.RefusedText = v }),
 			set([]string{"", "no df"}, func(s *plan.State, v string) { s.Unchecked = v }),
 			set([]string{"", "no record"}, func(s *plan.State, v string) { s.FreshProblem = v }),
 		}},
@@ -699,19 +699,19 @@ func TestUnreportedOSDIsVerified(t *testing.T) {
 		{"its Job is gone", func(*plan.State) {}, plan.StartVerifyJob, "StartVerifyJob", ""},
 		{"its Job has failed", func(s *plan.State) {
 			s.Prepare, s.PrepareProblem = plan.Failed, "its Job has ended without a report of this attempt"
-		}, plan.Wait, "NotProven", "it is retried at 00:10:00 UTC"},
+		}, plan.Wait, "NotVerified", "it is retried at 00:10:00 UTC"},
 		{"the next try is due", func(s *plan.State) { s.Prepare = plan.Retry }, plan.DeletePrepareJob, "DeletePrepareJob", ""},
-		{"its Job has ended well", func(s *plan.State) { s.Prepare = plan.Succeeded }, plan.Wait, "Proving", "waiting for its report"},
+		{"its Job has ended well", func(s *plan.State) { s.Prepare = plan.Succeeded }, plan.Wait, "Verifying", "waiting for its report"},
 		{"it runs", func(s *plan.State) { s.Prepare = plan.Running }, plan.Wait, "Preparing", ""},
-		{"the node is gone", func(s *plan.State) { s.NodeProblem = "node n1 does not exist" }, plan.Wait, "NotProven", "yes-really-purge-osd-5"},
+		{"the node is gone", func(s *plan.State) { s.NodeProblem = "node n1 does not exist" }, plan.Wait, "NotVerified", "yes-really-purge-osd-5"},
 		{"the node is gone, and the slot given up", func(s *plan.State) { s.NodeProblem, s.Abandon = "node n1 does not exist", plan.ConfirmedAbandon }, plan.Reclaim, "Reclaim", "abandon it"},
 		{"it has failed before", func(s *plan.State) { s.Saved = note(failed) }, plan.StartVerifyJob, "StartVerifyJob", ""},
-		{"no attempt is known", func(s *plan.State) { s.Saved = note() }, plan.Wait, "SlotTaken", "delete Deployment rook-ceph-osd-5"},
+		{"no attempt is known", func(s *plan.State) { s.Saved = note() }, plan.Wait, "OSDIDTaken", "delete Deployment rook-ceph-osd-5"},
 		{"proven", func(s *plan.State) { s.Prepare, s.Verified = plan.Succeeded, true }, plan.Handover, "Handover", ""},
 		{"proven before its Job has ended", func(s *plan.State) { s.Prepare, s.Verified = plan.Running, true }, plan.Handover, "Handover", ""},
 		{"claimed and incomplete", func(s *plan.State) {
-			s.Prepare, s.Found, s.Incomplete, s.PrepareProblem = plan.Failed, false, true, "SlotClaimed: osd.5 is claimed"
-		}, plan.RecordPrepareFailure, "RecordPrepareFailure", "SlotClaimed"},
+			s.Prepare, s.Found, s.Incomplete, s.PrepareProblem = plan.Failed, false, true, "OSDIDClaimed: osd.5 is claimed"
+		}, plan.RecordPrepareFailure, "RecordPrepareFailure", "OSDIDClaimed"},
 		{"the same, when a failure was noted before", func(s *plan.State) {
 			s.Prepare, s.Found, s.Incomplete, s.Saved = plan.Failed, false, true, note(failed)
 		}, plan.RecordPrepareFailure, "RecordPrepareFailure", ""},
@@ -720,7 +720,7 @@ func TestUnreportedOSDIsVerified(t *testing.T) {
 		{"claimed and incomplete, and its Job is gone", noted, plan.Reclaim, "Reclaim", "the next attempt on /dev/sdx"},
 		{"taken back", func(s *plan.State) { noted(s); s.Prepare, s.Destroyed, s.UUID, s.New = plan.Retry, true, zero, false }, plan.DeletePrepareJob, "DeletePrepareJob", ""},
 		{"taken back, and the Job cleared", func(s *plan.State) { noted(s); s.Destroyed, s.UUID, s.New = true, zero, false }, plan.ClaimDisk, "ClaimDisk", ""},
-		{"incomplete, and it has run", func(s *plan.State) { noted(s); s.New = false }, plan.Wait, "NotProven", "ceph osd destroy 5"},
+		{"incomplete, and it has run", func(s *plan.State) { noted(s); s.New = false }, plan.Wait, "NotVerified", "ceph osd destroy 5"},
 	} {
 		s := base(c.change)
 		a := plan.Next(s)
@@ -751,14 +751,14 @@ func TestWaitsNameTheBlocker(t *testing.T) {
 		reason, has string
 	}{
 		{base(func(s *plan.State) { s.Safety, s.SafetyWhy, s.Up = plan.Unsafe, "PGs are mapped to it", true }), cephv1.OSDReplacementDraining, "Draining", "PGs are mapped to it"},
-		{base(func(s *plan.State) { s.Safety, s.Stuck = plan.Unsafe, true }), cephv1.OSDReplacementDraining, "NowhereToDrain", "failure domain"},
+		{base(func(s *plan.State) { s.Safety, s.Stuck = plan.Unsafe, true }), cephv1.OSDReplacementDraining, "DrainStalled", "failure domain"},
 		{base(func(s *plan.State) { s.In, s.Turn = true, "it waits for osd.3" }), cephv1.OSDReplacementAccepted, "Queued", "osd.3"},
 		{base(func(s *plan.State) { s.Answered, s.Unreachable = false, "timed out" }), cephv1.OSDReplacementDraining, "CephUnreachable", "timed out"},
-		{base(func(s *plan.State) { s.Replicas, s.Pods, s.PodsHint = 0, []string{"p1"}, "node n1 does not answer" }), cephv1.OSDReplacementDestroying, "PodsNotGone", "node n1 does not answer"},
+		{base(func(s *plan.State) { s.Replicas, s.Pods, s.PodsHint = 0, []string{"p1"}, "node n1 does not answer" }), cephv1.OSDReplacementDestroying, "PodsTerminating", "node n1 does not answer"},
 		{free(func(*plan.State) {}), cephv1.OSDReplacementReadyForSwap, "AwaitingSwap", "serial OLD, /dev/sdb on node n1"},
 		{free(func(s *plan.State) {
 			s.Question = "two disks could be meant"
-		}), cephv1.OSDReplacementReadyForSwap, "ReplacementNotClear", "osd.rook.io/replace-with="},
+		}), cephv1.OSDReplacementReadyForSwap, "NewDiskAmbiguous", "osd.rook.io/replace-with="},
 		{free(func(s *plan.State) { s.Saved, s.Prepare = note(failed), plan.Failed }), cephv1.OSDReplacementProvisioning, "PrepareFailed", "mkfs failed"},
 	} {
 		a := plan.Next(c.s)
@@ -811,7 +811,7 @@ func TestReusedID(t *testing.T) {
 		}
 	}
 	s := plan.State{ID: 5, Saved: note(failed), InProgress: true, Fenced: true, Answered: true, Exists: true, New: true, UUID: newUUID, Safety: plan.Safe, Prepare: plan.Retry, Foreign: true}
-	if a := plan.Next(s); a.Reason != "SlotTaken" || !a.Blocked || a.Hint == "" {
+	if a := plan.Next(s); a.Reason != "OSDIDTaken" || !a.Blocked || a.Hint == "" {
 		t.Errorf("%+v", a)
 	}
 	s.Foreign = false
@@ -837,7 +837,7 @@ func TestANewOSDThatIsPurged(t *testing.T) {
 // A cancel does not start a second pod while the first is terminating.
 func TestACancelWaitsForThePod(t *testing.T) {
 	s := plan.State{ID: 5, Answered: true, Exists: true, In: true, Weight: 1, UUID: oldUUID, InProgress: true, Fenced: true, Saved: note(drained), Pods: []string{"p1"}, PodsHint: "node n1 does not answer"}
-	if a := plan.Next(s); a.Reason != "PodsNotGone" || a.Phase != cephv1.OSDReplacementCancelling || !a.Blocked {
+	if a := plan.Next(s); a.Reason != "PodsTerminating" || a.Phase != cephv1.OSDReplacementCancelling || !a.Blocked {
 		t.Errorf("%+v", a)
 	}
 	s.Pods, s.PodsHint = nil, ""

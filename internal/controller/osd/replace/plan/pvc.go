@@ -67,7 +67,7 @@ func (s State) newPVCs() Action {
 	case s.Elsewhere != "":
 		return s.idReused(phase)
 	case s.PVCs.New == "":
-		return s.block(phase, "SlotTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, and no PVC carries it", s.ID, s.UUID),
+		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, and no PVC carries it", s.ID, s.UUID),
 			fmt.Sprintf("if its PVC was deleted while it was being prepared, run ceph osd destroy %d to continue", s.ID))
 	}
 	a := s.wait(phase, "Preparing", "waiting for the new OSD on PVC "+s.PVCs.New).poll(PollNode)

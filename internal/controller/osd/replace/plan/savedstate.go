@@ -34,7 +34,7 @@ type SavedState struct {
 	Node string `json:"node"`
 	Host string `json:"host"`
 	// Accepted is when the request passed validation.
-	Accepted time.Time `json:"accepted"`
+	Accepted time.Time `json:"acceptedAt"`
 	Before   Before    `json:"before"`
 	// Set lists the OSDs that are replaced together; nil if the OSD is replaced alone. It is
 	// written once, before any change.
@@ -43,13 +43,13 @@ type SavedState struct {
 	Drain *Drain `json:"drain,omitempty"`
 	// Dead is when all OSDs on the metadata device were first observed down while this one was
 	// still scaled up; nil unless data loss was accepted.
-	Dead *time.Time `json:"dead,omitempty"`
+	Dead *time.Time `json:"deadSince,omitempty"`
 	// Disks lists the node's disks just after the OSD was destroyed, in the format of
 	// wire.Pending.Before; nil until then. It distinguishes existing spares from the new disk.
 	Disks []string `json:"disks,omitempty"`
 	// DiskSize is the size in bytes of the disk to pull, or 0 if unreported. Record only has
 	// volume sizes.
-	DiskSize uint64 `json:"whole,omitempty"`
+	DiskSize uint64 `json:"diskSize,omitempty"`
 	// Attempt is the latest attempt to prepare a new disk, or nil.
 	Attempt *Attempt `json:"attempt,omitempty"`
 	// SlotLost is set once ceph-volume's removal of the id has been reported.
@@ -85,7 +85,7 @@ type Attempt struct {
 	Number int    `json:"number"`
 	Device string `json:"device"`
 	Serial string `json:"serial,omitempty"`
-	Proof  string `json:"proof,omitempty"`
+	Proof  string `json:"evidence,omitempty"`
 	// Set lists the old uuids of all OSDs that share this disk; empty if the OSD gets the whole
 	// disk.
 	Set []string `json:"set,omitempty"`
@@ -95,12 +95,12 @@ type Attempt struct {
 	Final bool `json:"final,omitempty"`
 	// Incomplete is the uuid of an OSD that this attempt created and the node reported as
 	// incomplete. Finding it in a device scan does not make it usable.
-	Incomplete string `json:"unproven,omitempty"`
+	Incomplete string `json:"incomplete,omitempty"`
 	// Claimed is the uuid with which the failed attempt reported claiming the id.
 	Claimed string `json:"claimed,omitempty"`
 	// Verified is the uuid of the new OSD once the node has verified it. It is saved only when the
 	// OSD must wait for siblings, whose reports may overwrite its own.
-	Verified string `json:"proven,omitempty"`
+	Verified string `json:"verified,omitempty"`
 }
 
 // Encode returns the JSON annotation value.

@@ -55,7 +55,7 @@ func (s State) swappedDisk() Action {
 
 // awaitNode keeps an OSD from being destroyed while it could not be recreated.
 func (s State) awaitNode(phase cephv1.OSDReplacementPhase) (Action, bool) {
-	return s.block(phase, "NodeGone", "the OSD cannot be recreated: "+s.NodeProblem, "bring the node back"), s.NodeProblem != ""
+	return s.block(phase, "NodeUnavailable", "the OSD cannot be recreated: "+s.NodeProblem, "bring the node back"), s.NodeProblem != ""
 }
 
 // ownDisk reuses the OSD's disk, which is s.Match. The provisioning controller starts no device
@@ -78,9 +78,9 @@ func (s State) ownDisk() Action {
 func (s State) shrink(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	switch {
 	case s.OnlyIfOut && (s.Up || s.In || s.NodeProblem != ""):
-		return s.wait(cephv1.OSDReplacementCancelling, "Returned", "the OSD is no longer down and out on a ready node, so the operator withdraws its request"), true
+		return s.wait(cephv1.OSDReplacementCancelling, "OSDRecovered", "the OSD is no longer down and out on a ready node, so the operator withdraws its request"), true
 	case s.Saved.Drain == nil && !s.Announced:
-		return s.wait(phase, "Announcing", "publishing the forecast before any data moves"), true
+		return s.wait(phase, "PublishingForecast", "publishing the forecast before any data moves"), true
 	case s.Saved.Drain != nil && !s.In && s.CrushWeight > 0 && (s.Up || s.Safety == Unsafe):
 		return s.do(ZeroCrushWeight, phase, "setting the OSD's CRUSH weight to 0"), true
 	}

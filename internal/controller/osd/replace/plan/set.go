@@ -127,7 +127,7 @@ func (s State) siblingNames(f func(Sibling) bool) string {
 // the set is complete.
 func (s State) gather(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	if len(s.NonMembers) > 0 {
-		return s.block(phase, "SetChanged", fmt.Sprintf("%s of the set holds %s too, which was not there when the replacement was accepted", s.sharedDevice(), strings.Join(s.NonMembers, ", ")),
+		return s.block(phase, "SharedDeviceChanged", fmt.Sprintf("%s of the set holds %s too, which was not there when the replacement was accepted", s.sharedDevice(), strings.Join(s.NonMembers, ", ")),
 			"cancel the replacement and request it again if no OSD is destroyed yet; otherwise move that OSD away first"), true
 	}
 	for _, m := range s.Siblings {
@@ -135,11 +135,11 @@ func (s State) gather(phase cephv1.OSDReplacementPhase) (Action, bool) {
 		case m.Gone:
 		case m.Claimed && m.Requested:
 		case m.Claimed:
-			return s.wait(phase, "SetIncomplete", fmt.Sprintf("%s on %s is returning to service", m, s.sharedDevice())), true
+			return s.wait(phase, "SiblingsNotAccepted", fmt.Sprintf("%s on %s is returning to service", m, s.sharedDevice())), true
 		case m.Why == "":
-			return s.wait(phase, "SetIncomplete", fmt.Sprintf("%s on %s has not been accepted yet", m, s.sharedDevice())), true
+			return s.wait(phase, "SiblingsNotAccepted", fmt.Sprintf("%s on %s has not been accepted yet", m, s.sharedDevice())), true
 		default:
-			return s.block(phase, "SetIncomplete", fmt.Sprintf("%s on %s cannot join the replacement: %s", m, s.sharedDevice(), m.Why),
+			return s.block(phase, "SiblingsNotAccepted", fmt.Sprintf("%s on %s cannot join the replacement: %s", m, s.sharedDevice(), m.Why),
 				"the OSDs on it are replaced together: correct that; or cancel the others, and abandon any that is destroyed").poll(PollCeph), true
 		}
 	}
@@ -197,9 +197,9 @@ func (s State) metadataDeviceFailed(phase cephv1.OSDReplacementPhase) (Action, b
 	case s.Saved.Dead == nil:
 		return s.do(RecordMetadataDeviceFailure, phase, "recording that the OSD is down together with all others on its metadata device"), true
 	case !s.LongDead:
-		return s.wait(phase, "DeviceDead", "all OSDs on the metadata device are down; waiting until "+clock(s.DeadDue)+" in case one recovers, which would show that the device works"), true
+		return s.wait(phase, "MetadataDeviceFailed", "all OSDs on the metadata device are down; waiting until "+clock(s.DeadDue)+" in case one recovers, which would show that the device works"), true
 	case !s.Settled:
-		return s.wait(phase, "DeviceDead", "the metadata device is dead; waiting for Ceph to recover what it can from other copies"), true
+		return s.wait(phase, "MetadataDeviceFailed", "the metadata device is dead; waiting for Ceph to recover what it can from other copies"), true
 	}
 	return s.do(StopFailedOSD, cephv1.OSDReplacementDestroying, "the metadata device is dead, and no more of its data can be recovered: stopping the OSD permanently"), true
 }
@@ -223,7 +223,7 @@ func (s State) awaitSetDestroyed(phase cephv1.OSDReplacementPhase) (Action, bool
 		return a, true
 	}
 	left := s.siblingNames(func(m Sibling) bool { return !m.Gone })
-	return s.wait(phase, "SetNotDestroyed", fmt.Sprintf("%s must not be pulled yet: %s on it has to be destroyed first", s.sharedDevice(), left)), left != ""
+	return s.wait(phase, "SiblingsNotDestroyed", fmt.Sprintf("%s must not be pulled yet: %s on it has to be destroyed first", s.sharedDevice(), left)), left != ""
 }
 
 // claimed uses the last attempt's disk as the match if a sibling may already be on it, because the

@@ -330,7 +330,7 @@ func removal(cl *cephv1.CephCluster, observed Observed) kit.Condition {
 		c.Reason = reasonInherited
 		c.Message = field + " is ignored because it was set before Castellan managed the cluster, and unlike in Rook it purges OSDs; remove it, and set it again to allow that"
 	case len(kept) > 0:
-		c.Reason, c.Message = "RemovalHeld", "the disks may be sound"
+		c.Reason, c.Message = "RemovalSuspended", "the disks may be sound"
 	}
 	if len(kept) > 0 {
 		c.Status, c.Message = metav1.ConditionFalse, c.Message+"; not removed: "+kit.FewOf(kept, "; ")
