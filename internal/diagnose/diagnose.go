@@ -75,10 +75,33 @@ func childFields(d names.Daemon, labels map[string]string) fields {
 	return f
 }
 
-// Pod explains why a pod is unschedulable, evicted, or has a container that does not run.
-func Pod(p *corev1.Pod) string {
-	if p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodSucceeded {
+// Diagnosis is why a pod does not run. The zero value means that nothing is known to be wrong.
+type Diagnosis struct {
+	Pod string
+	// Problem continues a sentence that starts with the pod. Remedy may be empty.
+	Problem, Remedy string
+	// Crashed is true if a container has exited with an error of its own.
+	Crashed bool
+}
+
+// String returns the diagnosis as a message, or "".
+func (d Diagnosis) String() string {
+	switch {
+	case d.Problem == "":
 		return ""
+	case d.Remedy == "":
+		return "pod " + d.Pod + " " + d.Problem
+	}
+	return "pod " + d.Pod + " " + d.Problem + " (" + d.Remedy + ")"
+}
+
+// Pod returns the message of Inspect.
+func Pod(p *corev1.Pod) string { return Inspect(p).String() }
+
+// Inspect explains why a pod is unschedulable, evicted, or has a container that does not run.
+func Inspect(p *corev1.Pod) Diagnosis {
+	if p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodSucceeded {
+		return Diagnosis{}
 	}
 	for _, c := range p.Status.Conditions {
 		if c.Type != corev1.PodScheduled || c.Status != corev1.ConditionFalse || c.Reason != corev1.PodReasonUnschedulable {
@@ -98,19 +121,20 @@ func Pod(p *corev1.Pod) string {
 		case strings.Contains(cause, "anti-affinity"):
 			remedy = "add a node, or check the daemon's count and " + f.placement
 		}
-		return fmt.Sprintf("pod %s is unschedulable: %s (%s)", p.Name, clean(cause), remedy)
+		return Diagnosis{Pod: p.Name, Problem: "is unschedulable: " + clean(cause), Remedy: remedy}
 	}
 	if p.Status.Phase == corev1.PodFailed && p.Status.Reason != "" {
-		return fmt.Sprintf("pod %s was stopped by node %s: %s: %s (check the node and %s)", p.Name, p.Spec.NodeName, p.Status.Reason, clean(p.Status.Message), fieldsOf(p.Labels).resources)
+		problem := fmt.Sprintf("was stopped by node %s: %s: %s", p.Spec.NodeName, p.Status.Reason, clean(p.Status.Message))
+		return Diagnosis{Pod: p.Name, Problem: problem, Remedy: "check the node and " + fieldsOf(p.Labels).resources}
 	}
 	for _, list := range [][]corev1.ContainerStatus{p.Status.InitContainerStatuses, p.Status.ContainerStatuses} {
 		for i := range list {
-			if why := container(p, &list[i]); why != "" {
-				return "pod " + p.Name + " " + why
+			if d := container(p, &list[i]); d.Problem != "" {
+				return d
 			}
 		}
 	}
-	return ""
+	return Diagnosis{}
 }
 
 // Misconfigured reports whether a pod fails for a reason that lies in its specification: it fits no node,
@@ -133,9 +157,9 @@ func Started(p *corev1.Pod) bool {
 	})
 }
 
-func container(p *corev1.Pod, s *corev1.ContainerStatus) string {
+func container(p *corev1.Pod, s *corev1.ContainerStatus) Diagnosis {
 	if s.Ready {
-		return ""
+		return Diagnosis{}
 	}
 	f := fieldsOf(p.Labels)
 	image := f.image
@@ -145,32 +169,37 @@ func container(p *corev1.Pod, s *corev1.ContainerStatus) string {
 	case "log-collector":
 		f.resources = "spec.resources.logcollector"
 	}
+	d := Diagnosis{Pod: p.Name}
 	waiting := cmp.Or(s.State.Waiting, &corev1.ContainerStateWaiting{})
 	if !slices.Contains([]string{"", "PodInitializing", "ContainerCreating", "CrashLoopBackOff"}, waiting.Reason) {
-		why := strings.TrimSuffix("cannot start container "+s.Name+": "+waiting.Reason+": "+clean(waiting.Message), ": ")
+		d.Problem = strings.TrimSuffix("cannot start container "+s.Name+": "+waiting.Reason+": "+clean(waiting.Message), ": ")
 		if strings.Contains(waiting.Reason, "Image") {
-			why += " (check " + image + " and the ServiceAccount's imagePullSecrets)"
+			d.Remedy = "check " + image + " and the ServiceAccount's imagePullSecrets"
 		}
-		return why
+		return d
 	}
 	end := cmp.Or(s.State.Terminated, s.LastTerminationState.Terminated)
 	switch {
 	case end == nil, end.Reason == "Unknown": // the node restarted
-		return ""
+		return Diagnosis{}
 	case end.Reason == "OOMKilled":
-		return fmt.Sprintf("ran out of memory in container %s (raise the memory in %s)", s.Name, f.resources)
+		d.Problem, d.Remedy = "ran out of memory in container "+s.Name, "raise the memory in "+f.resources
+		return d
 	case end.ExitCode == 0 && waiting.Reason != "CrashLoopBackOff":
-		return ""
+		return Diagnosis{}
 	case end.ExitCode == 0, end.ExitCode == 137, end.ExitCode == 143:
-		return fmt.Sprintf("had container %s stopped with exit code %d, as after a failed probe or for lack of memory (check %s, and %s)", s.Name, end.ExitCode, f.probes, f.resources)
+		d.Problem = fmt.Sprintf("had container %s stopped with exit code %d, as after a failed probe or for lack of memory", s.Name, end.ExitCode)
+		d.Remedy = "check " + f.probes + ", and " + f.resources
+		return d
 	}
-	why := strings.TrimSuffix(fmt.Sprintf("failed in container %s with exit code %d: %s", s.Name, end.ExitCode, errorLine(end.Message)), ": ")
+	d.Crashed = true
+	d.Problem = strings.TrimSuffix(fmt.Sprintf("failed in container %s with exit code %d: %s", s.Name, end.ExitCode, errorLine(end.Message)), ": ")
 	if s.Name == p.Labels["ceph_daemon_type"] {
-		why += " (if this followed an edit, check " + image + ", spec.cephConfig and ConfigMap rook-config-override)"
+		d.Remedy = "if this followed an edit, check " + image + ", spec.cephConfig and ConfigMap rook-config-override"
 	} else if end.Reason == "StartError" {
-		why += " (check " + image + ")"
+		d.Remedy = "check " + image
 	}
-	return why
+	return d
 }
 
 // Deployment explains why a Deployment has no running pod. pods may include unrelated ones.
@@ -184,19 +213,19 @@ func Deployment(d *appsv1.Deployment, pods []corev1.Pod) string {
 		return ""
 	}
 	selector := labels.SelectorFromValidatedSet(d.Spec.Selector.MatchLabels)
-	return newest(pods, func(p *corev1.Pod) bool { return selector.Matches(labels.Set(p.Labels)) })
+	return newest(pods, func(p *corev1.Pod) bool { return selector.Matches(labels.Set(p.Labels)) }).String()
 }
 
 // Job explains why a Job's latest pod does not run. pods may include unrelated ones. A denied pod
 // leaves only an event: see Event.
-func Job(j *batchv1.Job, pods []corev1.Pod) string {
+func Job(j *batchv1.Job, pods []corev1.Pod) Diagnosis {
 	return newest(pods, func(p *corev1.Pod) bool {
 		return slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == j.UID })
 	})
 }
 
 // newest ignores earlier pods, because failed ones are kept after they have been replaced.
-func newest(pods []corev1.Pod, match func(*corev1.Pod) bool) string {
+func newest(pods []corev1.Pod, match func(*corev1.Pod) bool) Diagnosis {
 	var last *corev1.Pod
 	for i := range pods {
 		if p := &pods[i]; match(p) && (last == nil || cmp.Or(p.CreationTimestamp.Compare(last.CreationTimestamp.Time), cmp.Compare(p.Name, last.Name)) > 0) {
@@ -204,9 +233,9 @@ func newest(pods []corev1.Pod, match func(*corev1.Pod) bool) string {
 		}
 	}
 	if last == nil {
-		return ""
+		return Diagnosis{}
 	}
-	return Pod(last)
+	return Inspect(last)
 }
 
 // Event explains the failures that Kubernetes reports only as an event on a Job or a pod.

@@ -23,7 +23,7 @@ const (
 	ConditionDeletionIsBlocked = "DeletionIsBlocked"
 
 	// ConditionSettingsIgnored is present while the spec has settings without effect.
-	// +on=CephNFS, CephObjectStore, CephRBDMirror, ObjectBucketClaim, OperatorConfig +polarity=problem
+	// +on=CephNFS, CephObjectStore, CephObjectZone, CephRBDMirror, ObjectBucketClaim, OperatorConfig +polarity=problem
 	ConditionSettingsIgnored = "SettingsIgnored"
 
 	// ConditionOperatorConflict is present while Rook or ceph-csi-operator still runs, so that Castellan changes
@@ -250,11 +250,6 @@ const (
 	// none, and does not affect Ready.
 	// +on=CephObjectZone +polarity=healthy
 	ConditionSynced = "Synced"
-
-	// ConditionBoundToStore has the "namespace/name" of the topic's store as its message. It is set before the topic
-	// is created, and identifies the store even if the spec is changed.
-	// +on=CephBucketTopic +polarity=healthy
-	ConditionBoundToStore = "BoundToStore"
 
 	// ConditionReadable is False while the object has a field that cannot be decoded.
 	// +on=ObjectBucket +polarity=healthy +see=reference/invalid-objects.md

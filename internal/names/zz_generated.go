@@ -56,7 +56,6 @@ var conditions = []condition{
 	{ConditionMirroringReady, "healthy", ""},
 	{ConditionMirroringHealthy, "healthy", ""},
 	{ConditionSynced, "healthy", ""},
-	{ConditionBoundToStore, "healthy", ""},
 	{ConditionReadable, "healthy", ""},
 	{ConditionAvailable, "healthy", ""},
 	{ConditionConsistent, "healthy", ""},

@@ -276,7 +276,7 @@ func view() View {
 			Capacity: cephv1.Capacity{TotalBytes: 6 << 40, UsedBytes: 3 << 39, AvailableBytes: 9 << 39},
 		},
 		CephVersion: &cephv1.ClusterVersion{Version: "20.2.4-0", Image: "quay.io/ceph/ceph:v20.2.4"},
-		Mon:         &cephv1.MonStatus{InQuorum: 2, Wanted: 3},
+		Mon:         &cephv1.MonStatus{InQuorum: 2, Desired: 3},
 		OSD:         &cephv1.OSDSummary{Up: 5, In: 6, Total: 6},
 		BlockedBy: []cephv1.BlockedBy{
 			{Subject: "mon-c", Reason: "PodNotScheduled", Message: "no node is free", Since: ago(3 * time.Hour)},

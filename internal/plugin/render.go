@@ -110,7 +110,7 @@ func clusterRows(c *cephv1.CephCluster, now time.Time) (rows [][]string) {
 		row("Ceph", strings.TrimSpace(s.CephVersion.Version+" "+s.CephVersion.Image))
 	}
 	if s.Mon != nil {
-		row("Mons", fmt.Sprintf("%d of %d in quorum", s.Mon.InQuorum, s.Mon.Wanted))
+		row("Mons", fmt.Sprintf("%d of %d in quorum", s.Mon.InQuorum, s.Mon.Desired))
 	}
 	if s.OSD != nil {
 		row("OSDs", fmt.Sprintf("%d up, %d in, of %d", s.OSD.Up, s.OSD.In, s.OSD.Total))

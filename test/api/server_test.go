@@ -305,7 +305,7 @@ func TestOnServer(t *testing.T) {
 phase: Progressing
 message: waiting
 ceph: {health: HEALTH_WARN, fsid: f1}
-mon: {inQuorum: 2, wanted: 3, summary: 2/3}
+mon: {inQuorum: 2, desired: 3, summary: 2/3}
 osd: {up: 11, in: 12, total: 12, summary: 11/12/12}
 version: {version: 20.2.4-0}
 blockedBy: [{subject: mon-c, reason: OutOfQuorum}, {subject: osd.5, reason: NotSafeToStop}]

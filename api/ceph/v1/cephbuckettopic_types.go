@@ -137,6 +137,11 @@ type KafkaEndpointSpec struct {
 type BucketTopicStatus struct {
 	// Phase summarizes the state.
 	Phase ConditionType `json:"phase,omitempty"`
+	// ObjectStoreName names the store that has the topic. It is set before the topic is created, and
+	// stays if the spec is changed.
+	ObjectStoreName string `json:"objectStoreName,omitempty"`
+	// ObjectStoreNamespace is the namespace of that store.
+	ObjectStoreNamespace string `json:"objectStoreNamespace,omitempty"`
 	// ARN is the name by which the store knows the topic.
 	//
 	// +nullable

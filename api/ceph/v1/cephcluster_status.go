@@ -41,6 +41,9 @@ type ClusterStatus struct {
 	// +listType=map
 	// +listMapKey=subject
 	BlockedBy []BlockedBy `json:"blockedBy,omitempty"`
+	// DegradedBy maps the condition of each component that is blocked until someone intervenes to its
+	// reason, for example MonReady to MonEndpointsLost.
+	DegradedBy map[string]string `json:"degradedBy,omitempty"`
 	// Mon summarizes the state of the mons.
 	Mon *MonStatus `json:"mon,omitempty"`
 	// OSD summarizes the state of the OSDs.
@@ -74,8 +77,8 @@ type BlockedBy struct {
 type MonStatus struct {
 	// InQuorum is the number of mons in quorum.
 	InQuorum int `json:"inQuorum,omitempty"`
-	// The desired number of mons.
-	Wanted int `json:"wanted,omitempty"`
+	// Desired is the number of mons that the spec asks for.
+	Desired int `json:"desired,omitempty"`
 	// Summary is "in quorum / desired", for display.
 	Summary string `json:"summary,omitempty"`
 }

@@ -3,13 +3,11 @@ package child
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Keys of a CephObjectStoreUser's status.info. Rook sets only InfoSecret, once the user is ready.
@@ -32,11 +30,11 @@ func StoreOfUser(u *cephv1.CephObjectStoreUser) (store kit.Key, established bool
 
 // StoreOfTopic is StoreOfUser for a topic.
 func StoreOfTopic(t *cephv1.CephBucketTopic) (store kit.Key, established bool) {
-	if c := cephv1.FindCondition(t.GetConditions(), names.ConditionBoundToStore); c != nil {
-		store.Namespace, store.Name, _ = strings.Cut(c.Message, "/")
-		return store, true
+	status := ptr.Deref(t.Status, cephv1.BucketTopicStatus{})
+	if status.ObjectStoreName != "" {
+		return kit.Key{Namespace: status.ObjectStoreNamespace, Name: status.ObjectStoreName}, true
 	}
-	return kit.Key{Namespace: t.Spec.ObjectStoreNamespace, Name: t.Spec.ObjectStoreName}, t.Status != nil && ptr.Deref(t.Status.ARN, "") != ""
+	return kit.Key{Namespace: t.Spec.ObjectStoreNamespace, Name: t.Spec.ObjectStoreName}, ptr.Deref(status.ARN, "") != ""
 }
 
 // Blocks returns the store whose deletion, and whose cluster's, a user or topic blocks. Any namespace

@@ -69,6 +69,8 @@ type Status struct {
 	// Problem explains why the latest pod does not run or has failed. Stuck is true if it has not started.
 	Problem string
 	Stuck   bool
+	// HasRemedy is true if Problem says what to check.
+	HasRemedy bool
 	// Failure is the reason that Kubernetes gives for a failed Job.
 	Failure string
 	// RetryAt is when a Failed Job becomes Due, or zero for never.
@@ -167,7 +169,8 @@ func read(j *batchv1.Job, pods []corev1.Pod) (s Status, active bool) {
 			s.Error, errorAt = message, p.CreationTimestamp.Time
 		}
 	}
-	s.Problem, s.Stuck = diagnose.Job(j, pods), s.Stuck && !running
+	diagnosis := diagnose.Job(j, pods)
+	s.Problem, s.HasRemedy, s.Stuck = diagnosis.String(), diagnosis.Remedy != "", s.Stuck && !running
 	for _, c := range j.Status.Conditions {
 		if c.Type == batchv1.JobFailed && c.Status == corev1.ConditionTrue {
 			s.Failure = strings.TrimSpace(c.Reason + " " + c.Message)

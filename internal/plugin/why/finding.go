@@ -32,6 +32,8 @@ type Finding struct {
 
 	// absent means that the subject does not exist.
 	absent bool
+	// cordoned means that the subject is a node whose only problem is that it is cordoned.
+	cordoned bool
 }
 
 func about(subject string) *Finding { return &Finding{Subject: subject, State: OK} }

@@ -39,6 +39,7 @@ func (q *inquiry) node(name string, scheduling bool) *Finding {
 		return f.is(Problem, "has %s", pressure).do("kubectl describe node %s", name)
 	}
 	if scheduling && n.Spec.Unschedulable {
+		f.cordoned = true
 		return f.is(Problem, "cordoned").do("kubectl uncordon %s, when its maintenance is over", name)
 	}
 	return f.is(OK, "ready")
@@ -48,7 +49,7 @@ func (q *inquiry) node(name string, scheduling bool) *Finding {
 func (q *inquiry) nodeAndPods(name string) *Finding {
 	f := q.node(name, true)
 	var pods corev1.PodList
-	if f.State != OK && f.Message != "cordoned" || !q.list(f, &pods, client.HasLabels{names.ClusterLabel}, client.MatchingFields{"spec.nodeName": name}) {
+	if f.State != OK && !f.cordoned || !q.list(f, &pods, client.HasLabels{names.ClusterLabel}, client.MatchingFields{"spec.nodeName": name}) {
 		return f
 	}
 	if f.State == OK {
@@ -127,21 +128,22 @@ func (q *inquiry) pod(p *corev1.Pod) *Finding {
 
 func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
 	verb := "logs --all-containers --ignore-errors"
-	switch why := strings.TrimPrefix(diagnose.Pod(p), "pod "+p.Name+" "); {
+	diagnosis := diagnose.Inspect(p)
+	switch {
 	case p.DeletionTimestamp != nil:
 		verb = "describe"
 		f.is(Problem, "terminating")
-	case why == "":
+	case diagnosis.Problem == "":
 		verb = "describe"
 		f.is(Problem, "created %s ago and not ready: %s", duration.HumanDuration(q.Now().Sub(p.CreationTimestamp.Time)), cmp.Or(q.lastWarning(f, p), "no failure is reported"))
 	case p.Labels[names.ClusterLabel] == "" && !strings.Contains(p.Labels["app"], driverSuffix):
 		verb = "describe"
-		f.is(Problem, "%s", why).Remedy = "" // the advice names fields of Ceph resources
+		f.is(Problem, "%s", diagnosis.Problem).Remedy = "" // the advice names fields of Ceph resources
 	default:
-		f.is(Problem, "%s", why)
+		f.is(Problem, "%s", diagnosis.Problem).Remedy = diagnosis.Remedy
 	}
 	f.do("kubectl -n %s %s pod/%s", p.Namespace, verb, p.Name)
-	if id := p.Labels[names.OSDIDLabel]; id != "" && strings.HasPrefix(f.Message, "failed in container") {
+	if id := p.Labels[names.OSDIDLabel]; id != "" && diagnosis.Crashed {
 		f.Remedy += "; if the disk is missing, reattach it; if it has failed: kubectl castellan -n " + p.Namespace + " osd replace " + id
 	}
 	var nodes corev1.NodeList

@@ -394,9 +394,25 @@ func hostsMap(c podspec.Cluster, data map[string]string) *corev1.ConfigMap {
 	}
 }
 
-// remainingPods describes the daemon pods that may still be running, except on hosts that the user
+// remainingPod is a daemon pod that may still be running.
+type remainingPod struct {
+	name    string
+	gateway bool
+	// obstacle is what keeps the pod from ending without intervention, or "".
+	obstacle string
+}
+
+// String describes the pod in a message.
+func (p remainingPod) String() string {
+	if p.obstacle == "" {
+		return "Pod " + p.name
+	}
+	return "Pod " + p.name + " (" + p.obstacle + ")"
+}
+
+// remainingPods returns the daemon pods that may still be running, except on hosts that the user
 // has skipped.
-func remainingPods(l *Deletion, all, left cleanup.Hosts) []string {
+func remainingPods(l *Deletion, all, left cleanup.Hosts) []remainingPod {
 	ready := map[string]bool{}
 	off := map[string]bool{}
 	for i := range l.Nodes {
@@ -409,29 +425,29 @@ func remainingPods(l *Deletion, all, left cleanup.Hosts) []string {
 			ready[n.Name] = ready[n.Name] || c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
 		}
 	}
-	var found []string
+	var found []remainingPod
 	for i := range l.Daemons {
 		p := &l.Daemons[i]
-		name := "Pod " + p.Name
+		pod := remainingPod{name: p.Name, gateway: isGateway(p)}
 		switch node := p.Spec.NodeName; {
 		case off[node]:
 			continue
 		case node != "" && !ready[node]:
-			name += " (node " + node + " is not ready)"
+			pod.obstacle = "node " + node + " is not ready"
 		case kube.Skipped(p):
-			name += " (has label " + names.DoNotReconcileLabel + ")"
+			pod.obstacle = "has label " + names.DoNotReconcileLabel
 		}
-		found = append(found, name)
+		found = append(found, pod)
 	}
-	slices.Sort(found)
+	slices.SortFunc(found, func(a, b remainingPod) int { return cmp.Compare(a.name, b.name) })
 	return found
 }
 
 // stop deletes the workloads and waits for their pods. It also deletes cleanup Jobs, because a
 // host cleaned while a daemon was running must be cleaned again.
-func stop(l *Deletion, running []string) kit.Plan {
+func stop(l *Deletion, running []remainingPod) kit.Plan {
 	message := "the daemons of the cluster are being stopped"
-	stuck := slices.ContainsFunc(running, func(s string) bool { return strings.Contains(s, "(") })
+	stuck := slices.ContainsFunc(running, func(p remainingPod) bool { return p.obstacle != "" })
 	var hints []string
 	if stuck {
 		hints = append(hints, "bring the node back, force-delete its pods once the machine is confirmed off, or list the host in the annotation "+names.SkipCleanupAnnotation+" of this object")
@@ -446,17 +462,19 @@ func stop(l *Deletion, running []string) kit.Plan {
 		stuck = true
 		hints = append(hints, "remove the label "+names.DoNotReconcileLabel)
 	}
-	if running = slices.Concat(running, fenced); len(running) > 0 {
-		message += "; remaining: " + kit.Few(running)
+	var remaining []string
+	for _, pod := range running {
+		remaining = append(remaining, pod.String())
+	}
+	if remaining = append(remaining, fenced...); len(remaining) > 0 {
+		message += "; remaining: " + kit.Few(remaining)
 	}
 	p := blocked("StoppingDaemons", message, strings.Join(hints, "; "), 2*time.Second, stuck)
 	for _, name := range slices.Sorted(maps.Keys(l.Jobs)) {
 		p.Delete = append(p.Delete, jobs.Ref(l.Jobs[name]))
 	}
 	// Without mons and OSDs, a gateway cannot shut down and uses up its grace period of two minutes.
-	gatewaysFirst := !stuck && slices.ContainsFunc(l.Daemons, func(pod corev1.Pod) bool {
-		return isGateway(&pod) && slices.Contains(running, "Pod "+pod.Name)
-	})
+	gatewaysFirst := !stuck && slices.ContainsFunc(running, func(p remainingPod) bool { return p.gateway })
 	for _, w := range l.Workloads {
 		if w.GetDeletionTimestamp() == nil && (!gatewaysFirst || isGateway(w)) {
 			p.Do = append(p.Do, confirmed(kit.Delete{Object: w, IgnoreSkipLabel: fencedByUs(w)}))

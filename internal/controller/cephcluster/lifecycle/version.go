@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
@@ -145,7 +144,7 @@ func detectVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	p.Create, p.Delete, wait.For = append(p.Create, next.Create...), append(p.Delete, next.Delete...), next.Next
 	if problem := cmp.Or(observed.JobStatus.Problem, observed.JobStatus.Failure); problem != "" {
 		wait.Message = fmt.Sprintf("the Ceph version of %s cannot be found: %s", image, problem)
-		if !strings.Contains(problem, "spec.") {
+		if !observed.JobStatus.HasRemedy {
 			wait.Hint = "check spec.cephVersion.image"
 		}
 		wait.Blocked = true

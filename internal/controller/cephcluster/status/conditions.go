@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -22,14 +23,9 @@ var optional = names.ClusterConditions(names.RoleOptional)
 // degrading lists the conditions that exist only in a special situation, and can make the cluster Degraded.
 var degrading = slices.Sorted(slices.Values(names.ClusterConditions(names.RoleDegrades)))
 
-// obsolete reports whether only Rook or an earlier release writes a condition, or
-// reportConnection, which overrides the removal.
+// obsolete reports whether only Rook writes a condition, or reportConnection, which overrides the removal.
 func obsolete(t cephv1.ConditionType) bool {
-	switch t {
-	case "FoundationReady", "SpecHandled", cephv1.ConditionFailure, names.ConditionConnecting, names.ConditionConnected, names.ConditionFieldsIgnored:
-		return true
-	}
-	return t != names.ConditionProgressing && strings.HasSuffix(string(t), "Progressing")
+	return t == cephv1.ConditionFailure || t == names.ConditionConnecting || t == names.ConditionConnected || t == names.ConditionFieldsIgnored
 }
 
 // finding is one difference between the cluster and its spec.
@@ -44,16 +40,27 @@ func text(list []finding) string {
 	return kit.FewOf(messages, "; ")
 }
 
+// problem returns the finding of a subject that needs a person.
+func (s Subject) problem(now time.Time) (finding, bool) {
+	switch {
+	case s.Ready:
+	case s.Blocked, s.Reason == "RolloutPaused", s.tolerated(), s.Reason == kit.ReasonInvalidSpec:
+		return finding{s.Reason, s.Message}, true
+	case kit.Stalled(s.Changed.Time, now):
+		return finding{kit.ReasonStalled, kit.StalledMessage(s.Changed.Time, s.Message)}, true
+	}
+	return finding{}, false
+}
+
 // assess sorts the differences into work in progress and problems that need a person.
 func assess(cl *cephv1.CephCluster, observed Observed) (work, problems []finding) {
 	for _, s := range observed.Subjects {
+		problem, isProblem := s.problem(observed.Now)
 		switch {
 		case s.Ready:
 		case s.Reason == access.ReasonMonRepair && slices.ContainsFunc(problems, func(f finding) bool { return f.reason == s.Reason }):
-		case s.Blocked, s.Reason == "RolloutPaused", s.tolerated(), s.Reason == kit.ReasonInvalidSpec:
-			problems = append(problems, finding{s.Reason, s.Message})
-		case kit.Stalled(s.Changed.Time, observed.Now):
-			problems = append(problems, finding{kit.ReasonStalled, kit.StalledMessage(s.Changed.Time, s.Message)})
+		case isProblem:
+			problems = append(problems, problem)
 		default:
 			work = append(work, finding{s.Reason, s.Message})
 		}
@@ -118,10 +125,13 @@ func summarize(cl *cephv1.CephCluster, observed Observed, wait *kit.Wait) (strin
 	}
 	// The first blocker decides, because later components usually just wait for it.
 	progressing.Status, progressing.Reason, progressing.Message = metav1.ConditionTrue, wait.Reason, wait.Message
-	if i := slices.IndexFunc(problems, func(f finding) bool { return strings.HasSuffix(f.message, wait.Message) }); i >= 0 {
-		progressing.Status, progressing.Reason, progressing.Message = metav1.ConditionFalse, problems[i].reason, problems[i].message
-	} else if wait.Blocked {
+	if wait.Blocked {
 		progressing.Status = metav1.ConditionFalse
+	}
+	if s, found := awaitedSubject(observed); found {
+		if problem, isProblem := s.problem(observed.Now); isProblem {
+			progressing.Status, progressing.Reason, progressing.Message = metav1.ConditionFalse, problem.reason, problem.message
+		}
 	}
 	ready.Status, ready.Reason, ready.Message = metav1.ConditionFalse, wait.Reason, wait.Message
 	if len(observed.Pods) > 0 && !strings.Contains(wait.Message, observed.Pods[0]) {

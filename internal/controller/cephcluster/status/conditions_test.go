@@ -38,8 +38,7 @@ func TestSummaryConditions(t *testing.T) {
 		"module fails":              {set("MgrReady", "MgrModuleFailed", 0), "Ready=True Progressing=False Degraded=True MgrModuleFailed"},
 		"OSD destroyed":             {set("OSDsUp", "OSDDestroyed", 0), "Ready=True Progressing=False Degraded=True OSDDestroyed"},
 		"pod crashes":               {func(_ *cephv1.CephCluster, o *Observed) { o.Pods = []string{"why"} }, "Ready=True Progressing=False Degraded=True PodNotRunning"},
-		"obsolete subject":          {set("FoundationReady", "R", 0), "FoundationReady= Ready=True Progressing=False Degraded=False NoProblems"},
-		"obsolete progress":         {set("MonProgressing", "R", 0), "MonProgressing= Ready=True Progressing=False Degraded=False NoProblems"},
+		"left by Rook":              {set("Failure", "R", 0), "Failure= Ready=True Progressing=False Degraded=False NoProblems"},
 	} {
 		cl, observed := all(t)
 		c.change(cl, &observed)
@@ -55,6 +54,22 @@ func TestSummaryConditions(t *testing.T) {
 		message := planned(t, cl, observed).Status.Message
 		if clean := strings.Contains(c.want, "Progressing=False Degraded=False"); clean != strings.Contains(message, "matches the spec") || clean == strings.Contains(message, "why") {
 			t.Errorf("%s: message %q", name, message)
+		}
+	}
+}
+
+// The board is empty after a restart of the operator.
+func TestBlockedSubjectStaysDegradedAfterRestart(t *testing.T) {
+	cl, observed := all(t)
+	mon := cephv1.FindCondition(cl.Status.Conditions, "MonReady")
+	mon.Status, mon.Reason, mon.LastHeartbeatTime = "False", "Blocked", metav1.NewTime(observed.Now)
+	observed.Subjects = withObjects(subjects(cl), []kit.BoardEntry{{Ready: "MonReady", Wait: kit.Wait{Reason: "Blocked", Blocked: true}}})
+	cl.Status.DegradedBy = planned(t, cl, observed).Status.DegradedBy
+	for reason, want := range map[cephv1.ConditionReason]int{"Blocked": 1, "Other": 0} {
+		mon.Reason = reason
+		observed.Subjects = subjects(cl)
+		if _, problems := assess(cl, observed); len(problems) != want {
+			t.Errorf("with the reason %s: problems %v, want %d", reason, problems, want)
 		}
 	}
 }

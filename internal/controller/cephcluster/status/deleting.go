@@ -16,7 +16,7 @@ const lifecycleSubject = "Lifecycle"
 // conditions. The Ceph status keeps its last known values because the daemons are being stopped.
 func (*Controller) Teardown(cl *cephv1.CephCluster, _ Observed) kit.Plan {
 	next := cl.DeepCopy()
-	next.Status.BlockedBy = nil
+	next.Status.BlockedBy, next.Status.DegradedBy = nil, nil
 	reportDeletion(cl, &next.Status)
 	return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: names.ConditionDegraded}}}
 }

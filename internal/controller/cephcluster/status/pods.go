@@ -83,7 +83,7 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 		case len(ofJob[j.Name]) == 0:
 			unexplained = append(unexplained, j)
 		default:
-			found.Insert(diagnose.Job(j, ofJob[j.Name]))
+			found.Insert(diagnose.Job(j, ofJob[j.Name]).String())
 		}
 	}
 	observed.Pods = sets.List(found.Insert(c.fromEvents(ctx, unexplained, observed.Now)...).Delete(""))

@@ -91,7 +91,7 @@ func subjects(cl *cephv1.CephCluster) []Subject {
 	var others []string
 	for _, c := range cl.Status.Conditions {
 		name, ok := strings.CutSuffix(string(c.Type), "Ready")
-		if ok && name != "" && !slices.Contains(expected[:], name) && !obsolete(c.Type) {
+		if ok && name != "" && !slices.Contains(expected[:], name) {
 			others = append(others, name)
 		}
 	}
@@ -109,7 +109,8 @@ func subjects(cl *cephv1.CephCluster) []Subject {
 		if c := cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(s.condition())); c != nil {
 			s.Ready, s.Reason, s.Message = c.Status == "True", string(c.Reason), c.Message
 			s.Since, s.Changed, s.Current = c.LastTransitionTime, c.LastHeartbeatTime, c.ObservedGeneration >= cl.Generation
-			s.Blocked = !s.Ready && reportedAsBlocked(cl, s.Message)
+			reason, listed := cl.Status.DegradedBy[s.condition()]
+			s.Blocked = !s.Ready && listed && reason == s.Reason
 		} else if s.Optional {
 			continue
 		}
@@ -125,10 +126,18 @@ func (s Subject) condition() string {
 	return s.Name + "Ready"
 }
 
-// reportedAsBlocked stands in for the board after a restart, so that Degraded does not flap.
-func reportedAsBlocked(cl *cephv1.CephCluster, message string) bool {
-	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDegraded)
-	return c != nil && strings.Contains("; "+c.Message+"; ", "; "+message+"; ")
+// degradedBy returns status.degradedBy. It stands in for the board after a restart, so that Degraded does not flap.
+func degradedBy(subjects []Subject) map[string]string {
+	reasons := map[string]string{}
+	for _, s := range subjects {
+		if s.Blocked {
+			reasons[s.condition()] = s.Reason
+		}
+	}
+	if len(reasons) == 0 {
+		return nil
+	}
+	return reasons
 }
 
 // withObjects sets Object and Blocked from the board, because conditions lack them. The board
@@ -220,7 +229,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 func planRunning(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	next := cl.DeepCopy()
 	st := &next.Status
-	st.BlockedBy = blockers(cl, observed)
+	st.BlockedBy, st.DegradedBy = blockers(cl, observed), degradedBy(observed.Subjects)
 	st.State = cephv1.ClusterStateCreated
 	health(cl, observed, st)
 	p := kit.Plan{Status: next, Next: pollInterval(observed, st.CephStatus, cl.Spec.HealthCheck.DaemonHealth.Status.EffectiveInterval(observed.Interval))}
@@ -264,20 +273,32 @@ func pollInterval(observed Observed, ceph *cephv1.CephStatus, interval time.Dura
 	return min(interval, max(fastRequeue, observed.Now.Sub(since)/backoffDivisor))
 }
 
+// awaitedSubject returns the first subject that keeps the cluster from being ready. A rejected admin key comes before all.
+func awaitedSubject(observed Observed) (Subject, bool) {
+	if observed.LockedOut != nil {
+		return Subject{}, false
+	}
+	for _, s := range observed.Subjects {
+		unfinished := !s.Ready && !s.tolerated()
+		if !s.Optional && (unfinished || !s.Current) {
+			return s, true
+		}
+	}
+	return Subject{}, false
+}
+
 // waitFor returns why the cluster is not ready (a rejected key, the first unready subject, unreachable
 // mons or no OSD up), or nil.
 func waitFor(observed Observed) *kit.Wait {
 	if observed.LockedOut != nil {
 		return observed.LockedOut // the subjects take it for a lost quorum
 	}
-	for _, s := range observed.Subjects {
-		if !s.Optional && (!s.Ready && !s.tolerated() || !s.Current) {
-			msg := s.Message
-			if s.Ready {
-				msg = "the latest spec has not been reconciled yet"
-			}
-			return &kit.Wait{Reason: reason(s), Message: msg, Object: strings.ToLower(s.Name), For: fastRequeue, Blocked: s.Reason == kit.ReasonInvalidSpec}
+	if s, found := awaitedSubject(observed); found {
+		msg := s.Message
+		if s.Ready {
+			msg = "the latest spec has not been reconciled yet"
 		}
+		return &kit.Wait{Reason: reason(s), Message: msg, Object: strings.ToLower(s.Name), For: fastRequeue, Blocked: s.Reason == kit.ReasonInvalidSpec}
 	}
 	switch m := observed.Ceph.OSDMap; {
 	case !observed.Reachable:
@@ -353,11 +374,11 @@ func health(cl *cephv1.CephCluster, observed Observed, st *cephv1.ClusterStatus)
 		next.FSID = observed.Ceph.FSID
 		next.Versions = versions(observed.Versions)
 		capacity(&next.Capacity, observed, now)
-		st.Mon = &cephv1.MonStatus{InQuorum: len(observed.Ceph.QuorumNames), Wanted: cl.Spec.Mon.EffectiveCount() + len(cl.Spec.Mon.ExternalMonIDs)}
+		st.Mon = &cephv1.MonStatus{InQuorum: len(observed.Ceph.QuorumNames), Desired: cl.Spec.Mon.EffectiveCount() + len(cl.Spec.Mon.ExternalMonIDs)}
 		if cl.Spec.IsExternal() {
-			st.Mon.Wanted = observed.Ceph.Monmap.NumMons
+			st.Mon.Desired = observed.Ceph.Monmap.NumMons
 		}
-		st.Mon.Summary = fmt.Sprintf("%d/%d", st.Mon.InQuorum, st.Mon.Wanted)
+		st.Mon.Summary = fmt.Sprintf("%d/%d", st.Mon.InQuorum, st.Mon.Desired)
 		m := observed.Ceph.OSDMap
 		st.OSD = &cephv1.OSDSummary{Up: m.NumUp, In: m.NumIn, Total: m.NumOSDs, Summary: fmt.Sprintf("%d/%d/%d", m.NumUp, m.NumIn, m.NumOSDs)}
 		storage(observed, st)

@@ -20,7 +20,6 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/sns"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -30,7 +29,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -73,7 +71,7 @@ func specStore(t *cephv1.CephBucketTopic) kit.Key {
 }
 
 func isBound(t *cephv1.CephBucketTopic) bool {
-	return cephv1.FindCondition(t.GetConditions(), names.ConditionBoundToStore) != nil
+	return t.Status != nil && t.Status.ObjectStoreName != ""
 }
 
 func storeOf(t *cephv1.CephBucketTopic) kit.Key {
@@ -225,8 +223,9 @@ func (c *topics) Plan(t *cephv1.CephBucketTopic, _ access.Cluster, s topicState)
 		updated.Status.ARN = nil
 		return kit.Join(p, child.Conflict("metadata.name", "%s", s.conflict))
 	case !isBound(t):
+		store := storeOf(t)
+		updated.Status.ObjectStoreNamespace, updated.Status.ObjectStoreName = store.Namespace, store.Name
 		p = child.Record(updated, "recording the topic's store")
-		p.Conditions = []kit.Condition{{Type: names.ConditionBoundToStore, Status: metav1.ConditionTrue, Reason: "Bound", Message: storeOf(t).String()}}
 	case !s.upToDate():
 		p.Do = append(p.Do, c.write(t, s.have, "configuring", func(ctx context.Context, api *sns.Client) error {
 			_, err := api.CreateTopic(ctx, &sns.CreateTopicInput{Name: &t.Name, Attributes: s.merged(t.Namespace)})

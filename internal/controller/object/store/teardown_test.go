@@ -59,7 +59,7 @@ func TestOnlyEstablishedTenantsBlockDeletion(t *testing.T) {
 	user := &cephv1.CephObjectStoreUser{ObjectMeta: foreign, Spec: cephv1.ObjectStoreUserSpec{Store: s.Name, ClusterNamespace: s.Namespace}}
 	topic := &cephv1.CephBucketTopic{ObjectMeta: foreign, Spec: cephv1.BucketTopicSpec{ObjectStoreName: s.Name, ObjectStoreNamespace: s.Namespace}}
 	redirected, ours := topic.DeepCopy(), topic.DeepCopy()
-	redirected.Name, redirected.Status = "redirected", &cephv1.BucketTopicStatus{Conditions: []cephv1.Condition{{Type: names.ConditionBoundToStore, Message: "rook-ceph/other"}}}
+	redirected.Name, redirected.Status = "redirected", &cephv1.BucketTopicStatus{ObjectStoreNamespace: "rook-ceph", ObjectStoreName: "other"}
 	ours.Namespace, ours.Status = "team", &cephv1.BucketTopicStatus{ARN: new("arn")}
 	f.play(childtest.Create(user), childtest.Create(topic), createWithStatus(redirected), createWithStatus(ours), childtest.Delete(s),
 		childtest.Expect(s, blocked, kit.ReasonHasDependents, "CephBucketTopic team/x"), childtest.Delete(ours), childtest.Gone(s))

@@ -19,8 +19,8 @@ package replace
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -87,8 +87,8 @@ func (x *index) toSet(ctx context.Context, cache client.Reader, obj client.Objec
 	x.mu.Lock()
 	x.keys.Insert(client.ObjectKeyFromObject(obj))
 	x.mu.Unlock()
-	saved := obj.GetAnnotations()[names.ReplacementStateAnnotation]
-	if saved != "" && !strings.Contains(saved, `"set":{`) {
+	var saved struct{ Set *plan.Set }
+	if err := json.Unmarshal([]byte(obj.GetAnnotations()[names.ReplacementStateAnnotation]), &saved); err == nil && saved.Set == nil {
 		return toSelf(ctx, cache, obj)
 	}
 	return x.all(ctx, cache, obj)

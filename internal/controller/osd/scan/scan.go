@@ -149,7 +149,7 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		p.Apply, p.Do = keyring.Plan(observed.Cluster, observed.Users, []keyring.User{spec.Bootstrap()})
 		return p
 	}
-	var busy, broken, swaps, missingDevices, unavailable []string
+	o := outcome{nodeOf: map[string]string{}}
 	for _, n := range observed.Resolved.Nodes {
 		state, why, err := node(cl, observed, n, &p)
 		replacing := replacing(observed, n)
@@ -160,26 +160,28 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		case state == nodeBusy && replacing != "":
 			p.Next = cmp.Or(p.Next, 30*time.Second) // the replacement's condition reports the blocker
 		case state == nodeBusy:
-			busy = append(busy, n.Name+": "+why)
+			o.add(&o.busy, n.Name, why)
 		case (state == nodeBroken || state == nodeMissingDevices || state == nodeUnavailable) && replacing != "":
-			swaps = append(swaps, n.Name+": while scanning for the new disk of "+replacing+": "+why)
+			o.add(&o.swaps, n.Name, "while scanning for the new disk of "+replacing+": "+why)
 		case state == nodeBroken:
-			broken = append(broken, n.Name+": "+why)
+			o.add(&o.broken, n.Name, why)
 		case state == nodeMissingDevices:
-			missingDevices = append(missingDevices, n.Name+": "+why)
+			o.add(&o.missingDevices, n.Name, why)
 		case state == nodeUnavailable:
-			unavailable = append(unavailable, n.Name+": device scan postponed until the node accepts pods: "+why)
+			o.add(&o.unavailable, n.Name, "device scan postponed until the node accepts pods: "+why)
 		}
 	}
 	for _, pr := range observed.Resolved.Problems {
-		broken = append(broken, pr.Field+": "+pr.Message)
+		o.broken = append(o.broken, pr.Field+": "+pr.Message)
 	}
 	sets := deviceset.Plan(cl, observed.Sets)
 	if len(p.Do) > 0 && len(sets.Do) > 0 {
 		p.Do, sets.Do = []kit.Action{kit.Each(append(p.Do, sets.Do...))}, nil // a node that has to wait delays no PVC
 	}
 	p = kit.Join(p, sets.Plan)
-	summarize(observed, outcome{append(busy, sets.Busy...), append(broken, sets.Broken...), swaps, append(missingDevices, sets.Pending...), unavailable}, &p)
+	o.busy, o.broken = append(o.busy, sets.Busy...), append(o.broken, sets.Broken...)
+	o.missingDevices = append(o.missingDevices, sets.Pending...)
+	summarize(observed, o, &p)
 	return p
 }
 
@@ -209,7 +211,22 @@ func missing(named []string, slots []wire.Pending) []string {
 }
 
 // outcome groups the messages of unfinished nodes by state.
-type outcome struct{ busy, broken, swaps, missingDevices, unavailable []string }
+type outcome struct {
+	busy, broken, swaps, missingDevices, unavailable []string
+	// nodeOf has the node that each message is about. The messages of PVCs have none.
+	nodeOf map[string]string
+}
+
+// add adds a node's message to one of the groups.
+func (o outcome) add(group *[]string, node, why string) {
+	message := node + ": " + why
+	*group, o.nodeOf[message] = append(*group, message), node
+}
+
+// wait returns a wait with the first few messages, whose object is the node of the first.
+func (o outcome) wait(reason string, messages []string, blocked bool, delay time.Duration, hint string) *kit.Wait {
+	return &kit.Wait{Reason: reason, Message: kit.FewOf(messages, "; "), Object: o.nodeOf[messages[0]], Blocked: blocked, For: delay, Hint: hint}
+}
 
 // summarize sets the plan's wait from the state of all nodes. If only named devices or nodes are
 // missing, it uses spec.ReasonDeviceMissing or spec.ReasonNodeUnavailable, which signal that everything
@@ -227,33 +244,20 @@ func summarize(observed Observed, o outcome, p *kit.Plan) {
 		if len(o.busy) > 0 {
 			all = append(all, "in progress: "+kit.FewOf(o.busy, "; "))
 		}
-		p.Await(&kit.Wait{Reason: "StorageProblem", Message: kit.FewOf(all, "; "), Blocked: blocked, For: time.Minute, Hint: hint})
+		p.Await(o.wait("StorageProblem", all, blocked, time.Minute, hint))
 	case len(o.missingDevices) > 0:
-		p.Await(&kit.Wait{Reason: spec.ReasonDeviceMissing, Message: kit.FewOf(missing, "; "), Blocked: true, For: time.Minute, Hint: hint})
+		p.Await(o.wait(spec.ReasonDeviceMissing, missing, true, time.Minute, hint))
 	case len(o.unavailable) > 0:
-		p.Await(&kit.Wait{Reason: spec.ReasonNodeUnavailable, Message: kit.FewOf(missing, "; "), Blocked: true, For: time.Minute})
+		p.Await(o.wait(spec.ReasonNodeUnavailable, missing, true, time.Minute, ""))
 	case len(o.swaps) > 0:
 		slices.Sort(o.swaps)
-		p.Wait = &kit.Wait{Reason: "ReplacingDisks", Message: kit.FewOf(o.swaps, "; "), Blocked: blocked, For: time.Minute,
-			Hint: "status.storage.replacements of the CephCluster shows what blocks the replacement"}
+		p.Wait = o.wait("ReplacingDisks", o.swaps, blocked, time.Minute,
+			"status.storage.replacements of the CephCluster shows what blocks the replacement")
 	case len(o.busy) > 0:
-		p.Await(&kit.Wait{Reason: "PreparingDisks", Message: kit.FewOf(o.busy, "; "), For: 30 * time.Second})
+		p.Await(o.wait("PreparingDisks", o.busy, false, 30*time.Second, ""))
 	case len(observed.Resolved.Nodes)+len(observed.Sets.PVCs) == 0:
 		p.Await(&kit.Wait{Reason: "NoStorageNodes", Message: "spec.storage selects no node", Blocked: true, For: 10 * time.Minute})
 	}
-	if p.Wait != nil {
-		p.Wait.Object = firstNode(observed, p.Wait.Message)
-	}
-}
-
-// firstNode returns the node name that prefixes the message, or "".
-func firstNode(observed Observed, message string) string {
-	for _, n := range observed.Resolved.Nodes {
-		if strings.HasPrefix(message, n.Name+": ") {
-			return n.Name
-		}
-	}
-	return ""
 }
 
 type nodeState int
