@@ -81,7 +81,7 @@ binaries: ## bin/castellan (links librados) and bin/castellan-node (static)
 kubectl-plugin: ## bin/kubectl-castellan, the kubectl plugin
 	go build -ldflags '$(LDFLAGS)' -o bin/kubectl-castellan ./cmd/kubectl-castellan
 
-generate: $(TOOLS)/controller-gen $(TOOLS)/crd-ref-docs ## generate deepcopy code, CRDs, manifests and the API reference
+generate: $(TOOLS)/controller-gen $(TOOLS)/crd-ref-docs ## generate deepcopy code, CRDs, manifests and the references
 	go run ./hack/generate -controller-gen $(TOOLS)/controller-gen -crd-ref-docs $(TOOLS)/crd-ref-docs
 	@$(MAKE) -s manifests dashboards
 
@@ -105,7 +105,7 @@ docs: ## build the documentation into site/ and check its links (needs micromamb
 ## --- checks
 
 verify: generate ## check formatting and that generated files are up to date
-	@git diff --exit-code --stat -- api deploy docs/reference || \
+	@git diff --exit-code --stat -- api deploy docs/reference internal/names/zz_generated.go || \
 		{ echo "generated files differ: run 'make generate' and commit the result"; exit 1; }
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "gofmt:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 

@@ -80,6 +80,8 @@ nav:
   - Reference:
       - reference/glossary.md
       - reference/conditions.md
+      - reference/annotations.md
+      - reference/metrics.md
       - reference/disruption-budget.md
       - reference/charts.md
       - reference/benchmarks.md

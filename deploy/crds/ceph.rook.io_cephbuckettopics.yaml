@@ -282,6 +282,14 @@ spec:
                       type: string
                   type: object
                 type: array
+              objectStoreName:
+                description: |-
+                  ObjectStoreName names the store that has the topic. It is set before the topic is created, and
+                  stays if the spec is changed.
+                type: string
+              objectStoreNamespace:
+                description: ObjectStoreNamespace is the namespace of that store.
+                type: string
               observedGeneration:
                 description: ObservedGeneration is the last metadata.generation that
                   was fully reconciled.

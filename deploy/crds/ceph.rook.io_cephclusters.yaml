@@ -4444,21 +4444,29 @@ spec:
                       type: string
                   type: object
                 type: array
+              degradedBy:
+                additionalProperties:
+                  type: string
+                description: |-
+                  DegradedBy maps the condition of each component that is blocked until someone intervenes to its
+                  reason, for example MonReady to MonEndpointsLost.
+                type: object
               message:
                 description: Message is a human-readable explanation of the phase.
                 type: string
               mon:
                 description: Mon summarizes the state of the mons.
                 properties:
+                  desired:
+                    description: Desired is the number of mons that the spec asks
+                      for.
+                    type: integer
                   inQuorum:
                     description: InQuorum is the number of mons in quorum.
                     type: integer
                   summary:
                     description: Summary is "in quorum / desired", for display.
                     type: string
-                  wanted:
-                    description: The desired number of mons.
-                    type: integer
                 type: object
               network:
                 description: Network holds the network settings in use.

@@ -1,5 +1,6 @@
 // Command generate derives deepcopy methods, deploy/crds, and the API and validation references in
-// docs/reference from the types in api/. Run it from the repository root:
+// docs/reference from the types in api/, and the references of conditions, annotations and metrics from
+// internal/names. Run it from the repository root:
 //
 //	go run ./hack/generate -controller-gen PATH -crd-ref-docs PATH
 //
@@ -27,6 +28,9 @@ func main() {
 	err := run(ctx, *controllerGen, *root)
 	if err == nil {
 		err = writeRules(*root)
+	}
+	if err == nil {
+		err = writeNames(*root)
 	}
 	if err == nil && *crdRefDocs != "" {
 		err = writeReference(ctx, *crdRefDocs, *root)

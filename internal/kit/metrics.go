@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Metrics of all controllers of a process. A nil *Metrics counts nothing.
@@ -19,28 +21,16 @@ type Metrics struct {
 
 // NewMetrics creates and registers the metrics, reusing collectors already in reg.
 func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
+	counter := func(m names.Metric) *prometheus.CounterVec {
+		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: m.Name, Help: m.Help}, m.Labels)
+	}
+	step, buckets := names.MetricStepDuration, []float64{.0005, .002, .01, .05, .2, 1, 5, 30, 120}
 	m := &Metrics{
-		reconciles: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "castellan_reconciles_total",
-			Help: "Reconciles by controller and outcome: done, wait, terminal, error, panic.",
-		}, []string{"controller", "outcome"}),
-		step: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name:    "castellan_reconcile_step_duration_seconds",
-			Help:    "Duration of the steps of a reconcile: observe, plan, act, report.",
-			Buckets: []float64{.0005, .002, .01, .05, .2, 1, 5, 30, 120},
-		}, []string{"controller", "step"}),
-		effects: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "castellan_effects_total",
-			Help: "Changes made outside the process, by kind and result (ok, error).",
-		}, []string{"controller", "kind", "result"}),
-		waits: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "castellan_waits_total",
-			Help: "Reconciles that ended waiting, by reason.",
-		}, []string{"controller", "reason"}),
-		waiting: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "castellan_wait_seconds_total",
-			Help: "Seconds for which a controller asked to wait, by reason, summed over its keys.",
-		}, []string{"controller", "reason"}),
+		reconciles: counter(names.MetricReconciles),
+		step:       prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: step.Name, Help: step.Help, Buckets: buckets}, step.Labels),
+		effects:    counter(names.MetricEffects),
+		waits:      counter(names.MetricWaits),
+		waiting:    counter(names.MetricWaitSeconds),
 	}
 	var err error
 	m.reconciles, err = shared(reg, m.reconciles, err)
@@ -65,9 +55,9 @@ func shared[C prometheus.Collector](reg prometheus.Registerer, c C, before error
 	return c, errors.Join(before, err)
 }
 
-func (m *Metrics) reconciled(controller, end string) {
+func (m *Metrics) reconciled(controller, outcome string) {
 	if m != nil {
-		m.reconciles.WithLabelValues(controller, end).Inc()
+		m.reconciles.WithLabelValues(controller, outcome).Inc()
 	}
 }
 

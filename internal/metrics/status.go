@@ -25,17 +25,16 @@ import (
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
-// The label is not "namespace", which Prometheus sets to the operator's.
-func metric(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc("castellan_"+name, help, append([]string{"cluster_namespace"}, labels...), nil)
+func describe(m names.Metric) *prometheus.Desc {
+	return prometheus.NewDesc(m.Name, m.Help, m.Labels, nil)
 }
 
 var (
-	resourcesMetric = metric("resources", "Number of resources by state: ready, progressing or blocked.", "kind", "state")
-	blockedMetric   = metric("resource_blocked", "1 for each resource that is failing or needs intervention.", "kind", "name", "reason")
-	degradedMetric  = metric("cluster_degraded", "1 for each CephCluster whose Degraded condition is true.", "name", "reason")
-	rolloutMetric   = metric("rollout_last_progress_timestamp_seconds", "When an unfinished rollout last advanced or, while it waits, when it began.", "kind", "name", "reason")
-	operationMetric = metric("osd_operation", "1 for each OSD that is being replaced, removed or migrated.", "name", "ceph_daemon", "operation", "phase", "hostname", "serial")
+	resourcesMetric = describe(names.MetricResources)
+	blockedMetric   = describe(names.MetricResourceBlocked)
+	degradedMetric  = describe(names.MetricClusterDegraded)
+	rolloutMetric   = describe(names.MetricRolloutProgress)
+	operationMetric = describe(names.MetricOSDOperation)
 )
 
 // Status is a prometheus.Collector that reads the cache on each scrape. Healthy resources are only

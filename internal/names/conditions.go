@@ -32,7 +32,7 @@ const (
 	ConditionOperatorConflict = "OperatorConflict"
 )
 
-// Components that a CephCluster needs to be Ready. Their types end in Ready.
+// Components that a CephCluster needs to be Ready. Their types end in "Ready".
 const (
 	// ConditionLifecycleReady covers the identity, the Ceph version and the deletion.
 	// +on=CephCluster +polarity=healthy +cluster=required

@@ -1,8 +1,9 @@
-// Package names declares the names that are stored in API objects and so can never change: condition
-// types, and the keys of annotations, labels and finalizers. It imports nothing of ours but the API types.
+// Package names declares the names that are stored outside the operator and so cannot change: condition
+// types, the keys of annotations, labels and finalizers, metrics, and the table of daemon types. It imports
+// nothing of ours but the API types.
 //
-// "make generate" builds docs/reference/conditions.md, docs/reference/annotations.md and zz_generated.go
-// from the doc comments of the constants. The last line of each comment has these markers:
+// "make generate" builds zz_generated.go, and conditions.md, annotations.md and metrics.md in docs/reference,
+// from these declarations. The doc comment of each condition and key ends with these markers:
 //
 //	+on=        the objects that carry it
 //	+setBy=     for a key: user, operator, plugin or chart, or several of them

@@ -2402,6 +2402,13 @@ func (in *ClusterStatus) DeepCopyInto(out *ClusterStatus) {
 			(*in)[i].DeepCopyInto(&(*out)[i])
 		}
 	}
+	if in.DegradedBy != nil {
+		in, out := &in.DegradedBy, &out.DegradedBy
+		*out = make(map[string]string, len(*in))
+		for key, val := range *in {
+			(*out)[key] = val
+		}
+	}
 	if in.Mon != nil {
 		in, out := &in.Mon, &out.Mon
 		*out = new(MonStatus)

@@ -16,16 +16,16 @@ import (
 // disappear with their objects.
 type Metrics struct{ Cache client.Reader }
 
-func metric(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc("castellan_rbd_mirror_"+name, help, append([]string{"cluster_namespace", "kind", "name"}, labels...), nil)
+func descriptor(m names.Metric) *prometheus.Desc {
+	return prometheus.NewDesc(m.Name, m.Help, m.Labels, nil)
 }
 
 var (
-	healthyMetric    = metric("healthy", "1 if the conditions MirroringReady and MirroringHealthy are both true.")
-	lagMetric        = metric("lag_seconds", "Longest time between an image's newest mirror snapshot and its newest copied one.")
-	syncedMetric     = metric("last_synced_snapshot_timestamp_seconds", "Recovery point: the oldest of the images' newest copied snapshots.")
-	unsyncedMetric   = metric("unsynced_images", "Images for which no daemon reports a copied snapshot.")
-	splitBrainMetric = metric("split_brain", "1 for each image whose copies have diverged.", "image")
+	healthyMetric    = descriptor(names.MetricMirrorHealthy)
+	lagMetric        = descriptor(names.MetricMirrorLag)
+	syncedMetric     = descriptor(names.MetricMirrorLastSynced)
+	unsyncedMetric   = descriptor(names.MetricMirrorUnsynced)
+	splitBrainMetric = descriptor(names.MetricMirrorSplitBrain)
 )
 
 // Describe implements prometheus.Collector.

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Digest returns the objects of some kinds in a namespace as YAML without what differs
@@ -86,7 +87,7 @@ func scrub(v any) {
 			case "resourceVersion", "uid", "generation", "observedGeneration", "creationTimestamp", "managedFields",
 				"lastTransitionTime", "lastHeartbeatTime", "lastUpdateTime", "selfLink", "clusterIP", "clusterIPs",
 				// The hash covers owner references, and so uids.
-				"castellan.ceph.io/applied-hash":
+				names.AppliedHashAnnotation:
 				delete(v, key)
 			case "deletionTimestamp":
 				v[key] = "set"

@@ -80,6 +80,8 @@ func Check(r Request) *plan.Refusal {
 	return nil
 }
 
+const rescanHint = "trigger a device scan by changing the annotation " + names.RescanAnnotation + " of the CephCluster"
+
 func refuse(reason, format string, args ...any) *plan.Refusal {
 	return &plan.Refusal{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
@@ -154,7 +156,7 @@ func notUnderMaintenance(r Request) *plan.Refusal {
 
 func recorded(r Request) *plan.Refusal {
 	if r.Record == nil || r.Record.UUID == "" || r.Record.Data.Path == "" {
-		return refuse("DiskUnknown", "no node has reported the disk of osd.%d, so the disk to pull cannot be identified; trigger a device scan by changing the annotation castellan.ceph.io/rescan of the CephCluster", r.ID)
+		return refuse("DiskUnknown", "no node has reported the disk of osd.%d, so the disk to pull cannot be identified; "+rescanHint, r.ID)
 	}
 	return nil
 }
@@ -168,7 +170,7 @@ func recreatable(r Request) *plan.Refusal {
 		}
 	}
 	if r.DedicatedDB && r.Record.DB == nil {
-		return refuse("DiskUnknown", "osd.%d has its database on a separate device according to Ceph, but no node has reported which: the new OSD would be created without one; trigger a device scan by changing the annotation castellan.ceph.io/rescan of the CephCluster", r.ID)
+		return refuse("DiskUnknown", "osd.%d has its database on a separate device according to Ceph, but no node has reported which: the new OSD would be created without one; "+rescanHint, r.ID)
 	}
 	return nil
 }
@@ -189,7 +191,7 @@ func foreignData(r Request) *plan.Refusal {
 	if pull == nil || len(pull.Beside) == 0 {
 		return nil
 	}
-	return refuse("SharedDisk", "the disk %s also holds non-OSD data, which would be lost when it is pulled: %s; move that away or remove it first, and trigger a device scan by changing the annotation castellan.ceph.io/rescan of the CephCluster",
+	return refuse("SharedDisk", "the disk %s also holds non-OSD data, which would be lost when it is pulled: %s; move that away or remove it first, and "+rescanHint,
 		disk(*pull), short(strings.Join(pull.Beside, ", ")))
 }
 

@@ -84,7 +84,7 @@ func sharedMetadataDevice(r Request) *plan.Refusal {
 		return refuse("NoMetadataDevice", "osd.%d has no database or WAL on another device than its data", r.ID)
 	}
 	if len(r.Unrecorded) > 0 {
-		return refuse("DiskUnknown", "no disk records exist for %s on the same node, which may have a database on %s too; trigger a device scan by changing the annotation castellan.ceph.io/rescan of the CephCluster", osdNames(r.Unrecorded), disk(*device))
+		return refuse("DiskUnknown", "no disk records exist for %s on the same node, which may have a database on %s too; "+rescanHint, osdNames(r.Unrecorded), disk(*device))
 	}
 	if data := pick(r.ID, r.Others, func(o wire.OSD) bool { return wire.SameDevice(o.Data, *device) }); len(data) > 0 {
 		return refuse("SharedDisk", "the metadata device %s holds the data of %s too: replace that OSD first, onto another disk", disk(*device), osdNames(ids(data)))

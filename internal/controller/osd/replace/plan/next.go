@@ -634,7 +634,8 @@ func (s State) recreated() Action {
 			fmt.Sprintf("it has already run, so it is not destroyed automatically: run ceph osd destroy %d to have it recreated on a matched or named disk", s.ID)).poll(PollNode)
 	case s.New && !s.Up && s.Foreign:
 		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, which no attempt of this replacement has claimed: it is left alone", s.ID, s.UUID),
-			fmt.Sprintf("an OSD with that uuid on a disk of another node gets the id when that node's disks are scanned (annotation castellan.ceph.io/rescan of the CephCluster); if no such OSD exists, run ceph osd destroy %d to continue the replacement", s.ID))
+			fmt.Sprintf("an OSD with that uuid on a disk of another node gets the id when that node's disks are scanned (annotation "+
+				names.RescanAnnotation+" of the CephCluster); if no such OSD exists, run ceph osd destroy %d to continue the replacement", s.ID))
 	case s.New && !s.Up && a != nil && (s.Prepare == Retry || s.Prepare == NoJob && a.Failed != "" || s.Prepare == Failed && s.Question == "" && s.differentDisk(a)):
 		return s.reclaim(phase, "for "+s.attempt(a))
 	case s.New && !s.Up && a != nil && a.Failed != "" && s.Abandon == ConfirmedAbandon:
@@ -643,7 +644,7 @@ func (s State) recreated() Action {
 		return s.failed(phase, a)
 	}
 	return s.block(phase, "NewDiskNotFound", fmt.Sprintf("Ceph has the new uuid %s for osd.%d, and node %s has not reported a disk that carries it", s.UUID, s.ID, s.Saved.Node),
-		"its disks are scanned again when they change, or when the annotation castellan.ceph.io/rescan of the CephCluster gets another value").poll(PollNode)
+		"its disks are scanned again when they change, or when the annotation "+names.RescanAnnotation+" of the CephCluster gets another value").poll(PollNode)
 }
 
 // idReused ends a replacement whose id now belongs to another OSD. This follows a manual purge,

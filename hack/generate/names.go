@@ -1,0 +1,207 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// generatedMark separates the written part of a page from the generated rest.
+const generatedMark = "<!-- The rest is generated from internal/names by \"make generate\". -->\n"
+
+// declaration is a constant of package names.
+type declaration struct {
+	// section is the first sentence of the comment on the constant's block.
+	section     string
+	value       string
+	description string
+	markers     map[string]string
+}
+
+// writeNames generates everything that derives from package names.
+func writeNames(root string) error {
+	files, err := namesFiles(root)
+	if err != nil {
+		return err
+	}
+	for path, content := range files {
+		if err := os.WriteFile(path, content, 0o644); err != nil {
+			return fmt.Errorf("writing a generated file: %w", err)
+		}
+	}
+	return nil
+}
+
+// namesFiles returns the desired content of those files, by path.
+func namesFiles(root string) (map[string][]byte, error) {
+	dir := filepath.Join(root, "internal", "names")
+	conditions, err := declarations(dir, "conditions.go")
+	if err != nil {
+		return nil, err
+	}
+	keys, err := declarations(dir, "annotations.go", "labels.go", "rook.go")
+	if err != nil {
+		return nil, err
+	}
+	if err := checkMarkers(conditions, keys); err != nil {
+		return nil, err
+	}
+	files := map[string][]byte{filepath.Join(dir, "zz_generated.go"): conditionTable(conditions)}
+	for page, generated := range map[string]string{
+		"conditions.md":  sections(conditions, "Condition | On | Problem if | Meaning", conditionRow),
+		"annotations.md": sections(keys, "Key | On | Set by | Meaning", keyRow),
+		"metrics.md":     metricsTable(),
+	} {
+		path := filepath.Join(root, "docs", "reference", page)
+		old, err := os.ReadFile(path)
+		if err != nil {
+			return nil, fmt.Errorf("reading a reference page: %w", err)
+		}
+		written, _, found := strings.Cut(string(old), generatedMark)
+		if !found {
+			return nil, fmt.Errorf("%s lacks the line %s", path, generatedMark)
+		}
+		files[path] = []byte(written + generatedMark + generated)
+	}
+	return files, nil
+}
+
+// declarations returns the constants in some files of dir, in their order.
+func declarations(dir string, files ...string) ([]declaration, error) {
+	var all []declaration
+	for _, name := range files {
+		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(dir, name), nil, parser.ParseComments)
+		if err != nil {
+			return nil, fmt.Errorf("parsing package names: %w", err)
+		}
+		for _, decl := range file.Decls {
+			block, ok := decl.(*ast.GenDecl)
+			if !ok || block.Tok != token.CONST {
+				continue
+			}
+			section, _, _ := strings.Cut(oneLine(block.Doc.Text())+" ", ". ")
+			for _, spec := range block.Specs {
+				d, err := parseDeclaration(spec.(*ast.ValueSpec))
+				if err != nil {
+					return nil, fmt.Errorf("%s: %w", name, err)
+				}
+				d.section = section
+				all = append(all, d)
+			}
+		}
+	}
+	return all, nil
+}
+
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+// parseDeclaration reads a constant with a comment of the form "Name does this.\n+on=Kind +key=value".
+func parseDeclaration(spec *ast.ValueSpec) (declaration, error) {
+	name := spec.Names[0].Name
+	text, markers, hasMarkers := strings.Cut(spec.Doc.Text(), "\n+")
+	text, hasName := strings.CutPrefix(oneLine(text), name+" ")
+	if !hasMarkers || !hasName || len(spec.Values) != 1 {
+		return declaration{}, fmt.Errorf("%s needs one value, and a comment that starts with its name and ends with markers", name)
+	}
+	literal, ok := spec.Values[0].(*ast.BasicLit)
+	if !ok || literal.Kind != token.STRING {
+		return declaration{}, fmt.Errorf("%s must be a string literal", name)
+	}
+	text = strings.TrimPrefix(text, "is ")
+	d := declaration{description: strings.ToUpper(text[:1]) + text[1:], markers: map[string]string{}}
+	d.value, _ = strconv.Unquote(literal.Value) // the parser has accepted it
+	for marker := range strings.SplitSeq(oneLine(markers), " +") {
+		key, value, _ := strings.Cut(marker, "=")
+		if !slices.Contains([]string{"on", "setBy", "polarity", "cluster", "see"}, key) {
+			return declaration{}, fmt.Errorf("%s has the unknown marker +%s", name, key)
+		}
+		d.markers[key] = value
+	}
+	if d.markers["on"] == "" {
+		return declaration{}, fmt.Errorf("%s lacks the marker +on", name)
+	}
+	return d, nil
+}
+
+// problemIf maps each polarity to the status that is a problem.
+var problemIf = map[string]string{"healthy": "`False`", "problem": "`True`", "info": "Never"}
+
+func checkMarkers(conditions, keys []declaration) error {
+	var errs []error
+	for _, c := range conditions {
+		if problemIf[c.markers["polarity"]] == "" {
+			errs = append(errs, fmt.Errorf("condition %s: +polarity must be healthy, problem or info", c.value))
+		}
+		role := names.Role(c.markers["cluster"])
+		if !slices.Contains([]names.Role{"", names.RoleRequired, names.RoleOptional, names.RoleDegrades}, role) {
+			errs = append(errs, fmt.Errorf("condition %s: +cluster must be required, optional or degrades", c.value))
+		}
+		// The status controller finds the required components by their suffix.
+		component := c.markers["on"] == "CephCluster" && strings.HasSuffix(c.value, "Ready")
+		if component != (role == names.RoleRequired) {
+			errs = append(errs, fmt.Errorf("condition %s: +cluster=required goes with a CephCluster's types that end in Ready", c.value))
+		}
+	}
+	for _, k := range keys {
+		for writer := range strings.SplitSeq(k.markers["setBy"], ", ") {
+			if !slices.Contains([]string{"user", "operator", "plugin", "chart"}, writer) {
+				errs = append(errs, fmt.Errorf("key %s: +setBy must list user, operator, plugin or chart", k.value))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// conditionTable returns zz_generated.go. It refers to no constant, because this program imports the package.
+func conditionTable(conditions []declaration) []byte {
+	var b bytes.Buffer
+	b.WriteString("// Code generated by hack/generate. DO NOT EDIT.\n\npackage names\n\nvar conditions = []condition{\n")
+	for _, c := range conditions {
+		fmt.Fprintf(&b, "\t{%q, %q, %q},\n", c.value, c.markers["polarity"], c.markers["cluster"])
+	}
+	b.WriteString("}\n")
+	return b.Bytes()
+}
+
+// sections returns a heading and a table of four columns for each block of constants.
+func sections(all []declaration, header string, row func(declaration) string) string {
+	var b strings.Builder
+	for i, d := range all {
+		if i == 0 || d.section != all[i-1].section {
+			fmt.Fprintf(&b, "\n## %s\n\n| %s |\n|---|---|---|---|\n", d.section, header)
+		}
+		meaning := strings.NewReplacer("|", `\|`, "*", `\*`, "<", "&lt;").Replace(d.description)
+		if page := d.markers["see"]; page != "" {
+			meaning += " [Details](../" + page + ")."
+		}
+		fmt.Fprintf(&b, "| %s | %s |\n", row(d), meaning)
+	}
+	return b.String()
+}
+
+func conditionRow(d declaration) string {
+	return fmt.Sprintf("`%s` | %s | %s", d.value, d.markers["on"], problemIf[d.markers["polarity"]])
+}
+
+func keyRow(d declaration) string {
+	return fmt.Sprintf("`%s` | %s | %s", d.value, d.markers["on"], d.markers["setBy"])
+}
+
+func metricsTable() string {
+	var b strings.Builder
+	b.WriteString("\n| Metric | Type | Labels | Meaning |\n|---|---|---|---|\n")
+	for _, m := range names.Metrics() {
+		fmt.Fprintf(&b, "| `%s` | %s | `%s` | %s |\n", m.Name, m.Type, strings.Join(m.Labels, "`, `"), m.Help)
+	}
+	return b.String()
+}

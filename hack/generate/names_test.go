@@ -1,0 +1,45 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestGeneratedNamesAreCurrent(t *testing.T) {
+	files, err := namesFiles(filepath.Join("..", ".."))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range files {
+		if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s is out of date: run make generate (%v)", path, err)
+		}
+	}
+}
+
+func TestIncompleteConditionIsRefused(t *testing.T) {
+	for markers, want := range map[string]string{
+		"+on=CephCluster +polarity=healthy +cluster=required": "",
+		"no markers":                        "ends with markers",
+		"+polarity=healthy":                 "lacks the marker +on",
+		"+on=CephNFS":                       "+polarity must be",
+		"+on=CephNFS +polarty=info":         "unknown marker",
+		"+on=CephCluster +polarity=healthy": "+cluster=required goes with",
+	} {
+		dir := t.TempDir()
+		source := "package names\nconst (\n// C is new.\n// " + markers + "\nC = \"NewReady\"\n)\n"
+		if err := os.WriteFile(filepath.Join(dir, "c.go"), []byte(source), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		conditions, err := declarations(dir, "c.go")
+		if err == nil {
+			err = checkMarkers(conditions, nil)
+		}
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: error %v, want %q", markers, err, want)
+		}
+	}
+}

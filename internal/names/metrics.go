@@ -1,0 +1,62 @@
+package names
+
+// Metric describes one of the operator's Prometheus metrics.
+type Metric struct {
+	Name, Help string
+	// Type is counter, gauge or histogram.
+	Type   string
+	Labels []string
+}
+
+var metrics []Metric
+
+// Metrics returns all metrics, in the order of their declaration.
+func Metrics() []Metric { return metrics }
+
+func metric(kind, name, help string, labels ...string) Metric {
+	m := Metric{Name: "castellan_" + name, Help: help, Type: kind, Labels: labels}
+	metrics = append(metrics, m)
+	return m
+}
+
+// statusMetric declares a gauge about the resources of a namespace. The label is not "namespace", which
+// Prometheus sets to the operator's.
+func statusMetric(name, help string, labels ...string) Metric {
+	return metric("gauge", name, help, append([]string{"cluster_namespace"}, labels...)...)
+}
+
+// Metrics from the status of resources.
+var (
+	MetricResources       = statusMetric("resources", "Number of resources by state: ready, progressing or blocked.", "kind", "state")
+	MetricResourceBlocked = statusMetric("resource_blocked", "1 for each resource that is failing or needs intervention.", "kind", "name", "reason")
+	MetricClusterDegraded = statusMetric("cluster_degraded", "1 for each CephCluster whose Degraded condition is true.", "name", "reason")
+	MetricRolloutProgress = statusMetric("rollout_last_progress_timestamp_seconds",
+		"When an unfinished rollout last advanced or, while it waits, when it began.", "kind", "name", "reason")
+	MetricOSDOperation = statusMetric("osd_operation",
+		"1 for each OSD that is being replaced, removed or migrated.", "name", "ceph_daemon", "operation", "phase", "hostname", "serial")
+)
+
+// Metrics from the mirroring status of pools and RADOS namespaces.
+var (
+	MetricMirrorHealthy = statusMetric("rbd_mirror_healthy", "1 if the conditions MirroringReady and MirroringHealthy are both true.", "kind", "name")
+	MetricMirrorLag     = statusMetric("rbd_mirror_lag_seconds",
+		"Longest time between an image's newest mirror snapshot and its newest copied one.", "kind", "name")
+	MetricMirrorLastSynced = statusMetric("rbd_mirror_last_synced_snapshot_timestamp_seconds",
+		"Recovery point: the oldest of the images' newest copied snapshots.", "kind", "name")
+	MetricMirrorUnsynced = statusMetric("rbd_mirror_unsynced_images",
+		"Images for which no daemon reports a copied snapshot. The recovery point leaves them out.", "kind", "name")
+	MetricMirrorSplitBrain = statusMetric("rbd_mirror_split_brain", "1 for each image whose copies have diverged.", "kind", "name", "image")
+)
+
+// Metrics of the controllers.
+var (
+	MetricReconciles = metric("counter", "reconciles_total",
+		"Reconciles by controller and outcome: done, wait, terminal, error, panic.", "controller", "outcome")
+	MetricStepDuration = metric("histogram", "reconcile_step_duration_seconds",
+		"Duration of the steps of a reconcile: observe, plan, act, report.", "controller", "step")
+	MetricEffects = metric("counter", "effects_total",
+		"Changes made outside the process, by kind and result (ok, error).", "controller", "kind", "result")
+	MetricWaits       = metric("counter", "waits_total", "Reconciles that ended waiting, by reason.", "controller", "reason")
+	MetricWaitSeconds = metric("counter", "wait_seconds_total",
+		"Seconds for which a controller asked to wait, by reason, summed over its keys.", "controller", "reason")
+)
