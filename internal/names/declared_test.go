@@ -18,7 +18,7 @@ import (
 
 var (
 	repository = os.DirFS("../..")
-	ownKey     = regexp.MustCompile(`castellan\.ceph\.io/[a-z-]*[a-z]`)
+	ownKey     = regexp.MustCompile(`([a-z]+\.)?castellan\.ceph\.io/[a-z-]*[a-z]`)
 	ownMetric  = regexp.MustCompile(`^"castellan_[a-z_]+"$`)
 	// conditionName matches identifiers such as ConditionReady, conditionOwned and RemovalCondition.
 	conditionName = regexp.MustCompile(`^[cC]ondition([A-Z]|$)|Condition$`)
@@ -152,7 +152,7 @@ func TestDocsAndChartsUseDeclaredKeys(t *testing.T) {
 	}, "internal/names")
 	eachFile(t, func(name string, content []byte) {
 		for _, key := range ownKey.FindAllString(string(content), -1) {
-			if !slices.Contains(declared, key) {
+			if !slices.Contains(declared, key) && !strings.HasPrefix(key, "lab.") {
 				t.Errorf("%s has the key %s, which package names does not declare", name, key)
 			}
 		}

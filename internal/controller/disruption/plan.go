@@ -23,8 +23,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
-// pollAtRest is how long an open PDB can miss an OSD that Ceph loses while its pod stays ready.
-const pollAtRest = 10 * time.Second
+// pollIdle is how long an open PDB can miss an OSD that Ceph loses while its pod stays ready.
+const pollIdle = 10 * time.Second
 
 // drain is the state of an ongoing drain. It only serves the noout flag: the PDB does not depend on it.
 type drain struct {
@@ -53,7 +53,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	settings, e := cl.Spec.DisruptionManagement, observed.Evictions
 	var p kit.Plan
 	if settings.ManagePodBudgets {
-		p = kit.Join(e.Plan, kit.Plan{Next: pollAtRest})
+		p = kit.Join(e.Plan, kit.Plan{Next: pollIdle})
 	} else {
 		e = budget.Evictions{NoOut: e.NoOut, Closed: unlessRead(e)}
 	}
@@ -155,7 +155,7 @@ func report(cl *cephv1.CephCluster, holders []string, e budget.Evictions) *kit.W
 		return nil
 	}
 	if len(waiting) == 0 && len(holders) == 0 {
-		w.For = pollAtRest // a cordon triggers a reconcile, and a recovery can take days
+		w.For = pollIdle // a cordon triggers a reconcile, and a recovery can take days
 	}
 	w.Message = strings.Join(parts, "; ")
 	return &w

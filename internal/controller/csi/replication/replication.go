@@ -186,7 +186,7 @@ func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 	status := r.DeepCopy()
 	status.Status.Message = v.Message
 	status.Status.Published = nil
-	p := kit.Plan{Status: status, Phase: v.Phase, Conditions: []kit.Condition{suspicious(r, s)}}
+	p := kit.Plan{Status: status, Phase: v.Phase, Conditions: []kit.Condition{warning(r, s)}}
 	if s.Ours {
 		p.Next = resyncInterval
 	}
@@ -206,9 +206,9 @@ func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 	return p
 }
 
-// suspicious returns the Warning condition. An existing pool warning is kept while the cluster
+// warning returns the Warning condition. An existing pool warning is kept while the cluster
 // is unreachable.
-func suspicious(r *csiv1.ClientProfileReplication, s State) kit.Condition {
+func warning(r *csiv1.ClientProfileReplication, s State) kit.Condition {
 	cond := kit.Condition{Type: names.ConditionWarning, Status: metav1.ConditionFalse, Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}
 	texts := plan.Warnings(&r.Spec)
 	if len(texts) > 0 {

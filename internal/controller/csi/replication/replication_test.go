@@ -12,7 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-func TestSuspicious(t *testing.T) {
+func TestWarning(t *testing.T) {
 	mapping := func(pairs ...string) *csiv1.ClientProfileReplication {
 		r := &csiv1.ClientProfileReplication{ObjectMeta: metav1.ObjectMeta{Generation: 2}, Spec: csiv1.ClientProfileReplicationSpec{RBD: &csiv1.RBDReplicationSpec{}}}
 		for i := 0; i < len(pairs); i += 2 {
@@ -42,7 +42,7 @@ func TestSuspicious(t *testing.T) {
 		"nothing mapped":         {&csiv1.ClientProfileReplication{}, State{Ours: true, Pools: sets.New("a")}, kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}},
 	} {
 		tt.want.Type = names.ConditionWarning
-		if d := cmp.Diff(tt.want, suspicious(tt.r, tt.state)); d != "" {
+		if d := cmp.Diff(tt.want, warning(tt.r, tt.state)); d != "" {
 			t.Errorf("%s (-want +got):\n%s", name, d)
 		}
 	}
