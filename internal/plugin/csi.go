@@ -49,7 +49,8 @@ func (p *Plugin) files(ctx context.Context, w Target, profile string) (*corev1.C
 	}
 	if len(list.Items) == 0 && !w.Explicit {
 		if err := p.Client.List(ctx, &list, named); err != nil {
-			return nil, fmt.Errorf("there is no ConfigMap %s in namespace %s, and other namespaces could not be listed: name the drivers' namespace with -n: %w", clusterconfig.ConfigMapName, w.Namespace, err)
+			return nil, fmt.Errorf("there is no ConfigMap %s in namespace %s, and other namespaces could not be listed: "+
+				"name the drivers' namespace with -n: %w", clusterconfig.ConfigMapName, w.Namespace, err)
 		}
 	}
 	if len(list.Items) == 1 {

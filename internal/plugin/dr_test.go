@@ -103,15 +103,19 @@ func TestStaleHandles(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, ctx, out := childtest.New(t).Client, t.Context(), &strings.Builder{}
-			pv, m := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}, &csiv1.ClientProfileMapping{ObjectMeta: metav1.ObjectMeta{Namespace: "here", Name: "m"}}
+			pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
+			m := &csiv1.ClientProfileMapping{ObjectMeta: metav1.ObjectMeta{Namespace: "here", Name: "m"}}
 			pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "x.rbd.csi.ceph.com", VolumeHandle: tt.handle,
-				VolumeAttributes: map[string]string{"clusterID": tt.keyFrom, "pool": tt.pool}, NodeStageSecretRef: &corev1.SecretReference{Namespace: tt.keyFrom}}
+				VolumeAttributes:   map[string]string{"clusterID": tt.keyFrom, "pool": tt.pool},
+				NodeStageSecretRef: &corev1.SecretReference{Namespace: tt.keyFrom}}
 			for _, remote := range []string{"lost", "here", "there"} {
-				m.Spec.Mappings = append(m.Spec.Mappings, csiv1.MappingsSpec{LocalClientProfile: "here", RemoteClientProfile: remote, BlockPoolIdMapping: []csiv1.BlockPoolIDPair{{"2", "5"}}})
+				m.Spec.Mappings = append(m.Spec.Mappings,
+					csiv1.MappingsSpec{LocalClientProfile: "here", RemoteClientProfile: remote, BlockPoolIdMapping: []csiv1.BlockPoolIDPair{{"2", "5"}}})
 			}
 			err := errors.Join(c.Create(ctx, pv), c.Create(ctx, m))
 			for cluster, id := range map[string]int{"here": 2, "there": 5} {
-				p, profile := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: cluster, Name: "p"}}, &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Namespace: "here", Name: cluster}}
+				p := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: cluster, Name: "p"}}
+				profile := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Namespace: "here", Name: cluster}}
 				profile.Spec.CephConnectionRef.Name = cluster
 				err = errors.Join(err, c.Create(ctx, p), c.Create(ctx, profile))
 				p.Status.PoolID = id
@@ -128,16 +132,19 @@ func TestStaleHandles(t *testing.T) {
 func TestDestinationInARadosNamespace(t *testing.T) {
 	const uuid = "b0285c97-a0ce-11eb-8c66-0242ac110002"
 	w := newSite(t, "east", corev1.ConditionTrue)
-	profile, p := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "tenant"}}, &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "p"}}
+	profile := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "tenant"}}
+	p := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "p"}}
 	profile.Spec.CephConnectionRef.Name = w.ns
 	w.create(profile)
 	config := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "ceph-csi-config"}, Data: map[string]string{
-		"config.json": `[{"clusterID":"tenant","replicationDestination":{"remoteClusterID":"r","rbd":{"remotePoolMapping":{"p":{"poolID":"5"},"q":{"poolID":"6"}}}}}]`,
+		"config.json": `[{"clusterID":"tenant","replicationDestination":` +
+			`{"remoteClusterID":"r","rbd":{"remotePoolMapping":{"p":{"poolID":"5"},"q":{"poolID":"6"}}}}}]`,
 	}}
 	w.create(config)
 	patch := client.MergeFrom(p.DeepCopy())
 	p.Status.PoolID = 2
-	err := errors.Join(w.Status().Patch(t.Context(), p, patch), w.plugin.Destination(t.Context(), w.where(), "0001-0006-tenant-0000000000000002-"+uuid), w.Delete(t.Context(), config))
+	err := errors.Join(w.Status().Patch(t.Context(), p, patch), w.plugin.Destination(t.Context(), w.where(), "0001-0006-tenant-0000000000000002-"+uuid),
+		w.Delete(t.Context(), config))
 	if out := w.out.String(); err != nil || !strings.Contains(out, "05-"+uuid) || strings.Contains(out, "06-"+uuid) {
 		t.Errorf("%v: %s", err, out)
 	}

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/diagnose"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
 
@@ -43,15 +44,23 @@ func (p *Plugin) OperatorNamespaceOf(ctx context.Context, namespace string) (str
 	if p.OperatorNamespace != "" {
 		return p.OperatorNamespace, nil
 	}
-	const label = "rook.io/operator-namespace"
-	var pods corev1.PodList
-	if err := p.Client.List(ctx, &pods, client.InNamespace(namespace), client.HasLabels{label}, client.Limit(1)); err != nil {
-		return "", Explain(err, "listing pods in namespace "+namespace)
+	pods, err := p.Pods(ctx, namespace, client.HasLabels{names.OperatorNamespaceLabel}, client.Limit(1))
+	if err != nil {
+		return "", err
 	}
-	if len(pods.Items) > 0 {
-		return cmp.Or(pods.Items[0].Labels[label], namespace), nil
+	if len(pods) > 0 {
+		return cmp.Or(pods[0].Labels[names.OperatorNamespaceLabel], namespace), nil
 	}
 	return namespace, nil
+}
+
+// Pods lists pods in a namespace.
+func (p *Plugin) Pods(ctx context.Context, namespace string, opts ...client.ListOption) ([]corev1.Pod, error) {
+	var list corev1.PodList
+	if err := p.Client.List(ctx, &list, append(opts, client.InNamespace(namespace))...); err != nil {
+		return nil, Explain(err, "listing pods in namespace "+namespace)
+	}
+	return list.Items, nil
 }
 
 // OperatorPod returns a running pod of the operator that manages the cluster in namespace. If there is
@@ -84,12 +93,12 @@ func (e *NoPodError) Error() string {
 
 // runningPod prefers a ready pod: one on a lost node still has the phase Running.
 func (p *Plugin) runningPod(ctx context.Context, namespace string, labels client.MatchingLabels, subject, hint string) (found *corev1.Pod, _ error) {
-	var pods corev1.PodList
-	if err := p.Client.List(ctx, &pods, client.InNamespace(namespace), labels); err != nil {
-		return nil, Explain(err, "listing pods in namespace "+namespace)
+	pods, err := p.Pods(ctx, namespace, labels)
+	if err != nil {
+		return nil, err
 	}
-	for i := range pods.Items {
-		pod := &pods.Items[i]
+	for i := range pods {
+		pod := &pods[i]
 		stopped := slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.State.Waiting != nil })
 		if pod.DeletionTimestamp == nil && pod.Status.Phase == corev1.PodRunning && !stopped && (found == nil || PodReady(pod)) {
 			found = pod
@@ -107,6 +116,11 @@ func PodReady(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
 	})
+}
+
+// PodTroubled reports whether a pod is neither ready nor completed.
+func PodTroubled(pod *corev1.Pod) bool {
+	return !PodReady(pod) && pod.Status.Phase != corev1.PodSucceeded
 }
 
 // Connect opens a connection to the operator of the cluster in namespace. The caller closes it.

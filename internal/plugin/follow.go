@@ -64,7 +64,8 @@ func missing(name string, previous Progress, now time.Time) Progress {
 	case last == "":
 		return Progress{Done: true, Err: fmt.Errorf("%s: it has no Deployment", name)}
 	case now.Sub(since) > operatorTimeout:
-		return Progress{Phase: last, Done: true, Err: fmt.Errorf("%s: its Deployment was removed and not recreated; the CephCluster's events show whether it was purged", name)}
+		err := fmt.Errorf("%s: its Deployment was removed and not recreated; the CephCluster's events show whether it was purged", name)
+		return Progress{Phase: last, Done: true, Err: err}
 	}
 	return Progress{Phase: last, Line: name + "  waiting for its Deployment to be recreated", Key: "missing", missingSince: since}
 }
@@ -73,13 +74,16 @@ func missing(name string, previous Progress, now time.Time) Progress {
 func present(name string, o OSD, last cephv1.OSDReplacementPhase, begun, now time.Time) Progress {
 	switch {
 	case o.phase() == cephv1.OSDReplacementRefused:
-		return Progress{Phase: o.phase(), Done: true, Err: fmt.Errorf("%s: the request was refused: %s; withdraw it with kubectl castellan osd %s cancel %d", name, o.Replacement.WaitingFor, spec.Operation(o.Replacement.Operation).Verb(), o.ID)}
+		cancel := fmt.Sprintf("kubectl castellan osd %s cancel %d", spec.Operation(o.Replacement.Operation).Verb(), o.ID)
+		err := fmt.Errorf("%s: the request was refused: %s; withdraw it with %s", name, o.Replacement.WaitingFor, cancel)
+		return Progress{Phase: o.phase(), Done: true, Err: err}
 	case o.Replacement != nil:
 		return ongoing(o.phase(), Line(*o.Replacement, now), strings.Join([]string{string(o.phase()), o.Replacement.Progress, o.Replacement.WaitingFor}, "|"))
-	case o.requested() || spec.Replacing(o.Deployment.Annotations):
+	case o.requested() || o.underway():
 		line := name + "  waiting for the operator"
 		if waited := now.Sub(begun); waited > operatorTimeout && last == "" {
-			line += fmt.Sprintf(" for %s; is it running? kubectl -n %s get pods -l app=rook-ceph-operator", duration.HumanDuration(waited.Round(time.Second)), o.Deployment.Namespace)
+			line += fmt.Sprintf(" for %s; is it running? kubectl -n %s get pods -l app=rook-ceph-operator",
+				duration.HumanDuration(waited.Round(time.Second)), o.Deployment.Namespace)
 		}
 		return ongoing(last, line, "operator")
 	case o.hasAnnotation(names.ReplacedAnnotation) || last != "" && o.Deployment.Status.AvailableReplicas == 0:

@@ -112,14 +112,14 @@ func (p *Plugin) DeleteNetworkChecks(ctx context.Context, w Target) (Outcome, er
 	if err != nil {
 		return Outcome{}, err
 	}
-	var pods corev1.PodList
-	if err := p.Client.List(ctx, &pods, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": network.CheckApp}); err != nil {
-		return Outcome{}, Explain(err, "listing the network check pods")
+	pods, err := p.Pods(ctx, cl.Namespace, client.MatchingLabels{"app": network.CheckApp})
+	if err != nil {
+		return Outcome{}, err
 	}
-	for i := range pods.Items {
-		if err := p.Client.Delete(ctx, &pods.Items[i]); client.IgnoreNotFound(err) != nil {
-			return Outcome{}, Explain(err, "deleting pod "+pods.Items[i].Name)
+	for i := range pods {
+		if err := p.Client.Delete(ctx, &pods[i]); client.IgnoreNotFound(err) != nil {
+			return Outcome{}, Explain(err, "deleting pod "+pods[i].Name)
 		}
 	}
-	return Done("network check pods deleted: %d", len(pods.Items)), nil
+	return Done("network check pods deleted: %d", len(pods)), nil
 }

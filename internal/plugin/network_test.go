@@ -31,7 +31,8 @@ func TestCheckNetwork(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		t.Cleanup(cancel)
-		if err := f.Client.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: network.CheckApp}, Data: results.Data()}); err != nil {
+		if err := f.Client.Create(t.Context(),
+			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: network.CheckApp}, Data: results.Data()}); err != nil {
 			t.Fatal(err)
 		}
 		p := &plugin.Plugin{Client: f.Client, Out: out, PollInterval: time.Millisecond, Now: func() time.Time { return time.Unix(0, 0) }}
@@ -50,7 +51,8 @@ func TestNetworkConfigAndCleanup(t *testing.T) {
 	p, where := &plugin.Plugin{Client: f.Client}, plugin.Target{Namespace: childtest.Namespace}
 	err := childtest.Edit(childtest.Cluster(), func(cl *cephv1.CephCluster) { cl.Spec.Network.Provider = "host" }).Do(ctx, f.World)
 	for _, app := range []string{network.CheckApp, "rook-ceph-osd"} {
-		err = errors.Join(err, f.Client.Create(ctx, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: where.Namespace, Name: app, Labels: map[string]string{"app": app}}}))
+		err = errors.Join(err, f.Client.Create(ctx,
+			&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: where.Namespace, Name: app, Labels: map[string]string{"app": app}}}))
 	}
 	config, readErr := p.NetworkConfig(ctx, where)
 	if err := errors.Join(err, readErr, config.Render(out)); err != nil {

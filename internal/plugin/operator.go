@@ -88,14 +88,14 @@ func (p *Plugin) OperatorLogs(ctx context.Context, w Target, opt corev1.PodLogOp
 	if err != nil {
 		return err
 	}
-	var pods corev1.PodList
-	if err := p.Client.List(ctx, &pods, client.InNamespace(d.Namespace), client.MatchingLabels{"app": OperatorName}); err != nil {
-		return Explain(err, "listing pods in namespace "+d.Namespace)
+	pods, err := p.Pods(ctx, d.Namespace, client.MatchingLabels{"app": OperatorName})
+	if err != nil {
+		return err
 	}
-	if len(pods.Items) == 0 {
+	if len(pods) == 0 {
 		return &NoPodError{"the operator", d.Namespace, "check Deployment " + d.Name}
 	}
-	pod := slices.MaxFunc(pods.Items, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
+	pod := slices.MaxFunc(pods, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
 	opt.Container = OperatorName
 	log, err := p.Logs(ctx, &pod, &opt)
 	if err != nil {

@@ -32,9 +32,9 @@ func requestRemoval(o OSD, value string) (Request, error) {
 		return Request{}, err
 	}
 	switch op := o.operation(); {
-	case op != spec.Remove && (o.requested() || spec.Replacing(o.Deployment.Annotations)):
+	case op != spec.Remove && (o.requested() || o.underway()):
 		return Request{}, fmt.Errorf("osd.%d has a pending %s: cancel or abandon that instead", o.ID, op.Noun())
-	case !spec.Replacing(o.Deployment.Annotations):
+	case !o.underway():
 		if err := o.unfenced(); err != nil {
 			return Request{}, err
 		}

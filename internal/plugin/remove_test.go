@@ -57,7 +57,8 @@ func TestPurgeJob(t *testing.T) {
 		}
 		out := ""
 		w.plugin.Out = onWrite(func(line string) {
-			if out += line; strings.Contains(line, "requested") && w.annotations()[names.RemoveAnnotation] == "yes-really-remove-osd-5" && spec.Preserved(w.osd) {
+			if out += line; strings.Contains(line, "requested") && w.annotations()[names.RemoveAnnotation] == "yes-really-remove-osd-5" &&
+				spec.Preserved(w.osd) {
 				operator()
 			}
 		})
@@ -78,7 +79,8 @@ func TestPurgeJob(t *testing.T) {
 	if got := purge(0, withdraw, 5); !strings.HasSuffix(got, "cancelled\n<nil>") {
 		t.Error(got)
 	}
-	if got := purge(0, func() { w.annotate(names.ReplaceRefusedAnnotation, "InsufficientCapacity") }, 5); !strings.Contains(got, "refused: InsufficientCapacity") || w.annotations()[names.RemoveAnnotation] != "" {
+	if got := purge(0, func() { w.annotate(names.ReplaceRefusedAnnotation, "InsufficientCapacity") }, 5); !strings.Contains(got, "refused: InsufficientCapacity") ||
+		w.annotations()[names.RemoveAnnotation] != "" {
 		t.Error(got, w.annotations())
 	}
 	got := purge(0, func() {

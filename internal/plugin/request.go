@@ -1,7 +1,9 @@
 package plugin
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -65,6 +67,9 @@ func (o OSD) requested() bool {
 	return len(spec.Requests(o.Deployment.Annotations)) > 0
 }
 
+// underway reports whether the operator has accepted a request, and has not finished or undone it.
+func (o OSD) underway() bool { return spec.Replacing(o.Deployment.Annotations) }
+
 func (o OSD) phase() cephv1.OSDReplacementPhase {
 	if o.Replacement == nil {
 		return ""
@@ -75,7 +80,7 @@ func (o OSD) phase() cephv1.OSDReplacementPhase {
 // rebuilt reports whether the OSD has been handed over on its new disk. The operator accepts a new
 // request from then on, since the OSD may never come up.
 func (o OSD) rebuilt() bool {
-	return o.hasAnnotation(names.ReplacedAnnotation) && !spec.Replacing(o.Deployment.Annotations)
+	return o.hasAnnotation(names.ReplacedAnnotation) && !o.underway()
 }
 
 // gone reports whether the OSD is known to be destroyed, so that it is too late to cancel.
@@ -100,10 +105,7 @@ func (o OSD) check() error {
 // RequestReplace builds a request to replace the OSD's disk. with is the new disk's path, or "" to
 // detect it. Repeating the request can only change that path.
 func RequestReplace(o OSD, with string) (Request, error) {
-	if err := o.check(); err != nil {
-		return Request{}, err
-	}
-	if err := checkDevice(with); err != nil {
+	if err := cmp.Or(o.check(), checkDevice(with)); err != nil {
 		return Request{}, err
 	}
 	if o.replacesMetadata() {
@@ -134,10 +136,7 @@ func (o OSD) name(r *Request, with string) {
 // RequestMetadata builds a request to replace the OSD's metadata device. Each OSD on it needs one. with
 // is the new device's path, or "". loss accepts data loss if the device is dead.
 func RequestMetadata(o OSD, with string, loss bool) (Request, error) {
-	if err := o.check(); err != nil {
-		return Request{}, err
-	}
-	if err := checkDevice(with); err != nil {
+	if err := cmp.Or(o.check(), checkDevice(with)); err != nil {
 		return Request{}, err
 	}
 	if o.hasAnnotation(names.ReplaceAnnotation) {
@@ -170,7 +169,7 @@ func (o OSD) free(asked bool) error {
 	switch {
 	case o.operation() != spec.Replace:
 		return o.otherOperation()
-	case !asked && o.phase() == cephv1.OSDReplacementCancelling && spec.Replacing(o.Deployment.Annotations), !asked && spec.Replacing(o.Deployment.Annotations) && !o.gone():
+	case !asked && o.underway() && (o.phase() == cephv1.OSDReplacementCancelling || !o.gone()):
 		return fmt.Errorf("osd.%d is returning to service after a cancelled replacement: retry when that is done (kubectl castellan osd replace status)", o.ID)
 	case o.phase() == cephv1.OSDReplacementAbandoning && !o.rebuilt():
 		return fmt.Errorf("osd.%d is being abandoned", o.ID)
@@ -184,7 +183,7 @@ func (o OSD) otherOperation() error {
 
 // unfenced returns an error if the user has paused the OSD.
 func (o OSD) unfenced() error {
-	if o.Deployment.Labels[names.DoNotReconcileLabel] != "" && !spec.Replacing(o.Deployment.Annotations) {
+	if o.Deployment.Labels[names.DoNotReconcileLabel] != "" && !o.underway() {
 		return fmt.Errorf("the label %s is set on the Deployment %s, so the operator would not act: remove it with kubectl -n %s label deployment %s %s-",
 			names.DoNotReconcileLabel, o.Deployment.Name, o.Deployment.Namespace, o.Deployment.Name, names.DoNotReconcileLabel)
 	}
@@ -199,7 +198,8 @@ func checkDevice(with string) error {
 	case !strings.HasPrefix(with, "/dev/") || path.Clean(with) != with:
 		return fmt.Errorf("--with %s: name the new disk by its path below /dev, preferably in /dev/disk/by-id", with)
 	case !strings.HasPrefix(with, "/dev/disk/") && !strings.HasPrefix(with, "/dev/mapper/"):
-		return fmt.Errorf("--with %s: this name can refer to a different disk after a restart of the node: use its link below /dev/disk/by-id (ls -l /dev/disk/by-id on the node)", with)
+		return fmt.Errorf("--with %s: this name can refer to a different disk after a restart of the node: "+
+			"use its link below /dev/disk/by-id (ls -l /dev/disk/by-id on the node)", with)
 	}
 	return nil
 }
@@ -214,8 +214,9 @@ func RequestCancel(o OSD) (Request, error) {
 	case o.operation() != spec.Replace:
 		return Request{}, o.otherOperation()
 	case o.gone():
-		return Request{}, fmt.Errorf("osd.%d is destroyed already, so its replacement cannot be cancelled: insert a new disk, or abandon the OSD with kubectl castellan osd replace abandon %d", o.ID, o.ID)
-	case !o.requested() && spec.Replacing(o.Deployment.Annotations):
+		return Request{}, fmt.Errorf("osd.%d is destroyed already, so its replacement cannot be cancelled: "+
+			"insert a new disk, or abandon the OSD with kubectl castellan osd replace abandon %d", o.ID, o.ID)
+	case !o.requested() && o.underway():
 		return Request{Message: fmt.Sprintf("osd.%d: its replacement was already cancelled", o.ID)}, nil
 	case !o.requested() && o.rebuilt():
 		return Request{}, fmt.Errorf("osd.%d is replaced and starting on its new disk: there is nothing to cancel", o.ID)
@@ -240,8 +241,9 @@ func RequestAbandon(o OSD) (Request, error) {
 	case o.annotation(names.ReplaceAbandonAnnotation) == spec.AbandonConfirmation(o.ID):
 		return Request{Message: fmt.Sprintf("osd.%d: abandonment was already requested", o.ID)}, nil
 	case o.rebuilt():
-		return Request{}, fmt.Errorf("osd.%d is replaced and starting on its new disk; if that has failed, request its replacement again: kubectl castellan osd replace %d", o.ID, o.ID)
-	case !o.requested() && !spec.Replacing(o.Deployment.Annotations):
+		return Request{}, fmt.Errorf("osd.%d is replaced and starting on its new disk; if that has failed, "+
+			"request its replacement again: kubectl castellan osd replace %d", o.ID, o.ID)
+	case !o.requested() && !o.underway():
 		return Request{}, fmt.Errorf("osd.%d is not being replaced: only an OSD that a replacement has destroyed can be abandoned", o.ID)
 	case !o.gone():
 		return Request{}, fmt.Errorf("osd.%d is not destroyed yet: cancel its replacement with kubectl castellan osd replace cancel %d", o.ID, o.ID)
@@ -259,9 +261,7 @@ func (r Request) apply(m *metav1.ObjectMeta) {
 	if m.Annotations == nil {
 		m.Annotations = map[string]string{}
 	}
-	for k, v := range r.Set {
-		m.Annotations[k] = v
-	}
+	maps.Copy(m.Annotations, r.Set)
 	for _, k := range r.Remove {
 		delete(m.Annotations, k)
 	}

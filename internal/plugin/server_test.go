@@ -326,14 +326,16 @@ func TestStatus(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.create(&corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: spec.StatusMap("worker-1"), Namespace: w.ns, Labels: map[string]string{"app": "rook-ceph-osd", "status": "provisioning", "node": "worker-1"}},
-		Data:       map[string]string{"devices": string(devices)},
+		ObjectMeta: metav1.ObjectMeta{Name: spec.StatusMap("worker-1"), Namespace: w.ns,
+			Labels: map[string]string{"app": "rook-ceph-osd", "status": "provisioning", "node": "worker-1"}},
+		Data: map[string]string{"devices": string(devices)},
 	})
 	w.report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementDraining, Progress: "1%"})
 	if err := show(w.plugin, "")(w.plugin.Status(t.Context(), w.where())); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{w.ns + "/rook-ceph", "is the operator running?", "osd.5", "Draining", "worker-1", "/dev/sdb", "1 TiB", "HasData", "it has an ext4 file system"} {
+	for _, want := range []string{w.ns + "/rook-ceph", "is the operator running?", "osd.5", "Draining", "worker-1", "/dev/sdb", "1 TiB", "HasData",
+		"it has an ext4 file system"} {
 		if !strings.Contains(w.out.String(), want) {
 			t.Errorf("status is without %q:\n%s", want, w.out.String())
 		}
@@ -360,7 +362,8 @@ func TestDestination(t *testing.T) {
 		return "0001-" + strings.Repeat("0", 2) + hex(len(profile)) + "-" + profile + "-000000000000000" + pool + "-" + uuid
 	}
 	w.create(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "ceph-csi-config", Namespace: w.ns}, Data: map[string]string{
-		"config.json": `[{"clusterID":"` + w.ns + `","monitors":["10.0.0.1:3300"],"replicationDestination":{"remoteClusterID":"west","rbd":{"remotePoolMapping":{"replicapool":{"poolID":"5"}}}}}]`,
+		"config.json": `[{"clusterID":"` + w.ns + `","monitors":["10.0.0.1:3300"],"replicationDestination":` +
+			`{"remoteClusterID":"west","rbd":{"remotePoolMapping":{"replicapool":{"poolID":"5"}}}}}]`,
 	}})
 	pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Name: "replicapool", Namespace: w.ns}}
 	pool.Spec.Replicated.Size = 3
@@ -373,7 +376,8 @@ func TestDestination(t *testing.T) {
 	if err := w.plugin.Destination(t.Context(), w.where(), handle(w.ns, "2")); err != nil {
 		t.Fatal(err)
 	}
-	if want := "0001-0004-west-0000000000000005-" + uuid; !strings.Contains(w.out.String(), want) || !strings.Contains(w.out.String(), `"replicapool" is mapped`) {
+	if want := "0001-0004-west-0000000000000005-" + uuid; !strings.Contains(w.out.String(), want) ||
+		!strings.Contains(w.out.String(), `"replicapool" is mapped`) {
 		t.Errorf("the answer is without %s:\n%s", want, w.out.String())
 	}
 	w.out.Reset()
@@ -383,7 +387,8 @@ func TestDestination(t *testing.T) {
 	if err := w.plugin.Destination(t.Context(), w.where(), "my-volume"); err == nil || !strings.Contains(err.Error(), "spec.csi.volumeHandle") {
 		t.Errorf("no handle: %v", err)
 	}
-	if err := w.plugin.Destination(t.Context(), plugin.Target{Namespace: "default", Explicit: true}, handle(w.ns, "2")); err == nil || !strings.Contains(err.Error(), "no CSI driver is installed") {
+	if err := w.plugin.Destination(t.Context(), plugin.Target{Namespace: "default", Explicit: true}, handle(w.ns, "2")); err == nil ||
+		!strings.Contains(err.Error(), "no CSI driver is installed") {
 		t.Errorf("no configuration: %v", err)
 	}
 }
@@ -402,7 +407,8 @@ func TestRequestForAMetadataDevice(t *testing.T) {
 	w.annotate(names.OSDRecordAnnotation, record(5, "FAST"))
 	for id, o := range map[int]struct{ host, device string }{6: {"", "FAST"}, 7: {"", "OTHER"}, 8: {"elsewhere", "FAST"}} {
 		d := &appsv1.Deployment{Spec: *w.osd.Spec.DeepCopy(), ObjectMeta: metav1.ObjectMeta{Name: spec.Name(id), Namespace: w.ns,
-			Labels: map[string]string{"app": spec.App, names.OSDIDLabel: fmt.Sprint(id)}, Annotations: map[string]string{names.OSDRecordAnnotation: record(id, o.device)}}}
+			Labels:      map[string]string{"app": spec.App, names.OSDIDLabel: fmt.Sprint(id)},
+			Annotations: map[string]string{names.OSDRecordAnnotation: record(id, o.device)}}}
 		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: o.host}
 		w.create(d)
 	}

@@ -53,7 +53,8 @@ func (p *Plugin) Require(ctx context.Context, namespace string, permissions ...s
 				return Explain(err, "checking permissions")
 			}
 			if !review.Status.Allowed {
-				return fmt.Errorf("permission denied: this command must %s %s in namespace %s; ask the cluster administrator", a.Verb, object, cmp.Or(namespace, "*"))
+				return fmt.Errorf("permission denied: this command must %s %s in namespace %s; ask the cluster administrator",
+					a.Verb, object, cmp.Or(namespace, "*"))
 			}
 		}
 	}

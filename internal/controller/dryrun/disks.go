@@ -45,7 +45,8 @@ func (c *reconciliation) disks(ctx context.Context) error {
 	if len(c.out.Disks) > before {
 		c.out.DataMoves = append(c.out.DataMoves, remote.DataMove{Pool: "*", Cause: "rebalancing onto new OSDs"})
 	}
-	note(&c.out.Unforeseen, "a new device scan of %s also formats the selected disks that were attached, wiped or left blank since the last one", kit.Few(nodes))
+	note(&c.out.Unforeseen, "a new device scan of %s also formats the selected disks "+
+		"that were attached, wiped or left blank since the last one", kit.Few(nodes))
 	return nil
 }
 
@@ -66,7 +67,9 @@ func formatted(req wire.Provision, report []wire.Device, wipe bool) (disks []rem
 	report = slices.DeleteFunc(report, func(d wire.Device) bool { return d.Reason == wire.NoSuchDevice || d.Reason == wire.DuplicateEntry })
 	devices := make([]device.Device, len(report))
 	for i, d := range report {
-		devices[i] = device.Device{Name: path.Base(d.Path), Path: d.Path, Type: d.Type, Size: d.Size, HasNode: true, Inventory: &device.Inventory{Available: true}}
+		devices[i] = device.Device{
+			Name: path.Base(d.Path), Path: d.Path, Type: d.Type, Size: d.Size, HasNode: true, Inventory: &device.Inventory{Available: true},
+		}
 		if d.ByID != "" {
 			devices[i].Links = append(devices[i].Links, d.ByID)
 		}
@@ -79,7 +82,9 @@ func formatted(req wire.Provision, report []wire.Device, wipe bool) (disks []rem
 			disks = append(disks, remote.Disk{Node: req.Node, Device: v.Ref, Use: "OSD, if it exists and is blank: the last scan has no device of this name"})
 		}
 		// NoMetadata may only mean that the report lacks the link by which that device is named.
-		use := map[wire.DeviceReason]string{wire.Selected: "OSD", wire.NoMetadata: "OSD (needs its metadata device)", wire.MetadataOnly: "metadata device"}[v.Reason]
+		use := map[wire.DeviceReason]string{
+			wire.Selected: "OSD", wire.NoMetadata: "OSD (needs its metadata device)", wire.MetadataOnly: "metadata device",
+		}[v.Reason]
 		if use == "" {
 			continue
 		}

@@ -190,7 +190,8 @@ func (r *run) add(ctx context.Context, obj client.Object, environment map[string
 			note(&r.out.Warnings, "%s: spec.cleanupPolicy.confirmation is set: most reconciliation stops, and deleting it DESTROYS ALL DATA", kit.Name(obj))
 		}
 		if obj.Spec.Storage.Migration.Confirmation != "" {
-			note(&r.out.Unforeseen, "spec.storage.migration is confirmed: every OSD that differs from the spec is drained and reformatted in turn; only the next step is shown")
+			note(&r.out.Unforeseen, "spec.storage.migration is confirmed: "+
+				"every OSD that differs from the spec is drained and reformatted in turn; only the next step is shown")
 		}
 	case *corev1.ConfigMap:
 		if obj.Name == podspec.ConfigOverride {
@@ -226,7 +227,8 @@ func (r *run) assumeImage(cl *cephv1.CephCluster) {
 		accepted.Version = to.Label()
 	}
 	accepted.Image = image
-	note(&r.out.Unforeseen, "image %s has not been run: it is assumed to exist and to hold Ceph %s. Crash collectors and exporters restart too", image, accepted.Version)
+	note(&r.out.Unforeseen, "image %s has not been run: it is assumed to exist and to hold Ceph %s. "+
+		"Crash collectors and exporters restart too", image, accepted.Version)
 }
 
 // assumeNetwork accepts a valid network change, as the operator would after checking it in pods. The

@@ -118,7 +118,9 @@ func (r readOnlyHTTP) RoundTrip(req *http.Request) (*http.Response, error) {
 		body, err := io.ReadAll(req.Body)
 		_ = req.Body.Close()
 		// The SNS API reads with POST.
-		if form, _ := url.ParseQuery(string(body)); err == nil && req.Method == http.MethodPost && slices.Contains([]string{"GetTopic", "GetTopicAttributes", "ListTopics"}, form.Get("Action")) {
+		form, _ := url.ParseQuery(string(body))
+		readsTopics := req.Method == http.MethodPost && slices.Contains([]string{"GetTopic", "GetTopicAttributes", "ListTopics"}, form.Get("Action"))
+		if err == nil && readsTopics {
 			req = req.Clone(req.Context())
 			req.Body = io.NopCloser(bytes.NewReader(body))
 			return r.next.RoundTrip(req)

@@ -83,7 +83,10 @@ func Write(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster, out io
 		return Summary{}, err
 	}
 	compressed, namespaces := gzip.NewWriter(out), slices.Compact([]string{cl.Namespace, operatorNamespace})
-	c := &collector{Plugin: p, redactor: redactor{sets.New[string]()}, documents: map[string][]byte{}, archive: tar.NewWriter(compressed), summary: Summary{Missing: []string{}}}
+	c := &collector{
+		Plugin: p, redactor: redactor{sets.New[string]()}, documents: map[string][]byte{},
+		archive: tar.NewWriter(compressed), summary: Summary{Missing: []string{}},
+	}
 	for _, namespace := range namespaces {
 		if err := c.secrets(ctx, namespace); err != nil {
 			return Summary{}, plugin.Explain(err, "reading the Secrets of namespace "+namespace+", to keep their values out of the bundle")
@@ -119,7 +122,8 @@ func (c *collector) write(name, content string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.summary.Files++
-	if err := c.archive.WriteHeader(&tar.Header{Name: "support-bundle/" + name, Mode: 0o600, Size: int64(len(content)), ModTime: c.Now().Truncate(time.Second)}); err != nil {
+	header := &tar.Header{Name: "support-bundle/" + name, Mode: 0o600, Size: int64(len(content)), ModTime: c.Now().Truncate(time.Second)}
+	if err := c.archive.WriteHeader(header); err != nil {
 		return err
 	}
 	_, err := io.WriteString(c.archive, content)
@@ -194,7 +198,8 @@ func (c *collector) list(ctx context.Context, gvk schema.GroupVersionKind, names
 	for next := ""; ; {
 		page := &unstructured.UnstructuredList{}
 		page.SetGroupVersionKind(gvk.GroupVersion().WithKind(gvk.Kind + "List"))
-		if err := c.Client.List(ctx, page, client.InNamespace(namespace), client.Limit(pageSize), client.Continue(next)); err != nil && !meta.IsNoMatchError(err) {
+		err := c.Client.List(ctx, page, client.InNamespace(namespace), client.Limit(pageSize), client.Continue(next))
+		if err != nil && !meta.IsNoMatchError(err) {
 			c.missing(path.Join("objects", namespace, gvk.Kind), err)
 		}
 		for _, obj := range page.Items {
@@ -210,7 +215,9 @@ func (c *collector) list(ctx context.Context, gvk schema.GroupVersionKind, names
 
 // relevant leaves out other software's volumes and configuration, whose secrets may have any form.
 func relevant(kind string, obj unstructured.Unstructured) bool {
-	field, ok := map[string]string{"PersistentVolume": "spec.csi.driver", "VolumeAttachment": "spec.attacher", "StorageClass": "provisioner", "ConfigMap": "metadata.name"}[kind]
+	field, ok := map[string]string{
+		"PersistentVolume": "spec.csi.driver", "VolumeAttachment": "spec.attacher", "StorageClass": "provisioner", "ConfigMap": "metadata.name",
+	}[kind]
 	value, _, _ := unstructured.NestedString(obj.Object, strings.Split(field, ".")...)
 	return !ok || slices.ContainsFunc([]string{"ceph", "rook", "castellan", "local-device-"}, func(word string) bool { return strings.Contains(value, word) })
 }
@@ -261,7 +268,7 @@ func (c *collector) logs(ctx context.Context, namespace string, opt Options) err
 		if !strings.Contains(app, "ceph") && !strings.HasPrefix(app, "rook-") {
 			continue
 		}
-		if pod.Status.Phase != corev1.PodSucceeded && !plugin.PodReady(pod) {
+		if plugin.PodTroubled(pod) {
 			health = "troubled"
 		}
 		if seen[app+health]++; seen[app+health] > opt.Pods {

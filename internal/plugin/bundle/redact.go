@@ -21,7 +21,8 @@ const minLiteral = 6
 
 // secretName matches the end of the name of a setting that holds a secret. A bare "key" does not, since
 // selectors and tolerations have one.
-const secretName = `(?i:passw(?:or)?d|passphrase|[_-]pass|[_-]pwd|bindpw|authtok|psk|secret|token|credentials?|signature|authorization|[a-z0-9][_ -]key|(?:secret|access|api|private|user|admin)key|encryption_keys|(?:key|secret)[_-]?id)`
+const secretName = `(?i:passw(?:or)?d|passphrase|[_-]pass|[_-]pwd|bindpw|authtok|psk|secret|token|credentials?|signature|authorization|` +
+	`[a-z0-9][_ -]key|(?:secret|access|api|private|user|admin)key|encryption_keys|(?:key|secret)[_-]?id)`
 
 var (
 	isSecretName = regexp.MustCompile(secretName + `$`)
@@ -51,7 +52,9 @@ type redactor struct{ known sets.Set[string] }
 
 // learnSecret learns a Secret's values, except those that the operator itself publishes.
 func (r redactor) learnSecret(s *corev1.Secret) {
-	public := []string{"fsid", "cluster-name", "ceph-username", "mon_host", "mon_initial_members", "userID", "adminID", "pool", "cluster", "fs", "namespace", "Endpoint"}
+	public := []string{
+		"fsid", "cluster-name", "ceph-username", "mon_host", "mon_initial_members", "userID", "adminID", "pool", "cluster", "fs", "namespace", "Endpoint",
+	}
 	for key, value := range s.Data {
 		if !slices.Contains(public, key) {
 			r.learn(string(value))

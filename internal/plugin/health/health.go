@@ -120,24 +120,24 @@ func Run(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster) Report {
 	if ceph.Unreachable(cephErr) {
 		r.add("Ceph", "Mon quorum", nil, result(true, false, "the mons do not answer: %v", cephErr))
 	} else {
-		r.add("Ceph", "Mon quorum", cephErr, result(false, len(s.QuorumNames) < s.Monmap.NumMons, "%d of %d mons in quorum", len(s.QuorumNames), s.Monmap.NumMons).with(nil, s.QuorumNames))
+		in, all := len(s.QuorumNames), s.Monmap.NumMons
+		r.add("Ceph", "Mon quorum", cephErr, result(false, in < all, "%d of %d mons in quorum", in, all).with(nil, s.QuorumNames))
 	}
 	if cephErr != nil {
 		cephErr = errNotChecked
 	}
-	osds, used := s.OSDMap, float64(s.PGMap.BytesUsed)/float64(max(s.PGMap.BytesTotal, 1))
 	r.add("Ceph", "Health", cephErr, healthCodes(s.Health))
 	r.add("Ceph", "Mgr", cephErr, result(!s.MgrMap.Available, false, "%d active, %d standby", map[bool]int{true: 1}[s.MgrMap.Available], s.MgrMap.NumStandbys))
-	r.add("Ceph", "OSDs", cephErr, result(osds.NumUp == 0, min(osds.NumUp, osds.NumIn) < osds.NumOSDs, "%d up, %d in, of %d", osds.NumUp, osds.NumIn, osds.NumOSDs))
+	r.add("Ceph", "OSDs", cephErr, osdCounts(s))
 	if cephErr == nil && !s.MgrMap.Available {
 		cephErr = errNotChecked // the statistics are stale
 	}
 	r.add("Ceph", "Placement groups", cephErr, placementGroups(s))
-	r.add("Ceph", "Capacity", cephErr, result(used >= capacityCritical, used >= capacityWarning, "%.0f%% of %s used", 100*used, plugin.Size(uint64(s.PGMap.BytesTotal))))
+	r.add("Ceph", "Capacity", cephErr, capacity(s))
 	r.add("Kubernetes", "CephCluster", nil, reconciled(cl))
 	if !cl.Spec.External.Enable {
-		r.add("Kubernetes", "Mon placement", podsErr, spread(pods.Items, "rook-ceph-mon"))
-		r.add("Kubernetes", "OSD placement", podsErr, spread(pods.Items, "rook-ceph-osd"))
+		r.add("Kubernetes", "Mon placement", podsErr, spread(pods.Items, names.Mon.App()))
+		r.add("Kubernetes", "OSD placement", podsErr, spread(pods.Items, names.OSD.App()))
 	}
 	r.add("Kubernetes", "Pods", podsErr, podsReady(pods.Items))
 	r.add("Kubernetes", "Nodes", cmp.Or(nodesErr, podsErr), nodesReady(nodes.Items, pods.Items))
@@ -164,12 +164,24 @@ func healthCodes(h status.Health) Check {
 	return c
 }
 
+func osdCounts(s status.Status) Check {
+	m := s.OSDMap
+	return result(m.NumUp == 0, min(m.NumUp, m.NumIn) < m.NumOSDs, "%d up, %d in, of %d", m.NumUp, m.NumIn, m.NumOSDs)
+}
+
+func capacity(s status.Status) Check {
+	used := float64(s.PGMap.BytesUsed) / float64(max(s.PGMap.BytesTotal, 1))
+	return result(used >= capacityCritical, used >= capacityWarning, "%.0f%% of %s used", 100*used, plugin.Size(uint64(s.PGMap.BytesTotal)))
+}
+
 func placementGroups(s status.Status) Check {
 	// Peering takes a moment, unless Ceph reports that it is stuck or OSDs are missing.
 	_, stuck := s.Health.Checks["PG_AVAILABILITY"]
 	m, stuck := s.PGMap, stuck || s.OSDMap.NumUp < s.OSDMap.NumIn
+	critical := []string{"down", "incomplete", "stale", "peered", "inconsistent", "recovery_unfound", "backfill_unfound"}
 	blocked, _ := m.Except(func(state string) bool {
-		return (!stuck || pg.HasState(state, "active")) && !slices.ContainsFunc([]string{"down", "incomplete", "stale", "peered", "inconsistent", "recovery_unfound", "backfill_unfound"}, func(s string) bool { return pg.HasState(state, s) })
+		has := func(part string) bool { return pg.HasState(state, part) }
+		return (!stuck || has("active")) && !slices.ContainsFunc(critical, has)
 	})
 	unclean, clean := m.Except(pg.Clean)
 	if clean {
@@ -205,7 +217,7 @@ func spread(pods []corev1.Pod, app string) Check {
 func podsReady(pods []corev1.Pod) Check {
 	var problems []string
 	for i := range pods {
-		if p := &pods[i]; !plugin.PodReady(p) && p.Status.Phase != corev1.PodSucceeded {
+		if p := &pods[i]; plugin.PodTroubled(p) {
 			problems = append(problems, cmp.Or(diagnose.Pod(p), "pod "+p.Name+" is not ready"))
 		}
 	}
@@ -258,7 +270,8 @@ func (r Report) Render(out io.Writer) error {
 			fmt.Fprintf(&b, "%30s%s\n", "", plugin.OneLine(line))
 		}
 	}
-	fmt.Fprintf(&b, "\n%d checks: %d ok, %d warning, %d critical, %d error\n", len(r.Checks), r.Summary[OK], r.Summary[Warning], r.Summary[Critical], r.Summary[Error])
+	fmt.Fprintf(&b, "\n%d checks: %d ok, %d warning, %d critical, %d error\n",
+		len(r.Checks), r.Summary[OK], r.Summary[Warning], r.Summary[Critical], r.Summary[Error])
 	if r.Summary[OK] < len(r.Checks) {
 		fmt.Fprintf(&b, "For the causes: kubectl castellan -n %s why cluster\n", r.Namespace)
 	}

@@ -107,7 +107,8 @@ func (in *Installation) Check() Report {
 	}
 	for _, class := range all[*storagev1.StorageClass](in, "") {
 		if strings.HasSuffix(class.Provisioner, "ceph.rook.io/bucket") && class.Parameters["endpoint"] != "" {
-			r.Unsupported.add(class, true, "parameters.endpoint: its claims could not be created or deleted; recreate the class without it, with an objectStoreName that names a CephObjectStore for that gateway")
+			r.Unsupported.add(class, true, "parameters.endpoint: its claims could not be created or deleted; "+
+				"recreate the class without it, with an objectStoreName that names a CephObjectStore for that gateway")
 		}
 	}
 	for _, ds := range all[*appsv1.DaemonSet](in, in.namespace) {
@@ -157,7 +158,8 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 	}
 	checkNetwork(cl, f)
 	if cl.Spec.RemoveOSDsIfOutAndSafeToRemove {
-		f.add(cl, false, "spec.removeOSDsIfOutAndSafeToRemove: it is ignored until you set it again, because Castellan purges such OSDs from Ceph, where Rook only deletes their Deployments")
+		f.add(cl, false, "spec.removeOSDsIfOutAndSafeToRemove: it is ignored until you set it again, "+
+			"because Castellan purges such OSDs from Ceph, where Rook only deletes their Deployments")
 	}
 	if cl.Spec.Storage.Migration.Confirmation != "" {
 		f.add(cl, true, "spec.storage.migration.confirmation: Castellan does not continue a migration of Rook; remove it first")
@@ -182,7 +184,8 @@ func checkNetwork(cl *cephv1.CephCluster, f *findings) {
 	if _, err := network.Attachments(n, cl.Namespace); err != nil {
 		f.add(cl, true, "%v", err)
 	} else if n.IsMultus() && n.Selectors[cephv1.CephNetworkPublic] != "" {
-		f.add(cl, false, "spec.network.selectors.public: Castellan's operator connects to the OSDs itself; if pods cannot reach this network through their node, set the chart value useOperatorHostNetwork")
+		f.add(cl, false, "spec.network.selectors.public: Castellan's operator connects to the OSDs itself; "+
+			"if pods cannot reach this network through their node, set the chart value useOperatorHostNetwork")
 	}
 	if n.DualStack && !n.IsHost() && !cl.Spec.External.Enable {
 		f.add(cl, true, "spec.network.dualStack: OSDs would not come up after their next update; remove it and set spec.network.ipFamily")
@@ -197,7 +200,8 @@ func checkDifferences(obj client.Object, f *findings) {
 		if m := o.Spec.Mirroring; m != nil && m.Enabled {
 			for i, r := range m.SnapshotRetention {
 				if strings.Contains(r.Duration, " ") {
-					f.add(o, false, "spec.mirroring.snapshotRetention[%d]: %q has no effect, and Castellan reports it as invalid; remove it, or write it like 24h to have Ceph delete older snapshots", i, r.Duration)
+					f.add(o, false, "spec.mirroring.snapshotRetention[%d]: %q has no effect, and Castellan reports it as invalid; "+
+						"remove it, or write it like 24h to have Ceph delete older snapshots", i, r.Duration)
 				}
 			}
 		}
@@ -265,7 +269,7 @@ func (in *Installation) checkImport(cl *cephv1.CephCluster, f *findings) {
 	}
 	for _, d := range all[*appsv1.Deployment](in, cl.Namespace) {
 		switch app := d.Labels["app"]; {
-		case app == "rook-ceph-crashcollector" || app == "rook-ceph-exporter":
+		case app == names.CrashCollector.App() || app == names.Exporter.App():
 			f.add(d, false, "Castellan runs none for an external cluster; delete it after the migration")
 		case err == nil && d.Labels["ceph_daemon_type"] != "" && id.User != identity.AdminUser:
 			f.add(d, true, "Castellan manages daemons of an external cluster only as %s, and Secret %s has %s", identity.AdminUser, identity.Secret, id.User)
@@ -280,7 +284,8 @@ func (in *Installation) checkWorkloads(cl *cephv1.CephCluster, f *findings) {
 		f.add(cl, true, "osd.%s is being migrated (ConfigMap osd-migration-config); let Rook finish", id)
 	}
 	if drain := in.data(cl.Namespace, "rook-ceph-pdbstatemap"); drain["draining-failure-domain"] != "" || drain["set-no-out"] == "true" {
-		f.add(cl, true, "failure domain %q is being drained (ConfigMap rook-ceph-pdbstatemap); uncordon its nodes and let Rook clear noout", drain["draining-failure-domain"])
+		f.add(cl, true, "failure domain %q is being drained (ConfigMap rook-ceph-pdbstatemap); uncordon its nodes and let Rook clear noout",
+			drain["draining-failure-domain"])
 	}
 	for _, j := range all[*batchv1.Job](in, cl.Namespace) {
 		if _, _, ended := kube.JobEnd(j); !ended && j.Labels["app"] == osdspec.PrepareApp {
@@ -288,10 +293,9 @@ func (in *Installation) checkWorkloads(cl *cephv1.CephCluster, f *findings) {
 		}
 	}
 	for _, d := range all[*appsv1.Deployment](in, cl.Namespace) {
-		replacing := slices.ContainsFunc(slices.Collect(maps.Keys(d.Annotations)), func(key string) bool { return strings.HasPrefix(key, names.ReplaceAnnotation) })
 		switch {
 		case !strings.HasPrefix(d.Name, "rook-ceph-"):
-		case replacing:
+		case slices.ContainsFunc(slices.Collect(maps.Keys(d.Annotations)), isReplaceAnnotation):
 			f.add(d, true, "its disk is being replaced (annotations %s*); finish or cancel the replacement", names.ReplaceAnnotation)
 		case strings.HasSuffix(d.Name, "-maintenance"):
 			f.add(d, true, "the daemon is in maintenance; end it with `kubectl rook-ceph maintenance stop`")
@@ -307,6 +311,8 @@ func (in *Installation) checkWorkloads(cl *cephv1.CephCluster, f *findings) {
 		}
 	}
 }
+
+func isReplaceAnnotation(key string) bool { return strings.HasPrefix(key, names.ReplaceAnnotation) }
 
 func checkStatus(cl *cephv1.CephCluster, f *findings) {
 	if cl.Spec.External.Enable {
@@ -330,7 +336,8 @@ func checkStatus(cl *cephv1.CephCluster, f *findings) {
 		f.add(cl, true, "%d OSDs are still to be migrated; let Rook finish", s.OSD.MigrationStatus.Pending)
 	}
 	if want, x := cl.Spec.Security.CephX.CSI.KeyType, status.Cephx; want == cephv1.CephxKeyTypeAES256K && (x == nil || x.CSI == nil || x.CSI.KeyType != want) {
-		f.add(cl, true, "spec.security.cephx.csi.keyType: Rook has not applied aes256k; Castellan would, and new mounts fail before Linux 7.0. Remove it, or let Rook rotate the keys")
+		f.add(cl, true, "spec.security.cephx.csi.keyType: Rook has not applied aes256k; "+
+			"Castellan would, and new mounts fail before Linux 7.0. Remove it, or let Rook rotate the keys")
 	}
 	if behind := keysBehind(cl); len(behind) > 0 {
 		f.add(cl, true, "status.cephx is behind the key generation of the spec for %s; let Rook finish the rotation", strings.Join(behind, ", "))

@@ -32,7 +32,8 @@ func (in *Installation) Settings() *corev1.ConfigMap {
 func (in *Installation) Values() map[string]any {
 	csi, images := map[string]any{}, in.data(in.namespace, "rook-csi-operator-image-set-configmap")
 	for key, value := range map[string]string{
-		"plugin": "cephcsi", "addons": "csiAddons", "registrar": "registrar", "provisioner": "provisioner", "snapshotter": "snapshotter", "attacher": "attacher", "resizer": "resizer",
+		"plugin": "cephcsi", "addons": "csiAddons", "registrar": "registrar",
+		"provisioner": "provisioner", "snapshotter": "snapshotter", "attacher": "attacher", "resizer": "resizer",
 	} {
 		if i := strings.LastIndex(images[key], ":"); i > 0 { // the chart joins the halves again, also those of a digest
 			csi[value] = map[string]string{"repository": images[key][:i], "tag": images[key][i+1:]}
@@ -98,7 +99,8 @@ func (in *Installation) commands() (list []string) {
 	case len(validation.IsDNS1123Subdomain(release)) == 0:
 		add("helm -n {ns} get values %s -o yaml > rook-values.yaml", release)
 		add("kubectl castellan -n {ns} migrate values > migration-values.yaml")
-		add(`helm -n {ns} upgrade %s deploy/charts/rook-ceph -f rook-values.yaml -f migration-values.yaml --set-string "image.repository=${IMAGE%%:*},image.tag=${IMAGE##*:}"`, release)
+		add(`helm -n {ns} upgrade %s deploy/charts/rook-ceph -f rook-values.yaml -f migration-values.yaml `+
+			`--set-string "image.repository=${IMAGE%%:*},image.tag=${IMAGE##*:}"`, release)
 		return list
 	}
 	if release != "" || labels["helm.sh/chart"] != "" {

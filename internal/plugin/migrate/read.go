@@ -49,7 +49,8 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 		return o.Product != former.Rook || explicit && o.Object.GetNamespace() != namespace
 	})}
 	if len(in.operators) == 0 {
-		return nil, errors.New("no Deployment " + former.RookDeployment + " runs Rook: name the operator's namespace with -n, and run this before installing Castellan")
+		return nil, errors.New("no Deployment " + former.RookDeployment + " runs Rook: " +
+			"name the operator's namespace with -n, and run this before installing Castellan")
 	} else if len(in.operators) > 1 {
 		return nil, fmt.Errorf("there are several operators; choose one with -n: %v", in.operators)
 	}
@@ -108,7 +109,9 @@ func (in *Installation) readResources(ctx context.Context, c client.Client) erro
 }
 
 func (in *Installation) readNamespace(ctx context.Context, c client.Client, namespace string) error {
-	for _, kind := range []client.Object{&appsv1.Deployment{}, &appsv1.DaemonSet{}, &batchv1.Job{}, &corev1.Pod{}, &corev1.ConfigMap{}, &corev1.ServiceAccount{}} {
+	for _, kind := range []client.Object{
+		&appsv1.Deployment{}, &appsv1.DaemonSet{}, &batchv1.Job{}, &corev1.Pod{}, &corev1.ConfigMap{}, &corev1.ServiceAccount{},
+	} {
 		list, err := kube.Objects(ctx, c, c.Scheme(), kind, client.InNamespace(namespace))
 		if err != nil {
 			return fmt.Errorf("listing %s in namespace %s: %w", kit.KindOf(kind), namespace, err)

@@ -52,10 +52,12 @@ func (in *Installation) checkDaemons(cl *cephv1.CephCluster, r *Report) {
 func (in *Installation) container(cl *cephv1.CephCluster, d *appsv1.Deployment) corev1.Container {
 	daemon := names.DaemonOfApp(d.Labels["app"])
 	if daemon.Type == names.OSD {
-		if d.Labels[names.PVCLabel] == "" {
-			return corev1.Container{Name: "osd", Resources: osdspec.Resources(&cl.Spec, d.Labels[names.DeviceClassLabel], d.Labels[names.FailureDomainLabel])}
+		class := d.Labels[names.DeviceClassLabel]
+		resources := osdspec.Resources(&cl.Spec, class, d.Labels[names.FailureDomainLabel])
+		if d.Labels[names.PVCLabel] != "" {
+			resources = osdspec.SetPodOf(&cl.Spec, d.Labels[names.DeviceSetLabel], class, d).Resources
 		}
-		return corev1.Container{Name: "osd", Resources: osdspec.SetPodOf(&cl.Spec, d.Labels[names.DeviceSetLabel], d.Labels[names.DeviceClassLabel], d).Resources}
+		return corev1.Container{Name: daemon.Container, Resources: resources}
 	}
 	if daemon.OwnerKind == "" {
 		return corev1.Container{Name: daemon.Container, Resources: cl.Spec.Resources[string(daemon.Type)]}
@@ -84,13 +86,15 @@ func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
 		return
 	}
 	input := in.driverInput(d)
-	controllerAccounts, nodeAccounts := layout.AccountCandidates(input, controller.Spec.Template.Spec.ServiceAccountName, node.Spec.Template.Spec.ServiceAccountName)
+	controllerAccounts, nodeAccounts := layout.AccountCandidates(input,
+		controller.Spec.Template.Spec.ServiceAccountName, node.Spec.Template.Spec.ServiceAccountName)
 	input.Spec.ControllerPlugin.ServiceAccountName, input.Spec.NodePlugin.ServiceAccountName = &controllerAccounts[0], &nodeAccounts[0]
 	for _, name := range []string{controllerAccounts[0], nodeAccounts[0]} {
 		if account := named[*corev1.ServiceAccount](in, d.Namespace, name); account == nil {
 			r.Unfinished.add(d, true, "ServiceAccount %s does not exist; install the driver's RBAC", name)
 		} else if in.inOperatorRelease(account) && !in.inOperatorRelease(d) {
-			r.Unsupported.add(account, true, "the upgrade of Helm release %s would delete it; upgrade to Rook 1.20 and the chart ceph-csi-drivers first", account.Annotations[releaseAnnotation])
+			r.Unsupported.add(account, true, "the upgrade of Helm release %s would delete it; upgrade to Rook 1.20 and the chart ceph-csi-drivers first",
+				account.Annotations[releaseAnnotation])
 		}
 	}
 	var want *layout.Objects

@@ -22,7 +22,8 @@ func (r Result) Render(out io.Writer) error {
 		for _, b := range g.Batches {
 			batches = append(batches, strings.Join(b, " "))
 		}
-		restarts = append(restarts, fmt.Sprintf("%s: %d in %d batch(es): %s", g.Type, len(slices.Concat(g.Batches...)), len(batches), kit.FewOf(batches, " | ")))
+		daemons := len(slices.Concat(g.Batches...))
+		restarts = append(restarts, fmt.Sprintf("%s: %d in %d batch(es): %s", g.Type, daemons, len(batches), kit.FewOf(batches, " | ")))
 	}
 	for _, d := range r.Disks {
 		line := d.Node + " " + d.Device

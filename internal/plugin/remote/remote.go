@@ -220,7 +220,9 @@ func (c *Client) Ceph(namespace string) ceph.Commander {
 
 // localErrno translates the Linux errnos that callers test for and that differ on macOS or Windows.
 func localErrno(linux int) syscall.Errno {
-	known := map[int]syscall.Errno{1: syscall.EPERM, 11: syscall.EAGAIN, 13: syscall.EACCES, 16: syscall.EBUSY, 17: syscall.EEXIST, 22: syscall.EINVAL, 39: syscall.ENOTEMPTY}
+	known := map[int]syscall.Errno{
+		1: syscall.EPERM, 11: syscall.EAGAIN, 13: syscall.EACCES, 16: syscall.EBUSY, 17: syscall.EEXIST, 22: syscall.EINVAL, 39: syscall.ENOTEMPTY,
+	}
 	if errno, ok := known[linux]; ok {
 		return errno
 	}

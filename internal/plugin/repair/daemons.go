@@ -25,9 +25,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
@@ -65,6 +67,16 @@ func (c cluster) meta(name string) metav1.ObjectMeta {
 
 func (c cluster) key(name string) client.ObjectKey {
 	return client.ObjectKey{Namespace: c.namespace, Name: name}
+}
+
+// readIdentity returns the cluster's identity and its Secret.
+func (c cluster) readIdentity(ctx context.Context) (identity.Identity, *corev1.Secret, error) {
+	secret := &corev1.Secret{}
+	if err := c.Client.Get(ctx, c.key(identity.Secret), secret); err != nil {
+		return identity.Identity{}, nil, plugin.Explain(err, "reading the cluster's identity")
+	}
+	id, err := identity.Parse(secret.Data)
+	return id, secret, err
 }
 
 // edit reads obj again and patches it with optimistic locking.
@@ -115,21 +127,18 @@ func (c cluster) daemons(ctx context.Context, apps ...string) (found []*appsv1.D
 
 // pods returns the unfinished pods of Ceph daemons by the name of their Deployment.
 func (c cluster) pods(ctx context.Context) (map[string][]corev1.Pod, error) {
-	var list corev1.PodList
-	if err := c.Client.List(ctx, &list, client.InNamespace(c.namespace), client.HasLabels{"ceph_daemon_id"}); err != nil {
-		return nil, plugin.Explain(err, "listing pods in namespace "+c.namespace)
-	}
+	list, err := c.Pods(ctx, c.namespace, client.HasLabels{"ceph_daemon_id"})
 	pods := map[string][]corev1.Pod{}
-	for _, pod := range list.Items {
+	for _, pod := range list {
 		name := deploymentOf(&pod)
 		if strings.HasPrefix(pod.Name, name+copySuffix+"-") {
 			name += copySuffix
 		}
-		if pod.Status.Phase != corev1.PodFailed && pod.Status.Phase != corev1.PodSucceeded && pod.Labels[names.MonCanaryLabel] == "" {
+		if !kube.PodEnded(&pod) && pod.Labels[names.MonCanaryLabel] == "" {
 			pods[name] = append(pods[name], pod)
 		}
 	}
-	return pods, nil
+	return pods, err
 }
 
 func held(d *appsv1.Deployment) bool {
@@ -264,7 +273,7 @@ func (c cluster) enter(ctx context.Context, adjust func(*corev1.PodSpec), daemon
 				case pod.DeletionTimestamp != nil:
 				case pod.Status.Phase == corev1.PodRunning:
 					running[d.Name] = &pod
-				case slices.ContainsFunc(pod.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool { return s.RestartCount > 0 && s.State.Waiting != nil }):
+				case slices.ContainsFunc(pod.Status.InitContainerStatuses, crashLooping):
 					return "", fmt.Errorf("the maintenance pod cannot start: %s", state)
 				}
 			}
@@ -275,3 +284,5 @@ func (c cluster) enter(ctx context.Context, adjust func(*corev1.PodSpec), daemon
 		return pending("maintenance pods", left), err
 	})
 }
+
+func crashLooping(s corev1.ContainerStatus) bool { return s.RestartCount > 0 && s.State.Waiting != nil }

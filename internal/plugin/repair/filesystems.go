@@ -57,7 +57,8 @@ func (r *monRepair) recoverFilesystems(ctx context.Context) error {
 			err = r.recoverFilesystem(ctx, name, ids[name], metadata.Name, data)
 		}
 		if why, ok := errors.AsType[unsafeRecovery](err); ok {
-			r.note("Filesystem %s (fscid %d) was NOT recovered, because %s. Its pools are untouched; see Ceph's guide to CephFS after a mon store loss.", name, ids[name], why)
+			r.note("Filesystem %s (fscid %d) was NOT recovered, because %s. "+
+				"Its pools are untouched; see Ceph's guide to CephFS after a mon store loss.", name, ids[name], why)
 		} else if err != nil {
 			return fmt.Errorf("recovering filesystem %s: %w", name, err)
 		}

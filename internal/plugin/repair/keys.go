@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
@@ -36,11 +37,7 @@ func RecoverKeys(ctx context.Context, p *plugin.Plugin, w plugin.Target) (none p
 	if err := p.Require(ctx, c.namespace, "list pods", "create pods/exec", "get,create configmaps", "get,patch secrets"); err != nil {
 		return none, err
 	}
-	secret := &corev1.Secret{}
-	if err := p.Client.Get(ctx, c.key(identity.Secret), secret); err != nil {
-		return none, plugin.Explain(err, "reading the cluster's identity")
-	}
-	stored, err := identity.Parse(secret.Data)
+	stored, secret, err := c.readIdentity(ctx)
 	if err != nil {
 		return none, err
 	}
@@ -77,22 +74,22 @@ func (c cluster) saveKeys(ctx context.Context, secret *corev1.Secret, id identit
 // markStoppedOSDsDown tells Ceph about the OSDs whose containers are not ready. If all have stopped at once,
 // none is left to report the others, and the operator would not restart OSDs that Ceph counts on.
 func (c cluster) markStoppedOSDsDown(ctx context.Context) error {
-	var list corev1.PodList
-	if err := c.Client.List(ctx, &list, client.InNamespace(c.namespace), client.MatchingLabels{"app": osdspec.App}); err != nil {
+	list, err := c.Pods(ctx, c.namespace, client.MatchingLabels{"app": osdspec.App})
+	if err != nil {
 		return err
 	}
 	var ids []string
-	for _, pod := range list.Items {
+	for _, pod := range list {
 		// Unlike the pod's condition, this does not change when a node is merely unreachable.
 		stopped := slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == "osd" && !s.Ready })
-		if stopped && pod.Status.Phase != corev1.PodFailed && pod.Status.Phase != corev1.PodSucceeded {
+		if stopped && !kube.PodEnded(&pod) {
 			ids = append(ids, pod.Labels[names.OSDIDLabel])
 		}
 	}
 	if len(ids) == 0 {
 		return nil
 	}
-	_, err := c.ToolOutput(ctx, c.namespace, append([]string{"ceph", "osd", "down"}, ids...)...)
+	_, err = c.ToolOutput(ctx, c.namespace, append([]string{"ceph", "osd", "down"}, ids...)...)
 	return err
 }
 

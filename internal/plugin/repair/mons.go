@@ -119,12 +119,8 @@ func loadRepair(ctx context.Context, p *plugin.Plugin, w plugin.Target) (r *monR
 		"patch configmaps", "list,patch secrets", "delete services", "get,create persistentvolumeclaims"); err != nil {
 		return nil, err
 	}
-	var secret corev1.Secret
-	if err := p.Client.Get(ctx, r.key(identity.Secret), &secret); err != nil {
-		return nil, plugin.Explain(err, "reading the cluster's identity")
-	}
 	var errs [4]error
-	r.identity, errs[0] = identity.Parse(secret.Data)
+	r.identity, _, errs[0] = r.readIdentity(ctx)
 	r.list, errs[1] = readEndpoints(ctx, p, r.object)
 	r.others, errs[2] = r.daemons(ctx, monspec.App)
 	r.osds, errs[3] = r.daemons(ctx, osdspec.App)
@@ -316,7 +312,9 @@ func (r *monRepair) commit(ctx context.Context) error {
 		r.note("The old store of mon %s is in /var/lib/ceph/mon/ceph-%[1]s/%s of its pod.", r.Mon, backup)
 	}
 	if len(r.others) > 0 {
-		r.note("Any stores of %s remain on their hosts or PVCs. Never start them again. Delete them once the cluster is healthy and its encrypted OSDs have restarted: a damaged store blocks the cleanup of its host.", strings.Join(deploymentNames(r.others), ", "))
+		r.note("Any stores of %s remain on their hosts or PVCs. Never start them again. "+
+			"Delete them once the cluster is healthy and its encrypted OSDs have restarted: a damaged store blocks the cleanup of its host.",
+			strings.Join(deploymentNames(r.others), ", "))
 	}
 	return err
 }

@@ -29,8 +29,9 @@ func (r *monRepair) begin(ctx context.Context, want MonRepair) error {
 	case r.object.DeletionTimestamp != nil:
 		return errors.New("the CephCluster is being deleted: run `restore-deleted cephclusters` first")
 	case zones.Of(&r.object.Spec) != nil:
-		return errors.New("this repair leaves a single mon and does not support stretch clusters; nothing was changed. Keep every mon's store, and start mons until a majority runs: " +
-			"one data zone and the arbiter suffice. If they are lost for good, see docs/guides/stretch-cluster.md#when-the-mons-have-no-quorum")
+		return errors.New("this repair leaves a single mon and does not support stretch clusters; nothing was changed. " +
+			"Keep every mon's store, and start mons until a majority runs: one data zone and the arbiter suffice. " +
+			"If they are lost for good, see docs/guides/stretch-cluster.md#when-the-mons-have-no-quorum")
 	case r.Rebuild && len(r.sources()) == 0:
 		return errors.New("there is no OSD Deployment to rebuild the mons from")
 	}
@@ -148,7 +149,8 @@ func (r *monRepair) confirm() error {
 	if lvm := slices.DeleteFunc(slices.Clone(r.osds), func(d *appsv1.Deployment) bool {
 		return d.Labels["encrypted"] != "true" || d.Labels[names.PVCLabel] != ""
 	}); len(lvm) > 0 {
-		warning := "DO NOT REBOOT the nodes of " + kit.Few(deploymentNames(lvm)) + " until these OSDs are replaced, because their dm-crypt keys were in the lost store"
+		warning := "DO NOT REBOOT the nodes of " + kit.Few(deploymentNames(lvm)) +
+			" until these OSDs are replaced, because their dm-crypt keys were in the lost store"
 		what += "; " + warning
 		word += "-and-lose-dmcrypt-keys" // --confirm hides the warning
 		r.note("%s. Keep all old mon stores until then.", warning)

@@ -174,18 +174,22 @@ func (r *monRepair) rebuildRequest(keys map[string]string) wire.MonStore {
 		}
 	}
 	req.Keyring = keyring.String()
-	req.Ciphers = []string{"--auth-allowed-ciphers=" + strings.Join(sets.List(allowed), ","), "--auth-service-cipher=" + string(service), "--auth-preferred-cipher=" + string(service)}
+	req.Ciphers = []string{
+		"--auth-allowed-ciphers=" + strings.Join(sets.List(allowed), ","),
+		"--auth-service-cipher=" + string(service),
+		"--auth-preferred-cipher=" + string(service),
+	}
 	return req
 }
 
 // restart deletes the daemons' pods whose app label matches. A process that knew the old store would
 // ignore the new maps, whose epochs are lower.
 func (r *monRepair) restart(ctx context.Context, match func(app string) bool) error {
-	var pods corev1.PodList
-	if err := r.Client.List(ctx, &pods, client.InNamespace(r.namespace), client.MatchingLabels{names.ClusterLabel: r.namespace}, client.HasLabels{"pod-template-hash"}); err != nil {
+	pods, err := r.Pods(ctx, r.namespace, client.MatchingLabels{names.ClusterLabel: r.namespace}, client.HasLabels{"pod-template-hash"})
+	if err != nil {
 		return err
 	}
-	return each(pods.Items, func(pod corev1.Pod) error {
+	return each(pods, func(pod corev1.Pod) error {
 		if !match(pod.Labels["app"]) {
 			return nil
 		}
@@ -194,7 +198,7 @@ func (r *monRepair) restart(ctx context.Context, match func(app string) bool) er
 	})
 }
 
-func mgrOrMDS(app string) bool { return app == "rook-ceph-mgr" || app == "rook-ceph-mds" }
+func mgrOrMDS(app string) bool { return app == names.Mgr.App() || app == names.MDS.App() }
 
 func (r *monRepair) startOSDs(ctx context.Context) error {
 	// Daemons read these only when they start, which is before the operator restores the settings.

@@ -173,7 +173,8 @@ func (r *restoration) begin(ctx context.Context, confirm string) error {
 		return err
 	}
 	namespace := r.Old.GetNamespace()
-	if err := r.p.Confirm(describe(r.Old)+" in namespace "+namespace+" will be replaced by a copy that is not being deleted", ConfirmRestoreDeleted, confirm); err != nil {
+	what := describe(r.Old) + " in namespace " + namespace + " will be replaced by a copy that is not being deleted"
+	if err := r.p.Confirm(what, ConfirmRestoreDeleted, confirm); err != nil {
 		return err
 	}
 	if confirm == "" { // the deletion went on during the prompt
@@ -187,7 +188,8 @@ func (r *restoration) begin(ctx context.Context, confirm string) error {
 		return err
 	}
 	r.saved = &corev1.ConfigMap{Data: map[string]string{savedKey: string(text)}, ObjectMeta: metav1.ObjectMeta{
-		Namespace: namespace, Name: naming.Fit("restoring-%s", strings.ToLower(r.Old.GetKind())+"-"+r.Old.GetName(), 253), Labels: map[string]string{names.RestoringLabel: r.Old.GetKind()},
+		Namespace: namespace, Name: naming.Fit("restoring-%s", strings.ToLower(r.Old.GetKind())+"-"+r.Old.GetName(), 253),
+		Labels: map[string]string{names.RestoringLabel: r.Old.GetKind()},
 	}}
 	return r.p.Client.Create(ctx, r.saved)
 }
@@ -203,10 +205,10 @@ func (r *restoration) holdDeletions(ctx context.Context) error {
 }
 
 func (r *restoration) resumeDeletions(ctx context.Context) error {
-	return r.relabel(ctx, func(o *unstructured.Unstructured) bool {
+	onHold := func(o *unstructured.Unstructured) bool {
 		return o.GetLabels()[names.DoNotReconcileLabel] == r.holdValue()
-	},
-		func(l labels.Set) { delete(l, names.DoNotReconcileLabel) })
+	}
+	return r.relabel(ctx, onHold, func(l labels.Set) { delete(l, names.DoNotReconcileLabel) })
 }
 
 // relabel changes the labels of the matching Ceph resources.
@@ -234,7 +236,9 @@ func pause(o *unstructured.Unstructured) error {
 // it holds in Ceph.
 func (r *restoration) successor() *unstructured.Unstructured {
 	o := r.Old.DeepCopy()
-	for _, field := range []string{"uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "managedFields"} {
+	for _, field := range []string{
+		"uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "managedFields",
+	} {
 		unstructured.RemoveNestedField(o.Object, "metadata", field)
 	}
 	unstructured.RemoveNestedField(o.Object, "spec", "cleanupPolicy", "confirmation")
@@ -310,9 +314,13 @@ func (r *restoration) reown(ctx context.Context, dependent, owner *unstructured.
 	if !owned {
 		return nil
 	}
-	ref := metav1.OwnerReference{APIVersion: owner.GetAPIVersion(), Kind: owner.GetKind(), Name: owner.GetName(), UID: owner.GetUID(), Controller: &flags[0], BlockOwnerDeletion: &flags[1]}
+	ref := metav1.OwnerReference{
+		APIVersion: owner.GetAPIVersion(), Kind: owner.GetKind(), Name: owner.GetName(), UID: owner.GetUID(),
+		Controller: &flags[0], BlockOwnerDeletion: &flags[1],
+	}
 	return client.IgnoreNotFound(edit(ctx, r.p.Client, dependent, func(d *unstructured.Unstructured) error {
-		d.SetOwnerReferences(append(slices.DeleteFunc(d.GetOwnerReferences(), func(o metav1.OwnerReference) bool { return r.isOld(o) || o.UID == ref.UID }), ref))
+		others := slices.DeleteFunc(d.GetOwnerReferences(), func(o metav1.OwnerReference) bool { return r.isOld(o) || o.UID == ref.UID })
+		d.SetOwnerReferences(append(others, ref))
 		if uid, _, _ := unstructured.NestedString(d.Object, "data", "uid"); uid == string(r.Old.GetUID()) { // a zone's record
 			return unstructured.SetNestedField(d.Object, string(ref.UID), "data", "uid")
 		}

@@ -197,7 +197,8 @@ func (c *CephFS) Snapshots(ctx context.Context, onlyOrphaned bool) (Entries, err
 
 // journal runs rados on CSI's journal. A missing object or key gives "".
 func (c *CephFS) journal(ctx context.Context, args ...string) (string, error) {
-	out, err := c.p.ToolOutput(ctx, c.cluster.Namespace, append([]string{"rados", "--pool", c.filesystems[0].MetadataPool, "--namespace", c.RadosNamespace}, args...)...)
+	rados := []string{"rados", "--pool", c.filesystems[0].MetadataPool, "--namespace", c.RadosNamespace}
+	out, err := c.p.ToolOutput(ctx, c.cluster.Namespace, append(rados, args...)...)
 	if plugin.ToolNotFound(err) {
 		return "", nil
 	}
@@ -258,7 +259,8 @@ func (c *CephFS) checkJournal(ctx context.Context, e Entry, object string) error
 	}
 	for key, value := range want {
 		if got, err := c.journalValue(ctx, object, key); got != value {
-			return cmp.Or(err, fmt.Errorf("%s is not in CSI's journal in RADOS namespace %q: it is already deleted, or this cluster's CSI did not create it", e.name(), c.RadosNamespace))
+			return cmp.Or(err, fmt.Errorf("%s is not in CSI's journal in RADOS namespace %q: "+
+				"it is already deleted, or this cluster's CSI did not create it", e.name(), c.RadosNamespace))
 		}
 	}
 	groups, err := fs.Groups(ctx, c.ceph, e.Filesystem)

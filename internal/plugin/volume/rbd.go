@@ -148,7 +148,8 @@ func Flatten(ctx context.Context, p *plugin.Plugin, pvc client.ObjectKey, allowI
 	if cloned != "" {
 		status, err := rbd[struct{ Watchers []struct{ Address string } }](ctx, p, cluster, "status", spec)
 		if len(status.Watchers) > 0 && !allowInUse {
-			return none, fmt.Errorf("PVC %s is in use by %s, and flattening slows it down: stop its pod, or pass --allow-in-use", pvc, status.Watchers[0].Address)
+			return none, fmt.Errorf("PVC %s is in use by %s, and flattening slows it down: stop its pod, or pass --allow-in-use",
+				pvc, status.Watchers[0].Address)
 		}
 		if err == nil {
 			_, err = p.ToolOutput(ctx, cluster, "ceph", "rbd", "task", "add", "flatten", spec)

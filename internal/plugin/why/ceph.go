@@ -69,7 +69,8 @@ func (q *inquiry) ceph(namespace string) *cephState {
 	})
 	s.status, err = status.New(c).Status(q.ctx)
 	if s.noQuorum = ceph.Unreachable(err); s.noQuorum {
-		s.failure = f.is(Problem, "the mons do not answer the operator").do("check the network to the mons, their clocks and their logs").needs(q.down(namespace, "mon")...)
+		s.failure = f.is(Problem, "the mons do not answer the operator").
+			do("check the network to the mons, their clocks and their logs").needs(q.down(namespace, "mon")...)
 		if cl := q.cephCluster(namespace); cl != nil && lockedOut(cl) {
 			f.is(Problem, "the mons reject the operator's key, as after restoring an old backup")
 			f.Remedy, f.DependsOn = "kubectl castellan -n "+namespace+" mons recover-keys", nil
@@ -280,7 +281,8 @@ func (q *inquiry) pool(namespace, name string) *Finding {
 		}
 		f.absent = true
 		return f.is(Problem, "does not exist; Ceph has %s", cmp.Or(kit.Few(names), "no pools")).
-			do("create the pool, for example as a CephBlockPool in namespace %s, or recreate the StorageClass with another pool", namespace).needs(q.blockPool(f, namespace, name))
+			do("create the pool, for example as a CephBlockPool in namespace %s, or recreate the StorageClass with another pool", namespace).
+			needs(q.blockPool(f, namespace, name))
 	}
 	switch flags := strings.Split(c.pools[i].FlagsNames, ","); {
 	case slices.Contains(flags, "full_quota"):
@@ -331,7 +333,8 @@ func (q *inquiry) placementGroups(f *Finding, namespace string, p pool.Detail) *
 	const placement = "if this lasts, check that there are %d failure domains with OSDs for it: kubectl castellan -n %s ceph osd tree"
 	switch {
 	case len(osds) == 0:
-		return f.is(Problem, "its CRUSH rule matches no OSD").do("add OSDs, or correct the pool's deviceClass and crushRoot; kubectl castellan -n %s status shows why disks are unused", namespace)
+		return f.is(Problem, "its CRUSH rule matches no OSD").
+			do("add OSDs, or correct the pool's deviceClass and crushRoot; kubectl castellan -n %s status shows why disks are unused", namespace)
 	case inactive > 0:
 		return f.is(Problem, "%d of %d PGs serve no I/O: %s", inactive, p.PGNum, kit.Few(slices.Sorted(maps.Keys(states)))).do(placement, p.Size, namespace)
 	case slices.ContainsFunc(down, func(id string) bool { return q.downInCeph(namespace, "osd", id) == "" }):

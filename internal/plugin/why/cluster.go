@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -44,7 +43,8 @@ func (q *inquiry) cluster(namespace string) *Finding {
 				finding.do("kubectl -n %s edit cephcluster %s", namespace, cl.Name)
 			} else {
 				q.conditionCauses(finding, cl, c.Type, c.Reason)
-				finding.do("the operator keeps trying, as it has since %s; if the message stays the same, remove the obstacle that it names", c.LastTransitionTime.UTC().Format(time.RFC3339))
+				finding.do("the operator keeps trying, as it has since %s; if the message stays the same, remove the obstacle that it names",
+					c.LastTransitionTime.UTC().Format(time.RFC3339))
 			}
 			if c.Type == names.ConditionReady {
 				f.State = Problem
@@ -69,19 +69,17 @@ func (q *inquiry) conditionCauses(f *Finding, cl *cephv1.CephCluster, condition,
 	case reason == "NoStorageNodes":
 		f.do("set spec.storage.useAllNodes, or list nodes by their kubernetes.io/hostname label")
 	case reason == "DaemonNotRecovered", strings.HasPrefix(reason, "MonStore"): // the message says more than the pod
-	case condition == "MonReady":
+	case condition == names.ConditionMonReady:
 		f.needs(q.down(namespace, "mon")...)
-	case condition == "MgrReady", condition == "MgrUnschedulable":
+	case condition == names.ConditionMgrReady, condition == names.ConditionMgrUnschedulable:
 		f.needs(q.down(namespace, "mgr")...)
 	case reason == "OSDDestroyed", reason == "OSDPurged":
-	case condition == "OSDReady", condition == "OSDsUp", condition == names.ConditionDisruptionBudgetIdle:
+	case condition == names.ConditionOSDReady, condition == names.ConditionOSDsUp, condition == names.ConditionDisruptionBudgetIdle:
 		f.needs(q.down(namespace, "osd")...)
-	case condition == "NodeDaemonsRunning":
+	case condition == names.ConditionNodeDaemonsRunning:
 		f.State = Warning
 	case reason == "PodNotRunning":
-		var pods corev1.PodList
-		q.list(f, &pods, client.InNamespace(namespace), client.HasLabels{"ceph_daemon_type"})
-		f.needs(follow(unready(pods.Items), q.pod)...)
+		f.needs(q.troubledPods(f, client.InNamespace(namespace), client.HasLabels{"ceph_daemon_type"})...)
 	}
 }
 
@@ -138,7 +136,8 @@ func (q *inquiry) health(namespace string) *Finding {
 		if f.needs(finding); f.State != Problem {
 			f.State = finding.State
 		}
-		finding.do("kubectl castellan -n %s ceph health detail; see https://docs.ceph.com/en/latest/rados/operations/health-checks/#%s", namespace, strings.ReplaceAll(strings.ToLower(code), "_", "-"))
+		anchor := strings.ReplaceAll(strings.ToLower(code), "_", "-")
+		finding.do("kubectl castellan -n %s ceph health detail; see https://docs.ceph.com/en/latest/rados/operations/health-checks/#%s", namespace, anchor)
 	}
 	return f
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -99,7 +98,8 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		}
 	}
 	for _, parent := range [][2]string{
-		{"spec.blockPoolName", "CephBlockPool"}, {"spec.filesystemName", "CephFilesystem"}, {"spec.store", "CephObjectStore"}, {"spec.objectStoreName", "CephObjectStore"},
+		{"spec.blockPoolName", "CephBlockPool"}, {"spec.filesystemName", "CephFilesystem"},
+		{"spec.store", "CephObjectStore"}, {"spec.objectStoreName", "CephObjectStore"},
 		{"spec.zone.name", "CephObjectZone"}, {"spec.zoneGroup", "CephObjectZoneGroup"}, {"spec.realm", "CephObjectRealm"}, {"spec.topic", "CephBucketTopic"},
 	} {
 		// In an external cluster, a parent may exist only in Ceph.
@@ -122,9 +122,8 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 			return strings.HasPrefix(p, name+".rgw.") || p == field("spec.sharedPools.metadataPoolName") || p == field("spec.sharedPools.dataPoolName")
 		})...)
 	case "Driver":
-		var pods corev1.PodList
-		q.list(f, &pods, client.InNamespace(namespace), client.MatchingLabels{"app": name + "-nodeplugin"})
-		q.workloads(f, obj).needs(follow(unready(pods.Items), q.pod)...)
+		nodePlugins := q.troubledPods(f, client.InNamespace(namespace), client.MatchingLabels{"app": name + "-nodeplugin"})
+		q.workloads(f, obj).needs(nodePlugins...)
 	default:
 		if kind == "CephCOSIDriver" || names.DaemonOfOwner(kind).Type != "" {
 			q.workloads(f, obj)

@@ -34,7 +34,8 @@ func (q *inquiry) pvc(namespace, name, node string) *Finding {
 	case pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer):
 		return f.is(Problem, "deleted, and held for its data").do("recreate it, or replace its OSD: see docs/guides/osds-on-pvcs.md")
 	case pvc.DeletionTimestamp != nil:
-		return f.is(Problem, "terminating, held by %s", kit.Few(pvc.Finalizers)).do("delete the pods that use it: kubectl -n %s describe pvc %s", namespace, name)
+		return f.is(Problem, "terminating, held by %s", kit.Few(pvc.Finalizers)).
+			do("delete the pods that use it: kubectl -n %s describe pvc %s", namespace, name)
 	case pvc.Status.Phase == corev1.ClaimBound:
 		return f.is(OK, "Bound").needs(q.pv(pvc.Spec.VolumeName, node))
 	}
@@ -48,7 +49,8 @@ func (q *inquiry) pvc(namespace, name, node string) *Finding {
 	var sc storagev1.StorageClass
 	if _, found := q.get("StorageClass", "", class, &sc); found && ptr.Deref(sc.VolumeBindingMode, "") == storagev1.VolumeBindingWaitForFirstConsumer &&
 		pvc.Annotations["volume.kubernetes.io/selected-node"] == "" {
-		if f.is(Warning, "Pending until a pod that uses it is scheduled").do("create that pod, or ask why it is not scheduled"); len(q.class(class).roots(false)) > 0 {
+		f.is(Warning, "Pending until a pod that uses it is scheduled").do("create that pod, or ask why it is not scheduled")
+		if len(q.class(class).roots(false)) > 0 {
 			f.State = Problem
 		}
 	}
@@ -62,7 +64,9 @@ func (q *inquiry) pv(name, node string) *Finding {
 	if !found {
 		return f
 	}
-	if f.is(OK, "%s", pv.Status.Phase); pv.Status.Phase == corev1.VolumeFailed || pv.Status.Phase == corev1.VolumeReleased && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete {
+	f.is(OK, "%s", pv.Status.Phase)
+	awaitsDeletion := pv.Status.Phase == corev1.VolumeReleased && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete
+	if awaitsDeletion || pv.Status.Phase == corev1.VolumeFailed {
 		f.is(Problem, "%s", strings.TrimSuffix("released but not deleted: "+q.lastWarning(f, &pv), ": ")).do("kubectl describe pv %s", name)
 	}
 	if csi == nil || !strings.HasSuffix(csi.Driver, driverSuffix) {
@@ -153,7 +157,8 @@ func (q *inquiry) profile(namespace, id string) *Finding {
 		return f
 	}
 	var cm corev1.ConfigMap
-	if config, found := q.get("ConfigMap", namespace, clusterconfig.ConfigMapName, &cm); found && strings.Contains(cm.Data[clusterconfig.ConfigKey], `"`+id+`"`) {
+	config, found := q.get("ConfigMap", namespace, clusterconfig.ConfigMapName, &cm)
+	if found && strings.Contains(cm.Data[clusterconfig.ConfigKey], `"`+id+`"`) {
 		return config.is(OK, "has clusterID %s", id)
 	}
 	f.Remedy = "recreate the StorageClass with a clusterID from kubectl -n " + namespace + " get clientprofiles"
@@ -176,15 +181,18 @@ func (q *inquiry) driver(name, node string) (*Finding, string) {
 		for _, d := range drivers.Items {
 			names = append(names, d.Name)
 		}
-		return f.is(Problem, "is not installed; installed are: %s", cmp.Or(kit.Few(names), "none")).do("create a Driver of this name, or recreate the StorageClass with another provisioner"), ""
+		return f.is(Problem, "is not installed; installed are: %s", cmp.Or(kit.Few(names), "none")).
+			do("create a Driver of this name, or recreate the StorageClass with another provisioner"), ""
 	}
 	namespace := drivers.Items[i].Namespace
 	controller := q.deployment(namespace, name+"-ctrlplugin")
 	if controller.absent {
 		return f.is(Problem, "has no controller plugin").needs(q.resource("Driver", namespace, name)), namespace
 	}
+	f.needs(controller.unlessOK())
 	var pods corev1.PodList
-	if f.needs(controller.unlessOK()); node != "" && q.list(f, &pods, client.InNamespace(namespace), client.MatchingLabels{"app": name + "-nodeplugin"}, client.MatchingFields{"spec.nodeName": node}) {
+	nodePlugin, onNode := client.MatchingLabels{"app": name + "-nodeplugin"}, client.MatchingFields{"spec.nodeName": node}
+	if node != "" && q.list(f, &pods, client.InNamespace(namespace), nodePlugin, onNode) {
 		if f.needs(follow(unready(pods.Items), q.pod)...); len(pods.Items) == 0 {
 			f.is(Problem, "has no node plugin on %s", node).do("check the affinity and tolerations in spec.nodePlugin of Driver %s/%s", namespace, name)
 		}

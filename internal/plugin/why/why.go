@@ -48,13 +48,15 @@ func daemonTypes() []string { return []string{"mon", "mgr", "osd", "mds"} }
 func kindOf(p *plugin.Plugin, word string) (schema.GroupVersionKind, bool) {
 	word, _, _ = strings.Cut(strings.ToLower(word), ".")
 	word = cmp.Or(map[string]string{
-		"pvc": "persistentvolumeclaim", "pv": "persistentvolume", "sc": "storageclass", "obc": "objectbucketclaim", "po": "pod", "no": "node", "deploy": "deployment",
+		"pvc": "persistentvolumeclaim", "pv": "persistentvolume", "sc": "storageclass", "obc": "objectbucketclaim",
+		"po": "pod", "no": "node", "deploy": "deployment",
 		"cephbp": "cephblockpool", "cephfs": "cephfilesystem", "cephos": "cephobjectstore", "ceph": "cephcluster",
 	}[word], word)
+	spellings := []string{word, strings.TrimSuffix(word, "s"), strings.TrimSuffix(word, "es"), "ceph" + word}
 	core := corev1.SchemeGroupVersion.WithKind
 	for _, gvk := range append(plugin.OwnKinds(p.Client.Scheme()), core("PersistentVolumeClaim"), core("PersistentVolume"), core("Pod"), core("Node"),
 		appsv1.SchemeGroupVersion.WithKind("Deployment"), storagev1.SchemeGroupVersion.WithKind("StorageClass")) {
-		if kind := strings.ToLower(gvk.Kind); kind != "objectbucket" && slices.Contains([]string{word, strings.TrimSuffix(word, "s"), strings.TrimSuffix(word, "es"), "ceph" + word}, kind) {
+		if kind := strings.ToLower(gvk.Kind); kind != "objectbucket" && slices.Contains(spellings, kind) {
 			return gvk, true
 		}
 	}
@@ -96,7 +98,8 @@ func (q *inquiry) start(subject string) (*Finding, error) {
 	gvk, known := kindOf(q.Plugin, word)
 	inCeph := word == "pool" || slices.Contains(daemonTypes(), word)
 	if !known && !inCeph || name == "" && gvk.Kind != "CephCluster" {
-		return nil, fmt.Errorf("cannot explain %q: expected cluster, a daemon such as osd.3, or KIND/NAME for a pvc, obc, pod, pv, storageclass, node, deployment, pool, or Ceph or CSI resource", subject)
+		return nil, fmt.Errorf("cannot explain %q: expected cluster, a daemon such as osd.3, "+
+			"or KIND/NAME for a pvc, obc, pod, pv, storageclass, node, deployment, pool, or Ceph or CSI resource", subject)
 	}
 	if gvk.Kind == "CephCluster" {
 		q.target.Name = cmp.Or(name, q.target.Name)

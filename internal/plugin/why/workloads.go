@@ -84,9 +84,16 @@ func (q *inquiry) budgetUse(namespace string) string {
 	return ""
 }
 
+// troubledPods explains the matching pods that are neither ready nor completed.
+func (q *inquiry) troubledPods(f *Finding, opts ...client.ListOption) []*Finding {
+	var pods corev1.PodList
+	q.list(f, &pods, opts...)
+	return follow(unready(pods.Items), q.pod)
+}
+
 func unready(pods []corev1.Pod) (found []*corev1.Pod) {
 	for i := range pods {
-		if p := &pods[i]; !plugin.PodReady(p) && p.Status.Phase != corev1.PodSucceeded {
+		if p := &pods[i]; plugin.PodTroubled(p) {
 			found = append(found, p)
 		}
 	}
@@ -113,7 +120,7 @@ func (q *inquiry) pod(p *corev1.Pod) *Finding {
 	}
 	q.memo[f.Subject] = true
 	defer delete(q.memo, f.Subject)
-	if !plugin.PodReady(p) && p.Status.Phase != corev1.PodSucceeded {
+	if plugin.PodTroubled(p) {
 		q.podProblem(f, p)
 	}
 	for _, v := range p.Spec.Volumes {
@@ -135,7 +142,8 @@ func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
 		f.is(Problem, "terminating")
 	case diagnosis.Problem == "":
 		verb = "describe"
-		f.is(Problem, "created %s ago and not ready: %s", duration.HumanDuration(q.Now().Sub(p.CreationTimestamp.Time)), cmp.Or(q.lastWarning(f, p), "no failure is reported"))
+		age := duration.HumanDuration(q.Now().Sub(p.CreationTimestamp.Time))
+		f.is(Problem, "created %s ago and not ready: %s", age, cmp.Or(q.lastWarning(f, p), "no failure is reported"))
 	case p.Labels[names.ClusterLabel] == "" && !strings.Contains(p.Labels["app"], driverSuffix):
 		verb = "describe"
 		f.is(Problem, "%s", diagnosis.Problem).Remedy = "" // the advice names fields of Ceph resources
@@ -152,7 +160,8 @@ func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
 		f.needs(q.node(p.Spec.NodeName, false).unlessOK())
 	case host == "" || !q.list(f, &nodes, client.MatchingLabels{corev1.LabelHostname: host}):
 	case len(nodes.Items) == 0:
-		f.needs(about("Node "+host).is(Problem, "does not exist").do("add it again; if it is gone for good and had OSDs: kubectl castellan node remove %s", host))
+		f.needs(about("Node "+host).is(Problem, "does not exist").
+			do("add it again; if it is gone for good and had OSDs: kubectl castellan node remove %s", host))
 	default:
 		f.needs(q.node(nodes.Items[0].Name, true).unlessOK())
 	}
