@@ -9,17 +9,32 @@ import (
 
 func TestBadInputIsOneLine(t *testing.T) {
 	for line, want := range map[string]string{
-		"staus": "unknown command", "osd repalce 1": "unknown command", "why": "arg(s)", "why service/x": "cannot explain",
-		"health -o xml": "expected text, json or yaml",
-		"plan":          "filename", "plan -f absent.yaml": "absent.yaml", "plan -f -": "document 1 needs", "plan -f " + os.DevNull: "no object",
-		"support-bundle --tail=-1": "negative",
-		"mons restore-quorum":      "arg(s)", "mons rebuidl": "unknown command", "mons rebuild --skip-osd x": "skip-osd", "restore-deleted pods": "not a resource",
-		"operator set ROOK_LOG_LEVEL LOUD": "was not set", "operator set TYPO 1": "not known", "rook purge-osd 1,x": "invalid OSD id",
+		"staus":                                  "unknown command",
+		"osd repalce 1":                          "unknown command",
+		"why":                                    "arg(s)",
+		"why service/x":                          "cannot explain",
+		"health -o xml":                          "expected text, json or yaml",
+		"plan":                                   "filename",
+		"plan -f absent.yaml":                    "absent.yaml",
+		"plan -f -":                              "document 1 needs",
+		"plan -f " + os.DevNull:                  "no object",
+		"support-bundle --tail=-1":               "negative",
+		"mons restore-quorum":                    "arg(s)",
+		"mons rebuidl":                           "unknown command",
+		"mons rebuild --skip-osd x":              "skip-osd",
+		"restore-deleted pods":                   "not a resource",
+		"operator set ROOK_LOG_LEVEL LOUD":       "was not set",
+		"operator set TYPO 1":                    "not known",
+		"rook purge-osd 1,x":                     "invalid OSD id",
 		"rook status --json pods":                "not a resource",
-		"subvolume ls --consumer-context absent": "--consumer-context absent", "destroy-cluster": "in namespace default: ",
-		"dr health -o json": "in namespace", "rook purge-osd 1 -o json": "in namespace", "multus validation run -o json": "in namespace",
-		"multus validation config -o json": "in namespace", "multus validation cleanup -o json": "in namespace",
-		"-n mine ceph -n client.admin -s": "in namespace mine: ", // the flags after ceph are not the plugin's
+		"subvolume ls --consumer-context absent": "--consumer-context absent",
+		"destroy-cluster":                        "in namespace default: ",
+		"dr health -o json":                      "in namespace",
+		"rook purge-osd 1 -o json":               "in namespace",
+		"multus validation run -o json":          "in namespace",
+		"multus validation config -o json":       "in namespace",
+		"multus validation cleanup -o json":      "in namespace",
+		"-n mine ceph -n client.admin -s":        "in namespace mine: ", // the flags after ceph are not the plugin's
 	} {
 		cmd := root()
 		cmd.SetIn(strings.NewReader("a: b"))

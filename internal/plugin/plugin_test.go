@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -446,5 +447,21 @@ func TestMetadataDevice(t *testing.T) {
 				t.Errorf("%v, remove %v, %q\n%s", err, r.Remove, r.Message, diff)
 			}
 		})
+	}
+}
+
+// Once a replacement is accepted, an OSD that was rebuilt on a device of the same serial is not requested again.
+func TestAcceptedMembersDecide(t *testing.T) {
+	on := func(id int, uuid string, pairs ...string) *appsv1.Deployment {
+		record := fmt.Sprintf(`{"id":%d,"uuid":%q,"data":{"serial":"HDD%[1]d"},"db":{"serial":"FAST"}}`, id, uuid)
+		return deployment(append(pairs, names.OSDRecordAnnotation, record)...)
+	}
+	const saved = `{"set":{"kind":"metadata","members":[{"id":5,"uuid":"u5"},{"id":6,"uuid":"u6"}]}}`
+	fresh, accepted := OSD{Deployment: on(5, "u5")}, OSD{Deployment: on(5, "u5", names.ReplacementStateAnnotation, saved)}
+	if !fresh.sharesMetadataDevice(on(6, "new")) || !accepted.sharesMetadataDevice(on(6, "u6")) {
+		t.Error("an OSD on the device is left out")
+	}
+	if accepted.sharesMetadataDevice(on(6, "new")) {
+		t.Error("a rebuilt OSD is included")
 	}
 }
