@@ -79,9 +79,9 @@ func TestPurgeJob(t *testing.T) {
 	if got := purge(0, withdraw, 5); !strings.HasSuffix(got, "cancelled\n<nil>") {
 		t.Error(got)
 	}
-	if got := purge(0, func() { w.annotate(names.ReplaceRefusedAnnotation, "InsufficientCapacity") }, 5); !strings.Contains(got, "refused: InsufficientCapacity") ||
-		w.annotations()[names.RemoveAnnotation] != "" {
-		t.Error(got, w.annotations())
+	refused := purge(0, func() { w.annotate(names.ReplaceRefusedAnnotation, "InsufficientCapacity") }, 5)
+	if !strings.Contains(refused, "refused: InsufficientCapacity") || w.annotations()[names.RemoveAnnotation] != "" {
+		t.Error(refused, w.annotations())
 	}
 	got := purge(0, func() {
 		if err := w.Delete(t.Context(), w.osd); err != nil {
