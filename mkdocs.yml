@@ -82,6 +82,7 @@ nav:
       - reference/conditions.md
       - reference/annotations.md
       - reference/metrics.md
+      - reference/state.md
       - reference/disruption-budget.md
       - reference/charts.md
       - reference/benchmarks.md

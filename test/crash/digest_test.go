@@ -26,6 +26,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
 
@@ -118,8 +119,8 @@ func (b *fixture) normalize(o runtime.Object) (*unstructured.Unstructured, error
 		if o.Name == "kube-root-ca.crt" {
 			return nil, nil
 		}
-		if o.Name == cephx.RotationMap {
-			o.Data[cephx.RotationKey] = regexp.MustCompile(`[0-9a-f]{16}`).ReplaceAllString(o.Data[cephx.RotationKey], "HASH")
+		if o.Name == cephx.RotationRecord.Name() {
+			o.Data[record.DataKey] = regexp.MustCompile(`[0-9a-f]{16}`).ReplaceAllString(o.Data[record.DataKey], "HASH")
 		}
 	case *batchv1.Job:
 		// What the API server and a Job's controller add differs between the two servers.

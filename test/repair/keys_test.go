@@ -50,7 +50,7 @@ func TestRecoverKeys(t *testing.T) {
 		if err != nil || id.FSID != w.id.FSID || !id.Key.Equal(w.id.Key) || !id.Mon.Equal(w.id.Mon) {
 			t.Errorf("the Secret does not have Ceph's keys: %v", err)
 		}
-		if get[corev1.ConfigMap](w, cephx.RotationMap) == nil {
+		if get[corev1.ConfigMap](w, cephx.RotationRecord.Name()) == nil {
 			t.Error("the operator would not repair the Secrets that it writes only once")
 		}
 		w.contains(w.changes, "ceph osd down 1", "! 0")

@@ -94,7 +94,7 @@ func (r *rig) awaitBootstrap() {
 	r.t.Helper()
 	r.until(30*time.Second, "the end of bootstrap", func() bool {
 		var record corev1.Secret
-		err := r.c.Get(r.t.Context(), client.ObjectKey{Namespace: r.ns, Name: config.RecordSecret}, &record)
+		err := r.c.Get(r.t.Context(), client.ObjectKey{Namespace: r.ns, Name: config.OptionsRecord.Name()}, &record)
 		return err == nil && !bytes.Contains(record.Data["record"], []byte("mgr_stats_period"))
 	})
 }

@@ -2,8 +2,6 @@ package access
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -18,23 +16,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// Rotation reads the state of the latest key rotation. Without one, the ConfigMap is nil.
-func Rotation(ctx context.Context, from client.Reader, namespace string) (r cephx.Rotation, cm *corev1.ConfigMap, err error) {
-	if cm, err = kube.Lookup[corev1.ConfigMap](ctx, from, kit.Key{Namespace: namespace, Name: cephx.RotationMap}); cm != nil {
-		err = json.Unmarshal([]byte(cm.Data[cephx.RotationKey]), &r)
-	}
-	if err != nil {
-		return r, nil, fmt.Errorf("reading ConfigMap %s: %w", cephx.RotationMap, err)
-	}
-	return r, cm, nil
-}
-
 // DaemonKeys replaces auth.Recent in controllers of daemons, which also need WatchKeys.
 func (r Reader) DaemonKeys(ctx context.Context, cl *cephv1.CephCluster, recent ceph.Recent) (k cephx.Keys, err error) {
 	if s := cl.Status.Cephx; s != nil && s.Mgr != nil {
 		k.First = s.Mgr.KeyGeneration
 	}
-	if k.Rotation, _, err = Rotation(ctx, r.Cache, cl.Namespace); err != nil {
+	if k.Rotation, _, err = cephx.RotationRecord.Read(ctx, r.Cache, cl.Namespace); err != nil {
 		return k, err
 	}
 	if len(k.Rotation.Verified) == 0 {
@@ -51,7 +38,7 @@ func (r Reader) DaemonKeys(ctx context.Context, cl *cephv1.CephCluster, recent c
 
 // WatchKeys reconciles the objects of list's kind when a key rotation advances.
 func WatchKeys(list client.ObjectList) kit.Watch {
-	return kit.Watch{Object: &corev1.ConfigMap{}, Map: kube.OnlyNamed(cephx.RotationMap, kube.ToAll(list)), When: kube.Changed()}
+	return kit.Watch{Object: &corev1.ConfigMap{}, Map: kube.OnlyNamed(cephx.RotationRecord.Name(), kube.ToAll(list)), When: kube.Changed()}
 }
 
 // PeerKeyStatus returns status.cephx.rbdMirrorPeer.

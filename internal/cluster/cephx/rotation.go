@@ -6,15 +6,13 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 )
 
-// RotationMap is the ConfigMap that holds a Rotation, as JSON under RotationKey. It exists from the
-// first rotation on, and makes the operator compare all keyring Secrets with Ceph.
-const (
-	RotationMap = "rook-ceph-cephx-rotation"
-	RotationKey = "rotation"
-)
+// RotationRecord exists from the first rotation on, and makes the operator compare all keyring Secrets
+// with Ceph.
+const RotationRecord = record.InConfigMap[Rotation]("rook-ceph-cephx-rotation")
 
 // Rotation is the state of the latest key rotation. It holds no key.
 type Rotation struct {

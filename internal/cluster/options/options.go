@@ -6,9 +6,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -70,32 +68,6 @@ func (e Entry) Wants(value string) bool { return e.Want == hash(value) }
 func hash(s string) string {
 	sum := sha256.Sum256([]byte(s))
 	return hex.EncodeToString(sum[:16])
-}
-
-// ParseRecord decodes a record. An invalid record is an error, since ignoring it would lose track
-// of options.
-func ParseRecord(b []byte) (Record, error) {
-	if len(b) == 0 {
-		return Record{}, nil
-	}
-	var r Record
-	if err := json.Unmarshal(b, &r); err != nil {
-		return nil, fmt.Errorf("reading the record of Ceph settings: %w", err)
-	}
-	if r == nil {
-		r = Record{}
-	}
-	return r, nil
-}
-
-// Bytes encodes the record as JSON.
-func (r Record) Bytes() []byte {
-	b, err := json.Marshal(r)
-	if err != nil {
-		// A map of strings always encodes.
-		panic("encoding the record of Ceph settings: " + err.Error())
-	}
-	return b
 }
 
 // Set sets an option. The option is added to the record first.

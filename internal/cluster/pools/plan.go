@@ -12,7 +12,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -31,6 +30,9 @@ const profileSuffix = "_ecprofile"
 func (s State) Plan(desired ...Desired) kit.Plan {
 	for _, d := range desired {
 		if err := s.validate(d); err != nil {
+			return kit.Plan{Err: err}
+		}
+		if _, err := poolRecord.Of(d.Name).Read(s.Records); err != nil {
 			return kit.Plan{Err: err}
 		}
 		if wait := s.checkTopology(d); wait != nil {
@@ -140,11 +142,11 @@ func (s State) update(d Desired, have pool.Detail) (do []kit.Action) {
 	if d.Tag() != "" && !have.HasApplication(d.Tag()) {
 		do = append(do, pool.EnableApplication(d.Name, d.Tag(), true).For(d.Field+".application"))
 	}
-	old, recorded := s.record(have)
+	old, recorded := s.recorded(have)
 	place := s.placement(d, have)
 	changes, before, after := s.planSettings(d, have)
-	if !recorded || old.Held != place.held || !maps.Equal(old.Settings, before) {
-		do = append(do, record{have.ID, before, place.held}.save(d.Name))
+	if !recorded || old.Settled != place.settled || !maps.Equal(old.Settings, before) {
+		do = append(do, poolRecord.Of(d.Name).Save(applied{have.ID, before, place.settled}))
 	}
 	_, stored := s.Stored(have.ID)
 	if place.move {
@@ -167,7 +169,7 @@ func (s State) update(d Desired, have pool.Detail) (do []kit.Action) {
 		do = append(do, changes)
 	}
 	if !maps.Equal(before, after) {
-		do = append(do, record{have.ID, after, place.held}.save(d.Name))
+		do = append(do, poolRecord.Of(d.Name).Save(applied{have.ID, after, place.settled}))
 	}
 	return do
 }
@@ -175,8 +177,8 @@ func (s State) update(d Desired, have pool.Detail) (do []kit.Action) {
 // placement is the decision about an existing pool's CRUSH rule.
 type placement struct {
 	move bool
-	// held is the value for record.Held, and pending the message for names.ConditionPlacementPending.
-	held, pending string
+	// settled is the value for applied.Settled, and pending the message for names.ConditionPlacementPending.
+	settled, pending string
 }
 
 func (s State) placement(d Desired, have pool.Detail) placement {
@@ -191,7 +193,7 @@ func (s State) placement(d Desired, have pool.Detail) placement {
 	is := describe(current, d.size())
 	asked := describe(State{Root: "*"}.rule(d), d.size()) // independent of the default root
 	if is == want {
-		return placement{held: asked}
+		return placement{settled: asked}
 	}
 	_, stored := s.Stored(have.ID)
 	message := fmt.Sprintf("Pool %s is placed by rule %s (%s), but %s asks for (%s). The change would move its data (%s)",
@@ -199,8 +201,8 @@ func (s State) placement(d Desired, have pool.Detail) placement {
 	if !ptr.Deref(d.Spec.EnableCrushUpdates, false) {
 		return placement{pending: message + "; set " + d.Field + ".enableCrushUpdates to true to apply it."}
 	}
-	if old, recorded := s.record(have); (old.Held == asked || !recorded) && !s.enforced(d, current) {
-		return placement{held: asked, pending: message + " and does not come from an edit of the spec; set " + d.Field +
+	if old, recorded := s.recorded(have); (old.Settled == asked || !recorded) && !s.enforced(d, current) {
+		return placement{settled: asked, pending: message + " and does not come from an edit of the spec; set " + d.Field +
 			".enableCrushUpdates to false and then to true to apply it."}
 	}
 	return placement{move: true}
@@ -224,8 +226,8 @@ func (s State) Delete(name string) (do []kit.Action) {
 	if unused {
 		do = append(do, pool.RemoveProfile(name+profileSuffix))
 	}
-	if _, exists := s.Records[recordPrefix+name]; exists {
-		do = append(do, config.RemoveKey(recordPrefix+name))
+	if key := poolRecord.Of(name); key.In(s.Records) {
+		do = append(do, key.Remove())
 	}
 	return do
 }

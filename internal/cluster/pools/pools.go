@@ -7,7 +7,6 @@ package pools
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"strconv"
 	"syscall"
@@ -18,7 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
-	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/validate/poolparams"
 	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
 )
@@ -52,11 +51,10 @@ func (d Desired) number(key string) int {
 // be modified.
 type State struct {
 	pool.Map
-	Crush  crush.Map
-	Usage  []status.PoolDF
-	Config []config.Option
-	// Records are the config keys under recordPrefix.
-	Records map[string]string
+	Crush   crush.Map
+	Usage   []status.PoolDF
+	Config  []config.Option
+	Records record.Keys
 	// UnknownParameters holds Ceph's message for each desired parameter that it does not know.
 	UnknownParameters map[string]string
 	// Root is the default CRUSH root.
@@ -82,7 +80,7 @@ func Observe(ctx context.Context, c ceph.Commander, cluster *cephv1.ClusterSpec,
 	if s.Config, err = config.Recent(ctx, recent); err != nil {
 		return s, err
 	}
-	if s.Records, err = config.RecentKeys(ctx, recent, recordPrefix); err != nil {
+	if s.Records, err = record.ReadKeys(ctx, recent); err != nil {
 		return s, err
 	}
 	df, err := status.RecentDF(ctx, recent)
@@ -144,32 +142,28 @@ func (s State) Option(name string) (value string) {
 	return value
 }
 
-// recordPrefix, followed by a pool's name, is the config key of its record.
-const recordPrefix = "castellan/pools/"
+// poolRecord is kept in Ceph so that it lives as long as the pool.
+const poolRecord = record.InCeph[applied]("castellan/pools/<pool>")
 
-// record is what the operator has applied to a pool. It is kept in Ceph so that it lives as long
-// as the pool.
-type record struct {
+// applied is what the operator has applied to a pool.
+type applied struct {
 	PoolID int `json:"poolID"`
 	// Settings has an entry for each setting that came from the spec. The value is "", except for
 	// settings that are applied once per edit.
 	Settings map[string]string `json:"settings,omitempty"`
-	// Held is the placement in the spec that is no longer a request to move data: it has been
+	// Settled is the placement in the spec that is no longer a request to move data: it has been
 	// applied, or the previous operator had ignored it.
-	Held string `json:"held,omitempty"`
+	Settled string `json:"settledPlacement,omitempty"`
 }
 
-// record returns the record of a pool. One of an earlier pool of the same name does not count.
-func (s State) record(p pool.Detail) (r record, found bool) {
-	if json.Unmarshal([]byte(s.Records[recordPrefix+p.Name]), &r) != nil || r.PoolID != p.ID {
-		return record{PoolID: p.ID}, false
+// recorded returns the record of a pool. One of an earlier pool of the same name does not count.
+func (s State) recorded(p pool.Detail) (r applied, found bool) {
+	key := poolRecord.Of(p.Name)
+	r, _ = key.Read(s.Records) // Plan has refused a damaged record
+	if !key.In(s.Records) || r.PoolID != p.ID {
+		return applied{PoolID: p.ID}, false
 	}
 	return r, true
-}
-
-func (r record) save(pool string) kit.Action {
-	raw, _ := json.Marshal(r) // strings and numbers always encode
-	return config.SetKey(recordPrefix+pool, raw)
 }
 
 // AddRule adds a CRUSH rule for which Ceph has no command.

@@ -54,7 +54,7 @@ func (d Desired) settings() map[string]setting {
 // planSettings returns the changes to a pool's settings, and record.Settings before and after
 // them. All changes are attempted, so one that depends on another succeeds on the retry.
 func (s State) planSettings(d Desired, have pool.Detail) (changes kit.Each, before, after map[string]string) {
-	old, recorded := s.record(have)
+	old, recorded := s.recorded(have)
 	want := d.settings()
 	if s.Stretch {
 		// Ceph lowers it while a zone is lost.

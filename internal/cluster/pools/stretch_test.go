@@ -20,7 +20,7 @@ func TestStretchPools(t *testing.T) {
 			p.Replicated.Size, p.ErasureCoded.DataChunks, p.ErasureCoded.CodingChunks = 0, 2, 2
 		},
 		"spec.parameters.min_size has no effect": func(s *State, p *cephv1.PoolSpec) {
-			s.Pools, s.Records = map[string]pool.Detail{"vms": {Name: "vms", Size: 4, MinSize: 1}}, map[string]string{recordPrefix + "vms": "{}"}
+			s.Pools, s.Records = map[string]pool.Detail{"vms": {Name: "vms", Size: 4, MinSize: 1}}, map[string]string{string(poolRecord.Of("vms")): "{}"}
 			p.Parameters = map[string]string{"min_size": "2"}
 		},
 	} {

@@ -33,7 +33,7 @@ func populate(t testing.TB, f *childtest.Fixture, n int) {
 	f.Ceph.AddRBDPools(names...)
 	for _, name := range names {
 		c := parse[cephv1.CephClient](name, "caps: {mon: profile rbd}")
-		record := []byte(fmt.Sprintf(`{"poolID":%d,"held":"from *, by host"}`, f.Ceph.PoolID(name)))
+		record := []byte(fmt.Sprintf(`{"poolID":%d,"settledPlacement":"from *, by host"}`, f.Ceph.PoolID(name)))
 		err := errors.Join(f.Client.Create(ctx, blockPool(name, size3)), config.SetKey("castellan/pools/"+name, record).Do(ctx, f.Ceph),
 			f.Client.Create(ctx, c), auth.Create(c.EntityName(), c.Spec.Caps, "").Do(ctx, f.Ceph))
 		c.Status.ObservedGeneration = 1

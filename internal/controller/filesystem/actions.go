@@ -2,20 +2,16 @@ package filesystem
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
-	"slices"
-	"strings"
 
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
-	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -53,12 +49,15 @@ func (epoch sameMap) Confirm(ctx context.Context, c ceph.Commander) (*kit.Wait, 
 	return waiting(ReasonMDSNotReady, "the FS map has just changed"), nil
 }
 
-// recordPrefix, followed by "<filesystem>" or "<filesystem>/<group>", is the config key of a record.
-// Records are kept in Ceph so that they outlive the object of a preserved filesystem.
-const recordPrefix = "castellan/filesystems/"
+// The records are kept in Ceph so that they outlive the object of a preserved filesystem.
+const (
+	filesystemRecord = record.InCeph[filesystemChanges]("castellan/filesystems/<filesystem>")
+	groupRecord      = record.InCeph[groupSettings]("castellan/filesystems/<filesystem>/groups/<group>")
+	mirrorRecord     = record.InCeph[mirrorSettings]("castellan/filesystems/<filesystem>/mirroring")
+)
 
-// record is what the operator has done to a filesystem.
-type record struct {
+// filesystemChanges is what the operator has done to a filesystem.
+type filesystemChanges struct {
 	// ID is the filesystem's ID.
 	ID int `json:"id"`
 	// DataPools maps the ID of each data pool that came from the spec to a hash of its settings.
@@ -67,36 +66,6 @@ type record struct {
 	Stopped bool `json:"stopped,omitempty"`
 	// Emptied maps the names of the pools to their IDs once the deletion of the object EmptiedFor has
 	// found the filesystem empty. After its removal that can no longer be checked.
-	Emptied    map[string]int `json:"emptied,omitempty"`
-	EmptiedFor types.UID      `json:"emptiedFor,omitempty"`
-}
-
-// readRecords returns all records by config key, and decodes the named one if it exists.
-func readRecords(ctx context.Context, cluster access.Cluster, name string, into any) (map[string]string, error) {
-	all, err := config.RecentKeys(ctx, cluster.Recent(), recordPrefix)
-	if raw, ok := all[recordPrefix+name]; ok {
-		if err := json.Unmarshal([]byte(raw), into); err != nil {
-			return nil, fmt.Errorf("reading config key %s: %w", recordPrefix+name, err)
-		}
-	}
-	return all, err
-}
-
-// saveRecord returns the action that stores a record, or none if it is stored already.
-func saveRecord(all map[string]string, name string, value any) []kit.Action {
-	raw, _ := json.Marshal(value) // strings and numbers always encode
-	if all[recordPrefix+name] == string(raw) {
-		return nil
-	}
-	return []kit.Action{config.SetKey(recordPrefix+name, raw)}
-}
-
-// removeRecords returns the actions that remove a record and those below it.
-func removeRecords(all map[string]string, name string) (do []kit.Action) {
-	for _, key := range slices.Sorted(maps.Keys(all)) {
-		if strings.HasPrefix(key+"/", recordPrefix+name+"/") {
-			do = append(do, config.RemoveKey(key))
-		}
-	}
-	return do
+	Emptied    map[string]int `json:"emptyPools,omitempty"`
+	EmptiedFor types.UID      `json:"emptyForUID,omitempty"`
 }

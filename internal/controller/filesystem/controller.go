@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -77,8 +78,8 @@ type state struct {
 	// fs is nil if Ceph has no such filesystem.
 	fs      *fs.Filesystem
 	pools   pools.State
-	records map[string]string
-	record  record
+	records record.Keys
+	record  filesystemChanges
 	mdsState
 	// health lists the health checks that may explain an inactive rank.
 	health []string
@@ -105,11 +106,14 @@ func (c *controller) Observe(ctx context.Context, f *cephv1.CephFilesystem, clus
 	if s.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, desiredPools(f)...); err != nil {
 		return s, err
 	}
-	if s.records, err = readRecords(ctx, cluster, f.Name, &s.record); err != nil {
+	if s.records, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
+		return s, err
+	}
+	if s.record, err = filesystemRecord.Of(f.Name).Read(s.records); err != nil {
 		return s, err
 	}
 	if s.fs != nil && s.fs.ID != s.record.ID {
-		s.record = record{}
+		s.record = filesystemChanges{}
 	}
 	if err := c.observeDaemons(ctx, f, cluster, &s); err != nil {
 		return s, err

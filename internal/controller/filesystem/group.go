@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -63,11 +64,11 @@ func profileToGroups(ctx context.Context, cache client.Reader, profile kit.Objec
 
 type groupController struct{ reader access.Reader }
 
-// groupRecord holds the settings that came from the spec, so that removing one resets it while one
+// groupSettings holds the settings that came from the spec, so that removing one resets it while one
 // that was set by hand stays. The mgr cannot read pins back at all.
-type groupRecord struct {
+type groupSettings struct {
 	// Created distinguishes the group from an earlier one of the same name.
-	Created  string `json:"created"`
+	Created  string `json:"createdAt"`
 	Pin      string `json:"pin,omitempty"`
 	Quota    bool   `json:"quota,omitempty"`
 	DataPool bool   `json:"dataPool,omitempty"`
@@ -80,8 +81,8 @@ type groupState struct {
 	info      *fs.GroupInfo
 	profile   *csiv1.ClientProfile
 	poolNames fs.FS
-	records   map[string]string
-	record    groupRecord
+	records   record.Keys
+	record    groupSettings
 	// twin is the oldest other object for the same group, and sharedID is true if another object has
 	// the same clusterID. Objects that are being deleted do not count.
 	twin     *group
@@ -91,8 +92,11 @@ type groupState struct {
 	groupContents
 }
 
-func groupOf(g *group) fs.Group  { return fs.Group{FS: g.Spec.FilesystemName, Name: g.GroupName()} }
-func recordName(g *group) string { return g.Spec.FilesystemName + "/" + g.GroupName() }
+func groupOf(g *group) fs.Group { return fs.Group{FS: g.Spec.FilesystemName, Name: g.GroupName()} }
+
+func recordOf(g *group) record.InCeph[groupSettings] {
+	return groupRecord.Of(g.Spec.FilesystemName, g.GroupName())
+}
 
 func older(a, b *group) bool { return child.Precedes(a, b, false, false) }
 
@@ -111,7 +115,10 @@ func (c *groupController) Observe(ctx context.Context, g *group, cluster access.
 		}
 		return s, err
 	}
-	if s.records, err = readRecords(ctx, cluster, recordName(g), &s.record); err != nil {
+	if s.records, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
+		return s, err
+	}
+	if s.record, err = recordOf(g).Read(s.records); err != nil {
 		return s, err
 	}
 	list, err := fs.New(cluster.Ceph).List(ctx)
@@ -247,10 +254,10 @@ func (c *groupController) Plan(g *group, cluster access.Cluster, s groupState) k
 	case g.Spec.DataPoolName != "" && !slices.Contains(s.poolNames.DataPools, g.Spec.DataPoolName):
 		return child.Invalid(kit.Terminal("spec.dataPoolName", "%s is not a data pool of the filesystem, which has %s", g.Spec.DataPoolName, kit.Few(s.poolNames.DataPools)))
 	case s.info == nil:
-		return kit.Plan{Do: append(removeRecords(s.records, recordName(g)), groupOf(g).Create()), Wait: waiting(ReasonCreating, "creating group %s", g.GroupName())}
+		return kit.Plan{Do: append(recordOf(g).RemoveAll(s.records), groupOf(g).Create()), Wait: waiting(ReasonCreating, "creating group %s", g.GroupName())}
 	}
 	if s.record.Created != s.info.Created {
-		s.record = groupRecord{}
+		s.record = groupSettings{}
 	}
 	var p kit.Plan
 	if s.twin == nil || older(g, s.twin) {
@@ -287,7 +294,7 @@ func (s *groupState) desiredProfile(g *group, ref clientprofile.Cluster) []kit.O
 
 func (s *groupState) planSettings(g *group) (p kit.Plan) {
 	at, have := groupOf(g), *s.info
-	next := groupRecord{Created: have.Created, Pin: pins(g)[0], Quota: g.Spec.Quota != nil, DataPool: g.Spec.DataPoolName != ""}
+	next := groupSettings{Created: have.Created, Pin: pins(g)[0], Quota: g.Spec.Quota != nil, DataPool: g.Spec.DataPoolName != ""}
 	switch want := quota(g); {
 	case want == have.Quota || !next.Quota && !s.record.Quota:
 	case want > 0 && int64(want) < have.Used:
@@ -306,6 +313,6 @@ func (s *groupState) planSettings(g *group) (p kit.Plan) {
 			p.Do = append(p.Do, at.Pin(old, unpinned[old]))
 		}
 	}
-	p.Do = append(p.Do, saveRecord(s.records, recordName(g), next)...)
+	p.Do = append(p.Do, recordOf(g).Update(s.records, next)...)
 	return p
 }

@@ -89,9 +89,9 @@ func (*groupController) Teardown(g *group, _ access.Cluster, s groupState) kit.P
 		// The filesystem recreates the default group. Only the one with our settings is removed.
 		hint := "delete the files and snapshots in /volumes/" + g.GroupName()
 		remove := child.Refusable{Change: groupOf(g).Remove(), Errno: syscall.ENOTEMPTY, Hint: hint}
-		return kit.Plan{Do: append([]kit.Action{ifUnused(remove)}, removeRecords(s.records, recordName(g))...)}
+		return kit.Plan{Do: append([]kit.Action{ifUnused(remove)}, recordOf(g).RemoveAll(s.records)...)}
 	default:
-		p.Do = removeRecords(s.records, recordName(g))
+		p.Do = recordOf(g).RemoveAll(s.records)
 	}
 	if s.removesProfile() {
 		p.Do = append(p.Do, ifUnused(kit.Delete{Object: s.profile}))

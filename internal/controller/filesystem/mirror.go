@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/mgr"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -54,9 +55,6 @@ func DefineMirroring(r access.Reader) kit.Definition {
 	})
 }
 
-// mirrorRecord names the record of a filesystem's mirroring. No subvolume group can have that name.
-func mirrorRecord(f *cephv1.CephFilesystem) string { return f.Name + "//mirroring" }
-
 type mirroring struct{ reader access.Reader }
 
 // mirrorState is the observed state of a filesystem's mirroring.
@@ -65,7 +63,7 @@ type mirrorState struct {
 	// fs is nil if Ceph has no such filesystem.
 	fs      *fs.Filesystem
 	mirror  fs.Mirror
-	records map[string]string
+	records record.Keys
 	// record.ID is 0 if the operator has not enabled or adopted mirroring.
 	record, desired mirrorSettings
 	invalid         error
@@ -91,7 +89,10 @@ func (c *mirroring) Observe(ctx context.Context, f *cephv1.CephFilesystem, clust
 	if s.fs = fsmap.Find(f.Name); err != nil || s.fs == nil || s.invalid != nil {
 		return s, err
 	}
-	if s.records, err = readRecords(ctx, cluster, mirrorRecord(f), &s.record); err != nil {
+	if s.records, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
+		return s, err
+	}
+	if s.record, err = mirrorRecord.Of(f.Name).Read(s.records); err != nil {
 		return s, err
 	}
 	if s.desired.ID = s.fs.ID; s.record.ID != s.fs.ID {
@@ -162,7 +163,8 @@ func (*mirroring) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s mirro
 		return kit.Plan{Wait: child.ModuleFailed(s.moduleErr)}
 	case mirrored(f) && s.fs.Mirror == nil:
 		s.record.ID = s.fs.ID
-		return kit.Plan{Do: append(saveRecord(s.records, mirrorRecord(f), s.record), s.mirror.Enable()), Wait: waiting(ReasonConfiguring, "enabling mirroring")}
+		save := mirrorRecord.Of(f.Name).Update(s.records, s.record)
+		return kit.Plan{Do: append(save, s.mirror.Enable()), Wait: waiting(ReasonConfiguring, "enabling mirroring")}
 	case mirrored(f):
 		return kit.Join(s.planToken(f, cluster), s.planChanges(f), s.planMirrorStatus(f))
 	}
@@ -184,10 +186,10 @@ func (s *mirrorState) planChanges(f *cephv1.CephFilesystem) kit.Plan {
 	retention, peers := s.planRetention(&next), s.planPeers(f, &next)
 	p := kit.Join(retention, s.planSchedules(), s.planDirectories(), peers)
 	if len(p.Do) == 0 {
-		p.Do = saveRecord(s.records, mirrorRecord(f), next)
+		p.Do = mirrorRecord.Of(f.Name).Update(s.records, next)
 	} else {
-		p.Do = append(saveRecord(s.records, mirrorRecord(f), next.with(s.record)), kit.Each(p.Do))
-		p.Do = append(p.Do, saveRecord(nil, mirrorRecord(f), next)...)
+		p.Do = append(mirrorRecord.Of(f.Name).Update(s.records, next.with(s.record)), kit.Each(p.Do))
+		p.Do = append(p.Do, mirrorRecord.Of(f.Name).Save(next))
 	}
 	if len(p.Do) > 0 {
 		p.IfUnchanged = []kit.Object{f}
@@ -207,7 +209,7 @@ func (s *mirrorState) planDisable(f *cephv1.CephFilesystem) kit.Plan {
 		p.Do = append(p.Do, s.mirror.Disable())
 	}
 	p.Delete, p.IfUnchanged = []kit.Object{tokenSecret(f)}, []kit.Object{f}
-	p.Do = append(append(p.Do, auth.Remove(tokenUser(f).Entity)), removeRecords(s.records, mirrorRecord(f))...)
+	p.Do = append(append(p.Do, auth.Remove(tokenUser(f).Entity)), mirrorRecord.Of(f.Name).RemoveAll(s.records)...)
 	return p
 }
 

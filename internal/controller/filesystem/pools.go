@@ -181,7 +181,7 @@ func (s *state) planPools(f *cephv1.CephFilesystem, settled bool) kit.Plan {
 
 // saveRunning records the managed data pools and clears the traces of a deletion.
 func (s *state) saveRunning(f *cephv1.CephFilesystem, dataPools map[int]string) []kit.Action {
-	return saveRecord(s.records, f.Name, record{ID: s.fs.ID, DataPools: dataPools})
+	return filesystemRecord.Of(f.Name).Update(s.records, filesystemChanges{ID: s.fs.ID, DataPools: dataPools})
 }
 
 // dataPoolUnused is the check that no file uses a data pool or will be created in it.

@@ -181,7 +181,7 @@ func (s *state) planWhileBlocked(f *cephv1.CephFilesystem, cluster access.Cluste
 
 // planStop takes the filesystem offline and, unless it is preserved, removes it.
 func (s *state) planStop(f *cephv1.CephFilesystem) kit.Plan {
-	next := record{ID: s.fs.ID, DataPools: s.record.DataPools, Stopped: true}
+	next := filesystemChanges{ID: s.fs.ID, DataPools: s.record.DataPools, Stopped: true}
 	stop := kit.Sequence{What: "stopping filesystem " + f.Name, Steps: []kit.Action{fs.Fail(f.Name)}}
 	if !f.PreservedOnDelete() {
 		next.Emptied, next.EmptiedFor = map[string]int{}, f.UID
@@ -192,7 +192,7 @@ func (s *state) planStop(f *cephv1.CephFilesystem) kit.Plan {
 		}
 		stop.What, stop.Steps = "stopping and removing filesystem "+f.Name, append(stop.Steps, fs.Remove(f.Name))
 	}
-	return kit.Plan{Do: append(saveRecord(s.records, f.Name, next), kit.IfStillPlanned(stop))}
+	return kit.Plan{Do: append(filesystemRecord.Of(f.Name).Update(s.records, next), kit.IfStillPlanned(stop))}
 }
 
 func (s *state) deletePools(f *cephv1.CephFilesystem) (do []kit.Action) {
@@ -207,10 +207,10 @@ func (s *state) deletePools(f *cephv1.CephFilesystem) (do []kit.Action) {
 	if len(do) > 0 {
 		return do
 	}
-	if s.records[recordPrefix+mirrorRecord(f)] != "" {
+	if mirrorRecord.Of(f.Name).In(s.records) {
 		do = append(do, auth.Remove(tokenUser(f).Entity))
 	}
-	return append(do, removeRecords(s.records, f.Name)...)
+	return append(do, filesystemRecord.Of(f.Name).RemoveAll(s.records)...)
 }
 
 // poolDisposable is the check that a pool is still the same one, has no consumers and, unless its

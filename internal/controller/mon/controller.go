@@ -27,6 +27,7 @@ import (
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
@@ -121,7 +122,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if observed.HasKeyring, err = c.hasKeyring(ctx, cl.Namespace); err != nil {
 		return Observed{}, err
 	}
-	rotation, _, err := access.Rotation(ctx, c.Cache, cl.Namespace)
+	rotation, _, err := cephx.RotationRecord.Read(ctx, c.Cache, cl.Namespace)
 	if err != nil {
 		return Observed{}, err
 	}

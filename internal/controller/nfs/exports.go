@@ -3,7 +3,6 @@ package nfs
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"reflect"
@@ -18,13 +17,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/mgr"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
 const (
-	// recordObject holds exports.owned as JSON. It is written before an export is created.
-	recordObject = "castellan-exports"
+	// exportsRecord holds exports.owned. It is written before an export is created.
+	exportsRecord = record.InOmap[map[string]int]("castellan-exports")
 	// firstID is far above the IDs that the mgr assigns, which count from 1. The mgr refuses to change an
 	// export's ID, so an export that someone creates at the same moment is not overwritten either.
 	firstID = 50000
@@ -45,16 +45,16 @@ func (x *exports) owns(e ganesha.Export) bool { return e.ID != 0 && x.owned[e.Ps
 
 func (s *state) hasExports() bool { return len(s.owned)+len(s.NFS.Spec.Exports) > 0 }
 
-func observeExports(ctx context.Context, s *state, cluster access.Cluster) error {
+func (s *state) ownedExports() record.OmapEntry[map[string]int] {
+	return exportsRecord.At(ganesha.Pool, string(s.Ganesha()), "exports")
+}
+
+func observeExports(ctx context.Context, s *state, cluster access.Cluster) (err error) {
 	if s.pool == nil {
 		return nil
 	}
-	raw, err := s.Ganesha().Read(ctx, cluster.Objects, recordObject)
-	if raw != nil {
-		err = json.Unmarshal(raw, &s.owned)
-	}
-	if err != nil {
-		return fmt.Errorf("reading %s: %w", s.Ganesha().URL(recordObject), err)
+	if s.owned, err = s.ownedExports().Read(ctx, cluster.Objects); err != nil {
+		return err
 	}
 	if s.modules, err = mgr.RecentModules(ctx, cluster.Recent()); err != nil || s.index == nil || !s.hasExports() || !s.modules.On(ganesha.Module) {
 		return err
@@ -82,8 +82,7 @@ func (s *state) planExports(cluster access.Cluster) kit.Plan {
 	}
 	owned := s.assignIDs(desired)
 	if !maps.Equal(owned, s.owned) {
-		raw, _ := json.Marshal(owned) // strings and numbers always encode
-		p.Do = append(p.Do, s.Ganesha().Write(recordObject, raw))
+		p.Do = append(p.Do, s.ownedExports().Save(owned))
 	}
 	var changes kit.Plan
 	for i, e := range desired {

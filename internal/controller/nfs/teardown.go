@@ -91,7 +91,7 @@ func (*controller) Teardown(n *cephv1.CephNFS, _ access.Cluster, s state) kit.Pl
 		p.Do = append(p.Do, kit.IfStillPlanned(auth.Remove(user)))
 	}
 	for _, object := range s.objects {
-		if object.Name != recordObject || len(s.objects) == 1 { // without it, declared exports would block
+		if object.Name != string(exportsRecord) || len(s.objects) == 1 { // without it, declared exports would block
 			p.Do = append(p.Do, kit.IfStillPlanned(s.Ganesha().Remove(object.Name)))
 		}
 	}

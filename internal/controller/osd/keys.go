@@ -13,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
@@ -25,7 +26,7 @@ import (
 // observeKeys finds the OSDs with rotated keys and plans their Secrets. It asks Ceph only in a
 // cluster that may have such OSDs.
 func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, s *DaemonObserved) error {
-	rotation, _, err := access.Rotation(ctx, c.Cache, cl.Namespace)
+	rotation, _, err := cephx.RotationRecord.Read(ctx, c.Cache, cl.Namespace)
 	if err != nil {
 		return err
 	}

@@ -117,7 +117,7 @@ type target struct {
 	Ready                 bool
 	Mode, RemoteNamespace string
 	// Want is the record without its peer.
-	Want record
+	Want managed
 	// Rival is the object that mirrors the same namespace instead, if any.
 	Rival string
 }
@@ -159,7 +159,7 @@ func poolTarget(ctx context.Context, from client.Reader, p *cephv1.CephBlockPool
 	if !p.Spec.Mirroring.Enabled {
 		return t, nil
 	}
-	t.Mode, t.Want = p.Spec.Mirroring.Mode, record{Profile: p.Namespace, Schedules: schedulesOf(p.Spec.Mirroring.SnapshotSchedules)}
+	t.Mode, t.Want = p.Spec.Mirroring.Mode, managed{Profile: p.Namespace, Schedules: schedulesOf(p.Spec.Mirroring.SnapshotSchedules)}
 	implicit, err := ownerOf(ctx, from, p, "")
 	if implicit != nil {
 		t.setMode(implicit)
@@ -176,7 +176,7 @@ func namespaceTarget(ctx context.Context, from client.Reader, n *radosNamespace)
 	}
 	if n.Spec.Mirroring != nil {
 		t.setMode(n)
-		t.Want = record{Profile: blocknames.ClusterID(n), Schedules: schedulesOf(n.Spec.Mirroring.SnapshotSchedules)}
+		t.Want = managed{Profile: blocknames.ClusterID(n), Schedules: schedulesOf(n.Spec.Mirroring.SnapshotSchedules)}
 	}
 	if t.Pool, err = kube.Lookup[cephv1.CephBlockPool](ctx, from, kit.Key{Namespace: n.Namespace, Name: n.Spec.BlockPoolName}); err != nil || t.Pool == nil {
 		return t, err

@@ -57,7 +57,7 @@ func TestNamespaceLifecycle(t *testing.T) {
 		setPool("enabled: true, mode: init-only, peers: {secretNames: [west]}"), expect(n, ReasonPeerDisabled, "p/copy"), has("p: init-only", `p/ns: image to "copy" [{1h }]`),
 		atPeer(rbd.SetMirroring(there, images.ModeImage, "ns")), expect(n, succeeded),
 		ct.Expect(ct.Cluster(), names.ConditionCSIPoolsMapped, poolmapping.ReasonProfile, names.PeerClientProfileAnnotation),
-		atPeer(saveRecord{"p", rbd.Level{Namespace: "copy"}, record{Profile: "custom"}}), replicates("tenant", "custom"),
+		atPeer(recordOf("p", rbd.Level{Namespace: "copy"}).Save(managed{Profile: "custom"})), replicates("tenant", "custom"),
 		ct.Gone(parse[csiv1.ClientProfileReplication]("rook-ceph-mirrored-pools", "")),
 		setNamespace("mirroring: {mode: pool, remoteNamespace: <implicit>}"), has(`p/ns: pool to "" []`), expect(n, ReasonPeerDisabled),
 		setPool(""), expect(pool(""), ReasonInUse, "namespaces: ns"),
@@ -66,7 +66,7 @@ func TestNamespaceLifecycle(t *testing.T) {
 
 func TestImplicitNamespace(t *testing.T) {
 	n, second := namespace("name: <implicit>, mirroring: {mode: image}"), parse[radosNamespace]("second", "blockPoolName: p, name: <implicit>, mirroring: {mode: pool}")
-	play(t, atPeer(saveRecord{"p", rbd.Level{WholePool: true}, record{Profile: "default", ImplicitProfile: "implicit"}}), addSecret(),
+	play(t, atPeer(recordOf("p", rbd.Level{WholePool: true}).Save(managed{Profile: "default", ImplicitProfile: "implicit"})), addSecret(),
 		ct.Create(pool("enabled: true, mode: init-only, peers: {secretNames: [west]}")), ct.Create(n), expect(n, succeeded),
 		replicates("tenant", "implicit"), replicates("rook-ceph", "default"),
 		ct.Create(second), expect(second, child.ReasonConflict, "spec.mirroring"), has("p: image"), ct.Delete(second),
@@ -147,7 +147,7 @@ func TestTheLastCopyIsNeverExposed(t *testing.T) {
 		})
 		lost := []kittest.Act{ct.Create(pool(on)), ct.Create(n), ct.ByHand(image{}), ct.ByHand(image{namespace: "ns"}),
 			wipe, expect(p, ReasonOrphans, "lost its mirroring"), has("p: disabled")}
-		play(t, append(lost, addSecret(), setPool(paired), has("p: image", "p/ns: image"), ct.Sent("config-key rm key="+copiedPrefix, 2))...)
+		play(t, append(lost, addSecret(), setPool(paired), has("p: image", "p/ns: image"), ct.Sent("config-key rm key=castellan/mirrored-pools/", 2))...)
 		play(t, append(lost, setPool(""), setPool(on), has("p: image", "p/ns: disabled"), expect(n, ReasonOrphans))...)
 	})
 	t.Run("a recreated pool without a token", func(t *testing.T) {
@@ -171,14 +171,14 @@ func TestExistingPeers(t *testing.T) {
 			ct.ByHand(rbd.SetPeer("p", images.Peer{UUID: "south"}, "direction", images.SendOnly)), has("p: disabled"), unmirrored(p))
 	})
 	t.Run("one from an earlier Secret is replaced", func(t *testing.T) {
-		withCrashes(t, add("south"), ct.ByHand(saveRecord{"p", rbd.Level{WholePool: true}, record{Peer: "south"}}), pair(), has("1 peers west"))
+		withCrashes(t, add("south"), ct.ByHand(recordOf("p", rbd.Level{WholePool: true}).Save(managed{Peer: "south"})), pair(), has("1 peers west"))
 	})
 	t.Run("one-way becomes two-way", func(t *testing.T) {
 		play(t, add("west"), ct.ByHand(rbd.SetPeer("p", images.Peer{UUID: "west"}, "direction", images.SendOnly)), pair(),
 			has("1 peers west rx-tx client.rbd-mirror-peer [v2"))
 	})
 	t.Run("one added by the peer's import is mapped", func(t *testing.T) {
-		play(t, atPeer(saveRecord{"p", rbd.Level{WholePool: true}, record{Profile: "recorded"}}), ct.Create(pool("enabled: true, mode: image")),
+		play(t, atPeer(recordOf("p", rbd.Level{WholePool: true}).Save(managed{Profile: "recorded"})), ct.Create(pool("enabled: true, mode: image")),
 			ct.ByHand(rbd.ImportPeer("p", token("west", peerKey), images.BothWays)), replicates("rook-ceph", "recorded"))
 	})
 }

@@ -28,7 +28,7 @@ type side struct {
 	PoolID int
 	// Pool is the mirroring of the default namespace, which has the peers. Own is that of the location.
 	Pool, Own images.Mirroring
-	Record    record
+	Record    managed
 }
 
 type state struct {
@@ -99,7 +99,7 @@ func readSide(ctx context.Context, objects ceph.Objects, site rbd.Site, at image
 	}
 	if err == nil {
 		// The record is written before the mode, so it is read after it.
-		s.Record, err = readRecord(ctx, objects, at.Pool, level)
+		s.Record, err = recordOf(at.Pool, level).Read(ctx, objects)
 	}
 	return s, err
 }

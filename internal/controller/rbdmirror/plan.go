@@ -254,7 +254,7 @@ func (s state) planSchedules(peer string) (save, do []kit.Action) {
 		}
 	}
 	if !reflect.DeepEqual(next, s.Local.Record) {
-		save = []kit.Action{saveRecord{s.At.Pool, s.Level, next}}
+		save = []kit.Action{recordOf(s.At.Pool, s.Level).Save(next)}
 	}
 	if s.At.Namespace != "" && s.Local.Own.Mode != images.ModeImage {
 		return save, nil // the mgr would refuse

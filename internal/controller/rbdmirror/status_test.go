@@ -97,7 +97,7 @@ func TestPeerCannotFillTheStatus(t *testing.T) {
 	long := strings.Repeat("x", 10_000)
 	peer := images.Peer{UUID: long, Direction: images.BothWays, SiteName: long, MirrorUUID: long, ClientName: long}
 	mirrored := images.Mirroring{Mode: images.ModeImage, Peers: slices.Repeat([]images.Peer{peer}, 10*maxListed)}
-	s := state{Local: side{Pool: mirrored, Own: mirrored}, Remote: &side{PoolID: 3, Own: mirrored, Record: record{Profile: long}}}
+	s := state{Local: side{Pool: mirrored, Own: mirrored}, Remote: &side{PoolID: 3, Own: mirrored, Record: managed{Profile: long}}}
 	info := s.info(nil)
 	if raw, _ := json.Marshal(info); len(raw) > 128<<10 || info.Remote == nil || info.Remote.ClusterID != "" {
 		t.Errorf("the status has %d bytes, and the peer %.200v", len(raw), info.Remote)

@@ -60,7 +60,7 @@ func RecoverKeys(ctx context.Context, p *plugin.Plugin, w plugin.Target) (none p
 
 func (c cluster) saveKeys(ctx context.Context, secret *corev1.Secret, id identity.Identity) error {
 	// The backup may predate the first rotation, until which the operator trusts some Secrets.
-	record := &corev1.ConfigMap{ObjectMeta: c.meta(cephx.RotationMap), Data: map[string]string{cephx.RotationKey: "{}"}}
+	record := &corev1.ConfigMap{ObjectMeta: c.meta(cephx.RotationRecord.Name()), Data: cephx.RotationRecord.Data(cephx.Rotation{})}
 	record.Labels = map[string]string{names.OwnedLabel: "true"}
 	record.OwnerReferences = []metav1.OwnerReference{pods.Owner(c.object)}
 	if err := c.Client.Create(ctx, record); client.IgnoreAlreadyExists(err) != nil {

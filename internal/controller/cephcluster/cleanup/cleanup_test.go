@@ -1,6 +1,7 @@
 package cleanup
 
 import (
+	"context"
 	"encoding/json"
 	"flag"
 	"net/netip"
@@ -16,6 +17,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -159,6 +161,17 @@ func TestAReportThatCannotBeReadIsAnError(t *testing.T) {
 	}
 }
 
+// configMapWith is an API server on which every ConfigMap has the data.
+type configMapWith struct {
+	client.Reader
+	data map[string]string
+}
+
+func (c configMapWith) Get(_ context.Context, _ client.ObjectKey, obj client.Object, _ ...client.GetOption) error {
+	obj.(*corev1.ConfigMap).Data = c.data
+	return nil
+}
+
 func TestListsAreStoredAndAdded(t *testing.T) {
 	a := Hosts{"n1": {Name: "n1", Node: "x1", Mons: []string{"a"}, OSDs: []task.OSD{{ID: 1, UUID: "u1"}}}}
 	b := Hosts{"n1": {Name: "n1", Mons: []string{"b", "a"}, OSDs: []task.OSD{{ID: 1, UUID: "u2"}, {ID: 1, UUID: "u1"}}}, "n2": {Name: "n2"}}
@@ -166,18 +179,14 @@ func TestListsAreStoredAndAdded(t *testing.T) {
 	if diff := cmp.Diff(want, a.With(b)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	data, err := want.Data(fsid)
-	if err != nil {
-		t.Fatal(err)
-	}
-	back, f, err := Parse(data)
+	back, f, err := Read(t.Context(), configMapWith{data: want.Data(fsid)}, "ns")
 	if err != nil || f != fsid {
 		t.Fatalf("%s, %v", f, err)
 	}
 	if diff := cmp.Diff(want, back); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if _, _, err := Parse(map[string]string{}); err == nil {
+	if _, _, err := Read(t.Context(), configMapWith{}, "ns"); err == nil {
 		t.Error("an empty ConfigMap is taken for an empty list")
 	}
 	for annotation, left := range map[string]string{"": "n1,n2", "n2": "n1", " x1 , n2": "", "n": "n1,n2", ",": "n1,n2"} {

@@ -7,6 +7,7 @@ package cleanup
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -15,9 +16,11 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -25,11 +28,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-const (
-	// In identity.CleanupConfigMap, hostsKey holds the list and fsidKey the cluster's fsid.
-	hostsKey = "hosts"
-	fsidKey  = "fsid"
-)
+const hostsRecord = record.InConfigMap[hostList](identity.CleanupConfigMap)
+
+// hostList is the stored form of Hosts, with the cluster whose data they hold.
+type hostList struct {
+	FSID  string `json:"fsid"`
+	Hosts []Host `json:"hosts"`
+}
 
 // Host is a machine that holds cluster data.
 type Host struct {
@@ -209,27 +214,23 @@ func (hs Hosts) Without(annotation string) Hosts {
 }
 
 // Data encodes the hosts and fsid as ConfigMap data.
-func (hs Hosts) Data(fsid string) (map[string]string, error) {
-	list := make([]Host, 0, len(hs))
+func (hs Hosts) Data(fsid string) map[string]string {
+	list := hostList{FSID: fsid}
 	for _, name := range hs.Names() {
-		list = append(list, hs[name])
+		list.Hosts = append(list.Hosts, hs[name])
 	}
-	b, err := json.Marshal(list)
-	if err != nil {
-		return nil, fmt.Errorf("encoding the list of hosts: %w", err)
-	}
-	return map[string]string{hostsKey: string(b), fsidKey: fsid}, nil
+	return hostsRecord.Data(list)
 }
 
-// Parse decodes the ConfigMap data written by Data.
-func Parse(data map[string]string) (hs Hosts, fsid string, err error) {
-	var list []Host
-	if err := json.Unmarshal([]byte(data[hostsKey]), &list); err != nil {
-		return nil, "", fmt.Errorf("reading the list of hosts from ConfigMap %s: %w", identity.CleanupConfigMap, err)
+// Read returns what was stored with Data. The hosts are nil if the ConfigMap does not exist.
+func Read(ctx context.Context, from client.Reader, namespace string) (hs Hosts, fsid string, err error) {
+	list, cm, err := hostsRecord.Read(ctx, from, namespace)
+	if err != nil || cm == nil {
+		return nil, "", err
 	}
 	hs = Hosts{}
-	for _, h := range list {
+	for _, h := range list.Hosts {
 		hs.add(h)
 	}
-	return hs, data[fsidKey], nil
+	return hs, list.FSID, nil
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -28,15 +29,18 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
-// RecordSecret records which options the operator has set.
-const RecordSecret = "rook-ceph-config-record"
+// OptionsRecord holds the options that the operator has set.
+const OptionsRecord = record.InSecret[options.Record]("rook-ceph-config-record")
 
 // Controller reconciles Ceph configuration.
 type Controller struct{ access.Reader }
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
-	return kit.Options{Name: "config", Gate: access.AwaitBootstrap, Report: kit.SharedReport(names.ConditionConfigReady), When: access.When(), Owns: []kit.Object{&corev1.Secret{}}, OwnsNamed: access.Named(RecordSecret)}
+	return kit.Options{
+		Name: "config", Gate: access.AwaitBootstrap, Report: kit.SharedReport(names.ConditionConfigReady), When: access.When(),
+		Owns: []kit.Object{&corev1.Secret{}}, OwnsNamed: access.Named(OptionsRecord.Name()),
+	}
 }
 
 // Observed is the input to Plan.
@@ -86,16 +90,12 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, err
 	}
 	observed.Want, observed.Problems = merge(desiredOptions(cl, secrets), nodes), append(problems, more...)
-	var record corev1.Secret
-	found, err := kube.Get(ctx, kube.CacheFirst(c.Cache, c.Live), types.NamespacedName{Namespace: cl.Namespace, Name: RecordSecret}, &record)
-	if err != nil {
+	var stored *corev1.Secret
+	if observed.Record, stored, err = OptionsRecord.Read(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace); err != nil {
 		return Observed{}, fmt.Errorf("reading the record of Ceph settings: %w", err)
 	}
-	if found {
-		observed.Sources = []kit.Object{&corev1.Secret{ObjectMeta: record.ObjectMeta}}
-	}
-	if observed.Record, err = options.ParseRecord(record.Data["record"]); err != nil {
-		return Observed{}, err
+	if stored != nil {
+		observed.Sources = []kit.Object{&corev1.Secret{ObjectMeta: stored.ObjectMeta}}
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -219,7 +219,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		maps.Copy(change.Record, entries)
 	}
 	if !maps.Equal(change.Record, observed.Record) {
-		p.Apply = append(p.Apply, keyring.Opaque(observed.Cluster, RecordSecret, map[string][]byte{"record": change.Record.Bytes()}))
+		p.Apply = append(p.Apply, keyring.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.Data(change.Record)))
 	}
 	if observed.Release != "" && observed.Release != observed.Map.RequireOSDRelease {
 		p.Do = append(p.Do, cephosd.RequireRelease(observed.Release))
@@ -238,7 +238,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if change.After != nil {
 		after := maps.Clone(change.Record) // with the ratios
 		maps.Copy(after, change.After)
-		p.Do = append(p.Do, kit.Apply{Object: keyring.Opaque(observed.Cluster, RecordSecret, map[string][]byte{"record": after.Bytes()})})
+		p.Do = append(p.Do, kit.Apply{Object: keyring.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.Data(after))})
 	}
 	if len(problems) > 0 {
 		// User Secrets and ConfigMaps are not watched, so poll.

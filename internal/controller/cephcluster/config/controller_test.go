@@ -1,6 +1,7 @@
 package config
 
 import (
+	"encoding/json"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -40,7 +41,8 @@ func TestOptionsSettle(t *testing.T) {
 			}
 		}
 		for _, o := range p.Apply {
-			if record, err = options.ParseRecord(o.(*corev1.Secret).Data["record"]); err != nil {
+			record = nil
+			if err := json.Unmarshal(o.(*corev1.Secret).Data["record"], &record); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -2,7 +2,7 @@
 // config database, the full ratios, and require-osd-release.
 //
 // It removes options it has set once they are no longer desired, and never touches other options.
-// Values from Secrets are written only to Ceph and, hashed, to RecordSecret.
+// Values from Secrets are written only to Ceph and, hashed, to OptionsRecord.
 package config
 
 import (

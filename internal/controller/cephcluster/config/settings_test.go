@@ -138,7 +138,7 @@ func TestNoValueIsPrinted(t *testing.T) {
 		t.Error("a Set prints its value")
 	}
 	c := options.Compare(map[options.Option]options.Value{{Who: "global", Name: "x"}: {Text: ceph.NewSecret("canary"), FromSecret: true}}, nil, options.Record{})
-	if strings.Contains(string(c.Record.Bytes()), "canary") {
+	if strings.Contains(string(OptionsRecord.Data(c.Record)["record"]), "canary") {
 		t.Error("the record holds a value")
 	}
 }

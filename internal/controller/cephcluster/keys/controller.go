@@ -64,8 +64,10 @@ type Controller struct {
 func Options() kit.Options {
 	return kit.Options{
 		Name: "cephx", Gate: access.IfBootstrapped, When: access.When(), Report: kit.Report{Ready: names.ConditionCephxKeysRotated, Shared: true},
-		Owns:      []kit.Object{&corev1.Secret{}, &corev1.ConfigMap{}},
-		OwnsNamed: func(name string) bool { return name == identity.Secret || name == cephx.RotationMap || isKeyring(name) },
+		Owns: []kit.Object{&corev1.Secret{}, &corev1.ConfigMap{}},
+		OwnsNamed: func(name string) bool {
+			return name == identity.Secret || name == cephx.RotationRecord.Name() || isKeyring(name)
+		},
 	}
 }
 
@@ -104,7 +106,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (s Obs
 		return s, err
 	}
 	s.status = currentStatus(s.cluster)
-	if s.rotation, s.record, err = access.Rotation(ctx, c.Cache, cl.Namespace); err != nil {
+	if s.rotation, s.record, err = cephx.RotationRecord.Read(ctx, c.Cache, cl.Namespace); err != nil {
 		return s, err
 	}
 	adopted, err := kube.List(ctx, c.Cache, &corev1.SecretList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": osdspec.KeyringApp}, client.Limit(1))

@@ -261,7 +261,7 @@ func TestStuckDaemon(t *testing.T) {
 func TestRotationMapIsDeleted(t *testing.T) {
 	w := newWorld(t)
 	w.stuck = "osd.0"
-	deleted := childtest.Delete(&corev1.ConfigMap{ObjectMeta: meta(cephx.RotationMap)})
+	deleted := childtest.Delete(&corev1.ConfigMap{ObjectMeta: meta(cephx.RotationRecord.Name())})
 	w.Play(t, rotate(2), deleted, do(func() { w.stuck = "" }), deleted, reports(kit.ReasonSucceeded))
 	w.expect("admin=2/3 mon=2/2 mgr=2/3 osd=2/3")
 }
@@ -313,7 +313,8 @@ func TestHolds(t *testing.T) {
 		c, cl := &Controller{Reader: newWorld(t).Reader()}, childtest.Cluster()
 		cl.UID, cl.Spec.Security.CephX.Daemon = "uid", generation(2)
 		change(cl)
-		if got := c.Plan(cl, must(c.Observe(kit.WithRequest(t.Context(), kit.Request{}), cl))).String(); !strings.Contains(got, want) || strings.Contains(got, cephx.RotationMap) {
+		got := c.Plan(cl, must(c.Observe(kit.WithRequest(t.Context(), kit.Request{}), cl))).String()
+		if !strings.Contains(got, want) || strings.Contains(got, cephx.RotationRecord.Name()) {
 			t.Errorf("want a wait with %q, got %s", want, got)
 		}
 	}
@@ -432,7 +433,8 @@ func TestUnadoptedDaemon(t *testing.T) {
 func TestRestoredSecretIsRepaired(t *testing.T) {
 	w := newWorld(t)
 	w.ok(auth.Rotate("client.crash", "aes").Do(t.Context(), w.Ceph))
-	w.Play(t, childtest.Create(&corev1.ConfigMap{ObjectMeta: meta(cephx.RotationMap), Data: map[string]string{cephx.RotationKey: "{}"}}), reports(kit.ReasonSucceeded))
+	emptyRecord := &corev1.ConfigMap{ObjectMeta: meta(cephx.RotationRecord.Name()), Data: cephx.RotationRecord.Data(cephx.Rotation{})}
+	w.Play(t, childtest.Create(emptyRecord), reports(kit.ReasonSucceeded))
 	secret := must(kube.Lookup[corev1.Secret](t.Context(), w.Client, kit.Key{Namespace: ns, Name: nodespec.CrashSecret}))
 	if w.expect("admin=0/1 mon=0/1 mgr=0/1"); !holds(secret, "client.crash", ceph.NewSecret(w.Ceph.Key("client.crash"))) {
 		t.Error("the crash collectors keep a revoked key")

@@ -2,7 +2,6 @@ package keys
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -71,18 +70,18 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 
 func (p *planner) finish() {
 	p.plan.Next, p.plan.Do, p.plan.IfUnchanged = resync, p.verifications, slices.Clone(p.cluster.Sources)
-	data, err := json.Marshal(p.next)
-	p.plan.Err = err
 	record := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: p.cluster.Pods.Namespace, Name: cephx.RotationMap, OwnerReferences: []metav1.OwnerReference{p.cluster.Pods.Owner}},
-		Data:       map[string]string{cephx.RotationKey: string(data)},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: p.cluster.Pods.Namespace, Name: cephx.RotationRecord.Name(), OwnerReferences: []metav1.OwnerReference{p.cluster.Pods.Owner},
+		},
+		Data: cephx.RotationRecord.Data(p.next),
 	}
 	if p.record != nil {
 		record.ResourceVersion, p.plan.IfUnchanged = p.record.ResourceVersion, append(p.plan.IfUnchanged, p.record)
 		if !maps.Equal(record.Data, p.record.Data) {
 			p.plan.Do = append(p.plan.Do, kit.Apply{Object: record})
 		}
-	} else if string(data) != "{}" {
+	} else if !maps.Equal(record.Data, cephx.RotationRecord.Data(cephx.Rotation{})) {
 		p.plan.Do = append(p.plan.Do, kit.Create{Object: record})
 	}
 	if _, left := p.users[probeUser]; left && p.record != nil || len(p.verifications) > 0 {

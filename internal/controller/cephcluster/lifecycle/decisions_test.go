@@ -46,8 +46,7 @@ type deletedCluster struct {
 func (f *deletedCluster) decide(t *testing.T) string {
 	var list *corev1.ConfigMap
 	if f.Hosts != nil {
-		data, _ := f.Hosts.Data(f.HostsFSID)
-		list = &corev1.ConfigMap{Data: data}
+		list = &corev1.ConfigMap{Data: f.Hosts.Data(f.HostsFSID)}
 		list.Name = identity.CleanupConfigMap
 	}
 	live := f.Reader(&f.Cluster, f.Older, f.Identity, f.Key, f.Endpoints, f.Report, f.ConfigMap, list, f.PDB, f.Deployment, f.Job, f.Pod, f.Service, f.PVC, f.Node)

@@ -240,14 +240,11 @@ func (c *Controller) hosts(ctx context.Context, cl *cephv1.CephCluster, l *Delet
 		return fmt.Errorf("listing nodes: %w", err)
 	}
 	l.Nodes = nodes.Items
-	var cm corev1.ConfigMap
-	if l.Listed, err = kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: identity.CleanupConfigMap}, &cm); err != nil {
+	if l.Stored, l.StoredFSID, err = cleanup.Read(ctx, c.Live, cl.Namespace); err != nil {
 		return fmt.Errorf("reading the hosts to clean: %w", err)
 	}
-	if l.Listed {
-		l.Stored, l.StoredFSID, err = cleanup.Parse(cm.Data)
-	}
-	return err
+	l.Listed = l.Stored != nil
+	return nil
 }
 
 // findHosts determines which hosts hold the cluster's data.
@@ -357,12 +354,9 @@ func destroy(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	l := observed.Deletion
 	all := l.Stored.With(l.Found)
 	left := all.Without(cl.Annotations[names.SkipCleanupAnnotation])
-	data, err := all.Data(observed.Cluster.FSID)
-	stored, storedErr := l.Stored.Data(l.StoredFSID)
+	data, stored := all.Data(observed.Cluster.FSID), l.Stored.Data(l.StoredFSID)
 	running := remainingPods(l, all, left)
 	switch {
-	case err != nil || storedErr != nil:
-		return kit.Plan{Err: cmp.Or(err, storedErr)}
 	case len(all) > 0 && observed.Cluster.FSID == "":
 		return blocked("IdentityLost", "the cluster's fsid is unknown, so disk ownership cannot be verified on these hosts: "+kit.Few(all.Names()),
 			"restore Secret "+identity.Secret+" from a backup, or remove spec.cleanupPolicy.confirmation", blockedRequeue, true)

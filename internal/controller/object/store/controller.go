@@ -10,8 +10,6 @@ package store
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -30,6 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -83,7 +82,7 @@ type state struct {
 	spec.Builder
 	storage
 	membership
-	record     record
+	record     applied
 	connection objectstore.Connection
 	secrets    []corev1.Secret
 	deployment *appsv1.Deployment
@@ -103,11 +102,13 @@ type state struct {
 	rollout *rollout.State
 }
 
-// record is what the operator has applied to Ceph.
-type record struct {
+const storeRecord = record.InSecret[applied]("rook-ceph-rgw-<store>-record")
+
+// applied is what the operator has applied to Ceph.
+type applied struct {
 	// Realm is the realmVersion that was last applied, or realmChanging. It is empty for
 	// a store that is new or not yet adopted.
-	Realm      string         `json:"realm,omitempty"`
+	Realm      string         `json:"realmVersion,omitempty"`
 	DomainRoot rgw.Location   `json:"domainRoot,omitempty"`
 	Options    options.Record `json:"options,omitempty"`
 	// Zone is the CephObjectZone that the store has joined.
@@ -116,22 +117,8 @@ type record struct {
 
 const realmChanging = "changing"
 
-func recordName(store *cephv1.CephObjectStore) string { return store.ServiceName() + "-record" }
-
-func readRecord(ctx context.Context, from client.Reader, store *cephv1.CephObjectStore) (r record, err error) {
-	stored, err := kube.Lookup[corev1.Secret](ctx, from, kit.Key{Namespace: store.Namespace, Name: recordName(store)})
-	if stored == nil {
-		return r, err
-	}
-	if err := json.Unmarshal(stored.Data["record"], &r); err != nil {
-		return r, fmt.Errorf("reading Secret %s, which is rebuilt if you delete it: %w", stored.Name, err)
-	}
-	return r, nil
-}
-
-func (s state) save(r record) kit.Action {
-	data, _ := json.Marshal(r) // strings always encode
-	return kit.Apply{Object: s.Secret(recordName(s.Store), map[string][]byte{"record": data})}
+func (s state) save(r applied) kit.Action {
+	return kit.Apply{Object: s.Secret(storeRecord.Of(s.Store.Name).Name(), storeRecord.Data(r))}
 }
 
 func (s state) deleting() bool { return !s.Store.DeletionTimestamp.IsZero() }
@@ -221,7 +208,7 @@ func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
 		return err
 	}
 	s.connection = objectstore.ParseConnection(connection.Data)
-	s.record, err = readRecord(ctx, c.reader.Live, s.Store)
+	s.record, _, err = storeRecord.Of(s.Store.Name).Read(ctx, c.reader.Live, s.Store.Namespace)
 	return err
 }
 

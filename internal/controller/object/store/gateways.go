@@ -67,7 +67,7 @@ func (s state) compareOptions() options.Change {
 }
 
 // planOptions saves r and applies the options.
-func (s state) planOptions(r record) (p kit.Plan) {
+func (s state) planOptions(r applied) (p kit.Plan) {
 	change := s.compareOptions()
 	r.Options = change.Record
 	p.Do = append(p.Do, s.save(r))

@@ -96,7 +96,7 @@ func (s *state) observeLastGateways(ctx context.Context, c ceph.Commander) error
 func (s *storage) observeServedZones(ctx context.Context, from client.Reader) error {
 	for i := range s.stores {
 		store := &s.stores[i]
-		r, err := readRecord(ctx, from, store)
+		r, _, err := storeRecord.Of(store.Name).Read(ctx, from, store.Namespace)
 		if err != nil {
 			return err
 		}

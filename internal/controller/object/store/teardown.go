@@ -231,7 +231,7 @@ func (*controller) Teardown(store *cephv1.CephObjectStore, _ access.Cluster, s s
 	if !store.Spec.IsExternal() && !s.member() && !s.nameTaken() {
 		if step := s.nextDeletion(); len(step) > 0 {
 			return kit.Plan{
-				Do:   []kit.Action{s.save(record{Realm: realmChanging, Options: s.record.Options}), deletion(step)},
+				Do:   []kit.Action{s.save(applied{Realm: realmChanging, Options: s.record.Options}), deletion(step)},
 				Wait: &kit.Wait{Reason: ReasonDeleting, Message: "deleting the store's pools and realm", For: time.Second},
 			}
 		}

@@ -3,7 +3,6 @@ package store
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,6 +12,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -43,19 +44,24 @@ func DefineZone(r access.Reader, stores *objectstore.Opener) kit.Definition {
 	})
 }
 
-// zoneRecord is what the operator remembers of a zone. It is stored before Ceph is changed.
-type zoneRecord struct {
-	Site rgw.Site `json:"site"`
+// zoneRecord is stored before Ceph is changed.
+const zoneRecord = record.InConfigMap[zoneProgress]("rook-ceph-zone-<zone>-record")
+
+// zoneProgress is what the operator remembers of a zone.
+type zoneProgress struct {
+	// UID is that of the CephObjectZone.
+	UID  types.UID `json:"uid"`
+	Site rgw.Site  `json:"site"`
 	// ID is the zone's ID in Ceph, once it exists.
 	ID string `json:"id,omitempty"`
 	// State names a change that has begun.
 	State string `json:"state,omitempty"`
 	// Adopted is the version of the spec with which an existing zone was adopted. Until that changes,
 	// the period stays as it is.
-	Adopted string `json:"adopted,omitempty"`
+	Adopted string `json:"adoptedVersion,omitempty"`
 }
 
-// Values of zoneRecord.State.
+// Values of zoneProgress.State.
 const (
 	// zoneJoining means that no gateway has served the zone.
 	zoneJoining = "joining"
@@ -64,25 +70,18 @@ const (
 	zoneLeaving   = "leaving"
 )
 
-func zoneRecordName(zone *cephv1.CephObjectZone) string {
-	return "rook-ceph-zone-" + zone.Name + "-record"
-}
-
 // readZoneRecord returns the stored record, or one with the site that the spec names. In that case the
 // realm is empty if the CephObjectZoneGroup does not exist.
-func readZoneRecord(ctx context.Context, from access.Reader, zone *cephv1.CephObjectZone) (r zoneRecord, stored bool, err error) {
-	m, err := kube.Lookup[corev1.ConfigMap](ctx, from.Live, kit.Key{Namespace: zone.Namespace, Name: zoneRecordName(zone)})
+func readZoneRecord(ctx context.Context, from access.Reader, zone *cephv1.CephObjectZone) (r zoneProgress, stored bool, err error) {
+	r, m, err := zoneRecord.Of(zone.Name).Read(ctx, from.Live, zone.Namespace)
 	if err != nil {
 		return r, false, err
 	}
 	// The record of an earlier resource of this name remains if its finalizer was removed by hand.
-	if m != nil && m.Data["uid"] == string(zone.UID) {
-		if err := json.Unmarshal([]byte(m.Data["record"]), &r); err != nil {
-			return r, false, fmt.Errorf("reading ConfigMap %s, which is rebuilt if you delete it: %w", m.Name, err)
-		}
+	if m != nil && r.UID == zone.UID {
 		return r, true, nil
 	}
-	r.Site = rgw.Site{Group: zone.Spec.ZoneGroup, Zone: zone.Name}
+	r = zoneProgress{Site: rgw.Site{Group: zone.Spec.ZoneGroup, Zone: zone.Name}}
 	group, err := lookup[cephv1.CephObjectZoneGroup](ctx, from, zone, zone.Spec.ZoneGroup)
 	if group != nil {
 		r.Site.Realm = group.Spec.Realm
@@ -95,7 +94,7 @@ type zoneState struct {
 	storage
 	zone     *cephv1.CephObjectZone
 	owners   []metav1.OwnerReference
-	record   zoneRecord
+	record   zoneProgress
 	recorded bool
 	parent   *cephv1.CephObjectRealm
 	link     link
@@ -113,17 +112,17 @@ type zoneState struct {
 	sync       kit.Condition
 }
 
-func (s zoneState) recordObject(r zoneRecord) *corev1.ConfigMap {
-	data, _ := json.Marshal(r) // strings always encode
+func (s zoneState) recordObject(r zoneProgress) *corev1.ConfigMap {
+	r.UID = s.zone.UID
 	return &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.zone.Namespace, Name: zoneRecordName(s.zone), OwnerReferences: s.owners},
-		Data:       map[string]string{"uid": string(s.zone.UID), "record": string(data)},
+		ObjectMeta: metav1.ObjectMeta{Namespace: s.zone.Namespace, Name: zoneRecord.Of(s.zone.Name).Name(), OwnerReferences: s.owners},
+		Data:       zoneRecord.Data(r),
 	}
 }
 
 // save returns the action that stores the record with the given state.
 func (s zoneState) save(state string) kit.Action {
-	r := zoneRecord{Site: s.site, ID: cmp.Or(s.realm.Zone.Text("id"), s.record.ID), State: state}
+	r := zoneProgress{Site: s.site, ID: cmp.Or(s.realm.Zone.Text("id"), s.record.ID), State: state}
 	if s.asAdopted() {
 		r.Adopted = s.version()
 	}

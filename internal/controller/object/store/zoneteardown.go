@@ -44,7 +44,7 @@ func observeZoneContents(ctx context.Context, s *zoneState, c ceph.Commander) er
 
 // Teardown implements child.Controller. The zone leaves the period before its data is deleted.
 func (*zoneController) Teardown(zone *cephv1.CephObjectZone, _ access.Cluster, s zoneState) kit.Plan {
-	released := kit.Plan{Delete: []kit.Object{s.recordObject(zoneRecord{})}}
+	released := kit.Plan{Delete: []kit.Object{s.recordObject(zoneProgress{})}}
 	if refused(s.foreign()) || s.untouched() {
 		if wait := s.awaitStores(); wait != nil {
 			return kit.Plan{Wait: wait}

@@ -1,0 +1,126 @@
+package record
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// Prefix starts the key of every InCeph.
+const Prefix = "castellan/"
+
+// Keys holds the encoded records in the config-key store, by key. It is shared between reconciles and must
+// not be modified.
+type Keys map[string]string
+
+// ReadKeys reads all records with one command. They may be up to ceph.RecentAge old.
+func ReadKeys(ctx context.Context, r ceph.Recent) (Keys, error) {
+	return config.RecentKeys(ctx, r, Prefix)
+}
+
+// InCeph is the key of a record in the config-key store, which the mons hold. It outlives the Kubernetes
+// objects. Keys have the form castellan/<kind in plural>/<name>, which may repeat for parts of a resource.
+type InCeph[T any] string
+
+// Of fills in the placeholders of the key.
+func (r InCeph[T]) Of(names ...string) InCeph[T] { return InCeph[T](fill(string(r), names)) }
+
+// In reports whether the record exists, damaged or not.
+func (r InCeph[T]) In(keys Keys) bool {
+	_, found := keys[string(r)]
+	return found
+}
+
+// Read returns the record, or the zero value if there is none.
+func (r InCeph[T]) Read(keys Keys) (value T, err error) {
+	if !r.In(keys) {
+		return value, nil
+	}
+	return decode[T]("config key "+string(r), []byte(keys[string(r)]))
+}
+
+// Save returns the change that stores the record.
+func (r InCeph[T]) Save(value T) ceph.Change { return config.SetKey(string(r), encode(value)) }
+
+// Update is Save, but returns no action if the record has this value.
+func (r InCeph[T]) Update(keys Keys, value T) []kit.Action {
+	if keys[string(r)] == string(encode(value)) {
+		return nil
+	}
+	return []kit.Action{r.Save(value)}
+}
+
+// Remove returns the change that removes the record.
+func (r InCeph[T]) Remove() ceph.Change { return config.RemoveKey(string(r)) }
+
+// RemoveAll returns the actions that remove the record, if it exists, and the records of its parts.
+func (r InCeph[T]) RemoveAll(keys Keys) (do []kit.Action) {
+	var found []string
+	for key := range keys {
+		if key == string(r) || strings.HasPrefix(key, string(r)+"/") {
+			found = append(found, key)
+		}
+	}
+	slices.Sort(found)
+	for _, key := range found {
+		do = append(do, config.RemoveKey(key))
+	}
+	return do
+}
+
+// InOmap is the name of a RADOS object whose omap holds records. They live as long as the pool, and a peer
+// with access to the pool can read them.
+type InOmap[T any] string
+
+// At returns the record with the given key in a pool and namespace.
+func (r InOmap[T]) At(pool, namespace, key string) OmapEntry[T] {
+	return OmapEntry[T]{ceph.Object{Pool: pool, Namespace: namespace, Name: string(r)}, key}
+}
+
+// OmapEntry is one record of an InOmap. It is removed with its object.
+type OmapEntry[T any] struct {
+	Object ceph.Object
+	Key    string
+}
+
+// String names the record in messages.
+func (e OmapEntry[T]) String() string {
+	return fmt.Sprintf("omap key %s of object %s in pool %s", e.Key, e.Object.Name, e.Object.Pool)
+}
+
+// Read returns the record, or the zero value if it, its object or its pool does not exist.
+func (e OmapEntry[T]) Read(ctx context.Context, objects ceph.Objects) (value T, err error) {
+	omap, err := objects.Omap(ctx, e.Object)
+	if err != nil && !ceph.NotFound(err) {
+		return value, fmt.Errorf("reading %s: %w", e, err)
+	}
+	if data, found := omap[e.Key]; found {
+		return decode[T](e.String(), data)
+	}
+	return value, nil
+}
+
+// Save returns the action that stores the record.
+func (e OmapEntry[T]) Save(value T) SetOmap {
+	return SetOmap{What: "setting " + e.String(), Object: e.Object, Key: e.Key, Value: string(encode(value))}
+}
+
+// SetOmap sets one omap key.
+type SetOmap struct {
+	What       string
+	Object     ceph.Object
+	Key, Value string
+}
+
+// String implements kit.Action.
+func (a SetOmap) String() string { return a.What }
+
+// Do implements access.Action.
+func (a SetOmap) Do(ctx context.Context, c ceph.Commander) error {
+	return ceph.ObjectsOf(c).SetOmap(ctx, a.Object, map[string][]byte{a.Key: []byte(a.Value)})
+}

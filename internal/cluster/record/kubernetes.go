@@ -1,0 +1,60 @@
+package record
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// DataKey is the key of the record in a Secret or ConfigMap.
+const DataKey = "record"
+
+// InSecret is the name of a Secret that holds one record. A plan saves the record by applying a Secret with
+// Name and Data. It is removed with its owner, or by Plan.Delete.
+type InSecret[T any] string
+
+// Of fills in the placeholders of the name.
+func (r InSecret[T]) Of(names ...string) InSecret[T] { return InSecret[T](fill(string(r), names)) }
+
+// Name returns the Secret's name.
+func (r InSecret[T]) Name() string { return string(r) }
+
+// Read returns the record and its Secret, or the zero value and nil if there is no such Secret.
+func (r InSecret[T]) Read(ctx context.Context, from client.Reader, namespace string) (value T, secret *corev1.Secret, err error) {
+	if secret, err = kube.Lookup[corev1.Secret](ctx, from, client.ObjectKey{Namespace: namespace, Name: r.Name()}); secret != nil {
+		value, err = decode[T]("Secret "+r.Name(), secret.Data[DataKey])
+	}
+	return value, secret, err
+}
+
+// Data returns the data of the Secret.
+func (r InSecret[T]) Data(value T) map[string][]byte {
+	return map[string][]byte{DataKey: encode(value)}
+}
+
+// InConfigMap is like InSecret, for a record from which no secret can be derived.
+type InConfigMap[T any] string
+
+// Of fills in the placeholders of the name.
+func (r InConfigMap[T]) Of(names ...string) InConfigMap[T] {
+	return InConfigMap[T](fill(string(r), names))
+}
+
+// Name returns the ConfigMap's name.
+func (r InConfigMap[T]) Name() string { return string(r) }
+
+// Read returns the record and its ConfigMap, or the zero value and nil if there is no such ConfigMap.
+func (r InConfigMap[T]) Read(ctx context.Context, from client.Reader, namespace string) (value T, cm *corev1.ConfigMap, err error) {
+	if cm, err = kube.Lookup[corev1.ConfigMap](ctx, from, client.ObjectKey{Namespace: namespace, Name: r.Name()}); cm != nil {
+		value, err = decode[T]("ConfigMap "+r.Name(), []byte(cm.Data[DataKey]))
+	}
+	return value, cm, err
+}
+
+// Data returns the data of the ConfigMap.
+func (r InConfigMap[T]) Data(value T) map[string]string {
+	return map[string]string{DataKey: string(encode(value))}
+}

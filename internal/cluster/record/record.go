@@ -1,0 +1,42 @@
+// Package record stores what the operator must remember as JSON: in Ceph's config-key store, in a RADOS
+// omap, or in a Secret or ConfigMap. A record is declared as a constant that names its place and its type:
+//
+//	const poolRecord = record.InCeph[applied]("castellan/pools/<pool>")
+//
+// Of fills in the placeholders. A record is absent only if its store says so: a failed read and a value that
+// does not decode are errors. Every record must be listed in docs/reference/state.md.
+package record
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+)
+
+var placeholder = regexp.MustCompile(`<[a-z-]+>`)
+
+// fill replaces the placeholders of a pattern in order. It panics if there are too few values.
+func fill(pattern string, values []string) string {
+	return placeholder.ReplaceAllStringFunc(pattern, func(string) (value string) {
+		value, values = values[0], values[1:]
+		return value
+	})
+}
+
+// encode panics for a type that JSON cannot hold, which no input can cause.
+func encode(value any) []byte {
+	data, err := json.Marshal(value)
+	if err != nil {
+		panic(fmt.Sprintf("encoding a record of type %T: %v", value, err))
+	}
+	return data
+}
+
+// decode returns no partial value with an error. where names the record in it.
+func decode[T any](where string, data []byte) (value T, err error) {
+	if err := json.Unmarshal(data, &value); err != nil {
+		var zero T
+		return zero, fmt.Errorf("%s is damaged; repair or delete it: %w", where, err)
+	}
+	return value, nil
+}

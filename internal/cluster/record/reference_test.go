@@ -1,0 +1,67 @@
+package record
+
+import (
+	"go/ast"
+	"go/types"
+	"os"
+	"path"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/ceph/cephtest/contract"
+)
+
+const repository = "../../.."
+
+var store = regexp.MustCompile(`^record\.(In[A-Za-z]+)\[`)
+
+// declared returns the file of each record of the product, by its store and name: "InCeph castellan/pools/<pool>".
+func declared(t *testing.T) contract.Uses {
+	constants := map[string]string{}
+	contract.FindUses(t, repository, func(file string, n ast.Node) []string {
+		if spec, ok := n.(*ast.ValueSpec); ok && len(spec.Values) == 1 {
+			constants[path.Base(path.Dir(file))+"."+spec.Names[0].Name] = contract.Literal(spec.Values[0])
+		}
+		return nil
+	})
+	return contract.FindUses(t, repository, func(file string, n ast.Node) []string {
+		call, ok := n.(*ast.CallExpr)
+		if !ok || len(call.Args) != 1 {
+			return nil
+		}
+		match := store.FindStringSubmatch(types.ExprString(call.Fun))
+		if match == nil {
+			return nil
+		}
+		name := contract.Literal(call.Args[0]) + constants[types.ExprString(call.Args[0])]
+		if name == "" {
+			t.Errorf("%s: the name in %s must be a literal or another package's constant", file, types.ExprString(call))
+		}
+		return []string{match[1] + " " + name}
+	})
+}
+
+func TestEveryRecordIsInTheReference(t *testing.T) {
+	page, err := os.ReadFile(repository + "/docs/reference/state.md")
+	must(t, err)
+	records, stores := declared(t), map[string]bool{}
+	for record, file := range records {
+		store, name, _ := strings.Cut(record, " ")
+		stores[store] = true
+		if !strings.Contains(string(page), "`"+name+"`") {
+			t.Errorf("%s declares the record %s, which docs/reference/state.md does not list", file, name)
+		}
+		if store == "InCeph" && !strings.HasPrefix(name, Prefix) {
+			t.Errorf("%s: ReadKeys does not read %s", file, name)
+		}
+	}
+	if len(stores) != 4 {
+		t.Errorf("found records only in %v", stores)
+	}
+	for _, match := range regexp.MustCompile("`("+Prefix+"[^`]+)`").FindAllStringSubmatch(string(page), -1) {
+		if records["InCeph "+match[1]] == "" {
+			t.Errorf("docs/reference/state.md lists %s, which is not declared", match[1])
+		}
+	}
+}
