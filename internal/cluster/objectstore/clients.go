@@ -133,7 +133,9 @@ func (s *Store) Request(ctx context.Context, key rgw.Key, method, target string,
 	}
 	hash := fmt.Sprintf("%x", sha256.Sum256(body))
 	req.Header.Set("X-Amz-Content-Sha256", hash)
-	if err := v4.NewSigner().SignHTTP(ctx, credentials(key), req, hash, "s3", region, time.Now()); err != nil {
+	// S3 signs the path as it is sent. The default, for other services, would escape it a second time.
+	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
+	if err := signer.SignHTTP(ctx, credentials(key), req, hash, "s3", region, time.Now()); err != nil {
 		return nil, err
 	}
 	resp, err := checked{s.HTTP}.Do(req)

@@ -1,8 +1,11 @@
 package objectstore
 
 import (
+	"crypto/hmac"
+	"crypto/sha256"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -14,6 +17,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -101,5 +105,39 @@ func TestTruncatedResponseIsNoResponse(t *testing.T) {
 	_, err := connect(t, &Opener{}, "s", Connection{URL: server.URL}).User(t.Context(), "u")
 	if w, ok := errors.AsType[*kit.WaitError](err); !ok || w.Wait.Reason != ReasonUnreachable {
 		t.Errorf("got %v", err)
+	}
+}
+
+// signatureOf computes Signature Version 4 as a gateway does, for a request without a query or body.
+func signatureOf(r *http.Request, secret string) string {
+	date, payload := r.Header.Get("X-Amz-Date"), r.Header.Get("X-Amz-Content-Sha256")
+	canonical := strings.Join([]string{
+		r.Method, r.RequestURI, "", "host:" + r.Host, "x-amz-content-sha256:" + payload, "x-amz-date:" + date, "",
+		"host;x-amz-content-sha256;x-amz-date", payload,
+	}, "\n")
+	scope := []string{date[:8], region, "s3", "aws4_request"}
+	text := fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", date, strings.Join(scope, "/"), sha256.Sum256([]byte(canonical)))
+	key := []byte("AWS4" + secret)
+	for _, part := range append(scope, text) {
+		mac := hmac.New(sha256.New, key)
+		mac.Write([]byte(part))
+		key = mac.Sum(nil)
+	}
+	return fmt.Sprintf("Signature=%x", key)
+}
+
+func TestRequestSignsThePathAsItIsSent(t *testing.T) {
+	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasSuffix(r.Header.Get("Authorization"), signatureOf(r, "s")) {
+			w.WriteHeader(http.StatusForbidden)
+		}
+	}))
+	defer gateway.Close()
+	store := &Store{URL: gateway.URL, HTTP: gateway.Client()}
+	key := rgw.Key{Access: ceph.NewSecret("a"), Secret: ceph.NewSecret("s")}
+	for _, path := range []string{"/photos/plain", "/photos/two%20words"} {
+		if _, err := store.Request(t.Context(), key, http.MethodGet, path, nil); err != nil {
+			t.Errorf("%s: %v", path, err)
+		}
 	}
 }
