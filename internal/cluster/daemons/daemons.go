@@ -1,6 +1,8 @@
-// Package daemons runs the daemons of a child resource, such as the servers of a CephNFS. Each has a
-// Ceph user, a keyring Secret, a Deployment that package rollout adopts and updates, and any further
-// objects.
+// Package daemons runs a set of daemons, such as the mgrs or the servers of a CephNFS. Each has a Ceph
+// user, a keyring Secret, a Deployment that package rollout adopts and updates, and any further objects.
+//
+// Most controllers need only Observe and State.Plan. Those that decide for themselves when their daemons
+// are ready or may go, as for mgrs and MDSs, call the steps that these two consist of.
 //
 // A daemon is removed in this order: Deployment, pods, registration in Ceph, user, further objects,
 // Secret. The Secret goes last, because it shows that the rest may still exist.
@@ -46,18 +48,20 @@ const (
 type Set struct {
 	Type  names.DaemonType
 	Owner kit.Object
-	// Labels select the Deployments and pods of the set, including those of a former operator.
-	// IDLabel is their label with the daemon's ID, by default ceph_daemon_id.
+	// Labels select the Deployments and pods of the set, including those of a former operator. The label
+	// app is implied. IDLabel is their label with the daemon's ID, by default ceph_daemon_id.
 	Labels  map[string]string
 	IDLabel string
 	// IDs are the daemons of the spec, in restart order. Others are removed.
 	IDs []string
+	// Prefix optionally precedes an ID in the rollout's messages and callbacks: "mgr.".
+	Prefix string
 	// Registered optionally lists the IDs that Ceph knows, so that leftover ones are unregistered.
 	Registered []string
 	// Remove removes all daemons. Set it once nothing blocks the deletion of Owner.
 	Remove bool
 
-	// User returns the daemon's own Ceph user.
+	// User returns the daemon's own Ceph user. Its Secret has the name of the Deployment and "-keyring".
 	User func(id string) keyring.User
 	// Deployment must pass keyVersion to podspec.Daemon.KeyringVersion. A former operator's pods are
 	// kept if they have a container with the name, image and resources of its first one.
@@ -67,32 +71,37 @@ type Set struct {
 	// Register and Unregister optionally return the actions that remain before the daemon may start
 	// and after its last pod is gone.
 	Register, Unregister func(id string) []kit.Action
-	// Up and MayStop are optional. They are those of rollout.Group, with IDs as names.
+	// Deferred optionally reports that a daemon is not to be created yet.
+	Deferred func(id string) bool
+	// Running optionally reports whether a removed daemon still runs. By default, it does while it has a pod.
+	Running func(id string) bool
+	// Up and MayStop are optional. They are those of rollout.Group.
 	Up      func(ctx context.Context) (map[string]bool, error)
 	MayStop func(ctx context.Context, r budget.Request) (budget.Answer, error)
 }
 
 // State is the observed state of a Set. The zero State plans nothing.
 type State struct {
+	// IDs are the desired daemons, in restart order. They may be changed before ObserveRollout.
+	IDs []string
 	// Deployments and Pods are keyed by ID and shared with the cache.
 	Deployments map[string]*appsv1.Deployment
 	Pods        map[string][]corev1.Pod
 	// Rollout tells which daemons are outdated.
 	Rollout rollout.State
 
-	set             Set
-	cluster         podspec.Cluster
-	keys            cephx.Keys
-	secrets         sets.Set[string]
-	desired, excess []string
+	set     Set
+	cluster podspec.Cluster
+	keys    cephx.Keys
+	secrets sets.Set[string]
 }
 
-// Watches returns the watches of the Deployments, pods and Secrets with the label app, of the
-// kinds of Set.Objects, and of key rotations. owners is an empty list of the owner's kind.
-func Watches(app string, owners client.ObjectList, toOwner kube.MapFunc, further ...kit.Object) []kit.Watch {
+// Watches returns the watches of the Deployments, pods and Secrets of a type, of the kinds of
+// Set.Objects, and of key rotations. owners is an empty list of the owner's kind.
+func Watches(t names.DaemonType, owners client.ObjectList, toOwner kube.MapFunc, further ...kit.Object) []kit.Watch {
 	watches := []kit.Watch{access.WatchKeys(owners)}
 	for _, kind := range append([]kit.Object{&appsv1.Deployment{}, &corev1.Pod{}, &corev1.Secret{}}, further...) {
-		watches = append(watches, kit.Watch{Object: kind, Map: kube.OnlyApp(app, toOwner), When: kube.Changed()})
+		watches = append(watches, kit.Watch{Object: kind, Map: kube.OnlyApp(t.App(), toOwner), When: kube.Changed()})
 	}
 	return watches
 }
@@ -107,35 +116,64 @@ func Letters(n int) (ids []string) {
 
 // Observe reads the daemons. Call it last, as rollout.Observe. In steady state it reads only the cache
 // and the shared list of Ceph users.
-func Observe(ctx context.Context, r access.Reader, cluster access.Cluster, set Set) (s State, err error) {
-	set.IDLabel = cmp.Or(set.IDLabel, "ceph_daemon_id")
-	s.set, s.cluster = set, cluster.Pods
-	if !set.Remove {
-		s.desired = set.IDs
-	}
-	// The cache lags, and lacks the objects of a former operator.
-	if err = s.read(ctx, r.Cache); err == nil && (set.Remove || len(s.excess) > 0 || len(s.Deployments) < len(s.desired)) {
-		err = s.read(ctx, r.Live)
-	}
+func Observe(ctx context.Context, r access.Reader, cluster access.Cluster, set Set) (State, error) {
+	keys, err := r.DaemonKeys(ctx, cluster.Object, cluster.Recent())
 	if err != nil {
+		return State{}, err
+	}
+	s := New(cluster, set, keys)
+	if err := s.Read(ctx, r); err != nil {
 		return s, err
 	}
-	if s.keys, err = r.DaemonKeys(ctx, cluster.Object, cluster.Recent()); err != nil {
-		return s, err
+	err = s.ObserveRollout(ctx, r, cluster)
+	return s, err
+}
+
+// New returns the state of a set before its objects are read. keys is from access.Reader.DaemonKeys.
+func New(cluster access.Cluster, set Set, keys cephx.Keys) State {
+	set.Labels = labels.Merge(set.Labels, labels.Set{"app": set.Type.App()})
+	set.IDLabel = cmp.Or(set.IDLabel, "ceph_daemon_id")
+	s := State{set: set, cluster: cluster.Pods, keys: keys}
+	if !set.Remove {
+		s.IDs = set.IDs
 	}
+	return s
+}
+
+// Read reads the objects. It reads them live before a daemon is created or removed, because the cache lags,
+// and lacks the objects of a former operator.
+func (s *State) Read(ctx context.Context, r access.Reader) error {
+	if err := s.ReadFrom(ctx, r.Cache); err != nil {
+		return err
+	}
+	missing := func(id string) bool { return s.Deployments[id] == nil }
+	removable := func(id string) bool { return missing(id) || !kube.Skipped(s.Deployments[id]) }
+	if s.set.Remove || slices.ContainsFunc(s.IDs, missing) || slices.ContainsFunc(s.Excess(), removable) {
+		return s.ReadFrom(ctx, r.Live)
+	}
+	return nil
+}
+
+// ObserveRollout sets Rollout. Call it last, as rollout.Observe.
+func (s *State) ObserveRollout(ctx context.Context, r access.Reader, cluster access.Cluster) (err error) {
 	group := rollout.Group{
-		Type: set.Type, Cluster: cluster.Object, NodeImage: cluster.Pods.NodeImage, Cache: r.Cache, Live: r.Live, Ceph: cluster.Ceph,
-		Up: set.Up, MayStop: set.MayStop,
+		Type: s.set.Type, Cluster: cluster.Object, NodeImage: cluster.Pods.NodeImage, Cache: r.Cache, Live: r.Live, Ceph: cluster.Ceph,
+		Up: s.set.Up, MayStop: s.set.MayStop,
 	}
-	for _, id := range s.desired {
-		if live := s.Deployments[id]; !s.key(id).IsZero() && (live != nil || len(optional(set.Register, id)) == 0) {
-			desired := set.Deployment(id, keyring.Version(s.secret(id)))
+	for _, id := range s.IDs {
+		if live := s.Deployments[id]; !s.key(id).IsZero() && (live != nil || s.mayCreate(id)) {
+			desired := s.set.Deployment(id, keyring.Version(s.secret(id)))
 			s.own(id, desired)
-			group.Daemons = append(group.Daemons, rollout.Daemon{Name: id, Live: live, Desired: desired})
+			group.Daemons = append(group.Daemons, rollout.Daemon{Name: s.set.Prefix + id, Live: live, Desired: desired})
 		}
 	}
 	s.Rollout, err = rollout.Observe(ctx, group)
-	return s, err
+	return err
+}
+
+func (s State) mayCreate(id string) bool {
+	deferred := s.set.Deferred != nil && s.set.Deferred(id)
+	return !deferred && len(optional(s.set.Register, id)) == 0
 }
 
 func optional[T any](f func(string) []T, id string) []T {
@@ -145,7 +183,8 @@ func optional[T any](f func(string) []T, id string) []T {
 	return f(id)
 }
 
-func (s *State) read(ctx context.Context, from client.Reader) error {
+// ReadFrom is Read for a caller that decides when to read live. It must do so before it removes a daemon.
+func (s *State) ReadFrom(ctx context.Context, from client.Reader) error {
 	own := []client.ListOption{client.InNamespace(s.cluster.Namespace), client.MatchingLabels(s.set.Labels)}
 	deployments, pods, secrets := &appsv1.DeploymentList{}, &corev1.PodList{}, &corev1.SecretList{}
 	for _, list := range []client.ObjectList{deployments, pods, secrets} {
@@ -156,7 +195,7 @@ func (s *State) read(ctx context.Context, from client.Reader) error {
 	s.Deployments, s.Pods, s.secrets = map[string]*appsv1.Deployment{}, map[string][]corev1.Pod{}, sets.New[string]()
 	// Names are compared too, because users copy labels to objects of their own.
 	for i, d := range deployments.Items {
-		if id := d.Labels[s.set.IDLabel]; id != "" && d.Name == s.set.Deployment(id, "").Name {
+		if id := d.Labels[s.set.IDLabel]; id != "" && d.Name+"-keyring" == s.set.User(id).Secret {
 			s.Deployments[id] = &deployments.Items[i]
 		}
 	}
@@ -169,8 +208,12 @@ func (s *State) read(ctx context.Context, from client.Reader) error {
 		id := pod.Labels[s.set.IDLabel]
 		s.Pods[id] = append(s.Pods[id], pod)
 	}
-	s.excess = sets.List(sets.KeySet(s.Deployments).Union(s.secrets).Insert(s.set.IDs...).Insert(s.set.Registered...).Delete(s.desired...))
 	return nil
+}
+
+// Excess returns the daemons that are not in IDs and of which something may be left.
+func (s State) Excess() []string {
+	return sets.List(sets.KeySet(s.Deployments).Union(s.secrets).Insert(s.set.IDs...).Insert(s.set.Registered...).Delete(s.IDs...))
 }
 
 func (s State) key(id string) ceph.Secret {
@@ -190,44 +233,96 @@ func (s State) secret(id string) *corev1.Secret {
 func (s State) own(id string, obj kit.Object) kit.Object {
 	obj.SetNamespace(s.cluster.Namespace)
 	obj.SetLabels(labels.Merge(labels.Merge(obj.GetLabels(), s.set.Labels), labels.Set{s.set.IDLabel: id}))
-	obj.SetOwnerReferences(podspec.ChildOwners(kit.KindOf(s.set.Owner), s.set.Owner))
+	if _, ofCluster := s.set.Owner.(*cephv1.CephCluster); !ofCluster { // those objects come with their owner
+		obj.SetOwnerReferences(podspec.ChildOwners(kit.KindOf(s.set.Owner), s.set.Owner))
+	}
 	return obj
 }
 
 // Plan returns the next step, for both Plan and Teardown of a controller. It has no wait once all
 // daemons are up to date and ready, and the removed ones are gone.
 func (s State) Plan() kit.Plan {
+	p := s.PlanUpdate()
+	p.Await(s.notReady())
+	return kit.Join(p, s.PlanRemoval(s.Excess()))
+}
+
+// PlanKeys plans the Ceph users and Secrets of the desired daemons.
+func (s State) PlanKeys() (p kit.Plan) {
+	var users []keyring.User
+	for _, id := range s.IDs {
+		if users = append(users, s.set.User(id)); !s.key(id).IsZero() {
+			p.Apply = append(p.Apply, s.secret(id))
+		}
+	}
+	_, p.Do = keyring.Plan(s.cluster, s.keys.Entities, users)
+	return p
+}
+
+// PlanUpdate plans all that belongs to the desired daemons, keys included. Its wait is the rollout's.
+func (s State) PlanUpdate() kit.Plan {
 	step := s.Rollout.Plan()
-	p := kit.Plan{Apply: step.Apply, Wait: step.Wait}
-	for _, id := range s.desired {
-		_, ensure := keyring.Plan(s.cluster, s.keys.Entities, []keyring.User{s.set.User(id)})
-		if p.Do = append(p.Do, ensure...); s.key(id).IsZero() {
+	p := kit.Join(kit.Plan{Apply: step.Apply, Wait: step.Wait}, s.PlanKeys())
+	for _, id := range s.IDs {
+		if s.key(id).IsZero() {
 			continue
 		}
-		p.Apply, p.Do = append(p.Apply, s.secret(id)), append(p.Do, optional(s.set.Register, id)...)
-		if live := s.Deployments[id]; live != nil && (kube.Skipped(live) || s.Rollout.Outdated(id) && !slices.Contains(step.Restart, id)) {
+		p.Do = append(p.Do, optional(s.set.Register, id)...)
+		awaitsRestart := s.Outdated(id) && !slices.Contains(step.Restart, s.set.Prefix+id)
+		if live := s.Deployments[id]; live != nil && (kube.Skipped(live) || awaitsRestart) {
 			continue // its Service and configuration must match the running pod
 		}
 		for _, obj := range optional(s.set.Objects, id) {
 			p.Apply = append(p.Apply, s.own(id, obj))
 		}
 	}
-	p.Await(s.notReady())
-	for _, id := range s.excess {
+	return p
+}
+
+// PlanRemoval plans the next step for each of the given excess daemons. It has a wait until the last one.
+func (s State) PlanRemoval(ids []string) (p kit.Plan) {
+	for _, id := range ids {
 		p = kit.Join(p, s.planRemoval(id))
 		p.IfUnchanged = []kit.Object{s.set.Owner}
 	}
 	return p
 }
 
+// Outdated reports whether a daemon still has to be restarted.
+func (s State) Outdated(id string) bool { return s.Rollout.Outdated(s.set.Prefix + id) }
+
+// Problem returns why a daemon's pod does not run, or "" if it runs or is starting.
+func (s State) Problem(id string) string {
+	if d := s.Deployments[id]; d != nil {
+		return diagnose.Deployment(d, s.Pods[id])
+	}
+	return ""
+}
+
+// running names what still runs of a removed daemon, or returns "".
+func (s State) running(id string) string {
+	if s.set.Running != nil {
+		if s.set.Running(id) {
+			return s.set.Prefix + id
+		}
+		return ""
+	}
+	for _, pod := range s.Pods[id] {
+		if pod.Status.Phase != corev1.PodFailed && pod.Status.Phase != corev1.PodSucceeded {
+			return "pod " + pod.Name
+		}
+	}
+	return ""
+}
+
 func (s State) notReady() *kit.Wait {
 	w := &kit.Wait{Reason: ReasonNotReady}
 	var problems []string
-	for _, id := range s.desired {
+	for _, id := range s.IDs {
 		if d := s.Deployments[id]; d == nil {
 			problems = append(problems, fmt.Sprintf("creating %s daemon %s", s.set.Type, id))
 		} else if !kube.RolledOut(d) {
-			cause := diagnose.Deployment(d, s.Pods[id])
+			cause := s.Problem(id)
 			problems, w.Blocked = append(problems, cmp.Or(cause, "Deployment "+d.Name+" is not ready")), w.Blocked || cause != ""
 		}
 	}
@@ -239,17 +334,14 @@ func (s State) notReady() *kit.Wait {
 
 func (s State) planRemoval(id string) kit.Plan {
 	p := kit.Plan{Wait: &kit.Wait{Reason: ReasonStopping, Message: fmt.Sprintf("removing %s daemon %s", s.set.Type, id), For: time.Second}}
-	deployment, unregister := s.Deployments[id], optional(s.set.Unregister, id)
-	running := slices.IndexFunc(s.Pods[id], func(p corev1.Pod) bool {
-		return p.Status.Phase != corev1.PodFailed && p.Status.Phase != corev1.PodSucceeded
-	})
+	deployment, running, unregister := s.Deployments[id], s.running(id), optional(s.set.Unregister, id)
 	switch {
 	case deployment != nil && kube.Skipped(deployment):
 		p.Wait.Hint, p.Wait.Blocked, p.Wait.For = "remove the label "+names.DoNotReconcileLabel+" from Deployment "+deployment.Name, true, 0
 	case deployment != nil:
 		p.Apply, p.Delete = []kit.Object{s.secret(id)}, []kit.Object{deployment}
-	case running >= 0:
-		p.Wait.Message, p.Wait.For = "waiting for pod "+s.Pods[id][running].Name+" to stop", 5*time.Second
+	case running != "":
+		p.Wait.Message, p.Wait.For = "waiting for "+running+" to stop", 5*time.Second
 	case len(unregister) > 0:
 		p.Do = unregister
 	case !s.key(id).IsZero():
@@ -266,7 +358,7 @@ func (s State) planRemoval(id string) kit.Plan {
 // KeyStatus returns the new value of status.cephx.daemon.
 func (s State) KeyStatus(current cephv1.CephxStatus) cephv1.CephxStatus {
 	var users []string
-	for _, id := range s.desired {
+	for _, id := range s.IDs {
 		users = append(users, s.set.User(id).Entity)
 	}
 	return s.keys.Status(current, s.cluster.CephVersion, users...)

@@ -25,7 +25,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/cluster/record"
-	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -187,17 +186,13 @@ func (*controller) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s stat
 	if n := min(1, len(storage.Do)); len(p.Do) > 0 {
 		p.Do, storage.Do = []kit.Action{kit.Each(append(p.Do, storage.Do[:n]...))}, storage.Do[n:]
 	}
-	return kit.Join(p, storage, s.planStatus(f, cluster))
+	return kit.Join(p, storage, s.planStatus(f))
 }
 
-func (s *state) planStatus(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
+func (s *state) planStatus(f *cephv1.CephFilesystem) kit.Plan {
 	p := kit.Plan{Next: pollReady}
 	updated := f.DeepCopy()
-	var users []string
-	for _, id := range s.ids {
-		users = append(users, spec.User(id).Entity)
-	}
-	updated.Status.Cephx.Daemon = s.keys.Status(f.Status.Cephx.Daemon, cluster.Pods.CephVersion, users...)
+	updated.Status.Cephx.Daemon = s.KeyStatus(f.Status.Cephx.Daemon)
 	p.Status = updated
 	return p
 }
@@ -206,7 +201,7 @@ func (s *state) planStatus(f *cephv1.CephFilesystem, cluster access.Cluster) kit
 // One that an administrator stopped may be under repair and stays offline.
 func (s *state) mustRejoin() bool {
 	m := s.fs.MDSMap
-	return m.Offline() && m.MaxMDS > 0 && (s.record.Stopped || s.record.ID == 0 && len(s.deployments) == 0)
+	return m.Offline() && m.MaxMDS > 0 && (s.record.Stopped || s.record.ID == 0 && len(s.Deployments) == 0)
 }
 
 func rejoin(f *cephv1.CephFilesystem) kit.Plan {
@@ -230,8 +225,6 @@ func (c *controller) Confirm(ctx context.Context, f *cephv1.CephFilesystem, clus
 	switch k := check.(type) {
 	case dataPoolUnused:
 		return c.confirmDetach(ctx, f, cluster, string(k))
-	case daemonRemoved:
-		return k.confirm(ctx, c.reader.Live, f.Namespace)
 	case poolDisposable:
 		return k.confirm(ctx, child.Consumers(c.reader, cluster), cluster)
 	}

@@ -9,39 +9,30 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/daemons"
 	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
-	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/rollout"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // mdsState is the observed state of a filesystem's MDS daemons. Maps are keyed by daemon ID.
 type mdsState struct {
-	// ids are the daemons that exist or are to be created. Their letters can have gaps, because
+	// State's IDs are the daemons that exist or are to be created. Their letters can have gaps, because
 	// scaling down removes standbys, whatever their names.
-	ids         []string
-	deployments map[string]*appsv1.Deployment
-	pods        map[string][]corev1.Pod
-	secrets     []corev1.Secret
-	hasBudget   bool
-	keys        cephx.Keys
-	users       map[string]auth.Entity
-	mds         map[string]fs.MDS
+	daemons.State
+	hasBudget bool
+	mds       map[string]fs.MDS
 
-	rollout rollout.State
 	// asked holds the daemons that the rollout is ready to restart.
 	asked []string
 	// otherVersion and acceptedVersion tell which Ceph versions the daemons have during a rollout.
@@ -49,73 +40,81 @@ type mdsState struct {
 }
 
 func (c *controller) observeDaemons(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, s *state) error {
-	from, count := c.reader.Cache, f.Spec.MetadataServer.DaemonCount()
-	if err := s.readObjects(ctx, from, f); err != nil {
+	keys, err := c.reader.DaemonKeys(ctx, cluster.Object, cluster.Recent())
+	if err != nil {
+		return err
+	}
+	s.State = daemons.New(cluster, s.set(f, cluster), keys)
+	if err := s.readObjects(ctx, c.reader.Cache, f); err != nil {
 		return err
 	}
 	// The cache lags, and lacks the objects of a former operator.
-	complete := len(s.deployments) == count
+	complete := len(s.Deployments) == f.Spec.MetadataServer.DaemonCount() && len(s.Excess()) == 0
 	for id := range s.mds {
-		complete = complete && (s.deployments[id] != nil || spec.Index(f.Name, id) < 0)
+		complete = complete && (s.Deployments[id] != nil || spec.Index(f.Name, id) < 0)
 	}
 	if !complete || deleting(f) {
-		if err := s.readObjects(ctx, c.reader.Live, f); err != nil {
-			return err
-		}
+		return s.readObjects(ctx, c.reader.Live, f)
 	}
-	s.ids = slices.SortedFunc(maps.Keys(s.deployments), func(a, b string) int { return spec.Index(f.Name, a) - spec.Index(f.Name, b) })
-	s.growTo(f, count)
-	pods, err := kube.List(ctx, from, &corev1.PodList{}, client.InNamespace(f.Namespace), client.MatchingLabels(spec.Labels(f)))
-	if err != nil {
-		return err
-	}
-	s.pods, s.users = map[string][]corev1.Pod{}, map[string]auth.Entity{}
-	for _, pod := range pods.Items {
-		id := pod.Labels[spec.IDLabel]
-		s.pods[id] = append(s.pods[id], pod)
-	}
-	s.keys, err = c.reader.DaemonKeys(ctx, cluster.Object, cluster.Recent())
-	for _, e := range s.keys.Entities {
-		if id, ok := strings.CutPrefix(e.Name, "mds."); ok {
-			s.users[id] = e
-		}
-	}
-	return err
+	return nil
 }
 
-func (d *mdsState) readObjects(ctx context.Context, from client.Reader, f *cephv1.CephFilesystem) error {
-	own := []client.ListOption{client.InNamespace(f.Namespace), client.MatchingLabels(spec.Labels(f))}
-	list, err := kube.List(ctx, from, &appsv1.DeploymentList{}, own...)
-	if err != nil {
+// set describes the daemons, except for their IDs, which depend on the Deployments.
+func (s *state) set(f *cephv1.CephFilesystem, cluster access.Cluster) daemons.Set {
+	return daemons.Set{
+		Type: names.MDS, Owner: f, Labels: spec.Labels(f), IDLabel: spec.IDLabel, Prefix: "mds.", User: spec.User,
+		Deployment: func(id, keyVersion string) *appsv1.Deployment {
+			return spec.Deployment(cluster.Pods, &cluster.Object.Spec, f, id, keyVersion)
+		},
+		// A pod may linger on a lost node.
+		Running: func(id string) bool { return s.mds[id].Up() },
+		Unregister: func(id string) []kit.Action {
+			if s.option(id, "mds_join_fs") == "" {
+				return nil
+			}
+			return []kit.Action{config.Remove("mds."+id, "mds_join_fs")}
+		},
+		Up: func(ctx context.Context) (map[string]bool, error) {
+			up := map[string]bool{}
+			for _, id := range s.IDs {
+				up["mds."+id] = s.mds[id].Up()
+			}
+			return up, s.readVersions(ctx, cluster)
+		},
+		// Only daemons without a rank stop, so they need no share of the budget.
+		MayStop: func(ctx context.Context, r budget.Request) (a budget.Answer, err error) {
+			id := strings.TrimPrefix(r.Daemons[0], "mds.")
+			s.asked = append(s.asked, id)
+			if a.Refusal = s.mayStop(id); a.Refusal == nil {
+				a.Refusal, err = sameMap(s.fsmap.Epoch).Confirm(ctx, cluster.Ceph)
+			}
+			return a, err
+		},
+	}
+}
+
+func (d *mdsState) readObjects(ctx context.Context, from client.Reader, f *cephv1.CephFilesystem) (err error) {
+	if err := d.ReadFrom(ctx, from); err != nil {
 		return err
 	}
-	d.deployments = map[string]*appsv1.Deployment{}
-	for i := range list.Items {
-		if dep := &list.Items[i]; dep.Name == spec.Name(dep.Labels[spec.IDLabel]) {
-			d.deployments[dep.Labels[spec.IDLabel]] = dep
-		}
-	}
-	secrets, err := kube.List(ctx, from, &corev1.SecretList{}, own...)
-	if err != nil {
-		return err
-	}
-	d.secrets = secrets.Items
+	d.IDs = slices.SortedFunc(maps.Keys(d.Deployments), func(a, b string) int { return spec.Index(f.Name, a) - spec.Index(f.Name, b) })
+	d.growTo(f, f.Spec.MetadataServer.DaemonCount())
 	d.hasBudget, err = kube.Get(ctx, from, kit.Key{Namespace: f.Namespace, Name: spec.Name(f.Name)}, &policyv1.PodDisruptionBudget{})
 	return err
 }
 
 // growTo adds the lowest free IDs until there are count.
 func (d *mdsState) growTo(f *cephv1.CephFilesystem, count int) {
-	for i := 0; len(d.ids) < count; i++ {
-		if id := spec.ID(f.Name, i); !slices.Contains(d.ids, id) {
-			d.ids = append(d.ids, id)
+	for i := 0; len(d.IDs) < count; i++ {
+		if id := spec.ID(f.Name, i); !slices.Contains(d.IDs, id) {
+			d.IDs = append(d.IDs, id)
 		}
 	}
 }
 
 // byRole splits the daemons into those without and with a rank.
 func (d *mdsState) byRole() (spares, holders []string) {
-	for _, id := range d.ids {
+	for _, id := range d.IDs {
 		if d.mds[id].HoldsRank() {
 			holders = append(holders, id)
 		} else {
@@ -143,20 +142,11 @@ func (s *state) planDaemons(f *cephv1.CephFilesystem, cluster access.Cluster) ki
 	if err := cmp.Or(validateServer(f), child.CheckPods(cluster.Settings.Children, &f.Spec)); err != nil {
 		return child.Invalid(err)
 	}
-	p := s.planLeftovers(s.ids)
-	var users []keyring.User
-	for _, id := range s.ids {
-		users = append(users, spec.User(id))
-		if user, ok := s.users[id]; ok {
-			p.Apply = append(p.Apply, spec.Secret(cluster.Pods, f, id, user.Key))
-		}
-	}
-	_, ensure := keyring.Plan(cluster.Pods, slices.Collect(maps.Values(s.users)), users)
-	p.Do = append(p.Do, ensure...)
-	if budget := spec.Budget(cluster.Pods, f); cluster.Object.Spec.DisruptionManagement.ManagePodBudgets && f.Spec.MetadataServer.DaemonCount() > 1 {
-		p.Apply = append(p.Apply, budget)
+	p := kit.Join(s.planLeftovers(), s.PlanKeys())
+	if pdb := spec.Budget(cluster.Pods, f); cluster.Object.Spec.DisruptionManagement.ManagePodBudgets && f.Spec.MetadataServer.DaemonCount() > 1 {
+		p.Apply = append(p.Apply, pdb)
 	} else if s.hasBudget {
-		p.Delete = append(p.Delete, budget)
+		p.Delete = append(p.Delete, pdb)
 	}
 	return kit.Join(p, s.planUpdate(f, cluster))
 }
@@ -165,18 +155,18 @@ func (s *state) planDaemons(f *cephv1.CephFilesystem, cluster access.Cluster) ki
 func (s *state) surplus(f *cephv1.CephFilesystem) string {
 	mds, m := &f.Spec.MetadataServer, s.fs.MDSMap
 	spares, holders := s.byRole()
-	if len(s.ids) <= mds.DaemonCount() || len(spares) == 1 && slices.ContainsFunc(holders, s.outdated) {
+	if len(s.IDs) <= mds.DaemonCount() || len(spares) == 1 && slices.ContainsFunc(holders, s.Outdated) {
 		return ""
 	}
 	settled := m.Serving() && len(m.In) <= int(mds.ActiveCount)
 	for _, expendable := range []func(string) bool{
-		func(id string) bool { return !s.mds[id].Up() && (settled || s.problem(id) != "") },
-		func(id string) bool { return settled && s.outdated(id) },
+		func(id string) bool { return !s.mds[id].Up() && (settled || s.Problem(id) != "") },
+		func(id string) bool { return settled && s.Outdated(id) },
 		func(id string) bool { return settled && s.mds[id].State == fs.Standby },
 		func(string) bool { return settled },
 	} {
 		for _, id := range slices.Backward(spares) {
-			if dep := s.deployments[id]; dep != nil && !kube.Skipped(dep) && expendable(id) {
+			if dep := s.Deployments[id]; dep != nil && !kube.Skipped(dep) && expendable(id) {
 				return id
 			}
 		}
@@ -184,37 +174,13 @@ func (s *state) surplus(f *cephv1.CephFilesystem) string {
 	return ""
 }
 
-// planLeftovers plans the next step of cleaning up after each removed daemon. The Secret goes last,
-// because it shows that the Ceph user is ours.
-func (s *state) planLeftovers(keep []string) (p kit.Plan) {
-	for i := range s.secrets {
-		id := s.secrets[i].Labels[spec.IDLabel]
-		_, hasUser := s.users[id]
-		switch who := spec.User(id); {
-		case s.secrets[i].Name != who.Secret || slices.Contains(keep, id) || s.deployments[id] != nil:
-		case s.mds[id].Up():
-			p.Await(waiting(ReasonMDSNotReady, "waiting for %s to stop", who.Entity))
-		case s.option(id, "mds_join_fs") != "":
-			p.Do = append(p.Do, config.Remove(who.Entity, "mds_join_fs"))
-		case hasUser:
-			p.Do = append(p.Do, kit.Confirmed{Check: daemonRemoved(id), Then: auth.Remove(who.Entity)})
-		default:
-			p.Delete = append(p.Delete, &s.secrets[i])
-		}
+// planLeftovers plans the next step of cleaning up after each daemon whose Deployment has been deleted.
+func (s *state) planLeftovers() kit.Plan {
+	p := s.PlanRemoval(slices.DeleteFunc(s.Excess(), func(id string) bool { return s.Deployments[id] != nil }))
+	if p.Wait != nil {
+		p.Wait.Reason, p.Wait.For = ReasonMDSNotReady, pollWaiting
 	}
 	return p
-}
-
-// daemonRemoved is the check that a daemon has no Deployment.
-type daemonRemoved string
-
-func (id daemonRemoved) String() string { return "mds." + string(id) + " has no Deployment" }
-
-func (id daemonRemoved) confirm(ctx context.Context, live client.Reader, namespace string) (*kit.Wait, error) {
-	if found, err := kube.Get(ctx, live, kit.Key{Namespace: namespace, Name: spec.Name(string(id))}, &appsv1.Deployment{}); !found {
-		return nil, err
-	}
-	return waiting(ReasonMDSNotReady, "mds.%s has just been created", string(id)), nil
 }
 
 func (s *state) option(id, name string) string {
@@ -230,7 +196,7 @@ func (s *state) option(id, name string) string {
 // Ceph, where it would override that of the next pod. Any other value is the user's.
 func (s *state) dropAdoptedCacheLimit(f *cephv1.CephFilesystem, id string) []kit.Action {
 	const name = "mds_cache_memory_limit"
-	container := s.deployments[id].Spec.Template.Spec.Containers[0]
+	container := s.Deployments[id].Spec.Template.Spec.Containers[0]
 	for _, factors := range []cephv1.MetadataServerSpec{f.Spec.MetadataServer, {}} {
 		factors.Resources = container.Resources
 		if !slices.Contains(container.Args, spec.JoinFlag(f)) && s.option(id, name) == fmt.Sprint(factors.CacheMemoryLimit()) {
@@ -238,14 +204,6 @@ func (s *state) dropAdoptedCacheLimit(f *cephv1.CephFilesystem, id string) []kit
 		}
 	}
 	return nil
-}
-
-// problem returns why a daemon's pod does not run, or "" if it runs or is starting.
-func (s *state) problem(id string) string {
-	if dep := s.deployments[id]; dep != nil {
-		return diagnose.Deployment(dep, s.pods[id])
-	}
-	return ""
 }
 
 // notReady returns nil if exactly the given number of ranks is active and all other daemons stand by.
@@ -257,12 +215,12 @@ func (s *state) notReady(f *cephv1.CephFilesystem, ranks int) *kit.Wait {
 	}
 	w := &kit.Wait{Reason: ReasonMDSNotReady, For: pollWaiting, Blocked: len(m.Damaged) > 0}
 	var missing []string
-	for _, id := range s.ids {
-		dep, d := s.deployments[id], s.mds[id]
+	for _, id := range s.IDs {
+		dep, d := s.Deployments[id], s.mds[id]
 		if dep != nil && s.now.Sub(dep.CreationTimestamp.Time) < pollBlocked {
 			w.For = pollStarting
 		}
-		switch problem := s.problem(id); {
+		switch problem := s.Problem(id); {
 		case problem != "":
 			missing, w.Blocked = slices.Insert(missing, 0, "mds."+id+": "+problem), true
 		case !d.Up():

@@ -27,7 +27,8 @@ const (
 
 // DefineMirrorDaemon returns the CephFilesystemMirror controller.
 func DefineMirrorDaemon(r access.Reader) kit.Definition {
-	return child.Define(r, &mirrorDaemon{r}, kit.Options{Watches: daemons.Watches(mirrorApp, &cephv1.CephFilesystemMirrorList{}, kube.ToAll(&cephv1.CephFilesystemMirrorList{}))})
+	all := &cephv1.CephFilesystemMirrorList{}
+	return child.Define(r, &mirrorDaemon{r}, kit.Options{Watches: daemons.Watches(names.CephFSMirror, all, kube.ToAll(all))})
 }
 
 type mirrorDaemon struct{ reader access.Reader }
@@ -45,7 +46,7 @@ func (c *mirrorDaemon) Observe(ctx context.Context, m *cephv1.CephFilesystemMirr
 		return s, err
 	}
 	s.daemon, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
-		Type: names.CephFSMirror, Owner: m, Labels: map[string]string{"app": mirrorApp}, IDs: []string{mirrorID}, Remove: deleting(m),
+		Type: names.CephFSMirror, Owner: m, IDs: []string{mirrorID}, Remove: deleting(m),
 		User:       mirrorUser,
 		Deployment: func(id, keyVersion string) *appsv1.Deployment { return mirrorDeployment(m, cluster, id, keyVersion) },
 	})

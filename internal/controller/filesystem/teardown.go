@@ -151,9 +151,10 @@ func (*controller) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s 
 	case s.fs != nil && (!f.PreservedOnDelete() || !s.fs.MDSMap.Offline()):
 		return s.planStop(f)
 	}
-	p := s.planLeftovers(nil)
-	for _, id := range slices.Sorted(maps.Keys(s.deployments)) {
-		p.Do = append(append(p.Do, s.dropAdoptedCacheLimit(f, id)...), kit.Delete{Object: s.deployments[id]})
+	s.IDs = nil
+	p := s.planLeftovers()
+	for _, id := range slices.Sorted(maps.Keys(s.Deployments)) {
+		p.Do = append(append(p.Do, s.dropAdoptedCacheLimit(f, id)...), kit.Delete{Object: s.Deployments[id]})
 	}
 	p.Delete = append(p.Delete, spec.Budget(cluster.Pods, f), tokenSecret(f))
 	if s.fs == nil {

@@ -12,13 +12,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
 	"github.com/castellan-storage/castellan/internal/rollout"
 )
@@ -26,48 +23,21 @@ import (
 // An update never restarts a daemon that holds a rank. The rollout restarts the standbys; each rank
 // then fails over once to an updated standby, which turns its old holder into a standby.
 
-func (s *state) outdated(id string) bool { return s.rollout.Outdated("mds." + id) }
-
-func (c *controller) observeRollout(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, s *state) (err error) {
-	if s.rollout, err = rollout.Observe(ctx, c.group(f, cluster, s)); err != nil {
+func (c *controller) observeRollout(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, s *state) error {
+	spares, holders := s.byRole()
+	s.IDs = slices.Concat(spares, holders)
+	if err := s.ObserveRollout(ctx, c.reader, cluster); err != nil {
 		return err
 	}
 	m := s.fs.MDSMap
-	if spares, _ := s.byRole(); len(spares) == 0 && len(s.asked) > 0 && s.prepared() && len(m.In) == m.MaxMDS && len(s.ids) == f.Spec.MetadataServer.DaemonCount() {
-		// Without a standby, one more daemon runs until no rank needs a successor.
-		s.growTo(f, len(s.ids)+1)
-		s.rollout, err = rollout.Observe(ctx, c.group(f, cluster, s))
+	needsSuccessor := len(spares) == 0 && len(s.asked) > 0 && s.prepared() && len(m.In) == m.MaxMDS
+	if !needsSuccessor || len(s.IDs) != f.Spec.MetadataServer.DaemonCount() {
+		return nil
 	}
-	return err
-}
-
-func (c *controller) group(f *cephv1.CephFilesystem, cluster access.Cluster, s *state) rollout.Group {
-	g := rollout.Group{
-		Type: names.MDS, Cluster: cluster.Object, NodeImage: cluster.Pods.NodeImage, Cache: c.reader.Cache, Live: c.reader.Live, Ceph: cluster.Ceph,
-		Up: func(ctx context.Context) (map[string]bool, error) {
-			up := map[string]bool{}
-			for _, id := range s.ids {
-				up["mds."+id] = s.mds[id].Up()
-			}
-			return up, s.readVersions(ctx, cluster)
-		},
-		// Only daemons without a rank stop, so they need no share of the budget.
-		MayStop: func(ctx context.Context, r budget.Request) (a budget.Answer, err error) {
-			id := strings.TrimPrefix(r.Daemons[0], "mds.")
-			s.asked = append(s.asked, id)
-			if a.Refusal = s.mayStop(id); a.Refusal == nil {
-				a.Refusal, err = sameMap(s.fsmap.Epoch).Confirm(ctx, cluster.Ceph)
-			}
-			return a, err
-		},
-	}
-	for _, id := range slices.Concat(s.byRole()) {
-		if user, ok := s.users[id]; ok {
-			key := keyring.Version(spec.Secret(cluster.Pods, f, id, user.Key))
-			g.Daemons = append(g.Daemons, rollout.Daemon{Name: user.Name, Live: s.deployments[id], Desired: spec.Deployment(cluster.Pods, &cluster.Object.Spec, f, id, key)})
-		}
-	}
-	return g
+	// Without a standby, one more daemon runs until no rank needs a successor.
+	s.growTo(f, len(s.IDs)+1)
+	s.IDs = slices.Concat(s.byRole())
+	return s.ObserveRollout(ctx, c.reader, cluster)
 }
 
 // readVersions considers both templates and processes: an old daemon is briefly missing from the map
@@ -78,7 +48,7 @@ func (s *state) readVersions(ctx context.Context, cluster access.Cluster) error 
 		return err
 	}
 	lines, err := fs.New(cluster.Ceph).Versions(ctx)
-	for id, dep := range s.deployments {
+	for id, dep := range s.Deployments {
 		s.otherVersion = s.otherVersion || !rollout.VersionOf(dep).Same(accepted)
 		if running, err := release.Parse(lines[id]); err == nil && s.mds[id].Up() {
 			s.otherVersion = s.otherVersion || !running.Same(accepted)
@@ -110,7 +80,7 @@ func (s *state) mayStop(id string) *kit.Wait {
 
 // planUpdate plans the ranks and the next removal, restart or failover.
 func (s *state) planUpdate(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
-	r, mds := s.rollout.Plan(), &f.Spec.MetadataServer
+	r, mds := s.Rollout.Plan(), &f.Spec.MetadataServer
 	ranks, replay := int(mds.ActiveCount), mds.ActiveStandby
 	if s.otherVersion && (r.Upgrading || r.InFlight || len(s.asked) > 0 || s.acceptedVersion && r.Wait != nil) {
 		ranks, replay = 1, false
@@ -126,7 +96,7 @@ func (s *state) planUpdate(f *cephv1.CephFilesystem, cluster access.Cluster) kit
 	if m := s.fs.MDSMap; s.mds[retiring].Up() && !m.Offline() && (ranks > m.MaxMDS || m.Serving() && len(m.In) < m.MaxMDS && s.mds[retiring].State == fs.Standby) {
 		r.Apply = slices.DeleteFunc(r.Apply, func(o kit.Object) bool { return o.GetName() == spec.Name(retiring) })
 	}
-	if len(s.deployments)+len(r.Apply) > 0 { // each setting takes a second, in which the first pods can start
+	if len(s.Deployments)+len(r.Apply) > 0 { // each setting takes a second, in which the first pods can start
 		p.Do = s.planRanks(f, ranks, replay, force)
 	}
 	surplus := s.surplus(f)
@@ -137,7 +107,7 @@ func (s *state) planUpdate(f *cephv1.CephFilesystem, cluster access.Cluster) kit
 		}
 	}
 	if surplus != "" {
-		p.Do = slices.Insert(p.Do, 0, kit.Action(kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: kit.Delete{Object: s.deployments[surplus]}}))
+		p.Do = slices.Insert(p.Do, 0, kit.Action(kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: kit.Delete{Object: s.Deployments[surplus]}}))
 		p.Await(waiting(ReasonMDSNotReady, "removing mds.%s", surplus))
 		return p
 	}
@@ -156,7 +126,7 @@ func (s *state) planRanks(f *cephv1.CephFilesystem, ranks int, replay, force boo
 	if m.Offline() {
 		return nil // setting max_mds would bring it back
 	}
-	if len(s.deployments) == 0 {
+	if len(s.Deployments) == 0 {
 		// Only with the first daemons, so that users can undo it. The standbys of others may run
 		// another version, and are missed there.
 		do = append(do, fs.Set(f.Name, "refuse_standby_for_another_fs", true))
@@ -188,7 +158,7 @@ func (s *state) nextFailover(f *cephv1.CephFilesystem) (fs.MDS, bool) {
 	spares, _ := s.byRole()
 	spares = slices.DeleteFunc(spares, func(id string) bool { return !s.mds[id].Up() })
 	unfit := func(id string) bool {
-		return s.outdated(id) || s.deployments[id] == nil || !kube.RolledOut(s.deployments[id])
+		return s.Outdated(id) || s.Deployments[id] == nil || !kube.RolledOut(s.Deployments[id])
 	}
 	if !s.prepared() || !m.Serving() || m.Offline() || len(m.In) > m.MaxMDS || slices.ContainsFunc(spares, unfit) {
 		return fs.MDS{}, false

@@ -1,8 +1,15 @@
 package filesystem
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
@@ -10,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/rollout"
 	"github.com/castellan-storage/castellan/internal/testlevel"
@@ -79,4 +87,22 @@ func TestStandbyStaysDuringRecovery(t *testing.T) {
 			t.Errorf("rank 0 is %+v, but the standby may stop or the filesystem is ready", holder)
 		}
 	}
+}
+
+// A daemon that has just been added has a Secret, but is neither in the cache nor in Ceph's map.
+func TestNewDaemonIsNoLeftover(t *testing.T) {
+	f := myfs(servers(1, 0, false))
+	meta := func(name string) metav1.ObjectMeta {
+		return metav1.ObjectMeta{Namespace: ns, Name: name, Labels: labels.Merge(spec.Labels(f), labels.Set{spec.IDLabel: "myfs-b"})}
+	}
+	secret, added := &corev1.Secret{ObjectMeta: meta(spec.User("myfs-b").Secret)}, &appsv1.Deployment{ObjectMeta: meta(spec.Name("myfs-b"))}
+	play(t, childtest.Create(f), together(childtest.Create(secret), childtest.Create(added), step("observe", func(ctx context.Context, x *fixture) error {
+		c, s := &controller{x.Reader()}, &state{}
+		cluster, err := c.reader.Read(ctx, ns)
+		c.reader.Cache = x.Store.Lagging(1)
+		if err = cmp.Or(err, c.observeDaemons(ctx, f, cluster, s)); err == nil && len(s.Excess()) > 0 {
+			return fmt.Errorf("%v would be removed", s.Excess())
+		}
+		return err
+	}), childtest.Delete(added)))
 }

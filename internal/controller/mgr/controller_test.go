@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/cluster/daemons"
 )
 
 func deployment(id string, ready int32) *appsv1.Deployment {
@@ -20,10 +20,8 @@ func deployment(id string, ready int32) *appsv1.Deployment {
 }
 
 func TestActiveMgrRestartsLast(t *testing.T) {
-	cl := &cephv1.CephCluster{}
-	cl.Spec.Mgr.Count = 2
 	for _, active := range []string{"a", "b"} {
-		if d := (&Controller{}).group(cl, nil, Observed{Stat: mgr.Stat{Active: active}}).Daemons; len(d) != 2 || d[1].Name != "mgr."+active {
+		if d := restartOrder(2, active); len(d) != 2 || d[1] != active || d[0] == active {
 			t.Errorf("active %s: %v", active, d)
 		}
 	}
@@ -36,7 +34,7 @@ func TestStandbyWaitsForTheClusterToBeReady(t *testing.T) {
 	first.CreationTimestamp = metav1.NewTime(made)
 	ready := &cephv1.CephCluster{}
 	ready.Status.Phase, ready.Status.ObservedGeneration = cephv1.ConditionReady, 1
-	live := map[string]*appsv1.Deployment{"a": first}
+	live := daemons.State{Deployments: map[string]*appsv1.Deployment{"a": first}}
 	for _, tc := range []struct {
 		name     string
 		cl       *cephv1.CephCluster
@@ -44,9 +42,9 @@ func TestStandbyWaitsForTheClusterToBeReady(t *testing.T) {
 		want     bool
 	}{
 		{"nothing is there", &cephv1.CephCluster{}, Observed{Now: made}, true},
-		{"the first has just started", &cephv1.CephCluster{}, Observed{Now: made.Add(time.Second), Live: live}, true},
-		{"the cluster is ready", ready, Observed{Now: made.Add(time.Second), Live: live}, false},
-		{"the first is there for long", &cephv1.CephCluster{}, Observed{Now: made.Add(standbyAfter), Live: live}, false},
+		{"the first has just started", &cephv1.CephCluster{}, Observed{Now: made.Add(time.Second), Mgrs: live}, true},
+		{"the cluster is ready", ready, Observed{Now: made.Add(time.Second), Mgrs: live}, false},
+		{"the first is there for long", &cephv1.CephCluster{}, Observed{Now: made.Add(standbyAfter), Mgrs: live}, false},
 	} {
 		if got := deferStandby(tc.cl, tc.observed); got != tc.want {
 			t.Errorf("%s: early = %v", tc.name, got)

@@ -208,9 +208,6 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 		}
 		return err
 	}
-	if g, ok := action.(ForceDelete); ok {
-		return c.forceDelete(ctx, g)
-	}
 	if a, ok := action.(AdminUser); ok {
 		cluster, err := c.Read(ctx, cl.Namespace)
 		if err != nil {

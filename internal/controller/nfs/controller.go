@@ -5,11 +5,9 @@ package nfs
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
@@ -32,16 +30,13 @@ const (
 	ReasonServerDown   = "ServerDown"
 )
 
-type controller struct {
-	reader access.Reader
-	write  client.Writer
-}
+type controller struct{ reader access.Reader }
 
-// Define returns the CephNFS controller. It uses write to force the deletion of pods on lost nodes.
-func Define(r access.Reader, write client.Writer) kit.Definition {
-	return child.Define(r, &controller{r, write}, kit.Options{
+// Define returns the CephNFS controller.
+func Define(r access.Reader) kit.Definition {
+	return child.Define(r, &controller{r}, kit.Options{
 		PlanWhileBlocked: true,
-		Watches:          daemons.Watches(spec.App, &cephv1.CephNFSList{}, kube.ToLabel(names.NFSLabel), &corev1.Service{}, &corev1.ConfigMap{}),
+		Watches:          daemons.Watches(names.NFS, &cephv1.CephNFSList{}, kube.ToLabel(names.NFSLabel), &corev1.Service{}, &corev1.ConfigMap{}),
 	})
 }
 
@@ -58,7 +53,7 @@ type state struct {
 	members         map[string][]byte
 	// services are keyed by server ID.
 	services map[string]*corev1.Service
-	lost     []lostPod
+	lost     daemons.LostPods
 	servers  daemons.State
 	exports
 	deletion
@@ -90,10 +85,11 @@ func (*controller) Plan(n *cephv1.CephNFS, cluster access.Cluster, s state) kit.
 	if err := spec.CheckName(n); err != nil {
 		return kit.Plan{Err: err}
 	}
-	p := kit.Join(s.planLostPods(), s.planPrerequisites())
+	p := s.planPrerequisites()
 	if p.Wait == nil {
 		p = kit.Join(p, s.servers.Plan(), s.planExports(cluster))
 	}
+	p = kit.Join(s.lost.Plan(), p)
 	updated := n.DeepCopy()
 	updated.Status.Cephx.Daemon = s.servers.KeyStatus(n.Status.Cephx.Daemon)
 	p.Status, p.Conditions = updated, []kit.Condition{ignored(n)}
@@ -106,14 +102,4 @@ func ignored(n *cephv1.CephNFS) kit.Condition {
 		c.Status, c.Reason, c.Message = metav1.ConditionTrue, "Deprecated", unhandled.Join(fields)
 	}
 	return c
-}
-
-// Do implements child.Doer.
-func (c *controller) Do(ctx context.Context, n *cephv1.CephNFS, _ access.Cluster, action kit.Action) error {
-	lost, ok := action.(lostPod)
-	if !ok {
-		return fmt.Errorf("unknown action %T", action)
-	}
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: n.Namespace, Name: lost.Name}}
-	return client.IgnoreNotFound(c.write.Delete(ctx, pod, client.GracePeriodSeconds(0), client.Preconditions{UID: &lost.UID}))
 }

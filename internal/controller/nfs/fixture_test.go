@@ -20,7 +20,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
-	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -79,8 +78,7 @@ func createPool(name string) ceph.Change {
 // newWorld has a running filesystem. A scenario fails if a server ever has a pod or a Deployment without
 // its user or its entry in the grace database.
 func newWorld(t testing.TB) *kittest.World {
-	var f *fixture
-	f = childtest.New(t, func(r access.Reader) kit.Definition { return Define(r, f.Client) })
+	f := childtest.New(t, Define)
 	f.World.Step = func(context.Context) (bool, error) { return false, nil } // keys contain Ceph's time
 	f.RunDeployments()
 	for _, change := range []ceph.Change{createPool("meta"), createPool("data"), fs.Create("myfs", "meta", "data")} {

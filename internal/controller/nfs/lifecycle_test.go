@@ -225,19 +225,21 @@ func TestPodOfALostNodeIsDeleted(t *testing.T) {
 	n, node := myNFS(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n0"}}
 	pod := &corev1.Pod{ObjectMeta: named("evicted"), Spec: corev1.PodSpec{NodeName: node.Name}}
 	pod.Labels, pod.Finalizers = map[string]string{"app": spec.App, names.NFSLabel: "my", spec.IDLabel: "a"}, []string{"example.com/kubelet"}
-	lost := func(count int, taints ...corev1.Taint) kittest.Act {
+	lost := func(count int, ready corev1.ConditionStatus) kittest.Act {
 		return childtest.Step("observe", func(ctx context.Context, f *fixture) error {
-			s, tainted := state{Builder: spec.Builder{NFS: n}}, node.DeepCopy()
-			tainted.Spec.Taints = taints
-			err := errors.Join(f.Client.Create(ctx, tainted), (&controller{reader: f.Reader()}).observeLostPods(ctx, &s, access.Cluster{}), f.Client.Delete(ctx, tainted))
-			if len(s.planLostPods().Do) != count {
-				return fmt.Errorf("with the taints %v, it deletes %v", taints, s.lost)
+			s, stored := state{Builder: spec.Builder{NFS: n}}, node.DeepCopy()
+			err := f.Client.Create(ctx, stored)
+			stored.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: ready}}
+			err = errors.Join(err, f.Client.Status().Update(ctx, stored))
+			err = errors.Join(err, (&controller{reader: f.Reader()}).observeLostPods(ctx, &s, access.Cluster{}), f.Client.Delete(ctx, stored))
+			if len(s.lost.Plan().Do) != count {
+				return fmt.Errorf("with Ready=%s, it plans %v", ready, s.lost.Plan())
 			}
 			return err
 		})
 	}
-	unreachable := corev1.Taint{Key: corev1.TaintNodeUnreachable}
-	play(t, childtest.Together(childtest.Create(pod), lost(0, unreachable), childtest.Delete(pod), lost(0), lost(1, unreachable)))
+	const reachable, unreachable = corev1.ConditionTrue, corev1.ConditionUnknown
+	play(t, childtest.Together(childtest.Create(pod), lost(0, unreachable), childtest.Delete(pod), lost(0, reachable), lost(1, unreachable)))
 }
 
 func TestAdoption(t *testing.T) {

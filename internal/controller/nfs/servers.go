@@ -12,7 +12,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/utils/ptr"
@@ -177,37 +176,15 @@ func (c *controller) mayStop(ctx context.Context, s *state, stopping []string) (
 	return nil, nil
 }
 
-// lostPod is the forced deletion of an evicted pod whose node no longer reports. It would otherwise keep
-// its successor from starting. Should it still run, the successor ends its CephFS sessions.
-type lostPod struct {
-	Name string
-	UID  types.UID
-}
-
-func (p lostPod) String() string { return "deleting pod " + p.Name + " from its unreachable node" }
-
+// observeLostPods adds no delay to the grace period, because clients hang until the successor runs. Should
+// a lost pod still run, the successor ends its CephFS sessions.
 func (c *controller) observeLostPods(ctx context.Context, s *state, _ access.Cluster) error {
 	list, err := kube.List(ctx, c.reader.Cache, &corev1.PodList{}, client.InNamespace(s.NFS.Namespace), client.MatchingLabels(s.Labels()))
-	for _, pod := range list.Items {
-		if pod.DeletionTimestamp == nil || pod.Spec.NodeName == "" || ptr.Deref(pod.DeletionGracePeriodSeconds, 1) == 0 {
-			continue
-		}
-		var node corev1.Node
-		if _, err := kube.Get(ctx, c.reader.Live, kit.Key{Name: pod.Spec.NodeName}, &node); err != nil {
-			return err
-		}
-		if slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key == corev1.TaintNodeUnreachable }) {
-			s.lost = append(s.lost, lostPod{pod.Name, pod.UID})
-		}
+	if err != nil {
+		return err
 	}
+	s.lost, err = daemons.ObserveLostPods(ctx, c.reader, list.Items, 0)
 	return err
-}
-
-func (s *state) planLostPods() (p kit.Plan) {
-	for _, pod := range s.lost {
-		p.Do = append(p.Do, kit.WithEvent{Then: pod, Event: kit.Event{Warning: true, Reason: "NodeLost", Message: pod.String()}})
-	}
-	return p
 }
 
 // observeSources checks the user's Secrets and ConfigMaps, so that no server is stopped for a successor

@@ -77,7 +77,7 @@ func (*controller) Teardown(n *cephv1.CephNFS, _ access.Cluster, s state) kit.Pl
 	if !s.removing() {
 		return kit.Plan{Wait: s.blockers.Wait("delete the volumes, and remove other exports with `ceph nfs export rm " + n.Name + " PATH`")}
 	}
-	p := kit.Join(s.planLostPods(), s.servers.Plan())
+	p := kit.Join(s.lost.Plan(), s.servers.Plan())
 	if p.Wait != nil {
 		return p
 	}

@@ -48,7 +48,7 @@ const poll, resync = 5 * time.Second, 30 * time.Second
 func Define(r access.Reader) kit.Definition {
 	return child.Define(r, controller{r}, kit.Options{
 		PlanWhileBlocked: true,
-		Watches: daemons.Watches(app, &cephv1.CephNVMeOFGatewayList{}, kube.ToLabel(ownerLabel),
+		Watches: daemons.Watches(names.NVMeOF, &cephv1.CephNVMeOFGatewayList{}, kube.ToLabel(ownerLabel),
 			&corev1.Service{}, &corev1.ConfigMap{}, &networkingv1.NetworkPolicy{}),
 	})
 }

@@ -176,7 +176,7 @@ func (s *state) objects(id string) []kit.Object {
 	if s.gw.Spec.ExternalServiceType != "" {
 		list = append(list, s.externalService(id))
 	}
-	if d := s.daemons.Deployments[id]; d != nil && d.Spec.Template.Annotations[names.ConfigHashAnnotation] == "" && !s.daemons.Rollout.Outdated(id) {
+	if d := s.daemons.Deployments[id]; d != nil && d.Spec.Template.Annotations[names.ConfigHashAnnotation] == "" && !s.daemons.Outdated(id) {
 		return list // a pod of Rook has another key, and could not start with our configuration
 	}
 	service, headless := s.service(id, "", s.servicePorts()), s.hostNetwork()

@@ -24,7 +24,8 @@ const app = "rook-ceph-rbd-mirror"
 
 // DefineDaemons returns the CephRBDMirror controller.
 func DefineDaemons(r access.Reader) kit.Definition {
-	return child.Define(r, daemonController{r}, kit.Options{Watches: daemons.Watches(app, &cephv1.CephRBDMirrorList{}, kube.ToAll(&cephv1.CephRBDMirrorList{}))})
+	all := &cephv1.CephRBDMirrorList{}
+	return child.Define(r, daemonController{r}, kit.Options{Watches: daemons.Watches(names.RBDMirror, all, kube.ToAll(all))})
 }
 
 type daemonController struct{ reader access.Reader }
@@ -42,7 +43,7 @@ func (c daemonController) Observe(ctx context.Context, obj *cephv1.CephRBDMirror
 		return s, err
 	}
 	s.State, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
-		Type: names.RBDMirror, Owner: obj, Labels: map[string]string{"app": app}, IDs: daemons.Letters(1), Remove: obj.DeletionTimestamp != nil,
+		Type: names.RBDMirror, Owner: obj, IDs: daemons.Letters(1), Remove: obj.DeletionTimestamp != nil,
 		User: daemonUser, Deployment: func(id, keyVersion string) *appsv1.Deployment { return deployment(obj, cluster, id, keyVersion) },
 	})
 	return s, err

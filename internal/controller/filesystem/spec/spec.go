@@ -13,7 +13,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/endpoints"
@@ -59,18 +58,6 @@ func User(id string) keyring.User {
 // JoinFlag returns the argument that ties a daemon to its filesystem.
 func JoinFlag(f *cephv1.CephFilesystem) string { return "--mds-join-fs=" + f.Name }
 
-func owners(f *cephv1.CephFilesystem) []metav1.OwnerReference {
-	return podspec.ChildOwners("CephFilesystem", f)
-}
-
-// Secret builds a daemon's keyring Secret.
-func Secret(c podspec.Cluster, f *cephv1.CephFilesystem, id string, key ceph.Secret) *corev1.Secret {
-	s := keyring.Secret(c, User(id), key)
-	s.OwnerReferences, s.Labels = owners(f), Labels(f)
-	s.Labels[IDLabel] = id
-	return s
-}
-
 // Deployment builds a daemon's Deployment. keyVersion restarts it when its key changes.
 func Deployment(c podspec.Cluster, cluster *cephv1.ClusterSpec, f *cephv1.CephFilesystem, id, keyVersion string) *appsv1.Deployment {
 	mds := &f.Spec.MetadataServer
@@ -90,7 +77,6 @@ func Deployment(c podspec.Cluster, cluster *cephv1.ClusterSpec, f *cephv1.CephFi
 	podspec.AddAntiAffinity(&pod, Labels(f), corev1.LabelHostname, false)
 	podspec.AddUnreachableToleration(&pod, c)
 	dep := podspec.Deployment(c, d, pod, u)
-	dep.OwnerReferences = owners(f)
 	dep.Spec.Selector.MatchLabels[names.FilesystemLabel] = f.Name
 	return dep
 }
@@ -120,7 +106,7 @@ func container(c podspec.Cluster, d podspec.Daemon, f *cephv1.CephFilesystem) co
 func Budget(c podspec.Cluster, f *cephv1.CephFilesystem) *policyv1.PodDisruptionBudget {
 	return &policyv1.PodDisruptionBudget{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
-		ObjectMeta: metav1.ObjectMeta{Name: Name(f.Name), Namespace: f.Namespace, Labels: Labels(f), OwnerReferences: owners(f)},
+		ObjectMeta: metav1.ObjectMeta{Name: Name(f.Name), Namespace: f.Namespace, Labels: Labels(f), OwnerReferences: podspec.ChildOwners("CephFilesystem", f)},
 		Spec: policyv1.PodDisruptionBudgetSpec{
 			MinAvailable:               ptr.To(intstr.FromInt32(int32(f.Spec.MetadataServer.DaemonCount() - 1))),
 			Selector:                   &metav1.LabelSelector{MatchLabels: map[string]string{names.FilesystemLabel: f.Name}},

@@ -1,0 +1,149 @@
+package mgr
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/daemons"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
+	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+const namePrefix = "mgr."
+
+// forceDeleteAfter is how long past its grace period a pod on a lost node is deleted by force. This is
+// safe: mgrs keep no local state, and Ceph uses the newer of two mgrs with the same name.
+const forceDeleteAfter = time.Minute
+
+// restartOrder lists the standbys first, so that the active mgr fails over once, to an updated one.
+func restartOrder(count int, active string) []string {
+	ids := daemons.Letters(count)
+	if i := slices.Index(ids, active); i >= 0 {
+		ids = append(slices.Delete(ids, i, i+1), active)
+	}
+	return ids
+}
+
+func (c *Controller) observeMgrs(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, keys cephx.Keys, observed *Observed) (err error) {
+	observed.Mgrs = daemons.New(cluster, daemons.Set{
+		Type: names.Mgr, Owner: cl, IDLabel: "mgr", Prefix: namePrefix, IDs: restartOrder(cl.Spec.Mgr.EffectiveCount(), observed.Stat.Active),
+		User:       spec.User,
+		Deployment: func(id, keyVersion string) *appsv1.Deployment { return desired(cl, cluster.Pods, id, keyVersion) },
+		Deferred:   func(id string) bool { return id != spec.ID(0) && deferStandby(cl, *observed) },
+		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {
+			return c.Budget(ctx, cl, cluster.Ceph).AskMgrs(ctx, expected(*observed), r)
+		},
+		Up: func(ctx context.Context) (map[string]bool, error) {
+			m, err := cephmgr.New(cluster.Ceph).Dump(ctx)
+			up := map[string]bool{}
+			for id := range observed.Mgrs.Deployments {
+				up[namePrefix+id] = m.Runs(id)
+			}
+			return up, err
+		},
+	}, keys)
+	if err := observed.Mgrs.Read(ctx, c.Reader); err != nil {
+		return err
+	}
+	if observed.Lost, err = daemons.ObserveLostPods(ctx, c.Reader, allPods(*observed), forceDeleteAfter); err != nil {
+		return err
+	}
+	return observed.Mgrs.ObserveRollout(ctx, c.Reader, cluster)
+}
+
+// planMgrs waits only for the rollout: the cluster is ready without a standby, and while one is removed.
+func planMgrs(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	mgrs := observed.Mgrs
+	p := kit.Join(mgrs.PlanRemoval(mgrs.Excess()), observed.Lost.Plan())
+	if p.Wait != nil {
+		p.Next, p.Wait = p.Wait.For, nil
+	}
+	if len(mgrs.Deployments) < len(mgrs.IDs) && deferStandby(cl, observed) {
+		p.Next = time.Second
+	}
+	return kit.Join(mgrs.PlanUpdate(), p)
+}
+
+// allPods returns the pods of all mgrs, in the order of their IDs.
+func allPods(observed Observed) (all []corev1.Pod) {
+	for _, id := range slices.Sorted(maps.Keys(observed.Mgrs.Pods)) {
+		all = append(all, observed.Mgrs.Pods[id]...)
+	}
+	return all
+}
+
+// standbyAfter is the longest a standby waits for a new cluster to become ready: enough for a
+// small machine, yet short if the first mgr cannot start.
+const standbyAfter = 90 * time.Second
+
+// deferStandby reports whether standbys should wait. A cluster that has never been ready needs no
+// failover, and loading mgr Python modules takes several CPU seconds from the starting OSDs.
+func deferStandby(cl *cephv1.CephCluster, observed Observed) bool {
+	if cl.Status.ObservedGeneration > 0 && cl.Status.Phase == cephv1.ConditionReady {
+		return false
+	}
+	first := observed.Mgrs.Deployments[spec.ID(0)]
+	return first == nil || observed.Now.Sub(first.CreationTimestamp.Time) < standbyAfter
+}
+
+func desired(cl *cephv1.CephCluster, c podspec.Cluster, id, keyVersion string) *appsv1.Deployment {
+	return spec.Deployment(c, spec.Mgr{
+		ID: id, HostNetwork: ptr.Deref(cl.Spec.Mgr.HostNetwork, c.HostNetwork), AllowMultiplePerNode: cl.Spec.Mgr.AllowMultiplePerNode,
+		MetricsPort: spec.MetricsPort(cl.Spec.Monitoring), Dashboard: spec.DashboardOf(cl.Spec.Dashboard),
+		Startup: cl.Spec.HealthCheck.StartupProbe[cephv1.KeyMgr], Liveness: cl.Spec.HealthCheck.LivenessProbe[cephv1.KeyMgr],
+		KeyVersion: keyVersion, ZoneLabel: ptr.Deref(zones.Of(&cl.Spec), zones.Layout{}).Label,
+	}, podspec.UserOf(&cl.Spec, cephv1.KeyMgr, cephv1.ResourcesKeyMgr))
+}
+
+// expected returns the IDs of the mgrs, except those that may never start.
+func expected(observed Observed) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(observed.Mgrs.Deployments)), func(id string) bool {
+		return kube.Skipped(observed.Mgrs.Deployments[id]) || unschedulableReason(observed, id) != ""
+	})
+}
+
+// unschedulableReason returns why a mgr's pod cannot be scheduled, or "".
+func unschedulableReason(observed Observed, id string) string {
+	for _, p := range observed.Mgrs.Pods[id] {
+		if p.DeletionTimestamp != nil {
+			continue
+		}
+		if why := kube.Unschedulable(&p); why != "" {
+			return why
+		}
+	}
+	return ""
+}
+
+// unschedulableCondition returns an informational condition, present only while a mgr is
+// unschedulable.
+func unschedulableCondition(observed Observed, count int) kit.Condition {
+	c := kit.Condition{Type: names.ConditionMgrUnschedulable}
+	var parts []string
+	for i := range count {
+		if why := unschedulableReason(observed, spec.ID(i)); why != "" {
+			parts = append(parts, "cannot schedule mgr "+spec.ID(i)+": "+why)
+		}
+	}
+	if len(parts) > 0 {
+		c.Status, c.Reason, c.Message = metav1.ConditionTrue, corev1.PodReasonUnschedulable, strings.Join(parts, "; ")
+	}
+	return c
+}

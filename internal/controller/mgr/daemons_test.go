@@ -1,0 +1,78 @@
+package mgr
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/cluster/daemons"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+func podOf(id, node string) corev1.Pod {
+	p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "mgr-" + id, UID: "u", Labels: map[string]string{"mgr": id}}, Spec: corev1.PodSpec{NodeName: node}}
+	if node == "" {
+		p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "0/1 nodes are available"}}
+	}
+	return p
+}
+
+// An unschedulable standby is reported and blocks nothing.
+func TestUnschedulableStandbyDoesNotBlock(t *testing.T) {
+	for node, want := range map[string]bool{"": true, "n2": false} {
+		observed := Observed{Stat: mgr.Stat{Active: "a"}, Mgrs: daemons.State{
+			Deployments: map[string]*appsv1.Deployment{"a": deployment("a", 1), "b": deployment("b", 0)},
+			Pods:        map[string][]corev1.Pod{"a": {podOf("a", "n1")}, "b": {podOf("b", node)}},
+		}}
+		if ids := expected(observed); slices.Contains(ids, "b") == want {
+			t.Errorf("mgr b on node %q: the budget waits for %v", node, ids)
+		}
+		if c := unschedulableCondition(observed, 2); (c.Status == metav1.ConditionTrue) != (node == "") || node == "" && !strings.Contains(c.Message, "mgr b: 0/1 nodes") {
+			t.Errorf("mgr b on node %q: %+v", node, c)
+		}
+	}
+}
+
+func TestScalingDownRemovesTheUser(t *testing.T) {
+	var f *dashboardFixture
+	scale := func(count int) kittest.Act {
+		return kittest.Act{Name: fmt.Sprint("scale to ", count), Do: change(func(cl *cephv1.CephCluster) { cl.Spec.Mgr.Count = count })}
+	}
+	standby := func(want bool) kittest.Act {
+		return kittest.Act{Name: fmt.Sprint("mgr.b exists: ", want), ReadOnly: true, Do: func(ctx context.Context, _ *kittest.World) error {
+			secret, err := kube.Get(ctx, f.c, kit.Key{Namespace: ns, Name: "rook-ceph-mgr-b-keyring"}, &corev1.Secret{})
+			if user := f.ceph.Key("mgr.b") != ""; user != want || secret != want || f.ceph.Key("mgr.a") == "" {
+				return fmt.Errorf("it has a user: %v, and a Secret: %v", user, secret)
+			}
+			return err
+		}}
+	}
+	world := func(t testing.TB) *kittest.World {
+		f = newDashboardFixture(t)
+		return f.World
+	}
+	s := kittest.Scenario{World: world, Acts: []kittest.Act{scale(2), standby(true), scale(1), standby(false)}}
+	if _, err := kittest.Play(t, s, 0, kittest.Before); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A rejected module does not affect the others.
+func TestAReservedModuleIsRefusedAlone(t *testing.T) {
+	cl := &cephv1.CephCluster{}
+	cl.Spec.Mgr.Modules = []cephv1.Module{{Name: "dashboard", Enabled: true}, {Name: "stats", Enabled: true}, {Name: "rook", Enabled: true}}
+	want, problems := desiredModules(cl)
+	if !want["stats"] || want["rook"] || want["dashboard"] || len(problems) != 2 {
+		t.Errorf("%v, %v", want, problems)
+	}
+}
