@@ -3,6 +3,7 @@ package names
 import (
 	"cmp"
 	"slices"
+	"strings"
 )
 
 // DaemonType is a type of daemon, as "ceph versions" names it.
@@ -49,6 +50,8 @@ type Daemon struct {
 	label string
 }
 
+const appPrefix = "rook-ceph-"
+
 var daemons = []Daemon{
 	{Type: Mon, Container: "mon", Core: true, Monitored: true},
 	{Type: Mgr, Container: "mgr", Core: true, Monitored: true},
@@ -57,17 +60,17 @@ var daemons = []Daemon{
 	{Type: Exporter, Container: "ceph-exporter"},
 	{
 		Type: MDS, Container: "mds", Monitored: true,
-		OwnerKind: "CephFilesystem", OwnerResource: "cephfilesystems", OwnerLabel: "rook_file_system",
+		OwnerKind: "CephFilesystem", OwnerResource: "cephfilesystems", OwnerLabel: FilesystemLabel,
 		Spec: "spec.metadataServer", Probes: "spec.metadataServer.livenessProbe and startupProbe",
 	},
 	{
 		Type: RGW, Container: "rgw", Monitored: true,
-		OwnerKind: "CephObjectStore", OwnerResource: "cephobjectstores", OwnerLabel: "rook_object_store",
+		OwnerKind: "CephObjectStore", OwnerResource: "cephobjectstores", OwnerLabel: ObjectStoreLabel,
 		Spec: "spec.gateway", Probes: "spec.healthCheck",
 	},
 	{
 		Type: NFS, Container: "nfs-ganesha", Monitored: true,
-		OwnerKind: "CephNFS", OwnerResource: "cephnfses", OwnerLabel: "ceph_nfs",
+		OwnerKind: "CephNFS", OwnerResource: "cephnfses", OwnerLabel: NFSLabel,
 		Spec: "spec.server", OwnImage: true, Probes: "spec.server.livenessProbe",
 	},
 	{
@@ -100,7 +103,8 @@ func CoreDaemons() (types []DaemonType) {
 
 // DaemonOfApp returns the row for a value of the label app, or the zero Daemon.
 func DaemonOfApp(app string) Daemon {
-	return findDaemon(func(d Daemon) bool { return d.Type.App() == app })
+	label, ok := strings.CutPrefix(app, appPrefix)
+	return findDaemon(func(d Daemon) bool { return ok && cmp.Or(d.label, string(d.Type)) == label })
 }
 
 // DaemonOfOwner returns the row of the daemons that a kind of child resource runs, or the zero Daemon.
@@ -117,7 +121,7 @@ func (t DaemonType) Row() Daemon {
 func (t DaemonType) Label() string { return cmp.Or(t.Row().label, string(t)) }
 
 // App returns the value of the label app, which also begins the names of the type's Deployments.
-func (t DaemonType) App() string { return "rook-ceph-" + t.Label() }
+func (t DaemonType) App() string { return appPrefix + t.Label() }
 
 func findDaemon(match func(Daemon) bool) Daemon {
 	if i := slices.IndexFunc(daemons, match); i >= 0 {

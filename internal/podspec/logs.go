@@ -15,14 +15,14 @@ const logDir = "/var/log/ceph"
 // daemons of the cluster on the node, so it names one file and never a pattern:
 // "osd.1*" would also be that of osd.10.
 func (d Daemon) LogPath() string {
-	return logDir + "/" + cmp.Or(d.LogName, "ceph-"+d.Type+"."+d.ID+".log")
+	return logDir + "/" + cmp.Or(d.LogName, "ceph-"+d.Type.Label()+"."+d.ID+".log")
 }
 
 // addLogCollector adds the sidecar that rotates the daemon's log file. It tells
 // the daemon to reopen the file through its admin socket, so it needs no view of
 // the daemon's processes.
 func addLogCollector(pod *corev1.PodSpec, c Cluster, d Daemon) {
-	args := []string{"rotate-logs", d.Type, d.ID, "--file", d.LogPath(), "--period", c.LogCollector.Periodicity}
+	args := []string{"rotate-logs", d.Type.Label(), d.ID, "--file", d.LogPath(), "--period", c.LogCollector.Periodicity}
 	// In bytes: castellan-node does not know Kubernetes' quantities.
 	if size, err := resource.ParseQuantity(c.LogCollector.MaxSize); err == nil && size.Value() > 0 {
 		args = append(args, "--max-size", strconv.FormatInt(size.Value(), 10))

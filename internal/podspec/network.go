@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/pod/netcheck"
 )
 
@@ -36,7 +37,7 @@ type Link struct {
 // AddressFlags returns the flags that select the addresses of a mgr, MDS or OSD. Mgrs stay on the pod
 // network under Multus, so that the operator can always manage the cluster.
 func AddressFlags(c Cluster, d Daemon) (flags []string) {
-	n, osd := c.Network, d.Type == "osd"
+	n, osd := c.Network, d.Type == names.OSD
 	if c.HostNetwork {
 		if n.Flags && n.Public.Attachment == "" && len(n.Public.Ranges) > 0 {
 			flags = append(flags, "--public-network="+strings.Join(n.Public.Ranges, ","))
@@ -49,7 +50,7 @@ func AddressFlags(c Cluster, d Daemon) (flags []string) {
 	switch {
 	case osd && n.Public.Attachment+n.Cluster.Attachment != "":
 		return []string{"--public-addr=" + netcheck.PublicIP, "--cluster-addr=" + netcheck.ClusterIP}
-	case d.Type == "mds" && n.Public.Attachment != "":
+	case d.Type == names.MDS && n.Public.Attachment != "":
 		return []string{"--public-addr=" + netcheck.PublicIP}
 	}
 	return []string{"--public-addr=" + podIP}
@@ -106,7 +107,7 @@ func NetworkCommand(k *corev1.Container, bin, verb string, req netcheck.Request,
 // connect attaches a daemon's pod, and wraps the containers that need an address which the downward
 // API cannot provide.
 func connect(c Cluster, d Daemon, t *corev1.PodTemplateSpec) {
-	req := Attach(c, t, d.Type == "osd")
+	req := Attach(c, t, d.Type == names.OSD)
 	for i := range t.Spec.Containers {
 		k := &t.Spec.Containers[i]
 		if c.Network.SelectPodIP {

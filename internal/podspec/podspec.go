@@ -76,12 +76,10 @@ type LogCollector struct {
 
 // Daemon is one Ceph daemon.
 type Daemon struct {
-	// Type as Ceph names it: mon, mgr, osd.
-	Type string
+	// Type gives the labels app, ceph_daemon_type and app.kubernetes.io/component.
+	Type names.DaemonType
 	// ID as Ceph names it: a, 3, myfs-a.
 	ID string
-	// App is the value of the label app: rook-ceph-mon.
-	App string
 	// Name of the Deployment, and of other objects of the daemon.
 	Name string
 	// Key selects placement, resources, labels, annotations and priority class.
@@ -94,10 +92,7 @@ type Daemon struct {
 	DataSubPath string
 	// Stateless daemons have no data directory at all.
 	Stateless bool
-	// Component is the kind that the daemon is part of, as resource and group:
-	// "cephfilesystems.ceph.rook.io". Empty means the CephCluster.
-	Component string
-	// PartOf is the name of the object of that kind; empty means the CephCluster's.
+	// PartOf is the name of the child resource that runs the daemon; empty means the CephCluster's.
 	PartOf string
 	// Labels are extra labels, such as rook_file_system, for the pods and the Deployment but not
 	// the selector.
@@ -107,7 +102,7 @@ type Daemon struct {
 }
 
 // DataDir is the daemon's directory in its pod.
-func (d Daemon) DataDir() string { return "/var/lib/ceph/" + d.Type + "/ceph-" + d.ID }
+func (d Daemon) DataDir() string { return "/var/lib/ceph/" + d.Type.Label() + "/ceph-" + d.ID }
 
 // Bin is the path of castellan-node in every pod.
 const Bin = "/castellan/castellan-node"
@@ -128,17 +123,17 @@ const ConfigOverride = "rook-config-override"
 
 // Selector returns the Deployment's selector labels, which never change for a daemon.
 func Selector(c Cluster, d Daemon) map[string]string {
-	return map[string]string{"app": d.App, names.ClusterLabel: c.Namespace, d.Type: d.ID, "ceph_daemon_id": d.ID}
+	return map[string]string{"app": d.Type.App(), names.ClusterLabel: c.Namespace, d.Type.Label(): d.ID, "ceph_daemon_id": d.ID}
 }
 
 // Labels of the daemon's pods.
 func Labels(c Cluster, d Daemon) map[string]string {
 	l := Selector(c, d)
 	maps.Copy(l, map[string]string{
-		"ceph_daemon_type":             d.Type,
-		"app.kubernetes.io/name":       "ceph-" + d.Type,
+		"ceph_daemon_type":             d.Type.Label(),
+		"app.kubernetes.io/name":       "ceph-" + d.Type.Label(),
 		"app.kubernetes.io/instance":   d.ID,
-		"app.kubernetes.io/component":  cmp.Or(d.Component, "cephclusters.ceph.rook.io"),
+		"app.kubernetes.io/component":  cmp.Or(d.Type.Row().OwnerResource, "cephclusters") + ".ceph.rook.io",
 		"app.kubernetes.io/part-of":    cmp.Or(d.PartOf, c.Name),
 		"app.kubernetes.io/managed-by": "rook-ceph-operator",
 		"app.kubernetes.io/created-by": "rook-ceph-operator",

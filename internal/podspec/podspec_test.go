@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 var update = flag.Bool("update", false, "update the golden files")
@@ -52,7 +53,7 @@ func cluster() Cluster {
 
 func mgr() Daemon {
 	return Daemon{
-		Type: "mgr", ID: "a", App: "rook-ceph-mgr", Name: "rook-ceph-mgr-a", Key: cephv1.KeyMgr,
+		Type: names.Mgr, ID: "a", Name: "rook-ceph-mgr-a", Key: cephv1.KeyMgr,
 		Keyring: "rook-ceph-mgr-a-keyring", KeyringVersion: "42",
 	}
 }
@@ -63,7 +64,8 @@ func pod(c Cluster, d Daemon, u User) corev1.PodSpec {
 	p := corev1.PodSpec{
 		InitContainers: []corev1.Container{CopyBin(c), Prepare(c, d, "chown-container-data-dir")},
 		Containers: []corev1.Container{{
-			Name: d.Type, Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{"ceph-" + d.Type}, Args: append(Flags(c, d), "--foreground"),
+			Name: d.Type.Label(), Image: c.CephImage, ImagePullPolicy: c.PullPolicy,
+			Command: []string{"ceph-" + d.Type.Label()}, Args: append(Flags(c, d), "--foreground"),
 			Env: Env(c), VolumeMounts: Mounts(d), Resources: u.Resources, StartupProbe: startup, LivenessProbe: liveness, SecurityContext: DaemonSecurityContext(c),
 		}},
 		Volumes: Volumes(c, d),
@@ -95,8 +97,8 @@ func TestDeploymentGolden(t *testing.T) {
 		{
 			name: "full", c: full,
 			d: Daemon{
-				Type: "mds", ID: "myfs-a", App: "rook-ceph-mds", Name: "rook-ceph-mds-myfs-a", Keyring: "rook-ceph-mds-myfs-a-keyring", KeyringVersion: "7",
-				Component: "cephfilesystems.ceph.rook.io", PartOf: "myfs", Labels: map[string]string{"rook_file_system": "myfs", "app": "no"},
+				Type: names.MDS, ID: "myfs-a", Name: "rook-ceph-mds-myfs-a", Keyring: "rook-ceph-mds-myfs-a-keyring", KeyringVersion: "7",
+				PartOf: "myfs", Labels: map[string]string{"rook_file_system": "myfs", "app": "no"},
 			},
 			u: User{
 				Placement: cephv1.Placement{
@@ -115,14 +117,14 @@ func TestDeploymentGolden(t *testing.T) {
 		{
 			name: "privileged", c: privileged,
 			d: Daemon{
-				Type: "mon", ID: "b", App: "rook-ceph-mon", Name: "rook-ceph-mon-b", Keyring: "rook-ceph-mons-keyring", DataSubPath: "data",
+				Type: names.Mon, ID: "b", Name: "rook-ceph-mon-b", Keyring: "rook-ceph-mons-keyring", DataSubPath: "data",
 				Data: &corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "rook-ceph-mon-b"}},
 			},
 		},
 		{
 			name: "stateless", c: cluster(),
 			d: Daemon{
-				Type: "rgw", ID: "my-store", App: "rook-ceph-rgw", Name: "rook-ceph-rgw-my-store-a", Keyring: "rook-ceph-rgw-my-store-a-keyring",
+				Type: names.RGW, ID: "my-store", Name: "rook-ceph-rgw-my-store-a", Keyring: "rook-ceph-rgw-my-store-a-keyring",
 				Stateless: true, LogName: "ceph-client.rgw.my.store.a.log",
 			},
 		},

@@ -4,6 +4,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Probes returns the default probes, which query the daemon's admin socket. Each exec costs at
@@ -11,9 +12,9 @@ import (
 // the daemon can first respond, and is frequent only if something waits for it; for OSDs and mgrs,
 // Ceph itself reports when they are up. startup is the maximum startup time in seconds.
 func Probes(d Daemon, startup int32) (startupProbe, liveness *corev1.Probe) {
-	check := corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{Bin, "probe", d.Type, d.ID}}}
+	check := corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{Bin, "probe", d.Type.Label(), d.ID}}}
 	first, every := int32(1), int32(2)
-	if d.Type == "osd" || d.Type == "mgr" {
+	if d.Type == names.OSD || d.Type == names.Mgr {
 		first, every = 4, 4
 	}
 	startupProbe = &corev1.Probe{ProbeHandler: check, InitialDelaySeconds: first, PeriodSeconds: every, TimeoutSeconds: 5, FailureThreshold: max(startup/every, 1)}

@@ -3,6 +3,8 @@ package podspec
 import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
+
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // GatewaySockets is the host directory with a directory of admin sockets for each object store. Gateways
@@ -15,7 +17,7 @@ func Volumes(c Cluster, d Daemon) []corev1.Volume {
 		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}}}
 	}
 	sockets := c.DataDir + "/exporter"
-	if d.Type == "rgw" {
+	if d.Type == names.RGW {
 		sockets = c.GatewaySockets() + "/" + d.ID
 	}
 	vols := []corev1.Volume{

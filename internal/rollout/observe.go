@@ -35,6 +35,9 @@ const (
 // Observe gathers the input of State.Plan. In steady state it makes no request. Call it last in a
 // controller's Observe, so that MayStop is answered immediately before the restart.
 func Observe(ctx context.Context, g Group) (State, error) {
+	if g.Type.Row().Type == "" {
+		return State{}, fmt.Errorf("daemon type %q has no row in package names", g.Type)
+	}
 	s := State{kind: g.Type, now: kit.Now(ctx), limit: max(g.Limit, 1), noQuorum: g.NoQuorum, paused: Paused(g.Cluster)}
 	s.detached = network.Detached(g.Cluster)
 	if v := g.Cluster.Status.CephVersion; v != nil {

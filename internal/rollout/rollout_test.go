@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/utils/ptr"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -343,4 +344,10 @@ func (w *world) damage() (domains, broken int) {
 		}
 	}
 	return len(down), broken
+}
+
+func TestUnknownTypeIsRefused(t *testing.T) {
+	if _, err := Observe(t.Context(), Group{Type: "unknown", Cluster: &cephv1.CephCluster{}}); err == nil {
+		t.Error("a daemon type without a row can be rolled out")
+	}
 }

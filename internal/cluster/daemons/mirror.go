@@ -12,7 +12,7 @@ import (
 )
 
 // Mirror builds the Deployment of a mirror daemon, which runs program as a client of Ceph and keeps no
-// data. d needs Type, which names the container, ID, App, Name, KeyringVersion, Component and PartOf.
+// data. d needs Type, ID, Name, KeyringVersion and PartOf.
 // own holds the pod settings of the daemon's resource.
 func Mirror(cluster access.Cluster, d podspec.Daemon, user keyring.User, own podspec.User, program string, flags ...string) *appsv1.Deployment {
 	c, u := cluster.Pods, podspec.UserOver(&cluster.Object.Spec, own)
@@ -21,13 +21,13 @@ func Mirror(cluster access.Cluster, d podspec.Daemon, user keyring.User, own pod
 	pod := corev1.PodSpec{
 		InitContainers: []corev1.Container{podspec.CopyBin(c)},
 		Containers: []corev1.Container{{
-			Name: d.Type, Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: command, Args: args, Env: podspec.Env(c),
+			Name: d.Type.Row().Container, Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: command, Args: args, Env: podspec.Env(c),
 			VolumeMounts: podspec.Mounts(d), WorkingDir: "/var/log/ceph", Resources: u.Resources, SecurityContext: podspec.ChownSecurityContext(c),
 		}},
 		Volumes: podspec.Volumes(c, d),
 	}
 	podspec.Place(&pod, u.Placement)
-	podspec.AddAntiAffinity(&pod, map[string]string{"app": d.App}, corev1.LabelHostname, false)
+	podspec.AddAntiAffinity(&pod, map[string]string{"app": d.Type.App()}, corev1.LabelHostname, false)
 	podspec.AddUnreachableToleration(&pod, c)
 	dep := podspec.Deployment(c, d, pod, u)
 	dep.Spec.Selector.MatchLabels = podspec.Labels(c, d) // as in Rook, but the user's labels stay editable

@@ -12,6 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
@@ -80,7 +81,7 @@ func TestDaemonsFollowTheAcceptedNetwork(t *testing.T) {
 			n := network.Desired(cluster(t, c.accepted))
 			cl.Status.Network = &cephv1.NetworkStatus{Accepted: cephv1.AcceptedNetwork(*n), SelectPodIP: n.IPFamily == cephv1.IPv6}
 		}
-		shared, d := pods.Cluster(cl, pods.Operator{}, settings.Default(), "", ""), podspec.Daemon{Type: c.daemon}
+		shared, d := pods.Cluster(cl, pods.Operator{}, settings.Default(), "", ""), podspec.Daemon{Type: names.DaemonType(c.daemon)}
 		k := corev1.Container{Command: []string{"daemon"}, Args: append(podspec.AddressFlags(shared, d), podspec.BindFlags(shared)...)}
 		pod := podspec.Deployment(shared, d, corev1.PodSpec{Containers: []corev1.Container{k}}, podspec.User{}).Spec.Template
 		k = pod.Spec.Containers[0]

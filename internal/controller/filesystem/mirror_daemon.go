@@ -61,10 +61,7 @@ func mirrorUser(id string) keyring.User {
 
 func mirrorDeployment(m *cephv1.CephFilesystemMirror, cluster access.Cluster, id, keyVersion string) *appsv1.Deployment {
 	d := daemons.Mirror(cluster,
-		podspec.Daemon{
-			Type: mirrorID, ID: id, App: mirrorApp, Name: "rook-ceph-" + id, KeyringVersion: keyVersion,
-			Component: "cephfilesystemmirrors.ceph.rook.io", PartOf: naming.LabelValue(m.Name),
-		},
+		podspec.Daemon{Type: names.CephFSMirror, ID: id, Name: "rook-ceph-" + id, KeyringVersion: keyVersion, PartOf: naming.LabelValue(m.Name)},
 		mirrorUser(id),
 		podspec.User{Placement: m.Spec.Placement, Resources: m.Spec.Resources, Labels: m.Spec.Labels, Annotations: m.Spec.Annotations, PriorityClass: m.Spec.PriorityClassName},
 		"cephfs-mirror")

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/rollout"
 	"github.com/castellan-storage/castellan/internal/testlevel"
@@ -98,7 +99,8 @@ func TestNewDaemonIsNoLeftover(t *testing.T) {
 	secret, added := &corev1.Secret{ObjectMeta: meta(spec.User("myfs-b").Secret)}, &appsv1.Deployment{ObjectMeta: meta(spec.Name("myfs-b"))}
 	play(t, childtest.Create(f), together(childtest.Create(secret), childtest.Create(added), step("observe", func(ctx context.Context, x *fixture) error {
 		c, s := &controller{x.Reader()}, &state{}
-		cluster, err := c.reader.Read(ctx, ns)
+		ctx = kit.WithRequest(ctx, kit.Request{})
+		cluster, err := c.reader.Open(ctx, childtest.Cluster())
 		c.reader.Cache = x.Store.Lagging(1)
 		if err = cmp.Or(err, c.observeDaemons(ctx, f, cluster, s)); err == nil && len(s.Excess()) > 0 {
 			return fmt.Errorf("%v would be removed", s.Excess())

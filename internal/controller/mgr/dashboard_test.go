@@ -69,7 +69,8 @@ func newDashboardFixture(t testing.TB) *dashboardFixture {
 	l.World = &kittest.World{
 		Env: kit.Env{Client: l.c},
 		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
-			return &Controller{Reader: accesstest.Reader(env.Client, l.ceph, pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"}), Random: constantReader{}}
+			operator := pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"}
+			return &Controller{Reader: accesstest.Reader(env.Client, l.ceph, operator), Random: constantReader{}}
 		}, Options(), kittest.KeysOf(&cephv1.CephClusterList{}, ns))},
 		Digest: func(ctx context.Context) (string, error) {
 			s, err := kittest.Digest(ctx, l.c, ns, &appsv1.DeploymentList{}, &corev1.SecretList{}, &corev1.ServiceList{})

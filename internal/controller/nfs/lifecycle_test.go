@@ -227,6 +227,7 @@ func TestPodOfALostNodeIsDeleted(t *testing.T) {
 	pod.Labels, pod.Finalizers = map[string]string{"app": spec.App, names.NFSLabel: "my", spec.IDLabel: "a"}, []string{"example.com/kubelet"}
 	lost := func(count int, ready corev1.ConditionStatus) kittest.Act {
 		return childtest.Step("observe", func(ctx context.Context, f *fixture) error {
+			ctx = kit.WithRequest(ctx, kit.Request{Now: kittest.Epoch().AddDate(0, 0, 1)})
 			s, stored := state{Builder: spec.Builder{NFS: n}}, node.DeepCopy()
 			err := f.Client.Create(ctx, stored)
 			stored.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: ready}}

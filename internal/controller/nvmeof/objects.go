@@ -122,7 +122,7 @@ func (s *state) gatewayContainer() corev1.Container {
 }
 
 func (s *state) daemon(id string) podspec.Daemon {
-	return podspec.Daemon{Type: "nvmeof", ID: id, App: app, Name: nameOf(id), Component: "cephnvmeofgateways.ceph.rook.io", PartOf: s.gw.Name}
+	return podspec.Daemon{Type: names.NVMeOF, ID: id, Name: nameOf(id), PartOf: s.gw.Name}
 }
 
 func (s *state) deployment(id, keyVersion string) *appsv1.Deployment {

@@ -56,7 +56,7 @@ func daemonUser(id string) keyring.User {
 func deployment(obj *cephv1.CephRBDMirror, cluster access.Cluster, id, keyVersion string) *appsv1.Deployment {
 	spec := &obj.Spec
 	d := daemons.Mirror(cluster,
-		podspec.Daemon{Type: "rbd-mirror", ID: id, App: app, Name: app + "-" + id, KeyringVersion: keyVersion, Component: "cephrbdmirrors.ceph.rook.io", PartOf: obj.Name},
+		podspec.Daemon{Type: names.RBDMirror, ID: id, Name: app + "-" + id, KeyringVersion: keyVersion, PartOf: obj.Name},
 		daemonUser(id),
 		podspec.User{Placement: spec.Placement, Resources: spec.Resources, Labels: spec.Labels, Annotations: spec.Annotations, PriorityClass: spec.PriorityClassName},
 		"rbd-mirror")

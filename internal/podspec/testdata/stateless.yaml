@@ -3,7 +3,7 @@ kind: Deployment
 metadata:
   labels:
     app: rook-ceph-rgw
-    app.kubernetes.io/component: cephclusters.ceph.rook.io
+    app.kubernetes.io/component: cephobjectstores.ceph.rook.io
     app.kubernetes.io/created-by: rook-ceph-operator
     app.kubernetes.io/instance: my-store
     app.kubernetes.io/managed-by: rook-ceph-operator
@@ -37,7 +37,7 @@ spec:
     metadata:
       labels:
         app: rook-ceph-rgw
-        app.kubernetes.io/component: cephclusters.ceph.rook.io
+        app.kubernetes.io/component: cephobjectstores.ceph.rook.io
         app.kubernetes.io/created-by: rook-ceph-operator
         app.kubernetes.io/instance: my-store
         app.kubernetes.io/managed-by: rook-ceph-operator

@@ -103,7 +103,7 @@ func CanaryName(id string) string { return Name(id) + "-canary" }
 // Daemon describes a mon for podspec.
 func Daemon(c podspec.Cluster, m Mon) podspec.Daemon {
 	d := podspec.Daemon{
-		Type: "mon", ID: m.ID, App: App, Name: Name(m.ID), Key: cephv1.KeyMon, Keyring: identity.MonsKeyring, KeyringVersion: m.KeyVersion,
+		Type: names.Mon, ID: m.ID, Name: Name(m.ID), Key: cephv1.KeyMon, Keyring: identity.MonsKeyring, KeyringVersion: m.KeyVersion,
 	}
 	if m.Claim != nil {
 		d.Data = &corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: Name(m.ID)}}

@@ -198,7 +198,7 @@ func Resources(cluster *cephv1.ClusterSpec, class, node string) corev1.ResourceR
 func Daemon(c podspec.Cluster, o OSD) podspec.Daemon {
 	id := strconv.Itoa(o.Record.ID)
 	d := podspec.Daemon{
-		Type: "osd", ID: id, App: App, Name: Name(o.Record.ID), Key: cephv1.KeyOSD,
+		Type: names.OSD, ID: id, Name: Name(o.Record.ID), Key: cephv1.KeyOSD,
 		Data: &corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{
 			Path: fmt.Sprintf("%s/%s/%s_%s", c.DataDir, c.Namespace, c.FSID, o.Record.UUID), Type: ptr.To(corev1.HostPathDirectoryOrCreate),
 		}},

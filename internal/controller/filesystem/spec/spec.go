@@ -65,8 +65,8 @@ func Deployment(c podspec.Cluster, cluster *cephv1.ClusterSpec, f *cephv1.CephFi
 		Placement: mds.Placement, Resources: mds.Resources, Labels: mds.Labels, Annotations: mds.Annotations, PriorityClass: mds.PriorityClassName,
 	})
 	d := podspec.Daemon{
-		Type: "mds", ID: id, App: App, Name: Name(id), Keyring: User(id).Secret, KeyringVersion: keyVersion,
-		Component: "cephfilesystems.ceph.rook.io", PartOf: f.Name, Labels: Labels(f),
+		Type: names.MDS, ID: id, Name: Name(id), Keyring: User(id).Secret, KeyringVersion: keyVersion,
+		PartOf: f.Name, Labels: Labels(f),
 	}
 	pod := corev1.PodSpec{
 		InitContainers: []corev1.Container{podspec.CopyBin(c)},

@@ -42,7 +42,7 @@ func User(id string) keyring.User {
 // Daemon describes mgr id for podspec.
 func Daemon(id, keyVersion string) podspec.Daemon {
 	return podspec.Daemon{
-		Type: "mgr", ID: id, App: App, Name: Name(id), Key: cephv1.KeyMgr,
+		Type: names.Mgr, ID: id, Name: Name(id), Key: cephv1.KeyMgr,
 		Keyring: Name(id) + "-keyring", KeyringVersion: keyVersion,
 	}
 }

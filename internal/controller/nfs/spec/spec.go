@@ -91,8 +91,8 @@ func (b Builder) Service(id string, headless bool) *corev1.Service {
 
 func (b Builder) daemon(id, keyVersion string) podspec.Daemon {
 	return podspec.Daemon{
-		Type: "nfs", ID: b.NFS.Name + "-" + id, App: App, Name: b.Name(id), KeyringVersion: keyVersion,
-		Component: "cephnfses.ceph.rook.io", PartOf: b.NFS.Name, Labels: b.selector(id),
+		Type: names.NFS, ID: b.NFS.Name + "-" + id, Name: b.Name(id), KeyringVersion: keyVersion,
+		PartOf: b.NFS.Name, Labels: b.selector(id),
 	}
 }
 

@@ -100,7 +100,9 @@ const (
 // CrashCollector is the Deployment of a node's crash collector. castellan-node
 // watches the directory, and starts Ceph's own tool only when there is a dump.
 func CrashCollector(c podspec.Cluster, p Place, keyVersion string, u podspec.User) *appsv1.Deployment {
-	d := podspec.Daemon{Type: "crashcollector", ID: "crash", App: CrashApp, Name: CrashName(p.Node), Key: cephv1.KeyCrashCollector, KeyringVersion: keyVersion, Stateless: true}
+	d := podspec.Daemon{
+		Type: names.CrashCollector, ID: "crash", Name: CrashName(p.Node), Key: cephv1.KeyCrashCollector, KeyringVersion: keyVersion, Stateless: true,
+	}
 	pod := corev1.PodSpec{
 		InitContainers: []corev1.Container{podspec.CopyBin(c)},
 		Containers: []corev1.Container{{
@@ -121,7 +123,9 @@ func CrashCollector(c podspec.Cluster, p Place, keyVersion string, u podspec.Use
 
 // CephExporter is the Deployment of a node's exporter.
 func CephExporter(c podspec.Cluster, e Exporter, p Place, keyVersion string, u podspec.User) *appsv1.Deployment {
-	d := podspec.Daemon{Type: "exporter", ID: "exporter", App: ExporterApp, Name: ExporterName(p.Node), Key: cephv1.KeyCephExporter, KeyringVersion: keyVersion, Stateless: true}
+	d := podspec.Daemon{
+		Type: names.Exporter, ID: "exporter", Name: ExporterName(p.Node), Key: cephv1.KeyCephExporter, KeyringVersion: keyVersion, Stateless: true,
+	}
 	c.HostNetwork = e.HostNetwork
 	args := []string{
 		"exporter", "/run/ceph", gatewaysDir, linksDir, "--", "ceph-exporter", "--sock-dir", linksDir, "--port", strconv.Itoa(int(e.Port)),
@@ -165,7 +169,7 @@ func deployment(c podspec.Cluster, d podspec.Daemon, p Place, pod corev1.PodSpec
 	node := naming.LabelValue(p.Node)
 	d.Labels = map[string]string{NodeLabel: node, corev1.LabelHostname: p.Host}
 	dep := podspec.Deployment(c, d, pod, u)
-	dep.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": d.App, corev1.LabelHostname: p.Host, NodeLabel: node}}
+	dep.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": d.Type.App(), corev1.LabelHostname: p.Host, NodeLabel: node}}
 	if dep.Annotations == nil {
 		dep.Annotations = map[string]string{}
 	}

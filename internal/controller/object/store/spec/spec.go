@@ -156,8 +156,8 @@ func (b Builder) Budget() *policyv1.PodDisruptionBudget {
 
 func (b Builder) daemon() podspec.Daemon {
 	return podspec.Daemon{
-		Type: "rgw", ID: b.Store.Name, App: App, Name: DeploymentName(b.Store), Labels: Selector(b.Store),
+		Type: names.RGW, ID: b.Store.Name, Name: DeploymentName(b.Store), Labels: Selector(b.Store),
 		Keyring: User(b.Store).Secret, KeyringVersion: keyring.Version(b.Keyring()),
-		Component: "cephobjectstores.ceph.rook.io", PartOf: b.Store.Name, LogName: "ceph-" + User(b.Store).Entity + ".log",
+		PartOf: b.Store.Name, LogName: "ceph-" + User(b.Store).Entity + ".log",
 	}
 }

@@ -1,0 +1,53 @@
+package migrate
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// The table of daemon types must describe the Deployments that the operator renders for a cluster of every kind.
+func TestEveryDaemonHasARow(t *testing.T) {
+	f := installed(t)
+	f.reconcile()
+	f.patch(cluster(), `spec: {labels: {all: {rendered: "true"}}}`) // replaces Rook's pods
+	f.reconcile()
+	unused := names.Daemons()
+	for _, d := range list(f, &appsv1.Deployment{}) {
+		pod := d.Spec.Template
+		if pod.Labels["ceph_daemon_type"] == "" || pod.Labels["rendered"] == "" {
+			continue
+		}
+		row := names.DaemonOfApp(pod.Labels["app"])
+		if row.Type.Label() != pod.Labels["ceph_daemon_type"] {
+			t.Errorf("%s has no row in internal/names/daemons.go", d.Name)
+			continue
+		}
+		unused = slices.DeleteFunc(unused, func(other names.Daemon) bool { return other == row })
+		f.equal("container of "+d.Name, pod.Spec.Containers[0].Name, row.Container)
+		if owner := metav1.GetControllerOf(d); owner.Kind != "CephCluster" {
+			f.equal("owner of "+d.Name, owner.Kind, row.OwnerKind)
+			if row.OwnerLabel != "" {
+				f.equal("owner label of "+d.Name, owner.Name, pod.Labels[row.OwnerLabel])
+			}
+		}
+	}
+	f.equal("rows without a Deployment", []names.Daemon{}, unused)
+
+	for _, kind := range child.Kinds() {
+		if row := names.DaemonOfOwner(kit.KindOf(kind)); row.Type != "" {
+			owner := map[string]any{}
+			f.check(unstructured.SetNestedMap(owner, map[string]any{}, strings.Split(row.Spec+".resources", ".")...))
+			f.check(runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(owner, kind, true)) // fails for an unknown field
+		}
+	}
+}
