@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -235,6 +236,24 @@ func TestRestoreDeleted(t *testing.T) {
 	w.add(pool)
 	w.must(w.Delete(t.Context(), pool))
 	w.refuses("CephBlockPool p is also being deleted", restore)
+}
+
+func TestRestoredZoneKeepsItsRecord(t *testing.T) {
+	const progress = record.InConfigMap[map[string]string]("rook-ceph-zone-z-record")
+	w, zone := newWorld(t), &cephv1.CephObjectZone{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "z", Finalizers: []string{"a/b"}}}
+	w.add(zone)
+	cm := &corev1.ConfigMap{ObjectMeta: named(progress.Name()), Data: progress.Data(map[string]string{"uid": string(zone.UID), "id": "kept"})}
+	cm.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(zone, cephv1.SchemeGroupVersion.WithKind("CephObjectZone"))}
+	w.add(cm)
+	w.must(w.Delete(t.Context(), zone))
+	w.succeeds(func(w *world) (plugin.Outcome, error) {
+		return repair.RestoreDeleted(t.Context(), w.p, target, "cephobjectzones", "", "yes")
+	})
+	restored := get[cephv1.CephObjectZone](w, "z")
+	got, _, err := progress.Read(t.Context(), w.p.Client, ns)
+	if err != nil || restored.UID == zone.UID || got["uid"] != string(restored.UID) || got["id"] != "kept" {
+		t.Errorf("the zone has the UID %s, and its record is %v: %v", restored.UID, got, err)
+	}
 }
 
 // withDeletedPool has a deleted cluster that only its deleted pool blocks.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -19,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -321,8 +323,10 @@ func (r *restoration) reown(ctx context.Context, dependent, owner *unstructured.
 	return client.IgnoreNotFound(edit(ctx, r.p.Client, dependent, func(d *unstructured.Unstructured) error {
 		others := slices.DeleteFunc(d.GetOwnerReferences(), func(o metav1.OwnerReference) bool { return r.isOld(o) || o.UID == ref.UID })
 		d.SetOwnerReferences(append(others, ref))
-		if uid, _, _ := unstructured.NestedString(d.Object, "data", "uid"); uid == string(r.Old.GetUID()) { // a zone's record
-			return unstructured.SetNestedField(d.Object, string(ref.UID), "data", "uid")
+		// A record, such as a zone's, is valid only for the owner whose UID it holds.
+		if text, _, _ := unstructured.NestedString(d.Object, "data", record.DataKey); text != "" && d.GetKind() == "ConfigMap" {
+			text = strings.ReplaceAll(text, strconv.Quote(string(r.Old.GetUID())), strconv.Quote(string(ref.UID)))
+			return unstructured.SetNestedField(d.Object, text, "data", record.DataKey)
 		}
 		return nil
 	}))

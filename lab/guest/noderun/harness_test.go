@@ -467,7 +467,7 @@ func (n *node) redestroy(id int) {
 type replaced struct {
 	OSD                                         int
 	UUID, Result, Reason, Message, Slot, Serial string
-	Remade                                      []string
+	Remade                                      []string `json:"recreated"`
 	Siblings                                    []struct {
 		OSD             int
 		VG, LV, Changed string
