@@ -84,7 +84,8 @@ func TestTeardownDecisions(t *testing.T) {
 			var steps []kit.Action
 			for _, action := range p.Do {
 				if c, ok := action.(kit.Confirmed); ok {
-					steps = c.Then.(kit.Sequence).Steps
+					sequence, _ := c.Then.(kit.Sequence)
+					steps = sequence.Steps
 				}
 			}
 			return fmt.Sprint(decisiontest.Plan(p), "; steps: ", steps)

@@ -5,13 +5,13 @@
 //   - check validates requests
 //   - plan chooses the step
 //   - act converts it into effects
-//   - confirm rechecks preconditions
+//   - confirm guards the steps that could lose data
 //   - jobs builds and interprets the node Jobs
 //   - overview is a separate controller that reports status
 //   - policy is a separate controller that makes the requests that follow from the spec
 //
-// A destructive step never relies on what was observed at the start of the reconcile: it is
-// rechecked against live state just before it runs.
+// A step that changes more than the saved state never relies on what was observed at the start of the
+// reconcile: it is planned again from live state just before it runs.
 //
 // The OSD's Deployment is kept throughout and holds the request and the saved state. OSDs that
 // share a device are replaced as a set, which is saved on each Deployment before anything changes.
@@ -179,12 +179,13 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (obser
 	if err != nil {
 		return observe.Observed{}, nil // ignore copies of an OSD's Deployment
 	}
-	v, err := view.Read(ctx, c.Reader, cl)
+	v, err := view.ReadFor(ctx, c.Reader, cl, id, d)
 	if err != nil {
 		return observe.Observed{}, err
 	}
 	v.Deployments[id] = d // keep the first read, so that its resourceVersion guards later reads
-	return observe.Collect(ctx, c.Live, cl, v, id, d)
+	// The disruption budget lists the whole cluster, and has its own live reads.
+	return observe.Collect(kube.BypassCache(ctx, false), c.Live, cl, v, id, d)
 }
 
 // Plan implements kit.Controller. It returns at most one action.
@@ -206,7 +207,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed observe.Observed) kit
 
 // Confirm implements kit.Confirmer.
 func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
-	return confirm.Checker{Access: c.Reader}.Confirm(ctx, cl, check)
+	return check.(confirm.Guard).Confirm(ctx, c.Reader, cl)
 }
 
 // Teardown implements kit.Controller. It does nothing: Jobs are garbage-collected with the

@@ -1,8 +1,8 @@
 // Package act converts replacement steps into effects and executes them. Each step is one row in
-// steps.go, with its preconditions, its change to Kubernetes or Ceph, and its event.
+// steps.go, with its change to Kubernetes or Ceph, how that is rechecked, and its event.
 //
-// The package uses only its arguments. Package plan chooses the step, and package confirm checks
-// preconditions.
+// The package uses only its arguments. Package plan chooses the step, and package confirm guards those
+// that could lose data.
 package act
 
 import (

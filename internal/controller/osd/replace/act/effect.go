@@ -41,13 +41,16 @@ func Effect(cl *cephv1.CephCluster, observed observe.Observed, a plan.Action) ki
 			b.saved.Attempt = new(*b.saved.Attempt)
 		}
 	}
-	check := b.precondition(step.needs)
+	guard := b.guard()
 	action := step.effect(b)
 	if b.err != nil {
 		return kit.Plan{Err: b.err}
 	}
-	if step.needs != 0 {
-		action = kit.Confirmed{Check: check, Then: action}
+	if confirm.Guarded(a.Kind) {
+		action = kit.Confirmed{Check: guard, Then: action}
+	}
+	if step.check == replan {
+		action = kit.IfStillPlanned(action)
 	}
 	p := kit.Plan{Do: []kit.Action{action}, Events: b.events(b.event, b.message)}
 	if a.Kind == plan.Stop {
@@ -77,20 +80,16 @@ type builder struct {
 	err      error
 }
 
-func (b *builder) precondition(needs confirm.Need) confirm.Precondition {
+func (b *builder) guard() confirm.Guard {
 	d, saved := b.observed.Deployment, b.saved
-	p := confirm.Precondition{For: b.action.Kind, Needs: needs, Operation: saved.Operation, ID: b.ID, Namespace: d.Namespace, Name: d.Name, UID: d.UID,
-		UUID: saved.UUID, Encrypted: saved.NeedsCloseJob(), Set: saved.Set, Node: saved.Node, NodeGone: b.NodeGone}
-	switch {
-	case needs&confirm.OfNewOSD != 0:
-		p.UUID = saved.Replaced
-	case needs&confirm.OfAttempt != 0:
-		p.UUID = b.UUID
+	g := confirm.Guard{
+		For: b.action.Kind, Operation: saved.Operation, ID: b.ID, UUID: saved.UUID, NewUUID: cmp.Or(saved.Replaced, b.UUID),
+		Namespace: d.Namespace, Name: d.Name, UID: d.UID, Encrypted: saved.NeedsCloseJob(), Set: saved.Set, Node: saved.Node,
 	}
 	if j := b.observed.Jobs.Prepare; j != nil {
-		p.Job = j.UID
+		g.Job = j.UID
 	}
-	return p
+	return g
 }
 
 func (b *builder) events(e event, message string) []kit.Event {
@@ -299,7 +298,7 @@ func purgeDestroyed(b *builder) kit.Action {
 	return b.ofEmptyOSD("purging osd.%d", cephosd.Purge(b.ID), cephosd.PurgeUnchecked(b.ID))
 }
 
-// ofEmptyOSD skips Ceph's safety check only if it would fail. The step must need confirm.Empty.
+// ofEmptyOSD skips Ceph's safety check only if it would fail. The guard of the step must check that the OSD is empty.
 func (b *builder) ofEmptyOSD(format string, checked, unchecked ceph.Change) Command {
 	if b.Safety == plan.Safe {
 		return b.described(format, checked)

@@ -112,9 +112,9 @@ func TestVerifyJob(t *testing.T) {
 	if p.Err != nil {
 		t.Fatal(p.Err)
 	}
-	c := p.Do[0].(kit.Confirmed)
+	c := p.Do[0].(kit.Confirmed).Then.(kit.Confirmed)
 	job := c.Then.(kit.Create).Object.(*batchv1.Job)
-	if job.Name != spec.MakeName(5) || c.Check.(confirm.Precondition).For != plan.StartVerifyJob || !strings.Contains(job.Spec.Template.Spec.Containers[0].Env[0].Value, "/dev/disk/by-id/x") {
+	if job.Name != spec.MakeName(5) || c.Check.(confirm.Guard).For != plan.StartVerifyJob || !strings.Contains(job.Spec.Template.Spec.Containers[0].Env[0].Value, "/dev/disk/by-id/x") {
 		t.Errorf("%s, %+v, %v", job.Name, c.Check, job.Spec.Template.Spec.Containers[0].Env)
 	}
 }
@@ -131,7 +131,7 @@ func TestWhenCephsCheckIsSkipped(t *testing.T) {
 	} {
 		observed := observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, Safety: c.safety, NoData: true, Saved: &plan.SavedState{UUID: "u5"}}}
 		p := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: c.kind})
-		confirmed, ok := p.Do[0].(kit.Confirmed)
+		confirmed, ok := p.Do[0].(kit.Confirmed).Then.(kit.Confirmed)
 		if !ok || confirmed.Check == nil || confirmed.Then.(Command).NoData != c.want {
 			t.Errorf("%s, %v: %+v", c.kind, c.safety, p.Do[0])
 		}

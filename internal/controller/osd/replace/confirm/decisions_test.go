@@ -2,6 +2,7 @@ package confirm_test
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"strconv"
@@ -11,15 +12,16 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/act"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/decisiontest"
@@ -27,15 +29,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// facts is a step that was planned for osd.0, and what Kubernetes and Ceph have by now.
-type facts struct {
-	confirm.Precondition
+// world is what Kubernetes and Ceph have at one time.
+type world struct {
 	decisiontest.Fault
-	OSD                  map[int]*osd
-	Machine              *corev1.Node
-	Prepare, Scan, Close *batchv1.Job
-	NoMons, NoRoom       bool
-	PGs                  string
+	OSD                                       map[int]*osd
+	Machine                                   *corev1.Node
+	Prepare, Scan, Close                      *batchv1.Job
+	NoMons, NoRoom, AnotherCluster, PolicyOff bool
+	PGs                                       string
 	// Alone and Together are the first answer of safe-to-destroy, and the later ones.
 	Alone, Together cephosd.SafeAnswer
 	// Later replaces the OSDs of the map after its first reading.
@@ -58,7 +59,8 @@ func (o *osd) objects(id int) (objects []client.Object) {
 	if o.Deployment == nil {
 		return objects
 	}
-	o.Deployment.Name, o.Deployment.Labels = meta.Name, meta.Labels
+	o.Deployment.Namespace, o.Deployment.Name, o.Deployment.ResourceVersion = "ns", meta.Name, "1"
+	o.Deployment.Labels = labels.Merge(meta.Labels, o.Deployment.Labels)
 	for key, saved := range map[string]*plan.SavedState{names.ReplacementStateAnnotation: o.Saved, names.ReplacedAnnotation: o.Replaced} {
 		if saved != nil {
 			saved.Node, saved.Record.ID, saved.Record.UUID = "n1", id, saved.UUID
@@ -76,49 +78,66 @@ func firstThen(first, later any) func() any {
 	}
 }
 
-func TestDecisions(t *testing.T) {
+func (w *world) cluster() *cephv1.CephCluster {
+	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}, Spec: cephv1.ClusterSpec{RemoveOSDsIfOutAndSafeToRemove: !w.PolicyOff}}
+	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "ceph", Version: "20.2.4-0"}
+	return cl
+}
+
+// open returns the world's API server and Ceph.
+func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
 	stored := accesstest.Bootstrapped(t, "ns")
 	id, err := identity.Parse(stored[0].(*corev1.Secret).Data)
 	if err != nil {
 		t.Fatal(err)
 	}
-	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
-		Names: map[string]any{
-			"Remove": spec.Remove, "SetJoined": confirm.SetJoined, "automatic": spec.AutoRemove, "prepareJob": spec.MakeName(0), "scanJob": spec.JobName("n1"), "closeJob": spec.CloseName(0),
-			"acceptLoss0": spec.LossConfirmation(0), "acceptLoss1": spec.LossConfirmation(1),
-		},
-		Decide: func(f *facts) string {
-			cl := &cephv1.CephCluster{Spec: cephv1.ClusterSpec{RemoveOSDsIfOutAndSafeToRemove: true}}
-			objects := []client.Object{cl, stored[0], f.Machine, f.Prepare, f.Scan, f.Close}
-			if !f.NoMons {
-				objects = append(objects, stored[1])
-			}
-			m, usage := cephosd.Map{FSID: id.FSID}, cephosd.Usage{}
-			for _, id := range slices.Sorted(maps.Keys(f.OSD)) {
-				o := f.OSD[id]
-				if objects = append(objects, o.objects(id)...); o.Map != nil {
-					o.Map.ID = id
-					m.OSDs = append(m.OSDs, *o.Map)
-				}
-			}
-			if f.NoRoom {
-				usage.Nodes = []cephosd.NodeUsage{{KB: 1, KBUsedData: 1}}
-			}
-			later := cephosd.Map{FSID: m.FSID, OSDs: *cmp.Or(f.Later, &m.OSDs)}
-			ceph := f.Ceph(map[string]any{
-				"osd dump": firstThen(m, later), "osd safe-to-destroy": firstThen(f.Alone, f.Together), "pg stat": decisiontest.PGStat(f.PGs),
-				"osd df": usage, "osd tree": cephosd.Tree{}, "osd crush rule dump": []any{},
-			})
-			f.Needs |= act.Needs(f.For)
-			checker := confirm.Checker{Access: accesstest.Reader(f.Reader(objects...), ceph, pods.Operator{})}
-			return decisiontest.Wait(checker.Confirm(kit.WithRequest(t.Context(), kit.Request{Now: decisiontest.Now}), cl, f.Precondition))
-		},
+	objects := []client.Object{w.cluster(), stored[0], w.Machine, w.Prepare, w.Scan, w.Close}
+	if !w.NoMons {
+		objects = append(objects, stored[1])
+	}
+	m, usage, tree := cephosd.Map{FSID: id.FSID}, cephosd.Usage{}, cephosd.Tree{}
+	if w.AnotherCluster {
+		m.FSID = "another"
+	}
+	for _, id := range slices.Sorted(maps.Keys(w.OSD)) {
+		o := w.OSD[id]
+		if objects = append(objects, o.objects(id)...); o.Map != nil {
+			o.Map.ID = id
+			m.OSDs = append(m.OSDs, *o.Map)
+		}
+	}
+	if w.NoRoom {
+		usage.Nodes = []cephosd.NodeUsage{{KB: 1, KBUsedData: 1}}
+	}
+	later := cephosd.Map{FSID: m.FSID, OSDs: *cmp.Or(w.Later, &m.OSDs)}
+	return w.Reader(objects...), w.Ceph(map[string]any{
+		"osd dump": firstThen(m, later), "osd safe-to-destroy": firstThen(w.Alone, w.Together), "pg stat": decisiontest.PGStat(w.PGs),
+		"osd df": usage, "osd tree": tree, "osd crush rule dump": []any{}, "config dump": []any{}, "pg ls-by-osd": map[string]any{},
+		"osd ok-to-stop": errors.New("no answer"),
 	})
-	if w, err := (confirm.Checker{}).Confirm(t.Context(), nil, anotherCheck{}); err == nil {
-		t.Errorf("an unknown check: %v", w)
+}
+
+func tableNames() map[string]any {
+	return map[string]any{
+		"Remove": spec.Remove, "Migrate": spec.Migrate, "migrate0": spec.Migrate.Confirmation(0), "automatic": spec.AutoRemove,
+		"acceptLoss0": spec.LossConfirmation(0), "acceptLoss1": spec.LossConfirmation(1),
+		"prepareJob": spec.MakeName(0), "scanJob": spec.JobName("n1"), "closeJob": spec.CloseName(0), "abandon0": spec.AbandonConfirmation(0),
 	}
 }
 
-type anotherCheck struct{}
+// facts is a step that was planned for osd.0, and what Kubernetes and Ceph have by now.
+type facts struct {
+	confirm.Guard
+	world
+}
 
-func (anotherCheck) String() string { return "something else" }
+func TestDecisions(t *testing.T) {
+	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
+		Names: tableNames(),
+		Decide: func(f *facts) string {
+			live, commander := f.open(t)
+			ctx := kit.WithRequest(t.Context(), kit.Request{Now: decisiontest.Now})
+			return decisiontest.Wait(f.Confirm(ctx, accesstest.Reader(live, commander, pods.Operator{}), f.cluster()))
+		},
+	})
+}

@@ -22,7 +22,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/act"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
@@ -41,7 +40,7 @@ func TestPurgeIsConfirmedLive(t *testing.T) {
 	must(errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme)))
 	for change, want := range map[string]string{
 		"nothing": "<nil>", "cancelled": "withdrawn", "policy off": "withdrawn", "now a replacement": "has changed", "scaled up": "replicas",
-		"pod": "still there", "id reused": "no longer has uuid", "in": "is in", "up": "is up", "degraded": "not safe",
+		"pod": "still there", "id reused": "no longer has the old uuid", "in": "is in", "up": "is up", "degraded": "not safe",
 	} {
 		objects := accesstest.Bootstrapped(t, "ns")
 		id, err := identity.Parse(objects[0].(*corev1.Secret).Data)
@@ -86,8 +85,9 @@ func TestPurgeIsConfirmedLive(t *testing.T) {
 		store, err := kittest.NewStore(scheme, append(objects, d, live)...)
 		must(err)
 		must(store.Client().Get(t.Context(), client.ObjectKeyFromObject(d), d))
-		ctl := confirm.Checker{Access: access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}}
-		w, err := ctl.Confirm(t.Context(), cached, confirm.Precondition{Needs: act.Needs(plan.PurgeDrained), Operation: spec.Remove, UUID: saved.UUID, Namespace: "ns", Name: d.Name, UID: d.UID})
+		r := access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}
+		guard := confirm.Guard{For: plan.PurgeDrained, Operation: spec.Remove, UUID: saved.UUID, Namespace: "ns", Name: d.Name, UID: d.UID}
+		w, err := guard.Confirm(t.Context(), r, cached)
 		if err != nil || !strings.Contains(fmt.Sprint(w), want) {
 			t.Errorf("%s: %v, %v; want %q", change, w, err, want)
 		}

@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -85,30 +86,65 @@ type View struct {
 // Read builds a View. It returns Kubernetes and settings errors; a Ceph failure is stored in
 // View.Unreachable.
 func Read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster) (*View, error) {
-	v := &View{Now: kit.Now(ctx), Namespace: cl.Namespace, Deployments: map[int]*appsv1.Deployment{}, Jobs: map[string]*batchv1.Job{}, Nodes: map[string]*corev1.Node{}}
+	return read(ctx, r, cl, nil)
+}
+
+// ReadFor is Read for the replacement of OSD id, whose Deployment is d. While kit plans again, what
+// concerns that OSD and its node is read live. The rest grows with the cluster, and comes from the cache.
+func ReadFor(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, id int, d *appsv1.Deployment) (*View, error) {
+	if !kube.BypassesCache(ctx) {
+		return Read(ctx, r, cl)
+	}
+	saved, err := plan.ParseSavedState(cmp.Or(d.Annotations[names.ReplacementStateAnnotation], d.Annotations[names.ReplacedAnnotation]), id)
+	if err != nil {
+		return nil, err
+	}
+	v, err := read(ctx, r, cl, saved)
+	if err != nil || saved == nil {
+		return v, err
+	}
+	return v, v.readQueue(ctx, r.Live, d, saved)
+}
+
+// read builds a View, in which the node of the replacement liveFor is read live unless that is nil.
+func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor *plan.SavedState) (*View, error) {
+	v := &View{Now: kit.Now(ctx), Namespace: cl.Namespace, Jobs: map[string]*batchv1.Job{}, Nodes: map[string]*corev1.Node{}}
 	var err error
 	if v.Stored, err = r.Open(ctx, cl); err != nil {
 		return nil, err
 	}
 	v.Settings, v.Cluster, v.Budget = v.Stored.Settings, v.Stored.Pods, r.Budget(ctx, cl, v.Stored.Ceph)
-	if err := v.kubernetes(ctx, r.Cache); err != nil {
+	if err := v.kubernetes(kube.BypassCache(ctx, false), r.Cache); err != nil {
 		return nil, err
 	}
+	if liveFor != nil {
+		if err := v.readNode(ctx, r.Live, liveFor); err != nil {
+			return nil, err
+		}
+	}
+	v.collectRecords(ctx)
 	v.ceph(ctx)
 	return v, nil
 }
 
-func (v *View) kubernetes(ctx context.Context, c client.Reader) error {
+func (v *View) readDeployments(ctx context.Context, c client.Reader) error {
 	deps, err := kube.List(ctx, c, &appsv1.DeploymentList{}, client.InNamespace(v.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return err
 	}
-	v.All = deps.Items
+	v.All, v.Deployments = deps.Items, map[int]*appsv1.Deployment{}
 	for i := range deps.Items {
 		d := &deps.Items[i]
 		if id, err := spec.IDOf(d); err == nil {
 			v.Deployments[id] = d
 		}
+	}
+	return nil
+}
+
+func (v *View) kubernetes(ctx context.Context, c client.Reader) error {
+	if err := v.readDeployments(ctx, c); err != nil {
+		return err
 	}
 	podList, err := kube.List(ctx, c, &corev1.PodList{}, client.InNamespace(v.Namespace))
 	if err != nil {
@@ -133,6 +169,12 @@ func (v *View) kubernetes(ctx context.Context, c client.Reader) error {
 	for i := range nodes.Items {
 		v.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
 	}
+	v.Sets, err = deviceset.Read(ctx, c, v.Namespace)
+	return err
+}
+
+// collectRecords sets v.Records from the reports and the PVCs.
+func (v *View) collectRecords(ctx context.Context) {
 	for _, cm := range v.Maps {
 		records, err := reports.SharedRecords(ctx, cm)
 		if err != nil {
@@ -152,14 +194,10 @@ func (v *View) kubernetes(ctx context.Context, c client.Reader) error {
 			}
 		}
 	}
-	if v.Sets, err = deviceset.Read(ctx, c, v.Namespace); err != nil {
-		return err
-	}
 	v.Records = v.Sets.Records(v.Cluster.FSID, v.Records)
 	slices.SortFunc(v.Records, func(a, b reports.Record) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.UUID, b.UUID), cmp.Compare(a.Node, b.Node))
 	})
-	return nil
 }
 
 // ceph reads the OSD map, or sets v.Unreachable.

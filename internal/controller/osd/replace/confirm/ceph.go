@@ -1,0 +1,118 @@
+package confirm
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// readOSDMap sets l.ceph and l.osdMap. It fails if another cluster answers at the mons' addresses: every
+// OSD would seem to be gone from that map.
+func (l *live) readOSDMap(ctx context.Context) error {
+	stored, err := l.access.Read(ctx, l.cluster.Namespace)
+	if err != nil {
+		return err
+	}
+	if !stored.HasMons() {
+		return errors.New("the cluster's mons are not known")
+	}
+	l.ceph = stored.Ceph
+	if l.osdMap, err = cephosd.New(l.ceph).Dump(ctx); err != nil {
+		return fmt.Errorf("reading the OSD map: %w", err)
+	}
+	if l.osdMap.FSID != stored.Identity.FSID {
+		return fmt.Errorf("the OSD map belongs to cluster %s", l.osdMap.FSID)
+	}
+	return nil
+}
+
+// state is something that the OSD map can show of the id. Its value says what is wrong if it does not.
+type state string
+
+const (
+	intact    state = "no longer has the old uuid" // commands take an id, which may have been reused
+	theNewOne state = "no longer has the new uuid"
+	recreated state = "has no new disk"
+	uuidGone  state = "has a uuid that is still in the OSD map"
+	out       state = "is in"
+	down      state = "is up"
+	neverRan  state = "has been started"
+	destroyed state = "is not destroyed"
+	vacant    state = "is not destroyed or purged"
+)
+
+// osdIs returns the check that reads the OSD map and requires all the states.
+func osdIs(states ...state) check {
+	return func(ctx context.Context, l *live) error {
+		if err := l.readOSDMap(ctx); err != nil {
+			return err
+		}
+		o, exists := l.osdMap.Find(l.ID)
+		alive := exists && !o.Destroyed()
+		holds := map[state]bool{
+			intact:    alive && o.UUID == l.UUID,
+			theNewOne: alive && o.UUID == l.NewUUID,
+			recreated: alive && o.UUID != l.UUID,
+			uuidGone:  !slices.ContainsFunc(l.osdMap.OSDs, func(o cephosd.OSD) bool { return o.UUID == l.UUID }),
+			out:       !bool(o.In),
+			down:      !bool(o.Up),
+			neverRan:  o.New(),
+			destroyed: o.Destroyed(),
+			vacant:    !alive,
+		}
+		for _, s := range states {
+			if !holds[s] {
+				return unmet("osd.%d %s", l.ID, s)
+			}
+		}
+		return nil
+	}
+}
+
+func notSafe(format string, args ...any) error {
+	return kit.Waiting(kit.Wait{Reason: "NotSafeToDestroy", Message: fmt.Sprintf(format, args...), For: time.Second})
+}
+
+// safety asks Ceph whether the OSD is down and safe to destroy. With orEmpty, it is enough that the OSD map
+// proves it to have no data.
+func safety(ctx context.Context, l *live, orEmpty bool) error {
+	answer, err := cephosd.New(l.ceph).Safety(ctx, l.ID)
+	if err != nil {
+		return fmt.Errorf("checking whether osd.%d is safe to destroy: %w", l.ID, err)
+	}
+	o, _ := l.osdMap.Find(l.ID)
+	harmless := answer.Exists && answer.Safe || orEmpty && view.NoData(o, answer)
+	if answer.Up || !harmless {
+		return notSafe("osd.%d is not safe to destroy: %s", l.ID, answer.Why)
+	}
+	return nil
+}
+
+// empty checks an OSD that is not expected to hold data. It must follow osdIs.
+func empty(ctx context.Context, l *live) error { return safety(ctx, l, true) }
+
+// safe checks that the OSD is safe to destroy, also together with the rest of its set. It does not wait for
+// a sibling that is not, which may be dead. It must follow osdIs.
+func safe(ctx context.Context, l *live) error {
+	if err := safety(ctx, l, false); err != nil || l.Set == nil {
+		return err
+	}
+	var ids []int
+	for _, m := range l.intactMembers() {
+		ids = append(ids, m.ID)
+	}
+	answer, err := cephosd.New(l.ceph).SafeToDestroy(ctx, ids...)
+	if err != nil {
+		return fmt.Errorf("checking whether the whole set is safe to destroy: %w", err)
+	}
+	if !answer.IsSafe(l.ID) {
+		return notSafe("osd.%d is not safe to destroy together with its set", l.ID)
+	}
+	return nil
+}

@@ -1,0 +1,168 @@
+package confirm
+
+import (
+	"context"
+	"fmt"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// sameDeployment reads the Deployment for the other checks.
+func sameDeployment(ctx context.Context, l *live) (err error) {
+	l.deployment, err = lookup[appsv1.Deployment](ctx, l, l.Name)
+	if err == nil && (l.deployment == nil || l.deployment.UID != l.UID) {
+		return unmet("the Deployment was deleted or recreated")
+	}
+	return err
+}
+
+// savedOn returns the saved state on the Deployment of OSD id. It is empty if it is missing or unreadable.
+func savedOn(d *appsv1.Deployment, id int) plan.SavedState {
+	saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], id)
+	if err != nil || saved == nil {
+		return plan.SavedState{}
+	}
+	return *saved
+}
+
+func sameState(_ context.Context, l *live) error {
+	if saved := savedOn(l.deployment, l.ID); saved.UUID == "" || saved.UUID != l.UUID || saved.Operation != l.Operation {
+		return unmet("the saved replacement state is missing or has changed")
+	}
+	return nil
+}
+
+// asked returns a wait unless the Deployment has a valid request.
+func asked(ctx context.Context, l *live) error {
+	var cl cephv1.CephCluster
+	if l.Operation.Automatic(l.deployment) { // the confirmation is in the spec
+		if err := l.access.Live.Get(ctx, client.ObjectKeyFromObject(l.cluster), &cl); err != nil {
+			return fmt.Errorf("reading the CephCluster: %w", err)
+		}
+	}
+	valid := l.Operation.Requested(l.deployment, l.ID, &cl.Spec)
+	if l.Set != nil {
+		valid = l.Set.Kind.Requested(l.deployment.Annotations, l.ID)
+	}
+	if !valid {
+		return unmet("the request was withdrawn")
+	}
+	return nil
+}
+
+// requested checks that the request is accepted and still valid.
+func requested(ctx context.Context, l *live) error {
+	if _, accepted := l.deployment.Annotations[names.ReplaceInProgressAnnotation]; !accepted {
+		return unmet("the request was withdrawn")
+	}
+	return asked(ctx, l)
+}
+
+// discarded checks that the user has confirmed that the OSD will not return.
+func discarded(ctx context.Context, l *live) error {
+	if l.Operation == spec.Remove {
+		return asked(ctx, l)
+	}
+	if l.deployment.Annotations[names.ReplaceAbandonAnnotation] != spec.AbandonConfirmation(l.ID) {
+		return unmet("the abandon request was withdrawn")
+	}
+	return nil
+}
+
+// wipeRequested is discarded for a purged OSD, whose removal cannot be cancelled any more.
+func wipeRequested(ctx context.Context, l *live) error {
+	if l.Operation == spec.Remove {
+		return nil
+	}
+	return discarded(ctx, l)
+}
+
+// disposable checks that the OSD was drained before it was destroyed, and that the user does not keep its PVCs.
+func disposable(_ context.Context, l *live) error {
+	if !savedOn(l.deployment, l.ID).Drained || spec.Preserved(l.deployment) {
+		return unmet("the PVCs are to be kept")
+	}
+	return nil
+}
+
+func scaledDown(d *appsv1.Deployment) bool { return ptr.Deref(d.Spec.Replicas, 1) == 0 }
+
+// stopped checks that no daemon of the OSD runs or is about to start.
+func stopped(ctx context.Context, l *live) error {
+	if !scaledDown(l.deployment) {
+		return unmet("the Deployment has replicas again")
+	}
+	return noPodOf(ctx, l, l.ID)
+}
+
+// noSecondPod checks that a stopped OSD has no pod left, even if it was stopped before the request.
+func noSecondPod(ctx context.Context, l *live) error {
+	if !scaledDown(l.deployment) {
+		return nil
+	}
+	return noPodOf(ctx, l, l.ID)
+}
+
+// noPodOf checks that no pod of any owner has an OSD's id, since one could still write to the old disk.
+func noPodOf(ctx context.Context, l *live, id int) error {
+	ofOSD := client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)}
+	list, err := kube.List(ctx, l.access.Live, &corev1.PodList{}, client.InNamespace(l.Namespace), ofOSD)
+	if err == nil && len(list.Items) > 0 {
+		return unmet("the pod %s is still there", list.Items[0].Name)
+	}
+	return err
+}
+
+// closeJob returns the Job with which the node has just confirmed that no dm-crypt mapping is open.
+func closeJob(ctx context.Context, l *live) (*batchv1.Job, error) {
+	job, err := lookup[batchv1.Job](ctx, l, spec.CloseName(l.ID))
+	if err == nil && jobs.CloseStatus(l.ID, job, nil, l.UUID, l.deployment.Generation, kit.Now(ctx)).State != plan.Succeeded {
+		return nil, unmet("the node has not confirmed that the dm-crypt mappings are closed")
+	}
+	return job, err
+}
+
+func cryptClosed(ctx context.Context, l *live) (err error) {
+	if l.Encrypted {
+		_, err = closeJob(ctx, l)
+	}
+	return err
+}
+
+func deviceLost(ctx context.Context, l *live) error {
+	job, err := closeJob(ctx, l)
+	if err == nil && !jobs.ChecksDeviceLost(job) {
+		return unmet("the node has not confirmed that the metadata device is lost")
+	}
+	return err
+}
+
+// noScan checks that no device scan, which could take a blank disk, runs on the node.
+func noScan(ctx context.Context, l *live) error {
+	job, err := lookup[batchv1.Job](ctx, l, spec.JobName(l.Node))
+	if _, _, ended := kube.JobEnd(job); job != nil && !ended {
+		return unmet("the Job %s is scanning the disks of node %s", job.Name, l.Node)
+	}
+	return err
+}
+
+// noPrepareJob checks that no prepare Job of the OSD is running or has finished unobserved.
+func noPrepareJob(ctx context.Context, l *live) error {
+	job, err := lookup[batchv1.Job](ctx, l, spec.MakeName(l.ID))
+	if _, _, ended := kube.JobEnd(job); job != nil && (!ended || job.UID != l.Job) {
+		return unmet("the Job %s is preparing or has just prepared a disk", job.Name)
+	}
+	return err
+}

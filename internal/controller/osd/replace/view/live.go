@@ -1,0 +1,70 @@
+package view
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// readNode replaces with live state what a replacement's steps depend on: the Deployments and pods of the
+// OSD and its siblings, its Jobs, and its node with the scan Job and the report.
+func (v *View) readNode(ctx context.Context, live client.Reader, saved *plan.SavedState) error {
+	id, ids := saved.Record.ID, []int{saved.Record.ID}
+	if saved.Set != nil {
+		ids = saved.Set.IDs()
+	}
+	in := func(name string) client.ObjectKey { return client.ObjectKey{Namespace: v.Namespace, Name: name} }
+	for _, member := range ids {
+		if err := refresh(ctx, live, in(spec.Name(member)), v.Deployments, member); err != nil {
+			return err
+		}
+		label := strconv.Itoa(member)
+		pods, err := kube.List(ctx, live, &corev1.PodList{}, client.InNamespace(v.Namespace), client.MatchingLabels{names.OSDIDLabel: label})
+		if err != nil {
+			return err
+		}
+		v.Pods = append(slices.DeleteFunc(v.Pods, func(p corev1.Pod) bool { return p.Labels[names.OSDIDLabel] == label }), pods.Items...)
+	}
+	for _, job := range []string{spec.CloseName(id), spec.MakeName(id), spec.ZapName(id), spec.JobName(saved.Node)} {
+		if err := refresh(ctx, live, in(job), v.Jobs, job); err != nil {
+			return err
+		}
+	}
+	if report := spec.StatusMap(saved.Node); v.Maps[report] != nil {
+		if err := refresh(ctx, live, in(report), v.Maps, report); err != nil {
+			return err
+		}
+	}
+	return refresh(ctx, live, client.ObjectKey{Name: saved.Node}, v.Nodes, saved.Node)
+}
+
+// refresh sets objects[at] to the object with a key, or removes it if there is none.
+func refresh[K comparable, T any, P interface {
+	*T
+	client.Object
+}](ctx context.Context, live client.Reader, key client.ObjectKey, objects map[K]P, at K) error {
+	obj, err := kube.Lookup[T, P](ctx, live, key)
+	if objects[at] = obj; obj == nil {
+		delete(objects, at)
+	}
+	return err
+}
+
+// readQueue reads all Deployments live if the OSD is yet to be marked out, because the cache may have missed
+// a request that is ahead of it.
+func (v *View) readQueue(ctx context.Context, live client.Reader, d *appsv1.Deployment, saved *plan.SavedState) error {
+	o, intact := Intact(v.OSDMap, saved.Record.ID, saved.UUID)
+	if !intact || !bool(o.In) || len(spec.Requests(d.Annotations)) == 0 {
+		return nil
+	}
+	return v.readDeployments(ctx, live)
+}
