@@ -71,7 +71,7 @@ linters:
             - "**/internal/controller/osd/scan/*.go"
             - "!$test"
           deny: [*nocontext, *noos, *nonetwork, *noruntime, *noclientset]
-        # Preconditions of replacement steps are checked live, not against the
+        # The guards of replacement steps read live state themselves, not the
         # reconcile's observed state.
         confirm:
           list-mode: lax

@@ -7,6 +7,6 @@
 // Only backoff, event deduplication and memos survive between reconciles; every decision is based
 // on what Observe read. A reconcile interrupted at any effect is completed by the next one.
 //
-// kit must not depend on Ceph or CSI types. Controllers must not write status, finalizers or
-// events themselves, sleep, or start goroutines that outlive a reconcile.
+// kit sends no Ceph command and knows no CSI type. Controllers must not write to Kubernetes
+// themselves, sleep, or start goroutines that outlive a reconcile.
 package kit
