@@ -63,7 +63,8 @@ func TestPatch(t *testing.T) {
 				t.Errorf("result: %v", err)
 			}
 			var live corev1.ConfigMap
-			if err := c.Get(t.Context(), key("ns", "a"), &live); client.IgnoreNotFound(err) != nil || live.Data["key"] != tc.key || live.Data["other"] != tc.rest {
+			err := c.Get(t.Context(), key("ns", "a"), &live)
+			if client.IgnoreNotFound(err) != nil || live.Data["key"] != tc.key || live.Data["other"] != tc.rest {
 				t.Errorf("%v, %v", live.Data, err)
 			}
 		})

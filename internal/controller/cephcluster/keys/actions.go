@@ -81,7 +81,9 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 			return err
 		}
 		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: a.Secret}}
-		annotate := kit.Edit("annotating Secret "+a.Secret, secret, func(s *corev1.Secret) { s.Annotations = map[string]string{names.KeyVersionOnDiskAnnotation: a.Version} })
+		annotate := kit.Edit("annotating Secret "+a.Secret, secret, func(s *corev1.Secret) {
+			s.Annotations = map[string]string{names.KeyVersionOnDiskAnnotation: a.Version}
+		})
 		annotate.Unconditional = true
 		return kit.Step(ctx, annotate.Kind(), annotate.What, func(ctx context.Context) error { return kit.Write(ctx, annotate) })
 	}

@@ -299,10 +299,7 @@ func (c *zoneController) observeMaster(ctx context.Context, s *zoneState, comman
 
 // Do implements child.Doer.
 func (c *zoneController) Do(ctx context.Context, zone *cephv1.CephObjectZone, cluster access.Cluster, action kit.Action) error {
-	commit, ok := action.(rgw.Commit)
-	if !ok {
-		return fmt.Errorf("unknown action %T", action)
-	}
+	commit := action.(rgw.Commit)
 	realm := kit.Key{Namespace: zone.Namespace, Name: commit.Site.Realm}
 	if _, busy := c.committing.LoadOrStore(realm, nil); !busy {
 		defer c.committing.Delete(realm)

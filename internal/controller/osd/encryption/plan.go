@@ -299,9 +299,11 @@ func (p *planner) next(k *key) kit.Action {
 	case p.nothingToMove(k):
 		return p.change(k, k.movedTo(p.Desired), "updating the KMS settings of", nil)
 	case discarded && !k.inUse() && k.shared():
-		return kit.WithEvent{Event: kit.Event{Reason: "KeyRetained", Message: "left the key of PVC " + k.PVC + " in " + r.KMS.String() + ": " + sharedMessage}, Then: erase(labelled)}
+		event := kit.Event{Reason: "KeyRetained", Message: "left the key of PVC " + k.PVC + " in " + r.KMS.String() + ": " + sharedMessage}
+		return kit.WithEvent{Event: event, Then: erase(labelled)}
 	case discarded && !k.inUse() && !k.Stored.Down && k.Stored.Reason != reasonChanged:
-		return kit.WithEvent{Event: kit.Event{Reason: "KeyDeleted", Message: "deleted the key of PVC " + k.PVC + " from " + r.KMS.String()}, Then: erase(p.change(k, r, "deleting", deleteAll))}
+		event := kit.Event{Reason: "KeyDeleted", Message: "deleted the key of PVC " + k.PVC + " from " + r.KMS.String()}
+		return kit.WithEvent{Event: event, Then: erase(p.change(k, r, "deleting", deleteAll))}
 	case !reflect.DeepEqual(labelled.secret.ObjectMeta, k.Secret.ObjectMeta) || !bytes.Equal(k.Proposed, k.Secret.Data[osdkey.ProposedField]):
 		return labelled
 	case discarded || access.Stopping(p.cluster):

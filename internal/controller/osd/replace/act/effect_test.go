@@ -114,7 +114,8 @@ func TestVerifyJob(t *testing.T) {
 	}
 	c := p.Do[0].(kit.Confirmed).Then.(kit.Confirmed)
 	job := c.Then.(kit.Create).Object.(*batchv1.Job)
-	if job.Name != spec.MakeName(5) || c.Check.(confirm.Guard).For != plan.StartVerifyJob || !strings.Contains(job.Spec.Template.Spec.Containers[0].Env[0].Value, "/dev/disk/by-id/x") {
+	request := job.Spec.Template.Spec.Containers[0].Env[0].Value
+	if job.Name != spec.MakeName(5) || c.Check.(confirm.Guard).For != plan.StartVerifyJob || !strings.Contains(request, "/dev/disk/by-id/x") {
 		t.Errorf("%s, %+v, %v", job.Name, c.Check, job.Spec.Template.Spec.Containers[0].Env)
 	}
 }
