@@ -27,6 +27,8 @@ type Patch struct {
 	IfExists bool
 	// Status patches the status subresource.
 	Status bool
+	// FieldOwner names the writer in managedFields. The default is kube.FieldOwner.
+	FieldOwner string
 }
 
 // Edit returns the Patch that makes change to a copy of obj.
@@ -54,7 +56,7 @@ func Write(ctx context.Context, patch Patch) error {
 
 // patch sends a patch. If it changes the primary resource, the rest of the reconcile sees the result.
 func (p *run) patch(ctx context.Context, a Patch) error {
-	to, owner := a.To.DeepCopyObject().(Object), client.FieldOwner(kube.FieldOwner)
+	to, owner := a.To.DeepCopyObject().(Object), client.FieldOwner(cmp.Or(a.FieldOwner, kube.FieldOwner))
 	if a.From == nil {
 		return p.env.Client.Create(ctx, to, owner)
 	}

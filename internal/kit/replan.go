@@ -112,7 +112,7 @@ func essence(action Action) any {
 			return a
 		}
 		if body, err := a.diff().Data(a.To); err == nil {
-			return []any{Name(a.To), a.Status, a.IfExists, string(body)}
+			return []any{Name(a.To), a.Status, a.IfExists, a.FieldOwner, string(body)}
 		}
 	}
 	return action

@@ -30,6 +30,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// Field owners of the two files.
+const (
+	configOwner  = kube.FieldOwner + "-csi-config"
+	mappingOwner = kube.FieldOwner + "-csi-mapping"
+)
+
 // Store is the ConfigMap ceph-csi-config of every namespace.
 type Store struct {
 	cache  cache.Cache // for events; nil if made by Direct
@@ -206,21 +212,22 @@ func WriteConfig(ctx context.Context, namespace, version, text string, ours []st
 	if err != nil {
 		return fmt.Errorf("encoding the names of client profiles: %w", err)
 	}
-	return write(ctx, namespace, version, clusterconfig.ConfigKey, text, map[string]string{names.ClientProfilesAnnotation: string(encoded)})
+	return write(ctx, namespace, version, clusterconfig.ConfigKey, text, configOwner, map[string]string{names.ClientProfilesAnnotation: string(encoded)})
 }
 
 // WriteMapping writes cluster-mapping.json, under the same condition.
 func WriteMapping(ctx context.Context, namespace, version, text string) error {
-	return write(ctx, namespace, version, clusterconfig.MappingKey, text, nil)
+	return write(ctx, namespace, version, clusterconfig.MappingKey, text, mappingOwner, nil)
 }
 
 // write sets one file and leaves the other as it is.
-func write(ctx context.Context, namespace, version, key, text string, annotations map[string]string) error {
+func write(ctx context.Context, namespace, version, key, text, owner string, annotations map[string]string) error {
 	from := Empty(namespace)
 	from.ResourceVersion = version
 	patch := kit.Edit("", from, func(cm *corev1.ConfigMap) {
 		cm.Labels, cm.Annotations, cm.Data = map[string]string{names.OwnedLabel: "true"}, annotations, map[string]string{key: text}
 	})
+	patch.FieldOwner = owner
 	if version == "" {
 		patch.From = nil
 	}
