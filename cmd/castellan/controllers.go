@@ -12,7 +12,6 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/controller/csi"
-	"github.com/castellan-storage/castellan/internal/controller/csi/publish"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
@@ -50,7 +49,7 @@ func controllers(d controller.Deps, files *store.Store) []entry {
 // register adds controllers to a manager, without the watches of missing kinds.
 func register(ctx context.Context, m ctrl.Manager, env kit.Env, set *operatorSettings, list []entry, missing []schema.GroupVersionKind) error {
 	if slices.ContainsFunc(list, isCSI) {
-		if err := publish.AddIndexes(ctx, m.GetFieldIndexer()); err != nil {
+		if err := store.AddIndexes(ctx, m.GetFieldIndexer()); err != nil {
 			return err
 		}
 	}

@@ -41,10 +41,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/dryrun"
 	"github.com/castellan-storage/castellan/internal/controller/rbdmirror"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kms/provider"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/cached"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
@@ -177,7 +177,7 @@ func kubeConfig(file string) (*rest.Config, error) {
 func self(ctx context.Context, live client.Reader, namespace string) (pods.Operator, error) {
 	op := pods.Operator{
 		Namespace: cmp.Or(namespace, os.Getenv("POD_NAMESPACE"), os.Getenv("OPERATOR_NAMESPACE")),
-		Image:     os.Getenv("CASTELLAN_IMAGE"), PullPolicy: corev1.PullIfNotPresent, Version: naming.LabelValue(ownVersion()),
+		Image:     os.Getenv("CASTELLAN_IMAGE"), PullPolicy: corev1.PullIfNotPresent, Version: names.LabelValue(ownVersion()),
 	}
 	if op.Namespace == "" {
 		return op, fmt.Errorf("the operator's namespace is not known: set POD_NAMESPACE or --namespace")

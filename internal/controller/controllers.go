@@ -19,7 +19,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/csi"
 	"github.com/castellan-storage/castellan/internal/controller/csi/poolmapping"
 	"github.com/castellan-storage/castellan/internal/controller/csi/replication"
-	"github.com/castellan-storage/castellan/internal/controller/csi/replication/local"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/controller/csi/users"
 	"github.com/castellan-storage/castellan/internal/controller/discover"
@@ -146,6 +145,6 @@ func fenceProviders(all []kit.Definition) []kit.Definition {
 
 // CSI returns the controllers of the csi.ceph.io kinds. They need the indexes of publish.AddIndexes.
 func CSI(d Deps, files *store.Store, opt csi.Options) []kit.Definition {
-	pools := local.Lister{Access: d.Access.ReadingProviders(), Namespace: d.Access.Operator.Namespace}
+	pools := replication.LocalPools{Access: d.Access.ReadingProviders(), Namespace: d.Access.Operator.Namespace}
 	return append(csi.Definitions(d.Env, files, opt), kit.Define(replication.Parts(d.Env, files, pools)))
 }

@@ -18,7 +18,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
@@ -48,7 +47,7 @@ type anchoring struct {
 
 func anchorOf(namespace, kind, name string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
-		Namespace: namespace, Name: naming.Anchor(kind, name), Labels: map[string]string{names.AnchorLabel: kind},
+		Namespace: namespace, Name: names.Anchor(kind, name), Labels: map[string]string{names.AnchorLabel: kind},
 		Annotations: map[string]string{
 			"kubernetes.io/description": "Keeps the objects of " + kind + " " + name + " until its deletion is complete. Do not delete.",
 		},
@@ -154,7 +153,7 @@ func (p *run) ensureAnchor(ctx context.Context, kind string, owner Object) (*met
 			return nil, err
 		}
 	}
-	return new(naming.CoOwner(anchor, corev1.SchemeGroupVersion.WithKind("ConfigMap"))), nil
+	return new(names.CoOwner(anchor, corev1.SchemeGroupVersion.WithKind("ConfigMap"))), nil
 }
 
 func (p *run) createAnchor(ctx context.Context, want, owner Object) (Object, error) {
@@ -255,7 +254,7 @@ func (p *run) anchorAll(ctx context.Context, kind Object) error {
 func toAnchored(kind string) kube.MapFunc {
 	return func(_ context.Context, _ client.Reader, obj Object) (keys []Key) {
 		for _, ref := range obj.GetOwnerReferences() {
-			if name, ok := strings.CutPrefix(ref.Name, naming.Anchor(kind, "")); ok && ref.Kind == "ConfigMap" {
+			if name, ok := strings.CutPrefix(ref.Name, names.Anchor(kind, "")); ok && ref.Kind == "ConfigMap" {
 				keys = append(keys, Key{Namespace: obj.GetNamespace(), Name: name})
 			}
 		}

@@ -19,8 +19,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Keep is a sample CRD. It requests a number of rooms in an external system, the depot, and a
@@ -319,7 +319,7 @@ func keepDeployment(k *Keep) *appsv1.Deployment {
 	replicas := int32(1)
 	meta := keepMeta(k, "")
 	if k.UID != "" {
-		meta.OwnerReferences = []metav1.OwnerReference{naming.Owner(k, keepGV().WithKind("Keep"))}
+		meta.OwnerReferences = []metav1.OwnerReference{names.Owner(k, keepGV().WithKind("Keep"))}
 	}
 	return &appsv1.Deployment{
 		ObjectMeta: meta,

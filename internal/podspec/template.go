@@ -12,7 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -102,5 +101,5 @@ func (u User) hash() string {
 	if err != nil {
 		panic("encoding pod settings: " + err.Error()) // plain values always encode
 	}
-	return naming.Hash(string(settings))
+	return names.Hash(string(settings))
 }

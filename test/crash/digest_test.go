@@ -25,7 +25,6 @@ import (
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 )
@@ -108,7 +107,7 @@ func (b *fixture) name(o runtime.Object, names map[string]string) {
 			names["- "+o.Spec.ClusterIP+"\n"] = "- IP-" + o.Name + "\n"
 		}
 	case *corev1.Secret:
-		names[keyring.Version(o)] = "VERSION-" + o.Name
+		names[cephx.Version(o)] = "VERSION-" + o.Name
 	}
 }
 

@@ -35,7 +35,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/controller/csi"
-	"github.com/castellan-storage/castellan/internal/controller/csi/publish"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/controller/csi/users"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
@@ -135,7 +134,7 @@ func startManager(t testing.TB) error {
 	if err != nil {
 		return err
 	}
-	if err := publish.AddIndexes(ctx, mgr.GetFieldIndexer()); err != nil {
+	if err := store.AddIndexes(ctx, mgr.GetFieldIndexer()); err != nil {
 		return err
 	}
 	files, err := store.New(mgr)

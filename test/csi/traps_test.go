@@ -18,7 +18,7 @@ import (
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/controller/csi"
-	"github.com/castellan-storage/castellan/internal/controller/csi/publish"
+	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/csi/destination"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -598,7 +598,7 @@ func TestTrap27EarlyRequest(t *testing.T) {
 // it for one.
 func TestTrap28IndexIsOfTheCache(t *testing.T) {
 	w := newWorld(t)
-	err := w.List(w.Context(), &csiv1.ClientProfileReplicationList{}, client.InNamespace(w.ns), client.MatchingFields{publish.IndexLocalProfile: "p"})
+	err := w.List(w.Context(), &csiv1.ClientProfileReplicationList{}, client.InNamespace(w.ns), client.MatchingFields{store.IndexLocalProfile: "p"})
 	if err == nil {
 		t.Error("the API server lists by spec.localClientProfile: the field was made selectable, which older servers do not have")
 	}

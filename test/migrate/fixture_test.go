@@ -35,8 +35,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/rgw/rgwtest"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/controller/csi"
@@ -261,7 +261,7 @@ func (f *fixture) clientView() map[string]any {
 	view := map[string]any{}
 	for _, s := range list(f, &corev1.Secret{}) {
 		for key, value := range s.Data {
-			view[kit.Name(s)+" "+key] = keyring.Version(&corev1.Secret{Data: map[string][]byte{key: value}})
+			view[kit.Name(s)+" "+key] = cephx.Version(&corev1.Secret{Data: map[string][]byte{key: value}})
 		}
 	}
 	for _, s := range list(f, &corev1.Service{}) {

@@ -16,7 +16,7 @@ import (
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/lifecycle"
-	mdsspec "github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
+	"github.com/castellan-storage/castellan/internal/controller/filesystem"
 	mgrspec "github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	nodespec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
@@ -45,8 +45,8 @@ func TestEveryPodGetsUserSettings(t *testing.T) {
 	}
 	c := podspec.Cluster{Namespace: "ns", LogCollector: &podspec.LogCollector{Resources: requests}}
 	user := func(key cephv1.KeyType) podspec.User { return podspec.UserOf(&cl.Spec, key, "mon") }
-	filesystem := &cephv1.CephFilesystem{}
-	filesystem.Spec.MetadataServer = cephv1.MetadataServerSpec{Resources: requests, Placement: cl.Spec.Placement["mon"]}
+	fileSystem := &cephv1.CephFilesystem{}
+	fileSystem.Spec.MetadataServer = cephv1.MetadataServerSpec{Resources: requests, Placement: cl.Spec.Placement["mon"]}
 	canary := monspec.Canary(c, monspec.Mon{ID: "a"}, user("mon"))
 	for name, pod := range map[string]corev1.PodTemplateSpec{
 		"version":         lifecycle.NewVersionJob(cl, c).Spec.Template,
@@ -54,7 +54,7 @@ func TestEveryPodGetsUserSettings(t *testing.T) {
 		"canary":          {ObjectMeta: canary.ObjectMeta, Spec: canary.Spec},
 		"mon":             monspec.Deployment(c, monspec.Mon{ID: "a"}, user("mon")).Spec.Template,
 		"mgr":             mgrspec.Deployment(c, mgrspec.Mgr{ID: "a"}, user("mgr")).Spec.Template,
-		"mds":             mdsspec.Deployment(c, &cl.Spec, filesystem, "myfs-a", "").Spec.Template,
+		"mds":             filesystem.MDSDeployment(c, &cl.Spec, fileSystem, "myfs-a", "").Spec.Template,
 		"prepare":         must(osdspec.Job(c, osdspec.Prepare{User: user("prepareosd")})).Spec.Template,
 		"replacement":     must(osdspec.NodeJobOf(c, osdspec.NodeJob{User: user("prepareosd")})).Spec.Template,
 		"osd":             osdspec.Deployment(c, osdspec.OSD{}, user("osd")).Spec.Template,

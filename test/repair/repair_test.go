@@ -16,10 +16,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/endpoints"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -48,10 +47,10 @@ func withoutQuorum(t *testing.T) *world {
 		"fs dump":           `{"epoch":1,"filesystems":[]}`,
 		"1.00000000 layout": strings.Repeat("\x00", 18) + "\x04" + strings.Repeat("\x00", 11),
 	}
-	c := podspec.Cluster{Namespace: ns, Owner: naming.Owner(get[cephv1.CephCluster](w, "c"), cephv1.SchemeGroupVersion.WithKind("CephCluster"))}
-	peer := keyring.Secret(c, keyring.User{Entity: "client.peer", Secret: "peer"}, w.id.Key)
+	c := podspec.Cluster{Namespace: ns, Owner: names.Owner(get[cephv1.CephCluster](w, "c"), cephv1.SchemeGroupVersion.WithKind("CephCluster"))}
+	peer := cephx.Secret(c, cephx.User{Entity: "client.peer", Secret: "peer"}, w.id.Key)
 	peer.OwnerReferences = nil
-	w.add(&cephv1.CephFilesystem{ObjectMeta: named("f")}, pv(uuid, nil), peer, keyring.Secret(c, keyring.User{Entity: "client.csi", Secret: "csi", KeyOnly: true}, w.id.Key))
+	w.add(&cephv1.CephFilesystem{ObjectMeta: named("f")}, pv(uuid, nil), peer, cephx.Secret(c, cephx.User{Entity: "client.csi", Secret: "csi", KeyOnly: true}, w.id.Key))
 	return w
 }
 

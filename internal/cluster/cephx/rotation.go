@@ -7,7 +7,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/record"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // RotationRecord exists from the first rotation on, and makes the operator compare all keyring Secrets
@@ -38,7 +38,7 @@ type Rotation struct {
 // Fingerprints is a set of keys, as sorted hashes.
 type Fingerprints []string
 
-func fingerprint(key ceph.Secret) string { return naming.Hash(key.Reveal())[:16] }
+func fingerprint(key ceph.Secret) string { return names.Hash(key.Reveal())[:16] }
 
 // Has reports whether key is in the set.
 func (f Fingerprints) Has(key ceph.Secret) bool {

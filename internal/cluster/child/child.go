@@ -24,8 +24,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Controller is kit.Controller with the opened cluster as an additional argument. Its methods are
@@ -242,7 +242,7 @@ func (b base[T, S]) Teardown(obj T, s state[S]) kit.Plan {
 	}
 	if cl := s.cluster.Object; cl != nil && cl.Namespace == obj.GetNamespace() {
 		// Volumes may still block the deletion of the cluster, and need the object's daemons.
-		p.Heir = new(naming.CoOwner(cl, cephv1.SchemeGroupVersion.WithKind("CephCluster")))
+		p.Heir = new(names.CoOwner(cl, cephv1.SchemeGroupVersion.WithKind("CephCluster")))
 	}
 	return p
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -118,7 +117,7 @@ func TestDeletionFollowsTheCluster(t *testing.T) {
 		"being torn down": {[]kittest.Act{hold, childtest.Delete(cl), teardown}, access.ReasonDeleting, true, false},
 		"only confirmed":  {[]kittest.Act{destroy}, access.ReasonDeleting, true, false},
 		"being destroyed": {[]kittest.Act{hold, destroy, childtest.Delete(cl)}, access.ReasonDeleting, true, true},
-		"identity lost":   {[]kittest.Act{childtest.Delete(accesstest.Bootstrapped(t, childtest.Namespace)[0])}, "NotBootstrapped", false, true},
+		"identity lost":   {[]kittest.Act{childtest.Delete(childtest.Bootstrapped(t, childtest.Namespace)[0])}, "NotBootstrapped", false, true},
 		"unreachable":     {[]kittest.Act{inCeph(func(c *cephtest.Cluster) { c.Inject(cephtest.Fault{Prefix: "fsid", ReplyLost: true}) })}, child.ReasonUnreachable, false, true},
 	} {
 		t.Run(name, func(t *testing.T) {

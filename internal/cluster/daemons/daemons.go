@@ -27,7 +27,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -62,7 +61,7 @@ type Set struct {
 	Remove bool
 
 	// User returns the daemon's own Ceph user. Its Secret has the name of the Deployment and "-keyring".
-	User func(id string) keyring.User
+	User func(id string) cephx.User
 	// Deployment must pass keyVersion to podspec.Daemon.KeyringVersion. A former operator's pods are
 	// kept if they have a container with the name, image and resources of its first one.
 	Deployment func(id, keyVersion string) *appsv1.Deployment
@@ -162,7 +161,7 @@ func (s *State) ObserveRollout(ctx context.Context, r access.Reader, cluster acc
 	}
 	for _, id := range s.IDs {
 		if live := s.Deployments[id]; !s.key(id).IsZero() && (live != nil || s.mayCreate(id)) {
-			desired := s.set.Deployment(id, keyring.Version(s.secret(id)))
+			desired := s.set.Deployment(id, cephx.Version(s.secret(id)))
 			s.own(id, desired)
 			group.Daemons = append(group.Daemons, rollout.Daemon{Name: s.set.Prefix + id, Live: live, Desired: desired})
 		}
@@ -225,7 +224,7 @@ func (s State) key(id string) ceph.Secret {
 }
 
 func (s State) secret(id string) *corev1.Secret {
-	secret := keyring.Secret(s.cluster, s.set.User(id), s.key(id))
+	secret := cephx.Secret(s.cluster, s.set.User(id), s.key(id))
 	s.own(id, secret)
 	return secret
 }
@@ -249,13 +248,13 @@ func (s State) Plan() kit.Plan {
 
 // PlanKeys plans the Ceph users and Secrets of the desired daemons.
 func (s State) PlanKeys() (p kit.Plan) {
-	var users []keyring.User
+	var users []cephx.User
 	for _, id := range s.IDs {
 		if users = append(users, s.set.User(id)); !s.key(id).IsZero() {
 			p.Apply = append(p.Apply, s.secret(id))
 		}
 	}
-	_, p.Do = keyring.Plan(s.cluster, s.keys.Entities, users)
+	_, p.Do = cephx.Plan(s.cluster, s.keys.Entities, users)
 	return p
 }
 

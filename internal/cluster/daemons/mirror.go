@@ -7,14 +7,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 // Mirror builds the Deployment of a mirror daemon, which runs program as a client of Ceph and keeps no
 // data. d needs Type, ID, Name, KeyringVersion and PartOf.
 // own holds the pod settings of the daemon's resource.
-func Mirror(cluster access.Cluster, d podspec.Daemon, user keyring.User, own podspec.User, program string, flags ...string) *appsv1.Deployment {
+func Mirror(cluster access.Cluster, d podspec.Daemon, user cephx.User, own podspec.User, program string, flags ...string) *appsv1.Deployment {
 	c, u := cluster.Pods, podspec.UserOver(&cluster.Object.Spec, own)
 	d.Keyring, d.Stateless, d.LogName = user.Secret, true, "ceph-"+user.Entity+".log"
 	command, args := podspec.ChownCommand(d, slices.Concat([]string{program}, podspec.Flags(c, d), []string{"--foreground", "--name=" + user.Entity}, flags)...)

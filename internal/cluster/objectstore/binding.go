@@ -10,8 +10,8 @@ import (
 
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Keys of an ObjectBucket's spec.additionalState. All but StateAccess are Rook's.
@@ -53,7 +53,7 @@ func BindingOf(ob *bucketv1alpha1.ObjectBucket) Binding {
 // BucketNames returns the names that a claim's ObjectBucket can have, best first. Rook's name is the
 // same for the claims a-b/c and a/b-c, and can be too long.
 func BucketNames(claim kit.Key) []string {
-	names := []string{"obc-" + claim.Namespace + "-" + claim.Name, "obc-" + naming.Hash(claim.String())}
+	names := []string{"obc-" + claim.Namespace + "-" + claim.Name, "obc-" + names.Hash(claim.String())}
 	return slices.DeleteFunc(names, func(name string) bool { return len(name) > validation.DNS1123SubdomainMaxLength })
 }
 

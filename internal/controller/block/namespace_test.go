@@ -17,7 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func profile(id string) *csiv1.ClientProfile {
@@ -60,7 +60,7 @@ func TestNamespaceLifecycle(t *testing.T) {
 }
 
 func TestImplicitNamespaceNeverTouchesData(t *testing.T) {
-	n, id := parse[radosNamespace]("n", "blockPoolName: p, name: <implicit>"), naming.Hash("rook-ceph-p-block-")
+	n, id := parse[radosNamespace]("n", "blockPoolName: p, name: <implicit>"), names.Hash("rook-ceph-p-block-")
 	play(t, childtest.Create(blockPool("p", size3)), childtest.Create(n), ready(n), profileHas(id, "", "rook-csi-rbd-node"),
 		runRBD("create --pool=p --image=a"), force(n), childtest.Delete(n), childtest.Gone(n), childtest.Gone(profile(id)), imagesIn("p", "", 1))
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
-	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/controller/cephclient"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -55,7 +54,7 @@ func populate(t testing.TB, f *childtest.Fixture, n int) {
 func reconcileAll(t testing.TB, f *childtest.Fixture) (state []reconcile.Reconciler) {
 	ctx, shared := logr.NewContext(t.Context(), logr.Discard()), ceph.NewSharing(f.Ceph)
 	shared.Now = kittest.Epoch
-	reader := accesstest.Reader(f.Client, shared, f.Reader().Operator)
+	reader := childtest.Reader(f.Client, shared, f.Reader().Operator)
 	for _, d := range []kit.Definition{DefinePool(reader), DefineHousekeeping(reader), cephclient.Define(reader)} {
 		r := d.Reconciler(f.World.Env)
 		keys, err := d.Keys(ctx, f.Client, f.Client.Scheme())

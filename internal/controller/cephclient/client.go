@@ -27,8 +27,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Keys of status.info.
@@ -92,7 +92,7 @@ func reserved(name string, cluster access.Cluster) bool {
 // owns compares names and not UIDs, so that objects restored from a backup keep their Secrets.
 func owns(obj *cephv1.CephClient, secret *corev1.Secret) bool {
 	return secret != nil && slices.ContainsFunc(secret.OwnerReferences, func(r metav1.OwnerReference) bool {
-		return r.Kind == "CephClient" && r.Name == obj.Name || r.Name == naming.Anchor("CephClient", obj.Name)
+		return r.Kind == "CephClient" && r.Name == obj.Name || r.Name == names.Anchor("CephClient", obj.Name)
 	})
 }
 
@@ -246,7 +246,7 @@ func keyType(obj *cephv1.CephClient, cluster access.Cluster, s state) string {
 
 // planKey plans the next step of a key rotation and updates the status of next.
 func planKey(next *cephv1.CephClient, cluster access.Cluster, s state, user auth.Entity) (p kit.Plan) {
-	status, hash := &next.Status, naming.Hash(user.Key.Reveal())[:12]
+	status, hash := &next.Status, names.Hash(user.Key.Reveal())[:12]
 	rotate := auth.Rotate(user.Name, keyType(next, cluster, s))
 	rotate.What += " (spec.security.cephx)"
 	switch from := status.Info[infoRotating]; {
@@ -286,7 +286,7 @@ func planSecret(next *cephv1.CephClient, s state, user auth.Entity) (p kit.Plan)
 	p.Apply = []kit.Object{&corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: next.Namespace, Name: next.SecretName(), Annotations: map[string]string{"cephx-keyring": ""},
-			OwnerReferences: []metav1.OwnerReference{naming.Owner(next, cephv1.SchemeGroupVersion.WithKind("CephClient"))},
+			OwnerReferences: []metav1.OwnerReference{names.Owner(next, cephv1.SchemeGroupVersion.WithKind("CephClient"))},
 		},
 		Type: "kubernetes.io/rook", Data: data,
 	}}

@@ -19,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func newClient(name, user string) *cephv1.CephClient {
@@ -124,7 +124,7 @@ func TestAdoptionKeepsTheKey(t *testing.T) {
 	}
 	f.Ceph.Reset()
 	old := secret(c.SecretName())
-	old.Type, old.OwnerReferences = "kubernetes.io/rook", []metav1.OwnerReference{naming.Owner(c, cephv1.SchemeGroupVersion.WithKind("CephClient"))}
+	old.Type, old.OwnerReferences = "kubernetes.io/rook", []metav1.OwnerReference{names.Owner(c, cephv1.SchemeGroupVersion.WithKind("CephClient"))}
 	f.Play(t, childtest.Create(old), published(old.Name, "app", "profile rbd"))
 	if n := f.Ceph.Counters().Mutations; n > 0 {
 		t.Errorf("%d changes in Ceph", n)

@@ -8,7 +8,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/controller/csi/publish"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -42,7 +41,7 @@ func (*connectionController) New() *csiv1.CephConnection { return &csiv1.CephCon
 
 // Observe implements kit.Controller.
 func (c *connectionController) Observe(ctx context.Context, obj *csiv1.CephConnection) (connectionState, error) {
-	list, err := kube.List(ctx, c.client, &csiv1.ClientProfileList{}, client.InNamespace(obj.Namespace), client.MatchingFields{publish.IndexConnection: obj.Name})
+	list, err := kube.List(ctx, c.client, &csiv1.ClientProfileList{}, client.InNamespace(obj.Namespace), client.MatchingFields{store.IndexConnection: obj.Name})
 	if err != nil {
 		return connectionState{}, err
 	}

@@ -23,7 +23,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/controller/csi/publish"
 	"github.com/castellan-storage/castellan/internal/controller/csi/replication"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
@@ -54,11 +53,11 @@ func (c indexed) List(ctx context.Context, list client.ObjectList, opts ...clien
 	switch l := list.(type) {
 	case *csiv1.ClientProfileReplicationList:
 		l.Items = slices.DeleteFunc(l.Items, func(r csiv1.ClientProfileReplication) bool {
-			return !want.Matches(fields.Set{publish.IndexLocalProfile: r.Spec.LocalClientProfile})
+			return !want.Matches(fields.Set{store.IndexLocalProfile: r.Spec.LocalClientProfile})
 		})
 	case *csiv1.ClientProfileList:
 		l.Items = slices.DeleteFunc(l.Items, func(p csiv1.ClientProfile) bool {
-			return !want.Matches(fields.Set{publish.IndexConnection: p.Spec.CephConnectionRef.Name})
+			return !want.Matches(fields.Set{store.IndexConnection: p.Spec.CephConnectionRef.Name})
 		})
 	default:
 		return fmt.Errorf("no index of %T", list)

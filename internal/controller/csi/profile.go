@@ -12,8 +12,6 @@ import (
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/controller/csi/plan"
-	"github.com/castellan-storage/castellan/internal/controller/csi/publish"
-	replication "github.com/castellan-storage/castellan/internal/controller/csi/replication/plan"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -75,7 +73,7 @@ func profileParts(env kit.Env, files *store.Store, _ Options) (kit.Controller[*c
 }
 
 func profilesOfConnection(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-	list, err := kube.List(ctx, cache, &csiv1.ClientProfileList{}, client.InNamespace(obj.GetNamespace()), client.MatchingFields{publish.IndexConnection: obj.GetName()})
+	list, err := kube.List(ctx, cache, &csiv1.ClientProfileList{}, client.InNamespace(obj.GetNamespace()), client.MatchingFields{store.IndexConnection: obj.GetName()})
 	if err != nil {
 		return nil // the cache has not synced yet; every profile is reconciled once it has
 	}
@@ -104,7 +102,7 @@ func (c *profileController) Observe(ctx context.Context, p *csiv1.ClientProfile)
 	if s.files, err = c.files.Files(ctx, p.Namespace); err != nil {
 		return s, err
 	}
-	list, err := kube.List(ctx, c.client, &csiv1.ClientProfileReplicationList{}, client.InNamespace(p.Namespace), client.MatchingFields{publish.IndexLocalProfile: p.Name})
+	list, err := kube.List(ctx, c.client, &csiv1.ClientProfileReplicationList{}, client.InNamespace(p.Namespace), client.MatchingFields{store.IndexLocalProfile: p.Name})
 	if err != nil {
 		return s, err
 	}
@@ -134,7 +132,7 @@ func (*profileController) Plan(p *csiv1.ClientProfile, s profileState) kit.Plan 
 	status := p.DeepCopy()
 	status.Status.Published = nil
 	status.Status.ActiveReplication = ""
-	if winner := replication.Decide(p.Name, p, s.replications).Winner; winner != nil {
+	if winner := plan.DecideReplication(p.Name, p, s.replications).Winner; winner != nil {
 		status.Status.ActiveReplication = winner.Name
 	}
 	out := kit.Plan{Status: status}
@@ -154,8 +152,8 @@ func (*profileController) Plan(p *csiv1.ClientProfile, s profileState) kit.Plan 
 		return out
 	}
 	out.Phase, status.Status.Message = csiv1.ClientProfilePhaseReady, messageProfileReady
-	status.Status.Published = publish.Since(p.Status.Published, record, s.now)
-	out.Conditions = []kit.Condition{{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: ReasonPublished, Message: publish.Message(status.Status.Published)}}
+	status.Status.Published = store.Since(p.Status.Published, record, s.now)
+	out.Conditions = []kit.Condition{{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: ReasonPublished, Message: store.Message(status.Status.Published)}}
 	return out
 }
 
@@ -172,8 +170,8 @@ func failed(out kit.Plan, status *csiv1.ClientProfile, reason, message, hint str
 func (*profileController) Teardown(p *csiv1.ClientProfile, s profileState) kit.Plan {
 	status := p.DeepCopy()
 	out := kit.Plan{Status: status}
-	if names := replication.Referrers(p.Name, s.replications); len(names) > 0 {
-		return failed(out, status, ReasonReferenced, replication.BlockedMessage(names), "delete them first")
+	if names := plan.Referrers(p.Name, s.replications); len(names) > 0 {
+		return failed(out, status, ReasonReferenced, plan.BlockedMessage(names), "delete them first")
 	}
 	if _, there, err := s.files.Config.Get(p.Name); there || err != nil {
 		out.Phase, status.Status.Message = csiv1.ClientProfilePhasePending, messageRemovingEntry

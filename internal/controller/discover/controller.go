@@ -23,7 +23,6 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/controller/discover/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/node/pod/discover"
@@ -42,7 +41,7 @@ func Key(namespace string) kit.Key { return kit.Key{Namespace: namespace, Name: 
 // Options returns the controller's options for kit.Register.
 func Options(namespace string) kit.Options {
 	ours := func(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
-		if obj.GetNamespace() != "" && (obj.GetNamespace() != namespace || obj.GetLabels()["app"] != spec.App) {
+		if obj.GetNamespace() != "" && (obj.GetNamespace() != namespace || obj.GetLabels()["app"] != App) {
 			return nil
 		}
 		return []kit.Key{Key(namespace)}
@@ -71,7 +70,7 @@ func (c *Controller) Fetch(_ context.Context, key kit.Key) (*corev1.ConfigMap, e
 // Observed is the input to Plan.
 type Observed struct {
 	Settings settings.Settings
-	Operator spec.Operator
+	Operator Operator
 	// Nodes is the set of existing nodes, keyed by the name of their device ConfigMap.
 	Nodes map[string]bool
 	// Maps are the names of the existing device ConfigMaps.
@@ -83,14 +82,14 @@ func (*Controller) New() *corev1.ConfigMap { return &corev1.ConfigMap{} }
 
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, _ *corev1.ConfigMap) (Observed, error) {
-	observed := Observed{Nodes: map[string]bool{}, Operator: spec.Operator{
+	observed := Observed{Nodes: map[string]bool{}, Operator: Operator{
 		Image: c.Operator.Image, PullPolicy: c.Operator.PullPolicy, Namespace: c.Operator.Namespace, Version: c.Operator.Version,
 	}}
 	var err error
 	if observed.Settings, err = c.Settings(ctx); err != nil {
 		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
 	}
-	list, err := kube.List(ctx, c.Cache, &corev1.ConfigMapList{}, client.InNamespace(c.Operator.Namespace), client.MatchingLabels{"app": spec.App})
+	list, err := kube.List(ctx, c.Cache, &corev1.ConfigMapList{}, client.InNamespace(c.Operator.Namespace), client.MatchingLabels{"app": App})
 	if err != nil {
 		return Observed{}, fmt.Errorf("listing discovered devices: %w", err)
 	}
@@ -123,10 +122,10 @@ func (c *Controller) Plan(_ *corev1.ConfigMap, observed Observed) kit.Plan {
 	ns := observed.Operator.Namespace
 	p := kit.Plan{}
 	if !observed.Settings.EnableDiscovery {
-		p.Delete = append(p.Delete, &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: spec.App, Namespace: ns}})
+		p.Delete = append(p.Delete, &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: App, Namespace: ns}})
 	} else {
-		ds, err := spec.DaemonSet(observed.Operator, observed.Settings)
-		if bad := (*spec.KeyError)(nil); errors.As(err, &bad) {
+		ds, err := DaemonSet(observed.Operator, observed.Settings)
+		if bad := (*KeyError)(nil); errors.As(err, &bad) {
 			return kit.Plan{Err: kit.Terminal("data."+bad.Key, "%w", bad.Err)}
 		} else if err != nil {
 			return kit.Plan{Err: err}

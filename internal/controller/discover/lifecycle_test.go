@@ -14,7 +14,6 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/controller/discover/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/node/pod/discover"
@@ -30,7 +29,7 @@ func world(t testing.TB, data map[string]string) *kittest.World {
 		t.Fatal(err)
 	}
 	c := store.Client()
-	labels := map[string]string{"app": spec.App, "castellan.ceph.io/owned": "true"}
+	labels := map[string]string{"app": App, "castellan.ceph.io/owned": "true"}
 	for _, o := range []client.Object{
 		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n2"}},
 		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: discover.MapName("n1"), Namespace: ns, Labels: labels}},

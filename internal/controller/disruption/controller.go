@@ -24,7 +24,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
@@ -148,7 +147,7 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 		return fmt.Errorf("listing disruption budgets: %w", err)
 	}
 	for _, b := range budgets.Items {
-		owned := naming.OwnedBy(&b, "CephCluster", cl)
+		owned := names.OwnedBy(&b, "CephCluster", cl)
 		if owned && (b.Name == App || strings.HasPrefix(b.Name, App+"-")) {
 			observed.Budgets = append(observed.Budgets, b.Name)
 		}

@@ -21,8 +21,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
@@ -62,7 +62,7 @@ func newWorld(t testing.TB) *world {
 		t.Fatal(err)
 	}
 	// A user's PDB that is unrelated to OSDs.
-	objs := append(accesstest.Bootstrapped(t, ns), &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-users-own", Namespace: ns}})
+	objs := append(childtest.Bootstrapped(t, ns), &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-users-own", Namespace: ns}})
 	for osd := range 6 {
 		if osd%2 == 0 {
 			objs = append(objs, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node-" + w.host(osd), Labels: map[string]string{corev1.LabelHostname: w.host(osd)}}})
@@ -89,7 +89,7 @@ func newWorld(t testing.TB) *world {
 	w.World = &kittest.World{
 		Env: kit.Env{Client: w.c},
 		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
-			return &Controller{Reader: accesstest.Reader(env.Client, w.ceph, pods.Operator{})}
+			return &Controller{Reader: childtest.Reader(env.Client, w.ceph, pods.Operator{})}
 		}, Options(), kittest.KeysOf(&cephv1.CephClusterList{}, ns))},
 		Check: w.check,
 		Digest: func(ctx context.Context) (string, error) {

@@ -19,7 +19,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/daemons"
-	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -51,7 +50,7 @@ func (c *controller) observeDaemons(ctx context.Context, f *cephv1.CephFilesyste
 	// The cache lags, and lacks the objects of a former operator.
 	complete := len(s.Deployments) == f.Spec.MetadataServer.DaemonCount() && len(s.Excess()) == 0
 	for id := range s.mds {
-		complete = complete && (s.Deployments[id] != nil || spec.Index(f.Name, id) < 0)
+		complete = complete && (s.Deployments[id] != nil || mdsIndex(f.Name, id) < 0)
 	}
 	if !complete || deleting(f) {
 		return s.readObjects(ctx, c.reader.Live, f)
@@ -62,9 +61,9 @@ func (c *controller) observeDaemons(ctx context.Context, f *cephv1.CephFilesyste
 // set describes the daemons, except for their IDs, which depend on the Deployments.
 func (s *state) set(f *cephv1.CephFilesystem, cluster access.Cluster) daemons.Set {
 	return daemons.Set{
-		Type: names.MDS, Owner: f, Labels: spec.Labels(f), IDLabel: spec.IDLabel, Prefix: "mds.", User: spec.User,
+		Type: names.MDS, Owner: f, Labels: mdsLabels(f), IDLabel: mdsIDLabel, Prefix: "mds.", User: mdsUser,
 		Deployment: func(id, keyVersion string) *appsv1.Deployment {
-			return spec.Deployment(cluster.Pods, &cluster.Object.Spec, f, id, keyVersion)
+			return MDSDeployment(cluster.Pods, &cluster.Object.Spec, f, id, keyVersion)
 		},
 		// A pod may linger on a lost node.
 		Running: func(id string) bool { return s.mds[id].Up() },
@@ -97,16 +96,16 @@ func (d *mdsState) readObjects(ctx context.Context, from client.Reader, f *cephv
 	if err := d.ReadFrom(ctx, from); err != nil {
 		return err
 	}
-	d.IDs = slices.SortedFunc(maps.Keys(d.Deployments), func(a, b string) int { return spec.Index(f.Name, a) - spec.Index(f.Name, b) })
+	d.IDs = slices.SortedFunc(maps.Keys(d.Deployments), func(a, b string) int { return mdsIndex(f.Name, a) - mdsIndex(f.Name, b) })
 	d.growTo(f, f.Spec.MetadataServer.DaemonCount())
-	d.hasBudget, err = kube.Get(ctx, from, kit.Key{Namespace: f.Namespace, Name: spec.Name(f.Name)}, &policyv1.PodDisruptionBudget{})
+	d.hasBudget, err = kube.Get(ctx, from, kit.Key{Namespace: f.Namespace, Name: mdsName(f.Name)}, &policyv1.PodDisruptionBudget{})
 	return err
 }
 
 // growTo adds the lowest free IDs until there are count.
 func (d *mdsState) growTo(f *cephv1.CephFilesystem, count int) {
 	for i := 0; len(d.IDs) < count; i++ {
-		if id := spec.ID(f.Name, i); !slices.Contains(d.IDs, id) {
+		if id := mdsID(f.Name, i); !slices.Contains(d.IDs, id) {
 			d.IDs = append(d.IDs, id)
 		}
 	}
@@ -143,7 +142,7 @@ func (s *state) planDaemons(f *cephv1.CephFilesystem, cluster access.Cluster) ki
 		return child.Invalid(err)
 	}
 	p := kit.Join(s.planLeftovers(), s.PlanKeys())
-	if pdb := spec.Budget(cluster.Pods, f); cluster.Object.Spec.DisruptionManagement.ManagePodBudgets && f.Spec.MetadataServer.DaemonCount() > 1 {
+	if pdb := mdsBudget(cluster.Pods, f); cluster.Object.Spec.DisruptionManagement.ManagePodBudgets && f.Spec.MetadataServer.DaemonCount() > 1 {
 		p.Apply = append(p.Apply, pdb)
 	} else if s.hasBudget {
 		p.Delete = append(p.Delete, pdb)
@@ -199,7 +198,7 @@ func (s *state) dropAdoptedCacheLimit(f *cephv1.CephFilesystem, id string) []kit
 	container := s.Deployments[id].Spec.Template.Spec.Containers[0]
 	for _, factors := range []cephv1.MetadataServerSpec{f.Spec.MetadataServer, {}} {
 		factors.Resources = container.Resources
-		if !slices.Contains(container.Args, spec.JoinFlag(f)) && s.option(id, name) == fmt.Sprint(factors.CacheMemoryLimit()) {
+		if !slices.Contains(container.Args, joinFlag(f)) && s.option(id, name) == fmt.Sprint(factors.CacheMemoryLimit()) {
 			return []kit.Action{config.Remove("mds."+id, name)}
 		}
 	}

@@ -25,7 +25,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
-	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -130,7 +129,7 @@ func runPods(ctx context.Context, f *fixture, running map[string]corev1.PodTempl
 	stopped := changed
 	for i := range list.Items {
 		d := list.Items[i].DeepCopy()
-		id, want := d.Labels[spec.IDLabel], appsv1.DeploymentStatus{ObservedGeneration: d.Generation, Replicas: 1, UpdatedReplicas: 1}
+		id, want := d.Labels[mdsIDLabel], appsv1.DeploymentStatus{ObservedGeneration: d.Generation, Replicas: 1, UpdatedReplicas: 1}
 		if _, ok := running[id]; ok {
 			want.ReadyReplicas = 1
 		} else if !stopped && d.Spec.Template.Spec.Containers[0].Image != brokenImage {

@@ -10,11 +10,10 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/daemons"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -53,15 +52,15 @@ func (c *mirrorDaemon) Observe(ctx context.Context, m *cephv1.CephFilesystemMirr
 	return s, err
 }
 
-func mirrorUser(id string) keyring.User {
-	return keyring.User{Entity: "client." + id, Secret: "rook-ceph-" + id + "-keyring", Caps: auth.Caps{
+func mirrorUser(id string) cephx.User {
+	return cephx.User{Entity: "client." + id, Secret: "rook-ceph-" + id + "-keyring", Caps: auth.Caps{
 		"mon": "allow profile cephfs-mirror", "mgr": "allow r", "mds": "allow r", "osd": "allow rw tag cephfs metadata=*, allow r tag cephfs data=*",
 	}}
 }
 
 func mirrorDeployment(m *cephv1.CephFilesystemMirror, cluster access.Cluster, id, keyVersion string) *appsv1.Deployment {
 	d := daemons.Mirror(cluster,
-		podspec.Daemon{Type: names.CephFSMirror, ID: id, Name: "rook-ceph-" + id, KeyringVersion: keyVersion, PartOf: naming.LabelValue(m.Name)},
+		podspec.Daemon{Type: names.CephFSMirror, ID: id, Name: "rook-ceph-" + id, KeyringVersion: keyVersion, PartOf: names.LabelValue(m.Name)},
 		mirrorUser(id),
 		podspec.User{Placement: m.Spec.Placement, Resources: m.Spec.Resources, Labels: m.Spec.Labels, Annotations: m.Spec.Annotations, PriorityClass: m.Spec.PriorityClassName},
 		"cephfs-mirror")

@@ -18,8 +18,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -33,8 +33,8 @@ func tokenSecret(f *cephv1.CephFilesystem) *corev1.Secret {
 }
 
 // tokenUser is the user with which a peer writes to the filesystem. The mgr allows no dot in its name.
-func tokenUser(f *cephv1.CephFilesystem) keyring.User {
-	return keyring.User{Entity: "client.fs-peer-" + strings.ReplaceAll(f.Name, ".", "_"), Caps: auth.Caps{
+func tokenUser(f *cephv1.CephFilesystem) cephx.User {
+	return cephx.User{Entity: "client.fs-peer-" + strings.ReplaceAll(f.Name, ".", "_"), Caps: auth.Caps{
 		"mon": "allow r fsname=" + f.Name, "mds": "allow rwps fsname=" + f.Name, "osd": "allow rw tag cephfs data=" + f.Name,
 	}}
 }
@@ -125,7 +125,7 @@ func (s *mirrorState) planToken(f *cephv1.CephFilesystem, cluster access.Cluster
 		return child.Conflict("spec.mirroring.peers.secretNames", "Secret %s holds the token of another cluster; give it another name", tokenSecret(f).Name)
 	}
 	token := fs.Token{FSID: s.fsid, Site: s.fsid, Filesystem: f.Name, User: s.entities[i].Name, Key: s.entities[i].Key, MonHost: cluster.List.MonHost()}
-	secret := keyring.Opaque(cluster.Pods, tokenSecret(f).Name, map[string][]byte{"token": []byte(token.Encode().Reveal()), "fs": []byte(f.Name)})
+	secret := cephx.Opaque(cluster.Pods, tokenSecret(f).Name, map[string][]byte{"token": []byte(token.Encode().Reveal()), "fs": []byte(f.Name)})
 	secret.Labels = map[string]string{"app": tokenApp, names.FilesystemLabel: f.Name}
 	secret.OwnerReferences = podspec.ChildOwners("CephFilesystem", f)
 	return kit.Plan{Apply: []kit.Object{secret}}

@@ -18,7 +18,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/consumers"
-	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -156,7 +155,7 @@ func (*controller) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s 
 	for _, id := range slices.Sorted(maps.Keys(s.Deployments)) {
 		p.Do = append(append(p.Do, s.dropAdoptedCacheLimit(f, id)...), kit.Delete{Object: s.Deployments[id]})
 	}
-	p.Delete = append(p.Delete, spec.Budget(cluster.Pods, f), tokenSecret(f))
+	p.Delete = append(p.Delete, mdsBudget(cluster.Pods, f), tokenSecret(f))
 	if s.fs == nil {
 		p.Do = append(p.Do, s.deletePools(f)...)
 	}

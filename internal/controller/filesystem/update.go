@@ -13,7 +13,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
-	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/release"
@@ -94,7 +93,7 @@ func (s *state) planUpdate(f *cephv1.CephFilesystem, cluster access.Cluster) kit
 	}
 	// A standby may be about to receive a rank, so none stops while ranks are being added.
 	if m := s.fs.MDSMap; s.mds[retiring].Up() && !m.Offline() && (ranks > m.MaxMDS || m.Serving() && len(m.In) < m.MaxMDS && s.mds[retiring].State == fs.Standby) {
-		r.Apply = slices.DeleteFunc(r.Apply, func(o kit.Object) bool { return o.GetName() == spec.Name(retiring) })
+		r.Apply = slices.DeleteFunc(r.Apply, func(o kit.Object) bool { return o.GetName() == mdsName(retiring) })
 	}
 	if len(s.Deployments)+len(r.Apply) > 0 { // each setting takes a second, in which the first pods can start
 		p.Do = s.planRanks(f, ranks, replay, force)

@@ -17,7 +17,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
-	"github.com/castellan-storage/castellan/internal/controller/filesystem/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/rollout"
@@ -94,9 +93,9 @@ func TestStandbyStaysDuringRecovery(t *testing.T) {
 func TestNewDaemonIsNoLeftover(t *testing.T) {
 	f := myfs(servers(1, 0, false))
 	meta := func(name string) metav1.ObjectMeta {
-		return metav1.ObjectMeta{Namespace: ns, Name: name, Labels: labels.Merge(spec.Labels(f), labels.Set{spec.IDLabel: "myfs-b"})}
+		return metav1.ObjectMeta{Namespace: ns, Name: name, Labels: labels.Merge(mdsLabels(f), labels.Set{mdsIDLabel: "myfs-b"})}
 	}
-	secret, added := &corev1.Secret{ObjectMeta: meta(spec.User("myfs-b").Secret)}, &appsv1.Deployment{ObjectMeta: meta(spec.Name("myfs-b"))}
+	secret, added := &corev1.Secret{ObjectMeta: meta(mdsUser("myfs-b").Secret)}, &appsv1.Deployment{ObjectMeta: meta(mdsName("myfs-b"))}
 	play(t, childtest.Create(f), together(childtest.Create(secret), childtest.Create(added), step("observe", func(ctx context.Context, x *fixture) error {
 		c, s := &controller{x.Reader()}, &state{}
 		ctx = kit.WithRequest(ctx, kit.Request{})

@@ -21,7 +21,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
@@ -107,7 +107,7 @@ func planDashboard(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (prob
 	case d.Empty:
 		problem = "Secret " + PasswordSecret + " has no password; delete it to generate a new one"
 	case d.Password.IsZero():
-		p.Create = append(p.Create, keyring.Opaque(observed.Cluster, PasswordSecret, map[string][]byte{"password": []byte(d.NewPassword.Reveal())}))
+		p.Create = append(p.Create, cephx.Opaque(observed.Cluster, PasswordSecret, map[string][]byte{"password": []byte(d.NewPassword.Reveal())}))
 	}
 	if !observed.Modules.On(dashboard) || !observed.Stat.Available {
 		return problem

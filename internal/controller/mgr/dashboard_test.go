@@ -23,7 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
-	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
@@ -61,7 +61,7 @@ func newDashboardFixture(t testing.TB) *dashboardFixture {
 		t.Fatal(err)
 	}
 	l := &dashboardFixture{c: store.Client(), ceph: cephtest.Healthy(t, 2, 1)}
-	for _, o := range accesstest.Bootstrapped(t, ns) {
+	for _, o := range childtest.Bootstrapped(t, ns) {
 		if err := l.c.Create(t.Context(), o); err != nil {
 			t.Fatal(err)
 		}
@@ -70,7 +70,7 @@ func newDashboardFixture(t testing.TB) *dashboardFixture {
 		Env: kit.Env{Client: l.c},
 		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
 			operator := pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"}
-			return &Controller{Reader: accesstest.Reader(env.Client, l.ceph, operator), Random: constantReader{}}
+			return &Controller{Reader: childtest.Reader(env.Client, l.ceph, operator), Random: constantReader{}}
 		}, Options(), kittest.KeysOf(&cephv1.CephClusterList{}, ns))},
 		Digest: func(ctx context.Context) (string, error) {
 			s, err := kittest.Digest(ctx, l.c, ns, &appsv1.DeploymentList{}, &corev1.SecretList{}, &corev1.ServiceList{})

@@ -14,7 +14,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/daemons"
-	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -42,7 +41,7 @@ func Define(r access.Reader) kit.Definition {
 
 // state is the observed state of a CephNFS.
 type state struct {
-	spec.Builder
+	Builder
 	// invalid is why the servers are left as they are.
 	invalid error
 	// pool is nil if it does not exist. poolOwner is then the CephBlockPool that will create it, if any.
@@ -62,10 +61,10 @@ type state struct {
 func (*controller) New() *cephv1.CephNFS { return &cephv1.CephNFS{} }
 
 func (c *controller) Observe(ctx context.Context, n *cephv1.CephNFS, cluster access.Cluster) (s state, err error) {
-	if spec.CheckName(n) != nil {
+	if CheckName(n) != nil {
 		return s, nil
 	}
-	s.Builder = spec.Builder{NFS: n, Cluster: cluster.Pods, ClusterSpec: &cluster.Object.Spec, MonHost: cluster.List.MonHost()}
+	s.Builder = Builder{NFS: n, Cluster: cluster.Pods, ClusterSpec: &cluster.Object.Spec, MonHost: cluster.List.MonHost()}
 	s.invalid = checkServers(n, cluster.Settings.Children)
 	for _, observe := range []func(context.Context, *state, access.Cluster) error{
 		c.observeSources, c.observePool, c.observeServices, c.observeLostPods, observeExports, c.observeDeletion, c.observeServers,
@@ -78,11 +77,11 @@ func (c *controller) Observe(ctx context.Context, n *cephv1.CephNFS, cluster acc
 }
 
 func checkServers(n *cephv1.CephNFS, limits settings.Children) error {
-	return cmp.Or(spec.CheckServers(n), child.CheckPods(limits, &n.Spec))
+	return cmp.Or(CheckServers(n), child.CheckPods(limits, &n.Spec))
 }
 
 func (*controller) Plan(n *cephv1.CephNFS, cluster access.Cluster, s state) kit.Plan {
-	if err := spec.CheckName(n); err != nil {
+	if err := CheckName(n); err != nil {
 		return kit.Plan{Err: err}
 	}
 	p := s.planPrerequisites()

@@ -18,7 +18,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/record"
-	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -66,7 +65,7 @@ func observeExports(ctx context.Context, s *state, cluster access.Cluster) (err 
 
 func (s *state) planExports(cluster access.Cluster) kit.Plan {
 	p := child.RequireModules(cluster.Object, s.modules, ganesha.Module)
-	desired, err := spec.Exports(s.NFS)
+	desired, err := Exports(s.NFS)
 	switch {
 	case !s.hasExports():
 		return kit.Plan{Do: p.Do} // for `ceph nfs export` and the CSI driver
@@ -87,7 +86,7 @@ func (s *state) planExports(cluster access.Cluster) kit.Plan {
 	var changes kit.Plan
 	for i, e := range desired {
 		e.ID = owned[e.Pseudo]
-		changes = kit.Join(changes, s.planExport(spec.ExportField(i), e))
+		changes = kit.Join(changes, s.planExport(ExportField(i), e))
 	}
 	if len(changes.Do) > 0 {
 		changes.Do = []kit.Action{kit.Each(changes.Do)}

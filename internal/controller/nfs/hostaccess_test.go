@@ -7,7 +7,6 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
-	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
@@ -23,7 +22,7 @@ func TestNFSEditorIsNoNodeAdministrator(t *testing.T) {
 	if checkServers(n, settings.Children{Restricted: true}) != nil {
 		return
 	}
-	pod := spec.Builder{NFS: n, ClusterSpec: &childtest.Cluster().Spec}.Deployment("a", "1").Spec.Template.Spec
+	pod := Builder{NFS: n, ClusterSpec: &childtest.Cluster().Spec}.Deployment("a", "1").Spec.Template.Spec
 	for _, v := range pod.Volumes {
 		if c := pod.Containers[0]; v.HostPath != nil && v.HostPath.Path == "/" && *c.SecurityContext.RunAsUser == 0 {
 			t.Errorf("%s runs as root with %v, tolerates every taint, and mounts the node's /", c.Image, c.SecurityContext.Capabilities.Add)
@@ -35,6 +34,6 @@ func TestRefusedImageLeavesServersRunning(t *testing.T) {
 	n := myNFS()
 	play(t, childtest.Create(n), ready(n), childtest.Restrict(""),
 		childtest.Edit(n, func(n *nfs) { n.Spec.Server.Image = "other:1" }), childtest.Expect(n, "Ready", "InvalidSpec", "spec.server.image"),
-		childtest.Runs(spec.Builder{NFS: n}.Name("a"), childtest.Cluster().Spec.CephVersion.Image),
+		childtest.Runs(Builder{NFS: n}.Name("a"), childtest.Cluster().Spec.CephVersion.Image),
 		childtest.Delete(n), childtest.Gone(n))
 }

@@ -23,7 +23,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
-	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -224,11 +223,11 @@ func TestSecurity(t *testing.T) {
 func TestPodOfALostNodeIsDeleted(t *testing.T) {
 	n, node := myNFS(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n0"}}
 	pod := &corev1.Pod{ObjectMeta: named("evicted"), Spec: corev1.PodSpec{NodeName: node.Name}}
-	pod.Labels, pod.Finalizers = map[string]string{"app": spec.App, names.NFSLabel: "my", spec.IDLabel: "a"}, []string{"example.com/kubelet"}
+	pod.Labels, pod.Finalizers = map[string]string{"app": App, names.NFSLabel: "my", IDLabel: "a"}, []string{"example.com/kubelet"}
 	lost := func(count int, ready corev1.ConditionStatus) kittest.Act {
 		return childtest.Step("observe", func(ctx context.Context, f *fixture) error {
 			ctx = kit.WithRequest(ctx, kit.Request{Now: kittest.Epoch().AddDate(0, 0, 1)})
-			s, stored := state{Builder: spec.Builder{NFS: n}}, node.DeepCopy()
+			s, stored := state{Builder: Builder{NFS: n}}, node.DeepCopy()
 			err := f.Client.Create(ctx, stored)
 			stored.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: ready}}
 			err = errors.Join(err, f.Client.Status().Update(ctx, stored))

@@ -24,7 +24,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/daemons"
-	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -143,7 +142,7 @@ func (c *controller) observeServers(ctx context.Context, s *state, cluster acces
 		}
 	}
 	s.servers, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
-		Type: names.NFS, Owner: s.NFS, Labels: s.Labels(), IDLabel: spec.IDLabel, IDs: s.ids(), Remove: s.removing(),
+		Type: names.NFS, Owner: s.NFS, Labels: s.Labels(), IDLabel: IDLabel, IDs: s.ids(), Remove: s.removing(),
 		User: s.User, Deployment: s.Deployment, Registered: registered,
 		Register: ifMember(false, s.Ganesha().AddMember), Unregister: ifMember(true, s.Ganesha().RemoveMember),
 		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {
@@ -190,7 +189,7 @@ func (c *controller) observeLostPods(ctx context.Context, s *state, _ access.Clu
 // observeSources checks the user's Secrets and ConfigMaps, so that no server is stopped for a successor
 // that cannot start.
 func (c *controller) observeSources(ctx context.Context, s *state, _ access.Cluster) error {
-	for _, source := range spec.Sources(s.NFS) {
+	for _, source := range Sources(s.NFS) {
 		problem, err := c.sourceProblem(ctx, s.NFS.Namespace, source)
 		if err != nil {
 			return err
@@ -202,7 +201,7 @@ func (c *controller) observeSources(ctx context.Context, s *state, _ access.Clus
 	return nil
 }
 
-func (c *controller) sourceProblem(ctx context.Context, namespace string, source spec.Source) (problem string, err error) {
+func (c *controller) sourceProblem(ctx context.Context, namespace string, source Source) (problem string, err error) {
 	var (
 		secret    corev1.Secret
 		configMap corev1.ConfigMap

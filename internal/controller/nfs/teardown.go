@@ -12,7 +12,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/consumers"
-	"github.com/castellan-storage/castellan/internal/controller/nfs/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -71,7 +70,7 @@ func (s *state) places() []consumers.Place {
 // Teardown removes the servers, then the declared exports, then all that is left in Ceph. The pool stays,
 // because all CephNFSes share it.
 func (*controller) Teardown(n *cephv1.CephNFS, _ access.Cluster, s state) kit.Plan {
-	if spec.CheckName(n) != nil {
+	if CheckName(n) != nil {
 		return kit.Plan{}
 	}
 	if !s.removing() {

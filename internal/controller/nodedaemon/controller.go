@@ -26,7 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -263,7 +263,7 @@ func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster, observ
 			return fmt.Errorf("reading the key of a node daemon: %w", err)
 		}
 		if s != nil {
-			observed.Keys[name] = keyring.Version(s)
+			observed.Keys[name] = cephx.Version(s)
 		}
 	}
 	return nil

@@ -19,7 +19,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
-	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -64,7 +64,7 @@ func newWorld(t testing.TB) *world {
 		t.Fatal(err)
 	}
 	w := &world{c: store.Client(), ceph: cephtest.Healthy(t, 2, 1), exporter: map[string]bool{oldImage: true, newImage: true}}
-	w.make(t, accesstest.Bootstrapped(t, ns)...)
+	w.make(t, childtest.Bootstrapped(t, ns)...)
 	w.make(t,
 		node("n1"), node("n2"), node("bystander"),
 		daemon("n1", "mon", "a"), daemon("n1", "osd", "0"), daemon("n2", "mgr", "a"),
@@ -72,7 +72,7 @@ func newWorld(t testing.TB) *world {
 	w.World = &kittest.World{
 		Env: kit.Env{Client: w.c},
 		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
-			return &Controller{Reader: accesstest.Reader(env.Client, w.ceph, pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"})}
+			return &Controller{Reader: childtest.Reader(env.Client, w.ceph, pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"})}
 		}, Options(), kittest.KeysOf(&cephv1.CephClusterList{}, ns))},
 		Step: w.answer,
 		Digest: func(ctx context.Context) (string, error) {

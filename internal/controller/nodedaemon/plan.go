@@ -12,8 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/jobs"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -116,12 +116,12 @@ func enabledDaemons(cl *cephv1.CephCluster, observed Observed) (crash, metrics, 
 }
 
 // needed returns the Ceph users of enabled daemons that have no Secret yet.
-func needed(cl *cephv1.CephCluster, observed Observed) []keyring.User {
+func needed(cl *cephv1.CephCluster, observed Observed) []cephx.User {
 	crash, _, exporters := enabledDaemons(cl, observed)
-	var need []keyring.User
+	var need []cephx.User
 	for _, u := range []struct {
 		on   bool
-		user keyring.User
+		user cephx.User
 	}{{crash, spec.CrashUser()}, {exporters, spec.ExporterUser()}} {
 		if u.on && observed.Keys[u.user.Secret] == "" {
 			need = append(need, u.user)
@@ -141,7 +141,7 @@ func users(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		p.Await(&kit.Wait{Reason: "MonsNotReady", Message: "node daemons wait for the mons: " + observed.Unreachable, For: 5 * time.Second})
 		return p
 	}
-	apply, do := keyring.Plan(observed.Cluster, observed.Users, need)
+	apply, do := cephx.Plan(observed.Cluster, observed.Users, need)
 	p.Apply, p.Do = append(p.Apply, apply...), append(p.Do, do...)
 	return p
 }

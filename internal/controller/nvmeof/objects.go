@@ -11,10 +11,9 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/daemons"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/release"
@@ -76,8 +75,8 @@ func (s *state) labels() map[string]string {
 }
 
 // user has the caps that cephadm gives a gateway.
-func (s *state) user(id string) keyring.User {
-	return keyring.User{
+func (s *state) user(id string) cephx.User {
+	return cephx.User{
 		Entity: "client." + userPrefix + nameOf(id), Secret: nameOf(id) + "-keyring", KeyType: s.keyType,
 		Caps: auth.Caps{"mon": "profile rbd", "osd": "profile rbd"},
 	}
@@ -149,7 +148,7 @@ func (s *state) deployment(id, keyVersion string) *appsv1.Deployment {
 	podspec.AddAntiAffinity(&pod, s.labels(), corev1.LabelHostname, false)
 	podspec.AddUnreachableToleration(&pod, c)
 	deployment := podspec.Deployment(c, d, pod, s.settings)
-	deployment.Spec.Template.Annotations[names.ConfigHashAnnotation] = naming.Hash(s.config(id))
+	deployment.Spec.Template.Annotations[names.ConfigHashAnnotation] = names.Hash(s.config(id))
 	if s.inherited != "" {
 		metav1.SetMetaDataAnnotation(&deployment.ObjectMeta, names.InheritedImageAnnotation, s.inherited)
 	}

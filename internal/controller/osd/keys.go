@@ -14,7 +14,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -70,7 +69,7 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 		// If the user was removed from Ceph, the Secret keeps the last good key.
 		if k.Version = versions[k.Secret]; !osd.Key.IsZero() {
 			secret := spec.Keyring(s.Cluster, d.ID, uuid, osd.Key, lockbox.Key)
-			if k.Version = keyring.Version(secret); k.Version != versions[k.Secret] {
+			if k.Version = cephx.Version(secret); k.Version != versions[k.Secret] {
 				s.Keyrings.Apply = append(s.Keyrings.Apply, secret)
 			}
 		}
@@ -93,7 +92,7 @@ func (s *DaemonObserved) keyrings(secrets []corev1.Secret) map[string]string {
 		if known := s.State.Known[id]; err == nil && (known.Destroyed || spec.KeyringName(known.UUID) != secret.Name) {
 			s.Keyrings.Delete = append(s.Keyrings.Delete, secret)
 		} else {
-			versions[secret.Name] = keyring.Version(secret)
+			versions[secret.Name] = cephx.Version(secret)
 		}
 	}
 	return versions

@@ -36,7 +36,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
@@ -196,7 +195,7 @@ func (c *Provisioner) objects(ctx context.Context, cl *cephv1.CephCluster, clust
 		return fmt.Errorf("listing discovered devices: %w", err)
 	}
 	for _, cm := range found.Items {
-		observed.Devices[strings.TrimPrefix(cm.Name, "local-device-")] = naming.Hash(cm.Data["devices"])
+		observed.Devices[strings.TrimPrefix(cm.Name, "local-device-")] = names.Hash(cm.Data["devices"])
 	}
 	return nil
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
 	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
@@ -78,7 +77,7 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 		}
 		if a := attempts[n.Host]; len(a) > 0 {
 			slices.Sort(a)
-			r.Attempt = naming.Hash(strings.Join(a, " "))
+			r.Attempt = names.Hash(strings.Join(a, " "))
 		}
 		observed.Triggers[n.Name] = r
 	}

@@ -10,9 +10,9 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/daemons"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -49,8 +49,8 @@ func (c daemonController) Observe(ctx context.Context, obj *cephv1.CephRBDMirror
 	return s, err
 }
 
-func daemonUser(id string) keyring.User {
-	return keyring.User{Entity: "client.rbd-mirror." + id, Secret: app + "-" + id + "-keyring", Caps: auth.Caps{"mon": "profile rbd-mirror", "osd": "profile rbd"}}
+func daemonUser(id string) cephx.User {
+	return cephx.User{Entity: "client.rbd-mirror." + id, Secret: app + "-" + id + "-keyring", Caps: auth.Caps{"mon": "profile rbd-mirror", "osd": "profile rbd"}}
 }
 
 func deployment(obj *cephv1.CephRBDMirror, cluster access.Cluster, id, keyVersion string) *appsv1.Deployment {

@@ -11,7 +11,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/ceph/rbd"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const (
@@ -106,7 +106,7 @@ func (p *Peers) acquire(t rbd.Token, now time.Time) (*link, ceph.Commander) {
 	if p.links == nil {
 		p.links = map[string]*link{}
 	}
-	id := naming.Hash(t.MonHost + " " + t.ClientID + " " + t.Key.Reveal())
+	id := names.Hash(t.MonHost + " " + t.ClientID + " " + t.Key.Reveal())
 	l := p.links[id]
 	if l == nil {
 		l = &link{}

@@ -17,7 +17,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -277,16 +276,16 @@ func (s state) planToken(cluster access.Cluster) (p kit.Plan) {
 	if !s.Level.WholePool {
 		return p
 	}
-	user := keyring.User{Entity: "client." + peerClient, Caps: auth.Caps{"mon": "profile rbd-mirror-peer", "osd": "profile rbd"}}
+	user := cephx.User{Entity: "client." + peerClient, Caps: auth.Caps{"mon": "profile rbd-mirror-peer", "osd": "profile rbd"}}
 	if cephx.Selectable(cluster.Object) {
 		user.KeyType = string(cluster.Object.Spec.Security.CephX.RBDMirrorPeer.KeyType)
 	}
-	if _, p.Do = keyring.Plan(cluster.Pods, s.Entities, []keyring.User{user}); s.peerKey().IsZero() {
+	if _, p.Do = cephx.Plan(cluster.Pods, s.Entities, []cephx.User{user}); s.peerKey().IsZero() {
 		return p
 	}
 	token := rbd.Token{FSID: s.Local.Site.FSID, ClientID: peerClient, Key: s.peerKey(), MonHost: cluster.List.MonHost(), Namespace: s.Pool.Namespace}
 	secret := func(name, key, value string) *corev1.Secret {
-		return keyring.Opaque(cluster.Pods, name, map[string][]byte{"token": []byte(token.Encode().Reveal()), key: []byte(value)})
+		return cephx.Opaque(cluster.Pods, name, map[string][]byte{"token": []byte(token.Encode().Reveal()), key: []byte(value)})
 	}
 	own := secret(s.tokenSecret(), "pool", s.Pool.Name)
 	own.OwnerReferences = podspec.ChildOwners("CephBlockPool", s.Pool)

@@ -22,7 +22,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -190,7 +189,7 @@ func (r *restoration) begin(ctx context.Context, confirm string) error {
 		return err
 	}
 	r.saved = &corev1.ConfigMap{Data: map[string]string{savedKey: string(text)}, ObjectMeta: metav1.ObjectMeta{
-		Namespace: namespace, Name: naming.Fit("restoring-%s", strings.ToLower(r.Old.GetKind())+"-"+r.Old.GetName(), 253),
+		Namespace: namespace, Name: names.Fit("restoring-%s", strings.ToLower(r.Old.GetKind())+"-"+r.Old.GetName(), 253),
 		Labels: map[string]string{names.RestoringLabel: r.Old.GetKind()},
 	}}
 	return r.p.Client.Create(ctx, r.saved)

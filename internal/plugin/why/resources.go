@@ -14,7 +14,6 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -138,7 +137,7 @@ func (q *inquiry) workloads(f *Finding, owner client.Object) *Finding {
 	few, _ := labels.Parse("app notin (rook-ceph-osd, rook-ceph-crashcollector, rook-ceph-exporter)") // a constant
 	q.list(f, &list, client.InNamespace(owner.GetNamespace()), client.MatchingLabelsSelector{Selector: few})
 	owned := slices.DeleteFunc(list.Items, func(d appsv1.Deployment) bool {
-		return !naming.OwnedBy(&d, kit.KindOf(owner), owner)
+		return !names.OwnedBy(&d, kit.KindOf(owner), owner)
 	})
 	serving := f.State == OK && slices.ContainsFunc(owned, func(d appsv1.Deployment) bool { return d.Status.ReadyReplicas > 0 })
 	for _, d := range owned {

@@ -29,7 +29,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -80,7 +79,7 @@ func New(t testing.TB, controllers ...func(access.Reader) kit.Definition) *Fixtu
 	f := &Fixture{Ceph: cephtest.Healthy(t, 3, 2, cephtest.StrictReads()), Events: &kittest.Events{}, Settings: settings.Default()}
 	cl := Cluster()
 	cl.Status.CephStatus = &cephv1.CephStatus{FSID: f.Ceph.FSID()}
-	if f.Store, err = kittest.NewStore(scheme, append(accesstest.Bootstrapped(t, Namespace), cl)...); err != nil {
+	if f.Store, err = kittest.NewStore(scheme, append(Bootstrapped(t, Namespace), cl)...); err != nil {
 		t.Fatal(err)
 	}
 	f.Client = f.Store.Client()
@@ -110,7 +109,7 @@ func Of(w *kittest.World) *Fixture { return w.Data.(*Fixture) }
 
 // Reader returns the reader that the controllers use. It is not safe for concurrent use.
 func (f *Fixture) Reader() access.Reader {
-	r := accesstest.Reader(kittest.Stripped(f.World.Env.Client), nil, pods.Operator{Image: "castellan:test", Namespace: Namespace, Version: "test"})
+	r := Reader(kittest.Stripped(f.World.Env.Client), nil, pods.Operator{Image: "castellan:test", Namespace: Namespace, Version: "test"})
 	r.Cache, r.Live = kube.Bypassable(r.Cache, f.World.Env.Live), f.World.Env.Live
 	r.Settings = func(context.Context) (settings.Settings, error) { return f.Settings, nil }
 	r.Dial = func(string, conn.Config) ceph.Commander {

@@ -12,7 +12,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
@@ -67,7 +67,7 @@ func (s *DeviceSet) addTemplate(t *cephv1.VolumeClaimTemplate, field string) err
 		return fmt.Errorf("%s.metadata.name: %q is unknown or repeated; use each of data, metadata and wal at most once", field, t.Name)
 	}
 	s.Templates[role] = t
-	switch excess := len(s.PVCID(role, 9999)) + PVCSuffixLength - naming.MaxLabel; {
+	switch excess := len(s.PVCID(role, 9999)) + PVCSuffixLength - names.MaxLabel; {
 	case excess > 0:
 		return fmt.Errorf("%s.name: %q is too long, because the names of its PVCs become labels; use at most %d characters",
 			s.Field, s.Name, len(s.Name)-excess)

@@ -11,7 +11,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -32,7 +32,7 @@ func Keyring(c podspec.Cluster, id int, uuid string, key, lockbox ceph.Secret) *
 	if !lockbox.IsZero() {
 		file += cephconf.Keyring(cephconf.Lockbox(uuid), lockbox.Reveal())
 	}
-	s := keyring.Opaque(c, KeyringName(uuid), map[string][]byte{"keyring": []byte(file)})
+	s := cephx.Opaque(c, KeyringName(uuid), map[string][]byte{"keyring": []byte(file)})
 	s.Labels = map[string]string{"app": KeyringApp, "osd": strconv.Itoa(id)}
 	return s
 }

@@ -11,7 +11,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -74,7 +73,7 @@ func MakeName(id int) string { return MakeApp + "-" + strconv.Itoa(id) }
 func ZapName(id int) string { return ZapApp + "-" + strconv.Itoa(id) }
 
 // WatchName returns the name of the Job that watches a node for disk changes.
-func WatchName(node string) string { return naming.Fit(WatchApp+"-%s", node, 52) }
+func WatchName(node string) string { return names.Fit(WatchApp+"-%s", node, 52) }
 
 // NodeJob describes a Job that runs castellan-node on one node.
 type NodeJob struct {

@@ -23,8 +23,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -55,8 +54,8 @@ const ReasonDeviceMissing = "DeviceMissing"
 const ReasonNodeUnavailable = "StorageNodeUnavailable"
 
 // Bootstrap returns the Ceph user that prepares OSDs. Rook deletes it after each use.
-func Bootstrap() keyring.User {
-	return keyring.User{Entity: "client.bootstrap-osd", Secret: BootstrapSecret, Caps: auth.Caps{"mon": "allow profile bootstrap-osd"}}
+func Bootstrap() cephx.User {
+	return cephx.User{Entity: "client.bootstrap-osd", Secret: BootstrapSecret, Caps: auth.Caps{"mon": "allow profile bootstrap-osd"}}
 }
 
 // PrepareDeadline limits a prepare Job's run time. Creating an OSD takes seconds, and sixty slow
@@ -71,7 +70,7 @@ func Name(id int) string { return App + "-" + strconv.Itoa(id) }
 func StatusMap(node string) string { return App + "-" + node + "-status" }
 
 // JobName returns the name of a node's prepare Job, leaving room for the pod name suffix.
-func JobName(node string) string { return naming.Fit(PrepareApp+"-%s", node, 52) }
+func JobName(node string) string { return names.Fit(PrepareApp+"-%s", node, 52) }
 
 // RequestHash identifies a request. A node is rescanned when the hash changes.
 func RequestHash(req wire.Provision, reason string) string {

@@ -13,7 +13,6 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -39,7 +38,7 @@ const (
 )
 
 // JobName returns the name of a host's Job, short enough for the pod name suffix.
-func JobName(host string) string { return naming.Fit("cluster-cleanup-job-%s", host, 52) }
+func JobName(host string) string { return names.Fit("cluster-cleanup-job-%s", host, 52) }
 
 // Request builds the cleanup request for a host.
 func Request(c podspec.Cluster, h Host, s cephv1.SanitizeDisksSpec) task.Request {

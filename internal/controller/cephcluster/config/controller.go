@@ -19,7 +19,6 @@ import (
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
 	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -219,7 +218,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		maps.Copy(change.Record, entries)
 	}
 	if !maps.Equal(change.Record, observed.Record) {
-		p.Apply = append(p.Apply, keyring.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.Data(change.Record)))
+		p.Apply = append(p.Apply, cephx.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.Data(change.Record)))
 	}
 	if observed.Release != "" && observed.Release != observed.Map.RequireOSDRelease {
 		p.Do = append(p.Do, cephosd.RequireRelease(observed.Release))
@@ -238,7 +237,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if change.After != nil {
 		after := maps.Clone(change.Record) // with the ratios
 		maps.Copy(after, change.After)
-		p.Do = append(p.Do, kit.Apply{Object: keyring.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.Data(after))})
+		p.Do = append(p.Do, kit.Apply{Object: cephx.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.Data(after))})
 	}
 	if len(problems) > 0 {
 		// User Secrets and ConfigMaps are not watched, so poll.

@@ -14,7 +14,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	nodespec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -114,7 +113,7 @@ func (p *planner) planUser(e auth.Entity, secret *corev1.Secret) *kit.Wait {
 	// These users log in only now and then, and their controllers write the Secret only once.
 	occasional := slices.Contains([]string{nodespec.CrashSecret, nodespec.ExporterSecret, osdspec.BootstrapSecret}, secret.Name)
 	if occasional {
-		version := keyring.Version(secret)
+		version := cephx.Version(secret)
 		pods = slices.DeleteFunc(pods, func(pod *corev1.Pod) bool {
 			return pod.Status.Phase != corev1.PodRunning || pod.DeletionTimestamp != nil || pod.Annotations[podspec.KeyAnnotation] == version
 		})
@@ -128,7 +127,7 @@ func (p *planner) planUser(e auth.Entity, secret *corev1.Secret) *kit.Wait {
 	case p.needsKey(e):
 		return p.issue(e)
 	case occasional && !holds(secret, e.Name, key):
-		return p.change(kit.Apply{Object: keyring.Secret(p.cluster.Pods, keyring.User{Entity: e.Name, Secret: secret.Name}, key)})
+		return p.change(kit.Apply{Object: cephx.Secret(p.cluster.Pods, cephx.User{Entity: e.Name, Secret: secret.Name}, key)})
 	case !holds(secret, e.Name, key):
 		return rotating("waiting for the new key in Secret %s", secret.Name)
 	case key.Equal(e.Key):
@@ -183,7 +182,7 @@ func (p *planner) planOSD(o cephosd.OSD) *kit.Wait {
 	unissued := slices.DeleteFunc([]auth.Entity{lockbox, e}, func(e auth.Entity) bool { return !p.needsKey(e) })
 	pending := verified.Has(e.PendingKey) || verified.Has(lockbox.PendingKey)
 	switch {
-	case len(unissued) == 0 && !pending && (secret == nil || secret.Annotations[names.KeyVersionOnDiskAnnotation] == keyring.Version(secret)):
+	case len(unissued) == 0 && !pending && (secret == nil || secret.Annotations[names.KeyVersionOnDiskAnnotation] == cephx.Version(secret)):
 		return nil
 	case d == nil || kube.Skipped(d):
 		return held("remove the label "+names.DoNotReconcileLabel+" if it is set, or purge the OSD", "%s is not managed by the operator", e.Name)
@@ -204,5 +203,5 @@ func (p *planner) planOSD(o cephosd.OSD) *kit.Wait {
 	case pending: // the lockbox is used only if the disk is locked
 		return p.change(kit.Confirmed{Check: delivered{secret.Name, lockbox.Name, lockbox.PendingKey}, Then: auth.CommitPending(lockbox.Name)})
 	}
-	return p.change(storeOnDisk{e.Name, e.Key, secret.Name, keyring.Version(secret)})
+	return p.change(storeOnDisk{e.Name, e.Key, secret.Name, cephx.Version(secret)})
 }

@@ -30,7 +30,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	nodespec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -129,7 +128,7 @@ func (w *world) putSecret(name, app, file string) string {
 		s.Labels, s.Data = map[string]string{"app": app}, map[string][]byte{"keyring": []byte(file)}
 		return nil
 	}))
-	return keyring.Version(s)
+	return cephx.Version(s)
 }
 
 func (w *world) putDeployment(name, version string) {

@@ -17,7 +17,6 @@ import (
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -240,7 +239,7 @@ func (p *planner) planMons() bool {
 	case !holds(secret, monUser, key):
 		w = rotating("waiting for the new key in Secret %s", identity.MonsKeyring)
 	default:
-		p.next.MonKeyring = keyring.Version(secret)
+		p.next.MonKeyring = cephx.Version(secret)
 		for _, m := range p.quorum.Monmap.Mons {
 			if d := p.deployments["rook-ceph-mon-"+m.Name]; d != nil && !runsWith(d, secret) {
 				w = cmp.Or(w, rotating("waiting for mon.%s to restart with the new key", m.Name))
@@ -266,7 +265,7 @@ func holds(secret *corev1.Secret, entity string, key ceph.Secret) bool {
 }
 
 func runsWith(d *appsv1.Deployment, secret *corev1.Secret) bool {
-	return d.Spec.Template.Annotations[podspec.KeyAnnotation] == keyring.Version(secret) && kube.RolledOut(d)
+	return d.Spec.Template.Annotations[podspec.KeyAnnotation] == cephx.Version(secret) && kube.RolledOut(d)
 }
 
 // planPeers replaces the key of RBD mirroring peers at once. It keeps its type by default, because

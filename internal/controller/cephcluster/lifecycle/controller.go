@@ -38,10 +38,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/jobs"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/cleanup"
@@ -451,7 +451,7 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 			p.Await(&kit.Wait{Reason: "VersionUnknown", Message: "the Ceph version is not known yet"})
 			return
 		}
-		s := keyring.Opaque(observed.Cluster, identity.Secret, observed.Fresh.Data())
+		s := cephx.Opaque(observed.Cluster, identity.Secret, observed.Fresh.Data())
 		s.OwnerReferences, s.Finalizers = nil, []string{names.DisasterProtectionFinalizer}
 		s.Annotations = map[string]string{names.BootstrappedForAnnotation: string(cl.UID)}
 		p.Create = append(p.Create, s)
@@ -466,8 +466,8 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 		})
 		return
 	}
-	mons := keyring.Opaque(observed.Cluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())})
-	admin := keyring.Opaque(observed.Cluster, identity.AdminKeyring, map[string][]byte{"keyring": []byte(id.AdminKeyringFile())})
+	mons := cephx.Opaque(observed.Cluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())})
+	admin := cephx.Opaque(observed.Cluster, identity.AdminKeyring, map[string][]byte{"keyring": []byte(id.AdminKeyringFile())})
 	p.Apply = append(p.Apply, mons, admin)
 	for _, h := range observed.Owned {
 		p.Do = append(p.Do, h)

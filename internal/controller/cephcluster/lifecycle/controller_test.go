@@ -15,7 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
-	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
@@ -85,7 +85,7 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 				}
 			}
 			if c.kept {
-				for _, o := range accesstest.Bootstrapped(t, "two") {
+				for _, o := range childtest.Bootstrapped(t, "two") {
 					if err := k.Create(t.Context(), o); err != nil {
 						t.Fatal(err)
 					}
@@ -102,7 +102,7 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			ctl := &Controller{Reader: accesstest.Reader(k, cephtest.New(t), pods.Operator{}), Random: strings.NewReader(strings.Repeat("x", 500))}
+			ctl := &Controller{Reader: childtest.Reader(k, cephtest.New(t), pods.Operator{}), Random: strings.NewReader(strings.Repeat("x", 500))}
 			observed, err := ctl.Observe(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch()}), b)
 			if err != nil {
 				t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -50,7 +50,7 @@ func (f *deletedCluster) decide(t *testing.T) string {
 		list.Name = identity.CleanupConfigMap
 	}
 	live := f.Reader(&f.Cluster, f.Older, f.Identity, f.Key, f.Endpoints, f.Report, f.ConfigMap, list, f.PDB, f.Deployment, f.Job, f.Pod, f.Service, f.PVC, f.Node)
-	c := &Controller{Reader: accesstest.Reader(live, nil, pods.Operator{})}
+	c := &Controller{Reader: childtest.Reader(live, nil, pods.Operator{})}
 	c.Settings = func(context.Context) (settings.Settings, error) { return settings.Default(), f.Check("Settings") }
 	ctx := kit.WithRequest(t.Context(), kit.Request{Now: decisiontest.Now})
 	switch f.Ask {

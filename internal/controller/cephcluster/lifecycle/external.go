@@ -19,9 +19,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/mgr"
 	"github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/endpoints"
@@ -162,7 +162,7 @@ func followMons(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 	p.Apply = []kit.Object{&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: live.Namespace, Name: live.Name, ResourceVersion: live.ResourceVersion}, Data: data}}
 	// Daemons that were started with the admin key keep running after it is withdrawn.
 	if cl.Spec.CephVersion.Image != "" {
-		p.Apply = append(p.Apply, keyring.Opaque(observed.Cluster, endpoints.Secret, map[string][]byte{"mon_host": []byte(list.MonHost()), "mon_initial_members": []byte(list.Members())}))
+		p.Apply = append(p.Apply, cephx.Opaque(observed.Cluster, endpoints.Secret, map[string][]byte{"mon_host": []byte(list.MonHost()), "mon_initial_members": []byte(list.Members())}))
 	}
 	return p
 }

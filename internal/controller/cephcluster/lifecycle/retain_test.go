@@ -15,7 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
-	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/endpoints"
@@ -42,7 +42,7 @@ func newRetainedFixture(t *testing.T, change func(client.Object)) retainedFixtur
 		}
 	}
 	mon := metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-mon-a", Labels: map[string]string{"app": "rook-ceph-mon", "mon": "a"}}
-	objs := append(accesstest.Bootstrapped(t, "ns"), &corev1.Service{ObjectMeta: mon}, &corev1.PersistentVolumeClaim{ObjectMeta: mon},
+	objs := append(childtest.Bootstrapped(t, "ns"), &corev1.Service{ObjectMeta: mon}, &corev1.PersistentVolumeClaim{ObjectMeta: mon},
 		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-osd-n1-status", Labels: map[string]string{"app": "rook-ceph-osd", "status": "provisioning"}}})
 	for _, o := range objs {
 		change(o)
@@ -52,7 +52,7 @@ func newRetainedFixture(t *testing.T, change func(client.Object)) retainedFixtur
 		t.Fatal(err)
 	}
 	c := store.Client()
-	return retainedFixture{t, c, &Controller{Reader: accesstest.Reader(c, cephtest.New(t), pods.Operator{})}}
+	return retainedFixture{t, c, &Controller{Reader: childtest.Reader(c, cephtest.New(t), pods.Operator{})}}
 }
 
 func (l retainedFixture) do(action kit.Action) error {

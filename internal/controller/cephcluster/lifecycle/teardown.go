@@ -32,7 +32,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -219,7 +218,7 @@ func (c *Controller) daemons(ctx context.Context, cl *cephv1.CephCluster, l *Del
 }
 
 func ownedBy(obj client.Object, cl *cephv1.CephCluster) bool {
-	return naming.OwnedBy(obj, "CephCluster", cl)
+	return names.OwnedBy(obj, "CephCluster", cl)
 }
 
 // isDaemon reports whether obj is one of the cluster's daemons, an OSD prepare Job, or a

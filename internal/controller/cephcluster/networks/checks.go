@@ -15,7 +15,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/diagnose"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/pod/netcheck"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -71,7 +70,7 @@ type checks struct {
 // run evaluates a check, and schedules its pod if necessary. It returns the addresses that a hold
 // check has found.
 func (c *checks) run(k check) (found netcheck.Addresses) {
-	input := naming.Hash(c.request + c.input + k.name + k.input)
+	input := names.Hash(c.request + c.input + k.name + k.input)
 	name := network.CheckApp + "-" + input
 	result := c.stored.Checks[k.name]
 	// Addresses are valid only while their pod exists.

@@ -12,7 +12,6 @@ import (
 	"slices"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	replication "github.com/castellan-storage/castellan/internal/controller/csi/replication/plan"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 )
 
@@ -113,12 +112,12 @@ func setDestination(file *clusterconfig.File, p *csiv1.ClientProfile, replicatio
 // ShouldRemove reports whether a profile's record must be removed: the profile is terminating and
 // no replication refers to it.
 func ShouldRemove(p *csiv1.ClientProfile, replications []csiv1.ClientProfileReplication) bool {
-	return !p.DeletionTimestamp.IsZero() && len(replication.Referrers(p.Name, replications)) == 0
+	return !p.DeletionTimestamp.IsZero() && len(Referrers(p.Name, replications)) == 0
 }
 
 // Record returns the record of a profile.
 func Record(p *csiv1.ClientProfile, connection *csiv1.CephConnection, replications []csiv1.ClientProfileReplication) clusterconfig.Record {
-	return clusterconfig.Build(p, connection, replication.Decide(p.Name, p, replications).Winner)
+	return clusterconfig.Build(p, connection, DecideReplication(p.Name, p, replications).Winner)
 }
 
 // inOrder returns profiles by age, so that new records are appended to the file.

@@ -18,8 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/controller/csi/publish"
-	"github.com/castellan-storage/castellan/internal/controller/csi/replication/plan"
+	"github.com/castellan-storage/castellan/internal/controller/csi/plan"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -131,7 +130,7 @@ func keysOf(ctx context.Context, cache client.Reader, namespace, profile string)
 // byProfile lists by the index that publish.AddIndexes creates.
 func byProfile(ctx context.Context, cache client.Reader, namespace, profile string) ([]csiv1.ClientProfileReplication, error) {
 	list, err := kube.List(ctx, cache, &csiv1.ClientProfileReplicationList{}, client.InNamespace(namespace),
-		client.MatchingFields{publish.IndexLocalProfile: profile})
+		client.MatchingFields{store.IndexLocalProfile: profile})
 	if err != nil {
 		return nil, err
 	}
@@ -178,7 +177,7 @@ func (c *Controller) observePools(ctx context.Context, r *csiv1.ClientProfileRep
 
 // Plan implements kit.Controller.
 func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
-	v, judged := plan.Decide(r.Spec.LocalClientProfile, s.Profile, s.Peers).Verdicts[r.Name]
+	v, judged := plan.DecideReplication(r.Spec.LocalClientProfile, s.Profile, s.Peers).Verdicts[r.Name]
 	if !judged {
 		// The index lags behind the object; a watch event will follow.
 		return kit.Plan{Wait: &kit.Wait{Reason: "CacheStale", Message: "not in the index yet", For: time.Second}}
@@ -193,14 +192,14 @@ func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 	ready := kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: v.Reason, Message: v.Message}
 	switch {
 	case !v.Accepted():
-	case !publish.Same(s.Published, clusterconfig.BuildDestination(r)):
+	case !store.Same(s.Published, clusterconfig.BuildDestination(r)):
 		ready.Reason, ready.Message = ReasonPublishing, "accepted; the destination is being written to config.json"
 		p.Phase, status.Status.Message = csiv1.ClientProfileReplicationPhasePending, ready.Message
 		p.Await(&kit.Wait{Reason: ReasonPublishing, Message: ready.Message, Hint: "if this lasts, see the status of ClientProfile " + r.Spec.LocalClientProfile,
 			Object: "ConfigMap " + clusterconfig.ConfigMapName})
 	default:
-		status.Status.Published = publish.Since(r.Status.Published, s.Published, s.Now)
-		ready.Status, ready.Reason, ready.Message = metav1.ConditionTrue, ReasonPublished, publish.Message(status.Status.Published)
+		status.Status.Published = store.Since(r.Status.Published, s.Published, s.Now)
+		ready.Status, ready.Reason, ready.Message = metav1.ConditionTrue, ReasonPublished, store.Message(status.Status.Published)
 	}
 	p.Conditions = append(p.Conditions, ready)
 	return p

@@ -27,7 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
-	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -100,7 +100,7 @@ func newFixture(t testing.TB, ns string, change ...func(*cephv1.CephCluster)) *f
 
 func (b *fixture) driver(ns string) kittest.Driver {
 	return kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
-		return &Controller{Reader: accesstest.Reader(env.Client, b.ceph, pods.Operator{Namespace: operatorNS, Image: "castellan:test", Version: "test"})}
+		return &Controller{Reader: childtest.Reader(env.Client, b.ceph, pods.Operator{Namespace: operatorNS, Image: "castellan:test", Version: "test"})}
 	}, Options(), kittest.KeysOf(&cephv1.CephClusterList{}, ns))
 }
 

@@ -15,11 +15,10 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -121,7 +120,7 @@ func Decide(k Keys) Decision {
 			d.Do = append(d.Do, auth.SetCaps(e.Name, u.Caps))
 		}
 		types[string(cephx.TypeOf(e.Key))] = true
-		d.Apply = append(d.Apply, keyring.Secret(k.Cluster, keyring.User{Entity: e.Name, Secret: u.Secret, KeyOnly: true}, e.Key))
+		d.Apply = append(d.Apply, cephx.Secret(k.Cluster, cephx.User{Entity: e.Name, Secret: u.Secret, KeyOnly: true}, e.Key))
 		prior, mounted := u.former(k.Entities, want), 0
 		// A change of type alone revokes nothing: mounted volumes still use the old keys.
 		if k.rotates() && k.Spec.KeyGeneration >= want && k.InUse[u.Secret] == strings.TrimPrefix(e.Name, "client.") {
@@ -193,7 +192,7 @@ func ownedSecrets(secrets []corev1.Secret, owner metav1.OwnerReference) []kit.Ob
 	var gone []kit.Object
 	for i := range secrets {
 		s := &secrets[i]
-		if naming.OwnedBy(s, owner.Kind, &metav1.ObjectMeta{Name: owner.Name, UID: owner.UID}) {
+		if names.OwnedBy(s, owner.Kind, &metav1.ObjectMeta{Name: owner.Name, UID: owner.UID}) {
 			gone = append(gone, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: s.Name, Namespace: s.Namespace, UID: s.UID}})
 		}
 	}

@@ -16,7 +16,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -32,8 +32,8 @@ func Name(id string) string { return App + "-" + id }
 func ID(i int) string { return endpoints.ID(i) }
 
 // User returns a mgr's Ceph user.
-func User(id string) keyring.User {
-	return keyring.User{
+func User(id string) cephx.User {
+	return cephx.User{
 		Entity: "mgr." + id, Secret: Name(id) + "-keyring",
 		Caps: auth.Caps{"mon": "allow profile mgr", "mds": "allow *", "osd": "allow *"},
 	}

@@ -16,8 +16,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -39,24 +38,24 @@ const (
 const maxName = 235
 
 // CrashUser returns the Ceph user that posts and prunes crash reports. Every Ceph node has its key.
-func CrashUser() keyring.User {
-	return keyring.User{Entity: "client.crash", Secret: CrashSecret, Caps: auth.Caps{
+func CrashUser() cephx.User {
+	return cephx.User{Entity: "client.crash", Secret: CrashSecret, Caps: auth.Caps{
 		"mon": "allow profile crash", "mgr": `allow profile crash, allow command "crash prune"`,
 	}}
 }
 
 // ExporterUser returns the exporter's read-only Ceph user.
-func ExporterUser() keyring.User {
-	return keyring.User{Entity: "client.ceph-exporter", Secret: ExporterSecret, Caps: auth.Caps{
+func ExporterUser() cephx.User {
+	return cephx.User{Entity: "client.ceph-exporter", Secret: ExporterSecret, Caps: auth.Caps{
 		"mon": "allow profile ceph-exporter", "mgr": "allow r", "osd": "allow r", "mds": "allow r",
 	}}
 }
 
 // CrashName is the name of a node's crash collector.
-func CrashName(node string) string { return naming.Fit(CrashApp+"-%s", node, maxName) }
+func CrashName(node string) string { return names.Fit(CrashApp+"-%s", node, maxName) }
 
 // ExporterName is the name of a node's exporter.
-func ExporterName(node string) string { return naming.Fit(ExporterApp+"-%s", node, maxName) }
+func ExporterName(node string) string { return names.Fit(ExporterApp+"-%s", node, maxName) }
 
 // Place is the node that a node daemon runs on.
 type Place struct {
@@ -166,7 +165,7 @@ func deployment(c podspec.Cluster, d podspec.Daemon, p Place, pod corev1.PodSpec
 	pod.NodeSelector = map[string]string{corev1.LabelHostname: p.Host}
 	// The node is fixed, so only the tolerations of the user's placement apply.
 	pod.Tolerations = join(p.Tolerations, u.Placement.Tolerations)
-	node := naming.LabelValue(p.Node)
+	node := names.LabelValue(p.Node)
 	d.Labels = map[string]string{NodeLabel: node, corev1.LabelHostname: p.Host}
 	dep := podspec.Deployment(c, d, pod, u)
 	dep.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": d.Type.App(), corev1.LabelHostname: p.Host, NodeLabel: node}}

@@ -21,7 +21,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
 )
@@ -152,7 +151,7 @@ func refusable(field string, err error) error {
 }
 
 func (s state) labels() map[string]string {
-	return map[string]string{provisionerLabel: cmp.Or(s.ob.Labels[provisionerLabel], naming.LabelValue(provisioner))}
+	return map[string]string{provisionerLabel: cmp.Or(s.ob.Labels[provisionerLabel], names.LabelValue(provisioner))}
 }
 
 func (s state) register() []kit.Action {
@@ -255,7 +254,7 @@ func (s state) published() (objs []kit.Object) {
 func (s state) publish() kit.Plan {
 	metadata := metav1.ObjectMeta{
 		Namespace: s.claim.Namespace, Name: s.claim.Name, Labels: s.labels(), Finalizers: []string{bucketv1alpha1.Finalizer},
-		OwnerReferences: []metav1.OwnerReference{naming.Owner(s.claim, claimKind())},
+		OwnerReferences: []metav1.OwnerReference{names.Owner(s.claim, claimKind())},
 	}
 	address := &corev1.ConfigMap{ObjectMeta: metadata, Data: map[string]string{
 		"BUCKET_NAME": s.Bucket, "BUCKET_HOST": s.endpoint.Host, "BUCKET_PORT": strconv.Itoa(int(s.endpoint.Port)),

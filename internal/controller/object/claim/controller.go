@@ -28,8 +28,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
@@ -177,7 +177,7 @@ func (c *controller) resolve(ctx context.Context, from client.Reader, obc *bucke
 	if s.class != nil {
 		s.storeKey, s.ours = classStore(s.class, s.settings, c.reader.Operator.Namespace)
 	} else {
-		s.ours = strings.HasSuffix(obc.Labels[provisionerLabel], naming.LabelValue(provisioner)) || !slices.Contains(obc.Finalizers, bucketv1alpha1.Finalizer)
+		s.ours = strings.HasSuffix(obc.Labels[provisionerLabel], names.LabelValue(provisioner)) || !slices.Contains(obc.Finalizers, bucketv1alpha1.Finalizer)
 	}
 	if s.stored != nil {
 		b := objectstore.BindingOf(s.stored)

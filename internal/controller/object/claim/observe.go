@@ -26,8 +26,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
 )
 
@@ -191,7 +191,7 @@ func (s state) newObjectBucket() (*objectBucket, error) {
 	}
 	return &objectBucket{
 		ObjectMeta: metav1.ObjectMeta{
-			Name: s.freeName, Finalizers: []string{bucketv1alpha1.Finalizer}, Labels: map[string]string{provisionerLabel: naming.LabelValue(s.class.Provisioner)},
+			Name: s.freeName, Finalizers: []string{bucketv1alpha1.Finalizer}, Labels: map[string]string{provisionerLabel: names.LabelValue(s.class.Provisioner)},
 		},
 		Spec: bucketv1alpha1.ObjectBucketSpec{
 			StorageClassName: s.class.Name, ReclaimPolicy: new(ptr.Deref(s.class.ReclaimPolicy, corev1.PersistentVolumeReclaimDelete)),

@@ -14,7 +14,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/validate"
 	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
@@ -79,7 +78,7 @@ func (c config) condition() kit.Condition {
 // itemPending is among the managed items while they are being changed.
 const itemPending = "pending"
 
-func item(kind, identity string) string { return kind + ":" + naming.Hash(identity)[:16] }
+func item(kind, identity string) string { return kind + ":" + names.Hash(identity)[:16] }
 
 // items names each quota, policy statement and lifecycle rule. An ObjectBucket lists the items that
 // its claim may have set. Only those are ever removed; all others belong to someone else.

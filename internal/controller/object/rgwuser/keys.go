@@ -15,7 +15,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -99,7 +98,7 @@ func rotationKey(u *admin.User, annotations map[string]string) rgw.Key {
 
 // derivedKey returns an access key ID that a retry recognizes. The gateway generates its secret.
 func derivedKey(user, purpose string) rgw.Key {
-	return rgw.Key{Access: ceph.NewSecret(strings.ToUpper(naming.Hash(user + " " + purpose)[:20]))}
+	return rgw.Key{Access: ceph.NewSecret(strings.ToUpper(names.Hash(user + " " + purpose)[:20]))}
 }
 
 func find(keys []rgw.Key, accessKey string) *rgw.Key {

@@ -20,7 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
@@ -42,7 +42,7 @@ func (c *controller) observeKey(ctx context.Context, s *state, cluster access.Cl
 }
 
 func (s state) planKey() (p kit.Plan) {
-	if _, p.Do = keyring.Plan(s.Cluster, s.entities, []keyring.User{spec.User(s.Store)}); !s.Key.IsZero() {
+	if _, p.Do = cephx.Plan(s.Cluster, s.entities, []cephx.User{spec.User(s.Store)}); !s.Key.IsZero() {
 		p.Apply = append(p.Apply, s.Keyring())
 	}
 	return p

@@ -11,7 +11,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // syncEndpoints returns the endpoints of the zone and its group.
@@ -25,9 +25,9 @@ func (s state) syncEndpoints() []string {
 // realmVersion hashes everything that the realm and the admin user are derived from.
 func (s state) realmVersion() string {
 	if s.member() {
-		return naming.Hash(fmt.Sprint(s.site, adminCaps, s.Cluster.FSID))
+		return names.Hash(fmt.Sprint(s.site, adminCaps, s.Cluster.FSID))
 	}
-	return naming.Hash(rgw.Document{
+	return names.Hash(rgw.Document{
 		"endpoints": s.syncEndpoints(), "pools": s.Store.Spec.SharedPools, "default": s.Store.Spec.DefaultRealm,
 		"caps": adminCaps, "fsid": s.Cluster.FSID, "release": s.Version().Codename(),
 	}.JSON())

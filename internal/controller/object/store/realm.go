@@ -15,13 +15,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -169,7 +169,7 @@ func (*realmController) Plan(realm *cephv1.CephObjectRealm, cluster access.Clust
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoRealm, Blocked: true, Hint: "restore the pool, or delete the zones",
 			Message: fmt.Sprintf("the realm is missing from pool %s, but still has CephObjectZone %s", rgw.RootPool, kit.Few(s.joined))}}
 	case !s.newKey.IsZero():
-		secret := keyring.Opaque(cluster.Pods, s.link.secretName(), map[string][]byte{
+		secret := cephx.Opaque(cluster.Pods, s.link.secretName(), map[string][]byte{
 			accessKeyName: []byte(s.newKey.Access.Reveal()), secretKeyName: []byte(s.newKey.Secret.Reveal()),
 		})
 		secret.OwnerReferences = podspec.ChildOwners("CephObjectRealm", realm)
@@ -220,7 +220,7 @@ func (*realmController) Teardown(realm *cephv1.CephObjectRealm, _ access.Cluster
 		}
 		p.Do = s.setDashboardKey(rgw.Key{})
 	}
-	if secret := s.link.secret; secret != nil && naming.OwnedBy(secret, "CephObjectRealm", realm) {
+	if secret := s.link.secret; secret != nil && names.OwnedBy(secret, "CephObjectRealm", realm) {
 		p.Delete = append(p.Delete, secret)
 	}
 	return p

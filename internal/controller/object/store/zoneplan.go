@@ -14,7 +14,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -222,7 +221,7 @@ func (s zoneState) version() string {
 	for _, store := range s.members() {
 		inputs["store "+store.Name] = []any{objectstore.Advertised(store), store.Spec.Gateway.DisableMultisiteSyncTraffic, objectstore.Serves(store, "admin")}
 	}
-	return naming.Hash(inputs.JSON())
+	return names.Hash(inputs.JSON())
 }
 
 // asAdopted reports whether the spec is unchanged since the zone was adopted. Custom endpoints that

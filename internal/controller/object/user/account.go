@@ -21,7 +21,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -39,7 +38,7 @@ func recordedID(a *cephv1.CephObjectStoreAccount) string {
 }
 
 func accountID(a *cephv1.CephObjectStoreAccount) string {
-	n, _ := strconv.ParseUint(naming.Hash(string(a.UID))[:14], 16, 64) // 14 hex digits fit in 17 decimal ones
+	n, _ := strconv.ParseUint(names.Hash(string(a.UID))[:14], 16, 64) // 14 hex digits fit in 17 decimal ones
 	return cmp.Or(recordedID(a), a.Spec.AccountID, fmt.Sprintf("RGW%017d", n))
 }
 

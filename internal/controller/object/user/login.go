@@ -18,7 +18,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
@@ -124,10 +123,10 @@ func (l login) secret(owner kit.Object, label string) *corev1.Secret {
 	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: owner.GetNamespace(), Name: l.secretName,
-			OwnerReferences: []metav1.OwnerReference{naming.Owner(owner, cephv1.SchemeGroupVersion.WithKind(kit.KindOf(owner)))},
+			OwnerReferences: []metav1.OwnerReference{names.Owner(owner, cephv1.SchemeGroupVersion.WithKind(kit.KindOf(owner)))},
 			Labels: map[string]string{
 				"app": "rook-ceph-rgw", names.ClusterLabel: owner.GetNamespace(),
-				names.ObjectStoreLabel: naming.LabelValue(l.store.Name), label: naming.LabelValue(owner.GetName()),
+				names.ObjectStoreLabel: names.LabelValue(l.store.Name), label: names.LabelValue(owner.GetName()),
 			},
 		},
 		Type: "kubernetes.io/rook", Data: map[string][]byte{"Endpoint": []byte(objectstore.Advertised(l.store).URL())},

@@ -19,7 +19,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore/objectstoretest"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -180,7 +179,7 @@ func TestUserCost(t *testing.T) {
 // A tenant's namespace gets no anchor, because the operator could not delete it there.
 func TestBlockedUserOfATenantKeepsItsKey(t *testing.T) {
 	u := newUser("team-a", "ann", "")
-	anchor := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: u.Namespace, Name: naming.Anchor("CephObjectStoreUser", u.Name)}}
+	anchor := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: u.Namespace, Name: names.Anchor("CephObjectStoreUser", u.Name)}}
 	foreground := kittest.Act{Name: "delete in the foreground", Do: func(ctx context.Context, w *kittest.World) error {
 		return w.Env.Client.Delete(ctx, u.DeepCopy(), client.PropagationPolicy(metav1.DeletePropagationForeground))
 	}}

@@ -13,7 +13,6 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -39,7 +38,7 @@ func (s Set) hash() string {
 	if err != nil {
 		panic(err) // it was decoded from JSON
 	}
-	return naming.Hash(value)[:16]
+	return names.Hash(value)[:16]
 }
 
 // newRecord returns the record of a new member. Its PVC names end with a hash of seed, so that no
@@ -60,7 +59,7 @@ func (s Set) newRecord(index int, seed string) Record {
 // pvc builds one PVC of a member. The operator's labels and annotations override the template's.
 func (s Set) pvc(c podspec.Cluster, r Record, role device.Role, name string) *corev1.PersistentVolumeClaim {
 	image := func(name string) string {
-		return naming.LabelValue(strings.NewReplacer("/", "_", ":", "_").Replace(name))
+		return names.LabelValue(strings.NewReplacer("/", "_", ":", "_").Replace(name))
 	}
 	pvc := s.Templates[role].ToPVC()
 	pvc.ObjectMeta = metav1.ObjectMeta{Namespace: c.Namespace, Name: name, Annotations: pvc.Annotations, Labels: labels.Merge(pvc.Labels, labels.Set{

@@ -24,7 +24,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -260,7 +259,7 @@ func (p *planner) change(k *key, r osdkey.Record, what string, op operation) cha
 		s = k.Secret.DeepCopy()
 	}
 	s.Labels = labels.Merge(s.Labels, labels.Set{
-		names.OwnedLabel: "true", osdkey.PVCLabel: naming.LabelValue(k.PVC), names.KMSLabel: r.KMS.Provider(), names.KeyStateLabel: k.state(),
+		names.OwnedLabel: "true", osdkey.PVCLabel: names.LabelValue(k.PVC), names.KMSLabel: r.KMS.Provider(), names.KeyStateLabel: k.state(),
 	})
 	if delete(s.Labels, names.OSDIDLabel); k.OSD != nil {
 		s.Labels[names.OSDIDLabel] = k.OSD.Labels[names.OSDIDLabel]

@@ -23,7 +23,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -149,7 +149,7 @@ func scenario(provider string, acts ...func(*world)) kittest.Scenario {
 		w.ok(err)
 		w.c = w.store.Client()
 		controller := func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
-			r := accesstest.Reader(w.c, nil, pods.Operator{Image: "castellan"})
+			r := childtest.Reader(w.c, nil, pods.Operator{Image: "castellan"})
 			r.Cache = env.Client
 			return &Controller{Reader: r, KMS: w.dial}
 		}

@@ -17,7 +17,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -97,7 +97,7 @@ func world(t testing.TB) (*kittest.World, *cephtest.Cluster) {
 		t.Fatal(err)
 	}
 	c, fake := store.Client(), cephtest.Healthy(t, 2, 1)
-	objs := accesstest.Bootstrapped(t, ns)
+	objs := childtest.Bootstrapped(t, ns)
 	for osd := range 2 {
 		host := fmt.Sprintf("host%d", osd)
 		record, err := json.Marshal(wire.OSD{ID: osd, UUID: "u", Data: wire.Part{Path: "/dev/sdb"}})
@@ -116,7 +116,7 @@ func world(t testing.TB) (*kittest.World, *cephtest.Cluster) {
 	return &kittest.World{
 		Env: kit.Env{Client: c},
 		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
-			return &Controller{Reader: accesstest.Reader(env.Client, fake, pods.Operator{})}
+			return &Controller{Reader: childtest.Reader(env.Client, fake, pods.Operator{})}
 		}, Options(), kittest.KeysOf(&cephv1.CephClusterList{}, ns))},
 		Digest: func(ctx context.Context) (string, error) {
 			tree, err := cephosd.New(fake).Tree(ctx)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -57,7 +56,7 @@ func Hash(slots []wire.Pending) string {
 	if err != nil {
 		panic("encoding pending slots: " + err.Error()) // they are plain values
 	}
-	return naming.Hash(string(b))[:16]
+	return names.Hash(string(b))[:16]
 }
 
 // Labels returns the report labels that the next writer must preserve.

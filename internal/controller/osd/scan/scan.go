@@ -15,15 +15,14 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/jobs"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -146,7 +145,7 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	p := kit.Plan{Delete: slices.Clone(observed.Leftovers)}
 	if !observed.HasKey {
-		p.Apply, p.Do = keyring.Plan(observed.Cluster, observed.Users, []keyring.User{spec.Bootstrap()})
+		p.Apply, p.Do = cephx.Plan(observed.Cluster, observed.Users, []cephx.User{spec.Bootstrap()})
 		return p
 	}
 	o := outcome{nodeOf: map[string]string{}}
@@ -377,7 +376,7 @@ func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wi
 	question.Pending = pending.ScanInput(req.Pending)
 	hash := spec.RequestHash(question, reason)
 	req.Labels = map[string]string{
-		names.RequestLabel: hash, names.OwnedLabel: "true", names.ClusterLabel: cl.Namespace, "node": naming.LabelValue(n.Name),
+		names.RequestLabel: hash, names.OwnedLabel: "true", names.ClusterLabel: cl.Namespace, "node": names.LabelValue(n.Name),
 	}
 	observed.Triggers[n.Name].label(req)
 	return req, hash

@@ -16,9 +16,8 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -66,13 +65,13 @@ func clientID(store *cephv1.CephObjectStore) string {
 }
 
 // User returns the Ceph user that all gateways of a store share.
-func User(store *cephv1.CephObjectStore) keyring.User {
-	return keyring.User{Entity: "client." + clientID(store), Secret: DeploymentName(store) + "-keyring", Caps: auth.Caps{"mon": "allow rw", "osd": "allow rwx"}}
+func User(store *cephv1.CephObjectStore) cephx.User {
+	return cephx.User{Entity: "client." + clientID(store), Secret: DeploymentName(store) + "-keyring", Caps: auth.Caps{"mon": "allow rw", "osd": "allow rwx"}}
 }
 
 // Selector returns the labels that select a store's pods and Secrets.
 func Selector(store *cephv1.CephObjectStore) map[string]string {
-	name := naming.LabelValue(store.Name)
+	name := names.LabelValue(store.Name)
 	return map[string]string{"app": App, names.ClusterLabel: store.Namespace, "ceph_daemon_id": name, IDLabel: name, names.ObjectStoreLabel: name}
 }
 
@@ -88,7 +87,7 @@ type Builder struct {
 
 // fingerprint hashes values with the cephx key, so that it cannot be used to guess a password.
 func (b Builder) fingerprint(values ...any) string {
-	return naming.Hash(fmt.Sprintf("%q %q", b.Key.Reveal(), values))
+	return names.Hash(fmt.Sprintf("%q %q", b.Key.Reveal(), values))
 }
 
 func (b Builder) meta(name string) metav1.ObjectMeta {
@@ -97,14 +96,14 @@ func (b Builder) meta(name string) metav1.ObjectMeta {
 
 // Secret builds a Secret of the store.
 func (b Builder) Secret(name string, data map[string][]byte) *corev1.Secret {
-	s := keyring.Opaque(b.Cluster, name, data)
+	s := cephx.Opaque(b.Cluster, name, data)
 	s.ObjectMeta = b.meta(name)
 	return s
 }
 
 // Keyring builds the Secret with Key.
 func (b Builder) Keyring() *corev1.Secret {
-	s := keyring.Secret(b.Cluster, User(b.Store), b.Key)
+	s := cephx.Secret(b.Cluster, User(b.Store), b.Key)
 	return b.Secret(s.Name, s.Data)
 }
 
@@ -157,7 +156,7 @@ func (b Builder) Budget() *policyv1.PodDisruptionBudget {
 func (b Builder) daemon() podspec.Daemon {
 	return podspec.Daemon{
 		Type: names.RGW, ID: b.Store.Name, Name: DeploymentName(b.Store), Labels: Selector(b.Store),
-		Keyring: User(b.Store).Secret, KeyringVersion: keyring.Version(b.Keyring()),
+		Keyring: User(b.Store).Secret, KeyringVersion: cephx.Version(b.Keyring()),
 		PartOf: b.Store.Name, LogName: "ceph-" + User(b.Store).Entity + ".log",
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
@@ -33,7 +33,7 @@ func TestVolumesOfExistingOSDAreNotWiped(t *testing.T) {
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
-	bootstrapped := accesstest.Bootstrapped(t, "ns")
+	bootstrapped := childtest.Bootstrapped(t, "ns")
 	id, err := identity.Parse(bootstrapped[0].(*corev1.Secret).Data)
 	if err != nil {
 		t.Fatal(err)
@@ -61,7 +61,7 @@ func TestVolumesOfExistingOSDAreNotWiped(t *testing.T) {
 		saved := plan.SavedState{UUID: c.uuid, Node: "n0", Host: "n0", Record: wire.OSD{ID: 5, UUID: c.uuid}}
 		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5), Annotations: map[string]string{names.ReplaceAbandonAnnotation: c.word, names.ReplacementStateAnnotation: saved.Encode()}},
 			Spec: appsv1.DeploymentSpec{Replicas: &c.replicas}}
-		objects := append(accesstest.Bootstrapped(t, "ns"), d)
+		objects := append(childtest.Bootstrapped(t, "ns"), d)
 		if c.pod {
 			objects = append(objects, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{names.OSDIDLabel: "5"}}})
 		}

@@ -18,7 +18,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -86,7 +86,7 @@ func (w *world) cluster() *cephv1.CephCluster {
 
 // open returns the world's API server and Ceph.
 func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
-	stored := accesstest.Bootstrapped(t, "ns")
+	stored := childtest.Bootstrapped(t, "ns")
 	id, err := identity.Parse(stored[0].(*corev1.Secret).Data)
 	if err != nil {
 		t.Fatal(err)
@@ -137,7 +137,7 @@ func TestDecisions(t *testing.T) {
 		Decide: func(f *facts) string {
 			live, commander := f.open(t)
 			ctx := kit.WithRequest(t.Context(), kit.Request{Now: decisiontest.Now})
-			return decisiontest.Wait(f.Confirm(ctx, accesstest.Reader(live, commander, pods.Operator{}), f.cluster()))
+			return decisiontest.Wait(f.Confirm(ctx, childtest.Reader(live, commander, pods.Operator{}), f.cluster()))
 		},
 	})
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
@@ -42,7 +42,7 @@ func TestPurgeIsConfirmedLive(t *testing.T) {
 		"nothing": "<nil>", "cancelled": "withdrawn", "policy off": "withdrawn", "now a replacement": "has changed", "scaled up": "replicas",
 		"pod": "still there", "id reused": "no longer has the old uuid", "in": "is in", "up": "is up", "degraded": "not safe",
 	} {
-		objects := accesstest.Bootstrapped(t, "ns")
+		objects := childtest.Bootstrapped(t, "ns")
 		id, err := identity.Parse(objects[0].(*corev1.Secret).Data)
 		must(err)
 		mem := cephtest.Healthy(t, 4, 1, cephtest.FSID(id.FSID))

@@ -16,7 +16,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
-	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace"
@@ -87,7 +87,7 @@ func (r *race) run(t *testing.T) string {
 	if err := errors.Join(scheme.AddToScheme(live.scheme), cephv1.AddToScheme(live.scheme)); err != nil {
 		t.Fatal(err)
 	}
-	reader := accesstest.Reader(live, nil, pods.Operator{Image: "castellan"})
+	reader := childtest.Reader(live, nil, pods.Operator{Image: "castellan"})
 	reader.Cache = kube.Bypassable(cache, live)
 	reader.Dial = func(string, conn.Config) ceph.Commander {
 		if r.planned == "" {

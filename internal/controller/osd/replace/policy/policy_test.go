@@ -13,7 +13,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/cluster/access/accesstest"
+	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -58,7 +58,7 @@ func TestObserveDecisions(t *testing.T) {
 		Answer     cephosd.SafeAnswer
 		PGs        string
 	}
-	stored := accesstest.Bootstrapped(t, "ns")
+	stored := childtest.Bootstrapped(t, "ns")
 	id, err := identity.Parse(stored[0].(*corev1.Secret).Data)
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +72,7 @@ func TestObserveDecisions(t *testing.T) {
 			}
 			ceph := f.Ceph(map[string]any{"osd dump": f.Map, "osd safe-to-destroy": f.Answer, "pg stat": decisiontest.PGStat(f.PGs)})
 			objects := append([]client.Object{&f.Deployment, f.Pod, f.Node, f.Key, f.Failure}, stored...)
-			c := Controller{Reader: accesstest.Reader(f.Reader(objects...), ceph, pods.Operator{})}
+			c := Controller{Reader: childtest.Reader(f.Reader(objects...), ceph, pods.Operator{})}
 			observed, err := c.Observe(kit.WithRequest(t.Context(), kit.Request{Now: decisiontest.Now}), &f.Cluster)
 			if err != nil {
 				return decisiontest.Wait(nil, err)

@@ -1,4 +1,4 @@
-package spec
+package discover
 
 import (
 	"errors"

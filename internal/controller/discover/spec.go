@@ -1,7 +1,4 @@
-// Package spec builds the discovery DaemonSet from the operator settings.
-//
-// It is pure. An invalid setting yields an error that names its key, never a partial pod spec.
-package spec
+package discover
 
 import (
 	"cmp"
@@ -22,6 +19,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
+
+// This file builds the discovery DaemonSet from the operator settings.
+//
+// It is pure. An invalid setting yields an error that names its key, never a partial pod spec.
 
 // App is the DaemonSet's name and the app label of its pods and their ConfigMaps.
 const App = discover.App

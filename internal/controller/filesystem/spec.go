@@ -1,5 +1,4 @@
-// Package spec builds the Kubernetes objects of a filesystem's MDS daemons. It is pure.
-package spec
+package filesystem
 
 import (
 	"fmt"
@@ -14,24 +13,26 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// This file builds the Kubernetes objects of a filesystem's MDS daemons. It is pure.
+
 const (
-	// App is the app label of MDS daemons.
-	App = "rook-ceph-mds"
-	// IDLabel names the daemon.
-	IDLabel = "mds"
+	// mdsApp is the app label of MDS daemons.
+	mdsApp = "rook-ceph-mds"
+	// mdsIDLabel names the daemon.
+	mdsIDLabel = "mds"
 )
 
-// ID returns the ID of a filesystem's i-th daemon: myfs-a, myfs-b, ...
-func ID(filesystem string, i int) string { return filesystem + "-" + endpoints.ID(i) }
+// mdsID returns the ID of a filesystem's i-th daemon: myfs-a, myfs-b, ...
+func mdsID(filesystem string, i int) string { return filesystem + "-" + endpoints.ID(i) }
 
-// Index is the inverse of ID. It returns -1 for other IDs.
-func Index(filesystem, id string) int {
+// mdsIndex is the inverse of ID. It returns -1 for other IDs.
+func mdsIndex(filesystem, id string) int {
 	letters, ok := strings.CutPrefix(id, filesystem+"-")
 	if i, err := endpoints.Index(letters); ok && err == nil {
 		return i
@@ -39,34 +40,34 @@ func Index(filesystem, id string) int {
 	return -1
 }
 
-// Name returns the name of a daemon's Deployment.
-func Name(id string) string { return App + "-" + id }
+// mdsName returns the name of a daemon's Deployment.
+func mdsName(id string) string { return mdsApp + "-" + id }
 
-// Labels returns the labels that select the objects of a filesystem's daemons.
-func Labels(f *cephv1.CephFilesystem) map[string]string {
-	return map[string]string{"app": App, names.FilesystemLabel: f.Name}
+// mdsLabels returns the labels that select the objects of a filesystem's daemons.
+func mdsLabels(f *cephv1.CephFilesystem) map[string]string {
+	return map[string]string{"app": mdsApp, names.FilesystemLabel: f.Name}
 }
 
-// User returns a daemon's Ceph user.
-func User(id string) keyring.User {
-	return keyring.User{
-		Entity: "mds." + id, Secret: Name(id) + "-keyring",
+// mdsUser returns a daemon's Ceph user.
+func mdsUser(id string) cephx.User {
+	return cephx.User{
+		Entity: "mds." + id, Secret: mdsName(id) + "-keyring",
 		Caps: auth.Caps{"mon": "allow profile mds", "mds": "allow", "osd": "allow *"},
 	}
 }
 
-// JoinFlag returns the argument that ties a daemon to its filesystem.
-func JoinFlag(f *cephv1.CephFilesystem) string { return "--mds-join-fs=" + f.Name }
+// joinFlag returns the argument that ties a daemon to its filesystem.
+func joinFlag(f *cephv1.CephFilesystem) string { return "--mds-join-fs=" + f.Name }
 
-// Deployment builds a daemon's Deployment. keyVersion restarts it when its key changes.
-func Deployment(c podspec.Cluster, cluster *cephv1.ClusterSpec, f *cephv1.CephFilesystem, id, keyVersion string) *appsv1.Deployment {
+// MDSDeployment builds a daemon's Deployment. keyVersion restarts it when its key changes.
+func MDSDeployment(c podspec.Cluster, cluster *cephv1.ClusterSpec, f *cephv1.CephFilesystem, id, keyVersion string) *appsv1.Deployment {
 	mds := &f.Spec.MetadataServer
 	u := podspec.UserOver(cluster, podspec.User{
 		Placement: mds.Placement, Resources: mds.Resources, Labels: mds.Labels, Annotations: mds.Annotations, PriorityClass: mds.PriorityClassName,
 	})
 	d := podspec.Daemon{
-		Type: names.MDS, ID: id, Name: Name(id), Keyring: User(id).Secret, KeyringVersion: keyVersion,
-		PartOf: f.Name, Labels: Labels(f),
+		Type: names.MDS, ID: id, Name: mdsName(id), Keyring: mdsUser(id).Secret, KeyringVersion: keyVersion,
+		PartOf: f.Name, Labels: mdsLabels(f),
 	}
 	pod := corev1.PodSpec{
 		InitContainers: []corev1.Container{podspec.CopyBin(c)},
@@ -74,7 +75,7 @@ func Deployment(c podspec.Cluster, cluster *cephv1.ClusterSpec, f *cephv1.CephFi
 		Volumes:        podspec.Volumes(c, d),
 	}
 	podspec.Place(&pod, u.Placement)
-	podspec.AddAntiAffinity(&pod, Labels(f), corev1.LabelHostname, false)
+	podspec.AddAntiAffinity(&pod, mdsLabels(f), corev1.LabelHostname, false)
 	podspec.AddUnreachableToleration(&pod, c)
 	dep := podspec.Deployment(c, d, pod, u)
 	dep.Spec.Selector.MatchLabels[names.FilesystemLabel] = f.Name
@@ -83,7 +84,7 @@ func Deployment(c podspec.Cluster, cluster *cephv1.ClusterSpec, f *cephv1.CephFi
 
 func container(c podspec.Cluster, d podspec.Daemon, f *cephv1.CephFilesystem) corev1.Container {
 	mds := &f.Spec.MetadataServer
-	argv := append(append([]string{"ceph-mds"}, podspec.Flags(c, d)...), "--foreground", JoinFlag(f))
+	argv := append(append([]string{"ceph-mds"}, podspec.Flags(c, d)...), "--foreground", joinFlag(f))
 	argv = append(argv, podspec.AddressFlags(c, d)...)
 	if limit := mds.CacheMemoryLimit(); limit > 0 {
 		// A default yields to any value set in Ceph, and changes together with the pod's limit.
@@ -102,11 +103,11 @@ func container(c podspec.Cluster, d podspec.Daemon, f *cephv1.CephFilesystem) co
 	}
 }
 
-// Budget builds the PodDisruptionBudget that lets a drain evict one daemon at a time.
-func Budget(c podspec.Cluster, f *cephv1.CephFilesystem) *policyv1.PodDisruptionBudget {
+// mdsBudget builds the PodDisruptionBudget that lets a drain evict one daemon at a time.
+func mdsBudget(c podspec.Cluster, f *cephv1.CephFilesystem) *policyv1.PodDisruptionBudget {
 	return &policyv1.PodDisruptionBudget{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
-		ObjectMeta: metav1.ObjectMeta{Name: Name(f.Name), Namespace: f.Namespace, Labels: Labels(f), OwnerReferences: podspec.ChildOwners("CephFilesystem", f)},
+		ObjectMeta: metav1.ObjectMeta{Name: mdsName(f.Name), Namespace: f.Namespace, Labels: mdsLabels(f), OwnerReferences: podspec.ChildOwners("CephFilesystem", f)},
 		Spec: policyv1.PodDisruptionBudgetSpec{
 			MinAvailable:               ptr.To(intstr.FromInt32(int32(f.Spec.MetadataServer.DaemonCount() - 1))),
 			Selector:                   &metav1.LabelSelector{MatchLabels: map[string]string{names.FilesystemLabel: f.Name}},

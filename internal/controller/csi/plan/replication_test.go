@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/controller/csi/replication/plan"
+	"github.com/castellan-storage/castellan/internal/controller/csi/plan"
 )
 
 func at(second int) metav1.Time { return metav1.Unix(1_700_000_000+int64(second), 0) }
@@ -28,7 +28,7 @@ func cpr(name string, second int, options ...option) csiv1.ClientProfileReplicat
 	return r
 }
 
-func deleting(r *csiv1.ClientProfileReplication) { t := at(100); r.DeletionTimestamp = &t }
+func deletedReplication(r *csiv1.ClientProfileReplication) { t := at(100); r.DeletionTimestamp = &t }
 func stored(phase string) option {
 	return func(r *csiv1.ClientProfileReplication) { r.Status.Phase = phase }
 }
@@ -47,7 +47,7 @@ func pools(pairs ...string) option {
 	}
 }
 
-func profile(deletedAt int) *csiv1.ClientProfile {
+func replicatedProfile(deletedAt int) *csiv1.ClientProfile {
 	p := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: "p"}}
 	if deletedAt > 0 {
 		t := at(deletedAt)
@@ -68,7 +68,7 @@ func lostTo(winner string) string {
 
 func invalid(text string) string { return "Rejected/InvalidSpec/rejected: " + text }
 
-func TestDecide(t *testing.T) {
+func TestDecideReplication(t *testing.T) {
 	type list []csiv1.ClientProfileReplication
 	const number = "write a decimal number from 1 to 9223372036854775807, as `ceph osd pool ls detail` prints it"
 	for _, tt := range []struct {
@@ -78,37 +78,37 @@ func TestDecide(t *testing.T) {
 		winner  string
 		want    map[string]string
 	}{
-		{name: "none", profile: profile(0), want: map[string]string{}},
-		{name: "one", profile: profile(0), all: list{cpr("a", 1)}, winner: "a", want: map[string]string{"a": accepted}},
+		{name: "none", profile: replicatedProfile(0), want: map[string]string{}},
+		{name: "one", profile: replicatedProfile(0), all: list{cpr("a", 1)}, winner: "a", want: map[string]string{"a": accepted}},
 		{name: "no profile", all: list{cpr("a", 1), cpr("b", 2)}, want: map[string]string{"a": notFound, "b": notFound}},
-		{name: "oldest wins", profile: profile(0), all: list{cpr("a", 3), cpr("b", 1), cpr("c", 2)}, winner: "b",
+		{name: "oldest wins", profile: replicatedProfile(0), all: list{cpr("a", 3), cpr("b", 1), cpr("c", 2)}, winner: "b",
 			want: map[string]string{"a": lostTo("b"), "b": accepted, "c": lostTo("b")}},
-		{name: "same second: by name", profile: profile(0), all: list{cpr("b", 1), cpr("a", 1)}, winner: "a",
+		{name: "same second: by name", profile: replicatedProfile(0), all: list{cpr("b", 1), cpr("a", 1)}, winner: "a",
 			want: map[string]string{"a": accepted, "b": lostTo("a")}},
-		{name: "a stored phase is not trusted", profile: profile(0), all: list{cpr("a", 1, stored("Rejected")), cpr("b", 2, stored("Ready"))}, winner: "a",
+		{name: "a stored phase is not trusted", profile: replicatedProfile(0), all: list{cpr("a", 1, stored("Rejected")), cpr("b", 2, stored("Ready"))}, winner: "a",
 			want: map[string]string{"a": accepted, "b": lostTo("a")}},
-		{name: "a terminating one does not win", profile: profile(0), all: list{cpr("a", 1, deleting), cpr("b", 2)}, winner: "b",
+		{name: "a terminating one does not win", profile: replicatedProfile(0), all: list{cpr("a", 1, deletedReplication), cpr("b", 2)}, winner: "b",
 			want: map[string]string{"a": goes, "b": accepted}},
-		{name: "other profiles are not looked at", profile: profile(0), all: list{cpr("a", 1, local("q")), cpr("b", 2)}, winner: "b",
+		{name: "other profiles are not looked at", profile: replicatedProfile(0), all: list{cpr("a", 1, local("q")), cpr("b", 2)}, winner: "b",
 			want: map[string]string{"b": accepted}},
-		{name: "to itself", profile: profile(0), all: list{cpr("a", 1, remote("p"), pools("rbd", "2"))}, winner: "a", want: map[string]string{"a": accepted}},
-		{name: "profile is being deleted", profile: profile(10), all: list{cpr("a", 11), cpr("b", 9)}, winner: "b",
+		{name: "to itself", profile: replicatedProfile(0), all: list{cpr("a", 1, remote("p"), pools("rbd", "2"))}, winner: "a", want: map[string]string{"a": accepted}},
+		{name: "profile is being deleted", profile: replicatedProfile(10), all: list{cpr("a", 11), cpr("b", 9)}, winner: "b",
 			want: map[string]string{"a": "Rejected/ClientProfileDeleting/rejected: ClientProfile 'p' is being deleted", "b": accepted}},
-		{name: "an invalid one makes way", profile: profile(0), all: list{cpr("a", 1, remote("")), cpr("b", 2)}, winner: "b",
+		{name: "an invalid one makes way", profile: replicatedProfile(0), all: list{cpr("a", 1, remote("")), cpr("b", 2)}, winner: "b",
 			want: map[string]string{"a": invalid("spec.remoteClientProfile: must not be empty; write the name of the client profile in the destination cluster"), "b": accepted}},
-		{name: "remote too long", profile: profile(0), all: list{cpr("a", 1, remote(strings.Repeat("x", 65))), cpr("b", 2, remote(strings.Repeat("x", 64)))}, winner: "b",
+		{name: "remote too long", profile: replicatedProfile(0), all: list{cpr("a", 1, remote(strings.Repeat("x", 65))), cpr("b", 2, remote(strings.Repeat("x", 64)))}, winner: "b",
 			want: map[string]string{"a": invalid("spec.remoteClientProfile: has 65 bytes, a volume handle can hold 64; use a shorter profile name in the destination cluster"), "b": accepted}},
-		{name: "remote too long in bytes", profile: profile(0), all: list{cpr("a", 1, remote(strings.Repeat("é", 33)))},
+		{name: "remote too long in bytes", profile: replicatedProfile(0), all: list{cpr("a", 1, remote(strings.Repeat("é", 33)))},
 			want: map[string]string{"a": invalid("spec.remoteClientProfile: has 66 bytes, a volume handle can hold 64; use a shorter profile name in the destination cluster")}},
-		{name: "pool twice", profile: profile(0), all: list{cpr("a", 1, pools("x", "1", "y", "2", "x", "3"))},
+		{name: "pool twice", profile: replicatedProfile(0), all: list{cpr("a", 1, pools("x", "1", "y", "2", "x", "3"))},
 			want: map[string]string{"a": invalid("spec.rbd.poolMapping[2].name: pool 'x' is listed twice, first as poolMapping[0]; list it once")}},
-		{name: "pool without a name", profile: profile(0), all: list{cpr("a", 1, pools("", "1"))},
+		{name: "pool without a name", profile: replicatedProfile(0), all: list{cpr("a", 1, pools("", "1"))},
 			want: map[string]string{"a": invalid("spec.rbd.poolMapping[0].name: must not be empty; write the name of the mirrored pool")}},
-		{name: "remote id no number", profile: profile(0), all: list{cpr("a", 1, pools("x", "five"))},
+		{name: "remote id no number", profile: replicatedProfile(0), all: list{cpr("a", 1, pools("x", "five"))},
 			want: map[string]string{"a": invalid("spec.rbd.poolMapping[0].remoteID: 'five' is not a valid pool ID; " + number)}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			d := plan.Decide("p", tt.profile, tt.all)
+			d := plan.DecideReplication("p", tt.profile, tt.all)
 			winner := ""
 			if d.Winner != nil {
 				winner = d.Winner.Name
@@ -152,7 +152,7 @@ func TestWarnings(t *testing.T) {
 
 // TestReferrers: every replication protects its profile, in any state.
 func TestReferrers(t *testing.T) {
-	got := plan.Referrers("p", []csiv1.ClientProfileReplication{cpr("c", 1, deleting), cpr("a", 2, stored("Rejected")), cpr("b", 3, local("q"))})
+	got := plan.Referrers("p", []csiv1.ClientProfileReplication{cpr("c", 1, deletedReplication), cpr("a", 2, stored("Rejected")), cpr("b", 3, local("q"))})
 	if d := cmp.Diff([]string{"a", "c"}, got); d != "" {
 		t.Errorf("referrers (-want +got):\n%s", d)
 	}
@@ -167,7 +167,7 @@ func TestReferrers(t *testing.T) {
 // the others.
 func TestDecideAlways(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	options := []option{deleting, stored("Ready"), local("q"), remote(""), pools("x", "0"), pools("x", "7")}
+	options := []option{deletedReplication, stored("Ready"), local("q"), remote(""), pools("x", "0"), pools("x", "7")}
 	for range 3000 {
 		var all []csiv1.ClientProfileReplication
 		for i := range random.IntN(6) {
@@ -179,11 +179,11 @@ func TestDecideAlways(t *testing.T) {
 			}
 			all = append(all, cpr(fmt.Sprintf("r%d", i), random.IntN(3), chosen...))
 		}
-		p := []*csiv1.ClientProfile{nil, profile(0), profile(1)}[random.IntN(3)]
-		d := plan.Decide("p", p, all)
+		p := []*csiv1.ClientProfile{nil, replicatedProfile(0), replicatedProfile(1)}[random.IntN(3)]
+		d := plan.DecideReplication("p", p, all)
 		checkOne(t, d, p, all)
 		random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-		if diff := cmp.Diff(d, plan.Decide("p", p, all)); diff != "" {
+		if diff := cmp.Diff(d, plan.DecideReplication("p", p, all)); diff != "" {
 			t.Fatalf("the order of the list matters:\n%s", diff)
 		}
 	}
@@ -215,7 +215,7 @@ func checkOne(t *testing.T, d plan.Decision, p *csiv1.ClientProfile, all []csiv1
 			continue
 		}
 		fewer := append(append([]csiv1.ClientProfileReplication{}, all[:i]...), all[i+1:]...)
-		if again := plan.Decide("p", p, fewer); again.Winner == nil || again.Winner.Name != d.Winner.Name {
+		if again := plan.DecideReplication("p", p, fewer); again.Winner == nil || again.Winner.Name != d.Winner.Name {
 			t.Fatalf("without the loser %s the winner changes from %s to %v", r.Name, d.Winner.Name, again.Winner)
 		}
 	}

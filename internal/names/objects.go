@@ -1,7 +1,4 @@
-// Package naming builds owner references, and names and label values that fit Kubernetes limits.
-// It is pure and imports no client, so spec builders can use it. It must not define any specific
-// object name but that of kit's anchors.
-package naming
+package names
 
 import (
 	"crypto/sha256"
@@ -14,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/validation"
 )
+
+// This file builds owner references, and names and label values that fit Kubernetes limits.
 
 // MaxLabel is the longest label value, and the longest name that is usable as one
 // (RFC 1123 label).

@@ -1,4 +1,4 @@
-package local_test
+package replication_test
 
 import (
 	"testing"
@@ -19,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
-	"github.com/castellan-storage/castellan/internal/controller/csi/replication/local"
+	"github.com/castellan-storage/castellan/internal/controller/csi/replication"
 	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/names"
 )
@@ -40,7 +40,7 @@ func TestPools(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := local.Lister{Namespace: "operators", Access: access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return c }}}
+	l := replication.LocalPools{Namespace: "operators", Access: access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return c }}}
 	connection := func(namespace, name, cluster string) *csiv1.CephConnection {
 		return &csiv1.CephConnection{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Annotations: map[string]string{names.CephClusterAnnotation: cluster}}}
 	}

@@ -1,4 +1,4 @@
-package spec
+package nfs
 
 import (
 	"cmp"
@@ -16,7 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 var (
@@ -43,7 +43,7 @@ func CheckServers(n *cephv1.CephNFS) error {
 	switch server := &n.Spec.Server; {
 	case server.Active < 1:
 		return kit.Terminal("spec.server.active", "must be at least 1")
-	case len(Builder{NFS: n}.Name(endpoints.ID(server.Active-1))) > naming.MaxLabel:
+	case len(Builder{NFS: n}.Name(endpoints.ID(server.Active-1))) > names.MaxLabel:
 		return kit.Terminal("spec.server.active", "the names of so many servers would be too long")
 	case !slices.Contains(logLevels, logLevel(server)):
 		return kit.Terminal("spec.server.logLevel", "%q is not one of %s", server.LogLevel, strings.Join(logLevels, ", "))

@@ -1,9 +1,4 @@
-// Package keyring reconciles cephx users, their caps, and the Secrets that deliver their keys to
-// pods.
-//
-// Planning is pure, and each action is one Ceph command. The package never generates or prints a
-// key.
-package keyring
+package cephx
 
 import (
 	"crypto/sha256"
@@ -22,6 +17,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
+
+// This file reconciles cephx users, their caps, and the Secrets that deliver their keys to
+// pods.
+//
+// Planning is pure, and each action is one Ceph command. It never generates or prints a
+// key.
 
 // User is a cephx user that a daemon or a client needs.
 type User struct {

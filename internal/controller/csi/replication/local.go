@@ -1,8 +1,4 @@
-// Package local lists the pools of operator-managed clusters, to warn about
-// ClientProfileReplications that name nonexistent pools.
-//
-// Lookups are best effort: a failure yields an unknown result, never an error.
-package local
+package replication
 
 import (
 	"context"
@@ -18,11 +14,16 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// This file lists the pools of operator-managed clusters, to warn about
+// ClientProfileReplications that name nonexistent pools.
+//
+// Lookups are best effort: a failure yields an unknown result, never an error.
+
 // listTimeout limits a query to one cluster.
 const listTimeout = 3 * time.Second
 
-// Lister lists pools.
-type Lister struct {
+// LocalPools lists pools.
+type LocalPools struct {
 	Access access.Reader
 	// Namespace is the operator namespace, which holds all connections to managed clusters.
 	Namespace string
@@ -30,7 +31,7 @@ type Lister struct {
 
 // Pools returns the pool names of the connection's cluster. ours is false if the operator does not
 // manage it; names is nil if it is unreachable.
-func (l Lister) Pools(ctx context.Context, connection *csiv1.CephConnection) (pools sets.Set[string], ours bool) {
+func (l LocalPools) Pools(ctx context.Context, connection *csiv1.CephConnection) (pools sets.Set[string], ours bool) {
 	namespace, _, ok := strings.Cut(connection.Annotations[names.CephClusterAnnotation], "/")
 	if !ok || connection.Namespace != l.Namespace || namespace != connection.Name {
 		return nil, false

@@ -1,5 +1,4 @@
-// Package spec validates a CephNFS and builds the Kubernetes objects of its servers. It is pure.
-package spec
+package nfs
 
 import (
 	"cmp"
@@ -15,11 +14,12 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
-	"github.com/castellan-storage/castellan/internal/cluster/keyring"
-	"github.com/castellan-storage/castellan/internal/kit/naming"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
+
+// This file validates a CephNFS and builds the Kubernetes objects of its servers. It is pure.
 
 const (
 	// App is the app label of NFS servers.
@@ -66,8 +66,8 @@ func (b Builder) selector(id string) map[string]string {
 func (b Builder) HostNetwork() bool { return b.NFS.Spec.Server.UsesHostNetwork(b.Cluster.HostNetwork) }
 
 // User returns a server's Ceph user. The exports have users of their own.
-func (b Builder) User(id string) keyring.User {
-	return keyring.User{
+func (b Builder) User(id string) cephx.User {
+	return cephx.User{
 		Entity: "client.nfs-ganesha." + b.NodeID(id), Secret: b.Name(id) + "-keyring",
 		Caps: auth.Caps{"mon": "allow r", "osd": "allow rw pool=" + b.NFS.RADOSPool() + " namespace=" + b.NFS.RADOSNamespace()},
 	}
@@ -121,7 +121,7 @@ func (b Builder) Deployment(id, keyVersion string) *appsv1.Deployment {
 	podspec.AddUnreachableToleration(&pod, c)
 	d := podspec.Deployment(c, b.daemon(id, keyVersion), pod, u)
 	maps.Copy(d.Spec.Selector.MatchLabels, b.selector(id))
-	d.Spec.Template.Annotations["config-hash"] = naming.Hash(fmt.Sprint(b.files(id), b.KerberosBlock()))
+	d.Spec.Template.Annotations["config-hash"] = names.Hash(fmt.Sprint(b.files(id), b.KerberosBlock()))
 	return d
 }
 

@@ -1,9 +1,3 @@
-// Package plan selects the active ClientProfileReplication of a client profile and explains why
-// the others are rejected. The replication controller and the configuration writer both use it, so
-// they cannot disagree.
-//
-// The decision is a pure function of specs and metadata. status.phase is never read, because it
-// may be stale or show two replications as active.
 package plan
 
 import (
@@ -19,6 +13,13 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/csi/handle"
 )
+
+// This file selects the active ClientProfileReplication of a client profile and explains why
+// the others are rejected. The replication controller and the configuration writer both use it, so
+// they cannot disagree.
+//
+// The decision is a pure function of specs and metadata. status.phase is never read, because it
+// may be stale or show two replications as active.
 
 // Machine-readable Verdict reasons.
 const (
@@ -53,13 +54,13 @@ type Decision struct {
 	Verdicts map[string]Verdict
 }
 
-// Decide evaluates the replications in all (from one namespace) that refer to the named profile.
+// DecideReplication evaluates the replications in all (from one namespace) that refer to the named profile.
 // profile is nil if it does not exist.
 //
 // The oldest wins, by creation time and then name. A replication is ineligible if it is
 // terminating, would produce invalid handles, or was created after its profile started
 // terminating.
-func Decide(name string, profile *csiv1.ClientProfile, all []csiv1.ClientProfileReplication) Decision {
+func DecideReplication(name string, profile *csiv1.ClientProfile, all []csiv1.ClientProfileReplication) Decision {
 	d := Decision{Verdicts: map[string]Verdict{}}
 	var candidates []*csiv1.ClientProfileReplication
 	for i := range all {
@@ -102,7 +103,7 @@ func checkEligible(r *csiv1.ClientProfileReplication, name string, profile *csiv
 	case begunBefore(profile.DeletionTimestamp, r.CreationTimestamp):
 		return rejected(ReasonProfileDeleting, "ClientProfile '%s' is being deleted", name), false
 	}
-	if field, problem := Validate(&r.Spec); problem != "" {
+	if field, problem := ValidateReplication(&r.Spec); problem != "" {
 		v := rejected(ReasonInvalid, "%s: %s", field, problem)
 		v.Field = field
 		return v, false
@@ -119,10 +120,10 @@ func rejected(reason, format string, args ...any) Verdict {
 	return Verdict{Phase: csiv1.ClientProfileReplicationPhaseRejected, Reason: reason, Message: "rejected: " + fmt.Sprintf(format, args...)}
 }
 
-// Validate returns the first spec field that would prevent composing a valid handle, and the
+// ValidateReplication returns the first spec field that would prevent composing a valid handle, and the
 // problem, or empty strings. The schema rejects most such specs, but not duplicate pools or
 // objects stored under an older schema.
-func Validate(spec *csiv1.ClientProfileReplicationSpec) (field, problem string) {
+func ValidateReplication(spec *csiv1.ClientProfileReplicationSpec) (field, problem string) {
 	switch n := len(spec.RemoteClientProfile); {
 	case n == 0:
 		return "spec.remoteClientProfile", "must not be empty; write the name of the client profile in the destination cluster"

@@ -1,9 +1,4 @@
-// Package publish tracks when a resource's settings were written to the driver configuration, and
-// defines the cache indexes that link related resources.
-//
-// It is shared by the ClientProfile and ClientProfileReplication controllers, which do not import
-// each other. It performs no I/O of its own.
-package publish
+package store
 
 import (
 	"context"
@@ -18,6 +13,10 @@ import (
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 )
+
+// This file tracks when a resource's settings were written to the driver configuration, and
+// defines the cache indexes that link related resources.
+// It performs no I/O of its own.
 
 // Field indexes of the cache. AddIndexes creates them.
 const (

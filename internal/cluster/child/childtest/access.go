@@ -1,6 +1,4 @@
-// Package accesstest provides the test fixtures that make access.Reader see a bootstrapped
-// cluster. Ceph's own state comes from the test's Dial.
-package accesstest
+package childtest
 
 import (
 	"context"
@@ -21,6 +19,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
+
+// This file provides the test fixtures that make access.Reader see a bootstrapped
+// cluster. Ceph's own state comes from the test's Dial.
 
 // Bootstrapped returns a deterministic identity Secret and an endpoints ConfigMap with one mon, in
 // namespace ns.
