@@ -18,9 +18,9 @@ import (
 	"syscall"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
-	"github.com/castellan-storage/castellan/test/sim"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
 // benchDirEnv makes the test binary run as the operator of BenchmarkScale. The directory holds the

@@ -9,8 +9,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/controller/conflict"
-	"github.com/castellan-storage/castellan/internal/former"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/endpoints"
-	provider "github.com/castellan-storage/castellan/internal/export"
+	provider "github.com/castellan-storage/castellan/internal/operator/export"
 )
 
 // externalCmd returns "external export". Flags have the names of Rook's script where they mean the same.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/controller/rbdmirror"
 	"github.com/castellan-storage/castellan/internal/kit"
-	statusmetrics "github.com/castellan-storage/castellan/internal/metrics"
+	statusmetrics "github.com/castellan-storage/castellan/internal/operator/metrics"
 )
 
 // metricsOptions holds the flags of the metrics endpoint.

@@ -24,8 +24,8 @@ import (
 	authenticationv1 "k8s.io/api/authentication/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/envtestx"
 	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/testing/envtestx"
 )
 
 var server envtestx.Server

@@ -15,8 +15,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
-	"github.com/castellan-storage/castellan/internal/controller/dryrun"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/operator/dryrun"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
 

@@ -15,11 +15,11 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
-	"github.com/castellan-storage/castellan/internal/ceph/rgw/rgwtest"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
-	"github.com/castellan-storage/castellan/internal/cluster/objectstore/objectstoretest"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/objectstoretest"
+	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
 )
 
 // With the RBAC in deploy/, claims and users work in a namespace that the operator does not watch.

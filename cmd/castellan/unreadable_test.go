@@ -21,9 +21,9 @@ import (
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/castellan-storage/castellan/internal/envtestx"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube/lenient"
+	"github.com/castellan-storage/castellan/internal/testing/envtestx"
 )
 
 // manifests decodes the documents of the files in deploy/ that match pattern.

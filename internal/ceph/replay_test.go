@@ -13,8 +13,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/mgr"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
-	"github.com/castellan-storage/castellan/internal/ceph/replay"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/testing/replay"
 )
 
 func from(t *testing.T, prefix, folder, file string) *replay.Commander {

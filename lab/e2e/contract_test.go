@@ -46,7 +46,7 @@ func TestContract(t *testing.T) {
 		t.Parallel()
 		p := startContractPod(t, lab, "bluestore 4 a b c")
 		p.test(t, "internal/ceph/conn", "TestRealTell", "TestRealWrongKey", "TestRealObjects")
-		p.test(t, "internal/ceph/cephtest/contract", "TestReal")
+		p.test(t, "internal/testing/cephtest/contract", "TestReal")
 	})
 	t.Run("radosgw-admin", func(t *testing.T) {
 		t.Parallel()
@@ -57,7 +57,7 @@ func TestContract(t *testing.T) {
 		t.Parallel()
 		p := startContractPod(t, lab, "memstore 1 a")
 		p.mustRun(t, nil, startGateway)
-		p.test(t, "internal/cluster/objectstore/objectstoretest", "TestGatewayContract", "TestClientContract")
+		p.test(t, "internal/testing/objectstoretest", "TestGatewayContract", "TestClientContract")
 		for _, controller := range []string{"user", "claim", "notification"} {
 			p.test(t, "internal/controller/object/"+controller)
 		}

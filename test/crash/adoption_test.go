@@ -13,7 +13,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/test/rook"
+	"github.com/castellan-storage/castellan/test/lib/rook"
 )
 
 // rookCluster creates a running cluster as Rook leaves it.

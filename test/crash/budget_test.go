@@ -19,8 +19,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
-	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
 // evictOSDs is one pass of kubectl drain: it cordons a node, and evicts the OSD pods that the

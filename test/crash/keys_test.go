@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/testlevel"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 func TestRotateKeys(t *testing.T) {

@@ -3,7 +3,7 @@ package crash
 import (
 	"testing"
 
-	"github.com/castellan-storage/castellan/internal/testlevel"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 // pastFailures are shrunk histories, each of which fails without its fix.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
-	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/testlevel"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 func removeWith(bs fixtures, policy client.PropagationPolicy) kittest.Act {

@@ -18,8 +18,8 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/testlevel"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 // threeNodeCluster creates a cluster on three nodes.

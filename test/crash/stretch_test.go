@@ -18,9 +18,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	cephpool "github.com/castellan-storage/castellan/internal/ceph/pool"
-	"github.com/castellan-storage/castellan/internal/kit/kittest"
-	"github.com/castellan-storage/castellan/internal/testlevel"
-	"github.com/castellan-storage/castellan/test/rook"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+	"github.com/castellan-storage/castellan/test/lib/rook"
 )
 
 // stretchNodes has a spare node in the arbiter zone. Mons a and d go to west, b and e to east.

@@ -16,7 +16,6 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
@@ -24,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/csi/users"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
 // cephs are the in-memory clusters of tests, by namespace.

@@ -38,10 +38,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/controller/csi/users"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
-	"github.com/castellan-storage/castellan/internal/envtestx"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/testing/envtestx"
 )
 
 // operatorNamespace is where the OperatorConfig of the tests is.

@@ -16,7 +16,7 @@ import (
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
-	"github.com/castellan-storage/castellan/internal/testlevel"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 // TestLatency measures the time from a change of a ClientProfileReplication to

@@ -23,13 +23,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
 	"github.com/castellan-storage/castellan/internal/controller"
-	"github.com/castellan-storage/castellan/internal/envtestx"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/preview"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
-	"github.com/castellan-storage/castellan/test/operator"
+	"github.com/castellan-storage/castellan/internal/testing/envtestx"
+	"github.com/castellan-storage/castellan/test/lib/operator"
 )
 
 // plan previews a merge patch of a spec, and returns the edited object.

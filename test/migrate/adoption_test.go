@@ -15,8 +15,8 @@ import (
 	nodespec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/testlevel"
-	"github.com/castellan-storage/castellan/test/rook"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+	"github.com/castellan-storage/castellan/test/lib/rook"
 )
 
 // cephChanges are the only changes that adoption makes in Ceph. The guide lists them.

@@ -19,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/testlevel"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 // selectors has the keys of Rook's selector for each app. Rook cannot update a Deployment with others.

@@ -18,7 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/testlevel"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 func eachPolicy(t *testing.T, test func(*testing.T, client.PropagationPolicy)) {

@@ -30,9 +30,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
-	"github.com/castellan-storage/castellan/internal/ceph/rgw/rgwtest"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
@@ -42,11 +40,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/csi"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/test/operator"
-	"github.com/castellan-storage/castellan/test/rook"
-	"github.com/castellan-storage/castellan/test/sim"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
+	"github.com/castellan-storage/castellan/test/lib/operator"
+	"github.com/castellan-storage/castellan/test/lib/rook"
+	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
 const (

@@ -16,14 +16,14 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/envtestx"
-	"github.com/castellan-storage/castellan/internal/former"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/plugin/migrate"
 	"github.com/castellan-storage/castellan/internal/settings"
-	"github.com/castellan-storage/castellan/internal/testlevel"
-	"github.com/castellan-storage/castellan/test/operator"
-	"github.com/castellan-storage/castellan/test/rook"
+	"github.com/castellan-storage/castellan/internal/testing/envtestx"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+	"github.com/castellan-storage/castellan/test/lib/operator"
+	"github.com/castellan-storage/castellan/test/lib/rook"
 )
 
 // commands returns the shell commands under a heading of the guide.

@@ -13,7 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/testlevel"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 // Rook has rotated an OSD's key and left the old one on its disk. Castellan then rotates the keys of

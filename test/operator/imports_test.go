@@ -1,4 +1,4 @@
-package operator
+package operator_test
 
 import (
 	"errors"
@@ -6,73 +6,131 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
-	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// Controllers communicate through the API server, so only the list imports them, and neither shared
-// code nor the plugin imports anything from internal/controller.
-// A controller is a package with a Teardown method.
-func TestImportsPointDownwards(t *testing.T) {
-	const prefix = "github.com/castellan-storage/castellan/internal/"
-	root := filepath.Join("..", "..")
-	controllers, imports := map[string]bool{}, map[[2]string]bool{}
+// importGraph holds the imports between the packages of internal/, without those of tests. The plugin's
+// main package is named "plugin/main".
+type importGraph struct {
+	imports map[string][]string
+	// controllers are the packages with a Teardown method.
+	controllers map[string]bool
+}
+
+func readImports(t *testing.T) importGraph {
+	t.Helper()
+	root, g := os.DirFS("../.."), importGraph{map[string][]string{}, map[string]bool{}}
 	read := func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
 			return err
 		}
-		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, name), nil, parser.SkipObjectResolution)
+		file, err := parser.ParseFile(token.NewFileSet(), name, must(fs.ReadFile(root, name)), parser.SkipObjectResolution)
 		if err != nil {
 			return err
 		}
-		pkg := strings.TrimPrefix(path.Dir(name), "internal/")
-		for _, i := range file.Imports {
-			imports[[2]string{pkg, strings.TrimPrefix(strings.Trim(i.Path.Value, `"`), prefix)}] = true
+		pkg, internal := strings.CutPrefix(path.Dir(name), "internal/")
+		if !internal {
+			pkg = "plugin/main"
 		}
+		list := g.imports[pkg]
+		for _, i := range file.Imports {
+			if to, own := strings.CutPrefix(strings.Trim(i.Path.Value, `"`), module+"internal/"); own && !slices.Contains(list, to) {
+				list = append(list, to)
+			}
+		}
+		g.imports[pkg] = list
 		for _, d := range file.Decls {
 			if f, ok := d.(*ast.FuncDecl); ok && f.Recv != nil && f.Name.Name == "Teardown" {
-				controllers[pkg] = true
+				g.controllers[pkg] = within(pkg, "controller")
 			}
 		}
 		return nil
 	}
-	err := errors.Join(fs.WalkDir(os.DirFS(root), "internal", read), fs.WalkDir(os.DirFS(root), "cmd/kubectl-castellan", read))
-	if err != nil || !controllers["controller/mon"] {
-		t.Fatalf("found the controllers %v: %v", controllers, err)
+	err := errors.Join(fs.WalkDir(root, "internal", read), fs.WalkDir(root, "cmd/kubectl-castellan", read))
+	if err != nil || !g.controllers["controller/mon"] {
+		t.Fatalf("found the controllers %v: %v", g.controllers, err)
 	}
-	// The plugin is also built for Windows, which has no process groups.
-	var portable func(pkg, via string)
-	seen := map[string]bool{}
-	portable = func(pkg, via string) {
-		if seen[pkg] = true; pkg == "ceph/tool" {
-			t.Errorf("the plugin does not compile on Windows: %s", via)
-		}
-		for edge := range imports {
-			if edge[0] == pkg && !seen[edge[1]] {
-				portable(edge[1], via+" imports "+edge[1])
-			}
-		}
-	}
-	for edge := range imports {
-		from, to := edge[0], edge[1]
-		if isPlugin(from) && !seen[from] {
-			portable(from, from)
-		}
-		switch {
-		case isPlugin(to) && !isPlugin(from) && to != "plugin/remote":
-			t.Errorf("%s imports %s; the operator's end of the plugin is plugin/remote", from, to)
-		case from == "controller" || !within(to, "controller"):
-		case !within(from, "controller"):
-			t.Errorf("%s imports %s; move what it needs to a shared package", from, to)
-		case controllers[to]:
-			t.Errorf("%s imports the controller %s", from, to)
-		}
-	}
+	return g
 }
 
 func within(pkg, folder string) bool { return strings.HasPrefix(pkg+"/", folder+"/") }
 
-func isPlugin(pkg string) bool { return within(pkg, "plugin") || pkg == "cmd/kubectl-castellan" }
+// route returns a chain of imports from one node to another, or nil.
+func route(edges map[string][]string, from, to string, seen map[string]bool) []string {
+	for _, next := range edges[from] {
+		if next == to {
+			return []string{from, to}
+		}
+		if !seen[next] {
+			seen[next] = true
+			if rest := route(edges, next, to, seen); rest != nil {
+				return append([]string{from}, rest...)
+			}
+		}
+	}
+	return nil
+}
+
+// The code map lists the folders of internal/ from the top down. Controllers communicate through the
+// API server, so only their list imports them.
+func TestImportsPointDownwards(t *testing.T) {
+	_, codeMap, _ := strings.Cut(string(must(os.ReadFile("../../ARCHITECTURE.md"))), "\ninternal/\n")
+	var order []string
+	for _, m := range regexp.MustCompile(`(?m)^  (\w+)/`).FindAllStringSubmatch(codeMap, -1) {
+		order = append(order, m[1])
+	}
+	level := func(pkg string) int {
+		return slices.IndexFunc(order, func(folder string) bool { return within(pkg, folder) })
+	}
+	g := readImports(t)
+	for from, list := range g.imports {
+		if level(from) < 0 {
+			t.Errorf("the code map in ARCHITECTURE.md lacks the folder of %s", from)
+		}
+		for _, to := range list {
+			switch {
+			case level(to) < level(from):
+				t.Errorf("%s imports %s, which is above it in ARCHITECTURE.md; move what it needs further down", from, to)
+			case within(to, "plugin") && !within(from, "plugin") && to != "plugin/remote":
+				t.Errorf("%s imports %s; the operator's end of the plugin is plugin/remote", from, to)
+			case g.controllers[to] && from != "controller":
+				t.Errorf("%s imports the controller %s", from, to)
+			}
+		}
+	}
+}
+
+func TestNoCyclesBetweenFolders(t *testing.T) {
+	// An import links the two sibling folders in which the paths first differ.
+	edges := map[string][]string{}
+	for from, list := range readImports(t).imports {
+		for _, to := range list {
+			a, b := strings.Split(from, "/"), strings.Split(to, "/")
+			for i := range min(len(a), len(b)) {
+				if a[i] != b[i] {
+					folder := path.Join(a[:i+1]...)
+					edges[folder] = append(edges[folder], path.Join(b[:i+1]...))
+					break
+				}
+			}
+		}
+	}
+	for _, folder := range slices.Sorted(maps.Keys(edges)) {
+		if cycle := route(edges, folder, folder, map[string]bool{}); cycle != nil {
+			t.Errorf("these folders import each other: %s", strings.Join(cycle, ", "))
+		}
+	}
+}
+
+// The plugin is also built for Windows, which has no process groups.
+func TestPluginIsPortable(t *testing.T) {
+	if chain := route(readImports(t).imports, "plugin/main", "ceph/tool", map[string]bool{}); chain != nil {
+		t.Errorf("the plugin does not compile on Windows: %s", strings.Join(chain, " imports "))
+	}
+}

@@ -33,19 +33,19 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
-	"github.com/castellan-storage/castellan/internal/ceph/rgw/rgwtest"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/controller/csi"
 	csistore "github.com/castellan-storage/castellan/internal/controller/csi/store"
-	"github.com/castellan-storage/castellan/internal/envtestx"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/lenient"
 	"github.com/castellan-storage/castellan/internal/node/pod/netcheck"
-	"github.com/castellan-storage/castellan/test/operator"
-	"github.com/castellan-storage/castellan/test/sim"
+	"github.com/castellan-storage/castellan/internal/testing/envtestx"
+	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
+	"github.com/castellan-storage/castellan/test/lib/operator"
+	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
 var (

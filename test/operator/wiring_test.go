@@ -1,4 +1,4 @@
-package operator
+package operator_test
 
 import (
 	"context"
@@ -17,8 +17,9 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/test/lib/operator"
 )
 
 const ns = "rook-ceph"
@@ -29,7 +30,7 @@ func triggered(t *testing.T, c client.Client, cl *cephv1.CephCluster, old, now c
 	t.Helper()
 	var names []string
 	u := event.UpdateEvent{ObjectOld: old, ObjectNew: now}
-	for _, ctl := range (Parts{Operator: pods.Operator{Namespace: ns}, Settings: DefaultSettings}).Controllers(kit.Env{}) {
+	for _, ctl := range (operator.Parts{Operator: pods.Operator{Namespace: ns}, Settings: operator.DefaultSettings}).Controllers(kit.Env{}) {
 		if triggers(t.Context(), c, ctl, cl, u) {
 			names = append(names, ctl.Options.Name)
 		}
@@ -71,7 +72,7 @@ func triggers(ctx context.Context, c client.Client, ctl kit.Definition, cl *ceph
 // controller until its next resync.
 func TestWiring(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: ns}}
-	store, err := kittest.NewStore(Scheme(t), cl)
+	store, err := kittest.NewStore(operator.Scheme(t), cl)
 	if err != nil {
 		t.Fatal(err)
 	}

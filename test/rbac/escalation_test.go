@@ -10,7 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/castellan-storage/castellan/internal/envtestx"
+	"github.com/castellan-storage/castellan/internal/testing/envtestx"
 )
 
 // No ServiceAccount of a daemon or Job may gain the rights of the operator, nor the operator those of

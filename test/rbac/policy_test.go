@@ -18,7 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/castellan-storage/castellan/internal/envtestx"
+	"github.com/castellan-storage/castellan/internal/testing/envtestx"
 )
 
 // Every write to a kind that leads to other credentials is either the operator's or tested below with its policy.

@@ -31,7 +31,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/envtestx"
+	"github.com/castellan-storage/castellan/internal/testing/envtestx"
 )
 
 var server envtestx.Server

@@ -19,12 +19,12 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
-	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-	"github.com/castellan-storage/castellan/internal/testlevel"
-	"github.com/castellan-storage/castellan/test/operator"
-	"github.com/castellan-storage/castellan/test/sim"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+	"github.com/castellan-storage/castellan/test/lib/operator"
+	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
 // event is a disruption during the replacement of osd.3.

@@ -13,8 +13,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/testlevel"
-	"github.com/castellan-storage/castellan/test/sim"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
 // place holds the OSD properties that a replacement must preserve.

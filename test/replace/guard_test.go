@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
 // invariantChecker verifies after every effect and simulation step that a replacement preserves

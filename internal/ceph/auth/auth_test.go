@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/replay"
+	"github.com/castellan-storage/castellan/internal/testing/replay"
 )
 
 func client(t *testing.T, prefix, file string) Client {

@@ -8,8 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
 func cluster(t *testing.T) *cephtest.Cluster {

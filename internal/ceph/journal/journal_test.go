@@ -7,8 +7,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/journal"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
 const uuid = "b0285c97-a0ce-11eb-8c66-0242ac110002"

@@ -25,9 +25,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
-	"github.com/castellan-storage/castellan/internal/decisiontest"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
 // facts is what Kubernetes and Ceph have of the daemons of one Type. Unlike a world, it can hold any

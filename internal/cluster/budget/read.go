@@ -27,9 +27,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
-	"github.com/castellan-storage/castellan/internal/cluster/osdkey"
-	"github.com/castellan-storage/castellan/internal/diagnose"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/castellan-storage/castellan/internal/ceph/cephtest/contract"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest/contract"
 )
 
 const repository = "../../.."

@@ -7,7 +7,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/decisiontest"
+	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
 func TestTeardownDecisions(t *testing.T) {

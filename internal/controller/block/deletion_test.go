@@ -9,12 +9,12 @@ import (
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
-	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/internal/testing/childtest"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
 func writeObject(namespace, name string) kittest.Act {

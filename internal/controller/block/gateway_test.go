@@ -6,7 +6,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/testing/childtest"
 )
 
 func TestGatewaysBlockTheDeletionOfTheirPool(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
 func play(t *testing.T, w *kittest.World, steps ...func(context.Context, *kittest.World) error) {

@@ -27,7 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
 const testNS = "drivers"

@@ -11,7 +11,7 @@ import (
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
 func TestDriverPodIsDiagnosed(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
 func TestUnreadableObjectsLeaveTheFilesAlone(t *testing.T) {

@@ -18,9 +18,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // pollIdle is how long an open PDB can miss an OSD that Ceph loses while its pod stays ready.

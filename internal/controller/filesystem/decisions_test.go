@@ -11,8 +11,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
-	"github.com/castellan-storage/castellan/internal/decisiontest"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
 func connected(storage *decisiontest.Storage, replies map[string]any) access.Cluster {

@@ -11,10 +11,10 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
-	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
-	"github.com/castellan-storage/castellan/internal/kit/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/internal/testing/childtest"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
 const intact = "filesystems=1 attached=[myfs-data0] pools=[myfs-data0 myfs-metadata] users=1 active=1"

@@ -13,10 +13,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/release"
-	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // An update never restarts a daemon that holds a rank. The rollout restarts the standbys; each rank

@@ -32,6 +32,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/endpoints"
@@ -40,7 +41,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
 	"github.com/castellan-storage/castellan/internal/podspec"
-	"github.com/castellan-storage/castellan/internal/rollout"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 

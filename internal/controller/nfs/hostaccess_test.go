@@ -6,8 +6,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/testing/childtest"
 )
 
 // With CASTELLAN_RESTRICT_CHILD_PODS, the editor of a CephNFS is no administrator of the nodes. Without it,

@@ -9,7 +9,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
-	ct "github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	ct "github.com/castellan-storage/castellan/internal/testing/childtest"
 )
 
 const imageOption = "mgr/cephadm/container_image_nvmeof"

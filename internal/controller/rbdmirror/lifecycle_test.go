@@ -17,16 +17,16 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
-	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/rbd"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
-	ct "github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/controller/csi/poolmapping"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	ct "github.com/castellan-storage/castellan/internal/testing/childtest"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
 const succeeded = kit.ReasonSucceeded

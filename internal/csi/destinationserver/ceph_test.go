@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	"github.com/castellan-storage/castellan/internal/csi/destination"
 	"github.com/castellan-storage/castellan/internal/csi/destinationserver"
 	"github.com/castellan-storage/castellan/internal/csi/handle"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
 // site is a cluster with volumes of a driver in it.

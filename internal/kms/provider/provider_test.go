@@ -30,7 +30,7 @@ import (
 	"github.com/hashicorp/vault/api"
 
 	"github.com/castellan-storage/castellan/internal/kms"
-	"github.com/castellan-storage/castellan/internal/testlevel"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 func must[T any](v T, err error) T {

@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -28,7 +29,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
-	"github.com/castellan-storage/castellan/internal/rollout"
 	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )

@@ -6,9 +6,9 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
-	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // requiredRelease returns the release to raise require-osd-release to, or "". If only OSDs that

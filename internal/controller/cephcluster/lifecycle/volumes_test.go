@@ -8,7 +8,7 @@ import (
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/testing/childtest"
 )
 
 // A cluster that is confirmed for destruction releases its RADOS namespaces, so only this check

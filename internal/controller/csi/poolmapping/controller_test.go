@@ -14,9 +14,9 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	ct "github.com/castellan-storage/castellan/internal/cluster/child/childtest"
-	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/names"
+	ct "github.com/castellan-storage/castellan/internal/testing/childtest"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
 func named(name string) metav1.ObjectMeta {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/castellan-storage/castellan/internal/decisiontest"
 	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
 // facts is a State whose endpoints follow from its mons. Ask names another question than Next.

@@ -19,17 +19,17 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
-	"github.com/castellan-storage/castellan/internal/ceph/rgw/rgwtest"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
-	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
-	"github.com/castellan-storage/castellan/internal/cluster/objectstore/objectstoretest"
 	objectuser "github.com/castellan-storage/castellan/internal/controller/object/user"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kit/kittest"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/testing/childtest"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/objectstoretest"
+	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
 	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
 )
 

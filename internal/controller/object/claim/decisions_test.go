@@ -12,9 +12,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
-	"github.com/castellan-storage/castellan/internal/cluster/objectstore/objectstoretest"
-	"github.com/castellan-storage/castellan/internal/decisiontest"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
+	"github.com/castellan-storage/castellan/internal/testing/objectstoretest"
 )
 
 // deletedClaim is a claim of the bucket "photos" that is being deleted, and the gateway's replies.

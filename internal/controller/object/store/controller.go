@@ -29,10 +29,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
 	"github.com/castellan-storage/castellan/internal/cluster/record"
+	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/controller/object/store/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/rollout"
 )
 
 // Reasons of waits, in addition to those of packages objectstore, pools and rollout.

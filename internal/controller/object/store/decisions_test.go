@@ -10,8 +10,8 @@ import (
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/decisiontest"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
 // realmOf returns a function that returns the realm "s" with the given zones, of which the first is the

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
+	"github.com/castellan-storage/castellan/internal/testing/childtest"
 )
 
 func TestRefusedHostPathLeavesGatewaysRunning(t *testing.T) {

@@ -12,14 +12,14 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
-	"github.com/castellan-storage/castellan/internal/ceph/rgw/rgwtest"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
-	"github.com/castellan-storage/castellan/internal/cluster/objectstore/objectstoretest"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/objectstoretest"
+	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
 )
 
 const (

@@ -16,16 +16,16 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
-	"github.com/castellan-storage/castellan/internal/cluster/child/childtest"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/observe"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/decisiontest"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/childtest"
+	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
 // race is a reconcile that plans in the world "then", while the API server and Ceph go on to "now". The cache

@@ -6,7 +6,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
-	"github.com/castellan-storage/castellan/internal/decisiontest"
+	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
 // facts is a State of osd.5. Ask names another question than Next.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-	"github.com/castellan-storage/castellan/internal/testlevel"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 const siblingUUID = "33333333-0000-4000-8000-000000000000"

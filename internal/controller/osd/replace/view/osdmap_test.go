@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/cephtest"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
 // The cases come from captured OSD maps: a first-time id is "new" and in; a reused id is "new",

@@ -1,0 +1,108 @@
+package rollout
+
+import (
+	"context"
+	"encoding/json"
+	"encoding/pem"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	admissionv1 "k8s.io/api/admission/v1"
+	registration "k8s.io/api/admissionregistration/v1"
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/envtestx"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+)
+
+var server envtestx.Server
+
+func TestMain(m *testing.M) { os.Exit(envtestx.Main(m, &server)) }
+
+// mirrorWebhook moves the image of every Deployment to a registry mirror. If erratic, it picks
+// another mirror on every call.
+type mirrorWebhook struct {
+	calls   atomic.Int64
+	erratic atomic.Bool
+}
+
+func (h *mirrorWebhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var review admissionv1.AdmissionReview
+	var d appsv1.Deployment
+	if json.NewDecoder(r.Body).Decode(&review) != nil || json.Unmarshal(review.Request.Object.Raw, &d) != nil {
+		w.WriteHeader(http.StatusBadRequest)
+		return
+	}
+	n := h.calls.Add(1)
+	if !h.erratic.Load() {
+		n = 0
+	}
+	review.Response = &admissionv1.AdmissionResponse{
+		UID: review.Request.UID, Allowed: true, PatchType: ptr.To(admissionv1.PatchTypeJSONPatch),
+		Patch: fmt.Appendf(nil, `[{"op":"replace","path":"/spec/template/spec/containers/0/image","value":"mirror%d/%s"}]`, n, path.Base(daemonContainer(&d).Image)),
+	}
+	_ = json.NewEncoder(w).Encode(review)
+}
+
+func installWebhook(w *world) *mirrorWebhook {
+	hook := &mirrorWebhook{}
+	srv := httptest.NewTLSServer(hook)
+	w.t.Cleanup(srv.Close)
+	must(w.t, w.api.Create(w.t.Context(), &registration.MutatingWebhookConfiguration{
+		ObjectMeta: metav1.ObjectMeta{Name: w.Cluster.Namespace},
+		Webhooks: []registration.MutatingWebhook{{
+			Name: "mirror.example.com", SideEffects: ptr.To(registration.SideEffectClassNone), AdmissionReviewVersions: []string{"v1"},
+			NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{"kubernetes.io/metadata.name": w.Cluster.Namespace}},
+			ClientConfig:      registration.WebhookClientConfig{URL: &srv.URL, CABundle: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: srv.Certificate().Raw})},
+			Rules: []registration.RuleWithOperations{{
+				Operations: []registration.OperationType{registration.Create, registration.Update},
+				Rule:       registration.Rule{APIGroups: []string{"apps"}, APIVersions: []string{"v1"}, Resources: []string{"deployments"}},
+			}},
+		}},
+	}))
+	must(w.t, wait.PollUntilContextTimeout(w.t.Context(), 50*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
+		err := w.api.Create(ctx, w.desired("probe"), client.DryRunAll)
+		return hook.calls.Load() > 0, err
+	}))
+	return hook
+}
+
+func TestAdmissionWebhook(t *testing.T) {
+	testlevel.Slow(t)
+	w := worldOn(t, server.Client(t, scheme.Scheme), server.Namespace(t), names.OSD, sixOSDs)
+	operator := func(version string) { w.customize = func(d *appsv1.Deployment) { d.Labels["rook-version"] = version } }
+	operator("one")
+	w.expect("", "")
+
+	// The webhook is newer than the Deployments, so even a label change restarts them.
+	hook := installWebhook(w)
+	w.expect("", "")
+	operator("two")
+	w.expect(byDomain, "")
+
+	calls := hook.calls.Load()
+	if w.expect("", ""); hook.calls.Load() != calls {
+		t.Error("the webhook is called in steady state")
+	}
+	operator("three")
+	w.expect("", "")
+	w.setImage("v2")
+	w.expect(byDomain, "")
+
+	// Even a webhook that never gives the same answer causes only one restart per daemon.
+	hook.erratic.Store(true)
+	w.setImage("v3")
+	w.expect(byDomain, "")
+}

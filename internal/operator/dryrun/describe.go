@@ -1,0 +1,239 @@
+package dryrun
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/cluster/pools"
+	"github.com/castellan-storage/castellan/internal/cluster/rollout"
+	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
+)
+
+// reconciliation is the dry run of one key of one controller. It implements kit.PlanHook.
+type reconciliation struct {
+	*run
+	def kit.Definition
+	key kit.Key
+
+	primary kit.Object
+	plan    kit.Plan
+	// effects holds the descriptions of the plan's steps that change something. It is nil if the
+	// primary resource is absent or skipped.
+	effects   map[string]bool
+	forecasts []rollout.Forecast
+	scans     []wire.Provision
+}
+
+func (*reconciliation) Before(context.Context, kit.Effect) error       { return errWrite }
+func (*reconciliation) After(context.Context, kit.Effect, error) error { return errWrite }
+
+func (c *reconciliation) Planning(_ string, obj kit.Object, observed any) func() {
+	c.primary = obj
+	if o, ok := observed.(scan.Observed); ok {
+		c.scans = scan.Outstanding(obj.(*cephv1.CephCluster), o)
+	}
+	return func() {}
+}
+
+func (c *reconciliation) owner() string {
+	if c.primary != nil {
+		return kit.Name(c.primary)
+	}
+	return kit.KindOf(c.def.Primary) + " " + c.key.String()
+}
+
+func (c *reconciliation) explain(ctx context.Context) (err error) {
+	defer recovered(&err)
+	env := c.deps.Env
+	env.Hook = c
+	ctx = rollout.OnForecast(ctx, func(f rollout.Forecast) {
+		c.forecasts = append(slices.DeleteFunc(c.forecasts, func(earlier rollout.Forecast) bool {
+			return earlier.Type == f.Type && maps.Equal(earlier.Deployments, f.Deployments)
+		}), f)
+	})
+	// Some kinds record a name in their status, and use it only in the next reconcile.
+	for range 2 {
+		var effects []kit.Effect
+		if effects, c.plan, err = c.def.Reconciler(env).(*kit.Reconciler).Explain(ctx, c.key); err != nil || effects == nil {
+			c.plan.Err = err
+			return nil
+		}
+		c.effects = map[string]bool{}
+		for _, e := range effects {
+			c.effects[e.What] = true
+		}
+		edited := c.edits.get(c.def.Primary, c.key)
+		if edited == nil || edited.GetResourceVersion() != "" || c.plan.Status == nil || c.def.Options.Report.Shared || len(c.plan.Do) > 0 {
+			break
+		}
+		c.edits.put(c.plan.Status)
+	}
+	return nil
+}
+
+// describe adds the result to the preview.
+func (c *reconciliation) describe(ctx context.Context) error {
+	ctx = kit.WithRequest(ctx, kit.Request{DryRunClient: c.deps.Env.Client})
+	var steps kit.Each
+	for _, obj := range c.plan.Create {
+		steps = append(steps, kit.Create{Object: obj})
+	}
+	for _, obj := range c.plan.Apply {
+		steps = append(steps, kit.Apply{Object: obj})
+	}
+	for _, obj := range c.plan.Delete {
+		steps = append(steps, kit.Delete{Object: obj})
+	}
+	if err := c.step(ctx, append(steps, c.plan.Do...), nil); err != nil {
+		return err
+	}
+	if _, invalid := kit.AsTerminal(c.plan.Err); invalid {
+		note(&c.out.Refused, "%s: %v", c.owner(), c.plan.Err)
+		return nil
+	}
+	for _, f := range c.forecasts {
+		if len(f.Batches) > 0 {
+			c.out.Restarts = append(c.out.Restarts, remote.Restart{Owner: c.owner(), Type: string(f.Type), Batches: f.Batches})
+		}
+		for _, name := range slices.Sorted(maps.Keys(f.Deployments)) {
+			if f.Deployments[name] {
+				c.out.Writes = append(c.out.Writes, "update Deployment "+c.key.Namespace+"/"+name)
+			}
+		}
+	}
+	if w := c.plan.Wait; w != nil && !slices.Contains([]string{rollout.ReasonRestarting, rollout.ReasonOrder, "PreparingDisks", "SpecChanged"}, w.Reason) {
+		note(&c.out.Waits, "%s: %s", c.owner(), w)
+	}
+	for _, next := range c.plan.Conditions {
+		if next.Type == names.ConditionReady || !names.IsProblem(next.Type, next.Status) {
+			continue
+		}
+		if now := meta.FindStatusCondition(kube.Conditions(c.primary), next.Type); now == nil || now.Message != next.Message {
+			note(&c.out.Warnings, "%s: %s: %s", c.owner(), next.Type, next.Message)
+		}
+	}
+	if c.plan.Err != nil {
+		return c.plan.Err
+	}
+	return c.disks(ctx)
+}
+
+func (c *reconciliation) step(ctx context.Context, action kit.Action, checks []string) error {
+	described := remote.Action{Owner: c.owner(), Description: action.String(), If: strings.Join(checks, " and ")}
+	switch a := action.(type) {
+	case kit.Confirmed:
+		return c.step(ctx, a.Then, append(slices.Clip(checks), a.Check.String()))
+	case kit.WithEvent:
+		if change, ok := a.Then.(ceph.Change); ok && a.Event.Reason == pools.ReasonDataMovement {
+			if err := c.poolMoves(ctx, change); err != nil {
+				return err
+			}
+		}
+		return c.step(ctx, a.Then, checks)
+	case kit.Sequence:
+		return c.step(ctx, kit.Each(a.Steps), checks)
+	case interface{ Steps() kit.Each }:
+		return c.step(ctx, a.Steps(), checks)
+	case kit.Each:
+		for _, each := range a {
+			if err := c.step(ctx, each, checks); err != nil {
+				return err
+			}
+		}
+		return nil
+	case kit.Create:
+		return c.write(ctx, a, "create", a.Object)
+	case kit.Apply:
+		return c.write(ctx, a, "update", a.Object)
+	case kit.Delete:
+		return c.write(ctx, a, "delete", a.Object)
+	case ceph.Change:
+		described.Command = a.Command.String()
+		if slices.Contains([]string{"osd crush reweight", "osd crush set-device-class", "osd crush move", "mon enable_stretch_mode"}, a.Command.Prefix) {
+			c.out.DataMoves = append(c.out.DataMoves, remote.DataMove{Pool: "*", Cause: a.What})
+		}
+	}
+	c.out.Actions = append(c.out.Actions, described)
+	return nil
+}
+
+func (c *reconciliation) poolMoves(ctx context.Context, change ceph.Change) error {
+	df, err := status.RecentDF(ctx, ceph.Recently(c.deps.Access.Dial(c.key.Namespace, conn.Config{})))
+	move := remote.DataMove{Pool: fmt.Sprint(change.Command.Args["pool"]), Cause: change.What}
+	for _, p := range df.Pools {
+		if p.Name == move.Pool {
+			move.StoredBytes = p.Stats.Stored
+		}
+	}
+	c.out.DataMoves = append(c.out.DataMoves, move)
+	return err
+}
+
+// write describes a write to Kubernetes, unless it changes nothing or a forecast covers it.
+func (c *reconciliation) write(ctx context.Context, action kit.Action, verb string, obj kit.Object) error {
+	if !c.effects[action.String()] {
+		return nil
+	}
+	if verb == "update" {
+		for _, f := range c.forecasts {
+			if _, rolled := f.Deployments[obj.GetName()]; rolled && kit.KindOf(obj) == "Deployment" {
+				return nil
+			}
+		}
+		live, err := kube.NewLike(c.deps.Env.Client.Scheme(), obj)
+		if err != nil {
+			return err
+		}
+		after := live.DeepCopyObject().(kit.Object)
+		switch found, err := kube.Get(ctx, c.deps.Env.Live, client.ObjectKeyFromObject(obj), live); {
+		case err != nil:
+			return err
+		case !found:
+			verb = "create"
+		case templateOf(live) != nil:
+			if err := kit.DryRun(ctx, obj, after); err != nil {
+				return err
+			}
+			if !equality.Semantic.DeepEqual(templateOf(live), templateOf(after)) {
+				c.out.Restarts = append(c.out.Restarts, remote.Restart{Owner: c.owner(), Type: kit.Name(obj)})
+				return nil
+			}
+		}
+	}
+	if verb == "create" && kit.KindOf(obj) == "PersistentVolumeClaim" {
+		note(&c.out.Unforeseen, "the volumes of new PVCs are formatted once they are bound, and data moves to those that become OSDs")
+	}
+	if verb == "delete" && kit.KindOf(obj) == "Job" && len(c.scans) > 0 {
+		verb = "recreate"
+	}
+	note(&c.out.Writes, "%s %s", verb, kit.Name(obj))
+	return nil
+}
+
+func templateOf(obj kit.Object) *corev1.PodTemplateSpec {
+	switch o := obj.(type) {
+	case *appsv1.Deployment:
+		return &o.Spec.Template
+	case *appsv1.DaemonSet:
+		return &o.Spec.Template
+	}
+	return nil
+}

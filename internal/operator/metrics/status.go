@@ -1,0 +1,197 @@
+// Package metrics exports the status of the ceph.rook.io resources to Prometheus, for the alerts in
+// the cluster chart and the dashboards in deploy/monitoring.
+package metrics
+
+import (
+	"cmp"
+	"context"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
+	"github.com/castellan-storage/castellan/internal/cluster/rollout"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+func describe(m names.Metric) *prometheus.Desc {
+	return prometheus.NewDesc(m.Name, m.Help, m.Labels, nil)
+}
+
+var (
+	resourcesMetric = describe(names.MetricResources)
+	blockedMetric   = describe(names.MetricResourceBlocked)
+	degradedMetric  = describe(names.MetricClusterDegraded)
+	rolloutMetric   = describe(names.MetricRolloutProgress)
+	operationMetric = describe(names.MetricOSDOperation)
+)
+
+// Status is a prometheus.Collector that reads the cache on each scrape. Healthy resources are only
+// counted, so the number of series does not grow with them.
+type Status struct {
+	cache client.Reader
+	lists map[string]client.ObjectList
+}
+
+// NewStatus returns a collector for the kinds of the given objects, which the cache must already
+// watch. It ignores duplicates and kinds outside ceph.rook.io, and fails for a kind not in the scheme.
+func NewStatus(cache client.Client, kinds []kit.Object) (*Status, error) {
+	s := &Status{cache: cache, lists: map[string]client.ObjectList{}}
+	for _, obj := range kinds {
+		gvk, err := cache.GroupVersionKindFor(obj)
+		if err == nil && gvk.Group == cephv1.SchemeGroupVersion.Group {
+			s.lists[gvk.Kind], err = kube.NewList(cache.Scheme(), obj)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// Describe implements prometheus.Collector.
+func (*Status) Describe(out chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{resourcesMetric, blockedMetric, degradedMetric, rolloutMetric, operationMetric} {
+		out <- d
+	}
+}
+
+// Collect implements prometheus.Collector. It omits a kind until its cache has synced.
+func (s *Status) Collect(out chan<- prometheus.Metric) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	for kind, empty := range s.lists {
+		list := empty.DeepCopyObject().(client.ObjectList)
+		if s.cache.List(ctx, list, client.UnsafeDisableDeepCopy) != nil {
+			continue
+		}
+		counts := map[string]map[string]int64{}
+		_ = meta.EachListItem(list, func(item runtime.Object) error { // fails only if list is not a list
+			obj := item.(kit.Object)
+			if counts[obj.GetNamespace()] == nil {
+				counts[obj.GetNamespace()] = map[string]int64{ready: 0, progressing: 0, blocked: 0}
+			}
+			counts[obj.GetNamespace()][collect(out, kind, obj)]++
+			return nil
+		})
+		for namespace, states := range counts {
+			for state, n := range states {
+				out <- gauge(resourcesMetric, n, namespace, kind, state)
+			}
+		}
+	}
+}
+
+func gauge(d *prometheus.Desc, value int64, labels ...string) prometheus.Metric {
+	return prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(value), labels...)
+}
+
+// collect sends the series of one resource and returns its state.
+func collect(out chan<- prometheus.Metric, kind string, obj kit.Object) string {
+	conditions := conditionsOf(obj)
+	state, reason := stateOf(conditions)
+	if state == blocked {
+		out <- gauge(blockedMetric, 1, obj.GetNamespace(), kind, obj.GetName(), reason)
+	}
+	if at, reason := rolloutProgress(conditions); !at.IsZero() {
+		out <- gauge(rolloutMetric, at.Unix(), obj.GetNamespace(), kind, obj.GetName(), reason)
+	}
+	if cluster, ok := obj.(*cephv1.CephCluster); ok {
+		collectCluster(out, cluster)
+	}
+	return state
+}
+
+func collectCluster(out chan<- prometheus.Metric, cluster *cephv1.CephCluster) {
+	if c := cephv1.FindCondition(cluster.Status.Conditions, names.ConditionDegraded); c != nil && c.Status == corev1.ConditionTrue {
+		out <- gauge(degradedMetric, 1, cluster.Namespace, cluster.Name, string(c.Reason))
+	}
+	if cluster.Status.CephStorage == nil {
+		return
+	}
+	for _, r := range cluster.Status.CephStorage.Replacements {
+		out <- gauge(operationMetric, 1, cluster.Namespace, cluster.Name, "osd."+strconv.Itoa(r.ID),
+			cmp.Or(r.Operation, "Replace"), string(r.Phase), r.Node, cmp.Or(r.Disk, &cephv1.OSDDisk{}).Serial)
+	}
+}
+
+// conditionsOf returns status.conditions. The kinds' status types differ, and most are pointers.
+func conditionsOf(obj kit.Object) []cephv1.Condition {
+	v := reflect.ValueOf(obj).Elem()
+	for _, field := range []string{"Status", "Conditions"} {
+		if v = reflect.Indirect(v.FieldByName(field)); !v.IsValid() {
+			return nil
+		}
+	}
+	conditions, _ := reflect.TypeAssert[[]cephv1.Condition](v)
+	return conditions
+}
+
+// Values of the label "state".
+const (
+	ready       = "ready"
+	progressing = "progressing"
+	blocked     = "blocked"
+)
+
+// stateOf interprets the conditions described on kit.Report. Only a blocked resource has a reason.
+func stateOf(conditions []cephv1.Condition) (state, reason string) {
+	if c := cephv1.FindCondition(conditions, names.ConditionDeletionIsBlocked); c != nil && c.Status == corev1.ConditionTrue {
+		return blocked, string(c.Reason)
+	}
+	c := cephv1.FindCondition(conditions, names.ConditionReady)
+	if c == nil {
+		return progressing, ""
+	}
+	switch reason = string(c.Reason); {
+	case c.Status == corev1.ConditionTrue:
+		if m := cephv1.FindCondition(conditions, names.ConditionMirroringReady); m != nil && m.Status == corev1.ConditionFalse {
+			return blocked, string(m.Reason)
+		}
+		return ready, ""
+	case inRollout(reason), reason == rollout.ReasonOrder: // these have their own metric
+		return progressing, ""
+	case reason == kit.ReasonFailed, reason == kit.ReasonPanic, !cephv1.IsConditionTrue(conditions, names.ConditionProgressing):
+		return blocked, reason
+	}
+	return progressing, ""
+}
+
+// rolloutReasons omits ReasonOrder: later daemons may wait for hours while the OSDs make progress.
+var rolloutReasons = []string{
+	rollout.ReasonRestarting, rollout.ReasonNotRecovered, rollout.ReasonDown, rollout.ReasonCordoned,
+	rollout.ReasonPaused, rollout.ReasonHealth, rollout.ReasonUnmanaged,
+}
+
+func inRollout(reason string) bool {
+	return slices.Contains(rolloutReasons, reason) || budget.Refused(reason)
+}
+
+// rolloutProgress returns when any rollout of the resource last advanced, or zero if none is under way.
+func rolloutProgress(conditions []cephv1.Condition) (last time.Time, reason string) {
+	for _, c := range conditions {
+		if c.Status != corev1.ConditionFalse || !strings.HasSuffix(string(c.Type), "Ready") || !inRollout(string(c.Reason)) {
+			continue
+		}
+		// While daemons restart, a new message is progress. A blocker's message also changes without any.
+		at := c.LastTransitionTime.Time
+		if c.Reason == rollout.ReasonRestarting {
+			at = c.LastHeartbeatTime.Time
+		}
+		if at.After(last) {
+			last, reason = at, string(c.Reason)
+		}
+	}
+	return last, reason
+}

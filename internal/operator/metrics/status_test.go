@@ -1,0 +1,126 @@
+package metrics
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/prometheus/client_golang/prometheus"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// conditions parses "type/status/reason ...". Each began at second 100 and last changed at 200.
+func conditions(text string) (list []cephv1.Condition) {
+	for c := range strings.FieldsSeq(text) {
+		f := strings.Split(c, "/")
+		list = append(list, cephv1.Condition{
+			Type: cephv1.ConditionType(f[0]), Status: corev1.ConditionStatus(f[1]), Reason: cephv1.ConditionReason(f[2]),
+			LastTransitionTime: metav1.Unix(100, 0), LastHeartbeatTime: metav1.Unix(200, 0),
+		})
+	}
+	return list
+}
+
+func TestStates(t *testing.T) {
+	for _, c := range []struct {
+		conditions, state string
+		progress          int64
+	}{
+		{"", progressing, 0},
+		{"Ready/True/x DisruptionBudgetIdle/False/PGsNotClean", ready, 0},
+		{"Ready/True/x DeletionIsBlocked/True/x", blocked, 0},
+		{"Ready/True/x MirroringReady/True/x", ready, 0},
+		{"Ready/True/x MirroringReady/False/SyncFailed", blocked, 0},
+		{"Ready/False/x Progressing/True/x", progressing, 0},
+		{"Ready/False/x Progressing/False/Stalled", blocked, 0},
+		{"Ready/False/ReconcileFailed Progressing/True/x", blocked, 0},
+		{"Ready/False/UpgradeOrder Progressing/False/Stalled", progressing, 0},
+		{"Ready/False/DaemonNotRecovered Progressing/False/x", progressing, 100},
+		{"Ready/True/x OSDReady/False/OSDNotOkToStop", ready, 100},
+		{"MgrReady/False/RollingOut OSDReady/False/PGsNotClean", progressing, 200},
+	} {
+		state, _ := stateOf(conditions(c.conditions))
+		at, _ := rolloutProgress(conditions(c.conditions))
+		if state != c.state || max(at.Unix(), 0) != c.progress {
+			t.Errorf("%+v: got %s, %v", c, state, at)
+		}
+	}
+}
+
+func TestConditionsOfEveryKind(t *testing.T) {
+	scheme := runtime.NewScheme()
+	must(t, cephv1.AddToScheme(scheme))
+	for gvk := range scheme.AllKnownTypes() {
+		created, err := scheme.New(gvk)
+		must(t, err)
+		if obj, ok := created.(kit.Object); ok {
+			before := conditionsOf(obj)
+			must(t, json.Unmarshal([]byte(`{"status":{"conditions":[{"type":"Ready"}]}}`), obj))
+			if after := conditionsOf(obj); len(before) != 0 || len(after) != 1 {
+				t.Errorf("%s: %v without a status, %v with one", gvk.Kind, before, after)
+			}
+		}
+	}
+}
+
+func TestCollect(t *testing.T) {
+	scheme := runtime.NewScheme()
+	must(t, cephv1.AddToScheme(scheme))
+	must(t, corev1.AddToScheme(scheme))
+	store, err := kittest.NewStore(scheme)
+	must(t, err)
+	cluster := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
+	other := &corev1.ConfigMap{ObjectMeta: cluster.ObjectMeta}
+	must(t, store.Client().Create(t.Context(), other))
+	must(t, store.Client().Create(t.Context(), cluster))
+	cluster.Status.Conditions = conditions("Ready/False/InvalidSpec Degraded/True/PodNotRunning OSDReady/False/DaemonNotRecovered")
+	cluster.Status.CephStorage = &cephv1.CephStorage{Replacements: []cephv1.OSDReplacement{
+		{ID: 1, Node: "n", Phase: cephv1.OSDReplacementReadyForSwap, Disk: &cephv1.OSDDisk{Serial: "S"}},
+		{ID: 2, Node: "n", Phase: "Draining", Operation: "Remove"},
+	}}
+	must(t, store.Client().Status().Update(t.Context(), cluster))
+
+	status, err := NewStatus(store.Client(), []kit.Object{cluster, cluster, other})
+	must(t, err)
+	registry := prometheus.NewPedanticRegistry()
+	must(t, registry.Register(status))
+	families, err := registry.Gather()
+	must(t, err)
+	var got string
+	for _, family := range families {
+		for _, m := range family.GetMetric() {
+			got += "\n" + family.GetName()
+			for _, l := range m.GetLabel() {
+				got += " " + l.GetName() + "=" + l.GetValue()
+			}
+			got += fmt.Sprint(" ", m.GetGauge().GetValue())
+		}
+	}
+	const want = `
+castellan_cluster_degraded cluster_namespace=ns name=c reason=PodNotRunning 1
+castellan_osd_operation ceph_daemon=osd.1 cluster_namespace=ns hostname=n name=c operation=Replace phase=ReadyForSwap serial=S 1
+castellan_osd_operation ceph_daemon=osd.2 cluster_namespace=ns hostname=n name=c operation=Remove phase=Draining serial= 1
+castellan_resource_blocked cluster_namespace=ns kind=CephCluster name=c reason=InvalidSpec 1
+castellan_resources cluster_namespace=ns kind=CephCluster state=blocked 1
+castellan_resources cluster_namespace=ns kind=CephCluster state=progressing 0
+castellan_resources cluster_namespace=ns kind=CephCluster state=ready 0
+castellan_rollout_last_progress_timestamp_seconds cluster_namespace=ns kind=CephCluster name=c reason=DaemonNotRecovered 100`
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+}
