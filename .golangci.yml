@@ -73,14 +73,13 @@ linters:
           deny: [*nocontext, *noos, *nonetwork, *noruntime, *noclientset]
         # The guards of replacement steps read live state themselves, not the
         # reconcile's observed state.
-        confirm:
+        guard:
           list-mode: lax
           files:
-            - "**/internal/controller/osd/replace/confirm/*.go"
+            - "**/internal/controller/osd/replace/guard/*.go"
             - "!$test"
           deny:
             - {pkg: github.com/castellan-storage/castellan/internal/controller/osd/replace/observe, desc: "safety checks must read live state"}
-            - {pkg: github.com/castellan-storage/castellan/internal/controller/osd/replace/act, desc: "safety checks must not change anything"}
         # The Ceph client does not depend on Kubernetes.
         ceph:
           list-mode: lax

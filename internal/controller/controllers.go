@@ -38,8 +38,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/encryption"
 	"github.com/castellan-storage/castellan/internal/controller/osd/osdsettings"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/overview"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/policy"
 	"github.com/castellan-storage/castellan/internal/controller/rbdmirror"
 	"github.com/castellan-storage/castellan/internal/controller/stretch"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -82,8 +80,8 @@ func Ceph(d Deps) []kit.Definition {
 		kit.Define(&osd.Daemons{Reader: r}, osd.DaemonOptions()),
 		kit.Define(&encryption.Controller{Reader: r, KMS: d.KMS, Random: d.Random}, encryption.Options()),
 		kit.Define(&replace.Controller{Reader: r}, replace.Options()),
-		kit.Define(&overview.Controller{Reader: r}, overview.Options()),
-		kit.Define(&policy.Controller{Reader: r}, policy.Options()),
+		kit.Define(&replace.Overview{Reader: r}, replace.OverviewOptions()),
+		kit.Define(&replace.Policy{Reader: r}, replace.PolicyOptions()),
 		kit.Define(&stretch.Controller{Reader: r}, stretch.Options()),
 		kit.Define(&config.Controller{Reader: r}, config.Options()),
 		kit.Define(&keys.Controller{Reader: r, Login: d.Peers}, keys.Options()),
@@ -143,7 +141,7 @@ func fenceProviders(all []kit.Definition) []kit.Definition {
 	return all
 }
 
-// CSI returns the controllers of the csi.ceph.io kinds. They need the indexes of publish.AddIndexes.
+// CSI returns the controllers of the csi.ceph.io kinds. They need the indexes of store.AddIndexes.
 func CSI(d Deps, files *store.Store, opt csi.Options) []kit.Definition {
 	pools := replication.LocalPools{Access: d.Access.ReadingProviders(), Namespace: d.Access.Operator.Namespace}
 	return append(csi.Definitions(d.Env, files, opt), kit.Define(replication.Parts(d.Env, files, pools)))

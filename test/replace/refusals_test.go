@@ -12,10 +12,9 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/act"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/observe"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/overview"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -106,14 +105,14 @@ func TestEveryRefusalIsReported(t *testing.T) {
 			}
 			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
 			s := plan.State{ID: 5, Requested: true, Answered: true, Refusal: refusal}
-			p := act.Effect(cl, observe.Observed{Deployment: d, State: s}, plan.Next(s))
+			p := replace.Effect(cl, observe.Observed{Deployment: d, State: s}, plan.Next(s))
 			expectWarnings(t, reason, d, p.Events, refusal.Message)
 			s.RefusedText = p.Do[0].(kit.Patch).To.GetAnnotations()[names.ReplaceRefusedAnnotation]
 			a := plan.Next(s)
 			if a.Kind != plan.Wait || a.Phase != cephv1.OSDReplacementRefused || a.Reason != reason {
 				t.Errorf("%s: when it was reported: %+v", reason, a)
 			}
-			later := (&overview.Controller{}).Plan(cl, overview.Observed{Entries: []overview.Entry{{State: s, Action: a, Deployment: d}}})
+			later := (&replace.Overview{}).Plan(cl, replace.OverviewState{Entries: []replace.Entry{{State: s, Action: a, Deployment: d}}})
 			expectCondition(t, reason, later, refusal.Message)
 			if len(later.Events) > 0 {
 				t.Errorf("%s: reported again: %+v", reason, later.Events)
@@ -128,8 +127,8 @@ func TestFencedRequestIsReported(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
 	s := plan.State{ID: 5, Requested: true, Answered: true, Fenced: true}
-	observed := overview.Observed{Entries: []overview.Entry{{State: s, Action: plan.Next(s), Deployment: d}}}
-	ctl := &overview.Controller{}
+	observed := replace.OverviewState{Entries: []replace.Entry{{State: s, Action: plan.Next(s), Deployment: d}}}
+	ctl := &replace.Overview{}
 	p := ctl.Plan(cl, observed)
 	expectWarnings(t, "Fenced", d, p.Events, "do-not-reconcile")
 	expectCondition(t, "Fenced", p, "do-not-reconcile")
@@ -142,10 +141,10 @@ func TestFencedRequestIsReported(t *testing.T) {
 	}
 	s.Fenced = false
 	s.Unchecked = "Ceph is asked"
-	observed.Entries[0] = overview.Entry{State: s, Action: plan.Next(s), Deployment: d}
+	observed.Entries[0] = replace.Entry{State: s, Action: plan.Next(s), Deployment: d}
 	cl.Status = ctl.Plan(cl, observed).Status.(*cephv1.CephCluster).Status
 	s.Fenced = true
-	observed.Entries[0] = overview.Entry{State: s, Action: plan.Next(s), Deployment: d}
+	observed.Entries[0] = replace.Entry{State: s, Action: plan.Next(s), Deployment: d}
 	expectWarnings(t, "Fenced again", d, ctl.Plan(cl, observed).Events, "do-not-reconcile")
 }
 

@@ -36,7 +36,7 @@ func (o Options) operatorConfig() types.NamespacedName {
 	return types.NamespacedName{Namespace: o.OperatorNamespace, Name: name}
 }
 
-// Definitions returns the controllers of this package. They need the indexes of publish.AddIndexes.
+// Definitions returns the controllers of this package. They need the indexes of store.AddIndexes.
 func Definitions(env kit.Env, files *store.Store, opt Options) []kit.Definition {
 	return []kit.Definition{
 		kit.Define(configParts(env, files, opt)),

@@ -18,7 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
+	replaceplan "github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -35,7 +35,7 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 	if err != nil {
 		return fmt.Errorf("listing the OSDs' Deployments: %w", err)
 	}
-	observed.Slots = pending.Of(deps.Items)
+	observed.Slots = replaceplan.PendingByNode(deps.Items)
 	observed.Hosts, observed.Unlabelled = map[string]bool{}, map[string]bool{}
 	for i := range deps.Items {
 		host := spec.HostOf(&deps.Items[i])
@@ -71,7 +71,7 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 	}
 	for _, n := range observed.Resolved.Nodes {
 		rep := observed.Reports[n.Name]
-		r := scan.Triggers{Slots: pending.Hash(observed.Slots[n.Name]), After: rep.Labels[names.AfterWatchLabel], Attempt: rep.Labels[names.AfterAttemptLabel]}
+		r := scan.Triggers{Slots: reports.PendingHash(observed.Slots[n.Name]), After: rep.Labels[names.AfterWatchLabel], Attempt: rep.Labels[names.AfterAttemptLabel]}
 		if uid := watches[spec.WatchName(n.Name)]; uid != "" {
 			r.After = uid
 		}

@@ -39,7 +39,7 @@ func Keyring(c podspec.Cluster, id int, uuid string, key, lockbox ceph.Secret) *
 
 // Keys describes the rotated keys of an OSD. The zero value means that it has none.
 type Keys struct {
-	// Version is the keyring.Version of Secret.
+	// Version is the cephx.Version of Secret.
 	Secret, Version string
 	// Status, if set, replaces CephxAnnotation.
 	Status cephv1.CephxStatus

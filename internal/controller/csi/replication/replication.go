@@ -72,7 +72,7 @@ type State struct {
 	Now time.Time
 }
 
-// Parts returns the controller and its options. It needs the indexes of publish.AddIndexes. If pools
+// Parts returns the controller and its options. It needs the indexes of store.AddIndexes. If pools
 // is nil, local pools are not checked.
 func Parts(env kit.Env, files *store.Store, pools PoolLister) (kit.Controller[*csiv1.ClientProfileReplication, State], kit.Options) {
 	return &Controller{client: env.Client, files: files, pools: pools}, kit.Options{
@@ -127,7 +127,7 @@ func keysOf(ctx context.Context, cache client.Reader, namespace, profile string)
 	return keys
 }
 
-// byProfile lists by the index that publish.AddIndexes creates.
+// byProfile lists by the index that store.AddIndexes creates.
 func byProfile(ctx context.Context, cache client.Reader, namespace, profile string) ([]csiv1.ClientProfileReplication, error) {
 	list, err := kube.List(ctx, cache, &csiv1.ClientProfileReplicationList{}, client.InNamespace(namespace),
 		client.MatchingFields{store.IndexLocalProfile: profile})

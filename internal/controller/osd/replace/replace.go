@@ -1,14 +1,12 @@
-// Package replace is the controller that replaces, removes and migrates OSDs. Each reconcile
-// observes one OSD and takes one step. The subpackages do the work:
+// Package replace replaces, removes and migrates OSDs. Each reconcile of Controller observes one OSD
+// and takes one step, which is a row in steps.go. Overview reports the status, and Policy makes the
+// requests that follow from the spec. The subpackages do the rest:
 //
 //   - view and observe read state
 //   - check validates requests
 //   - plan chooses the step
-//   - act converts it into effects
-//   - confirm guards the steps that could lose data
+//   - guard checks the steps that could lose data
 //   - jobs builds and interprets the node Jobs
-//   - overview is a separate controller that reports status
-//   - policy is a separate controller that makes the requests that follow from the spec
 //
 // A step that changes more than the saved state never relies on what was observed at the start of the
 // reconcile: it is planned again from live state just before it runs.
@@ -37,8 +35,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/act"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/guard"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/observe"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
@@ -200,14 +197,14 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed observe.Observed) kit
 	if a.Kind == plan.Wait {
 		return kit.Plan{Next: max(a.Poll.Interval(), plan.DrainPoll(observed.State, a, observed.New.Now))}
 	}
-	p := act.Effect(cl, observed, a)
+	p := Effect(cl, observed, a)
 	p.Next = time.Second
 	return p
 }
 
 // Confirm implements kit.Confirmer.
 func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
-	return check.(confirm.Guard).Confirm(ctx, c.Reader, cl)
+	return check.(guard.Guard).Confirm(ctx, c.Reader, cl)
 }
 
 // Teardown implements kit.Controller. It does nothing: Jobs are garbage-collected with the

@@ -21,7 +21,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
-	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -373,7 +372,7 @@ func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wi
 		reason += observed.Triggers[n.Name].String()
 	}
 	question := req
-	question.Pending = pending.ScanInput(req.Pending)
+	question.Pending = reports.ScanInput(req.Pending)
 	hash := spec.RequestHash(question, reason)
 	req.Labels = map[string]string{
 		names.RequestLabel: hash, names.OwnedLabel: "true", names.ClusterLabel: cl.Namespace, "node": names.LabelValue(n.Name),

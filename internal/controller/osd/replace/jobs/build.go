@@ -9,8 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -100,7 +100,7 @@ func (in Inputs) replaceRequest(s plan.State) wire.Replace {
 		}
 	}
 	if in.Report != nil {
-		r.Labels = pending.Labels(in.Report.Labels)
+		r.Labels = reports.PreservedLabels(in.Report.Labels)
 	}
 	for _, p := range in.Pending {
 		if p.OSD != s.ID {

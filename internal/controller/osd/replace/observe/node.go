@@ -10,7 +10,6 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
@@ -97,7 +96,7 @@ func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observ
 	if s.Prepare == plan.Succeeded && s.Found && !s.Verified && s.prepareAge > jobs.ReportWait {
 		s.Prepare = plan.Retry // its report was written over
 	}
-	observed.New.Report, observed.New.Pending = v.Maps[spec.StatusMap(saved.Node)], pending.Of(v.All)[saved.Node]
+	observed.New.Report, observed.New.Pending = v.Maps[spec.StatusMap(saved.Node)], plan.PendingByNode(v.All)[saved.Node]
 	if r := report; r != nil && r.Result != wire.Done {
 		observed.Replaced = r
 		s.Volumes = volumes(r, saved.Record.DB)
@@ -116,7 +115,7 @@ func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 	if observed.New.Named && saved.Set != nil && saved.Set.Kind == plan.OnDisk {
 		s.MinSize = 0 // the user has seen how large it is
 	}
-	cm, hash := observed.New.Report, pending.Hash(slots)
+	cm, hash := observed.New.Report, reports.PendingHash(slots)
 	if s.ScanPending = cm == nil || observed.Jobs.Busy || hash == "" || cm.Labels[names.PendingReplacementsLabel] != hash; s.ScanPending {
 		return
 	}

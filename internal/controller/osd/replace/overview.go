@@ -1,9 +1,4 @@
-// Package overview reports all replacements of a cluster in the CephCluster status and in one
-// condition, and runs a watch Job on each node that waits for a disk.
-//
-// It never changes an OSD. It observes each replacement as package replace does and reports the
-// planned step.
-package overview
+package replace
 
 import (
 	"cmp"
@@ -28,7 +23,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/pending"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/observe"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
@@ -39,11 +33,17 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// Controller reports replacement status and manages the watch Jobs.
-type Controller struct{ access.Reader }
+// This file reports all replacements of a cluster in the CephCluster status and in one
+// condition, and runs a watch Job on each node that waits for a disk.
+//
+// It never changes an OSD. It observes each replacement as Controller does and reports the
+// planned step.
 
-// Options returns the controller's options for kit.Register.
-func Options() kit.Options {
+// Overview reports replacement status and manages the watch Jobs.
+type Overview struct{ access.Reader }
+
+// OverviewOptions returns the controller's options for kit.Register.
+func OverviewOptions() kit.Options {
 	clusters := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
 		Name: "osd-replacements", Gate: access.IfManaged,
@@ -67,8 +67,8 @@ type Entry struct {
 	Counted bool
 }
 
-// Observed holds the inputs of one reconcile.
-type Observed struct {
+// OverviewState holds the inputs of one reconcile.
+type OverviewState struct {
 	Now     time.Time
 	Cluster podspec.Cluster
 	Entries []Entry
@@ -83,19 +83,19 @@ type Observed struct {
 }
 
 // New implements kit.Controller.
-func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
+func (*Overview) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller. A cluster without replacements costs two reads of
 // the cache.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	observed := Observed{Now: kit.Now(ctx), Watches: map[string]*batchv1.Job{}, Hosts: map[string]string{}, Busy: map[string]bool{}}
+func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (OverviewState, error) {
+	observed := OverviewState{Now: kit.Now(ctx), Watches: map[string]*batchv1.Job{}, Hosts: map[string]string{}, Busy: map[string]bool{}}
 	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
-		return Observed{}, err
+		return OverviewState{}, err
 	}
 	watches, err := kube.List(ctx, c.Cache, &batchv1.JobList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.WatchApp})
 	if err != nil {
-		return Observed{}, err
+		return OverviewState{}, err
 	}
 	for i := range watches.Items {
 		observed.Watches[watches.Items[i].Name] = &watches.Items[i]
@@ -105,9 +105,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	v, err := view.Read(ctx, c.Reader, cl)
 	if err != nil {
-		return Observed{}, err
+		return OverviewState{}, err
 	}
-	observed.Cluster, observed.Maps, observed.Pending = v.Cluster, v.Maps, pending.Of(v.All)
+	observed.Cluster, observed.Maps, observed.Pending = v.Cluster, v.Maps, plan.PendingByNode(v.All)
 	for name, n := range v.Nodes {
 		observed.Hosts[name] = n.Labels[corev1.LabelHostname]
 	}
@@ -123,7 +123,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		}
 		one, err := observe.Collect(ctx, c.Live, cl, v, id, d)
 		if err != nil {
-			return Observed{}, err
+			return OverviewState{}, err
 		}
 		e := Entry{State: one.State, Action: plan.Next(one.State), Deployment: d}
 		if e.Action.Phase == cephv1.OSDReplacementDraining && e.State.Up && e.State.Answered {
@@ -140,7 +140,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 }
 
 // Plan implements kit.Controller.
-func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+func (c *Overview) Plan(cl *cephv1.CephCluster, observed OverviewState) kit.Plan {
 	p := kit.Plan{}
 	watches(cl, observed, &p)
 	next := cl.DeepCopy()
@@ -174,7 +174,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 }
 
 // replacements returns the entries of status.storage.replacements.
-func replacements(observed Observed, old []cephv1.OSDReplacement) []cephv1.OSDReplacement {
+func replacements(observed OverviewState, old []cephv1.OSDReplacement) []cephv1.OSDReplacement {
 	var out []cephv1.OSDReplacement
 	for _, e := range observed.Entries {
 		if e.Action.Kind == plan.None || e.Action.Phase == "" {
@@ -277,7 +277,7 @@ func bytesText(b float64) string {
 }
 
 // condition summarizes the replacements, most severe first.
-func condition(observed Observed, kind string) kit.Condition {
+func condition(observed OverviewState, kind string) kit.Condition {
 	var refused, blocked, going []string
 	reason := ""
 	for _, e := range observed.Entries {
@@ -311,11 +311,11 @@ func condition(observed Observed, kind string) kit.Condition {
 // watches keeps one watch Job on each node that waits for a disk and has been scanned for its
 // pending replacements. A finished watch triggers a device scan, after which it is deleted and a
 // new one starts.
-func watches(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
+func watches(cl *cephv1.CephCluster, observed OverviewState, p *kit.Plan) {
 	desired := map[string]bool{}
 	for _, node := range slices.Sorted(maps.Keys(observed.Pending)) {
 		name := spec.WatchName(node)
-		hash := pending.Hash(observed.Pending[node])
+		hash := reports.PendingHash(observed.Pending[node])
 		job, cm := observed.Watches[name], observed.Maps[spec.StatusMap(node)]
 		if cm == nil || cm.Labels[names.PendingReplacementsLabel] != hash || observed.Hosts[node] == "" {
 			continue // not scanned for these replacements yet
@@ -343,7 +343,7 @@ func watches(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	}
 }
 
-func watch(cl *cephv1.CephCluster, observed Observed, node string, cm *corev1.ConfigMap) (*batchv1.Job, error) {
+func watch(cl *cephv1.CephCluster, observed OverviewState, node string, cm *corev1.ConfigMap) (*batchv1.Job, error) {
 	devices, err := reports.Devices(cm)
 	if err != nil {
 		return nil, err
@@ -359,9 +359,9 @@ func watch(cl *cephv1.CephCluster, observed Observed, node string, cm *corev1.Co
 	if err != nil {
 		return nil, fmt.Errorf("building the Job that watches the disks of node %s: %w", node, err)
 	}
-	job.Labels[names.PendingReplacementsLabel] = pending.Hash(req.Pending)
+	job.Labels[names.PendingReplacementsLabel] = reports.PendingHash(req.Pending)
 	return job, nil
 }
 
 // Teardown implements kit.Controller.
-func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }
+func (*Overview) Teardown(*cephv1.CephCluster, OverviewState) kit.Plan { return kit.Plan{} }

@@ -1,4 +1,4 @@
-package confirm_test
+package guard_test
 
 import (
 	"context"

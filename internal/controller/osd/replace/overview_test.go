@@ -1,4 +1,4 @@
-package overview
+package replace
 
 import (
 	"strings"
@@ -40,7 +40,7 @@ func TestDrainBlockerIsReported(t *testing.T) {
 		{"SafetyUnknown", "the message (the hint)"},
 		{"DrainStalled", "the message (the hint)"},
 	} {
-		observed := Observed{Now: time.Unix(1790000000, 0), Entries: []Entry{{State: plan.State{ID: 5}, Action: plan.Action{Kind: plan.Wait, Phase: cephv1.OSDReplacementDraining, Reason: c.reason, Message: "the message", Hint: "the hint"}}}}
+		observed := OverviewState{Now: time.Unix(1790000000, 0), Entries: []Entry{{State: plan.State{ID: 5}, Action: plan.Action{Kind: plan.Wait, Phase: cephv1.OSDReplacementDraining, Reason: c.reason, Message: "the message", Hint: "the hint"}}}}
 		if got := replacements(observed, nil); len(got) != 1 || got[0].WaitingFor != c.want {
 			t.Errorf("%s: %+v", c.reason, got)
 		}

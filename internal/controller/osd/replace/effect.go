@@ -1,4 +1,4 @@
-package act
+package replace
 
 import (
 	"cmp"
@@ -18,7 +18,7 @@ import (
 	runner "github.com/castellan-storage/castellan/internal/cluster/jobs"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/guard"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/observe"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -41,13 +41,13 @@ func Effect(cl *cephv1.CephCluster, observed observe.Observed, a plan.Action) ki
 			b.saved.Attempt = new(*b.saved.Attempt)
 		}
 	}
-	guard := b.guard()
+	checks := b.guard()
 	action := step.effect(b)
 	if b.err != nil {
 		return kit.Plan{Err: b.err}
 	}
-	if confirm.Guarded(a.Kind) {
-		action = kit.Confirmed{Check: guard, Then: action}
+	if guard.Guarded(a.Kind) {
+		action = kit.Confirmed{Check: checks, Then: action}
 	}
 	if step.check == replan {
 		action = kit.IfStillPlanned(action)
@@ -80,9 +80,9 @@ type builder struct {
 	err      error
 }
 
-func (b *builder) guard() confirm.Guard {
+func (b *builder) guard() guard.Guard {
 	d, saved := b.observed.Deployment, b.saved
-	g := confirm.Guard{
+	g := guard.Guard{
 		For: b.action.Kind, Operation: saved.Operation, ID: b.ID, UUID: saved.UUID, NewUUID: cmp.Or(saved.Replaced, b.UUID),
 		Namespace: d.Namespace, Name: d.Name, UID: d.UID, Encrypted: saved.NeedsCloseJob(), Set: saved.Set, Node: saved.Node,
 	}

@@ -1,4 +1,4 @@
-package confirm_test
+package guard_test
 
 import (
 	"cmp"
@@ -21,7 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/guard"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -127,7 +127,7 @@ func tableNames() map[string]any {
 
 // facts is a step that was planned for osd.0, and what Kubernetes and Ceph have by now.
 type facts struct {
-	confirm.Guard
+	guard.Guard
 	world
 }
 

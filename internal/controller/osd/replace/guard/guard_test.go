@@ -1,4 +1,4 @@
-package confirm_test
+package guard_test
 
 import (
 	"testing"
@@ -17,7 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/guard"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -74,7 +74,7 @@ func TestVolumesOfExistingOSDAreNotWiped(t *testing.T) {
 		}
 		r := access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}
 		cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
-		w, err := confirm.Guard{For: plan.StartZapJob, ID: 5, UUID: c.uuid, Namespace: "ns", Name: d.Name, UID: d.UID}.Confirm(t.Context(), r, cl)
+		w, err := guard.Guard{For: plan.StartZapJob, ID: 5, UUID: c.uuid, Namespace: "ns", Name: d.Name, UID: d.UID}.Confirm(t.Context(), r, cl)
 		if err != nil || (w != nil) != c.waits {
 			t.Errorf("%s: %+v, %v", c.name, w, err)
 		}

@@ -1,9 +1,4 @@
-// Package policy requests the OSD removals and migrations that follow from the CephCluster spec, and
-// withdraws them when their cause is gone.
-//
-// It only writes annotations, as a user would. Package replace validates each request and makes
-// every safety check.
-package policy
+package replace
 
 import (
 	"cmp"
@@ -32,7 +27,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/act"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -40,18 +34,24 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// This file requests the OSD removals and migrations that follow from the CephCluster spec, and
+// withdraws them when their cause is gone.
+//
+// It only writes annotations, as a user would. Controller validates each request and makes
+// every safety check.
+
 const reasonInherited = "ConfirmationInherited"
 
 // outFor is how long an OSD must be down and out before it is removed automatically.
 const outFor = time.Hour
 
-// Controller makes and withdraws automatic requests.
-type Controller struct {
+// Policy makes and withdraws automatic requests.
+type Policy struct {
 	access.Reader
 }
 
-// Options returns the controller's options for kit.Register.
-func Options() kit.Options {
+// PolicyOptions returns the controller's options for kit.Register.
+func PolicyOptions() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
 		Name: "osd-policy", Gate: access.IfBootstrapped, When: access.When(), Report: kit.Report{None: true},
@@ -63,8 +63,8 @@ func Options() kit.Options {
 	}
 }
 
-// OSD is an OSD that has a Deployment.
-type OSD struct {
+// PolicyOSD is an OSD that has a Deployment.
+type PolicyOSD struct {
 	cephosd.OSD
 	Deployment *appsv1.Deployment
 	// Intact is true if the OSD in the map is the one that the Deployment was made for.
@@ -84,11 +84,11 @@ type OSD struct {
 	Shrink string
 }
 
-// Observed holds the inputs of one reconcile.
-type Observed struct {
+// PolicyState holds the inputs of one reconcile.
+type PolicyState struct {
 	Now time.Time
 	// OSDs are sorted by id.
-	OSDs []OSD
+	OSDs []PolicyOSD
 	// Clean is true if all PGs are active+clean. It is only read while migrations are pending.
 	Clean bool
 	// Hold is why no OSD is removed or migrated automatically now, or "".
@@ -96,7 +96,7 @@ type Observed struct {
 }
 
 // New implements kit.Controller.
-func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
+func (*Policy) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 func migrating(cl *cephv1.CephCluster) bool {
 	return cl.Spec.Storage.Migration.Confirmation == cephv1.MigrationConfirmation
@@ -115,11 +115,11 @@ func removing(cl *cephv1.CephCluster) bool {
 }
 
 // Observe implements kit.Controller. It queries Ceph only if a policy is on or has left annotations.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	observed := Observed{Now: kit.Now(ctx)}
+func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicyState, error) {
+	observed := PolicyState{Now: kit.Now(ctx)}
 	inventory, err := deviceset.Read(ctx, c.Cache, cl.Namespace)
 	if err != nil {
-		return Observed{}, err
+		return PolicyState{}, err
 	}
 	shrink := inventory.Requests(cl)
 	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
@@ -132,24 +132,24 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	v, err := view.Read(ctx, c.Reader, cl)
 	if err != nil {
-		return Observed{}, err
+		return PolicyState{}, err
 	}
 	if v.Unreachable != "" {
-		return Observed{}, fmt.Errorf("reading the OSD map: %s", v.Unreachable)
+		return PolicyState{}, fmt.Errorf("reading the OSD map: %s", v.Unreachable)
 	}
 	ctx, cancel := context.WithTimeout(ctx, view.CephTimeout)
 	defer cancel()
 	// Live, because the Deployment that showed the failure may have been deleted since.
 	failure, err := kube.Lookup[corev1.ConfigMap](ctx, c.Live, client.ObjectKey{Namespace: cl.Namespace, Name: spec.FailedTemplateMap})
 	if err != nil {
-		return Observed{}, err
+		return PolicyState{}, err
 	}
 	if failure != nil {
 		observed.Hold = "the OSDs' new pod template has failed (see the condition OSDReady)"
 	}
 	unlockable, err := osdkey.Available(ctx, c.Cache, cl.Namespace)
 	if err != nil {
-		return Observed{}, err
+		return PolicyState{}, err
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
 		o := read(cl, v, id)
@@ -166,15 +166,15 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		}
 		observed.OSDs = append(observed.OSDs, o)
 	}
-	if slices.ContainsFunc(observed.OSDs, func(o OSD) bool { return o.Migrate }) {
+	if slices.ContainsFunc(observed.OSDs, func(o PolicyOSD) bool { return o.Migrate }) {
 		stat, err := pg.New(v.Stored.Ceph).Stat(ctx)
 		observed.Clean = err == nil && stat.AllClean()
 	}
 	return observed, nil
 }
 
-func read(cl *cephv1.CephCluster, v *view.View, id int) OSD {
-	o := OSD{Deployment: v.Deployments[id]}
+func read(cl *cephv1.CephCluster, v *view.View, id int) PolicyOSD {
+	o := PolicyOSD{Deployment: v.Deployments[id]}
 	o.OSD, _ = v.OSDMap.Find(id)
 	o.ID = id
 	record, known := v.AnyRecord(id, o.Deployment, o.UUID, false)
@@ -228,18 +228,18 @@ func excuse(d *appsv1.Deployment, pods []corev1.Pod, unlockable sets.Set[string]
 
 // failed reports whether the OSD is down and out although its node could run it. The disks of a node
 // that is merely away are sound, and purging would discard their keys.
-func (o OSD) failed() bool {
+func (o PolicyOSD) failed() bool {
 	return o.Intact && !bool(o.Up) && !bool(o.In) && o.NodeReadySince != nil && o.Excuse == ""
 }
 
 // idle reports whether the OSD is neither part of an operation nor paused or stopped by the user.
-func (o OSD) idle() bool {
+func (o PolicyOSD) idle() bool {
 	return !view.Involved(o.Deployment) && !kube.Skipped(o.Deployment) && ptr.Deref(o.Deployment.Spec.Replicas, 1) > 0
 }
 
 // outSince returns the recorded time, unless the OSD has booted since. If its node became ready
 // later, it returns that time.
-func (o OSD) outSince() (time.Time, bool) {
+func (o PolicyOSD) outSince() (time.Time, bool) {
 	at, epoch, _ := strings.Cut(o.Deployment.Annotations[names.OSDOutSinceAnnotation], " ")
 	since, err := time.Parse(time.RFC3339, at)
 	if o.NodeReadySince != nil && o.NodeReadySince.After(since) {
@@ -249,8 +249,8 @@ func (o OSD) outSince() (time.Time, bool) {
 }
 
 // annotate returns the action that sets an annotation, or removes it if value is nil.
-func (o OSD) annotate(what, annotation string, value *string) kit.Action {
-	return act.Patch(o.Deployment, o.ID, what, func(d *appsv1.Deployment) {
+func (o PolicyOSD) annotate(what, annotation string, value *string) kit.Action {
+	return Patch(o.Deployment, o.ID, what, func(d *appsv1.Deployment) {
 		if value == nil {
 			delete(d.Annotations, annotation)
 		} else {
@@ -261,13 +261,13 @@ func (o OSD) annotate(what, annotation string, value *string) kit.Action {
 
 // obsolete reports whether an automatic request can and should be withdrawn. A user's request takes
 // precedence.
-func (o OSD) obsolete(op spec.Operation, value string, wanted bool) bool {
+func (o PolicyOSD) obsolete(op spec.Operation, value string, wanted bool) bool {
 	a := o.Deployment.Annotations
 	return a[op.Annotation()] == value && (o.Intact || !spec.Replacing(a)) && (!wanted || len(spec.Requests(a)) > 1)
 }
 
 // next returns the OSD's next change other than a migration request, or nil.
-func (o OSD) next(cl *cephv1.CephCluster, now time.Time, hold bool) kit.Action {
+func (o PolicyOSD) next(cl *cephv1.CephCluster, now time.Time, hold bool) kit.Action {
 	d := o.Deployment
 	remove := removing(cl) && o.failed()
 	_, timed := o.outSince()
@@ -294,7 +294,7 @@ func (o OSD) next(cl *cephv1.CephCluster, now time.Time, hold bool) kit.Action {
 }
 
 // Plan implements kit.Controller.
-func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+func (*Policy) Plan(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 	p := migration(cl, observed)
 	p.Conditions = append(p.Conditions, removal(cl, observed))
 	var changes kit.Each
@@ -313,7 +313,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 }
 
 // removal reports why OSDs that are down and out are not removed.
-func removal(cl *cephv1.CephCluster, observed Observed) kit.Condition {
+func removal(cl *cephv1.CephCluster, observed PolicyState) kit.Condition {
 	const field = "spec.removeOSDsIfOutAndSafeToRemove"
 	var kept []string
 	for _, o := range observed.OSDs {
@@ -339,8 +339,8 @@ func removal(cl *cephv1.CephCluster, observed Observed) kit.Condition {
 }
 
 // migration requests the next migration, lowest id first, and reports the overall progress.
-func migration(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	var ready []OSD
+func migration(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
+	var ready []PolicyOSD
 	var busy, blocked []string
 	pending, encrypted := 0, 0
 	for _, o := range observed.OSDs {
@@ -398,4 +398,4 @@ func migration(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 }
 
 // Teardown implements kit.Controller.
-func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }
+func (*Policy) Teardown(*cephv1.CephCluster, PolicyState) kit.Plan { return kit.Plan{} }

@@ -1,4 +1,4 @@
-package policy
+package replace
 
 import (
 	"cmp"
@@ -30,14 +30,14 @@ var tableNames = map[string]any{
 
 func TestPlanDecisions(t *testing.T) {
 	type facts struct {
-		Observed
+		PolicyState
 		Cluster cephv1.CephCluster
 	}
 	decisiontest.Run(t, "testdata/plan.txt", decisiontest.Table[facts]{
 		Names: tableNames,
 		Decide: func(f *facts) string {
 			f.Now = decisiontest.Now
-			p := (&Controller{}).Plan(&f.Cluster, f.Observed)
+			p := (&Policy{}).Plan(&f.Cluster, f.PolicyState)
 			return fmt.Sprintf("%s; next in %v; status written: %t", decisiontest.Plan(p), p.Next, p.Status != nil)
 		},
 	})
@@ -72,7 +72,7 @@ func TestObserveDecisions(t *testing.T) {
 			}
 			ceph := f.Ceph(map[string]any{"osd dump": f.Map, "osd safe-to-destroy": f.Answer, "pg stat": decisiontest.PGStat(f.PGs)})
 			objects := append([]client.Object{&f.Deployment, f.Pod, f.Node, f.Key, f.Failure}, stored...)
-			c := Controller{Reader: childtest.Reader(f.Reader(objects...), ceph, pods.Operator{})}
+			c := Policy{Reader: childtest.Reader(f.Reader(objects...), ceph, pods.Operator{})}
 			observed, err := c.Observe(kit.WithRequest(t.Context(), kit.Request{Now: decisiontest.Now}), &f.Cluster)
 			if err != nil {
 				return decisiontest.Wait(nil, err)

@@ -1,4 +1,4 @@
-package act
+package replace
 
 import (
 	"github.com/castellan-storage/castellan/internal/ceph/config"
@@ -19,7 +19,7 @@ type step struct {
 	event event
 }
 
-// check says what keeps a step from acting on stale reads. Package confirm adds its guards to either.
+// check says what keeps a step from acting on stale reads. Package guard adds its guards to either.
 type check bool
 
 const (

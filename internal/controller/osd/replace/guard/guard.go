@@ -1,9 +1,9 @@
-// Package confirm guards the steps of a replacement that could lose data. kit.IfStillPlanned catches
+// Package guard guards the steps of a replacement that could lose data. kit.IfStillPlanned catches
 // stale reads, but repeats the planner's mistakes. A guard therefore reads the API server and Ceph
 // itself, immediately before its step, and uses nothing that the reconcile has observed.
 //
 // Anything unknown results in an error or a wait.
-package confirm
+package guard
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package act
+package replace
 
 import (
 	"os"
@@ -14,7 +14,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/guard"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/jobs"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/observe"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -81,7 +81,7 @@ func TestRefusalTimestamp(t *testing.T) {
 
 // Every reason of an event is in the documentation.
 func TestReasonsOfEventsAreDocumented(t *testing.T) {
-	doc, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "..", "docs", "operations", "osd-replacement.md"))
+	doc, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "docs", "operations", "osd-replacement.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func TestVerifyJob(t *testing.T) {
 	c := p.Do[0].(kit.Confirmed).Then.(kit.Confirmed)
 	job := c.Then.(kit.Create).Object.(*batchv1.Job)
 	request := job.Spec.Template.Spec.Containers[0].Env[0].Value
-	if job.Name != spec.MakeName(5) || c.Check.(confirm.Guard).For != plan.StartVerifyJob || !strings.Contains(request, "/dev/disk/by-id/x") {
+	if job.Name != spec.MakeName(5) || c.Check.(guard.Guard).For != plan.StartVerifyJob || !strings.Contains(request, "/dev/disk/by-id/x") {
 		t.Errorf("%s, %+v, %v", job.Name, c.Check, job.Spec.Template.Spec.Containers[0].Env)
 	}
 }
@@ -173,7 +173,7 @@ func TestFinalIsSaved(t *testing.T) {
 }
 
 func TestEveryStepHasARow(t *testing.T) {
-	source, err := os.ReadFile(filepath.Join("..", "plan", "next.go"))
+	source, err := os.ReadFile(filepath.Join("plan", "next.go"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package confirm_test
+package guard_test
 
 import (
 	"errors"
@@ -20,7 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/confirm"
+	"github.com/castellan-storage/castellan/internal/controller/osd/replace/guard"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
@@ -86,7 +86,7 @@ func TestPurgeIsConfirmedLive(t *testing.T) {
 		must(err)
 		must(store.Client().Get(t.Context(), client.ObjectKeyFromObject(d), d))
 		r := access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}
-		guard := confirm.Guard{For: plan.PurgeDrained, Operation: spec.Remove, UUID: saved.UUID, Namespace: "ns", Name: d.Name, UID: d.UID}
+		guard := guard.Guard{For: plan.PurgeDrained, Operation: spec.Remove, UUID: saved.UUID, Namespace: "ns", Name: d.Name, UID: d.UID}
 		w, err := guard.Confirm(t.Context(), r, cached)
 		if err != nil || !strings.Contains(fmt.Sprint(w), want) {
 			t.Errorf("%s: %v, %v; want %q", change, w, err, want)

@@ -1,9 +1,4 @@
-// Package act converts replacement steps into effects and executes them. Each step is one row in
-// steps.go, with its change to Kubernetes or Ceph, how that is rechecked, and its event.
-//
-// The package uses only its arguments. Package plan chooses the step, and package confirm guards those
-// that could lose data.
-package act
+package replace
 
 import (
 	"context"
