@@ -40,7 +40,8 @@ func (p *process) conflict(ctx context.Context, s scope, list []entry) (string, 
 	if len(names) == 0 {
 		return "", err
 	}
-	return "Castellan changes nothing while another operator runs: " + strings.Join(names, ", ") + ". Scale its Deployment to 0 and wait until its pod is gone", nil
+	return "Castellan changes nothing while another operator runs: " +
+		strings.Join(names, ", ") + ". Scale its Deployment to 0 and wait until its pod is gone", nil
 }
 
 // hasRights reports whether o can act in a managed namespace. Anyone can name a Deployment like a

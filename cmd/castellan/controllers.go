@@ -80,7 +80,8 @@ func selectControllers(list []entry, words string) ([]entry, error) {
 			continue
 		}
 		if !known[w] {
-			return nil, fmt.Errorf("--controllers: unknown controller %q; valid values are all, %s, %s and %s", w, groupCeph, groupCSI, strings.Join(controllerNames(list), ", "))
+			return nil, fmt.Errorf("--controllers: unknown controller %q; valid values are all, %s, %s and %s",
+				w, groupCeph, groupCSI, strings.Join(controllerNames(list), ", "))
 		}
 		want[w] = true
 	}

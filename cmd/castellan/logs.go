@@ -64,7 +64,8 @@ func levelName(v slog.Value) string {
 
 // noisyMessages are the messages controller-runtime logs for each controller and watch at startup
 // and shutdown.
-const noisyMessages = "|Starting EventSource|Starting Controller|Starting workers|Shutdown signal received, waiting for all workers to finish|All workers finished|" +
+const noisyMessages = "|Starting EventSource|Starting Controller|Starting workers|Shutdown signal received, " +
+	"waiting for all workers to finish|All workers finished|" +
 	"Stopping and waiting for non leader election runnables|Stopping and waiting for leader election runnables|Stopping and waiting for warmup runnables|" +
 	"Stopping and waiting for caches|Stopping and waiting for webhooks|Stopping and waiting for HTTP servers|Wait completed, proceeding to shutdown the manager|" +
 	"healthz check failed|Starting metrics server|starting server|shutting down server|Shutting down metrics server with timeout of 1 minute|" +

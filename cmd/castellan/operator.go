@@ -221,7 +221,8 @@ func (p *process) manage(ctx context.Context) error {
 	if got.tenants, err = servesTenants(ctx, p.live); err != nil {
 		return err
 	}
-	p.log.Info("starting", "version", ownVersion(), "namespace", p.operator.Namespace, "image", p.operator.Image, "scope", got.String(), "controllers", p.flags.controllers)
+	p.log.Info("starting", "version", ownVersion(), "namespace", p.operator.Namespace, "image",
+		p.operator.Image, "scope", got.String(), "controllers", p.flags.controllers)
 	if narrowed {
 		p.log.Info("configured to watch all namespaces, but Secrets cannot be read cluster-wide: watching the operator's namespace, "+
 			"and those with a CephCluster or Driver in which it has its Role", "hint", "see docs/guides/operator.md")

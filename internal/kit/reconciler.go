@@ -136,7 +136,9 @@ type run struct {
 func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	started := time.Now()
 	p := &run{Reconciler: r, key: req.NamespacedName, now: r.env.Clock.Now()}
-	reconcileCtx, cancel := context.WithTimeout(WithRequest(ctx, Request{Controller: r.opt.Name, Key: p.key, Now: p.now, DryRunClient: r.env.Client}), r.opt.Timeout)
+	reconcileCtx, cancel := context.WithTimeout(WithRequest(ctx, Request{
+		Controller: r.opt.Name, Key: p.key, Now: p.now, DryRunClient: r.env.Client,
+	}), r.opt.Timeout)
 	defer cancel()
 
 	found, err := p.fetch(reconcileCtx, r.env.Client)

@@ -51,7 +51,10 @@ func Env(c Cluster) []corev1.EnvVar {
 		{Name: "CEPH_USE_RANDOM_NONCE", Value: "true"},
 	}
 	if k := c.Connections; k != nil {
-		env = append(env, corev1.EnvVar{Name: "ROOK_MSGR2", Value: "msgr2_" + word(k.Msgr2) + "_encryption_" + word(k.Encryption) + "_compression_" + word(k.Compression)})
+		env = append(env, corev1.EnvVar{
+			Name:  "ROOK_MSGR2",
+			Value: "msgr2_" + word(k.Msgr2) + "_encryption_" + word(k.Encryption) + "_compression_" + word(k.Compression),
+		})
 	}
 	return append(env, MonEnv()...)
 }
@@ -77,7 +80,10 @@ func FieldEnv(name, field string) corev1.EnvVar {
 }
 
 func resourceEnv(name, res string) corev1.EnvVar {
-	return corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{ResourceFieldRef: &corev1.ResourceFieldSelector{Resource: res, Divisor: resource.MustParse("0")}}}
+	return corev1.EnvVar{
+		Name:      name,
+		ValueFrom: &corev1.EnvVarSource{ResourceFieldRef: &corev1.ResourceFieldSelector{Resource: res, Divisor: resource.MustParse("0")}},
+	}
 }
 
 func secretEnv(name, secret, key string) corev1.EnvVar {

@@ -14,7 +14,10 @@ func (c Cluster) GatewaySockets() string { return c.DataDir + "/" + c.Namespace 
 // Volumes returns the volumes common to all daemons.
 func Volumes(c Cluster, d Daemon) []corev1.Volume {
 	host := func(name, path string) corev1.Volume {
-		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}}}
+		return corev1.Volume{
+			Name:         name,
+			VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}},
+		}
 	}
 	sockets := c.DataDir + "/exporter"
 	if d.Type == names.RGW {
@@ -53,7 +56,10 @@ func ConfigVolume() corev1.Volume {
 
 // KeyringVolume is a Secret with a keyring in it.
 func KeyringVolume(secret string) corev1.Volume {
-	return corev1.Volume{Name: VolumeKeyring, VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secret, DefaultMode: ptr.To[int32](0o444)}}}
+	return corev1.Volume{
+		Name:         VolumeKeyring,
+		VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secret, DefaultMode: ptr.To[int32](0o444)}},
+	}
 }
 
 // Mounts returns the volume mounts of a daemon's containers.

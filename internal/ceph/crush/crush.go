@@ -108,7 +108,10 @@ func RemoveRule(name string) ceph.Change {
 
 // Reweight sets the CRUSH weight of an item, in TiB by convention. ENOENT: not in the map.
 func Reweight(name string, weight float64) ceph.Change {
-	return ceph.Change{What: fmt.Sprintf("setting the CRUSH weight of %s to %g", name, weight), Command: ceph.Cmd("osd crush reweight", "name", name, "weight", ceph.Float(weight))}
+	return ceph.Change{
+		What:    fmt.Sprintf("setting the CRUSH weight of %s to %g", name, weight),
+		Command: ceph.Cmd("osd crush reweight", "name", name, "weight", ceph.Float(weight)),
+	}
 }
 
 // RemoveBucket removes an empty bucket. It succeeds if there is none of that name. ENOTEMPTY: it

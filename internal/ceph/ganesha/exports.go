@@ -70,7 +70,11 @@ const MaxIndexForRemoval = 8192
 
 // Remove removes the export, and its Ceph user unless another export shares it. It is idempotent.
 func (e Export) Remove() ceph.Change {
-	return ceph.Change{What: "removing export " + e.Pseudo, To: ceph.ToMgr, Command: ceph.Cmd("nfs export rm", "cluster_id", string(e.Cluster), "pseudo_path", e.Pseudo)}
+	return ceph.Change{
+		What:    "removing export " + e.Pseudo,
+		To:      ceph.ToMgr,
+		Command: ceph.Cmd("nfs export rm", "cluster_id", string(e.Cluster), "pseudo_path", e.Pseudo),
+	}
 }
 
 var (

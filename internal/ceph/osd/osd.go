@@ -188,7 +188,10 @@ func Reweight(id int, weight float64) ceph.Change {
 // PrimaryAffinity sets how readily an OSD becomes primary, 0 to 1. ENOENT: no
 // such id.
 func PrimaryAffinity(id int, weight float64) ceph.Change {
-	return ceph.Change{What: fmt.Sprintf("setting the primary affinity of osd.%d to %g", id, weight), Command: ceph.Cmd("osd primary-affinity", "id", id, "weight", ceph.Float(weight))}
+	return ceph.Change{
+		What:    fmt.Sprintf("setting the primary affinity of osd.%d to %g", id, weight),
+		Command: ceph.Cmd("osd primary-affinity", "id", id, "weight", ceph.Float(weight)),
+	}
 }
 
 // SetGroup sets flags (a comma list of noup, nodown, noin, noout) on OSDs, CRUSH
@@ -221,7 +224,10 @@ func SetFullRatio(ratio float64) ceph.Change {
 // SetBackfillfullRatio sets the usage, 0 to 1, at which an OSD takes no
 // backfill.
 func SetBackfillfullRatio(ratio float64) ceph.Change {
-	return ceph.Change{What: fmt.Sprintf("setting the backfillfull ratio to %g", ratio), Command: ceph.Cmd("osd set-backfillfull-ratio", "ratio", ceph.Float(ratio))}
+	return ceph.Change{
+		What:    fmt.Sprintf("setting the backfillfull ratio to %g", ratio),
+		Command: ceph.Cmd("osd set-backfillfull-ratio", "ratio", ceph.Float(ratio)),
+	}
 }
 
 // SetNearfullRatio sets the usage, 0 to 1, at which Ceph warns.

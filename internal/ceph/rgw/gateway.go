@@ -67,7 +67,9 @@ func (c Command) relay(ctx context.Context, commander ceph.Commander) ([]byte, e
 	defer func() { _ = server.Close() }()
 
 	// Without --uid, the tool looks up the key's user in the local zone and fails.
-	c.Via, c.Flags = nil, slices.Concat(c.Flags, []string{"--url=http://" + listener.Addr().String(), "--access-key=" + token, "--secret=unused", "--uid=" + token})
+	c.Via, c.Flags = nil, slices.Concat(c.Flags, []string{
+		"--url=http://" + listener.Addr().String(), "--access-key=" + token, "--secret=unused", "--uid=" + token,
+	})
 	out, err := c.run(ctx, commander)
 	select {
 	case err = <-failures: // it says more than the exit code

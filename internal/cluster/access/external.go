@@ -140,7 +140,8 @@ func (c *Cluster) parseImport(cl *cephv1.CephCluster, credentials map[string][]b
 		return problem(ReasonImportInvalid, "ConfigMap %s: %v", endpoints.ConfigMap, err)
 	}
 	if cl != nil && cl.Status.CephStatus != nil && cmp.Or(cl.Status.CephStatus.FSID, id.FSID) != id.FSID {
-		return problem(ReasonImportInvalid, "fsid in Secret %s is %s, but this CephCluster and its volumes belong to %s", identity.Secret, id.FSID, cl.Status.CephStatus.FSID)
+		return problem(ReasonImportInvalid, "fsid in Secret %s is %s, but this CephCluster and its volumes belong to %s",
+			identity.Secret, id.FSID, cl.Status.CephStatus.FSID)
 	}
 	c.Bootstrapped, c.Identity, c.HasEndpoints, c.List = true, id, true, list
 	return nil
@@ -163,7 +164,8 @@ func (c Cluster) ProviderFailed(err error) *kit.Wait {
 	w := &kit.Wait{Reason: ReasonImportInvalid, Hint: importHint, Blocked: true, For: ProviderTimeout}
 	switch unreachable, ok := errors.AsType[*ceph.UnreachableError](err); {
 	case ceph.Errno(err) == syscall.EACCES:
-		w.Reason, w.Message, w.Hint = ReasonPermissions, c.Identity.User+" lacks a capability: "+err.Error(), "see `ceph auth get "+c.Identity.User+"` on the provider"
+		w.Reason, w.Message, w.Hint = ReasonPermissions, c.Identity.User+" lacks a capability: "+err.Error(),
+			"see `ceph auth get "+c.Identity.User+"` on the provider"
 	case !ok:
 		w.Reason, w.Message, w.Hint = kit.ReasonFailed, err.Error(), ""
 	case errors.Is(unreachable.Err, conn.ErrKeyRejected):

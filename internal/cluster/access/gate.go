@@ -169,7 +169,13 @@ func (n NoHealthCodes) Confirm(ctx context.Context, c ceph.Commander) (*kit.Wait
 	if len(raised) == 0 {
 		return nil, nil
 	}
-	return &kit.Wait{Reason: ReasonUnhealthy, Message: "Ceph reports " + kit.Few(raised), Hint: "see `ceph health detail`", Blocked: true, For: 10 * time.Second}, nil
+	return &kit.Wait{
+		Reason:  ReasonUnhealthy,
+		Message: "Ceph reports " + kit.Few(raised),
+		Hint:    "see `ceph health detail`",
+		Blocked: true,
+		For:     10 * time.Second,
+	}, nil
 }
 
 // Check is a check that needs only a Ceph connection, such as NoHealthCodes.

@@ -128,7 +128,13 @@ func (s *State) claim(r Request) []kit.Object {
 	now := s.budget.Now.UTC()
 	g := Grants{byDaemon: maps.Clone(s.ledger.byDaemon), version: s.ledger.version}
 	for _, d := range s.question(r).asked {
-		g.byDaemon[d.name] = grant{Holder: r.Holder, Since: now, Permanent: r.Permanent, ScaleDown: r.ScaleDown, Instance: instanceOf(s.deployments[deploymentOf(d.name)])}
+		g.byDaemon[d.name] = grant{
+			Holder:    r.Holder,
+			Since:     now,
+			Permanent: r.Permanent,
+			ScaleDown: r.ScaleDown,
+			Instance:  instanceOf(s.deployments[deploymentOf(d.name)]),
+		}
 	}
 	claim := s.budget.Save(g)
 	if s.pdb == nil {
@@ -136,6 +142,7 @@ func (s *State) claim(r Request) []kit.Object {
 	}
 	// The annotation forces a write, and so a conflict, even if the PDB is closed already.
 	pdb := s.desiredPDB(0, where(s.daemons, func(d daemon) bool { return d.released() || r.ScaleDown && slices.Contains(r.Daemons, d.name) }))
-	metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, names.DisruptionGrantAnnotation, fmt.Sprintf("%s (%s) at %s", r.Holder, kit.Few(r.Daemons), now.Format(time.RFC3339Nano)))
+	metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, names.DisruptionGrantAnnotation,
+		fmt.Sprintf("%s (%s) at %s", r.Holder, kit.Few(r.Daemons), now.Format(time.RFC3339Nano)))
 	return append(claim, pdb)
 }

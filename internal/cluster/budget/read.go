@@ -36,7 +36,14 @@ import (
 // read reads Kubernetes' side. The order follows a stop, which shows in the PDB or the Ledger, then in
 // the Deployment, then in Ceph: whichever has just dropped it, a later read has it.
 func (b Budget) read(ctx context.Context, k names.DaemonType, deployments client.Reader) (*State, error) {
-	s := &State{budget: b, kind: k, deployments: map[string]*appsv1.Deployment{}, covers: labels.Nothing(), locked: sets.New[string](), untested: sets.New[string]()}
+	s := &State{
+		budget:      b,
+		kind:        k,
+		deployments: map[string]*appsv1.Deployment{},
+		covers:      labels.Nothing(),
+		locked:      sets.New[string](),
+		untested:    sets.New[string](),
+	}
 	var err error
 	if k == names.Mon || k == names.OSD && b.Cluster.Spec.DisruptionManagement.ManagePodBudgets {
 		if s.pdb, err = kube.Lookup[policyv1.PodDisruptionBudget](ctx, b.Live, b.key(pdbOf(k))); err != nil {

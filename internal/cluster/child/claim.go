@@ -22,7 +22,8 @@ func Precedes(a, b kit.Object, aHolds, bHolds bool) bool {
 	if aHolds != bHolds {
 		return aHolds
 	}
-	return cmp.Or(a.GetCreationTimestamp().Compare(b.GetCreationTimestamp().Time), cmp.Compare(a.GetName(), b.GetName()), cmp.Compare(a.GetNamespace(), b.GetNamespace())) < 0
+	return cmp.Or(a.GetCreationTimestamp().Compare(b.GetCreationTimestamp().Time),
+		cmp.Compare(a.GetName(), b.GetName()), cmp.Compare(a.GetNamespace(), b.GetNamespace())) < 0
 }
 
 // Rival returns the name of the oldest object of obj's kind in its namespace, or "" if that is obj.

@@ -123,7 +123,8 @@ func (id Identity) MonsKeyringFile() string {
 
 // AdminKeyringFile is client.admin's keyring with its caps.
 func (id Identity) AdminKeyringFile() string {
-	return fmt.Sprintf("[%s]\n\tkey = %s\n\tcaps mds = \"allow *\"\n\tcaps mon = \"allow *\"\n\tcaps osd = \"allow *\"\n\tcaps mgr = \"allow *\"\n", id.User, id.Key.Reveal())
+	return fmt.Sprintf("[%s]\n\tkey = %s\n\tcaps mds = \"allow *\"\n\tcaps mon = \"allow *\"\n\tcaps osd = \"allow *\"\n\tcaps mgr = \"allow *\"\n",
+		id.User, id.Key.Reveal())
 }
 
 // Evidence holds the signs of an existing cluster in a namespace. Each field must come from a

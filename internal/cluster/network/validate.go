@@ -85,7 +85,8 @@ func Validate(cl *cephv1.CephCluster, mons endpoints.List, enforceHost bool) err
 		}
 	}
 	if was, now := from.MultiClusterService, to.MultiClusterService; was.Enabled && now.Enabled && was != now && len(mons.Mons) > 0 {
-		return kit.Terminal("spec.network.multiClusterService.clusterID", "it cannot change from %q while the Services are exported; disable the export first", was.ClusterID)
+		return kit.Terminal("spec.network.multiClusterService.clusterID", "it cannot change from %q while the Services are exported; disable the export first",
+			was.ClusterID)
 	}
 	return validateFields(cl, enforceHost)
 }
@@ -101,11 +102,14 @@ func validateFields(cl *cephv1.CephCluster, enforceHost bool) error {
 	case n.IsMultus() && enforceHost:
 		return kit.Terminal("spec.network.provider", "multus cannot be combined with the operator setting ROOK_ENFORCE_HOST_NETWORK")
 	case n.DualStack && !Accepted(cl).DualStack:
-		return kit.Terminal("spec.network.dualStack", "OSDs that bind both IP families do not come up reliably; remove it and choose one with spec.network.ipFamily, which also works on dual-stack nodes")
+		return kit.Terminal("spec.network.dualStack",
+			"OSDs that bind both IP families do not come up reliably; remove it and choose one with spec.network.ipFamily, which also works on dual-stack nodes")
 	case export.Enabled && (n.Provider != cephv1.NetworkProviderDefault || enforceHost):
-		return kit.Terminal("spec.network.multiClusterService", "it needs the pod network; with host networking or multus, route the public network between the sites instead")
+		return kit.Terminal("spec.network.multiClusterService",
+			"it needs the pod network; with host networking or multus, route the public network between the sites instead")
 	case export.Enabled && len(validation.IsDNS1123Subdomain(export.ClusterID)) > 0:
-		return kit.Terminal("spec.network.multiClusterService.clusterID", "%q is not a DNS name; use this Kubernetes cluster's name in the cluster set", export.ClusterID)
+		return kit.Terminal("spec.network.multiClusterService.clusterID", "%q is not a DNS name; use this Kubernetes cluster's name in the cluster set",
+			export.ClusterID)
 	}
 	for _, t := range Types() {
 		field, list := "spec.network.addressRanges."+string(t), ranges(n, t)

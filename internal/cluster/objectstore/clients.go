@@ -108,7 +108,9 @@ func (s *Store) config(key rgw.Key) aws.Config {
 }
 
 // bareError removes the wrappers with which the SDK describes an Error as a network failure.
-func bareError(ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler) (middleware.InitializeOutput, middleware.Metadata, error) {
+func bareError(
+	ctx context.Context, in middleware.InitializeInput, next middleware.InitializeHandler,
+) (middleware.InitializeOutput, middleware.Metadata, error) {
 	out, metadata, err := next.HandleInitialize(ctx, in)
 	if e, ok := errors.AsType[*Error](err); ok {
 		err = e

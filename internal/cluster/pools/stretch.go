@@ -14,9 +14,15 @@ func (s State) awaitStretch(d Desired) *kit.Wait {
 	switch _, hasRule := s.ruleByName(zones.Rule); {
 	case exists:
 	case !hasRule:
-		return &kit.Wait{Reason: ReasonNoOSDs, Message: "pool " + d.Name + " needs OSDs in both zones", Hint: "see the CephCluster's condition StretchReady", For: 3 * time.Second}
+		return &kit.Wait{
+			Reason:  ReasonNoOSDs,
+			Message: "pool " + d.Name + " needs OSDs in both zones",
+			Hint:    "see the CephCluster's condition StretchReady",
+			For:     3 * time.Second,
+		}
 	case s.StretchMode.Degraded > 0:
-		return &kit.Wait{Reason: "ZoneLost", Message: "pool " + d.Name + " is not created until both zones have recovered, because Ceph would give it only two replicas", For: 15 * time.Second}
+		return &kit.Wait{Reason: "ZoneLost", Message: "pool " + d.Name + " is not created until both zones have recovered, " +
+			"because Ceph would give it only two replicas", For: 15 * time.Second}
 	}
 	return nil
 }

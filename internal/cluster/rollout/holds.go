@@ -112,5 +112,11 @@ func (s State) cordon() *kit.Wait {
 	if len(list) == 0 {
 		return nil
 	}
-	return &kit.Wait{Reason: ReasonCordoned, Message: describe(list) + " could not start again", Object: list[0].Name, For: pollBlocked, Hint: "uncordon or drain the node"}
+	return &kit.Wait{
+		Reason:  ReasonCordoned,
+		Message: describe(list) + " could not start again",
+		Object:  list[0].Name,
+		For:     pollBlocked,
+		Hint:    "uncordon or drain the node",
+	}
 }

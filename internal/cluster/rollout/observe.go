@@ -131,7 +131,10 @@ type difference struct {
 // rememberedDifference skips the comparison if nothing but the Deployment's status has changed.
 func (m *member) rememberedDifference(ctx context.Context) (difference, error) {
 	live := m.Live
-	inputs := []any{m.Desired, ptr.Deref(m.Recipe, Recipe{}).Inputs, m.nodeImage, m.edited, live.UID, live.Generation, live.Labels, live.Annotations, live.OwnerReferences}
+	inputs := []any{
+		m.Desired, ptr.Deref(m.Recipe, Recipe{}).Inputs, m.nodeImage, m.edited, live.UID, live.Generation,
+		live.Labels, live.Annotations, live.OwnerReferences,
+	}
 	return kit.Memo(ctx, live.Name, inputs, m.difference)
 }
 

@@ -180,7 +180,11 @@ func (s State) next() decision {
 	for _, m := range outdated {
 		d.wait = cmp.Or(d.wait, s.gate(m))
 	}
-	return decision{wait: cmp.Or(d.wait, s.cordon(), &kit.Wait{Reason: ReasonDown, Message: "waiting for " + describe(free) + " to start", Object: free[0].Name, For: pollBlocked})}
+	return decision{
+		wait: cmp.Or(d.wait, s.cordon(), &kit.Wait{
+			Reason: ReasonDown, Message: "waiting for " + describe(free) + " to start", Object: free[0].Name, For: pollBlocked,
+		}),
+	}
 }
 
 // casualties returns the daemons to repair without asking MayStop. One without a visible failure
@@ -215,7 +219,14 @@ func (s State) nextRunning(running []*member) decision {
 	if unsettled := s.where((*member).unsettled); len(unsettled) > 0 {
 		// Restarting such a daemon itself adds no downtime, and a bad probe needs it.
 		if slices.ContainsFunc(unsettled, func(m *member) bool { return !slices.Contains(running, m) || len(unsettled) > 1 && !m.stopped }) {
-			return decision{wait: &kit.Wait{Reason: ReasonRestarting, Message: "waiting for the pod of " + describe(unsettled) + " to be ready", Object: unsettled[0].Name, For: pollRestart}}
+			return decision{
+				wait: &kit.Wait{
+					Reason:  ReasonRestarting,
+					Message: "waiting for the pod of " + describe(unsettled) + " to be ready",
+					Object:  unsettled[0].Name,
+					For:     pollRestart,
+				},
+			}
 		}
 		running = unsettled
 	}
@@ -325,7 +336,8 @@ func (s State) unmanaged() *kit.Wait {
 		return nil
 	}
 	return &kit.Wait{
-		Reason: ReasonUnmanaged, Message: fmt.Sprintf("not managed by the operator and not on Ceph %s: %s", s.version, kit.Few(list)), Blocked: true, For: time.Minute,
+		Reason: ReasonUnmanaged, Message: fmt.Sprintf("not managed by the operator and not on Ceph %s: %s", s.version, kit.Few(list)),
+		Blocked: true, For: time.Minute,
 		Hint: "remove the label ceph.rook.io/do-not-reconcile if it is set, or update these daemons manually",
 	}
 }

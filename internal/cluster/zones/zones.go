@@ -82,11 +82,13 @@ func Validate(spec *cephv1.ClusterSpec) error {
 	types := []string{"osd", "host", "chassis", "rack", "row", "pdu", "pod", "room", "datacenter", "zone", "region"}
 	switch level, count := slices.Index(types, l.Type), spec.Mon.EffectiveCount(); {
 	case len(spec.Mon.StretchCluster.Zones) != 3 || len(distinct) != 3 || distinct[""]:
-		return kit.Terminal(Field+".zones", "name two data zones and a different arbiter zone; with only two sites, losing the one that has the arbiter would stop the cluster")
+		return kit.Terminal(Field+".zones",
+			"name two data zones and a different arbiter zone; with only two sites, losing the one that has the arbiter would stop the cluster")
 	case count != 3 && count != 5:
 		return kit.Terminal("spec.mon.count", "a stretch cluster needs 5 mons, or 3 for testing")
 	case level < 2:
-		return kit.Terminal(Field+".failureDomainLabel", "%q does not name a CRUSH type; use a label such as topology.kubernetes.io/zone or topology.rook.io/datacenter", l.Label)
+		return kit.Terminal(Field+".failureDomainLabel",
+			"%q does not name a CRUSH type; use a label such as topology.kubernetes.io/zone or topology.rook.io/datacenter", l.Label)
 	case !slices.Contains(types[:level], l.SubType):
 		return kit.Terminal(Field+".subFailureDomain", "%q is not a CRUSH type below %s; use one of %s", l.SubType, l.Type, strings.Join(types[:level], ", "))
 	}

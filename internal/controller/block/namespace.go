@@ -185,7 +185,8 @@ func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, s
 		p.Do = append(p.Do, rbd.NewNamespace{At: s.At})
 	}
 	p.Do = append(p.Do, kit.Apply{Object: clientprofile.Of(cluster.Object, c.reader.Operator.Namespace).
-		RadosNamespace(id, s.At.Namespace, s.Secrets.Annotated(clientprofile.RBDProvisionerAnnotation, s.At.Namespace), s.Secrets.Annotated(clientprofile.RBDNodeAnnotation, s.At.Namespace))})
+		RadosNamespace(id, s.At.Namespace, s.Secrets.Annotated(clientprofile.RBDProvisionerAnnotation, s.At.Namespace),
+			s.Secrets.Annotated(clientprofile.RBDNodeAnnotation, s.At.Namespace))})
 	return p
 }
 

@@ -142,7 +142,10 @@ func (c controller) mounted(ctx context.Context, obj *cephv1.CephClient, cluster
 	if held(obj) == "" {
 		return "", nil
 	}
-	key := volumes.Key{Entity: "client." + held(obj), Secret: corev1.SecretReference{Namespace: obj.Namespace, Name: cmp.Or(obj.Status.Info[infoSecret], obj.SecretName())}}
+	key := volumes.Key{
+		Entity: "client." + held(obj),
+		Secret: corev1.SecretReference{Namespace: obj.Namespace, Name: cmp.Or(obj.Status.Info[infoSecret], obj.SecretName())},
+	}
 	if pvs, err := volumes.MountedWith(ctx, c.reader.Live, key.Secret); len(pvs) == 0 {
 		return "", err
 	}

@@ -302,7 +302,8 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 	case len(s.missing) > 0:
 		return blocked(p, status, ReasonImageSetNotFound, "image set ConfigMap "+strings.Join(s.missing, " and ")+" not found", "create it, or change spec.imageSet")
 	case s.otherOwner != "":
-		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" belongs to Driver "+s.otherOwner, "delete that Driver, or use another name")
+		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" belongs to Driver "+s.otherOwner,
+			"delete that Driver, or use another name")
 	case s.csiDriver != nil && s.csiDriver.Annotations[layout.OwnerRefAnnotation] == "":
 		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" exists but is not owned by a Driver",
 			"delete it, or annotate it with "+layout.OwnerRefAnnotation)

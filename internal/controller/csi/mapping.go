@@ -164,7 +164,9 @@ func (*mappingReporter) Plan(obj *csiv1.ClientProfileMapping, s mappingState) ki
 	}
 	p.Phase, status.Status.Message = "Pending", "being written to "+clusterconfig.MappingKey
 	p.Await(&kit.Wait{Reason: ReasonPublishing, Message: status.Status.Message, Object: "ConfigMap " + clusterconfig.ConfigMapName})
-	p.Conditions = append(p.Conditions, kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonPublishing, Message: p.Wait.Message})
+	p.Conditions = append(p.Conditions, kit.Condition{
+		Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonPublishing, Message: p.Wait.Message,
+	})
 	return p
 }
 

@@ -82,7 +82,13 @@ func (*operatorConfigController) Plan(obj *csiv1.OperatorConfig, s operatorConfi
 		name := obj.Spec.DriverSpecDefaults.ImageSet.Name
 		p.Phase, ready.Status, ready.Reason = "Failed", metav1.ConditionFalse, ReasonImageSetNotFound
 		status.Status.Message = fmt.Sprintf("image set ConfigMap %s/%s not found", obj.Namespace, name)
-		p.Await(&kit.Wait{Reason: ReasonImageSetNotFound, Message: status.Status.Message, Hint: "create it, or change spec.driverSpecDefaults.imageSet", Blocked: true, For: 10 * time.Minute})
+		p.Await(&kit.Wait{
+			Reason:  ReasonImageSetNotFound,
+			Message: status.Status.Message,
+			Hint:    "create it, or change spec.driverSpecDefaults.imageSet",
+			Blocked: true,
+			For:     10 * time.Minute,
+		})
 	default:
 		status.Status.Drivers = int32(s.drivers)
 		status.Status.Message = fmt.Sprintf("provides defaults for %d drivers", s.drivers)

@@ -73,7 +73,8 @@ func profileParts(env kit.Env, files *store.Store, _ Options) (kit.Controller[*c
 }
 
 func profilesOfConnection(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-	list, err := kube.List(ctx, cache, &csiv1.ClientProfileList{}, client.InNamespace(obj.GetNamespace()), client.MatchingFields{store.IndexConnection: obj.GetName()})
+	list, err := kube.List(ctx, cache, &csiv1.ClientProfileList{}, client.InNamespace(obj.GetNamespace()),
+		client.MatchingFields{store.IndexConnection: obj.GetName()})
 	if err != nil {
 		return nil // the cache has not synced yet; every profile is reconciled once it has
 	}
@@ -102,7 +103,8 @@ func (c *profileController) Observe(ctx context.Context, p *csiv1.ClientProfile)
 	if s.files, err = c.files.Files(ctx, p.Namespace); err != nil {
 		return s, err
 	}
-	list, err := kube.List(ctx, c.client, &csiv1.ClientProfileReplicationList{}, client.InNamespace(p.Namespace), client.MatchingFields{store.IndexLocalProfile: p.Name})
+	list, err := kube.List(ctx, c.client, &csiv1.ClientProfileReplicationList{},
+		client.InNamespace(p.Namespace), client.MatchingFields{store.IndexLocalProfile: p.Name})
 	if err != nil {
 		return s, err
 	}
@@ -153,7 +155,9 @@ func (*profileController) Plan(p *csiv1.ClientProfile, s profileState) kit.Plan 
 	}
 	out.Phase, status.Status.Message = csiv1.ClientProfilePhaseReady, messageProfileReady
 	status.Status.Published = store.Since(p.Status.Published, record, s.now)
-	out.Conditions = []kit.Condition{{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: ReasonPublished, Message: store.Message(status.Status.Published)}}
+	out.Conditions = []kit.Condition{
+		{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: ReasonPublished, Message: store.Message(status.Status.Published)},
+	}
 	return out
 }
 

@@ -32,7 +32,8 @@ func (w *configWriter) refreshPods(ctx context.Context, namespace, config string
 	hash := fmt.Sprintf("%.8x", sha256.Sum256([]byte(config)))
 	for _, workload := range []string{"-ctrlplugin", "-nodeplugin"} {
 		for _, d := range drivers.Items {
-			pods, err := kube.List(ctx, w.live, &corev1.PodList{}, client.InNamespace(namespace), client.MatchingLabels{"app": d.Name + workload}, client.Limit(refreshLimit))
+			pods, err := kube.List(ctx, w.live, &corev1.PodList{}, client.InNamespace(namespace),
+				client.MatchingLabels{"app": d.Name + workload}, client.Limit(refreshLimit))
 			if err != nil {
 				return err
 			}

@@ -76,7 +76,12 @@ func DaemonSet(op Operator, s settings.Settings) (*appsv1.DaemonSet, error) {
 			SecurityContext: podspec.RestrictedSecurityContext(c),
 			VolumeMounts:    []corev1.VolumeMount{{Name: "run-udev", MountPath: "/run/udev", ReadOnly: true}},
 		}},
-		Volumes: []corev1.Volume{{Name: "run-udev", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/run/udev", Type: ptr.To(corev1.HostPathDirectoryOrCreate)}}}},
+		Volumes: []corev1.Volume{
+			{
+				Name:         "run-udev",
+				VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/run/udev", Type: ptr.To(corev1.HostPathDirectoryOrCreate)}},
+			},
+		},
 	}
 	if s.EnforceHostNetwork {
 		pod.HostNetwork, pod.DNSPolicy = true, corev1.DNSClusterFirstWithHostNet
@@ -94,8 +99,11 @@ func DaemonSet(op Operator, s settings.Settings) (*appsv1.DaemonSet, error) {
 			Selector:             &metav1.LabelSelector{MatchLabels: map[string]string{"app": App}},
 			RevisionHistoryLimit: s.RevisionHistoryLimit,
 			// The daemons are independent of each other.
-			UpdateStrategy: appsv1.DaemonSetUpdateStrategy{Type: appsv1.RollingUpdateDaemonSetStrategyType, RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: ptr.To(intstr.FromString("100%"))}},
-			Template:       podspec.Template(labels, pod, podspec.User{PriorityClass: s.Discover.PriorityClass}),
+			UpdateStrategy: appsv1.DaemonSetUpdateStrategy{
+				Type:          appsv1.RollingUpdateDaemonSetStrategyType,
+				RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: ptr.To(intstr.FromString("100%"))},
+			},
+			Template: podspec.Template(labels, pod, podspec.User{PriorityClass: s.Discover.PriorityClass}),
 		},
 	}
 	if op.Version != "" {

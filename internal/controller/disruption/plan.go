@@ -71,7 +71,12 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	p.Await(report(cl, observed.Holders, e))
 	if _, err := regexp.Compile(settings.PGHealthyRegex); err != nil {
 		// Not a terminal error, which would end the polling.
-		p.Await(&kit.Wait{Reason: kit.ReasonInvalidSpec, Message: "spec.disruptionManagement.pgHealthyRegex is ignored: " + err.Error(), Blocked: true, For: budget.Poll})
+		p.Await(&kit.Wait{
+			Reason:  kit.ReasonInvalidSpec,
+			Message: "spec.disruptionManagement.pgHealthyRegex is ignored: " + err.Error(),
+			Blocked: true,
+			For:     budget.Poll,
+		})
 	}
 	return p
 }

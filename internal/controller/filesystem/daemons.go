@@ -131,7 +131,8 @@ func validateServer(f *cephv1.CephFilesystem) error {
 		}
 	}
 	if m.ActiveStandby && m.Standbys() < int(m.ActiveCount) {
-		return kit.Terminal("spec.metadataServer.standbyCount", "must be at least activeCount (%d) with activeStandby, because a standby-replay daemon covers only one rank", m.ActiveCount)
+		return kit.Terminal("spec.metadataServer.standbyCount",
+			"must be at least activeCount (%d) with activeStandby, because a standby-replay daemon covers only one rank", m.ActiveCount)
 	}
 	return nil
 }

@@ -151,7 +151,8 @@ func (c *groupController) readObjects(ctx context.Context, g *group, s *groupSta
 	if s.parent, err = kube.Lookup[cephv1.CephFilesystem](ctx, from, kit.Key{Namespace: g.Namespace, Name: g.Spec.FilesystemName}); err != nil {
 		return err
 	}
-	s.profile, err = kube.Lookup[csiv1.ClientProfile](ctx, kube.CacheFirst(from, c.reader.Live), kit.Key{Namespace: c.reader.Operator.Namespace, Name: g.ClusterID()})
+	s.profile, err = kube.Lookup[csiv1.ClientProfile](ctx, kube.CacheFirst(from, c.reader.Live),
+		kit.Key{Namespace: c.reader.Operator.Namespace, Name: g.ClusterID()})
 	if err != nil && !meta.IsNoMatchError(err) {
 		return err
 	}
@@ -248,11 +249,13 @@ func (c *groupController) Plan(g *group, cluster access.Cluster, s groupState) k
 		updated.Status.Info = map[string]string{infoClusterID: g.ClusterID(), infoName: g.GroupName()}
 		return kit.Plan{Apply: s.desiredProfile(g, ref.Imported(cluster.List, s.imported)), Status: updated}
 	case s.parent == nil:
-		return kit.Plan{Wait: child.Blocked(ReasonNotFound, fmt.Sprintf("spec.filesystemName: there is no CephFilesystem %s in namespace %s", g.Spec.FilesystemName, g.Namespace), "")}
+		return kit.Plan{Wait: child.Blocked(ReasonNotFound, fmt.Sprintf("spec.filesystemName: there is no CephFilesystem %s in namespace %s",
+			g.Spec.FilesystemName, g.Namespace), "")}
 	case s.fs == nil || !s.fs.MDSMap.Serving():
 		return kit.Plan{Wait: notServing(g)}
 	case g.Spec.DataPoolName != "" && !slices.Contains(s.poolNames.DataPools, g.Spec.DataPoolName):
-		return child.Invalid(kit.Terminal("spec.dataPoolName", "%s is not a data pool of the filesystem, which has %s", g.Spec.DataPoolName, kit.Few(s.poolNames.DataPools)))
+		return child.Invalid(kit.Terminal("spec.dataPoolName", "%s is not a data pool of the filesystem, which has %s",
+			g.Spec.DataPoolName, kit.Few(s.poolNames.DataPools)))
 	case s.info == nil:
 		return kit.Plan{Do: append(recordOf(g).RemoveAll(s.records), groupOf(g).Create()), Wait: waiting(ReasonCreating, "creating group %s", g.GroupName())}
 	}
@@ -307,7 +310,11 @@ func (s *groupState) planSettings(g *group) (p kit.Plan) {
 	}
 	if s.record.Pin != next.Pin {
 		pinType, value, _ := strings.Cut(next.Pin, "=")
-		p.Do = append(p.Do, child.Refusable{Change: at.Pin(pinType, value), Errno: syscall.EINVAL, Hint: "check spec.pinning." + pinType + "; mds_export_ephemeral_random_max limits random pins"})
+		p.Do = append(p.Do, child.Refusable{
+			Change: at.Pin(pinType, value),
+			Errno:  syscall.EINVAL,
+			Hint:   "check spec.pinning." + pinType + "; mds_export_ephemeral_random_max limits random pins",
+		})
 		unpinned := map[string]string{"export": "-1", "distributed": "0", "random": "0"}
 		if old, _, _ := strings.Cut(cmp.Or(s.record.Pin, g.Status.Info[infoPinning]), "="); old != pinType && unpinned[old] != "" {
 			p.Do = append(p.Do, at.Pin(old, unpinned[old]))

@@ -277,7 +277,8 @@ func (s *mirrorState) planRetention(next *mirrorSettings) (p kit.Plan) {
 			p.Do = append(p.Do, have.Remove(string(s.mirror), dir))
 		default:
 			delete(next.Retention, dir)
-			p.Await(child.Conflict("spec.mirroring.snapshotRetention", "%s has the retention %s, which was set by hand; put that in the spec before changing it", dir, have).Wait)
+			p.Await(child.Conflict("spec.mirroring.snapshotRetention", "%s has the retention %s, which was set by hand; put that in the spec before changing it",
+				dir, have).Wait)
 		}
 	}
 	return p

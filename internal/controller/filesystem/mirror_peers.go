@@ -161,10 +161,15 @@ func (s *mirrorState) planPeers(f *cephv1.CephFilesystem, next *mirrorSettings) 
 		switch peer := have[uuid]; {
 		case !slices.Contains(s.record.Peers, peer) || slices.Contains(next.Peers, peer):
 		case s.unreachable[s.connections[uuid].MonHost] || s.connections[uuid].Key.IsZero():
-			removals = append(removals, s.mirror.RemoveConnection(uuid), kit.WithEvent{Then: s.mirror.ForgetPeer(uuid), Event: kit.Event{Warning: true, Reason: ReasonPeerUnreachable,
-				Message: fmt.Sprintf("removed the unreachable peer %s; remove the attribute ceph.mirror.info from its root directory before pairing it differently", peer)}})
+			removals = append(removals, s.mirror.RemoveConnection(uuid),
+				kit.WithEvent{Then: s.mirror.ForgetPeer(uuid), Event: kit.Event{Warning: true, Reason: ReasonPeerUnreachable,
+					Message: fmt.Sprintf("removed the unreachable peer %s; remove the attribute ceph.mirror.info from its root directory before pairing it differently",
+						peer)}})
 		default:
-			removals = append(removals, child.Refusable{Change: s.mirror.RemovePeer(uuid), Hint: "if the peer no longer accepts the token, run `ceph fs mirror peer_remove " + f.Name + " " + uuid + "`"})
+			removals = append(removals, child.Refusable{
+				Change: s.mirror.RemovePeer(uuid),
+				Hint:   "if the peer no longer accepts the token, run `ceph fs mirror peer_remove " + f.Name + " " + uuid + "`",
+			})
 		}
 	}
 	p.Do = append(removals, p.Do...)

@@ -75,7 +75,9 @@ func (s *mirrorState) planMirrorStatus(f *cephv1.CephFilesystem) kit.Plan {
 	now, directories, schedules := s.now.UTC().Format(time.RFC3339), s.directoryStatus(), s.scheduleStatus()
 	same := equality.Semantic.DeepEqual
 	if old := status.MirroringStatus; old == nil || !same(old.FilesystemMirroringAllInfo, s.daemons) || !same(old.Directories, directories) {
-		status.MirroringStatus = &cephv1.FilesystemMirroringInfoSpec{FilesystemMirroringAllInfo: s.daemons, Directories: directories, LastChecked: now, LastChanged: now}
+		status.MirroringStatus = &cephv1.FilesystemMirroringInfoSpec{
+			FilesystemMirroringAllInfo: s.daemons, Directories: directories, LastChecked: now, LastChanged: now,
+		}
 	}
 	if old := status.SnapshotScheduleStatus; old == nil || !same(old.SnapshotSchedules, schedules) {
 		status.SnapshotScheduleStatus = &cephv1.FilesystemSnapshotScheduleStatusSpec{SnapshotSchedules: schedules, LastChecked: now, LastChanged: now}
@@ -113,7 +115,9 @@ func (s *mirrorState) directoryStatus() (all []cephv1.MirroredDirectoryStatus) {
 			if p.State == "" || len(s.daemons) == 0 {
 				p.State = "unknown"
 			}
-			all = append(all, cephv1.MirroredDirectoryStatus{Path: dir, Peer: uuid, State: p.State, LastSyncedSnapshot: p.LastSynced.Name, LagSeconds: s.lag(dir, p.LastSynced.Name)})
+			all = append(all, cephv1.MirroredDirectoryStatus{
+				Path: dir, Peer: uuid, State: p.State, LastSyncedSnapshot: p.LastSynced.Name, LagSeconds: s.lag(dir, p.LastSynced.Name),
+			})
 		}
 	}
 	return all

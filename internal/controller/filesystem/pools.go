@@ -72,7 +72,8 @@ func (s *state) validatePools(f *cephv1.CephFilesystem, desired []pools.Desired)
 			return kit.Terminal(d.Field+".name", "pool %s is already defined by %s", d.Name, fields[d.Name])
 		case exists && s.attached(have):
 		case i < 2 && d.Spec.IsErasureCoded() && s.fs == nil:
-			return kit.Terminal(d.Field+".erasureCoded", "the metadata pool and the first data pool must be replicated; add an erasure coded pool as a further data pool")
+			return kit.Terminal(d.Field+".erasureCoded",
+				"the metadata pool and the first data pool must be replicated; add an erasure coded pool as a further data pool")
 		case d.Tag() != fs.Application:
 			return kit.Terminal(d.Field+".application", "must be %s or empty", fs.Application)
 		case exists && otherUser(f, have) != "":
@@ -89,7 +90,8 @@ func (s *state) validatePools(f *cephv1.CephFilesystem, desired []pools.Desired)
 // another.
 func (s *state) validateEdit(f *cephv1.CephFilesystem, desired []pools.Desired) error {
 	if name := s.poolName(s.fs.MDSMap.MetadataPool); name != desired[0].Name {
-		return kit.Terminal("spec.metadataPool.name", "the metadata pool is %s and cannot become %s; check the name and spec.preservePoolNames", name, desired[0].Name)
+		return kit.Terminal("spec.metadataPool.name", "the metadata pool is %s and cannot become %s; check the name and spec.preservePoolNames",
+			name, desired[0].Name)
 	}
 	hashes := map[string]string{}
 	for _, d := range desired[1:] {
@@ -104,7 +106,8 @@ func (s *state) validateEdit(f *cephv1.CephFilesystem, desired []pools.Desired) 
 		}
 		for _, id := range s.fs.MDSMap.DataPools {
 			if was := s.poolName(id); s.record.DataPools[id] == hashes[d.Name] && hashes[was] != hashes[d.Name] {
-				return kit.Terminal(d.Field+".name", "this entry described pool %s, but its position now makes it %s; name the pools before reordering or removing them", was, d.Name)
+				return kit.Terminal(d.Field+".name", "this entry described pool %s, but its position now makes it %s; name the pools before reordering or removing them",
+					was, d.Name)
 			}
 		}
 	}
@@ -131,7 +134,11 @@ func (s *state) planCreation(f *cephv1.CephFilesystem) kit.Plan {
 		return p
 	}
 	if len(p.Do) == 0 {
-		p.Do = append(p.Do, child.Refusable{Change: fs.Create(f.Name, desired[0].Name, desired[1].Name), Errno: syscall.EINVAL, Hint: "check spec.metadataPool and spec.dataPools[0]"})
+		p.Do = append(p.Do, child.Refusable{
+			Change: fs.Create(f.Name, desired[0].Name, desired[1].Name),
+			Errno:  syscall.EINVAL,
+			Hint:   "check spec.metadataPool and spec.dataPools[0]",
+		})
 	}
 	p.Wait = waiting(ReasonCreating, "creating filesystem %s and its pools", f.Name)
 	return p

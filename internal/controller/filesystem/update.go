@@ -147,7 +147,8 @@ func (s *state) planRanks(f *cephv1.CephFilesystem, ranks int, replay, force boo
 // guarded reports Ceph's refusal to disturb an MDS whose recovery would take long.
 func guarded(change ceph.Change) kit.Action {
 	return child.Refusable{Change: change, Errno: syscall.EPERM,
-		Hint: "wait for the MDS warnings in `ceph health detail` to clear, or accept a longer pause by setting spec.continueUpgradeAfterChecksEvenIfNotHealthy on the CephCluster"}
+		Hint: "wait for the MDS warnings in `ceph health detail` to clear, " +
+			"or accept a longer pause by setting spec.continueUpgradeAfterChecksEvenIfNotHealthy on the CephCluster"}
 }
 
 // nextFailover returns an outdated daemon whose rank can move now. Ceph chooses the successor, so

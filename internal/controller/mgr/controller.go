@@ -47,7 +47,10 @@ func Options() kit.Options {
 		Owns:      []kit.Object{&appsv1.Deployment{}, &corev1.Service{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}},
 		OwnsNamed: access.Named(spec.App, spec.App+"-", PasswordSecret),
 		// Only pod labels matter here; readiness comes from the Deployment and Ceph.
-		Watches: []kit.Watch{{Object: &corev1.Pod{}, When: kube.SpecChanged(), Map: kube.OnlyApp(spec.App, kube.ToAll(&cephv1.CephClusterList{}))}, access.WatchKeys(&cephv1.CephClusterList{})},
+		Watches: []kit.Watch{
+			{Object: &corev1.Pod{}, When: kube.SpecChanged(), Map: kube.OnlyApp(spec.App, kube.ToAll(&cephv1.CephClusterList{}))},
+			access.WatchKeys(&cephv1.CephClusterList{}),
+		},
 	}
 }
 

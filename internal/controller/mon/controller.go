@@ -55,7 +55,10 @@ func Options() kit.Options {
 	return kit.Options{
 		Name: "mon", Gate: access.WhileRunning,
 		Report: kit.SharedReport(names.ConditionMonReady), When: access.When(), AdoptFrom: pods.FormerOperators(),
-		Owns: []kit.Object{&appsv1.Deployment{}, &corev1.Service{}, &corev1.ConfigMap{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}, &discoveryv1.EndpointSlice{}},
+		Owns: []kit.Object{
+			&appsv1.Deployment{}, &corev1.Service{}, &corev1.ConfigMap{}, &corev1.Secret{},
+			&policyv1.PodDisruptionBudget{}, &discoveryv1.EndpointSlice{},
+		},
 		// The identity, keyring, endpoints, Deployments, Services, PDB and client-facing objects.
 		OwnsNamed: kube.Named(spec.App, spec.App+"-", "rook-ceph-mons-keyring", endpoints.Secret, endpoints.Service, endpoints.Service+"-"),
 		Watches: []kit.Watch{
@@ -112,7 +115,14 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	observed := Observed{Now: kit.Now(ctx), Live: map[string]*appsv1.Deployment{}, Pending: map[string]string{}, Refused: map[string]*corev1.Pod{}, Services: map[string]*corev1.Service{}, Unschedulable: map[string]bool{}}
+	observed := Observed{
+		Now:           kit.Now(ctx),
+		Live:          map[string]*appsv1.Deployment{},
+		Pending:       map[string]string{},
+		Refused:       map[string]*corev1.Pod{},
+		Services:      map[string]*corev1.Service{},
+		Unschedulable: map[string]bool{},
+	}
 	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
@@ -274,7 +284,8 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, fr
 			m.Stopped = d.Spec.Replicas != nil && *d.Spec.Replicas == 0
 			m.WrongNetwork = d.Spec.Template.Spec.HostNetwork != observed.State.Spec.HostNetwork
 			m.Leaving = d.Annotations[names.MonRemovingAnnotation] != ""
-			m.OutSince, m.VacatedAt = annotationTime(d, names.MonOutSinceAnnotation, observed.Now), annotationTime(d, names.MonStoppedForFailoverAnnotation, observed.Now)
+			m.OutSince, m.VacatedAt = annotationTime(d, names.MonOutSinceAnnotation, observed.Now),
+				annotationTime(d, names.MonStoppedForFailoverAnnotation, observed.Now)
 		})
 	}
 	return nil
@@ -420,7 +431,8 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 					// an empty store.
 					if same := named[p.Hostname]; (len(same) > 1 || p.Hostname == "") && cl.Spec.Mon.ClaimFor(p.Zone) == nil {
 						slices.Sort(same)
-						m.Canary.Place, m.Canary.Refused = nil, fmt.Sprintf("it would be on node %s, and the nodes %s all have the label %s=%s: give each node its own", n.Name, strings.Join(same, ", "), corev1.LabelHostname, p.Hostname)
+						m.Canary.Place, m.Canary.Refused = nil, fmt.Sprintf("it would be on node %s, and the nodes %s all have the label %s=%s: give each node its own",
+							n.Name, strings.Join(same, ", "), corev1.LabelHostname, p.Hostname)
 					}
 				}
 			}

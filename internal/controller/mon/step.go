@@ -275,7 +275,9 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 		p.Do = append(p.Do, kit.Confirmed{Check: check, Then: cephmon.Remove(id)})
 	case plan.SetTiebreaker:
 		p.Do = append(p.Do, cephmon.SetTiebreaker(a.IDs[0]))
-		p.Events = append(p.Events, kit.Event{Reason: "TiebreakerReplaced", Message: "mon " + a.IDs[0] + " is the tiebreaker instead of mon " + observed.State.Tiebreaker})
+		p.Events = append(p.Events, kit.Event{
+			Reason: "TiebreakerReplaced", Message: "mon " + a.IDs[0] + " is the tiebreaker instead of mon " + observed.State.Tiebreaker,
+		})
 	case plan.Delete:
 		remove(cl, observed, a, p)
 	default:
@@ -322,7 +324,8 @@ func store(observed Observed, a plan.Action, p *kit.Plan) error {
 		id := a.IDs[0]
 		p.Do = append(p.Do,
 			kit.Confirmed{Check: StoreGone{Mon: id, Pod: observed.Refused[id].Name, Rebuild: true}, Then: kit.Apply{Object: cm}})
-		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "MonStoreRecreated", Message: a.Message + "; it is being rebuilt from the quorum, which does not depend on it"})
+		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "MonStoreRecreated", Message: a.Message + "; it is being rebuilt from the quorum, " +
+			"which does not depend on it"})
 		p.Await(&kit.Wait{Reason: plan.ReasonStoreMissing, Message: a.Message + "; it is being rebuilt from the quorum", For: time.Second})
 	case observed.Stored.HasEndpoints:
 		p.Apply = append(p.Apply, cm)
@@ -444,7 +447,12 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 			return nil, err
 		}
 		if !plan.KeepsQuorum(members, k.Mon) {
-			return &kit.Wait{Reason: "MonRemovalBlocked", Message: "mon " + k.Mon + " cannot be removed: the other mons would have no quorum", Blocked: true, For: 15 * time.Second}, nil
+			return &kit.Wait{
+				Reason:  "MonRemovalBlocked",
+				Message: "mon " + k.Mon + " cannot be removed: the other mons would have no quorum",
+				Blocked: true,
+				For:     15 * time.Second,
+			}, nil
 		}
 		if members[k.Mon] && len(k.Siblings) > 0 && !slices.ContainsFunc(k.Siblings, func(id string) bool { return members[id] }) {
 			return &kit.Wait{Reason: "MonRemovalBlocked", Message: "mon " + k.Mon + " cannot be removed: no other mon of its zone is in quorum", For: time.Second}, nil

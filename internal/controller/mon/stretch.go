@@ -40,7 +40,8 @@ func (s *Observed) assignZones(cl *cephv1.CephCluster) error {
 		}
 		switch {
 		case m.Listed && bucket == "":
-			err = cmp.Or(err, kit.Terminal(zones.Field, "mon %s was created without a location of type %s; an existing cluster cannot be stretched or get another failureDomainLabel: revert the change", id, l.Type))
+			err = cmp.Or(err, kit.Terminal(zones.Field, "mon %s was created without a location of type %s; "+
+				"an existing cluster cannot be stretched or get another failureDomainLabel: revert the change", id, l.Type))
 		case m.Listed && zone == "":
 			err = cmp.Or(err, kit.Terminal(zones.Field+".zones", "mon %s is in %s, which is not listed; zones cannot be renamed", id, bucket))
 		case id == tiebreaker && zone != l.Arbiter:
@@ -49,7 +50,8 @@ func (s *Observed) assignZones(cl *cephv1.CephCluster) error {
 	}
 	// See plan.replace for why no mon is removed without a replacement.
 	if err == nil && s.State.Spec.Count < 5 && members[l.Data[0]] > 1 && members[l.Data[1]] > 1 {
-		return kit.Terminal("spec.mon.count", "it cannot be lowered in a stretch cluster, because removing mons can make the remaining ones crash (Ceph 20.2.4); set it to 5")
+		return kit.Terminal("spec.mon.count",
+			"it cannot be lowered in a stretch cluster, because removing mons can make the remaining ones crash (Ceph 20.2.4); set it to 5")
 	}
 	return err
 }

@@ -24,7 +24,8 @@ func check(cl *cephv1.CephCluster) error {
 		return kit.Terminal("spec.mon.count", "%d mons survive no more failures than %d do; use an odd number, for example %d", n, n-1, n+1)
 	}
 	if _, ok := cl.Spec.HealthCheck.DaemonHealth.Monitor.EffectiveTimeout(0); !ok {
-		return kit.Terminal("spec.healthCheck.daemonHealth.mon.timeout", "%q is not a duration; use a value such as 600s, or 0 to disable failover", cl.Spec.HealthCheck.DaemonHealth.Monitor.Timeout)
+		return kit.Terminal("spec.healthCheck.daemonHealth.mon.timeout", "%q is not a duration; use a value such as 600s, or 0 to disable failover",
+			cl.Spec.HealthCheck.DaemonHealth.Monitor.Timeout)
 	}
 	if zones := cl.Spec.Mon.EffectiveZones(); len(zones) > n {
 		return kit.Terminal("spec.mon.zones", "%d zones need at least as many mons, but spec.mon.count is %d", len(zones), n)

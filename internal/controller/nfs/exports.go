@@ -100,7 +100,8 @@ func (s *state) planExportRemoval(desired []ganesha.Export) (p kit.Plan) {
 		switch {
 		case !s.owns(e) || slices.ContainsFunc(desired, func(d ganesha.Export) bool { return d.Pseudo == e.Pseudo }):
 		case len(s.index) > ganesha.MaxIndexForRemoval && !s.removing():
-			p.Await(child.Blocked(child.ReasonRefused, fmt.Sprintf("spec.exports: cannot remove %s: the mgr would drop some of the other %d exports", e.Pseudo, len(s.have)-1),
+			p.Await(child.Blocked(child.ReasonRefused, fmt.Sprintf("spec.exports: cannot remove %s: the mgr would drop some of the other %d exports",
+				e.Pseudo, len(s.have)-1),
 				"put the entry back and restrict its clients"))
 		default:
 			p.Do = append(p.Do, kit.IfStillPlanned(e.Remove()))
@@ -141,9 +142,12 @@ func (s *state) planExport(field string, e ganesha.Export) kit.Plan {
 	case i >= 0 && reflect.DeepEqual(s.have[i], e):
 		return kit.Plan{}
 	case i >= 0 && (s.have[i].Path != e.Path || s.have[i].FSAL != e.FSAL):
-		return child.Invalid(kit.Terminal(field+".path", "export %s serves %s of filesystem %s, which cannot change; remove the entry first", e.Pseudo, s.have[i].Path, s.have[i].FSAL.Filesystem))
+		return child.Invalid(kit.Terminal(field+".path", "export %s serves %s of filesystem %s, which cannot change; remove the entry first",
+			e.Pseudo, s.have[i].Path, s.have[i].FSAL.Filesystem))
 	case !filesystem.MDSMap.Serving():
-		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoFilesystem, Message: field + ".filesystemName: not all ranks of " + e.FSAL.Filesystem + " are active", For: 2 * time.Second}}
+		return kit.Plan{
+			Wait: &kit.Wait{Reason: ReasonNoFilesystem, Message: field + ".filesystemName: not all ranks of " + e.FSAL.Filesystem + " are active", For: 2 * time.Second},
+		}
 	}
 	apply := child.Refusable{Change: e.Apply(), Hint: "check " + field + ".path"}
 	if s.owned[e.Pseudo] == 0 { // the first attempt saves the time of a mount

@@ -81,7 +81,10 @@ func (b Builder) Service(id string, headless bool) *corev1.Service {
 	s := &corev1.Service{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
 		ObjectMeta: metav1.ObjectMeta{Name: b.Name(id), Labels: podspec.Labels(b.Cluster, b.daemon(id, ""))},
-		Spec:       corev1.ServiceSpec{Selector: b.selector(id), Ports: []corev1.ServicePort{port("nfs", b.NFS.Spec.Server.EffectivePort()), port("nfs-metrics", metricsPort)}},
+		Spec: corev1.ServiceSpec{
+			Selector: b.selector(id),
+			Ports:    []corev1.ServicePort{port("nfs", b.NFS.Spec.Server.EffectivePort()), port("nfs-metrics", metricsPort)},
+		},
 	}
 	if headless {
 		s.Spec.ClusterIP = corev1.ClusterIPNone

@@ -34,7 +34,13 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	case image(cl) == "":
 		return kit.Plan{Wait: pods.NotBootstrapped()}
 	case !due(cl, observed.Now):
-		return kit.Plan{Wait: &kit.Wait{Reason: "ClusterStarting", Message: "node daemons start when the cluster is ready", For: grace - observed.Now.Sub(cl.CreationTimestamp.Time)}}
+		return kit.Plan{
+			Wait: &kit.Wait{
+				Reason:  "ClusterStarting",
+				Message: "node daemons start when the cluster is ready",
+				For:     grace - observed.Now.Sub(cl.CreationTimestamp.Time),
+			},
+		}
 	}
 	p := kit.Plan{}
 	crash, metrics, exporters := enabledDaemons(cl, observed)
@@ -98,7 +104,12 @@ func inspectImage(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		run.Problem = err.Error()
 	}
 	p = run.Plan(job, observed.Now)
-	p.Await(&kit.Wait{Reason: "InspectingImage", Message: "inspecting " + want + " for the ceph UID and binaries", Object: "Job " + spec.FactsApp, For: time.Minute})
+	p.Await(&kit.Wait{
+		Reason:  "InspectingImage",
+		Message: "inspecting " + want + " for the ceph UID and binaries",
+		Object:  "Job " + spec.FactsApp,
+		For:     time.Minute,
+	})
 	if run.Problem != "" {
 		p.Wait.Message, p.Wait.Blocked = want+" could not be inspected for the ceph UID and binaries: "+run.Problem, true
 	}

@@ -89,7 +89,9 @@ func configure(spec *cephv1.NVMeOFGatewaySpec, custom string) (options, error) {
 	out, user, field := defaults(), options(spec.NVMeOFConfig), "spec.nvmeofConfig"
 	if spec.ConfigMapRef != "" {
 		out, user, field = options{}, options{}, "spec.configMapRef"
-		file, err := ini.LoadSources(ini.LoadOptions{IgnoreInlineComment: true, IgnoreContinuation: true, PreserveSurroundedQuote: true, AllowPythonMultilineValues: true}, []byte(custom))
+		file, err := ini.LoadSources(ini.LoadOptions{
+			IgnoreInlineComment: true, IgnoreContinuation: true, PreserveSurroundedQuote: true, AllowPythonMultilineValues: true,
+		}, []byte(custom))
 		if err != nil {
 			return nil, kit.Terminal(field, "ConfigMap %s is not an INI file: %q", spec.ConfigMapRef, err)
 		}
@@ -151,7 +153,8 @@ func validate(gw *cephv1.CephNVMeOFGateway) error {
 	spec, p := &gw.Spec, ports(&gw.Spec)
 	switch conflict := (&cephv1.NVMeOFGatewaySpec{Ports: &p}).PortsConflict(); {
 	case groupOf(gw).Name != spec.Group:
-		return kit.Terminal("spec.group", "cannot change, because the subsystems belong to group %q: restore it, and create another CephNVMeOFGateway for a new group", gw.Status.Group)
+		return kit.Terminal("spec.group",
+			"cannot change, because the subsystems belong to group %q: restore it, and create another CephNVMeOFGateway for a new group", gw.Status.Group)
 	case spec.Instances > nvmegw.MaxGateways:
 		return kit.Terminal("spec.instances", "Ceph allows %d gateways in a group", nvmegw.MaxGateways)
 	case spec.Ports != nil && spec.Ports.MonitorPort != 0 && spec.Ports.MonitorPort != p.MonitorPort:

@@ -210,7 +210,8 @@ func (c controller) observeDaemons(ctx context.Context, s *state, cluster access
 		}
 		var taken bool
 		if taken, err = kube.Get(ctx, c.reader.Live, s.key(nameOf(id)), &appsv1.Deployment{}); taken {
-			s.refuse(child.Conflict("metadata.name", "Deployment %s lacks the labels %s=%s and ceph_daemon_id=%s: delete it to have it replaced", nameOf(id), ownerLabel, s.gw.Name, id))
+			s.refuse(child.Conflict("metadata.name", "Deployment %s lacks the labels %s=%s and ceph_daemon_id=%s: delete it to have it replaced",
+				nameOf(id), ownerLabel, s.gw.Name, id))
 		}
 	}
 	return err

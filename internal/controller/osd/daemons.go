@@ -443,7 +443,8 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 			if pod := observed.Lingering[d.ID]; pod != "" {
 				p.Await(&kit.Wait{
 					Reason: "OldPodExists", Object: ceph.OSDName(d.ID), For: 2 * time.Second,
-					Message: fmt.Sprintf("%s is not started: its pod %s still exists, and an OSD must not run twice; if that node is permanently lost, force-delete the pod", ceph.OSDName(d.ID), pod),
+					Message: fmt.Sprintf("%s is not started: its pod %s still exists, and an OSD must not run twice; if that node is permanently lost, force-delete the pod",
+						ceph.OSDName(d.ID), pod),
 				})
 				continue
 			}

@@ -31,7 +31,9 @@ func (c *Provisioner) foreign(ctx context.Context, cl *cephv1.CephCluster, obser
 	}
 	var err error
 	if observed.Gone, err = goneClusters(ctx, c.Live, reported); err != nil {
-		observed.Resolved.Problems = append(observed.Resolved.Problems, selection.Problem{Field: "spec.cleanupPolicy.wipeDevicesFromOtherClusters", Message: "no disk is wiped: " + err.Error()})
+		observed.Resolved.Problems = append(observed.Resolved.Problems, selection.Problem{
+			Field: "spec.cleanupPolicy.wipeDevicesFromOtherClusters", Message: "no disk is wiped: " + err.Error(),
+		})
 	}
 }
 

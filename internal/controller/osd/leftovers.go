@@ -23,7 +23,10 @@ import (
 
 // leftovers finds the reports, and then the prepare Jobs, of nodes that have no OSD any more and were
 // deleted or taken out of spec.storage.nodes. Such a report would block the cluster's cleanup.
-func (c *Provisioner) leftovers(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, jobs []batchv1.Job, maps map[string]*corev1.ConfigMap, observed *scan.Observed) error {
+func (c *Provisioner) leftovers(
+	ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, jobs []batchv1.Job,
+	maps map[string]*corev1.ConfigMap, observed *scan.Observed,
+) error {
 	kept, err := c.nodesInUse(ctx, cl, cmp.Or(cluster.Settings.HostnameLabel, corev1.LabelHostname), observed)
 	if err != nil {
 		return err

@@ -101,7 +101,13 @@ func (*Provisioner) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan.Observed, error) {
-	observed := scan.Observed{Now: kit.Now(ctx), Jobs: map[string]*batchv1.Job{}, Pods: map[string][]corev1.Pod{}, Reports: map[string]scan.Report{}, Devices: map[string]string{}}
+	observed := scan.Observed{
+		Now:     kit.Now(ctx),
+		Jobs:    map[string]*batchv1.Job{},
+		Pods:    map[string][]corev1.Pod{},
+		Reports: map[string]scan.Report{},
+		Devices: map[string]string{},
+	}
 	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return scan.Observed{}, err

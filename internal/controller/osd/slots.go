@@ -111,7 +111,8 @@ func unknownSlots(ctx context.Context, stored access.Cluster, deps []appsv1.Depl
 			continue // it was purged by hand, and its replacement is refused: no slot waits for a disk
 		}
 		if !exists || o.Destroyed() || recorded && o.UUID != rec.UUID {
-			out[spec.HostOf(d)] = fmt.Sprintf("osd.%d no longer has a disk, and its Deployment does not record which disk should replace it; to replace it manually, remove the annotation %s, or purge the OSD", id, names.ReplaceAnnotation)
+			out[spec.HostOf(d)] = fmt.Sprintf("osd.%d no longer has a disk, and its Deployment does not record which disk should replace it; "+
+				"to replace it manually, remove the annotation %s, or purge the OSD", id, names.ReplaceAnnotation)
 			// A migrating OSD's own disk is blank for a moment, so it must not be scanned either.
 			if ops := spec.Requests(d.Annotations); len(ops) > 0 && ops[0] != spec.Replace {
 				out[spec.HostOf(d)] = fmt.Sprintf("the %s of osd.%d has to finish first", ops[0].Noun(), id)

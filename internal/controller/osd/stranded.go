@@ -82,7 +82,9 @@ func replaceStranded(observed DaemonObserved, p *kit.Plan) {
 	for _, s := range observed.Stranded {
 		// The resourceVersion precondition spares a pod that has changed since: the OSD may have
 		// come up.
-		p.Delete = append(p.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: s.Pod.Namespace, Name: s.Pod.Name, UID: s.Pod.UID, ResourceVersion: s.Pod.ResourceVersion}})
+		p.Delete = append(p.Delete, &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Namespace: s.Pod.Namespace, Name: s.Pod.Name, UID: s.Pod.UID, ResourceVersion: s.Pod.ResourceVersion},
+		})
 		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "OSDPodRecreated", Message: fmt.Sprintf(
 			"%s no longer starts in pod %s; recreating the pod because its device name may have changed", ceph.OSDName(s.ID), s.Pod.Name)})
 	}

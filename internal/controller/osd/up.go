@@ -35,8 +35,10 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 		switch {
 		case live.Replacing, known.Up:
 		case known.Destroyed:
-			add("OSDDestroyed", "osd.%[1]d was destroyed outside a replacement. To reprovision its wiped or new disk, run `ceph osd purge %[1]d --yes-i-really-mean-it`, "+
-				"`%[2]s delete deployment %[3]s` and `%[2]s annotate --overwrite cephcluster %[4]s %[5]s=$(date +%%s)`", id, kubectl, spec.Name(id), observed.Cluster.Name, names.RescanAnnotation)
+			add("OSDDestroyed",
+				"osd.%[1]d was destroyed outside a replacement. To reprovision its wiped or new disk, run `ceph osd purge %[1]d --yes-i-really-mean-it`, "+
+					"`%[2]s delete deployment %[3]s` and `%[2]s annotate --overwrite cephcluster %[4]s %[5]s=$(date +%%s)`",
+				id, kubectl, spec.Name(id), observed.Cluster.Name, names.RescanAnnotation)
 		case !exists:
 			add("OSDPurged", "osd.%d no longer exists in Ceph: run `%s delete deployment %s`", id, kubectl, spec.Name(id))
 		case live.Stopped:
@@ -47,7 +49,8 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 	}
 	for _, m := range observed.Sets.Members {
 		if m.UUID != "" && m.FSID == observed.Cluster.FSID && m.Deployment == nil && s.MapRead && s.Known[m.ID].UUID != m.UUID {
-			add("OSDPurged", "PVC %s holds an osd.%d that Ceph no longer has: once all PGs are active+clean, delete the OSD's PVCs to get a new OSD", m.Volumes.Data, m.ID)
+			add("OSDPurged", "PVC %s holds an osd.%d that Ceph no longer has: once all PGs are active+clean, delete the OSD's PVCs to get a new OSD",
+				m.Volumes.Data, m.ID)
 		}
 	}
 	c.Message = kit.FewOf(parts, "; ")

@@ -155,7 +155,13 @@ func ownerOf(ctx context.Context, from client.Reader, pool *cephv1.CephBlockPool
 }
 
 func poolTarget(ctx context.Context, from client.Reader, p *cephv1.CephBlockPool) (target, error) {
-	t := target{At: images.Location{Pool: blocknames.Pool(p)}, Level: rbd.Level{WholePool: true}, Pool: p, Ready: p.Status.Phase == cephv1.ConditionReady, Mode: images.ModeDisabled}
+	t := target{
+		At:    images.Location{Pool: blocknames.Pool(p)},
+		Level: rbd.Level{WholePool: true},
+		Pool:  p,
+		Ready: p.Status.Phase == cephv1.ConditionReady,
+		Mode:  images.ModeDisabled,
+	}
 	if !p.Spec.Mirroring.Enabled {
 		return t, nil
 	}

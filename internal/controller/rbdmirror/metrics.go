@@ -58,7 +58,8 @@ func collect(out chan<- prometheus.Metric, obj kit.Object) {
 		return
 	}
 	gauge := func(d *prometheus.Desc, value int64, labels ...string) {
-		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(value), append([]string{obj.GetNamespace(), kit.KindOf(obj), obj.GetName()}, labels...)...)
+		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(value),
+			append([]string{obj.GetNamespace(), kit.KindOf(obj), obj.GetName()}, labels...)...)
 	}
 	var healthy int64
 	if cephv1.IsConditionTrue(f.conditions, names.ConditionMirroringReady) && cephv1.IsConditionTrue(f.conditions, names.ConditionMirroringHealthy) {

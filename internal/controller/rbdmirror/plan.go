@@ -125,11 +125,16 @@ func (s state) planMode(wasPaired bool) (p kit.Plan) {
 	case have.Mode == s.Mode && !moved:
 		return p
 	case !s.ownsMode() || !s.Level.WholePool && s.Local.Pool.Mode == images.ModeDisabled:
-		p.Wait = &kit.Wait{Reason: ReasonNotReady, Message: "see the condition " + names.ConditionMirroringReady + " of CephBlockPool " + s.Pool.Name, For: 5 * time.Second}
+		p.Wait = &kit.Wait{
+			Reason:  ReasonNotReady,
+			Message: "see the condition " + names.ConditionMirroringReady + " of CephBlockPool " + s.Pool.Name,
+			For:     5 * time.Second,
+		}
 	case s.starting() && s.PeerProblem != nil: // the peer may still be paired with a pool that was lost
 		p.Wait = s.PeerProblem
 	case s.starting() && wasPaired && s.Remote == nil:
-		p.Wait = child.Blocked(ReasonOrphans, "spec.mirroring: "+s.At.String()+" has lost its mirroring, and the peer, which cannot be read, may delete its copies if that resumes",
+		p.Wait = child.Blocked(ReasonOrphans, "spec.mirroring: "+s.At.String()+" has lost its mirroring, and the peer, which cannot be read, "+
+			"may delete its copies if that resumes",
 			"promote the copies, then "+pairHint+" or turn spec.mirroring off and on")
 	case s.starting():
 		p.Wait = s.orphans()
@@ -215,14 +220,16 @@ func (s state) planPeer() (p kit.Plan, site string) {
 	case other && ours:
 		p.Do = []kit.Action{kit.IfStillPlanned(rbd.RemovePeer(s.At.Pool, *source))}
 	case other:
-		p.Wait = peerWait(ReasonPeerConflict, s.removalHint(source), "pool %s already has the peer %s, which did not come from this field", s.At.Pool, source.SiteName)
+		p.Wait = peerWait(ReasonPeerConflict, s.removalHint(source), "pool %s already has the peer %s, which did not come from this field",
+			s.At.Pool, source.SiteName)
 	default:
 		if p.Do = s.peerChanges(); !s.Token.Key.IsZero() {
 			site = cmp.Or(entry, &images.Peer{SiteName: s.Remote.Site.Name}).SiteName
 		}
 		if s.Mode != images.ModeInitOnly && !s.mirroredBack() {
 			p.Wait = peerWait(ReasonPeerDisabled, "check spec.mirroring there, and remoteNamespace on both sides", "")
-			p.Wait.Message = fmt.Sprintf("spec.mirroring: peer %s does not mirror its %s with %s", s.Remote.Site.Name, images.Location{Pool: s.At.Pool, Namespace: s.RemoteNamespace}, s.At)
+			p.Wait.Message = fmt.Sprintf("spec.mirroring: peer %s does not mirror its %s with %s",
+				s.Remote.Site.Name, images.Location{Pool: s.At.Pool, Namespace: s.RemoteNamespace}, s.At)
 		}
 	}
 	return p, site
@@ -303,14 +310,16 @@ func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
 		report.Await(s.inUse(field))
 	}
 	if len(s.Namespaces) > 0 {
-		report.Await(child.Blocked(ReasonInUse, fmt.Sprintf("%s: pool %s has mirrored RADOS namespaces: %s", field, s.At, kit.Few(s.Namespaces)), "remove their spec.mirroring first"))
+		report.Await(child.Blocked(ReasonInUse, fmt.Sprintf("%s: pool %s has mirrored RADOS namespaces: %s", field, s.At, kit.Few(s.Namespaces)),
+			"remove their spec.mirroring first"))
 	}
 	if report.Wait != nil {
 		return report
 	}
 	// Peers that only receive do not count, because their daemons register them.
 	if source := s.Local.Own.Source(); s.Level.WholePool && source != nil && source.SiteName != s.Local.Record.Peer {
-		report.Wait = child.Blocked(ReasonPeerConflict, fmt.Sprintf("%s: disabling would drop the peer %s, which did not come from %s", field, source.SiteName, peersField), s.removalHint(source))
+		report.Wait = child.Blocked(ReasonPeerConflict, fmt.Sprintf("%s: disabling would drop the peer %s, which did not come from %s",
+			field, source.SiteName, peersField), s.removalHint(source))
 		return report
 	}
 	save, do := s.planSchedules("")

@@ -82,7 +82,8 @@ func (s Observed) monsMissing() *kit.Wait {
 	if a > 0 && a == b && arbiters == 1 && a+b+arbiters == all {
 		return nil
 	}
-	return waiting("WaitingForMons", "of %d mons, the quorum has %d in %s, %d in %s and %d in %s; it needs all, one in the arbiter zone and the rest evenly in the data zones",
+	return waiting("WaitingForMons",
+		"of %d mons, the quorum has %d in %s, %d in %s and %d in %s; it needs all, one in the arbiter zone and the rest evenly in the data zones",
 		all, a, s.Data[0], b, s.Data[1], arbiters, s.Arbiter)
 }
 
@@ -91,8 +92,9 @@ func (s Observed) monsMissing() *kit.Wait {
 func (s Observed) externalMon(cl *cephv1.CephCluster) *kit.Wait {
 	for _, id := range cl.Spec.Mon.ExternalMonIDs {
 		if _, joined := s.Quorum.Monmap.Find(id); joined {
-			return blocked("ExternalMon", "spec.mon.externalMonIDs: a stretch cluster does not support mon %s, because with an extra mon one data zone and the arbiter may be no majority; "+
-				"remove it from this field, and stop it once the operator has removed it from the monmap", id)
+			return blocked("ExternalMon",
+				"spec.mon.externalMonIDs: a stretch cluster does not support mon %s, because with an extra mon one data zone and the arbiter may be no majority; "+
+					"remove it from this field, and stop it once the operator has removed it from the monmap", id)
 		}
 	}
 	return nil
@@ -143,7 +145,8 @@ func (s Observed) misplaced() *kit.Wait {
 	}
 	switch {
 	case len(osds) > 0:
-		return blocked("OSDOutsideDataZones", "OSDs outside %s: %s. Remove them or, if the node was labelled late, run `ceph osd crush move <host> %s=<name> root=<root>`",
+		return blocked("OSDOutsideDataZones",
+			"OSDs outside %s: %s. Remove them or, if the node was labelled late, run `ceph osd crush move <host> %s=<name> root=<root>`",
 			strings.Join(s.Data, " and "), kit.Few(osds), s.Type)
 	case len(buckets) > 0:
 		return blocked("ExtraZone", "Ceph allows only two buckets of type %s; remove %s with `ceph osd crush rm`", s.Type, kit.Few(buckets))
@@ -156,7 +159,8 @@ func (s Observed) tooSmall(sites []site) *kit.Wait {
 	if min(len(a.domains), len(b.domains)) >= zones.ReplicasPerZone {
 		return nil
 	}
-	return waiting("TooFewOSDs", "each data zone needs OSDs in %d failure domains of type %s (%s.subFailureDomain), but %s has %d and %s has %d; nodes get OSDs only if their label %s names a data zone",
+	return waiting("TooFewOSDs", "each data zone needs OSDs in %d failure domains of type %s (%s.subFailureDomain), but %s has %d and %s has %d; "+
+		"nodes get OSDs only if their label %s names a data zone",
 		zones.ReplicasPerZone, s.SubType, zones.Field, a.name, len(a.domains), b.name, len(b.domains), s.Label)
 }
 
@@ -192,7 +196,8 @@ func (s Observed) ruleDiffers() *kit.Wait {
 	if r, ok := s.rule(); !ok || slices.ContainsFunc(r.Steps, func(step crush.Step) bool { return step.Type == s.SubType }) {
 		return nil
 	}
-	return blocked("RuleDiffers", "%s.subFailureDomain: CRUSH rule %s does not separate replicas by %s, and is not changed because all data would move; restore the value or edit the rule",
+	return blocked("RuleDiffers",
+		"%s.subFailureDomain: CRUSH rule %s does not separate replicas by %s, and is not changed because all data would move; restore the value or edit the rule",
 		zones.Field, zones.Rule, s.SubType)
 }
 
@@ -208,7 +213,8 @@ func (s Observed) poolBlocker() *kit.Wait {
 		case p.Type == pool.TypeErasure:
 			return blocked("PoolNotStretched", "pool %s is erasure coded, which stretch mode does not support", p.Name)
 		case p.CrushRule != rule.ID && !strings.HasPrefix(p.Name, "."):
-			return blocked("PoolNotStretched", "pool %s would be moved and get %d replicas; if there is room, run `ceph osd pool set %[1]s crush_rule %[3]s`", p.Name, zones.Replicas, zones.Rule)
+			return blocked("PoolNotStretched", "pool %s would be moved and get %d replicas; if there is room, run `ceph osd pool set %[1]s crush_rule %[3]s`",
+				p.Name, zones.Replicas, zones.Rule)
 		}
 	}
 	return nil
@@ -234,7 +240,8 @@ func (s Observed) outage(sites []site) *kit.Wait {
 		case len(mons) == 0:
 			return waiting("ZoneMonsDown", "zone %s has no mon in quorum, and its OSDs can use no other", z.name)
 		case z.up == 0:
-			return waiting("ZoneOSDsDown", "all %d OSDs of zone %s are down, and I/O is blocked while it has mons in quorum; start the OSDs, or stop mon %s", z.osds, z.name, kit.Few(mons))
+			return waiting("ZoneOSDsDown", "all %d OSDs of zone %s are down, and I/O is blocked while it has mons in quorum; start the OSDs, or stop mon %s",
+				z.osds, z.name, kit.Few(mons))
 		}
 	}
 	switch tiebreaker := s.Quorum.Monmap.TiebreakerMon; {

@@ -186,7 +186,8 @@ func (c Cluster) Default() *csiv1.ClientProfile {
 		CephCsiSecrets: &csiv1.CephCsiSecretsSpec{ControllerPublishSecret: c.defaultSecret(SecretCephFSProvisioner, CephFSProvisionerAnnotation)},
 	}
 	p.Spec.Rbd = &csiv1.RbdConfigSpec{CephCsiSecrets: &csiv1.CephCsiSecretsSpec{
-		ControllerPublishSecret: c.defaultSecret(SecretRBDProvisioner, RBDProvisionerAnnotation), NodePublishSecret: c.defaultSecret(SecretRBDNode, RBDNodeAnnotation),
+		ControllerPublishSecret: c.defaultSecret(SecretRBDProvisioner, RBDProvisionerAnnotation),
+		NodePublishSecret:       c.defaultSecret(SecretRBDNode, RBDNodeAnnotation),
 	}}
 	return p
 }

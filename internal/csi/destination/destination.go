@@ -104,7 +104,8 @@ func (c Config) Locations(h handle.Handle) ([]Location, error) {
 		}
 	}
 	if len(places) == 0 {
-		return nil, fmt.Errorf("looking for the cluster of a volume of client profile %q, pool %d: no record in %s and no pool pair in %s lead to a known cluster: %w",
+		return nil, fmt.Errorf("looking for the cluster of a volume of client profile %q, pool %d: "+
+			"no record in %s and no pool pair in %s lead to a known cluster: %w",
 			h.ClusterID, h.Pool, clusterconfig.ConfigKey, clusterconfig.MappingKey, ErrNotFound)
 	}
 	return places, nil

@@ -22,7 +22,8 @@ import (
 const defaultDir = "/etc/ceph-csi-config"
 
 // cephHelp describes the flag that gives access to Ceph.
-const cephHelp = "directory with the files userID and userKey of a Ceph user (a mounted Secret rook-csi-rbd-provisioner), as DIR or PROFILE=DIR; may be repeated; if unset, Ceph is not queried"
+const cephHelp = "directory with the files userID and userKey of a Ceph user (a mounted Secret rook-csi-rbd-provisioner), as DIR or PROFILE=DIR; " +
+	"may be repeated; if unset, Ceph is not queried"
 
 // access returns the static pool names and, if credentials are given, a Ceph lookup.
 func access(pools, keyDirs []string, dial Dial) (StaticPools, func(destination.Config) (Pools, Volumes), error) {
@@ -81,7 +82,8 @@ func Command(version string, dial Dial) *cobra.Command {
 	f.StringVar(&s.Name, "driver-name", "rbd.csi.ceph.com", "name of the CSI driver whose volumes are looked up")
 	f.StringArrayVar(&pools, "pool", nil, "name of a pool, as PROFILE:ID=NAME; may be repeated")
 	f.StringArrayVar(&keyDirs, "ceph-credentials", nil, cephHelp)
-	f.BoolVar(&s.SameWithoutReplication, "same-handle-without-replication", false, "answer with the source's handle where no ClientProfileReplication is in effect, as CSI drivers do")
+	f.BoolVar(&s.SameWithoutReplication, "same-handle-without-replication", false,
+		"answer with the source's handle where no ClientProfileReplication is in effect, as CSI drivers do")
 	return cmd
 }
 

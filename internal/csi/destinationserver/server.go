@@ -79,7 +79,9 @@ func (NoPools) PoolName(_ context.Context, profile string, pool int64) (string, 
 }
 
 // GetReplicationDestinationInfo implements replication.ControllerServer.
-func (s *Server) GetReplicationDestinationInfo(ctx context.Context, req *replication.GetReplicationDestinationInfoRequest) (*replication.GetReplicationDestinationInfoResponse, error) {
+func (s *Server) GetReplicationDestinationInfo(
+	ctx context.Context, req *replication.GetReplicationDestinationInfoRequest,
+) (*replication.GetReplicationDestinationInfoResponse, error) {
 	if req.GetReplicationSource() == nil {
 		return nil, status.Error(codes.InvalidArgument, "replication source is required")
 	}

@@ -249,7 +249,10 @@ func (d driver) addonsPort() int32 {
 }
 
 func addonsEnv() []corev1.EnvVar {
-	return []corev1.EnvVar{fieldEnv("NODE_ID", "spec.nodeName"), fieldEnv("POD_UID", "metadata.uid"), fieldEnv("POD_NAME", "metadata.name"), fieldEnv("POD_NAMESPACE", "metadata.namespace")}
+	return []corev1.EnvVar{
+		fieldEnv("NODE_ID", "spec.nodeName"), fieldEnv("POD_UID", "metadata.uid"),
+		fieldEnv("POD_NAME", "metadata.name"), fieldEnv("POD_NAMESPACE", "metadata.namespace"),
+	}
 }
 
 func (d driver) controllerAddons() corev1.Container {

@@ -144,7 +144,8 @@ func (d driver) checkName() error {
 		longest, why = len("-nodeplugin-csi-addons"), " with deployCsiAddons"
 	}
 	if limit := maxLabel - longest; len(d.Name) > limit {
-		return fieldError("metadata.name", "%q has %d characters; it becomes part of pod labels, which leaves %d%s: use a shorter prefix", d.Name, len(d.Name), limit, why)
+		return fieldError("metadata.name", "%q has %d characters; it becomes part of pod labels, which leaves %d%s: use a shorter prefix",
+			d.Name, len(d.Name), limit, why)
 	}
 	return nil
 }

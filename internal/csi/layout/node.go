@@ -150,7 +150,8 @@ func (d driver) addonsDaemonSet() *appsv1.DaemonSet {
 	volumes := []corev1.Volume{hostPath("plugin-dir", d.kubelet("/plugins/"+d.Name), corev1.HostPathDirectoryOrCreate)}
 	mounts := []corev1.VolumeMount{mount("plugin-dir", "/csi")}
 	if d.VolumeCondition {
-		volumes = append(volumes, hostPath("plugin-mount-dir", d.kubelet("/plugins"), corev1.HostPathDirectory), hostPath("pods-mount-dir", d.kubelet("/pods"), corev1.HostPathDirectory))
+		volumes = append(volumes, hostPath("plugin-mount-dir", d.kubelet("/plugins"), corev1.HostPathDirectory),
+			hostPath("pods-mount-dir", d.kubelet("/pods"), corev1.HostPathDirectory))
 		mounts = append(mounts, bidirectional("plugin-mount-dir", d.kubelet("/plugins")), bidirectional("pods-mount-dir", d.kubelet("/pods")))
 	}
 	if d.rotates() {

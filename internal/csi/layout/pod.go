@@ -37,7 +37,9 @@ func (d driver) kernelClient() bool {
 }
 
 // livenessContainer serves metrics on whether the driver answers.
-func (d driver) livenessContainer(pull corev1.PullPolicy, extra map[string][]string, r *corev1.ResourceRequirements, s *corev1.SecurityContext, socketDir string) corev1.Container {
+func (d driver) livenessContainer(
+	pull corev1.PullPolicy, extra map[string][]string, r *corev1.ResourceRequirements, s *corev1.SecurityContext, socketDir string,
+) corev1.Container {
 	const name = "liveness-prometheus"
 	return corev1.Container{
 		Name: name, Image: d.Images[ImagePlugin], ImagePullPolicy: pull,

@@ -83,7 +83,8 @@ func (e *export) planUser(u user, have map[uint]auth.Entity) error {
 	case err != nil:
 		return err
 	case differs && !e.UpdateCaps:
-		return fmt.Errorf("%s has the capabilities %q, and these flags need %q; volumes may lose access, so confirm with --update-caps", current.Name, current.Caps.Args(), u.caps.Args())
+		return fmt.Errorf("%s has the capabilities %q, and these flags need %q; volumes may lose access, so confirm with --update-caps",
+			current.Name, current.Caps.Args(), u.caps.Args())
 	case !exists:
 		create := auth.Create(name, u.caps, keyType)
 		create.What += fmt.Sprintf(" with %q", u.caps.Args())
@@ -105,7 +106,8 @@ func (e *export) keyType(u user, previous auth.Entity) (string, error) {
 	case u.role == operatorRole, len(allowed) == 0 && want == aes: // older releases have only aes
 		return "", nil
 	case !slices.Contains(allowed, mon.Cipher{Name: want}):
-		return "", fmt.Errorf("--cephx-key-type: the provider does not allow %s keys; see auth_allowed_ciphers in `ceph mon dump`. aes256k needs Linux 7.0 and ceph-csi 3.17.1", want)
+		return "", fmt.Errorf("--cephx-key-type: the provider does not allow %s keys; "+
+			"see auth_allowed_ciphers in `ceph mon dump`. aes256k needs Linux 7.0 and ceph-csi 3.17.1", want)
 	}
 	return want, nil
 }

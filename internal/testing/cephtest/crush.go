@@ -506,7 +506,8 @@ func (c *Cluster) setClass(a args) reply {
 			continue // reported in the status and skipped
 		}
 		if it.class != "" && it.class != class {
-			return fail(syscall.EBUSY, "osd.%d has already bound to class '%s', can not reset class to '%s'; use 'ceph osd crush rm-device-class <id>' to remove old class first", id, it.class, class)
+			return fail(syscall.EBUSY, "osd.%d has already bound to class '%s', can not reset class to '%s'; "+
+				"use 'ceph osd crush rm-device-class <id>' to remove old class first", id, it.class, class)
 		}
 		ids = append(ids, id)
 	}

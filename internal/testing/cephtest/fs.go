@@ -355,7 +355,8 @@ func fsCommands() map[string]*spec {
 			case c.holder(f.name, 0) != nil:
 				return fail(syscall.EINVAL, "all MDS daemons must be inactive/failed before removing filesystem. See `ceph fs fail`.")
 			case !a.yes("yes_i_really_mean_it"):
-				return fail(syscall.EPERM, "this is a DESTRUCTIVE operation and will make data in your filesystem permanently inaccessible.  Add --yes-i-really-mean-it if you are sure you wish to continue.")
+				return fail(syscall.EPERM, "this is a DESTRUCTIVE operation and will make data in your filesystem permanently inaccessible. "+
+					" Add --yes-i-really-mean-it if you are sure you wish to continue.")
 			}
 			c.fs.list = slices.DeleteFunc(c.fs.list, func(x *filesystem) bool { return x == f })
 			for _, p := range c.pools {
@@ -409,7 +410,8 @@ func (c *Cluster) fsNew(a args) reply {
 		return fail(syscall.EINVAL, "pool '%s' (id '%d') is an erasure-coded pool. Use of EC pools for CephFS metadata is not permitted", meta.name, meta.id)
 	}
 	if data.erasure && !a.yes("force") {
-		return fail(syscall.EINVAL, "pool '%s' (id '%d') is an erasure-coded pool. Use of an EC pool for the default data pool is discouraged; use --force to override", data.name, data.id)
+		return fail(syscall.EINVAL,
+			"pool '%s' (id '%d') is an erasure-coded pool. Use of an EC pool for the default data pool is discouraged; use --force to override", data.name, data.id)
 	}
 	if meta.fs != "" || data.fs != "" {
 		return fail(syscall.EINVAL, "pool is already in use by another file system")

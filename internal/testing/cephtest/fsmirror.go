@@ -143,7 +143,12 @@ func fsScheduleCommands() map[string]*spec {
 }
 
 func (c *Cluster) addFSSchedule(m *mirrorState, a args) reply {
-	s := fs.Schedule{FS: a.str("fs"), Path: a.str("path"), Interval: a.str("snap_schedule"), Start: cmp.Or(a.str("start"), c.now.Format(time.DateOnly)+"T00:00:00")}
+	s := fs.Schedule{
+		FS:       a.str("fs"),
+		Path:     a.str("path"),
+		Interval: a.str("snap_schedule"),
+		Start:    cmp.Or(a.str("start"), c.now.Format(time.DateOnly)+"T00:00:00"),
+	}
 	switch {
 	case strings.HasSuffix(s.Interval, "m") && c.optionFor("mgr", fs.MinutesOption) != "true":
 		return fail(syscall.ENOENT, "invalid schedule specified - multiplier should be one of h,d,w,M,y")

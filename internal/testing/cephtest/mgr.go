@@ -268,7 +268,8 @@ func (c *Cluster) moduleEnable(a args) reply {
 	case !slices.Contains(optionalModules, m) && !a.yes("force"):
 		return fail(syscall.ENOENT, "all mgr daemons do not support module '%s', pass --force to force enablement", m)
 	case m == "influx" && !a.yes("force"):
-		return fail(syscall.ENOENT, "module '%s' reports that it cannot run on the active manager daemon: influxdb python module not found (pass --force to force enablement)", m)
+		return fail(syscall.ENOENT,
+			"module '%s' reports that it cannot run on the active manager daemon: influxdb python module not found (pass --force to force enablement)", m)
 	}
 	c.mgr.enabled = append(c.mgr.enabled, m)
 	slices.Sort(c.mgr.enabled)

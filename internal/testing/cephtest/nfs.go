@@ -58,6 +58,7 @@ func (c *Cluster) applyExport(id ganesha.Cluster, a args) reply {
 		return fail(syscall.ENOENT, "path %s does not exist", e.Path)
 	}
 	c.exports = append(slices.DeleteFunc(c.exports, func(old ganesha.Export) bool { return old.Cluster == id && old.ID == e.ID }), e)
-	c.objects[id.Object(fmt.Sprint("export-", e.ID))] = &object{data: fmt.Appendf(nil, "EXPORT { FSAL { filesystem = %q; } path = %q; pseudo = %q; }", e.FSAL.Filesystem, e.Path, e.Pseudo)}
+	c.objects[id.Object(fmt.Sprint("export-", e.ID))] = &object{data: fmt.Appendf(nil, "EXPORT { FSAL { filesystem = %q; } path = %q; pseudo = %q; }",
+		e.FSAL.Filesystem, e.Path, e.Pseudo)}
 	return reply{}
 }

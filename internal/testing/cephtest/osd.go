@@ -411,9 +411,11 @@ func osdRemoval(act func(*Cluster, *osdDaemon) reply) func(*Cluster, args) reply
 			}
 			switch c.destroyVerdict(id) {
 			case active:
-				return fail(syscall.EBUSY, "OSD(s) %d have PGs currently mapped to them. You can proceed by passing --force, but be warned that this will likely mean real, permanent data loss.", id)
+				return fail(syscall.EBUSY,
+					"OSD(s) %d have PGs currently mapped to them. You can proceed by passing --force, but be warned that this will likely mean real, permanent data loss.", id)
 			case storedPGs:
-				return fail(syscall.EBUSY, "OSD(s) %d last reported they still store some PG data, and not all PGs are active+clean; we cannot be sure they aren't still needed.", id)
+				return fail(syscall.EBUSY,
+					"OSD(s) %d last reported they still store some PG data, and not all PGs are active+clean; we cannot be sure they aren't still needed.", id)
 			case missingStats:
 				return fail(syscall.EAGAIN, "OSD(s) %d have no reported stats, and not all PGs are active+clean; we cannot draw any conclusions.", id)
 			}

@@ -341,7 +341,8 @@ func (c *Cluster) okToStop(a args) reply {
 		r.errno = syscall.EBUSY
 		r.status = fmt.Sprintf("unsafe to stop osd(s) at this time (%d PGs are or would become offline)", len(rep.notOK))
 		if len(rep.unknown) > 0 {
-			r.status = fmt.Sprintf("unsafe to stop osd(s) at this time (%d PGs are or would become offline, %d PGs have unknown state)", len(rep.notOK), len(rep.unknown))
+			r.status = fmt.Sprintf("unsafe to stop osd(s) at this time (%d PGs are or would become offline, %d PGs have unknown state)",
+				len(rep.notOK), len(rep.unknown))
 		}
 	}
 	return r

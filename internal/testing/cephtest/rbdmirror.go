@@ -115,7 +115,8 @@ func (l rbdLocation) peerKey(uuid string) string {
 }
 
 func (l rbdLocation) putPeer(site, client, direction string) {
-	body := slices.Concat(rbdString(site), rbdString(site), rbdString(client), make([]byte, 8), []byte{byte(slices.Index(rbdDirections, direction))}, make([]byte, 12))
+	body := slices.Concat(rbdString(site), rbdString(site), rbdString(client), make([]byte, 8),
+		[]byte{byte(slices.Index(rbdDirections, direction))}, make([]byte, 12))
 	l.set(rbdMirroring, "mirror_peer_"+site, append(binary.LittleEndian.AppendUint32([]byte{2, 1}, uint32(len(body))), body...))
 }
 

@@ -37,7 +37,10 @@ func unknownKeys(spec *cephv1.ClusterSpec) []Field {
 	)
 	for _, code := range slices.Sorted(maps.Keys(spec.HealthCheck.MuteHealthWarning)) {
 		if !healthCode.MatchString(code) {
-			out = append(out, Field{Path: "spec.healthCheck.muteHealthWarning[" + code + "]", Instead: "this key has no effect; use a Ceph health code such as OSD_DOWN"})
+			out = append(out, Field{
+				Path:    "spec.healthCheck.muteHealthWarning[" + code + "]",
+				Instead: "this key has no effect; use a Ceph health code such as OSD_DOWN",
+			})
 		}
 	}
 	return out

@@ -63,7 +63,8 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 		}
 	}
 	mon := &spec.Mon
-	addBlocking(mon.FloatingMon != nil, "spec.mon.floatingMon", "a floating mon needs DRBD and is not supported; run the third mon on another machine and list it in spec.mon.externalMonIDs")
+	addBlocking(mon.FloatingMon != nil, "spec.mon.floatingMon",
+		"a floating mon needs DRBD and is not supported; run the third mon on another machine and list it in spec.mon.externalMonIDs")
 	add(!spec.IsExternal() && len(spec.Monitoring.ExternalMgrEndpoints) > 0, "spec.monitoring.externalMgrEndpoints", "it applies only to external clusters")
 	storage(&spec.Storage, add)
 	if !slices.ContainsFunc(spec.Storage.StorageClassDeviceSets, func(s cephv1.StorageClassDeviceSet) bool { return s.Encrypted }) {
@@ -87,7 +88,8 @@ func storage(s *cephv1.StorageScopeSpec, add adder) {
 	}
 	add(len(s.VolumeClaimTemplates) > 0, "spec.storage.volumeClaimTemplates", "only the templates in storageClassDeviceSets create OSDs")
 	for i := range s.StorageClassDeviceSets {
-		add(len(s.StorageClassDeviceSets[i].Config) > 0, fmt.Sprintf("spec.storage.storageClassDeviceSets[%d].config", i), "as in Rook, a set is configured by its other fields and the annotations of its data template")
+		add(len(s.StorageClassDeviceSets[i].Config) > 0, fmt.Sprintf("spec.storage.storageClassDeviceSets[%d].config", i),
+			"as in Rook, a set is configured by its other fields and the annotations of its data template")
 	}
 	add(s.Store.Type != "" && s.Store.Type != string(cephv1.StoreTypeBlueStore), "spec.storage.store.type", "upstream Ceph has no such store; OSDs are created with bluestore")
 }

@@ -290,9 +290,15 @@ func Canary(c podspec.Cluster, m Mon, u podspec.User) *corev1.Pod {
 	place(c, &pod, m, u)
 	template := podspec.Template(labels, pod, u)
 	return &corev1.Pod{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
-		ObjectMeta: metav1.ObjectMeta{Name: CanaryName(m.ID), Namespace: c.Namespace, Labels: template.Labels, Annotations: template.Annotations, OwnerReferences: []metav1.OwnerReference{c.Owner}},
-		Spec:       template.Spec,
+		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
+		ObjectMeta: metav1.ObjectMeta{
+			Name:            CanaryName(m.ID),
+			Namespace:       c.Namespace,
+			Labels:          template.Labels,
+			Annotations:     template.Annotations,
+			OwnerReferences: []metav1.OwnerReference{c.Owner},
+		},
+		Spec: template.Spec,
 	}
 }
 

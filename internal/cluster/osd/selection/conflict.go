@@ -32,12 +32,14 @@ func (l Location) Conflict(other Location) string {
 		}
 		for _, kind := range slices.Sorted(maps.Keys(other)) {
 			if other[kind] == name && kind != level.crush {
-				return fmt.Sprintf("node %s has the label %s=%s, but %s is the %s of node %s; CRUSH bucket names must be unique, so change the label", l["host"], level.label, name, name, kind, other["host"])
+				return fmt.Sprintf("node %s has the label %s=%s, but %s is the %s of node %s; CRUSH bucket names must be unique, so change the label",
+					l["host"], level.label, name, name, kind, other["host"])
 			}
 		}
 		for _, kind := range above {
 			if other[level.crush] == name && other[kind] != l[kind] {
-				return fmt.Sprintf("nodes %s (%s %q) and %s (%s %q) share %s=%s; a CRUSH bucket cannot be in two places, so change that label on a node that runs no OSD yet",
+				return fmt.Sprintf("nodes %s (%s %q) and %s (%s %q) share %s=%s; "+
+					"a CRUSH bucket cannot be in two places, so change that label on a node that runs no OSD yet",
 					l["host"], kind, l[kind], other["host"], kind, other[kind], level.label, name)
 			}
 		}

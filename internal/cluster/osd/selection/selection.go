@@ -77,7 +77,9 @@ func Resolve(spec *cephv1.ClusterSpec, nodes []corev1.Node, hostLabel string) Re
 		same := pinned[n.Labels[corev1.LabelHostname]]
 		if len(same) > 1 {
 			slices.Sort(same)
-			res.Problems = append(res.Problems, Problem{Field: field, Node: n.Name, Message: fmt.Sprintf("the nodes %s all have the label %s=%s, so a pod for node %s could run on the wrong node; give each node a unique value", strings.Join(same, ", "), corev1.LabelHostname, n.Labels[corev1.LabelHostname], n.Name)})
+			res.Problems = append(res.Problems, Problem{Field: field, Node: n.Name, Message: fmt.Sprintf("the nodes %s all have the label %s=%s, "+
+				"so a pod for node %s could run on the wrong node; give each node a unique value",
+				strings.Join(same, ", "), corev1.LabelHostname, n.Labels[corev1.LabelHostname], n.Name)})
 		}
 		return len(same) > 1
 	}
@@ -112,14 +114,17 @@ func Resolve(spec *cephv1.ClusterSpec, nodes []corev1.Node, hostLabel string) Re
 func (r *Result) add(node *corev1.Node, i int, n cephv1.Node, spec *cephv1.ClusterSpec, base Settings, placement cephv1.Placement, hostLabel string) {
 	if ok, why := fits(node, placement); !ok {
 		if i >= 0 {
-			r.Problems = append(r.Problems, Problem{Field: fmt.Sprintf("spec.storage.nodes[%d].name", i), Node: n.Name, Message: "placement keeps OSDs off this node: " + why})
+			r.Problems = append(r.Problems, Problem{
+				Field: fmt.Sprintf("spec.storage.nodes[%d].name", i), Node: n.Name, Message: "placement keeps OSDs off this node: " + why,
+			})
 		}
 		return
 	}
 	if l := zones.Of(spec); l != nil && !slices.Contains(l.Data, node.Labels[l.Label]) {
 		if i >= 0 {
 			r.Problems = append(r.Problems, Problem{Field: fmt.Sprintf("spec.storage.nodes[%d].name", i), Node: n.Name,
-				Message: fmt.Sprintf("node %s has the label %s=%q, but a stretch cluster has OSDs only in %s", node.Name, l.Label, node.Labels[l.Label], strings.Join(l.Data, " and "))})
+				Message: fmt.Sprintf("node %s has the label %s=%q, but a stretch cluster has OSDs only in %s",
+					node.Name, l.Label, node.Labels[l.Label], strings.Join(l.Data, " and "))})
 		}
 		return
 	}
@@ -151,7 +156,8 @@ func (r *Result) add(node *corev1.Node, i int, n cephv1.Node, spec *cephv1.Clust
 		r.Waiting[node.Name] = why
 	}
 	r.Nodes = append(r.Nodes, Node{
-		Name: node.Name, Host: node.Labels[corev1.LabelHostname], Machine: node.Status.NodeInfo.SystemUUID + node.Status.NodeInfo.MachineID, Index: i, Selection: sel, Resources: n.Resources, CrushRoot: settings.CrushRoot,
+		Name: node.Name, Host: node.Labels[corev1.LabelHostname], Machine: node.Status.NodeInfo.SystemUUID + node.Status.NodeInfo.MachineID,
+		Index: i, Selection: sel, Resources: n.Resources, CrushRoot: settings.CrushRoot,
 	})
 }
 

@@ -47,7 +47,10 @@ func fetchKeys(c podspec.Cluster, pvc string, fields ...corev1.KeyToPath) (corev
 	const secretDir = "/castellan-key-secret"
 	volumes := []corev1.Volume{
 		{Name: "keys", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}}},
-		{Name: "key-secret", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: kms.Prefix + pvc, Items: fields, DefaultMode: ptr.To[int32](0o444)}}},
+		{
+			Name:         "key-secret",
+			VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: kms.Prefix + pvc, Items: fields, DefaultMode: ptr.To[int32](0o444)}},
+		},
 		// For Vault's Kubernetes auth.
 		{Name: "kms-login", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{
 			DefaultMode: ptr.To[int32](0o444),
@@ -71,7 +74,10 @@ func AddKeys(c podspec.Cluster, pod *corev1.PodSpec, pvc, container string) {
 	fetch, volumes := fetchKeys(c, pvc)
 	pod.HostIPC = true // device-mapper waits for the host's udev on a semaphore
 	pod.Volumes = append(slices.Concat(pod.Volumes, volumes),
-		corev1.Volume{Name: cryptLocks.Name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: wire.CryptLockDir, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}}},
+		corev1.Volume{
+			Name:         cryptLocks.Name,
+			VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: wire.CryptLockDir, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}},
+		},
 	)
 	pod.InitContainers = slices.Insert(pod.InitContainers, 1, fetch)
 	for _, list := range [][]corev1.Container{pod.InitContainers, pod.Containers} {
@@ -163,7 +169,9 @@ func jobBeside(c podspec.Cluster, osd *appsv1.Deployment, name string, pod corev
 	pod.RestartPolicy, pod.ServiceAccountName, pod.HostNetwork = corev1.RestartPolicyNever, ServiceAccount, c.HostNetwork
 	podspec.Place(&pod, cephv1.Placement{
 		Tolerations: slices.Concat(u.Placement.Tolerations, osd.Spec.Template.Spec.Tolerations),
-		PodAffinity: &corev1.PodAffinity{RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{LabelSelector: osd.Spec.Selector, TopologyKey: corev1.LabelHostname}}},
+		PodAffinity: &corev1.PodAffinity{
+			RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{LabelSelector: osd.Spec.Selector, TopologyKey: corev1.LabelHostname}},
+		},
 	})
 	return podspec.Job(c, name, map[string]string{"app": RotationApp, names.ClusterLabel: c.Namespace}, pod, u, 2, RotationDeadline)
 }

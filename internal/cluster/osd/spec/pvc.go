@@ -68,7 +68,11 @@ func SetPodOf(cluster *cephv1.ClusterSpec, name, class string, live *appsv1.Depl
 	// Prepare pods, including its own, still count when an OSD is scheduled. Without this heavier term
 	// they would keep it off the very node that has no OSD.
 	osds := avoid(100, &metav1.LabelSelector{MatchLabels: map[string]string{"app": App, names.DeviceSetLabel: name}}, corev1.LabelHostname)
-	p := SetPod{Placement: setPlacement(cluster, name, set.Placement, osds), Resources: set.Resources, Scheduler: cmp.Or(set.SchedulerName, corev1.DefaultSchedulerName)}
+	p := SetPod{
+		Placement: setPlacement(cluster, name, set.Placement, osds),
+		Resources: set.Resources,
+		Scheduler: cmp.Or(set.SchedulerName, corev1.DefaultSchedulerName),
+	}
 	if len(p.Resources.Requests)+len(p.Resources.Limits) == 0 {
 		p.Resources = cluster.Resources.ForOSD(class)
 	}
@@ -133,7 +137,10 @@ func AttachPVCs(pod *corev1.PodSpec, pvcs wire.PVCs) {
 	for role, name := range pvcs.All() {
 		d := corev1.VolumeDevice{Name: "osd-" + string(role), DevicePath: "/dev/castellan/" + string(role)}
 		first.VolumeDevices, first.Command = append(first.VolumeDevices, d), append(first.Command, d.DevicePath)
-		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: d.Name, VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name}}})
+		pod.Volumes = append(pod.Volumes, corev1.Volume{
+			Name:         d.Name,
+			VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name}},
+		})
 	}
 }
 
@@ -185,7 +192,10 @@ func PVCJob(c podspec.Cluster, cluster *cephv1.ClusterSpec, set *cephv1.StorageC
 	main := &pod.Containers[0]
 	main.TerminationMessagePath = wire.ReportFile
 	main.VolumeMounts = append(main.VolumeMounts, corev1.VolumeMount{Name: "osd-key", MountPath: wire.KeyDir, ReadOnly: true})
-	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: "osd-key", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name, DefaultMode: ptr.To[int32](0o400)}}})
+	pod.Volumes = append(pod.Volumes, corev1.Volume{
+		Name:         "osd-key",
+		VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name, DefaultMode: ptr.To[int32](0o400)}},
+	})
 	labels := map[string]string{"app": PrepareApp, names.ClusterLabel: c.Namespace, names.PVCLabel: v.Data, names.DeviceSetLabel: set.Name}
 	if req.DeviceClass != "" {
 		labels[names.DeviceClassLabel] = req.DeviceClass
@@ -199,7 +209,12 @@ func PVCJob(c podspec.Cluster, cluster *cephv1.ClusterSpec, set *cephv1.StorageC
 // rookVolumes completes the record of an OSD that Rook runs on PVCs. It leaves r.Volumes nil unless it
 // knows the role of every PVC and where the OSD may run. OSDs in LVM mode need Rook's program to start.
 func rookVolumes(d *appsv1.Deployment, r *wire.OSD) {
-	v := wire.Volumes{Set: d.Labels[names.DeviceSetLabel], Portable: d.Labels["portable"] == "true", Topology: envOf(d, "ROOK_TOPOLOGY_AFFINITY"), Location: LocationOf(d)}
+	v := wire.Volumes{
+		Set:      d.Labels[names.DeviceSetLabel],
+		Portable: d.Labels["portable"] == "true",
+		Topology: envOf(d, "ROOK_TOPOLOGY_AFFINITY"),
+		Location: LocationOf(d),
+	}
 	claims := map[string]string{}
 	for _, volume := range d.Spec.Template.Spec.Volumes {
 		if volume.PersistentVolumeClaim != nil {

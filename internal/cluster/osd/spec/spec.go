@@ -277,7 +277,8 @@ func labels(dep *appsv1.Deployment, o OSD) {
 		add[names.DeviceClassLabel] = o.DeviceClass
 	}
 	if v := o.Record.Volumes; v != nil {
-		add[names.PVCLabel], add[names.DeviceSetLabel], add[names.FailureDomainLabel], add["portable"] = v.Data, v.Set, cmp.Or(v.Host, v.Data), strconv.FormatBool(v.Portable)
+		add[names.PVCLabel], add[names.DeviceSetLabel], add[names.FailureDomainLabel], add["portable"] = v.Data,
+			v.Set, cmp.Or(v.Host, v.Data), strconv.FormatBool(v.Portable)
 		dep.Spec.Template.Annotations[names.PVCSizesAnnotation] = o.Set.Sizes
 	}
 	maps.Copy(add, topology(o.Location))

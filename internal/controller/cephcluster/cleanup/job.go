@@ -93,7 +93,9 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 		},
 	}
 	// The Job must run even if the node is cordoned.
-	pod.Tolerations = append([]corev1.Toleration{{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule}}, u.Placement.Tolerations...)
+	pod.Tolerations = append([]corev1.Toleration{
+		{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},
+	}, u.Placement.Tolerations...)
 	if v := h.Volumes; v != nil {
 		osdspec.AttachPVCs(&pod, v.PVCs)
 		placement := osdspec.SetPodOf(spec, v.Set, "", nil).Placement

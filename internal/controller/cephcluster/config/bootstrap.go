@@ -65,7 +65,9 @@ func (f Bootstrapping) needsOption(begun bool) bool {
 
 // add adds the option to the desired settings and returns the record to pass to Compare. If
 // someone else has set the option, it is dropped from the record so that Compare leaves it alone.
-func (f Bootstrapping) add(want map[options.Option]options.Value, have []cephconfig.Option, record options.Record) (map[options.Option]options.Value, options.Record) {
+func (f Bootstrapping) add(
+	want map[options.Option]options.Value, have []cephconfig.Option, record options.Record,
+) (map[options.Option]options.Value, options.Record) {
 	for o := range want {
 		if o.Name == bootstrapName {
 			return want, record

@@ -109,7 +109,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (s Obs
 	if s.rotation, s.record, err = cephx.RotationRecord.Read(ctx, c.Cache, cl.Namespace); err != nil {
 		return s, err
 	}
-	adopted, err := kube.List(ctx, c.Cache, &corev1.SecretList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": osdspec.KeyringApp}, client.Limit(1))
+	adopted, err := kube.List(ctx, c.Cache, &corev1.SecretList{}, client.InNamespace(cl.Namespace),
+		client.MatchingLabels{"app": osdspec.KeyringApp}, client.Limit(1))
 	if err != nil || s.record == nil && len(adopted.Items) == 0 && !s.due() && !cephx.Enabled(s.spec().RBDMirrorPeer) || isNew(s.cluster) {
 		return s, err
 	}

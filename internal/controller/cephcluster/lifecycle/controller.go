@@ -355,7 +355,8 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return kit.Plan{Err: observed.Unreadable}
 	}
 	if observed.Other != "" {
-		return kit.Plan{Err: kit.Terminal("metadata.namespace", "CephCluster %s already exists in this namespace; only one cluster per namespace is supported", observed.Other)}
+		return kit.Plan{Err: kit.Terminal("metadata.namespace", "CephCluster %s already exists in this namespace; only one cluster per namespace is supported",
+			observed.Other)}
 	}
 	if cl.Spec.External.Enable {
 		return planExternal(cl, observed)
@@ -364,7 +365,8 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return kit.Plan{Err: err}
 	}
 	if f := unhandled.Blocking(&cl.Spec); f != nil && !observed.Stored.Bootstrapped && !pods.Bootstrapped(cl) {
-		return kit.Plan{Err: kit.Terminal(f.Path, "%s; the cluster will not be bootstrapped because it could not be converted to this configuration later", f.Instead)}
+		return kit.Plan{Err: kit.Terminal(f.Path, "%s; the cluster will not be bootstrapped because it could not be converted to this configuration later",
+			f.Instead)}
 	}
 	if o := observed.Stored.Owners; len(o) > 0 && !slices.Contains(o, cl.UID) {
 		// The Secret can be garbage-collected at any moment, which would leave a cluster built
@@ -382,8 +384,9 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		}
 		return kit.Plan{Wait: &kit.Wait{
 			Reason: kit.ReasonInvalidSpec, Blocked: true, For: time.Minute,
-			Message: fmt.Sprintf("spec.dataDirHostPath: %q is used by %s; their mon stores and sockets would conflict", cl.Spec.DataDirHostPath, observed.DataDirConflict),
-			Hint:    hint,
+			Message: fmt.Sprintf("spec.dataDirHostPath: %q is used by %s; their mon stores and sockets would conflict",
+				cl.Spec.DataDirHostPath, observed.DataDirConflict),
+			Hint: hint,
 		}}
 	}
 	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
@@ -455,7 +458,10 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 		s.OwnerReferences, s.Finalizers = nil, []string{names.DisasterProtectionFinalizer}
 		s.Annotations = map[string]string{names.BootstrappedForAnnotation: string(cl.UID)}
 		p.Create = append(p.Create, s)
-		p.Events = append(p.Events, kit.Event{Reason: "ClusterBootstrapped", Message: fmt.Sprintf("bootstrapping a new Ceph cluster with fsid %s, Ceph %s", observed.Fresh.FSID, v)})
+		p.Events = append(p.Events, kit.Event{
+			Reason:  "ClusterBootstrapped",
+			Message: fmt.Sprintf("bootstrapping a new Ceph cluster with fsid %s, Ceph %s", observed.Fresh.FSID, v),
+		})
 		return
 	}
 	id := observed.Stored.Identity
@@ -482,14 +488,16 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 	lost := kit.Condition{Type: names.ConditionIdentityDeleted}
 	if observed.Stored.Deleted {
 		lost.Status, lost.Reason = metav1.ConditionTrue, "HeldByFinalizer"
-		lost.Message = "Secret " + identity.Secret + " has been deleted, and only its finalizer keeps it: the cluster's data is unusable without it. Back it up and recreate it; see docs/operations/mons.md"
+		lost.Message = "Secret " + identity.Secret + " has been deleted, and only its finalizer keeps it: the cluster's data is unusable without it. " +
+			"Back it up and recreate it; see docs/operations/mons.md"
 	}
 	p.Conditions = append(p.Conditions, lost)
 	if !observed.Stored.Protected && !observed.Stored.Deleted {
 		p.Do = append(p.Do, Retain{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}, Protected: true})
 	}
 	if (!observed.Stored.Protected || !pods.Bootstrapped(cl)) && observed.Stored.HasEndpoints && (cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == "") {
-		p.Events = append(p.Events, kit.Event{Reason: "ClusterAdopted", Message: fmt.Sprintf("adopted Ceph cluster %s, retained from a previous CephCluster", id.FSID)})
+		p.Events = append(p.Events, kit.Event{Reason: "ClusterAdopted", Message: fmt.Sprintf("adopted Ceph cluster %s, retained from a previous CephCluster",
+			id.FSID)})
 	}
 }
 

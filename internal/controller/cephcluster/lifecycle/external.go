@@ -122,7 +122,8 @@ func planExternal(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	case imported.Problem != nil:
 		return kit.Plan{Wait: imported.Problem}
 	case len(provider.Local) > 0:
-		return child.Invalid(kit.Terminal("spec.external.enable", "this namespace holds a cluster that is not external (%s); unset the field, or use another namespace", kit.Few(provider.Local)))
+		return child.Invalid(kit.Terminal("spec.external.enable",
+			"this namespace holds a cluster that is not external (%s); unset the field, or use another namespace", kit.Few(provider.Local)))
 	}
 	p := kit.Plan{Wait: provider.Failure, Next: cl.Spec.HealthCheck.DaemonHealth.Monitor.EffectiveInterval(providerPoll)}
 	if s := imported.Secret; s.Annotations[names.ImportedAnnotation] == "" || s.Labels[names.OwnedLabel] == "" {
@@ -159,10 +160,14 @@ func followMons(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 	if pairs := list.Pairs(); pairs != observed.Stored.List.Pairs() {
 		data["data"], p.Events = pairs, []kit.Event{{Reason: "MonsChanged", Message: "the provider's mons are " + pairs}}
 	}
-	p.Apply = []kit.Object{&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: live.Namespace, Name: live.Name, ResourceVersion: live.ResourceVersion}, Data: data}}
+	p.Apply = []kit.Object{
+		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: live.Namespace, Name: live.Name, ResourceVersion: live.ResourceVersion}, Data: data},
+	}
 	// Daemons that were started with the admin key keep running after it is withdrawn.
 	if cl.Spec.CephVersion.Image != "" {
-		p.Apply = append(p.Apply, cephx.Opaque(observed.Cluster, endpoints.Secret, map[string][]byte{"mon_host": []byte(list.MonHost()), "mon_initial_members": []byte(list.Members())}))
+		p.Apply = append(p.Apply, cephx.Opaque(observed.Cluster, endpoints.Secret, map[string][]byte{
+			"mon_host": []byte(list.MonHost()), "mon_initial_members": []byte(list.Members()),
+		}))
 	}
 	return p
 }

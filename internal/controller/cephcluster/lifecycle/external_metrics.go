@@ -96,7 +96,9 @@ func planMetrics(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 		}
 		for _, addr := range addrs {
 			if addr.IsGlobalUnicast() && addr.Is4() == (family == discoveryv1.AddressTypeIPv4) {
-				slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{Addresses: []string{addr.String()}, Conditions: discoveryv1.EndpointConditions{Ready: new(true)}})
+				slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{
+					Addresses: []string{addr.String()}, Conditions: discoveryv1.EndpointConditions{Ready: new(true)},
+				})
 			}
 		}
 		want(slice, len(slice.Endpoints) > 0)

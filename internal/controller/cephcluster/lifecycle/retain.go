@@ -274,7 +274,14 @@ func releaseRetained(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 			p.Do = append(p.Do, h)
 		} else {
 			p.Do = append(p.Do, kit.Confirmed{Check: NamespaceTerminating{Object: o}, Then: h})
-			p.Conditions = []kit.Condition{{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionTrue, Reason: reasonRetainedDeleted, Message: kit.Name(o) + " is being deleted, either directly or with its namespace"}}
+			p.Conditions = []kit.Condition{
+				{
+					Type:    names.ConditionDeletionIsBlocked,
+					Status:  metav1.ConditionTrue,
+					Reason:  reasonRetainedDeleted,
+					Message: kit.Name(o) + " is being deleted, either directly or with its namespace",
+				},
+			}
 		}
 	}
 	if len(retained) > 0 {

@@ -327,8 +327,10 @@ func blocked(reason, message, hint string, after time.Duration, stuck bool) kit.
 func finishDeletion(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	l := observed.Deletion
 	p := kit.Plan{
-		Delete:     l.Leftovers,
-		Conditions: []kit.Condition{{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionFalse, Reason: kit.ReasonNoDependents, Message: "deletion is no longer blocked"}},
+		Delete: l.Leftovers,
+		Conditions: []kit.Condition{
+			{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionFalse, Reason: kit.ReasonNoDependents, Message: "deletion is no longer blocked"},
+		},
 	}
 	if l.Ran && !destroys(cl) {
 		releaseRetained(cl, observed, &p)
@@ -363,7 +365,8 @@ func destroy(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return blocked("IdentityMismatch", identityMismatch(cl, observed.Cluster.FSID)+": refusing to wipe disks that may belong to another cluster",
 			"restore the correct Secret "+identity.Secret+", or remove spec.cleanupPolicy.confirmation", blockedRequeue, true)
 	case len(all) > 0 && l.StoredFSID != "" && l.StoredFSID != observed.Cluster.FSID:
-		return blocked("IdentityMismatch", fmt.Sprintf("Secret %s names the cluster %s, and when the cleanup began it was %s: refusing to wipe disks that may belong to another cluster", identity.Secret, observed.Cluster.FSID, l.StoredFSID),
+		return blocked("IdentityMismatch", fmt.Sprintf("Secret %s names the cluster %s, and when the cleanup began it was %s: "+
+			"refusing to wipe disks that may belong to another cluster", identity.Secret, observed.Cluster.FSID, l.StoredFSID),
 			"restore the correct Secret "+identity.Secret+", or remove spec.cleanupPolicy.confirmation", blockedRequeue, true)
 	case len(all) > 0 && (!l.Listed || !maps.Equal(data, stored)):
 		p := blocked("CleanupPreparing", "the hosts to clean are "+kit.Few(all.Names()), "", time.Second, false)
@@ -443,7 +446,8 @@ func stop(l *Deletion, running []remainingPod) kit.Plan {
 	stuck := slices.ContainsFunc(running, func(p remainingPod) bool { return p.obstacle != "" })
 	var hints []string
 	if stuck {
-		hints = append(hints, "bring the node back, force-delete its pods once the machine is confirmed off, or list the host in the annotation "+names.SkipCleanupAnnotation+" of this object")
+		hints = append(hints, "bring the node back, force-delete its pods once the machine is confirmed off, or list the host in the annotation "+
+			names.SkipCleanupAnnotation+" of this object")
 	}
 	var fenced []string
 	for _, w := range l.Workloads {
@@ -536,7 +540,8 @@ func clean(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.P
 		end, pvcs := finishDeletion(cl, observed), disposableVolumes(l.Sets, hosts)
 		if keys := keysToDelete(l, pvcs); len(keys) > 0 {
 			end, done = blocked("DeletingKeys", "the encryption keys are being deleted: "+kit.Few(keys),
-				"see the condition EncryptionKeysAvailable; to leave a key behind, remove the annotation "+names.DiscardKeyAnnotation+" from its Secret", 2*time.Second, false), nil
+				"see the condition EncryptionKeysAvailable; to leave a key behind, remove the annotation "+
+					names.DiscardKeyAnnotation+" from its Secret", 2*time.Second, false), nil
 		}
 		var deletions []kit.Action
 		for _, pvc := range pvcs {
@@ -563,6 +568,7 @@ func waiting(busy, failing []string, hosts int) kit.Plan {
 	if len(busy) > 0 {
 		message += fmt.Sprintf("; %d are being cleaned: %s", len(busy), kit.Few(busy))
 	}
-	return blocked("HostCleanupFailed", message, "cleanup will be retried; to skip a permanently lost host, list it in the annotation "+names.SkipCleanupAnnotation+" of this object, which leaves its data in place",
+	return blocked("HostCleanupFailed", message, "cleanup will be retried; to skip a permanently lost host, list it in the annotation "+
+		names.SkipCleanupAnnotation+" of this object, which leaves its data in place",
 		blockedRequeue, true)
 }

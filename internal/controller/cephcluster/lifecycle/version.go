@@ -60,7 +60,8 @@ func version(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Ve
 		from = detected
 	}
 	if pods.ImageIsDefault(cl) && !from.IsZero() && from.Major != detected.Major {
-		p.Err = kit.Terminal("spec.cephVersion.image", "the Helm chart's default is Ceph %s, but this cluster has run %s; choose a version with cephImage.tag", detected, from)
+		p.Err = kit.Terminal("spec.cephVersion.image", "the Helm chart's default is Ceph %s, but this cluster has run %s; choose a version with cephImage.tag",
+			detected, from)
 		return accepted, false
 	}
 	verdict := release.Change(from, detected, cl.Spec.CephVersion.AllowUnsupported)

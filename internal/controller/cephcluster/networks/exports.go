@@ -71,7 +71,8 @@ func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster,
 	if meta.IsNoMatchError(err) {
 		if err = nil; cl.Spec.Network.MultiClusterService.Enabled {
 			s.blockers = append(s.blockers, kit.Wait{Reason: "ServiceExportNotInstalled", Blocked: true, For: pollBlocked,
-				Message: "spec.network.multiClusterService: the kind ServiceExport of " + exportAPI + " is not installed", Hint: "install an implementation such as Submariner"})
+				Message: "spec.network.multiClusterService: the kind ServiceExport of " +
+					exportAPI + " is not installed", Hint: "install an implementation such as Submariner"})
 		}
 	}
 	if err = cmp.Or(err, c.exportedServices(ctx, cl, s, enabled)); err != nil {

@@ -261,7 +261,8 @@ func (c *controller) observeClients(ctx context.Context, cl *cephv1.CephCluster,
 	case err != nil:
 		s.blockers = append(s.blockers, *refusal(cl, "MonsNotReady", field+"the clients cannot be listed: "+err.Error(), "restore the quorum"))
 	case count > 0:
-		s.blockers = append(s.blockers, *refusal(cl, "ClientsUseMsgr1", fmt.Sprintf(field+"%d connections use msgr1, which cannot be encrypted: %s", count, kit.Few(clients)),
+		s.blockers = append(s.blockers, *refusal(cl, "ClientsUseMsgr1",
+			fmt.Sprintf(field+"%d connections use msgr1, which cannot be encrypted: %s", count, kit.Few(clients)),
 			"new mounts already use msgr2, so drain these nodes one by one"))
 	}
 	return nil

@@ -14,7 +14,12 @@ import (
 
 // reportConnection adds the phase, state and conditions that Rook gives an external cluster.
 func reportConnection(cl *cephv1.CephCluster, st *cephv1.ClusterStatus, p *kit.Plan) {
-	connected := kit.Condition{Type: names.ConditionConnected, Status: metav1.ConditionTrue, Reason: string(cephv1.ClusterConnectedReason), Message: "connected to the external cluster"}
+	connected := kit.Condition{
+		Type:    names.ConditionConnected,
+		Status:  metav1.ConditionTrue,
+		Reason:  string(cephv1.ClusterConnectedReason),
+		Message: "connected to the external cluster",
+	}
 	connecting := kit.Condition{Type: names.ConditionConnecting}
 	st.State = cephv1.ClusterStateConnected
 	if w := p.Wait; w != nil {

@@ -179,7 +179,11 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	observed := Observed{Now: kit.Now(ctx), Subjects: withObjects(subjects(cl), c.Board.Of(kit.Key{Namespace: cl.Namespace, Name: cl.Name})), Interval: cephv1.DefaultStatusInterval}
+	observed := Observed{
+		Now:      kit.Now(ctx),
+		Subjects: withObjects(subjects(cl), c.Board.Of(kit.Key{Namespace: cl.Namespace, Name: cl.Name})),
+		Interval: cephv1.DefaultStatusInterval,
+	}
 	if access.Stopping(cl) {
 		return observed, nil
 	}
@@ -475,6 +479,7 @@ func versions(v cephstatus.Versions) *cephv1.CephDaemonsVersions {
 		return nil
 	}
 	return &cephv1.CephDaemonsVersions{
-		Mon: v["mon"], Mgr: v["mgr"], Osd: v["osd"], Rgw: v["rgw"], Mds: v["mds"], RbdMirror: v["rbd-mirror"], CephFSMirror: v["cephfs-mirror"], Overall: v["overall"],
+		Mon: v["mon"], Mgr: v["mgr"], Osd: v["osd"], Rgw: v["rgw"], Mds: v["mds"],
+		RbdMirror: v["rbd-mirror"], CephFSMirror: v["cephfs-mirror"], Overall: v["overall"],
 	}
 }

@@ -128,7 +128,8 @@ func ValidateReplication(spec *csiv1.ClientProfileReplicationSpec) (field, probl
 	case n == 0:
 		return "spec.remoteClientProfile", "must not be empty; write the name of the client profile in the destination cluster"
 	case n > handle.MaxClusterID:
-		return "spec.remoteClientProfile", fmt.Sprintf("has %d bytes, a volume handle can hold %d; use a shorter profile name in the destination cluster", n, handle.MaxClusterID)
+		return "spec.remoteClientProfile", fmt.Sprintf("has %d bytes, a volume handle can hold %d; use a shorter profile name in the destination cluster",
+			n, handle.MaxClusterID)
 	}
 	if spec.RBD == nil {
 		return "", ""
@@ -144,7 +145,8 @@ func ValidateReplication(spec *csiv1.ClientProfileReplicationSpec) (field, probl
 		}
 		seen[p.Name] = i
 		if !IsPoolID(p.RemoteID) {
-			return at + ".remoteID", fmt.Sprintf("'%s' is not a valid pool ID; write a decimal number from 1 to %d, as `ceph osd pool ls detail` prints it", p.RemoteID, math.MaxInt64)
+			return at + ".remoteID", fmt.Sprintf("'%s' is not a valid pool ID; write a decimal number from 1 to %d, as `ceph osd pool ls detail` prints it",
+				p.RemoteID, math.MaxInt64)
 		}
 	}
 	return "", ""
@@ -185,7 +187,8 @@ func AbsentPools(spec *csiv1.ClientProfileReplicationSpec, exists func(pool stri
 	var list []string
 	for _, p := range spec.RBD.PoolMapping {
 		if !exists(p.Name) {
-			list = append(list, fmt.Sprintf("pool '%s' does not exist in the local cluster; if it was renamed, its volumes are looked up under their local pool id in the destination", p.Name))
+			list = append(list, fmt.Sprintf("pool '%s' does not exist in the local cluster; "+
+				"if it was renamed, its volumes are looked up under their local pool id in the destination", p.Name))
 		}
 	}
 	return list

@@ -90,7 +90,8 @@ func links(pools []cephv1.CephBlockPool, namespaces []cephv1.CephBlockPoolRadosN
 func (l link) problem() *kit.Wait {
 	switch {
 	case l.ID == 0 || l.RemoteID <= 0:
-		return &kit.Wait{Reason: ReasonPeerUnknown, Message: l.Object + ": the peer has not been read; it needs the peer's token and the condition " + names.ConditionMirroringReady}
+		return &kit.Wait{Reason: ReasonPeerUnknown, Message: l.Object + ": the peer has not been read; it needs the peer's token and the condition " +
+			names.ConditionMirroringReady}
 	case !handle.ValidClusterID(l.RemoteProfile):
 		return &kit.Wait{Reason: ReasonProfile, Message: l.Object + ": " + annotateHint}
 	case l.Refusal != "":

@@ -248,7 +248,11 @@ func users(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	switch x := cl.Spec.Security.CephX; {
 	case !cephx.Selectable(cl):
 		if x.CSI.KeyType == cephv1.CephxKeyTypeAES256K {
-			p.Await(&kit.Wait{Reason: ReasonCipherNotAllowed, For: time.Minute, Message: "spec.security.cephx.csi.keyType: aes256k needs Ceph 19.2.6 or 20.2.4 on every daemon"})
+			p.Await(&kit.Wait{
+				Reason:  ReasonCipherNotAllowed,
+				For:     time.Minute,
+				Message: "spec.security.cephx.csi.keyType: aes256k needs Ceph 19.2.6 or 20.2.4 on every daemon",
+			})
 		}
 	case k.Spec.KeyType != "" && !cephx.Permitted(x, k.Spec.KeyType):
 		p.Err = kit.Terminal("spec.security.cephx.csi.keyType", "%s is not in spec.security.cephx.allowedCiphers", k.Spec.KeyType)
@@ -297,7 +301,8 @@ func (c *Controller) connect(cl *cephv1.CephCluster, observed Observed, version 
 	switch {
 	case observed.Missing != "":
 		cond.Reason = ReasonCRDsMissing
-		cond.Message = "kind " + observed.Missing + " of csi.ceph.io is not installed: install its CRD so that CSI drivers can connect to this cluster; nothing else is blocked"
+		cond.Message = "kind " + observed.Missing + " of csi.ceph.io is not installed: install its CRD so that CSI drivers can connect to this cluster; " +
+			"nothing else is blocked"
 		p.Next = time.Minute
 		return cond
 	case len(observed.Mons.Mons) == 0:

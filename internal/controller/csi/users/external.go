@@ -27,7 +27,11 @@ func (c *Controller) observeImport(ctx context.Context, cluster access.Cluster, 
 // not cut the drivers off. The users come with the import.
 func (c *Controller) planExternal(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if observed.ProviderFailure != nil {
-		return kit.Plan{Wait: &kit.Wait{Reason: ReasonMonsNotReady, Message: "the drivers keep their mon endpoints until the provider answers", For: access.ProviderTimeout}}
+		return kit.Plan{Wait: &kit.Wait{
+			Reason:  ReasonMonsNotReady,
+			Message: "the drivers keep their mon endpoints until the provider answers",
+			For:     access.ProviderTimeout,
+		}}
 	}
 	p := kit.Plan{Next: access.ImportPoll}
 	version, _ := release.ParseLabel(cl.Status.CephVersion.Version) // an unknown version withholds nothing

@@ -156,8 +156,13 @@ func Services(c podspec.Cluster, metricsPort int32, dash *Dashboard) []*corev1.S
 	selector := map[string]string{"app": App, names.ClusterLabel: c.Namespace, names.MgrRoleLabel: "active"}
 	service := func(name, port string, n int32) *corev1.Service {
 		return &corev1.Service{
-			TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
-			ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: c.Namespace, Labels: map[string]string{"app": App, names.ClusterLabel: c.Namespace}, OwnerReferences: []metav1.OwnerReference{c.Owner}},
+			TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
+			ObjectMeta: metav1.ObjectMeta{
+				Name:            name,
+				Namespace:       c.Namespace,
+				Labels:          map[string]string{"app": App, names.ClusterLabel: c.Namespace},
+				OwnerReferences: []metav1.OwnerReference{c.Owner},
+			},
 			Spec: corev1.ServiceSpec{
 				Selector: selector,
 				Ports:    []corev1.ServicePort{{Name: port, Port: n, TargetPort: intstr.FromInt32(n), Protocol: corev1.ProtocolTCP}},

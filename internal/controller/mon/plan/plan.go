@@ -193,15 +193,18 @@ func Next(s State) Action {
 	}
 	if ids := s.idle(); len(ids) > 0 {
 		if id, beside := s.unlistedRunning(ids); beside {
-			return await("MonEndpointsStale", true, "mon %s is running but missing from ConfigMap %s, while listed mon %s is not running and the listed mons are unreachable; "+
-				"starting it could create a second cluster: restore the endpoints of the running mons", id, endpoints.ConfigMap, ids[0])
+			return await("MonEndpointsStale", true,
+				"mon %s is running but missing from ConfigMap %s, while listed mon %s is not running and the listed mons are unreachable; "+
+					"starting it could create a second cluster: restore the endpoints of the running mons", id, endpoints.ConfigMap, ids[0])
 		}
 		return Action{Kind: Start, IDs: ids}
 	}
 	if !s.Quorum {
 		if lost := s.lost(); lost != "" {
-			return await(ReasonStoreMissing, true, "the mons have no quorum: %s; %s; the stores will not be recreated, because that would replace the cluster with an empty one: "+
-				"restore the node's dataDirHostPath or the volume, or run kubectl castellan mons restore-quorum, or as a last resort mons rebuild to restore the mons' store from the OSDs", orUnknown(s.Unreachable), lost)
+			return await(ReasonStoreMissing, true,
+				"the mons have no quorum: %s; %s; the stores will not be recreated, because that would replace the cluster with an empty one: "+
+					"restore the node's dataDirHostPath or the volume, or run kubectl castellan mons restore-quorum, "+
+					"or as a last resort mons rebuild to restore the mons' store from the OSDs", orUnknown(s.Unreachable), lost)
 		}
 		if foreign := s.foreign(); foreign != "" {
 			return await(ReasonStoreForeign, true, "the mons have no quorum: %s", foreign)
@@ -450,7 +453,8 @@ func continueRemoval(s State) (Action, bool) {
 func unknown(s State) (Action, bool) {
 	for _, id := range s.ids() {
 		if m := s.Mons[id]; m.Deployed && !m.Listed && !m.InMap && !m.Leaving && !m.Skipped && !slices.Contains(s.External, id) {
-			return await("MonUnknown", true, "mon %s has a Deployment, but neither the monmap nor ConfigMap %s names it; delete its Deployment if it is not needed", id, endpoints.ConfigMap), true
+			return await("MonUnknown", true, "mon %s has a Deployment, but neither the monmap nor ConfigMap %s names it; delete its Deployment if it is not needed",
+				id, endpoints.ConfigMap), true
 		}
 	}
 	return Action{}, false

@@ -44,7 +44,8 @@ func FactsMap(c podspec.Cluster, image string, f wire.ImageFacts) *corev1.Config
 	return &corev1.ConfigMap{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{
-			Name: FactsApp, Namespace: c.Namespace, Labels: map[string]string{"app": FactsApp, names.ClusterLabel: c.Namespace}, OwnerReferences: []metav1.OwnerReference{c.Owner},
+			Name: FactsApp, Namespace: c.Namespace, Labels: map[string]string{"app": FactsApp, names.ClusterLabel: c.Namespace},
+			OwnerReferences: []metav1.OwnerReference{c.Owner},
 		},
 		Data: map[string]string{"image": image, "facts": f.String()},
 	}

@@ -115,7 +115,11 @@ func CrashCollector(c podspec.Cluster, p Place, keyVersion string, u podspec.Use
 				{Name: podspec.VolumeKeyring, MountPath: crashKeyDir, ReadOnly: true},
 			},
 		}},
-		Volumes: []corev1.Volume{podspec.ConfigVolume(), binVolume(), hostVolume(podspec.VolumeCrash, c.DataDir+"/"+c.Namespace+"/crash"), podspec.KeyringVolume(CrashSecret)},
+		Volumes: []corev1.Volume{
+			podspec.ConfigVolume(), binVolume(),
+			hostVolume(podspec.VolumeCrash, c.DataDir+"/"+c.Namespace+"/crash"),
+			podspec.KeyringVolume(CrashSecret),
+		},
 	}
 	return deployment(c, d, p, pod, u)
 }
@@ -138,8 +142,10 @@ func CephExporter(c podspec.Cluster, e Exporter, p Place, keyVersion string, u p
 		InitContainers:                []corev1.Container{podspec.CopyBin(c)},
 		Containers: []corev1.Container{{
 			Name: "ceph-exporter", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin}, Args: args,
-			Env:   env(c, "-m $(ROOK_CEPH_MON_HOST) -n "+ExporterUser().Entity+" -k "+exporterKeyDir+"/keyring"),
-			Ports: []corev1.ContainerPort{{Name: "http-metrics", ContainerPort: e.Port, Protocol: corev1.ProtocolTCP}}, Resources: u.Resources, SecurityContext: confined(c),
+			Env: env(c, "-m $(ROOK_CEPH_MON_HOST) -n "+ExporterUser().Entity+" -k "+exporterKeyDir+"/keyring"),
+			Ports: []corev1.ContainerPort{
+				{Name: "http-metrics", ContainerPort: e.Port, Protocol: corev1.ProtocolTCP},
+			}, Resources: u.Resources, SecurityContext: confined(c),
 			VolumeMounts: []corev1.VolumeMount{
 				{Name: podspec.VolumeConfig, MountPath: "/etc/ceph", ReadOnly: true},
 				// A read-only mount protects the directory but still allows connecting to sockets.
@@ -201,7 +207,10 @@ func binVolume() corev1.Volume {
 }
 
 func hostVolume(name, path string) corev1.Volume {
-	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}}}
+	return corev1.Volume{
+		Name:         name,
+		VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}},
+	}
 }
 
 // join merges tolerations without duplicates.

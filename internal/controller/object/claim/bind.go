@@ -115,7 +115,8 @@ func (s state) check() error {
 	case s.bucket == nil && (s.Granted || s.bound()):
 		return blocked(ReasonNoBucket, "bucket %s does not exist in CephObjectStore %s", s.Bucket, s.Store)
 	case s.bucket != nil && !s.Granted && !s.created() && !handedOver:
-		return blocked(ReasonNotOwned, "spec.bucketName: bucket %s exists and does not belong to this claim; choose another name, or use a StorageClass that names the bucket", s.Bucket)
+		return blocked(ReasonNotOwned,
+			"spec.bucketName: bucket %s exists and does not belong to this claim; choose another name, or use a StorageClass that names the bucket", s.Bucket)
 	case s.Granted && !s.marked():
 		return blocked(ReasonNotOwned, "bucket %s was deleted, and another one has its name; recreate the claim to use that one", s.Bucket)
 	case s.Granted && !s.bound() && s.config.customGrant:
@@ -202,7 +203,8 @@ func (s state) handOver() (p kit.Plan) {
 			p.Do = append(p.Do, s.createUser(next))
 		}
 		if s.objects() > 0 {
-			p.Err = blocked(kit.ReasonInvalidSpec, "%s: the new owner could not read the existing objects; an administrator must run radosgw-admin bucket chown --bucket=%s --uid=%s",
+			p.Err = blocked(kit.ReasonInvalidSpec,
+				"%s: the new owner could not read the existing objects; an administrator must run radosgw-admin bucket chown --bucket=%s --uid=%s",
 				configField+bucketconfig.BucketOwner, s.Bucket, next)
 			return p
 		}
@@ -260,7 +262,14 @@ func (s state) publish() kit.Plan {
 		"BUCKET_NAME": s.Bucket, "BUCKET_HOST": s.endpoint.Host, "BUCKET_PORT": strconv.Itoa(int(s.endpoint.Port)),
 		"BUCKET_REGION": s.ob.Spec.Endpoint.Region, "BUCKET_SUBREGION": s.ob.Spec.Endpoint.SubRegion,
 	}}
-	c := rgwuser.Credentials{User: s.user, Published: s.secret, Preferred: s.rotated, AccessField: "AWS_ACCESS_KEY_ID", SecretField: "AWS_SECRET_ACCESS_KEY", Now: s.now}
+	c := rgwuser.Credentials{
+		User:        s.user,
+		Published:   s.secret,
+		Preferred:   s.rotated,
+		AccessField: "AWS_ACCESS_KEY_ID",
+		SecretField: "AWS_SECRET_ACCESS_KEY",
+		Now:         s.now,
+	}
 	if s.generated() {
 		c.Annotations = s.claim.Annotations
 	}

@@ -142,13 +142,15 @@ func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
 	case s.deleting() && (ob == nil || ob.Spec.ClaimRef.UID != obc.UID):
 		return nil
 	case ob != nil && cmp.Or(ob.Spec.ClaimRef.UID, obc.UID) != obc.UID:
-		return blocked(child.ReasonConflict, "metadata.name: %s belongs to an earlier claim of this name; an administrator can remove its spec.claimRef.uid to bind it to this one", kit.Name(ob))
+		return blocked(child.ReasonConflict,
+			"metadata.name: %s belongs to an earlier claim of this name; an administrator can remove its spec.claimRef.uid to bind it to this one", kit.Name(ob))
 	case s.class != nil && s.class.Parameters["endpoint"] != "" && (ob == nil || ob.Spec.AdditionalState[objectstore.StateAccess] == ""):
 		// The store may be another gateway, where the same names mean other buckets.
 		return blocked(kit.ReasonInvalidSpec, "spec.storageClassName: the parameter endpoint of %s is not supported; "+
 			"an administrator must recreate the class without it, with an objectStoreName that names a CephObjectStore for that gateway", kit.Name(s.class))
 	case ob != nil && s.storeKey.Name == "":
-		return blocked(ReasonNoClass, "%s does not record its store; recreate StorageClass %s with the parameter objectStoreName", kit.Name(ob), ob.Spec.StorageClassName)
+		return blocked(ReasonNoClass, "%s does not record its store; recreate StorageClass %s with the parameter objectStoreName",
+			kit.Name(ob), ob.Spec.StorageClassName)
 	case ob != nil:
 		s.ob = ob.DeepCopy()
 	case s.class == nil:

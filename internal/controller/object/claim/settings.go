@@ -44,7 +44,8 @@ func parseConfig(values map[string]string, allowed []string, granted bool) (c co
 	}
 	if granted {
 		c.customGrant = values[bucketconfig.BucketPolicy] != ""
-		ignore("the claim did not create the bucket", bucketconfig.BucketMaxObjects, bucketconfig.BucketMaxSize, bucketconfig.BucketPolicy, bucketconfig.BucketLifecycle)
+		ignore("the claim did not create the bucket",
+			bucketconfig.BucketMaxObjects, bucketconfig.BucketMaxSize, bucketconfig.BucketPolicy, bucketconfig.BucketLifecycle)
 	}
 	if granted || strings.TrimSpace(values[bucketconfig.BucketOwner]) != "" {
 		ignore("the quota of the bucket's owner applies", bucketconfig.MaxObjects, bucketconfig.MaxSize)
@@ -163,7 +164,10 @@ func (s state) configure() (do []kit.Action) {
 		do = append(do, want.Set(s.user.UserQuota, s.User, "")...)
 	}
 	have := rgwuser.QuotaOf(s.bucket.BucketQuota)
-	want := rgwuser.Quota{Bytes: limit(bucketconfig.BucketMaxSize, c.BucketMaxSize, have.Bytes), Objects: limit(bucketconfig.BucketMaxObjects, c.BucketMaxObjects, have.Objects)}
+	want := rgwuser.Quota{
+		Bytes:   limit(bucketconfig.BucketMaxSize, c.BucketMaxSize, have.Bytes),
+		Objects: limit(bucketconfig.BucketMaxObjects, c.BucketMaxObjects, have.Objects),
+	}
 	do = append(do, want.Set(s.bucket.BucketQuota, s.User, s.Bucket)...)
 
 	// The gateway rewrites rules, so their content cannot be compared.

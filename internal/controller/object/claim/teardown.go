@@ -188,7 +188,9 @@ func (s state) purge() objectstore.Change {
 		if err != nil {
 			return err
 		}
-		page, err := api.ListObjectVersions(ctx, &s3.ListObjectVersionsInput{Bucket: &s.Bucket, MaxKeys: aws.Int32(purgeBatch), EncodingType: s3types.EncodingTypeUrl})
+		page, err := api.ListObjectVersions(ctx, &s3.ListObjectVersionsInput{
+			Bucket: &s.Bucket, MaxKeys: aws.Int32(purgeBatch), EncodingType: s3types.EncodingTypeUrl,
+		})
 		if err != nil {
 			return err
 		}

@@ -72,7 +72,9 @@ func Define(r access.Reader, stores *objectstore.Opener) kit.Definition {
 	for _, kind := range []kit.Object{&appsv1.Deployment{}, &corev1.Pod{}, &corev1.Service{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}} {
 		opt.Watches = append(opt.Watches, kit.Watch{Object: kind, Map: kube.OnlyApp(spec.App, kube.ToLabel(spec.IDLabel)), When: kube.Changed()})
 	}
-	opt.Watches = append(opt.Watches, kit.Watch{Object: &cephv1.CephObjectZone{}, Map: kube.ToAll(&cephv1.CephObjectStoreList{}), When: kube.Changed(), Optional: true})
+	opt.Watches = append(opt.Watches, kit.Watch{
+		Object: &cephv1.CephObjectZone{}, Map: kube.ToAll(&cephv1.CephObjectStoreList{}), When: kube.Changed(), Optional: true,
+	})
 	opt.Watches = append(opt.Watches, access.WatchKeys(&cephv1.CephObjectStoreList{}))
 	return child.Define(r, &controller{r, stores}, opt)
 }
@@ -284,7 +286,8 @@ func (s state) plan(cluster access.Cluster) kit.Plan {
 	case s.zoneWait != nil:
 		return kit.Plan{Wait: s.zoneWait}
 	case s.nameTaken():
-		return child.Conflict("metadata.name", "there is already a realm, zone group or zone named %s; set spec.zone.name to serve a zone, or use another name", s.Store.Name)
+		return child.Conflict("metadata.name", "there is already a realm, zone group or zone named %s; set spec.zone.name to serve a zone, or use another name",
+			s.Store.Name)
 	case s.realm != nil && s.realm.Foreign():
 		return child.Conflict("metadata.name", "a zone or zone group named %s belongs to another realm", s.Store.Name)
 	}

@@ -80,7 +80,8 @@ func (s *storage) observeDropped(ctx context.Context, c ceph.Commander, inUse bo
 func (s storage) editZone(inUse bool) (rgw.Document, kit.Plan) {
 	zone, _, err := s.layout().EditZone(s.realm.Zone, inUse, s.poolExists)
 	if len(s.occupied) > 0 {
-		return nil, invalidSpec("spec.sharedPools.poolPlacements: a removed placement or storage class still has objects in " + kit.Few(s.occupied) + "; restore it until they are deleted")
+		return nil, invalidSpec("spec.sharedPools.poolPlacements: a removed placement or storage class still has objects in " +
+			kit.Few(s.occupied) + "; restore it until they are deleted")
 	}
 	return zone, kit.Plan{Err: err, Wait: s.unscanned}
 }

@@ -72,7 +72,8 @@ func observeMembership(ctx context.Context, s *state, cluster access.Cluster) er
 	case s.realm.Foreign() || s.realm.Committed().Text("name") != s.site.Group || !s.poolExists(root.Pool()):
 		s.zoneWait = zoneNotReady(s.site.Zone)
 	case s.record.DomainRoot != "" && s.record.DomainRoot != root:
-		s.zoneWait = invalidSpec(fmt.Sprintf("spec.zone.name: the store serves the buckets in %s, and zone %s has others; restore the setting and create another store", s.record.DomainRoot, s.site.Zone)).Wait
+		s.zoneWait = invalidSpec(fmt.Sprintf("spec.zone.name: the store serves the buckets in %s, and zone %s has others; "+
+			"restore the setting and create another store", s.record.DomainRoot, s.site.Zone)).Wait
 	}
 	return nil
 }

@@ -236,7 +236,8 @@ func (s zoneState) asAdopted() bool {
 // ignored describes where Ceph is left different from the spec.
 func (s zoneState) ignored() (messages []string) {
 	if s.asAdopted() && !s.hasEndpoints(s.entry()) {
-		messages = append(messages, fmt.Sprintf("the zone was adopted with the endpoints %v instead of %v; set spec.customEndpoints to commit others", s.entry().Strings("endpoints"), s.endpoints()))
+		messages = append(messages, fmt.Sprintf("the zone was adopted with the endpoints %v instead of %v; set spec.customEndpoints to commit others",
+			s.entry().Strings("endpoints"), s.endpoints()))
 	}
 	_, data := cephv1.PoolNames(s.site.Zone)
 	if s.inUse() && !s.want.DataPool.IsEmpty() && !slices.ContainsFunc(rgw.Locations(s.realm.Zone), func(at rgw.Location) bool { return at.Pool() == data }) {

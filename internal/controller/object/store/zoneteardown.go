@@ -54,7 +54,10 @@ func (*zoneController) Teardown(zone *cephv1.CephObjectZone, _ access.Cluster, s
 	if wait := s.blocked(); wait != nil {
 		return kit.Plan{Wait: wait}
 	}
-	p := kit.Plan{Do: []kit.Action{s.save(zoneLeaving)}, Wait: &kit.Wait{Reason: ReasonDeleting, Message: "removing the zone from realm " + s.site.Realm, For: time.Second}}
+	p := kit.Plan{
+		Do:   []kit.Action{s.save(zoneLeaving)},
+		Wait: &kit.Wait{Reason: ReasonDeleting, Message: "removing the zone from realm " + s.site.Realm, For: time.Second},
+	}
 	if s.needsCommit() {
 		if first, ready := s.prepareCommit(); !ready {
 			return first

@@ -154,7 +154,10 @@ func (accounts) Plan(a *cephv1.CephObjectStoreAccount, _ access.Cluster, s accou
 		p.Do = append(p.Do, saveAccount("renaming", (*admin.API).ModifyAccount, want))
 	}
 
-	root := admin.User{ID: string(a.UID), DisplayName: cmp.Or(ptr.Deref(a.Spec.RootUser, cephv1.AccountRootUserSpec{}).DisplayName, fmt.Sprintf("%.64s", "root-"+a.Name))}
+	root := admin.User{
+		ID:          string(a.UID),
+		DisplayName: cmp.Or(ptr.Deref(a.Spec.RootUser, cephv1.AccountRootUserSpec{}).DisplayName, fmt.Sprintf("%.64s", "root-"+a.Name)),
+	}
 	switch {
 	case !a.RootUserWanted():
 		status.RootAccountSecretName = nil

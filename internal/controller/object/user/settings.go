@@ -46,7 +46,8 @@ func (s userState) planSettings(u *cephv1.CephObjectStoreUser) (p kit.Plan) {
 	add, remove := strings.Join(sets.List(wantCaps.Difference(haveCaps)), ";"), strings.Join(sets.List(haveCaps.Difference(wantCaps)), ";")
 	switch trusted := strings.Fields(strings.ReplaceAll(s.store.Annotations[names.AllowCapabilitiesAnnotation], ",", " ")); {
 	case add != "" && !child.Allows(trusted, storeOf(u).Namespace, u.Namespace):
-		p.Err = kit.Terminal("spec.capabilities", "they apply to all tenants, so %s must list %s in its annotation %s", kit.Name(s.store), u.Namespace, names.AllowCapabilitiesAnnotation)
+		p.Err = kit.Terminal("spec.capabilities", "they apply to all tenants, so %s must list %s in its annotation %s",
+			kit.Name(s.store), u.Namespace, names.AllowCapabilitiesAnnotation)
 	case s.account != "" && !iamName.MatchString(want.DisplayName):
 		p.Err = kit.Terminal("spec.displayName", "in an account it must be at most 64 letters, digits and _+=,.@-")
 	case s.User == nil:

@@ -82,7 +82,11 @@ func (c users) Observe(ctx context.Context, u *cephv1.CephObjectStoreUser, clust
 		return s, nil // a store that never worked and its user would block each other's deletion
 	}
 	if objectstore.NotFound(err) {
-		return s, kit.Waiting(kit.Wait{Reason: objectstore.ReasonNotFound, Blocked: true, Message: fmt.Sprintf("spec.store: CephObjectStore %s does not exist", storeOf(u))})
+		return s, kit.Waiting(kit.Wait{
+			Reason:  objectstore.ReasonNotFound,
+			Blocked: true,
+			Message: fmt.Sprintf("spec.store: CephObjectStore %s does not exist", storeOf(u)),
+		})
 	}
 	if store == nil || err != nil {
 		return s, err
@@ -155,7 +159,11 @@ func (c users) observeAccount(ctx context.Context, u *cephv1.CephObjectStoreUser
 	case recordedID(a) != "" && a.Status.ObservedGeneration > 0: // it has been ready
 		return recordedID(a), nil
 	}
-	return "", kit.Waiting(kit.Wait{Reason: ReasonNoAccount, For: 5 * time.Second, Message: "spec.accountRef: CephObjectStoreAccount " + u.Spec.AccountRef.Name + " " + problem})
+	return "", kit.Waiting(kit.Wait{
+		Reason:  ReasonNoAccount,
+		For:     5 * time.Second,
+		Message: "spec.accountRef: CephObjectStoreAccount " + u.Spec.AccountRef.Name + " " + problem,
+	})
 }
 
 func (c users) observeKeys(ctx context.Context, u *cephv1.CephObjectStoreUser, store *objectstore.Store, s *userState) error {
@@ -177,7 +185,8 @@ func (c users) observeKeys(ctx context.Context, u *cephv1.CephObjectStoreUser, s
 		}
 		value := string(secrets[ref.Name].Data[ref.Key])
 		if value == "" || strings.ContainsAny(value, forbidden) || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
-			return ceph.Secret{}, kit.Terminal(field, "key %q of Secret %s is missing, or has a line break or another character that S3 keys cannot have", ref.Key, ref.Name)
+			return ceph.Secret{}, kit.Terminal(field, "key %q of Secret %s is missing, or has a line break or another character that S3 keys cannot have",
+				ref.Key, ref.Name)
 		}
 		return ceph.NewSecret(value), nil
 	}

@@ -104,7 +104,9 @@ func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 	}
 	p.Conditions = []kit.Condition{{Type: names.ConditionDeviceSetsApplied}}
 	if len(p.differs) > 0 {
-		p.Conditions[0] = kit.Condition{Type: names.ConditionDeviceSetsApplied, Status: metav1.ConditionFalse, Reason: "OSDsDiffer", Message: kit.FewOf(p.differs, "; ")}
+		p.Conditions[0] = kit.Condition{
+			Type: names.ConditionDeviceSetsApplied, Status: metav1.ConditionFalse, Reason: "OSDsDiffer", Message: kit.FewOf(p.differs, "; "),
+		}
 		p.Next = time.Minute // StorageClasses are not watched
 	}
 	return p.Result
@@ -142,7 +144,8 @@ func (p *planner) planSet(set Set) {
 		switch {
 		case m.PVC == nil || m.PVC.DeletionTimestamp != nil: // the daemon controller reports it
 		case m.UUID != "" && m.FSID != p.Cluster.FSID:
-			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s holds an OSD of another cluster, %s; if you need its data, restore that cluster's Secret rook-ceph-mon; to set it aside, remove its label %s", m.PVC.Name, m.FSID, names.DeviceSetPVCIDLabel))
+			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s holds an OSD of another cluster, %s; if you need its data, restore that cluster's Secret rook-ceph-mon; "+
+				"to set it aside, remove its label %s", m.PVC.Name, m.FSID, names.DeviceSetPVCIDLabel))
 		case p.protecting.Has(m.Volumes.Data):
 		case (unwanted || m.Template != template) && p.discard(m):
 		case m.CountedBy != p.cl.UID && len(members) <= set.Count:
@@ -165,7 +168,8 @@ func (p *planner) planSet(set Set) {
 		p.differ("%s.count: PVC %s is to be removed with its OSD", set.Field, m.Volumes.Data)
 	}
 	if len(members) > set.Count && len(surplus) == 0 {
-		p.differ("%s.count: the set had more OSDs than that when it was adopted, so none is removed; set it to %d, and lower it again if you want fewer", set.Field, len(members))
+		p.differ("%s.count: the set had more OSDs than that when it was adopted, so none is removed; set it to %d, and lower it again if you want fewer",
+			set.Field, len(members))
 	}
 }
 

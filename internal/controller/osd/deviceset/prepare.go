@@ -115,7 +115,15 @@ func (p *planner) createVolumes(set Set, m Member) (unbound []string, complete b
 
 func (p *planner) job(set Set, m Member) (*batchv1.Job, error) {
 	v := *m.Volumes
-	req := wire.PreparePVC{PVCs: v.PVCs, FSID: p.Cluster.FSID, UUID: m.newUUID(), ID: -1, DeviceClass: set.Config.DeviceClass, Encrypted: m.Encrypted, Adopt: m.Template == ""}
+	req := wire.PreparePVC{
+		PVCs:        v.PVCs,
+		FSID:        p.Cluster.FSID,
+		UUID:        m.newUUID(),
+		ID:          -1,
+		DeviceClass: set.Config.DeviceClass,
+		Encrypted:   m.Encrypted,
+		Adopt:       m.Template == "",
+	}
 	if p.deployments[m.Replaces] != nil {
 		req.ID, req.DeviceClass = m.ID, m.DeviceClass
 	} else {

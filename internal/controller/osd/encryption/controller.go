@@ -187,7 +187,8 @@ func (c *Controller) liveClaim(ctx context.Context, namespace, name string) (*co
 }
 
 func (c *Controller) findKeys(ctx context.Context, cl *cephv1.CephCluster, o *Observed) error {
-	claims, claimsErr := kube.List(ctx, c.Cache, &corev1.PersistentVolumeClaimList{}, client.InNamespace(cl.Namespace), client.HasLabels{names.DeviceSetPVCIDLabel})
+	claims, claimsErr := kube.List(ctx, c.Cache, &corev1.PersistentVolumeClaimList{},
+		client.InNamespace(cl.Namespace), client.HasLabels{names.DeviceSetPVCIDLabel})
 	own, err := list(ctx, c.Cache, cl.Namespace, true)
 	if err := errors.Join(claimsErr, err); err != nil || len(cl.Spec.Storage.StorageClassDeviceSets)+len(claims.Items)+len(own.secrets.Items) == 0 {
 		return err

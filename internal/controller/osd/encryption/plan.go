@@ -61,7 +61,8 @@ var hints = map[string]string{
 		"remove the annotation " + names.KeyFingerprintAnnotation + " from its Secret",
 	reasonRejected: "do not restart these OSDs or their nodes; save the stored key and put in the one from a newer backup, " +
 		"or replace the OSDs while they run; see docs/guides/osd-encryption.md",
-	reasonRefused:  "the previous settings stay in use; revert the change, or copy the keys and let the operator and the OSDs read them; see docs/guides/osd-encryption.md",
+	reasonRefused: "the previous settings stay in use; revert the change, or copy the keys and let the operator and the OSDs read them; " +
+		"see docs/guides/osd-encryption.md",
 	reasonExpiring: "renew it, or put a new one in its Secret; no encrypted OSD can start without it",
 }
 
@@ -107,7 +108,11 @@ func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
 		if o.CronJobs[i].DeletionTimestamp == nil {
 			steps = append(steps, removeCronJob(&o.CronJobs[i]))
 		}
-		plan.Await(&kit.Wait{Reason: kit.ReasonTerminating, Message: "Rook's CronJob " + o.CronJobs[i].Name + " is being deleted with its pods", For: 5 * time.Second})
+		plan.Await(&kit.Wait{
+			Reason:  kit.ReasonTerminating,
+			Message: "Rook's CronJob " + o.CronJobs[i].Name + " is being deleted with its pods",
+			For:     5 * time.Second,
+		})
 	}
 	needed := sets.New[string]()
 	for _, k := range o.Keys {
@@ -138,7 +143,13 @@ func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
 
 func (pr problem) wait(pvcs ...string) *kit.Wait {
 	slices.Sort(pvcs)
-	return &kit.Wait{Reason: pr.reason, Message: "the key of PVC " + kit.Few(pvcs) + ": " + pr.message, Hint: hints[pr.reason], Blocked: pr.reason != reasonTesting, For: probePeriod}
+	return &kit.Wait{
+		Reason:  pr.reason,
+		Message: "the key of PVC " + kit.Few(pvcs) + ": " + pr.message,
+		Hint:    hints[pr.reason],
+		Blocked: pr.reason != reasonTesting,
+		For:     probePeriod,
+	}
 }
 
 func (p *planner) report(k *key, reason, message string) {

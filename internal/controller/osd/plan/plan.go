@@ -118,7 +118,9 @@ func (s State) decide(id int, records []reports.Record) Decision {
 	current, why := s.current(id, records)
 	switch {
 	case len(current) > 1:
-		d.Action, d.Why = Conflict, fmt.Sprintf("osd.%d (%s) is reported by %s; it will not be started on a new node; if its disk was moved, set the annotation %s of the CephCluster to a new value to rescan all nodes", id, current[0].UUID, nodesOf(current), names.RescanAnnotation)
+		d.Action, d.Why = Conflict, fmt.Sprintf("osd.%d (%s) is reported by %s; it will not be started on a new node; "+
+			"if its disk was moved, set the annotation %s of the CephCluster to a new value to rescan all nodes",
+			id, current[0].UUID, nodesOf(current), names.RescanAnnotation)
 		if has {
 			d.Record = live.Record
 		}

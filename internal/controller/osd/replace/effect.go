@@ -228,7 +228,8 @@ func idLost(b *builder) {
 func handover(b *builder) {
 	unfence(b)
 	// Every request was for the old OSD.
-	b.unset(names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, names.RemoveAnnotation, names.MigrateAnnotation, names.ReplaceWithAnnotation, names.ReplaceAbandonAnnotation)
+	b.unset(names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, names.RemoveAnnotation,
+		names.MigrateAnnotation, names.ReplaceWithAnnotation, names.ReplaceAbandonAnnotation)
 	b.saved.Replaced = b.UUID
 	b.set(names.ReplacedAnnotation, b.saved.Encode())
 	// The osd controller rebuilds a Deployment whose recorded uuid differs from the OSD's, so the
@@ -283,7 +284,8 @@ func destroy(b *builder) kit.Action {
 }
 
 func forceDestroy(b *builder) kit.Action {
-	b.message = "destroyed in Ceph although it was not safe, since its metadata device is dead and the loss of data was accepted; its id, weight and CRUSH location are kept"
+	b.message = "destroyed in Ceph although it was not safe, since its metadata device is dead and the loss of data was accepted; " +
+		"its id, weight and CRUSH location are kept"
 	return b.described("destroying osd.%d although Ceph does not report it safe", cephosd.DestroyUnchecked(b.ID))
 }
 

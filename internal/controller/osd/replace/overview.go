@@ -180,7 +180,14 @@ func replacements(observed OverviewState, old []cephv1.OSDReplacement) []cephv1.
 		if e.Action.Kind == plan.None || e.Action.Phase == "" {
 			continue
 		}
-		r := cephv1.OSDReplacement{ID: e.State.ID, Operation: string(e.State.Operation), Phase: e.Action.Phase, WaitingFor: e.Action.Text(), Reason: e.Action.Reason, Since: metav1.NewTime(observed.Now)}
+		r := cephv1.OSDReplacement{
+			ID:         e.State.ID,
+			Operation:  string(e.State.Operation),
+			Phase:      e.Action.Phase,
+			WaitingFor: e.Action.Text(),
+			Reason:     e.Action.Reason,
+			Since:      metav1.NewTime(observed.Now),
+		}
 		if n := e.State.Saved; n != nil {
 			r.Node, r.Forecast = n.Node, n.Forecast
 			d := n.Pull()

@@ -321,14 +321,20 @@ func removal(cl *cephv1.CephCluster, observed PolicyState) kit.Condition {
 			kept = append(kept, strings.TrimSuffix(ceph.OSDName(o.ID)+": "+cmp.Or(observed.Hold, o.Excuse), ": "))
 		}
 	}
-	c := kit.Condition{Type: names.ConditionOSDAutoRemoval, Status: metav1.ConditionTrue, Reason: "Enabled", Message: "OSDs that have been down and out for an hour are purged"}
+	c := kit.Condition{
+		Type:    names.ConditionOSDAutoRemoval,
+		Status:  metav1.ConditionTrue,
+		Reason:  "Enabled",
+		Message: "OSDs that have been down and out for an hour are purged",
+	}
 	switch {
 	case !cl.Spec.RemoveOSDsIfOutAndSafeToRemove:
 		c.Reason, c.Message = "NotRequested", field+" is not set"
 		return c
 	case !removing(cl):
 		c.Reason = reasonInherited
-		c.Message = field + " is ignored because it was set before Castellan managed the cluster, and unlike in Rook it purges OSDs; remove it, and set it again to allow that"
+		c.Message = field + " is ignored because it was set before Castellan managed the cluster, and unlike in Rook it purges OSDs; " +
+			"remove it, and set it again to allow that"
 	case len(kept) > 0:
 		c.Reason, c.Message = "RemovalSuspended", "the disks may be sound"
 	}
@@ -364,13 +370,19 @@ func migration(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 		}
 	}
 	var p kit.Plan
-	c := kit.Condition{Type: names.ConditionOSDMigration, Status: metav1.ConditionTrue, Reason: "InProgress", Message: fmt.Sprintf("OSDs left to encrypt: %d; ", pending)}
+	c := kit.Condition{
+		Type:    names.ConditionOSDMigration,
+		Status:  metav1.ConditionTrue,
+		Reason:  "InProgress",
+		Message: fmt.Sprintf("OSDs left to encrypt: %d; ", pending),
+	}
 	switch {
 	case !migrating(cl):
 		c.Reason, c.Message = "NotRequested", "spec.storage.migration.confirmation is not set"
 	case inherited(cl, names.ConditionOSDMigration):
 		c.Reason = reasonInherited
-		c.Message += "spec.storage.migration.confirmation is ignored because it was set before Castellan managed the cluster; remove it, and set it again to recreate them"
+		c.Message += "spec.storage.migration.confirmation is ignored because it was set before Castellan managed the cluster; " +
+			"remove it, and set it again to recreate them"
 		if pending > 0 {
 			c.Status = metav1.ConditionFalse
 		}

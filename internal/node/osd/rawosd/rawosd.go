@@ -166,7 +166,13 @@ func (m *Maker) make(ctx context.Context, d device.Device, want int, uuid, class
 	if err != nil {
 		return fmt.Errorf("generating a key: %w", err)
 	}
-	return m.create(ctx, Store{ID: want, UUID: uuid, Key: strings.TrimSpace(string(out)), Class: class, Devices: map[device.Role]device.Device{device.RoleBlock: d}})
+	return m.create(ctx, Store{
+		ID:      want,
+		UUID:    uuid,
+		Key:     strings.TrimSpace(string(out)),
+		Class:   class,
+		Devices: map[device.Role]device.Device{device.RoleBlock: d},
+	})
 }
 
 // create registers the OSD, writes its store and verifies that.

@@ -356,7 +356,8 @@ func (j *job) lvm(ctx context.Context, name string, args ...string) error {
 
 // remake recreates a DB volume with its recorded VG and size.
 func (j *job) remake(ctx context.Context, lv wire.LV) error {
-	err := j.lvm(ctx, "lvcreate", "--yes", "--wipesignatures", "y", "--size", strconv.FormatUint(lv.Size, 10)+"b", "--name", lv.Name, "--addtag", volume.RemadeTag+"="+j.req.OldUUID, lv.VG)
+	err := j.lvm(ctx, "lvcreate", "--yes", "--wipesignatures", "y", "--size", strconv.FormatUint(lv.Size, 10)+"b",
+		"--name", lv.Name, "--addtag", volume.RemadeTag+"="+j.req.OldUUID, lv.VG)
 	if err != nil {
 		return fmt.Errorf("recreating %s/%s: %w", lv.VG, lv.Name, err)
 	}
@@ -448,7 +449,8 @@ func (j *job) restore(ctx context.Context, p plan, lvs []volume.LV, vgs []volume
 		if volume.FindVG(vgs, want.VG) == nil && !slices.Contains(regrouped, want.VG) {
 			regrouped = append(regrouped, want.VG)
 			if err := j.regroup(ctx, want.VG, p.below[want.VG]); err != nil {
-				errs = append(errs, fmt.Errorf("ceph-volume's rollback has removed %s/%s and its whole volume group, and it cannot be recreated: %w", want.VG, want.Name, err))
+				errs = append(errs, fmt.Errorf("ceph-volume's rollback has removed %s/%s and its whole volume group, and it cannot be recreated: %w",
+					want.VG, want.Name, err))
 				continue
 			}
 		}

@@ -117,7 +117,8 @@ func checkRollbackSafe(req wire.Replace, lvs []volume.LV, live map[string]bool) 
 		cluster, owner := l.Tags["ceph.cluster_fsid"], l.OSDUUID()
 		part := func(p *wire.LV) bool { return p != nil && p.VG == l.VG && p.Name == l.Name }
 		ours := owner == req.OldUUID || l.Name == data || l.Tags[volume.RemadeTag] == req.OldUUID || part(req.DB) || part(req.WAL)
-		advice := fmt.Sprintf("if creating osd.%d failed, ceph-volume would destroy that volume too: pull its disk during the replacement, or remove the volume if it is no longer needed", req.OSD)
+		advice := fmt.Sprintf("if creating osd.%d failed, ceph-volume would destroy that volume too: "+
+			"pull its disk during the replacement, or remove the volume if it is no longer needed", req.OSD)
 		switch {
 		case cluster != "" && cluster != req.FSID:
 			return refuse(wire.VolumeExposed, "%s belongs to osd.%d of another cluster (%s); %s", l.Full(), req.OSD, cluster, advice)
@@ -218,7 +219,8 @@ func (p *plan) group(req wire.Replace, f facts) error {
 			p.stale = &l
 		case req.Data != nil && l.Name == req.Data.Name && p.vg == req.Data.VG:
 			if l.UUID != req.Data.UUID || l.OSD() != req.OSD || l.OSDUUID() != req.OldUUID {
-				return refuse(wire.DiskInUse, "%s is not the destroyed osd.%d's volume: its uuid is %s, and it is tagged for osd.%d (%s)", l.Full(), req.OSD, l.UUID, l.OSD(), l.OSDUUID())
+				return refuse(wire.DiskInUse, "%s is not the destroyed osd.%d's volume: its uuid is %s, and it is tagged for osd.%d (%s)",
+					l.Full(), req.OSD, l.UUID, l.OSD(), l.OSDUUID())
 			}
 			p.old = &l
 		case req.Data != nil && p.vg == req.Data.VG:

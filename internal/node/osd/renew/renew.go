@@ -102,7 +102,16 @@ func Run(ctx context.Context, node Node, runner run.Runner, req wire.Replace, no
 	req = withNewMetadataVG(req)
 	j := &job{node: node, run: runner, req: req, now: now, held: map[string]func(){}}
 	defer j.release()
-	j.out.Replaced = wire.Replaced{OSD: req.OSD, OldUUID: req.OldUUID, Device: req.Device, Serial: req.Serial, Slot: wire.SlotUnknown, DB: req.DB, WAL: req.WAL, Seconds: map[string]float64{}}
+	j.out.Replaced = wire.Replaced{
+		OSD:     req.OSD,
+		OldUUID: req.OldUUID,
+		Device:  req.Device,
+		Serial:  req.Serial,
+		Slot:    wire.SlotUnknown,
+		DB:      req.DB,
+		WAL:     req.WAL,
+		Seconds: map[string]float64{},
+	}
 	err := j.do(ctx)
 	if err == nil {
 		j.out.Result = wire.Done

@@ -49,7 +49,8 @@ func (s Shield) Run(ctx context.Context, devices []string, args ...string) error
 	for _, l := range foreignLVs {
 		for _, d := range l.Devices {
 			if slices.Contains(needed, d) {
-				return fmt.Errorf("%s holds %s, a volume of osd.%d of another cluster (%s), which ceph-volume would destroy if it got the same id and failed: use another device, or remove that volume if it is no longer needed",
+				return fmt.Errorf("%s holds %s, a volume of osd.%d of another cluster (%s), which ceph-volume would destroy if it got the same id and failed: "+
+					"use another device, or remove that volume if it is no longer needed",
 					d, l.Full(), l.OSD(), l.Tags["ceph.cluster_fsid"])
 			}
 			reject = append(reject, "^"+special.ReplaceAllString(d, ".")+"$")
@@ -69,7 +70,8 @@ func (s Shield) Run(ctx context.Context, devices []string, args ...string) error
 		return err
 	}
 	if foreignLVs = s.foreignLVs(lvs); len(foreignLVs) > 0 {
-		return fmt.Errorf("%s is a volume of osd.%d of another cluster (%s) and cannot be hidden from ceph-volume, which would destroy it if it got the same id and failed: pull its disk temporarily, or remove the volume if it is no longer needed",
+		return fmt.Errorf("%s is a volume of osd.%d of another cluster (%s) and cannot be hidden from ceph-volume, "+
+			"which would destroy it if it got the same id and failed: pull its disk temporarily, or remove the volume if it is no longer needed",
 			foreignLVs[0].Full(), foreignLVs[0].OSD(), foreignLVs[0].Tags["ceph.cluster_fsid"])
 	}
 	_, err = filtered.Run(ctx, "ceph-volume", args...)

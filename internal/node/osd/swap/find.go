@@ -226,7 +226,8 @@ const memberType = "mpath_member"
 
 // noMultipath is the remedy for a multipath disk. multipathd can remove a path at any time, and
 // the multipath device has no serial or slot to verify.
-const noMultipath = "multipath devices are not taken as replacements: leave the disk out of multipath (blacklist in /etc/multipath.conf of this node), or put in one with a single path"
+const noMultipath = "multipath devices are not taken as replacements: " +
+	"leave the disk out of multipath (blacklist in /etc/multipath.conf of this node), or put in one with a single path"
 
 // pathOf returns the multipath device that d is a path of, or "".
 func (f *finder) pathOf(d device.Device) string {
@@ -341,10 +342,12 @@ func (f *finder) slots() {
 		case len(there) == 0:
 			f.slot(g, bay[0], g.old.Place())
 		case len(bay) == 1 && bay[0] != there[0]:
-			g.ask("its path (%s) now leads to %s, and in its slot (%s) is %s; select one with osd.rook.io/replace-with", path, Describe(f.all[there[0]]), g.old.Place(), Describe(f.all[bay[0]]))
+			g.ask("its path (%s) now leads to %s, and in its slot (%s) is %s; select one with osd.rook.io/replace-with",
+				path, Describe(f.all[there[0]]), g.old.Place(), Describe(f.all[bay[0]]))
 			g.maybe = append(bay, there...)
 		case len(bay) == 0 && g.old.Place() != "" && place(f.all[there[0]]) != "" && g.compare(f.all[there[0]]) != same:
-			g.ask("its path (%s) now leads to %s, which is in the slot %s, and it was in %s; name it with osd.rook.io/replace-with to use it", path, Describe(f.all[there[0]]), place(f.all[there[0]]), g.old.Place())
+			g.ask("its path (%s) now leads to %s, which is in the slot %s, and it was in %s; name it with osd.rook.io/replace-with to use it",
+				path, Describe(f.all[there[0]]), place(f.all[there[0]]), g.old.Place())
 			g.maybe = there
 		default:
 			f.slot(g, there[0], path)
@@ -395,7 +398,8 @@ func (f *finder) slot(g *group, i int, where string) {
 			return
 		}
 		if use != "" {
-			g.ask("the disk in its slot is another one, %s, but it %s; %s, or put a blank one into another slot and name it with osd.rook.io/replace-with", Describe(d), use, wipeAdvice(d))
+			g.ask("the disk in its slot is another one, %s, but it %s; %s, or put a blank one into another slot and name it with osd.rook.io/replace-with",
+				Describe(d), use, wipeAdvice(d))
 			g.maybe = []int{i}
 			return
 		}
@@ -558,7 +562,8 @@ func (f *finder) unexplained() {
 		}
 		if len(came) > 0 {
 			g.maybe = came
-			g.question = fmt.Sprintf("there are blank disks that may be meant for it, and the old one has not been proven gone: %s; pull the old disk, or name the new one with osd.rook.io/replace-with", f.list(came))
+			g.question = fmt.Sprintf("there are blank disks that may be meant for it, and the old one has not been proven gone: %s; "+
+				"pull the old disk, or name the new one with osd.rook.io/replace-with", f.list(came))
 		}
 	}
 }

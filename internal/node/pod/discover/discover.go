@@ -121,7 +121,15 @@ func read(root, name string, f Filter) (Disk, error) {
 	}
 	// Unknown attributes are empty: kinds of devices differ in what they have.
 	text := func(of, file string) string { s, _ := attribute(of, file); return s }
-	x := device.Device{Name: name, Path: "/dev/" + name, MajMin: numbers, Model: text(dir, "device/model"), Vendor: text(dir, "device/vendor"), Serial: text(dir, "device/serial"), WWN: text(dir, "wwid")}
+	x := device.Device{
+		Name:   name,
+		Path:   "/dev/" + name,
+		MajMin: numbers,
+		Model:  text(dir, "device/model"),
+		Vendor: text(dir, "device/vendor"),
+		Serial: text(dir, "device/serial"),
+		WWN:    text(dir, "wwid"),
+	}
 	udev, err := os.ReadFile(filepath.Join(root, "run/udev/data", "b"+numbers)) //nolint:gosec // the numbers are the kernel's
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return Disk{}, err

@@ -139,7 +139,8 @@ func (r Request) pick(network string, s Source, locals []Local, fallback netip.A
 		}
 	}
 	if !attached {
-		return netip.Addr{}, fmt.Errorf("gives pods no %s address on %s (spec.network.selectors.%s; check that Multus runs there, and the definition's ipam)", r.family(), s.Interface, network)
+		return netip.Addr{}, fmt.Errorf("gives pods no %s address on %s (spec.network.selectors.%s; check that Multus runs there, and the definition's ipam)",
+			r.family(), s.Interface, network)
 	}
 	return netip.Addr{}, fmt.Errorf("provides no address in %s (spec.network.addressRanges.%s)", strings.Join(s.Ranges, ", "), network)
 }

@@ -81,7 +81,9 @@ func (s *suite) nfs(t *testing.T) {
 	s.apply(t, syscall.EINVAL, rival.Apply())
 	s.apply(t, syscall.ENOENT, missing.Apply())
 	prints(t, fmt.Sprint([]ganesha.Export{e}))(g.Exports(ctx, s.c))
-	prints(t, fmt.Sprint([]ganesha.Export{{ID: e.ID, Cluster: g, Pseudo: "/p", Path: "/", FSAL: ganesha.FSAL{Filesystem: mdsFS}}}))(ganesha.StoredExports(ctx, objects))
+	prints(t, fmt.Sprint([]ganesha.Export{
+		{ID: e.ID, Cluster: g, Pseudo: "/p", Path: "/", FSAL: ganesha.FSAL{Filesystem: mdsFS}},
+	}))(ganesha.StoredExports(ctx, objects))
 	prints(t, "[/p]")(g.PseudoPaths(ctx, s.c))
 	s.apply(t, 0, e.Remove(), e.Remove())
 	prints(t, "[]")(ganesha.StoredExports(ctx, objects))

@@ -71,7 +71,8 @@ func (s *suite) rbdMirror(t *testing.T) {
 	do(syscall.EINVAL, malformed)
 	do(nil, rbd.Change{At: top, Args: []string{"mirror", "pool", "peer", "add", "client.old@west"}})
 	peer := has(top, images.ModeImage, "", 1).Peers[0]
-	do(nil, rbd.SetPeer(name, peer, "client", token.User()), rbd.SetPeer(name, peer, "direction", images.ReceiveOnly), rbd.SetPeerCredentials(site.Pools[name], peer, token))
+	do(nil, rbd.SetPeer(name, peer, "client", token.User()), rbd.SetPeer(name, peer, "direction", images.ReceiveOnly),
+		rbd.SetPeerCredentials(site.Pools[name], peer, token))
 	peer = has(top, images.ModeImage, "", 1).Peers[0]
 	got, err := rbd.PeerCredentials(ctx, ceph.Recently(s.c), site.Pools[name], peer)
 	if got.FSID = site.FSID; err != nil || !got.Encode().Equal(token.Encode()) || peer.SiteName != "west" || peer.Direction != images.ReceiveOnly {

@@ -61,7 +61,13 @@ type resolver struct {
 
 // Resolve validates a store and builds its configuration.
 func Resolve(store *cephv1.CephObjectStore, zone Zone, version release.Version, secrets Secrets) Config {
-	r := &resolver{store: store, zone: zone, secrets: secrets, version: version, Config: Config{Files: map[string][]byte{}, Options: map[options.Option]options.Value{}}}
+	r := &resolver{
+		store:   store,
+		zone:    zone,
+		secrets: secrets,
+		version: version,
+		Config:  Config{Files: map[string][]byte{}, Options: map[options.Option]options.Value{}},
+	}
 	if store.Spec.IsExternal() {
 		r.external()
 		return r.Config

@@ -191,7 +191,8 @@ func (l Layout) EditZone(zone rgw.Document, inUse bool, poolExists func(string) 
 func (l Layout) editPlacement(name string, have, want rgw.Document) (dropped []rgw.Location, err error) {
 	same := func(have, want rgw.Document, field string) {
 		if from, to := rgw.Location(have.Text(field)).Pool(), rgw.Location(want.Text(field)).Pool(); from != to && err == nil {
-			err = kit.Terminal("spec.sharedPools", "placement %s uses pool %s, and its objects would be lost in a change to %s; add another placement instead", name, from, to)
+			err = kit.Terminal("spec.sharedPools", "placement %s uses pool %s, and its objects would be lost in a change to %s; add another placement instead",
+				name, from, to)
 		}
 	}
 	same(have, want, "index_pool")

@@ -117,7 +117,8 @@ func (c Capacity) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForec
 	limit := cmp.Or(c.Map.NearfullRatio, 0.85) // Ceph's default of mon_osd_nearfull_ratio
 	moves := slices.ContainsFunc(leaving, func(id int) bool { return !c.out(id) })
 	if why, hint = c.Fits(leaving); why == "" && moves && usage > limit {
-		why, hint = fmt.Sprintf("the OSDs that take the data would be %d%% full, above the nearfull ratio of %.0f%%", forecast.UsedPercentAfter, 100*limit), "add OSDs, or delete data"
+		why, hint = fmt.Sprintf("the OSDs that take the data would be %d%% full, above the nearfull ratio of %.0f%%",
+			forecast.UsedPercentAfter, 100*limit), "add OSDs, or delete data"
 	}
 	return forecast, why, hint
 }

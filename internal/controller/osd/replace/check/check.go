@@ -92,14 +92,17 @@ func confirmation(r Request) *plan.Refusal {
 	case len(r.Also) > 0:
 		return refuse("ConflictingRequests", "both a %s and a %s are requested for osd.%d; remove one of the annotations", r.Operation.Noun(), r.Also[0].Noun(), r.ID)
 	case r.Both:
-		return refuse("ConflictingRequests", "both %s and %s are set on osd.%d; replace one after the other", names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, r.ID)
+		return refuse("ConflictingRequests", "both %s and %s are set on osd.%d; replace one after the other",
+			names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, r.ID)
 	case r.Metadata && r.Value != spec.MetadataConfirmation(r.ID) && r.Value != spec.LossConfirmation(r.ID):
-		return refuse("WrongConfirmation", "the annotation %s of osd.%d is %q; it is confirmed by %s, or by %s if its device is dead and data stored only on it may be lost",
+		return refuse("WrongConfirmation",
+			"the annotation %s of osd.%d is %q; it is confirmed by %s, or by %s if its device is dead and data stored only on it may be lost",
 			names.ReplaceMetadataDeviceAnnotation, r.ID, short(r.Value), spec.MetadataConfirmation(r.ID), spec.LossConfirmation(r.ID))
 	case r.Metadata, r.Value == want, r.Confirmed:
 		return nil
 	}
-	return refuse("WrongConfirmation", "the annotation %s of osd.%d is %q; the only value that confirms it is %s", r.Operation.Annotation(), r.ID, short(r.Value), want)
+	return refuse("WrongConfirmation", "the annotation %s of osd.%d is %q; the only value that confirms it is %s",
+		r.Operation.Annotation(), r.ID, short(r.Value), want)
 }
 
 func short(s string) string {
@@ -114,7 +117,8 @@ func exists(r Request) *plan.Refusal {
 	case !r.Exists:
 		return refuse("NoSuchOSD", "Ceph has no osd.%d; delete its Deployment if nothing else needs it", r.ID)
 	case r.Destroyed:
-		return refuse("AlreadyDestroyed", "osd.%d is destroyed already, and not by a replacement of this operator, so its disk is not known; purge it with: ceph osd purge %d --yes-i-really-mean-it, and let the new disk become a new OSD", r.ID, r.ID)
+		return refuse("AlreadyDestroyed", "osd.%d is destroyed already, and not by a replacement of this operator, so its disk is not known; "+
+			"purge it with: ceph osd purge %d --yes-i-really-mean-it, and let the new disk become a new OSD", r.ID, r.ID)
 	}
 	return nil
 }
@@ -142,7 +146,8 @@ func settings(r Request) *plan.Refusal {
 	case r.Spec.RemoveOSDsIfOutAndSafeToRemove:
 		return refuse("ConflictingSetting", "spec.removeOSDsIfOutAndSafeToRemove is true, which purges OSDs that are out; set it to false during the replacement")
 	case r.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled:
-		return refuse("ConflictingSetting", "spec.healthCheck.daemonHealth.osd.disabled is true, and replacements are part of that check; set it to false during the replacement")
+		return refuse("ConflictingSetting",
+			"spec.healthCheck.daemonHealth.osd.disabled is true, and replacements are part of that check; set it to false during the replacement")
 	}
 	return nil
 }
@@ -166,11 +171,13 @@ func recorded(r Request) *plan.Refusal {
 func recreatable(r Request) *plan.Refusal {
 	for _, p := range []*wire.Part{r.Record.DB, r.Record.WAL} {
 		if p != nil && p.LV == "" {
-			return refuse("NotOnLVM", "osd.%d has its database or WAL on %s, which is not an LVM volume, so the new OSD could not reuse it: move it to a volume first (ceph-volume lvm migrate), or purge the OSD and let the new disk become another one", r.ID, p.Path)
+			return refuse("NotOnLVM", "osd.%d has its database or WAL on %s, which is not an LVM volume, so the new OSD could not reuse it: "+
+				"move it to a volume first (ceph-volume lvm migrate), or purge the OSD and let the new disk become another one", r.ID, p.Path)
 		}
 	}
 	if r.DedicatedDB && r.Record.DB == nil {
-		return refuse("DiskUnknown", "osd.%d has its database on a separate device according to Ceph, but no node has reported which: the new OSD would be created without one; "+rescanHint, r.ID)
+		return refuse("DiskUnknown", "osd.%d has its database on a separate device according to Ceph, but no node has reported which: "+
+			"the new OSD would be created without one; "+rescanHint, r.ID)
 	}
 	return nil
 }
@@ -191,7 +198,8 @@ func foreignData(r Request) *plan.Refusal {
 	if pull == nil || len(pull.Beside) == 0 {
 		return nil
 	}
-	return refuse("SharedDisk", "the disk %s also holds non-OSD data, which would be lost when it is pulled: %s; move that away or remove it first, and "+rescanHint,
+	return refuse("SharedDisk",
+		"the disk %s also holds non-OSD data, which would be lost when it is pulled: %s; move that away or remove it first, and "+rescanHint,
 		disk(*pull), short(strings.Join(pull.Beside, ", ")))
 }
 
@@ -210,8 +218,9 @@ func room(r Request) *plan.Refusal {
 	case r.Operation == spec.Remove:
 		return refuse("InsufficientCapacity", "the cluster cannot lose %s: %s; %s", osdNames(r.Leaving), r.Room, r.Hint)
 	case r.Metadata && r.Dead:
-		return refuse("InsufficientCapacity", "%s can never become safe to destroy: %s; %s; or, since the device seems dead, confirm that data stored only on it may be lost: "+
-			"run kubectl castellan osd replace %d --metadata --accept-loss, or annotate each OSD on it like this one: %s=%s",
+		return refuse("InsufficientCapacity",
+			"%s can never become safe to destroy: %s; %s; or, since the device seems dead, confirm that data stored only on it may be lost: "+
+				"run kubectl castellan osd replace %d --metadata --accept-loss, or annotate each OSD on it like this one: %s=%s",
 			r.all(), r.Room, r.Hint, r.ID, names.ReplaceMetadataDeviceAnnotation, spec.LossConfirmation(r.ID))
 	}
 	return refuse("InsufficientCapacity", "%s can never become safe to destroy: %s; %s", r.all(), r.Room, r.Hint)

@@ -62,7 +62,8 @@ func sharedDataDisk(r Request) *plan.Refusal {
 		return nil
 	}
 	if meta := pick(r.ID, r.Others, func(o wire.OSD) bool { return !wire.SameDisk(o.Data, r.Record.Data) && o.HasMetadataOn(r.Record.Data) }); len(meta) > 0 {
-		return refuse("SharedDisk", "the disk %s holds the database of %s too, so it cannot be pulled for osd.%d: move that away first", r.Record.Data.Path, osdNames(ids(meta)), r.ID)
+		return refuse("SharedDisk", "the disk %s holds the database of %s too, so it cannot be pulled for osd.%d: move that away first",
+			r.Record.Data.Path, osdNames(ids(meta)), r.ID)
 	}
 	siblings := onData(*r.Record, r.Others)
 	if refusal := allRequested(r, plan.OnDisk, r.Record.Data, siblings); refusal != nil {
@@ -84,7 +85,8 @@ func sharedMetadataDevice(r Request) *plan.Refusal {
 		return refuse("NoMetadataDevice", "osd.%d has no database or WAL on another device than its data", r.ID)
 	}
 	if len(r.Unrecorded) > 0 {
-		return refuse("DiskUnknown", "no disk records exist for %s on the same node, which may have a database on %s too; "+rescanHint, osdNames(r.Unrecorded), disk(*device))
+		return refuse("DiskUnknown",
+			"no disk records exist for %s on the same node, which may have a database on %s too; "+rescanHint, osdNames(r.Unrecorded), disk(*device))
 	}
 	if data := pick(r.ID, r.Others, func(o wire.OSD) bool { return wire.SameDevice(o.Data, *device) }); len(data) > 0 {
 		return refuse("SharedDisk", "the metadata device %s holds the data of %s too: replace that OSD first, onto another disk", disk(*device), osdNames(ids(data)))
@@ -94,7 +96,8 @@ func sharedMetadataDevice(r Request) *plan.Refusal {
 			return p != nil && p.VG != "" && p.VG == device.VG && !wire.SameDevice(*p, *device)
 		})
 	}); len(far) > 0 {
-		return refuse("MultipleDevices", "the volume group %s spans several devices: the device of %s differs from that of osd.%d", device.VG, osdNames(ids(far)), r.ID)
+		return refuse("MultipleDevices", "the volume group %s spans several devices: the device of %s differs from that of osd.%d",
+			device.VG, osdNames(ids(far)), r.ID)
 	}
 	siblings := onMetadata(r.ID, *device, r.Others)
 	return cmp.Or(onVolumes(append(slices.Clone(siblings), *r.Record), true), allRequested(r, plan.OnMetadata, *device, siblings))
@@ -134,7 +137,8 @@ func onVolumes(all []wire.OSD, metadata bool) *plan.Refusal {
 			return refuse("NotOnLVM", "osd.%d is not on an LVM volume, or the volume is not recorded, so it cannot be rebuilt together with others", o.ID)
 		case !metadata:
 		case o.DB == nil:
-			return refuse("NoDatabase", "osd.%d has only its WAL on the metadata device: remove that first (ceph-volume lvm migrate), or replace the OSD on its own", o.ID)
+			return refuse("NoDatabase", "osd.%d has only its WAL on the metadata device: remove that first (ceph-volume lvm migrate), or replace the OSD on its own",
+				o.ID)
 		case o.WAL != nil && !wire.SameDevice(*o.WAL, *o.DB):
 			return refuse("MultipleDevices", "osd.%d has its database and its WAL on different devices, of which only one could be replaced", o.ID)
 		case o.DB.LV == "" || o.DB.VG == "" || o.DB.Size == 0 || o.WAL != nil && (o.WAL.LV == "" || o.WAL.Size == 0):

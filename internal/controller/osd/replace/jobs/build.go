@@ -54,7 +54,9 @@ func Close(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error
 // Zap builds the Job that removes a purged OSD's volumes. It gets a key to read the OSD map.
 func Zap(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error) {
 	req := wire.Zap{OSD: s.ID, UUID: s.Saved.UUID, LVs: s.Saved.LeftoverLVs(), FSID: in.Cluster.FSID, MonHost: in.MonHost}
-	return in.build(cl, s, spec.NodeJob{Name: spec.ZapName(s.ID), App: spec.ZapApp, Command: "zap", Request: req, Retries: 1, Deadline: closeDeadline, Writes: true})
+	return in.build(cl, s, spec.NodeJob{
+		Name: spec.ZapName(s.ID), App: spec.ZapApp, Command: "zap", Request: req, Retries: 1, Deadline: closeDeadline, Writes: true,
+	})
 }
 
 // Prepare builds the Job that recreates the OSD on the claimed disk, or verifies it if it exists.
@@ -65,7 +67,15 @@ func Prepare(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, err
 			return nil, fmt.Errorf("osd.%d had its database or WAL on %s, which is not an LVM volume: refusing to recreate the OSD without it", s.ID, p.Path)
 		}
 	}
-	return in.build(cl, s, spec.NodeJob{Name: spec.MakeName(s.ID), App: spec.MakeApp, Command: "replace", Request: in.replaceRequest(s), Deadline: makeDeadline, Writes: true, Reports: true})
+	return in.build(cl, s, spec.NodeJob{
+		Name:     spec.MakeName(s.ID),
+		App:      spec.MakeApp,
+		Command:  "replace",
+		Request:  in.replaceRequest(s),
+		Deadline: makeDeadline,
+		Writes:   true,
+		Reports:  true,
+	})
 }
 
 func (in Inputs) build(cl *cephv1.CephCluster, s plan.State, n spec.NodeJob) (*batchv1.Job, error) {
@@ -74,7 +84,8 @@ func (in Inputs) build(cl *cephv1.CephCluster, s plan.State, n spec.NodeJob) (*b
 	if err != nil {
 		return nil, fmt.Errorf("building the Job %s: %w", n.Name, err)
 	}
-	job.Annotations[names.DeploymentGenerationAnnotation], job.Annotations[names.RequestedAtAnnotation] = strconv.FormatInt(in.Generation, 10), in.Now.UTC().Format(time.RFC3339)
+	job.Annotations[names.DeploymentGenerationAnnotation], job.Annotations[names.RequestedAtAnnotation] = strconv.FormatInt(in.Generation, 10),
+		in.Now.UTC().Format(time.RFC3339)
 	return podspec.WritesDisks(job), nil
 }
 

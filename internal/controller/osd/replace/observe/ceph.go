@@ -133,7 +133,9 @@ func (s *facts) askBudget(ctx context.Context, v *view.View) {
 		return
 	}
 	name := ceph.OSDName(s.ID)
-	answer, err := v.Budget.AskOSDs(ctx, budget.Request{Holder: "the " + s.Operation.Noun() + " of " + name, Daemons: []string{name}, Permanent: true, ScaleDown: true})
+	answer, err := v.Budget.AskOSDs(ctx, budget.Request{
+		Holder: "the " + s.Operation.Noun() + " of " + name, Daemons: []string{name}, Permanent: true, ScaleDown: true,
+	})
 	if err != nil {
 		answer.Refusal = budget.Unanswered(name, err)
 	}

@@ -79,7 +79,10 @@ func (s *facts) inputs(cl *cephv1.CephCluster, v *view.View, c check.Capacity, r
 }
 
 // validate completes the request and checks it.
-func (s *facts) validate(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, c check.Capacity, d *appsv1.Deployment, req check.Request) error {
+func (s *facts) validate(
+	ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, c check.Capacity,
+	d *appsv1.Deployment, req check.Request,
+) error {
 	copies, err := copies(ctx, live, d)
 	if err != nil {
 		return err
@@ -111,7 +114,8 @@ func (s *facts) validate(ctx context.Context, live client.Reader, cl *cephv1.Cep
 	s.Refusal = check.Check(req)
 	if was := d.Annotations[names.ReplaceRefusedUUIDAnnotation]; s.Refusal == nil && was != "" && was != s.UUID {
 		// The OSD was purged manually after the refusal, and a new one inherited its Deployment.
-		s.Refusal = &plan.Refusal{Reason: "RequestTooOld", Message: fmt.Sprintf("the request was made for an earlier osd.%d (uuid %s): remove its annotation", s.ID, was)}
+		s.Refusal = &plan.Refusal{Reason: "RequestTooOld", Message: fmt.Sprintf("the request was made for an earlier osd.%d (uuid %s): remove its annotation",
+			s.ID, was)}
 	}
 	if s.Refusal == nil && !s.Operation.Automatic(d) {
 		s.Refusal = tooOld(d.Annotations, v.Now)
@@ -126,7 +130,8 @@ func tooOld(annotations map[string]string, now time.Time) *plan.Refusal {
 	if err != nil || now.Sub(since) <= refusalTTL {
 		return nil
 	}
-	return &plan.Refusal{Reason: "RequestTooOld", Message: fmt.Sprintf("the request is now valid, but has been refused since %s and may be stale: remove its annotation, and set it again when %s is gone too",
+	return &plan.Refusal{Reason: "RequestTooOld", Message: fmt.Sprintf("the request is now valid, but has been refused since %s and may be stale: "+
+		"remove its annotation, and set it again when %s is gone too",
 		since.UTC().Format(time.RFC3339), names.ReplaceRefusedAnnotation)}
 }
 
@@ -240,7 +245,8 @@ func requestOf(v *view.View, id int, rec reports.Record, d *appsv1.Deployment) c
 // copies returns other Deployments with the OSD's id. It reads live because the cache holds only
 // the operator's objects.
 func copies(ctx context.Context, live client.Reader, d *appsv1.Deployment) ([]string, error) {
-	list, err := kube.List(ctx, live, &appsv1.DeploymentList{}, client.InNamespace(d.Namespace), client.MatchingLabels{names.OSDIDLabel: d.Labels[names.OSDIDLabel]})
+	list, err := kube.List(ctx, live, &appsv1.DeploymentList{}, client.InNamespace(d.Namespace),
+		client.MatchingLabels{names.OSDIDLabel: d.Labels[names.OSDIDLabel]})
 	if err != nil {
 		return nil, err
 	}

@@ -144,7 +144,8 @@ func (s State) stateMissing() Action {
 	if intact && s.Operation == spec.Remove {
 		remedy += ", and restore its CRUSH weight if it is 0"
 	}
-	return s.block(phase, "SavedStateMissing", fmt.Sprintf("cannot continue: Deployment %s has lost the annotation %s", spec.Name(s.ID), names.ReplacementStateAnnotation),
+	return s.block(phase, "SavedStateMissing",
+		fmt.Sprintf("cannot continue: Deployment %s has lost the annotation %s", spec.Name(s.ID), names.ReplacementStateAnnotation),
 		"restore it; or "+remedy)
 }
 
@@ -238,7 +239,8 @@ func (s State) stopped(phase cephv1.OSDReplacementPhase) Action {
 		return s.wait(phase, "SiblingsNotStopped", fmt.Sprintf("all OSDs on %s are destroyed together: %s has to be stopped first", s.sharedDevice(), others))
 	case s.Safety != Safe && !s.forced():
 		a := s.wait(phase, "NotSafeToDestroy", "the OSD is stopped, and Ceph does not report it safe to destroy yet: "+s.why()).poll(PollData)
-		a.Hint = "a PG that is not active+clean elsewhere can be the cause (ceph pg dump_stuck): the " + s.Operation.Noun() + " continues when safe-to-destroy succeeds; cancelling starts the OSD again"
+		a.Hint = "a PG that is not active+clean elsewhere can be the cause (ceph pg dump_stuck): the " +
+			s.Operation.Noun() + " continues when safe-to-destroy succeeds; cancelling starts the OSD again"
 		return a
 	case s.onPVCs() && !s.Saved.Drained:
 		return s.do(RecordDrained, phase, "recording that the OSD's volumes are no longer needed")
@@ -286,7 +288,8 @@ func (s State) drain(phase cephv1.OSDReplacementPhase) Action {
 	case s.Safety == Unknown:
 		return s.wait(phase, "SafetyUnknown", "Ceph cannot determine yet whether the OSD is safe to destroy: "+s.why())
 	case s.dead():
-		a := s.wait(phase, "MetadataDeviceSuspect", "its metadata device seems dead: no OSD on it runs, though node "+s.Saved.Node+" is ready; and Ceph does not report the OSD safe to destroy: "+s.why())
+		a := s.wait(phase, "MetadataDeviceSuspect",
+			"its metadata device seems dead: no OSD on it runs, though node "+s.Saved.Node+" is ready; and Ceph does not report the OSD safe to destroy: "+s.why())
 		a.Blocked = s.Settled
 		a.Hint = fmt.Sprintf("Ceph recovers from other copies where they exist; to accept losing data stored only on this device, "+
 			"run kubectl castellan osd replace %d --metadata --accept-loss, or annotate each OSD on it like this one: %s=%s",
@@ -315,7 +318,8 @@ func (s State) closing(phase cephv1.OSDReplacementPhase) Action {
 	switch s.Close {
 	case NoJob:
 		if s.NodeProblem != "" {
-			return s.block(phase, "NodeUnavailable", "the dm-crypt mappings of the OSD must be closed on its node before it is destroyed: "+s.NodeProblem, "bring the node back, or cancel by removing the annotation "+s.annotation())
+			return s.block(phase, "NodeUnavailable", "the dm-crypt mappings of the OSD must be closed on its node before it is destroyed: "+
+				s.NodeProblem, "bring the node back, or cancel by removing the annotation "+s.annotation())
 		}
 		if s.Forcing() {
 			return s.do(StartCloseJob, phase, "verifying on the node that the metadata device is lost")
@@ -324,11 +328,13 @@ func (s State) closing(phase cephv1.OSDReplacementPhase) Action {
 	case Failed, Retry:
 		if s.Close == Failed && s.CloseLost {
 			return s.block(phase, "DeviceNotLost", s.closeFailureText(),
-				fmt.Sprintf("the check is retried%s, or immediately when Job %s is deleted; cancel by removing the annotation %s, which starts the OSDs again", when(s.CloseRetryAt), spec.CloseName(s.ID), s.annotation())).poll(PollNode)
+				fmt.Sprintf("the check is retried%s, or immediately when Job %s is deleted; cancel by removing the annotation %s, which starts the OSDs again",
+					when(s.CloseRetryAt), spec.CloseName(s.ID), s.annotation())).poll(PollNode)
 		}
 		if s.Close == Failed {
 			return s.block(phase, "CloseFailed", s.closeFailureText(),
-				fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted; something else on the node may hold the volume open: dmsetup ls --tree", when(s.CloseRetryAt), spec.CloseName(s.ID))).poll(PollNode)
+				fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted; something else on the node may hold the volume open: dmsetup ls --tree",
+					when(s.CloseRetryAt), spec.CloseName(s.ID))).poll(PollNode)
 		}
 		return s.do(DeleteCloseJob, phase, "deleting the Job that could not close dm-crypt mappings, to try again")
 	case Expired, Stale:
@@ -435,11 +441,13 @@ func (s State) awaitDisk() Action {
 	case s.Match == nil && len(s.Saved.Disks) == 0 && len(s.Disks) > 0:
 		return s.do(RecordNodeDisks, phase, "recording the node's current disks")
 	case s.Match == nil && s.NodeProblem != "":
-		return s.block(phase, "NodeUnavailable", "a new disk for "+s.Saved.Disk()+" is needed, but "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID)))
+		return s.block(phase, "NodeUnavailable", "a new disk for "+s.Saved.Disk()+" is needed, but "+s.NodeProblem, fmt.Sprintf("bring the node back; "+
+			"or, if it is permanently gone, abandon the replacement: %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID)))
 	case s.Match == nil:
 		return s.awaitSwap()
 	case s.Match.Size > 0 && s.Match.Size < s.MinSize:
-		return s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and %s needs %d", s.matchedDisk(), s.Match.Size, s.needs(), s.MinSize), "insert a larger disk")
+		return s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and %s needs %d", s.matchedDisk(), s.Match.Size, s.needs(), s.MinSize),
+			"insert a larger disk")
 	case a == nil || s.differentDisk(a) || a.Failed != "":
 		return s.do(ClaimDisk, making, "the disk "+s.Match.Device+" is the replacement: "+s.Match.Proof)
 	case s.turn() != "":
@@ -464,7 +472,8 @@ func (s State) awaitSwap() Action {
 		a.Hint = "if this lasts, see the condition ProvisioningReady"
 	}
 	if !s.Requested {
-		a.Hint = fmt.Sprintf("the OSD is destroyed, so it is too late to cancel; to give it up, set %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID))
+		a.Hint = fmt.Sprintf("the OSD is destroyed, so it is too late to cancel; to give it up, set %s=%s",
+			names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID))
 	}
 	if s.Abandon == WrongAbandon {
 		a.Hint = fmt.Sprintf("%s only accepts the value %s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID))
@@ -545,7 +554,8 @@ func (s State) leftoverText() string {
 	case !s.Exists:
 		slot = fmt.Sprintf("ceph-volume removed osd.%d from the OSD and CRUSH maps; it will be recreated with the same id", s.ID)
 	case !s.Destroyed:
-		slot = fmt.Sprintf("osd.%d is claimed by the failed attempt (uuid %s) and has never run; it keeps its id, weight and CRUSH location, and is destroyed again before the next attempt", s.ID, s.UUID)
+		slot = fmt.Sprintf("osd.%d is claimed by the failed attempt (uuid %s) and has never run; "+
+			"it keeps its id, weight and CRUSH location, and is destroyed again before the next attempt", s.ID, s.UUID)
 	}
 	if s.Volumes == "" {
 		return slot
@@ -631,9 +641,11 @@ func (s State) recreated() Action {
 		return s.do(RecordPrepareFailure, phase, s.FailureText()+"; "+s.leftoverText())
 	case a != nil && !s.New && a.Incomplete == s.UUID && s.Abandon != ConfirmedAbandon:
 		return s.block(phase, "NotVerified", fmt.Sprintf("osd.%d (uuid %s) is not started: %s", s.ID, s.UUID, a.Failed),
-			fmt.Sprintf("it has already run, so it is not destroyed automatically: run ceph osd destroy %d to have it recreated on a matched or named disk", s.ID)).poll(PollNode)
+			fmt.Sprintf("it has already run, so it is not destroyed automatically: run ceph osd destroy %d to have it recreated on a matched or named disk",
+				s.ID)).poll(PollNode)
 	case s.New && !s.Up && s.Foreign:
-		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, which no attempt of this replacement has claimed: it is left alone", s.ID, s.UUID),
+		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, which no attempt of this replacement has claimed: it is left alone",
+			s.ID, s.UUID),
 			fmt.Sprintf("an OSD with that uuid on a disk of another node gets the id when that node's disks are scanned (annotation "+
 				names.RescanAnnotation+" of the CephCluster); if no such OSD exists, run ceph osd destroy %d to continue the replacement", s.ID))
 	case s.New && !s.Up && a != nil && (s.Prepare == Retry || s.Prepare == NoJob && a.Failed != "" || s.Prepare == Failed && s.Question == "" && s.differentDisk(a)):
@@ -643,7 +655,8 @@ func (s State) recreated() Action {
 	case s.Prepare == Failed && a != nil:
 		return s.failed(phase, a)
 	}
-	return s.block(phase, "NewDiskNotFound", fmt.Sprintf("Ceph has the new uuid %s for osd.%d, and node %s has not reported a disk that carries it", s.UUID, s.ID, s.Saved.Node),
+	return s.block(phase, "NewDiskNotFound", fmt.Sprintf("Ceph has the new uuid %s for osd.%d, and node %s has not reported a disk that carries it",
+		s.UUID, s.ID, s.Saved.Node),
 		"its disks are scanned again when they change, or when the annotation "+names.RescanAnnotation+" of the CephCluster gets another value").poll(PollNode)
 }
 
@@ -659,7 +672,8 @@ func (s State) idReused(phase cephv1.OSDReplacementPhase) Action {
 	case s.Close != NoJob:
 		return s.do(DeleteCloseJob, phase, "deleting the Job that closed dm-crypt mappings")
 	}
-	return s.do(DeleteStaleDeployment, phase, fmt.Sprintf("osd.%d (uuid %s) is now a different OSD, on node %s: ending the replacement and deleting the stale Deployment", s.ID, s.UUID, s.Elsewhere))
+	return s.do(DeleteStaleDeployment, phase, fmt.Sprintf("osd.%d (uuid %s) is now a different OSD, on node %s: "+
+		"ending the replacement and deleting the stale Deployment", s.ID, s.UUID, s.Elsewhere))
 }
 
 // verify has the node verify an OSD that a device scan found but whose Job report is missing or
@@ -671,7 +685,8 @@ func (s State) verify(phase cephv1.OSDReplacementPhase) Action {
 	found := fmt.Sprintf("osd.%d (uuid %s) was found on a disk of node %s, but the node has not verified that it is complete", s.ID, s.UUID, s.Saved.Node)
 	switch {
 	case a == nil:
-		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d (uuid %s) is on a disk of node %s that this replacement has not prepared", s.ID, s.UUID, s.Saved.Node),
+		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d (uuid %s) is on a disk of node %s that this replacement has not prepared",
+			s.ID, s.UUID, s.Saved.Node),
 			fmt.Sprintf("to run it, delete Deployment %s, which ends the replacement; to discard it, run ceph osd destroy %d", spec.Name(s.ID), s.ID))
 	case s.Abandon == ConfirmedAbandon && s.New && !s.Up && !s.Foreign:
 		return s.reclaim(phase, "to abandon it")
@@ -682,7 +697,8 @@ func (s State) verify(phase cephv1.OSDReplacementPhase) Action {
 	case s.Prepare != NoJob:
 		return s.do(DeletePrepareJob, phase, "deleting the Job that did not verify the OSD")
 	case s.NodeProblem != "":
-		return s.block(phase, "NotVerified", found+": "+s.NodeProblem, fmt.Sprintf("bring the node back; or, if it is permanently gone, abandon the replacement: %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID))).poll(PollNode)
+		return s.block(phase, "NotVerified", found+": "+s.NodeProblem, fmt.Sprintf("bring the node back; "+
+			"or, if it is permanently gone, abandon the replacement: %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID))).poll(PollNode)
 	}
 	return s.do(StartVerifyJob, phase, "verifying the discovered OSD on its node")
 }
@@ -696,10 +712,12 @@ func (s State) reclaim(phase cephv1.OSDReplacementPhase, purpose string) Action 
 	case s.Safety == Safe:
 		return s.do(Reclaim, phase, message)
 	case s.NoData:
-		return s.do(Reclaim, phase, message+"; Ceph cannot confirm that it is safe ("+s.why()+"), but the OSD map shows that the OSD has never run with data, so none can be lost")
+		return s.do(Reclaim, phase, message+"; Ceph cannot confirm that it is safe ("+s.why()+"), but the OSD map shows that the OSD has never run with data, "+
+			"so none can be lost")
 	}
 	a := s.wait(phase, "NotSafeToDestroy", fmt.Sprintf("%s; Ceph refuses to destroy it again: %s", s.leftoverText(), s.why())).poll(PollData)
-	a.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, and `ceph osd safe-to-destroy %d` objects only that the OSD has not reported stats", s.ID, s.ID)
+	a.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, "+
+		"and `ceph osd safe-to-destroy %d` objects only that the OSD has not reported stats", s.ID, s.ID)
 	return a
 }
 
@@ -751,7 +769,8 @@ func (s State) abandon(phase cephv1.OSDReplacementPhase) Action {
 		return s.waitPods(phase)
 	case s.Exists && s.Safety != Safe && !s.NoData:
 		a := s.wait(phase, "NotSafeToDestroy", "Ceph refuses to purge the destroyed OSD: "+s.why()).poll(PollData)
-		a.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, and `ceph osd safe-to-destroy %d` objects only that the OSD has not reported stats", s.ID, s.ID)
+		a.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, "+
+			"and `ceph osd safe-to-destroy %d` objects only that the OSD has not reported stats", s.ID, s.ID)
 		return a
 	case s.Exists && s.Safety != Safe:
 		return s.do(Purge, phase, "purging the OSD; Ceph cannot confirm that it is safe ("+s.why()+"), but it is destroyed, so no data can be lost")
@@ -762,7 +781,8 @@ func (s State) abandon(phase cephv1.OSDReplacementPhase) Action {
 	case s.NodeGone && s.Zap != NoJob && s.Zap != Terminating:
 		return s.do(DeleteZapJob, phase, "deleting the Job that was to wipe volumes of a node that is gone")
 	case s.NodeGone:
-		return s.do(DeleteDeployment, phase, fmt.Sprintf("removing the Deployment; node %s does not exist any more, so the volumes that the OSD has left there are not wiped", s.Saved.Node))
+		return s.do(DeleteDeployment, phase, fmt.Sprintf("removing the Deployment; "+
+			"node %s does not exist any more, so the volumes that the OSD has left there are not wiped", s.Saved.Node))
 	}
 	return s.zapping(phase)
 }
@@ -771,19 +791,22 @@ func (s State) zapping(phase cephv1.OSDReplacementPhase) Action {
 	switch s.Zap {
 	case NoJob:
 		if s.NodeProblem != "" {
-			return s.block(phase, "NodeUnavailable", fmt.Sprintf("osd.%d is purged, but its leftover volumes cannot be wiped: %s", s.ID, s.NodeProblem), "bring the node back")
+			return s.block(phase, "NodeUnavailable", fmt.Sprintf("osd.%d is purged, but its leftover volumes cannot be wiped: %s",
+				s.ID, s.NodeProblem), "bring the node back")
 		}
 		return s.do(StartZapJob, phase, "wiping the volumes that the OSD had on a shared device")
 	case Failed, Retry:
 		failed := fmt.Sprintf("osd.%d is purged, but its leftover volumes on node %s could not be wiped: %s", s.ID, s.Saved.Node, s.ZapProblem)
 		if s.Zap == Failed {
-			return s.block(phase, "ZapFailed", failed, fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted", when(s.ZapRetryAt), spec.ZapName(s.ID))).poll(PollNode)
+			return s.block(phase, "ZapFailed", failed,
+				fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted", when(s.ZapRetryAt), spec.ZapName(s.ID))).poll(PollNode)
 		}
 		return s.do(DeleteZapJob, phase, "deleting the Job that could not wipe the volumes")
 	case Stale:
 		return s.do(DeleteZapJob, phase, "deleting the Job of an earlier replacement")
 	}
-	return s.awaitJob(phase, "Abandoning", fmt.Sprintf("the volumes that the OSD had on a shared device are being wiped on node %s (Job %s)", s.Saved.Node, spec.ZapName(s.ID)))
+	return s.awaitJob(phase, "Abandoning", fmt.Sprintf("the volumes that the OSD had on a shared device are being wiped on node %s (Job %s)",
+		s.Saved.Node, spec.ZapName(s.ID)))
 }
 
 // starting plans for an OSD whose Deployment has been handed back to the osd controller.
@@ -824,7 +847,8 @@ func (s State) starting() Action {
 // ask returns the annotation and value that request this OSD's replacement.
 func (s State) ask() string {
 	if s.kind() == OnMetadata {
-		return fmt.Sprintf("%s=%s, or %s=%s", names.ReplaceAnnotation, spec.Confirmation(s.ID), names.ReplaceMetadataDeviceAnnotation, spec.MetadataConfirmation(s.ID))
+		return fmt.Sprintf("%s=%s, or %s=%s", names.ReplaceAnnotation, spec.Confirmation(s.ID),
+			names.ReplaceMetadataDeviceAnnotation, spec.MetadataConfirmation(s.ID))
 	}
 	return names.ReplaceAnnotation + "=" + spec.Confirmation(s.ID)
 }

@@ -68,7 +68,8 @@ func (s State) ownDisk() Action {
 	case a.Kind != StartPrepareJob:
 		return a
 	case s.NodeBusy:
-		return s.awaitJob(phase, "NodeBusy", fmt.Sprintf("Job %s is scanning the node's disks, and would provision the erased disk as a new OSD", spec.JobName(s.Saved.Node)))
+		return s.awaitJob(phase, "NodeBusy", fmt.Sprintf("Job %s is scanning the node's disks, and would provision the erased disk as a new OSD",
+			spec.JobName(s.Saved.Node)))
 	}
 	return s.do(StartRebuildJob, phase, "recreating the OSD on "+s.Match.Device)
 }
@@ -78,7 +79,8 @@ func (s State) ownDisk() Action {
 func (s State) shrink(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	switch {
 	case s.OnlyIfOut && (s.Up || s.In || s.NodeProblem != ""):
-		return s.wait(cephv1.OSDReplacementCancelling, "OSDRecovered", "the OSD is no longer down and out on a ready node, so the operator withdraws its request"), true
+		return s.wait(cephv1.OSDReplacementCancelling, "OSDRecovered",
+			"the OSD is no longer down and out on a ready node, so the operator withdraws its request"), true
 	case s.Saved.Drain == nil && !s.Announced:
 		return s.wait(phase, "PublishingForecast", "publishing the forecast before any data moves"), true
 	case s.Saved.Drain != nil && !s.In && s.CrushWeight > 0 && (s.Up || s.Safety == Unsafe):
@@ -103,7 +105,8 @@ func (s State) cleanUp() Action {
 	wiped := !s.leavesVolumes() || s.Saved.Zapped || s.NodeGone
 	switch {
 	case s.Destroyed && !s.Requested:
-		return s.block(phase, "AlreadyDestroyed", "the OSD was destroyed manually, so its removal cannot be cancelled", "set "+names.RemoveAnnotation+"="+spec.Remove.Confirmation(s.ID))
+		return s.block(phase, "AlreadyDestroyed", "the OSD was destroyed manually, so its removal cannot be cancelled",
+			"set "+names.RemoveAnnotation+"="+spec.Remove.Confirmation(s.ID))
 	case s.Destroyed:
 		return s.abandon(phase)
 	case s.StaleOption != "":

@@ -127,7 +127,8 @@ func (s State) siblingNames(f func(Sibling) bool) string {
 // the set is complete.
 func (s State) gather(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	if len(s.NonMembers) > 0 {
-		return s.block(phase, "SharedDeviceChanged", fmt.Sprintf("%s of the set holds %s too, which was not there when the replacement was accepted", s.sharedDevice(), strings.Join(s.NonMembers, ", ")),
+		return s.block(phase, "SharedDeviceChanged", fmt.Sprintf("%s of the set holds %s too, which was not there when the replacement was accepted",
+			s.sharedDevice(), strings.Join(s.NonMembers, ", ")),
 			"cancel the replacement and request it again if no OSD is destroyed yet; otherwise move that OSD away first"), true
 	}
 	for _, m := range s.Siblings {
@@ -197,11 +198,13 @@ func (s State) metadataDeviceFailed(phase cephv1.OSDReplacementPhase) (Action, b
 	case s.Saved.Dead == nil:
 		return s.do(RecordMetadataDeviceFailure, phase, "recording that the OSD is down together with all others on its metadata device"), true
 	case !s.LongDead:
-		return s.wait(phase, "MetadataDeviceFailed", "all OSDs on the metadata device are down; waiting until "+clock(s.DeadDue)+" in case one recovers, which would show that the device works"), true
+		return s.wait(phase, "MetadataDeviceFailed", "all OSDs on the metadata device are down; waiting until "+clock(s.DeadDue)+" in case one recovers, "+
+			"which would show that the device works"), true
 	case !s.Settled:
 		return s.wait(phase, "MetadataDeviceFailed", "the metadata device is dead; waiting for Ceph to recover what it can from other copies"), true
 	}
-	return s.do(StopFailedOSD, cephv1.OSDReplacementDestroying, "the metadata device is dead, and no more of its data can be recovered: stopping the OSD permanently"), true
+	return s.do(StopFailedOSD, cephv1.OSDReplacementDestroying,
+		"the metadata device is dead, and no more of its data can be recovered: stopping the OSD permanently"), true
 }
 
 func clock(t time.Time) string { return t.UTC().Format("15:04:05") + " UTC" }
