@@ -43,7 +43,10 @@ func purgeCmd() *cobra.Command {
 	osd := &cobra.Command{Use: "osd", Short: "Manage OSDs"}
 	osd.AddCommand(remove)
 	// With RunE, other arguments left over from Rook, such as "ceph operator", are an error.
-	cmd := &cobra.Command{Use: "ceph", Short: "Commands for Rook's Job manifests", Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
+	cmd := &cobra.Command{
+		Use: "ceph", Short: "Commands for Rook's Job manifests", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
 	cmd.AddCommand(osd)
 	return cmd
 }

@@ -55,7 +55,9 @@ func (p *run) conditions(e runResult, old []any) []Condition {
 		if ready.Type = p.opt.Report.Ready; ready.Type != "" {
 			out = append(out, ready)
 		}
-		if _, was := findCondition(old, ready.Type); progressing.Status == metav1.ConditionTrue && was["message"] == ready.Message && was["observedGeneration"] == p.obj.GetGeneration() {
+		_, was := findCondition(old, ready.Type)
+		unchanged := was["message"] == ready.Message && was["observedGeneration"] == p.obj.GetGeneration()
+		if progressing.Status == metav1.ConditionTrue && unchanged {
 			// The heartbeat moves only when the condition changes.
 			if since, err := time.Parse(time.RFC3339, fmt.Sprint(was["lastHeartbeatTime"])); err == nil && Stalled(since, p.now) {
 				progressing = Condition{Status: metav1.ConditionFalse, Reason: ReasonStalled, Message: StalledMessage(since, ready.Message)}

@@ -66,12 +66,14 @@ func (a purge) Do(ctx context.Context, c ceph.Commander) error {
 		}
 	}
 	for _, g := range a.Groups {
-		if err := kit.Step(ctx, "rbd", "removing group "+g.String(), func(ctx context.Context) error { return client.RemoveGroup(ctx, g.Location, g.Name) }); err != nil {
+		remove := func(ctx context.Context) error { return client.RemoveGroup(ctx, g.Location, g.Name) }
+		if err := kit.Step(ctx, "rbd", "removing group "+g.String(), remove); err != nil {
 			return err
 		}
 	}
 	for _, image := range closed {
-		if err := kit.Step(ctx, "rbd", "removing image "+image.String(), func(ctx context.Context) error { return client.Destroy(ctx, image) }); err != nil {
+		remove := func(ctx context.Context) error { return client.Destroy(ctx, image) }
+		if err := kit.Step(ctx, "rbd", "removing image "+image.String(), remove); err != nil {
 			return err
 		}
 	}

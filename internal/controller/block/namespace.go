@@ -46,7 +46,9 @@ func DefineNamespace(r access.Reader) kit.Definition {
 			return n.ClusterID() == p.GetName()
 		})},
 		{Object: &corev1.Secret{}, When: kube.Changed(), Map: toNamespaces(func(n *radosNamespace, s kit.Object) bool {
-			return n.Namespace == s.GetNamespace() && s.GetAnnotations()[clientprofile.RBDProvisionerAnnotation]+s.GetAnnotations()[clientprofile.RBDNodeAnnotation] != ""
+			annotations := s.GetAnnotations()
+			forRBD := annotations[clientprofile.RBDProvisionerAnnotation] != "" || annotations[clientprofile.RBDNodeAnnotation] != ""
+			return n.Namespace == s.GetNamespace() && forRBD
 		})},
 	}})
 }

@@ -136,8 +136,10 @@ func report(cl *cephv1.CephCluster, holders []string, e budget.Evictions) *kit.W
 	for _, domain := range e.Draining {
 		holders, w.Reason = append(slices.Clip(holders), "the drain of "+domain), "Draining"
 	}
-	// Its grant ends with the ready pod, which is before Ceph has recovered.
-	if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionOSDReady); len(holders) == 0 && e.Closed != nil && c != nil && c.Reason == rollout.ReasonRestarting {
+	osdReady := cephv1.FindCondition(cl.Status.Conditions, names.ConditionOSDReady)
+	restarting := osdReady != nil && osdReady.Reason == rollout.ReasonRestarting
+	// The rollout's grant ends with the ready pod, which is before Ceph has recovered.
+	if len(holders) == 0 && e.Closed != nil && restarting {
 		holders = []string{rollout.Holder}
 	}
 	var parts []string

@@ -75,7 +75,8 @@ func parseMirroring(f *cephv1.CephFilesystem) (out mirrorSettings, err error) {
 			out.Retention[dir], parseErr = fs.ParseRetention(out.Retention[dir].String() + r.String())
 		}
 		check(parseErr == nil, "snapshotRetention[].duration", i, "%v", parseErr)
-		check(slices.ContainsFunc(out.Schedules, func(s fs.Schedule) bool { return s.Path == dir }), "snapshotRetention[].path", i, "%s has no entry in snapshotSchedules", dir)
+		scheduled := slices.ContainsFunc(out.Schedules, func(s fs.Schedule) bool { return s.Path == dir })
+		check(scheduled, "snapshotRetention[].path", i, "%s has no entry in snapshotSchedules", dir)
 	}
 	out.invalidRetention = err
 	return out, nil

@@ -20,7 +20,11 @@ import (
 // on an empty volume.
 func (c *Controller) claims(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, id := range observed.State.List.IDs() {
-		if m := observed.State.Mons[id]; !observed.Unschedulable[id] || m.Skipped || m.Leaving || !observed.State.MayStartEmpty(id) || !guardsEmptyPVC(observed.Live[id]) {
+		if m := observed.State.Mons[id]; !observed.Unschedulable[id] || m.Skipped || m.Leaving {
+			continue
+		}
+		safeOnEmptyVolume := observed.State.MayStartEmpty(id) && guardsEmptyPVC(observed.Live[id])
+		if !safeOnEmptyVolume {
 			continue
 		}
 		found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: spec.Name(id)}, &corev1.PersistentVolumeClaim{})
@@ -41,8 +45,10 @@ func guardsEmptyPVC(d *appsv1.Deployment) bool {
 		return false
 	}
 	pod := d.Spec.Template.Spec
-	return slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == podspec.VolumeData && v.PersistentVolumeClaim != nil }) &&
-		slices.ContainsFunc(pod.InitContainers, func(c corev1.Container) bool {
-			return c.Name == spec.StoreContainer && slices.ContainsFunc(append(slices.Clone(c.Command), c.Args...), func(a string) bool { return strings.HasPrefix(a, spec.JoinedFlag) })
-		})
+	isDataPVC := func(v corev1.Volume) bool { return v.Name == podspec.VolumeData && v.PersistentVolumeClaim != nil }
+	isJoinedFlag := func(arg string) bool { return strings.HasPrefix(arg, spec.JoinedFlag) }
+	checksJoined := func(c corev1.Container) bool {
+		return c.Name == spec.StoreContainer && slices.ContainsFunc(slices.Concat(c.Command, c.Args), isJoinedFlag)
+	}
+	return slices.ContainsFunc(pod.Volumes, isDataPVC) && slices.ContainsFunc(pod.InitContainers, checksJoined)
 }

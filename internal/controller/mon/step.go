@@ -49,8 +49,12 @@ func podChanged() predicate.Predicate {
 	return predicate.Or(kube.SpecChanged(), predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*corev1.Pod)
 		b, okB := e.ObjectNew.(*corev1.Pod)
-		return !okA || !okB || a.Spec.NodeName != b.Spec.NodeName || ready(a) != ready(b) || kube.Unschedulable(a) != kube.Unschedulable(b) || storeGone(a) != storeGone(b) ||
-			storeForeign(a) != storeForeign(b)
+		if !okA || !okB {
+			return true
+		}
+		schedulingChanged := a.Spec.NodeName != b.Spec.NodeName || kube.Unschedulable(a) != kube.Unschedulable(b)
+		storeChanged := storeGone(a) != storeGone(b) || storeForeign(a) != storeForeign(b)
+		return schedulingChanged || ready(a) != ready(b) || storeChanged
 	}})
 }
 

@@ -139,7 +139,9 @@ func (c controller) observeConfig(ctx context.Context, s *state, cluster access.
 func (c controller) observeGroup(ctx context.Context, s *state, _ access.Cluster) error {
 	list, err := kube.List(ctx, c.reader.Cache, &cephv1.CephNVMeOFGatewayList{}, client.InNamespace(s.gw.Namespace))
 	for i := range list.Items {
-		if other := &list.Items[i]; other.UID != s.gw.UID && groupOf(other) == groupOf(s.gw) && child.Precedes(other, s.gw, other.Status.Group != "", s.gw.Status.Group != "") {
+		other := &list.Items[i]
+		sharesGroup := other.UID != s.gw.UID && groupOf(other) == groupOf(s.gw)
+		if sharesGroup && child.Precedes(other, s.gw, other.Status.Group != "", s.gw.Status.Group != "") {
 			s.refuse(child.Conflict("spec.group", "%s runs this group: raise its spec.instances instead", kit.Name(other)))
 		}
 	}

@@ -58,15 +58,18 @@ func DefinePools(r access.Reader, peers *Peers) kit.Definition {
 func DefineNamespaces(r access.Reader, peers *Peers) kit.Definition {
 	return child.Define(r, controller[*radosNamespace]{r, peers, func() *radosNamespace { return &radosNamespace{} }}, kit.Options{
 		Name: "namespace-mirroring", Report: kit.SharedReport(names.ConditionMirroringReady), Gate: ifMirrored,
-		Watches: []kit.Watch{{Object: &cephv1.CephBlockPool{}, When: kube.Changed(), Map: func(ctx context.Context, cache client.Reader, pool kit.Object) (keys []kit.Key) {
-			// The cache fails only before its first sync, which enqueues every object anyway.
-			list, _ := mirroredNamespaces(ctx, cache, pool.GetNamespace(), pool.GetName())
-			for i := range list {
-				keys = append(keys, client.ObjectKeyFromObject(&list[i]))
-			}
-			return keys
-		}}},
+		Watches: []kit.Watch{{Object: &cephv1.CephBlockPool{}, When: kube.Changed(), Map: poolToNamespaces}},
 	})
+}
+
+// poolToNamespaces maps a CephBlockPool to its mirrored RADOS namespaces.
+func poolToNamespaces(ctx context.Context, cache client.Reader, pool kit.Object) (keys []kit.Key) {
+	// The cache fails only before its first sync, which enqueues every object anyway.
+	list, _ := mirroredNamespaces(ctx, cache, pool.GetNamespace(), pool.GetName())
+	for i := range list {
+		keys = append(keys, client.ObjectKeyFromObject(&list[i]))
+	}
+	return keys
 }
 
 // mirroredNamespaces lists the objects that ask for mirroring in a pool. They share memory with the cache.

@@ -151,7 +151,8 @@ func (d driver) checkName() error {
 }
 
 func (d driver) checkImages() error {
-	for _, key := range []string{ImagePlugin, ImageProvisioner, ImageAttacher, ImageResizer, ImageSnapshotter, ImageRegistrar, ImageAddons, ImageSnapshotMetadata} {
+	required := []string{ImagePlugin, ImageProvisioner, ImageAttacher, ImageResizer, ImageSnapshotter, ImageRegistrar, ImageAddons, ImageSnapshotMetadata}
+	for _, key := range required {
 		if d.Images[key] == "" {
 			return fieldError("spec.imageSet", "no image for key %q", key)
 		}

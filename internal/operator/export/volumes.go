@@ -23,7 +23,8 @@ const mayFence = ", allow command 'osd blocklist'"
 
 // addVolumeClass adds a StorageClass of the driver "rbd" or "cephfs".
 func (e *export) addVolumeClass(name, driver string, parameters object) object {
-	for use, role := range map[string]string{"provisioner": "provisioner", "controller-expand": "provisioner", "controller-publish": "provisioner", "node-stage": "node"} {
+	roles := map[string]string{"provisioner": "provisioner", "controller-expand": "provisioner", "controller-publish": "provisioner", "node-stage": "node"}
+	for use, role := range roles {
 		parameters["csi.storage.k8s.io/"+use+"-secret-name"] = "rook-csi-" + driver + "-" + role
 		parameters["csi.storage.k8s.io/"+use+"-secret-namespace"] = e.Namespace
 	}

@@ -169,9 +169,10 @@ func existing(flags int, sig string, run func(f *filesystem, p string, a args) r
 }
 
 func groupCommands() map[string]*spec {
+	const createArgs = "group_name:str size:int? pool_layout:str? uid:int? gid:int? mode:str?"
 	return map[string]*spec{
 		"fs subvolumegroup ls": volumeCommand(0, "", func(f *filesystem, _ string, _ args) reply { return f.listDirs("/volumes") }),
-		"fs subvolumegroup create": volumeCommand(rw, "group_name:str size:int? pool_layout:str? uid:int? gid:int? mode:str?", func(f *filesystem, p string, a args) reply {
+		"fs subvolumegroup create": volumeCommand(rw, createArgs, func(f *filesystem, p string, a args) reply {
 			mode, err := strconv.ParseInt(cmp.Or(a.str("mode"), "755"), 8, 32)
 			if err != nil {
 				return fail(syscall.EINVAL, "Invalid mode")
@@ -203,7 +204,7 @@ func groupCommands() map[string]*spec {
 		}),
 		"fs subvolumegroup pin": existing(rw, "group_name:str pin_type:str pin_setting:str", func(f *filesystem, p string, a args) reply {
 			// The limit is mds_export_ephemeral_random_max.
-			if v, err := strconv.ParseFloat(a.str("pin_setting"), 64); err != nil || a.str("pin_type") == "random" && v > 0.01 {
+			if v, err := strconv.ParseFloat(a.str("pin_setting"), 64); err != nil || (a.str("pin_type") == "random" && v > 0.01) {
 				return fail(syscall.EINVAL, "error in setxattr")
 			}
 			f.files[p].pins[a.str("pin_type")] = a.str("pin_setting")

@@ -58,7 +58,9 @@ type Runner struct {
 
 // Drive creates the Driver of a controller. ctl is called for every new process, so
 // whatever the controller remembers is lost in a crash.
-func Drive[T kit.Object, S any](ctl func(env kit.Env) kit.Controller[T, S], opt kit.Options, keys func(context.Context, client.Reader) ([]kit.Key, error)) Driver {
+func Drive[T kit.Object, S any](
+	ctl func(env kit.Env) kit.Controller[T, S], opt kit.Options, keys func(context.Context, client.Reader) ([]kit.Key, error),
+) Driver {
 	return func(env kit.Env) Runner {
 		return Runner{Name: opt.Name, Reconcile: kit.NewReconciler(ctl(env), env, opt), Keys: keys}
 	}

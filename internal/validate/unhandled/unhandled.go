@@ -91,7 +91,7 @@ func storage(s *cephv1.StorageScopeSpec, add adder) {
 		add(len(s.StorageClassDeviceSets[i].Config) > 0, fmt.Sprintf("spec.storage.storageClassDeviceSets[%d].config", i),
 			"as in Rook, a set is configured by its other fields and the annotations of its data template")
 	}
-	add(s.Store.Type != "" && s.Store.Type != string(cephv1.StoreTypeBlueStore), "spec.storage.store.type", "upstream Ceph has no such store; OSDs are created with bluestore")
+	storeType(s.Store.Type, "spec.storage.store.type", add)
 }
 
 func devices(list []cephv1.Device, path string, add adder) {
@@ -103,5 +103,9 @@ func devices(list []cephv1.Device, path string, add adder) {
 // config checks an OSD config map. Parse errors are reported elsewhere.
 func config(m map[string]string, path string, add adder) {
 	given, _ := storageconfig.Parse(m)
-	add(given.StoreType != "" && given.StoreType != string(cephv1.StoreTypeBlueStore), path+"["+storageconfig.StoreType+"]", "upstream Ceph has no such store; OSDs are created with bluestore")
+	storeType(given.StoreType, path+"["+storageconfig.StoreType+"]", add)
+}
+
+func storeType(given, path string, add adder) {
+	add(given != "" && given != string(cephv1.StoreTypeBlueStore), path, "upstream Ceph has no such store; OSDs are created with bluestore")
 }

@@ -54,12 +54,17 @@ func (c *Controller) adoptRanges(ctx context.Context, cl *cephv1.CephCluster, ob
 		return nil
 	}
 	list, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.HasLabels{"ceph_daemon_type"})
-	if err != nil || !network.Inherited(cl) && !slices.ContainsFunc(list.Items, func(d appsv1.Deployment) bool { return d.Annotations[names.AdoptedAnnotation] != "" }) {
+	if err != nil {
 		return err
+	}
+	adopted := func(d appsv1.Deployment) bool { return d.Annotations[names.AdoptedAnnotation] != "" }
+	if !network.Inherited(cl) && !slices.ContainsFunc(list.Items, adopted) {
+		return nil
 	}
 	for _, have := range observed.Have {
 		o := options.Option{Who: have.Who(), Name: have.Name}
-		if _, set := observed.Want[o]; !set && o.Who == "global" && (o.Name == "public_network" || o.Name == "cluster_network") {
+		isRange := o.Who == "global" && (o.Name == "public_network" || o.Name == "cluster_network")
+		if _, set := observed.Want[o]; !set && isRange {
 			observed.Want[o] = options.Plain(have.Value)
 		}
 	}

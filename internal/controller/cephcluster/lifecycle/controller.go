@@ -172,7 +172,10 @@ func (c *Controller) observeRunning(ctx context.Context, cl *cephv1.CephCluster)
 	// The version Job runs the desired image, not the accepted one.
 	observed.Cluster = observed.Stored.Pods
 	observed.Cluster.CephImage, observed.Cluster.CephVersion = pods.DesiredImage(cl), ""
-	for _, read := range []func(context.Context, *cephv1.CephCluster, *Observed) error{c.findOlderCluster, c.findDataDirConflict, c.traces, c.version, c.ceph, c.findOwned, c.findMonPVCs} {
+	reads := []func(context.Context, *cephv1.CephCluster, *Observed) error{
+		c.findOlderCluster, c.findDataDirConflict, c.traces, c.version, c.ceph, c.findOwned, c.findMonPVCs,
+	}
+	for _, read := range reads {
 		if err := read(ctx, cl, &observed); err != nil {
 			return Observed{}, err
 		}
@@ -233,7 +236,12 @@ func (c *Controller) findDataDirConflict(ctx context.Context, cl *cephv1.CephClu
 	var nodes *corev1.NodeList
 	for i := range list.Items {
 		o := &list.Items[i]
-		if o.Namespace == cl.Namespace || o.Spec.External.Enable || path.Clean(o.Spec.DataDirHostPath) != path.Clean(cl.Spec.DataDirHostPath) || !pods.Bootstrapped(o) && !access.Precedes(o, cl) {
+		if o.Namespace == cl.Namespace || o.Spec.External.Enable {
+			continue
+		}
+		sameDir := path.Clean(o.Spec.DataDirHostPath) == path.Clean(cl.Spec.DataDirHostPath)
+		cameFirst := pods.Bootstrapped(o) || access.Precedes(o, cl)
+		if !sameDir || !cameFirst {
 			continue
 		}
 		if nodes == nil {

@@ -229,7 +229,8 @@ func isDaemon(obj client.Object, cl *cephv1.CephCluster) bool {
 		return ownedBy(obj, cl)
 	}
 	app := labels["app"]
-	return labels["ceph_daemon_type"] != "" || ownedBy(obj, cl) || strings.HasPrefix(app, "rook-ceph-mon") || strings.HasPrefix(app, "rook-ceph-mgr") || strings.HasPrefix(app, "rook-ceph-osd")
+	daemonApp := strings.HasPrefix(app, "rook-ceph-mon") || strings.HasPrefix(app, "rook-ceph-mgr") || strings.HasPrefix(app, "rook-ceph-osd")
+	return labels["ceph_daemon_type"] != "" || ownedBy(obj, cl) || daemonApp
 }
 
 // hosts reads the persisted host list and the nodes.

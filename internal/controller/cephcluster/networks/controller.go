@@ -170,12 +170,15 @@ func (*controller) Plan(cl *cephv1.CephCluster, s *state) kit.Plan {
 	switch {
 	case !s.changing:
 		status.Accepted = cephv1.AcceptedNetwork(*desired)
-		if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionNetworkReady); c != nil && string(c.Reason) == handover.Reason && s.checks.now.Sub(c.LastTransitionTime.Time).Abs() < handoverTime {
+		c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionNetworkReady)
+		handingOver := c != nil && string(c.Reason) == handover.Reason
+		if handingOver && s.checks.now.Sub(c.LastTransitionTime.Time).Abs() < handoverTime {
 			p.Wait = handover
 		}
 	case p.Err == nil && (p.Wait == nil || s.skip):
 		status.Accepted, status.Inherited = cephv1.AcceptedNetwork(*desired), false
-		status.SelectPodIP = status.SelectPodIP || s.readdresses(cl) && (s.ipv6First || desired.IPFamily == cephv1.IPv6)
+		usesIPv6 := s.ipv6First || desired.IPFamily == cephv1.IPv6
+		status.SelectPodIP = status.SelectPodIP || (s.readdresses(cl) && usesIPv6)
 		p.Wait = handover
 	case cl.Status.Network == nil:
 		return p

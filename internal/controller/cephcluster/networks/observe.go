@@ -201,7 +201,8 @@ func (c *controller) topology(ctx context.Context, cl *cephv1.CephCluster, s *st
 	}
 	t := topology{daemons: map[string]bool{}, clients: clientNodes(ready)}
 	t.provisioners = slices.ContainsFunc(deployments.Items, func(d appsv1.Deployment) bool {
-		return strings.HasSuffix(d.Name, ".csi.ceph.com-ctrlplugin") && !d.Spec.Template.Spec.HostNetwork && d.Spec.Template.Annotations[podspec.NetworksAnnotation] == ""
+		podNetworkOnly := !d.Spec.Template.Spec.HostNetwork && d.Spec.Template.Annotations[podspec.NetworksAnnotation] == ""
+		return strings.HasSuffix(d.Name, ".csi.ceph.com-ctrlplugin") && podNetworkOnly
 	})
 	if s.changing {
 		for _, n := range selection.Resolve(&cl.Spec, nodes.Items, cmp.Or(s.cluster.Settings.HostnameLabel, corev1.LabelHostname)).Nodes {

@@ -94,7 +94,8 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 // withoutSandbox reports whether the kubelet is still setting up a pod's volumes or network. Mon
 // canaries never get further, by design.
 func withoutSandbox(p *corev1.Pod) bool {
-	return p.Status.Phase == corev1.PodPending && p.Labels[names.MonCanaryLabel] == "" && slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+	canary := p.Labels[names.MonCanaryLabel] != ""
+	return p.Status.Phase == corev1.PodPending && !canary && slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReadyToStartContainers && c.Status == corev1.ConditionFalse
 	})
 }

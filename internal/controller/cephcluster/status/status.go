@@ -459,7 +459,8 @@ func summary(d map[string]cephv1.CephHealthMessage) string {
 func capacity(c *cephv1.Capacity, observed Observed, now string) {
 	pg := observed.Ceph.PGMap
 	next := cephv1.Capacity{TotalBytes: uint64(max(pg.BytesTotal, 0)), UsedBytes: uint64(max(pg.BytesUsed, 0)), AvailableBytes: uint64(max(pg.BytesAvail, 0))}
-	moved := next.TotalBytes != c.TotalBytes || 100*diff(next.UsedBytes, c.UsedBytes) > next.TotalBytes || 100*diff(next.AvailableBytes, c.AvailableBytes) > next.TotalBytes
+	overOnePercent := func(a, b uint64) bool { return 100*diff(a, b) > next.TotalBytes }
+	moved := next.TotalBytes != c.TotalBytes || overOnePercent(next.UsedBytes, c.UsedBytes) || overOnePercent(next.AvailableBytes, c.AvailableBytes)
 	if !moved {
 		return
 	}

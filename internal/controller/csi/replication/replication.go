@@ -144,7 +144,8 @@ func (*Controller) New() *csiv1.ClientProfileReplication { return &csiv1.ClientP
 func (c *Controller) Observe(ctx context.Context, r *csiv1.ClientProfileReplication) (State, error) {
 	s := State{Now: kit.Now(ctx)}
 	var err error
-	if s.Profile, err = kube.Lookup[csiv1.ClientProfile](ctx, c.client, types.NamespacedName{Namespace: r.Namespace, Name: r.Spec.LocalClientProfile}); err != nil {
+	profile := types.NamespacedName{Namespace: r.Namespace, Name: r.Spec.LocalClientProfile}
+	if s.Profile, err = kube.Lookup[csiv1.ClientProfile](ctx, c.client, profile); err != nil {
 		return s, err
 	}
 	if s.Peers, err = byProfile(ctx, c.client, r.Namespace, r.Spec.LocalClientProfile); err != nil {

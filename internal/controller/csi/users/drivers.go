@@ -80,7 +80,9 @@ func (c *Controller) drivers(ctx context.Context, namespace string) (Drivers, er
 		// The clusterID of a RADOS namespace or subvolume group is a hash, but its Secrets are the cluster's.
 		ours := class.Parameters["clusterID"] == namespace || class.Parameters["csi.storage.k8s.io/provisioner-secret-namespace"] == namespace
 		for key, name := range class.Parameters {
-			if strings.HasSuffix(key, "-secret-name") && class.Parameters[key+"space"] == namespace && !strings.Contains(name, "$") && !slices.Contains(state.Secrets, name) {
+			ourSecret := strings.HasSuffix(key, "-secret-name") && class.Parameters[key+"space"] == namespace
+			templated := strings.Contains(name, "$")
+			if ourSecret && !templated && !slices.Contains(state.Secrets, name) {
 				state.Secrets = append(state.Secrets, name)
 			}
 		}

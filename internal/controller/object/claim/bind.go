@@ -136,8 +136,10 @@ func (s state) check() error {
 
 // refusal returns the gateway's refusal of the current spec. It is not sent again until it changes.
 func (s state) refusal() error {
-	if c := meta.FindStatusCondition(s.claim.Status.Conditions, names.ConditionReady); c != nil && c.Reason == ReasonRefused && c.ObservedGeneration == s.claim.Generation {
-		return blocked(ReasonRefused, "%s", c.Message)
+	ready := meta.FindStatusCondition(s.claim.Status.Conditions, names.ConditionReady)
+	refused := ready != nil && ready.Reason == ReasonRefused
+	if refused && ready.ObservedGeneration == s.claim.Generation {
+		return blocked(ReasonRefused, "%s", ready.Message)
 	}
 	return nil
 }
@@ -208,12 +210,13 @@ func (s state) handOver() (p kit.Plan) {
 				configField+bucketconfig.BucketOwner, s.Bucket, next)
 			return p
 		}
-		p.Do = append(p.Do, objectstore.Change{What: "linking bucket " + s.Bucket + " to user " + next, Run: func(ctx context.Context, store *objectstore.Store) error {
+		link := func(ctx context.Context, store *objectstore.Store) error {
 			if err := s.confirmBucket(ctx, store); err != nil {
 				return err
 			}
 			return store.Admin.LinkBucket(ctx, admin.BucketLinkInput{Bucket: s.Bucket, BucketID: s.bucket.ID, UID: next})
-		}})
+		}
+		p.Do = append(p.Do, objectstore.Change{What: "linking bucket " + s.Bucket + " to user " + next, Run: link})
 		return p
 	}
 	if s.user != nil && s.generated() {

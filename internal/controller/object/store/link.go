@@ -130,7 +130,9 @@ func awaitRealm(field, name string, realm *cephv1.CephObjectRealm, have rgw.Stat
 	if realm == nil {
 		return missing(ReasonNoRealm, field, "CephObjectRealm", name)
 	}
-	if status := ptr.Deref(realm.Status, cephv1.Status{}); status.Phase != cephv1.ConditionReady || status.ObservedGeneration != realm.Generation || have.Period == nil {
+	status := ptr.Deref(realm.Status, cephv1.Status{})
+	ready := status.Phase == cephv1.ConditionReady && status.ObservedGeneration == realm.Generation
+	if !ready || have.Period == nil {
 		return &kit.Wait{Reason: ReasonNoRealm, Message: "CephObjectRealm " + name + " is not ready", Hint: "see its status", For: retry}
 	}
 	return nil

@@ -84,7 +84,11 @@ func (c *zoneController) observeSync(ctx context.Context, s *zoneState, commande
 func (c *zoneController) localGateway(ctx context.Context, s *zoneState) (gateway rgw.Gateway, err error) {
 	for _, member := range s.members() {
 		store, err := c.stores.Open(ctx, client.ObjectKeyFromObject(member))
-		if err == nil && !member.Spec.Gateway.DisableMultisiteSyncTraffic && (gateway == nil || member.Status != nil && member.Status.Phase == cephv1.ConditionReady) {
+		if err != nil || member.Spec.Gateway.DisableMultisiteSyncTraffic {
+			continue
+		}
+		ready := member.Status != nil && member.Status.Phase == cephv1.ConditionReady
+		if gateway == nil || ready {
 			gateway = store.As(rgw.SystemKey(s.realm.Zone))
 		}
 	}
