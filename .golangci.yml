@@ -13,6 +13,7 @@ linters:
     - gosec
     - govet
     - ineffassign
+    - lll
     - misspell
     - nolintlint
     - revive
@@ -27,6 +28,9 @@ linters:
           msg: "nothing sleeps: end the reconcile with a Wait, or use a timer with a context"
     gosec:
       includes: [G204, G304, G402]
+    lll:
+      line-length: 160
+      tab-width: 1
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -103,7 +107,10 @@ linters:
     generated: strict
     rules:
       - path: _test\.go
-        linters: [forbidigo, gosec]
+        linters: [forbidigo, gosec, lll]
+      # Paths are relative to this file in every module, so lab/cmd does not match.
+      - path-except: ^(internal|cmd)/
+        linters: [lll]
       # The lab opens paths and starts programs by design: that is all a harness
       # does. hack and test are run by developers, who choose the files.
       - path: ^(lab|hack|test)/
