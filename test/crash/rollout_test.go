@@ -3,6 +3,7 @@ package crash
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
@@ -66,4 +68,116 @@ func TestSwitchToTheHostNetwork(t *testing.T) {
 			return b.edit(ctx, func(cl *cephv1.CephCluster) { cl.Spec.Network.Provider = cephv1.NetworkProviderHost })
 		}),
 		expectReady(bs, 3, 3, monsAre("d,e,f"), daemonsWith("", func(p corev1.PodSpec) bool { return !p.HostNetwork })))
+}
+
+// A new operator restarts no daemon.
+func TestOperatorUpgrade(t *testing.T) {
+	bs := fixtures{}
+	upgrade := bs.act("new operator", func(_ context.Context, b *fixture) error {
+		b.op.Image, b.op.Version = "castellan:two", "two"
+		return nil
+	})
+	upgrade.Restart = true
+	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes, a pool"},
+		setup(threeNodeCluster(bs)), pool(bs),
+		asCheck(bs.act("note", func(ctx context.Context, b *fixture) (err error) { b.savedPods, err = b.daemonPods(ctx); return err })),
+		upgrade,
+		expectReady(bs, 3, 3, func(ctx context.Context, b *fixture) error {
+			now, err := b.daemonPods(ctx)
+			if err != nil || !maps.Equal(now, b.savedPods) {
+				return fmt.Errorf("pods were restarted: %v, then %v: %w", b.savedPods, now, err)
+			}
+			return nil
+		}),
+	)
+}
+
+// Ceph is upgraded in the order mons, mgrs, OSDs, and data stays available.
+func TestCephUpgrade(t *testing.T) {
+	bs := fixtures{}
+	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes, a pool"},
+		setup(threeNodeCluster(bs)), pool(bs),
+		bs.act("new Ceph", func(ctx context.Context, b *fixture) error {
+			return b.edit(ctx, func(cl *cephv1.CephCluster) { cl.Spec.CephVersion.Image = newImage })
+		}),
+		expectReady(bs, 3, 3, func(ctx context.Context, b *fixture) error {
+			r, err := b.ceph.Mon(ctx, ceph.Cmd("versions"))
+			if err != nil || strings.Contains(string(r.Out), "20.2.4") {
+				return fmt.Errorf("versions %s: %w", r.Out, err)
+			}
+			return nil
+		}),
+	)
+}
+
+// User changes to objects survive scaling mgrs from 2 to 1 and a pod template change.
+func TestSpecEdit(t *testing.T) {
+	bs := fixtures{}
+	run(t, bs, options{nodes: 3, disks: 1},
+		setup(threeNodeCluster(bs)), pool(bs),
+		setup(bs.act("mark", func(ctx context.Context, b *fixture) error {
+			return b.users(ctx, func(o client.Object) error {
+				o.SetLabels(with(o.GetLabels(), "users.example.com/label", "kept"))
+				o.SetAnnotations(with(o.GetAnnotations(), "users.example.com/note", "kept"))
+				return b.c.Update(ctx, o)
+			})
+		})),
+		bs.act("one mgr", func(ctx context.Context, b *fixture) error {
+			return b.edit(ctx, func(cl *cephv1.CephCluster) { cl.Spec.Mgr.Count = 1 })
+		}),
+		bs.act("annotate all pods", func(ctx context.Context, b *fixture) error {
+			return b.edit(ctx, func(cl *cephv1.CephCluster) {
+				cl.Spec.Annotations = cephv1.AnnotationsSpec{"all": {"example.com/x": "1"}}
+			})
+		}),
+		expectReady(bs, 3, 3, func(ctx context.Context, b *fixture) error {
+			return b.users(ctx, func(o client.Object) error {
+				if o.GetLabels()["users.example.com/label"] != "kept" || o.GetAnnotations()["users.example.com/note"] != "kept" {
+					return fmt.Errorf("C4: %T %s has lost what the user put on it", o, o.GetName())
+				}
+				return nil
+			})
+		}, func(ctx context.Context, b *fixture) error {
+			pods, err := b.daemonPods(ctx)
+			if len(pods) != 7 { // 3 mons, 1 mgr, 3 OSDs
+				return fmt.Errorf("daemons %v: %w", pods, err)
+			}
+			return nil
+		}),
+	)
+}
+
+// users calls f with one object of each kind that users may customize.
+func (b *fixture) users(ctx context.Context, f func(client.Object) error) error {
+	for name, o := range map[string]client.Object{
+		"rook-ceph-mon-a": &appsv1.Deployment{}, "rook-ceph-osd-0": &appsv1.Deployment{}, "rook-ceph-mon-b": &corev1.Service{},
+		"rook-ceph-mon": &corev1.Secret{}, "rook-ceph-mon-endpoints": &corev1.ConfigMap{},
+	} {
+		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: name}, o); err != nil {
+			return err
+		}
+		if err := f(o); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Invariant C5 also applies to a mgr added during a Ceph upgrade.
+func TestMoreMgrsDuringAnUpgrade(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	run(t, bs, options{nodes: 3, disks: 1},
+		setup(threeNodeCluster(bs, func(cl *cephv1.CephCluster) { cl.Spec.Mgr.Count = 1 })),
+		bs.act("new Ceph, two mgrs", func(ctx context.Context, b *fixture) error {
+			return b.edit(ctx, func(cl *cephv1.CephCluster) { cl.Spec.CephVersion.Image, cl.Spec.Mgr.Count = newImage, 2 })
+		}),
+		expectReady(bs, 3, 3, func(ctx context.Context, b *fixture) error {
+			pods, err := b.daemonPods(ctx)
+			if len(pods) != 8 {
+				return fmt.Errorf("daemons %v: %w", pods, err)
+			}
+			return nil
+		}),
+	)
 }

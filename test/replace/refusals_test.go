@@ -1,6 +1,9 @@
 package replace
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,8 +12,10 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
@@ -19,6 +24,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 // refusedRequests returns invalid requests by refusal reason.
@@ -171,4 +178,100 @@ func expectCondition(t *testing.T, reason string, p kit.Plan, wantText string) {
 		}
 	}
 	t.Errorf("%s: no condition says %q: %+v", reason, wantText, p.Conditions)
+}
+
+func TestRefused(t *testing.T) {
+	testlevel.Slow(t)
+	set := func(change func(*cephv1.CephCluster)) func(bs fixtures) kittest.Act {
+		return func(bs fixtures) kittest.Act {
+			return bs.act("spec", func(ctx context.Context, b *fixture) error {
+				var cl cephv1.CephCluster
+				if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
+					return err
+				}
+				change(&cl)
+				return b.c.Update(ctx, &cl)
+			})
+		}
+	}
+	none := func(bs fixtures) kittest.Act {
+		return bs.act("nothing", func(context.Context, *fixture) error { return nil })
+	}
+	dep := func(change func(*appsv1.Deployment)) func(bs fixtures) kittest.Act {
+		return func(bs fixtures) kittest.Act {
+			return bs.act("Deployment", func(ctx context.Context, b *fixture) error { return b.change(ctx, 3, change) })
+		}
+	}
+	for _, c := range []struct {
+		name     string
+		o        options
+		prepare  func(bs fixtures) kittest.Act
+		value    string
+		wantText string
+	}{
+		{name: "wrong confirmation", o: two, prepare: none, value: "yes-really-replace-osd-5", wantText: "yes-really-replace-osd-3"},
+		{name: "on a claim", o: two, prepare: dep(func(d *appsv1.Deployment) { d.Labels["ceph.rook.io/pvc"] = "data-0" }), value: "yes", wantText: "data-0"},
+		{name: "Deployments are taken away", o: two, prepare: set(func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true }), value: "yes", wantText: "removeOSDsIfOutAndSafeToRemove"},
+		{name: "health check is off", o: two, prepare: set(func(cl *cephv1.CephCluster) { cl.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled = true }), value: "yes", wantText: "daemonHealth.osd.disabled"},
+		{name: "as many hosts as copies", o: options{nodes: 3, disks: 1}, prepare: none, value: "yes", wantText: "only 2 are left"},
+		{name: "fenced by the user", o: two, prepare: dep(func(d *appsv1.Deployment) { d.Labels["ceph.rook.io/do-not-reconcile"] = "true" }), value: "yes", wantText: "do-not-reconcile"},
+		{name: "under maintenance", o: two, prepare: func(bs fixtures) kittest.Act {
+			return bs.act("clone", func(ctx context.Context, b *fixture) error {
+				var d appsv1.Deployment
+				if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(3)}, &d); err != nil {
+					return err
+				}
+				zero := int32(0)
+				clone := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: d.Name + "-maintenance", Namespace: d.Namespace, Labels: d.Labels}, Spec: d.Spec}
+				clone.Spec.Replicas = &zero
+				return b.c.Create(ctx, clone)
+			})
+		}, value: "yes", wantText: "rook-ceph-osd-3-maintenance"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			bs := fixtures{}
+			id := 3
+			if c.o.disks == 1 {
+				id = 2
+			}
+			b, _ := bs.play(t, c.o, bs.act("note", func(ctx context.Context, b *fixture) error { b.track(ctx, id); return nil }), c.prepare(bs),
+				bs.annotate(names.ReplaceAnnotation, c.value, id), bs.is(id, cephv1.OSDReplacementRefused, c.wantText), bs.act("untouched", func(ctx context.Context, b *fixture) error {
+					m, err := cephosd.New(b.ceph).Dump(ctx)
+					if o, _ := m.Find(id); err != nil || !bool(o.Up) || !bool(o.In) {
+						return fmt.Errorf("%+v, %w", o, errors.Join(err, errors.New("not as it was")))
+					}
+					var cl cephv1.CephCluster
+					if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
+						return err
+					}
+					for _, cond := range cl.Status.Conditions {
+						if cond.Type == "OSDReplacement" && cond.Status == "False" && cond.Reason == "Refused" && strings.Contains(cond.Message, c.wantText) {
+							return nil
+						}
+					}
+					return fmt.Errorf("no condition reports it: %+v", cl.Status.Conditions)
+				}))
+			for _, on := range []string{"rook-ceph", spec.Name(id)} {
+				if n := b.countEvents(on, "OSDReplaceRefused", c.wantText); n != 1 {
+					t.Errorf("%s got %d events: %v", on, n, b.events)
+				}
+			}
+		})
+	}
+}
+
+// A refused request proceeds once it becomes valid.
+func TestRefusedUntilValid(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	bs.play(t, options{nodes: 3, disks: 1}, bs.replace(2), bs.is(2, cephv1.OSDReplacementRefused, "only 2 are left"), bs.act("a fourth host", func(ctx context.Context, b *fixture) error {
+		b.sim.AddNode("n4")
+		b.plug("n4", "sdb", 0)
+		var cl cephv1.CephCluster
+		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
+			return err
+		}
+		cl.Spec.Storage.Nodes = append(cl.Spec.Storage.Nodes, cephv1.Node{Name: "n4"})
+		return b.c.Update(ctx, &cl)
+	}), bs.is(2, cephv1.OSDReplacementReadyForSwap, ""), bs.swap(2), bs.done(2))
 }

@@ -1,12 +1,16 @@
 package replace
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -118,4 +122,103 @@ func TestReplace(t *testing.T) {
 	if c := cephv1.FindCondition(r.get().Status.Conditions, names.ConditionOSDReplacement); c != nil {
 		t.Errorf("condition %+v", c)
 	}
+}
+
+func TestCrashAtEveryEffect(t *testing.T) {
+	bs := fixtures{}
+	bs.crash(t, small, bs.guard(true), bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swap(3), bs.done(3))
+}
+
+func TestCrashAtEveryEffectEncrypted(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	bs.crash(t, encrypted, bs.guard(true), bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swap(3), bs.done(3))
+}
+
+func TestCrashWhileADiskFails(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	for _, c := range []struct {
+		name string
+		how  sim.Failure
+	}{
+		{"the slot stays", sim.Failure{Message: "mkfs failed"}},
+		{"the slot is lost", sim.Failure{Message: "mkfs failed", Gone: true}},
+		{"the slot is claimed", sim.Failure{Message: "the Job was killed", Claimed: true}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			var free []int
+			o := small
+			if c.how.Gone {
+				free, o = []int{3}, encrypted // only ceph-volume takes an id out of the maps
+			}
+			bs.crash(t, o, bs.guard(false, free...), bs.replace(3), bs.act("the next disk fails once", func(_ context.Context, b *fixture) error {
+				b.sim.Replacing(func(r *sim.Replacements) { r.FailMake = []sim.Failure{c.how} })
+				return nil
+			}), bs.swap(3), bs.is(3, cephv1.OSDReplacementProvisioning, "then delete Job"), bs.deleteJob(spec.MakeName(3)), bs.done(3))
+		})
+	}
+}
+
+// A second replacement can follow immediately.
+func TestReplacedTwice(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	bs.play(t, two, bs.replace(3), bs.swap(3), bs.done(3), bs.replace(3), bs.swap(3), bs.done(3))
+}
+
+func TestAKilledOSD(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	bs.play(t, two, bs.act("break it", func(_ context.Context, b *fixture) error { b.sim.Break("osd.3", true); return nil }), bs.replace(3),
+		bs.is(3, cephv1.OSDReplacementReadyForSwap, "pull"), bs.act("repair", func(_ context.Context, b *fixture) error { b.sim.Break("osd.3", false); return nil }), bs.swap(3), bs.done(3))
+}
+
+// A scan that started before the destroy still reports the old uuid. That must not revive the OSD.
+func TestAStaleReport(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	var old map[string]string
+	bs.play(t, two, bs.act("keep the report", func(ctx context.Context, b *fixture) error {
+		b.track(ctx, 3)
+		node, _ := b.sim.DiskOfOSD(b.uuid[3])
+		var cm corev1.ConfigMap
+		err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.StatusMap(node)}, &cm)
+		old = cm.Data
+		return err
+	}), bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("it comes late", func(ctx context.Context, b *fixture) error {
+		node, _ := b.sim.DiskOfOSD(b.uuid[3])
+		var cm corev1.ConfigMap
+		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.StatusMap(node)}, &cm); err != nil {
+			return err
+		}
+		cm.Data = old
+		return b.c.Update(ctx, &cm)
+	}), bs.act("nothing comes back", func(ctx context.Context, b *fixture) error {
+		var d appsv1.Deployment
+		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(3)}, &d); err != nil {
+			return err
+		}
+		if _, ok := d.Annotations[names.ReadyForSwapAnnotation]; !ok || *d.Spec.Replicas != 0 {
+			return fmt.Errorf("replicas %d, %v", *d.Spec.Replicas, d.Annotations)
+		}
+		return nil
+	}), bs.swap(3), bs.done(3))
+}
+
+// The close Job fails twice. Nothing is destroyed until it succeeds.
+func TestClosingFails(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	bs.play(t, encrypted, bs.act("closing fails", func(_ context.Context, b *fixture) error {
+		b.sim.Replacing(func(r *sim.Replacements) { r.FailClose = 2 })
+		return nil
+	}), bs.replace(3), bs.is(3, cephv1.OSDReplacementDestroying, "could not be closed"), bs.minute(), bs.minute(), bs.minute(), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("closed at last", func(_ context.Context, b *fixture) error {
+		var closed []int
+		b.sim.Replacing(func(r *sim.Replacements) { closed = r.Closed })
+		if len(closed) == 0 {
+			return fmt.Errorf("destroyed without a closed mapping")
+		}
+		return nil
+	}), bs.swap(3), bs.done(3))
 }

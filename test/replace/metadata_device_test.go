@@ -21,110 +21,6 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
-// shared has two OSDs per disk, sealedShared is its encrypted variant, and fast has databases on a
-// third disk of each node.
-var (
-	shared       = options{nodes: 3, disks: 2, name: "shared", change: storage("osdsPerDevice", "2")}
-	fast         = options{nodes: 4, disks: 3, name: "fast", change: storage("metadataDevice", "sdd")}
-	sealedShared = options{nodes: 3, disks: 2, name: "sealed and shared", change: storage("osdsPerDevice", "2", "encryptedDevice", "true")}
-	sealed       = options{nodes: 4, disks: 3, name: "sealed", change: storage("metadataDevice", "sdd", "encryptedDevice", "true")}
-)
-
-func storage(kv ...string) func(*cephv1.CephCluster) {
-	return func(cl *cephv1.CephCluster) {
-		cl.Spec.Storage.Config = map[string]string{}
-		for i := 0; i+1 < len(kv); i += 2 {
-			cl.Spec.Storage.Config[kv[i]] = kv[i+1]
-		}
-	}
-}
-
-// sharing finds the OSDs that share the disk, or the metadata device, of an OSD.
-func (b *fixture) sharing(ctx context.Context, id int, on func(sim.Volume) bool) ([]int, *sim.Disk, string) {
-	m, err := cephosd.New(b.ceph).Dump(ctx)
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	o, _ := m.Find(id)
-	for _, node := range []string{"n1", "n2", "n3", "n4"} {
-		for _, d := range b.sim.Disks(node) {
-			var ids []int
-			mine := false
-			for _, v := range d.Volumes {
-				if on(v) {
-					ids = append(ids, v.OSD.ID)
-					mine = mine || v.OSD.UUID == o.UUID
-				}
-			}
-			if mine {
-				slices.Sort(ids)
-				return ids, d, node
-			}
-		}
-	}
-	b.t.Fatalf("osd.%d is on no volume", id)
-	return nil, nil, ""
-}
-
-func isBlock(v sim.Volume) bool { return v.OSD.Role == "block" }
-func isDB(v sim.Volume) bool    { return v.OSD.Role == "db" }
-
-// trackSet records all OSDs of the requested set.
-func (bs fixtures) trackSet(on func(sim.Volume) bool) kittest.Act {
-	return bs.act("note the set", func(ctx context.Context, b *fixture) error {
-		ids, _, _ := b.sharing(ctx, 0, on)
-		if len(ids) < 2 {
-			return fmt.Errorf("osd.0 has no siblings: %v", ids)
-		}
-		for _, id := range ids {
-			b.track(ctx, id)
-			b.asked[id] = true
-		}
-		return nil
-	})
-}
-
-// set returns the tracked ids.
-func (b *fixture) set() []int {
-	var ids []int
-	for id := range b.uuid {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	return ids
-}
-
-// each runs f for each OSD of the set.
-func (bs fixtures) each(name string, f func(ctx context.Context, b *fixture, id int) error) kittest.Act {
-	return bs.act(name, func(ctx context.Context, b *fixture) error {
-		for _, id := range b.set() {
-			if err := f(ctx, b, id); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-func (bs fixtures) allAre(phase cephv1.OSDReplacementPhase, wantText string) kittest.Act {
-	return bs.each("all are "+string(phase), func(ctx context.Context, b *fixture, id int) error {
-		if got := b.phase(ctx, id); !strings.HasPrefix(got, string(phase)) || !strings.Contains(got, wantText) {
-			return fmt.Errorf("osd.%d is in %q, not in %s because of %q", id, got, phase, wantText)
-		}
-		return nil
-	})
-}
-
-func (bs fixtures) allDone() kittest.Act {
-	return bs.each("all are replaced", func(ctx context.Context, b *fixture, id int) error { return b.isDone(ctx, id) })
-}
-
-func (bs fixtures) askAll() kittest.Act {
-	return bs.each("ask for all", func(ctx context.Context, b *fixture, id int) error {
-		return b.change(ctx, id, func(d *appsv1.Deployment) { d.Annotations[names.ReplaceAnnotation] = spec.Confirmation(id) })
-	})
-}
-
 // askMetadata requests a metadata device replacement on each OSD of the set, or withdraws it if
 // confirmation is nil.
 func (bs fixtures) askMetadata(confirmation func(id int) string) kittest.Act {
@@ -136,39 +32,6 @@ func (bs fixtures) askMetadata(confirmation func(id int) string) kittest.Act {
 			}
 		})
 	})
-}
-
-// swapShared pulls the disk that the set shares and puts another into its slot.
-func (bs fixtures) swapShared(on func(sim.Volume) bool) kittest.Act {
-	return bs.act("swap the shared disk", func(_ context.Context, b *fixture) error {
-		node, old := b.sharedDisk(on)
-		b.sim.Pull(node, old.Name)
-		b.plug(node, old.Name, int(old.Name[2]-'b'))
-		return nil
-	})
-}
-
-// sharedDisk finds the set's disk by the tracked uuids.
-func (b *fixture) sharedDisk(on func(sim.Volume) bool) (string, *sim.Disk) {
-	for _, node := range []string{"n1", "n2", "n3", "n4"} {
-		for _, d := range b.sim.Disks(node) {
-			for _, v := range d.Volumes {
-				if on(v) && slices.Contains(b.uuids(), v.OSD.UUID) {
-					return node, d
-				}
-			}
-		}
-	}
-	b.t.Fatal("no disk carries the set")
-	return "", nil
-}
-
-func (b *fixture) uuids() []string {
-	var all []string
-	for _, u := range b.uuid {
-		all = append(all, u)
-	}
-	return all
 }
 
 // dataOn records the set's data disks, or asserts that they are unchanged.
@@ -190,64 +53,6 @@ func (bs fixtures) dataOn(note bool) kittest.Act {
 		}
 		return nil
 	})
-}
-
-// Two OSDs on one disk: the first annotation alone is refused and names the other; both
-// together are replaced as one, each on its share of the new disk.
-func TestTwoOSDsOnADisk(t *testing.T) {
-	testlevel.Slow(t)
-	bs := fixtures{}
-	b, _ := bs.play(t, shared, bs.trackSet(isBlock),
-		bs.act("ask for one", func(ctx context.Context, b *fixture) error {
-			return b.change(ctx, 0, func(d *appsv1.Deployment) { d.Annotations[names.ReplaceAnnotation] = spec.Confirmation(0) })
-		}),
-		bs.is(0, cephv1.OSDReplacementRefused, "osd.rook.io/replace=yes-really-replace-osd-"),
-		bs.askAll(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isBlock), bs.allDone(),
-		bs.act("they share the new disk", func(ctx context.Context, b *fixture) error {
-			ids, d, _ := b.sharing(ctx, 0, isBlock)
-			if !slices.Equal(ids, b.set()) || len(d.Volumes) != 2 {
-				return fmt.Errorf("%v on %s, and %v were on the old one", ids, d.Serial, b.set())
-			}
-			return nil
-		}))
-	if n := b.countEvents(spec.Name(0), "OSDReplaceRefused", "its own annotation"); n != 1 {
-		t.Errorf("the refusal was reported %d times: %v", n, b.events)
-	}
-}
-
-func TestCrashTwoOSDsOnADisk(t *testing.T) {
-	testlevel.Slow(t)
-	for name, o := range map[string]options{"plain": shared, "encrypted": sealedShared} {
-		t.Run(name, func(t *testing.T) {
-			bs := fixtures{}
-			bs.crash(t, o, bs.guard(true), bs.trackSet(isBlock), bs.askAll(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isBlock), bs.allDone())
-		})
-	}
-}
-
-// Cancelling one of two OSDs during the drain stops neither, and repeating the request resumes the
-// replacement.
-func TestCancelOneOfTwo(t *testing.T) {
-	testlevel.Slow(t)
-	bs := fixtures{}
-	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephtest.SetFlag("norecover").Do(ctx, b.ceph) })
-	back := bs.act("take back the other", func(ctx context.Context, b *fixture) error {
-		if err := b.change(ctx, b.set()[1], func(d *appsv1.Deployment) { delete(d.Annotations, names.ReplaceAnnotation) }); err != nil {
-			return err
-		}
-		return cephtest.UnsetFlag("norecover").Do(ctx, b.ceph)
-	})
-	bs.play(t, shared, bs.trackSet(isBlock), hold, bs.askAll(), bs.allAre(cephv1.OSDReplacementDraining, ""), back,
-		bs.act("nothing is stopped", func(ctx context.Context, b *fixture) error {
-			m, err := cephosd.New(b.ceph).Dump(ctx)
-			a, _ := m.Find(b.set()[0])
-			o, _ := m.Find(b.set()[1])
-			if got := b.phase(ctx, 0); err != nil || !bool(a.Up) || bool(a.In) || !bool(o.Up) || !bool(o.In) || !strings.Contains(got, "cannot join the replacement") {
-				return fmt.Errorf("%+v, %+v, %q, %w", a, o, got, errors.Join(err))
-			}
-			return nil
-		}),
-		bs.askAll(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapShared(isBlock), bs.allDone())
 }
 
 // Replacing a healthy metadata device drains, destroys and rebuilds all its OSDs on their existing
@@ -307,11 +112,6 @@ func (bs fixtures) lose() kittest.Act {
 		b.sim.Pull(node, d.Name)
 		return nil
 	})
-}
-
-// minute advances the clock by a minute. A device counts as dead after five.
-func (bs fixtures) minute() kittest.Act {
-	return bs.act("a minute passes", func(context.Context, *fixture) error { return nil })
 }
 
 func (bs fixtures) newMeta() kittest.Act {

@@ -1,7 +1,6 @@
 package replace
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,76 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
-// request annotates OSDs with their confirmation for op, or with value if it is set.
-func (bs fixtures) request(op spec.Operation, value string, ids ...int) kittest.Act {
-	return bs.act(fmt.Sprint(op, ids), func(ctx context.Context, b *fixture) (err error) {
-		for _, id := range ids {
-			b.asked[id] = true
-			b.track(ctx, id)
-			err = errors.Join(err, b.change(ctx, id, func(d *appsv1.Deployment) { d.Annotations[op.Annotation()] = cmp.Or(value, op.Confirmation(id)) }))
-		}
-		return err
-	})
-}
-
 func (bs fixtures) remove(ids ...int) kittest.Act { return bs.request(spec.Remove, "", ids...) }
-
-func (bs fixtures) unannotate(annotation string, id int) kittest.Act {
-	return bs.act("remove "+annotation, func(ctx context.Context, b *fixture) error {
-		return b.change(ctx, id, func(d *appsv1.Deployment) { delete(d.Annotations, annotation) })
-	})
-}
-
-func (b *fixture) cluster(ctx context.Context) *cephv1.CephCluster {
-	var cl cephv1.CephCluster
-	if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
-		b.t.Fatal(err)
-	}
-	return &cl
-}
-
-func (bs fixtures) edit(change func(*cephv1.CephCluster)) kittest.Act {
-	return bs.act("edit the CephCluster", func(ctx context.Context, b *fixture) error {
-		cl := b.cluster(ctx)
-		change(cl)
-		return b.c.Update(ctx, cl)
-	})
-}
-
-func (bs fixtures) rescan() kittest.Act {
-	return bs.edit(func(cl *cephv1.CephCluster) {
-		metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.RescanAnnotation, "again")
-	})
-}
-
-func (bs fixtures) send(prefix string, args ...any) kittest.Act {
-	return bs.act(prefix, func(ctx context.Context, b *fixture) error {
-		return ceph.Discard(b.ceph.Mon(ctx, ceph.Cmd(prefix, args...)))
-	})
-}
-
-func (bs fixtures) holdData() kittest.Act { return bs.send("osd set", "key", "norecover") }
-func (bs fixtures) moveData() kittest.Act { return bs.send("osd unset", "key", "norecover") }
-
-func (bs fixtures) reports(text string) kittest.Act {
-	return bs.expect("a condition has "+text, func(ctx context.Context, b *fixture) error {
-		if got := b.conditions(ctx); !strings.Contains(got, text) {
-			return errors.New(got)
-		}
-		return nil
-	})
-}
-
-// osds asserts how many OSDs exist, and how many of them are in.
-func (bs fixtures) osds(total, in int) kittest.Act {
-	return bs.expect(fmt.Sprintf("%d OSDs, %d in", total, in), func(ctx context.Context, b *fixture) error {
-		m, err := cephosd.New(b.ceph).Dump(ctx)
-		if all := len(m.OSDs); all != total || len(slices.DeleteFunc(m.OSDs, func(o cephosd.OSD) bool { return !bool(o.In) })) != in {
-			return fmt.Errorf("%s\n%s", b.ceph, b.conditions(ctx))
-		}
-		return err
-	})
-}
 
 // removed asserts that nothing is left of OSDs in Ceph and Kubernetes.
 func (bs fixtures) removed(ids ...int) kittest.Act {
@@ -127,16 +57,6 @@ func (bs fixtures) removed(ids ...int) kittest.Act {
 	})
 }
 
-// fail stops an OSD's daemon and marks it out, as the mons would.
-func (bs fixtures) fail(id int) kittest.Act {
-	return bs.act("an OSD fails", func(ctx context.Context, b *fixture) error {
-		b.track(ctx, id)
-		b.asked[id] = true
-		b.sim.Break(ceph.OSDName(id), true)
-		return cephosd.Out(id).Do(ctx, b.ceph)
-	})
-}
-
 // outForAnHour moves the recorded time back.
 func (bs fixtures) outForAnHour(id int) kittest.Act {
 	return bs.act("an hour passes", func(ctx context.Context, b *fixture) error {
@@ -145,30 +65,6 @@ func (bs fixtures) outForAnHour(id int) kittest.Act {
 			d.Annotations[names.OSDOutSinceAnnotation] = b.sim.Clock().Add(-time.Hour).Format(time.RFC3339) + " " + epoch
 		})
 	})
-}
-
-// story is a scenario that is run with crashes, and with stale caches.
-type story struct {
-	o    options
-	acts []kittest.Act
-}
-
-// stories runs only the story named quick in the quick suite.
-func (bs fixtures) stories(t *testing.T, quick string, all map[string]story) {
-	for name, s := range all {
-		t.Run(name, func(t *testing.T) {
-			if name != quick {
-				testlevel.Slow(t)
-			}
-			bs.crash(t, s.o, s.acts...)
-			if testlevel.Quick() {
-				return
-			}
-			if _, err := bs.behind(t, s.o, 1, s.acts...); err != nil {
-				t.Errorf("with stale caches: %v", err)
-			}
-		})
-	}
 }
 
 func TestRemoval(t *testing.T) {

@@ -412,3 +412,18 @@ func (bs fixtures) during(t *testing.T, e event, k int) {
 		t.Errorf("%s did not come", e.name)
 	}
 }
+
+// The OSD is purged manually while waiting for its disk.
+func TestPurgedByHand(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	bs.play(t, two, bs.replace(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, ""), bs.act("purge", func(ctx context.Context, b *fixture) error {
+		return cephosd.PurgeUnchecked(3).Do(ctx, b.ceph)
+	}), bs.act("its Deployment is gone", func(ctx context.Context, b *fixture) error {
+		err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(3)}, &appsv1.Deployment{})
+		if err == nil || client.IgnoreNotFound(err) != nil {
+			return fmt.Errorf("%w: %s", err, b.phase(ctx, 3))
+		}
+		return nil
+	}))
+}

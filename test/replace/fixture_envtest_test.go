@@ -1,5 +1,3 @@
-// Package replace tests the replacement of OSDs' disks with all controllers of a
-// CephCluster on a real API server, simulated nodes and an in-memory Ceph.
 package replace
 
 import (
@@ -9,7 +7,6 @@ import (
 	"os"
 	"runtime/debug"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -344,95 +341,6 @@ func (r *rig) events(reason, on string) []string {
 	return notes
 }
 
-// guard checks every Ceph command against invariants D2 and D3.
-type guard struct {
-	mu    sync.Mutex
-	r     *rig
-	wrong []string
-	// asked marks OSDs with a user request; others must not be touched.
-	asked map[int]bool
-}
-
-func watchOver(r *rig) *guard {
-	g := &guard{r: r, asked: map[int]bool{}}
-	r.ceph.OnCommand(g.command)
-	r.t.Cleanup(func() {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		for _, w := range g.wrong {
-			r.t.Error(w)
-		}
-		if lost := r.ceph.DataLost(); len(lost) > 0 {
-			r.t.Errorf("data lost: %v", lost)
-		}
-	})
-	return g
-}
-
-func (g *guard) ask(ids ...int) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, id := range ids {
-		g.asked[id] = true
-	}
-}
-
-func (g *guard) violation(format string, args ...any) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.wrong = append(g.wrong, fmt.Sprintf(format, args...))
-}
-
-func (g *guard) command(_ ceph.Target, cmd ceph.Command) {
-	switch cmd.Prefix {
-	case "osd out", "osd in", "osd down", "osd destroy", "osd purge", "osd reweight":
-	default:
-		return
-	}
-	for _, id := range idsOf(cmd) {
-		g.mu.Lock()
-		asked := g.asked[id]
-		g.mu.Unlock()
-		if !asked {
-			g.violation("%s: there is no request for osd.%d", cmd, id)
-		}
-		if cmd.Prefix != "osd destroy" && cmd.Prefix != "osd purge" {
-			continue
-		}
-		if _, forced := cmd.Args["yes_i_really_mean_it"]; forced {
-			g.violation("%s: Ceph's own check is skipped", cmd)
-		}
-		// The guard uses the same client; the switch above skips its own reads.
-		safety, err := cephosd.New(g.r.ceph).Safety(context.Background(), id)
-		if err == nil && safety.Exists && !safety.Destroyed && (safety.Up || !safety.Safe) {
-			g.violation("%s: osd.%d is up=%v safe=%v (%s)", cmd, id, safety.Up, safety.Safe, safety.Why)
-		}
-		var list corev1.PodList
-		if err := g.r.c.List(context.Background(), &list, client.InNamespace(g.r.ns), client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)}); err == nil && len(list.Items) > 0 {
-			g.violation("%s: pod %s is there", cmd, list.Items[0].Name)
-		}
-	}
-}
-
-func idsOf(cmd ceph.Command) []int {
-	var ids []int
-	add := func(v any) {
-		var id int
-		if _, err := fmt.Sscan(strings.TrimPrefix(fmt.Sprint(v), "osd."), &id); err == nil {
-			ids = append(ids, id)
-		}
-	}
-	if v, ok := cmd.Args["id"]; ok {
-		add(v)
-	}
-	if list, ok := cmd.Args["ids"].([]string); ok {
-		for _, v := range list {
-			add(v)
-		}
-	}
-	return ids
-}
-
 // job by name; nil when there is none.
 func (r *rig) job(name string) *batchv1.Job {
 	var j batchv1.Job
@@ -454,4 +362,20 @@ func (r *rig) nodeOf(uuid string) string {
 func (r *rig) nodeOfID(id int) string {
 	o, _ := r.osd(id)
 	return r.nodeOf(o.UUID)
+}
+
+// uuids of all OSDs but one.
+func (r *rig) uuids(but int) map[int]string {
+	r.t.Helper()
+	m, err := cephosd.New(r.ceph).Dump(r.t.Context())
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	all := map[int]string{}
+	for _, o := range m.OSDs {
+		if o.ID != but {
+			all[o.ID] = o.UUID
+		}
+	}
+	return all
 }

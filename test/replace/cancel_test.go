@@ -1,0 +1,77 @@
+package replace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+)
+
+func TestCrashWhileCancelled(t *testing.T) {
+	bs := fixtures{}
+	slow := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error {
+		return cephtest.SetFlag("norecover").Do(ctx, b.ceph)
+	})
+	bs.crash(t, small, bs.guard(true), slow, bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, "moved"), bs.withdraw(3), bs.asBefore(3))
+}
+
+func TestCrashWhileAbandoned(t *testing.T) {
+	bs := fixtures{}
+	bs.crash(t, small, bs.guard(true, 3), bs.replace(3), bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(3), 3), bs.act("nothing is left", func(ctx context.Context, b *fixture) error {
+		m, err := cephosd.New(b.ceph).Dump(ctx)
+		if err != nil {
+			return err
+		}
+		if _, there := m.Find(3); there {
+			return fmt.Errorf("osd.3 is still there: %s", b.phase(ctx, 3))
+		}
+		err = b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(3)}, &appsv1.Deployment{})
+		if client.IgnoreNotFound(err) != nil || err == nil {
+			return fmt.Errorf("the Deployment: %w", err)
+		}
+		return nil
+	}))
+}
+
+func TestCancelTooLate(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	bs.play(t, two, bs.replace(3), bs.withdraw(3), bs.is(3, cephv1.OSDReplacementReadyForSwap, "too late to cancel"), bs.swap(3), bs.done(3))
+}
+
+// Changing the annotation value cancels the request.
+func TestAnotherValueIsACancel(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephtest.SetFlag("norecover").Do(ctx, b.ceph) })
+	bs.play(t, two, hold, bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.annotate(names.ReplaceAnnotation, "no", 3), bs.asBefore(3))
+}
+
+// An OSD that was already out stays out after a cancel.
+func TestCancelKeepsPreviouslyOutOSDOut(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	bs.play(t, two, bs.act("out by hand, and nothing moves", func(ctx context.Context, b *fixture) error {
+		b.asked[3] = true
+		if err := cephtest.SetFlag("norecover").Do(ctx, b.ceph); err != nil {
+			return err
+		}
+		return cephosd.Out(3).Do(ctx, b.ceph)
+	}), bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.withdraw(3), bs.act("still out", func(ctx context.Context, b *fixture) error {
+		m, err := cephosd.New(b.ceph).Dump(ctx)
+		if o, _ := m.Find(3); err != nil || bool(o.In) || !bool(o.Up) {
+			return fmt.Errorf("%+v, %w", o, errors.Join(err, errors.New("not as it was")))
+		}
+		return nil
+	}))
+}
