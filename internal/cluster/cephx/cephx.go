@@ -1,4 +1,5 @@
-// Package cephx decides which cephx keys and key types a cluster uses. It is pure.
+// Package cephx decides which cephx keys and key types a cluster uses, and plans its users and the
+// Secrets that hold their keys. It is pure.
 //
 // Every client can use an aes key. An aes256k key needs Linux 7.0 for kernel mounts and ceph-csi
 // 3.17.1, yet it is the only type that a new Ceph cluster allows.

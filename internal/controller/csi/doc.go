@@ -2,7 +2,7 @@
 // and ClientProfileMapping (csi.ceph.io), and those that write each namespace's driver
 // configuration. ClientProfileReplication is in package replication.
 //
-// The controllers are thin: they observe, call pure packages (layout, plan, clusterconfig,
-// replication/plan) to build records and pods, and let kit act and report. Status, finalizers and
-// configuration must be written only through kit and package store.
+// The controllers are thin: they observe, call pure packages (layout, plan, clusterconfig) to build
+// records and pods, and let kit act and report. Status, finalizers and configuration must be written
+// only through kit and package store.
 package csi

@@ -1,6 +1,7 @@
 // Package wire defines what the operator and castellan-node exchange about OSDs: requests, as JSON in
-// the pod's environment, and reports, in the node's status ConfigMap. Reports and records outlive a
-// release, so testdata/wire.json pins every field name.
+// the pod's environment, and reports, in the node's status ConfigMap. It also has the facts of a Ceph
+// image and the messages of a mon store repair. Reports and records outlive a release, so
+// testdata/wire.json pins every field name.
 //
 // A request must never hold a secret; keys are mounted as files.
 package wire

@@ -1,5 +1,5 @@
 // Package plan computes the driver configuration of a namespace: the records in config.json and
-// the profile pairs in cluster-mapping.json.
+// the profile pairs in cluster-mapping.json. It also selects each profile's active replication.
 //
 // It is a pure function of the namespace's resources and the current files. One call covers all
 // profiles, so changing many resources, or switching the active replication, takes a single write.

@@ -1,7 +1,7 @@
 // Package replication contains the ClientProfileReplication controller, which reports whether each
 // replication is active and, if not, why.
 //
-// Subpackage plan makes the decision, and the configuration writer uses the same function to
+// plan.DecideReplication makes the decision, and the configuration writer uses the same function to
 // publish the destination. This controller must not write the configuration or read status.phase.
 package replication
 

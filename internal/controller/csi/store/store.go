@@ -1,7 +1,8 @@
 // Package store reads and writes the ceph-csi-config ConfigMap. Reads use a dedicated cache. A
 // write patches one of the two files, so it cannot affect the other file or keys added by users.
 //
-// Callers decide the content; the store only enforces optimistic concurrency.
+// Callers decide the content; the store only enforces optimistic concurrency. The package also has
+// the cache indexes and the publication times that the CSI controllers share.
 package store
 
 import (
