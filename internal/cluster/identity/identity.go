@@ -105,7 +105,8 @@ func Parse(data map[string][]byte) (Identity, error) {
 		id.User, id.Key = AdminUser, ceph.NewSecret(get("admin-secret"))
 	}
 	var missing []string
-	for key, absent := range map[string]bool{"fsid": id.FSID == "", "mon-secret": id.Mon.IsZero(), "ceph-username": id.User == "", "ceph-secret": id.Key.IsZero()} {
+	lacks := map[string]bool{"fsid": id.FSID == "", "mon-secret": id.Mon.IsZero(), "ceph-username": id.User == "", "ceph-secret": id.Key.IsZero()}
+	for key, absent := range lacks {
 		if absent {
 			missing = append(missing, key)
 		}

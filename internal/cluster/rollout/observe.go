@@ -59,7 +59,10 @@ func Observe(ctx context.Context, g Group) (State, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	for _, observe := range []func(context.Context, Group) error{s.observeDaemons, s.observeSoak, s.observeCordons, s.observeGates, s.observeCompletion, s.observeBatch} {
+	observers := []func(context.Context, Group) error{
+		s.observeDaemons, s.observeSoak, s.observeCordons, s.observeGates, s.observeCompletion, s.observeBatch,
+	}
+	for _, observe := range observers {
 		if err := observe(ctx, g); err != nil {
 			return State{}, fmt.Errorf("rolling out %s daemons: %w", g.Type, err)
 		}

@@ -21,7 +21,9 @@ import (
 // steady state.
 func (s *DaemonObserved) classes(ctx context.Context, commander ceph.Commander) error {
 	if !slices.ContainsFunc(s.Decisions, func(d plan.Decision) bool {
-		return (d.Action == plan.Create || d.Action == plan.Keep || d.Action == plan.Rebuild) && d.Record.UUID != "" && s.State.Known[d.ID].Booted && s.recordedClass(d) == ""
+		deployed := d.Action == plan.Create || d.Action == plan.Keep || d.Action == plan.Rebuild
+		booted := d.Record.UUID != "" && s.State.Known[d.ID].Booted
+		return deployed && booted && s.recordedClass(d) == ""
 	}) {
 		return nil
 	}

@@ -502,7 +502,10 @@ func (s *DaemonObserved) fenced(id int) string {
 func notUp(observed DaemonObserved) (never, down []int) {
 	for _, d := range observed.Decisions {
 		k, ok := observed.State.Known[d.ID]
-		if d.Action == plan.Ignore || d.Action == plan.Conflict || observed.State.Live[d.ID].Replacing || observed.State.Live[d.ID].Stopped || !ok || k.Up || k.Destroyed {
+		live := observed.State.Live[d.ID]
+		exists := ok && !k.Destroyed
+		excused := d.Action == plan.Ignore || d.Action == plan.Conflict || live.Replacing || live.Stopped
+		if excused || !exists || k.Up {
 			continue
 		}
 		if k.Booted {

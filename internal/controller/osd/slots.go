@@ -135,7 +135,10 @@ func osdMap(ctx context.Context, stored access.Cluster) (m cephosd.Map, why stri
 
 // hasReplacement reports whether a replacement is requested or in progress.
 func hasReplacement(annotations map[string]string) bool {
-	return annotations[names.ReplaceAnnotation] != "" || annotations[names.ReplaceMetadataDeviceAnnotation] != "" || annotations[names.MigrateAnnotation] != "" || spec.Replacing(annotations)
+	requested := annotations[names.ReplaceAnnotation] != "" ||
+		annotations[names.ReplaceMetadataDeviceAnnotation] != "" ||
+		annotations[names.MigrateAnnotation] != ""
+	return requested || spec.Replacing(annotations)
 }
 
 // Confirm implements kit.Confirmer.

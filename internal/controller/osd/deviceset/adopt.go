@@ -94,8 +94,10 @@ func (p *planner) formerRecord(of *corev1.PersistentVolumeClaim, group []*corev1
 			continue
 		}
 		into := &v.Data
+		id := pvc.Labels[names.DeviceSetPVCIDLabel]
+		isData := id == set.PVCID(device.RoleBlock, index)
 		for role, field := range map[device.Role]*string{device.RoleDB: &v.DB, device.RoleWAL: &v.WAL} {
-			if id := pvc.Labels[names.DeviceSetPVCIDLabel]; id != set.PVCID(device.RoleBlock, index) && strings.HasSuffix(id, fmt.Sprintf("-%s-%d", templateName(role), index)) {
+			if !isData && strings.HasSuffix(id, fmt.Sprintf("-%s-%d", templateName(role), index)) {
 				into = field
 			}
 		}

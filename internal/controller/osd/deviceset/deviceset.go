@@ -155,7 +155,13 @@ func (in Inventory) Remaining(osd wire.OSD) []*corev1.PersistentVolumeClaim {
 	}
 	var out []*corev1.PersistentVolumeClaim
 	for role, name := range osd.Volumes.All() {
-		if pvc := in.PVCs[name]; pvc != nil && (pvc.DeletionTimestamp == nil || held(pvc)) && (role == device.RoleBlock || pvc.Annotations[names.DataPVCAnnotation] == osd.Volumes.Data) {
+		pvc := in.PVCs[name]
+		if pvc == nil {
+			continue
+		}
+		remains := pvc.DeletionTimestamp == nil || held(pvc)
+		belongsToOSD := role == device.RoleBlock || pvc.Annotations[names.DataPVCAnnotation] == osd.Volumes.Data
+		if remains && belongsToOSD {
 			out = append(out, pvc)
 		}
 	}

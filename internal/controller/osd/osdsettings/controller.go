@@ -54,7 +54,12 @@ func firstUp() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*appsv1.Deployment)
 		b, okB := e.ObjectNew.(*appsv1.Deployment)
-		return !okA || !okB || a.Status.ReadyReplicas == 0 && b.Status.ReadyReplicas > 0 || a.Annotations[names.OSDRecordAnnotation] != b.Annotations[names.OSDRecordAnnotation]
+		if !okA || !okB {
+			return true
+		}
+		becameReady := a.Status.ReadyReplicas == 0 && b.Status.ReadyReplicas > 0
+		recordChanged := a.Annotations[names.OSDRecordAnnotation] != b.Annotations[names.OSDRecordAnnotation]
+		return becameReady || recordChanged
 	}}
 }
 

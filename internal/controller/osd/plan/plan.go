@@ -103,10 +103,12 @@ func (s State) decide(id int, records []reports.Record) Decision {
 	if has && live.OnPVC {
 		// A node also finds the volumes that are attached to it.
 		records = slices.DeleteFunc(slices.Clone(records), func(r reports.Record) bool { return r.Volumes == nil && r.UUID == live.UUID })
-	}
-	if has && live.OnPVC && (live.Record.Volumes == nil || live.Record.Unscanned) && !slices.ContainsFunc(records, func(r reports.Record) bool { return r.Volumes != nil }) {
-		d.Action, d.Why = Leave, "its PVCs have not been adopted, and a host OSD's template would detach the volume"
-		return d
+		adopted := live.Record.Volumes != nil && !live.Record.Unscanned
+		reportedOnPVCs := slices.ContainsFunc(records, func(r reports.Record) bool { return r.Volumes != nil })
+		if !adopted && !reportedOnPVCs {
+			d.Action, d.Why = Leave, "its PVCs have not been adopted, and a host OSD's template would detach the volume"
+			return d
+		}
 	}
 	if !s.MapRead {
 		d.Action, d.Record, d.Why = Keep, live.Record, "Ceph is unreachable"

@@ -125,8 +125,10 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil || !slices.ContainsFunc(deps.Items, func(d appsv1.Deployment) bool {
 		a := d.Annotations
-		return shrink[d.Name] != "" || spec.Shrinking(&d) ||
-			migrating(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove || a[names.OSDOutSinceAnnotation] != "" || a[names.RemoveAnnotation] == spec.AutoRemove || a[names.MigrateAnnotation] == spec.AutoMigrate
+		shrinking := shrink[d.Name] != "" || spec.Shrinking(&d)
+		policyOn := migrating(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove
+		annotated := a[names.OSDOutSinceAnnotation] != "" || a[names.RemoveAnnotation] == spec.AutoRemove || a[names.MigrateAnnotation] == spec.AutoMigrate
+		return shrinking || policyOn || annotated
 	}) {
 		return observed, err
 	}
@@ -184,7 +186,7 @@ func read(cl *cephv1.CephCluster, v *view.View, id int) PolicyOSD {
 	if record.Volumes != nil && record.Volumes.Portable {
 		// Only a pod that has got its volumes shows that the OSD itself has failed.
 		for i := range v.Pods {
-			if p := &v.Pods[i]; p.Labels[names.OSDIDLabel] == strconv.Itoa(id) && slices.ContainsFunc(p.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Ready }) {
+			if p := &v.Pods[i]; p.Labels[names.OSDIDLabel] == strconv.Itoa(id) && gotVolumes(p) {
 				record.Node = p.Spec.NodeName
 			}
 		}
@@ -203,6 +205,11 @@ func read(cl *cephv1.CephCluster, v *view.View, id int) PolicyOSD {
 		o.Blocker = v.MigrationBlocker(record)
 	}
 	return o
+}
+
+// gotVolumes reports whether one of a pod's init containers is ready, which requires its volumes.
+func gotVolumes(p *corev1.Pod) bool {
+	return slices.ContainsFunc(p.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Ready })
 }
 
 // excuse returns a sign that an OSD is down because of the spec, Kubernetes or a key, or "".

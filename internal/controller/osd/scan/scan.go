@@ -202,7 +202,9 @@ func missing(named []string, slots []wire.Pending) []string {
 	return slices.DeleteFunc(slices.Clone(named), func(ref string) bool {
 		return slices.ContainsFunc(slots, func(p wire.Pending) bool {
 			o := p.Old
-			byID := strings.HasPrefix(ref, "/dev/disk/by-id/") && (o.Serial != "" && strings.Contains(ref, o.Serial) || o.WWN != "" && strings.Contains(ref, strings.TrimPrefix(o.WWN, "0x")))
+			hasSerial := o.Serial != "" && strings.Contains(ref, o.Serial)
+			hasWWN := o.WWN != "" && strings.Contains(ref, strings.TrimPrefix(o.WWN, "0x"))
+			byID := strings.HasPrefix(ref, "/dev/disk/by-id/") && (hasSerial || hasWWN)
 			return ref == o.ByID || ref == o.ByPath || byID
 		})
 	})

@@ -69,7 +69,7 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 	} else if s.Saved != nil {
 		s.node(v, d, &observed)
 	}
-	if s.Saved != nil && s.Answered && (s.Abandon == plan.ConfirmedAbandon && !s.Exists || s.Operation == spec.Remove && s.UUID != s.Saved.UUID) && v.Nodes[s.Saved.Node] == nil {
+	if s.onlyCleanupLeft() && v.Nodes[s.Saved.Node] == nil {
 		n, err := kube.Lookup[corev1.Node](ctx, live, client.ObjectKey{Name: s.Saved.Node})
 		if err != nil {
 			return Observed{}, err
@@ -101,12 +101,28 @@ type facts struct {
 // again detects such a repeated request. Without it, an OSD whose new disk fails before it boots
 // would stay in Starting forever.
 func (s *facts) again(d *appsv1.Deployment) {
-	if s.Saved == nil || s.Saved.Replaced == "" || !s.Answered || !s.Exists || s.Destroyed || s.UUID != s.Saved.Replaced || s.Up && s.In {
+	if s.Saved == nil || s.Saved.Replaced == "" || !s.Answered {
+		return
+	}
+	onNewDisk := s.Exists && !s.Destroyed && s.UUID == s.Saved.Replaced
+	inService := s.Up && s.In
+	if !onNewDisk || inService {
 		return
 	}
 	if requests := spec.Requests(d.Annotations); len(requests) > 0 {
 		s.former, s.Saved, s.Requested, s.Operation = s.Saved, nil, true, requests[0]
 	}
+}
+
+// onlyCleanupLeft reports whether an abandoned or removed OSD has left the OSD map. It is false
+// without a saved state.
+func (s *facts) onlyCleanupLeft() bool {
+	if s.Saved == nil || !s.Answered {
+		return false
+	}
+	abandoned := s.Abandon == plan.ConfirmedAbandon && !s.Exists
+	removed := s.Operation == spec.Remove && s.UUID != s.Saved.UUID
+	return abandoned || removed
 }
 
 // readDeployment reads d's annotations and labels.

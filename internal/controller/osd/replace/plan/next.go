@@ -277,7 +277,8 @@ func (s State) drain(phase cephv1.OSDReplacementPhase) Action {
 	}
 	switch {
 	case s.Safety == Safe:
-		return s.wait(phase, "SiblingsDraining", fmt.Sprintf("the OSD is drained; waiting for %s on the same device to drain", s.siblingNames(func(m Sibling) bool { return !m.Gone && (m.In || m.Safe != Safe) }))).poll(PollData)
+		draining := s.siblingNames(func(m Sibling) bool { return !m.Gone && (m.In || m.Safe != Safe) })
+		return s.wait(phase, "SiblingsDraining", fmt.Sprintf("the OSD is drained; waiting for %s on the same device to drain", draining)).poll(PollData)
 	case s.Stuck && s.kind() == OnMetadata:
 		return s.block(phase, "DrainStalled", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
 			fmt.Sprintf("add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation %s; "+
@@ -615,6 +616,8 @@ func (s State) matchedDisk() string {
 func (s State) recreated() Action {
 	phase := cephv1.OSDReplacementProvisioning
 	a := s.Saved.Attempt
+	neverStarted := s.New && !s.Up
+	attemptFailed := s.Prepare == Failed || s.Prepare == Retry || (s.Prepare == NoJob && neverStarted)
 	switch {
 	case s.Prepare == Running && (!s.Found || !s.Verified):
 		// The node releases the disk before it reports. Kubernetes takes seconds more to end the Job.
@@ -637,20 +640,20 @@ func (s State) recreated() Action {
 		return s.awaitJob(phase, "Preparing", "an earlier Job is being deleted")
 	case s.Found:
 		return s.verify(phase)
-	case (s.Prepare == Failed || s.Prepare == Retry || s.Prepare == NoJob && s.New && !s.Up) && a != nil && (a.Failed == "" || s.Incomplete):
+	case attemptFailed && a != nil && (a.Failed == "" || s.Incomplete):
 		return s.do(RecordPrepareFailure, phase, s.FailureText()+"; "+s.leftoverText())
 	case a != nil && !s.New && a.Incomplete == s.UUID && s.Abandon != ConfirmedAbandon:
 		return s.block(phase, "NotVerified", fmt.Sprintf("osd.%d (uuid %s) is not started: %s", s.ID, s.UUID, a.Failed),
 			fmt.Sprintf("it has already run, so it is not destroyed automatically: run ceph osd destroy %d to have it recreated on a matched or named disk",
 				s.ID)).poll(PollNode)
-	case s.New && !s.Up && s.Foreign:
+	case neverStarted && s.Foreign:
 		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, which no attempt of this replacement has claimed: it is left alone",
 			s.ID, s.UUID),
 			fmt.Sprintf("an OSD with that uuid on a disk of another node gets the id when that node's disks are scanned (annotation "+
 				names.RescanAnnotation+" of the CephCluster); if no such OSD exists, run ceph osd destroy %d to continue the replacement", s.ID))
-	case s.New && !s.Up && a != nil && (s.Prepare == Retry || s.Prepare == NoJob && a.Failed != "" || s.Prepare == Failed && s.Question == "" && s.differentDisk(a)):
+	case neverStarted && a != nil && s.retryDue(a):
 		return s.reclaim(phase, "for "+s.attempt(a))
-	case s.New && !s.Up && a != nil && a.Failed != "" && s.Abandon == ConfirmedAbandon:
+	case neverStarted && a != nil && a.Failed != "" && s.Abandon == ConfirmedAbandon:
 		return s.reclaim(phase, "to abandon it")
 	case s.Prepare == Failed && a != nil:
 		return s.failed(phase, a)
@@ -658,6 +661,13 @@ func (s State) recreated() Action {
 	return s.block(phase, "NewDiskNotFound", fmt.Sprintf("Ceph has the new uuid %s for osd.%d, and node %s has not reported a disk that carries it",
 		s.UUID, s.ID, s.Saved.Node),
 		"its disks are scanned again when they change, or when the annotation "+names.RescanAnnotation+" of the CephCluster gets another value").poll(PollNode)
+}
+
+// retryDue reports whether the failed attempt a is to be followed by another one.
+func (s State) retryDue(a *Attempt) bool {
+	jobDeleted := s.Prepare == NoJob && a.Failed != ""
+	diskChanged := s.Prepare == Failed && s.Question == "" && s.differentDisk(a)
+	return s.Prepare == Retry || jobDeleted || diskChanged
 }
 
 // idReused ends a replacement whose id now belongs to another OSD. This follows a manual purge,

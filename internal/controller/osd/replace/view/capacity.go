@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
+
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -102,16 +104,17 @@ func (v *View) Ahead(id int, mine *plan.SavedState) []int {
 		}
 		osd, ok := v.OSDMap.Find(o)
 		when := v.Now.UTC().Truncate(time.Second)
+		exists := ok && !osd.Destroyed()
 		switch {
-		case saved == nil && (d.Annotations[names.ReplaceAnnotation] != spec.Confirmation(o) || d.Annotations[names.ReplaceRefusedAnnotation] != "" || kube.Skipped(d) || spec.Replacing(d.Annotations) || !ok || osd.Destroyed()):
+		case saved == nil && (!exists || !awaitsAcceptance(d, o)):
 			continue
 		case saved == nil:
-		case !ok || osd.Destroyed() || osd.UUID != saved.UUID:
+		case !exists || osd.UUID != saved.UUID:
 			continue // it has nothing left to move
 		default:
 			when = saved.Accepted
 		}
-		earlier := when.Before(mine.Accepted) || when.Equal(mine.Accepted) && o < id
+		earlier := when.Before(mine.Accepted) || (when.Equal(mine.Accepted) && o < id)
 		if earlier || !bool(osd.In) {
 			others = append(others, other{o, when})
 		}
@@ -127,6 +130,13 @@ func (v *View) Ahead(id int, mine *plan.SavedState) []int {
 		ids[i] = o.id
 	}
 	return ids
+}
+
+// awaitsAcceptance reports whether d has a confirmed request for a replacement that can still be accepted.
+func awaitsAcceptance(d *appsv1.Deployment, id int) bool {
+	confirmed := d.Annotations[names.ReplaceAnnotation] == spec.Confirmation(id)
+	refused := d.Annotations[names.ReplaceRefusedAnnotation] != ""
+	return confirmed && !refused && !kube.Skipped(d) && !spec.Replacing(d.Annotations)
 }
 
 func setOf(n *plan.SavedState) *plan.Set {

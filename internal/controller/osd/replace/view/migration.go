@@ -55,7 +55,9 @@ func (v *View) MigrationBlocker(r reports.Record) string {
 		devices, _ = reports.Devices(cm) // an unreadable list has no whole disk
 	}
 	whole := slices.ContainsFunc(devices, func(d wire.Device) bool {
-		return d.Path == "/dev/"+r.Data.Disk && d.Serial == r.Data.Serial && d.Size >= r.Data.Size && (d.Type == device.Disk || d.Type == device.Loop && v.Settings.AllowLoopDevices)
+		sameDevice := d.Path == "/dev/"+r.Data.Disk && d.Serial == r.Data.Serial && d.Size >= r.Data.Size
+		allowedType := d.Type == device.Disk || (d.Type == device.Loop && v.Settings.AllowLoopDevices)
+		return sameDevice && allowedType
 	})
 	// The node refuses to run ceph-volume then, whose rollback destroys every volume with the id.
 	exposed := slices.ContainsFunc(v.Records, func(o reports.Record) bool {

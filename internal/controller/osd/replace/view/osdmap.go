@@ -32,10 +32,15 @@ func empty(o cephosd.OSD) bool {
 	return o.Destroyed() || o.New() && (!bool(o.In) || o.UpFrom == 0)
 }
 
+// unsettledStates are the states of a PG that is still changing, or may be.
+var unsettledStates = []string{
+	"recovering", "recovery_wait", "backfilling", "backfill_wait", "peering", "activating", "creating", "unknown", "forced_recovery", "forced_backfill",
+}
+
 // Settled reports whether PGs exist and none is recovering, backfilling, peering or unknown.
 func Settled(stat pg.Stat) bool {
 	for _, n := range stat.ByState {
-		for _, word := range []string{"recovering", "recovery_wait", "backfilling", "backfill_wait", "peering", "activating", "creating", "unknown", "forced_recovery", "forced_backfill"} {
+		for _, word := range unsettledStates {
 			if pg.HasState(n.Name, word) && n.Num > 0 {
 				return false
 			}

@@ -37,12 +37,18 @@ import (
 // CephTimeout limits the Ceph queries of one reconcile.
 const CephTimeout = 10 * time.Second
 
+// operationAnnotations request an operation or record its outcome.
+var operationAnnotations = []string{
+	names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, names.RemoveAnnotation, names.MigrateAnnotation,
+	names.ReplaceRefusedAnnotation, names.ReplacedAnnotation,
+}
+
 // Involved reports whether d is an OSD Deployment with any annotation of an operation.
 func Involved(d client.Object) bool {
 	if d.GetLabels()["app"] != spec.App {
 		return false
 	}
-	for _, a := range []string{names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, names.RemoveAnnotation, names.MigrateAnnotation, names.ReplaceRefusedAnnotation, names.ReplacedAnnotation} {
+	for _, a := range operationAnnotations {
 		if _, ok := d.GetAnnotations()[a]; ok {
 			return true
 		}
