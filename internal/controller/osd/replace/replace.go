@@ -194,6 +194,10 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed observe.Observed) kit
 	if a.Kind == plan.None {
 		return kit.Plan{}
 	}
+	if a.Kind == plan.Wait && observed.Recheck {
+		// Overview reports the other waits, but its cache may lack what was just read live.
+		return kit.Plan{Wait: &kit.Wait{Reason: a.Reason, Message: a.Text(), For: time.Second}}
+	}
 	if a.Kind == plan.Wait {
 		return kit.Plan{Next: max(a.Poll.Interval(), plan.DrainPoll(observed.State, a, observed.New.Now))}
 	}

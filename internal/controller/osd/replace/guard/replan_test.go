@@ -95,7 +95,7 @@ func (r *race) run(t *testing.T) string {
 		}
 		return cephNow
 	}
-	env := kit.Env{Client: live, Hook: r, Clock: clocktesting.NewFakePassiveClock(decisiontest.Now)}
+	env := kit.Env{Client: live, Hook: r, Board: kit.NewBoard(), Clock: clocktesting.NewFakePassiveClock(decisiontest.Now)}
 	key := kit.Key{Namespace: "ns", Name: spec.Name(0)}
 	_, err := kit.NewReconciler(&replace.Controller{Reader: reader}, env, replace.Options()).Reconcile(t.Context(), reconcile.Request{NamespacedName: key})
 	switch {
@@ -104,7 +104,11 @@ func (r *race) run(t *testing.T) string {
 	case err != nil:
 		return fmt.Sprintf("%s fails | %v", r.planned, err)
 	}
-	return fmt.Sprintf("%s waits", r.planned)
+	var waits []string
+	for _, entry := range env.Board.Of(kit.Key{Namespace: "ns"}) {
+		waits = append(waits, entry.Wait.String())
+	}
+	return fmt.Sprintf("%s waits | %s", r.planned, strings.Join(waits, "; "))
 }
 
 func TestStepsArePlannedAgain(t *testing.T) {

@@ -129,7 +129,9 @@ func (s *facts) draining(ctx context.Context, v *view.View) error {
 // askBudget must follow safe-to-destroy, which shows that the PG statistics are newer than `osd out`.
 // For an OSD that is down, that command already requires clean PGs.
 func (s *facts) askBudget(ctx context.Context, v *view.View) {
-	if !s.Up || s.Replicas == 0 {
+	// A recheck follows the claim, which has just changed the PodDisruptionBudget. The budget would refuse
+	// for that reason, until Kubernetes has caught up.
+	if !s.Up || s.Replicas == 0 || v.Recheck {
 		return
 	}
 	name := ceph.OSDName(s.ID)

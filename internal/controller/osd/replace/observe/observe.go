@@ -45,6 +45,8 @@ type Observed struct {
 	OldPVC, NewPVC *corev1.PersistentVolumeClaim
 	// Claim takes the disruption budget for stopping the OSD.
 	Claim []kit.Object
+	// Recheck is that of view.View.
+	Recheck bool
 }
 
 // Collect observes the OSD with the given id. live reads objects that are not cached. Only
@@ -56,7 +58,7 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 		s.Exists, s.Destroyed, s.New, s.Up, s.In, s.UUID, s.Weight = exists, o.Destroyed(), o.New(), bool(o.Up), bool(o.In), o.UUID, o.Weight
 	}
 	s.again(d)
-	observed := Observed{Deployment: d, Now: v.Now}
+	observed := Observed{Deployment: d, Now: v.Now, Recheck: v.Recheck}
 	node := ""
 	if s.Saved != nil {
 		node = s.Saved.Node

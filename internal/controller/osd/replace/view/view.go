@@ -65,6 +65,8 @@ type View struct {
 	// Stored holds the cluster's identity and Ceph connection, Cluster the inputs for its pods.
 	Stored  access.Cluster
 	Cluster podspec.Cluster
+	// Recheck is true while kit plans again, just before a step.
+	Recheck bool
 	// Budget decides whether a running OSD may stop.
 	Budget budget.Budget
 	// Deployments maps OSD ids to their Deployments. All also includes any others with the OSD app
@@ -114,7 +116,10 @@ func ReadFor(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, id in
 
 // read builds a View, in which the node of the replacement liveFor is read live unless that is nil.
 func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor *plan.SavedState) (*View, error) {
-	v := &View{Now: kit.Now(ctx), Namespace: cl.Namespace, Jobs: map[string]*batchv1.Job{}, Nodes: map[string]*corev1.Node{}}
+	v := &View{
+		Now: kit.Now(ctx), Namespace: cl.Namespace, Recheck: kube.BypassesCache(ctx),
+		Jobs: map[string]*batchv1.Job{}, Nodes: map[string]*corev1.Node{},
+	}
 	var err error
 	if v.Stored, err = r.Open(ctx, cl); err != nil {
 		return nil, err
