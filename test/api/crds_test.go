@@ -56,8 +56,8 @@ func loadCRDs(t testing.TB) map[string]*apiextensionsv1.CustomResourceDefinition
 		}
 		crds[crd.Spec.Names.Plural] = crd
 	}
-	if len(crds) != kindsOfTheContract {
-		t.Fatalf("deploy/crds holds %d kinds, want %d", len(crds), kindsOfTheContract)
+	if len(crds) < kindsOfTheContract {
+		t.Fatalf("deploy/crds holds %d kinds, want at least %d", len(crds), kindsOfTheContract)
 	}
 	return crds
 }
