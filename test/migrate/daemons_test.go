@@ -1,15 +1,18 @@
 package migrate
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -42,6 +45,7 @@ func TestEveryDaemonHasARow(t *testing.T) {
 		}
 	}
 	f.equal("rows without a Deployment", []names.Daemon{}, unused)
+	f.expectReservedUsers()
 
 	for _, kind := range child.Kinds() {
 		if row := names.DaemonOfOwner(kit.KindOf(kind)); row.Type != "" {
@@ -50,4 +54,16 @@ func TestEveryDaemonHasARow(t *testing.T) {
 			f.check(runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(owner, kind, true)) // fails for an unknown field
 		}
 	}
+}
+
+// expectReservedUsers checks that no CephClient can take over or delete the user of a daemon.
+func (f *fixture) expectReservedUsers() {
+	section, found := regexp.MustCompile(`\[client\.(.+)\]`), false
+	for _, secret := range list(f, &corev1.Secret{}) {
+		if user := section.FindStringSubmatch(string(secret.Data["keyring"])); user != nil && strings.HasSuffix(secret.Name, "-keyring") {
+			found = true
+			f.equal("client."+user[1]+" is reserved in api/ceph/v1/cephclient_types.go", true, cephv1.ReservedClientName(user[1]))
+		}
+	}
+	f.equal("a daemon's user was found", true, found)
 }
