@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // observing is scripted with a given Observe.
@@ -95,7 +96,7 @@ func TestRolloutBuildsOnlyChangedDaemons(t *testing.T) {
 	var state rollout.State
 	images, built := slices.Repeat([]string{"old"}, 20), sets.New[int]()
 	b.r = kit.NewReconciler(observing{func(map[string]int) kit.Plan { return kit.Plan{Apply: state.Plan().Apply} }, func(ctx context.Context) (err error) {
-		g := rollout.Group{Cluster: &cephv1.CephCluster{}, Cache: b.c, Live: b.c}
+		g := rollout.Group{Type: names.NFS, Cluster: &cephv1.CephCluster{}, Cache: b.c, Live: b.c}
 		for i, image := range images {
 			name := fmt.Sprint("d", i)
 			live, err := kube.Lookup[appsv1.Deployment](ctx, b.c, key("ns", name))
