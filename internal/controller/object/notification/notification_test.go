@@ -37,8 +37,7 @@ const (
 )
 
 func newFixture(t testing.TB) *objectstoretest.Fixture {
-	var f *objectstoretest.Fixture
-	f = objectstoretest.New(t, DefineTopics, func(r access.Reader, stores *objectstore.Opener) kit.Definition {
+	f := objectstoretest.New(t, DefineTopics, func(r access.Reader, stores *objectstore.Opener) kit.Definition {
 		return Define(r, stores, []string{childtest.Namespace})
 	})
 	f.Play(t, allow(`"*"`))
