@@ -296,6 +296,8 @@ func (f *large) syncCeph(ctx context.Context) {
 		if err := f.cache.List(ctx, &list, client.InNamespace(f.ns), client.UnsafeDisableDeepCopy); err != nil {
 			continue
 		}
-		f.daemons(list.Items)
+		if f.daemons(list.Items) {
+			f.daemons(list.Items)
+		}
 	}
 }

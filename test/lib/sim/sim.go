@@ -657,8 +657,9 @@ func (w *World) podStatus(ctx context.Context, p *corev1.Pod, up bool) error {
 	return w.c.Status().Update(ctx, p)
 }
 
-// daemons tells Ceph which daemons run.
-func (w *World) daemons(pods []corev1.Pod) {
+// daemons tells Ceph which daemons run. One whose pod was exchanged since the last call is stopped, and
+// needs another call to start.
+func (w *World) daemons(pods []corev1.Pod) (exchanged bool) {
 	runs := map[string]*corev1.Pod{}
 	for i := range pods {
 		if d := daemonOf(&pods[i]); d != "" && pods[i].Spec.NodeName != "" && w.up(&pods[i]) {
@@ -690,6 +691,7 @@ func (w *World) daemons(pods []corev1.Pod) {
 		// A restore of etcd can exchange a pod within one step.
 		if was := w.daemonPods[d]; was != "" && was != p.UID {
 			delete(runs, d)
+			exchanged = true
 		}
 	}
 	clear(w.daemonPods)
@@ -699,6 +701,7 @@ func (w *World) daemons(pods []corev1.Pod) {
 	w.mgrs(runs)
 	w.osds(runs)
 	w.metadataServers(runs)
+	return exchanged
 }
 
 func (w *World) metadataServers(runs map[string]*corev1.Pod) {
