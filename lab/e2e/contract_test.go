@@ -3,9 +3,13 @@
 package e2e
 
 import (
+	"archive/tar"
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -122,6 +126,12 @@ func (p contractPod) test(t *testing.T, pkg string, names ...string) {
 			t.Fatalf("compiling %s: %v\n%s", pkg, err, output)
 		}
 		p.copy(t, binary)
+		if data := os.DirFS(filepath.Join(repository, pkg, "testdata")); hasFiles(data) {
+			var archive bytes.Buffer
+			w := tar.NewWriter(&archive)
+			noError(t, errors.Join(w.AddFS(data), w.Close()))
+			p.mustRun(t, &archive, "rm -rf testdata; mkdir testdata; tar -xf - -C testdata")
+		}
 		command := "./" + filepath.Base(binary) + " -test.v -test.parallel=1 -test.timeout=15m"
 		if len(names) > 0 {
 			command += " -test.run='^(" + strings.Join(names, "|") + ")$'"
@@ -134,4 +144,9 @@ func (p contractPod) test(t *testing.T, pkg string, names ...string) {
 			t.Errorf("%s did not pass on real Ceph; where a fake disagrees with Ceph, the fake is wrong", pkg)
 		}
 	})
+}
+
+func hasFiles(dir fs.FS) bool {
+	entries, _ := fs.ReadDir(dir, ".")
+	return len(entries) > 0
 }
