@@ -7,6 +7,10 @@ const (
 	// +on=CephObjectStore +setBy=user
 	AllowCapabilitiesAnnotation = "castellan.ceph.io/allow-capabilities-in-namespaces"
 
+	// BackupAnnotation turns on scheduled backups. It names the Secret, in the same namespace, with their settings.
+	// +on=CephCluster +setBy=user +see=operations/backup.md#back-up-on-a-schedule
+	BackupAnnotation = "castellan.ceph.io/backup"
+
 	// CheckNetworkAnnotation repeats all network checks whenever its value changes.
 	// +on=CephCluster +setBy=user
 	CheckNetworkAnnotation = "castellan.ceph.io/check-network"

@@ -168,6 +168,10 @@ const (
 
 // Conditions of a CephCluster that exist only when they apply, and never make it Degraded.
 const (
+	// ConditionBackupCurrent is present while scheduled backups are on, and False if the latest is missing or stale.
+	// +on=CephCluster +polarity=healthy +see=operations/backup.md#back-up-on-a-schedule
+	ConditionBackupCurrent = "BackupCurrent"
+
 	// ConditionOSDAutoRemoval is False while an OSD that is down and out is not removed although
 	// spec.removeOSDsIfOutAndSafeToRemove is set.
 	// +on=CephCluster +polarity=healthy +see=operations/osd-removal.md#remove-failed-osds-automatically

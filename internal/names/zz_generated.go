@@ -39,6 +39,7 @@ var conditions = []condition{
 	{"OSDReplacement", "healthy", "degrades"},
 	{"OSDRemoval", "healthy", "degrades"},
 	{"OSDMigration", "healthy", "degrades"},
+	{"BackupCurrent", "healthy", ""},
 	{"OSDAutoRemoval", "healthy", ""},
 	{"DeviceSetsApplied", "healthy", ""},
 	{"EncryptionKeysOwned", "healthy", ""},

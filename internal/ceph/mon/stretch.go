@@ -24,6 +24,9 @@ func (l *Location) UnmarshalJSON(b []byte) error {
 		}
 		return nil
 	}
+	if json.Unmarshal(b, (*map[string]string)(l)) == nil { // as it is encoded in a backup
+		return nil
+	}
 	var pairs []struct{ Key, Val string }
 	err := json.Unmarshal(b, &pairs)
 	for _, p := range pairs {

@@ -1,0 +1,158 @@
+// Package backup collects what a cluster's disks do not hold, and stores it in one file: JSON, compressed
+// with gzip and encrypted with age. The plugin and the operator write the same file.
+//
+// Encryption does not prove who wrote a file: anyone with the public key can. Read therefore accepts only
+// the kinds that Collect saves.
+package backup
+
+import (
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"filippo.io/age"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
+)
+
+// Format is the version of the file that Write produces. It rises when an older reader would restore it wrongly.
+const Format = 1
+
+// maxSize bounds the decompressed file. 100,000 volumes with their PVCs take about 300 MB.
+const maxSize = 1 << 30
+
+// Archive is the content of a backup. It holds every key of the cluster in plaintext.
+type Archive struct {
+	Format  int       `json:"format"`
+	Created time.Time `json:"created"`
+	FSID    string    `json:"fsid"`
+	// Namespace and Cluster name the CephCluster. The CSI resources are in OperatorNamespace.
+	Namespace         string `json:"namespace"`
+	Cluster           string `json:"cluster"`
+	OperatorNamespace string `json:"operatorNamespace"`
+	// CephVersion is the CephCluster's status.version.version.
+	CephVersion string `json:"cephVersion"`
+
+	// Objects are as the API server returned them, with status, UID and owners, but without managed fields and
+	// resourceVersion. They are sorted by kind, namespace and name.
+	Objects []*unstructured.Unstructured `json:"objects"`
+
+	// Auth is the auth database as a keyring, for auth.Import. A keyring cannot hold PendingKeys, which are the next
+	// keys of an unfinished rotation, by entity.
+	Auth        string            `json:"auth"`
+	PendingKeys map[string]string `json:"pendingKeys,omitempty"`
+	// ConfigKeys is the config-key store, without the history of the configuration.
+	ConfigKeys map[string][]byte `json:"configKeys"`
+
+	MonMap mon.Map `json:"monMap"`
+	OSDMap osd.Map `json:"osdMap"`
+	FSMap  fs.Map  `json:"fsMap"`
+}
+
+// String names the backup, and keeps its keys out of formatted text.
+func (a Archive) String() string {
+	return fmt.Sprintf("backup of %s/%s (fsid %s) from %s", a.Namespace, a.Cluster, a.FSID, a.Created.UTC().Format(time.RFC3339))
+}
+
+// OfKind returns the objects of a kind.
+func (a *Archive) OfKind(kind string) []*unstructured.Unstructured {
+	return slices.DeleteFunc(slices.Clone(a.Objects), func(u *unstructured.Unstructured) bool { return u.GetKind() != kind })
+}
+
+// Find returns an object, or nil.
+func (a *Archive) Find(kind, namespace, name string) *unstructured.Unstructured {
+	for _, u := range a.Objects {
+		if u.GetKind() == kind && u.GetNamespace() == namespace && u.GetName() == name {
+			return u
+		}
+	}
+	return nil
+}
+
+// API groups that have no Go types here.
+const (
+	storageGroup  = "storage.k8s.io"
+	snapshotGroup = "snapshot.storage.k8s.io"
+	bucketGroup   = "objectbucket.io"
+)
+
+// allowed reports whether a backup may hold an object. The API server would fill in a ServiceAccount's token.
+func allowed(u *unstructured.Unstructured) bool {
+	switch kind := u.GroupVersionKind().GroupKind(); kind.Group {
+	case cephv1.SchemeGroupVersion.Group, csiv1.SchemeGroupVersion.Group, bucketGroup, snapshotGroup:
+		return true
+	case "":
+		return slices.Contains([]string{"Namespace", "Secret", "ConfigMap", "Service", "PersistentVolume", "PersistentVolumeClaim"}, kind.Kind) &&
+			u.Object["type"] != string(corev1.SecretTypeServiceAccountToken)
+	default:
+		return kind == schema.GroupKind{Group: storageGroup, Kind: "StorageClass"}
+	}
+}
+
+// Write encrypts an archive so that each of the recipients can read it.
+func Write(w io.Writer, a *Archive, recipients ...age.Recipient) error {
+	encrypted, err := age.Encrypt(w, recipients...)
+	if err != nil {
+		return fmt.Errorf("encrypting the backup: %w", err)
+	}
+	compressed := gzip.NewWriter(encrypted)
+	return errors.Join(json.NewEncoder(compressed).Encode(a), compressed.Close(), encrypted.Close())
+}
+
+// Errors of Read. None quotes the file, which may hold keys.
+var (
+	ErrWrongKey = errors.New("the backup was not encrypted for this key")
+	ErrDamaged  = errors.New("the file is damaged or is not a backup")
+)
+
+// Read decrypts and checks a whole file.
+func Read(r io.Reader, identities ...age.Identity) (*Archive, error) {
+	data, err := decrypt(r, maxSize, identities)
+	if err != nil {
+		return nil, err
+	}
+	var version struct{ Format int }
+	if json.Unmarshal(data, &version) == nil && version.Format > Format {
+		return nil, fmt.Errorf("the backup has format %d, and this plugin reads up to %d: update the plugin", version.Format, Format)
+	}
+	a := &Archive{}
+	if json.Unmarshal(data, a) != nil || a.Format < 1 || a.FSID == "" || slices.Contains(a.Objects, nil) || a.Find("CephCluster", a.Namespace, a.Cluster) == nil {
+		return nil, ErrDamaged
+	}
+	for _, u := range a.Objects {
+		if !allowed(u) {
+			return nil, fmt.Errorf("the file was not written by Castellan: it holds %q %q", u.GetKind(), u.GetName())
+		}
+	}
+	return a, nil
+}
+
+func decrypt(r io.Reader, limit int64, identities []age.Identity) ([]byte, error) {
+	compressed, err := age.Decrypt(r, identities...)
+	if _, wrong := errors.AsType[*age.NoIdentityMatchError](err); wrong {
+		return nil, ErrWrongKey
+	}
+	if err != nil {
+		return nil, ErrDamaged
+	}
+	plain, err := gzip.NewReader(compressed)
+	if err != nil {
+		return nil, ErrDamaged
+	}
+	data, err := io.ReadAll(io.LimitReader(plain, limit+1))
+	if err != nil || int64(len(data)) > limit {
+		return nil, ErrDamaged
+	}
+	return data, nil
+}
