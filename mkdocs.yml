@@ -38,6 +38,7 @@ nav:
   - Guides:
       - guides/block-storage.md
       - guides/file-storage.md
+      - guides/undelete.md
       - guides/disaster-recovery.md
       - guides/file-mirroring.md
       - guides/nfs.md

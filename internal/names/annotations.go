@@ -295,6 +295,31 @@ const (
 	DiscardPVCVersionAnnotation = "castellan.ceph.io/discard-pvc-version"
 )
 
+// Annotations for undeleting PVCs.
+const (
+	// KeepDeletedAnnotation is how long the class's volumes are kept after their PVC is deleted: a number and one of
+	// the units s, m, h and d, such as "7d".
+	// +on=StorageClass +setBy=user +see=guides/undelete.md
+	KeepDeletedAnnotation = "castellan.ceph.io/keep-deleted-for"
+
+	// ExpiresAtAnnotation is the time at which the volume of a deleted PVC is removed.
+	// +on=PersistentVolume +setBy=operator, user +see=guides/undelete.md
+	ExpiresAtAnnotation = "castellan.ceph.io/expires-at"
+
+	// DeletedClaimAnnotation is the UID of the PVC whose deletion the expiry time was set for.
+	// +on=PersistentVolume +setBy=operator
+	DeletedClaimAnnotation = "castellan.ceph.io/deleted-claim"
+
+	// UndeletingAnnotation names the PVC that an unfinished undelete creates, as namespace/name. The volume does not
+	// expire meanwhile.
+	// +on=PersistentVolume +setBy=plugin
+	UndeletingAnnotation = "castellan.ceph.io/undeleting"
+
+	// UndeletedFromAnnotation names the deleted PVC whose volume this one received, as namespace/name.
+	// +on=PersistentVolumeClaim +setBy=plugin
+	UndeletedFromAnnotation = "castellan.ceph.io/undeleted-from"
+)
+
 // Annotations that hold the state of CSI and object storage.
 const (
 	// CephClusterAnnotation names the CephCluster that the connection leads to, as namespace/name.

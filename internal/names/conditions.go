@@ -119,6 +119,11 @@ const (
 	// +on=CephCluster +polarity=problem +cluster=degrades +see=guides/operator.md#set-the-memory-limit
 	ConditionOperatorMemoryLow = "OperatorMemoryLow"
 
+	// ConditionVolumeRetentionFailing is present while a StorageClass asks to keep deleted volumes and the operator cannot
+	// do so, or while it cannot remove those that it has kept.
+	// +on=CephCluster +polarity=problem +cluster=degrades +see=guides/undelete.md
+	ConditionVolumeRetentionFailing = "VolumeRetentionFailing"
+
 	// ConditionMonEndpointsDeleted is present while only a finalizer keeps the ConfigMap with the mon endpoints.
 	// +on=CephCluster +polarity=problem +cluster=degrades
 	ConditionMonEndpointsDeleted = "MonEndpointsDeleted"

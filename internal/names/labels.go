@@ -61,6 +61,11 @@ const (
 	// +on=CSI driver pod that serves liveness metrics +setBy=operator
 	CSIMetricsLabel = "castellan.ceph.io/csi-metrics"
 
+	// RetentionLabel says that the operator changed the reclaim policy from Delete to Retain, and holds the retention
+	// time of the StorageClass. Remove it to keep the volume of a deleted PVC for good.
+	// +on=PersistentVolume +setBy=operator +see=guides/undelete.md
+	RetentionLabel = "castellan.ceph.io/retention"
+
 	// RecreatingLabel names the controller that creates the object again from this copy.
 	// +on=Secret with the copy of a deleted Secret or ConfigMap +setBy=operator
 	RecreatingLabel = "castellan.ceph.io/recreating"

@@ -52,6 +52,11 @@ var (
 	MetricMirrorSplitBrain = statusMetric("rbd_mirror_split_brain", "1 for each image whose copies have diverged.", "kind", "name", "image")
 )
 
+// MetricVolumeInfo joins Ceph's image metrics to PVCs.
+var MetricVolumeInfo = statusMetric("volume_info",
+	"1 for each PersistentVolume whose RBD image is in a CephBlockPool with enableRBDStats. It may be five minutes old.",
+	"persistentvolume", "pvc_namespace", "persistentvolumeclaim", "pool", "rados_namespace", "image")
+
 // Metrics of the controllers.
 var (
 	MetricReconciles = metric("counter", "reconciles_total",

@@ -29,6 +29,7 @@ var conditions = []condition{
 	{"MgrModulesConfigured", "healthy", "degrades"},
 	{"MgrUnschedulable", "problem", "degrades"},
 	{"OperatorMemoryLow", "problem", "degrades"},
+	{"VolumeRetentionFailing", "problem", "degrades"},
 	{"MonEndpointsDeleted", "problem", "degrades"},
 	{"IdentityDeleted", "problem", "degrades"},
 	{"MonMessengerV1", "problem", "degrades"},
