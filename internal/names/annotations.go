@@ -25,6 +25,16 @@ const (
 	// +on=CephCluster +setBy=user
 	PauseRolloutAnnotation = "castellan.ceph.io/pause-rollout"
 
+	// StopAnnotation stops all daemons while it is "true", once no volume is attached. With "force" it waits for
+	// nothing but the pods. Removing it starts them.
+	// +on=CephCluster +setBy=user, plugin +see=operations/stop-and-start.md
+	StopAnnotation = "castellan.ceph.io/stop"
+
+	// NodeMaintenanceAnnotation lists nodes, separated by commas, whose OSDs stay in and whose mons are not replaced,
+	// however long they are down.
+	// +on=CephCluster +setBy=user, plugin +see=operations/stop-and-start.md#keep-a-node-down-for-longer
+	NodeMaintenanceAnnotation = "castellan.ceph.io/node-maintenance"
+
 	// RescanAnnotation triggers a device scan on every node whenever its value changes.
 	// +on=CephCluster +setBy=user
 	RescanAnnotation = "castellan.ceph.io/rescan"
@@ -94,6 +104,15 @@ const (
 	// MonRepairProgressAnnotation records how far the unfinished repair of the mons has come, as JSON.
 	// +on=CephCluster +setBy=plugin
 	MonRepairProgressAnnotation = "castellan.ceph.io/mon-repair-progress"
+
+	// StopStateAnnotation is "stopping" or "starting", a space, and the time at which that began. It pauses all other
+	// controllers of the cluster.
+	// +on=CephCluster +setBy=operator
+	StopStateAnnotation = "castellan.ceph.io/stop-state"
+
+	// StoppedReplicasAnnotation holds the replicas that a daemon had when its cluster was stopped.
+	// +on=Deployment +setBy=operator
+	StoppedReplicasAnnotation = "castellan.ceph.io/stopped-replicas"
 
 	// MonStoreAnnotation changes whenever the mons' store is replaced.
 	// +on=ConfigMap rook-ceph-mon-endpoints +setBy=plugin

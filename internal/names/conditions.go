@@ -200,6 +200,16 @@ const (
 	// +on=CephCluster +polarity=info +see=operations/key-rotation.md#csi
 	ConditionCSIPriorKeysInUse = "CSIPriorKeysInUse"
 
+	// ConditionStopped is True once all daemons have stopped on request. It is False while they are stopping or
+	// starting, and otherwise absent.
+	// +on=CephCluster +polarity=info +see=operations/stop-and-start.md
+	ConditionStopped = "Stopped"
+
+	// ConditionNodeMaintenance is True once the OSDs of the nodes in maintenance have the flag noout. It is False until
+	// then and while the flag is yet to be cleared, and otherwise absent.
+	// +on=CephCluster +polarity=info +see=operations/stop-and-start.md#keep-a-node-down-for-longer
+	ConditionNodeMaintenance = "NodeMaintenance"
+
 	// ConditionCephReleaseOld is present while the cluster, or its provider, runs a Ceph release that gets no more fixes.
 	// +on=CephCluster +polarity=problem +see=reference/ceph-versions.md
 	ConditionCephReleaseOld = "CephReleaseOld"

@@ -30,6 +30,7 @@ var (
 	MetricResources       = statusMetric("resources", "Number of resources by state: ready, progressing or blocked.", "kind", "state")
 	MetricResourceBlocked = statusMetric("resource_blocked", "1 for each resource that is failing or needs intervention.", "kind", "name", "reason")
 	MetricClusterDegraded = statusMetric("cluster_degraded", "1 for each CephCluster whose Degraded condition is true.", "name", "reason")
+	MetricClusterStopped  = statusMetric("cluster_stopped", "1 for each CephCluster that is stopping, stopped or starting on request.", "name")
 	MetricRolloutProgress = statusMetric("rollout_last_progress_timestamp_seconds",
 		"When an unfinished rollout last advanced or, while it waits, when it began.", "kind", "name", "reason")
 	MetricOSDOperation = statusMetric("osd_operation",

@@ -46,6 +46,8 @@ var conditions = []condition{
 	{"EncryptionKeysOwned", "healthy", ""},
 	{"CSIDriversInstalled", "info", ""},
 	{"CSIPriorKeysInUse", "info", ""},
+	{"Stopped", "info", ""},
+	{"NodeMaintenance", "info", ""},
 	{"CephReleaseOld", "problem", ""},
 	{"CephImagePinned", "info", ""},
 	{"Connected", "healthy", ""},
