@@ -31,7 +31,7 @@ func (s *supervisor) bringUp(ctx context.Context) error {
 		return fmt.Errorf("creating the log directory: %w", err)
 	}
 	s.step("starting etcd and the API server")
-	for _, c := range []component{etcd(s.dir), apiServer(s.dir, s.Port, s.Options.DualStack)} {
+	for _, c := range []component{etcd(s.dir), apiServer(s.dir, s.Port, s.serviceCIDR(), s.Options.DualStack)} {
 		if err := s.startComponent(c); err != nil {
 			return err
 		}
@@ -79,8 +79,10 @@ func (s *supervisor) startNodes(ctx context.Context) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := s.provision(n); err != nil {
-			return err
+		if s.resets == 0 {
+			if err := s.provision(n); err != nil {
+				return err
+			}
 		}
 		if err := s.startNode(n); err != nil {
 			return err

@@ -36,7 +36,7 @@ func etcd(dir string) component {
 	}}
 }
 
-func apiServer(dir string, port int, dualStack bool) component {
+func apiServer(dir string, port int, services string, dualStack bool) component {
 	p := func(file string) string { return filepath.Join(pkiDir(dir), file) }
 	return component{serverName, []string{
 		"--etcd-servers=http://127.0.0.1:2379",
@@ -46,7 +46,7 @@ func apiServer(dir string, port int, dualStack bool) component {
 		"--kubelet-certificate-authority=" + p("ca.crt"), "--kubelet-preferred-address-types=InternalIP",
 		"--service-account-key-file=" + p("sa.pub"), "--service-account-signing-key-file=" + p("sa.key"),
 		"--service-account-issuer=https://kubernetes.default.svc.cluster.local",
-		"--service-cluster-ip-range=" + network.Families(network.ServiceCIDR, dualStack),
+		"--service-cluster-ip-range=" + network.Families(services, dualStack),
 		"--authorization-mode=Node,RBAC", "--enable-admission-plugins=NodeRestriction,OwnerReferencesPermissionEnforcement", // as on OpenShift
 		// Ceph pods are privileged. Webhooks are called by pod IP because the control plane has no
 		// kube-proxy.

@@ -75,7 +75,7 @@ func (s *supervisor) startNode(n *labNode) error {
 	s.mu.Unlock()
 	id := sha256.Sum256([]byte(s.Lab.ID + n.plan.Name))
 	spec := node.Spec{
-		Name: n.plan.Name, MachineID: hex.EncodeToString(id[:16]), Dir: nodeDir(s.dir, n.plan.Name),
+		Name: s.registered(n.plan).Name, MachineID: hex.EncodeToString(id[:16]), Dir: nodeDir(s.dir, n.plan.Name),
 		Addr: n.plan.Addr, PodCIDR: n.plan.PodCIDR, Routes: network.NodeRoutes(n.plan, all), Server: nodeServerURL(s.Port),
 		Bin: s.Options.Paths.Bin, CNI: s.Options.Paths.CNI, Pause: s.Options.Paths.Pause,
 		CA: s.ids.ca.Cert, Kubelet: n.kubelet, Proxy: s.ids.proxy,
@@ -219,7 +219,7 @@ func (s *supervisor) readdress(n *labNode) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n.plan.Addr = n.plan.Readdressed().Addr
-	n.kubelet, err = s.ids.node(n.plan)
+	n.kubelet, err = s.ids.node(s.registered(n.plan))
 	for _, other := range s.nodes {
 		if other.running() {
 			err = errors.Join(err, network.Reroute(n.plan, other.hostPid, s.Options.DualStack))

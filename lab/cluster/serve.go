@@ -72,6 +72,7 @@ func (s *supervisor) handler() http.Handler {
 		var in control.Swap
 		return s.withNode(r, &in, func(n *labNode) (any, error) { return s.swap(n, r.PathValue("disk"), in) })
 	})
+	answer("POST /reset", func(r *http.Request) (any, error) { return struct{}{}, s.reset(r.Context()) })
 	answer("POST /operator/kill", func(r *http.Request) (any, error) { return s.killOperator(r.Context()) })
 	mux.HandleFunc("CONNECT /dial", s.dial)
 	return mux

@@ -50,6 +50,7 @@ type supervisor struct {
 	api         *corev1client.CoreV1Client
 	report      func(control.Message)
 	fail        context.CancelCauseFunc // ends a bring-up that cannot succeed
+	resets      int                     // changes only while all nodes are locked
 
 	mu         sync.Mutex // guards what follows and the fields of nodes
 	components []*startedComponent

@@ -162,6 +162,13 @@ func (c *Client) Node(ctx context.Context, node, verb string) error {
 	return c.call(ctx, http.MethodPost, "/nodes/"+url.PathEscape(node)+"/"+verb, nil, nil)
 }
 
+// Reset cuts the power of all nodes, erases etcd and starts an empty Kubernetes cluster. The nodes keep their disks and
+// /var/lib/rook. They and the Services get other addresses, and the nodes other names in Kubernetes; the next reset brings
+// back the first ones. The caller stops and starts the kernel node.
+func (c *Client) Reset(ctx context.Context) error {
+	return c.call(ctx, http.MethodPost, "/reset", nil, nil)
+}
+
 // AddDisk plugs in a blank disk.
 func (c *Client) AddDisk(ctx context.Context, node string, d NewDisk) (disk.Disk, error) {
 	var out disk.Disk

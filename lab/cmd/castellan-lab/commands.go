@@ -18,6 +18,7 @@ func commands() []*cobra.Command {
 		newLogsCmd(),
 		newDiskCmd(),
 		newNodeCmd(),
+		newResetCmd(),
 		newOperatorCmd(),
 		newCephCmd(),
 		newSuperviseCmd(),

@@ -50,6 +50,19 @@ func newNodeCmd() *cobra.Command {
 	return c
 }
 
+func newResetCmd() *cobra.Command {
+	c := &cobra.Command{Use: "reset", Short: "Erase etcd, and start Kubernetes again on the same disks with other names and addresses", Args: cobra.NoArgs}
+	name := labName(c)
+	c.RunE = func(cmd *cobra.Command, _ []string) error {
+		_, _, client, err := running(*name)
+		if err != nil {
+			return err
+		}
+		return client.Reset(cmd.Context())
+	}
+	return c
+}
+
 func kernelNodeVerb(ctx context.Context, lab, verb string, boot kernelnode.Boot) error {
 	switch verb {
 	case control.Stop:
