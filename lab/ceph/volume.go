@@ -79,8 +79,8 @@ func (l *Lab) installDriver(ctx context.Context, driver, storageExample string) 
 	return l.WaitReady(ctx, "drivers.csi.ceph.io", Namespace+"."+driver+".csi.ceph.com")
 }
 
-// applyDriver installs the snapshot controller and a driver with its RBAC and settings.
-func (l *Lab) applyDriver(ctx context.Context, driver string) error {
+// PrepareDriver installs what a driver needs and no backup has: the snapshot controller, RBAC and the images' names.
+func (l *Lab) PrepareDriver(ctx context.Context, driver string) error {
 	p, err := build.Lookup(build.PartsCSI()...)
 	if err != nil {
 		return err
@@ -95,20 +95,28 @@ func (l *Lab) applyDriver(ctx context.Context, driver string) error {
 	if err != nil {
 		return err
 	}
-	if err := l.apply(ctx, controller); err != nil {
+	if err := l.apply(ctx, controller); err != nil || l.Helm {
+		return err
+	}
+	if err := l.applyFiles(ctx, l.Deploy, "csi/rbac/"+driver+".yaml"); err != nil {
+		return err
+	}
+	return l.apply(ctx, []byte(ImageSet))
+}
+
+// applyDriver installs a driver with its settings.
+func (l *Lab) applyDriver(ctx context.Context, driver string) error {
+	if err := l.PrepareDriver(ctx, driver); err != nil {
 		return err
 	}
 	if l.Helm {
 		return l.InstallChart(ctx, DriversChart, "drivers: {"+driver+": {enabled: true}}")
 	}
-	if err := l.applyFiles(ctx, l.Deploy, "csi/rbac/"+driver+".yaml"); err != nil {
-		return err
-	}
 	settings, err := files.ReadFile("files/csi.yaml")
 	if err != nil {
 		return err
 	}
-	if err := l.apply(ctx, append([]byte(ImageSet+"---\n"), settings...)); err != nil {
+	if err := l.apply(ctx, settings); err != nil {
 		return err
 	}
 	return l.ApplyExamples(ctx, "csi-driver-"+driver+".yaml")

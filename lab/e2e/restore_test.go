@@ -1,0 +1,262 @@
+//go:build lab
+
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/castellan-storage/castellan/lab/ceph"
+	labcluster "github.com/castellan-storage/castellan/lab/cluster"
+	"github.com/castellan-storage/castellan/lab/kernelnode"
+	"github.com/castellan-storage/castellan/lab/testlab"
+)
+
+// Test keys from age-keygen.
+const (
+	restoreIdentity  = "AGE-SECRET-KEY-16Z8DUEQDNZSG26D8R2PHEGPUYNPFVXE3KLGJKV2VALFL3RYPGSLSMS0AEX"
+	restoreRecipient = "age1vsngdfpwf7yyuvnh20m0vy3m0f4wus8ye2zuayv89pyl2tqg6ecqj83nzh"
+	otherIdentity    = "AGE-SECRET-KEY-15NGQ2YDKKGPEVDEFN6YHFSYDQAD3KG7VPK09Z5SAQ4LZQLDH833QE9RWJE"
+)
+
+var restoreBlock = ceph.PVC{Namespace: "default", Name: "rbd-pvc"}
+
+// lostKubernetes is a cluster with OSDs on the disks of node1 and node2, on a PVC of node3, and encrypted on the kernel node.
+type lostKubernetes struct {
+	diagnosis
+	dir string
+	// suffix ends the nodes' present names in Kubernetes.
+	suffix string
+	// firstVolume is the time from a new CephCluster to a pod that has written to a volume.
+	firstVolume time.Duration
+	// placement lists the OSDs of each PG, and bucketKey is the claim's S3 key.
+	placement, bucketKey string
+}
+
+// TestRestoreOnNewKubernetes follows the second half of docs/operations/backup.md. Its steps depend on each other.
+func TestRestoreOnNewKubernetes(t *testing.T) {
+	l := &lostKubernetes{diagnosis: diagnosis{startWith(t, "e2erestore", testlab.Options{Nodes: 3}, "node1", "node2")}, dir: t.TempDir()}
+	l.ceph.OSDs = 4
+	l.ceph.Config = []string{ // the kernel node is slow, and that is no fault
+		"osd_heartbeat_grace = 120", "mon_warn_on_slow_ping_time = 120000",
+		"bluestore_slow_ops_warn_threshold = 1000000", "bdev_stalled_read_warn_threshold = 1000000",
+	}
+	noError(t, errors.Join(os.WriteFile(l.dir+"/backup.key", []byte(restoreIdentity), 0o600), os.WriteFile(l.dir+"/other.key", []byte(otherIdentity), 0o600)))
+	for _, step := range []struct {
+		name string
+		run  func(*testing.T)
+	}{{"create", l.create}, {"with the mons' stores", l.withStores}, {"without the mons' stores", l.withoutStores}} {
+		if !t.Run(step.name, func(t *testing.T) { l.ceph.Out = lineWriter{t}; step.run(t) }) {
+			return
+		}
+	}
+}
+
+func (l *lostKubernetes) create(t *testing.T) {
+	g, err := kernelnode.Join(t.Context(), l.lab.Name)
+	noError(t, err)
+	(&kernelCluster{g: g}).plugBlank(t, plainA)
+	l.lab.AddBlockVolume(t, "fast", "10Gi", "node3")
+	noError(t, ceph.LoadDriver(t.Context(), binDir()))
+	l.ceph.Patch = fmt.Sprintf(`{"spec":{"mgr":{"count":1},"placement":{"osd":%[1]s,"prepareosd":%[1]s},
+		"healthCheck":{"livenessProbe":{"osd":{"disabled":true}},"startupProbe":{"osd":{"probe":{"periodSeconds":5,"timeoutSeconds":60}}}},
+		"storage":{"useAllNodes":false,"nodes":[{"name":"node1"},{"name":"node2"},{"name":%[2]q,"config":{"encryptedDevice":"true"}}],
+		"storageClassDeviceSets":[{"name":"set","count":1,"volumeClaimTemplates":[{"metadata":{"name":"data"},
+		"spec":{"storageClassName":"fast","volumeMode":"Block","accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"10Gi"}}}}]}]}}}`,
+		onKernelNode, kernelnode.Name)
+	l.install(t)
+	ctx, cancel := context.WithTimeout(t.Context(), kernelTimeout)
+	defer cancel()
+	begun, up := time.Now(), make(chan error, 1)
+	go func() {
+		_, err := l.ceph.Up(ctx)
+		up <- err
+	}()
+	noError(t, l.ceph.BlockStorage(ctx))
+	l.createPVCIn(t, restoreBlock.Namespace, "pvc-rbd.yaml")
+	l.runOnVolume(t, restoreBlock, "node1", "sh", "-ec", writeChecksummed("first"))
+	l.firstVolume = time.Since(begun)
+	measured(t, "restore/new-cluster-to-first-volume", l.firstVolume)
+	noError(t, <-up)
+
+	const pool = `{replicated: {size: 3}, parameters: {pg_num: "1", pg_autoscale_mode: "off"}}`
+	l.lab.Apply(t, cephManifest("CephObjectStore", "store", "{metadataPool: "+pool+", dataPool: "+pool+"}")+`---
+{apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucketClaim, metadata: {name: bucket, namespace: default}, spec: {storageClassName: buckets, generateBucketName: app}}`)
+	tenants{cluster: l.cluster, t: t}.class("buckets", "store", "")
+	noError(t, l.ceph.FileStorage(stepContext(t)))
+	l.createPVCIn(t, repairFile.Namespace, "pvc-cephfs.yaml")
+	l.write(t, "before")
+}
+
+// writeChecksummed returns a script that writes random data to a file, and its checksum to another.
+func writeChecksummed(name string) string {
+	return fmt.Sprintf("head -c 4M /dev/urandom >%[1]s; sha256sum %[1]s >%[1]s.sum; sync %[1]s %[1]s.sum .", name)
+}
+
+// s3 runs a script with the claim's credentials, once it has some. $object is the URL of an object without its name.
+func (l *lostKubernetes) s3(t *testing.T, script string) {
+	t.Helper()
+	l.waitForField(t, "default", "obc/bucket", ".status.phase", "Bound")
+	l.toolboxScript(t, tenants{cluster: l.cluster, t: t}.env("default", "bucket")+
+		`try() { s3 -f --retry 40 --retry-delay 3 --retry-all-errors "$@"; }; object=$url/$BUCKET_NAME/`+"\n"+script)
+}
+
+func (l *lostKubernetes) write(t *testing.T, name string) {
+	t.Helper()
+	for _, pvc := range []ceph.PVC{restoreBlock, repairFile} {
+		l.runOnVolume(t, pvc, "node1"+l.suffix, "sh", "-ec", writeChecksummed(name))
+	}
+	l.s3(t, writeChecksummed(name)+fmt.Sprintf("; for f in %[1]s %[1]s.sum; do try -X PUT -H Content-Type:a/b --data-binary @$f $object$f; done", name))
+}
+
+// install leaves Kubernetes as the guide expects it before a restore.
+func (l *lostKubernetes) install(t *testing.T) {
+	t.Helper()
+	noError(t, l.ceph.Install(stepContext(t)))
+	noError(t, errors.Join(l.ceph.PrepareDriver(stepContext(t), "rbd"), l.ceph.PrepareDriver(stepContext(t), "cephfs")))
+	l.lab.MustKubectl(t, "-n", ceph.Namespace, "rollout", "status", "deploy/rook-ceph-operator", "--timeout=3m")
+}
+
+// facts returns what a restore must not change.
+func (l *lostKubernetes) facts(t *testing.T) (placement, bucketKey string) {
+	t.Helper()
+	l.untilHealthy(t, kernelTimeout, l.ceph.OSDs)
+	var dump struct {
+		PGs []struct {
+			PGID string
+			Up   []int
+		} `json:"pg_stats"`
+	}
+	noError(t, l.cephJSON(t.Context(), &dump, "pg", "ls"))
+	noError(t, unless(len(dump.PGs) > 0, "there are no PGs"))
+	return fmt.Sprint(dump.PGs), l.lab.MustKubectl(t, "-n", "default", "get", "secret/bucket", "-o", "jsonpath={.data}")
+}
+
+// backUp returns the beginning of the command that restores a new backup. More data is written after it.
+func (l *lostKubernetes) backUp(t *testing.T, name string) string {
+	t.Helper()
+	l.placement, l.bucketKey = l.facts(t)
+	file := filepath.Join(l.dir, name+".age")
+	l.expect(t, "", "backup "+file+" --recipient "+restoreRecipient, 0, "")
+	l.write(t, name)
+	return "restore " + file + " --identity " + l.dir + "/backup.key"
+}
+
+// lose erases etcd. The kernel node stays off.
+func (l *lostKubernetes) lose(t *testing.T) {
+	t.Helper()
+	noError(t, kernelnode.PowerOff(t.Context(), l.lab.Name))
+	noError(t, l.lab.Control.Reset(t.Context()))
+	if l.suffix == "" {
+		l.suffix = labcluster.RenamedSuffix
+	} else {
+		l.suffix = ""
+	}
+	l.install(t)
+}
+
+func (l *lostKubernetes) bootKernelNode(t *testing.T) {
+	t.Helper()
+	_, err := kernelnode.PowerOn(t.Context(), l.lab.Name, kernelnode.Boot{RenameDisks: true})
+	noError(t, err)
+}
+
+// refuses checks that the command ends with one line, and changes nothing.
+func (l *lostKubernetes) refuses(t *testing.T, line, pattern string) string {
+	t.Helper()
+	names := []string{"get", "-A", "-o", "name", "pv,pvc,sc,secrets,services,cephclusters,cephblockpools"}
+	before := l.lab.MustKubectl(t, names...)
+	out := l.expect(t, "", line, 1, "(?m)^error: .*"+pattern+".*\n\\z")
+	if after := l.lab.MustKubectl(t, names...); after != before {
+		t.Errorf("%s has changed\n%sinto\n%s", line, before, after)
+	}
+	return out
+}
+
+// restore kills the plugin once it has printed interruptAt, runs it again, and returns the time until a pod has read the
+// first volume.
+func (l *lostKubernetes) restore(t *testing.T, line, interruptAt string, files ...string) time.Duration {
+	t.Helper()
+	begun := time.Now()
+	for _, until := range []string{interruptAt, "The cluster is restored"} {
+		cmd, out := (&replacements{cluster: l.cluster}).plugin(t, strings.Fields(line)...)
+		printed := 0
+		testlab.Until(t, kernelTimeout, until, func(context.Context) error {
+			text := out.String()
+			if text[printed:] != "" {
+				fmt.Printf("%.0fs %s", time.Since(begun).Seconds(), text[printed:])
+			}
+			if printed = len(text); strings.Contains("\n"+text, "\nerror:") {
+				t.FailNow()
+			}
+			return unless(strings.Contains(text, until), "not yet")
+		})
+		_, _ = cmd.Process.Kill(), cmd.Wait()
+	}
+	check := "for f in " + strings.Join(files, " ") + "; do %s sha256sum -c $f.sum; done"
+	noError(t, l.ceph.WaitReady(stepContext(t), "drivers.csi.ceph.io", ceph.Namespace+".rbd.csi.ceph.com"))
+	noError(t, l.ceph.WaitReady(stepContext(t), "cephblockpools.ceph.rook.io", "replicapool"))
+	l.runOnVolume(t, restoreBlock, "node2"+l.suffix, "sh", "-ec", "sha256sum -c first.sum; "+fmt.Sprintf(check, ""))
+	took := time.Since(begun)
+
+	l.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", "app=rook-ceph-tools", "--grace-period=1") // it may have the old addresses
+	l.runOnVolume(t, repairFile, "node2"+l.suffix, "sh", "-ec", fmt.Sprintf(check, ""))
+	l.lab.MustKubectl(t, "-n", ceph.Namespace, "rollout", "status", "deploy/rook-ceph-tools", "--timeout=3m")
+	l.s3(t, fmt.Sprintf(check, "try -o $f $object$f; try -o $f.sum $object$f.sum;"))
+	if placement, key := l.facts(t); placement != l.placement || key != l.bucketKey {
+		t.Errorf("the bucket's key has changed (%t), or the PGs have moved from\n%s to\n%s", key != l.bucketKey, l.placement, placement)
+	}
+	if in, _, err := l.quorum(t.Context()); err != nil || len(in) != 3 {
+		t.Errorf("the mons in quorum are %v: %v", in, err)
+	}
+	l.expect(t, "", "ceph osd tree", 0, "host node1"+l.suffix+" ")
+	if volumes := strings.Fields(l.lab.MustKubectl(t, "get", "pv", "-o", "jsonpath={.items[*].status.phase}")); fmt.Sprint(volumes) != "[Bound Bound Bound]" {
+		t.Errorf("the volumes are %v", volumes)
+	}
+	measured(t, "restore/until-healthy", time.Since(begun))
+	return took
+}
+
+func (l *lostKubernetes) withStores(t *testing.T) {
+	line := l.backUp(t, "second")
+	l.refuses(t, line+" --confirm yes-really-restore", "exists, and a restore never replaces one")
+	l.refuses(t, strings.Replace(line, "backup.key", "other.key", 1), "not encrypted for this key")
+	file, err := os.ReadFile(l.dir + "/second.age")
+	noError(t, errors.Join(err, os.WriteFile(l.dir+"/cut.age", file[:len(file)/2], 0o600)))
+	l.refuses(t, strings.Replace(line, "second.age", "cut.age", 1), "is damaged")
+	l.toolboxScript(t, "ceph auth rotate client.admin >/dev/null") // the backup's key is now outdated
+
+	l.lose(t)
+	l.refuses(t, line+" --confirm yes-really-restore", `no node has osd\.\d: add their nodes`)
+	l.bootKernelNode(t)
+	l.createExample(t, restoreBlock.Namespace, "pvc-rbd.yaml", "  accessModes:", "  volumeName: empty\n  accessModes:")
+	l.refuses(t, line+" --confirm yes-really-restore", "default/rbd-pvc exists with another volume")
+	l.lab.MustKubectl(t, "-n", restoreBlock.Namespace, "delete", "pvc", restoreBlock.Name)
+	l.createExample(t, restoreBlock.Namespace, "pvc-rbd.yaml") // as a GitOps tool would
+	fmt.Print(l.refuses(t, line, "confirm it with --confirm yes-really-restore"))
+
+	took := l.restore(t, line+" --confirm yes-really-restore", "[2/", "before", "second")
+	if measured(t, "restore/with-stores/to-old-data", took); took > 2*l.firstVolume {
+		t.Errorf("that is more than twice the %v of a new cluster", l.firstVolume)
+	}
+}
+
+func (l *lostKubernetes) withoutStores(t *testing.T) {
+	line := l.backUp(t, "third")
+	l.lose(t)
+	l.bootKernelNode(t)
+	for _, node := range []string{"node1", "node2", "node3"} {
+		l.lab.MustExec(t, node, "sh", "-c", "rm -rf /var/lib/rook/*")
+	}
+	l.refuses(t, line+" --confirm yes-really-restore", "add --rebuild-mons")
+	took := l.restore(t, line+" --rebuild-mons --confirm yes-really-rebuild", "[2/", "before", "second", "third")
+	if measured(t, "restore/without-stores/to-old-data", took); took > 2*l.firstVolume {
+		t.Errorf("that is more than twice the %v of a new cluster", l.firstVolume)
+	}
+}
