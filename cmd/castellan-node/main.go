@@ -54,7 +54,7 @@ func root() *cobra.Command {
 	cmd.AddCommand(copyCmd(), versionCmd(), probeCmd(), chownCmd(), provisionCmd(), preparePVCCmd(), activateCmd(), cleanupCmd())
 	cmd.AddCommand(pauseCmd(), rotateLogsCmd(), toolboxCmd(), rotate.Command(), substituteCmd(), socketCmd())
 	cmd.AddCommand(holdFlappingCmd(), networkCmd(), closeCmd(), watchCmd(), replaceCmd(), zapCmd())
-	cmd.AddCommand(collectCrashesCmd(), imageFactsCmd(), discoverCmd(), makeMonCmd(), monStoreCmd())
+	cmd.AddCommand(collectCrashesCmd(), imageFactsCmd(), discoverCmd(), makeMonCmd(), monStoreCmd(), surveyCmd())
 	cmd.AddCommand(gatewayCmd(), mdsCmd(), exporterCmd(), mirrorProgressCmd(), luksCmd())
 	return cmd
 }

@@ -81,7 +81,7 @@ func root() *cobra.Command {
 	f.StringVar(&c.cluster, "ceph-cluster", "", "name of the CephCluster, if the namespace has several")
 	f.StringVar(&c.operatorNamespace, "operator-namespace", "", "namespace of the operator (default: detect it)")
 	f.StringSliceVar(&c.consumers, "consumer-context", nil, "for subvolume and cephfs-snap: kubeconfig contexts of other clusters that use the storage")
-	cmd.AddCommand(monsCmd(c), maintenanceCmd(c), restoreDeletedCmd(c), destroyCmd(c), operatorCmd(c), rookCmd(c))
+	cmd.AddCommand(monsCmd(c), maintenanceCmd(c), restoreCmd(c), restoreDeletedCmd(c), destroyCmd(c), operatorCmd(c), rookCmd(c))
 	cmd.AddCommand(subvolumeCmd(c), snapshotCmd(c), flattenCmd(c))
 	cmd.AddCommand(toolCmds(c)...)
 	cmd.AddCommand(whyCmd(c), planCmd(c), healthCmd(c), bundleCmd(c))

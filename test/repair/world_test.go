@@ -257,7 +257,8 @@ func (w *world) exec(ctx context.Context, pod *corev1.Pod, _ string, command []s
 }
 
 func (w *world) monStore(pod *corev1.Pod, verb string, s plugin.Streams) error {
-	if get[cephv1.CephCluster](w, "c").Annotations[names.MonRepairAnnotation] == "" || *get[appsv1.Deployment](w, "rook-ceph-mon-b").Spec.Replicas > 0 {
+	b := get[appsv1.Deployment](w, "rook-ceph-mon-b")
+	if get[cephv1.CephCluster](w, "c").Annotations[names.MonRepairAnnotation] == "" || b != nil && *b.Spec.Replicas > 0 {
 		w.t.Errorf("%s runs while the operator or mon b does", verb)
 	}
 	switch id := pod.Labels["osd"]; verb {

@@ -114,6 +114,11 @@ func Reweight(name string, weight float64) ceph.Change {
 	}
 }
 
+// RenameBucket renames a bucket, which keeps its ID and therefore its data. The new name must be free (EEXIST).
+func RenameBucket(from, to string) ceph.Change {
+	return ceph.Change{What: "renaming the CRUSH bucket " + from + " to " + to, Command: ceph.Cmd("osd crush rename-bucket", "srcname", from, "dstname", to)}
+}
+
 // RemoveBucket removes an empty bucket. It succeeds if there is none of that name. ENOTEMPTY: it
 // has items; EBUSY: a rule refers to it.
 func RemoveBucket(name string) ceph.Change {

@@ -99,6 +99,9 @@ func unmanaged(cl *cephv1.CephCluster) *kit.Wait {
 	return w
 }
 
+// RestoreCommand is the value of names.MonRepairAnnotation while a backup is being restored.
+const RestoreCommand = "restore FILE"
+
 // underRepair pauses a cluster whose mons are being recovered. Until that is done, Ceph may deny the
 // existence of users and filesystems.
 func underRepair(cl *cephv1.CephCluster) *kit.Wait {
@@ -106,8 +109,11 @@ func underRepair(cl *cephv1.CephCluster) *kit.Wait {
 	if command == "" {
 		return nil
 	}
+	if command != RestoreCommand {
+		command = "mons " + command
+	}
 	return &kit.Wait{Reason: ReasonMonRepair, Message: "paused while the mons are being repaired", Blocked: true, For: 15 * time.Second,
-		Hint: "if the repair was interrupted, run kubectl castellan -n " + cl.Namespace + " mons " + command}
+		Hint: "if the repair was interrupted, run kubectl castellan -n " + cl.Namespace + " " + command}
 }
 
 // LockedOut returns the wait for a request that failed because the mons reject the operator's key, or

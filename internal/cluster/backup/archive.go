@@ -55,6 +55,9 @@ type Archive struct {
 	// ConfigKeys is the config-key store, without the history of the configuration.
 	ConfigKeys map[string][]byte `json:"configKeys"`
 
+	// OSDHosts has the hostname label of each OSD's node, by the OSD's uuid. It shows a restore which nodes were renamed.
+	OSDHosts map[string]string `json:"osdHosts,omitempty"`
+
 	MonMap mon.Map `json:"monMap"`
 	OSDMap osd.Map `json:"osdMap"`
 	FSMap  fs.Map  `json:"fsMap"`

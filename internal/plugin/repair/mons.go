@@ -21,6 +21,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
@@ -60,9 +61,21 @@ type progress struct {
 	// Epoch is that of the OSD map that a rebuild starts from.
 	Epoch int      `json:"epoch,omitempty"`
 	Notes []string `json:"notes,omitempty"`
+	// Restoring names the backup if the repair is a part of its restore.
+	Restoring string `json:"restoring,omitempty"`
 	// DataPools holds the names of data pools by filesystem and pool ID.
 	DataPools map[string]map[int]string `json:"dataPools,omitempty"`
 }
+
+func (p progress) command() string {
+	if p.Restoring != "" {
+		return access.RestoreCommand
+	}
+	return p.MonRepair.command()
+}
+
+// errRestoring refuses the commands that would take a restore for an ordinary repair.
+var errRestoring = errors.New("a backup is being restored: run `restore` again with its file")
 
 // monRepair is a running repair. Both kinds leave one mon, to which the operator then adds new ones.
 type monRepair struct {
@@ -150,6 +163,9 @@ func RecoverMons(ctx context.Context, p *plugin.Plugin, w plugin.Target, want Mo
 	if err != nil {
 		return none, err
 	}
+	if r.Restoring != "" {
+		return none, errRestoring
+	}
 	for _, id := range want.Skip {
 		if !slices.Contains(deploymentNames(r.osds), osdspec.Name(id)) {
 			return none, fmt.Errorf("--skip-osd: osd.%d has no Deployment in namespace %s", id, r.namespace)
@@ -168,23 +184,30 @@ func RecoverMons(ctx context.Context, p *plugin.Plugin, w plugin.Target, want Mo
 	if err != nil {
 		return none, err
 	}
-	steps := r.steps()
-	first := slices.IndexFunc(steps, func(s step) bool { return s.name == r.Step })
-	if first < 0 {
-		return none, fmt.Errorf("the repair cannot continue from the step %q: run `mons abort`", r.Step)
-	}
-	for i, s := range steps[first:] {
-		p.Progress("[%d/%d] %s", first+i+1, len(steps), s.title)
-		if err = r.save(ctx, s.name); err == nil {
-			err = s.run(ctx)
-		}
-		if err != nil {
-			return none, fmt.Errorf("%w; run `mons %s` to continue, or `mons abort`", err, r.command())
-		}
+	if err := r.run(ctx, r.steps()); err != nil {
+		return none, fmt.Errorf("%w; run `mons %s` to continue, or `mons abort`", err, r.command())
 	}
 	done := plugin.Done("mon %s has quorum. The operator now brings the number of mons to %d.", r.Mon, r.object.Spec.Mon.EffectiveCount())
 	done.Notes = r.Notes
 	return done, r.save(ctx, "")
+}
+
+// run runs the steps from the saved one on.
+func (r *monRepair) run(ctx context.Context, steps []step) error {
+	first := slices.IndexFunc(steps, func(s step) bool { return s.name == r.Step })
+	if first < 0 {
+		return fmt.Errorf("the repair cannot continue from the step %q", r.Step)
+	}
+	for i, s := range steps[first:] {
+		r.Progress("[%d/%d] %s", first+i+1, len(steps), s.title)
+		if err := r.save(ctx, s.name); err != nil {
+			return err
+		}
+		if err := s.run(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r *monRepair) connect(ctx context.Context) (disconnect func(), _ error) {
@@ -457,6 +480,9 @@ func AbortMons(ctx context.Context, p *plugin.Plugin, w plugin.Target) (none plu
 	r, err := loadRepair(ctx, p, w)
 	if err != nil || r.Step == "" {
 		return plugin.Done("No repair is in progress."), err
+	}
+	if r.Restoring != "" {
+		return none, errRestoring
 	}
 	done, daemons := plugin.Done("The repair is aborted."), slices.Concat(r.others, r.osds)
 	if r.Step == stepDaemons { // the operator has resumed, so any other mons are new members of the quorum

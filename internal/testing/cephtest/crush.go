@@ -193,6 +193,7 @@ func crushCommands() map[string]*spec {
 		"osd crush create-or-move":         entry(rw, "id:int weight:float args:strs", (*Cluster).createOrMove),
 		"osd crush add-bucket":             entry(rw, "name:str type:str args:strs?", (*Cluster).addBucket),
 		"osd crush move":                   entry(rw, "name:str args:strs", (*Cluster).crushMove),
+		"osd crush rename-bucket":          entry(rw, "srcname:str dstname:str", (*Cluster).renameBucket),
 		"osd crush rm":                     entry(rw, "name:str ancestor:str?", (*Cluster).crushRm),
 		"osd crush set-device-class":       entry(rw, "class:str ids:strs", (*Cluster).setClass),
 		"osd crush rm-device-class":        entry(rw, "ids:strs", (*Cluster).rmClass),
@@ -434,6 +435,24 @@ func (c *Cluster) addBucket(a args) reply {
 	}
 	c.bumpOSD()
 	return done("added bucket %s type %s to crush map", b.name, b.kind)
+}
+
+func (c *Cluster) renameBucket(a args) reply {
+	from, to := a.str("srcname"), a.str("dstname")
+	switch b := c.crush.buckets[from]; {
+	case b == nil && c.crush.buckets[to] != nil:
+		return done("already renamed to '%s'", to)
+	case b == nil:
+		return fail(syscall.ENOENT, "srcname = '%s' does not exist", from)
+	case c.crush.buckets[to] != nil:
+		return fail(syscall.EEXIST, "dstname = '%s' already exists", to)
+	default:
+		delete(c.crush.buckets, from)
+		b.name, c.crush.buckets[to] = to, b
+	}
+	c.crush.version++
+	c.bumpOSD()
+	return done("renamed bucket %s into %s", from, to)
 }
 
 func (c *Cluster) crushMove(a args) reply {

@@ -35,7 +35,7 @@ func luksContainer(c podspec.Cluster, name, command string, args []string) corev
 	return corev1.Container{
 		Name: name, Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, "luks", command}, Args: args,
 		SecurityContext: privileged(),
-		VolumeMounts:    append(deviceMounts(), corev1.VolumeMount{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true}),
+		VolumeMounts:    append(DeviceMounts(), corev1.VolumeMount{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true}),
 	}
 }
 
@@ -151,7 +151,7 @@ func luksPod(c podspec.Cluster, osd *appsv1.Deployment, container, command, fing
 	main.Resources = u.Resources
 	pod := corev1.PodSpec{
 		InitContainers: []corev1.Container{podspec.CopyBin(c)}, Containers: []corev1.Container{main},
-		Volumes: append(deviceVolumes(), corev1.Volume{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}),
+		Volumes: append(DeviceVolumes(), corev1.Volume{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}),
 	}
 	AddKeys(c, &pod, osd.Labels[names.PVCLabel], container)
 	return pod

@@ -107,12 +107,12 @@ func NodeJobOf(c podspec.Cluster, n NodeJob) (*batchv1.Job, error) {
 	if n.UUID != "" {
 		labels[names.OSDUUIDLabel] = n.UUID
 	}
-	mounts := append(deviceMounts(),
+	mounts := append(DeviceMounts(),
 		corev1.VolumeMount{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true},
 		corev1.VolumeMount{Name: "ceph-conf", MountPath: "/etc/ceph"},
 		corev1.VolumeMount{Name: podspec.VolumeConfig, MountPath: "/etc/castellan/override", ReadOnly: true},
 	)
-	volumes := append(deviceVolumes(),
+	volumes := append(DeviceVolumes(),
 		corev1.Volume{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 		corev1.Volume{Name: "ceph-conf", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 		podspec.ConfigVolume(),

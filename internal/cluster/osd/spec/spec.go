@@ -125,7 +125,7 @@ func preparePod(c podspec.Cluster, command string, request any, u podspec.User) 
 			Env:             append([]corev1.EnvVar{{Name: wire.Env, Value: value}}, podspec.MonEnv()...),
 			Resources:       u.Resources,
 			SecurityContext: privileged(),
-			VolumeMounts: append(deviceMounts(),
+			VolumeMounts: append(DeviceMounts(),
 				corev1.VolumeMount{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true},
 				corev1.VolumeMount{Name: "ceph-conf", MountPath: "/etc/ceph"},
 				corev1.VolumeMount{Name: podspec.VolumeConfig, MountPath: "/etc/castellan/override", ReadOnly: true},
@@ -133,7 +133,7 @@ func preparePod(c podspec.Cluster, command string, request any, u podspec.User) 
 				corev1.VolumeMount{Name: "osd-dirs", MountPath: "/var/lib/ceph/osd"},
 			),
 		}},
-		Volumes: append(deviceVolumes(),
+		Volumes: append(DeviceVolumes(),
 			corev1.Volume{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 			corev1.Volume{Name: "ceph-conf", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 			podspec.ConfigVolume(),
@@ -152,7 +152,8 @@ func privileged() *corev1.SecurityContext {
 	return &corev1.SecurityContext{Privileged: ptr.To(true), RunAsUser: ptr.To[int64](0)}
 }
 
-func deviceMounts() []corev1.VolumeMount {
+// DeviceMounts mounts DeviceVolumes.
+func DeviceMounts() []corev1.VolumeMount {
 	return []corev1.VolumeMount{
 		{Name: "devices", MountPath: "/dev"},
 		{Name: "run-udev", MountPath: "/run/udev", ReadOnly: true},
@@ -160,7 +161,8 @@ func deviceMounts() []corev1.VolumeMount {
 	}
 }
 
-func deviceVolumes() []corev1.Volume {
+// DeviceVolumes returns what a privileged container needs to find the node's disks.
+func DeviceVolumes() []corev1.Volume {
 	host := func(name, path string, t *corev1.HostPathType) corev1.Volume {
 		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path, Type: t}}}
 	}
@@ -230,7 +232,7 @@ func Deployment(c podspec.Cluster, o OSD, u podspec.User) *appsv1.Deployment {
 	if err != nil {
 		panic("encoding a record: " + err.Error()) // it contains only plain values
 	}
-	mounts := append(podspec.Mounts(d), deviceMounts()...)
+	mounts := append(podspec.Mounts(d), DeviceMounts()...)
 	env := append(podspec.Env(c), podspec.FieldEnv("ROOK_POD_IP", "status.podIP"))
 	activate := corev1.Container{
 		// activate also chowns the daemon directories to the ceph user. A separate container would
@@ -244,7 +246,7 @@ func Deployment(c podspec.Cluster, o OSD, u podspec.User) *appsv1.Deployment {
 		NodeSelector:   map[string]string{corev1.LabelHostname: o.Host},
 		InitContainers: []corev1.Container{podspec.CopyBin(c), activate},
 		Containers:     []corev1.Container{container(c, d, o, env, mounts, u)},
-		Volumes:        append(podspec.Volumes(c, d), deviceVolumes()...),
+		Volumes:        append(podspec.Volumes(c, d), DeviceVolumes()...),
 	}
 	podspec.Place(&pod, cephv1.Placement{Tolerations: u.Placement.Tolerations})
 	if o.Record.Volumes != nil {

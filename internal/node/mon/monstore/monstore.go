@@ -17,7 +17,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -132,18 +131,12 @@ func (m Mon) stage(build func(dir, tmp string) error) error {
 
 // Version returns the last Paxos version that the store has committed.
 func (m Mon) Version(ctx context.Context) (version uint64, _ error) {
-	err := m.stage(func(dir, tmp string) error {
+	err := m.stage(func(dir, tmp string) (err error) {
 		db, file := filepath.Join(dir, database), filepath.Join(tmp, "version")
-		if err := clone(filepath.Join(m.Dir, database), db); err != nil {
+		if err := clone(filepath.Join(m.Dir, database), db, os.Link); err != nil {
 			return fmt.Errorf("copying the store: %w", err)
 		}
-		if _, err := m.Run(ctx, "ceph-kvstore-tool", "rocksdb", db, "get", "paxos", "last_committed", "out", file); err != nil {
-			return err
-		}
-		value, err := os.ReadFile(file) //nolint:gosec // in our own temporary directory
-		if err == nil {
-			_, err = binary.Decode(value, binary.LittleEndian, &version)
-		}
+		version, err = lastCommitted(ctx, m.Runner, db, "paxos", file)
 		return err
 	})
 	return version, errors.Join(err, os.RemoveAll(m.sub("staged")))
@@ -152,7 +145,7 @@ func (m Mon) Version(ctx context.Context) (version uint64, _ error) {
 // Isolate stages a copy of the store whose monmap has no other mon, and this one at Addrs.
 func (m Mon) Isolate(ctx context.Context) error {
 	return m.stage(func(dir, tmp string) error {
-		if err := clone(filepath.Join(m.Dir, database), filepath.Join(dir, database)); err != nil {
+		if err := clone(filepath.Join(m.Dir, database), filepath.Join(dir, database), os.Link); err != nil {
 			return fmt.Errorf("copying the store of mon %s: %w", m.ID, err)
 		}
 		file, mon := filepath.Join(tmp, "monmap"), []string{"--id", m.ID, "--mon-data", dir, "--foreground", "--log-to-file=false"}
@@ -168,7 +161,7 @@ func (m Mon) Isolate(ctx context.Context) error {
 			return err
 		}
 		printed, remove, member, moved := string(out), []string{"monmaptool", "--print", file}, false, false
-		for _, match := range regexp.MustCompile(`(?m)^\d+: \S+ mon\.([^\s;]+)`).FindAllStringSubmatch(printed, -1) {
+		for _, match := range members(printed) {
 			if match[1] == m.ID {
 				member, moved = true, len(want) > 0 && !strings.Contains(match[0], ":"+want[0][0].String()+"/")
 			}
@@ -203,7 +196,7 @@ func (m Mon) Rebuild(ctx context.Context, archive io.Reader) error {
 	}
 	return m.stage(func(dir, tmp string) error {
 		db, file, keys, ids := filepath.Join(dir, database), filepath.Join(tmp, "monmap"), filepath.Join(tmp, "keyring"), filepath.Join(tmp, "ids")
-		if err := errors.Join(clone(received, db), os.WriteFile(keys, []byte(m.Keyring), 0o600), os.WriteFile(ids, firstClientID(m.Stamp), 0o600),
+		if err := errors.Join(clone(received, db, os.Link), os.WriteFile(keys, []byte(m.Keyring), 0o600), os.WriteFile(ids, firstClientID(m.Stamp), 0o600),
 			write(filepath.Join(dir, "keyring"), strings.NewReader(m.MonKeyring))); err != nil {
 			return err
 		}
@@ -290,11 +283,11 @@ func (m Mon) rename(from, to string) error {
 }
 
 // clone copies a database. RocksDB never modifies a table file, so those are linked and need no space.
-func clone(from, to string) error {
+func clone(from, to string, link func(source, target string) error) error {
 	entries, err := os.ReadDir(from)
 	for _, e := range entries {
 		source, target := filepath.Join(from, e.Name()), filepath.Join(to, e.Name())
-		if e.IsDir() || filepath.Ext(source) == ".sst" && os.Link(source, target) == nil {
+		if e.IsDir() || filepath.Ext(source) == ".sst" && link(source, target) == nil {
 			continue
 		}
 		f, err := os.Open(source) //nolint:gosec // in the mon's own directory

@@ -1,0 +1,96 @@
+package monstore
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
+	"github.com/castellan-storage/castellan/internal/node/run"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// Survey describes the stores in a dataDirHostPath, which may be read-only.
+func Survey(ctx context.Context, runner run.Runner, root string) (stores []wire.FoundStore, _ error) {
+	entries, err := os.ReadDir(root)
+	for _, e := range entries {
+		id, isMon := strings.CutPrefix(e.Name(), "mon-")
+		if db := filepath.Join(root, e.Name(), "data", database); isMon && e.IsDir() && !absent(db) {
+			s := wire.FoundStore{ID: id, InUse: inUse(db)}
+			if !s.InUse {
+				if err := describe(ctx, runner, db, &s); err != nil {
+					s = wire.FoundStore{ID: id, Problem: err.Error()}
+				}
+			}
+			stores = append(stores, s)
+		}
+	}
+	return stores, err
+}
+
+// inUse reports whether a process of this machine holds RocksDB's lock.
+func inUse(db string) bool {
+	f, err := os.Open(filepath.Join(db, "LOCK")) //nolint:gosec // in a mon's directory
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }()
+	held := unix.Flock_t{Type: unix.F_WRLCK}
+	return unix.FcntlFlock(f.Fd(), unix.F_GETLK, &held) == nil && held.Type != unix.F_UNLCK
+}
+
+func describe(ctx context.Context, runner run.Runner, db string, s *wire.FoundStore) error {
+	dir, err := os.MkdirTemp("", "mon-store")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	copied, file := filepath.Join(dir, database), filepath.Join(dir, "value")
+	if err := errors.Join(os.Mkdir(copied, 0o700), clone(db, copied, os.Symlink)); err != nil {
+		return err
+	}
+	var monmapEpoch uint64
+	// A mon that was synchronizing has no OSD map.
+	for service, into := range map[string]*uint64{"paxos": &s.Version, "osdmap": &s.Epoch, "monmap": &monmapEpoch} {
+		if *into, err = lastCommitted(ctx, runner, copied, service, file); err != nil {
+			return fmt.Errorf("reading its %s: %w", service, err)
+		}
+	}
+	if _, err := runner.Run(ctx, "ceph-kvstore-tool", "rocksdb", copied, "get", "monmap", strconv.FormatUint(monmapEpoch, 10), "out", file); err != nil {
+		return err
+	}
+	out, err := runner.Run(ctx, "monmaptool", "--print", file)
+	s.FSID = monmap.FSID(string(out))
+	for _, match := range members(string(out)) {
+		s.Members = append(s.Members, match[1])
+	}
+	if match := regexp.MustCompile(`(?m)^min_mon_release (\d+)`).FindSubmatch(out); match != nil {
+		s.Release, _ = strconv.Atoi(string(match[1])) // digits
+	}
+	return err
+}
+
+// members returns the beginning of the line, and the name, of each mon in the output of monmaptool --print.
+func members(printed string) [][]string {
+	return regexp.MustCompile(`(?m)^\d+: \S+ mon\.([^\s;]+)`).FindAllStringSubmatch(printed, -1)
+}
+
+// lastCommitted returns the newest version of a Paxos service. It overwrites file.
+func lastCommitted(ctx context.Context, runner run.Runner, db, service, file string) (version uint64, _ error) {
+	if _, err := runner.Run(ctx, "ceph-kvstore-tool", "rocksdb", db, "get", service, "last_committed", "out", file); err != nil {
+		return 0, err
+	}
+	value, err := os.ReadFile(file) //nolint:gosec // in our own temporary directory
+	if err == nil {
+		_, err = binary.Decode(value, binary.LittleEndian, &version)
+	}
+	return version, err
+}

@@ -1,0 +1,318 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+
+	"github.com/go-logr/logr"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	schedulinghelper "k8s.io/component-helpers/scheduling/corev1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	"github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
+	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
+	"github.com/castellan-storage/castellan/internal/plugin/restore"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/settings"
+)
+
+// deleteDaemons removes the Deployments of an earlier run, which has started no daemon.
+func (r *fromBackup) deleteDaemons(ctx context.Context) error {
+	earlier, err := r.daemons(ctx, monspec.App, osdspec.App)
+	if err = cmp.Or(err, r.deleteCopies(ctx, earlier...)); err == nil {
+		err = r.awaitGone(ctx, copySuffix, earlier...)
+	}
+	if err != nil {
+		return err
+	}
+	return each(earlier, func(d *appsv1.Deployment) error { return client.IgnoreNotFound(r.Client.Delete(ctx, d)) })
+}
+
+// createDaemons creates the stopped Deployments of one mon and the OSDs. They are built from the disks and not saved in the
+// backup, where they would be outdated, and could ask for an OSD's removal. store is nil for a rebuild.
+func (r *fromBackup) createDaemons(ctx context.Context, store *restore.Store, osds []reports.Record) error {
+	var config corev1.ConfigMap
+	id, _, err := r.readIdentity(ctx)
+	if err = cmp.Or(err, client.IgnoreNotFound(r.Client.Get(ctx, client.ObjectKey{Namespace: r.operator.Namespace, Name: settings.ConfigMap}, &config))); err != nil {
+		return err
+	}
+	set, _ := settings.Parse(config.Data) // the operator reports problems
+	accepted := ptr.Deref(r.object.Status.CephVersion, cephv1.ClusterVersion{})
+	c := pods.Cluster(r.object, r.operator, set, id.FSID, accepted.Version)
+	c.CephImage = cmp.Or(r.plan.Image, accepted.Image, c.CephImage)
+	m, err := r.placeMon(ctx, c, store)
+	if err != nil {
+		return err
+	}
+	r.Mon, r.Rebuild = m.ID, store == nil
+	list := endpoints.List{
+		Joined: []string{m.ID}, Former: map[string]endpoints.Place{}, MaxID: r.plan.LastMon(), CephVersion: r.plan.Mons.CephVersion,
+	}
+	if list, err = list.With(endpoints.Mon{ID: m.ID, Addr: m.Addr, Place: m.Place}); err != nil {
+		return err
+	}
+	for _, s := range r.plan.Stores {
+		if s.ID != m.ID && !s.PVC && s.FSID == id.FSID {
+			list.Former[s.ID] = endpoints.Place{Name: r.nodes[s.Host].Name, Hostname: s.Host}
+		}
+	}
+	cm, secret, err := monspec.EndpointObjects(c, list, "")
+	if err != nil {
+		return err
+	}
+	if err := edit(ctx, r.Client, &corev1.ConfigMap{ObjectMeta: r.meta(endpoints.ConfigMap)}, func(live *corev1.ConfigMap) error {
+		live.Data = cm.Data
+		return nil
+	}); err != nil {
+		return err
+	}
+	override := &corev1.ConfigMap{ObjectMeta: r.meta(podspec.ConfigOverride), Data: map[string]string{"config": ""}}
+	if err := r.Client.Create(ctx, override); client.IgnoreAlreadyExists(err) != nil {
+		return err
+	}
+	objects := []client.Object{
+		secret, cephx.Opaque(c, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())}), monspec.Deployment(c, m, r.monUser()),
+	}
+	for _, o := range osds {
+		objects = append(objects, r.osdDeployment(c, o))
+	}
+	return each(objects, func(o client.Object) error {
+		if d, ok := o.(*appsv1.Deployment); ok {
+			pods.Stamp(d, c.NodeImage).Spec.Replicas = new(int32(0))
+		}
+		u, err := kube.ToApply(r.Client.Scheme(), o) // as the operator, whose next apply then removes what it does not want
+		if err == nil {
+			err = pods.AddPullSecrets(r.operator, r.Client)(ctx, u, nil)
+		}
+		if err != nil {
+			return err
+		}
+		return kube.ServerSideApply(ctx, r.Client, u)
+	})
+}
+
+func (r *fromBackup) monUser() podspec.User {
+	u := podspec.UserOf(&r.saved.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
+	if r.object != nil { // it has the nodes' new names
+		u = podspec.UserOf(&r.object.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
+	}
+	u.Placement.Tolerations = slices.Concat(u.Placement.Tolerations, r.saved.Spec.Placement[cephv1.KeyMonArbiter].Tolerations)
+	return u
+}
+
+// monHost returns the node for a rebuilt mon: one that had a mon, or else any that may run it.
+func (r *fromBackup) monHost() (string, error) {
+	var candidates []string
+	hosts, tolerations := r.plan.Hosts(), r.monUser().Placement.Tolerations
+	for _, id := range r.plan.Mons.IDs() {
+		if place := r.plan.Mons.Mons[id].Place; place != nil {
+			candidates = append(candidates, cmp.Or(hosts[place.Hostname], place.Hostname))
+		}
+	}
+	for _, host := range append(candidates, slices.Sorted(maps.Keys(r.nodes))...) {
+		if n := r.nodes[host]; n != nil && !n.Spec.Unschedulable {
+			forbids := func(t *corev1.Taint) bool { return t.Effect != corev1.TaintEffectPreferNoSchedule }
+			if _, tainted := schedulinghelper.FindMatchingUntoleratedTaint(logr.Discard(), n.Spec.Taints, tolerations, forbids, true); !tainted {
+				return host, nil
+			}
+		}
+	}
+	return "", errors.New("no node can run a mon: uncordon one, or remove its taints")
+}
+
+// placeMon settles the ID, node and address of the mon to start with.
+func (r *fromBackup) placeMon(ctx context.Context, c podspec.Cluster, store *restore.Store) (m monspec.Mon, err error) {
+	spec := &r.object.Spec
+	if store == nil {
+		store = &restore.Store{}
+		store.ID = endpoints.ID(r.plan.LastMon() + 1)
+		if store.Host, err = r.monHost(); err != nil {
+			return m, err
+		}
+	}
+	node, old := r.nodes[store.Host], r.plan.Mons.Mons[store.ID].Addr
+	m = monspec.Mon{
+		ID: store.ID, HostNetwork: c.HostNetwork, AllowMultiplePerNode: spec.Mon.AllowMultiplePerNode, ZoneLabel: spec.Mon.EffectiveFailureDomainLabel(),
+		Place:   &endpoints.Place{Name: node.Name, Hostname: store.Host, Address: monspec.InternalIP(node, c.IPv6)},
+		Startup: spec.HealthCheck.StartupProbe[cephv1.KeyMon], Liveness: spec.HealthCheck.LivenessProbe[cephv1.KeyMon],
+	}
+	if len(spec.Mon.EffectiveZones()) > 0 {
+		if m.Zone, m.Place.Zone = node.Labels[m.ZoneLabel], node.Labels[m.ZoneLabel]; m.Zone == "" {
+			return m, fmt.Errorf("node %s has no label %s: give the nodes their old zones", node.Name, m.ZoneLabel)
+		}
+	}
+	if zones.Of(spec) != nil {
+		m.Bucket = zones.Bucket(m.Zone)
+	}
+	if store.PVC {
+		m.Claim = &cephv1.VolumeClaimTemplate{}
+	} else if store.FSID == "" {
+		m.Claim = spec.Mon.ClaimFor(m.Zone)
+	}
+	port := uint16(endpoints.PortV1)
+	if old.Port() == endpoints.PortV2 || !old.IsValid() && network.Effective(r.object).RequiresMsgr2() {
+		port = endpoints.PortV2
+	}
+	addr := monspec.HostAddress(node, c.IPv6)
+	if !m.HostNetwork {
+		addr, err = r.createService(ctx, c, m.ID, netip.AddrPortFrom(old.Addr(), port))
+	}
+	m.Addr = netip.AddrPortFrom(addr, port)
+	return m, err
+}
+
+// createService gives a mon its old address if that is in range and free, and else any.
+func (r *fromBackup) createService(ctx context.Context, c podspec.Cluster, id string, old netip.AddrPort) (netip.Addr, error) {
+	var families []corev1.IPFamily
+	if c.IPv6 {
+		families = []corev1.IPFamily{corev1.IPv6Protocol}
+	} else if c.Network.SelectPodIP {
+		families = []corev1.IPFamily{corev1.IPv4Protocol}
+	}
+	s := monspec.Service(c, id, old.Port() == endpoints.PortV2, families, nil)
+	if old.Addr().IsValid() {
+		s.Spec.ClusterIP = old.Addr().String()
+	}
+	err := r.Client.Create(ctx, s)
+	if apierrors.IsInvalid(err) {
+		s.Spec.ClusterIP = ""
+		err = r.Client.Create(ctx, s)
+	}
+	if apierrors.IsAlreadyExists(err) {
+		err = r.Client.Get(ctx, client.ObjectKeyFromObject(s), s)
+	}
+	if err != nil {
+		return netip.Addr{}, plugin.Explain(err, "creating the Service of mon "+id)
+	}
+	return netip.ParseAddr(s.Spec.ClusterIP)
+}
+
+func (r *fromBackup) osdDeployment(c podspec.Cluster, found reports.Record) *appsv1.Deployment {
+	spec := &r.object.Spec
+	user := podspec.UserOf(spec, cephv1.KeyOSD, cephv1.ResourcesKeyOSD)
+	user.Resources = osdspec.Resources(spec, found.DeviceClass, found.Host)
+	o := osdspec.OSD{
+		Record: found.OSD, Host: found.Host, DeviceClass: found.DeviceClass, FlappingHours: spec.Storage.FlappingRestartIntervalHours,
+		Startup: spec.HealthCheck.StartupProbe[cephv1.KeyOSD], Liveness: spec.HealthCheck.LivenessProbe[cephv1.KeyOSD],
+	}
+	if v := found.Volumes; v != nil {
+		o.Location, o.Set = v.Location, osdspec.SetPodOf(spec, v.Set, o.DeviceClass, nil)
+		user.Placement, user.Resources = cephv1.Placement{}, o.Set.Resources
+		return osdspec.Deployment(c, o, user)
+	}
+	// Ceph ignores the levels above the host for an OSD that is in that host already.
+	node, root := r.nodes[found.Host], ""
+	for _, n := range selection.Resolve(spec, []corev1.Node{*node}, corev1.LabelHostname).Nodes {
+		root = n.CrushRoot
+	}
+	o.Location, _ = selection.Topology(node.Labels, found.Host, root, true) // only its check fails
+	return osdspec.Deployment(c, o, user)
+}
+
+// restoreSteps are those of the repair, except that no other daemon runs yet.
+func (r *fromBackup) restoreSteps() (steps []step) {
+	for _, s := range r.steps() {
+		switch s.name {
+		case "quorum":
+			s.run = r.logIn
+			steps = append(steps, s, step{"hosts", "Renaming the hosts in the CRUSH map", r.renameHosts})
+		case stepDaemons:
+		default:
+			steps = append(steps, s)
+		}
+	}
+	if r.Rebuild {
+		return steps
+	}
+	return append(steps, step{"osds", "Starting the OSDs", func(ctx context.Context) error { return r.release(ctx, r.used, r.osds...) }})
+}
+
+// logIn starts the mon, whose store has other keys than the backup if they were rotated since.
+func (r *fromBackup) logIn(ctx context.Context) error {
+	if err := r.release(ctx, always, r.kept); err != nil {
+		return err
+	}
+	return r.Await(ctx, func(ctx context.Context) (string, error) {
+		pod, err := r.DaemonPod(ctx, r.namespace, "mon."+r.Mon)
+		if err != nil {
+			return "the mon: " + err.Error(), nil
+		}
+		asking, cancel := context.WithTimeout(ctx, remote.QuorumTimeout)
+		defer cancel()
+		if _, err = mon.New(r.ceph).QuorumStatus(asking); err == nil || r.Rebuild || !plugin.PodReady(pod) {
+			return pending("a quorum", problems(err)), nil
+		}
+		stored, secret, readErr := r.readIdentity(ctx)
+		if id, err := r.findKeys(ctx, stored); readErr == nil && err == nil && !id.Key.Equal(stored.Key) {
+			r.note("The keys were rotated after the backup, and have been read from the mon.")
+			readErr = r.saveKeys(ctx, secret, id)
+		}
+		return pending("a quorum", problems(err)), readErr
+	})
+}
+
+func problems(err error) []string {
+	if err == nil {
+		return nil
+	}
+	return []string{err.Error()}
+}
+
+// renameHosts keeps the OSDs from moving to new CRUSH buckets, and so their data from moving, when they start. First it
+// drops the disks that Ceph has given up.
+func (r *fromBackup) renameHosts(ctx context.Context) error {
+	known, err := osd.New(r.ceph).Dump(ctx)
+	if err != nil {
+		return err
+	}
+	hostOf := map[int]string{}
+	for _, d := range slices.Clone(r.osds) {
+		found, _ := reports.OnDeployment(d)
+		if slices.ContainsFunc(known.OSDs, func(o osd.OSD) bool { return o.ID == found.ID && o.UUID == found.UUID && !o.Destroyed() }) {
+			hostOf[found.ID] = selection.ParseLocation(osdspec.LocationOf(d))["host"]
+			continue
+		}
+		if err := r.deleteCopies(ctx, d); err != nil {
+			return err
+		}
+		if err := r.Client.Delete(ctx, d); client.IgnoreNotFound(err) != nil {
+			return err
+		}
+		r.osds = slices.DeleteFunc(r.osds, func(other *appsv1.Deployment) bool { return other == d })
+	}
+	tree, err := osd.New(r.ceph).Tree(ctx)
+	if err != nil {
+		return err
+	}
+	for _, pair := range restore.Renames(tree, hostOf) {
+		change := crush.RenameBucket(pair[0], pair[1])
+		r.Progress("  %s", change)
+		if err := change.Do(ctx, r.ceph); err != nil {
+			return err
+		}
+	}
+	return nil
+}

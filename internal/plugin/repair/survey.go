@@ -1,0 +1,187 @@
+package repair
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/restore"
+)
+
+const (
+	surveyApp = "castellan-survey"
+	surveyDir = "/survey"
+)
+
+// readNodes finds the nodes that may have a part of the cluster. Their names say nothing, so that is all of them.
+func (r *fromBackup) readNodes(ctx context.Context) error {
+	var list corev1.NodeList
+	if err := r.Client.List(ctx, &list); err != nil {
+		return plugin.Explain(err, "listing nodes")
+	}
+	r.nodes = map[string]*corev1.Node{}
+	var late []string
+	for _, n := range list.Items {
+		switch host := n.Labels[corev1.LabelHostname]; {
+		case r.plan.Skipped(n.Name) || n.Labels[corev1.LabelOSStable] == string(corev1.Windows):
+		case !kube.NodeReady(&n):
+			late = append(late, n.Name)
+		case host == "" || r.nodes[host] != nil:
+			return fmt.Errorf("node %s needs a label %s of its own", n.Name, corev1.LabelHostname)
+		default:
+			r.nodes[host] = &n
+		}
+	}
+	if len(late) > 0 {
+		return fmt.Errorf("these nodes are not ready, and may have disks or mons: %s; start them, or power them off and list them with --skip", kit.Few(late))
+	}
+	for _, to := range r.plan.Nodes {
+		if r.nodes[to] == nil {
+			return fmt.Errorf("--node: no ready node has the label %s=%s", corev1.LabelHostname, to)
+		}
+	}
+	return nil
+}
+
+// surveyPod returns a pod that can read the mon stores in a volume. It has the operator's image, because nothing that
+// the backup names may run before the user has confirmed it.
+func (r *fromBackup) surveyPod(subject, mountPath string, source corev1.VolumeSource) *corev1.Pod {
+	pod := &corev1.Pod{ObjectMeta: r.meta(surveyApp + "-" + names.Hash(subject + strconv.FormatInt(r.Now().UnixNano(), 10))[:10]), Spec: corev1.PodSpec{
+		ServiceAccountName: osdspec.ServiceAccount, AutomountServiceAccountToken: new(false), RestartPolicy: corev1.RestartPolicyNever,
+		ActiveDeadlineSeconds: new(int64(time.Hour.Seconds())), TerminationGracePeriodSeconds: new(int64(1)),
+		Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
+		Containers: []corev1.Container{{
+			Name: "survey", Image: r.operator.Image, ImagePullPolicy: r.operator.PullPolicy, Command: []string{"castellan-node", "pause"},
+			SecurityContext: &corev1.SecurityContext{Privileged: new(true), RunAsUser: new(int64(0))},
+			VolumeMounts:    []corev1.VolumeMount{{Name: "stores", MountPath: mountPath, ReadOnly: true}},
+		}},
+		Volumes: []corev1.Volume{{Name: "stores", VolumeSource: source}},
+	}}
+	pod.Labels, pod.Spec.ImagePullSecrets = map[string]string{"app": surveyApp}, r.operator.PullSecrets
+	return pod
+}
+
+// surveyNodes reads every node's mon stores and disks.
+func (r *fromBackup) surveyNodes(ctx context.Context) error {
+	pods := map[string]*corev1.Pod{}
+	for _, n := range r.nodes {
+		pod := r.surveyPod(n.Name, surveyDir, corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: r.saved.Spec.DataDirHostPath}})
+		pod.Spec.NodeName, pod.Spec.HostIPC, pods[n.Name] = n.Name, true, pod
+		pod.Spec.Volumes = append(pod.Spec.Volumes, osdspec.DeviceVolumes()...)
+		pod.Spec.Containers[0].VolumeMounts = append(pod.Spec.Containers[0].VolumeMounts, osdspec.DeviceMounts()...)
+	}
+	return r.survey(ctx, pods, false, r.plan.Archive.FSID)
+}
+
+// monPVCs returns the mons whose PVCs are in the backup.
+func (r *fromBackup) monPVCs() []string {
+	return slices.DeleteFunc(r.plan.Mons.IDs(), func(id string) bool {
+		return r.plan.Archive.Find("PersistentVolumeClaim", r.namespace, monspec.Name(id)) == nil || r.plan.Skipped("mon."+id)
+	})
+}
+
+// surveyPVCs reads the stores on the mons' PVCs, which must have been restored.
+func (r *fromBackup) surveyPVCs(ctx context.Context) error {
+	pods := map[string]*corev1.Pod{}
+	for _, id := range r.monPVCs() {
+		source := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: monspec.Name(id)}}
+		pod := r.surveyPod(id, surveyDir+"/mon-"+id, source)
+		pod.Spec.Tolerations, pods["mon."+id] = r.monUser().Placement.Tolerations, pod
+	}
+	return r.survey(ctx, pods, true)
+}
+
+// survey runs pods, which are keyed by the name that --skip takes, and adds what they find to the plan.
+func (r *fromBackup) survey(ctx context.Context, pods map[string]*corev1.Pod, onPVC bool, args ...string) (err error) {
+	var mu sync.Mutex
+	defer func() {
+		left, listErr := r.Pods(context.WithoutCancel(ctx), r.namespace, client.MatchingLabels{"app": surveyApp})
+		err = cmp.Or(err, listErr, each(left, func(pod corev1.Pod) error {
+			return client.IgnoreNotFound(r.Client.Delete(context.WithoutCancel(ctx), &pod))
+		}))
+	}()
+	subjects := slices.Sorted(maps.Keys(pods))
+	if err := each(subjects, func(subject string) error { return r.Client.Create(ctx, pods[subject]) }); err != nil {
+		return plugin.Explain(err, "starting the pods that read the disks")
+	}
+	if err := r.Await(ctx, func(ctx context.Context) (string, error) {
+		live, err := r.Pods(ctx, r.namespace, client.MatchingLabels{"app": surveyApp})
+		var left []string
+		for _, subject := range subjects {
+			if i := slices.IndexFunc(live, func(pod corev1.Pod) bool { return pod.Name == pods[subject].Name }); i >= 0 {
+				pods[subject] = &live[i]
+			}
+			if pods[subject].Status.Phase != corev1.PodRunning {
+				left = append(left, subject+" ("+cmp.Or(diagnose.Pod(pods[subject]), "starting")+")")
+			}
+		}
+		return pending("pods to read the disks of", left), err
+	}); err != nil {
+		return fmt.Errorf("%w; list what is lost for good with --skip", err)
+	}
+	return each(subjects, func(subject string) error {
+		var out bytes.Buffer
+		var found wire.Survey
+		pod := pods[subject]
+		if err := r.Run(ctx, pod, nil, &out, append([]string{"castellan-node", "survey", surveyDir}, args...)...); err != nil {
+			return fmt.Errorf("reading the disks of %s: %w", subject, err)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		err := json.Unmarshal(out.Bytes(), &found)
+		if err == nil {
+			err = r.addFound(pod.Spec.NodeName, found, onPVC)
+		}
+		if err != nil {
+			return fmt.Errorf("the answer of %s is invalid: %w", subject, err)
+		}
+		return nil
+	})
+}
+
+// addFound checks the parts of a node's answer that become names and paths.
+func (r *fromBackup) addFound(node string, found wire.Survey, onPVC bool) error {
+	host := ""
+	for label, n := range r.nodes {
+		if n.Name == node {
+			host = label
+		}
+	}
+	if host == "" {
+		return errors.New("it ran on " + node + ", which is skipped")
+	}
+	for _, s := range found.Stores {
+		if _, err := endpoints.Index(s.ID); err == nil {
+			r.plan.Stores = append(r.plan.Stores, restore.Store{FoundStore: s, Host: host, PVC: onPVC})
+		}
+	}
+	for _, o := range found.OSDs {
+		if o.ID < 0 || len(validation.IsDNS1123Label(o.UUID)) > 0 || o.Volumes != nil || onPVC {
+			return fmt.Errorf("osd.%d (%q) is no OSD on a disk", o.ID, o.UUID)
+		}
+		r.plan.Disks = append(r.plan.Disks, reports.Record{OSD: o, Node: node, Host: host})
+	}
+	return nil
+}

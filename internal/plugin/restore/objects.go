@@ -1,0 +1,319 @@
+package restore
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+type object = *unstructured.Unstructured
+
+const (
+	clusterKind = "CephCluster"
+	pvKind      = "PersistentVolume"
+	pvcKind     = "PersistentVolumeClaim"
+	bucketKind  = "ObjectBucket"
+	contentKind = "VolumeSnapshotContent"
+)
+
+// The order of creation. Whenever it is interrupted, the operator finds an identity before a CephCluster, and a claim
+// finds its volume or bucket before the class that would provision another.
+const (
+	namespaces = iota
+	identities
+	cluster
+	volumes
+	claims
+	unowned
+	ownedResources
+	ownedData
+	waves
+)
+
+func (p *Plan) wave(o object) int {
+	kind, owned := o.GetKind(), len(o.GetOwnerReferences()) > 0
+	switch {
+	case kind == "Namespace":
+		return namespaces
+	case o.GetNamespace() == p.Archive.Namespace && (kind == "Secret" && o.GetName() == identity.Secret || kind == "ConfigMap" && o.GetName() == endpoints.ConfigMap):
+		return identities
+	case kind == clusterKind:
+		return cluster
+	case kind == pvKind || kind == bucketKind || kind == contentKind:
+		return volumes
+	case kind == pvcKind:
+		return claims
+	case !owned:
+		return unowned
+	case o.GroupVersionKind().Group != "":
+		return ownedResources
+	}
+	return ownedData
+}
+
+// Objects returns what to create, in groups whose order matters. They still have their old UIDs and owners.
+func (p *Plan) Objects() ([][]*unstructured.Unstructured, error) {
+	groups, hosts := make([][]object, waves), p.Hosts()
+	for _, saved := range p.Archive.Objects {
+		if err := p.checkScope(saved); err != nil {
+			return nil, err
+		}
+		if o := saved.DeepCopy(); p.convert(o, hosts) {
+			wave := p.wave(o)
+			if wave <= claims {
+				o.SetOwnerReferences(nil) // they must outlive every owner
+			}
+			groups[wave] = append(groups[wave], o)
+		}
+	}
+	return groups, nil
+}
+
+// checkScope refuses what no backup holds, and what would give rights outside the storage system.
+func (p *Plan) checkScope(o object) error {
+	a, kind, group := p.Archive, o.GetKind(), o.GroupVersionKind().Group
+	own := o.GetNamespace() == a.Namespace || o.GetNamespace() == a.OperatorNamespace
+	secondCluster := kind == clusterKind && o != a.Find(kind, a.Namespace, a.Cluster)
+	systemData := group == "" && kind != pvcKind && !own && strings.HasPrefix(o.GetNamespace(), "kube-")
+	hostAccess := kind == pvKind && text(o, "spec", "csi", "driver") == "" && text(o, "spec", "claimRef", "namespace") != a.Namespace
+	if secondCluster || systemData || hostAccess {
+		return fmt.Errorf("the file was not written by Castellan: it holds %s", describe(o))
+	}
+	return nil
+}
+
+func text(o object, path ...string) string {
+	value, _, _ := unstructured.NestedString(o.Object, path...)
+	return value
+}
+
+// set ignores a parent that is no object, which the API server then refuses.
+func set(o object, value any, path ...string) {
+	_ = unstructured.SetNestedField(o.Object, value, path...)
+}
+
+func remove(o object, paths ...string) {
+	for _, path := range paths {
+		unstructured.RemoveNestedField(o.Object, strings.Fields(path)...)
+	}
+}
+
+func describe(o object) string {
+	return o.GetKind() + " " + strings.TrimPrefix(o.GetNamespace()+"/"+o.GetName(), "/")
+}
+
+// convert turns a saved object into the one to create, or returns false if there is none.
+func (p *Plan) convert(o object, hosts map[string]string) bool {
+	switch o.GetKind() {
+	case "Service":
+		return false // its address may be out of range
+	case "CephConnection":
+		if o.GetAnnotations()[names.CephClusterAnnotation] != "" {
+			return false // it has the old addresses, and the operator writes it again
+		}
+	case pvKind:
+		convertVolume(o)
+	case pvcKind:
+		if text(o, "spec", "volumeName") == "" {
+			return false // it may have got a volume since, and would now get an empty one
+		}
+		if found := p.osdOn(o, hosts); found != nil {
+			var record map[string]any // it has more fields than the OSD
+			_ = json.Unmarshal([]byte(o.GetAnnotations()[names.PVCRecordAnnotation]), &record)
+			record["volumes"] = found.Volumes
+			encoded, _ := json.Marshal(record) // plain values
+			set(o, string(encoded), "metadata", "annotations", names.PVCRecordAnnotation)
+		}
+	case bucketKind:
+		remove(o, "spec claimRef uid", "spec claimRef resourceVersion")
+	case contentKind:
+		remove(o, "spec volumeSnapshotRef uid", "spec volumeSnapshotRef resourceVersion")
+		if !importFrom(o, "snapshotHandle", "snapshotHandle") {
+			return false
+		}
+	case "VolumeSnapshot":
+		if !importFrom(o, "boundVolumeSnapshotContentName", "volumeSnapshotContentName") {
+			return false
+		}
+	case clusterKind:
+		p.convertCluster(o, hosts)
+	}
+	renameHosts(o.Object["spec"], hosts)
+	remove(o, "metadata resourceVersion", "metadata generation", "metadata creationTimestamp", "metadata managedFields",
+		"metadata deletionTimestamp", "metadata deletionGracePeriodSeconds")
+	// A request to destroy something may have been withdrawn since.
+	for _, key := range []string{
+		names.ForceDeletionAnnotation, names.TeardownAnnotation, names.DiscardKeyAnnotation, names.DiscardPVCVersionAnnotation,
+		names.ExpiresAtAnnotation, names.DeletedClaimAnnotation, names.StopAnnotation, names.StopStateAnnotation,
+		"pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller", "volume.kubernetes.io/selected-node",
+	} {
+		remove(o, "metadata annotations "+key)
+	}
+	switch {
+	case o.GetKind() == bucketKind: // its phase says that the bucket must exist
+	case o.GroupVersionKind().Group == cephv1.SchemeGroupVersion.Group: // the rest is read back; see docs/reference/state.md
+		remove(o, "status conditions", "status phase", "status observedGeneration")
+	default:
+		remove(o, "status")
+	}
+	return true
+}
+
+// importFrom makes a snapshot refer to the one that was taken, so that none is taken again.
+func importFrom(o object, status, source string) bool {
+	value := text(o, "status", status)
+	set(o, map[string]any{source: value}, "spec", "source")
+	return value != ""
+}
+
+func convertVolume(o object) {
+	remove(o, "spec claimRef resourceVersion")
+	if phase := text(o, "status", "phase"); phase != string(corev1.VolumeReleased) && phase != string(corev1.VolumeFailed) {
+		remove(o, "spec claimRef uid") // with the old one, Kubernetes would delete the volume
+		return
+	}
+	// It may have been undeleted since.
+	set(o, string(corev1.PersistentVolumeReclaimRetain), "spec", "persistentVolumeReclaimPolicy")
+	remove(o, "metadata labels "+names.RetentionLabel)
+}
+
+func (p *Plan) convertCluster(o object, hosts map[string]string) {
+	// Other clusters on these nodes are not restored yet, so their disks would count as abandoned.
+	remove(o, "spec cleanupPolicy confirmation", "spec cleanupPolicy wipeDevicesFromOtherClusters")
+	nodes, _, _ := unstructured.NestedFieldNoCopy(o.Object, "spec", "storage", "nodes")
+	list, _ := nodes.([]any)
+	for _, n := range list {
+		if node, ok := n.(map[string]any); ok {
+			node["name"] = renamed(node["name"], hosts)
+		}
+	}
+	status, _, _ := unstructured.NestedMap(o.Object, "status")
+	maps.DeleteFunc(status, func(field string, _ any) bool {
+		return !slices.Contains([]string{"version", "network", "cephx"}, field)
+	})
+	o.Object["status"] = status
+	remove(o, "status network exportedAddresses")
+	if status == nil {
+		delete(o.Object, "status")
+	}
+	set(o, p.Archive.FSID, "status", "ceph", "fsid")
+	if p.Image != "" {
+		set(o, p.Image, "spec", "cephVersion", "image")
+		remove(o, "status version")
+	}
+}
+
+func renamed(host any, hosts map[string]string) any {
+	if old, _ := host.(string); hosts[old] != "" {
+		return hosts[old]
+	}
+	return host
+}
+
+// renameHosts updates the hostnames in all node selector terms below value.
+func renameHosts(value any, hosts map[string]string) {
+	switch value := value.(type) {
+	case []any:
+		for _, item := range value {
+			renameHosts(item, hosts)
+		}
+	case map[string]any:
+		if list, ok := value["values"].([]any); ok && value["key"] == corev1.LabelHostname {
+			for i := range list {
+				list[i] = renamed(list[i], hosts)
+			}
+		}
+		for _, field := range value {
+			renameHosts(field, hosts)
+		}
+	}
+}
+
+// osdOn returns the OSD that is recorded on a data PVC, with the new name of its host, or nil.
+func (p *Plan) osdOn(pvc object, hosts map[string]string) *wire.OSD {
+	var o wire.OSD
+	if pvc.GetNamespace() != p.Archive.Namespace || json.Unmarshal([]byte(pvc.GetAnnotations()[names.PVCRecordAnnotation]), &o) != nil || o.Volumes == nil {
+		return nil
+	}
+	if v, now := o.Volumes, hosts[o.Volumes.Host]; now != "" {
+		v.Location = strings.TrimSpace(strings.Replace(v.Location+" ", "host="+podspec.HostLabel(v.Host)+" ", "host="+podspec.HostLabel(now)+" ", 1))
+		v.Host = now
+	}
+	return &o
+}
+
+// Conflict returns why an existing object cannot stand in for the one of its name in the backup, or nil. A PVC that
+// has no volume yet can: the caller gives it the old one.
+func Conflict(want, live *unstructured.Unstructured) error {
+	differs := func(path ...string) bool { return text(want, path...) != text(live, path...) }
+	why := ""
+	switch kind := want.GetKind(); {
+	case live.GetDeletionTimestamp() != nil:
+		why = "is being deleted"
+	case kind == "Secret" && want.GetName() == identity.Secret && differs("data", "fsid"):
+		why = "belongs to another Ceph cluster"
+	case kind == pvcKind && text(live, "spec", "volumeName") != "" && differs("spec", "volumeName"):
+		why = "exists with another volume, " + text(live, "spec", "volumeName")
+	case kind == pvKind && differs("spec", "csi", "volumeHandle"):
+		why = "exists for another volume"
+	case kind == pvKind && text(live, "spec", "claimRef", "name") != "" && (differs("spec", "claimRef", "name") || differs("spec", "claimRef", "namespace")):
+		why = "is reserved for another PVC"
+	case kind == bucketKind && differs("spec", "endpoint", "bucketName"):
+		why = "exists for another bucket"
+	default:
+		return nil
+	}
+	return fmt.Errorf("%s %s: the restore needs its name, so save what it holds and remove it", describe(live), why)
+}
+
+// Conflicts checks all objects against the existing ones.
+func Conflicts(want, live []*unstructured.Unstructured) error {
+	byName, byHandle := map[string]object{}, map[string]object{}
+	handle := func(o object) string {
+		return text(o, "spec", "csi", "driver") + text(o, "spec", "csi", "volumeHandle")
+	}
+	for _, o := range live {
+		byName[describe(o)], byHandle[handle(o)] = o, o
+	}
+	var errs []error
+	for _, o := range want {
+		if existing := byName[describe(o)]; existing != nil {
+			errs = append(errs, Conflict(o, existing))
+		} else if twin := byHandle[handle(o)]; twin != nil && handle(o) != "" { // deleting either would destroy the data of both
+			errs = append(errs, fmt.Errorf("%s already has the volume of %s: set its reclaim policy to Retain and remove it", describe(twin), describe(o)))
+		}
+	}
+	if errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil }); len(errs) > 1 {
+		return fmt.Errorf("%w (and %d more conflicts)", errs[0], len(errs)-1)
+	}
+	return cmp.Or(errs...)
+}
+
+// Summary counts objects by kind, and names their namespaces.
+func Summary(objects []*unstructured.Unstructured) string {
+	count, in := map[string]int{}, map[string]bool{}
+	for _, o := range objects {
+		count[o.GetKind()]++
+		in[o.GetNamespace()] = true
+	}
+	delete(in, "")
+	var parts []string
+	for _, kind := range slices.Sorted(maps.Keys(count)) {
+		parts = append(parts, fmt.Sprint(count[kind], " ", kind))
+	}
+	return strings.Join(parts, ", ") + "; in " + kit.Few(slices.Sorted(maps.Keys(in)))
+}

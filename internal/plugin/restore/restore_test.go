@@ -1,0 +1,238 @@
+package restore
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/yaml"
+
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/backup"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// found returns a plan in which mons a to c and OSDs 0 to 2 were on old0 to old2, and are now on new0 to new2.
+func found() *Plan {
+	p := &Plan{
+		Archive: &backup.Archive{FSID: "f", Namespace: "ns", Cluster: "c", CephVersion: "19.2.3-0", OSDMap: osd.Map{Epoch: 50}, OSDHosts: map[string]string{}},
+		Mons:    endpoints.List{Mons: map[string]endpoints.Mon{}, MaxID: 2},
+	}
+	for i := range 3 {
+		id, old, now, uuid := endpoints.ID(i), fmt.Sprint("old", i), fmt.Sprint("new", i), fmt.Sprint("u", i)
+		p.Mons.Mons[id], p.Archive.OSDHosts[uuid] = endpoints.Mon{ID: id, Place: &endpoints.Place{Hostname: old}}, old
+		p.Archive.OSDMap.OSDs = append(p.Archive.OSDMap.OSDs, osd.OSD{ID: i, UUID: uuid, UpFrom: 1})
+		p.Disks = append(p.Disks, reports.OnHost(wire.OSD{ID: i, UUID: uuid}, now))
+		p.Stores = append(p.Stores, Store{Host: now, FoundStore: wire.FoundStore{ID: id, FSID: "f", Members: []string{"a", "b", "c"}, Release: 19, Epoch: 60, Version: 900}})
+	}
+	return p
+}
+
+// expect checks that got has the parts, and none of those that begin with "!".
+func expect(t *testing.T, name string, got any, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if absent, negated := strings.CutPrefix(part, "!"); strings.Contains(fmt.Sprint(got), absent) == negated {
+			t.Errorf("%s: want %q in %v", name, part, got)
+		}
+	}
+}
+
+func TestStore(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*Plan)
+		want   string
+	}{
+		"equal":                      {func(*Plan) {}, "mon a on new0 <nil>"},
+		"one has a later commit":     {func(p *Plan) { p.Stores[2].Version++ }, "mon c on new2 <nil>"},
+		"one was rebuilt since":      {func(p *Plan) { p.Stores[1].Version, p.Stores[1].Epoch = 5, 61 }, "mon b on new1 <nil>"},
+		"one is missing":             {func(p *Plan) { p.Stores = p.Stores[1:] }, "mon b on new1 <nil>"},
+		"two are missing":            {func(p *Plan) { p.Stores = p.Stores[2:] }, "mons a,b were not found"},
+		"two are lost":               {func(p *Plan) { p.Stores, p.Minority = p.Stores[2:], true }, "mon c on new2 <nil>"},
+		"two are of another cluster": {func(p *Plan) { p.Stores[0].FSID, p.Stores[1].FSID = "g", "g" }, "mons a,b were not found"},
+		"failed over since":          {func(p *Plan) { p.Stores[0].Epoch, p.Stores[0].Members = 70, []string{"a", "d", "e"} }, "mons d,e were not found"},
+		"none":                       {func(p *Plan) { p.Stores = nil }, "add --rebuild-mons"},
+		"older than the backup":      {func(p *Plan) { p.Archive.OSDMap.Epoch = 61 }, "add --rebuild-mons"},
+		"removed before the backup":  {func(p *Plan) { p.Mons.Former = map[string]endpoints.Place{"a": {}} }, "mon b on new1 <nil>"},
+		"rebuild":                    {func(p *Plan) { p.Stores, p.Rebuild = nil, true }, "<nil> <nil>"},
+		"rebuild beside a store":     {func(p *Plan) { p.Stores, p.Rebuild = p.Stores[2:], true }, "omit --rebuild-mons"},
+		"rebuild without that store": {func(p *Plan) { p.Stores, p.Rebuild, p.Skip = p.Stores[2:], true, []string{"mon.c"} }, "<nil> <nil>"},
+		"upgraded since":             {func(p *Plan) { p.Stores[0].Release = 20 }, "the backup is too old"},
+		"upgraded, with an image":    {func(p *Plan) { p.Stores[0].Release, p.Image = 20, "new" }, "mon a on new0 <nil>"},
+	} {
+		p := found()
+		c.change(p)
+		store, err := p.Store()
+		expect(t, name, fmt.Sprint(store, " ", err), c.want)
+	}
+	p := found()
+	p.Stores[0].Members = []string{"a", "e"}
+	p.Stores[1].FoundStore = wire.FoundStore{ID: "d", InUse: true}
+	expect(t, "the last mon", p.LastMon(), "4")
+	expect(t, "alive", p.CheckStopped(), "mon d on new1 is running")
+}
+
+func TestOSDs(t *testing.T) {
+	second := reports.OnHost(wire.OSD{ID: 1, UUID: "other"}, "new2")
+	for name, c := range map[string]struct {
+		change func(*Plan)
+		want   string
+	}{
+		"all":             {func(*Plan) {}, "[0@new0 1@new1 2@new2] <nil>"},
+		"added since":     {func(p *Plan) { p.Archive.OSDMap.OSDs = p.Archive.OSDMap.OSDs[:1] }, "[0@new0 1@new1 2@new2] <nil>"},
+		"missing":         {func(p *Plan) { p.Disks = p.Disks[:2] }, "no node has osd.2"},
+		"skipped":         {func(p *Plan) { p.Disks, p.Skip = p.Disks[:2], []string{"osd.2", "osd.0"} }, "[1@new1] <nil>"},
+		"destroyed":       {func(p *Plan) { p.Disks, p.Archive.OSDMap.OSDs[2].State = p.Disks[:2], []string{"destroyed"} }, "[0@new0 1@new1] <nil>"},
+		"another cluster": {func(p *Plan) { p.Disks, p.Archive.FSID = nil, "g" }, "the backup is of another cluster"},
+		"twice":           {func(p *Plan) { p.Disks = append(p.Disks, second) }, "[0@new0 2@new2] <nil>"},
+		"twice, rebuild":  {func(p *Plan) { p.Disks, p.Rebuild = append(p.Disks, second), true }, "osd.1 is both on new1 and on new2"},
+		"key in the mons": {func(p *Plan) { p.Disks[1].Encrypted = true }, "[0@new0 1@new1 2@new2] <nil>"},
+		"key nowhere":     {func(p *Plan) { p.Disks[1].Encrypted, p.Rebuild = true, true }, "lacks the dm-crypt key of osd.1"},
+		"key in the backup": {func(p *Plan) {
+			p.Disks[1].Encrypted, p.Rebuild, p.Archive.ConfigKeys = true, true, map[string][]byte{"dm-crypt/osd/u1/luks": {1}}
+		}, "[0@new0 1@new1 2@new2] <nil>"},
+		"on a PVC": {func(p *Plan) { p.Archive.Objects = objects(t, osdPVC) }, "[0@new0 1@new1 2@new2 root=default host=new2 zone=z] <nil>"},
+	} {
+		p := found()
+		c.change(p)
+		osds, err := p.OSDs()
+		var got []string
+		for _, o := range osds {
+			if got = append(got, fmt.Sprint(o.ID, "@", o.Host)); o.Volumes != nil {
+				got = append(got, o.Volumes.Location)
+			}
+		}
+		expect(t, name, fmt.Sprint(got, " ", err), c.want)
+	}
+}
+
+func TestHosts(t *testing.T) {
+	p := found()
+	p.Disks[1].Host = "new2" // while its mon's store has stayed
+	p.Disks[0].Host, p.Stores[0].Host = "old0", "old0"
+	expect(t, "inferred", p.Hosts(), "map[old2:new2]")
+	p.Nodes = map[string]string{"old1": "new1", "old2": "x"}
+	expect(t, "given", p.Hosts(), "map[old1:new1 old2:x]")
+}
+
+func TestRenames(t *testing.T) {
+	tree := osd.Tree{Nodes: []osd.Node{
+		{Name: "default", Type: "root", Children: []int{-2, -3}}, {Name: "a", Type: "host", Children: []int{0, 1}}, {Name: "b", Type: "host", Children: []int{2}},
+	}}
+	for hosts, want := range map[string]string{
+		"a a b":       "[]",
+		"x x y":       "[[a x] [b y]]",
+		"b b a":       "[[b b-old] [a b] [b-old a]]",
+		"b b ":        "[[b b-old] [a b]]", // b is lost, and its name reused
+		"x y z":       "[[b z]]",           // a's disks were split up
+		"x x x":       "[]",                // two hosts became one, which may hold only one replica
+		"a a default": "[]",
+	} {
+		hostOf := map[int]string{}
+		for id, host := range strings.Split(hosts, " ") {
+			hostOf[id] = host
+		}
+		if got := fmt.Sprint(Renames(tree, hostOf)); got != want {
+			t.Errorf("%q: want %s, got %s", hosts, want, got)
+		}
+	}
+}
+
+func objects(t *testing.T, texts ...string) (all []*unstructured.Unstructured) {
+	for _, text := range texts {
+		u := &unstructured.Unstructured{}
+		if !strings.Contains(text, "apiVersion") {
+			text = "apiVersion: v1, " + text
+		}
+		if err := yaml.Unmarshal([]byte("{"+strings.Join(strings.Fields(text), " ")+"}"), u); err != nil {
+			t.Fatal(text, err)
+		}
+		all = append(all, u)
+	}
+	return all
+}
+
+const (
+	osdPVC = `kind: PersistentVolumeClaim, spec: {volumeName: local}, metadata: {namespace: ns, name: set-0, annotations: {castellan.ceph.io/pvc-record:
+		'{"id":2,"uuid":"u2","fsid":"f","template":"t","volumes":{"data":"set-0","host":"old2","location":"root=default host=old2 zone=z"}}'}}`
+	volume = `kind: PersistentVolume, metadata: {name: pv, labels: {castellan.ceph.io/retention: 1d}, annotations: {castellan.ceph.io/expires-at: x}},
+		spec: {csi: {driver: d, volumeHandle: h}, persistentVolumeReclaimPolicy: Delete, claimRef: {namespace: app, name: data, uid: old-uid}}`
+	claim  = `kind: PersistentVolumeClaim, metadata: {namespace: app, name: data, ownerReferences: [{uid: x}]}, spec: {volumeName: pv}`
+	bucket = `apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucket, metadata: {name: ob}, spec: {claimRef: {uid: old-uid}, endpoint: {bucketName: b}},
+		status: {phase: Bound}`
+	cephCluster = `apiVersion: ceph.rook.io/v1, kind: CephCluster, metadata: {namespace: ns, name: c, annotations: {castellan.ceph.io/stop: "true"}},
+		spec: {cleanupPolicy: {confirmation: yes-really, wipeDevicesFromOtherClusters: true}, storage: {nodes: [{name: old1}, {name: other}]},
+			placement: {all: [{key: kubernetes.io/hostname, values: [old0]}, {key: rack, values: [old2]}]}},
+		status: {phase: Ready, ceph: {health: HEALTH_OK}, cephx: {admin: 2}, version: {image: old}}`
+	snapshots      = `apiVersion: snapshot.storage.k8s.io/v1, metadata: {name: s}, `
+	identitySecret = `kind: Secret, metadata: {namespace: ns, name: rook-ceph-mon}, data: {fsid: Zg==}`
+)
+
+func TestObjects(t *testing.T) {
+	for text, want := range map[string][]string{
+		volume + ", status: {phase: Bound}":    {"name:data", "Delete", "retention", "!old-uid", "!expires-at", "!Bound"},
+		volume + ", status: {phase: Released}": {"old-uid", "Retain", "!retention", "!expires-at"},
+		claim:                                  {"volumeName:pv", "!ownerReferences"},
+		osdPVC:                                 {`"host":"new2"`, "host=new2 zone", `"template":"t"`},
+		bucket:                                 {"Bound", "!old-uid"},
+		cephCluster:                            {"fsid:f", "admin:2", "image:old", "name:new1", "name:other", "[new0]", "[old2]", "!yes-really", "!wipe", "!Ready", "!HEALTH", "!stop"},
+
+		`kind: PersistentVolumeClaim, metadata: {namespace: app, name: pending}`:  {"!pending"},
+		`kind: Secret, metadata: {namespace: kube-system, name: bootstrap-token}`: {"not written by Castellan"},
+		`kind: PersistentVolume, spec: {hostPath: {path: /}}`:                     {"not written by Castellan"},
+		strings.Replace(cephCluster, "name: c", "name: second", 1):                {"not written by Castellan"},
+
+		`apiVersion: ceph.rook.io/v1, kind: CephBlockPool, status: {poolID: 3, phase: Ready, conditions: []},
+			metadata: {name: p, deletionTimestamp: "2020-01-01T00:00:00Z", annotations: {rook.io/force-deletion: "true"}}`: {"poolID:3", "!Ready", "!conditions", "!eletion"},
+
+		snapshots + `kind: VolumeSnapshotContent, spec: {source: {volumeHandle: h}, volumeSnapshotRef: {uid: old-uid}}, status: {snapshotHandle: taken}`: {
+			"source:map[snapshotHandle:taken]", "!old-uid",
+		},
+		snapshots + `kind: VolumeSnapshot, status: {boundVolumeSnapshotContentName: c}`: {"source:map[volumeSnapshotContentName:c]"},
+		snapshots + `kind: VolumeSnapshot`:                                              {"!VolumeSnapshot"},
+	} {
+		p := found()
+		p.Archive.Objects = objects(t, text)
+		groups, err := p.Objects()
+		got := fmt.Sprint(err)
+		for _, o := range slices.Concat(groups...) {
+			got += fmt.Sprint(o.Object)
+		}
+		expect(t, text, got, want...)
+	}
+}
+
+func TestOrder(t *testing.T) {
+	p := found()
+	p.Archive.Objects = objects(t, `kind: Secret, metadata: {name: s, ownerReferences: [{uid: x}]}`, `apiVersion: storage.k8s.io/v1, kind: StorageClass`,
+		claim, volume, bucket, cephCluster, identitySecret, `kind: Namespace`)
+	groups, _ := p.Objects()
+	var got []string
+	for _, o := range slices.Concat(groups...) {
+		got = append(got, o.GetKind())
+	}
+	expect(t, "order", got, "[Namespace Secret CephCluster PersistentVolume ObjectBucket PersistentVolumeClaim StorageClass Secret]")
+}
+
+func TestConflicts(t *testing.T) {
+	edited := func(text, from, to string) string { return strings.Replace(text, from, to, 1) }
+	want := objects(t, volume, claim, bucket, identitySecret)
+	for live, message := range map[string]string{
+		volume: "<nil>", claim: "<nil>", bucket: "<nil>", identitySecret: "<nil>",
+
+		edited(claim, "volumeName: pv", ""):                                                  "<nil>",
+		edited(claim, "volumeName: pv", "volumeName: empty"):                                 "app/data exists with another volume, empty",
+		edited(claim, "name: data", `name: data, deletionTimestamp: "2020-01-01T00:00:00Z"`): "is being deleted",
+		edited(volume, "volumeHandle: h", "volumeHandle: i"):                                 "exists for another volume",
+		edited(volume, "name: data", "name: other"):                                          "is reserved for another PVC",
+		edited(volume, "name: pv", "name: twin"):                                             "twin already has the volume",
+		edited(bucket, "bucketName: b", "bucketName: empty"):                                 "exists for another bucket",
+		edited(identitySecret, "Zg==", "Zw=="):                                               "belongs to another Ceph cluster",
+	} {
+		expect(t, live, Conflicts(want, objects(t, live)), message)
+	}
+}
