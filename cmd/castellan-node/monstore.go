@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -8,15 +9,20 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/castellan-storage/castellan/internal/node/cephconf"
+	"github.com/castellan-storage/castellan/internal/node/disk/crypt"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/mon/monstore"
+	"github.com/castellan-storage/castellan/internal/node/osd/activate"
 	"github.com/castellan-storage/castellan/internal/node/run"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // monStoreCmd is what kubectl castellan mons runs in maintenance pods. Standard input is a
 // wire.MonStore, which for rebuild is directly followed by the output of export.
 func monStoreCmd() *cobra.Command {
 	return &cobra.Command{
-		Use: "mon-store inspect|export|version|isolate|rebuild|commit DIR", Short: "Recover a mon's store", Args: cobra.ExactArgs(2),
+		Use: "mon-store inspect|osdmap|export|version|isolate|rebuild|commit|ranks DIR", Short: "Recover a mon's store", Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, out, runner := cmd.Context(), cmd.OutOrStdout(), run.Exec{Timeout: time.Hour}
 			osd, mon := monstore.OSD{Dir: args[1], Runner: runner}, monstore.Mon{Dir: args[1], Runner: runner}
@@ -34,7 +40,11 @@ func monStoreCmd() *cobra.Command {
 			case "rebuild":
 				return mon.Rebuild(ctx, io.MultiReader(in.Buffered(), cmd.InOrStdin()))
 			case "inspect":
-				result, err = osd.Inspect(ctx)
+				result, err = inspectOSD(ctx, osd, mon.Unlock)
+			case "osdmap":
+				result, err = osd.Map(ctx)
+			case "ranks":
+				return mon.SetRanks(ctx)
 			case "version":
 				result, err = mon.Version(ctx)
 			case "commit":
@@ -48,4 +58,25 @@ func monStoreCmd() *cobra.Command {
 			return json.NewEncoder(out).Encode(result)
 		},
 	}
+}
+
+// inspectOSD first activates the OSD if u is set.
+func inspectOSD(ctx context.Context, osd monstore.OSD, u *wire.Unlock) (found wire.StoppedOSD, _ error) {
+	if u == nil {
+		return osd.Inspect(ctx)
+	}
+	uid, gid, err := cephUser()
+	if err != nil {
+		return found, err
+	}
+	runner := run.Exec{Env: volumeEnv(true)}
+	node := activate.Host{Node: inspect.Node{Root: "/", Run: runner}, Host: crypt.Host{Root: "/", Run: runner}}
+	req := activate.Request{ID: u.ID, UUID: u.UUID, FSID: u.FSID, Mode: u.Mode, Keys: cephconf.Keys(u.Keyring), Dir: osd.Dir, UID: uid, GID: gid}
+	lockbox, err := activate.WithKey(ctx, recordedFirst(node, runner, req), runner, req, u.Key)
+	if err != nil {
+		return found, err
+	}
+	found, err = osd.Inspect(ctx)
+	found.Keyring += "\n" + cephconf.Keyring(cephconf.Lockbox(u.UUID), lockbox)
+	return found, err
 }

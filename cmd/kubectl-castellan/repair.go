@@ -15,6 +15,7 @@ const repairTimeout = 10 * time.Minute
 
 func monsCmd(c *connection) *cobra.Command {
 	var opt repair.MonRepair
+	var backupFile, keyFile string
 	complete := c.completeFirst(func(ctx context.Context, p *plugin.Plugin, w plugin.Target) (names []string, _ error) {
 		mons, err := repair.ListMons(ctx, p, w)
 		for _, m := range mons {
@@ -30,12 +31,20 @@ func monsCmd(c *connection) *cobra.Command {
 	})
 	rebuild := verb(c, &cobra.Command{
 		Use: "rebuild [MON]", Short: "Rebuild the mons from the OSDs when all their stores are lost", Args: cobra.MaximumNArgs(1), ValidArgsFunction: complete,
-	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (none plugin.Outcome, err error) {
 		opt.Mon, opt.Rebuild = strings.TrimPrefix(append(args, "")[0], "mon."), true
+		if backupFile != "" {
+			if opt.Backup, err = plugin.OpenBackup(backupFile, keyFile); err != nil {
+				return none, err
+			}
+		}
 		return repair.RecoverMons(ctx, p, w, opt)
 	})
 	rebuild.Flags().StringVar(&opt.Node, "node", "", "hostname label of the node to move the mon to")
 	rebuild.Flags().IntSliceVar(&opt.Skip, "skip-osd", nil, "IDs of OSDs that are lost for good")
+	rebuild.Flags().StringVar(&backupFile, "backup", "", "backup with the users, settings and dm-crypt keys to restore")
+	rebuild.Flags().StringVar(&keyFile, "identity", "", "file with the backup's private key")
+	rebuild.MarkFlagsRequiredTogether("backup", "identity")
 	abort := verb(c, &cobra.Command{Use: "abort", Short: "Give up an unfinished repair and resume the operator", Args: cobra.NoArgs},
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plugin.Outcome, error) {
 			return repair.AbortMons(ctx, p, w)

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -143,12 +145,21 @@ func (r repairs) restoreQuorum(t *testing.T) {
 	r.repair(t, "mons restore-quorum b", "yes-really-restore", "[2/4]", "b", "d", "e")
 }
 
-// rebuild keeps a mon on a PVC.
+// rebuild keeps a mon on a PVC, and uses a backup.
 func (r repairs) rebuild(t *testing.T) {
+	r.spreadRanks(t)
+	r.toolboxScript(t, `ceph auth get-or-create client.manual mon 'allow command "osd dump"' >/tmp/manual
+ceph config set osd osd_max_scrubs 7; ceph config-key set manual kept`)
+	file, key := filepath.Join(t.TempDir(), "backup.age"), filepath.Join(t.TempDir(), "key.txt")
+	noError(t, os.WriteFile(key, []byte(restoreIdentity), 0o600))
+	r.expect(t, "", "backup "+file+" --recipient "+restoreRecipient, 0, "")
+	// Only the journals of the two ranks have these.
+	r.runOnVolume(t, repairFile, "node1", "sh", "-ec", "mkdir late; for i in $(seq 50); do echo $i >late/$i; done; sync late/* late")
+	r.toolboxScript(t, "ceph fs subvolume create myfs late")
 	keys := r.keys(t)
 	r.patch(t, `{"spec":{"mon":{"volumeClaimTemplate":null}}}`)
 	r.damage(t, map[string]string{"b": "rm -r store.db", "d": "echo bad >store.db/CURRENT", "e": "echo bad >store.db/CURRENT"})
-	r.repair(t, "mons rebuild d", "yes-really-rebuild", "copying the maps", "d", "f", "g")
+	r.repair(t, "mons rebuild d --backup "+file+" --identity "+key, "yes-really-rebuild", "copying the maps", "d", "f", "g")
 	for name, key := range r.keys(t) {
 		if strings.Contains(name, "csi") && keys[name] != key {
 			t.Errorf("the key %s has changed", name)
@@ -156,6 +167,35 @@ func (r repairs) rebuild(t *testing.T) {
 	}
 	r.kubectl(t, "wait", "--for=condition=Ready", "--timeout=2m", "cephfs,cephblockpool,cephobjectstore", "--all")
 	fmt.Print(r.expect(t, "", "ceph status", 0, "3 up"))
+	r.toolboxScript(t, `ceph -n client.manual -k /tmp/manual osd dump >/dev/null
+echo $(ceph config get osd osd_max_scrubs) $(ceph config-key get manual); ceph fs subvolume ls myfs; ceph fs get myfs`, "7 kept", `"late"`, "in\t0,1\n", "stopped\t2\n")
+	// A rank that Ceph had created anew would hand out the inode numbers of the old files again.
+	r.runOnVolume(t, repairFile, "node2", "sh", "-ec", `mkdir new; for i in $(seq 200); do echo new >new/$i; done; sync new/*
+for i in $(seq 50); do test $(cat late/$i) = $i; done; test -z "$(find . -printf '%i\n' | sort | uniq -d)"`)
+	r.setRanks(t, 3)
+	r.toolboxScript(t, `for rank in 0 1 2; do test "$(ceph tell mds.myfs:$rank damage ls)" = "[]"; done`)
+}
+
+func (r repairs) setRanks(t *testing.T, n int) {
+	t.Helper()
+	r.kubectl(t, "patch", "cephfs/myfs", "--type=merge", "-p", fmt.Sprintf(`{"spec":{"metadataServer":{"activeCount":%d,"activeStandby":false}}}`, n))
+	testlab.Until(t, stepTimeout, fmt.Sprint(n, " ranks are active"), func(ctx context.Context) error {
+		_, err := r.try(ctx, "", "ceph mds stat", 0, fmt.Sprintf(`myfs:%d \{(\d=[\w-]+=up:active,?){%[1]d}\}`, n))
+		return err
+	})
+}
+
+// spreadRanks leaves the filesystem with the volume on rank 1, the rest on rank 0, and a stopped rank 2.
+func (r repairs) spreadRanks(t *testing.T) {
+	r.setRanks(t, 3)
+	r.setRanks(t, 2)
+	handle := r.volumeOf(t, repairFile).VolumeHandle
+	subvolume := "csi-vol-" + handle[len(handle)-36:]
+	r.toolboxScript(t, "ceph fs subvolume pin myfs "+subvolume+" export 1 csi")
+	testlab.Until(t, time.Minute, "rank 1 has the volume", func(ctx context.Context) error {
+		_, err := r.try(ctx, "", "ceph tell mds.myfs:1 get subtrees", 0, subvolume)
+		return err
+	})
 }
 
 func (r repairs) restoreDeleted(t *testing.T) {

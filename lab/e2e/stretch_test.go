@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -73,7 +74,87 @@ func TestStretch(t *testing.T) {
 		outage(t, "split", func() func() { return c.lab.Split(t, west, east) })
 	}) && t.Run("a mon of a data zone is replaced", func(t *testing.T) {
 		testDataMonReplaced(t, c, "west", west[0])
-	}) && t.Run("the arbiter is lost and replaced", func(t *testing.T) { testArbiterReplaced(t, c, arbiter) })
+	}) && t.Run("the arbiter is lost and replaced", func(t *testing.T) {
+		testArbiterReplaced(t, c, arbiter)
+	}) && t.Run("quorum is restored from one mon", func(t *testing.T) {
+		w := c.startObjectWriter(t)
+		repairStretched(t, c, "mons restore-quorum "+damageMons(t, c, "west")+" --confirm yes-really-restore")
+		measured(t, "stretch/restore-quorum/pause", w.pause(t))
+		measured(t, "stretch/restore-quorum/writes-verified", w.verify(t))
+	}) && t.Run("the mons are rebuilt", func(t *testing.T) {
+		damageMons(t, c, "")
+		repairStretched(t, c, "mons rebuild --confirm yes-really-rebuild")
+		outage(t, "split-after-rebuild", func() func() { return c.lab.Split(t, append(west, "node7"), east) })
+	}) && t.Run("quorum is restored without a zone", func(t *testing.T) {
+		kept, d := damageMons(t, c, "west"), diagnosis{c}
+		for _, node := range east {
+			c.lab.Node(t, node, control.Stop)
+			c.lab.MustKubectl(t, "delete", "node", node)
+			c.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "--force", "--field-selector", "spec.nodeName="+node)
+		}
+		untilRepaired(t, c, "mons restore-quorum "+kept+" --confirm yes-really-restore")
+		testlab.Until(t, stepTimeout, "the remaining zones have their mons", func(ctx context.Context) error {
+			in, _, err := c.quorum(ctx)
+			return errors.Join(err, unless(len(in) == 3, "%v", in))
+		})
+		d.expect(t, "", "ceph mon disable_stretch_mode --yes-i-really-mean-it", 0, "")
+		w := c.startObjectWriter(t)
+		c.readBack(t)
+		w.verify(t)
+	})
+}
+
+// damageMons ruins the store of every mon but one of a zone, and returns that mon.
+func damageMons(t *testing.T, c *cluster, zone string) (kept string) {
+	var monmap struct {
+		Mons []struct {
+			Name     string
+			Location json.RawMessage `json:"crush_location"`
+		}
+	}
+	noError(t, c.cephJSON(t.Context(), &monmap, "mon", "dump"))
+	commands := map[string]string{}
+	for _, m := range monmap.Mons {
+		if zone != "" && kept == "" && bytes.Contains(m.Location, []byte(zone)) {
+			kept = m.Name
+		} else {
+			commands[m.Name] = "echo bad >store.db/CURRENT"
+		}
+	}
+	repairs{diagnosis{c}}.damage(t, commands)
+	return kept
+}
+
+// untilRepaired runs a repair as soon as the plugin sees that there is no quorum.
+func untilRepaired(t *testing.T, c *cluster, line string) {
+	question, _, _ := strings.Cut(line, " --confirm")
+	testlab.Until(t, time.Minute, "the plugin asks for a confirmation", func(ctx context.Context) error {
+		_, err := diagnosis{c}.try(ctx, "", question, 1, "confirm it with")
+		return err
+	})
+	out, err := diagnosis{c}.try(stepContext(t), "", line, 0, "has quorum")
+	noError(t, err)
+	fmt.Print(out)
+}
+
+// repairStretched runs a repair and waits until the cluster would survive the loss of a zone again.
+func repairStretched(t *testing.T, c *cluster, line string) {
+	begun := time.Now()
+	untilRepaired(t, c, line)
+	testlab.Until(t, stepTimeout, "five mons are in stretch mode", func(ctx context.Context) error {
+		var m struct {
+			Stretch    bool   `json:"stretch_mode"`
+			Tiebreaker string `json:"tiebreaker_mon"`
+		}
+		in, _, err := c.quorum(ctx)
+		if err = cmp.Or(err, c.cephJSON(ctx, &m, "mon", "dump")); err != nil {
+			return err
+		}
+		return errors.Join(unless(len(in) == 5 && m.Stretch && slices.Contains(in, m.Tiebreaker), "%v, %+v", in, m), c.ready(ctx))
+	})
+	measured(t, "stretch/"+strings.Fields(line)[1], time.Since(begun))
+	c.untilReason(t, "StretchDegraded", "")
+	c.readBack(t)
 }
 
 // prepareStretch labels the nodes, and installs the operator and the toolbox on the remaining ones.

@@ -80,6 +80,7 @@ func withoutKubernetes(t *testing.T) *lost {
 	l.answers = map[string]string{
 		"quorum_status": `{"quorum":[0],"quorum_names":["b"],"monmap":{"epoch":1,"fsid":"x","mons":[{"name":"b"}]}}`,
 		"osd dump":      `{"epoch":99,"fsid":"x","osds":[{"osd":0,"uuid":"u0","up":1,"up_from":99},{"osd":1,"uuid":"u1","up":1,"up_from":99},{"osd":2,"uuid":"u2"}]}`,
+		"osdmap":        `{"osds":[{"osd":0,"uuid":"u0","up":1},{"osd":1,"uuid":"u1","up":1}]}`,
 		"osd tree":      `{"nodes":[{"id":-2,"name":"old0","type":"host","children":[0]},{"id":-3,"name":"old1","type":"host","children":[1,2]}]}`,
 		"osd pool ls":   `[]`, "fs dump": `{"epoch":1,"filesystems":[]}`,
 	}

@@ -93,7 +93,7 @@ func TestMonRepairsResume(t *testing.T) {
 			}
 			if name != "isolate" {
 				w.contains(w.rebuilt.Keyring, "[mon.]", "[client.admin]", "[osd.0]", "[osd.1]", "[client.csi]", "![client.peer]", "![client.]")
-				w.contains(w.changes, `"data":"d"`, `"fscid":7`, `"recover":true`, `"pool":"d2","prefix":"fs add_data_pool"`, "joinable")
+				w.contains(w.changes, `"data":"d"`, `"fscid":7`, `"recover":true`, `"pool":"d2","prefix":"fs add_data_pool"`, "ranks map[7:{1 0}]", "joinable")
 			}
 		})
 	}

@@ -87,6 +87,7 @@ func newWorld(t *testing.T) *world {
 		d := &appsv1.Deployment{ObjectMeta: named("rook-ceph-" + name), Spec: appsv1.DeploymentSpec{Replicas: new(int32(1))}}
 		d.Labels = map[string]string{"app": "rook-ceph-" + kind, kind: id, "ceph_daemon_id": id, "ceph-" + kind + "-id": id}
 		d.Spec.Template.Labels, d.Spec.Template.Spec.Containers = d.Labels, []corev1.Container{{Name: kind}}
+		d.Spec.Template.Spec.Containers[0].Env = []corev1.EnvVar{{Name: "ROOK_OSD_UUID", Value: "uuid-" + id}}
 		w.add(d, &corev1.Service{ObjectMeta: named(d.Name)})
 	}
 	w.runPods()
@@ -219,7 +220,7 @@ func (w *world) ceph(_ context.Context, _ ceph.Target, cmd ceph.Command) (ceph.R
 		return ceph.Reply{}, errors.New("timed out")
 	}
 	if text, _ := cmd.Wire(); !cmd.ReadOnly {
-		return ceph.Reply{}, w.change(string(text))
+		return ceph.Reply{}, w.change(string(text) + string(cmd.In))
 	}
 	return ceph.Reply{Out: []byte(cmp.Or(w.answers[cmd.Prefix], "{}"))}, nil
 }
@@ -243,7 +244,7 @@ func (w *world) exec(ctx context.Context, pod *corev1.Pod, _ string, command []s
 		return err
 	case command[1] == "mon-store":
 		return w.monStore(pod, command[2], s)
-	case strings.Contains(line, " rm") || strings.Contains(line, " task add") || strings.Contains(line, " osd down"):
+	case strings.Contains(line, " rm") || strings.Contains(line, " task add") || strings.Contains(line, " osd down") || strings.Contains(line, " fs compat"):
 		return w.change(line)
 	}
 	for end, out := range w.answers {
@@ -262,8 +263,20 @@ func (w *world) monStore(pod *corev1.Pod, verb string, s plugin.Streams) error {
 		w.t.Errorf("%s runs while the operator or mon b does", verb)
 	}
 	switch id := pod.Labels["osd"]; verb {
+	case "osdmap":
+		_, err := io.WriteString(s.Out, cmp.Or(w.answers[verb], `{"osds":[{"osd":0,"up":1,"uuid":"uuid-0"},{"osd":1,"up":1,"uuid":"uuid-1"}]}`))
+		return err
+	case "ranks":
+		var req wire.MonStore
+		w.must(json.NewDecoder(s.In).Decode(&req))
+		verb = fmt.Sprint("ranks ", req.Ranks)
 	case "inspect":
-		return json.NewEncoder(s.Out).Encode(wire.StoppedOSD{FSID: cmp.Or(w.answers["fsid of osd."+id], w.id.FSID), Epoch: int(id[0]), Keyring: "[osd." + id + "]\nkey = " + w.id.Key.Reveal()})
+		var req wire.MonStore
+		lockbox := ""
+		if w.must(json.NewDecoder(s.In).Decode(&req)); req.Unlock != nil && req.Unlock.Key == "luks-"+id && len(pod.Spec.InitContainers) == 1 {
+			lockbox = "\n[client.osd-lockbox.uuid-" + id + "]\nkey = " + w.id.Mon.Reveal()
+		}
+		return json.NewEncoder(s.Out).Encode(wire.StoppedOSD{FSID: cmp.Or(w.answers["fsid of osd."+id], w.id.FSID), Epoch: int(id[0]), Keyring: "[osd." + id + "]\nkey = " + w.id.Key.Reveal() + lockbox})
 	case "version":
 		_, err := io.WriteString(s.Out, cmp.Or(w.answers["version of mon."+pod.Labels["mon"]], "7"))
 		return err

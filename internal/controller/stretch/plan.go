@@ -38,7 +38,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 	case !hasRule && topology == nil && s.monsMissing() == nil:
 		// Not earlier, so that a wrong subFailureDomain can still be corrected.
 		p.Do = []kit.Action{pools.AddRule{Rule: s.newRule(cmp.Or(cl.Spec.Storage.Config[storageconfig.CrushRoot], "default"))}}
-	case s.Map.StretchMode.Enabled:
+	case s.Map.StretchMode.Enabled && s.Quorum.Monmap.StretchMode: // a rebuild of the mons keeps only the OSD map
 		if w := cmp.Or(s.outage(sites), topology, s.unbalanced(sites, tolerance), s.ruleDiffers(), s.unprotectedPool(), s.externalMon(cl)); w != nil {
 			p.Conditions[0] = kit.Condition{Type: names.ConditionStretchDegraded, Status: metav1.ConditionTrue, Reason: w.Reason, Message: w.Message}
 		}

@@ -41,6 +41,7 @@ func prepared() Observed {
 func TestEnabling(t *testing.T) {
 	for want, change := range map[string]func(*Observed){
 		"do: enabling stretch mode with mon c":   func(s *Observed) { s.Tree.Nodes[3].CrushWeight = 1.1 },
+		"do: enabling stretch mode":              func(s *Observed) { s.Map.StretchMode.Enabled = true }, // after a rebuild of the mons
 		"do: setting the election strategy":      func(s *Observed) { s.Quorum.Monmap.ElectionStrategy = cephmon.StrategyClassic },
 		"do: creating CRUSH rule":                func(s *Observed) { s.Rules = nil },
 		"1 in east and 0 in arbiter":             func(s *Observed) { s.Quorum.Names = s.Quorum.Names[:2] },
@@ -79,7 +80,7 @@ func TestDegraded(t *testing.T) {
 		"PoolNotStretched":    func(s *Observed) { s.Map.Pools[0].Size = 2 },
 	} {
 		s := prepared()
-		s.Map.StretchMode.Enabled = true
+		s.Map.StretchMode.Enabled, s.Quorum.Monmap.StretchMode = true, true
 		change(&s)
 		if p := new(Controller).Plan(&cephv1.CephCluster{}, s); p.Conditions[0].Reason != want || p.Wait != nil || len(p.Do) > 0 {
 			t.Errorf("want %q, got %s", want, p)
@@ -97,7 +98,7 @@ func TestExternalMon(t *testing.T) {
 	if p := new(Controller).Plan(cl, s); len(p.Do) > 0 || !strings.Contains(p.String(), "spec.mon.externalMonIDs") {
 		t.Errorf("before stretch mode: %s", p)
 	}
-	s.Map.StretchMode.Enabled = true
+	s.Map.StretchMode.Enabled, s.Quorum.Monmap.StretchMode = true, true
 	if p := new(Controller).Plan(cl, s); p.Wait != nil || p.Conditions[0].Reason != "ExternalMon" {
 		t.Errorf("in stretch mode: %s", p)
 	}

@@ -249,15 +249,18 @@ func maintenanceCopy(d *appsv1.Deployment) *appsv1.Deployment {
 	return m
 }
 
+// adjustPod changes the maintenance pod of a daemon.
+type adjustPod func(daemon *appsv1.Deployment, pod *corev1.PodSpec)
+
 // enter starts the maintenance pods of held daemons once their own pods are gone, and returns them by
 // the name of the daemon's Deployment. It fails as soon as an init container has failed twice.
-func (c cluster) enter(ctx context.Context, adjust func(*corev1.PodSpec), daemons ...*appsv1.Deployment) (map[string]*corev1.Pod, error) {
+func (c cluster) enter(ctx context.Context, adjust adjustPod, daemons ...*appsv1.Deployment) (map[string]*corev1.Pod, error) {
 	if err := c.awaitGone(ctx, "", daemons...); err != nil {
 		return nil, err
 	}
 	if err := each(daemons, func(d *appsv1.Deployment) error {
 		m := maintenanceCopy(d)
-		adjust(&m.Spec.Template.Spec)
+		adjust(d, &m.Spec.Template.Spec)
 		return client.IgnoreAlreadyExists(c.Client.Create(ctx, m))
 	}); err != nil {
 		return nil, err

@@ -18,8 +18,17 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/csi/handle"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
+
+// filesystem is one that a rebuild recovers.
+type filesystem struct {
+	ID int64 `json:"id"`
+	wire.Ranks
+	// DataPools holds names by ID.
+	DataPools map[int]string `json:"dataPools"`
+}
 
 // unsafeRecovery is a reason to leave a filesystem to an expert.
 type unsafeRecovery string
@@ -37,7 +46,18 @@ func (r *monRepair) recoverFilesystems(ctx context.Context) error {
 		return err
 	}
 	slices.SortFunc(pools, func(a, b pool.Detail) int { return a.ID - b.ID })
-	taken, next := map[int64]bool{}, int64(1)
+	taken, next, known := map[int64]bool{}, int64(1), map[string]bool{}
+	for _, f := range resources.Items {
+		known[f.Name] = true
+	}
+	if r.Backup != nil {
+		for _, f := range r.Backup.FSMap.Filesystems {
+			// Pool IDs are never reused, so this is not an earlier filesystem of the same name.
+			if name := f.MDSMap.FSName; slices.ContainsFunc(pools, func(p pool.Detail) bool { return p.ID == f.MDSMap.MetadataPool }) {
+				ids[name], known[name] = cmp.Or(ids[name], int64(f.ID)), true
+			}
+		}
+	}
 	for _, id := range ids {
 		taken[id] = true
 	}
@@ -52,7 +72,7 @@ func (r *monRepair) recoverFilesystems(ctx context.Context) error {
 			}
 		}
 		err = unsafeRecovery("it has no CephFilesystem")
-		if slices.ContainsFunc(resources.Items, func(f cephv1.CephFilesystem) bool { return f.Name == name }) {
+		if known[name] {
 			data := slices.DeleteFunc(slices.Clone(pools), func(p pool.Detail) bool { return p.Applications[fs.Application]["data"] != name })
 			err = r.recoverFilesystem(ctx, name, ids[name], metadata.Name, data)
 		}
@@ -100,9 +120,6 @@ func (r *monRepair) rados(ctx context.Context, pool string, args ...string) (out
 // checkFilesystem returns an unsafeRecovery unless Ceph's procedure applies, with data[0] as the default
 // data pool.
 func (r *monRepair) checkFilesystem(ctx context.Context, metadata string, data []pool.Detail) error {
-	if _, found, err := r.rados(ctx, metadata, "stat", "mds1_inotable"); found || err != nil {
-		return cmp.Or[error](err, unsafeRecovery("it has had several active MDS ranks, and Ceph's procedure recovers only one"))
-	}
 	const poolOffset = 18 // in the root directory's file_layout_t
 	layout, _, err := r.rados(ctx, metadata, "getxattr", "1.00000000", "layout")
 	if err == nil && (len(data) == 0 || len(layout) < poolOffset+8 || binary.LittleEndian.Uint64(layout[poolOffset:]) != uint64(data[0].ID)) {
@@ -112,39 +129,45 @@ func (r *monRepair) checkFilesystem(ctx context.Context, metadata string, data [
 }
 
 func (r *monRepair) recoverFilesystem(ctx context.Context, name string, id int64, metadata string, data []pool.Detail) error {
-	current, err := fs.New(r.ceph).Dump(ctx)
-	if err == nil {
-		err = r.checkFilesystem(ctx, metadata, data)
+	// Attaching a pool requires removing its tag, so remember the pools first.
+	f, begun := r.Filesystems[name]
+	if !begun {
+		f = filesystem{ID: id, DataPools: map[int]string{}}
+		for _, p := range data {
+			f.DataPools[p.ID] = p.Name
+		}
+		err := r.checkFilesystem(ctx, metadata, data)
+		if err == nil {
+			f.Ranks, err = r.readRanks(ctx, metadata)
+		}
+		if err != nil {
+			return err
+		}
+		if r.Filesystems == nil {
+			r.Filesystems = map[string]filesystem{}
+		}
+		r.Filesystems[name] = f
+		if err := r.save(ctx, r.Step); err != nil {
+			return err
+		}
 	}
+	current, err := fs.New(r.ceph).Dump(ctx)
 	if err != nil {
 		return err
 	}
 	var changes []ceph.Change
 	attached := []int{data[0].ID}
-	if f := current.Find(name); f != nil {
-		attached = f.MDSMap.DataPools
+	if existing := current.Find(name); existing != nil {
+		attached = existing.MDSMap.DataPools
 	} else {
-		changes = append(changes, fs.Recover(name, metadata, data[0].Name, id))
+		changes = append(changes, fs.Recover(name, metadata, data[0].Name, f.ID))
 	}
-	// Attaching a pool requires removing its tag, so remember the pools first.
-	if r.DataPools[name] == nil {
-		if r.DataPools == nil {
-			r.DataPools = map[string]map[int]string{}
-		}
-		r.DataPools[name] = map[int]string{}
-		for _, p := range data {
-			r.DataPools[name][p.ID] = p.Name
-		}
-		if err := r.save(ctx, r.Step); err != nil {
-			return err
-		}
-	}
-	for poolID, poolName := range r.DataPools[name] {
+	for poolID, poolName := range f.DataPools {
 		if !slices.Contains(attached, poolID) {
 			changes = append(changes, fs.UntagDataPool(poolName), fs.AddDataPool(name, poolName))
 		}
 	}
-	for _, change := range append(changes, fs.Set(name, "joinable", true)) {
+	for _, change := range changes {
 		r.Progress("  %s", change)
 		if err := change.Do(ctx, r.ceph); err != nil {
 			return err

@@ -71,8 +71,9 @@ func RestoreBackup(ctx context.Context, p *plugin.Plugin, w plugin.Target, a *ba
 	if r.monRepair, err = loadRepair(ctx, p, plugin.Target{Namespace: a.Namespace, Explicit: true, Name: a.Cluster}); err != nil {
 		return none, err
 	}
-	for _, d := range r.osds { // one may fail to boot after the plan was made
-		if id := osdID(d); r.plan.Skipped(ceph.OSDName(id)) && !slices.Contains(r.Skip, id) {
+	r.Backup = a
+	for _, name := range opt.Skip { // an OSD may fail to boot after the plan was made
+		if id, err := strconv.Atoi(strings.TrimPrefix(name, "osd.")); err == nil && name == ceph.OSDName(id) && !slices.Contains(r.Skip, id) {
 			r.Skip = append(r.Skip, id)
 		}
 	}

@@ -95,7 +95,7 @@ func StartMaintenance(ctx context.Context, p *plugin.Plugin, w plugin.Target, na
 			return none, err
 		}
 	}
-	adjust := func(pod *corev1.PodSpec) {
+	adjust := func(_ *appsv1.Deployment, pod *corev1.PodSpec) {
 		if pod.Containers[0].Image = cmp.Or(opt.Image, pod.Containers[0].Image); opt.SkipInit {
 			pod.InitContainers = nil
 		}

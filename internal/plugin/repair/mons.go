@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/backup"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
@@ -41,13 +42,8 @@ type MonRepair struct {
 	Node    string `json:"node,omitempty"`
 	Skip    []int  `json:"skip,omitempty"`
 	Confirm string `json:"-"`
-}
-
-func (m MonRepair) command() string {
-	if m.Rebuild {
-		return "rebuild"
-	}
-	return "restore-quorum " + m.Mon
+	// Backup, if set, gives a rebuild Ceph's users, settings and dm-crypt keys.
+	Backup *backup.Archive `json:"-"`
 }
 
 // progress is the saved state of a repair.
@@ -63,15 +59,22 @@ type progress struct {
 	Notes []string `json:"notes,omitempty"`
 	// Restoring names the backup if the repair is a part of its restore.
 	Restoring string `json:"restoring,omitempty"`
-	// DataPools holds the names of data pools by filesystem and pool ID.
-	DataPools map[string]map[int]string `json:"dataPools,omitempty"`
+	// Filesystems are those that are being recovered, by name.
+	Filesystems map[string]filesystem `json:"filesystems,omitempty"`
+	// NeedsBackup means that the rebuild began with a backup.
+	NeedsBackup bool `json:"needsBackup,omitempty"`
 }
 
 func (p progress) command() string {
-	if p.Restoring != "" {
+	switch {
+	case p.Restoring != "":
 		return access.RestoreCommand
+	case p.NeedsBackup:
+		return "rebuild --backup FILE --identity KEYFILE"
+	case p.Rebuild:
+		return "rebuild"
 	}
-	return p.MonRepair.command()
+	return "restore-quorum " + p.Mon
 }
 
 // errRestoring refuses the commands that would take a restore for an ordinary repair.
@@ -93,10 +96,12 @@ type monRepair struct {
 
 // The steps that Abort and save distinguish.
 const (
-	stepStage   = "stage"
-	stepCommit  = "commit"
-	stepDaemons = "daemons"
-	stepAbort   = "abort"
+	stepStage       = "stage"
+	stepCommit      = "commit"
+	stepFilesystems = "filesystems"
+	stepRanks       = "ranks"
+	stepDaemons     = "daemons"
+	stepAbort       = "abort"
 )
 
 type step struct {
@@ -118,8 +123,10 @@ func (r *monRepair) steps() []step {
 		return steps
 	}
 	steps[0] = step{stepStage, "Stopping the mons and OSDs, and building a store for mon " + r.Mon, r.stageRebuilt}
-	return append(steps, step{"osds", "Starting the mgrs and OSDs", r.startOSDs},
-		step{"filesystems", "Recovering filesystems", r.recoverFilesystems},
+	return append(steps, step{"osds", "Restoring the settings, and starting the mgrs and OSDs", r.startOSDs},
+		step{stepFilesystems, "Recovering filesystems", r.recoverFilesystems},
+		step{stepRanks, "Restoring their MDS ranks", r.restoreRanks},
+		step{"join", "Starting the filesystems", r.startFilesystems},
 		step{stepDaemons, "Resuming the operator and restarting the other daemons", r.restartClients})
 }
 
@@ -167,9 +174,12 @@ func RecoverMons(ctx context.Context, p *plugin.Plugin, w plugin.Target, want Mo
 		return none, errRestoring
 	}
 	for _, id := range want.Skip {
-		if !slices.Contains(deploymentNames(r.osds), osdspec.Name(id)) {
+		if r.Step == "" && !slices.Contains(deploymentNames(r.osds), osdspec.Name(id)) {
 			return none, fmt.Errorf("--skip-osd: osd.%d has no Deployment in namespace %s", id, r.namespace)
 		}
+	}
+	if b := want.Backup; b != nil && b.FSID != r.identity.FSID {
+		return none, fmt.Errorf("the backup is of cluster %s, not of %s; nothing was changed", b.FSID, r.identity.FSID)
 	}
 	disconnect, err := r.connect(ctx)
 	if err != nil {
@@ -233,6 +243,12 @@ func (r *monRepair) resume(ctx context.Context, want MonRepair) error {
 		return fmt.Errorf("the repair `mons %s` of mon %s is unfinished: run it again, or run `mons abort`", r.command(), r.Mon)
 	}
 	r.Skip = slices.Compact(slices.Sorted(slices.Values(append(r.Skip, want.Skip...))))
+	switch r.Backup = want.Backup; {
+	case r.NeedsBackup && r.Backup == nil:
+		return errors.New("the unfinished rebuild began with a backup: add --backup and --identity, or run `mons abort`")
+	case !r.NeedsBackup && r.Backup != nil && r.Step == stepStage:
+		return errors.New("the unfinished rebuild began without a backup: run `mons abort` first")
+	}
 	if err := r.keep(); err != nil || r.Step != stepStage || held(r.kept) {
 		return err
 	}
@@ -272,7 +288,10 @@ func (r *monRepair) note(format string, args ...any) {
 const toolsDir = "/castellan-repair"
 
 // addTools gives a maintenance pod the operator's castellan-node.
-func (r *monRepair) addTools(pod *corev1.PodSpec) {
+func (r *monRepair) addTools(d *appsv1.Deployment, pod *corev1.PodSpec) {
+	if r.luksKey(d) != "" {
+		pod.InitContainers = nil // they would ask the mons for the key; see inspect
+	}
 	main, provide, mount := &pod.Containers[0], podspec.CopyBin(r.tools), corev1.VolumeMount{Name: "repair", MountPath: toolsDir}
 	provide.Name, provide.VolumeMounts[0].Name, provide.Resources = "copy-repair-tool", mount.Name, main.Resources
 	pod.InitContainers, main.VolumeMounts = append(pod.InitContainers, provide), append(main.VolumeMounts, mount)
@@ -296,7 +315,11 @@ func (r *monRepair) move(pod *corev1.PodSpec) {
 
 func (r *monRepair) request() wire.MonStore {
 	only := endpoints.List{Mons: map[string]endpoints.Mon{r.Mon: r.readdressed(r.list.Mons[r.Mon])}}
-	return wire.MonStore{ID: r.Mon, FSID: r.identity.FSID, Stamp: r.Stamp, Addrs: only.MonHost()}
+	req := wire.MonStore{ID: r.Mon, FSID: r.identity.FSID, Stamp: r.Stamp, Addrs: only.MonHost(), Ranks: map[int64]wire.Ranks{}}
+	for _, f := range r.Filesystems {
+		req.Ranks[f.ID] = f.Ranks
+	}
+	return req
 }
 
 // readdressed returns the endpoint of the kept mon with its new address, if it has one.
@@ -322,9 +345,9 @@ func (r *monRepair) stream(ctx context.Context, pod *corev1.Pod, verb string, re
 }
 
 // call is stream for a step with a JSON result, or with none if result is nil.
-func (r *monRepair) call(ctx context.Context, pod *corev1.Pod, verb string, result any) error {
+func (r *monRepair) call(ctx context.Context, pod *corev1.Pod, verb string, req wire.MonStore, result any) error {
 	var out bytes.Buffer
-	if err := r.stream(ctx, pod, verb, r.request(), &bytes.Buffer{}, &out); err != nil || result == nil {
+	if err := r.stream(ctx, pod, verb, req, &bytes.Buffer{}, &out); err != nil || result == nil {
 		return err
 	}
 	return json.Unmarshal(out.Bytes(), result)
@@ -339,7 +362,7 @@ func (r *monRepair) inMon(ctx context.Context, verb string, result any) error {
 	if err != nil {
 		return err
 	}
-	return r.call(ctx, pods[r.kept.Name], verb, result)
+	return r.call(ctx, pods[r.kept.Name], verb, r.request(), result)
 }
 
 func (r *monRepair) stageIsolated(ctx context.Context) error {
@@ -370,7 +393,7 @@ func (r *monRepair) keepNewest(ctx context.Context) error {
 	best, newest := r.Mon, uint64(0)
 	for i := 0; err == nil && i < len(candidates); i++ {
 		var version uint64
-		if err = r.call(ctx, pods[candidates[i].Name], "version", &version); version > newest {
+		if err = r.call(ctx, pods[candidates[i].Name], "version", r.request(), &version); version > newest {
 			best, newest = candidates[i].Labels["mon"], version
 		}
 	}
@@ -444,7 +467,9 @@ func (r *monRepair) discard(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return each(r.others, func(d *appsv1.Deployment) error {
+	others := r.others
+	r.others = nil
+	return each(others, func(d *appsv1.Deployment) error {
 		if err := r.Client.Delete(ctx, &corev1.Service{ObjectMeta: r.meta(d.Name)}); client.IgnoreNotFound(err) != nil {
 			return err
 		}
@@ -496,9 +521,15 @@ func AbortMons(ctx context.Context, p *plugin.Plugin, w plugin.Target) (none plu
 		}
 		daemons = append(r.osds, r.kept)
 		r.note("Only mon %s is left, because its store may already have been replaced.", r.Mon)
+		if r.NeedsBackup {
+			r.note("Keep the backup: Ceph may not have its users and dm-crypt keys yet.")
+		}
 		if r.Rebuild {
 			r.note("Restart all other daemons, and check `ceph fs ls` for filesystems that you must recover by hand.")
 		}
+	}
+	if err == nil && (r.Step == stepFilesystems || r.Step == stepRanks) {
+		err = r.holdFilesystems(ctx)
 	}
 	if err == nil {
 		err = r.save(ctx, stepAbort)

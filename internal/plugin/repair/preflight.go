@@ -25,14 +25,10 @@ import (
 
 // begin checks that a new repair is needed, possible and confirmed. It changes nothing.
 func (r *monRepair) begin(ctx context.Context, want MonRepair) error {
-	r.progress = progress{MonRepair: want, Stamp: r.Now().UnixMilli(), Step: stepStage}
+	r.progress = progress{MonRepair: want, Stamp: r.Now().UnixMilli(), Step: stepStage, NeedsBackup: want.Backup != nil}
 	switch {
 	case r.object.DeletionTimestamp != nil:
 		return errors.New("the CephCluster is being deleted: run `restore-deleted cephclusters` first")
-	case zones.Of(&r.object.Spec) != nil:
-		return errors.New("this repair leaves a single mon and does not support stretch clusters; nothing was changed. " +
-			"Keep every mon's store, and start mons until a majority runs: one data zone and the arbiter suffice. " +
-			"If they are lost for good, see docs/guides/stretch-cluster.md#when-the-mons-have-no-quorum")
 	case r.Rebuild && len(r.sources()) == 0:
 		return errors.New("there is no OSD Deployment to rebuild the mons from")
 	}
@@ -47,7 +43,7 @@ func (r *monRepair) begin(ctx context.Context, want MonRepair) error {
 		return err
 	}
 	if r.Rebuild {
-		if err := cmp.Or(r.Require(ctx, "", "list persistentvolumes"), r.Require(ctx, r.namespace, "list cephfilesystems.ceph.rook.io")); err != nil {
+		if err := cmp.Or(r.Require(ctx, "", "list persistentvolumes"), r.Require(ctx, r.namespace, "list,patch cephfilesystems.ceph.rook.io")); err != nil {
 			return err
 		}
 	} else if r.behind(r.kept) {
@@ -165,23 +161,35 @@ func (r *monRepair) confirm() error {
 		if r.Address.IsValid() && len(discarded) > 0 {
 			what += "; if another mon has a newer store, that one is kept instead"
 		}
+		if zones.Of(&r.object.Spec) != nil {
+			what += "; if its zone was ever cut off and has not caught up, later writes are lost"
+			r.note("I/O needs the OSDs of both data zones, unless Ceph had already given one up. " +
+				"If one is lost, see docs/guides/stretch-cluster.md#when-the-mons-have-no-quorum.")
+		}
 		return r.Plugin.Confirm(what, ConfirmRestore, r.MonRepair.Confirm)
 	}
-	what += "; all daemons will restart, volumes must be remounted, and users and settings that were made by hand are lost"
+	what += "; all daemons will restart, and volumes must be remounted"
+	r.note("Remount every volume, and restart other Ceph clients.")
+	if r.Backup != nil {
+		what += "; users and settings return to the " + r.Backup.String()
+	} else {
+		what += "; users and settings that were made by hand are lost, unless you add --backup"
+		r.note("Recreate users, settings and mirroring peers that were made by hand.")
+	}
 	what += "; the stores of mons that do not run were NOT examined, and any intact one is better than a rebuild"
-	word := "yes-really-rebuild"
-	r.note("Remount every volume, and restart other Ceph clients. Recreate users, settings and mirroring peers that were made by hand.")
-	if lvm := slices.DeleteFunc(slices.Clone(r.osds), func(d *appsv1.Deployment) bool {
-		return d.Labels["encrypted"] != "true" || d.Labels[names.PVCLabel] != ""
-	}); len(lvm) > 0 {
+	word := ConfirmRebuild
+	if lvm := slices.DeleteFunc(r.sources(), func(d *appsv1.Deployment) bool { return !keyInMons(d) || r.luksKey(d) != "" }); len(lvm) > 0 {
 		warning := "DO NOT REBOOT the nodes of " + kit.Few(deploymentNames(lvm)) +
-			" until these OSDs are replaced, because their dm-crypt keys were in the lost store"
+			" until these OSDs are replaced, because their dm-crypt keys were in the lost store and no --backup has them"
 		what += "; " + warning
 		word += "-and-lose-dmcrypt-keys" // --confirm hides the warning
 		r.note("%s. Keep all old mon stores until then.", warning)
 	}
 	return r.Plugin.Confirm(what, word, r.MonRepair.Confirm)
 }
+
+// ConfirmRebuild confirms a rebuild that loses no dm-crypt key.
+const ConfirmRebuild = "yes-really-rebuild"
 
 // The confirmations that Rook's plugin also has.
 const (

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -29,6 +30,7 @@ import (
 	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -57,17 +59,20 @@ func (r *monRepair) stageRebuilt(ctx context.Context) error {
 	if err := r.recreatePVC(ctx); err != nil {
 		return err
 	}
-	keys, err := r.secretKeys(ctx)
+	keys, keyrings, err := r.secretKeys(ctx)
 	if err != nil {
 		return err
 	}
 	var newest *corev1.Pod
 	pods, err := r.enter(ctx, r.addTools, append(r.sources(), r.kept)...)
 	if err == nil {
-		newest, err = r.inspect(ctx, pods, keys)
+		newest, err = r.inspect(ctx, pods, keys, keyrings)
 	}
 	if err != nil {
 		return fmt.Errorf("%w; list OSDs that are lost for good with --skip-osd", err)
+	}
+	if err := r.checkNewestMap(ctx, newest); err != nil {
+		return err
 	}
 	r.Progress("  copying the maps of osd.%s, up to epoch %d, and %d keys", newest.Labels["ceph_daemon_id"], r.Epoch, len(keys))
 	from, to := io.Pipe()
@@ -88,13 +93,20 @@ func (r *monRepair) recreatePVC(ctx context.Context) error {
 }
 
 // inspect adds the OSDs' keys to keys, and returns the pod of the OSD with the newest map.
-func (r *monRepair) inspect(ctx context.Context, pods map[string]*corev1.Pod, keys map[string]string) (newest *corev1.Pod, err error) {
+func (r *monRepair) inspect(ctx context.Context, pods map[string]*corev1.Pod, keys, keyrings map[string]string) (newest *corev1.Pod, err error) {
 	var mu sync.Mutex
 	sources, done := r.sources(), 0
 	r.Epoch = 0
 	err = each(sources, func(d *appsv1.Deployment) error {
 		var found wire.StoppedOSD
-		if err := r.call(ctx, pods[d.Name], "inspect", &found); err != nil {
+		req, o := r.request(), recordOf(d)
+		if key := r.luksKey(d); key != "" {
+			req.Unlock = &wire.Unlock{
+				Activate: wire.Activate{ID: o.ID, UUID: o.UUID, FSID: r.identity.FSID, Mode: o.Mode}, Key: key,
+				Keyring: keyrings[d.Annotations[names.KeyringAnnotation]],
+			}
+		}
+		if err := r.call(ctx, pods[d.Name], "inspect", req, &found); err != nil {
 			return err
 		}
 		name := ceph.OSDName(osdID(d))
@@ -104,6 +116,9 @@ func (r *monRepair) inspect(ctx context.Context, pods map[string]*corev1.Pod, ke
 		}
 		mu.Lock()
 		defer mu.Unlock()
+		if lockbox := cephconf.Keys(found.Keyring)[cephconf.Lockbox(o.UUID)]; cephx.TypeOf(ceph.NewSecret(lockbox)) != "" {
+			keys[cephconf.Lockbox(o.UUID)] = lockbox
+		}
 		if keys[name] = key; found.Epoch > r.Epoch {
 			r.Epoch, newest = found.Epoch, pods[d.Name]
 		}
@@ -117,15 +132,45 @@ func (r *monRepair) inspect(ctx context.Context, pods map[string]*corev1.Pod, ke
 	return newest, err
 }
 
-// secretKeys returns the cephx keys in the operator's Secrets, by entity. Other Secrets may hold the
-// keys of a peer cluster.
-func (r *monRepair) secretKeys(ctx context.Context) (map[string]string, error) {
+// checkNewestMap compares the OSDs that take part with the map that the cluster is to continue from.
+func (r *monRepair) checkNewestMap(ctx context.Context, newest *corev1.Pod) error {
+	var m osd.Map
+	if err := r.call(ctx, newest, "osdmap", r.request(), &m); err != nil {
+		return err
+	}
+	uuids, sites, layout := sets.New[string](), sets.New[string](), zones.Of(&r.object.Spec)
+	for _, d := range r.sources() {
+		if uuids.Insert(recordOf(d).UUID); layout != nil {
+			sites.Insert(d.Labels["topology-location-"+layout.Type])
+		}
+	}
+	var missing []string
+	for _, o := range m.OSDs {
+		if bool(o.Up) && !uuids.Has(o.UUID) && !slices.Contains(r.Skip, o.ID) {
+			missing = append(missing, ceph.OSDName(o.ID))
+		}
+	}
+	switch {
+	case len(missing) > 0:
+		return fmt.Errorf("these OSDs were running and may have newer maps, but their disks were not read: %s; "+
+			"bring them back, or list those that are lost for good with --skip-osd", kit.Few(missing))
+	case layout != nil && m.StretchMode.Enabled && m.StretchMode.Degraded == 0 && sites.Len() < len(layout.Data):
+		return errors.New("the OSDs of only one data zone take part, and the other may have gone on alone; " +
+			"Ceph would serve no data without it, so bring its OSDs back")
+	}
+	return nil
+}
+
+// secretKeys returns the cephx keys in the operator's Secrets by entity, and the keyrings by Secret. Other
+// Secrets may hold the keys of a peer cluster.
+func (r *monRepair) secretKeys(ctx context.Context) (keys, keyrings map[string]string, _ error) {
 	var secrets corev1.SecretList
 	if err := r.Client.List(ctx, &secrets, client.InNamespace(r.namespace)); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	keys := map[string]string{}
+	keys, keyrings = map[string]string{}, map[string]string{}
 	for _, s := range secrets.Items {
+		keyrings[s.Name] = string(s.Data["keyring"])
 		if s.Type == identity.SecretType && len(s.OwnerReferences) > 0 {
 			maps.Copy(keys, cephconf.Keys(string(s.Data["keyring"])))
 			keys["client."+string(s.Data["userID"])] = string(s.Data["userKey"])
@@ -137,7 +182,7 @@ func (r *monRepair) secretKeys(ctx context.Context) (map[string]string, error) {
 		return id == "" || !slices.Contains([]string{"client", "mgr", "mds", "osd"}, kind) || cephx.TypeOf(ceph.NewSecret(key)) == ""
 	})
 	keys["mon."], keys[r.identity.User] = r.identity.Mon.Reveal(), r.identity.Key.Reveal()
-	return keys, nil
+	return keys, keyrings, nil
 }
 
 // noAccess is a client's mon cap until the operator sets the real ones. Ceph requires some cap.
@@ -172,6 +217,11 @@ func (r *monRepair) rebuildRequest(keys map[string]string) wire.MonStore {
 			service = cipher // that daemon's Ceph may know no other
 		}
 	}
+	for name, saved := range r.backupUsers() {
+		if cipher := cephx.TypeOf(ceph.NewSecret(cephconf.Keys(saved)[name])); cipher != "" && keys[name] == "" {
+			allowed.Insert(string(cipher))
+		}
+	}
 	req.Keyring = keyring.String()
 	req.Ciphers = []string{
 		"--auth-allowed-ciphers=" + strings.Join(sets.List(allowed), ","),
@@ -200,6 +250,11 @@ func (r *monRepair) restart(ctx context.Context, match func(app string) bool) er
 func mgrOrMDS(app string) bool { return app == names.Mgr.App() || app == names.MDS.App() }
 
 func (r *monRepair) startOSDs(ctx context.Context) error {
+	if r.Backup != nil {
+		if err := r.restoreBackup(ctx); err != nil {
+			return err
+		}
+	}
 	// Daemons read these only when they start, which is before the operator restores the settings.
 	if n := network.Effective(r.object); n.IsHost() {
 		public, private := network.Links(n, r.namespace)

@@ -221,7 +221,7 @@ func Next(s State) Action {
 			s.List.Pairs(), s.notRunning(), orUnknown(s.Unreachable))
 	}
 	steps := []func(State) (Action, bool){
-		recordJoined, trackQuorum, resolveUnlisted, continueRemoval, rebuildStore, dropUnneeded, replace, abandon,
+		recordJoined, trackQuorum, restoreTiebreaker, resolveUnlisted, continueRemoval, rebuildStore, dropUnneeded, replace, abandon,
 		awaitZone, awaitFullQuorum, awaitRestart, shrink, grow, unknown,
 	}
 	if s.Frozen {

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -32,11 +33,15 @@ func (s State) surplus(id string) bool {
 	return len(s.inZone(zone)) > s.quota(zone)
 }
 
-// shortZone returns a zone that has too few mons.
+// shortZone returns a zone that has too few mons. After a repair that is every zone, and one may be lost: those with
+// nodes go first, and each gets one mon before any gets two.
 func (s State) shortZone() (string, bool) {
 	all := []string{""}
 	if s.Spec.Stretch != nil {
-		all = s.Spec.Stretch.All()
+		all = append([]string{s.Spec.Stretch.Arbiter}, s.Spec.Stretch.Data...)
+		slices.SortStableFunc(all, func(a, b string) int {
+			return cmp.Or(min(s.UsableNodes[b], 1)-min(s.UsableNodes[a], 1), len(s.inZone(a))-len(s.inZone(b)))
+		})
 	}
 	for _, zone := range all {
 		if len(s.inZone(zone)) < s.quota(zone) {
@@ -44,6 +49,19 @@ func (s State) shortZone() (string, bool) {
 		}
 	}
 	return "", false
+}
+
+// restoreTiebreaker names a new tiebreaker if a repair has taken the old one out of the monmap.
+func restoreTiebreaker(s State) (Action, bool) {
+	if s.Spec.Stretch == nil || s.Tiebreaker == "" || s.Mons[s.Tiebreaker].InMap {
+		return Action{}, false
+	}
+	for _, id := range s.inZone(s.Spec.Stretch.Arbiter) {
+		if s.Mons[id].InQuorum {
+			return Action{Kind: SetTiebreaker, IDs: []string{id}}, true
+		}
+	}
+	return Action{}, false
 }
 
 // ZoneFor returns the zone of the new mon id of a stretch cluster, or "" if no mon is needed.

@@ -57,6 +57,9 @@ func TestStretchSteps(t *testing.T) {
 		{name: "a replacement never joins", mons: "W E- A* W E E-n", want: "MarkLeave f"},
 		{name: "the last running mon of a zone stays", count: 3, mons: "W E- A* W El", want: "CancelRemoval e"},
 		{name: "scaling down spares the arbiter", count: 3, mons: "W W E E A*", want: "MarkLeave d"},
+		{name: "after a repair the arbiter is first", mons: "W*", want: "Reserve b in A"},
+		{name: "then the other data zone", mons: "W A*", want: "Reserve c in E"},
+		{name: "unless it is lost", mons: "W A*", unusable: "E", want: "Reserve c in W"},
 		{name: "uneven zones", mons: "W W W E A*", want: "Reserve f in E"},
 	} {
 		s := stretchState(cmp.Or(c.count, 5), c.mons)
@@ -67,6 +70,16 @@ func TestStretchSteps(t *testing.T) {
 		}
 		if s.Frozen = true; Next(s).Kind != Nothing {
 			t.Errorf("%s: %s with an invalid spec", c.name, Next(s))
+		}
+	}
+}
+
+func TestTiebreakerAfterARepair(t *testing.T) {
+	for mons, want := range map[string]string{"W": "Reserve", "W A": "SetTiebreaker b", "W E A-": "Reserve"} {
+		s := stretchState(5, mons)
+		s.Tiebreaker = "removed"
+		if got := Next(s).String(); !strings.HasPrefix(got, want) {
+			t.Errorf("%s: %s, want %s", mons, got, want)
 		}
 	}
 }

@@ -71,6 +71,20 @@ func (o OSD) Inspect(ctx context.Context) (s wire.StoppedOSD, _ error) {
 	return s, err
 }
 
+// Map returns the OSD's newest map in the format of `ceph osd dump`.
+func (o OSD) Map(ctx context.Context) (json.RawMessage, error) {
+	dir, err := os.MkdirTemp("", "mon-store")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+	file := filepath.Join(dir, "osdmap")
+	if _, err := o.tool(ctx, "get-osdmap", "--file", file); err != nil {
+		return nil, err
+	}
+	return o.Run(ctx, "osdmaptool", file, "--dump", "json")
+}
+
 // endMark is the last file of an archive. A tar reader cannot tell that whole files are missing.
 const endMark = "complete"
 
@@ -177,6 +191,9 @@ func (m Mon) Isolate(ctx context.Context) error {
 		}
 		// A mon that was synchronizing has a monmap, but has cleared everything else.
 		commands := [][]string{{"ceph-monstore-tool", dir, "get", "osdmap", "--", "--out", filepath.Join(tmp, "osdmap")}, remove}
+		if strings.Contains(printed, "\nelection_strategy: 3\n") { // scores for ranks that are gone can crash the leader
+			commands = append(commands, []string{"ceph-kvstore-tool", "rocksdb", filepath.Join(dir, database), "rm", "monitor", "connectivity_scores"})
+		}
 		if moved { // in one run, monmaptool would add before it removes
 			commands = append(commands, []string{"monmaptool", "--addv", m.ID, m.Addrs, file})
 		}

@@ -104,6 +104,14 @@ func TestIsolateChangesOnlyAChangedAddress(t *testing.T) {
 	}
 }
 
+func TestIsolateForgetsConnectionScores(t *testing.T) {
+	f := &tools{monmap: printed + "election_strategy: 3\n"}
+	must(t, newMon(t, f).Isolate(t.Context()))
+	if ran := strings.Join(f.ran, "\n"); !strings.Contains(ran, "staging/store.db rm monitor connectivity_scores") {
+		t.Error(ran)
+	}
+}
+
 func TestVersionLeavesNothingToCommit(t *testing.T) {
 	m := newMon(t, &tools{})
 	version, err := m.Version(t.Context())

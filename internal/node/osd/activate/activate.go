@@ -35,6 +35,8 @@ type Request struct {
 	UID, GID int
 	// Keys holds rotated keys by entity. They take precedence over those on the disk.
 	Keys map[string]string
+	// luksKey, if set, is used instead of asking the mons.
+	luksKey string
 }
 
 // Node lists the disks and the open dm-crypt mappings of volumes, and opens one for

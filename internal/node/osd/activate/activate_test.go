@@ -315,6 +315,15 @@ func TestEncrypted(t *testing.T) {
 	}
 }
 
+func TestWithKeyNeedsNoMon(t *testing.T) {
+	n := newNode(t)
+	n.encrypted, n.fail = true, "ceph "
+	got, err := WithKey(t.Context(), n, n, n.request(), luksKey)
+	if err != nil || got != lockbox || !slices.Equal(n.fed, []string{luksKey, luksKey}) || !strings.Contains(n.links(), "/dev/mapper/L-db") {
+		t.Errorf("%v, ran %q", err, n.ran)
+	}
+}
+
 func TestUnlock(t *testing.T) {
 	n := newNode(t)
 	n.encrypted, n.dir = true, t.TempDir()

@@ -1,6 +1,7 @@
 package activate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,7 +77,7 @@ func lvm(ctx context.Context, node Node, runner Runner, req Request, observed in
 		paths[p.role] = p.path
 	}
 	if data.Encrypted {
-		if paths, err = open(ctx, node, runner, req.Dir, req.UUID, pieces, lockbox); err != nil {
+		if paths, err = open(ctx, node, runner, req, pieces, lockbox); err != nil {
 			return err
 		}
 	}
@@ -238,9 +239,9 @@ func readable(node Node, path string) error {
 
 // open opens the dm-crypt mappings and returns their paths. Existing mappings are reused without
 // contacting a mon.
-func open(ctx context.Context, node Mappings, runner Runner, dir, uuid string, pieces []piece, lockbox string) (map[device.Role]string, error) {
+func open(ctx context.Context, node Mappings, runner Runner, req Request, pieces []piece, lockbox string) (map[device.Role]string, error) {
 	paths := map[device.Role]string{}
-	key := ""
+	key := req.luksKey
 	for _, p := range pieces {
 		there, err := node.Open([]wire.LV{p.lv})
 		if err != nil {
@@ -251,7 +252,7 @@ func open(ctx context.Context, node Mappings, runner Runner, dir, uuid string, p
 			continue
 		}
 		if key == "" {
-			if key, err = fetchKey(ctx, runner, dir, uuid, lockbox); err != nil {
+			if key, err = fetchKey(ctx, runner, req.Dir, req.UUID, lockbox); err != nil {
 				return nil, err
 			}
 		}
@@ -273,6 +274,24 @@ func open(ctx context.Context, node Mappings, runner Runner, dir, uuid string, p
 	return paths, nil
 }
 
+// WithKey is Run for an encrypted OSD while there are no mons. It returns the key with which the OSD will
+// ask them at its next start.
+func WithKey(ctx context.Context, node Node, runner Runner, req Request, luksKey string) (lockbox string, _ error) {
+	req.luksKey = luksKey
+	if err := Run(ctx, node, runner, req); err != nil {
+		return "", err
+	}
+	observed, err := node.Scan(ctx)
+	if err != nil {
+		return "", err
+	}
+	data, err := Find(observed, req)
+	if err == nil {
+		_, lockbox, err = readTags(ctx, runner, data)
+	}
+	return cmp.Or(req.Keys[cephconf.Lockbox(req.UUID)], lockbox), err
+}
+
 // Unlock opens an encrypted OSD's data volume with the key stored by the mons and returns the
 // mapping's path. dir holds a temporary keyring. It returns ErrKey if the key is wrong.
 func Unlock(ctx context.Context, node Mappings, runner Runner, dir string, data device.Found) (string, error) {
@@ -284,7 +303,7 @@ func Unlock(ctx context.Context, node Mappings, runner Runner, dir string, data 
 	if err := activateLVs(ctx, runner, pieces); err != nil {
 		return "", err
 	}
-	paths, err := open(ctx, node, runner, dir, data.UUID, pieces, lockbox)
+	paths, err := open(ctx, node, runner, Request{Dir: dir, UUID: data.UUID}, pieces, lockbox)
 	return paths[device.RoleBlock], err
 }
 

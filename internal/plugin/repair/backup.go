@@ -1,0 +1,119 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// recordOf returns the OSD that a Deployment of either operator runs.
+func recordOf(d *appsv1.Deployment) wire.OSD {
+	if r, ok := reports.OnDeployment(d); ok {
+		return r.OSD
+	}
+	r, _ := osdspec.RookRecord(d)
+	return r
+}
+
+// keyInMons reports whether only the mons had an OSD's dm-crypt key.
+func keyInMons(d *appsv1.Deployment) bool {
+	return d.Labels["encrypted"] == "true" && d.Labels[names.PVCLabel] == ""
+}
+
+// luksKey returns an OSD's dm-crypt key from the backup, or "".
+func (r *monRepair) luksKey(d *appsv1.Deployment) string {
+	if r.Backup == nil || !keyInMons(d) {
+		return ""
+	}
+	return strings.TrimSpace(string(r.Backup.ConfigKeys["dm-crypt/osd/"+recordOf(d).UUID+"/luks"]))
+}
+
+// backupUsers returns the backup's keyring by entity. The admin, the mons and the OSDs are left out: the store
+// has those that still exist, and the key of a removed OSD would keep a new one from getting its ID.
+func (r *monRepair) backupUsers() map[string]string {
+	users, name := map[string]string{}, ""
+	if r.Backup == nil {
+		return users
+	}
+	for line := range strings.Lines(r.Backup.Auth) {
+		if strings.HasPrefix(line, "[") {
+			name = strings.Trim(line, "[]\n")
+		}
+		if name != "" && name != "mon." && name != r.identity.User && !strings.HasPrefix(name, "osd.") {
+			users[name] += line
+		}
+	}
+	return users
+}
+
+// restoreBackup gives the rebuilt mon the backup's users and config-key store, which includes the settings.
+func (r *monRepair) restoreBackup(ctx context.Context) error {
+	if err := r.restoreUsers(ctx); err != nil {
+		return err
+	}
+	// A filesystem's record may tell of a deletion, after which another filesystem has got its name.
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Backup.ConfigKeys)), func(key string) bool { return strings.HasPrefix(key, "castellan/filesystems/") })
+	// Some values may be larger than the default limit, and the setting that raises it is among them.
+	const limit = "mon_config_key_max_entry_size"
+	if err := config.Set("mon."+r.Mon, limit, "1G", false).Do(ctx, r.ceph); err != nil {
+		return err
+	}
+	if err := each(keys, func(key string) error { return config.SetKey(key, r.Backup.ConfigKeys[key]).Do(ctx, r.ceph) }); err != nil {
+		return err
+	}
+	r.note("Users and settings are as of %s. Repeat any later changes that were made by hand, such as the removal of a user.",
+		r.Backup.Created.UTC().Format(time.RFC3339))
+	// The mon reads the settings from the config-key store only when one changes.
+	return config.Remove("mon."+r.Mon, limit).Do(ctx, r.ceph)
+}
+
+// restoreUsers keeps the keys in the store, which are from Secrets and disks, and so at least as new as the backup's.
+func (r *monRepair) restoreUsers(ctx context.Context) error {
+	live, err := auth.New(r.ceph).List(ctx)
+	if err != nil {
+		return err
+	}
+	users := r.backupUsers()
+	for _, e := range live {
+		if saved, ok := users[e.Name]; ok {
+			users[e.Name] = auth.Entity{Name: e.Name, Key: e.Key}.Keyring().Reveal()
+			for line := range strings.Lines(saved) {
+				if strings.HasPrefix(strings.TrimSpace(line), "caps ") {
+					users[e.Name] += line
+				}
+			}
+		}
+	}
+	// Ceph refuses the whole keyring if one user has no caps.
+	maps.DeleteFunc(users, func(_, keyring string) bool { return !strings.Contains(keyring, "\tcaps ") })
+	if len(users) == 0 {
+		return nil
+	}
+	err = auth.Import(ceph.NewSecret(strings.Join(slices.Sorted(maps.Values(users)), ""))).Do(ctx, r.ceph)
+	if !errors.Is(err, syscall.EINVAL) {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(users)) {
+		if err := auth.Import(ceph.NewSecret(users[name])).Do(ctx, r.ceph); errors.Is(err, syscall.EINVAL) {
+			r.note("Ceph has refused the user %s of the backup: create it again.", name)
+		} else if err != nil {
+			return fmt.Errorf("restoring %s: %w", name, err)
+		}
+	}
+	return nil
+}

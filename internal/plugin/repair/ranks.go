@@ -1,0 +1,122 @@
+package repair
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// readRanks finds a filesystem's ranks in its metadata pool, which unlike a backup cannot be outdated. Each rank
+// that has ever been active has a table of inodes.
+func (r *monRepair) readRanks(ctx context.Context, metadata string) (wire.Ranks, error) {
+	ranks := wire.Ranks{Active: 1}
+	for rank := 1; ; rank++ {
+		if _, found, err := r.rados(ctx, metadata, "stat", fmt.Sprintf("mds%d_inotable", rank)); !found || err != nil {
+			return ranks, err
+		}
+		switch empty, err := r.journalEmpty(ctx, metadata, rank); {
+		case err != nil:
+			return ranks, err
+		case empty:
+			ranks.Stopped++
+		case ranks.Stopped > 0:
+			return ranks, unsafeRecovery(fmt.Sprintf("MDS rank %d has a journal although a lower rank has stopped", rank))
+		default:
+			ranks.Active++
+		}
+	}
+}
+
+// journalEmpty reports whether a rank has stopped. Its journal then has at most one tiny event, whereas that of an
+// active rank always begins with the map of its subtrees.
+func (r *monRepair) journalEmpty(ctx context.Context, metadata string, rank int) (bool, error) {
+	const tiny = 128
+	object := func(n uint64) string { return fmt.Sprintf("%x.%08x", 0x200+rank, n) }
+	var header struct {
+		_                       [6 + 4 + len("ceph fs volume v011")]byte
+		Trimmed, Expired, _, To uint64
+		_, Stripes, ObjectSize  uint32
+	}
+	data, _, err := r.rados(ctx, metadata, "get", object(0), "-")
+	if err != nil {
+		return false, err
+	}
+	_, err = binary.Decode(data, binary.LittleEndian, &header)
+	size := uint64(header.ObjectSize)
+	if err != nil || header.Stripes != 1 || size == 0 || header.Trimmed > header.Expired || header.Expired > header.To {
+		return false, unsafeRecovery(fmt.Sprintf("the journal of MDS rank %d is missing or has an unknown format", rank))
+	}
+	if header.To-header.Expired > tiny {
+		return false, nil
+	}
+	// The header lags behind the events.
+	data, _, err = r.rados(ctx, metadata, "get", object(header.To/size), "-")
+	return uint64(len(data)) <= header.To%size, err
+}
+
+// restoreRanks restarts the mon with a complete map of the filesystems; see monstore.Mon.SetRanks.
+func (r *monRepair) restoreRanks(ctx context.Context) error {
+	if len(r.Filesystems) == 0 {
+		return nil
+	}
+	if err := r.inMon(ctx, "ranks", nil); err != nil {
+		return err
+	}
+	if err := r.startMon(ctx); err != nil {
+		return err
+	}
+	current, err := fs.New(r.ceph).Dump(ctx)
+	if err != nil {
+		return err
+	}
+	for name, want := range r.Filesystems {
+		if want.Ranks == (wire.Ranks{Active: 1}) {
+			continue
+		}
+		if f := current.Find(name); f == nil || len(f.MDSMap.In) != want.Active || len(f.MDSMap.Stopped) != want.Stopped {
+			return fmt.Errorf("filesystem %s has not got its %d active and %d stopped ranks", name, want.Active, want.Stopped)
+		}
+		// Every MDS has this feature, and Ceph adds it only to a filesystem with one rank.
+		if _, err := r.ToolOutput(ctx, r.namespace, "ceph", "fs", "compat", name, "add_incompat", "7", "mds uses inline data"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *monRepair) startFilesystems(ctx context.Context) error {
+	for name := range r.Filesystems {
+		if err := fs.Set(name, "joinable", true).Do(ctx, r.ceph); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// holdFilesystems keeps the operator from starting filesystems that an aborted rebuild has left without their ranks.
+func (r *monRepair) holdFilesystems(ctx context.Context) error {
+	for _, name := range slices.Sorted(maps.Keys(r.Filesystems)) {
+		if r.Filesystems[name].Ranks == (wire.Ranks{Active: 1}) {
+			continue
+		}
+		r.note("Filesystem %s lacks MDS ranks, and STARTING IT WOULD DAMAGE IT. Its CephFilesystem has the label %s: keep it, and get expert help.",
+			name, names.DoNotReconcileLabel)
+		if err := edit(ctx, r.Client, &cephv1.CephFilesystem{ObjectMeta: r.meta(name)}, func(f *cephv1.CephFilesystem) error {
+			metav1.SetMetaDataLabel(&f.ObjectMeta, names.DoNotReconcileLabel, "true")
+			return nil
+		}); client.IgnoreNotFound(err) != nil {
+			return err
+		}
+	}
+	return nil
+}
