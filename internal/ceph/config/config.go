@@ -5,6 +5,7 @@ package config
 
 import (
 	"context"
+	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
@@ -78,6 +79,33 @@ func (c Client) GetKey(ctx context.Context, key string) (ceph.Secret, error) {
 		return ceph.Secret{}, err
 	}
 	return ceph.NewSecret(string(r.Out)), nil
+}
+
+// binaryBlob begins what `config-key dump` prints in place of a value that is not printable ASCII.
+const binaryBlob = "<<< binary blob of length "
+
+// ExportKeys reads the whole key-value store, with its secrets. It leaves out the history of the configuration,
+// which is never trimmed and has a binary value for each change.
+func (c Client) ExportKeys(ctx context.Context) (map[string][]byte, error) {
+	dump, err := ceph.MonJSON[map[string]ceph.Secret](ctx, c.c, ceph.Query("config-key dump"))
+	if err != nil {
+		return nil, err
+	}
+	values := map[string][]byte{}
+	for key, value := range dump {
+		if strings.HasPrefix(key, "config-history/") {
+			continue
+		}
+		if strings.HasPrefix(value.Reveal(), binaryBlob) {
+			if value, err = c.GetKey(ctx, key); ceph.NotFound(err) {
+				continue // removed since
+			} else if err != nil {
+				return nil, err
+			}
+		}
+		values[key] = []byte(value.Reveal())
+	}
+	return values, nil
 }
 
 // SetKey stores a value, at most 64 KiB (mon_config_key_max_entry_size; EFBIG above). It is sent

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf16"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
@@ -45,11 +46,23 @@ func (r InCeph[T]) Read(keys Keys) (value T, err error) {
 }
 
 // Save returns the change that stores the record.
-func (r InCeph[T]) Save(value T) ceph.Change { return config.SetKey(string(r), encode(value)) }
+func (r InCeph[T]) Save(value T) ceph.Change { return config.SetKey(string(r), ascii(encode(value))) }
+
+// ascii escapes the other characters of JSON, because `config-key dump` omits a value that has any.
+func ascii(data []byte) (escaped []byte) {
+	for _, unit := range utf16.Encode([]rune(string(data))) {
+		if unit <= '~' {
+			escaped = append(escaped, byte(unit))
+		} else {
+			escaped = fmt.Appendf(escaped, `\u%04x`, unit)
+		}
+	}
+	return escaped
+}
 
 // Update is Save, but returns no action if the record has this value.
 func (r InCeph[T]) Update(keys Keys, value T) []kit.Action {
-	if keys[string(r)] == string(encode(value)) {
+	if keys[string(r)] == string(ascii(encode(value))) {
 		return nil
 	}
 	return []kit.Action{r.Save(value)}

@@ -38,6 +38,17 @@ func TestPlaceholdersInNamesAreNotFilled(t *testing.T) {
 	}
 }
 
+func TestInCephWithOtherAlphabets(t *testing.T) {
+	const path, value = InCeph[string]("castellan/path"), "/caf\u00e9/\x7f\U0001f600"
+	c := cephtest.Healthy(t, 0, 0)
+	must(t, path.Save(value).Do(t.Context(), c))
+	keys, err := ReadKeys(t.Context(), ceph.Recently(c))
+	must(t, err)
+	if got, err := path.Read(keys); err != nil || got != value || len(path.Update(keys, value)) > 0 {
+		t.Errorf("%q, %v", got, err)
+	}
+}
+
 func TestInCeph(t *testing.T) {
 	const thing = InCeph[counts]("castellan/things/<name>")
 	ctx, c := t.Context(), cephtest.Healthy(t, 0, 0)

@@ -2,6 +2,7 @@ package cephtest
 
 import (
 	_ "embed" // the list of options
+	"fmt"
 	"maps"
 	"slices"
 	"sort"
@@ -159,6 +160,11 @@ func configCommands() map[string]*spec {
 		"config-key dump": entry(0, "key:str?", func(c *Cluster, a args) reply {
 			keys := maps.Clone(c.keys)
 			maps.DeleteFunc(keys, func(key, _ string) bool { return !strings.HasPrefix(key, a.str("key")) })
+			for key, value := range keys {
+				if strings.ContainsFunc(value, func(r rune) bool { return r < ' ' && r != '\n' && r != '\t' || r > '~' }) {
+					keys[key] = fmt.Sprintf("<<< binary blob of length %d >>>", len(value))
+				}
+			}
 			return jsonReply(keys)
 		}),
 		"config-key get": entry(0, "key:str", func(c *Cluster, a args) reply {

@@ -211,6 +211,13 @@ func (s *suite) config(t *testing.T) {
 	if keys := s.read(t, ceph.ToMon, ceph.Cmd("config-key ls")).strings(""); !slices.Contains(keys, key) {
 		t.Errorf("config-key ls does not list it: %v", keys)
 	}
+	for _, value := range []string{"text\n\tof two lines", "\x00\x01\xff", "caf\u00e9", "a\r\nb", ""} {
+		s.apply(t, 0, config.SetKey(key, []byte(value)))
+		all, err := config.New(s.c).ExportKeys(t.Context())
+		prints(t, value)(string(all[key]), err)
+	}
+	s.apply(t, 0, config.SetKey(key, []byte{0, 1}))
+	prints(t, "map[contract/key:<<< binary blob of length 2 >>>]")(config.RecentKeys(t.Context(), ceph.Recently(s.c), key))
 	s.apply(t, syscall.EFBIG, config.SetKey(key, []byte(strings.Repeat("x", 65537))))
 	s.apply(t, 0, config.RemoveKey(key))
 	s.apply(t, 0, config.RemoveKey(key))
