@@ -74,6 +74,7 @@ nav:
       - operations/upgrading.md
       - operations/drains.md
       - operations/mons.md
+      - operations/backup.md
       - operations/repairs.md
       - operations/key-rotation.md
       - operations/cephx-keys.md

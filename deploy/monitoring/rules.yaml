@@ -771,6 +771,19 @@ spec:
           type: ceph_default
     - name: operator
       rules:
+      - alert: CastellanBackupStale
+        annotations:
+          description: 'The backup of CephCluster {{ $labels.name }} is missing or stale.
+            For details, run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellanbackupstale
+          summary: The backup of CephCluster {{ $labels.name }} is missing or stale
+        expr: max by (name) (last_over_time(max without (instance, pod) (castellan_backup_stale{cluster_namespace="rook-ceph"})[2m:10s]))
+          == 1
+        for: 30m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
       - alert: CastellanClusterDegraded
         annotations:
           description: 'CephCluster {{ $labels.name }} needs attention. For details, run:

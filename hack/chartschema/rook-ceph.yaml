@@ -55,6 +55,7 @@ values:
     priorityClassName: string
   enableBucketClaims!: bool
   enableCOSI: bool
+  enableFullBackups: bool
   obcProvisionerNamePrefix: string
   enableOBCWatchOperatorNamespace: bool
   obcAllowAdditionalConfigFields: string

@@ -13,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/block"
 	"github.com/castellan-storage/castellan/internal/controller/cephclient"
+	"github.com/castellan-storage/castellan/internal/controller/cephcluster/backups"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/config"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/keys"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/lifecycle"
@@ -90,6 +91,7 @@ func Ceph(d Deps) []kit.Definition {
 		kit.Define(&stretch.Controller{Reader: r}, stretch.Options()),
 		kit.Define(&config.Controller{Reader: r}, config.Options()),
 		kit.Define(&keys.Controller{Reader: r, Login: d.Peers}, keys.Options()),
+		kit.Define(&backups.Controller{Reader: r, Transport: d.Gateways}, backups.Options()),
 		kit.Define(&nodedaemon.Controller{Reader: r}, nodedaemon.Options()),
 		kit.Define(&disruption.Controller{Reader: r}, disruption.Options()),
 		kit.Define(&osdsettings.Controller{Reader: r}, osdsettings.Options()),

@@ -1,13 +1,19 @@
 package plugin
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 
 	agecrypt "filippo.io/age"
 
 	"github.com/castellan-storage/castellan/internal/cluster/backup"
+	"github.com/castellan-storage/castellan/internal/kit"
 )
 
 // OpenBackup reads a backup with the private key in keyFile, the value of --identity.
@@ -35,4 +41,102 @@ func OpenBackup(file, keyFile string) (*backup.Archive, error) {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	return a, nil
+}
+
+// WriteBackup writes a backup to a new file, encrypted for each of the public keys.
+func (p *Plugin) WriteBackup(ctx context.Context, w Target, file string, publicKeys []string) (Outcome, error) {
+	recipients, err := agecrypt.ParseRecipients(strings.NewReader(strings.Join(publicKeys, "\n")))
+	if err != nil {
+		return Outcome{}, errors.New("--recipient must be a public key (age1...): create one with age-keygen -o KEYFILE")
+	}
+	// After a loss, the same command would replace the only backup with that of a new, empty cluster.
+	if _, err := os.Lstat(file); err == nil {
+		return Outcome{}, fmt.Errorf("%s exists, and a backup replaces no file: choose another name", file)
+	}
+	a, err := p.collect(ctx, w)
+	if err != nil {
+		return Outcome{}, err
+	}
+	f, err := os.CreateTemp(filepath.Dir(file), ".castellan-backup-") // with mode 0600
+	if err != nil {
+		return Outcome{}, err
+	}
+	defer func() { _ = os.Remove(f.Name()) }()
+	if err := errors.Join(backup.Write(f, a, recipients...), f.Sync(), f.Close()); err != nil {
+		return Outcome{}, fmt.Errorf("writing %s: %w", file, err)
+	}
+	if err := os.Rename(f.Name(), file); err != nil {
+		return Outcome{}, err
+	}
+	return Done("wrote %s: %s, with %s", file, a, contents(a)), nil
+}
+
+func contents(a *backup.Archive) string {
+	return fmt.Sprintf("%d OSDs, %d PersistentVolumes and %d bucket claims",
+		len(a.OSDMap.OSDs), len(a.OfKind("PersistentVolume")), len(a.OfKind("ObjectBucketClaim")))
+}
+
+func (p *Plugin) collect(ctx context.Context, w Target) (*backup.Archive, error) {
+	cl, err := p.Cluster(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	namespace, err := p.OperatorNamespaceOf(ctx, cl.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	operator, err := p.Connect(ctx, cl.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	defer operator.Close()
+	a, err := backup.Collect(ctx, backup.Source{Live: p.Client, Ceph: operator.Ceph(cl.Namespace), Cluster: cl, OperatorNamespace: namespace}, p.Now())
+	if err != nil {
+		return nil, Explain(err, "reading the cluster")
+	}
+	return a, nil
+}
+
+// Verification is the result of comparing a backup with its cluster.
+type Verification struct {
+	Backup string `json:"backup"`
+	// Outdated says what a restore would lack. Omitted is as in backup.Archive.
+	Outdated []string `json:"outdated,omitempty"`
+	Omitted  []string `json:"omitted,omitempty"`
+}
+
+// VerifyBackup compares a backup with the cluster. One of another cluster is an error.
+func (p *Plugin) VerifyBackup(ctx context.Context, w Target, file, keyFile string) (Verification, error) {
+	a, err := OpenBackup(file, keyFile)
+	if err != nil {
+		return Verification{}, err
+	}
+	now, err := p.collect(ctx, w)
+	if err != nil {
+		return Verification{}, fmt.Errorf("%s is a readable %s, but cannot be compared: %w", file, a, err)
+	}
+	if a.FSID != now.FSID {
+		return Verification{}, fmt.Errorf("%s belongs to another cluster: it is a %s, and this cluster has the fsid %s", file, a, now.FSID)
+	}
+	return Verification{Backup: fmt.Sprintf("%s, with %s", a, contents(a)), Outdated: a.Outdated(now), Omitted: a.Omitted}, nil
+}
+
+// Render implements Result.
+func (v Verification) Render(out io.Writer) error {
+	o := Outcome{Message: "current: " + v.Backup, Notes: slices.Clone(v.Outdated)}
+	if len(v.Outdated) > 0 {
+		o.Message = "outdated: " + v.Backup
+	}
+	if len(v.Omitted) > 0 {
+		o.Notes = append(o.Notes, "the operator could not read these outside the cluster's namespace: "+kit.Few(v.Omitted))
+	}
+	return o.Render(out)
+}
+
+// Err fails the command if the backup is outdated.
+func (v Verification) Err() error {
+	if len(v.Outdated) > 0 {
+		return ExitCode(1)
+	}
+	return nil
 }

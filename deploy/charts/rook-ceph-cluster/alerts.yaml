@@ -165,6 +165,10 @@ operator:
     describe: &resource "{{ $labels.kind }} {{ $labels.name }}"
     summary: "{{ $labels.kind }} {{ $labels.name }} is blocked"
   CastellanClusterDegraded: {expr: "max by (name) (castellan_cluster_degraded{})", for: 1h, summary: "CephCluster {{ $labels.name }} needs attention"}
+  CastellanBackupStale:
+    expr: max by (name) (castellan_backup_stale{}) == 1
+    for: 30m
+    summary: "The backup of CephCluster {{ $labels.name }} is missing or stale"
   CastellanRolloutStalled:
     # Between two restarts, the metric falls back to the start of the rollout.
     expr: >-

@@ -47,6 +47,9 @@ type Archive struct {
 	// Objects are as the API server returned them, with status, UID and owners, but without managed fields and
 	// resourceVersion. They are sorted by kind, namespace and name.
 	Objects []*unstructured.Unstructured `json:"objects"`
+	// Omitted names the kinds and Secrets that a scheduled backup could not read outside the cluster's namespace. Objects
+	// then has the Namespaces and the bound PVCs without their labels and annotations.
+	Omitted []string `json:"omitted,omitempty"`
 
 	// Auth is the auth database as a keyring, for auth.Import. A keyring cannot hold PendingKeys, which are the next
 	// keys of an unfinished rotation, by entity.
@@ -130,7 +133,10 @@ func Read(r io.Reader, identities ...age.Identity) (*Archive, error) {
 		return nil, fmt.Errorf("the backup has format %d, and this plugin reads up to %d: update the plugin", version.Format, Format)
 	}
 	a := &Archive{}
-	if json.Unmarshal(data, a) != nil || a.Format < 1 || a.FSID == "" || slices.Contains(a.Objects, nil) || a.Find("CephCluster", a.Namespace, a.Cluster) == nil {
+	if json.Unmarshal(data, a) != nil || slices.Contains(a.Objects, nil) {
+		return nil, ErrDamaged
+	}
+	if a.Format < 1 || a.FSID == "" || a.Find("CephCluster", a.Namespace, a.Cluster) == nil {
 		return nil, ErrDamaged
 	}
 	for _, u := range a.Objects {

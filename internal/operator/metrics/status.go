@@ -35,6 +35,7 @@ var (
 	degradedMetric  = describe(names.MetricClusterDegraded)
 	rolloutMetric   = describe(names.MetricRolloutProgress)
 	operationMetric = describe(names.MetricOSDOperation)
+	backupMetric    = describe(names.MetricBackupStale)
 	memoryMetric    = describe(names.MetricMemoryWanted)
 )
 
@@ -65,7 +66,7 @@ func NewStatus(cache client.Client, kinds []kit.Object, memoryWanted func() int6
 
 // Describe implements prometheus.Collector.
 func (*Status) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{resourcesMetric, blockedMetric, degradedMetric, rolloutMetric, operationMetric, memoryMetric} {
+	for _, d := range []*prometheus.Desc{resourcesMetric, blockedMetric, degradedMetric, rolloutMetric, operationMetric, backupMetric, memoryMetric} {
 		out <- d
 	}
 }
@@ -122,6 +123,13 @@ func (s *Status) collectCluster(out chan<- prometheus.Metric, cluster *cephv1.Ce
 	}
 	if c := cephv1.FindCondition(cluster.Status.Conditions, names.ConditionDegraded); c != nil && c.Status == corev1.ConditionTrue {
 		out <- gauge(degradedMetric, 1, cluster.Namespace, cluster.Name, string(c.Reason))
+	}
+	if cluster.Annotations[names.BackupAnnotation] != "" {
+		stale := int64(1)
+		if cephv1.IsConditionTrue(cluster.Status.Conditions, names.ConditionBackupCurrent) {
+			stale = 0
+		}
+		out <- gauge(backupMetric, stale, cluster.Namespace, cluster.Name)
 	}
 	if cluster.Status.CephStorage == nil {
 		return

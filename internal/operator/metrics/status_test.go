@@ -84,7 +84,7 @@ func TestCollect(t *testing.T) {
 	must(t, corev1.AddToScheme(scheme))
 	store, err := kittest.NewStore(scheme)
 	must(t, err)
-	cluster := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
+	cluster := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c", Annotations: map[string]string{"castellan.ceph.io/backup": "s3"}}}
 	other := &corev1.ConfigMap{ObjectMeta: cluster.ObjectMeta}
 	must(t, store.Client().Create(t.Context(), other))
 	must(t, store.Client().Create(t.Context(), cluster))
@@ -112,6 +112,7 @@ func TestCollect(t *testing.T) {
 		}
 	}
 	const want = `
+castellan_backup_stale cluster_namespace=ns name=c 1
 castellan_cluster_degraded cluster_namespace=ns name=c reason=PodNotRunning 1
 castellan_operator_memory_wanted_bytes cluster_namespace=ns name=c 1024
 castellan_osd_operation ceph_daemon=osd.1 cluster_namespace=ns hostname=n name=c operation=Replace phase=ReadyForSwap serial=S 1

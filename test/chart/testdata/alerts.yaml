@@ -49,6 +49,8 @@ tests:
       - {series: 'castellan_resource_blocked{cluster_namespace="rook-ceph",name="p",reason="B",pod="b"}', values: _x27 1+0x10}
       - {series: 'castellan_resource_blocked{cluster_namespace="other",name="q"}', values: 1+0x40}
       - {series: 'castellan_operator_memory_wanted_bytes{cluster_namespace="rook-ceph"}', values: 805306368+0x40 stale}
+      - {series: 'castellan_backup_stale{cluster_namespace="rook-ceph",name="failing"}', values: 1+0x40 0+0x20}
+      - {series: 'castellan_backup_stale{cluster_namespace="rook-ceph",name="retried"}', values: 0+0x20 1+0x20 0+0x20}
       - {series: 'castellan_cluster_degraded{cluster_namespace="rook-ceph"}', values: 1+0x60}
       - {series: 'castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph",name="stuck"}', values: 0+0x40}
       - {series: 'castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph",name="advancing"}', values: 0+60x40}
@@ -64,6 +66,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="CastellanOperatorMemoryLow"}', value: 1}
           - {labels: '{alertname="CastellanResourceBlocked"}', value: 1}
+          - {labels: '{alertname="CastellanBackupStale"}', value: 1}
           - {labels: '{alertname="CastellanRolloutStalled"}', value: 1}
           - {labels: '{alertname="CastellanDiskReadyForSwap"}', value: 1}
           - {labels: '{alertname="CastellanMirrorLagHigh"}', value: 1}

@@ -1,0 +1,34 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+func backupCmd(c *connection) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "backup FILE", Short: "Write an encrypted file with everything that the disks do not hold", Args: cobra.ExactArgs(1),
+		Long: `Write the cluster's identity, keys, resources, volumes and bucket claims to a new file, encrypted
+with age. With the disks, it brings the cluster back after Kubernetes was lost. It holds no data of volumes.`,
+		Example: `  age-keygen -o backup.key
+  kubectl castellan backup ceph.age --recipient $(age-keygen -y backup.key)
+  kubectl castellan backup verify ceph.age --identity backup.key`,
+		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
+	}
+	recipients := cmd.Flags().StringArrayP("recipient", "r", nil, "public key (age1...) whose owner can read the backup; may be repeated")
+	verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+		return p.WriteBackup(ctx, w, args[0], *recipients)
+	})
+	verify := &cobra.Command{
+		Use: "verify FILE", Short: "Compare a backup with the cluster; the exit code is 1 if it is outdated or unreadable", Args: cobra.ExactArgs(1),
+		ValidArgsFunction: cmd.ValidArgsFunction,
+	}
+	keyFile := verify.Flags().StringP("identity", "i", "", "file with the private key")
+	cmd.AddCommand(verb(c, verify, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Verification, error) {
+		return p.VerifyBackup(ctx, w, args[0], *keyFile)
+	}))
+	return cmd
+}

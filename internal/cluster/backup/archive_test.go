@@ -1,0 +1,128 @@
+package backup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"filippo.io/age"
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
+)
+
+func newObject(apiVersion, kind string) *object {
+	return &object{Object: map[string]any{"apiVersion": apiVersion, "kind": kind, "metadata": map[string]any{"namespace": "ns", "name": "c"}}}
+}
+
+func sample() *Archive {
+	return &Archive{
+		Format: Format, FSID: "f", Namespace: "ns", Cluster: "c", Objects: []*object{newObject("ceph.rook.io/v1", "CephCluster")},
+		Auth: "[client.admin]\n\tkey = canary\n", ConfigKeys: map[string][]byte{"binary": {0, 255}},
+		MonMap: mon.Map{StretchMode: true, Mons: []mon.Mon{{Name: "a", CrushLocation: mon.Location{"zone": "a"}}}},
+		OSDMap: osd.Map{OSDs: []osd.OSD{{ID: 1, UUID: "u", Up: true}}, Pools: []osd.Pool{{ID: 1, Name: "p"}}},
+		FSMap:  fs.Map{Filesystems: []fs.Filesystem{{ID: 1, MDSMap: fs.MDSMap{FSName: "myfs", MaxMDS: 2}}}},
+	}
+}
+
+func newKey(t *testing.T) *age.X25519Identity {
+	t.Helper()
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return key
+}
+
+func written(t *testing.T, a *Archive, recipients ...age.Recipient) []byte {
+	t.Helper()
+	var file bytes.Buffer
+	if err := Write(&file, a, recipients...); err != nil {
+		t.Fatal(err)
+	}
+	return file.Bytes()
+}
+
+func TestEachRecipientReadsTheWholeArchive(t *testing.T) {
+	first, second := newKey(t), newKey(t)
+	file := written(t, sample(), first.Recipient(), second.Recipient())
+	for _, key := range []age.Identity{first, second} {
+		got, err := Read(bytes.NewReader(file), key)
+		if d := cmp.Diff(sample(), got); err != nil || d != "" {
+			t.Errorf("%v (-want +got):\n%s", err, d)
+		}
+	}
+	if _, err := Read(bytes.NewReader(file), newKey(t)); !errors.Is(err, ErrWrongKey) {
+		t.Errorf("with another key: %v", err)
+	}
+	if text := fmt.Sprintf("%v %+v", sample(), *sample()); strings.Contains(text, "canary") {
+		t.Errorf("a key is printed: %s", text)
+	}
+}
+
+func TestEveryDamageIsFound(t *testing.T) {
+	key := newKey(t)
+	file := written(t, sample(), key.Recipient())
+	for i := range file {
+		flipped := bytes.Clone(file)
+		flipped[i] ^= 1
+		for _, damaged := range [][]byte{file[:i], flipped} {
+			if _, err := Read(bytes.NewReader(damaged), key); !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrWrongKey) {
+				t.Fatalf("at byte %d: %v", i, err)
+			}
+		}
+	}
+	if _, err := decrypt(bytes.NewReader(file), 100, []age.Identity{key}); !errors.Is(err, ErrDamaged) {
+		t.Errorf("above the limit: %v", err)
+	}
+}
+
+func TestForgedFiles(t *testing.T) {
+	key, token := newKey(t), newObject("v1", "Secret")
+	token.Object["type"] = "kubernetes.io/service-account-token"
+	with := func(u *object) func(*Archive) { return func(a *Archive) { a.Objects = append(a.Objects, u) } }
+	for i, c := range []struct {
+		change func(*Archive)
+		want   string
+	}{
+		{func(a *Archive) { a.Format++ }, "update the plugin"},
+		{func(a *Archive) { a.Format = 0 }, "damaged"},
+		{func(a *Archive) { a.FSID = "" }, "damaged"},
+		{func(a *Archive) { a.Objects = nil }, "damaged"},
+		{with(nil), "damaged"},
+		{with(token), `it holds "Secret"`},
+		{with(newObject("v1", "Pod")), `it holds "Pod"`},
+		{with(newObject("rbac.authorization.k8s.io/v1", "ClusterRoleBinding")), `it holds "ClusterRoleBinding"`},
+		{with(newObject("example.com/v1", "StorageClass")), `it holds "StorageClass"`},
+	} {
+		a := sample()
+		c.change(a)
+		if _, err := Read(bytes.NewReader(written(t, a, key.Recipient())), key); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("case %d: got %v, want %q", i, err, c.want)
+		}
+	}
+}
+
+func TestOutdated(t *testing.T) {
+	for want, change := range map[string]func(*Archive){
+		"":                  func(a *Archive) { a.OSDMap.OSDs, a.Auth = nil, "" },
+		"cephx keys: osd.1": func(a *Archive) { a.Auth += "[osd.1]\n\tkey = canary\n" },
+		"mons: mon.a":       func(a *Archive) { a.MonMap.Mons[0].PublicAddrs.Vec = []ceph.Addr{{Type: "v2", Addr: "10.0.0.1:3300"}} },
+		"OSDs: osd.1":       func(a *Archive) { a.OSDMap.OSDs[0].UUID = "replaced" },
+		"buckets: c":        func(a *Archive) { a.Objects = append(a.Objects, newObject(bucketAPI, "ObjectBucket")) },
+		"pools and filesystems: filesystem myfs, p": func(a *Archive) {
+			a.OSDMap.Pools[0].ID, a.FSMap.Filesystems[0].MDSMap.MaxMDS = 2, 3
+		},
+	} {
+		now := sample()
+		change(now)
+		if got := strings.ReplaceAll(strings.Join(sample().Outdated(now), "\n"), " that are new or changed", ""); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

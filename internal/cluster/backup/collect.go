@@ -1,0 +1,128 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// Source is the cluster to back up.
+type Source struct {
+	// Live must not be a cache.
+	Live              client.Reader
+	Ceph              ceph.Commander
+	Cluster           *cephv1.CephCluster
+	OperatorNamespace string
+	// Scheduled means that Live has the operator's rights, while the owner of the cluster's namespace chooses who gets the file.
+	// No Secret of another namespace is read then. That, and what the operator may not list in all namespaces, is
+	// named in Archive.Omitted.
+	Scheduled bool
+}
+
+// Collect reads a backup. It changes nothing, and fails if any read does.
+func Collect(ctx context.Context, s Source, now time.Time) (*Archive, error) {
+	cl := s.Cluster
+	switch {
+	case cl.Spec.IsExternal():
+		return nil, fmt.Errorf("the CephCluster %s is external: back up the cluster that provides its storage", cl.Name)
+	case cl.Annotations[names.MonRepairAnnotation] != "":
+		return nil, errors.New("the mons are being repaired, so Ceph may still lack keys: finish the repair first")
+	}
+	c := &collector{Source: s, namespace: cl.Namespace, objects: map[objectID]*unstructured.Unstructured{}, omitted: sets.New[string]()}
+	for _, read := range []func(context.Context) error{c.cluster, c.drivers, c.classes, c.volumes, c.snapshots, c.buckets, c.referenced, c.namespaces} {
+		if err := read(ctx); err != nil {
+			return nil, err
+		}
+	}
+	a := &Archive{
+		Format: Format, Created: now.UTC(), Namespace: cl.Namespace, Cluster: cl.Name, OperatorNamespace: s.OperatorNamespace,
+		CephVersion: ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{}).Version, Omitted: sets.List(c.omitted),
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(c.objects), objectID.compare) {
+		a.Objects = append(a.Objects, c.objects[id])
+	}
+	for _, id := range []objectID{
+		{"CephCluster", cl.Namespace, cl.Name}, {"Secret", cl.Namespace, identity.Secret}, {"ConfigMap", cl.Namespace, endpoints.ConfigMap},
+	} {
+		if c.objects[id] == nil {
+			return nil, fmt.Errorf("%s does not exist, and a backup without it is useless: see kubectl castellan -n %s status", id, cl.Namespace)
+		}
+	}
+	// Ceph is read last, so that it knows every OSD and user that the objects name.
+	if err := a.readCeph(ctx, s.Ceph); err != nil {
+		return nil, fmt.Errorf("reading from Ceph: %w", err)
+	}
+	a.FSID = a.MonMap.FSID
+	if fsid := secretValue(a.Find("Secret", cl.Namespace, identity.Secret), "fsid"); fsid != a.FSID {
+		return nil, fmt.Errorf("the Secret %s has the fsid %q, but the mons have %q: restore the cluster's identity first", identity.Secret, fsid, a.FSID)
+	}
+	return a, nil
+}
+
+func (a *Archive) readCeph(ctx context.Context, c ceph.Commander) (err error) {
+	if a.MonMap, err = mon.New(c).Dump(ctx); err != nil {
+		return err
+	}
+	if a.OSDMap, err = osd.New(c).Dump(ctx); err != nil {
+		return err
+	}
+	if a.FSMap, err = fs.New(c).Dump(ctx); err != nil {
+		return err
+	}
+	if a.ConfigKeys, err = config.New(c).ExportKeys(ctx); err != nil {
+		return err
+	}
+	entities, err := auth.New(c).Export(ctx)
+	if err != nil {
+		return err
+	}
+	if len(entities) == 0 {
+		return errors.New("auth export lists no user")
+	}
+	var keyring strings.Builder
+	a.PendingKeys = map[string]string{}
+	for _, e := range entities {
+		if keyring.WriteString(e.Keyring().Reveal()); !e.PendingKey.IsZero() {
+			a.PendingKeys[e.Name] = e.PendingKey.Reveal()
+		}
+	}
+	a.Auth = keyring.String()
+	return nil
+}
+
+// objectID identifies an object. No two groups of a backup have the same kind.
+type objectID struct{ kind, namespace, name string }
+
+func idOf(u *unstructured.Unstructured) objectID {
+	return objectID{u.GetKind(), u.GetNamespace(), u.GetName()}
+}
+
+func (id objectID) compare(o objectID) int {
+	return cmp.Or(cmp.Compare(id.kind, o.kind), cmp.Compare(id.namespace, o.namespace), cmp.Compare(id.name, o.name))
+}
+
+// String returns "Secret rook-ceph/rook-ceph-mon".
+func (id objectID) String() string {
+	return id.kind + " " + strings.TrimPrefix(id.namespace+"/"+id.name, "/")
+}

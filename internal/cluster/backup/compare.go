@@ -1,0 +1,126 @@
+package backup
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/node/cephconf"
+)
+
+// facets are what a restore depends on. Each maps a name to a value, which may be a key.
+var facets = []struct {
+	what string
+	of   func(*Archive) map[string]string
+}{
+	{"cephx keys", cephxKeys},
+	{"encryption keys of OSDs", encryptionKeys},
+	{"mons", mons},
+	{"OSDs", osds},
+	{"pools and filesystems", pools},
+	{"volumes", func(a *Archive) map[string]string { return a.named("PersistentVolume") }},
+	{"buckets", func(a *Archive) map[string]string { return a.named("ObjectBucket") }},
+	{"resources", resources},
+}
+
+// Outdated describes what is new or different in now, a later backup of the same cluster. What has only been removed
+// since is no loss. The descriptions contain no key.
+func (a *Archive) Outdated(now *Archive) (problems []string) {
+	for _, f := range facets {
+		saved, current := f.of(a), f.of(now)
+		changed := slices.DeleteFunc(slices.Sorted(maps.Keys(current)), func(name string) bool {
+			value, ok := saved[name]
+			return ok && value == current[name]
+		})
+		if len(changed) > 0 {
+			problems = append(problems, fmt.Sprintf("%s that are new or changed: %s", f.what, kit.Few(changed)))
+		}
+	}
+	return problems
+}
+
+func cephxKeys(a *Archive) map[string]string {
+	keys := cephconf.Keys(a.Auth)
+	for entity, next := range a.PendingKeys {
+		keys[entity] += next
+	}
+	if secret := a.Find("Secret", a.Namespace, identity.Secret); secret != nil {
+		keys["mon."] = secretValue(secret, "mon-secret")
+	}
+	return keys
+}
+
+func encryptionKeys(a *Archive) map[string]string {
+	keys := map[string]string{}
+	for name, key := range a.ConfigKeys {
+		if strings.HasPrefix(name, "dm-crypt/") {
+			keys[name] = string(key)
+		}
+	}
+	for _, s := range a.OfKind("Secret") {
+		if strings.HasPrefix(s.GetName(), osdkey.SecretName("")) {
+			keys[idOf(s).String()] = text(s, "data", osdkey.KeyField) + text(s, "data", osdkey.NextField) + text(s, "data", osdkey.RecordField)
+		}
+	}
+	return keys
+}
+
+func mons(a *Archive) map[string]string {
+	addresses := map[string]string{}
+	for _, m := range a.MonMap.Mons {
+		addresses["mon."+m.Name] = m.PublicAddrs.String()
+	}
+	return addresses
+}
+
+func osds(a *Archive) map[string]string {
+	uuids := map[string]string{}
+	for _, o := range a.OSDMap.OSDs {
+		if !o.Destroyed() {
+			uuids[ceph.OSDName(o.ID)] = o.UUID
+		}
+	}
+	return uuids
+}
+
+func pools(a *Archive) map[string]string {
+	ids := map[string]string{}
+	for _, p := range a.OSDMap.Pools {
+		ids[p.Name] = strconv.Itoa(p.ID)
+	}
+	for _, f := range a.FSMap.Filesystems {
+		ids["filesystem "+f.MDSMap.FSName] = fmt.Sprint(f.ID, f.MDSMap.MaxMDS, f.MDSMap.DataPools)
+	}
+	return ids
+}
+
+// named maps the names of a kind's objects to the handle and claim of each.
+func (a *Archive) named(kind string) map[string]string {
+	values := map[string]string{}
+	for _, u := range a.OfKind(kind) {
+		name := u.GetName()
+		if claim := referenceAt(u, "", "claimRef"); claim.name != "" {
+			name += " (" + claim.namespace + "/" + claim.name + ")"
+		}
+		values[name] = text(u, "spec", "csi", "volumeHandle")
+	}
+	return values
+}
+
+// resources returns the specs of the ceph.rook.io resources in the cluster's namespace.
+func resources(a *Archive) map[string]string {
+	specs := map[string]string{}
+	for _, u := range a.Objects {
+		if u.GroupVersionKind().Group == cephv1.SchemeGroupVersion.Group && u.GetNamespace() == a.Namespace {
+			specs[u.GetKind()+" "+u.GetName()] = fmt.Sprint(u.Object["spec"]) // which sorts the keys of maps
+		}
+	}
+	return specs
+}

@@ -1,0 +1,352 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/consumers"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
+	"github.com/castellan-storage/castellan/internal/csi/handle"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/settings"
+)
+
+// RecordName is the ConfigMap in which the operator remembers its latest backup.
+const RecordName = "rook-ceph-backup-record"
+
+// Versions of the API groups.
+const (
+	coreAPI     = "v1"
+	storageAPI  = storageGroup + "/v1"
+	snapshotAPI = snapshotGroup + "/v1"
+	bucketAPI   = bucketGroup + "/v1alpha1"
+)
+
+// object is unstructured, so that a backup also keeps the fields that this version does not know.
+type object = unstructured.Unstructured
+
+// filter selects the objects to save.
+type filter func(*object) bool
+
+func all(*object) bool { return true }
+
+// collector gathers the objects of one cluster.
+type collector struct {
+	Source
+	namespace string
+	// clusterIDs are those with which classes and volumes name the cluster.
+	clusterIDs sets.Set[string]
+	objects    map[objectID]*object
+	omitted    sets.Set[string]
+}
+
+func (c *collector) add(u *object) {
+	if allowed(u) {
+		u.SetManagedFields(nil)
+		u.SetResourceVersion("")
+		c.objects[idOf(u)] = u
+	}
+}
+
+func (c *collector) has(kind, namespace, name string) bool {
+	return c.objects[objectID{kind, namespace, name}] != nil
+}
+
+// saved returns the objects of a kind that have been added.
+func (c *collector) saved(kind string) []*object {
+	return slices.DeleteFunc(slices.Collect(maps.Values(c.objects)), func(u *object) bool { return u.GetKind() != kind })
+}
+
+// list adds the selected objects of a namespace, or of all for "". A kind that is not installed has none.
+func (c *collector) list(ctx context.Context, apiVersion, kind, namespace string, keep filter) error {
+	list := &unstructured.UnstructuredList{}
+	list.SetGroupVersionKind(schema.FromAPIVersionAndKind(apiVersion, kind+"List"))
+	err := kube.Each(ctx, c.Live, list, func(u *object) {
+		if keep(u) {
+			c.add(u)
+		}
+	}, client.InNamespace(namespace))
+	if err != nil && !meta.IsNoMatchError(err) {
+		return fmt.Errorf("listing objects of kind %s: %w", kind, err)
+	}
+	return nil
+}
+
+// listIfGranted is list in all namespaces, for a kind that the operator may list only if a chart option is set.
+func (c *collector) listIfGranted(ctx context.Context, apiVersion, kind string, keep filter) error {
+	err := c.list(ctx, apiVersion, kind, "", keep)
+	if c.Scheduled && apierrors.IsForbidden(err) {
+		c.omitted.Insert(kind)
+		return nil
+	}
+	return err
+}
+
+// get adds a Secret or ConfigMap, if it exists.
+func (c *collector) get(ctx context.Context, id objectID) error {
+	if id.name == "" || id.namespace == "" || c.objects[id] != nil {
+		return nil
+	}
+	if c.Scheduled && id.namespace != c.namespace && (id.kind == "Secret" || id.namespace != c.OperatorNamespace) {
+		c.omitted.Insert(id.String())
+		return nil
+	}
+	u := &object{Object: map[string]any{"apiVersion": coreAPI, "kind": id.kind}}
+	found, err := kube.Get(ctx, c.Live, client.ObjectKey{Namespace: id.namespace, Name: id.name}, u)
+	if found {
+		c.add(u)
+	}
+	return err
+}
+
+var cephKinds = sync.OnceValue(func() (kinds []string) {
+	s := runtime.NewScheme()
+	utilruntime.Must(cephv1.AddToScheme(s))
+	for kind := range s.KnownTypes(cephv1.SchemeGroupVersion) {
+		if s.Recognizes(cephv1.SchemeGroupVersion.WithKind(kind + "List")) {
+			kinds = append(kinds, kind)
+		}
+	}
+	slices.Sort(kinds)
+	return kinds
+})
+
+// cluster adds the objects of the cluster's namespace.
+func (c *collector) cluster(ctx context.Context) error {
+	ofMon := func(u *object) bool { return u.GetLabels()["app"] == monspec.App }
+	ofDaemon := func(u *object) bool { return ofMon(u) || u.GetLabels()[names.DeviceSetLabel] != "" }
+	for kind, keep := range map[string]filter{"Secret": keepSecret, "ConfigMap": keepConfigMap, "Service": ofMon, "PersistentVolumeClaim": ofDaemon} {
+		if err := c.list(ctx, coreAPI, kind, c.namespace, keep); err != nil {
+			return err
+		}
+	}
+	for _, kind := range cephKinds() {
+		active := func(u *object) bool { return kind != "CephCluster" || u.GetName() == c.Cluster.Name }
+		if err := c.list(ctx, cephv1.SchemeGroupVersion.String(), kind, c.namespace, active); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepSecret keeps the user's Secrets too: the CSI drivers find some by convention, so no reference leads to them.
+func keepSecret(u *object) bool {
+	kind := text(u, "type")
+	return kind != "helm.sh/release.v1" && kind != names.CopySecretType && kind != string(corev1.SecretTypeDockercfg)
+}
+
+// keepConfigMap keeps the user's ConfigMaps, and those of the operator that it cannot derive again.
+func keepConfigMap(u *object) bool {
+	switch u.GetName() {
+	case endpoints.ConfigMap, podspec.ConfigOverride, "rook-ceph-pdbstatemap":
+		return true
+	case identity.CleanupConfigMap, RecordName, "kube-root-ca.crt", "openshift-service-ca.crt":
+		return false
+	}
+	labels := u.GetLabels()
+	derived := labels[names.OwnedLabel] != "" || labels[names.RestoringLabel] != "" || strings.HasPrefix(labels["app"], "rook-")
+	return !derived || text(u, "data", record.DataKey) != ""
+}
+
+// drivers adds the operator's settings, the CSI drivers, and their configuration for this cluster.
+func (c *collector) drivers(ctx context.Context) (err error) {
+	c.clusterIDs, err = consumers.Resolver{Live: c.Live, Namespace: c.namespace, OperatorNamespace: c.OperatorNamespace}.ClusterIDs(ctx)
+	if err != nil {
+		return err
+	}
+	local := func(spec any) bool { return c.clusterIDs.Has(field(spec, "localClientProfile")) }
+	for kind, keep := range map[string]filter{
+		"Driver": all, "OperatorConfig": all,
+		"CephConnection":           func(u *object) bool { return u.GetName() == c.namespace },
+		"ClientProfile":            func(u *object) bool { return text(u, "spec", "cephConnectionRef", "name") == c.namespace },
+		"ClientProfileReplication": func(u *object) bool { return local(u.Object["spec"]) },
+		"ClientProfileMapping": func(u *object) bool {
+			mappings, _, _ := unstructured.NestedSlice(u.Object, "spec", "mappings")
+			return slices.ContainsFunc(mappings, local)
+		},
+	} {
+		if err := c.list(ctx, csiv1.SchemeGroupVersion.String(), kind, c.OperatorNamespace, keep); err != nil {
+			return err
+		}
+	}
+	configMaps := []string{settings.ConfigMap, kmsDetails}
+	for _, u := range slices.Concat(c.saved("Driver"), c.saved("OperatorConfig")) {
+		for _, spec := range []any{u.Object["spec"], nested(u.Object, "spec", "driverSpecDefaults")} {
+			configMaps = append(configMaps, field(spec, "imageSet", "name"), field(spec, "encryption", "configMapName", "name"))
+		}
+	}
+	for _, name := range configMaps {
+		if err := c.get(ctx, objectID{"ConfigMap", c.OperatorNamespace, name}); err != nil {
+			return err
+		}
+	}
+	return c.list(ctx, cephv1.SchemeGroupVersion.String(), "CephCOSIDriver", c.OperatorNamespace, all)
+}
+
+// bucketProvisioner ends the provisioner of every StorageClass for buckets.
+const bucketProvisioner = "ceph.rook.io/bucket"
+
+// ofCluster reports whether a CSI driver and a clusterID lead to the cluster.
+func (c *collector) ofCluster(driver, clusterID string) bool {
+	return strings.HasSuffix(driver, ".csi.ceph.com") && c.clusterIDs.Has(clusterID)
+}
+
+func (c *collector) classes(ctx context.Context) error {
+	return c.list(ctx, storageAPI, "StorageClass", "", func(u *object) bool {
+		provisioner := text(u, "provisioner")
+		if prefix, forBuckets := strings.CutSuffix(provisioner, bucketProvisioner); forBuckets {
+			return prefix == c.namespace+"." || cmp.Or(text(u, "parameters", "objectStoreNamespace"), c.OperatorNamespace) == c.namespace
+		}
+		return c.ofCluster(provisioner, text(u, "parameters", "clusterID"))
+	})
+}
+
+// volumes adds the PersistentVolumes that the cluster provides, their PVCs, and the volumes of its mons and OSDs.
+func (c *collector) volumes(ctx context.Context) error {
+	if err := c.list(ctx, coreAPI, "PersistentVolume", "", func(pv *object) bool {
+		claim := c.objects[referenceAt(pv, "PersistentVolumeClaim", "claimRef")]
+		return claim != nil && text(claim, "spec", "volumeName") == pv.GetName() ||
+			c.ofCluster(text(pv, "spec", "csi", "driver"), text(pv, "spec", "csi", "volumeAttributes", "clusterID"))
+	}); err != nil {
+		return err
+	}
+	bound := func(pvc *object) bool {
+		pv := c.objects[objectID{"PersistentVolume", "", text(pvc, "spec", "volumeName")}]
+		return pv != nil && referenceAt(pv, pvc.GetKind(), "claimRef") == idOf(pvc)
+	}
+	if err := c.listIfGranted(ctx, coreAPI, "PersistentVolumeClaim", bound); err != nil || !c.omitted.Has("PersistentVolumeClaim") {
+		return err
+	}
+	for _, pv := range c.saved("PersistentVolume") {
+		if id := referenceAt(pv, "PersistentVolumeClaim", "claimRef"); c.objects[id] == nil && text(pv, "status", "phase") == string(corev1.VolumeBound) {
+			c.add(derivedClaim(pv, id))
+		}
+	}
+	return nil
+}
+
+// derivedClaim returns the PVC that a bound volume describes. It lacks the labels and annotations of the real one.
+func derivedClaim(pv *object, id objectID) *object {
+	spec := map[string]any{
+		"volumeName": pv.GetName(), "storageClassName": text(pv, "spec", "storageClassName"),
+		"volumeMode":  cmp.Or(text(pv, "spec", "volumeMode"), string(corev1.PersistentVolumeFilesystem)),
+		"accessModes": nested(pv.Object, "spec", "accessModes"),
+		"resources":   map[string]any{"requests": nested(pv.Object, "spec", "capacity")},
+	}
+	return &object{Object: runtime.DeepCopyJSON(map[string]any{
+		"apiVersion": coreAPI, "kind": id.kind, "spec": spec, "status": map[string]any{"phase": string(corev1.ClaimBound)},
+		"metadata": map[string]any{"namespace": id.namespace, "name": id.name, "uid": text(pv, "spec", "claimRef", "uid")},
+	})}
+}
+
+func (c *collector) snapshots(ctx context.Context) error {
+	if err := c.listIfGranted(ctx, snapshotAPI, "VolumeSnapshotClass", func(u *object) bool {
+		return c.ofCluster(text(u, "driver"), text(u, "parameters", "clusterID"))
+	}); err != nil {
+		return err
+	}
+	if err := c.listIfGranted(ctx, snapshotAPI, "VolumeSnapshotContent", func(u *object) bool {
+		// Its class may be gone.
+		h, err := handle.Parse(cmp.Or(text(u, "status", "snapshotHandle"), text(u, "spec", "source", "snapshotHandle")))
+		return err == nil && c.ofCluster(text(u, "spec", "driver"), h.ClusterID)
+	}); err != nil {
+		return err
+	}
+	return c.listIfGranted(ctx, snapshotAPI, "VolumeSnapshot", func(u *object) bool {
+		return c.has("VolumeSnapshotContent", "", text(u, "status", "boundVolumeSnapshotContentName"))
+	})
+}
+
+// buckets adds the bucket claims, users, topics and notifications that use the cluster's object stores, in any namespace.
+func (c *collector) buckets(ctx context.Context) error {
+	if err := c.list(ctx, bucketAPI, "ObjectBucket", "", func(u *object) bool {
+		if namespace := text(u, "spec", "additionalState", "objectStoreNamespace"); namespace != "" {
+			return namespace == c.namespace
+		}
+		return c.has("StorageClass", "", text(u, "spec", "storageClassName"))
+	}); err != nil {
+		return err
+	}
+	claims := sets.New[objectID]()
+	for _, ob := range c.saved("ObjectBucket") {
+		claims.Insert(referenceAt(ob, "ObjectBucketClaim", "claimRef"))
+	}
+	if err := c.listIfGranted(ctx, bucketAPI, "ObjectBucketClaim", func(u *object) bool { return claims.Has(idOf(u)) }); err != nil {
+		return err
+	}
+	cephAPI := cephv1.SchemeGroupVersion.String()
+	for kind, name := range map[string]string{"CephObjectStoreUser": "clusterNamespace", "CephBucketTopic": "objectStoreNamespace"} {
+		if err := c.listIfGranted(ctx, cephAPI, kind, func(u *object) bool { return text(u, "spec", name) == c.namespace }); err != nil {
+			return err
+		}
+	}
+	return c.listIfGranted(ctx, cephAPI, "CephBucketNotification", func(u *object) bool {
+		return c.has("CephBucketTopic", u.GetNamespace(), text(u, "spec", "topic"))
+	})
+}
+
+// namespaces adds those of all objects.
+func (c *collector) namespaces(ctx context.Context) error {
+	used := sets.New[string]()
+	for id := range c.objects {
+		used.Insert(id.namespace)
+	}
+	err := c.listIfGranted(ctx, coreAPI, "Namespace", func(u *object) bool { return used.Has(u.GetName()) })
+	for name := range used.Delete(metav1.NamespaceNone) {
+		if !c.has("Namespace", "", name) {
+			c.add(&object{Object: map[string]any{"apiVersion": coreAPI, "kind": "Namespace", "metadata": map[string]any{"name": name}}})
+		}
+	}
+	return err
+}
+
+// nested returns the value at a path of decoded JSON, or nil.
+func nested(value any, path ...string) any {
+	for _, name := range path {
+		fields, _ := value.(map[string]any)
+		value = fields[name]
+	}
+	return value
+}
+
+// field returns the string at a path of decoded JSON, or "".
+func field(value any, path ...string) string {
+	s, _ := nested(value, path...).(string)
+	return s
+}
+
+func text(u *object, path ...string) string { return field(u.Object, path...) }
+
+// referenceAt returns the object that a field of the spec refers to.
+func referenceAt(u *object, kind, name string) objectID {
+	return objectID{kind, text(u, "spec", name, "namespace"), text(u, "spec", name, "name")}
+}
+
+func secretValue(secret *object, key string) string {
+	value, _ := base64.StdEncoding.DecodeString(text(secret, "data", key)) // the API server has encoded it
+	return strings.TrimSpace(string(value))
+}

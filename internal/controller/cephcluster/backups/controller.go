@@ -1,0 +1,191 @@
+// Package backups writes the backups of a CephCluster to S3: on a schedule, and after its keys, mons or OSDs
+// have changed.
+//
+// It only ever adds objects to the bucket, and has only the public key. It polls instead of watching, so that the
+// many changes of a key rotation cause few backups.
+package backups
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"path"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/backup"
+	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// Reasons of names.ConditionBackupCurrent.
+const (
+	ReasonWritten         = "BackupWritten"
+	ReasonFailed          = "BackupFailed"
+	ReasonInvalidSettings = "InvalidBackupSettings"
+)
+
+// poll is how often changes are looked for, and the shortest time between two backups or attempts.
+const poll = 30 * time.Second
+
+// latest describes the latest backup that was written.
+type latest struct {
+	Time time.Time `json:"time"`
+	// URL is s3://bucket/key.
+	URL         string `json:"url"`
+	Fingerprint string `json:"fingerprint"`
+}
+
+const latestRecord = record.InConfigMap[latest](backup.RecordName)
+
+// Controller writes scheduled backups.
+type Controller struct {
+	access.Reader
+	// Transport replaces the network to S3 if it is set.
+	Transport http.RoundTripper
+}
+
+// Options returns the controller's options for kit.Register.
+func Options() kit.Options {
+	return kit.Options{Name: "backup", Gate: gate, When: access.When(), Report: kit.SharedReport(names.ConditionBackupCurrent)}
+}
+
+func gate(obj kit.Object) *kit.Plan {
+	if obj.GetAnnotations()[names.BackupAnnotation] == "" || access.WhileRunning(obj) != nil {
+		return &kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionBackupCurrent}}}
+	}
+	return nil
+}
+
+// Observed is the input to Plan.
+type Observed struct {
+	Now         time.Time
+	FSID        string
+	Fingerprint string
+	Target      target
+	// Latest is zero if there has been no backup. Sources identifies its version.
+	Latest  latest
+	Sources []kit.Object
+}
+
+// New implements kit.Controller.
+func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
+
+// Observe implements kit.Controller. It asks neither Ceph nor S3.
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	cluster, err := c.Open(ctx, cl)
+	if err != nil {
+		return Observed{}, err
+	}
+	if w := cluster.Starting(); w != nil {
+		return Observed{}, kit.Waiting(*w)
+	}
+	s := Observed{Now: kit.Now(ctx), FSID: cluster.Identity.FSID}
+	name := cl.Annotations[names.BackupAnnotation]
+	secret, err := kube.Lookup[corev1.Secret](ctx, c.Live, client.ObjectKey{Namespace: cl.Namespace, Name: name})
+	if err != nil {
+		return Observed{}, err
+	}
+	if s.Target, err = parseTarget(secret); err != nil {
+		return Observed{}, kit.Waiting(invalid(name, err))
+	}
+	if store, err := c.ownStore(ctx, cl.Namespace, s.Target); err != nil {
+		return Observed{}, err
+	} else if store != "" {
+		return Observed{}, kit.Waiting(invalid(name, fmt.Errorf("has the endpoint of CephObjectStore %s, which is down when a backup is needed", store)))
+	}
+	var stored *corev1.ConfigMap
+	if s.Latest, stored, err = latestRecord.Read(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace); err != nil {
+		return Observed{}, err
+	}
+	if stored != nil {
+		s.Sources = []kit.Object{&corev1.ConfigMap{ObjectMeta: stored.ObjectMeta}}
+	}
+	s.Fingerprint, err = c.fingerprint(ctx, cluster, secret)
+	return s, err
+}
+
+func invalid(secret string, err error) kit.Wait {
+	return kit.Wait{Reason: ReasonInvalidSettings, Message: fmt.Sprintf("no backup is written: Secret %s %v", secret, err), Blocked: true, For: poll,
+		Hint: "correct it, or remove the annotation " + names.BackupAnnotation}
+}
+
+// ownStore returns the name of the cluster's object store that the target points to, or "".
+func (c *Controller) ownStore(ctx context.Context, namespace string, t target) (string, error) {
+	stores, err := kube.List(ctx, c.Cache, &cephv1.CephObjectStoreList{}, client.InNamespace(namespace))
+	if err != nil && !meta.IsNoMatchError(err) {
+		return "", err
+	}
+	services, err := kube.List(ctx, c.Cache, &corev1.ServiceList{}, client.InNamespace(namespace), client.MatchingLabels{"app": names.RGW.App()})
+	if err != nil {
+		return "", err
+	}
+	for i := range stores.Items {
+		if t.servedBy(&stores.Items[i], services.Items) {
+			return stores.Items[i].Name, nil
+		}
+	}
+	return "", nil
+}
+
+// fingerprint hashes the settings, the mons, the OSDs' UUIDs, the operator's Secrets and the progress of a key rotation.
+func (c *Controller) fingerprint(ctx context.Context, cluster access.Cluster, settings *corev1.Secret) (string, error) {
+	namespace := cluster.Object.Namespace
+	secrets, secretErr := kube.List(ctx, c.Cache, &corev1.SecretList{}, client.InNamespace(namespace), client.HasLabels{names.OwnedLabel})
+	osds, osdErr := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(namespace), client.MatchingLabels{"app": osdspec.App})
+	rotation, _, rotationErr := cephx.RotationRecord.Read(ctx, c.Cache, namespace)
+	if err := cmp.Or(secretErr, osdErr, rotationErr); err != nil {
+		return "", err
+	}
+	keys, uuids := map[string]map[string][]byte{}, map[int]string{}
+	for i := range secrets.Items {
+		keys[secrets.Items[i].Name] = secrets.Items[i].Data
+	}
+	for i := range osds.Items {
+		if osd, ok := osdspec.RookRecord(&osds.Items[i]); ok {
+			uuids[osd.ID] = osd.UUID
+		}
+	}
+	hash := sha256.New()
+	err := json.NewEncoder(hash).Encode([]any{settings.Data, cluster.Identity.Data(), cluster.List.MonHost(), uuids, keys, rotation})
+	return hex.EncodeToString(hash.Sum(nil)), err
+}
+
+// Plan implements kit.Controller.
+func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
+	age := s.Now.Sub(s.Latest.Time).Abs() // a clock that was wrong must not postpone the next backup
+	if age < poll || age < s.Target.Interval && s.Fingerprint == s.Latest.Fingerprint {
+		return kit.Plan{Next: poll, Conditions: []kit.Condition{{
+			Type: names.ConditionBackupCurrent, Status: metav1.ConditionTrue, Reason: ReasonWritten, Message: "the latest backup is " + s.Latest.URL,
+		}}}
+	}
+	// With the fsid and the time in its name, a backup replaces neither an earlier one nor that of another cluster.
+	key := path.Join(s.Target.Prefix, cl.Namespace, s.FSID, s.Now.UTC().Format("20060102T150405Z")+".age")
+	next := latest{Time: s.Now.UTC(), URL: "s3://" + s.Target.Bucket + "/" + key, Fingerprint: s.Fingerprint}
+	return kit.Plan{IfUnchanged: s.Sources, Next: poll, Do: []kit.Action{
+		upload{Target: s.Target, Key: key, Previous: s.Latest.Time},
+		kit.Apply{Object: &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: latestRecord.Name(), OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)}},
+			Data:       latestRecord.Data(next),
+		}},
+	}}
+}
+
+// Teardown implements kit.Controller. Backups outlive their cluster.
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }

@@ -1,0 +1,81 @@
+package backups
+
+import (
+	"encoding/pem"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+)
+
+func settingsWith(pairs ...string) *corev1.Secret {
+	s := &corev1.Secret{Data: map[string][]byte{}}
+	pairs = append([]string{"endpoint", "https://s3.example.com", "bucket", "vault", "AWS_ACCESS_KEY_ID", "id", "AWS_SECRET_ACCESS_KEY", "canary",
+		"recipients", "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p\n"}, pairs...)
+	for i := 0; i < len(pairs); i += 2 {
+		s.Data[pairs[i]] = []byte(pairs[i+1])
+	}
+	return s
+}
+
+func TestInvalidSettings(t *testing.T) {
+	for _, c := range [][2]string{
+		{"endpoint", "s3.example.com"}, {"endpoint", "https://user:canary@s3.example.com"}, {"endpoint", "file:///canary"},
+		{"interval", "1s"}, {"interval", "canary"}, {"recipients", "canary"}, {"ca.crt", "canary"}, {"bucket", " "},
+	} {
+		if _, err := parseTarget(settingsWith(c[:]...)); err == nil || !strings.Contains(err.Error(), c[0]) || strings.Contains(err.Error(), "canary") {
+			t.Errorf("%v: %v", c, err)
+		}
+	}
+}
+
+func TestOwnStoresAreRecognized(t *testing.T) {
+	store := &cephv1.CephObjectStore{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "s"}}
+	store.Spec.Hosting = &cephv1.ObjectStoreHostingSpec{DNSNames: []string{"s3.corp"}}
+	services := []corev1.Service{{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-rgw-s"}, Spec: corev1.ServiceSpec{ClusterIP: "10.0.0.1"}}}
+	for host, own := range map[string]bool{
+		"rook-ceph-rgw-s": true, "rook-ceph-rgw-s.ns": true, "rook-ceph-rgw-s.ns.svc:80": true, "rook-ceph-rgw-s.ns.svc.cluster.local.": true,
+		"S3.corp": true, "10.0.0.1": true, "10.0.0.2": false, "rook-ceph-rgw-s.other.svc": false, "s3.example.com": false,
+	} {
+		if target, err := parseTarget(settingsWith("endpoint", "http://"+host)); err != nil || target.servedBy(store, services) != own {
+			t.Errorf("%s: %v, want %v", host, err, own)
+		}
+	}
+}
+
+func TestPutOverTLS(t *testing.T) {
+	var requests []string
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		requests = append(requests, r.Method+" "+r.URL.Path+" "+r.Header.Get("Content-MD5")+" "+strings.Split(r.Header.Get("Authorization"), "/")[2])
+		if r.URL.Path == "/vault/moved" {
+			http.Redirect(w, r, "/elsewhere", http.StatusTemporaryRedirect)
+		}
+	}))
+	defer server.Close()
+	ca := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
+	put := func(key, ca string) error {
+		target, err := parseTarget(settingsWith("endpoint", server.URL, "region", "eu-west-1", "ca.crt", ca))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return cause(new(Controller).put(t.Context(), upload{Target: target, Key: key}, []byte("x")))
+	}
+	if err := put("untrusted", ""); err == nil || !strings.Contains(err.Error(), "certificate") || strings.Contains(err.Error(), "/vault") {
+		t.Errorf("without the CA: %v", err)
+	}
+	if err := put("a/b.age", ca); err != nil {
+		t.Error(err)
+	}
+	if err := put("moved", ca); err == nil {
+		t.Error("a redirect counts as a backup")
+	}
+	const rest = " ndTkYSaMgDT1yFZOFVxnpg== eu-west-1"
+	if got := strings.Join(requests, ", "); got != "PUT /vault/a/b.age"+rest+", PUT /vault/moved"+rest {
+		t.Error(got)
+	}
+}

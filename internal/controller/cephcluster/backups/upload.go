@@ -1,0 +1,126 @@
+package backups
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5" //nolint:gosec // S3 defines Content-MD5
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"filippo.io/age"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/backup"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// timeout bounds one backup. It occupies only a worker of this controller.
+const timeout = 5 * time.Minute
+
+// upload collects a backup and stores it under Key. Previous is the time of the latest one, or zero.
+type upload struct {
+	Target   target
+	Key      string
+	Previous time.Time
+}
+
+// String implements kit.Action.
+func (u upload) String() string { return "writing a backup to bucket " + u.Target.Bucket }
+
+// Do implements kit.Doer.
+func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
+	u, ok := action.(upload)
+	if !ok {
+		return fmt.Errorf("unknown action %T", action)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	file, err := c.collect(ctx, cl, u.Target)
+	if err != nil {
+		return u.failed("cannot collect a backup", err, "see kubectl castellan -n "+cl.Namespace+" why cluster")
+	}
+	if err := c.put(ctx, u, file); err != nil {
+		return u.failed("cannot write to bucket "+u.Target.Bucket+" at "+u.Target.Host, cause(err),
+			"check the endpoint and the keys in Secret "+cl.Annotations[names.BackupAnnotation])
+	}
+	return nil
+}
+
+// failed returns a wait and not an error, whose first retries would read every volume again within milliseconds.
+func (u upload) failed(what string, err error, hint string) error {
+	previous := "there is no backup yet"
+	if !u.Previous.IsZero() {
+		previous = "the latest backup is from " + u.Previous.Format(time.RFC3339)
+	}
+	return kit.Waiting(kit.Wait{Reason: ReasonFailed, Message: fmt.Sprintf("%s: %s; %s", what, kit.Clip(err.Error(), 300), previous),
+		Hint: hint, Blocked: true, For: poll})
+}
+
+// cause omits the object's name and the local port, which would change the condition with every attempt.
+func cause(err error) error {
+	if e, ok := errors.AsType[*objectstore.Error](err); ok {
+		return e
+	}
+	if e, ok := errors.AsType[*net.OpError](err); ok {
+		return e.Err
+	}
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		return e.Err
+	}
+	return err
+}
+
+// collect returns the encrypted file.
+func (c *Controller) collect(ctx context.Context, cl *cephv1.CephCluster, t target) ([]byte, error) {
+	recipients, err := age.ParseRecipients(strings.NewReader(t.Recipients))
+	if err != nil {
+		return nil, err
+	}
+	cluster, err := c.Read(ctx, cl.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	source := backup.Source{Live: c.Live, Ceph: cluster.Ceph, Cluster: cl, OperatorNamespace: c.Operator.Namespace, Scheduled: true}
+	archive, err := backup.Collect(ctx, source, kit.Now(ctx))
+	if err != nil {
+		return nil, err
+	}
+	var file bytes.Buffer
+	err = backup.Write(&file, archive, recipients...)
+	return file.Bytes(), err
+}
+
+func (c *Controller) put(ctx context.Context, u upload, file []byte) error {
+	transport := c.Transport
+	if transport == nil {
+		config := &tls.Config{MinVersion: tls.VersionTLS12}
+		if u.Target.CA != "" {
+			config.RootCAs = x509.NewCertPool()
+			config.RootCAs.AppendCertsFromPEM([]byte(u.Target.CA))
+		}
+		transport = &http.Transport{
+			Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, DisableKeepAlives: true,
+			DialContext:         (&net.Dialer{Timeout: objectstore.RequestTimeout}).DialContext,
+			TLSHandshakeTimeout: objectstore.RequestTimeout, ResponseHeaderTimeout: time.Minute,
+		}
+	}
+	store := &objectstore.Store{URL: u.Target.Endpoint, HTTP: &http.Client{
+		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
+	sum := md5.Sum(file) //nolint:gosec // a bucket with Object Lock requires it
+	_, err := store.S3(u.Target.Key).PutObject(ctx, &s3.PutObjectInput{
+		Bucket: &u.Target.Bucket, Key: &u.Key, Body: bytes.NewReader(file), ContentMD5: new(base64.StdEncoding.EncodeToString(sum[:])),
+	}, func(o *s3.Options) { o.Region = u.Target.Region })
+	return err
+}
