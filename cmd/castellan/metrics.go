@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/filters"
@@ -38,7 +37,13 @@ func (o metricsOptions) server() metricsserver.Options {
 }
 
 // exportStatus serves metrics about the primary resources of the running controllers.
-func exportStatus(mgr manager.Manager, cache client.Client, running []entry, memoryWanted func() int64) error {
+func exportStatus(mgr manager.Manager, env kit.Env, namespace string, running []entry, memoryWanted func() int64) error {
+	cache := env.Client
+	if slices.ContainsFunc(running, func(e entry) bool { return kit.KindOf(e.Primary) == "CephBlockPool" }) {
+		if err := mgr.Add(export(&statusmetrics.Volumes{Cache: cache, Live: env.Live, OperatorNamespace: namespace})); err != nil {
+			return err
+		}
+	}
 	if slices.Contains(controllerNames(running), "pool-mirroring") {
 		if err := mgr.Add(export(rbdmirror.Metrics{Cache: cache})); err != nil {
 			return err

@@ -233,6 +233,9 @@ func (p *process) manage(ctx context.Context) error {
 	if got.tenants, err = servesTenants(ctx, p.live); err != nil {
 		return err
 	}
+	if got.volumes, err = retainsVolumes(ctx, p.live); err != nil {
+		return err
+	}
 	p.log.Info("starting", "version", ownVersion(), "namespace", p.operator.Namespace, "image",
 		p.operator.Image, "scope", got.String(), "controllers", p.flags.controllers)
 	if narrowed {
@@ -322,6 +325,7 @@ func (p *process) manager(s scope) (ctrl.Manager, error) {
 	if err := cmp.Or(cacheCSIOnly(&opts.Cache, s, p.mapper), p.cacheTenants(&opts.Cache, s)); err != nil {
 		return nil, err
 	}
+	cacheOwnVolumes(&opts.Cache)
 	mgr, err := ctrl.NewManager(p.cfg, opts)
 	if err != nil {
 		return nil, fmt.Errorf("creating the manager: %w", err)
@@ -361,7 +365,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 		Cache: env.Client, Live: env.Live, Operator: p.operator, Settings: set.Get,
 		Dial: p.dial,
 	}}
-	deps.MemoryWarning = p.memory.Warning
+	deps.MemoryWarning, deps.RetainsVolumes = p.memory.Warning, s.volumes
 	selected, err := selectControllers(controllers(deps, files), p.flags.controllers)
 	if err != nil {
 		return err
@@ -381,7 +385,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 		p.log.Info("bucket claims are off: the operator may not watch them in all namespaces", "hint", "apply deploy/bucket-claims.yaml")
 		list, missing = withoutClaims(list, missing)
 	}
-	if err := mgr.Add(p.awaitTenants(s, func() { restart(errScope) })); err != nil {
+	if err := mgr.Add(p.awaitOptionalRoles(s, func() { restart(errScope) })); err != nil {
 		return err
 	}
 	if list, err = p.unlessConflict(ctx, s, list, func() { restart(errConflict) }); err != nil {
@@ -394,7 +398,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 	if err := register(ctx, mgr, env, set, list, missing); err != nil {
 		return err
 	}
-	if err := exportStatus(mgr, env.Client, list, p.memory.Wanted); err != nil {
+	if err := exportStatus(mgr, env, p.operator.Namespace, list, p.memory.Wanted); err != nil {
 		return err
 	}
 	// Without a controller of CephClusters, their CRD may not be installed.

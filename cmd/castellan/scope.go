@@ -42,6 +42,8 @@ type scope struct {
 	csiOnly, denied []string
 	// tenants adds the tenantKinds of all other namespaces.
 	tenants bool
+	// volumes adds the PersistentVolumes of the Ceph CSI drivers.
+	volumes bool
 }
 
 func (s scope) String() string {
@@ -116,7 +118,11 @@ func permitted(ctx context.Context, c client.Client, own string, want scope) (go
 
 // mayWatch reports whether the operator may list and watch a resource in a namespace, or in all for "".
 func mayWatch(ctx context.Context, c client.Client, namespace, group, resource string) (bool, error) {
-	for _, verb := range []string{"list", "watch"} {
+	return mayAll(ctx, c, namespace, group, resource, "list", "watch")
+}
+
+func mayAll(ctx context.Context, c client.Client, namespace, group, resource string, verbs ...string) (bool, error) {
+	for _, verb := range verbs {
 		review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{
 			ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: namespace, Verb: verb, Group: group, Resource: resource},
 		}}

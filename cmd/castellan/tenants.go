@@ -45,12 +45,13 @@ func servesTenants(ctx context.Context, c client.Client) (bool, error) {
 	return true, nil
 }
 
-// awaitTenants calls changed once servesTenants differs from s.tenants.
-func (p *process) awaitTenants(s scope, changed func()) manager.RunnableFunc {
+// awaitOptionalRoles calls changed once servesTenants or retainsVolumes differs from s.
+func (p *process) awaitOptionalRoles(s scope, changed func()) manager.RunnableFunc {
 	return func(ctx context.Context) error {
 		err := wait.PollUntilContextCancel(ctx, tenantPollInterval, false, func(ctx context.Context) (bool, error) {
-			now, err := servesTenants(ctx, p.live)
-			return err == nil && now != s.tenants, nil // retry on API errors
+			tenants, tenantErr := servesTenants(ctx, p.live)
+			volumes, volumeErr := retainsVolumes(ctx, p.live)
+			return tenantErr == nil && tenants != s.tenants || volumeErr == nil && volumes != s.volumes, nil // retry on API errors
 		})
 		if err == nil {
 			changed()

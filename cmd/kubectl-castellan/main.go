@@ -80,9 +80,9 @@ func root() *cobra.Command {
 	clientcmd.BindOverrideFlags(&c.overrides, f, clientcmd.RecommendedConfigOverrideFlags(""))
 	f.StringVar(&c.cluster, "ceph-cluster", "", "name of the CephCluster, if the namespace has several")
 	f.StringVar(&c.operatorNamespace, "operator-namespace", "", "namespace of the operator (default: detect it)")
-	f.StringSliceVar(&c.consumers, "consumer-context", nil, "for subvolume and cephfs-snap: kubeconfig contexts of other clusters that use the storage")
+	f.StringSliceVar(&c.consumers, "consumer-context", nil, "for volume, subvolume and cephfs-snap: kubeconfig contexts of other clusters that use the storage")
 	cmd.AddCommand(monsCmd(c), maintenanceCmd(c), restoreCmd(c), restoreDeletedCmd(c), destroyCmd(c), operatorCmd(c), rookCmd(c))
-	cmd.AddCommand(subvolumeCmd(c), snapshotCmd(c), flattenCmd(c))
+	cmd.AddCommand(volumeCmd(c), subvolumeCmd(c), snapshotCmd(c), flattenCmd(c))
 	cmd.AddCommand(toolCmds(c)...)
 	cmd.AddCommand(backupCmd(c))
 	cmd.AddCommand(whyCmd(c), planCmd(c), healthCmd(c), bundleCmd(c))
@@ -162,6 +162,7 @@ func (c *connection) runE(do run) func(*cobra.Command, []string) error {
 func statusCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "status", Short: "Show cluster health, blockers, upgrades, OSD replacements and why disks are unused", Args: cobra.NoArgs}
 	devices := cmd.Flags().Bool("devices", false, "list every device of every node, and why it is or is not used")
+	pools := cmd.Flags().Bool("pools", false, "list every pool, its usable capacity, and whether it could recover from losing its largest failure domain")
 	watch := cmd.Flags().BoolP("watch", "w", false, "first show progress and time left until all rollouts have ended")
 	verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plugin.View, error) {
 		if *watch {
@@ -170,7 +171,9 @@ func statusCmd(c *connection) *cobra.Command {
 			}
 		}
 		v, err := p.Status(ctx, w)
-		v.AllDevices = *devices
+		if v.AllDevices, v.AllPools = *devices, *pools; err == nil {
+			p.AddCapacity(ctx, &v)
+		}
 		return v, err
 	})
 	cmd.MarkFlagsMutuallyExclusive("watch", "output")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -52,6 +53,74 @@ func flattenCmd(c *connection) *cobra.Command {
 	return waiting(0, cmd)
 }
 
+// openConsumers returns the Kubernetes clusters of --consumer-context.
+func (c *connection) openConsumers(cmd *cobra.Command) (consumers []*plugin.Plugin, _ error) {
+	for _, name := range c.consumers {
+		if name == "" {
+			return nil, errors.New("an argument is empty")
+		}
+		consumer, _, err := (&connection{rules: c.rules, overrides: clientcmd.ConfigOverrides{CurrentContext: name}}).open(cmd)
+		if err != nil {
+			return nil, fmt.Errorf("--consumer-context %s: %w", name, err)
+		}
+		consumers = append(consumers, consumer)
+	}
+	return consumers, nil
+}
+
+func volumeCmd(c *connection) *cobra.Command {
+	cmd := &cobra.Command{Use: "volume", Short: "Show who uses the storage, and undelete PVCs; -n is the PVCs' namespace"}
+	var all volume.Query
+	list := listVolumesCmd(c, &all, &cobra.Command{Use: "ls", Short: "List the size and use of all volumes, also deleted and orphaned ones"})
+	list.Flags().BoolVar(&all.OnlyDeleted, "deleted", false, "list only the volumes that can be undeleted")
+	top := listVolumesCmd(c, &volume.Query{Top: true}, &cobra.Command{Use: "top", Short: "List the RBD volumes with the most I/O"})
+	cmd.AddCommand(list, top, undeleteCmd(c), purgeVolumeCmd(c))
+	return cmd
+}
+
+func listVolumesCmd(c *connection, q *volume.Query, cmd *cobra.Command) *cobra.Command {
+	cmd.Args = cobra.NoArgs
+	cmd.Flags().BoolVar(&q.ByNamespace, "by-namespace", false, "show the sum of each namespace")
+	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (none volume.Listing, err error) {
+		if q.Consumers, err = c.openConsumers(cmd); err != nil {
+			return none, err
+		}
+		if q.Target = w; !q.Top { // which reports its own progress
+			defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
+		}
+		return volume.List(ctx, p, *q)
+	})
+}
+
+const volumeFlagHelp = "the PersistentVolume, if several deleted PVCs had the name"
+
+func undeleteCmd(c *connection) *cobra.Command {
+	cmd := &cobra.Command{Use: "undelete PVC", Short: "Bring a deleted PVC back with its data", Args: cobra.ExactArgs(1)}
+	name, to := cmd.Flags().String("volume", "", volumeFlagHelp), cmd.Flags().String("to", "", "another NAME or NAMESPACE/NAME for the PVC")
+	return waiting(2*time.Minute, verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+		return volume.Undelete(ctx, p, volume.Deletion{PVC: client.ObjectKey{Namespace: w.Namespace, Name: args[0]}, Volume: *name}, *to)
+	}))
+}
+
+func purgeVolumeCmd(c *connection) *cobra.Command {
+	var confirm string
+	cmd := confirmed(&confirm, &cobra.Command{Use: "purge PVC|--all", Short: "Remove the data of a deleted PVC before it expires", Args: cobra.MaximumNArgs(1)})
+	name := cmd.Flags().String("volume", "", volumeFlagHelp)
+	all := cmd.Flags().Bool("all", false, "purge the deleted PVCs of all namespaces and Ceph clusters, and end the protection of all others")
+	cmd.MarkFlagsMutuallyExclusive("all", "volume")
+	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (none plugin.Outcome, _ error) {
+		switch {
+		case *all == (len(args) == 1):
+			return none, errors.New("name a deleted PVC, or pass --all")
+		case *all && w.Explicit:
+			return none, errors.New("--all covers all namespaces: leave out -n")
+		case *all:
+			return volume.Purge(ctx, p, nil, confirm)
+		}
+		return volume.Purge(ctx, p, &volume.Deletion{PVC: client.ObjectKey{Namespace: w.Namespace, Name: args[0]}, Volume: *name}, confirm)
+	})
+}
+
 // cephfsVerb is verb with an open volume.CephFS.
 func cephfsVerb[R plugin.Result](
 	c *connection, scope *volume.Scope, cmd *cobra.Command, do func(context.Context, *volume.CephFS, []string) (R, error),
@@ -60,16 +129,12 @@ func cephfsVerb[R plugin.Result](
 	f.StringVar(&scope.Filesystem, "filesystem", "", "name of the filesystem (default: all)")
 	f.StringVar(&scope.Group, "svg", "csi", "name of the subvolume group")
 	f.StringVar(&scope.RadosNamespace, "rados-namespace", "csi", "RADOS namespace of CSI's journal")
-	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (none R, _ error) {
-		if slices.Contains(args, "") || slices.Contains(c.consumers, "") {
+	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (none R, err error) {
+		if slices.Contains(args, "") {
 			return none, errors.New("an argument is empty")
 		}
-		for _, name := range c.consumers {
-			consumer, _, err := (&connection{rules: c.rules, overrides: clientcmd.ConfigOverrides{CurrentContext: name}}).open(cmd)
-			if err != nil {
-				return none, fmt.Errorf("--consumer-context %s: %w", name, err)
-			}
-			scope.Consumers = append(scope.Consumers, consumer)
+		if scope.Consumers, err = c.openConsumers(cmd); err != nil {
+			return none, err
 		}
 		if len(args) == 0 { // a listing, which has no prompt to disturb
 			defer whileSlow(p, "Waiting for Kubernetes and Ceph")()

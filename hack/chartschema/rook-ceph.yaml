@@ -56,6 +56,7 @@ values:
   enableBucketClaims!: bool
   enableCOSI: bool
   enableFullBackups: bool
+  enableUndelete!: bool
   obcProvisionerNamePrefix: string
   enableOBCWatchOperatorNamespace: bool
   obcAllowAdditionalConfigFields: string

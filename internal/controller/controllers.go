@@ -42,6 +42,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/osdsettings"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace"
 	"github.com/castellan-storage/castellan/internal/controller/rbdmirror"
+	"github.com/castellan-storage/castellan/internal/controller/retention"
 	"github.com/castellan-storage/castellan/internal/controller/stretch"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
@@ -67,6 +68,8 @@ type Deps struct {
 	Net networks.Net
 	// Namespaces are those whose clusters the operator manages. Empty means all.
 	Namespaces []string
+	// RetainsVolumes says that the operator may watch and patch PersistentVolumes.
+	RetainsVolumes bool
 	// MemoryWarning is as in status.Controller.
 	MemoryWarning func() string
 }
@@ -77,7 +80,7 @@ func Ceph(d Deps) []kit.Definition {
 	r.Cache = kube.Bypassable(r.Cache, r.Live) // for kit.IfStillPlanned
 	peers := &rbdmirror.Peers{Dial: d.Peers}
 	stores := &objectstore.Opener{Cache: r.Cache, Live: r.Live, Transport: d.Gateways, Wrap: d.WrapGateways}
-	return keepServing(fenceProviders([]kit.Definition{
+	all := []kit.Definition{
 		kit.Define(&lifecycle.Controller{Reader: r, Random: d.Random}, lifecycle.Options()),
 		networks.Define(r, d.Net),
 		kit.Define(&mon.Controller{Reader: r}, mon.Options()),
@@ -123,7 +126,12 @@ func Ceph(d Deps) []kit.Definition {
 		rgwstore.DefineZoneGroup(r),
 		rgwstore.DefineZone(r, stores),
 		rgwstore.Define(r, stores),
-	}))
+		retention.DefineReport(r, d.RetainsVolumes),
+	}
+	if d.RetainsVolumes {
+		all = append(all, retention.Define(r))
+	}
+	return keepServing(fenceProviders(all))
 }
 
 // JudgeImage returns how the controllers would judge a cluster's desired image if it had version v. It is for dry runs.
@@ -146,7 +154,7 @@ func keepServing(all []kit.Definition) []kit.Definition {
 // here. These can only query a provider: see access.Reader.ReadingProviders.
 func fenceProviders(all []kit.Definition) []kit.Definition {
 	for i, d := range all {
-		if !slices.Contains([]string{"cluster", "status", "csi-users", "csi-pool-mapping"}, d.Options.Name) {
+		if !slices.Contains([]string{"cluster", "status", "csi-users", "csi-pool-mapping", "retention-report"}, d.Options.Name) {
 			all[i] = access.ManagedOnly(d)
 		}
 	}

@@ -361,7 +361,7 @@ func TestStatusOfALargeClusterFitsOneScreen(t *testing.T) {
 	s.CephStatus.Details = map[string]cephv1.CephHealthMessage{
 		"AUTH_INSECURE_CLIENT_KEY_TYPE": {}, "AUTH_INSECURE_KEYS_ALLOWED": {}, "AUTH_INSECURE_KEYS_CREATABLE": {},
 	}
-	v.Drivers = slices.Repeat(v.Drivers, 3)
+	v.Drivers, v.Pools = slices.Repeat(v.Drivers, 3), manyPools()
 	for range 100 {
 		v.Nodes = append(v.Nodes, NodeDevices{Node: "n", Devices: []wire.Device{
 			{Path: "/dev/loop0", Reason: wire.NotSelected}, {Path: "/dev/sda", Size: 1 << 40, Reason: wire.Mounted},
@@ -373,7 +373,7 @@ func TestStatusOfALargeClusterFitsOneScreen(t *testing.T) {
 	if err := v.Render(&b); err != nil {
 		t.Fatal(err)
 	}
-	for text, want := range map[string]bool{"100 of 400 used": true, "(4 of 100)": true, "HasData": true, "loop0": false, "sda": false, "sdb": false} {
+	for text, want := range map[string]bool{"lists all 200": true, "yes; the fullest": true, "100 of 400 used": true, "(4 of 100)": true, "HasData": true, "loop0": false, "sda": false, "sdb": false} {
 		if strings.Contains(b.String(), text) != want || strings.Count(b.String(), "\n") > 24 {
 			t.Fatalf("%q is shown: %t, or there are over 24 lines:\n%s", text, !want, &b)
 		}

@@ -32,12 +32,16 @@ type View struct {
 	Drivers []csiv1.Driver      `json:"drivers"`
 	// Upgrade is set while daemons are yet to get the accepted Ceph image.
 	Upgrade []rollout.Stage `json:"upgrade,omitempty"`
+	// Pools is set by AddCapacity.
+	Pools []PoolCapacity `json:"pools,omitempty"`
 	// Problems are read errors.
 	Problems []string `json:"problems,omitempty"`
 	// OperatorDown means that nothing keeps the status current.
 	OperatorDown bool `json:"operatorDown,omitempty"`
 	// AllDevices makes Render list every device, instead of a few unused disks.
 	AllDevices bool `json:"-"`
+	// AllPools makes Render list every pool, instead of the largest.
+	AllPools bool `json:"-"`
 	// Now is the time that ages refer to.
 	Now time.Time `json:"-"`
 }
@@ -88,8 +92,13 @@ func (v View) Render(out io.Writer) error {
 		operations += fmt.Sprintf(" (%d of %d; osd replace status lists them)", maxReplacements, len(replacements))
 		replacements = replacements[:maxReplacements]
 	}
+	var pools [][]string
+	if v.AllPools {
+		pools = poolRows(v.Pools)
+	}
 	err := cmp.Or(
 		Table(out, v.clusterRows()...),
+		section(out, "Pools", []string{"NAME", "STORED", "USABLE", "LARGEST FAILURE DOMAIN"}, pools),
 		section(out, "Upgrade", []string{"DAEMONS", "NEW IMAGE", "TIME LEFT"}, upgradeRows(v.Upgrade)),
 		section(out, "Blocked by", []string{"SUBJECT", "SINCE", "REASON", "MESSAGE"}, blockedRows(v.Cluster, v.Now)),
 		section(out, operations, replacementHeader(), replacements),
@@ -121,6 +130,7 @@ func (v View) clusterRows() (rows [][]string) {
 			row("Capacity", fmt.Sprintf("%s of %s used, %s free", Size(cap.UsedBytes), Size(cap.TotalBytes), Size(cap.AvailableBytes)))
 		}
 	}
+	rows = append(rows, capacityRows(v.Pools)...)
 	if s.CephVersion != nil {
 		row("Ceph", strings.TrimSpace(s.CephVersion.Version+" "+s.CephVersion.Image))
 	}

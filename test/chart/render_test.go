@@ -89,6 +89,10 @@ var cases = map[string]renderCase{
 		Deployment/rook-ceph-operator ..env[?(@.name=="WATCH_NAMESPACE")].value second`},
 	"image with tag and digest": {operator, `csi: {cephcsi: {repository: "cephcsi:v3@sha256", tag: abc}}`, noCRDs, `
 		ConfigMap/rook-csi-operator-image-set-configmap .data.plugin cephcsi:v3@sha256:abc`},
+	"without undelete": {operator, "", noCRDs, `ClusterRole/castellan-undelete absent`},
+	"with undelete": {operator, "enableUndelete: true", noCRDs, `
+		ClusterRole/castellan-undelete .rules[0].verbs ["get","watch","patch"]
+		ValidatingAdmissionPolicy/castellan-volume-retention .spec.failurePolicy Fail`},
 	"without COSI": {operator, "", noCRDs, `ClusterRole/objectstorage-provisioner-role absent`},
 	"COSI is detected": {operator, "", noCRDs + " --api-versions=objectstorage.k8s.io/v1alpha1", `
 		ClusterRoleBinding/objectstorage-provisioner-role-binding .subjects[0].name objectstorage-provisioner`},

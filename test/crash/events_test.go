@@ -67,6 +67,11 @@ var eventKinds = map[string]func(s *simulation, pick int) error{
 	"swap":     (*simulation).swap,
 	"delete":   (*simulation).deleteResource,
 	"prune":    (*simulation).prune,
+	"retention": func(s *simulation, pick int) error {
+		return s.setRetention(among(pick, "10s", "10m", "2h", "invalid", "off", "deleted"))
+	},
+	"claim":    (*simulation).toggleClaim,
+	"undelete": (*simulation).undelete,
 	"write":    func(s *simulation, pick int) error { s.write(pick); return nil },
 	"wait": func(s *simulation, pick int) error {
 		d := among(pick, 2*time.Minute, 15*time.Minute, 15*time.Minute, 100*time.Minute, 100*time.Minute, 50*time.Hour)
@@ -373,7 +378,7 @@ func (s *simulation) outsideEtcd() string {
 	if rotating || err != nil || len(s.cancellable()) > 0 {
 		return fmt.Sprint(s.store.Revision())
 	}
-	return fmt.Sprint(s.osdCommands, osds.CrushNodeFlags, s.inv.maxID, s.inv.listed, len(pvcs.Items), cl.Spec.CephVersion.Image)
+	return fmt.Sprint(s.osdCommands, osds.CrushNodeFlags, s.inv.maxID, s.inv.listed, len(pvcs.Items), s.claims.changes, cl.Spec.CephVersion.Image)
 }
 
 // restore restores a backup of the last day, and restarts the operator.

@@ -201,6 +201,7 @@ func (b *fixture) parts() operator.Parts {
 	return operator.Parts{
 		Access:   access.Reader{Live: b.c, Dial: dial},
 		Operator: b.op, Settings: operator.DefaultSettings, Random: cmp.Or[io.Reader](b.random, operator.FixedRandom{}), Net: b.sim, Gateways: b.sim,
+		RetainsVolumes: true,
 	}
 }
 

@@ -56,6 +56,8 @@ const (
 //	D7, Q2  no PG becomes inactive and the quorum is not lost, except right after a fault
 //	D8      no pool is deleted, no host is wiped and no last copy is destroyed
 //	K1      a stored key opens every encrypted OSD
+//	U1      the volume of a deleted PVC can be undeleted during its retention time
+//	U2      and is removed afterwards
 //	C3      once the faults end, the cluster becomes what its spec says
 //	C2      and then nothing is written
 //	C8      its objects are those of a new cluster with that spec
@@ -83,6 +85,7 @@ type simulation struct {
 	// deadDisk is the uuid of the OSD whose disk has failed and is not swapped yet.
 	deadDisk  string
 	snapshots []snapshot
+	claims    claims
 	// osdCommands counts the commands that take an OSD out of the cluster.
 	osdCommands int
 	inactive    int
@@ -91,6 +94,7 @@ type simulation struct {
 
 func newSimulation(t testing.TB, shape shape, b *fixture, o options, now time.Time) *simulation {
 	s := &simulation{fixture: b, shape: shape, dead: map[string]bool{}, cordoned: map[string]bool{}, heldDown: map[string]bool{}, round: 4 * graceRounds}
+	s.claims.keepUntil = map[string]time.Time{}
 	s.ctx = log.IntoContext(t.Context(), logr.Discard())
 	b.connect = func() ceph.Commander {
 		shared := ceph.NewSharing(flakyCeph{rgwtest.Cluster{Cluster: b.ceph, T: t}, s})
@@ -125,7 +129,7 @@ func (h history) play(t testing.TB) (string, error) {
 		return "", fmt.Errorf("creating the cluster: %w", err)
 	}
 	err = s.play(h.Events)
-	for _, next := range []func() error{s.converge, s.steady, s.sameAsFresh, s.finishDeletion} {
+	for _, next := range []func() error{s.converge, s.endClaims, s.steady, s.sameAsFresh, s.finishDeletion} {
 		if err == nil {
 			err = next()
 		}
@@ -195,7 +199,7 @@ func (s *simulation) step() (busy bool, err error) {
 	excused := s.round-s.lastFault <= graceRounds || staleBudget
 	s.inv.lost = s.inv.lost || excused
 	changed, err := s.fixture.step(s.ctx)
-	if err = errors.Join(err, s.inv.flush(), s.available(excused)); err != nil {
+	if err = errors.Join(err, s.inv.flush(), s.available(excused), s.moveVolumes()); err != nil {
 		return false, err
 	}
 	if state := fmt.Sprint("OSDs ", s.ceph.RunningOSDs(), " run; ", s.pgStates()); state != s.loggedState && os.Getenv("EFFECTS") != "" {

@@ -31,6 +31,7 @@ func TestWritesAreConfined(t *testing.T) {
 		"rook-ceph-mgr pods":                     "update",
 		"rook-ceph-purge-osd deployments":        "patch",
 		"objectstorage-provisioner-role secrets": "create update delete",
+		"castellan-undelete persistentvolumes":   "patch",
 		"ctrlplugin-cr persistentvolumes":        "create update patch delete",
 	}
 	unused := maps.Clone(confined)
@@ -244,4 +245,46 @@ func TestRookReportsInAnotherNamespace(t *testing.T) {
 	must(t, wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, 20*time.Second, true, func(ctx context.Context) (bool, error) {
 		return rook.Create(ctx, &corev1.ConfigMap{ObjectMeta: report}) == nil, nil
 	}))
+}
+
+func TestRetentionPolicies(t *testing.T) {
+	admin, op, ctx := install(t, "common.yaml", "undelete.yaml"), client.NewDryRunClient(as(t, "rook-ceph-system")), t.Context()
+	defer func() { // other tests run without it
+		must(t, admin.Delete(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "castellan-undelete"}}))
+	}()
+	patch := func(c client.Client, name, text string) error {
+		return c.Patch(ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}, merge(text))
+	}
+	const (
+		label   = `"metadata":{"labels":{"castellan.ceph.io/retention":"1d"}}`
+		retain  = `"spec":{"persistentVolumeReclaimPolicy":"Retain"}`
+		protect = "{" + label + "," + retain + "}"
+		expire  = `{"metadata":{"labels":null},"spec":{"persistentVolumeReclaimPolicy":"Delete"}}`
+	)
+	for name, state := range map[string]string{"foreign": "{}", "new": "{}", "retained": "{" + retain + "}", "protected": protect} {
+		source := &corev1.CSIPersistentVolumeSource{Driver: map[bool]string{true: "ebs.csi.aws.com", false: "rbd.csi.ceph.com"}[name == "foreign"], VolumeHandle: name}
+		must(t, admin.Create(ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{
+			Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}, AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+			PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: source}, PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete,
+		}}))
+		must(t, patch(admin, name, state))
+	}
+	for _, c := range [][2]string{
+		{"foreign", protect}, {"retained", expire}, {"retained", protect}, {"protected", `{"spec":{"claimRef":{"namespace":"a","name":"b"}}}`},
+		{"protected", `{"metadata":{"labels":{"a":"b"}}}`}, {"protected", `{"metadata":{"annotations":{"a":"b"}}}`},
+		{"protected", `{"metadata":{"finalizers":["a.b/c"]}}`},
+	} {
+		deniedBy(t, "castellan-volume-retention", c[0]+" "+c[1], func() error { return patch(op, c[0], c[1]) })
+	}
+	must(t, patch(op, "new", protect))
+	must(t, patch(op, "protected", `{"metadata":{"annotations":{"castellan.ceph.io/expires-at":"x"}}}`))
+	must(t, patch(op, "protected", expire))
+
+	user := client.NewDryRunClient(admin)
+	deniedBy(t, "castellan-protected-volumes", "a patch without effect", func() error { return patch(user, "protected", "{"+retain+"}") })
+	deniedBy(t, "castellan-protected-volumes", "a deletion", func() error {
+		return user.Delete(ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "protected"}})
+	})
+	must(t, patch(user, "protected", `{"metadata":{"labels":null}}`))
+	must(t, patch(user, "retained", "{"+retain+"}"))
 }

@@ -100,6 +100,38 @@ func pools() board {
 	}}
 }
 
+func volumes() board {
+	const chosen = `castellan_volume_info{cluster_namespace="$cluster",pvc_namespace=~"$namespace"}`
+	// sum adds up the rate of an image counter. Several operators or static volumes may name one image.
+	sum := func(by, counter string) string {
+		return "sum by (" + by + ") (max by (pool, image) (rate(ceph_rbd_" + counter + "{}[])) * on (pool, image) " +
+			"group_left (pvc_namespace, persistentvolumeclaim) topk by (pool, image) (1, " + chosen + "))"
+	}
+	const pvc = "pvc_namespace, persistentvolumeclaim"
+	both := func(title, unit, read, write string) panel {
+		return graph(title+" by namespace", unit, "{{pvc_namespace}}", sum("pvc_namespace", read)+" + "+sum("pvc_namespace", write))
+	}
+	top := func(title, unit, expr string) panel {
+		return graph(title+" (top 20)", unit, "{{pvc_namespace}}/{{persistentvolumeclaim}}", "topk(20, "+expr+")")
+	}
+	latency := func(op string) string {
+		return sum(pvc, op+"_latency_sum") + " / (" + sum(pvc, op+"_latency_count") + " > 0)"
+	}
+	return board{"volumes", "Ceph / Volumes", []variable{
+		clusterChoice(), filter("Namespace", `castellan_volume_info{cluster_namespace="$cluster"}`, "pvc_namespace"),
+	}, []panel{
+		both("Operations", "iops", "read_ops", "write_ops"),
+		both("Throughput", "Bps", "read_bytes", "write_bytes"),
+		top("Reads", "iops", sum(pvc, "read_ops")),
+		top("Writes", "iops", sum(pvc, "write_ops")),
+		top("Read throughput", "Bps", sum(pvc, "read_bytes")),
+		top("Write throughput", "Bps", sum(pvc, "write_bytes")),
+		top("Read latency", "ns", latency("read")),
+		top("Write latency", "ns", latency("write")),
+		list("Volumes", pvc+", persistentvolume, pool, rados_namespace, image", chosen),
+	}}
+}
+
 func operator() board {
 	const chosen = `{cluster_namespace="$cluster"}`
 	const progress = "castellan_rollout_last_progress_timestamp_seconds" + chosen

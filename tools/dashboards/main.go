@@ -22,7 +22,7 @@ func main() {
 	if len(os.Args) != 2 {
 		log.Fatal("usage: dashboards DIRECTORY")
 	}
-	for _, b := range []board{cluster(), osds(), pools(), operator()} {
+	for _, b := range []board{cluster(), osds(), pools(), volumes(), operator()} {
 		if err := b.write(os.Args[1]); err != nil {
 			log.Fatalf("%s: %v", b.name, err)
 		}
@@ -69,11 +69,16 @@ func (b board) write(dir string) error {
 	return os.WriteFile(filepath.Join(dir, b.name+".json"), append(text, '\n'), 0o644)
 }
 
-var cephSelector = regexp.MustCompile(`\bceph_\w+\{`)
+var (
+	cephSelector  = regexp.MustCompile(`\bceph_\w+\{`)
+	imageSelector = regexp.MustCompile(`(\bceph_rbd_(?:read|write)_\w+\{)namespace=`)
+)
 
 // expand limits each selector ceph_*{...} to the chosen cluster, and fills in each empty range [].
 func expand(expr string) string {
 	expr = cephSelector.ReplaceAllString(expr, `${0}namespace="$$cluster",`)
+	// In the series of images, "namespace" is the RADOS namespace.
+	expr = imageSelector.ReplaceAllString(expr, `${1}cluster=`)
 	return strings.NewReplacer(",}", "}", "[]", "[$__rate_interval]").Replace(expr)
 }
 

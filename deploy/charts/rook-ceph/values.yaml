@@ -109,6 +109,10 @@ discover:
 # If unset, it is created where the COSI CRDs are installed.
 enableCOSI:
 
+# Keep the volumes of deleted PVCs for StorageClasses with the annotation castellan.ceph.io/keep-deleted-for.
+# This lets the operator change the reclaim policy of Ceph's PersistentVolumes.
+enableUndelete: false
+
 # Serve ObjectBucketClaims, and object users and topics, in all namespaces. This lets the operator
 # read and write Secrets there.
 enableBucketClaims: true

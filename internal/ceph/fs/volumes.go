@@ -119,11 +119,17 @@ func (g Group) RemoveKeepingSnapshots(subvolume string) ceph.Change {
 	return change
 }
 
-// SubvolumeState reads the state of a subvolume, such as complete or snapshot-retained. ENOENT: it
-// does not exist.
-func (g Group) SubvolumeState(ctx context.Context, c ceph.Commander, subvolume string) (string, error) {
-	info, err := ceph.MgrJSON[struct{ State string }](ctx, c, ceph.Query("fs subvolume info", g.args("sub_name", subvolume)...))
-	return info.State, err
+// SubvolumeInfo describes a subvolume. Sizes are in bytes.
+type SubvolumeInfo struct {
+	// State is complete or snapshot-retained, for example.
+	State string `json:"state"`
+	Quota Quota  `json:"bytes_quota"`
+	Used  uint64 `json:"bytes_used"`
+}
+
+// Subvolume reads a subvolume. ENOENT: it does not exist.
+func (g Group) Subvolume(ctx context.Context, c ceph.Commander, name string) (SubvolumeInfo, error) {
+	return ceph.MgrJSON[SubvolumeInfo](ctx, c, ceph.Query("fs subvolume info", g.args("sub_name", name)...))
 }
 
 // Groups lists the subvolume groups of a filesystem.

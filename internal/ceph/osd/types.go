@@ -59,6 +59,8 @@ type Pool struct {
 	PGNum     int    `json:"pg_num"`
 	// Type is 1 for replicated and 3 for erasure-coded.
 	Type int `json:"type"`
+	// QuotaBytes is 0 without a quota.
+	QuotaBytes int64 `json:"quota_max_bytes"`
 	// PeeringBuckets is the number of zones in which a PG needs a replica to be active, or 0 outside
 	// stretch mode.
 	PeeringBuckets int `json:"peering_crush_bucket_count"`

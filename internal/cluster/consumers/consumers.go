@@ -108,6 +108,9 @@ func directory(filesystem, dir string) []Place {
 	return places
 }
 
+// deletedPVC is the Kind of a volume that is kept for undelete. Deleting its PersistentVolume would leave its data.
+const deletedPVC = "deleted PVC"
+
 // Consumer is something that uses places. Name has the namespace of a namespaced object.
 type Consumer struct {
 	Kind, Name string
@@ -138,7 +141,9 @@ func (l List) Blockers() (b kit.Blockers) {
 	for i, c := range l {
 		if names = append(names, c.Name); i == len(l)-1 || l[i+1].Kind != c.Kind {
 			b.Add(c.Kind, names...)
-			names = nil
+			if names = nil; c.Kind == deletedPVC {
+				b[len(b)-1] += " (kept for undelete: wait for the expiry, or run kubectl castellan -n NAMESPACE volume purge NAME)"
+			}
 		}
 	}
 	return b
@@ -192,7 +197,11 @@ func (r Resolver) Find(ctx context.Context, places ...Place) (found List, err er
 		return nil, err
 	}
 	if _, err := volumes.Find(ctx, r.Live, func(pv *corev1.PersistentVolume) bool {
-		addObject(pv, routes.placesOf(pv)...)
+		if volumes.Protected(pv) && volumes.Deleted(pv) {
+			add(deletedPVC, volumes.Claim(pv), routes.placesOf(pv)...)
+		} else {
+			addObject(pv, routes.placesOf(pv)...)
+		}
 		return false
 	}); err != nil {
 		return nil, err

@@ -152,3 +152,18 @@ func TestUnreadableObjectMayUseAnything(t *testing.T) {
 		t.Error("the pool counts as unused")
 	}
 }
+
+func TestDeletedPVCNamesItsRemedy(t *testing.T) {
+	r, f := newResolver(t)
+	pv := volume("kept", "rbd", "clusterID: rook-ceph, pool: ec").(*corev1.PersistentVolume)
+	pv.Labels, pv.Spec.PersistentVolumeReclaimPolicy = map[string]string{names.RetentionLabel: "1d"}, corev1.PersistentVolumeReclaimRetain
+	pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "shop", Name: "data", UID: "a"}
+	err := f.Client.Create(t.Context(), pv)
+	pv.Status.Phase = corev1.VolumeReleased
+	err = errors.Join(err, f.Client.Status().Update(t.Context(), pv))
+	found, findErr := r.Find(t.Context(), consumers.Pool("ec"))
+	got := found.Blockers().String()
+	if err != nil || findErr != nil || !strings.HasPrefix(got, "PersistentVolume ec; deleted PVC shop/data (") || !strings.Contains(got, "volume purge") {
+		t.Errorf("got %q, %v, %v", got, err, findErr)
+	}
+}

@@ -75,6 +75,40 @@ func (r Resolver) routes(ctx context.Context) (routes, error) {
 	return all, nil
 }
 
+// Location is where a volume is stored: in an image or in a subvolume. Subvolume is "" for a static volume, which
+// mounts any directory.
+type Location struct {
+	Pool, RadosNamespace, Image  string
+	Filesystem, Group, Subvolume string
+}
+
+// EachVolume calls visit for each PersistentVolume of the cluster, reading one page at a time.
+func (r Resolver) EachVolume(ctx context.Context, visit func(*corev1.PersistentVolume, Location)) error {
+	all, err := r.routes(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = volumes.Find(ctx, r.Live, func(pv *corev1.PersistentVolume) bool {
+		if v, ok := volumes.Of(pv); ok && len(all[v.ClusterID]) > 0 {
+			visit(pv, all[v.ClusterID][0].locate(v, pv.Spec.CSI.VolumeHandle))
+		}
+		return false
+	})
+	return err
+}
+
+func (to route) locate(v volumes.Volume, handle string) Location {
+	a := v.Attributes
+	if v.Driver == volumes.CephFS || v.Driver == volumes.NFS {
+		return Location{Filesystem: a["fsName"], Group: cmp.Or(to.group, DefaultGroup), Subvolume: a["subvolumeName"]}
+	}
+	at := Location{Pool: a["pool"], RadosNamespace: cmp.Or(a["radosNamespace"], to.radosNamespace), Image: a["imageName"]}
+	if a["staticVolume"] == "true" {
+		at.Image = handle
+	}
+	return at
+}
+
 // placesOf returns the places that a volume uses.
 func (r routes) placesOf(pv *corev1.PersistentVolume) []Place {
 	places := nfsHost(pv)

@@ -33,12 +33,21 @@ type Volume struct {
 
 // Of returns pv as a Volume if it belongs to a Ceph CSI driver.
 func Of(pv *corev1.PersistentVolume) (Volume, bool) {
+	csi := pv.Spec.CSI
+	if csi == nil || DriverOf(csi.Driver) == "" {
+		return Volume{}, false
+	}
+	return Volume{Driver: DriverOf(csi.Driver), ClusterID: csi.VolumeAttributes["clusterID"], Attributes: csi.VolumeAttributes}, true
+}
+
+// DriverOf returns the Ceph CSI driver that is installed under a name, or "".
+func DriverOf(name string) string {
 	for _, driver := range []string{RBD, CephFS, NFS, NVMeoF} {
-		if csi := pv.Spec.CSI; csi != nil && strings.HasSuffix("."+csi.Driver, "."+driver) {
-			return Volume{Driver: driver, ClusterID: csi.VolumeAttributes["clusterID"], Attributes: csi.VolumeAttributes}, true
+		if strings.HasSuffix("."+name, "."+driver) {
+			return driver
 		}
 	}
-	return Volume{}, false
+	return ""
 }
 
 // Find returns the sorted names of the PersistentVolumes that match, in any phase.

@@ -21,6 +21,8 @@ import (
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
 )
 
 // QuorumTimeout is how long a diagnosis waits for the mons. It covers one election.
@@ -139,6 +141,39 @@ func (s session) Ceph(call CephCall, result *CephResult) error {
 		return unreachable.Err
 	}
 	return err
+}
+
+// Images reads the usage of the images in all RBD pools, which takes too many requests to relay them.
+func (s session) Images(namespace string, result *[]images.Usage) error {
+	c, err := s.server.Ceph(s.ctx, namespace)
+	if err != nil {
+		return err
+	}
+	objects := ceph.ObjectsOf(c)
+	if objects == nil {
+		return errors.New("the operator's connection to this cluster cannot read images")
+	}
+	pools, err := pool.New(c).List(s.ctx)
+	names := map[int]string{}
+	for _, p := range pools {
+		names[p.ID] = p.Name
+	}
+	*result = []images.Usage{} // null is no valid reply
+	for _, p := range pools {
+		if p.Type == pool.TypeReplicated && p.HasApplication("rbd") {
+			found, err := images.New(objects).Usage(s.ctx, p.Name, names)
+			if err != nil {
+				return err
+			}
+			*result = append(*result, found...)
+		}
+	}
+	return err
+}
+
+// Images returns the usage of all RBD images of the cluster in a namespace.
+func (c *Client) Images(ctx context.Context, namespace string) ([]images.Usage, error) {
+	return call[[]images.Usage](ctx, c, "Images", namespace)
 }
 
 // Relay copies between a socket and the given streams until either side ends.

@@ -132,8 +132,8 @@ func (c *CephFS) unusedState(ctx context.Context, e Entry) (string, error) {
 	} else if len(snapshots) == 0 {
 		return Stale, err
 	}
-	state, err := e.group().SubvolumeState(ctx, c.ceph, e.Subvolume)
-	if state == retained {
+	info, err := e.group().Subvolume(ctx, c.ceph, e.Subvolume)
+	if info.State == retained {
 		return retained, err
 	}
 	return StaleWithSnapshot, err
@@ -321,11 +321,20 @@ func (c *CephFS) checkConsumers(ctx context.Context) error {
 	if len(c.Consumers) > 0 {
 		return nil
 	}
-	users, err := auth.New(c.ceph).List(ctx)
-	if c.cluster.Spec.IsExternal() || slices.ContainsFunc(users, func(u auth.Entity) bool { return strings.Contains(u.Name, "healthchecker") }) {
+	exported, err := isExported(ctx, c.cluster, c.ceph)
+	if exported {
 		return errors.New("this Ceph cluster is exported to other Kubernetes clusters: name every one with --consumer-context")
 	}
 	return err
+}
+
+// isExported reports whether other Kubernetes clusters may use the storage.
+func isExported(ctx context.Context, cluster *cephv1.CephCluster, c ceph.Commander) (bool, error) {
+	if cluster.Spec.IsExternal() {
+		return true, nil
+	}
+	users, err := auth.New(c).List(ctx)
+	return slices.ContainsFunc(users, func(u auth.Entity) bool { return strings.Contains(u.Name, "healthchecker") }), err
 }
 
 // checkUnmounted asks the MDS, which also knows the clients of consumers that were not named.

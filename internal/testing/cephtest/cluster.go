@@ -98,6 +98,10 @@ type Cluster struct {
 	objects   map[ceph.Object]*object
 	exports   []ganesha.Export
 
+	// imageLoads are those of images in busyPool.
+	imageLoads map[string][6]float64
+	busyPool   string
+
 	faults []*Fault
 	sent   []Sent
 	count  Counters

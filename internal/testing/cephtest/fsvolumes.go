@@ -235,7 +235,7 @@ func subvolumeCommands() map[string]*spec {
 			if f.files[p].retained {
 				return jsonReply(obj{"state": "snapshot-retained"})
 			}
-			return jsonReply(obj{"state": "complete"})
+			return jsonReply(obj{"state": "complete", "bytes_quota": "infinite", "bytes_used": 0})
 		}),
 		"fs subvolume rm": existing(rw, "group_name:str? sub_name:str force:bool? retain_snapshots:bool?", func(f *filesystem, p string, a args) reply {
 			if len(f.children(path.Join(p, ceph.SnapDir))) > 0 {

@@ -13,6 +13,8 @@ type Image struct {
 	Pool, Namespace, Name string
 	// Mirrored registers the image for mirroring.
 	Mirrored bool
+	// Size is in bytes.
+	Size uint64
 }
 
 // PutImage writes the objects by which an image is found, as librbd does, and returns the image's
@@ -27,12 +29,33 @@ func (c *Cluster) PutImage(i Image) (id string) {
 func (c *Cluster) putImage(i Image) (id string) {
 	id = strings.ReplaceAll(c.uuid(), "-", "")[:12]
 	c.put(i.Pool, i.Namespace, "rbd_id."+i.Name, rbdString(id), nil)
-	c.put(i.Pool, i.Namespace, "rbd_header."+id, nil, map[string][]byte{"object_prefix": rbdString("rbd_data." + id)})
+	c.put(i.Pool, i.Namespace, "rbd_header."+id, nil, map[string][]byte{
+		"object_prefix": rbdString("rbd_data." + id), "size": binary.LittleEndian.AppendUint64(nil, i.Size), "order": {22},
+	})
 	c.put(i.Pool, i.Namespace, "rbd_directory", nil, map[string][]byte{"name_" + i.Name: rbdString(id), "id_" + id: rbdString(i.Name)})
 	if i.Mirrored {
 		c.put(i.Pool, i.Namespace, "rbd_mirroring", nil, map[string][]byte{"image_" + id: rbdMirror(c.uuid())})
 	}
 	return id
+}
+
+// SetImageLoads sets what "rbd perf image stats" reports: writes, reads, bytes written and read per second, and the
+// latencies of writes and reads in nanoseconds, by the name of an image in a pool.
+func (c *Cluster) SetImageLoads(pool string, loads map[string][6]float64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.busyPool, c.imageLoads = pool, loads
+}
+
+func (c *Cluster) imageStats(args) reply {
+	pools, stats := obj{}, []obj{}
+	for name, load := range c.imageLoads {
+		pools["0"], stats = c.busyPool, append(stats, obj{"0/" + name: load})
+	}
+	return jsonReply(obj{
+		"stat_descriptors": []string{"write_ops", "read_ops", "write_bytes", "read_bytes", "write_latency", "read_latency"},
+		"pool_descriptors": pools, "stats": stats,
+	})
 }
 
 // PutGroup writes the objects of an RBD group as librbd does. members are ids of images

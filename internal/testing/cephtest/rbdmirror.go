@@ -18,7 +18,8 @@ const rbdMirroring = "rbd_mirroring"
 
 func rbdMirrorCommands() map[string]*spec {
 	return map[string]*spec{
-		"service status": entry(onMgr, "", func(*Cluster, args) reply { return jsonReply(obj{}) }),
+		"service status":       entry(onMgr, "", func(*Cluster, args) reply { return jsonReply(obj{}) }),
+		"rbd perf image stats": entry(onMgr, "sort_by:str?", (*Cluster).imageStats),
 		"rbd mirror snapshot schedule add": entry(onMgr|rw, "level_spec:str interval:str start_time:str?",
 			func(c *Cluster, a args) reply { return c.editRBDSchedule(a, true) }),
 		"rbd mirror snapshot schedule remove": entry(onMgr|rw, "level_spec:str interval:str? start_time:str?",

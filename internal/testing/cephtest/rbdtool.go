@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -117,6 +118,8 @@ func (l rbdLocation) run(command string, opt map[string]string) reply {
 		delete(top.omap("rbd_namespace"), "name_"+l.namespace)
 	case "rbd create":
 		header := l.create(opt["image"])
+		megabytes, _ := strconv.ParseUint(opt["size"], 10, 64) // other units are not modelled
+		l.set(header, "size", binary.LittleEndian.AppendUint64(nil, megabytes<<20))
 		if p := l.c.findPool(opt["data-pool"]); p != nil {
 			p.flags["selfmanaged_snaps"] = true
 			l.set(header, "data_pool_id", binary.LittleEndian.AppendUint64(nil, uint64(p.id)))

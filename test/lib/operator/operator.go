@@ -110,6 +110,8 @@ type Parts struct {
 	Gateways http.RoundTripper
 	// Net is required for a cluster with dedicated networks or exported Services.
 	Net networks.Net
+	// RetainsVolumes adds the controller of PersistentVolumes.
+	RetainsVolumes bool
 }
 
 // Controllers returns the operator's Ceph controllers.
@@ -120,7 +122,7 @@ func (p Parts) Deps(env kit.Env) controller.Deps {
 	r := p.Access
 	r.Cache, r.Operator, r.Settings = env.Client, p.Operator, p.Settings
 	dial := func(cfg conn.Config) (ceph.Commander, func()) { return r.Dial("", cfg), func() {} }
-	return controller.Deps{Env: env, Access: r, Random: p.Random, Net: p.Net, Peers: dial, Gateways: p.Gateways}
+	return controller.Deps{Env: env, Access: r, Random: p.Random, Net: p.Net, Peers: dial, Gateways: p.Gateways, RetainsVolumes: p.RetainsVolumes}
 }
 
 // Register registers all controllers with a manager.

@@ -171,6 +171,12 @@ func (s *suite) rbd(t *testing.T) {
 	if got, err := objects.ListObjects(ctx, name, 10, images.IsBookkeeping); err != nil || len(got) > 0 {
 		t.Errorf("objects left: %v, %v", got, err)
 	}
+	_, err = runner.Run(ctx, tool.Call{Program: "rbd", Args: []string{"create", "--image=idle", "--size=9", "--pool=" + name}})
+	succeeds(t, err)
+	if got, err := reader.Usage(ctx, name, nil); err != nil || len(got) != 1 || got[0].Size != 9<<20 || got[0].Used == nil || *got[0].Used != 0 {
+		t.Errorf("usage: %+v, %v", got, err)
+	}
+	prints(t, "map[]")(images.Busiest(ctx, s.c))
 	if _, err := objects.ListObjects(ctx, "contract-no-such-pool", 1, images.IsBookkeeping); !ceph.NotFound(err) {
 		t.Errorf("listing a missing pool: %v, want ENOENT", err)
 	}

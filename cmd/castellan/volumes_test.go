@@ -1,0 +1,88 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kube/cached"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+func createVolume(t *testing.T, c client.Client, name, driver string) *corev1.PersistentVolume {
+	t.Helper()
+	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{"other": "kept"}}, Spec: corev1.PersistentVolumeSpec{
+		Capacity:    corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
+		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, StorageClassName: "undelete",
+		PersistentVolumeSource:        corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: driver, VolumeHandle: name}},
+		PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete, ClaimRef: &corev1.ObjectReference{Namespace: "a", Name: "b", UID: "c"},
+	}}
+	if err := c.Create(t.Context(), pv); err != nil {
+		t.Fatal(err)
+	}
+	return pv
+}
+
+func TestOnlyOwnVolumesAreCached(t *testing.T) {
+	c, opts := server.Client(t, scheme()), cached.Options()
+	cacheOwnVolumes(&opts)
+	opts.Scheme = scheme()
+	informers, err := cache.New(server.Config(t), opts)
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() { _ = informers.Start(t.Context()) }() // a failure shows below
+	for _, when := range []string{"listed", "watched"} {
+		foreign, own := createVolume(t, c, when+"-foreign", "ebs.csi.aws.com"), createVolume(t, c, when+"-own", "x.rbd.csi.ceph.com")
+		eventually(t, "the cache", func() error { return informers.Get(t.Context(), client.ObjectKeyFromObject(own), own) })
+		if informers.Get(t.Context(), client.ObjectKeyFromObject(foreign), foreign) == nil || own.Spec.CSI.VolumeHandle != "" {
+			t.Errorf("%s: the cache has %s, or all of %s", when, foreign.Name, own.Name)
+		}
+	}
+}
+
+// With the RBAC and the admission policies in deploy/, a volume is protected and expires.
+func TestRetention(t *testing.T) {
+	c, ctx := server.Client(t, scheme()), t.Context()
+	applyFile(t, c, "common.yaml")
+	applyFile(t, c, "undelete.yaml")
+	class := &storagev1.StorageClass{Provisioner: "x.rbd.csi.ceph.com", ObjectMeta: metav1.ObjectMeta{
+		Name: "undelete", Annotations: map[string]string{names.KeepDeletedAnnotation: "1s"},
+	}}
+	if err := c.Create(ctx, class); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { // other tests run without them
+		_ = c.Delete(ctx, class)
+		_ = c.Delete(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "castellan-undelete"}})
+	}()
+	pv := createVolume(t, c, "expiring", class.Provisioner)
+	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
+	f := testFlags(t, "rook-ceph")
+	f.kubeconfig, f.log, f.controllers = accountConfig(t, c, "rook-ceph", "rook-ceph-system"), logOf(t), "ceph"
+	defer start(t, f)()
+	for _, step := range []struct {
+		phase corev1.PersistentVolumePhase
+		want  string
+	}{{corev1.VolumeBound, "Retain map[castellan.ceph.io/retention:1s] map[other:kept]"}, {corev1.VolumeReleased, "Delete map[] map[other:kept]"}} {
+		pv.Status.Phase = step.phase
+		if err := c.Status().Update(ctx, pv); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, step.want, func() error {
+			err := c.Get(ctx, client.ObjectKeyFromObject(pv), pv)
+			if got := fmt.Sprint(pv.Spec.PersistentVolumeReclaimPolicy, " ", pv.Labels, pv.Annotations); got != step.want {
+				return cmp.Or(err, fmt.Errorf("it has %s", got))
+			}
+			return err
+		})
+	}
+}

@@ -1,0 +1,154 @@
+package images
+
+import (
+	"context"
+	"encoding/binary"
+	"math/bits"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+)
+
+// Usage is the size of an image and what it has allocated, in bytes. Used counts whole objects without snapshots, as
+// "rbd du" does. It is nil if it is not known.
+type Usage struct {
+	Image
+	Size     uint64
+	Used     *uint64
+	Mirrored bool
+}
+
+const (
+	featureObjectMap = 1 << 3
+	objectMapInvalid = 1
+	// maxObjectMap is enough for 64 TiB in objects of 4 MiB.
+	maxObjectMap = 4<<20 + 8<<10
+	// countTime limits the listing of objects, which takes hours in a large pool.
+	countTime = 2 * time.Second
+)
+
+// layout says where the objects of an image without an object map are.
+type layout struct {
+	usage      *Usage
+	prefix     string
+	objectSize uint64
+}
+
+// Usage reads the images in all RADOS namespaces of a replicated pool, except those in the trash. pools has the names of all
+// pools by ID. Without an object map, an image's use is known only if the objects of its data pool can be listed quickly.
+func (r Reader) Usage(ctx context.Context, pool string, pools map[int]string) ([]Usage, error) {
+	namespaces, err := r.Namespaces(ctx, pool)
+	if err != nil {
+		return nil, err
+	}
+	var all []Usage
+	for _, namespace := range append(namespaces, "") {
+		at := Location{pool, namespace}
+		list, err := r.List(ctx, at)
+		if err != nil {
+			return nil, err
+		}
+		mirrored, err := r.Mirrored(ctx, at)
+		if err != nil {
+			return nil, err
+		}
+		for _, image := range list {
+			if _, isMirrored := mirrored[image.ID]; !image.Trashed {
+				all = append(all, Usage{Image: image, Mirrored: isMirrored})
+			}
+		}
+	}
+	var mu sync.Mutex
+	unmapped := map[string][]layout{} // by data pool
+	group, reading := errgroup.WithContext(ctx)
+	group.SetLimit(32)
+	for i := range all {
+		group.Go(func() error {
+			u := &all[i]
+			header, err := r.optionalOmap(reading, u.Location, "rbd_header."+u.ID)
+			prefix, _, _ := text(header["object_prefix"])
+			if err != nil || prefix == "" { // the image is being created or removed
+				return err
+			}
+			u.Size = number(header["size"])
+			objectSize := uint64(1) << number(header["order"])
+			if number(header["features"])&featureObjectMap != 0 && number(header["flags"])&objectMapInvalid == 0 {
+				return r.readObjectMap(reading, u, objectSize)
+			}
+			dataPool := pool
+			if id, ok := header["data_pool_id"]; ok {
+				dataPool = pools[int(number(id))]
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			unmapped[dataPool] = append(unmapped[dataPool], layout{u, prefix, objectSize})
+			return nil
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, countTime)
+	defer cancel()
+	for dataPool, images := range unmapped {
+		r.countObjects(ctx, dataPool, images)
+	}
+	return all, nil
+}
+
+// number decodes a little-endian integer of up to 8 bytes. A missing one is 0.
+func number(raw []byte) uint64 {
+	var padded [8]byte
+	copy(padded[:], raw)
+	return binary.LittleEndian.Uint64(padded[:])
+}
+
+func (u *Usage) allocate(objects, objectSize uint64) { u.Used = new(min(objects*objectSize, u.Size)) }
+
+// readObjectMap decodes a ceph::BitVector<2>: a header of 10 bytes, the number of objects in 8, then two bits for each,
+// from the high ones down, which are zero if it does not exist.
+func (r Reader) readObjectMap(ctx context.Context, u *Usage, objectSize uint64) error {
+	const start = 18
+	raw, err := r.objects.ReadObject(ctx, u.object("rbd_object_map."+u.ID), maxObjectMap)
+	if ceph.Unreachable(err) {
+		return err
+	}
+	if len(raw) < start || number(raw[10:])/4 >= uint64(len(raw)-start) {
+		return nil // gone, too large or damaged
+	}
+	count, objects := number(raw[10:]), 0
+	for i, b := range raw[start : start+(count+3)/4] {
+		if uint64(i) == count/4 {
+			b >>= 8 - 2*(count%4)
+		}
+		objects += bits.OnesCount8((b | b>>1) & 0x55)
+	}
+	u.allocate(uint64(objects), objectSize)
+	return nil
+}
+
+// countObjects leaves the images' use unknown unless the listing ends before ctx does.
+func (r Reader) countObjects(ctx context.Context, pool string, images []layout) {
+	counts := map[string]uint64{}
+	for _, l := range images {
+		counts[l.prefix] = 0
+	}
+	// The first object that is not skipped ends the listing.
+	rest, err := r.objects.ListObjects(ctx, pool, 1, func(name string) bool {
+		prefix := name[:max(strings.LastIndexByte(name, '.'), 0)]
+		if _, ok := counts[prefix]; ok {
+			counts[prefix]++
+		}
+		return ctx.Err() == nil
+	})
+	if err != nil || len(rest) > 0 {
+		return
+	}
+	for _, l := range images {
+		l.usage.allocate(counts[l.prefix], l.objectSize)
+	}
+}

@@ -1,0 +1,65 @@
+package images_test
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+)
+
+// endless is a pool whose listing does not end in time.
+type endless struct{ ceph.Objects }
+
+func (endless) ListObjects(_ context.Context, _ string, _ int, skip func(string) bool) ([]ceph.Object, error) {
+	for skip("rbd_data.other.0") { //nolint:revive // until the reader gives up
+	}
+	return []ceph.Object{{}}, nil
+}
+
+func TestUsage(t *testing.T) {
+	c, ctx := cluster(t), t.Context()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(pool.Create(pool.Spec{Name: "usage", Type: "replicated", PGNum: 1}).Do(ctx, c))
+	object := func(name string) ceph.Object { return ceph.Object{Pool: "usage", Name: name} }
+	number := func(n uint64) []byte { return binary.LittleEndian.AppendUint64(nil, n) }
+	// Five objects: missing, existing, pending, clean, existing. The rest of the last byte and the footer do not count.
+	objectMap := slices.Concat(make([]byte, 10), number(5), []byte{0b00011011, 0b01111111, 0xff, 0xff})
+	for name, m := range map[string]struct {
+		features, flags uint64
+		content         []byte
+	}{"damaged": {8, 0, objectMap[:19]}, "invalid": {8, 1, objectMap}, "mapped": {8, 0, objectMap}, "unmapped": {1, 0, nil}} {
+		id := c.PutImage(cephtest.Image{Pool: "usage", Name: name, Size: 20 << 20})
+		must(c.SetOmap(ctx, object("rbd_header."+id), map[string][]byte{"features": number(m.features), "flags": number(m.flags)}))
+		must(c.WriteObject(ctx, object("rbd_object_map."+id), m.content))
+		must(c.WriteObject(ctx, object("rbd_data."+id+".0000000000000003"), nil))
+	}
+	for want, objects := range map[string]ceph.Objects{
+		"damaged ?/20 invalid 4/20 mapped 16/20 unmapped 4/20 ": c,
+		"damaged ?/20 invalid ?/20 mapped 16/20 unmapped ?/20 ": endless{c},
+	} {
+		all, err := images.New(objects).Usage(ctx, "usage", nil)
+		must(err)
+		got := ""
+		for _, u := range all {
+			used := "?"
+			if u.Used != nil {
+				used = fmt.Sprint(*u.Used >> 20)
+			}
+			got += fmt.Sprintf("%s %s/%d ", u.Name, used, u.Size>>20)
+		}
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

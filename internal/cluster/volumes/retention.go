@@ -1,0 +1,86 @@
+package volumes
+
+import (
+	"bytes"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// retentionPattern accepts only valid label values that fit a time.Duration.
+var retentionPattern = regexp.MustCompile(`^([1-9][0-9]{0,4})([smhd])$`)
+
+// ParseRetention parses the value of names.KeepDeletedAnnotation or names.RetentionLabel.
+func ParseRetention(text string) (time.Duration, error) {
+	m := retentionPattern.FindStringSubmatch(text)
+	if m == nil {
+		return 0, fmt.Errorf("%.20q is not a number from 1 to 99999 with one of the units s, m, h and d", text)
+	}
+	n, err := strconv.Atoi(m[1])
+	return time.Duration(n) * map[string]time.Duration{"s": time.Second, "m": time.Minute, "h": time.Hour, "d": 24 * time.Hour}[m[2]], err
+}
+
+// Protected reports whether a volume has the policy Retain only so that its PVC can be undeleted. Before
+// ending that, also ask PolicySetByUser.
+func Protected(pv *corev1.PersistentVolume) bool {
+	_, ours := Of(pv)
+	return ours && metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel) && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain
+}
+
+// PolicySetByUser reports whether anyone but the operator and the plugin owns the reclaim policy. pv must have
+// its managedFields, which the cache and kube.Each remove.
+func PolicySetByUser(pv *corev1.PersistentVolume) bool {
+	return slices.ContainsFunc(pv.ManagedFields, func(m metav1.ManagedFieldsEntry) bool {
+		ours := m.Manager == kube.FieldOwner || m.Manager == "kubectl-"+kube.FieldOwner
+		return !ours && m.FieldsV1 != nil && bytes.Contains(m.FieldsV1.Raw, []byte(`"f:persistentVolumeReclaimPolicy"`))
+	})
+}
+
+// Deleted reports whether the volume's PVC is gone. Without a UID in claimRef, the volume waits for a new PVC.
+func Deleted(pv *corev1.PersistentVolume) bool {
+	return pv.Status.Phase == corev1.VolumeReleased && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID != ""
+}
+
+// Claim returns the volume's present or last PVC as namespace/name, or "".
+func Claim(pv *corev1.PersistentVolume) string {
+	if ref := pv.Spec.ClaimRef; ref != nil {
+		return ref.Namespace + "/" + ref.Name
+	}
+	return ""
+}
+
+// Expiry returns when a volume is to be removed, or false if it is not. A time that was set for an earlier
+// PVC, or that a user has made invalid, does not count.
+func Expiry(pv *corev1.PersistentVolume) (time.Time, bool) {
+	at, err := time.Parse(time.RFC3339, pv.Annotations[names.ExpiresAtAnnotation])
+	return at, err == nil && Protected(pv) && Deleted(pv) &&
+		pv.Annotations[names.DeletedClaimAnnotation] == string(pv.Spec.ClaimRef.UID) && pv.Annotations[names.UndeletingAnnotation] == ""
+}
+
+// ClearDeletion removes the annotations that describe the deletion of the volume's PVC.
+func ClearDeletion(pv *corev1.PersistentVolume) {
+	for _, key := range []string{names.ExpiresAtAnnotation, names.DeletedClaimAnnotation, names.UndeletingAnnotation} {
+		delete(pv.Annotations, key)
+	}
+}
+
+// Disown makes a Protected volume one that is retained for good.
+func Disown(pv *corev1.PersistentVolume) {
+	ClearDeletion(pv)
+	delete(pv.Labels, names.RetentionLabel)
+}
+
+// EndRetention gives a Protected volume the policy Delete back. If its PVC is gone, the CSI driver then
+// removes the data and the PersistentVolume. Deleting the latter instead would leave the data in Ceph.
+func EndRetention(pv *corev1.PersistentVolume) {
+	Disown(pv)
+	pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimDelete
+}

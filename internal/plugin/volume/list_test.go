@@ -1,0 +1,85 @@
+package volume
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+)
+
+// uuid starts a UUID that one more digit ends. The expected output has # for it.
+const uuid = "11111111-2222-3333-4444-55555555555"
+
+func TestList(t *testing.T) {
+	c := cephtest.Healthy(t, 3, 1)
+	must(t, pool.Create(pool.Spec{Name: "p", Type: "replicated", PGNum: 1}).Do(t.Context(), c))
+	must(t, pool.EnableApplication("p", "rbd", true).Do(t.Context(), c))
+	for name := range strings.FieldsSeq("old live logs csi-vol-#1 csi-vol-#1-temp csi-snap-#2 csi-vol-#3 csi-vol-#4 by-hand") {
+		image := cephtest.Image{Pool: "p", Name: strings.ReplaceAll(name, "#", uuid), Size: 1 << 20, Mirrored: name == "csi-vol-#4"}
+		if id := c.PutImage(image); name == "live" {
+			must(t, c.WriteObject(t.Context(), ceph.Object{Pool: "p", Name: "rbd_data." + id + ".0"}, nil))
+		}
+	}
+	c.SetImageLoads("p", map[string][6]float64{"live": {30, 0, 1024, 0, 1e6, 0}, "logs": {10, 5, 1024, 512, 5e6, 2e6}})
+	claimed := func(name string) *corev1.PersistentVolume {
+		return kept(name, bound, func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name = "web", name })
+	}
+	foreign := kept("csi-vol-"+uuid+"3", func(pv *corev1.PersistentVolume) { pv.Spec.CSI.VolumeAttributes["clusterID"] = "theirs" })
+	operator := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "o", Labels: map[string]string{"app": plugin.OperatorName}}}
+	operator.Status.Phase = corev1.PodRunning
+	cluster := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "c"}}
+	p, _ := newPlugin(t, cluster, operator, kept("old"), claimed("live"), claimed("logs"), foreign)
+	var down error
+	p.Exec = func(ctx context.Context, _ *corev1.Pod, _ string, _ []string, s plugin.Streams) error {
+		remote.Server{Ceph: func(context.Context, string) (ceph.Commander, error) { return c, down }}.Serve(ctx, s.In, s.Out)
+		return nil
+	}
+	list := func(q Query) string {
+		t.Helper()
+		l, err := List(t.Context(), p, q)
+		var b strings.Builder
+		must(t, errors.Join(err, l.Render(&b)))
+		var lines []string
+		for line := range strings.Lines(strings.ReplaceAll(b.String(), uuid, "#")) {
+			lines = append(lines, strings.Join(strings.Fields(line), " "))
+		}
+		return strings.Join(lines[1:], "\n")
+	}
+	expect := func(q Query, lines ...string) {
+		t.Helper()
+		if d := cmp.Diff(strings.Join(lines, "\n"), list(q)); d != "" {
+			t.Errorf("%+v:\n%s", q, d)
+		}
+	}
+	const old, live, logs = "shop data deleted, expires in 2d 1 GiB 0 B p/old", "web live bound 1 GiB 1 MiB p/live", "web logs bound 1 GiB 0 B p/logs"
+	expect(Query{}, old, live, logs, "- - unmanaged 1 MiB 0 B p/by-hand", "- - orphaned 1 MiB 0 B p/csi-vol-#1",
+		"- - used-elsewhere 1 MiB 0 B p/csi-vol-#3", "- - mirrored 1 MiB 0 B p/csi-vol-#4")
+	expect(Query{Target: plugin.Target{Namespace: "web", Explicit: true}}, live, logs)
+	expect(Query{OnlyDeleted: true}, old)
+	expect(Query{ByNamespace: true}, "shop 1 1 GiB 0 B", "web 2 2 GiB 1 MiB", "- 4 4 MiB 0 B")
+	expect(Query{Top: true}, "web live 1 GiB 1 MiB 0 30 0 B 1 KiB 0.0 ms 1.0 ms", "web logs 1 GiB 0 B 5 10 512 B 1 KiB 2.0 ms 5.0 ms")
+	expect(Query{Top: true, ByNamespace: true}, "web 2 2 GiB 1 MiB 5 40 512 B 2 KiB 2.0 ms 2.0 ms")
+
+	_, err := c.Mon(t.Context(), ceph.Cmd("auth get-or-create", "entity", "client.healthchecker", "caps", []string{"mon", "allow r"}))
+	must(t, err)
+	if got := list(Query{}); strings.Contains(got, Orphaned) || !strings.Contains(got, "--consumer-context") {
+		t.Errorf("in an exported cluster:\n%s", got)
+	}
+	consumer, _ := newPlugin(t, kept("csi-vol-"+uuid+"1"))
+	if got := list(Query{Consumers: []*plugin.Plugin{consumer}}); !strings.Contains(got, "used-elsewhere 1 MiB 0 B p/csi-vol-#1") {
+		t.Errorf("with a consumer:\n%s", got)
+	}
+	down = errors.New("no quorum")
+	expect(Query{OnlyDeleted: true}, strings.Replace(old, "0 B", "?", 1), "note: use and orphans may be missing: no quorum")
+}

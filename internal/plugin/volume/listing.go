@@ -1,0 +1,77 @@
+package volume
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// Listing is the result of List.
+type Listing struct {
+	Volumes []Row `json:"volumes"`
+	// Notes say what is missing, and why.
+	Notes []string `json:"notes,omitempty"`
+	query Query
+	now   time.Time
+}
+
+// Render writes a table.
+func (l Listing) Render(out io.Writer) error {
+	rows := [][]string{l.columns(
+		[]string{"NAMESPACE", "VOLUMES", "PVC", "STATE", "SIZE", "USED", "STORED AS"},
+		[]string{"READS/S", "WRITES/S", "READ/S", "WRITTEN/S", "READ LATENCY", "WRITE LATENCY"},
+	)}
+	for _, r := range l.Volumes {
+		used, state := "?", r.State
+		if r.Used != nil {
+			used = kit.Bytes(float64(*r.Used))
+		}
+		if r.ExpiresAt != nil {
+			state += ", expires in " + duration.ShortHumanDuration(max(r.ExpiresAt.Sub(l.now), 0))
+		}
+		var load []string
+		if o := r.Load; o != nil {
+			load = []string{
+				fmt.Sprintf("%.0f", o.Reads), fmt.Sprintf("%.0f", o.Writes), kit.Bytes(o.ReadBytes), kit.Bytes(o.WriteBytes),
+				fmt.Sprintf("%.1f ms", o.ReadLatency*1000), fmt.Sprintf("%.1f ms", o.WriteLatency*1000),
+			}
+		}
+		pvc := cmp.Or(r.PVC, "-")
+		if l.query.Top {
+			pvc = cmp.Or(r.PVC, r.StoredAs)
+		}
+		rows = append(rows, l.columns([]string{cmp.Or(r.Namespace, "-"), strconv.Itoa(r.Count), pvc, state, plugin.Size(r.Size), used, r.StoredAs}, load))
+	}
+	if len(l.Volumes) == 0 {
+		rows = [][]string{{map[bool]string{false: "There are no such volumes.", true: "No RBD volume has I/O."}[l.query.Top]}}
+	}
+	err := plugin.Table(out, rows...)
+	for _, note := range l.Notes {
+		_, failed := fmt.Fprintln(out, "note:", plugin.OneLine(note))
+		err = cmp.Or(err, failed)
+	}
+	return err
+}
+
+// columns chooses the cells that the query shows. all has those of the header in Render.
+func (l Listing) columns(all, load []string) []string {
+	namespace, count, pvc, state, sizes, storedAs := all[0:1], all[1:2], all[2:3], all[3:4], all[4:6], all[6:]
+	if !l.query.Top {
+		load = nil
+	}
+	switch {
+	case l.query.ByNamespace:
+		return slices.Concat(namespace, count, sizes, load)
+	case l.query.Top:
+		return slices.Concat(namespace, pvc, sizes, load)
+	}
+	return slices.Concat(namespace, pvc, state, sizes, storedAs)
+}

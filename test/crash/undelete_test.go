@@ -1,0 +1,199 @@
+package crash
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/volume"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+)
+
+// The application's PVCs are in appNamespace and have appClass.
+const appNamespace, appClass = "shop", "block"
+
+// forever is later than any history.
+var forever = time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// claims is what the application may expect of its volumes.
+type claims struct {
+	// keepUntil has the time before which each existing volume must not be removed.
+	keepUntil map[string]time.Time
+	// changes counts what the application and the CSI driver have done.
+	changes int
+}
+
+func appClaim(pick int) kit.Key { return kit.Key{Namespace: appNamespace, Name: among(pick, "a", "b")} }
+
+func (s *simulation) appVolumes() (all []*corev1.PersistentVolume) {
+	if err := kube.Each(s.ctx, s.c, &corev1.PersistentVolumeList{}, func(pv *corev1.PersistentVolume) {
+		if pv.Spec.StorageClassName == appClass {
+			all = append(all, pv)
+		}
+	}); err != nil {
+		s.t.Fatal(err)
+	}
+	return all
+}
+
+// setRetention edits, creates or deletes the StorageClass.
+func (s *simulation) setRetention(retention string) error {
+	s.logf("the StorageClass's retention is %s", retention)
+	s.claims.changes++
+	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: appClass}, Provisioner: volumes.RBD}
+	if retention == "deleted" {
+		return client.IgnoreNotFound(s.c.Delete(s.ctx, class))
+	} else if retention != "off" {
+		class.Annotations = map[string]string{names.KeepDeletedAnnotation: retention}
+	}
+	if s.c.Create(s.ctx, class) == nil {
+		return nil
+	}
+	return s.c.Update(s.ctx, class)
+}
+
+// toggleClaim deletes a PVC, or creates it with a new volume.
+func (s *simulation) toggleClaim(pick int) error {
+	if s.claims.changes == 0 {
+		if err := s.setRetention("10m"); err != nil {
+			return err
+		}
+	}
+	s.claims.changes++
+	key := appClaim(pick)
+	pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](s.ctx, s.c, key)
+	if err != nil || pvc != nil {
+		s.logf("delete PVC %s", key)
+		return errors.Join(err, s.c.Delete(s.ctx, pvc))
+	}
+	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("pv-", s.claims.changes)}}
+	s.logf("create PVC %s with %s", key, pv.Name)
+	pvc = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}
+	pvc.Spec.VolumeName, s.claims.keepUntil[pv.Name] = pv.Name, forever
+	err = s.c.Create(s.ctx, pvc)
+	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: volumes.RBD, VolumeAttributes: map[string]string{"clusterID": s.ns, "pool": "p"}}
+	pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: key.Namespace, Name: key.Name, UID: pvc.UID}
+	pv.Spec.StorageClassName, pv.Spec.PersistentVolumeReclaimPolicy = appClass, corev1.PersistentVolumeReclaimDelete
+	return errors.Join(err, s.c.Create(s.ctx, pv), s.moveVolumes())
+}
+
+// undelete runs the plugin for a deleted volume. In half of the cases, it is interrupted before one of its writes.
+func (s *simulation) undelete(pick int) error {
+	var deleted []*corev1.PersistentVolume
+	for _, pv := range s.appVolumes() {
+		if volumes.Deleted(pv) {
+			deleted = append(deleted, pv)
+		}
+	}
+	pv := among(pick, deleted...)
+	if pv == nil {
+		return nil
+	}
+	s.claims.changes++
+	writes, key := 0, kit.Key{Namespace: appNamespace, Name: pv.Spec.ClaimRef.Name}
+	p := &plugin.Plugin{Client: s.store.Failing(func(verb, _ string, _ kit.Key) error {
+		if verb != "get" && verb != "list" {
+			if writes++; writes == among(pick/2, 0, 0, 3, 4) {
+				return errors.New("interrupted")
+			}
+		}
+		return nil
+	})}
+	err := volume.Rebind(s.ctx, p, volume.Deletion{PVC: key, Volume: pv.Name}, key)
+	s.logf("undelete PVC %s with %s: %v", key, pv.Name, err)
+	switch promised := s.operator.Now().Before(s.claims.keepUntil[pv.Name]); {
+	case err == nil || strings.Contains(err.Error(), "interrupted"):
+		s.claims.keepUntil[pv.Name] = forever
+	case promised && !strings.Contains(err.Error(), "again: delete it"):
+		return fmt.Errorf("U1: the undelete failed within the retention time: %w", err)
+	}
+	return nil
+}
+
+// moveVolumes stands in for Kubernetes' volume controller and the CSI driver.
+func (s *simulation) moveVolumes() error {
+	if len(s.claims.keepUntil) == 0 {
+		return nil
+	}
+	for _, pv := range s.appVolumes() {
+		ref, phase := pv.Spec.ClaimRef, corev1.VolumeReleased
+		pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](s.ctx, s.c, kit.Key{Namespace: ref.Namespace, Name: ref.Name})
+		if pvc != nil && pvc.UID == ref.UID {
+			phase = corev1.VolumeBound
+		}
+		switch {
+		case err != nil:
+		case pv.Status.Phase == corev1.VolumeReleased && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete:
+			s.logf("  the driver removes %s", pv.Name)
+			if until := s.claims.keepUntil[pv.Name]; s.operator.Now().Before(until) {
+				return fmt.Errorf("U1: a volume is removed early: %s had until %s", pv.Name, until.Format(timeFormat))
+			}
+			delete(s.claims.keepUntil, pv.Name)
+			s.claims.changes++
+			err = s.c.Delete(s.ctx, pv)
+		case phase != pv.Status.Phase:
+			if phase == corev1.VolumeReleased {
+				retention, _ := volumes.ParseRetention(pv.Labels[names.RetentionLabel]) // 0 without the label
+				s.claims.keepUntil[pv.Name] = s.operator.Now().Add(retention)
+			}
+			pv.Status.Phase = phase
+			s.claims.changes++
+			err = s.c.Status().Update(s.ctx, pv)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// endClaims finishes interrupted undeletes, deletes the PVCs, turns the retention off, and expects no volume to be left.
+func (s *simulation) endClaims() error {
+	if s.claims.changes == 0 {
+		return nil
+	}
+	deleteAll := func() error {
+		return errors.Join(s.c.DeleteAllOf(s.ctx, &corev1.PersistentVolumeClaim{}, client.InNamespace(appNamespace)), s.moveVolumes())
+	}
+	for _, pv := range s.appVolumes() {
+		if key := (kit.Key{Namespace: appNamespace, Name: pv.Spec.ClaimRef.Name}); pv.Annotations[names.UndeletingAnnotation] != "" {
+			err := errors.Join(deleteAll(), volume.Rebind(s.ctx, &plugin.Plugin{Client: s.c}, volume.Deletion{PVC: key, Volume: pv.Name}, key), s.idle())
+			if err != nil {
+				return fmt.Errorf("U2: an undelete cannot be finished: %w", err)
+			}
+		}
+	}
+	if err := errors.Join(s.setRetention("off"), deleteAll(), s.idle(), s.wait(3*time.Hour), s.idle(), s.setRetention("deleted")); err != nil {
+		return err
+	}
+	if left := s.appVolumes(); len(left) > 0 {
+		return fmt.Errorf("U2: a volume is left: %s with %v and %v", left[0].Name, left[0].Labels, left[0].Annotations)
+	}
+	return nil
+}
+
+// TestUndeleteHistory has what random histories seldom do: an interrupted undelete outlasts the retention time.
+func TestUndeleteHistory(t *testing.T) {
+	testlevel.Slow(t)
+	log, err := history{shape{3, "raw", "size 3"}, 20, 1, []event{
+		{"claim", 0, 0}, {"claim", 1, 4}, {"crash", 0, 0}, {"claim", 0, 0}, {"claim", 1, 4}, {"undelete", 6, 0}, {"retention", 5, 0},
+		{"wait", 1, 4}, {"undelete", 0, 4}, {"claim", 0, 4}, {"retention", 4, 4}, {"undelete", 0, 4},
+	}}.play(t)
+	for _, line := range []string{"undelete PVC shop/a with pv-2: changing", "the driver removes pv-4", "undelete PVC shop/a with pv-2: <nil>"} {
+		if err != nil || !strings.Contains(log, line) {
+			t.Fatalf("%v, or the log lacks %q:\n%s", err, line, log)
+		}
+	}
+}
