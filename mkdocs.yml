@@ -39,6 +39,7 @@ nav:
       - guides/block-storage.md
       - guides/file-storage.md
       - guides/undelete.md
+      - guides/volume-usage.md
       - guides/disaster-recovery.md
       - guides/file-mirroring.md
       - guides/nfs.md
