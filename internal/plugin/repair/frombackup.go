@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/backup"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/cluster/record"
@@ -47,7 +48,9 @@ type fromBackup struct {
 	*monRepair
 	plan restore.Plan
 	// saved is the CephCluster in the backup.
-	saved    cephv1.CephCluster
+	saved cephv1.CephCluster
+	// earlier is the progress annotation of the run that this one continues, or "".
+	earlier  string
 	operator pods.Operator
 	// nodes are keyed by their hostname label.
 	nodes map[string]*corev1.Node
@@ -108,7 +111,8 @@ func (r *fromBackup) check(ctx context.Context, w plugin.Target) error {
 		return plugin.Explain(err, "listing CephClusters")
 	}
 	for _, c := range existing.Items {
-		_ = json.Unmarshal([]byte(c.Annotations[names.MonRepairProgressAnnotation]), &r.progress) // anything else is no restore
+		r.earlier = c.Annotations[names.MonRepairProgressAnnotation]
+		_ = json.Unmarshal([]byte(r.earlier), &r.progress) // anything else is no restore
 		switch {
 		case r.Restoring == "" || c.Name != a.Cluster:
 			return fmt.Errorf("the CephCluster %s/%s exists, and a restore never replaces one: see docs/operations/backup.md#what-can-go-wrong", c.Namespace, c.Name)
@@ -181,7 +185,7 @@ func (r *fromBackup) start(ctx context.Context) error {
 		return err
 	}
 	r.Progress("Creating the objects")
-	r.progress = progress{Restoring: r.plan.Archive.String(), Stamp: r.Now().UnixMilli(), Step: stepObjects}
+	r.progress = progress{Restoring: r.plan.Archive.String(), Stamp: cmp.Or(r.Stamp, r.Now().UnixMilli()), Step: stepObjects}
 	if err := r.createObjects(ctx, groups); err != nil {
 		return err
 	}
@@ -250,6 +254,11 @@ func (r *fromBackup) confirmPlan(osds []reports.Record, store *restore.Store) er
 			return fmt.Errorf("osd.%d needs node %s, which does not exist: add --node %[2]s=NEWNAME, or --skip osd.%[1]d", o.ID, o.Host)
 		}
 	}
+	for _, id := range r.monPVCs() {
+		if on := r.plan.HostsOf(monspec.Name(id)); len(on) > 0 && !slices.ContainsFunc(on, func(host string) bool { return r.nodes[host] != nil }) {
+			return fmt.Errorf("the volume of mon %s is on node %s, which does not exist: add --node %[2]s=NEWNAME, or --skip mon.%[1]s", id, on[0])
+		}
+	}
 	for _, old := range slices.Sorted(maps.Keys(hosts)) {
 		renamed = append(renamed, old+" is now "+hosts[old])
 	}
@@ -275,6 +284,7 @@ func (r *fromBackup) confirmPlan(osds []reports.Record, store *restore.Store) er
 		{"Mons", mons},
 		{"Damaged", strings.Join(others, "; ")},
 		{"OSDs", fmt.Sprintf("%d: %s", len(osds), kit.Few(started))},
+		{"Omitted", kit.Few(a.Omitted)},
 		{"Objects", restore.Summary(slices.Concat(groups...))},
 	} {
 		if line[1] != "" {
@@ -368,12 +378,12 @@ func (r *fromBackup) createObject(ctx context.Context, o *unstructured.Unstructu
 func (r *fromBackup) takeOver(ctx context.Context, want, live *unstructured.Unstructured) error {
 	switch want.GetKind() {
 	case clusterKind:
-		if live.GetAnnotations()[names.MonRepairAnnotation] != r.command() {
-			return errors.New("something else has just created it: suspend that, and delete the CephCluster")
-		}
-		// The nodes or the image may differ from those of the earlier run.
 		return edit(ctx, r.Client, live, func(live *unstructured.Unstructured) error {
-			live.Object["spec"] = want.Object["spec"]
+			if r.earlier == "" || live.GetAnnotations()[names.MonRepairProgressAnnotation] != r.earlier {
+				return errors.New("a GitOps tool or another restore has just written it: stop that one")
+			}
+			live.SetAnnotations(want.GetAnnotations())
+			live.Object["spec"] = want.Object["spec"] // the nodes or the image may differ from those of the earlier run
 			return nil
 		})
 	case "PersistentVolumeClaim": // one that names its volume is never provisioned

@@ -224,23 +224,35 @@ func renamed(host any, hosts map[string]string) any {
 	return host
 }
 
-// renameHosts updates the hostnames in all node selector terms below value.
-func renameHosts(value any, hosts map[string]string) {
+// HostsOf returns the nodes, by their new names, to which the volume of a PVC in the cluster's namespace is tied.
+func (p *Plan) HostsOf(pvc string) []string {
+	if claim := p.Archive.Find(pvcKind, p.Archive.Namespace, pvc); claim != nil {
+		if pv := p.Archive.Find(pvKind, "", text(claim, "spec", "volumeName")); pv != nil {
+			return renameHosts(pv.DeepCopy().Object["spec"], p.Hosts())
+		}
+	}
+	return nil
+}
+
+// renameHosts updates the hostnames in all node selector terms below value, and returns them.
+func renameHosts(value any, hosts map[string]string) (all []string) {
 	switch value := value.(type) {
 	case []any:
 		for _, item := range value {
-			renameHosts(item, hosts)
+			all = append(all, renameHosts(item, hosts)...)
 		}
 	case map[string]any:
 		if list, ok := value["values"].([]any); ok && value["key"] == corev1.LabelHostname {
 			for i := range list {
 				list[i] = renamed(list[i], hosts)
+				all = append(all, fmt.Sprint(list[i]))
 			}
 		}
 		for _, field := range value {
-			renameHosts(field, hosts)
+			all = append(all, renameHosts(field, hosts)...)
 		}
 	}
+	return all
 }
 
 // osdOn returns the OSD that is recorded on a data PVC, with the new name of its host, or nil.

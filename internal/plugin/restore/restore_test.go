@@ -115,6 +115,8 @@ func TestHosts(t *testing.T) {
 	p.Disks[1].Host = "new2" // while its mon's store has stayed
 	p.Disks[0].Host, p.Stores[0].Host = "old0", "old0"
 	expect(t, "inferred", p.Hosts(), "map[old2:new2]")
+	p.Archive.Objects = objects(t, osdPVC, `kind: PersistentVolume, metadata: {name: local}, spec: {nodeAffinity: [{key: kubernetes.io/hostname, values: [old2]}]}`)
+	expect(t, "a local volume", p.HostsOf("set-0"), "[new2]")
 	p.Nodes = map[string]string{"old1": "new1", "old2": "x"}
 	expect(t, "given", p.Hosts(), "map[old1:new1 old2:x]")
 }
