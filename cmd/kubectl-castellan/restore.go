@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/repair"
 	"github.com/castellan-storage/castellan/internal/plugin/restore"
@@ -13,6 +14,7 @@ import (
 func restoreCmd(c *connection) *cobra.Command {
 	var opt restore.Options
 	var keyFile string
+	var osds []int
 	cmd := verb(c, &cobra.Command{
 		Use: "restore FILE", Short: "Bring a cluster and its volumes back from its disks and a backup, in a new Kubernetes cluster", Args: cobra.ExactArgs(1),
 		Example:           "  kubectl castellan restore ceph.backup --identity key.txt",
@@ -22,12 +24,16 @@ func restoreCmd(c *connection) *cobra.Command {
 		if err != nil {
 			return plugin.Outcome{}, err
 		}
+		for _, id := range osds {
+			opt.Skip = append(opt.Skip, ceph.OSDName(id))
+		}
 		return repair.RestoreBackup(ctx, p, w, a, opt)
 	})
 	f := cmd.Flags()
-	f.StringVar(&keyFile, "identity", "", "file with the backup's private key")
+	f.StringVarP(&keyFile, "identity", "i", "", "file with the backup's private key")
 	f.StringToStringVar(&opt.Nodes, "node", nil, "OLD=NEW: the new hostname label of a node, where its disks do not show it")
 	f.StringSliceVar(&opt.Skip, "skip", nil, "what is lost for good: names of nodes, and daemons such as mon.a or osd.3")
+	f.IntSliceVar(&osds, "skip-osd", nil, "the same as --skip for OSDs, by ID")
 	f.BoolVar(&opt.Rebuild, "rebuild-mons", false, "rebuild the mons from the OSDs and the backup, because all their stores are lost")
 	f.BoolVar(&opt.Minority, "accept-minority", false, "start from the newest store although most mons' stores are lost")
 	f.StringVar(&opt.Image, "ceph-image", "", "the Ceph image, if the cluster was upgraded after the backup")

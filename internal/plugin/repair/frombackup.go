@@ -264,7 +264,7 @@ func (r *fromBackup) confirmPlan(osds []reports.Record, store *restore.Store) er
 	}
 	mons, word := "start from the newest of the stores on the nodes and PVCs", ConfirmRestore
 	if r.plan.Rebuild {
-		mons, word = "REBUILD from the OSDs and the backup; users and settings that are newer than the backup are lost", "yes-really-rebuild"
+		mons, word = "REBUILD from the OSDs and the backup; users and settings that are newer than the backup are lost", ConfirmRebuild
 	} else if store != nil {
 		mons = fmt.Sprintf("start from the store of %s, at OSD map %d", store, store.Epoch)
 	}
