@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
@@ -23,7 +24,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -69,6 +73,9 @@ func Collect(ctx context.Context, s Source, now time.Time) (*Archive, error) {
 			return nil, fmt.Errorf("%s does not exist, and a backup without it is useless: see kubectl castellan -n %s status", id, cl.Namespace)
 		}
 	}
+	if err := a.readHosts(ctx, s.Live); err != nil {
+		return nil, fmt.Errorf("listing the OSDs' Deployments: %w", err)
+	}
 	// Ceph is read last, so that it knows every OSD and user that the objects name.
 	if err := a.readCeph(ctx, s.Ceph); err != nil {
 		return nil, fmt.Errorf("reading from Ceph: %w", err)
@@ -78,6 +85,19 @@ func Collect(ctx context.Context, s Source, now time.Time) (*Archive, error) {
 		return nil, fmt.Errorf("the Secret %s has the fsid %q, but the mons have %q: restore the cluster's identity first", identity.Secret, fsid, a.FSID)
 	}
 	return a, nil
+}
+
+func (a *Archive) readHosts(ctx context.Context, live client.Reader) error {
+	a.OSDHosts = map[string]string{}
+	return kube.Each(ctx, live, &appsv1.DeploymentList{}, func(d *appsv1.Deployment) {
+		r, ok := reports.OnDeployment(d)
+		if !ok {
+			r.OSD, ok = osdspec.RookRecord(d)
+		}
+		if host := osdspec.HostOf(d); ok && host != "" {
+			a.OSDHosts[r.UUID] = host
+		}
+	}, client.InNamespace(a.Namespace), client.MatchingLabels{"app": osdspec.App})
 }
 
 func (a *Archive) readCeph(ctx context.Context, c ceph.Commander) (err error) {

@@ -175,7 +175,7 @@ func (p *Plan) convert(o object, hosts map[string]string) bool {
 
 // importFrom makes a snapshot refer to the one that was taken, so that none is taken again.
 func importFrom(o object, status, source string) bool {
-	value := text(o, "status", status)
+	value := cmp.Or(text(o, "status", status), text(o, "spec", "source", source))
 	set(o, map[string]any{source: value}, "spec", "source")
 	return value != ""
 }
