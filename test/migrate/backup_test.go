@@ -127,6 +127,7 @@ func TestBackupOfEveryKind(t *testing.T) {
 	b.equal("mode", os.FileMode(0o600), must(os.Stat(file)).Mode())
 
 	a := must(plugin.OpenBackup(file, b.keyFile))
+	b.equal("has the OSDs' hosts", true, len(a.OSDHosts) > 0)
 	have := contentsOf(a)
 	want := []string{
 		"Namespace app", "Secret app/stage", "Secret app/passphrase", "Secret app/provisioner", "Secret app/s3", "CephObjectStoreUser app/tenant",

@@ -1,8 +1,11 @@
 package repair
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -17,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/backup"
@@ -25,6 +29,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/plugin/repair"
 	"github.com/castellan-storage/castellan/internal/plugin/restore"
 )
@@ -94,7 +99,7 @@ func (l *lost) Create(ctx context.Context, o client.Object, opts ...client.Creat
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	pod.Status.Phase = corev1.PodRunning
+	pod.Status.Phase, pod.Spec.NodeName = corev1.PodRunning, cmp.Or(pod.Spec.NodeName, "new0")
 	l.survey = append(l.survey, *pod)
 	return nil
 }
@@ -123,6 +128,11 @@ func (l *lost) Apply(ctx context.Context, o runtime.ApplyConfiguration, opts ...
 
 func (l *lost) exec(ctx context.Context, pod *corev1.Pod, container string, command []string, s plugin.Streams) error {
 	switch {
+	case command[1] == "plugin" && command[2] == "connect":
+		remote.Server{Ceph: l.logIn}.Serve(ctx, s.In, s.Out)
+		return nil
+	case command[1] == "survey" && pod.Spec.Volumes[0].PersistentVolumeClaim != nil:
+		return json.NewEncoder(s.Out).Encode(l.found[pod.Spec.Volumes[0].PersistentVolumeClaim.ClaimName])
 	case command[1] == "survey":
 		return json.NewEncoder(s.Out).Encode(l.found[pod.Spec.NodeName])
 	case command[1] == "mon-store" && command[2] == "commit":
@@ -130,6 +140,15 @@ func (l *lost) exec(ctx context.Context, pod *corev1.Pod, container string, comm
 		return l.change("commit")
 	}
 	return l.world.exec(ctx, pod, container, command, s)
+}
+
+// logIn fails while the Secret has another key than the mon, whose pod is ready all the same.
+func (l *lost) logIn(context.Context, string) (ceph.Commander, error) {
+	if id, _ := identity.Parse(get[corev1.Secret](l.world, identity.Secret).Data); !id.Key.Equal(l.id.Key) {
+		l.patch(get[corev1.Pod](l.world, "rook-ceph-mon-b-x"), `{"status":{"conditions":[{"type":"Ready","status":"True"}]}}`)
+		return nil, errors.New("authentication failed")
+	}
+	return ceph.Func(l.ceph), nil
 }
 
 func (l *lost) restore(*world) (plugin.Outcome, error) {
@@ -192,6 +211,47 @@ func TestRestoreGivesAPendingPVCItsVolume(t *testing.T) {
 	l.add(&corev1.PersistentVolumeClaim{ObjectMeta: named("data")})
 	l.succeeds(l.restore)
 	l.contains(get[corev1.PersistentVolumeClaim](l.world, "data").Spec.VolumeName, "old")
+}
+
+func TestRestoreAfterKeyRotation(t *testing.T) {
+	l := withoutKubernetes(t)
+	l.id.Key, _ = identity.NewKey(rand.Reader, identity.AES, time.Now())
+	l.answers["store of b"] = adminEntry(l.id.Key)
+	l.contains(l.succeeds(l.restore), "keys were rotated")
+}
+
+func TestRestoreFromAMonOnAPVC(t *testing.T) {
+	l := withoutKubernetes(t)
+	l.archive.Objects = append(l.archive.Objects, &unstructured.Unstructured{Object: map[string]any{
+		"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": map[string]any{"namespace": ns, "name": "rook-ceph-mon-b"}, "spec": map[string]any{"volumeName": "v"},
+	}})
+	stores := l.found["new1"].Stores
+	l.found["new1"].Stores = nil
+	_, err := l.restore(l.world)
+	l.contains(err, "the stores of the mons b were not found", "run `restore` again")
+	l.found["rook-ceph-mon-b"] = &wire.Survey{Stores: stores}
+	l.succeeds(l.restore)
+	l.contains(get[appsv1.Deployment](l.world, "rook-ceph-mon-b").Spec.Template.String(), "ClaimName:rook-ceph-mon-b")
+}
+
+func TestRestoreSparesAClusterThatAppearsDuringThePrompt(t *testing.T) {
+	l := withoutKubernetes(t)
+	l.options.Confirm, l.p.Interactive = "", true
+	answer, typed := io.Pipe()
+	l.p.In, l.p.Out = answer, writerFunc(func() {
+		l.add(&cephv1.CephCluster{ObjectMeta: named("c")})
+		go func() { _, _ = io.WriteString(typed, "yes-really-restore\n") }()
+	})
+	_, err := l.restore(l.world)
+	l.contains(fmt.Sprint(err, l.repairing()), "has just written it", "false")
+}
+
+// writerFunc is called for each write.
+type writerFunc func()
+
+func (f writerFunc) Write(p []byte) (int, error) {
+	f()
+	return len(p), nil
 }
 
 func TestRestoreRefuses(t *testing.T) {
