@@ -36,6 +36,7 @@ func BenchmarkClusters(b *testing.B) {
 	for i := range clusters {
 		name := fmt.Sprint("ceph-", i)
 		fakes[name], clusters[i] = cephtest.New(b), smallCluster(name)
+		r.watched = append(r.watched, name)
 		r.must(r.c.Create(b.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
 		world := sim.Stepped(b, r.c, name, fakes[name], name)
 		for _, disk := range []string{"sdb", "sdc", "sdd"} {

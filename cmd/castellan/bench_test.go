@@ -51,6 +51,8 @@ type scaleRig struct {
 	probe    *rpc.Client
 	// allNamespaces makes the operator watch more than its own.
 	allNamespaces bool
+	// watched, if set, limits those. The operator watches each separately, as it does with its default RBAC.
+	watched []string
 	// whileDown, if set, runs in the step restart before the operator starts again.
 	whileDown func()
 }
@@ -109,7 +111,7 @@ func (r *scaleRig) start() {
 	// The memory limit is that of deploy/operator.yaml.
 	r.operator.Env = []string{
 		benchDirEnv + "=" + r.dir, fmt.Sprint(memory.LimitEnv, "=", 512<<20), "GOGC=" + os.Getenv("GOGC"),
-		"CASTELLAN_IMAGE=castellan:test", fmt.Sprint(envCurrentOnly, "=", !r.allNamespaces),
+		"CASTELLAN_IMAGE=castellan:test", fmt.Sprint(envCurrentOnly, "=", !r.allNamespaces), envWatch + "=" + strings.Join(r.watched, ","),
 	}
 	r.operator.Stderr, r.operator.SysProcAttr = output, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	r.must(errors.Join(r.operator.Start(), output.Close()))

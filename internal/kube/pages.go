@@ -89,7 +89,7 @@ func (c *compactor) transform(in any) (any, error) {
 // 1.33 cannot. By default it would decode all objects before it compacts the first.
 func (c *compactor) newInformer(lw toolscache.ListerWatcher, obj runtime.Object, resync time.Duration, by toolscache.Indexers) toolscache.SharedIndexInformer {
 	source := toolscache.ToListerWatcherWithContext(lw)
-	return toolscache.NewSharedIndexInformer(&toolscache.ListWatch{
+	return &oneListener{SharedIndexInformer: toolscache.NewSharedIndexInformer(&toolscache.ListWatch{
 		WatchFuncWithContext: source.WatchWithContext,
 		ListWithContextFunc: func(ctx context.Context, _ metav1.ListOptions) (runtime.Object, error) {
 			return c.collect(func(token string) (runtime.Object, error) {
@@ -97,7 +97,7 @@ func (c *compactor) newInformer(lw toolscache.ListerWatcher, obj runtime.Object,
 				return source.ListWithContext(ctx, metav1.ListOptions{Limit: pageSize, Continue: token})
 			})
 		},
-	}, obj, resync, by)
+	}, obj, resync, by)}
 }
 
 // Paged returns a reader of the API server that reads and compacts the shared lists of List one page at a time.

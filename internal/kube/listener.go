@@ -1,0 +1,61 @@
+package kube
+
+import (
+	"sync"
+
+	toolscache "k8s.io/client-go/tools/cache"
+)
+
+// oneListener is an informer whose handlers are called in turn by one listener. By default each handler has a
+// listener with two goroutines and a buffer. The controllers add about 650, and each watched namespace has its
+// own informers. Handlers only fill queues, so none has to wait long. They cannot be removed.
+type oneListener struct {
+	toolscache.SharedIndexInformer
+
+	mu           sync.Mutex
+	handlers     []toolscache.ResourceEventHandler
+	registration toolscache.ResourceEventHandlerRegistration
+}
+
+// AddEventHandlerWithOptions implements toolscache.SharedInformer. The options of the first handler apply to all.
+func (l *oneListener) AddEventHandlerWithOptions(
+	h toolscache.ResourceEventHandler, opts toolscache.HandlerOptions,
+) (_ toolscache.ResourceEventHandlerRegistration, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.registration == nil {
+		if l.registration, err = l.SharedIndexInformer.AddEventHandlerWithOptions(l, opts); err != nil {
+			return nil, err
+		}
+	} else {
+		// The store is ahead of the listener, so h may get an event twice, but misses none.
+		for _, obj := range l.GetStore().List() {
+			h.OnAdd(obj, true)
+		}
+	}
+	l.handlers = append(l.handlers, h)
+	return l.registration, nil
+}
+
+func (l *oneListener) each(call func(toolscache.ResourceEventHandler)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, h := range l.handlers {
+		call(h)
+	}
+}
+
+// OnAdd implements toolscache.ResourceEventHandler.
+func (l *oneListener) OnAdd(obj any, initial bool) {
+	l.each(func(h toolscache.ResourceEventHandler) { h.OnAdd(obj, initial) })
+}
+
+// OnUpdate implements toolscache.ResourceEventHandler.
+func (l *oneListener) OnUpdate(before, after any) {
+	l.each(func(h toolscache.ResourceEventHandler) { h.OnUpdate(before, after) })
+}
+
+// OnDelete implements toolscache.ResourceEventHandler.
+func (l *oneListener) OnDelete(obj any) {
+	l.each(func(h toolscache.ResourceEventHandler) { h.OnDelete(obj) })
+}
