@@ -228,20 +228,30 @@ func (p *run) anchorExisting(ctx context.Context) error {
 }
 
 func (p *run) anchorAll(ctx context.Context, kind Object) error {
-	objs, err := kube.Objects(ctx, p.env.Live, p.env.Client.Scheme(), kind, client.InNamespace(p.obj.GetNamespace()))
+	// Only metadata is kept, because there may be many thousands, and they are not the cache's copies.
+	var owned []metav1.ObjectMeta
+	list, err := kube.NewList(p.env.Client.Scheme(), kind)
+	if err == nil {
+		err = kube.Each(ctx, p.env.Live, list, func(obj Object) {
+			if except := p.opt.Anchors.Except; len(obj.GetOwnerReferences()) > 0 && !isDeleting(obj) && (except == nil || !except(obj)) {
+				owned = append(owned, metav1.ObjectMeta{Name: obj.GetName(), UID: obj.GetUID(), OwnerReferences: obj.GetOwnerReferences()})
+			}
+		}, client.InNamespace(p.obj.GetNamespace()))
+	}
 	if meta.IsNoMatchError(err) || runtime.IsNotRegisteredError(err) || p.uninstalled(kind, err) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	for _, obj := range objs {
-		refs, except := obj.GetOwnerReferences(), p.opt.Anchors.Except
-		if len(refs) == 0 || isDeleting(obj) || except != nil && except(obj) {
-			continue
-		}
-		a, err := p.anchoringOf(ctx, obj.GetNamespace(), refs[mainOwner(refs)])
+	for _, found := range owned {
+		refs := found.OwnerReferences
+		a, err := p.anchoringOf(ctx, p.obj.GetNamespace(), refs[mainOwner(refs)])
 		if err == nil && a.anchor != nil && !slices.ContainsFunc(refs, func(r metav1.OwnerReference) bool { return r.UID == a.anchor.UID }) {
+			obj := kind.DeepCopyObject().(Object)
+			obj.SetNamespace(p.obj.GetNamespace())
+			obj.SetName(found.Name)
+			obj.SetUID(found.UID)
 			err = p.patchOwners(ctx, "anchoring", obj, "/-", a.anchor)
 		}
 		if err != nil {
