@@ -29,6 +29,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	ctrlconfig "sigs.k8s.io/controller-runtime/pkg/client/config"
 	"sigs.k8s.io/controller-runtime/pkg/config"
+	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -180,6 +181,8 @@ func kubeConfig(file string) (*rest.Config, error) {
 	// are small.
 	cfg.DisableCompression = true
 	cfg.UserAgent = "castellan/" + ownVersion()
+	// The API server warns about Rook's finalizer names, once for every object.
+	cfg.WarningHandlerWithContext = ctrllog.NewKubeAPIWarningLogger(ctrllog.KubeAPIWarningLoggerOptions{Deduplicate: true})
 	cfg.Wrap(decoder().Wrap)
 	return cfg, nil
 }
