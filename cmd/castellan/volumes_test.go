@@ -10,6 +10,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -49,7 +50,7 @@ func TestOnlyOwnVolumesAreCached(t *testing.T) {
 	}
 }
 
-// With the RBAC and the admission policies in deploy/, a volume is protected and expires.
+// With the RBAC and the admission policies in deploy/, a volume is protected and expires, unless a user retains it.
 func TestRetention(t *testing.T) {
 	c, ctx := server.Client(t, scheme()), t.Context()
 	applyFile(t, c, "common.yaml")
@@ -64,17 +65,29 @@ func TestRetention(t *testing.T) {
 		_ = c.Delete(ctx, class)
 		_ = c.Delete(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "castellan-undelete"}})
 	}()
-	pv := createVolume(t, c, "expiring", class.Provisioner)
+	expiring, applied := createVolume(t, c, "expiring", class.Provisioner), createVolume(t, c, "applied", class.Provisioner)
 	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
 	f := testFlags(t, "rook-ceph")
 	f.kubeconfig, f.log, f.controllers = accountConfig(t, c, "rook-ceph", "rook-ceph-system"), logOf(t), "ceph"
 	defer start(t, f)()
+	enter := func(pv *corev1.PersistentVolume, phase corev1.PersistentVolumePhase) func() error {
+		return func() error { pv.Status.Phase = phase; return c.Status().Update(ctx, pv) }
+	}
+	retain := func() error {
+		spec := applycorev1.PersistentVolumeSpec().WithPersistentVolumeReclaimPolicy(corev1.PersistentVolumeReclaimRetain)
+		return c.Apply(ctx, applycorev1.PersistentVolume(applied.Name).WithSpec(spec), client.FieldOwner("user"))
+	}
+	const protected = "Retain map[castellan.ceph.io/retention:1s] map[other:kept]"
 	for _, step := range []struct {
-		phase corev1.PersistentVolumePhase
-		want  string
-	}{{corev1.VolumeBound, "Retain map[castellan.ceph.io/retention:1s] map[other:kept]"}, {corev1.VolumeReleased, "Delete map[] map[other:kept]"}} {
-		pv.Status.Phase = step.phase
-		if err := c.Status().Update(ctx, pv); err != nil {
+		pv   *corev1.PersistentVolume
+		do   func() error
+		want string
+	}{
+		{expiring, enter(expiring, corev1.VolumeBound), protected}, {expiring, enter(expiring, corev1.VolumeReleased), "Delete map[] map[other:kept]"},
+		{applied, enter(applied, corev1.VolumeBound), protected}, {applied, retain, "Retain map[] map[other:kept]"},
+	} {
+		pv := step.pv
+		if err := step.do(); err != nil {
 			t.Fatal(err)
 		}
 		eventually(t, step.want, func() error {

@@ -26,6 +26,14 @@ import (
 
 type volume = corev1.PersistentVolume
 
+const (
+	// setByUser, as the status.reason of a cached volume, stands in for the managedFields that the cache removes.
+	setByUser = "PolicySetByUser"
+	// maxOverdue is how late an expiry may be. Beyond it, the operator was down or etcd was restored, and the volume may have
+	// been undeleted in the lost time. Its retention then starts again.
+	maxOverdue = time.Hour
+)
+
 // Define returns the controller of PersistentVolumes. It needs the permissions in deploy/undelete.yaml.
 func Define(r access.Reader) kit.Definition {
 	return kit.Define(controller{r}, kit.Options{
@@ -51,6 +59,9 @@ func Cached(pv *volume) bool {
 	if _, ours := volumes.Of(pv); !ours {
 		return false
 	}
+	if volumes.PolicySetByUser(pv) {
+		pv.Status.Reason = setByUser
+	}
 	pv.Spec = corev1.PersistentVolumeSpec{
 		PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: pv.Spec.CSI.Driver}},
 		ClaimRef:               pv.Spec.ClaimRef, StorageClassName: pv.Spec.StorageClassName, PersistentVolumeReclaimPolicy: pv.Spec.PersistentVolumeReclaimPolicy,
@@ -64,7 +75,7 @@ type observed struct {
 	now time.Time
 	// class is nil if the volume has none, or it is deleted.
 	class *storagev1.StorageClass
-	// setByUser is read only if the retention may end.
+	// setByUser is read only if it is likely, or the retention may end.
 	setByUser bool
 }
 
@@ -96,7 +107,7 @@ func (c controller) Observe(ctx context.Context, pv *volume) (s observed, err er
 			return s, err
 		}
 	}
-	if volumes.Protected(pv) && (volumes.Deleted(pv) || s.turnedOff()) {
+	if volumes.Protected(pv) && (volumes.Deleted(pv) || s.turnedOff() || pv.Status.Reason == setByUser) {
 		// If this is newer than pv, no patch of the plan succeeds.
 		var live volume
 		_, err = kube.Get(ctx, c.Live, client.ObjectKeyFromObject(pv), &live)
@@ -154,14 +165,16 @@ func planBound(pv *volume, s observed) kit.Plan {
 }
 
 func planDeleted(pv *volume, now time.Time) kit.Plan {
-	if at, ok := volumes.Expiry(pv); ok && now.Before(at) {
-		return kit.Plan{Next: at.Sub(now)}
-	} else if ok {
-		return edit("expiring", pv, volumes.EndRetention)
-	}
+	at, expires := volumes.Expiry(pv)
 	claim := string(pv.Spec.ClaimRef.UID)
+	recorded := pv.Annotations[names.DeletedClaimAnnotation] == claim && metav1.HasAnnotation(pv.ObjectMeta, names.ExpiresAtAnnotation)
 	retention, err := volumes.ParseRetention(pv.Labels[names.RetentionLabel])
-	if err != nil || pv.Annotations[names.DeletedClaimAnnotation] == claim && metav1.HasAnnotation(pv.ObjectMeta, names.ExpiresAtAnnotation) {
+	switch {
+	case expires && now.Before(at):
+		return kit.Plan{Next: at.Sub(now)}
+	case expires && now.Sub(at) <= maxOverdue:
+		return edit("expiring", pv, volumes.EndRetention)
+	case err != nil, recorded && !expires:
 		return kit.Plan{} // it is being undeleted, or was edited by hand; volume ls shows it
 	}
 	return edit("setting the expiry time of", pv, func(pv *volume) {

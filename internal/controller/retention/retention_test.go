@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	clocktesting "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -95,6 +96,7 @@ func TestPlan(t *testing.T) {
 		"nor does deleting the class":         {"deleted", kept, ""},
 		"expiry":                              {"1h", due, "Released Delete"},
 		"expiry without a class":              {"deleted", due, "Released Delete"},
+		"not long after its time":             {"1h", "Released Retain label=1h for=a expires=-61m", "Released Retain label=1h for=a expires=1h"},
 		"not during an undelete":              {"1h", due + " hold=a/b", ""},
 		"not while it waits for a PVC":        {"off", due + " uid=", ""},
 		"not by the time of an earlier PVC":   {"1h", "Released Retain label=1h for=b expires=0s", "Released Retain label=1h for=a expires=1h"},
@@ -123,11 +125,11 @@ func newStore(t *testing.T, objects ...client.Object) *kittest.Store {
 	return store
 }
 
-const overdue = "Released Retain label=1h for=a expires=-100000h"
+const overdue = "Released Retain label=1h for=a expires=-1m"
 
 // policyAfter reconciles the volume once.
 func policyAfter(t *testing.T, cache client.Client, live client.Reader, store *kittest.Store) string {
-	_, _ = Define(access.Reader{Cache: cache, Live: live}).Reconciler(kit.Env{Client: cache, Live: live}).
+	_, _ = Define(access.Reader{Cache: cache, Live: live}).Reconciler(kit.Env{Client: cache, Live: live, Clock: clocktesting.NewFakeClock(kittest.Epoch())}).
 		Reconcile(t.Context(), reconcile.Request{NamespacedName: kit.Key{Name: "pv"}}) // the outcome is checked
 	var pv volume
 	must(t, store.Client().Get(t.Context(), kit.Key{Name: "pv"}, &pv))
