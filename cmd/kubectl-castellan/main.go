@@ -84,7 +84,7 @@ func root() *cobra.Command {
 	cmd.AddCommand(monsCmd(c), maintenanceCmd(c), restoreCmd(c), restoreDeletedCmd(c), destroyCmd(c), operatorCmd(c), rookCmd(c))
 	cmd.AddCommand(volumeCmd(c), subvolumeCmd(c), snapshotCmd(c), flattenCmd(c))
 	cmd.AddCommand(toolCmds(c)...)
-	cmd.AddCommand(backupCmd(c))
+	cmd.AddCommand(backupCmd(c), clusterCmd(c))
 	cmd.AddCommand(whyCmd(c), planCmd(c), healthCmd(c), bundleCmd(c))
 	cmd.AddCommand(statusCmd(c), osdCmd(c), nodeCmd(c), csiCmd(c), migrateCmd(c), drCmd(c), multusCmd(c))
 	rejectUnknown(cmd)

@@ -10,7 +10,7 @@ import (
 
 func nodeCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "node", Short: "Manage storage nodes"}
-	cmd.AddCommand(removeCmd(c, true))
+	cmd.AddCommand(removeCmd(c, true), nodeMaintenanceCmd(c))
 	return cmd
 }
 

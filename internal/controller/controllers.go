@@ -43,6 +43,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace"
 	"github.com/castellan-storage/castellan/internal/controller/rbdmirror"
 	"github.com/castellan-storage/castellan/internal/controller/retention"
+	"github.com/castellan-storage/castellan/internal/controller/shutdown"
 	"github.com/castellan-storage/castellan/internal/controller/stretch"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
@@ -97,6 +98,8 @@ func Ceph(d Deps) []kit.Definition {
 		kit.Define(&backups.Controller{Reader: r, Transport: d.Gateways}, backups.Options()),
 		kit.Define(&nodedaemon.Controller{Reader: r}, nodedaemon.Options()),
 		kit.Define(&disruption.Controller{Reader: r}, disruption.Options()),
+		kit.Define(&shutdown.Controller{Reader: r}, shutdown.Options()),
+		kit.Define(&shutdown.Maintenance{Reader: r}, shutdown.MaintenanceOptions()),
 		kit.Define(&osdsettings.Controller{Reader: r}, osdsettings.Options()),
 		kit.Define(&discover.Controller{Reader: r}, discover.Options(r.Operator.Namespace)),
 		kit.Define(&status.Controller{Reader: r, Board: d.Env.Board, MemoryWarning: d.MemoryWarning}, status.Options()),

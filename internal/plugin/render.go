@@ -18,6 +18,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
@@ -147,14 +148,22 @@ func (v View) clusterRows() (rows [][]string) {
 	if all := len(deviceRows(v.Nodes, func(wire.Device) bool { return true })); all > 0 {
 		row("Devices", fmt.Sprintf("%d of %d used, on %d nodes (--devices lists all)", len(deviceRows(v.Nodes, used)), all, len(v.Nodes)))
 	}
-	if c := cephv1.FindCondition(s.Conditions, names.ConditionDisruptionBudgetIdle); c != nil && c.Status == corev1.ConditionFalse {
+	if c := cephv1.FindCondition(s.Conditions, names.ConditionDisruptionBudgetIdle); c != nil && c.Status == corev1.ConditionFalse && downtime.Paused(v.Cluster) == nil {
 		row("Disruptions", c.Message)
+	}
+	for _, r := range [][2]string{{"Stop", names.ConditionStopped}, {"Maintenance", names.ConditionNodeMaintenance}} {
+		if c := cephv1.FindCondition(s.Conditions, cephv1.ConditionType(r[1])); c != nil && c.Message != s.Message {
+			row(r[0], c.Message)
+		}
 	}
 	return rows
 }
 
 // healthRows gives the age of the health, not of the last check: the operator does not write a timestamp alone.
 func (v View) healthRows(h *cephv1.CephStatus) [][]string {
+	if downtime.Paused(v.Cluster) != nil && !v.OperatorDown {
+		return nil
+	}
 	if v.OperatorDown {
 		return [][]string{{"Health", "unknown: the operator is not running, so this status may be out of date"}}
 	}

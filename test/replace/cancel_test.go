@@ -13,14 +13,13 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 func TestCrashWhileCancelled(t *testing.T) {
 	bs := fixtures{}
 	slow := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error {
-		return cephtest.SetFlag("norecover").Do(ctx, b.ceph)
+		return cephosd.SetFlag("norecover").Do(ctx, b.ceph)
 	})
 	bs.crash(t, small, bs.guard(true), slow, bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, "moved"), bs.withdraw(3), bs.asBefore(3))
 }
@@ -53,7 +52,7 @@ func TestCancelTooLate(t *testing.T) {
 func TestAnotherValueIsACancel(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephtest.SetFlag("norecover").Do(ctx, b.ceph) })
+	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.SetFlag("norecover").Do(ctx, b.ceph) })
 	bs.play(t, two, hold, bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.annotate(names.ReplaceAnnotation, "no", 3), bs.asBefore(3))
 }
 
@@ -63,7 +62,7 @@ func TestCancelKeepsPreviouslyOutOSDOut(t *testing.T) {
 	bs := fixtures{}
 	bs.play(t, two, bs.act("out by hand, and nothing moves", func(ctx context.Context, b *fixture) error {
 		b.asked[3] = true
-		if err := cephtest.SetFlag("norecover").Do(ctx, b.ceph); err != nil {
+		if err := cephosd.SetFlag("norecover").Do(ctx, b.ceph); err != nil {
 			return err
 		}
 		return cephosd.Out(3).Do(ctx, b.ceph)

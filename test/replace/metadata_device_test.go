@@ -15,7 +15,6 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 	"github.com/castellan-storage/castellan/test/lib/sim"
@@ -88,7 +87,7 @@ func TestCrashMetadataDevice(t *testing.T) {
 func TestMetadataCancel(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephtest.SetFlag("norecover").Do(ctx, b.ceph) })
+	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.SetFlag("norecover").Do(ctx, b.ceph) })
 	bs.play(t, fast, bs.trackSet(isDB), hold, bs.askMetadata(spec.MetadataConfirmation), bs.allAre(cephv1.OSDReplacementDraining, ""), bs.askMetadata(nil),
 		bs.each("as before", func(ctx context.Context, b *fixture, id int) error {
 			m, err := cephosd.New(b.ceph).Dump(ctx)

@@ -69,13 +69,13 @@ func TestALyingCeph(t *testing.T) {
 	bs.play(t, two, bs.act("hold the recovery, and lie twice", func(ctx context.Context, b *fixture) error {
 		b.ceph.Inject(cephtestLie(3))
 		lies++
-		return cephtest.SetFlag("norecover").Do(ctx, b.ceph)
+		return cephosd.SetFlag("norecover").Do(ctx, b.ceph)
 	}), bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.act("still there", func(ctx context.Context, b *fixture) error {
 		m, err := cephosd.New(b.ceph).Dump(ctx)
 		if o, _ := m.Find(3); err != nil || o.UUID != b.uuid[3] || !bool(o.Up) {
 			return fmt.Errorf("%+v, %w", o, errors.Join(err, errors.New("not as it was")))
 		}
-		return cephtest.UnsetFlag("norecover").Do(ctx, b.ceph)
+		return cephosd.UnsetFlag("norecover").Do(ctx, b.ceph)
 	}), bs.swap(3), bs.done(3))
 	if lies == 0 {
 		t.Error("no false reply was injected")
@@ -117,7 +117,7 @@ func TestSafeNowAndNotSafeNext(t *testing.T) {
 					lies++
 					return l
 				}
-				return cephtest.SetFlag("norecover").Do(ctx, b.ceph)
+				return cephosd.SetFlag("norecover").Do(ctx, b.ceph)
 			}), bs.replace(3), bs.is(3, cephv1.OSDReplacementDraining, ""), bs.act("still there", func(ctx context.Context, b *fixture) error {
 				m, err := cephosd.New(b.ceph).Dump(ctx)
 				if err != nil {
@@ -127,7 +127,7 @@ func TestSafeNowAndNotSafeNext(t *testing.T) {
 					return fmt.Errorf("osd.3 is destroyed: %+v", o)
 				}
 				b.lie = nil
-				return cephtest.UnsetFlag("norecover").Do(ctx, b.ceph)
+				return cephosd.UnsetFlag("norecover").Do(ctx, b.ceph)
 			}), bs.swap(3), bs.done(3))
 			if lies == 0 {
 				t.Error("no false reply was injected")

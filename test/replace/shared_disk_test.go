@@ -14,7 +14,6 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
@@ -56,12 +55,12 @@ func TestCrashTwoOSDsOnADisk(t *testing.T) {
 func TestCancelOneOfTwo(t *testing.T) {
 	testlevel.Slow(t)
 	bs := fixtures{}
-	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephtest.SetFlag("norecover").Do(ctx, b.ceph) })
+	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.SetFlag("norecover").Do(ctx, b.ceph) })
 	back := bs.act("take back the other", func(ctx context.Context, b *fixture) error {
 		if err := b.change(ctx, b.set()[1], func(d *appsv1.Deployment) { delete(d.Annotations, names.ReplaceAnnotation) }); err != nil {
 			return err
 		}
-		return cephtest.UnsetFlag("norecover").Do(ctx, b.ceph)
+		return cephosd.UnsetFlag("norecover").Do(ctx, b.ceph)
 	})
 	bs.play(t, shared, bs.trackSet(isBlock), hold, bs.askAll(), bs.allAre(cephv1.OSDReplacementDraining, ""), back,
 		bs.act("nothing is stopped", func(ctx context.Context, b *fixture) error {

@@ -14,7 +14,6 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
@@ -224,7 +223,7 @@ func TestSavedStateRemoved(t *testing.T) {
 		}
 		return b.change(ctx, 3, func(d *appsv1.Deployment) { restoreAnnotations(d, took) })
 	})
-	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephtest.SetFlag("norecover").Do(ctx, b.ceph) })
+	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.SetFlag("norecover").Do(ctx, b.ceph) })
 	reset := bs.act("reset the OSD by hand", func(ctx context.Context, b *fixture) error {
 		return errors.Join(cephosd.In(3).Do(ctx, b.ceph), b.change(ctx, 3, func(d *appsv1.Deployment) {
 			take(d, names.ReplaceAnnotation, names.ReplaceInProgressAnnotation)

@@ -134,8 +134,9 @@ func Recover(name, metadataPool, dataPool string, id int64) ceph.Change {
 	return ceph.Change{What: "recovering filesystem " + name, Command: cmd}
 }
 
-// Set sets one property, e.g. allow_standby_replay, joinable, standby_count_wanted. ENOENT: no such
-// file system; EINVAL: invalid value.
+// Set sets one property, e.g. allow_standby_replay, joinable, standby_count_wanted. With down, the ranks flush their
+// journals and stop, and Ceph remembers max_mds until it is false again. ENOENT: no such file system;
+// EINVAL: invalid value.
 func Set(name, property string, value any) ceph.Change {
 	return ceph.Change{What: fmt.Sprintf("setting %s of filesystem %s to %v", property, name, value),
 		Command: ceph.Cmd("fs set", "fs_name", name, "var", property, "val", fmt.Sprint(value))}

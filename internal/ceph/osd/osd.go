@@ -194,6 +194,16 @@ func PrimaryAffinity(id int, weight float64) ceph.Change {
 	}
 }
 
+// SetFlag sets a flag of the OSD map, such as noout. It is idempotent.
+func SetFlag(flag string) ceph.Change {
+	return ceph.Change{What: "setting " + flag, Command: ceph.Cmd("osd set", "key", flag)}
+}
+
+// UnsetFlag clears a flag of the OSD map.
+func UnsetFlag(flag string) ceph.Change {
+	return ceph.Change{What: "clearing " + flag, Command: ceph.Cmd("osd unset", "key", flag)}
+}
+
 // SetGroup sets flags (a comma list of noup, nodown, noin, noout) on OSDs, CRUSH
 // nodes or device classes, by name. EINVAL: a name that is none of them.
 func SetGroup(flags string, who ...string) ceph.Change {

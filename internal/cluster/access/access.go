@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/endpoints"
@@ -66,7 +67,8 @@ type Reader struct {
 	// Settings returns the current operator settings.
 	Settings func(ctx context.Context) (settings.Settings, error)
 
-	providers providerAccess
+	providers   providerAccess
+	ignorePause bool
 }
 
 // Cluster is an opened cluster.
@@ -148,8 +150,14 @@ func (r Reader) Uncached() Reader {
 	return r
 }
 
+// IgnoringPause returns a Reader that also opens a cluster that is stopped, or whose mons are being repaired.
+func (r Reader) IgnoringPause() Reader {
+	r.ignorePause = true
+	return r
+}
+
 func (r Reader) open(ctx context.Context, from client.Reader, cl *cephv1.CephCluster) (Cluster, error) {
-	if w := underRepair(cl); w != nil {
+	if w := cmp.Or(UnderRepair(cl), downtime.Paused(cl)); w != nil && !r.ignorePause {
 		return Cluster{}, kit.Waiting(*w)
 	}
 	c, err := r.read(ctx, from, cl.Namespace, cl)

@@ -102,9 +102,9 @@ func unmanaged(cl *cephv1.CephCluster) *kit.Wait {
 // RestoreCommand is the value of names.MonRepairAnnotation while a backup is being restored.
 const RestoreCommand = "restore FILE"
 
-// underRepair pauses a cluster whose mons are being recovered. Until that is done, Ceph may deny the
+// UnderRepair pauses a cluster whose mons are being recovered. Until that is done, Ceph may deny the
 // existence of users and filesystems.
-func underRepair(cl *cephv1.CephCluster) *kit.Wait {
+func UnderRepair(cl *cephv1.CephCluster) *kit.Wait {
 	command := cl.Annotations[names.MonRepairAnnotation]
 	if command == "" {
 		return nil

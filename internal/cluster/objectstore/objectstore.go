@@ -21,6 +21,8 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
@@ -160,6 +162,11 @@ func (o *Opener) Open(ctx context.Context, key kit.Key) (*Store, error) {
 	}
 	if !Serves(store, "admin") {
 		return nil, waiting(key, ReasonNoAdminAPI, "does not list admin in spec.protocols.enableAPIs", true)
+	}
+	// A failed read leaves it to the request to find out.
+	cl, _ := access.Active(ctx, o.Cache, key.Namespace)
+	if w := downtime.Paused(cl); w != nil && !store.Spec.IsExternal() {
+		return nil, kit.Waiting(*w)
 	}
 	var secret corev1.Secret
 	if _, err := kube.Get(ctx, o.Cache, kit.Key{Namespace: key.Namespace, Name: SecretName(key.Name)}, &secret); err != nil {

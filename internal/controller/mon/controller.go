@@ -26,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
@@ -328,7 +329,9 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, observed 
 		}
 		// Count terminating pods: on a dead node the old pod lingers and the new one stays
 		// pending, but the mon was scheduled.
-		observed.set(id, func(m *plan.Mon) { m.Scheduled = m.Scheduled || p.Spec.NodeName != "" })
+		observed.set(id, func(m *plan.Mon) {
+			m.Scheduled, m.Maintenance = m.Scheduled || p.Spec.NodeName != "", m.Maintenance || slices.Contains(downtime.Nodes(cl), p.Spec.NodeName)
+		})
 		if p.DeletionTimestamp == nil {
 			if kube.Unschedulable(&p) != "" {
 				observed.Unschedulable[id] = true
@@ -408,8 +411,14 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 		named[n.Labels[corev1.LabelHostname]] = append(named[n.Labels[corev1.LabelHostname]], n.Name)
 		byHost[n.Labels[corev1.LabelHostname]] = n
 	}
+	maintenance := downtime.Nodes(cl)
 	for id := range observed.State.Mons {
 		observed.set(id, func(m *plan.Mon) {
+			if pinned(observed.Live[id]) {
+				m.Maintenance = m.Place != nil && slices.Contains(maintenance, m.Place.Name)
+			} else { // its volume may tie it to a node, and only a pod that is scheduled shows which
+				m.Maintenance = len(maintenance) > 0 && (!m.Scheduled || m.Maintenance)
+			}
 			if p := m.Canary.Place; p != nil {
 				n := byName[p.Name]
 				if n == nil {
@@ -482,7 +491,7 @@ func (c *Controller) quorum(ctx context.Context, _ *cephv1.CephCluster, observed
 		observed.Down++
 		// Do not notify every client of a brief restart. A mon in maintenance gets no OutSince, but
 		// restore-quorum must know that its store is outdated.
-		if m.Skipped && m.Stopped || !m.OutSince.IsZero() && observed.Now.Sub(m.OutSince) >= observed.State.Spec.CheckInterval {
+		if m.Skipped && m.Stopped || m.Maintenance || !m.OutSince.IsZero() && observed.Now.Sub(m.OutSince) >= observed.State.Spec.CheckInterval {
 			missing = append(missing, id)
 		}
 	}

@@ -187,6 +187,9 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			switch next.Kind {
 			case plan.MarkIn:
 				p.Wait.Message = "mon " + join(next.IDs) + " is back in quorum"
+				if !observed.State.Mons[next.IDs[0]].InQuorum {
+					p.Wait.Message = "mon " + next.IDs[0] + " is not replaced during the node maintenance"
+				}
 			case plan.MarkOut:
 				p.Wait.Message = "mon " + join(next.IDs) + " is not in quorum"
 			default:

@@ -19,6 +19,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -33,6 +34,7 @@ var (
 	resourcesMetric = describe(names.MetricResources)
 	blockedMetric   = describe(names.MetricResourceBlocked)
 	degradedMetric  = describe(names.MetricClusterDegraded)
+	stoppedMetric   = describe(names.MetricClusterStopped)
 	rolloutMetric   = describe(names.MetricRolloutProgress)
 	operationMetric = describe(names.MetricOSDOperation)
 	backupMetric    = describe(names.MetricBackupStale)
@@ -66,7 +68,7 @@ func NewStatus(cache client.Client, kinds []kit.Object, memoryWanted func() int6
 
 // Describe implements prometheus.Collector.
 func (*Status) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{resourcesMetric, blockedMetric, degradedMetric, rolloutMetric, operationMetric, backupMetric, memoryMetric} {
+	for _, d := range []*prometheus.Desc{resourcesMetric, blockedMetric, degradedMetric, stoppedMetric, rolloutMetric, operationMetric, backupMetric, memoryMetric} {
 		out <- d
 	}
 }
@@ -131,6 +133,9 @@ func (s *Status) collectCluster(out chan<- prometheus.Metric, cluster *cephv1.Ce
 		}
 		out <- gauge(backupMetric, stale, cluster.Namespace, cluster.Name)
 	}
+	if downtime.Paused(cluster) != nil {
+		out <- gauge(stoppedMetric, 1, cluster.Namespace, cluster.Name)
+	}
 	if cluster.Status.CephStorage == nil {
 		return
 	}
@@ -174,7 +179,7 @@ func stateOf(conditions []cephv1.Condition) (state, reason string) {
 			return blocked, string(m.Reason)
 		}
 		return ready, ""
-	case inRollout(reason), reason == rollout.ReasonOrder: // these have their own metric
+	case inRollout(reason), reason == rollout.ReasonOrder, reason == downtime.ReasonStopped: // these have their own metric
 		return progressing, ""
 	case reason == kit.ReasonFailed, reason == kit.ReasonPanic, !cephv1.IsConditionTrue(conditions, names.ConditionProgressing):
 		return blocked, reason

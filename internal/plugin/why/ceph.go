@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
@@ -56,6 +57,10 @@ func (q *inquiry) ceph(namespace string) *cephState {
 	// Explaining a failure comes back here, and must not make that failure depend on itself.
 	s := &cephState{failure: about("Ceph").is(Unknown, "unreachable")}
 	q.memo["ceph "+namespace] = s
+	if cl := q.cephCluster(namespace); downtime.Paused(cl) != nil {
+		s.failure, s.noQuorum = stoppedCluster(cl), true
+		return s
+	}
 	operator, err := q.Connect(q.ctx, namespace)
 	if err != nil {
 		s.failure = f.is(Unknown, "%v", err).needs(slices.Concat(q.down(namespace, "mon"), q.down(namespace, "osd"))...)

@@ -12,6 +12,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -30,6 +31,13 @@ func (q *inquiry) cluster(namespace string) *Finding {
 		f := about(kit.Name(cl)).is(OK, "%s", cl.Status.Phase)
 		if !q.unattended(f, cl) {
 			f.needs(q.operator(namespace).unlessOK())
+		}
+		if downtime.Paused(cl) != nil {
+			stopped := stoppedCluster(cl)
+			if !downtime.Requested(cl) {
+				stopped.needs(q.troubledDaemons(stopped, namespace)...)
+			}
+			return f.is(Problem, "unavailable").needs(stopped)
 		}
 		var health *Finding
 		if s := cl.Status.CephStatus; s != nil && s.FSID != "" { // otherwise it has never had a quorum
@@ -68,6 +76,18 @@ func (q *inquiry) cluster(namespace string) *Finding {
 		}
 		return f.problemsFirst()
 	})
+}
+
+// stoppedCluster explains a cluster that is stopping, stopped or starting.
+func stoppedCluster(cl *cephv1.CephCluster) *Finding {
+	f := about("Ceph").is(Problem, "%s", downtime.Paused(cl).Message)
+	if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionStopped); c != nil {
+		f.is(Problem, "%s", c.Message)
+	}
+	if downtime.Requested(cl) {
+		return f.do("%s", downtime.StartHint(cl))
+	}
+	return f.do("wait until the cluster has started")
 }
 
 func (q *inquiry) conditionCauses(f *Finding, cl *cephv1.CephCluster, condition, reason string) {

@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -21,7 +22,9 @@ import (
 
 // awaitsCluster reports whether a condition's reason only follows from the state of the CephCluster.
 func awaitsCluster(reason string) bool {
-	return slices.Contains([]string{"NotBootstrapped", "MonsNotReady", "CephUnreachable", "WaitingForOSDs", "ClusterDeleting", "CephUnhealthy"}, reason)
+	return slices.Contains([]string{
+		"NotBootstrapped", "MonsNotReady", "CephUnreachable", "WaitingForOSDs", "ClusterDeleting", "CephUnhealthy", downtime.ReasonStopped,
+	}, reason)
 }
 
 // cephCluster returns the cluster of a namespace, or nil if there is none or it is unreadable.

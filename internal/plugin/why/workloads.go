@@ -18,6 +18,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
@@ -203,6 +204,8 @@ func (q *inquiry) stopped(f *Finding, d *appsv1.Deployment) *Finding {
 	switch {
 	case found:
 		return f.is(Problem, "stopped for maintenance").do("kubectl castellan -n %s maintenance stop %s, when the work is done", d.Namespace, d.Name)
+	case metav1.HasAnnotation(d.ObjectMeta, names.StoppedReplicasAnnotation) && downtime.Paused(q.cephCluster(d.Namespace)) != nil:
+		return f.is(Problem, "stopped with its cluster").needs(stoppedCluster(q.cephCluster(d.Namespace)))
 	case osdspec.Replacing(d.Annotations):
 		return f.is(Problem, "stopped for a replacement or removal").do("kubectl castellan -n %s osd replace status", d.Namespace)
 	case d.Annotations[names.MonRemovingAnnotation] != "":

@@ -29,6 +29,8 @@ type filesystem struct {
 	replay   bool
 	standbys int
 	failed   bool
+	// downFrom is maxMDS before the latest "down true", or 0.
+	downFrom int
 	// ranks is the number of ranks that were created and not stopped.
 	ranks   int
 	files   map[string]*inode
@@ -193,12 +195,16 @@ func (c *Cluster) fsJSON(f *filesystem) obj {
 			data = append(data, p.id)
 		}
 	}
+	stopped := []int{}
+	for rank := f.ranks; rank < f.downFrom; rank++ {
+		stopped = append(stopped, rank)
+	}
 	meta := -1
 	if p := c.findPool(f.metadata); p != nil {
 		meta = p.id
 	}
 	return obj{"id": f.id, "mirror_info": f.mirror.info(), "mdsmap": obj{"epoch": c.fs.epoch, "fs_name": f.name, "enabled": true, "max_mds": f.maxMDS,
-		"in": in, "up": up, "failed": failed, "damaged": []int{}, "stopped": []int{}, "info": info, "data_pools": data,
+		"in": in, "up": up, "failed": failed, "damaged": []int{}, "stopped": stopped, "info": info, "data_pools": data,
 		"metadata_pool": meta, "standby_count_wanted": f.standbys,
 		"flags_state": obj{"joinable": f.joinable, "allow_standby_replay": f.replay, "allow_snaps": true}}}
 }
@@ -290,12 +296,18 @@ func fsCommands() map[string]*spec {
 				f.standbys = n
 			case "allow_standby_replay":
 				f.replay = truth
+			case "down":
+				if !truth {
+					f.maxMDS = max(f.downFrom, 1)
+				} else if f.maxMDS > 0 {
+					f.downFrom, f.maxMDS = f.maxMDS, 0
+				}
 			case "joinable":
 				f.joinable = truth
 				if truth {
 					f.failed = false
 				}
-			case "session_timeout", "session_autoclose", "max_file_size", "allow_new_snaps", "balancer", "down",
+			case "session_timeout", "session_autoclose", "max_file_size", "allow_new_snaps", "balancer",
 				"refuse_client_session", "max_xattr_size", "bal_rank_mask", "balance_automate", "refuse_standby_for_another_fs":
 			default:
 				return fail(syscall.EINVAL, "unknown variable %s", a.str("var"))

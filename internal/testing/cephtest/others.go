@@ -10,16 +10,6 @@ import (
 
 // This file has commands that the operator never sends. Tests use them to play a user or a node.
 
-// SetFlag sets a flag of the OSD map, such as norecover.
-func SetFlag(flag string) ceph.Change {
-	return ceph.Change{What: "setting " + flag, Command: ceph.Cmd("osd set", "key", flag)}
-}
-
-// UnsetFlag clears a flag of the OSD map.
-func UnsetFlag(flag string) ceph.Change {
-	return ceph.Change{What: "clearing " + flag, Command: ceph.Cmd("osd unset", "key", flag)}
-}
-
 // NewOSD claims an ID for the uuid, as a node does: the given one, or the lowest free one if id is
 // negative. Without a key, Ceph creates no cephx user.
 func NewOSD(ctx context.Context, c ceph.Commander, uuid string, id int, key ceph.Secret) (int, error) {

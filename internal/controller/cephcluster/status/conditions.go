@@ -13,6 +13,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -109,7 +110,7 @@ func (s Subject) finding() finding {
 // problem returns the finding of a subject that needs a person.
 func (s Subject) problem(now time.Time) (finding, bool) {
 	switch {
-	case s.Ready:
+	case s.Ready, s.Reason == downtime.ReasonStopped: // it has yet to notice the start
 	case s.Blocked, s.Reason == "RolloutPaused", s.tolerated(), s.Reason == kit.ReasonInvalidSpec:
 		return s.finding(), true
 	case kit.Stalled(s.Changed.Time, now):

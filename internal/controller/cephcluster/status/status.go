@@ -23,6 +23,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	mgrspec "github.com/castellan-storage/castellan/internal/controller/mgr/spec"
@@ -62,7 +63,7 @@ func conditionsChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*cephv1.CephCluster)
 		b, okB := e.ObjectNew.(*cephv1.CephCluster)
-		return okA && okB && fmt.Sprint(subjects(a), conditionProblems(a)) != fmt.Sprint(subjects(b), conditionProblems(b))
+		return okA && okB && fmt.Sprint(subjects(a), conditionProblems(a), stopMessage(a)) != fmt.Sprint(subjects(b), conditionProblems(b), stopMessage(b))
 	}}
 }
 
@@ -200,16 +201,14 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if c.MemoryWarning != nil {
 		observed.MemoryWarning = c.MemoryWarning()
 	}
-	if access.Stopping(cl) {
+	if access.Stopping(cl) || downtime.Paused(cl) != nil {
 		return observed, nil
 	}
 	if err := c.observePods(ctx, cl.Namespace, &observed); err != nil {
 		return Observed{}, err
 	}
 	// This controller only reads, and must report the outage while the others are paused for its repair.
-	unpaused := cl.DeepCopy()
-	delete(unpaused.Annotations, names.MonRepairAnnotation)
-	cluster, err := c.ReadingProviders().Open(ctx, unpaused)
+	cluster, err := c.ReadingProviders().IgnoringPause().Open(ctx, cl)
 	if observed.Failure = err; err != nil {
 		return observed, nil //nolint:nilerr // Plan returns it, once it has made the health unknown
 	}
@@ -252,7 +251,30 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return planRunning(cl, observed)
 }
 
+// stopMessage returns the progress of a stop or start, or "".
+func stopMessage(cl *cephv1.CephCluster) string {
+	return cmp.Or(cephv1.FindCondition(cl.Status.Conditions, names.ConditionStopped), &cephv1.Condition{}).Message
+}
+
+// planStopped reports a cluster that is stopping, stopped or starting. None of that is a problem.
+func planStopped(cl *cephv1.CephCluster, observed Observed, w kit.Wait) kit.Plan {
+	next := cl.DeepCopy()
+	health(cl, observed, &next.Status)
+	w.Message, w.Hint, w.Blocked = cmp.Or(stopMessage(cl), w.Message), "", cephv1.IsConditionTrue(cl.Status.Conditions, names.ConditionStopped)
+	next.Status.Message, next.Status.BlockedBy, next.Status.DegradedBy = w.Message, nil, nil
+	p := kit.Plan{Status: next, Wait: &w, Conditions: []kit.Condition{
+		{Type: names.ConditionDegraded, Status: metav1.ConditionFalse, Reason: w.Reason, Message: kit.SeeCondition(names.ConditionStopped)},
+	}}
+	if w.Blocked && cl.DeletionTimestamp == nil {
+		p.Phase = names.ConditionStopped
+	}
+	return p
+}
+
 func planRunning(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	if w := downtime.Paused(cl); w != nil {
+		return planStopped(cl, observed, *w)
+	}
 	next := cl.DeepCopy()
 	st := &next.Status
 	st.BlockedBy, st.DegradedBy = blockers(cl, observed), degradedBy(observed.Subjects)

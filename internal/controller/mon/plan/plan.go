@@ -83,6 +83,8 @@ type Mon struct {
 	NodeGone bool
 	// NodeFit means that the node the mon is pinned to is ready and schedulable.
 	NodeFit bool
+	// Maintenance means that the mon's node is, or may be, in maintenance.
+	Maintenance bool
 	// OutSince is when the mon was annotated as out of quorum.
 	OutSince time.Time
 	// VacatedAt is when the mon was stopped to free its node for the replacement, from an
@@ -395,13 +397,21 @@ func (s State) vacateTimeout() time.Duration {
 	return max(cmp.Or(s.Spec.OutTimeout, 10*time.Minute), time.Minute)
 }
 
-// trackQuorum maintains the out-since annotations.
+// excused reports whether mon id may be out of quorum for any time. A failover that has begun is finished.
+func (s State) excused(id string) bool { return s.Mons[id].Maintenance && !s.surplus(id) }
+
+// trackQuorum maintains the out-since annotations. An excused mon has none, so that its timeout begins
+// when the maintenance ends.
 func trackQuorum(s State) (Action, bool) {
 	var out, in []string
 	for _, id := range s.List.IDs() {
 		m := s.Mons[id]
 		switch {
 		case m.Skipped || m.Leaving || slices.Contains(s.External, id):
+		case !m.InQuorum && s.excused(id):
+			if !m.OutSince.IsZero() {
+				in = append(in, id)
+			}
 		case !m.InQuorum && m.OutSince.IsZero() && s.Now.Sub(m.Created) >= s.Spec.CheckInterval:
 			out = append(out, id)
 		case m.InQuorum && !m.Stopped && (!m.OutSince.IsZero() || !m.VacatedAt.IsZero()):
@@ -743,7 +753,9 @@ func awaitFullQuorum(s State) (Action, bool) {
 	case !m.Scheduled:
 		msg += ": its pod is not scheduled"
 	}
-	if !m.OutSince.IsZero() {
+	if s.excused(id) {
+		msg += "; it is not replaced during the node maintenance"
+	} else if !m.OutSince.IsZero() {
 		msg += " since " + m.OutSince.UTC().Format(time.RFC3339)
 		if s.Spec.OutTimeout > 0 {
 			msg += fmt.Sprintf("; the operator replaces it after %v out of quorum", s.timeout(m))

@@ -22,6 +22,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
@@ -72,7 +73,7 @@ type PolicyOSD struct {
 	Encrypted bool
 	// Excuse is a reason other than its disk for which it may be down, or "".
 	Excuse string
-	// NodeReadySince is nil if its node is missing, not ready or cordoned.
+	// NodeReadySince is nil if its node is missing, not ready, cordoned or in maintenance.
 	NodeReadySince *time.Time
 	// Safe is true if it has been down and out for long enough and is safe to destroy.
 	Safe bool
@@ -192,7 +193,8 @@ func read(cl *cephv1.CephCluster, v *view.View, id int) PolicyOSD {
 		}
 	}
 	// The nodes of a zone that is cut off from the other may look ready.
-	if n := v.Nodes[record.Node]; n != nil && !n.Spec.Unschedulable && v.OSDMap.StretchMode.Degraded == 0 {
+	inService := !slices.Contains(downtime.Nodes(cl), record.Node)
+	if n := v.Nodes[record.Node]; n != nil && inService && !n.Spec.Unschedulable && v.OSDMap.StretchMode.Degraded == 0 {
 		for _, c := range n.Status.Conditions {
 			if c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue {
 				o.NodeReadySince = &c.LastTransitionTime.Time

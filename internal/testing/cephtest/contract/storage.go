@@ -94,13 +94,11 @@ func (s *suite) osd(t *testing.T) {
 }
 
 func (s *suite) flags(t *testing.T, ids []int) {
-	s.monOK(t, ceph.Cmd("osd set", "key", "noout"))
-	s.monOK(t, ceph.Cmd("osd set", "key", "noout"))
+	s.apply(t, 0, osd.SetFlag("noout"), osd.SetFlag("noout"))
 	if got := s.read(t, ceph.ToMon, ceph.Cmd("osd dump")).strings("flags_set"); !slices.Contains(got, "noout") {
 		t.Errorf("flags_set is %v", got)
 	}
-	s.monOK(t, ceph.Cmd("osd unset", "key", "noout"))
-	s.monOK(t, ceph.Cmd("osd unset", "key", "noout"))
+	s.apply(t, 0, osd.UnsetFlag("noout"), osd.UnsetFlag("noout"))
 	s.monOK(t, ceph.Cmd("osd set", "key", "pause"))
 	if got := s.read(t, ceph.ToMon, ceph.Cmd("osd dump")).strings("flags_set"); !slices.Contains(got, "pauserd") || !slices.Contains(got, "pausewr") {
 		t.Errorf("flags_set after pause is %v", got)

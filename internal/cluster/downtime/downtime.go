@@ -1,0 +1,80 @@
+// Package downtime reads planned downtime from the annotations of a CephCluster: a stop of the whole
+// cluster, and nodes in maintenance. The controllers in package shutdown carry it out.
+package downtime
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// Values of names.StopAnnotation.
+const (
+	Stop  = "true"
+	Force = "force"
+)
+
+// Requested reports whether the user wants the cluster stopped.
+func Requested(cl *cephv1.CephCluster) bool {
+	value := cl.Annotations[names.StopAnnotation]
+	return value == Stop || value == Force
+}
+
+// Phase is the direction in which a cluster is going. One that has stopped is still Stopping.
+type Phase string
+
+// Phases. Running means that names.StopStateAnnotation is absent.
+const (
+	Running  Phase = ""
+	Stopping Phase = "stopping"
+	Starting Phase = "starting"
+)
+
+// State is the content of names.StopStateAnnotation.
+type State struct {
+	Phase Phase
+	// Since is zero if it is invalid.
+	Since time.Time
+}
+
+// StateOf returns the cluster's State.
+func StateOf(cl *cephv1.CephCluster) State {
+	phase, at, _ := strings.Cut(cl.Annotations[names.StopStateAnnotation], " ")
+	since, _ := time.Parse(time.RFC3339, at)
+	return State{Phase(phase), since}
+}
+
+// String returns the value of the annotation.
+func (s State) String() string { return string(s.Phase) + " " + s.Since.UTC().Format(time.RFC3339) }
+
+// ReasonStopped is the reason of Paused.
+const ReasonStopped = "ClusterStopped"
+
+// Paused returns the wait of everything that needs a cluster which is stopping, stopped or starting, or nil.
+// cl may be nil.
+func Paused(cl *cephv1.CephCluster) *kit.Wait {
+	if cl == nil || StateOf(cl).Phase == Running || cl.Spec.IsExternal() {
+		return nil
+	}
+	w := &kit.Wait{Reason: ReasonStopped, Message: "paused until CephCluster " + cl.Name + " has started", For: 15 * time.Second}
+	if Requested(cl) {
+		w.Message, w.Hint, w.Blocked, w.For = "paused because CephCluster "+cl.Name+" is stopped on request", StartHint(cl), true, time.Minute
+	}
+	return w
+}
+
+// StartHint says how to start a stopped cluster.
+func StartHint(cl *cephv1.CephCluster) string {
+	return "run kubectl castellan -n " + cl.Namespace + " cluster start"
+}
+
+// Nodes returns the sorted names of the nodes in maintenance.
+func Nodes(cl *cephv1.CephCluster) []string {
+	nodes := strings.Fields(strings.ReplaceAll(cl.Annotations[names.NodeMaintenanceAnnotation], ",", " "))
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}

@@ -1,0 +1,165 @@
+// Package shutdown carries out planned downtime: it stops and starts a whole cluster, and keeps the OSDs of
+// nodes in maintenance in.
+//
+// A stop is the one exception to the disruption budget. It waits until no volume is attached, pauses all other
+// controllers with names.StopStateAnnotation, lets the stops in flight end, and scales the daemons to zero in
+// stages. Each step follows from the Deployments, so either direction can be interrupted or reversed at any point.
+// Once the other controllers are paused, every wait for Ceph has a time limit.
+package shutdown
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/consumers"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+const stopRecord = record.InCeph[changes]("castellan/stop")
+
+// Controller stops and starts CephClusters.
+type Controller struct{ access.Reader }
+
+// Options returns the controller's options for kit.Register.
+func Options() kit.Options {
+	return kit.Options{
+		Name: "shutdown", Gate: whileRunning(names.ConditionStopped), Report: kit.SharedReport(names.ConditionStopped),
+		// A reconcile that began before the pause may still start a daemon.
+		Watches: []kit.Watch{{Object: &appsv1.Deployment{}, When: kube.SpecChanged(), Map: toPaused}},
+	}
+}
+
+func toPaused(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+	if cl, err := access.Active(ctx, cache, obj.GetNamespace()); err == nil && downtime.Paused(cl) != nil {
+		return []kit.Key{client.ObjectKeyFromObject(cl)}
+	}
+	return nil
+}
+
+// Observed is the input to Plan. Only what the next step needs is read.
+type Observed struct {
+	Now time.Time
+	// Attached describes the attached volumes, and InFlight the work that a stop lets finish.
+	Attached, InFlight []string
+	// Daemons has all Deployments of daemons, without their templates. Copies names those for the maintenance of one.
+	Daemons []*appsv1.Deployment
+	Copies  []string
+	// Terminating has the metadata of the daemons' pods that are being deleted.
+	Terminating []metav1.ObjectMeta
+	// Ceph is nil if it was not read, or has failed with CephErr.
+	Ceph        *cephState
+	CephErr     error
+	Filesystems fs.Map
+}
+
+// New implements kit.Controller.
+func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
+
+// Observe implements kit.Controller.
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	observed, phase := Observed{Now: kit.Now(ctx)}, downtime.StateOf(cl).Phase
+	if w := access.UnderRepair(cl); w != nil && (phase != downtime.Running || downtime.Requested(cl)) {
+		return observed, kit.Waiting(*w)
+	}
+	if err := c.readDaemons(ctx, cl, &observed); err != nil {
+		return observed, fmt.Errorf("reading the daemons: %w", err)
+	}
+	var err error
+	switch {
+	case phase == downtime.Running && cl.Annotations[names.StopAnnotation] == downtime.Stop:
+		observed.Attached, err = c.attached(ctx, cl)
+	case phase == downtime.Stopping && !slices.ContainsFunc(observed.Daemons, held):
+		observed.InFlight, err = c.inFlight(ctx, cl)
+	}
+	if err == nil && observed.needsCeph(phase) {
+		observed.CephErr = c.readCeph(ctx, cl, phase != downtime.Running, &observed)
+	}
+	return observed, err
+}
+
+// readDaemons reads live, because each stage relies on the previous one. A running cluster needs that only if a
+// daemon is still held, as after its CephCluster was replaced with a manifest.
+func (c *Controller) readDaemons(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	if downtime.StateOf(cl).Phase == downtime.Running {
+		cached, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace))
+		if err != nil || !slices.ContainsFunc(cached.Items, func(d appsv1.Deployment) bool { return held(&d) }) {
+			return err
+		}
+	}
+	err := kube.Each(ctx, c.Live, &appsv1.DeploymentList{}, func(d *appsv1.Deployment) {
+		switch {
+		case typeOf(d) == "":
+		case strings.HasSuffix(d.Name, copySuffix) && typeOf(d).Row().Core:
+			observed.Copies = append(observed.Copies, d.Name)
+		default:
+			observed.Daemons = append(observed.Daemons,
+				&appsv1.Deployment{ObjectMeta: d.ObjectMeta, Spec: appsv1.DeploymentSpec{Replicas: d.Spec.Replicas}, Status: d.Status})
+		}
+	}, client.InNamespace(cl.Namespace))
+	if err != nil || downtime.StateOf(cl).Phase != downtime.Stopping {
+		return err
+	}
+	return kube.Each(ctx, c.Live, &corev1.PodList{}, func(p *corev1.Pod) {
+		if typeOf(p) != "" && p.DeletionTimestamp != nil && !kube.PodEnded(p) {
+			observed.Terminating = append(observed.Terminating, p.ObjectMeta)
+		}
+	}, client.InNamespace(cl.Namespace))
+}
+
+// attached names volumes by their PVCs, because the operator may not read the pods of other namespaces.
+func (c *Controller) attached(ctx context.Context, cl *cephv1.CephCluster) ([]string, error) {
+	return consumers.Resolver{Live: c.Live, Namespace: cl.Namespace, OperatorNamespace: c.Operator.Namespace}.Attached(ctx)
+}
+
+func (c *Controller) inFlight(ctx context.Context, cl *cephv1.CephCluster) ([]string, error) {
+	grants, err := c.Budget(ctx, cl, nil).Grants(ctx)
+	if err != nil {
+		return nil, err
+	}
+	jobs, err := kube.List(ctx, c.Cache, &batchv1.JobList{}, client.InNamespace(cl.Namespace))
+	if err != nil {
+		return nil, err
+	}
+	return append(grants.Holders(), slices.Sorted(maps.Values(kube.DiskWriters(jobs.Items, nil)))...), nil
+}
+
+func (c *Controller) readCeph(ctx context.Context, cl *cephv1.CephCluster, paused bool, observed *Observed) error {
+	reader := c.Reader
+	if paused {
+		reader = reader.IgnoringPause()
+	}
+	cluster, err := reader.Open(ctx, cl)
+	if err != nil {
+		return err
+	}
+	state, err := readCeph(ctx, cluster, stopRecord, paused)
+	if err == nil && (paused || len(state.Changes.Filesystems) > 0) {
+		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
+		defer cancel()
+		observed.Filesystems, err = fs.New(cluster.Ceph).Dump(ctx)
+	}
+	if err == nil {
+		observed.Ceph = &state
+	}
+	return err
+}
+
+// Teardown implements kit.Controller. The next CephCluster of a retained cluster finds the record.
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }

@@ -1,0 +1,118 @@
+package shutdown
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+const maintenanceRecord = record.InCeph[changes]("castellan/node-maintenance")
+
+// Maintenance keeps the OSDs of the nodes in maintenance in. It stops nothing; a drain does, with the disruption
+// budget. It flags the OSDs and not their host, whose flag belongs to the drain and expires.
+type Maintenance struct{ access.Reader }
+
+// MaintenanceOptions returns the controller's options for kit.Register.
+func MaintenanceOptions() kit.Options {
+	return kit.Options{
+		Name: "node-maintenance", Gate: whileRunning(names.ConditionNodeMaintenance), Report: kit.SharedReport(names.ConditionNodeMaintenance),
+	}
+}
+
+// MaintenanceState is the input to Maintenance.Plan.
+type MaintenanceState struct {
+	Now time.Time
+	// Ceph is nil if it could not be read, and no node is in maintenance.
+	Ceph *cephState
+	// OSDs has those that can only run on a node in maintenance, by their names in Ceph.
+	OSDs map[string]hold
+}
+
+// New implements kit.Controller.
+func (*Maintenance) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
+
+// Observe implements kit.Controller.
+func (c *Maintenance) Observe(ctx context.Context, cl *cephv1.CephCluster) (MaintenanceState, error) {
+	observed, nodes := MaintenanceState{Now: kit.Now(ctx), OSDs: map[string]hold{}}, downtime.Nodes(cl)
+	cluster, err := c.Open(ctx, cl)
+	var state cephState
+	if err == nil {
+		state, err = readCeph(ctx, cluster, maintenanceRecord, len(nodes) > 0)
+	}
+	if err == nil {
+		observed.Ceph = &state
+	}
+	if len(nodes) == 0 {
+		return observed, nil // other conditions report a cluster that does not answer
+	}
+	if err != nil {
+		return observed, fmt.Errorf("cannot keep the OSDs of %s in: %w", kit.Few(nodes), err)
+	}
+	byHostname := map[string]string{}
+	for _, name := range nodes {
+		n, err := kube.Lookup[corev1.Node](ctx, c.Cache, client.ObjectKey{Name: name})
+		if err != nil {
+			return observed, err
+		}
+		byHostname[cmp.Or(cmp.Or(n, &corev1.Node{}).Labels[corev1.LabelHostname], name)] = name
+	}
+	// A node that is being reinstalled may have no Node, and so no hostname label.
+	for name, h := range state.Changes.NoOut {
+		if slices.Contains(nodes, h.Node) {
+			observed.OSDs[name] = hold{Node: h.Node}
+		}
+	}
+	list, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": osdspec.App})
+	if err != nil {
+		return observed, err
+	}
+	for i := range list.Items {
+		node := byHostname[list.Items[i].Spec.Template.Spec.NodeSelector[corev1.LabelHostname]]
+		if id, err := osdspec.IDOf(&list.Items[i]); err == nil && node != "" {
+			observed.OSDs[ceph.OSDName(id)] = hold{Node: node}
+		}
+	}
+	return observed, nil
+}
+
+// Plan implements kit.Controller.
+func (*Maintenance) Plan(cl *cephv1.CephCluster, observed MaintenanceState) kit.Plan {
+	p, nodes := absent(names.ConditionNodeMaintenance), downtime.Nodes(cl)
+	if observed.Ceph == nil {
+		p.Next = pollIdle
+		return p
+	}
+	flags := observed.Ceph.planFlags(cl, observed.OSDs, observed.Now)
+	p.Do, p.Wait = append(observed.Ceph.save(maintenanceRecord, changes{NoOut: flags.Holds}), flags.Do...), flags.Wait
+	if len(p.Do) > 0 || len(nodes) == 0 && p.Wait != nil {
+		p.Conditions = nil // kit reports the wait or a failure
+	} else if len(nodes) > 0 {
+		p.Next, p.Conditions[0] = pollIdle, kit.Condition{
+			Type: names.ConditionNodeMaintenance, Status: metav1.ConditionTrue, Reason: "InMaintenance",
+			Message: fmt.Sprintf("the mons of %s are not replaced, and noout is set on %s (run kubectl castellan -n %s node maintenance stop NODE to end it)",
+				kit.Few(nodes), cmp.Or(kit.Few(slices.Sorted(maps.Keys(observed.OSDs))), "no OSD"), cl.Namespace),
+		}
+	}
+	return p
+}
+
+// Teardown implements kit.Controller. The next CephCluster of a retained cluster finds the record.
+func (*Maintenance) Teardown(*cephv1.CephCluster, MaintenanceState) kit.Plan { return kit.Plan{} }

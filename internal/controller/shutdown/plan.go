@@ -1,0 +1,341 @@
+package shutdown
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// Time limits, counted from the beginning of the phase.
+const (
+	// inFlightTimeout is how long a stop waits for a restarted daemon, which may never return.
+	inFlightTimeout = 3 * time.Minute
+	// stopTimeout ends the waits for Ceph. A journal that is not flushed is replayed at the start.
+	stopTimeout = 10 * time.Minute
+	// startTimeout starts all remaining daemons and resumes the other controllers, which can repair what is missing.
+	startTimeout = 5 * time.Minute
+)
+
+const (
+	// podTimeout is how long after its grace period a pod is awaited. Its node may be off already.
+	podTimeout = 30 * time.Second
+	// copySuffix ends the name of the Deployment that uses a daemon's store for its maintenance.
+	copySuffix = "-maintenance"
+)
+
+// stage is a group of daemons that stop together. They start in reverse order.
+type stage int
+
+const (
+	clients stage = iota
+	metadataServers
+	osds
+	mgrs
+	mons
+	// finished means that no stage is left.
+	finished
+)
+
+func (s stage) String() string {
+	return [...]string{"gateways and mirror daemons", "MDSs", "OSDs", "mgrs and node daemons", "mons"}[s]
+}
+
+func typeOf(obj metav1.Object) names.DaemonType {
+	return names.DaemonOfApp(obj.GetLabels()["app"]).Type
+}
+
+func stageOf(obj metav1.Object) stage {
+	switch typeOf(obj) {
+	case names.Mon:
+		return mons
+	case names.Mgr, names.CrashCollector, names.Exporter:
+		return mgrs
+	case names.OSD:
+		return osds
+	case names.MDS:
+		return metadataServers
+	default:
+		return clients
+	}
+}
+
+func replicas(d *appsv1.Deployment) int32 { return ptr.Deref(d.Spec.Replicas, 1) }
+
+// held reports whether a stop has scaled the daemon down. One that was at zero before is never held.
+func held(d *appsv1.Deployment) bool {
+	return metav1.HasAnnotation(d.ObjectMeta, names.StoppedReplicasAnnotation)
+}
+
+// needsCeph reports whether the next step asks Ceph, and mons may be running.
+func (o Observed) needsCeph(phase downtime.Phase) bool {
+	monsHeld := slices.ContainsFunc(o.Daemons, func(d *appsv1.Deployment) bool { return stageOf(d) == mons && held(d) })
+	current, _ := o.stopping()
+	return !monsHeld && (phase != downtime.Stopping || current <= osds)
+}
+
+// stopping returns the first stage that still runs, with its Deployments or pods.
+func (o Observed) stopping() (stage, []string) {
+	left := map[stage][]string{}
+	for _, d := range o.Daemons {
+		if replicas(d) > 0 || d.Status.Replicas > 0 || d.Status.ObservedGeneration < d.Generation {
+			left[stageOf(d)] = append(left[stageOf(d)], d.Name)
+		}
+	}
+	for _, p := range o.Terminating {
+		if !o.overdue(p) {
+			left[stageOf(&p)] = append(left[stageOf(&p)], p.Name)
+		}
+	}
+	current := clients
+	for current < finished && len(left[current]) == 0 {
+		current++
+	}
+	return current, left[current]
+}
+
+func (o Observed) overdue(pod metav1.ObjectMeta) bool {
+	return o.Now.Sub(pod.DeletionTimestamp.Time) > podTimeout
+}
+
+// Plan implements kit.Controller.
+func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
+	state, value := downtime.StateOf(cl), cl.Annotations[names.StopAnnotation]
+	active := state.Phase != downtime.Running || slices.ContainsFunc(o.Daemons, held)
+	switch requested := downtime.Requested(cl); {
+	case requested && state.Phase == downtime.Stopping:
+		return o.stop(cl, o.Now.Sub(state.Since).Abs(), value == downtime.Force)
+	case requested && (active || len(o.Attached) == 0):
+		return o.enter(cl, downtime.Stopping, "Stopping", "stopping all daemons")
+	case state.Phase == downtime.Starting:
+		return o.start(cl, o.Now.Sub(state.Since).Abs() >= startTimeout)
+	case active:
+		return o.enter(cl, downtime.Starting, "Starting", "starting all daemons")
+	}
+	p := o.undo(cl, false)
+	if value == downtime.Stop {
+		p.Wait = &kit.Wait{
+			Reason: "VolumesInUse", Message: "the stop waits for attached volumes: " + kit.Few(o.Attached), Blocked: true, For: 5 * time.Second,
+			Hint: "stop their pods, which kubectl castellan -n " + cl.Namespace + " cluster stop names",
+		}
+	} else if value != "" && value != "false" {
+		p.Wait = &kit.Wait{
+			Reason: "InvalidRequest", Message: fmt.Sprintf("annotation %s has the value %q, which is ignored", names.StopAnnotation, value),
+			Hint: "set it to true or force, or remove it", Blocked: true, For: pollIdle,
+		}
+	}
+	if p.Wait == nil && len(p.Do) == 0 {
+		p.Conditions = absent(names.ConditionStopped).Conditions
+	}
+	return p
+}
+
+func (o Observed) enter(cl *cephv1.CephCluster, phase downtime.Phase, reason, message string) kit.Plan {
+	patch := kit.Edit("recording that the cluster is "+string(phase), cl, func(cl *cephv1.CephCluster) {
+		metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.StopStateAnnotation, downtime.State{Phase: phase, Since: o.Now}.String())
+	})
+	return o.step(reason, message, kit.WithEvent{Event: kit.Event{Reason: reason, Message: message}, Then: patch})
+}
+
+// step returns a plan that is followed by another. Large clusters are polled less often, since all is read live.
+func (o Observed) step(reason, message string, do ...kit.Action) kit.Plan {
+	return kit.Plan{Do: do, Wait: &kit.Wait{Reason: reason, Message: message, For: pollBusy + time.Duration(len(o.Daemons))*5*time.Millisecond}}
+}
+
+// stop plans the next step of a stop that has taken elapsed so far.
+func (o Observed) stop(cl *cephv1.CephCluster, elapsed time.Duration, force bool) kit.Plan {
+	const reason = "Stopping"
+	current, left := o.stopping()
+	patient := !force && elapsed < stopTimeout
+	switch {
+	case current == finished:
+		return o.stopped(cl)
+	case patient && elapsed < inFlightTimeout && len(o.InFlight) > 0:
+		return o.step(reason, fmt.Sprintf("the stop waits up to %v for %s", inFlightTimeout, kit.Few(o.InFlight)))
+	case patient && o.CephErr != nil:
+		p := o.step(reason, fmt.Sprintf("the stop waits up to %v for Ceph, to set noout and flush the filesystems: %v", stopTimeout, o.CephErr))
+		p.Wait.Hint = "run kubectl castellan -n " + cl.Namespace + " cluster stop --force to go on without that"
+		return p
+	case o.Ceph != nil:
+		// Taking a filesystem down closes its sessions. Clients that a forced stop leaves behind can reconnect otherwise.
+		do, flushing := o.prepare(cl, patient && current == metadataServers)
+		if len(do) > 0 {
+			return o.step(reason, "preparing Ceph for the stop of the "+current.String(), do...)
+		}
+		if len(flushing) > 0 {
+			return o.step(reason, fmt.Sprintf("the stop waits up to %v for the MDSs to flush the journals of %s", stopTimeout, kit.Few(flushing)))
+		}
+	}
+	return o.step(reason, fmt.Sprintf("stopping the %s: %s", current, kit.Few(left)), o.each(current, scaleDown)...)
+}
+
+// prepare sets noout. With flush, it takes the filesystems down that serve, and returns those that still have a rank.
+func (o Observed) prepare(cl *cephv1.CephCluster, flush bool) (do []kit.Action, flushing []string) {
+	flags, ours := o.Ceph.planFlags(cl, map[string]hold{wholeCluster: {}}, o.Now), sets.New(o.Ceph.Changes.Filesystems...)
+	do = flags.Do
+	for _, f := range o.Filesystems.Filesystems {
+		switch m := f.MDSMap; {
+		case !flush:
+		case m.Serving() && !m.Offline():
+			ours.Insert(m.FSName)
+			do = append(do, fs.Set(m.FSName, "down", true))
+		case ours.Has(m.FSName) && m.MaxMDS == 0 && len(m.Up) > 0:
+			flushing = append(flushing, m.FSName)
+		}
+	}
+	return append(o.Ceph.save(stopRecord, changes{NoOut: flags.Holds, Filesystems: sets.List(ours)}), do...), flushing
+}
+
+func (o Observed) stopped(cl *cephv1.CephCluster) kit.Plan {
+	c := kit.Condition{Type: names.ConditionStopped, Status: metav1.ConditionTrue, Reason: "Stopped", Message: "the cluster is stopped on request"}
+	left := slices.Clone(o.Copies)
+	for _, p := range o.Terminating {
+		left = append(left, p.Name)
+	}
+	if len(left) > 0 {
+		c.Message += ", but these may still run on their nodes: " + kit.Few(left)
+	}
+	p := kit.Plan{Events: []kit.Event{{Reason: c.Reason, Message: c.Message}}}
+	if len(left) > 0 {
+		p.Next = pollIdle
+	}
+	c.Message += " (" + downtime.StartHint(cl) + ")"
+	p.Conditions = []kit.Condition{c}
+	return p
+}
+
+// start plans the next step of a start. If it is late, it waits for nothing.
+func (o Observed) start(cl *cephv1.CephCluster, late bool) kit.Plan {
+	const reason = "Starting"
+	var p kit.Plan
+	for current := mons; current >= clients; current-- {
+		if do := o.each(current, o.scaleUp); len(do) > 0 {
+			return o.step(reason, "starting the "+current.String(), do...)
+		}
+		var awaited string
+		switch {
+		case current == mons && o.Ceph == nil:
+			awaited = fmt.Sprint("the mons: ", o.CephErr)
+		case o.Ceph == nil:
+		case current == osds:
+			if down := o.missingOSDs(); len(down) > 0 {
+				awaited, p = kit.Few(down), o.undo(cl, true)
+			}
+		case current == metadataServers:
+			if p = o.undo(cl, false); len(o.resuming()) > 0 {
+				awaited = "filesystem " + kit.Few(o.resuming())
+			}
+		}
+		if awaited != "" && !late {
+			return o.step(reason, fmt.Sprintf("the start waits up to %v for %s", startTimeout, awaited), p.Do...)
+		}
+	}
+	resume := kit.Edit("resuming the other controllers", cl, func(cl *cephv1.CephCluster) { delete(cl.Annotations, names.StopStateAnnotation) })
+	return o.step(reason, "resuming the other controllers", kit.WithEvent{Event: kit.Event{Reason: "Started", Message: "all daemons were started"}, Then: resume})
+}
+
+// missingOSDs names the OSDs that are in, are expected to run and do not. Ceph has one up that was killed.
+func (o Observed) missingOSDs() (missing []string) {
+	ready := map[int]bool{}
+	for _, d := range o.Daemons {
+		if id, err := osdspec.IDOf(d); err == nil && stageOf(d) == osds && replicas(d) > 0 {
+			ready[id] = kube.RolledOut(d)
+		}
+	}
+	for _, osd := range o.Ceph.OSDs.OSDs {
+		if isReady, expected := ready[osd.ID]; expected && bool(osd.In) && (!isReady || !bool(osd.Up)) && !osd.Is(noOut) {
+			missing = append(missing, ceph.OSDName(osd.ID))
+		}
+	}
+	return missing
+}
+
+// resuming names the filesystems that the stop has taken down, and that do not serve yet.
+func (o Observed) resuming() []string {
+	return slices.DeleteFunc(slices.Clone(o.Ceph.Changes.Filesystems), func(name string) bool {
+		f := o.Filesystems.Find(name)
+		return f == nil || f.MDSMap.MaxMDS > 0 && (f.MDSMap.Serving() || f.MDSMap.Offline())
+	})
+}
+
+// undo reverts the changes in Ceph. While the OSDs are starting, it only makes sure that noout is set.
+func (o Observed) undo(cl *cephv1.CephCluster, osdsStarting bool) kit.Plan {
+	if o.Ceph == nil {
+		return kit.Plan{Next: pollIdle} // other conditions report a cluster that does not answer
+	}
+	if osdsStarting {
+		do, _ := o.prepare(cl, false)
+		return kit.Plan{Do: do}
+	}
+	flags := o.Ceph.planFlags(cl, nil, o.Now)
+	next := changes{NoOut: flags.Holds}
+	for _, name := range o.resuming() {
+		down := o.Filesystems.Find(name).MDSMap.MaxMDS == 0
+		if down {
+			flags.Do = append(flags.Do, fs.Set(name, "down", false))
+		}
+		// After the start, a filesystem that is down again is the user's doing.
+		if down || downtime.StateOf(cl).Phase == downtime.Starting {
+			next.Filesystems = append(next.Filesystems, name)
+		}
+	}
+	return kit.Plan{Do: append(o.Ceph.save(stopRecord, next), flags.Do...), Wait: flags.Wait}
+}
+
+// each returns the patches that change returns for the daemons of a stage, as one action or none.
+func (o Observed) each(s stage, change func(*appsv1.Deployment) kit.Action) []kit.Action {
+	var all kit.Each
+	for _, d := range o.Daemons {
+		if stageOf(d) != s {
+			continue
+		}
+		if a := change(d); a != nil {
+			all = append(all, a)
+		}
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	return []kit.Action{all}
+}
+
+// scaleDown also resets the timers of mon failover and OSD removal, so that the time spent stopped does not count.
+func scaleDown(d *appsv1.Deployment) kit.Action {
+	if replicas(d) == 0 {
+		return nil
+	}
+	return kit.Edit("stopping "+d.Name, d, func(d *appsv1.Deployment) {
+		metav1.SetMetaDataAnnotation(&d.ObjectMeta, names.StoppedReplicasAnnotation, strconv.Itoa(int(replicas(d))))
+		delete(d.Annotations, names.MonOutSinceAnnotation)
+		delete(d.Annotations, names.OSDOutSinceAnnotation)
+		d.Spec.Replicas = new(int32(0))
+	})
+}
+
+// scaleUp leaves a daemon at zero if somebody has begun to work on its store. The end of that work starts it.
+func (o Observed) scaleUp(d *appsv1.Deployment) kit.Action {
+	if !held(d) {
+		return nil
+	}
+	inUse := metav1.HasAnnotation(d.ObjectMeta, names.StoppedForRepairAnnotation) || slices.Contains(o.Copies, d.Name+copySuffix)
+	return kit.Edit("starting "+d.Name, d, func(d *appsv1.Deployment) {
+		if n, _ := strconv.ParseInt(d.Annotations[names.StoppedReplicasAnnotation], 10, 32); !inUse {
+			d.Spec.Replicas = new(max(int32(n), 1))
+		}
+		delete(d.Annotations, names.StoppedReplicasAnnotation)
+	})
+}

@@ -1,0 +1,220 @@
+package plugin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/util/retry"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/consumers"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// managedCluster is Cluster, but refuses an external one.
+func (p *Plugin) managedCluster(ctx context.Context, w Target) (*cephv1.CephCluster, error) {
+	c, err := p.Cluster(ctx, w)
+	if err == nil && c.Spec.IsExternal() {
+		return nil, fmt.Errorf("CephCluster %s/%s is external, so its daemons do not run here", c.Namespace, c.Name)
+	}
+	return c, err
+}
+
+// annotate sets an annotation to what value returns for the latest CephCluster, which it leaves in c. "" removes it.
+func (p *Plugin) annotate(ctx context.Context, c *cephv1.CephCluster, key string, value func() string) error {
+	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		if err := p.refresh(ctx, c); err != nil {
+			return err
+		}
+		before, v := c.DeepCopy(), value()
+		if metav1.SetMetaDataAnnotation(&c.ObjectMeta, key, v); v == "" {
+			delete(c.Annotations, key)
+		}
+		return p.Client.Patch(ctx, c, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
+	})
+	if err != nil {
+		return Explain(err, "changing the annotation "+key+" of CephCluster "+c.Name)
+	}
+	return nil
+}
+
+// refresh decodes into a new object, because decoding keeps the annotations that are gone.
+func (p *Plugin) refresh(ctx context.Context, c *cephv1.CephCluster) error {
+	var latest cephv1.CephCluster
+	err := p.Client.Get(ctx, client.ObjectKeyFromObject(c), &latest)
+	if err == nil {
+		*c = latest
+	}
+	return err
+}
+
+func conditionOf(c *cephv1.CephCluster, condition cephv1.ConditionType) cephv1.Condition {
+	return *cmp.Or(cephv1.FindCondition(c.Status.Conditions, condition), &cephv1.Condition{})
+}
+
+// awaitCondition prints a condition's message until done says so. It outlasts an outage of the API server.
+func (p *Plugin) awaitCondition(ctx context.Context, c *cephv1.CephCluster, condition cephv1.ConditionType, done func() (bool, error)) error {
+	return p.Await(ctx, func(ctx context.Context) (string, error) {
+		if err := p.refresh(ctx, c); apierrors.IsNotFound(err) {
+			return "", err
+		} else if err != nil {
+			return "the API server: " + err.Error(), nil //nolint:nilerr // it is shown as progress
+		}
+		if ok, err := done(); ok || err != nil {
+			return "", err
+		}
+		if progress := conditionOf(c, condition); progress.Status == corev1.ConditionFalse {
+			return "the operator: " + progress.Message, nil
+		}
+		return "the operator to notice the request", nil
+	})
+}
+
+// StopCluster stops all daemons. Unless forced, it makes the request only once no pod uses a volume, so that
+// an interrupted command does not leave one that takes effect days later.
+func (p *Plugin) StopCluster(ctx context.Context, w Target, force bool) (none Outcome, _ error) {
+	c, err := p.managedCluster(ctx, w)
+	if err != nil {
+		return none, err
+	}
+	value := downtime.Stop
+	if force || c.Annotations[names.StopAnnotation] == downtime.Force {
+		value = downtime.Force
+	} else if downtime.StateOf(c).Phase == downtime.Running {
+		p.Progress("Clients without a PVC, such as those of S3 or outside Kubernetes, are not detected. Stop them first.")
+		if err := p.Await(ctx, func(ctx context.Context) (string, error) { return p.podsWithVolumes(ctx, c) }); err != nil {
+			return none, fmt.Errorf("%w; nothing was changed", err)
+		}
+	}
+	if err := p.annotate(ctx, c, names.StopAnnotation, func() string { return value }); err != nil {
+		return none, err
+	}
+	err = p.awaitCondition(ctx, c, names.ConditionStopped, func() (bool, error) {
+		if !downtime.Requested(c) {
+			return false, fmt.Errorf("the annotation %s has been removed, perhaps by a GitOps tool, so the cluster starts again", names.StopAnnotation)
+		}
+		return downtime.StateOf(c).Phase == downtime.Stopping && cephv1.IsConditionTrue(c.Status.Conditions, names.ConditionStopped), nil
+	})
+	if err != nil && downtime.Requested(c) {
+		err = fmt.Errorf("%w; the stop continues unless you %s", err, downtime.StartHint(c))
+	}
+	return Done("%s", conditionOf(c, names.ConditionStopped).Message), err
+}
+
+// podsWithVolumes describes the pods that run, or may be about to, with a volume of the cluster. It returns "" if there are none.
+func (p *Plugin) podsWithVolumes(ctx context.Context, c *cephv1.CephCluster) (string, error) {
+	operator, err := p.OperatorNamespaceOf(ctx, c.Namespace)
+	if err != nil {
+		return "", err
+	}
+	byVolume, err := consumers.Resolver{Live: p.Client, Namespace: c.Namespace, OperatorNamespace: operator}.Claims(ctx)
+	if err != nil {
+		return "", Explain(err, "finding the cluster's volumes")
+	}
+	claims := sets.New(slices.Collect(maps.Values(byVolume))...)
+	var users []string
+	err = kube.Each(ctx, p.Client, &corev1.PodList{}, func(pod *corev1.Pod) {
+		uses := func(v corev1.Volume) bool {
+			key := kit.Key{Namespace: pod.Namespace}
+			if v.Ephemeral != nil {
+				key.Name = pod.Name + "-" + v.Name
+			} else if v.PersistentVolumeClaim != nil {
+				key.Name = v.PersistentVolumeClaim.ClaimName
+			}
+			return claims.Has(key)
+		}
+		if pod.Spec.NodeName != "" && !kube.PodEnded(pod) && slices.ContainsFunc(pod.Spec.Volumes, uses) {
+			users = append(users, pod.Namespace+"/"+pod.Name)
+		}
+	})
+	if err != nil {
+		return "", Explain(err, "listing the pods of all namespaces")
+	}
+	if slices.Sort(users); len(users) == 0 {
+		return "", nil
+	}
+	return "you to stop the pods that use volumes: " + kit.Few(users), nil
+}
+
+// StartCluster withdraws the request to stop, and waits until the operator has started the daemons.
+func (p *Plugin) StartCluster(ctx context.Context, w Target) (none Outcome, _ error) {
+	c, err := p.managedCluster(ctx, w)
+	if err != nil {
+		return none, err
+	}
+	if err := p.annotate(ctx, c, names.StopAnnotation, func() string { return "" }); err != nil {
+		return none, err
+	}
+	if downtime.StateOf(c).Phase == downtime.Running {
+		return Done("the cluster is not stopped"), nil
+	}
+	err = p.awaitCondition(ctx, c, names.ConditionStopped, func() (bool, error) {
+		if downtime.Requested(c) {
+			return false, fmt.Errorf("the annotation %s has been set again, perhaps by a GitOps tool, so the cluster stops", names.StopAnnotation)
+		}
+		return downtime.StateOf(c).Phase == downtime.Running, nil
+	})
+	return Outcome{Message: "all daemons were started", Notes: []string{
+		"Start your applications once kubectl castellan -n " + c.Namespace + " status shows the phase Ready",
+	}}, err
+}
+
+// StartNodeMaintenance adds a node to those in maintenance, and waits until its OSDs are kept in.
+func (p *Plugin) StartNodeMaintenance(ctx context.Context, w Target, node string) (none Outcome, _ error) {
+	c, err := p.managedCluster(ctx, w)
+	if err != nil {
+		return none, err
+	}
+	if err := p.Client.Get(ctx, client.ObjectKey{Name: node}, &corev1.Node{}); err != nil {
+		return none, Explain(err, "reading node "+node)
+	}
+	// An annotation has no generation, so only a new message shows that the operator has seen it.
+	outdated := ""
+	err = p.annotate(ctx, c, names.NodeMaintenanceAnnotation, func() string {
+		nodes := downtime.Nodes(c)
+		if !slices.Contains(nodes, node) {
+			nodes, outdated = append(nodes, node), conditionOf(c, names.ConditionNodeMaintenance).Message
+		}
+		return strings.Join(nodes, ",")
+	})
+	if err != nil {
+		return none, err
+	}
+	err = p.awaitCondition(ctx, c, names.ConditionNodeMaintenance, func() (bool, error) {
+		condition := conditionOf(c, names.ConditionNodeMaintenance)
+		return condition.Status == corev1.ConditionTrue && condition.Message != outdated, nil
+	})
+	notes := []string{"Drain it with kubectl drain " + node + " --ignore-daemonsets --delete-emptydir-data"}
+	if !c.Spec.DisruptionManagement.ManagePodBudgets {
+		notes = append(notes, "The drain does not wait until Ceph can spare the OSDs, because spec.disruptionManagement.managePodBudgets is not set")
+	}
+	return Outcome{Message: node + " is in maintenance: its OSDs stay in, and its mon is not replaced", Notes: notes}, err
+}
+
+// StopNodeMaintenance removes a node from those in maintenance.
+func (p *Plugin) StopNodeMaintenance(ctx context.Context, w Target, node string) (none Outcome, _ error) {
+	c, err := p.managedCluster(ctx, w)
+	if err != nil {
+		return none, err
+	}
+	if nodes := downtime.Nodes(c); !slices.Contains(nodes, node) {
+		return Done("%s is not in maintenance; nodes that are: %s", node, cmp.Or(kit.Few(nodes), "none")), nil
+	}
+	err = p.annotate(ctx, c, names.NodeMaintenanceAnnotation, func() string {
+		return strings.Join(slices.DeleteFunc(downtime.Nodes(c), func(n string) bool { return n == node }), ",")
+	})
+	return Outcome{Message: node + " is no longer in maintenance", Notes: []string{fmt.Sprintf(
+		"Its OSDs keep noout until they are up, for at most %v", c.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout())}}, err
+}
