@@ -74,6 +74,7 @@ nav:
       - operations/osd-migration.md
       - operations/upgrading.md
       - operations/drains.md
+      - operations/stop-and-start.md
       - operations/mons.md
       - operations/backup.md
       - operations/repairs.md

@@ -20,8 +20,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephcertificateerror
           summary: A certificate is invalid
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"CEPHADM_CERT_ERROR"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"CEPHADM_CERT_ERROR"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -33,8 +33,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephcertificatewarning
           summary: A certificate expires soon
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"CEPHADM_CERT_WARNING"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"CEPHADM_CERT_WARNING"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -46,8 +46,8 @@ spec:
             run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdaemoncrash
           summary: A daemon crashed and its report is not archived
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"RECENT_CRASH"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"RECENT_CRASH"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -59,8 +59,8 @@ spec:
             kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdaemonslowops
           summary: '{{ $labels.ceph_daemon }} has slow requests'
-        expr: max by (ceph_daemon) (last_over_time(max without (instance, pod) (ceph_daemon_health_metrics{namespace="rook-ceph",type="SLOW_OPS"})[2m:10s]))
-          > 0
+        expr: (max by (ceph_daemon) (last_over_time(max without (instance, pod) (ceph_daemon_health_metrics{namespace="rook-ceph",type="SLOW_OPS"})[2m:10s]))
+          > 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
@@ -72,8 +72,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephhealtherror
           summary: Ceph reports HEALTH_ERR
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_status{namespace="rook-ceph"})[2m:10s]))
-          == 2
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_status{namespace="rook-ceph"})[2m:10s]))
+          == 2) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
           namespace: rook-ceph
@@ -85,8 +85,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephhealthwarning
           summary: Ceph reports HEALTH_WARN
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_status{namespace="rook-ceph"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_status{namespace="rook-ceph"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 15m
         labels:
           namespace: rook-ceph
@@ -98,9 +98,9 @@ spec:
             details, run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephobjectmissing
           summary: Objects are unfound although all OSDs that are in are up
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="OBJECT_UNFOUND"})[2m:10s]))
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="OBJECT_UNFOUND"})[2m:10s]))
           == 1 unless max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="OSD_DOWN"})[2m:10s]))
-          == 1
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
@@ -112,8 +112,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephslowops
           summary: '{{ $value }} requests are slow'
-        expr: max(last_over_time(max without (instance, pod) (ceph_healthcheck_slow_ops{namespace="rook-ceph"})[2m:10s]))
-          > 0
+        expr: (max(last_over_time(max without (instance, pod) (ceph_healthcheck_slow_ops{namespace="rook-ceph"})[2m:10s]))
+          > 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
@@ -127,8 +127,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarefanerror
           summary: A host reports a fan fault
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_FANS"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_FANS"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
@@ -140,8 +140,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarememoryerror
           summary: A host reports a memory fault
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_MEMORY"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_MEMORY"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
@@ -153,8 +153,8 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarenetworkerror
           summary: A host reports a network adapter fault
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_NETWORK"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_NETWORK"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
@@ -166,8 +166,8 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarepowererror
           summary: A host reports a power supply fault
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_POWER"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_POWER"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
@@ -179,8 +179,8 @@ spec:
             rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwareprocessorerror
           summary: A host reports a processor fault
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_PROCESSOR"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_PROCESSOR"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
@@ -192,8 +192,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarestorageerror
           summary: A host reports a storage fault
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_STORAGE"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_STORAGE"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
@@ -207,8 +207,8 @@ spec:
             rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemdamaged
           summary: A filesystem has damaged metadata
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_DAMAGE"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_DAMAGE"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -220,8 +220,8 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemdegraded
           summary: An MDS rank has failed or is recovering
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"FS_DEGRADED"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"FS_DEGRADED"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -233,8 +233,8 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemfailurenostandby
           summary: No standby can replace a failed MDS
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"FS_WITH_FAILED_MDS"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"FS_WITH_FAILED_MDS"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -246,8 +246,8 @@ spec:
             rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesysteminsufficientstandby
           summary: A filesystem has too few standbys
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_INSUFFICIENT_STANDBY"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_INSUFFICIENT_STANDBY"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -259,8 +259,8 @@ spec:
             run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemmdsrankslow
           summary: A filesystem has fewer active ranks than configured
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_UP_LESS_THAN_MAX"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_UP_LESS_THAN_MAX"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -272,8 +272,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemoffline
           summary: A filesystem has no active MDS
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_ALL_DOWN"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_ALL_DOWN"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -285,8 +285,8 @@ spec:
             rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemreadonly
           summary: A filesystem has become read-only
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_READ_ONLY|MDS_HEALTH_READ_ONLY"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_READ_ONLY|MDS_HEALTH_READ_ONLY"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -302,8 +302,8 @@ spec:
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellancephmetricsstale
           summary: Ceph's metrics have stopped updating, so the mons may have lost quorum
             or I/O may be blocked
-        expr: max(up{namespace="rook-ceph",job="rook-ceph-mgr"}) == 1 unless max(changes(ceph_prometheus_collect_duration_seconds_count{namespace="rook-ceph",method="get_health"}[3m]))
-          > 0
+        expr: (max(up{namespace="rook-ceph",job="rook-ceph-mgr"}) == 1 unless max(changes(ceph_prometheus_collect_duration_seconds_count{namespace="rook-ceph",method="get_health"}[3m]))
+          > 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 2m
         labels:
           namespace: rook-ceph
@@ -315,8 +315,8 @@ spec:
             cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmgrmodulecrash
           summary: A mgr module crashed
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"RECENT_MGR_MODULE_CRASH"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"RECENT_MGR_MODULE_CRASH"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
           namespace: rook-ceph
@@ -328,7 +328,7 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmgrprometheusmoduleinactive
           summary: No mgr answers scrapes
-        expr: max(up{namespace="rook-ceph",job="rook-ceph-mgr"}) == 0
+        expr: (max(up{namespace="rook-ceph",job="rook-ceph-mgr"}) == 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -340,7 +340,8 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#prometheusjobexportermissing
           summary: Prometheus has no ceph-exporter to scrape
-        expr: absent(up{namespace="rook-ceph",job="rook-ceph-exporter"})
+        expr: (absent(up{namespace="rook-ceph",job="rook-ceph-exporter"})) unless on ()
+          last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
@@ -352,7 +353,8 @@ spec:
             rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#prometheusjobmissing
           summary: Prometheus has no mgr to scrape
-        expr: absent_over_time(up{namespace="rook-ceph",job="rook-ceph-mgr"}[1m])
+        expr: (absent_over_time(up{namespace="rook-ceph",job="rook-ceph-mgr"}[1m])) unless
+          on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
@@ -366,8 +368,8 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmonclockskew
           summary: The clocks of the mons' nodes disagree
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MON_CLOCK_SKEW"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MON_CLOCK_SKEW"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -379,8 +381,8 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmondiskspacecritical
           summary: A mon's filesystem is almost full
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MON_DISK_CRIT"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MON_DISK_CRIT"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -392,8 +394,8 @@ spec:
             rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmondiskspacelow
           summary: A mon's filesystem is filling up
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MON_DISK_LOW"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MON_DISK_LOW"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
           namespace: rook-ceph
@@ -405,11 +407,11 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmondown
           summary: A mon is out of quorum
-        expr: sum(max by (ceph_daemon) (last_over_time(max without (instance, pod) (ceph_mon_quorum_status{namespace="rook-ceph"})[2m:10s])))
+        expr: (sum(max by (ceph_daemon) (last_over_time(max without (instance, pod) (ceph_mon_quorum_status{namespace="rook-ceph"})[2m:10s])))
           > floor(count(max by (ceph_daemon) (last_over_time(max without (instance, pod)
           (ceph_mon_quorum_status{namespace="rook-ceph"})[2m:10s]))) / 2) + 1 and min(last_over_time(max
           without (instance, pod) (ceph_mon_quorum_status{namespace="rook-ceph"})[2m:10s]))
-          == 0
+          == 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
@@ -421,11 +423,11 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmondownquorumatrisk
           summary: Losing one more mon would stop all I/O
-        expr: sum(max by (ceph_daemon) (last_over_time(max without (instance, pod) (ceph_mon_quorum_status{namespace="rook-ceph"})[2m:10s])))
+        expr: (sum(max by (ceph_daemon) (last_over_time(max without (instance, pod) (ceph_mon_quorum_status{namespace="rook-ceph"})[2m:10s])))
           <= floor(count(max by (ceph_daemon) (last_over_time(max without (instance, pod)
           (ceph_mon_quorum_status{namespace="rook-ceph"})[2m:10s]))) / 2) + 1 and min(last_over_time(max
           without (instance, pod) (ceph_mon_quorum_status{namespace="rook-ceph"})[2m:10s]))
-          == 0
+          == 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
@@ -509,7 +511,8 @@ spec:
             -n rook-ceph describe cephnvmeofgateway'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofgatewayopensecurity
           summary: Any host may connect to {{ $labels.nqn }}
-        expr: max by (nqn) (ceph_nvmeof_subsystem_metadata{namespace="rook-ceph",allow_any_host="yes"})
+        expr: (max by (nqn) (ceph_nvmeof_subsystem_metadata{namespace="rook-ceph",allow_any_host="yes"}))
+          unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
           namespace: rook-ceph
@@ -521,8 +524,8 @@ spec:
             -n rook-ceph describe cephnvmeofgateway'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofhighclientcount
           summary: '{{ $labels.nqn }} has {{ $value }} hosts'
-        expr: max by (nqn) (ceph_nvmeof_subsystem_host_count{namespace="rook-ceph"}) >
-          128
+        expr: (max by (nqn) (ceph_nvmeof_subsystem_host_count{namespace="rook-ceph"})
+          > 128) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -534,8 +537,8 @@ spec:
             details, run: kubectl -n rook-ceph describe cephnvmeofgateway'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofhighgatewaycpu
           summary: The I/O threads of {{ $labels.pod }} are at least 80% busy
-        expr: avg by (pod) (rate(ceph_nvmeof_reactor_seconds_total{namespace="rook-ceph",mode="busy"}[2m]))
-          >= 0.8
+        expr: (avg by (pod) (rate(ceph_nvmeof_reactor_seconds_total{namespace="rook-ceph",mode="busy"}[2m]))
+          >= 0.8) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 10m
         labels:
           namespace: rook-ceph
@@ -547,9 +550,10 @@ spec:
             For details, run: kubectl -n rook-ceph describe cephnvmeofgateway'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofhighhostcpu
           summary: The gateway node {{ $labels.nodename }} is at least 80% busy
-        expr: avg by (nodename) (group by (instance, nodename) (node_uname_info) * on
+        expr: (avg by (nodename) (group by (instance, nodename) (node_uname_info) * on
           (instance) group_left () avg by (instance) (rate(node_cpu_seconds_total{mode="idle"}[5m])))
-          <= 0.2 and on (nodename) ceph_nvmeof_gateway_info{namespace="rook-ceph"}
+          <= 0.2 and on (nodename) ceph_nvmeof_gateway_info{namespace="rook-ceph"}) unless
+          on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 10m
         labels:
           namespace: rook-ceph
@@ -561,9 +565,9 @@ spec:
             }}. For details, run: kubectl -n rook-ceph describe cephnvmeofgateway'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofhighreadlatency
           summary: Reads through {{ $labels.pod }} take {{ $value | humanizeDuration }}
-        expr: sum by (pod) (rate(ceph_nvmeof_bdev_read_seconds_total{namespace="rook-ceph"}[2m]))
+        expr: (sum by (pod) (rate(ceph_nvmeof_bdev_read_seconds_total{namespace="rook-ceph"}[2m]))
           / (sum by (pod) (rate(ceph_nvmeof_bdev_reads_completed_total{namespace="rook-ceph"}[2m]))
-          > 0) > 0.01
+          > 0) > 0.01) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
           namespace: rook-ceph
@@ -576,9 +580,9 @@ spec:
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofhighwritelatency
           summary: Writes through {{ $labels.pod }} take {{ $value | humanizeDuration
             }}
-        expr: sum by (pod) (rate(ceph_nvmeof_bdev_write_seconds_total{namespace="rook-ceph"}[2m]))
+        expr: (sum by (pod) (rate(ceph_nvmeof_bdev_write_seconds_total{namespace="rook-ceph"}[2m]))
           / (sum by (pod) (rate(ceph_nvmeof_bdev_writes_completed_total{namespace="rook-ceph"}[2m]))
-          > 0) > 0.02
+          > 0) > 0.02) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
           namespace: rook-ceph
@@ -591,8 +595,8 @@ spec:
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofhostkeepalivetimeout
           summary: '{{ $labels.host_nqn }} timed out on {{ $labels.nqn }} within the last
             day'
-        expr: max by (nqn, host_nqn) (max_over_time(ceph_nvmeof_host_keepalive_timeout{namespace="rook-ceph"}[1d]))
-          > 0
+        expr: (max by (nqn, host_nqn) (max_over_time(ceph_nvmeof_host_keepalive_timeout{namespace="rook-ceph"}[1d]))
+          > 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -604,7 +608,8 @@ spec:
             run: kubectl -n rook-ceph describe cephnvmeofgateway'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofinterfacedown
           summary: '{{ $labels.device }} of {{ $labels.pod }} is down'
-        expr: max by (pod, device) (ceph_nvmeof_subsystem_listener_iface_info{namespace="rook-ceph",operstate="down"})
+        expr: (max by (pod, device) (ceph_nvmeof_subsystem_listener_iface_info{namespace="rook-ceph",operstate="down"}))
+          unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
@@ -616,7 +621,8 @@ spec:
             For details, run: kubectl -n rook-ceph describe cephnvmeofgateway'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofinterfaceduplex
           summary: '{{ $labels.device }} of {{ $labels.pod }} runs at half duplex'
-        expr: max by (pod, device) (ceph_nvmeof_subsystem_listener_iface_info{namespace="rook-ceph",duplex="half"})
+        expr: (max by (pod, device) (ceph_nvmeof_subsystem_listener_iface_info{namespace="rook-ceph",duplex="half"}))
+          unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
@@ -628,8 +634,8 @@ spec:
             run: kubectl -n rook-ceph describe cephnvmeofgateway'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofmaxgatewaygroupsize
           summary: Group {{ $labels.group }} has more than 8 gateways
-        expr: count by (group) (group by (group, name) (ceph_nvmeof_gateway_info{namespace="rook-ceph"}))
-          > 8
+        expr: (count by (group) (group by (group, name) (ceph_nvmeof_gateway_info{namespace="rook-ceph"}))
+          > 8) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -641,8 +647,8 @@ spec:
             kubectl -n rook-ceph describe cephnvmeofgateway'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofmaxgatewaygroups
           summary: The cluster has more than 4 gateway groups
-        expr: count(group by (group) (ceph_nvmeof_gateway_info{namespace="rook-ceph"}))
-          > 4
+        expr: (count(group by (group) (ceph_nvmeof_gateway_info{namespace="rook-ceph"}))
+          > 4) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -654,9 +660,9 @@ spec:
             run: kubectl -n rook-ceph describe cephnvmeofgateway'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofmissinglistener
           summary: '{{ $labels.nqn }} has no listener on {{ $labels.pod }}'
-        expr: max by (pod, nqn) (ceph_nvmeof_subsystem_listener_count{namespace="rook-ceph"})
+        expr: (max by (pod, nqn) (ceph_nvmeof_subsystem_listener_count{namespace="rook-ceph"})
           == 0 and on (nqn) ceph_nvmeof_subsystem_listener_count{namespace="rook-ceph"}
-          > 0
+          > 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 10m
         labels:
           namespace: rook-ceph
@@ -669,10 +675,10 @@ spec:
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofmultiplenamespacesofrbdimage
           summary: '{{ $labels.pool_name }}/{{ $labels.rbd_name }} backs {{ $value }}
             namespaces'
-        expr: count by (pool_name, rados_namespace_name, rbd_name) (group by (pool_name,
+        expr: (count by (pool_name, rados_namespace_name, rbd_name) (group by (pool_name,
           rados_namespace_name, rbd_name, nqn, nsid) (ceph_nvmeof_subsystem_namespace_metadata{namespace="rook-ceph"}
           * on (pod, instance, bdev_name) group_left (pool_name, rbd_name) ceph_nvmeof_bdev_metadata{namespace="rook-ceph"}))
-          > 1
+          > 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -684,8 +690,8 @@ spec:
             details, run: kubectl -n rook-ceph describe cephnvmeofgateway'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofsinglegateway
           summary: Group {{ $labels.group }} has no gateway to fail over to
-        expr: count by (group) (group by (group, name) (ceph_nvmeof_gateway_info{namespace="rook-ceph"}))
-          == 1
+        expr: (count by (group) (group by (group, name) (ceph_nvmeof_gateway_info{namespace="rook-ceph"}))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
           namespace: rook-ceph
@@ -697,8 +703,9 @@ spec:
             kubectl -n rook-ceph describe cephnvmeofgateway'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofsubsystemnamespacelimit
           summary: '{{ $labels.nqn }} cannot take more namespaces'
-        expr: max by (nqn) (ceph_nvmeof_subsystem_namespace_count{namespace="rook-ceph"}
-          >= ceph_nvmeof_subsystem_namespace_limit{namespace="rook-ceph"})
+        expr: (max by (nqn) (ceph_nvmeof_subsystem_namespace_count{namespace="rook-ceph"}
+          >= ceph_nvmeof_subsystem_namespace_limit{namespace="rook-ceph"})) unless on
+          () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -710,8 +717,8 @@ spec:
             -n rook-ceph describe cephnvmeofgateway'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeoftoomanygateways
           summary: The cluster has more than 32 gateways
-        expr: count(group by (name) (ceph_nvmeof_gateway_info{namespace="rook-ceph"}))
-          > 32
+        expr: (count(group by (name) (ceph_nvmeof_gateway_info{namespace="rook-ceph"}))
+          > 32) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -723,8 +730,8 @@ spec:
             run: kubectl -n rook-ceph describe cephnvmeofgateway'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeoftoomanynamespaces
           summary: '{{ $labels.pod }} serves {{ $value }} namespaces'
-        expr: sum by (pod) (ceph_nvmeof_subsystem_namespace_count{namespace="rook-ceph"})
-          >= 4096
+        expr: (sum by (pod) (ceph_nvmeof_subsystem_namespace_count{namespace="rook-ceph"})
+          >= 4096) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -736,8 +743,8 @@ spec:
             run: kubectl -n rook-ceph describe cephnvmeofgateway'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeoftoomanysubsystems
           summary: '{{ $labels.pod }} serves {{ $value }} subsystems'
-        expr: count by (pod) (ceph_nvmeof_subsystem_metadata{namespace="rook-ceph"}) >=
-          128
+        expr: (count by (pod) (ceph_nvmeof_subsystem_metadata{namespace="rook-ceph"})
+          >= 128) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -749,8 +756,8 @@ spec:
             -n rook-ceph describe cephnvmeofgateway'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofversionmismatch
           summary: The gateways run different versions
-        expr: count(group by (version) (ceph_nvmeof_gateway_info{namespace="rook-ceph"}))
-          > 1
+        expr: (count(group by (version) (ceph_nvmeof_gateway_info{namespace="rook-ceph"}))
+          > 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1h
         labels:
           namespace: rook-ceph
@@ -762,8 +769,8 @@ spec:
             rook-ceph describe cephnvmeofgateway'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#nvmeofzerolistenersubsystem
           summary: '{{ $labels.nqn }} has no listener'
-        expr: max by (nqn) (ceph_nvmeof_subsystem_listener_count{namespace="rook-ceph"})
-          == 0
+        expr: (max by (nqn) (ceph_nvmeof_subsystem_listener_count{namespace="rook-ceph"})
+          == 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 10m
         labels:
           namespace: rook-ceph
@@ -777,8 +784,8 @@ spec:
             For details, run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellanbackupstale
           summary: The backup of CephCluster {{ $labels.name }} is missing or stale
-        expr: max by (name) (last_over_time(max without (instance, pod) (castellan_backup_stale{cluster_namespace="rook-ceph"})[2m:10s]))
-          == 1
+        expr: (max by (name) (last_over_time(max without (instance, pod) (castellan_backup_stale{cluster_namespace="rook-ceph"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30m
         labels:
           namespace: rook-ceph
@@ -792,6 +799,17 @@ spec:
           summary: CephCluster {{ $labels.name }} needs attention
         expr: max by (name) (last_over_time(max without (instance, pod) (castellan_cluster_degraded{cluster_namespace="rook-ceph"})[2m:10s]))
         for: 1h
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CastellanClusterStopped
+        annotations:
+          description: 'CephCluster {{ $labels.name }} is stopped on request. For details,
+            run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellanclusterstopped
+          summary: CephCluster {{ $labels.name }} is stopped on request
+        expr: max by (name) (last_over_time(max without (instance, pod) (castellan_cluster_stopped{cluster_namespace="rook-ceph"})[2m:10s]))
         labels:
           namespace: rook-ceph
           severity: warning
@@ -818,8 +836,8 @@ spec:
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellanmirrorlaghigh
           summary: The mirror of {{ $labels.kind }} {{ $labels.name }} is {{ $value |
             humanizeDuration }} behind
-        expr: max by (kind, name) (last_over_time(max without (instance, pod) (castellan_rbd_mirror_lag_seconds{cluster_namespace="rook-ceph"})[2m:10s]))
-          > 15 * 60
+        expr: (max by (kind, name) (last_over_time(max without (instance, pod) (castellan_rbd_mirror_lag_seconds{cluster_namespace="rook-ceph"})[2m:10s]))
+          > 15 * 60) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30m
         labels:
           namespace: rook-ceph
@@ -832,8 +850,8 @@ spec:
             }}'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellanmirrorunhealthy
           summary: Mirroring of {{ $labels.kind }} {{ $labels.name }} is unhealthy
-        expr: min by (kind, name) (last_over_time(max without (instance, pod) (castellan_rbd_mirror_healthy{cluster_namespace="rook-ceph"})[2m:10s]))
-          == 0
+        expr: (min by (kind, name) (last_over_time(max without (instance, pod) (castellan_rbd_mirror_healthy{cluster_namespace="rook-ceph"})[2m:10s]))
+          == 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 15m
         labels:
           namespace: rook-ceph
@@ -898,8 +916,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdevicefailurepredicted
           summary: A disk is expected to fail
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -911,8 +929,8 @@ spec:
             run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdevicefailurepredictiontoohigh
           summary: More disks are expected to fail than can be drained
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH_TOOMANY"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH_TOOMANY"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -924,8 +942,8 @@ spec:
             run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdevicefailurerelocationincomplete
           summary: A disk that is expected to fail still holds data
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH_IN_USE"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH_IN_USE"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -937,8 +955,8 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdbackfillfull
           summary: An OSD is too full to accept backfill
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_BACKFILLFULL"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_BACKFILLFULL"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -950,8 +968,8 @@ spec:
             cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosddown
           summary: An OSD is down
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_DOWN"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_DOWN"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
           namespace: rook-ceph
@@ -963,9 +981,9 @@ spec:
             rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosddownhigh
           summary: At least 10% of the OSDs are down
-        expr: avg(max by (ceph_daemon) (last_over_time(max without (instance, pod) (ceph_osd_up{namespace="rook-ceph"})[2m:10s])))
+        expr: (avg(max by (ceph_daemon) (last_over_time(max without (instance, pod) (ceph_osd_up{namespace="rook-ceph"})[2m:10s])))
           <= 0.9 unless time() - max(last_over_time(max without (instance, pod) (castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph",kind="CephCluster",reason="RollingOut"})[2m:10s]))
-          < 5 * 60
+          < 5 * 60) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -977,8 +995,8 @@ spec:
             run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdflapping
           summary: '{{ $labels.ceph_daemon }} keeps going down and up'
-        expr: changes(max by (ceph_daemon) (ceph_osd_up{namespace="rook-ceph"})[5m:10s])
-          > 5
+        expr: (changes(max by (ceph_daemon) (ceph_osd_up{namespace="rook-ceph"})[5m:10s])
+          > 5) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         labels:
           namespace: rook-ceph
           severity: warning
@@ -989,8 +1007,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdfull
           summary: A full OSD blocks writes
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_FULL"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_FULL"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -1002,8 +1020,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdhostdown
           summary: All OSDs of a host are down
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_HOST_DOWN"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_HOST_DOWN"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
           namespace: rook-ceph
@@ -1015,8 +1033,8 @@ spec:
             run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdinternaldisksizemismatch
           summary: An OSD's recorded size differs from its device
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"BLUESTORE_DISK_SIZE_MISMATCH"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"BLUESTORE_DISK_SIZE_MISMATCH"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -1028,8 +1046,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdnearfull
           summary: An OSD is nearly full
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_NEARFULL"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_NEARFULL"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
           namespace: rook-ceph
@@ -1041,8 +1059,8 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdreaderrors
           summary: An OSD's reads succeed only when retried
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"BLUESTORE_SPURIOUS_READ_ERRORS"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"BLUESTORE_SPURIOUS_READ_ERRORS"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
@@ -1054,8 +1072,8 @@ spec:
             kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdtimeoutsclusternetwork
           summary: OSD heartbeats are slow on the cluster network
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_SLOW_PING_TIME_BACK"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_SLOW_PING_TIME_BACK"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -1067,8 +1085,8 @@ spec:
             kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdtimeoutspublicnetwork
           summary: OSD heartbeats are slow on the public network
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_SLOW_PING_TIME_FRONT"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_SLOW_PING_TIME_FRONT"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -1080,8 +1098,8 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdtoomanyrepairs
           summary: An OSD has repaired many failed reads
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_TOO_MANY_REPAIRS"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_TOO_MANY_REPAIRS"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
@@ -1094,7 +1112,7 @@ spec:
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgimbalance
           summary: The PG count of {{ $labels.ceph_daemon }} is more than 30% off for
             its size and class
-        expr: abs( (max by (ceph_daemon, device_class) (last_over_time(max without (instance,
+        expr: (abs( (max by (ceph_daemon, device_class) (last_over_time(max without (instance,
           pod) (ceph_osd_metadata{namespace="rook-ceph"})[2m:10s])) * on (ceph_daemon)
           group_left () max by (ceph_daemon) ((last_over_time(max without (instance, pod)
           (ceph_osd_numpg{namespace="rook-ceph"})[2m:10s]) > 0) / (last_over_time(max
@@ -1104,7 +1122,7 @@ spec:
           * on (ceph_daemon) group_left () max by (ceph_daemon) ((last_over_time(max without
           (instance, pod) (ceph_osd_numpg{namespace="rook-ceph"})[2m:10s]) > 0) / (last_over_time(max
           without (instance, pod) (ceph_osd_stat_bytes{namespace="rook-ceph"})[2m:10s])
-          > 0))) - 1) > 0.3
+          > 0))) - 1) > 0.3) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
           namespace: rook-ceph
@@ -1118,8 +1136,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgbackfillatrisk
           summary: Full OSDs block backfill
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_BACKFILL_FULL"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_BACKFILL_FULL"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -1131,8 +1149,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgnotdeepscrubbed
           summary: Deep scrubs are overdue
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_NOT_DEEP_SCRUBBED"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_NOT_DEEP_SCRUBBED"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
           namespace: rook-ceph
@@ -1144,8 +1162,8 @@ spec:
             cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgnotscrubbed
           summary: Scrubs are overdue
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_NOT_SCRUBBED"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_NOT_SCRUBBED"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
           namespace: rook-ceph
@@ -1157,8 +1175,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgrecoveryatrisk
           summary: Full OSDs block recovery
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_RECOVERY_FULL"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_RECOVERY_FULL"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -1170,9 +1188,9 @@ spec:
             kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgunavailableblockingio
           summary: PGs are unavailable although no OSD is down
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="PG_AVAILABILITY"})[2m:10s]))
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="PG_AVAILABILITY"})[2m:10s]))
           == 1 unless max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="OSD_DOWN"})[2m:10s]))
-          == 1
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -1184,8 +1202,8 @@ spec:
             rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgsdamaged
           summary: A scrub found inconsistent data
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_DAMAGED|OSD_SCRUB_ERRORS"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_DAMAGED|OSD_SCRUB_ERRORS"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
           namespace: rook-ceph
@@ -1197,8 +1215,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgshighperosd
           summary: The OSDs hold too many PGs
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"TOO_MANY_PGS"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"TOO_MANY_PGS"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -1210,10 +1228,10 @@ spec:
             details, run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgsinactive
           summary: '{{ $value }} PGs of pool {{ $labels.pool_id }} serve no I/O'
-        expr: max by (pool_id) (last_over_time(max without (instance, pod) (ceph_pg_total{namespace="rook-ceph"})[2m:10s])
+        expr: (max by (pool_id) (last_over_time(max without (instance, pod) (ceph_pg_total{namespace="rook-ceph"})[2m:10s])
           - last_over_time(max without (instance, pod) (ceph_pg_active{namespace="rook-ceph"})[2m:10s])
           > 0 or last_over_time(max without (instance, pod) (ceph_pg_stale{namespace="rook-ceph"})[2m:10s])
-          > 0)
+          > 0)) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
           namespace: rook-ceph
@@ -1225,9 +1243,9 @@ spec:
             For details, run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgsunclean
           summary: '{{ $value }} PGs of pool {{ $labels.pool_id }} are not clean'
-        expr: max by (pool_id) (last_over_time(max without (instance, pod) (ceph_pg_total{namespace="rook-ceph"})[2m:10s])
+        expr: (max by (pool_id) (last_over_time(max without (instance, pod) (ceph_pg_total{namespace="rook-ceph"})[2m:10s])
           - last_over_time(max without (instance, pod) (ceph_pg_clean{namespace="rook-ceph"})[2m:10s]))
-          > 0
+          > 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 15m
         labels:
           namespace: rook-ceph
@@ -1241,8 +1259,8 @@ spec:
             rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpoolbackfillfull
           summary: A pool is too full for backfill
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"POOL_BACKFILLFULL"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"POOL_BACKFILLFULL"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         labels:
           namespace: rook-ceph
           severity: warning
@@ -1253,8 +1271,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpoolfull
           summary: A full pool blocks writes
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"POOL_FULL"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"POOL_FULL"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -1267,10 +1285,10 @@ spec:
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpoolgrowthwarning
           summary: Pool {{ $labels.pool_id }} will be full within five days at its current
             growth
-        expr: predict_linear(max by (pool_id) (ceph_pool_percent_used{namespace="rook-ceph"})[2d:10m],
+        expr: (predict_linear(max by (pool_id) (ceph_pool_percent_used{namespace="rook-ceph"})[2d:10m],
           5 * 86400) >= 0.95 and on (pool_id) last_over_time(ceph_pool_percent_used{namespace="rook-ceph"}[5m])
           and on (pool_id) last_over_time(ceph_pool_percent_used{namespace="rook-ceph"}[1h]
-          offset 12h)
+          offset 12h)) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1h
         labels:
           namespace: rook-ceph
@@ -1282,8 +1300,8 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpoolnearfull
           summary: A pool is nearly full
-        expr: max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"POOL_NEAR_FULL|POOL_NEARFULL"})[2m:10s]))
-          == 1
+        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"POOL_NEAR_FULL|POOL_NEARFULL"})[2m:10s]))
+          == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
           namespace: rook-ceph
@@ -1297,8 +1315,8 @@ spec:
             For details, run: kubectl -n rook-ceph describe cephrbdmirror'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephrbdmirrorimagetransferbandwidthhigh
           summary: '{{ $labels.ceph_daemon }} replays {{ $value | humanize }}B/s'
-        expr: sum by (ceph_daemon) (rate(ceph_rbd_mirror_journal_replay_bytes{cluster="rook-ceph"}[30m]))
-          > 100e6
+        expr: (sum by (ceph_daemon) (rate(ceph_rbd_mirror_journal_replay_bytes{cluster="rook-ceph"}[30m]))
+          > 100e6) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -1311,8 +1329,9 @@ spec:
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephrbdmirrorimagesnotinsync
           summary: The newest snapshot of {{ $labels.pool }}/{{ $labels.image }} has not
             been copied
-        expr: count by (pool, image) (ceph_rbd_mirror_snapshot_image_local_timestamp{cluster="rook-ceph"}
-          != ceph_rbd_mirror_snapshot_image_remote_timestamp{cluster="rook-ceph"})
+        expr: (count by (pool, image) (ceph_rbd_mirror_snapshot_image_local_timestamp{cluster="rook-ceph"}
+          != ceph_rbd_mirror_snapshot_image_remote_timestamp{cluster="rook-ceph"})) unless
+          on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -1324,9 +1343,9 @@ spec:
             For details, run: kubectl -n rook-ceph describe cephblockpool'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephrbdmirrorimagesnotinsyncveryhigh
           summary: '{{ $value | humanizePercentage }} of the mirrored images are behind'
-        expr: avg(ceph_rbd_mirror_snapshot_image_local_timestamp{cluster="rook-ceph"}
+        expr: (avg(ceph_rbd_mirror_snapshot_image_local_timestamp{cluster="rook-ceph"}
           != bool ceph_rbd_mirror_snapshot_image_remote_timestamp{cluster="rook-ceph"})
-          > 0.1
+          > 0.1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph
@@ -1338,8 +1357,8 @@ spec:
             details, run: kubectl -n rook-ceph describe cephrbdmirror'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephrbdmirrorimagesperdaemonhigh
           summary: '{{ $labels.ceph_daemon }} replicates {{ $value }} images'
-        expr: count by (ceph_daemon) (ceph_rbd_mirror_snapshot_image_snapshots{cluster="rook-ceph"})
-          > 100
+        expr: (count by (ceph_daemon) (ceph_rbd_mirror_snapshot_image_snapshots{cluster="rook-ceph"})
+          > 100) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
           namespace: rook-ceph

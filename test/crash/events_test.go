@@ -18,6 +18,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
@@ -72,7 +73,14 @@ var eventKinds = map[string]func(s *simulation, pick int) error{
 	},
 	"claim":    (*simulation).toggleClaim,
 	"undelete": (*simulation).undelete,
-	"write":    func(s *simulation, pick int) error { s.write(pick); return nil },
+	"stop":     (*simulation).stop,
+	"start":    func(s *simulation, _ int) error { return s.start() },
+	"maintenance": func(s *simulation, pick int) error {
+		node := among(pick, append(s.nodes(), "", "")...)
+		s.logf("in maintenance: %q", node)
+		return s.annotate(s.ctx, names.NodeMaintenanceAnnotation, node)
+	},
+	"write": func(s *simulation, pick int) error { s.write(pick); return nil },
 	"wait": func(s *simulation, pick int) error {
 		d := among(pick, 2*time.Minute, 15*time.Minute, 15*time.Minute, 100*time.Minute, 100*time.Minute, 50*time.Hour)
 		s.logf("wait %v", d)
@@ -176,6 +184,24 @@ func (s *simulation) cordon(node string, on bool) error {
 	}
 	patch := fmt.Appendf(nil, `{"spec":{"unschedulable":%t}}`, on)
 	return s.c.Patch(s.ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}, client.RawPatch(types.MergePatchType, patch))
+}
+
+// stop asks for a stop. Most are withdrawn after some rounds, often in the middle, so that the other events keep their effect.
+func (s *simulation) stop(pick int) error {
+	value := among(pick, downtime.Stop, downtime.Stop, downtime.Stop, downtime.Force)
+	s.logf("stop the cluster (%s)", value)
+	if s.startAt = 0; pick%5 > 0 {
+		s.startAt = s.round + 1 + pick/3
+	}
+	return s.annotate(s.ctx, names.StopAnnotation, value)
+}
+
+func (s *simulation) start() error {
+	if cl, err := s.get(s.ctx); err != nil || !downtime.Requested(cl) {
+		return client.IgnoreNotFound(err)
+	}
+	s.logf("start the cluster")
+	return s.annotate(s.ctx, names.StopAnnotation, "")
 }
 
 func (s *simulation) power(node string, on bool) {

@@ -28,8 +28,10 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
@@ -53,7 +55,7 @@ const (
 // simulation plays one history on a fixture. Beyond the fixture's invariants it checks:
 //
 //	D2, D3  no OSD is marked out, destroyed or purged without a standing request
-//	D7, Q2  no PG becomes inactive and the quorum is not lost, except right after a fault
+//	D7, Q2  no PG becomes inactive and the quorum is not lost, except right after a fault or a step of a requested stop
 //	D8      no pool is deleted, no host is wiped and no last copy is destroyed
 //	K1      a stored key opens every encrypted OSD
 //	U1      the volume of a deleted PVC can be undeleted during its retention time
@@ -72,6 +74,8 @@ type simulation struct {
 	loggedState string
 	// round counts from 1. The others are the latest rounds with such an event.
 	round, lastFault, lastEviction int
+	// startAt is the round in which a stop is withdrawn, or 0.
+	startAt int
 	// apiErrors and cephErrors are the rounds until which some of the operator's requests fail.
 	apiErrors, cephErrors int
 	// operating is true while the operator, not the simulation, makes requests.
@@ -107,7 +111,7 @@ func newSimulation(t testing.TB, shape shape, b *fixture, o options, now time.Ti
 		if e.Kind != "status" && os.Getenv("EFFECTS") != "" {
 			s.logf("    %s: %s%s", e.Controller, e.What, s.budgetAfter(e))
 		}
-		err := b.inv.after(ctx, e)
+		err := errors.Join(s.excuseStop(e), b.inv.after(ctx, e))
 		if err == nil && e.Kind != "status" {
 			err = s.keysOpen()
 		}
@@ -120,6 +124,20 @@ func newSimulation(t testing.TB, shape shape, b *fixture, o options, now time.Ti
 	b.store.Fail(s.failRequest)
 	s.operator = kittest.NewStepper(s.ctx, w, b.store, operator.Omits(operator.Cache(t, b.ns)), now, o.seed)
 	return s
+}
+
+// excuseStop is the one exception to the disruption budget: scaling a daemon down while a stop has paused the
+// other controllers.
+func (s *simulation) excuseStop(e kit.Effect) error {
+	if e.Controller != "shutdown" || !strings.HasPrefix(e.What, "stopping ") {
+		return nil
+	}
+	cl, err := s.get(s.ctx)
+	if downtime.Paused(cl) == nil && s.round-s.lastFault > graceRounds {
+		return fmt.Errorf("D7: %s, although the cluster is not being stopped", e.What)
+	}
+	s.lastFault, s.inv.lost = s.round, true
+	return err
 }
 
 // play returns a log of the history, and the first rule that it breaks.
@@ -184,6 +202,11 @@ func (s *simulation) asSimulation() (resume func()) {
 func (s *simulation) step() (busy bool, err error) {
 	s.round++
 	s.operator.Advance(cephtest.TickLength)
+	if s.round == s.startAt {
+		if err := s.start(); err != nil {
+			return false, err
+		}
+	}
 	for _, node := range slices.Sorted(maps.Keys(s.cordoned)) {
 		evicted, err := s.sim.Evict(s.ctx, node)
 		if err != nil {
@@ -417,7 +440,7 @@ func (s *simulation) converge() error {
 			return err
 		}
 	}
-	err := errors.Join(s.happen("revert", 0), s.idle())
+	err := errors.Join(s.start(), s.annotate(s.ctx, names.NodeMaintenanceAnnotation, ""), s.happen("revert", 0), s.idle())
 	var unhealthy error
 	for _, pause := range []time.Duration{0, 0, time.Minute, 15 * time.Minute, 0, time.Hour, -1, 0, time.Minute, 15 * time.Minute, 0, time.Hour} {
 		if err != nil {
@@ -510,7 +533,11 @@ func (s *simulation) healthy() error {
 		expect(bool(o.Up) && bool(o.In), "osd.%d is up: %v, in: %v", o.ID, o.Up, o.In)
 	}
 	expect(len(s.pgStates()) == 1 && s.pgStates()["active+clean"] > 0, "the PGs are %v", s.pgStates())
-	expect(len(osds.CrushNodeFlags) == 0, "flags are left: %v", osds.CrushNodeFlags)
+	expect(len(osds.CrushNodeFlags)+len(s.noOut(s.ctx)) == 0, "flags are left: %v %v", osds.CrushNodeFlags, s.noOut(s.ctx))
+	filesystems, _ := fs.New(s.ceph).Dump(s.ctx)
+	for _, f := range filesystems.Filesystems {
+		expect(f.MDSMap.Serving(), "filesystem %s does not serve", f.MDSMap.FSName)
+	}
 	for _, d := range daemons.Items {
 		kind, pod := cephv1.KeyType(strings.TrimPrefix(d.Labels["app"], "rook-ceph-")), d.Spec.Template
 		expect(d.Status.ReadyReplicas == 1, "%s is not ready", d.Name)

@@ -4,6 +4,7 @@
 # "describe" names the resource to inspect. Each alert needs an entry in docs/operations/alerts.md.
 #
 # The template limits every selector of the form ceph_*{...}, castellan_*{...} or up{...} to the cluster.
+# It silences the alerts about Ceph, mirroring and backups while the cluster is stopped on request, and for five minutes after.
 #
 # When the mgr or the operator fails over, its series vanish and later return from another pod, which
 # would resolve all alerts and restart their timers. So the template drops the pod's labels and keeps
@@ -169,6 +170,7 @@ operator:
     expr: max by (name) (castellan_backup_stale{}) == 1
     for: 30m
     summary: "The backup of CephCluster {{ $labels.name }} is missing or stale"
+  CastellanClusterStopped: {expr: "max by (name) (castellan_cluster_stopped{})", summary: "CephCluster {{ $labels.name }} is stopped on request"}
   CastellanRolloutStalled:
     # Between two restarts, the metric falls back to the start of the rollout.
     expr: >-

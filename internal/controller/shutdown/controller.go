@@ -40,17 +40,21 @@ type Controller struct{ access.Reader }
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	return kit.Options{
-		Name: "shutdown", Gate: whileRunning(names.ConditionStopped), Report: kit.SharedReport(names.ConditionStopped),
+		Name: "shutdown", Gate: whileRunning(names.ConditionStopped), Report: kit.SharedReport(names.ConditionStopped), When: access.When(),
 		// A reconcile that began before the pause may still start a daemon.
 		Watches: []kit.Watch{{Object: &appsv1.Deployment{}, When: kube.SpecChanged(), Map: toPaused}},
 	}
 }
 
-func toPaused(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-	if cl, err := access.Active(ctx, cache, obj.GetNamespace()); err == nil && downtime.Paused(cl) != nil {
-		return []kit.Key{client.ObjectKeyFromObject(cl)}
+func toPaused(ctx context.Context, cache client.Reader, obj client.Object) (keys []kit.Key) {
+	var list cephv1.CephClusterList
+	_ = cache.List(ctx, &list, client.InNamespace(obj.GetNamespace()), client.UnsafeDisableDeepCopy) // it fails in a namespace with only CSI drivers
+	for i := range list.Items {
+		if downtime.Paused(&list.Items[i]) != nil {
+			keys = append(keys, client.ObjectKeyFromObject(&list.Items[i]))
+		}
 	}
-	return nil
+	return keys
 }
 
 // Observed is the input to Plan. Only what the next step needs is read.

@@ -33,7 +33,8 @@ type Maintenance struct{ access.Reader }
 // MaintenanceOptions returns the controller's options for kit.Register.
 func MaintenanceOptions() kit.Options {
 	return kit.Options{
-		Name: "node-maintenance", Gate: whileRunning(names.ConditionNodeMaintenance), Report: kit.SharedReport(names.ConditionNodeMaintenance),
+		Name: "node-maintenance", Gate: whileRunning(names.ConditionNodeMaintenance), When: access.When(),
+		Report: kit.SharedReport(names.ConditionNodeMaintenance),
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -149,10 +150,11 @@ func absent(condition string) kit.Plan {
 	return kit.Plan{Conditions: []kit.Condition{{Type: condition}}}
 }
 
-// whileRunning is access.WhileRunning for a controller whose condition is normally absent.
+// whileRunning is access.WhileRunning for a controller whose condition is normally absent. It also skips a
+// CephCluster without an accepted version, such as a second one in the namespace, which would undo the first's work.
 func whileRunning(condition string) func(kit.Object) *kit.Plan {
 	return func(obj kit.Object) *kit.Plan {
-		if access.WhileRunning(obj) != nil {
+		if cl, ok := obj.(*cephv1.CephCluster); !ok || !pods.Bootstrapped(cl) || access.WhileRunning(obj) != nil {
 			return new(absent(condition))
 		}
 		return nil

@@ -77,6 +77,22 @@ tests:
           - {labels: '{alertname="CastellanOperatorMetricsMissing"}', value: 1}
           - {labels: '{alertname="CastellanClusterDegraded"}', value: 1}
 
+  - name: a cluster that is stopped for ten minutes, and whose mgr does not return
+    interval: 1m
+    input_series:
+      - {series: 'castellan_resources{cluster_namespace="rook-ceph",kind="CephCluster"}', values: 1+0x20}
+      - {series: 'castellan_cluster_stopped{cluster_namespace="rook-ceph",name="c"}', values: 1+0x9 stale}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{alertname="CastellanClusterStopped"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="PrometheusJobMissing"}', value: 1}
+          - {labels: '{alertname="PrometheusJobExporterMissing"}', value: 1}
+
   - name: one image name in two RADOS namespaces
     interval: 1m
     input_series:

@@ -599,6 +599,9 @@ func (w *World) deployment(ctx context.Context, d *appsv1.Deployment, pods []cor
 	if current {
 		st.UpdatedReplicas = 1
 	}
+	if want == 0 { // Kubernetes does not count the pods that are terminating, as on a dead node
+		st.Replicas = 0
+	}
 	if d.Status.ObservedGeneration == st.ObservedGeneration && d.Status.Replicas == st.Replicas && d.Status.ReadyReplicas == st.ReadyReplicas && d.Status.UpdatedReplicas == st.UpdatedReplicas {
 		return nil
 	}

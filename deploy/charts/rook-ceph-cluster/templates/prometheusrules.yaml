@@ -14,6 +14,9 @@
 {{- if not (or (contains "[" $expr) (has $group (list "rbdmirror" "nvmeof"))) }}
 {{- $scoped = regexReplaceAll `\b(ceph|castellan)_\w+\{.*?\}` $scoped "last_over_time(max without (instance, pod) (${0})[2m:10s])" }}
 {{- end }}
+{{- if regexMatch `\b(ceph_\w+|up|castellan_(rbd_mirror|backup)_\w+)\{` $expr }}
+{{- $scoped = printf "(%s) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace=%q}[5m])" $scoped $namespace }}
+{{- end }}
 {{- $labels := dict "type" "ceph_default" "severity" (empty .critical | ternary "warning" "critical") }}
 {{- $description := print .summary "." }}
 {{- if ne $scoped $expr }}
