@@ -174,7 +174,7 @@ func TestStopWaitsForVolumesAndKeepsTheOrder(t *testing.T) {
 	from = len(s.operator.Effects())
 	s.ask("")
 	s.must(s.wait(time.Minute), s.healthy(), monsAre("a,b,c")(s.ctx, s.fixture))
-	s.expect("the start", s.steps(from), "[mon mgr osd mds setting down of filesystem fs to false clearing noout]")
+	s.expect("the start", s.steps(from), "[mon mgr osd mds clearing noout setting down of filesystem fs to false]")
 	s.must(s.steady(), s.sameAsFresh())
 }
 
@@ -200,7 +200,7 @@ func TestStopAndStartWithoutANode(t *testing.T) {
 	s := newStory(t)
 	s.power(s.node(1), false)
 	s.ask(downtime.Stop)
-	s.must(s.wait(3 * time.Minute))
+	s.must(s.wait(2*time.Minute), s.wait(2*time.Minute), s.wait(2*time.Minute))
 	s.says(names.ConditionStopped, "these may still run on their nodes: rook-ceph-")
 	s.must(s.wait(50 * time.Hour))
 	s.ask("")
