@@ -88,9 +88,9 @@ func (o Observed) needsCeph(phase downtime.Phase) bool {
 	return !monsHeld && (phase != downtime.Stopping || current <= osds)
 }
 
-// stopping returns the first stage that still runs, with its Deployments or pods.
+// stopping returns the first stage that still runs, with its Deployments or, once those are at zero, their pods.
 func (o Observed) stopping() (stage, []string) {
-	left := map[stage][]string{}
+	left, pods := map[stage][]string{}, map[stage][]string{}
 	for _, d := range o.Daemons {
 		if replicas(d) > 0 || d.Status.Replicas > 0 || d.Status.ObservedGeneration < d.Generation {
 			left[stageOf(d)] = append(left[stageOf(d)], d.Name)
@@ -98,14 +98,18 @@ func (o Observed) stopping() (stage, []string) {
 	}
 	for _, p := range o.Terminating {
 		if !o.overdue(p) {
-			left[stageOf(&p)] = append(left[stageOf(&p)], p.Name)
+			pods[stageOf(&p)] = append(pods[stageOf(&p)], p.Name)
 		}
 	}
-	current := clients
-	for current < finished && len(left[current]) == 0 {
-		current++
+	for current := range finished {
+		if len(left[current]) > 0 {
+			return current, left[current]
+		}
+		if len(pods[current]) > 0 {
+			return current, pods[current]
+		}
 	}
-	return current, left[current]
+	return finished, nil
 }
 
 func (o Observed) overdue(pod metav1.ObjectMeta) bool {
