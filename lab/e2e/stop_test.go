@@ -203,8 +203,11 @@ func (s *stopLab) maintenance(t *testing.T) {
 	busy := []string{s.nodeOf(t, "app=rook-ceph-tools"), s.nodeOf(t, "app=rook-ceph-operator")}
 	node := slices.DeleteFunc([]string{"node3", "node2", "node1"}, func(n string) bool { return slices.Contains(busy, n) })[0]
 	s.lab.MustKubectl(t, "-n", "default", "delete", "pods", "--all")
+	// Two nodes have no room for four MDSs, so their PodDisruptionBudget would block the drain.
+	s.kubectl(t, "patch", "cephfs", "myfs", "--type=merge", "-p", `{"spec":{"metadataServer":{"activeCount":1}}}`)
+	s.kubectl(t, "wait", "--for=delete", "--timeout=2m", "deployment/rook-ceph-mds-myfs-c", "deployment/rook-ceph-mds-myfs-d")
 	s.castellan(t, "node maintenance start node2", node, "is in maintenance")
-	s.lab.MustKubectl(t, append(s.guide(t, "kubectl drain node2 --ignore-daemonsets --delete-emptydir-data", node), "--timeout=3m")...)
+	s.lab.MustKubectl(t, append(s.guide(t, "kubectl drain node2 --ignore-daemonsets --delete-emptydir-data", node), "--timeout=90s")...)
 	s.lab.Node(t, node, control.Stop)
 	// The drain's noout expires after a minute, and the mon's timeout after 40 seconds.
 	testlab.Until(t, stepTimeout, "the drain's flag has expired", func(context.Context) error {

@@ -12,6 +12,11 @@ var pastFailures = map[string]history{
 		{"rotate cephx keys", 59, 1}, {"revert", 14, 4}, {"break", 45, 1}, {"break", 15, 1}, {"revert", 25, 4},
 		{"remove", 13, 8}, {"drain", 50, 0}, {"wait", 15, 0},
 	}},
+	"a drain during a start": {shape{4, "shared metadata device", "erasure coded"}, 20, 135, []event{
+		{"remove", 52, 8}, {"prune", 52, 0}, {"power off", 9, 0}, {"write", 9, 1}, {"replace", 58, 2}, {"confirm cleanup", 42, 1}, {"prune", 56, 2},
+		{"boot", 23, 4}, {"replace", 19, 8}, {"stop", 19, 0}, {"edit", 27, 1}, {"stop", 16, 2}, {"power off", 9, 12}, {"write", 3, 3},
+		{"prune", 25, 8}, {"boot", 5, 0}, {"drain", 26, 4},
+	}},
 	"a broken edit is not a failed disk": {shape{5, "shared metadata device", "size 2"}, 0, 171, []event{
 		{"break", 8, 8}, {"remove failed OSDs", 19, 8}, {"wait", 11, 8},
 	}},

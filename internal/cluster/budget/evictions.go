@@ -190,6 +190,20 @@ func (b Budget) StaysOpen(ctx context.Context) (kit.Plan, bool) {
 	return s.planPDB(1, nil), err == nil && stat.Except(pg.Redundant)+stat.Except(s.question(Request{eviction: true}).isHealthy) == ""
 }
 
+// NoEvictions closes the PDBs of the mons and OSDs, for as long as no controller keeps them current.
+func (b Budget) NoEvictions(ctx context.Context) (p kit.Plan, _ error) {
+	for _, k := range []names.DaemonType{names.Mon, names.OSD} {
+		s, err := b.read(ctx, k, b.Cache)
+		if err != nil {
+			return kit.Plan{}, err
+		}
+		if spec := &b.Cluster.Spec; k == names.Mon && spec.Mon.EffectiveCount() >= 3 || k == names.OSD && spec.DisruptionManagement.ManagePodBudgets {
+			p = kit.Join(p, s.planPDB(0, nil))
+		}
+	}
+	return p, nil
+}
+
 // allows returns the PDB's maxUnavailable, or -1.
 func (s *State) allows() int {
 	if s.pdb == nil || s.pdb.Spec.MaxUnavailable == nil {

@@ -67,6 +67,8 @@ type Observed struct {
 	Copies  []string
 	// Terminating has the metadata of the daemons' pods that are being deleted.
 	Terminating []metav1.ObjectMeta
+	// NoEvictions keeps drains waiting while the other controllers are paused. Without pods, it holds up none.
+	NoEvictions kit.Plan
 	// Ceph is nil if it was not read, or has failed with CephErr.
 	Ceph        *cephState
 	CephErr     error
@@ -91,6 +93,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		observed.Attached, err = c.attached(ctx, cl)
 	case phase == downtime.Stopping && !slices.ContainsFunc(observed.Daemons, held):
 		observed.InFlight, err = c.inFlight(ctx, cl)
+	}
+	if err == nil && phase != downtime.Running {
+		observed.NoEvictions, err = c.Budget(ctx, cl, nil).NoEvictions(ctx)
 	}
 	if err == nil && observed.needsCeph(phase) {
 		observed.CephErr = c.readCeph(ctx, cl, phase != downtime.Running, &observed)

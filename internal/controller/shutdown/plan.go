@@ -118,6 +118,12 @@ func (o Observed) overdue(pod metav1.ObjectMeta) bool {
 
 // Plan implements kit.Controller.
 func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
+	p := o.next(cl)
+	p.Apply, p.Delete = o.NoEvictions.Apply, o.NoEvictions.Delete
+	return p
+}
+
+func (o Observed) next(cl *cephv1.CephCluster) kit.Plan {
 	state, value := downtime.StateOf(cl), cl.Annotations[names.StopAnnotation]
 	active := state.Phase != downtime.Running || slices.ContainsFunc(o.Daemons, held)
 	switch requested := downtime.Requested(cl); {
