@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -32,9 +31,19 @@ func (w *world) expectRequest(key, value, text string) func(plugin.Outcome, erro
 	}
 }
 
+// untilWaiting returns a context that ends when the plugin reports a wait.
+func (w *world) untilWaiting() context.Context {
+	ctx, cancel := context.WithCancel(w.Context())
+	w.plugin.Err = onWrite(func(line string) {
+		if strings.Contains(line, "waiting for") {
+			cancel()
+		}
+	})
+	return ctx
+}
+
 func TestStopCluster(t *testing.T) {
 	w := newWorld(t)
-	w.plugin.Timeout = 2 * time.Second
 	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: w.ns}, Spec: corev1.PersistentVolumeSpec{
 		Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}, AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 		ClaimRef: &corev1.ObjectReference{Namespace: w.ns, Name: "data"},
@@ -47,8 +56,8 @@ func TestStopCluster(t *testing.T) {
 			NodeName: use[1], Containers: []corev1.Container{{Name: "c", Image: "x"}}, Volumes: []corev1.Volume{{Name: "v", VolumeSource: claim}},
 		}})
 	}
-	w.expectRequest(names.StopAnnotation, "", "volumes: "+w.ns+"/db: timed out after 2s; nothing was changed")(w.plugin.StopCluster(t.Context(), w.where(), false))
-	w.expectRequest(names.StopAnnotation, "force", "the stop continues unless")(w.plugin.StopCluster(t.Context(), w.where(), true))
+	w.expectRequest(names.StopAnnotation, "", "volumes: "+w.ns+"/db: context canceled; nothing was changed")(w.plugin.StopCluster(w.untilWaiting(), w.where(), false))
+	w.expectRequest(names.StopAnnotation, "force", "the stop continues unless")(w.plugin.StopCluster(w.untilWaiting(), w.where(), true))
 	w.expectRequest(names.StopAnnotation, "", "is not stopped")(w.plugin.StartCluster(t.Context(), w.where()))
 
 	w.plugin.Err = onWrite(func(string) {
@@ -59,10 +68,9 @@ func TestStopCluster(t *testing.T) {
 
 func TestNodeMaintenance(t *testing.T) {
 	w := newWorld(t)
-	w.plugin.Timeout = time.Second
 	const key = names.NodeMaintenanceAnnotation
 	a, b := w.ns+"-a", w.ns+"-b"
-	w.expectRequest(key, "", "not found")(w.plugin.StartNodeMaintenance(t.Context(), w.where(), a))
+	w.expectRequest(key, "", "not found")(w.plugin.StartNodeMaintenance(w.untilWaiting(), w.where(), a))
 	w.cluster.Status.Conditions = []cephv1.Condition{{Type: names.ConditionNodeMaintenance, Status: corev1.ConditionTrue, Message: "of another node"}}
 	if err := w.Status().Update(t.Context(), w.cluster); err != nil {
 		t.Fatal(err)
@@ -70,8 +78,8 @@ func TestNodeMaintenance(t *testing.T) {
 	for _, name := range []string{a, b} {
 		w.create(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
 	}
-	w.expectRequest(key, a, "the operator to notice")(w.plugin.StartNodeMaintenance(t.Context(), w.where(), a))
-	w.expectRequest(key, a+","+b, "managePodBudgets is not set")(w.plugin.StartNodeMaintenance(t.Context(), w.where(), b))
+	w.expectRequest(key, a, "the operator to notice")(w.plugin.StartNodeMaintenance(w.untilWaiting(), w.where(), a))
+	w.expectRequest(key, a+","+b, "managePodBudgets is not set")(w.plugin.StartNodeMaintenance(w.untilWaiting(), w.where(), b))
 	w.expectRequest(key, b, "no longer")(w.plugin.StopNodeMaintenance(t.Context(), w.where(), a))
 	w.expectRequest(key, b, "nodes that are: "+b)(w.plugin.StopNodeMaintenance(t.Context(), w.where(), a))
 }
