@@ -51,7 +51,7 @@ func TestRestoreOnNewKubernetes(t *testing.T) {
 	for _, step := range []struct {
 		name string
 		run  func(*testing.T)
-	}{{"create", l.create}, {"with the mons' stores", l.withStores}, {"without the mons' stores", l.withoutStores}} {
+	}{{"create", l.create}, {"with the mons' stores", l.withStores}, {"without the mons' stores", l.withoutStores}, {"backups", l.backups}} {
 		if !t.Run(step.name, func(t *testing.T) { l.ceph.Out = lineWriter{t}; step.run(t) }) {
 			return
 		}

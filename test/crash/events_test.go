@@ -57,6 +57,7 @@ var eventKinds = map[string]func(s *simulation, pick int) error{
 	"remove failed OSDs": func(s *simulation, _ int) error {
 		return s.change("remove failed OSDs automatically", func(c *cephv1.ClusterSpec) { c.RemoveOSDsIfOutAndSafeToRemove = true })
 	},
+	"schedule backups": (*simulation).scheduleBackups,
 	"confirm cleanup": func(s *simulation, _ int) error {
 		return s.change("confirm the cleanup", func(c *cephv1.ClusterSpec) { c.CleanupPolicy.Confirmation = "yes-really-destroy-data" })
 	},

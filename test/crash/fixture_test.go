@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"os"
 	"runtime/debug"
 	"sync/atomic"
@@ -72,6 +73,8 @@ type fixture struct {
 	// random and connect replace the operator's constant random bytes and its direct connection to ceph.
 	random  io.Reader
 	connect func() ceph.Commander
+	// s3, if set, is in front of the simulated gateways.
+	s3 http.RoundTripper
 	// savedPods is a snapshot of daemon pod UIDs taken by an earlier step.
 	savedPods map[string]string
 }
@@ -200,7 +203,8 @@ func (b *fixture) parts() operator.Parts {
 	dial := func(string, conn.Config) ceph.Commander { return commander }
 	return operator.Parts{
 		Access:   access.Reader{Live: b.c, Dial: dial},
-		Operator: b.op, Settings: operator.DefaultSettings, Random: cmp.Or[io.Reader](b.random, operator.FixedRandom{}), Net: b.sim, Gateways: b.sim,
+		Operator: b.op, Settings: operator.DefaultSettings, Random: cmp.Or[io.Reader](b.random, operator.FixedRandom{}), Net: b.sim,
+		Gateways:       cmp.Or[http.RoundTripper](b.s3, b.sim),
 		RetainsVolumes: true,
 	}
 }

@@ -60,6 +60,7 @@ const (
 //	K1      a stored key opens every encrypted OSD
 //	U1      the volume of a deleted PVC can be undeleted during its retention time
 //	U2      and is removed afterwards
+//	B1      once the faults end, a scheduled backup has the current keys, mons and OSDs
 //	C3      once the faults end, the cluster becomes what its spec says
 //	C2      and then nothing is written
 //	C8      its objects are those of a new cluster with that spec
@@ -90,6 +91,8 @@ type simulation struct {
 	deadDisk  string
 	snapshots []snapshot
 	claims    claims
+	// outside has no files until backups are scheduled.
+	outside outsideS3
 	// osdCommands counts the commands that take an OSD out of the cluster.
 	osdCommands int
 	inactive    int
@@ -105,6 +108,7 @@ func newSimulation(t testing.TB, shape shape, b *fixture, o options, now time.Ti
 		shared.Now = func() time.Time { return s.operator.Now() }
 		return shared
 	}
+	s.outside.next, b.s3 = b.sim, &s.outside
 	w := b.attach(&kittest.World{}, o)
 	w.Check = func(ctx context.Context, e kit.Effect) error {
 		defer s.asSimulation()()
@@ -147,7 +151,7 @@ func (h history) play(t testing.TB) (string, error) {
 		return "", fmt.Errorf("creating the cluster: %w", err)
 	}
 	err = s.play(h.Events)
-	for _, next := range []func() error{s.converge, s.endClaims, s.steady, s.sameAsFresh, s.finishDeletion} {
+	for _, next := range []func() error{s.converge, s.backupIsCurrent, s.endClaims, s.steady, s.sameAsFresh, s.finishDeletion} {
 		if err == nil {
 			err = next()
 		}

@@ -42,7 +42,7 @@ func TestScheduledBackupsNeedNoFurtherRights(t *testing.T) {
 	pv.Status.Phase = corev1.VolumeBound
 	must(t, admin.Status().Update(ctx, pv))
 	must(t, admin.Get(ctx, client.ObjectKey{Namespace: home, Name: "c"}, cl))
-	source := backup.Source{Live: op, Ceph: cephtest.New(t, cephtest.FSID("07070707-0707-4707-8707-070707070707")), Cluster: cl, OperatorNamespace: ns, Scheduled: true}
+	source := backup.Source{Live: op, Ceph: cephtest.Healthy(t, 0, 0, cephtest.FSID("07070707-0707-4707-8707-070707070707")), Cluster: cl, OperatorNamespace: ns, Scheduled: true}
 	// collect waits for new rights to take effect.
 	collect := func(omitted ...string) *unstructured.Unstructured {
 		t.Helper()
