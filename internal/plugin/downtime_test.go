@@ -56,7 +56,14 @@ func TestStopCluster(t *testing.T) {
 			NodeName: use[1], Containers: []corev1.Container{{Name: "c", Image: "x"}}, Volumes: []corev1.Volume{{Name: "v", VolumeSource: claim}},
 		}})
 	}
-	w.expectRequest(names.StopAnnotation, "", "volumes: "+w.ns+"/db: context canceled; nothing was changed")(w.plugin.StopCluster(w.untilWaiting(), w.where(), false))
+	refusal := "volumes: " + w.ns + "/db: context canceled; nothing was changed"
+	for _, state := range []string{`"starting"`, "null"} {
+		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%s}}}`, names.StopStateAnnotation, state)
+		if err := w.Patch(t.Context(), w.cluster, client.RawPatch(types.MergePatchType, patch)); err != nil {
+			t.Fatal(err)
+		}
+		w.expectRequest(names.StopAnnotation, "", refusal)(w.plugin.StopCluster(w.untilWaiting(), w.where(), false))
+	}
 	w.expectRequest(names.StopAnnotation, "force", "the stop continues unless")(w.plugin.StopCluster(w.untilWaiting(), w.where(), true))
 	w.expectRequest(names.StopAnnotation, "", "is not stopped")(w.plugin.StartCluster(t.Context(), w.where()))
 

@@ -152,13 +152,18 @@ func (s story) steps(from int) (list []string) {
 	return slices.Compact(slices.DeleteFunc(list, func(step string) bool { return step == "exporter" }))
 }
 
-func TestStopWaitsForVolumesAndKeepsTheOrder(t *testing.T) {
-	s := newStory(t)
+// attachment returns a VolumeAttachment of one of the cluster's volumes, which has yet to be created.
+func (s story) attachment() *storagev1.VolumeAttachment {
 	var volumes corev1.PersistentVolumeList
 	s.must(s.c.List(s.ctx, &volumes))
-	attachment := &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Spec: storagev1.VolumeAttachmentSpec{
+	return &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "a"}, Spec: storagev1.VolumeAttachmentSpec{
 		NodeName: "worker", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &volumes.Items[0].Name},
 	}}
+}
+
+func TestStopWaitsForVolumesAndKeepsTheOrder(t *testing.T) {
+	s := newStory(t)
+	attachment := s.attachment()
 	s.ask("yes")
 	s.says(names.ConditionStopped, `has the value "yes"`)
 	s.must(s.c.Create(s.ctx, attachment))
@@ -239,6 +244,28 @@ func TestStopWaitsForARestart(t *testing.T) {
 	s.ask(downtime.Stop)
 	s.says(names.ConditionStopped, "the stop waits up to 3m0s for the rollout (osd.")
 	s.must(s.wait(4*time.Minute), s.idle(), s.isStopped(s.ctx), s.converge())
+}
+
+func TestStopKeepsTheSessionsOfALateVolume(t *testing.T) {
+	s := newStory(t)
+	s.must(s.happen("break", 0), s.idle())
+	from := len(s.operator.Effects())
+	s.ask(downtime.Stop)
+	s.must(s.c.Create(s.ctx, s.attachment()), s.wait(4*time.Minute), s.idle(), s.isStopped(s.ctx))
+	s.expect("a filesystem was taken down", strings.Contains(fmt.Sprint(s.steps(from)), "down of"), false)
+}
+
+func TestStopDuringAStartWaitsForVolumes(t *testing.T) {
+	s := newStory(t)
+	s.power(s.node(1), false)
+	s.ask(downtime.Stop)
+	s.must(s.wait(2*time.Minute), s.wait(2*time.Minute), s.wait(2*time.Minute))
+	s.ask("")
+	s.says(names.ConditionStopped, "the start waits")
+	s.must(s.c.Create(s.ctx, s.attachment()))
+	s.ask(downtime.Stop)
+	s.must(s.wait(6*time.Minute), s.idle())
+	s.says(names.ConditionStopped, " on worker")
 }
 
 func TestSecondCephClusterStartsNothing(t *testing.T) {

@@ -88,8 +88,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return observed, fmt.Errorf("reading the daemons: %w", err)
 	}
 	var err error
+	unforced := cl.Annotations[names.StopAnnotation] == downtime.Stop
 	switch {
-	case phase == downtime.Running && cl.Annotations[names.StopAnnotation] == downtime.Stop:
+	case phase != downtime.Stopping && unforced:
 		observed.Attached, err = c.attached(ctx, cl)
 	case phase == downtime.Stopping && !slices.ContainsFunc(observed.Daemons, held):
 		observed.InFlight, err = c.inFlight(ctx, cl)
@@ -99,6 +100,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	if err == nil && observed.needsCeph(phase) {
 		observed.CephErr = c.readCeph(ctx, cl, phase != downtime.Running, &observed)
+	}
+	if err == nil && phase == downtime.Stopping && unforced && observed.flushIsNext() {
+		observed.Attached, err = c.attached(ctx, cl) // a pod may have started since the stop began
 	}
 	return observed, err
 }

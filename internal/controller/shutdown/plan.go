@@ -88,6 +88,17 @@ func (o Observed) needsCeph(phase downtime.Phase) bool {
 	return !monsHeld && (phase != downtime.Stopping || current <= osds)
 }
 
+// flushIsNext reports whether the next step of a stop may take a filesystem down.
+func (o Observed) flushIsNext() bool {
+	current, _ := o.stopping()
+	for _, f := range o.Filesystems.Filesystems {
+		if current == metadataServers && f.MDSMap.Serving() && !f.MDSMap.Offline() {
+			return true
+		}
+	}
+	return false
+}
+
 // stopping returns the first stage that still runs, with its Deployments or, once those are at zero, their pods.
 func (o Observed) stopping() (stage, []string) {
 	left, pods := map[stage][]string{}, map[stage][]string{}
@@ -129,7 +140,7 @@ func (o Observed) next(cl *cephv1.CephCluster) kit.Plan {
 	switch requested := downtime.Requested(cl); {
 	case requested && state.Phase == downtime.Stopping:
 		return o.stop(cl, o.Now.Sub(state.Since).Abs(), value == downtime.Force)
-	case requested && (active || len(o.Attached) == 0):
+	case requested && (len(o.Attached) == 0 || active && state.Phase != downtime.Starting):
 		return o.enter(cl, downtime.Stopping, "Stopping", "stopping all daemons")
 	case state.Phase == downtime.Starting:
 		return o.start(cl, o.Now.Sub(state.Since).Abs() >= startTimeout)
@@ -181,8 +192,8 @@ func (o Observed) stop(cl *cephv1.CephCluster, elapsed time.Duration, force bool
 		p.Wait.Hint = "run kubectl castellan -n " + cl.Namespace + " cluster stop --force to go on without that"
 		return p
 	case o.Ceph != nil:
-		// Taking a filesystem down closes its sessions. Clients that a forced stop leaves behind can reconnect otherwise.
-		do, flushing := o.prepare(cl, patient && current == metadataServers)
+		// Taking a filesystem down closes its sessions. Clients that are left behind can reconnect otherwise.
+		do, flushing := o.prepare(cl, patient && current == metadataServers && len(o.Attached) == 0)
 		if len(do) > 0 {
 			return o.step(reason, "preparing Ceph for the stop of the "+current.String(), do...)
 		}
