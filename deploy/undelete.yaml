@@ -81,13 +81,14 @@ spec:
     resourceRules:
       - {apiGroups: [""], apiVersions: [v1], operations: [UPDATE, DELETE], resources: [persistentvolumes]}
   matchConditions:
-    - name: person
+    - name: person-or-tool
       expression: >-
-        !request.userInfo.username.startsWith('system:serviceaccount:') && !request.userInfo.username.startsWith('system:kube-')
+        !['system:kube-', 'system:serviceaccount:kube-system:'].exists(s, request.userInfo.username.startsWith(s)) &&
+        ![':rook-ceph-system', '-ctrlplugin-sa', '-provisioner-sa'].exists(s, request.userInfo.username.endsWith(s))
     - name: retained
       expression: oldObject.spec.persistentVolumeReclaimPolicy == 'Retain'
   validations:
-    - expression: request.operation != 'DELETE'
+    - expression: request.operation != 'DELETE' || request.userInfo.username.startsWith('system:serviceaccount:')
       message: >-
         this would leave the data in Ceph. Delete the PVC and run kubectl castellan volume purge, or
         to keep the data, first remove the label castellan.ceph.io/retention

@@ -287,4 +287,13 @@ func TestRetentionPolicies(t *testing.T) {
 	})
 	must(t, patch(user, "protected", `{"metadata":{"labels":null}}`))
 	must(t, patch(user, "retained", "{"+retain+"}"))
+
+	var binding rbacv1.ClusterRoleBinding
+	must(t, admin.Get(ctx, client.ObjectKey{Name: "castellan-undelete"}, &binding))
+	binding.Subjects = append(binding.Subjects, rbacv1.Subject{Kind: rbacv1.ServiceAccountKind, Namespace: ns, Name: "migrator"})
+	must(t, admin.Update(ctx, &binding))
+	tool := client.NewDryRunClient(as(t, "migrator"))
+	deniedBy(t, "castellan-protected-volumes", "a tool's patch without effect", func() error { return patch(tool, "protected", "{"+retain+"}") })
+	must(t, patch(tool, "protected", `{"spec":{"claimRef":{"namespace":"a","name":"b"}}}`))
+	must(t, patch(op, "protected", "{"+retain+"}"))
 }
