@@ -44,7 +44,7 @@ func TestOnlyOwnVolumesAreCached(t *testing.T) {
 	for _, when := range []string{"listed", "watched"} {
 		foreign, own := createVolume(t, c, when+"-foreign", "ebs.csi.aws.com"), createVolume(t, c, when+"-own", "x.rbd.csi.ceph.com")
 		eventually(t, "the cache", func() error { return informers.Get(t.Context(), client.ObjectKeyFromObject(own), own) })
-		if informers.Get(t.Context(), client.ObjectKeyFromObject(foreign), foreign) == nil || own.Spec.CSI.VolumeHandle != "" {
+		if informers.Get(t.Context(), client.ObjectKeyFromObject(foreign), foreign) == nil || len(own.Spec.Capacity) > 0 {
 			t.Errorf("%s: the cache has %s, or all of %s", when, foreign.Name, own.Name)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -14,6 +15,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
+
+// RootPath is the attribute with the directory that a static CephFS volume mounts.
+const RootPath = "rootPath"
 
 // retentionPattern accepts only valid label values that fit a time.Duration.
 var retentionPattern = regexp.MustCompile(`^([1-9][0-9]{0,4})([smhd])$`)
@@ -42,6 +46,24 @@ func PolicySetByUser(pv *corev1.PersistentVolume) bool {
 		ours := m.Manager == kube.FieldOwner || m.Manager == "kubectl-"+kube.FieldOwner
 		return !ours && m.FieldsV1 != nil && bytes.Contains(m.FieldsV1.Raw, []byte(`"f:persistentVolumeReclaimPolicy"`))
 	})
+}
+
+// SharedWith returns the name of another of all that mounts the image or subvolume of pv, or "". Whoever creates such a
+// static volume relies on the policy Retain of the original.
+func SharedWith(pv *corev1.PersistentVolume, all []corev1.PersistentVolume) string {
+	const uuidLength = 36 // a UUID ends both the handle and the name in Ceph
+	handle := pv.Spec.CSI.VolumeHandle
+	if len(handle) < uuidLength {
+		return ""
+	}
+	uuid := handle[len(handle)-uuidLength:]
+	for i := range all {
+		csi := all[i].Spec.CSI
+		if csi != nil && all[i].Name != pv.Name && (strings.Contains(csi.VolumeHandle, uuid) || strings.Contains(csi.VolumeAttributes[RootPath], uuid)) {
+			return all[i].Name
+		}
+	}
+	return ""
 }
 
 // Deleted reports whether the volume's PVC is gone. Without a UID in claimRef, the volume waits for a new PVC.

@@ -62,8 +62,12 @@ func Cached(pv *volume) bool {
 	if volumes.PolicySetByUser(pv) {
 		pv.Status.Reason = setByUser
 	}
+	csi := &corev1.CSIPersistentVolumeSource{Driver: pv.Spec.CSI.Driver, VolumeHandle: pv.Spec.CSI.VolumeHandle}
+	if root := pv.Spec.CSI.VolumeAttributes[volumes.RootPath]; root != "" {
+		csi.VolumeAttributes = map[string]string{volumes.RootPath: root}
+	}
 	pv.Spec = corev1.PersistentVolumeSpec{
-		PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: pv.Spec.CSI.Driver}},
+		PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: csi},
 		ClaimRef:               pv.Spec.ClaimRef, StorageClassName: pv.Spec.StorageClassName, PersistentVolumeReclaimPolicy: pv.Spec.PersistentVolumeReclaimPolicy,
 	}
 	return true
@@ -77,6 +81,8 @@ type observed struct {
 	class *storagev1.StorageClass
 	// setByUser is read only if it is likely, or the retention may end.
 	setByUser bool
+	// sharedWith names another volume with the same data. It is read only if the retention is about to end.
+	sharedWith string
 }
 
 // turnedOff is false for a deleted class, which may be in the middle of being replaced.
@@ -107,6 +113,14 @@ func (c controller) Observe(ctx context.Context, pv *volume) (s observed, err er
 			return s, err
 		}
 	}
+	at, expires := volumes.Expiry(pv)
+	if expires && !s.now.Before(at) || volumes.Protected(pv) && pv.Status.Phase == corev1.VolumeBound && s.turnedOff() {
+		all, err := kube.List(ctx, c.Cache, &corev1.PersistentVolumeList{})
+		if err != nil {
+			return s, err
+		}
+		s.sharedWith = volumes.SharedWith(pv, all.Items)
+	}
 	if volumes.Protected(pv) && (volumes.Deleted(pv) || s.turnedOff() || pv.Status.Reason == setByUser) {
 		// If this is newer than pv, no patch of the plan succeeds.
 		var live volume
@@ -133,6 +147,8 @@ func (controller) Plan(pv *volume, s observed) kit.Plan {
 		return kit.Plan{}
 	case s.setByUser:
 		return edit("accepting the user's reclaim policy of", pv, volumes.Disown)
+	case s.sharedWith != "":
+		return edit("retaining the data that "+s.sharedWith+" shares with", pv, volumes.Disown)
 	case volumes.Deleted(pv):
 		return planDeleted(pv, s.now)
 	case bound:

@@ -154,6 +154,29 @@ func TestPolicyOfAnotherOwnerIsKept(t *testing.T) {
 	}
 }
 
+func TestSharedDataIsKept(t *testing.T) {
+	const uuid = "11111111-2222-3333-4444-555555555555"
+	const handle = "0001-0009-rook-ceph-0000000000000002-" + uuid
+	for _, c := range []struct{ handle, rootPath, want string }{
+		{handle, "", "Retain "},
+		{"csi-vol-" + uuid, "", "Retain "},
+		{"static", "/volumes/csi/csi-vol-" + uuid + "/x", "Retain "},
+		{strings.ReplaceAll(handle, "5", "6"), "", "Delete "},
+	} {
+		for _, state := range []string{overdue, "Bound Retain label=1h"} {
+			pv, other := parse(state), parse("Bound Retain")
+			pv.Spec.CSI.VolumeHandle, other.Name, other.Spec.CSI.VolumeHandle = handle, "other", c.handle
+			other.Spec.CSI.VolumeAttributes = map[string]string{"rootPath": c.rootPath}
+			Cached(pv)
+			Cached(other)
+			store := newStore(t, pv, other, classWith("off"))
+			if got := policyAfter(t, store.Client(), store.Client(), store); got != c.want {
+				t.Errorf("%s, next to %+v: got %q", state, c, got)
+			}
+		}
+	}
+}
+
 func TestStaleOrFailedReadsEndNoRetention(t *testing.T) {
 	for _, kind := range []string{"StorageClass", "PersistentVolume"} {
 		store := newStore(t, parse(overdue), classWith("off"))

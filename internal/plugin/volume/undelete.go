@@ -188,7 +188,7 @@ func holdAndCreate(ctx context.Context, p *plugin.Plugin, pv *corev1.PersistentV
 // Purge ends the retention of one deleted volume or, if d is nil, of all volumes, also those in use. It needs no operator.
 func Purge(ctx context.Context, p *plugin.Plugin, d *Deletion, confirm string) (none plugin.Outcome, _ error) {
 	var list corev1.PersistentVolumeList
-	if err := p.Client.List(ctx, &list, client.HasLabels{names.RetentionLabel}); err != nil {
+	if err := p.Client.List(ctx, &list); err != nil {
 		return none, plugin.Explain(err, "listing PersistentVolumes")
 	}
 	var chosen []*corev1.PersistentVolume
@@ -205,6 +205,12 @@ func Purge(ctx context.Context, p *plugin.Plugin, d *Deletion, confirm string) (
 	if d != nil {
 		if _, err := d.only(chosen); err != nil {
 			return none, err
+		}
+	}
+	for _, pv := range chosen {
+		if other := volumes.SharedWith(pv, list.Items); other != "" {
+			return none, fmt.Errorf("PersistentVolume %s uses the data of %s: delete it, or keep the data with kubectl label pv %[2]s %[3]s-",
+				other, pv.Name, names.RetentionLabel)
 		}
 	}
 	if len(deleted) > 0 {

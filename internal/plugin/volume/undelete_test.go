@@ -134,6 +134,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 	taken := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "data", UID: "new"}}
 	forged := claimFor(kept("pv"), data.PVC)
 	rebinding := kept("pv", func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.UID = "" })
+	shared := func(pv *corev1.PersistentVolume) { pv.Spec.CSI.VolumeHandle = "csi-vol-" + uuid + "1" }
 	undelete := func(to string) func(*plugin.Plugin) (plugin.Outcome, error) {
 		return func(p *plugin.Plugin) (plugin.Outcome, error) { return Undelete(t.Context(), p, data, to) }
 	}
@@ -154,6 +155,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		{"confirm it with", purge(nil, ""), []client.Object{kept("pv")}},
 		{"no volume is kept", purge(&data, "yes-really-delete"), []client.Object{kept("pv", volumes.Disown)}},
 		{"choose one with --volume", purge(&data, "yes-really-delete"), []client.Object{kept("a"), kept("b")}},
+		{"static uses the data of pv", purge(&data, "yes-really-delete"), []client.Object{kept("pv", shared), kept("static", shared, bound, volumes.Disown)}},
 		{"is being bound", purge(nil, "yes-really-delete"), []client.Object{rebinding, taken}},
 	} {
 		p, store := newPlugin(t, c.objects...)
