@@ -263,6 +263,8 @@ func (s stored) state(refs *references, complete bool) string {
 		return Unmanaged
 	case s.image != nil && s.image.Mirrored:
 		return Mirrored
+	case s.image != nil && !strings.HasPrefix(s.name, "csi-vol-"):
+		return Unmanaged // OpenStack's images also end in a UUID
 	case !complete:
 		return Unknown
 	}

@@ -25,7 +25,7 @@ func TestList(t *testing.T) {
 	c := cephtest.Healthy(t, 3, 1)
 	must(t, pool.Create(pool.Spec{Name: "p", Type: "replicated", PGNum: 1}).Do(t.Context(), c))
 	must(t, pool.EnableApplication("p", "rbd", true).Do(t.Context(), c))
-	for name := range strings.FieldsSeq("old live logs csi-vol-#1 csi-vol-#1-temp csi-snap-#2 csi-vol-#3 csi-vol-#4 by-hand") {
+	for name := range strings.FieldsSeq("old live logs csi-vol-#1 csi-vol-#1-temp csi-snap-#2 csi-vol-#3 csi-vol-#4 by-hand volume-#5") {
 		image := cephtest.Image{Pool: "p", Name: strings.ReplaceAll(name, "#", uuid), Size: 1 << 20, Mirrored: name == "csi-vol-#4"}
 		if id := c.PutImage(image); name == "live" {
 			must(t, c.WriteObject(t.Context(), ceph.Object{Pool: "p", Name: "rbd_data." + id + ".0"}, nil))
@@ -64,10 +64,10 @@ func TestList(t *testing.T) {
 	}
 	const old, live, logs = "shop data deleted, expires in 2d 1 GiB 0 B p/old", "web live bound 1 GiB 1 MiB p/live", "web logs bound 1 GiB 0 B p/logs"
 	expect(Query{}, old, live, logs, "- - unmanaged 1 MiB 0 B p/by-hand", "- - orphaned 1 MiB 0 B p/csi-vol-#1",
-		"- - used-elsewhere 1 MiB 0 B p/csi-vol-#3", "- - mirrored 1 MiB 0 B p/csi-vol-#4")
+		"- - used-elsewhere 1 MiB 0 B p/csi-vol-#3", "- - mirrored 1 MiB 0 B p/csi-vol-#4", "- - unmanaged 1 MiB 0 B p/volume-#5")
 	expect(Query{Target: plugin.Target{Namespace: "web", Explicit: true}}, live, logs)
 	expect(Query{OnlyDeleted: true}, old)
-	expect(Query{ByNamespace: true}, "shop 1 1 GiB 0 B", "web 2 2 GiB 1 MiB", "- 4 4 MiB 0 B")
+	expect(Query{ByNamespace: true}, "shop 1 1 GiB 0 B", "web 2 2 GiB 1 MiB", "- 5 5 MiB 0 B")
 	expect(Query{Top: true}, "web live 1 GiB 1 MiB 0 30 0 B 1 KiB 0.0 ms 1.0 ms", "web logs 1 GiB 0 B 5 10 512 B 1 KiB 2.0 ms 5.0 ms")
 	expect(Query{Top: true, ByNamespace: true}, "web 2 2 GiB 1 MiB 5 40 512 B 2 KiB 2.0 ms 2.0 ms")
 
