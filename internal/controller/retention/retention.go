@@ -115,7 +115,7 @@ func (c controller) Observe(ctx context.Context, pv *volume) (s observed, err er
 	}
 	at, expires := volumes.Expiry(pv)
 	if expires && !s.now.Before(at) || volumes.Protected(pv) && pv.Status.Phase == corev1.VolumeBound && s.turnedOff() {
-		all, err := kube.List(ctx, c.Cache, &corev1.PersistentVolumeList{})
+		all, err := kube.List(ctx, c.Cache, &corev1.PersistentVolumeList{}, client.UnsafeDisableDeepCopy)
 		if err != nil {
 			return s, err
 		}
