@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -85,15 +86,19 @@ func (p *Plan) Objects() ([][]*unstructured.Unstructured, error) {
 
 // checkScope refuses what no backup holds, and what would give rights outside the storage system.
 func (p *Plan) checkScope(o object) error {
-	a, kind, group := p.Archive, o.GetKind(), o.GroupVersionKind().Group
-	own := o.GetNamespace() == a.Namespace || o.GetNamespace() == a.OperatorNamespace
+	a, kind := p.Archive, o.GetKind()
 	secondCluster := kind == clusterKind && o != a.Find(kind, a.Namespace, a.Cluster)
-	systemData := group == "" && kind != pvcKind && !own && strings.HasPrefix(o.GetNamespace(), "kube-")
+	token := kind == "Secret" && o.GetNamespace() == metav1.NamespaceSystem && text(o, "type") == string(corev1.SecretTypeBootstrapToken)
 	hostAccess := kind == pvKind && text(o, "spec", "csi", "driver") == "" && text(o, "spec", "claimRef", "namespace") != a.Namespace
-	if secondCluster || systemData || hostAccess {
+	if secondCluster || token && !p.own(o) || hostAccess {
 		return fmt.Errorf("the file was not written by Castellan: it holds %s", describe(o))
 	}
 	return nil
+}
+
+// own reports whether an object is in the namespace of the cluster or of the operator.
+func (p *Plan) own(o object) bool {
+	return o.GetNamespace() == p.Archive.Namespace || o.GetNamespace() == p.Archive.OperatorNamespace
 }
 
 func text(o object, path ...string) string {
@@ -121,6 +126,10 @@ func (p *Plan) convert(o object, hosts map[string]string) bool {
 	switch o.GetKind() {
 	case "Service":
 		return false // its address may be out of range
+	case "ConfigMap":
+		if o.GetNamespace() == metav1.NamespaceSystem && !p.own(o) {
+			return false // it could configure Kubernetes; the operator publishes that of a bucket claim again
+		}
 	case "CephConnection":
 		if o.GetAnnotations()[names.CephClusterAnnotation] != "" {
 			return false // it has the old addresses, and the operator writes it again

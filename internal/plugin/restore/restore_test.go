@@ -183,10 +183,14 @@ func TestObjects(t *testing.T) {
 		bucket:                                 {"Bound", "!old-uid"},
 		cephCluster:                            {"fsid:f", "admin:2", "image:old", "name:new1", "name:other", "[new0]", "[old2]", "!yes-really", "!wipe", "!Ready", "!HEALTH", "!stop"},
 
-		`kind: PersistentVolumeClaim, metadata: {namespace: app, name: pending}`:  {"!pending"},
-		`kind: Secret, metadata: {namespace: kube-system, name: bootstrap-token}`: {"not written by Castellan"},
-		`kind: PersistentVolume, spec: {hostPath: {path: /}}`:                     {"not written by Castellan"},
-		strings.Replace(cephCluster, "name: c", "name: second", 1):                {"not written by Castellan"},
+		`kind: PersistentVolumeClaim, metadata: {namespace: app, name: pending}`: {"!pending"},
+		`kind: Secret, metadata: {namespace: kube-system, name: passphrase}`:     {"name:passphrase"},
+		`kind: ConfigMap, metadata: {namespace: kube-prometheus, name: bucket}`:  {"name:bucket"},
+		`kind: ConfigMap, metadata: {namespace: kube-system, name: aws-auth}`:    {"<nil>", "!aws-auth"},
+		`kind: PersistentVolume, spec: {hostPath: {path: /}}`:                    {"not written by Castellan"},
+		strings.Replace(cephCluster, "name: c", "name: second", 1):               {"not written by Castellan"},
+
+		`kind: Secret, type: bootstrap.kubernetes.io/token, metadata: {namespace: kube-system, name: t}`: {"not written by Castellan"},
 
 		`apiVersion: ceph.rook.io/v1, kind: CephBlockPool, status: {poolID: 3, phase: Ready, conditions: []},
 			metadata: {name: p, deletionTimestamp: "2020-01-01T00:00:00Z", annotations: {rook.io/force-deletion: "true"}}`: {"poolID:3", "!Ready", "!conditions", "!eletion"},
