@@ -62,7 +62,7 @@ func RestoreBackup(ctx context.Context, p *plugin.Plugin, w plugin.Target, a *ba
 	if err := r.check(ctx, w); err != nil {
 		return none, err
 	}
-	if r.Step == "" || r.Step == stepObjects || r.Step == stepStage {
+	if r.plansAnew() {
 		if err := r.start(ctx); err != nil {
 			if r.Step != "" {
 				err = fmt.Errorf("%w; run `restore` again to continue", err)
@@ -94,6 +94,18 @@ func RestoreBackup(ctx context.Context, p *plugin.Plugin, w plugin.Target, a *ba
 	done := plugin.Done("The cluster is restored, and the operator starts its other daemons. Follow it with kubectl castellan -n %s status.", a.Namespace)
 	done.Notes = r.Notes
 	return done, r.save(ctx, "")
+}
+
+// plansAnew reports whether this run makes a plan instead of continuing one. Until an OSD has seen the chosen mon, the
+// user can give its store up for another, which is still unchanged.
+func (r *fromBackup) plansAnew() bool {
+	switch r.Step {
+	case "", stepObjects, stepStage:
+		return true
+	case stepCommit, "discard", "quorum":
+		return r.plan.Skipped("mon." + r.Mon)
+	}
+	return false
 }
 
 // check reads the backup, the operator and any unfinished restore.
@@ -185,6 +197,9 @@ func (r *fromBackup) start(ctx context.Context) error {
 		return err
 	}
 	r.Progress("Creating the objects")
+	if r.Step != stepObjects && r.Step != stepStage {
+		r.Stamp = 0 // it identifies a store, and one may have been installed
+	}
 	r.progress = progress{Restoring: r.plan.Archive.String(), Stamp: cmp.Or(r.Stamp, r.Now().UnixMilli()), Step: stepObjects}
 	if err := r.createObjects(ctx, groups); err != nil {
 		return err

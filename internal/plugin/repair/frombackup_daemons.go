@@ -39,7 +39,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// deleteDaemons removes the Deployments of an earlier run, which has started no daemon.
+// deleteDaemons removes the Deployments of an earlier run, which has started no OSD.
 func (r *fromBackup) deleteDaemons(ctx context.Context) error {
 	earlier, err := r.daemons(ctx, monspec.App, osdspec.App)
 	if err = cmp.Or(err, r.deleteCopies(ctx, earlier...)); err == nil {

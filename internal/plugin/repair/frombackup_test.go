@@ -1,0 +1,27 @@
+package repair
+
+import (
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/plugin/restore"
+)
+
+func TestPlansAnew(t *testing.T) {
+	for _, c := range []struct {
+		step, skip string
+		want       bool
+	}{
+		{"", "", true},
+		{stepStage, "", true},
+		{stepCommit, "", false},
+		{"quorum", "mon.b", false},
+		{"quorum", "mon.a", true},
+		{"osds", "mon.a", false},
+	} {
+		r := &fromBackup{monRepair: &monRepair{}, plan: restore.Plan{Options: restore.Options{Skip: []string{c.skip}}}}
+		r.Step, r.Mon = c.step, "a"
+		if got := r.plansAnew(); got != c.want {
+			t.Errorf("at step %q with --skip %q: want %v, got %v", c.step, c.skip, c.want, got)
+		}
+	}
+}
