@@ -47,13 +47,23 @@ func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 		if s.Version.Has(release.StretchWeightTolerance) {
 			allowed = tolerance
 		}
-		if p.Wait = cmp.Or(s.externalMon(cl), s.monsMissing(), topology, s.unbalanced(sites, allowed), s.poolBlocker()); p.Wait != nil {
+		if p.Wait = cmp.Or(s.externalMon(cl), s.monsMissing(), topology, s.stillLost(sites), s.unbalanced(sites, allowed), s.poolBlocker()); p.Wait != nil {
 			p.Wait.Message = "stretch mode is not on yet: " + p.Wait.Message
 		} else {
 			p.Do = []kit.Action{s.enable()}
 		}
 	}
 	return p
+}
+
+// stillLost reports a zone that Ceph had given up before the mons were rebuilt. Enabling stretch mode again makes every PG need it.
+func (s Observed) stillLost(sites []site) *kit.Wait {
+	for _, z := range sites {
+		if s.Map.StretchMode.Degraded > 0 && z.up == 0 {
+			return waiting("ZoneLost", "no OSD of zone %s is up, so turning it on would block I/O; start or replace its OSDs", z.name)
+		}
+	}
+	return nil
 }
 
 // enable returns the next of the two changes. Each starts an election.

@@ -54,6 +54,11 @@ func TestEnabling(t *testing.T) {
 		"has not created pool .mgr":              func(s *Observed) { s.Map.Pools = nil },
 		"is erasure coded":                       func(s *Observed) { s.Map.Pools[0].Type = 3 },
 		"ceph osd pool set vms crush_rule defau": func(s *Observed) { s.Map.Pools[0].Name = "vms" },
+
+		"no OSD of zone east is up": func(s *Observed) {
+			s.Map.StretchMode.Enabled, s.Map.StretchMode.Degraded = true, 1
+			s.Tree.Nodes[7].Status, s.Tree.Nodes[9].Status = "down", "down"
+		},
 	} {
 		s := prepared()
 		change(&s)
