@@ -21,7 +21,7 @@ func OpenBackup(file, keyFile string) (*backup.Archive, error) {
 	if keyFile == "" {
 		return nil, errors.New("name the file with the backup's private key: --identity KEYFILE")
 	}
-	keys, err := os.Open(keyFile)
+	keys, err := os.Open(keyFile) //nolint:gosec // the user names the file
 	if err != nil {
 		// The path is not repeated, in case the key itself was given.
 		return nil, fmt.Errorf("--identity must name the file with the private key: %w", errors.Unwrap(err))
@@ -31,7 +31,7 @@ func OpenBackup(file, keyFile string) (*backup.Archive, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s is not a private key from age-keygen", keyFile) // the cause may quote it
 	}
-	f, err := os.Open(file)
+	f, err := os.Open(file) //nolint:gosec // the user names the file
 	if err != nil {
 		return nil, err
 	}

@@ -148,7 +148,8 @@ func (v View) clusterRows() (rows [][]string) {
 	if all := len(deviceRows(v.Nodes, func(wire.Device) bool { return true })); all > 0 {
 		row("Devices", fmt.Sprintf("%d of %d used, on %d nodes (--devices lists all)", len(deviceRows(v.Nodes, used)), all, len(v.Nodes)))
 	}
-	if c := cephv1.FindCondition(s.Conditions, names.ConditionDisruptionBudgetIdle); c != nil && c.Status == corev1.ConditionFalse && downtime.Paused(v.Cluster) == nil {
+	running := downtime.Paused(v.Cluster) == nil
+	if c := cephv1.FindCondition(s.Conditions, names.ConditionDisruptionBudgetIdle); running && c != nil && c.Status == corev1.ConditionFalse {
 		row("Disruptions", c.Message)
 	}
 	for _, r := range [][2]string{{"Stop", names.ConditionStopped}, {"Maintenance", names.ConditionNodeMaintenance}} {

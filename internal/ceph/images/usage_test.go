@@ -17,7 +17,7 @@ import (
 type endless struct{ ceph.Objects }
 
 func (endless) ListObjects(_ context.Context, _ string, _ int, skip func(string) bool) ([]ceph.Object, error) {
-	for skip("rbd_data.other.0") { //nolint:revive // until the reader gives up
+	for skip("rbd_data.other.0") { // until the reader gives up
 	}
 	return []ceph.Object{{}}, nil
 }

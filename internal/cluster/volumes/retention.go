@@ -44,7 +44,7 @@ func Protected(pv *corev1.PersistentVolume) bool {
 func PolicySetByUser(pv *corev1.PersistentVolume) bool {
 	return slices.ContainsFunc(pv.ManagedFields, func(m metav1.ManagedFieldsEntry) bool {
 		ours := m.Manager == kube.FieldOwner || m.Manager == "kubectl-"+kube.FieldOwner
-		return !ours && m.FieldsV1 != nil && bytes.Contains(m.FieldsV1.Raw, []byte(`"f:persistentVolumeReclaimPolicy"`))
+		return !ours && m.FieldsV1 != nil && bytes.Contains(m.FieldsV1.GetRawBytes(), []byte(`"f:persistentVolumeReclaimPolicy"`))
 	})
 }
 

@@ -68,7 +68,9 @@ func NewStatus(cache client.Client, kinds []kit.Object, memoryWanted func() int6
 
 // Describe implements prometheus.Collector.
 func (*Status) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{resourcesMetric, blockedMetric, degradedMetric, stoppedMetric, rolloutMetric, operationMetric, backupMetric, memoryMetric} {
+	for _, d := range []*prometheus.Desc{
+		resourcesMetric, blockedMetric, degradedMetric, stoppedMetric, rolloutMetric, operationMetric, backupMetric, memoryMetric,
+	} {
 		out <- d
 	}
 }

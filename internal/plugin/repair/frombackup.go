@@ -154,7 +154,8 @@ func (r *fromBackup) parse() (err error) {
 	var secret corev1.Secret
 	var list corev1.ConfigMap
 	a := r.plan.Archive
-	for kind, into := range map[[2]string]any{{clusterKind, a.Cluster}: &r.saved, {"Secret", identity.Secret}: &secret, {"ConfigMap", endpoints.ConfigMap}: &list} {
+	required := map[[2]string]any{{clusterKind, a.Cluster}: &r.saved, {"Secret", identity.Secret}: &secret, {"ConfigMap", endpoints.ConfigMap}: &list}
+	for kind, into := range required {
 		if u := a.Find(kind[0], a.Namespace, kind[1]); u == nil || runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, into) != nil {
 			return fmt.Errorf("it has no valid %s %s", kind[0], kind[1])
 		}

@@ -56,7 +56,8 @@ func (r *fromBackup) deleteDaemons(ctx context.Context) error {
 func (r *fromBackup) createDaemons(ctx context.Context, store *restore.Store, osds []reports.Record) error {
 	var config corev1.ConfigMap
 	id, _, err := r.readIdentity(ctx)
-	if err = cmp.Or(err, client.IgnoreNotFound(r.Client.Get(ctx, client.ObjectKey{Namespace: r.operator.Namespace, Name: settings.ConfigMap}, &config))); err != nil {
+	key := client.ObjectKey{Namespace: r.operator.Namespace, Name: settings.ConfigMap}
+	if err = cmp.Or(err, client.IgnoreNotFound(r.Client.Get(ctx, key, &config))); err != nil {
 		return err
 	}
 	set, _ := settings.Parse(config.Data) // the operator reports problems

@@ -47,10 +47,11 @@ const (
 
 func (p *Plan) wave(o object) int {
 	kind, owned := o.GetKind(), len(o.GetOwnerReferences()) > 0
+	isIdentity := kind == "Secret" && o.GetName() == identity.Secret || kind == "ConfigMap" && o.GetName() == endpoints.ConfigMap
 	switch {
 	case kind == "Namespace":
 		return namespaces
-	case o.GetNamespace() == p.Archive.Namespace && (kind == "Secret" && o.GetName() == identity.Secret || kind == "ConfigMap" && o.GetName() == endpoints.ConfigMap):
+	case isIdentity && o.GetNamespace() == p.Archive.Namespace:
 		return identities
 	case kind == clusterKind:
 		return cluster

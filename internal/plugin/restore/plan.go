@@ -83,7 +83,7 @@ func (p *Plan) Store() (*Store, error) {
 	// A mon that was removed before the backup has left its store behind.
 	usable := slices.DeleteFunc(slices.Clone(own), func(s Store) bool {
 		_, removed := p.Mons.Former[s.ID]
-		return removed || int64(s.Epoch) < int64(p.Archive.OSDMap.Epoch) //nolint:gosec // an epoch has 32 bits
+		return removed || int64(s.Epoch) < int64(p.Archive.OSDMap.Epoch) // an epoch has 32 bits
 	})
 	switch {
 	case len(usable) == 0 && p.Rebuild:

@@ -3,7 +3,7 @@ package backups
 import (
 	"bytes"
 	"context"
-	"crypto/md5" //nolint:gosec // S3 defines Content-MD5
+	"crypto/md5" // S3 defines Content-MD5
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
@@ -118,7 +118,7 @@ func (c *Controller) put(ctx context.Context, u upload, file []byte) error {
 	store := &objectstore.Store{URL: u.Target.Endpoint, HTTP: &http.Client{
 		Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
-	sum := md5.Sum(file) //nolint:gosec // a bucket with Object Lock requires it
+	sum := md5.Sum(file) // a bucket with Object Lock requires it
 	_, err := store.S3(u.Target.Key).PutObject(ctx, &s3.PutObjectInput{
 		Bucket: &u.Target.Bucket, Key: &u.Key, Body: bytes.NewReader(file), ContentMD5: new(base64.StdEncoding.EncodeToString(sum[:])),
 	}, func(o *s3.Options) { o.Region = u.Target.Region })
