@@ -42,7 +42,7 @@ func TestHandlersShareAListener(t *testing.T) {
 			AddFunc: func(any) { added.Add(1) }, UpdateFunc: func(_, _ any) { updated.Add(1) }, DeleteFunc: func(any) { deleted.Add(1) },
 		}, toolscache.HandlerOptions{})
 		must(err)
-		toolscache.WaitForCacheSync(t.Context().Done(), registration.HasSynced)
+		<-registration.HasSyncedChecker().Done()
 	}
 	if added.Load() != handlers {
 		t.Errorf("%d of %d handlers were told of the existing object", added.Load(), handlers)
