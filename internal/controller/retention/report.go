@@ -35,7 +35,7 @@ func DefineReport(r access.Reader, permitted bool) kit.Definition {
 		return kube.KeysIn(ctx, cache, &cephv1.CephClusterList{}, "")
 	}
 	return kit.Define(reporter{r, permitted}, kit.Options{
-		Name: "retention-report", Concurrency: 1, Report: kit.Report{None: true},
+		Name: "retention-report", Report: kit.Report{None: true},
 		Watches: []kit.Watch{{Object: &storagev1.StorageClass{}, Map: toClusters, When: predicate.AnnotationChangedPredicate{}}},
 	})
 }
