@@ -12,6 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -99,9 +100,6 @@ func unmanaged(cl *cephv1.CephCluster) *kit.Wait {
 	return w
 }
 
-// RestoreCommand is the value of names.MonRepairAnnotation while a backup is being restored.
-const RestoreCommand = "restore FILE"
-
 // UnderRepair pauses a cluster whose mons are being recovered. Until that is done, Ceph may deny the
 // existence of users and filesystems.
 func UnderRepair(cl *cephv1.CephCluster) *kit.Wait {
@@ -109,7 +107,7 @@ func UnderRepair(cl *cephv1.CephCluster) *kit.Wait {
 	if command == "" {
 		return nil
 	}
-	if command != RestoreCommand {
+	if command != downtime.RestoreCommand {
 		command = "mons " + command
 	}
 	return &kit.Wait{Reason: ReasonMonRepair, Message: "paused while the mons are being repaired", Blocked: true, For: 15 * time.Second,

@@ -18,6 +18,9 @@ const (
 	Force = "force"
 )
 
+// RestoreCommand is the value of names.MonRepairAnnotation while a backup is being restored.
+const RestoreCommand = "restore FILE"
+
 // Requested reports whether the user wants the cluster stopped.
 func Requested(cl *cephv1.CephCluster) bool {
 	value := cl.Annotations[names.StopAnnotation]

@@ -21,8 +21,8 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/mon"
-	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/backup"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
@@ -68,7 +68,7 @@ type progress struct {
 func (p progress) command() string {
 	switch {
 	case p.Restoring != "":
-		return access.RestoreCommand
+		return downtime.RestoreCommand
 	case p.NeedsBackup:
 		return "rebuild --backup FILE --identity KEYFILE"
 	case p.Rebuild:
