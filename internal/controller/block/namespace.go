@@ -187,7 +187,7 @@ func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, s
 	if !s.Exists && !cluster.External() {
 		p.Do = append(p.Do, rbd.NewNamespace{At: s.At})
 	}
-	p.Do = append(p.Do, kit.Apply{Object: clientprofile.Of(cluster.Object, c.reader.Operator.Namespace).
+	p.Do = append(p.Do, kit.Apply{Object: clientprofile.Of(cluster.Object, cluster.List, c.reader.Operator.Namespace).
 		RadosNamespace(id, s.At.Namespace, s.Secrets.Annotated(clientprofile.RBDProvisionerAnnotation, s.At.Namespace),
 			s.Secrets.Annotated(clientprofile.RBDNodeAnnotation, s.At.Namespace))})
 	return p

@@ -7,7 +7,6 @@
 package clientprofile
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -50,14 +49,21 @@ type Cluster struct {
 	imported Secrets
 }
 
-// Of takes what is needed from a CephCluster. drivers is the operator's namespace.
-func Of(cl *cephv1.CephCluster, drivers string) Cluster {
-	c := Cluster{Namespace: cl.Namespace, Name: cl.Name, Drivers: drivers, Kernel: Kernel(&cl.Spec), Fuse: Options(cl.Spec.CSI.CephFS.FuseMountOptions)}
-	if cl.Namespace == drivers {
-		// Neither controller nor blockOwnerDeletion is set.
-		c.Owner = &metav1.OwnerReference{APIVersion: cephv1.SchemeGroupVersion.String(), Kind: "CephCluster", Name: cl.Name, UID: cl.UID}
+// Of takes what is needed from a CephCluster and its mons. drivers is the operator's namespace.
+func Of(cl *cephv1.CephCluster, mons endpoints.List, drivers string) Cluster {
+	return Cluster{
+		Namespace: cl.Namespace, Name: cl.Name, Drivers: drivers, Owner: Owner(cl, drivers),
+		Kernel: Kernel(&cl.Spec, mons), Fuse: Options(cl.Spec.CSI.CephFS.FuseMountOptions),
 	}
-	return c
+}
+
+// Owner returns the reference to cl for objects in the namespace drivers, or nil if cl is in another one.
+func Owner(cl *cephv1.CephCluster, drivers string) *metav1.OwnerReference {
+	if cl.Namespace != drivers {
+		return nil
+	}
+	// Neither controller nor blockOwnerDeletion is set.
+	return &metav1.OwnerReference{APIVersion: cephv1.SchemeGroupVersion.String(), Kind: "CephCluster", Name: cl.Name, UID: cl.UID}
 }
 
 // Options reads mount options as mount(8) takes them: name=value and bare names, joined
@@ -76,24 +82,18 @@ func Options(text string) map[string]string {
 	return options
 }
 
-// AsClientsSee returns cl, or a copy that requires msgr2 if one of its own mons speaks nothing else. A mon
-// stays that way when the spec no longer requires it, and kernel clients have to be told the protocol.
-func AsClientsSee(cl *cephv1.CephCluster, mons endpoints.List) *cephv1.CephCluster {
+// RequiresMsgr2 reports whether clients of a managed cluster must use msgr2: the spec requires it, or one of
+// its own mons speaks nothing else. A mon stays that way when the spec no longer requires it.
+func RequiresMsgr2(spec *cephv1.ClusterSpec, mons endpoints.List) bool {
 	onlyV2 := func(id string) bool {
 		return mons.Mons[id].Addr.Port() == endpoints.PortV2 && !slices.Contains(mons.External, id)
 	}
-	if cl.Spec.IsExternal() || !slices.ContainsFunc(mons.IDs(), onlyV2) {
-		return cl
-	}
-	cl = cl.DeepCopy()
-	cl.Spec.Network.Connections = cmp.Or(cl.Spec.Network.Connections, &cephv1.ConnectionsSpec{})
-	cl.Spec.Network.Connections.RequireMsgr2 = true
-	return cl
+	return !spec.IsExternal() && (spec.Network.RequiresMsgr2() || slices.ContainsFunc(mons.IDs(), onlyV2))
 }
 
 // Kernel returns the CephCluster's kernel mount options plus the messenger mode needed to reach
 // its mons. The kernel defaults to messenger v1.
-func Kernel(spec *cephv1.ClusterSpec) map[string]string {
+func Kernel(spec *cephv1.ClusterSpec, mons endpoints.List) map[string]string {
 	const mode = "ms_mode"
 	options := Options(spec.CSI.CephFS.KernelMountOptions)
 	set := func(value string) {
@@ -109,7 +109,7 @@ func Kernel(spec *cephv1.ClusterSpec) map[string]string {
 	switch _, chosen := options[mode]; {
 	case encrypted:
 		set("secure") // the daemons refuse all others
-	case !chosen && !spec.External.Enable && spec.Network.RequiresMsgr2():
+	case !chosen && RequiresMsgr2(spec, mons):
 		set("prefer-crc")
 	}
 	return options

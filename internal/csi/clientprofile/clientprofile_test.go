@@ -49,7 +49,7 @@ func TestKernel(t *testing.T) {
 		"external, but encrypted":  {spec("", encrypted, true), map[string]string{"ms_mode": "secure"}},
 		"nothing at all to be set": {spec("", &cephv1.ConnectionsSpec{}, false), nil},
 	} {
-		if d := cmp.Diff(tt.want, clientprofile.Kernel(tt.spec)); d != "" {
+		if d := cmp.Diff(tt.want, clientprofile.Kernel(tt.spec, endpoints.List{})); d != "" {
 			t.Errorf("%s (-want +got):\n%s", name, d)
 		}
 	}
@@ -60,10 +60,10 @@ func TestMsgr2StaysRequiredWhileAMonSpeaksNothingElse(t *testing.T) {
 		"a": {ID: "a", Addr: netip.MustParseAddrPort("10.0.0.1:6789")}, "b": {ID: "b", Addr: netip.MustParseAddrPort("10.0.0.2:3300")},
 	}}
 	cl := &cephv1.CephCluster{}
-	if got := clientprofile.Kernel(&clientprofile.AsClientsSee(cl, mons).Spec); got["ms_mode"] != "prefer-crc" || cl.Spec.Network.Connections != nil {
-		t.Errorf("the options are %v, and the spec has %+v", got, cl.Spec.Network.Connections)
+	if got := clientprofile.Of(cl, mons, "").Kernel; got["ms_mode"] != "prefer-crc" {
+		t.Errorf("the options are %v", got)
 	}
-	if mons.External = []string{"b"}; clientprofile.AsClientsSee(cl, mons) != cl {
+	if mons.External = []string{"b"}; clientprofile.RequiresMsgr2(&cl.Spec, mons) {
 		t.Error("an external mon changes the protocol of all clients")
 	}
 }

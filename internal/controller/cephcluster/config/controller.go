@@ -22,7 +22,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
 	"github.com/castellan-storage/castellan/internal/cluster/record"
-	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -92,7 +91,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err != nil {
 		return Observed{}, err
 	}
-	want := desiredOptions(clientprofile.AsClientsSee(cl, cluster.List), secrets)
+	want := desiredOptions(cl, cluster.List, secrets)
 	observed.Want, observed.Problems = merge(want, nodes), append(problems, more...)
 	var stored *corev1.Secret
 	if observed.Record, stored, err = OptionsRecord.Read(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace); err != nil {

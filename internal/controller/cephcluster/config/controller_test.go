@@ -9,6 +9,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
@@ -29,7 +30,7 @@ func TestOptionsSettle(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := c.Plan(cl, Observed{Ready: true, Want: desiredOptions(cl, values), Have: d.dump(), Record: record})
+		p := c.Plan(cl, Observed{Ready: true, Want: desiredOptions(cl, endpoints.List{}, values), Have: d.dump(), Record: record})
 		record, changes = carryOut(t, p, d, record)
 		return changes
 	}

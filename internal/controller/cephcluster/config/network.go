@@ -12,6 +12,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
+	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -19,7 +21,7 @@ import (
 
 // networkOptions adds the options of spec.network. Those of clients follow the spec, so that volumes
 // can be remounted before encryption is accepted.
-func networkOptions(cl *cephv1.CephCluster, opts map[options.Option]options.Value) {
+func networkOptions(cl *cephv1.CephCluster, mons endpoints.List, opts map[options.Option]options.Value) {
 	set := func(name, value string) {
 		opts[options.Option{Who: "global", Name: name}] = options.Value{Text: ceph.NewSecret(value), From: "spec.network"}
 	}
@@ -27,7 +29,7 @@ func networkOptions(cl *cephv1.CephCluster, opts map[options.Option]options.Valu
 	switch {
 	case n.IsEncrypted() || cl.Spec.Network.IsEncrypted():
 		set("rbd_default_map_options", "ms_mode=secure")
-	case n.RequiresMsgr2() || cl.Spec.Network.RequiresMsgr2(): // kernel clients default to msgr1
+	case n.RequiresMsgr2() || clientprofile.RequiresMsgr2(&cl.Spec, mons): // kernel clients default to msgr1
 		set("rbd_default_map_options", "ms_mode=prefer-crc")
 	}
 	if n.IsEncrypted() {

@@ -16,10 +16,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
 // base returns the default settings of every cluster. User settings override them.
-func base(cl *cephv1.CephCluster) map[options.Option]options.Value {
+func base(cl *cephv1.CephCluster, mons endpoints.List) map[options.Option]options.Value {
 	opts := map[options.Option]options.Value{
 		{Who: "global", Name: "mon_allow_pool_delete"}:              options.Plain("true"),
 		{Who: "global", Name: "mon_allow_pool_size_one"}:            options.Plain("true"),
@@ -29,14 +30,14 @@ func base(cl *cephv1.CephCluster) map[options.Option]options.Value {
 	if cl.Spec.LogCollector.Enabled {
 		opts[options.Option{Who: "global", Name: "log_to_file"}] = options.Plain("true")
 	}
-	networkOptions(cl, opts)
+	networkOptions(cl, mons, opts)
 	return opts
 }
 
 // desiredOptions overlays the user's settings on base. secrets holds the resolved
 // cephConfigFromSecret values.
-func desiredOptions(cl *cephv1.CephCluster, secrets map[options.Option]options.Value) map[options.Option]options.Value {
-	opts := base(cl)
+func desiredOptions(cl *cephv1.CephCluster, mons endpoints.List, secrets map[options.Option]options.Value) map[options.Option]options.Value {
+	opts := base(cl, mons)
 	for who, m := range cl.Spec.CephConfig {
 		for k, v := range m {
 			opts[options.Option{Who: who, Name: options.Normalize(k)}] = options.Value{Text: ceph.NewSecret(v), From: fmt.Sprintf("spec.cephConfig[%s][%s]", who, k)}

@@ -12,6 +12,7 @@ import (
 	cephconfig "github.com/castellan-storage/castellan/internal/ceph/config"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
+	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
 // database fakes the mon config database, including value normalization.
@@ -203,7 +204,7 @@ func TestBase(t *testing.T) {
 		CephConfig: map[string]map[string]string{"global": {"mon allow pool delete": "false"}, "osd.3": {"debug-osd": "10"}},
 		Network:    cephv1.NetworkSpec{Connections: &cephv1.ConnectionsSpec{Encryption: &cephv1.EncryptionSpec{Enabled: true}}},
 	}
-	got := desiredOptions(&cephv1.CephCluster{Spec: spec}, nil)
+	got := desiredOptions(&cephv1.CephCluster{Spec: spec}, endpoints.List{}, nil)
 	for o, v := range map[options.Option]string{
 		{Who: "global", Name: "mon_allow_pool_delete"}: "false", {Who: "osd.3", Name: "debug_osd"}: "10", {Who: "global", Name: "ms_client_mode"}: "secure",
 		{Who: "global", Name: "ms_mon_service_mode"}: "secure", {Who: "global", Name: "ms_mon_cluster_mode"}: "secure",
@@ -228,7 +229,7 @@ func TestKernelClientMessengerMode(t *testing.T) {
 		"encrypted":     {&cephv1.ConnectionsSpec{Encryption: &cephv1.EncryptionSpec{Enabled: true}}, "ms_mode=secure"},
 	} {
 		spec := cephv1.ClusterSpec{Network: cephv1.NetworkSpec{Connections: c.k}}
-		v, set := base(&cephv1.CephCluster{Spec: spec})[options.Option{Who: "global", Name: "rbd_default_map_options"}]
+		v, set := base(&cephv1.CephCluster{Spec: spec}, endpoints.List{})[options.Option{Who: "global", Name: "rbd_default_map_options"}]
 		if set != (c.want != "") || set && v.Text.Reveal() != c.want {
 			t.Errorf("%s: rbd_default_map_options is %q", name, v.Text.Reveal())
 		}
@@ -249,7 +250,7 @@ func TestAddressRangesCountOnTheHostNetwork(t *testing.T) {
 		{cephv1.NetworkSpec{HostNetwork: true, AddressRanges: &cephv1.AddressRangesSpec{Public: ranges.Public[:1]}}, map[string]string{"public_network": "192.0.2.0/24"}},
 	} {
 		got := map[string]string{}
-		for o, v := range desiredOptions(&cephv1.CephCluster{Spec: cephv1.ClusterSpec{Network: c.net}}, nil) {
+		for o, v := range desiredOptions(&cephv1.CephCluster{Spec: cephv1.ClusterSpec{Network: c.net}}, endpoints.List{}, nil) {
 			if strings.HasSuffix(o.Name, "_network") {
 				got[o.Name] = v.Text.Reveal()
 			}

@@ -175,7 +175,7 @@ func (s state) plan(cl *cephv1.CephCluster) kit.Plan {
 		p.Await(l.problem())
 	}
 	for _, profile := range slices.Sorted(maps.Keys(byProfile)) {
-		p = kit.Join(p, s.planReplication(profile, byProfile[profile], clientprofile.Of(cl, s.Drivers).Owner))
+		p = kit.Join(p, s.planReplication(profile, byProfile[profile], clientprofile.Owner(cl, s.Drivers)))
 	}
 	c := kit.Condition{Type: names.ConditionCSIPoolsMapped, Status: metav1.ConditionFalse}
 	switch {

@@ -314,13 +314,12 @@ func (c *Controller) connect(cl *cephv1.CephCluster, observed Observed, version 
 	case len(observed.Mons.Mons) == 0:
 		return kit.Condition{Type: names.ConditionCSIConnected} // MonReady reports it
 	}
-	cl = clientprofile.AsClientsSee(cl, observed.Mons)
-	ref := clientprofile.Of(cl, c.Operator.Namespace)
+	ref := clientprofile.Of(cl, observed.Mons, c.Operator.Namespace)
 	if cl.Spec.IsExternal() {
 		ref = ref.Imported(observed.Mons, observed.Imported)
 	}
 	affinity, withheld := clientprofile.ReadAffinity(cl.Spec.CSI.ReadAffinity, version)
-	msgr2 := !cl.Spec.External.Enable && cl.Spec.Network.RequiresMsgr2()
+	msgr2 := clientprofile.RequiresMsgr2(&cl.Spec, observed.Mons)
 	p.Apply = append(p.Apply, ref.Connection(clientprofile.Monitors(observed.Mons, msgr2), affinity, observed.Mirrors), ref.Default())
 	if problems := observed.Drivers.Problems; len(problems) > 0 {
 		cond.Reason, cond.Message = ReasonDriverUnavailable, kit.Few(problems)+": "+installDrivers
