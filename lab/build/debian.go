@@ -75,6 +75,20 @@ var (
 // makes mmdebstrap's filters slow or fail.
 const systemPath = "PATH=/usr/sbin:/usr/bin:/sbin:/bin"
 
+// mmdebstrap returns its command line up to the suite and the target, with the options that every part uses.
+func mmdebstrap(mode, variant string, include ...string) []string {
+	args := []string{"mmdebstrap", "--mode=" + mode, "--variant=" + variant, "--format=directory", "--include=" + strings.Join(include, ",")}
+	for _, o := range aptOptions {
+		args = append(args, "--aptopt="+o)
+	}
+	if variant != "extract" { // which does not run dpkg
+		for _, o := range dpkgOptions {
+			args = append(args, "--dpkgopt="+o)
+		}
+	}
+	return args
+}
+
 // cephRecipe is part of the cache key. Increment it when finishCeph's output changes.
 const cephRecipe = "patches 2"
 
@@ -99,20 +113,13 @@ func makeCeph(ctx context.Context, j *job, suite string, extra []string) error {
 	if err := os.Mkdir(debs, 0o755); err != nil {
 		return err
 	}
-	args := []string{"mmdebstrap", "--mode=root", "--variant=minbase", "--format=directory"}
-	for _, o := range aptOptions {
-		args = append(args, "--aptopt="+o)
-	}
-	for _, o := range dpkgOptions {
-		args = append(args, "--dpkgopt="+o)
-	}
+	args := mmdebstrap("root", "minbase", cephPackages[:]...)
 	if len(extra) > 0 {
 		// Only mmdebstrap's apt configuration lists the suite.
 		args = append(args, `--customize-hook=cd "$LAB_DEBS" && APT_CONFIG="$MMDEBSTRAP_APT_CONFIG" apt-get download `+strings.Join(extra, " "))
 	}
-	args = append(args, "--include="+strings.Join(cephPackages[:], ","), suite, root)
 	err := command.Run(ctx, command.Cmd{
-		Args: args, Env: []string{systemPath, "LAB_DEBS=" + debs}, Log: j.log, Contained: true,
+		Args: append(args, suite, root), Env: []string{systemPath, "LAB_DEBS=" + debs}, Log: j.log, Contained: true,
 		Line: func(s string) {
 			if s, ok := strings.CutPrefix(s, "I: "); ok {
 				j.note(s)
@@ -243,10 +250,7 @@ func addOnPart(name string, include ...string) *part {
 // makeAddOn archives the files of packages and their dependencies that the Ceph root lacks.
 func makeAddOn(ctx context.Context, j *job, include string) error {
 	root := filepath.Join(j.dir, "root")
-	args := []string{"mmdebstrap", "--mode=root", "--variant=extract", "--format=directory", "--include=" + include}
-	for _, o := range aptOptions {
-		args = append(args, "--aptopt="+o)
-	}
+	args := mmdebstrap("root", "extract", include)
 	if err := command.Run(ctx, command.Cmd{Args: append(args, suite, root), Env: []string{systemPath}, Log: j.log, Contained: true}); err != nil {
 		return fmt.Errorf("unpacking %s: %w", include, err)
 	}

@@ -33,13 +33,7 @@ func makeGoImage(ctx context.Context, j *job) error {
 		return err
 	}
 	root := filepath.Join(j.dir, "root")
-	args := []string{"mmdebstrap", "--mode=root", "--variant=apt", "--format=directory", "--include=ca-certificates,gcc,libc6-dev"}
-	for _, o := range aptOptions {
-		args = append(args, "--aptopt="+o)
-	}
-	for _, o := range dpkgOptions {
-		args = append(args, "--dpkgopt="+o)
-	}
+	args := mmdebstrap("root", "apt", "ca-certificates", "gcc", "libc6-dev")
 	if err := command.Run(ctx, command.Cmd{Args: append(args, "bookworm", root), Env: []string{systemPath}, Log: j.log, Contained: true}); err != nil {
 		return fmt.Errorf("installing Debian 12: %w", err)
 	}

@@ -81,10 +81,7 @@ func installConda(ctx context.Context, j *job, specs []string, programs ...strin
 // maintainer scripts, so it needs neither a chroot nor root.
 func installEtcd(ctx context.Context, j *job) error {
 	root := filepath.Join(j.dir, "root")
-	args := []string{"mmdebstrap", "--mode=chrootless", "--skip=check/chrootless", "--variant=extract", "--include=etcd-server"}
-	for _, o := range aptOptions {
-		args = append(args, "--aptopt="+o)
-	}
+	args := append(mmdebstrap("chrootless", "extract", "etcd-server"), "--skip=check/chrootless")
 	if err := command.Run(ctx, command.Cmd{Args: append(args, etcdSuite, root), Env: []string{systemPath}, Log: j.log}); err != nil {
 		return fmt.Errorf("downloading etcd from Debian %s: %w", etcdSuite, err)
 	}
