@@ -19,7 +19,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/rgw"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -29,8 +28,6 @@ import (
 
 // zone is a CephObjectZone that is in its realm's period, and its configuration in Ceph.
 type zone struct {
-	// Commander is nil: the commands of package rgw need only Run.
-	ceph.Commander
 	rgw.State
 	p      *Plugin
 	object *cephv1.CephObjectZone
@@ -100,7 +97,7 @@ func (z *zone) condition(ctx context.Context, kind cephv1.ConditionType, absent 
 }
 
 func (z *zone) steppingDown() bool {
-	return z.object.Annotations[names.StepDownAnnotation] == z.Period.Text("id")
+	return z.MasterOf(z.object.Annotations[names.StepDownAnnotation])
 }
 
 // stepDown sets names.StepDownAnnotation to a period's ID, or removes it for nil.
@@ -122,7 +119,7 @@ func (p *Plugin) candidate(ctx context.Context, w Target, name string) (*zone, e
 		return nil, fmt.Errorf("this cluster has no CephObjectZone %s that has joined a realm; run the command against the zone's cluster", name)
 	case found[0].Committed().Find("zones", "id", found[0].Period.Text("master_zone")) == nil:
 		return nil, fmt.Errorf("zone %s is not in the zone group of master zone %s; choose a zone that is", name, found[0].Master().Text("name"))
-	case !found[0].Secondary() && found[0].steppingDown():
+	case found[0].steppingDown():
 		return nil, fmt.Errorf("zone %s is stepping down, and its gateways are stopped; run the command for its successor. "+
 			"If that was not promoted or is lost for good, remove the annotation %s from CephObjectZone %[1]s", name, names.StepDownAnnotation)
 	}

@@ -110,7 +110,7 @@ func (s *zoneSite) run(commands ...rgw.Command) {
 	}
 }
 
-func (s *zoneSite) state() rgw.State { return must(s.site.Read(s.t.Context(), s.ceph)) }
+func (s *zoneSite) state() rgw.State { return must(s.site.Read(s.t.Context(), rgw.Tool(s.ceph))) }
 
 func (s *zoneSite) pull(from *zoneSite) {
 	s.run(s.site.Pull(func(context.Context, string, string, []byte) ([]byte, error) {
@@ -325,7 +325,7 @@ func TestRotateRealmKeys(t *testing.T) {
 	contains(t, rotate(r.west, r.east, interrupt), "the operator to read the Secret")
 	contains(t, rotate(r.west, r.east, func(func()) {
 		r.west.run(r.west.site.PutSystemUser(rgw.NewKey())) // of a rotation whose Secret was reverted
-		r.west.run(r.west.site.AddSystemKey(must(r.west.site.ReadSystemUser(t.Context(), r.west.ceph)), keys.Key))
+		r.west.run(r.west.site.AddSystemKey(must(r.west.site.ReadSystemUser(t.Context(), rgw.Tool(r.west.ceph))), keys.Key))
 	}), "previous one has been removed", "still has 2 keys")
 	for _, s := range []*zoneSite{r.west, r.east} {
 		if got := rgw.ParseRealmKeys(s.secret()); !got.Key.Equal(keys.Key) || !got.Previous.Equal(keys.Previous) || string(s.secret()["ca.crt"]) != s.site.Zone {

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
 )
 
 // Gateway sends a request to a gateway as the realm's system user, and returns the body of a
@@ -36,7 +36,7 @@ func (g Gateway) Period(ctx context.Context, realm string) (period Document, err
 // relay runs the command against c.Via. radosgw-admin takes the keys for a URL only as arguments,
 // where other processes could read them. So it talks to a loopback port with a one-time key, and the
 // operator signs its requests.
-func (c Command) relay(ctx context.Context, commander ceph.Commander) ([]byte, error) {
+func (c Command) relay(ctx context.Context, r tool.Runner) ([]byte, error) {
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func (c Command) relay(ctx context.Context, commander ceph.Commander) ([]byte, e
 	c.Via, c.Flags = nil, slices.Concat(c.Flags, []string{
 		"--url=http://" + listener.Addr().String(), "--access-key=" + token, "--secret=unused", "--uid=" + token,
 	})
-	out, err := c.run(ctx, commander)
+	out, err := c.run(ctx, r)
 	select {
 	case err = <-failures: // it says more than the exit code
 	default:

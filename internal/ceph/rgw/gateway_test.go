@@ -7,14 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
 )
 
 // fakeTool is a radosgw-admin that passes its flags to run.
 type fakeTool struct {
-	ceph.Commander
-	Backend
 	run func(flags map[string]string)
 }
 
@@ -42,7 +39,7 @@ func TestRelaySignsOnlyTheToolsRealmRequests(t *testing.T) {
 			_ = resp.Body.Close()
 		}
 	}
-	err := pull.Do(t.Context(), fakeTool{run: func(flags map[string]string) {
+	err := pull.do(t.Context(), fakeTool{run: func(flags map[string]string) {
 		base, token = flags["--url"], flags["--access-key"]
 		get("guess", "/admin/realm")
 		get(token, "/admin/user?uid=x")

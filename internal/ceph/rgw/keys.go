@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
 )
 
 // Entries of a realm's Secret. The first two are Rook's.
@@ -79,9 +80,9 @@ func (g Gateway) Zone(ctx context.Context) (zone Document, err error) {
 func (s Site) SystemUser() string { return s.Realm + "-system-user" }
 
 // ReadSystemUser returns all metadata of the system user, or nil if there is none.
-func (s Site) ReadSystemUser(ctx context.Context, c ceph.Commander) (Document, error) {
+func (s Site) ReadSystemUser(ctx context.Context, r tool.Runner) (Document, error) {
 	var entry Document
-	err := s.Command("metadata get", "--metadata-key=user:"+s.SystemUser()).read(ctx, c, &entry, syscall.ENOENT, "can't get key")
+	err := s.Command("metadata get", "--metadata-key=user:"+s.SystemUser()).read(ctx, r, &entry, syscall.ENOENT, "can't get key")
 	return entry.Child("data"), err
 }
 

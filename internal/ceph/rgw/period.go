@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
 )
 
 // Groups returns the zone groups of a period.
@@ -48,6 +49,11 @@ func (s State) Master() Document {
 // Secondary reports whether another zone is the realm's master.
 func (s State) Secondary() bool {
 	return s.Master() != nil && s.Master().Text("id") != s.Zone.Text("id")
+}
+
+// MasterOf reports whether the period with the given ID is the current one, and no other zone is its master.
+func (s State) MasterOf(period string) bool {
+	return s.Period != nil && s.Period.Text("id") == period && !s.Secondary()
 }
 
 // Followers returns the names of the zones whose master this zone is, in the realm or in its group.
@@ -101,18 +107,18 @@ func (c Commit) String() string { return "committing a period of realm " + c.Sit
 
 // Run commits the change if Base is still current, and otherwise returns ErrStalePeriod or the
 // master's refusal. A realm has one staging period per cluster, so calls for it must not overlap.
-func (c Commit) Run(ctx context.Context, commander ceph.Commander) error {
+func (c Commit) Run(ctx context.Context, r tool.Runner) error {
 	steps := []Command{c.Site.Set("zonegroup", c.Group)}
 	if len(c.Group.List("zones")) == 0 {
 		steps = append(steps, c.Site.Command("zonegroup delete"))
 	}
 	for _, step := range steps {
-		if err := step.Do(ctx, commander); err != nil {
+		if err := step.do(ctx, r); err != nil {
 			return err
 		}
 	}
 	var staged Document
-	out, err := c.Site.Command("period update").run(ctx, commander)
+	out, err := c.Site.Command("period update").run(ctx, r)
 	if err = cmp.Or(err, decode(out, &staged)); err != nil {
 		return err
 	}
@@ -130,7 +136,7 @@ func (c Commit) Run(ctx context.Context, commander ceph.Commander) error {
 	if c.Force {
 		commit.Flags = []string{"--yes-i-really-mean-it"}
 	}
-	return commit.Do(ctx, commander)
+	return commit.do(ctx, r)
 }
 
 // Version returns a value that changes with any realm, zone group, zone or current period of the

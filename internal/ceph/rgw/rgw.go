@@ -39,6 +39,19 @@ func backend(c ceph.Commander) (Backend, error) {
 	return nil, errors.New("this connection cannot run radosgw-admin")
 }
 
+// Tool returns what runs radosgw-admin for a connection. If that cannot, every run fails.
+func Tool(c ceph.Commander) tool.Runner { return connectionTool{c} }
+
+type connectionTool struct{ commander ceph.Commander }
+
+func (t connectionTool) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
+	b, err := backend(t.commander)
+	if err != nil {
+		return tool.Output{}, err
+	}
+	return b.Run(ctx, call)
+}
+
 // Command is one run of radosgw-admin. It serves as an action.
 type Command struct {
 	Site Site
@@ -102,26 +115,23 @@ func (Command) Kind() string { return "radosgw-admin" }
 
 // Do runs the command. Errors are those of tool.Runner.
 func (c Command) Do(ctx context.Context, commander ceph.Commander) error {
-	_, err := c.run(ctx, commander)
+	return c.do(ctx, Tool(commander))
+}
+
+func (c Command) do(ctx context.Context, r tool.Runner) error {
+	_, err := c.run(ctx, r)
 	if slices.ContainsFunc(c.Ignore, func(errno syscall.Errno) bool { return errors.Is(err, errno) }) {
 		return nil
 	}
 	return err
 }
 
-func (c Command) run(ctx context.Context, commander ceph.Commander) ([]byte, error) {
+func (c Command) run(ctx context.Context, r tool.Runner) ([]byte, error) {
 	if c.Via != nil {
-		return c.relay(ctx, commander)
-	}
-	b, ok := commander.(tool.Runner)
-	if !ok {
-		var err error
-		if b, err = backend(commander); err != nil {
-			return nil, err
-		}
+		return c.relay(ctx, r)
 	}
 	site := []string{"--rgw-realm=" + c.Site.Realm, "--rgw-zonegroup=" + c.Site.Group, "--rgw-zone=" + c.Site.Zone}
-	out, err := b.Run(ctx, tool.Call{Program: "radosgw-admin", Args: slices.Concat(strings.Fields(c.Verb), c.Flags, site), Input: c.Input, Timeout: toolTimeout})
+	out, err := r.Run(ctx, tool.Call{Program: "radosgw-admin", Args: slices.Concat(strings.Fields(c.Verb), c.Flags, site), Input: c.Input, Timeout: toolTimeout})
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("%w; look for inactive PGs in `ceph health detail`", err)
 	}
@@ -130,8 +140,8 @@ func (c Command) run(ctx context.Context, commander ceph.Commander) ([]byte, err
 
 // read decodes the output into v. It leaves v unchanged if the tool exits with errno and says
 // absent; the exit code alone could also mean that it did not start properly.
-func (c Command) read(ctx context.Context, commander ceph.Commander, v any, errno syscall.Errno, absent string) error {
-	out, err := c.run(ctx, commander)
+func (c Command) read(ctx context.Context, r tool.Runner, v any, errno syscall.Errno, absent string) error {
+	out, err := c.run(ctx, r)
 	if errors.Is(err, errno) && strings.Contains(err.Error(), absent) {
 		return nil
 	}
@@ -148,16 +158,16 @@ func (c Command) read(ctx context.Context, commander ceph.Commander, v any, errn
 type State struct{ Realm, Group, Zone, Period Document }
 
 // Get reads the site's "realm", "period", "zonegroup" or "zone", or returns nil if there is none.
-func (s Site) Get(ctx context.Context, c ceph.Commander, kind string) (d Document, err error) {
-	err = s.Command(kind+" get").read(ctx, c, &d, syscall.ENOENT, "failed to load")
+func (s Site) Get(ctx context.Context, r tool.Runner, kind string) (d Document, err error) {
+	err = s.Command(kind+" get").read(ctx, r, &d, syscall.ENOENT, "failed to load")
 	return d, err
 }
 
 // Read reads a site's configuration. RootPool must exist, or the tool would create it.
-func (s Site) Read(ctx context.Context, c ceph.Commander) (st State, err error) {
+func (s Site) Read(ctx context.Context, r tool.Runner) (st State, err error) {
 	get := func(kind string, into *Document) {
 		if err == nil {
-			*into, err = s.Get(ctx, c, kind)
+			*into, err = s.Get(ctx, r, kind)
 		}
 	}
 	if get("realm", &st.Realm); st.Realm != nil {
@@ -214,7 +224,7 @@ type User struct {
 
 // User reads a user, or returns nil if there is none. Like all user commands, it creates the zone's
 // pools if they are missing.
-func (s Site) User(ctx context.Context, c ceph.Commander, id string) (u *User, err error) {
-	err = s.Command("user info", "--uid="+id).read(ctx, c, &u, syscall.EINVAL, "no user info saved")
+func (s Site) User(ctx context.Context, r tool.Runner, id string) (u *User, err error) {
+	err = s.Command("user info", "--uid="+id).read(ctx, r, &u, syscall.EINVAL, "no user info saved")
 	return u, err
 }

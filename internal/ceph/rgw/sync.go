@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
 )
 
 // Progress is how far a zone has applied the metadata or data log of another. It has the figures of
@@ -111,8 +112,8 @@ func (s State) progress(ctx context.Context, local, source Gateway, log url.Valu
 type LogHead []struct{ Marker string }
 
 // MetadataLog reads the head of a master zone's log for a period. It needs no gateway.
-func (s Site) MetadataLog(ctx context.Context, c ceph.Commander, period Document) (head LogHead, err error) {
-	if err = s.Command("mdlog status", "--period="+period.Text("id")).read(ctx, c, &head, 0, ""); err == nil && len(head) == 0 {
+func (s Site) MetadataLog(ctx context.Context, r tool.Runner, period Document) (head LogHead, err error) {
+	if err = s.Command("mdlog status", "--period="+period.Text("id")).read(ctx, r, &head, 0, ""); err == nil && len(head) == 0 {
 		err = fmt.Errorf("the metadata log of zone %s has no shards", s.Zone)
 	}
 	return head, err
@@ -120,11 +121,11 @@ func (s Site) MetadataLog(ctx context.Context, c ceph.Commander, period Document
 
 // MetadataBehind counts the shards of that log that a secondary zone has not applied up to the head. It
 // needs no gateway either.
-func (s Site) MetadataBehind(ctx context.Context, c ceph.Commander, period Document, head LogHead) (int, error) {
+func (s Site) MetadataBehind(ctx context.Context, r tool.Runner, period Document, head LogHead) (int, error) {
 	var out struct {
 		Status syncStatus `json:"sync_status"`
 	}
-	behind, err := len(head), s.Command("metadata sync status").read(ctx, c, &out, 0, "")
+	behind, err := len(head), s.Command("metadata sync status").read(ctx, r, &out, 0, "")
 	if info := out.Status.Info; err != nil || info.Status != "sync" || info.Period != period.Text("id") {
 		return behind, err
 	}

@@ -36,7 +36,7 @@ func (e *export) planGateway(ctx context.Context) (err error) {
 	if e.site, err = e.findSite(ctx); err != nil {
 		return err
 	}
-	admin, err := e.site.User(ctx, e.ceph, objectstore.AdminUser)
+	admin, err := e.site.User(ctx, rgw.Tool(e.ceph), objectstore.AdminUser)
 	if admin == nil {
 		caps := adminCaps
 		if e.monmap.MinMonRelease >= accountsRelease {
@@ -107,7 +107,7 @@ func (e *export) gatewaySecrets(ctx context.Context) ([]object, error) {
 	if e.store == nil {
 		return nil, nil
 	}
-	admin, err := e.site.User(ctx, e.ceph, objectstore.AdminUser)
+	admin, err := e.site.User(ctx, rgw.Tool(e.ceph), objectstore.AdminUser)
 	if admin == nil || len(admin.Keys) == 0 {
 		return nil, cmp.Or(err, fmt.Errorf("user %s has no key; add one with `radosgw-admin key create`", objectstore.AdminUser))
 	}

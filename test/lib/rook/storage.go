@@ -110,7 +110,7 @@ func (b *Builder) Multisite() {
 	b.object("ceph.rook.io/v1 CephObjectZoneGroup eu", `spec: {realm: world}, status: {phase: Ready}`)
 	b.resource("CephObjectZone", "west", `zoneGroup: eu, `+rgwPools, "")
 	b.store("zoned", `zone: {name: west}`, site)
-	zone, err := site.Get(b.ctx(), b.Ceph, "zone")
+	zone, err := site.Get(b.ctx(), rgw.Tool(b.Ceph), "zone")
 	b.check(err)
 	zone["system_key"] = key.Document()
 	b.do(site.Set("zone", zone), site.PutSystemUser(key))
@@ -139,7 +139,7 @@ func (b *Builder) store(store, spec string, site rgw.Site) {
 	}
 	if b.Cluster.Spec.Dashboard.Enabled { // there is one key for all stores
 		b.do(site.Command("user create", "--uid=dashboard-admin", "--display-name=dashboard-admin", "--system"))
-		user, err := site.User(b.ctx(), b.Ceph, "dashboard-admin")
+		user, err := site.User(b.ctx(), rgw.Tool(b.Ceph), "dashboard-admin")
 		b.check(err)
 		b.Sim.Ceph.SetOption("mgr", "mgr/dashboard/RGW_API_ACCESS_KEY", user.Keys[0].Access.Reveal())
 		b.Sim.Ceph.SetOption("mgr", "mgr/dashboard/RGW_API_SECRET_KEY", user.Keys[0].Secret.Reveal())

@@ -17,8 +17,8 @@ import (
 )
 
 func promote(ctx context.Context, c ceph.Commander, zone string) error {
-	have := must(inZone(zone).Read(ctx, c))
-	return rgw.Commit{Site: inZone(zone), Base: have.Period, Group: have.Promoted(), Force: true}.Run(ctx, c)
+	have := must(inZone(zone).Read(ctx, rgw.Tool(c)))
+	return rgw.Commit{Site: inZone(zone), Base: have.Period, Group: have.Promoted(), Force: true}.Run(ctx, rgw.Tool(c))
 }
 
 func promoteEast() kittest.Act {

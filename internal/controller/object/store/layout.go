@@ -23,7 +23,7 @@ func (s *storage) readRealm(ctx context.Context, c ceph.Commander) error {
 	}
 	version, err := rgw.Version(ctx, c)
 	if err == nil {
-		*s.realm, err = kit.Memo(ctx, "realm", []any{s.site, version}, func() (rgw.State, error) { return s.site.Read(ctx, c) })
+		*s.realm, err = kit.Memo(ctx, "realm", []any{s.site, version}, func() (rgw.State, error) { return s.site.Read(ctx, rgw.Tool(c)) })
 	}
 	return err
 }

@@ -334,7 +334,7 @@ func TestCommitKeepsZoneThatJoinedMeanwhile(t *testing.T) {
 	f.play(all(childtest.Create, realmKeys(), newRealm(""), newGroup("eu"), zone))
 	read := must(inZone("west").Read(t.Context(), f))
 	f.play(change(inZone("north").Command("zone create"), inZone("west").Command("period update", "--commit")))
-	if err := (rgw.Commit{Site: inZone("west"), Base: read.Period, Group: read.Committed()}).Run(t.Context(), f); !errors.Is(err, rgw.ErrStalePeriod) {
+	if err := (rgw.Commit{Site: inZone("west"), Base: read.Period, Group: read.Committed()}).Run(t.Context(), rgw.Tool(f)); !errors.Is(err, rgw.ErrStalePeriod) {
 		t.Errorf("a commit from an old period returned %v", err)
 	}
 	f.play(rezone(zone, dedicated+`, customEndpoints: ["`+westURL+`"]`), shows(localPeriod, "north", westURL))

@@ -133,7 +133,7 @@ func (s storage) localGroups(ctx context.Context, c ceph.Commander, period rgw.D
 	for _, group := range rgw.Groups(period) {
 		site := s.site
 		site.Group = group.Text("name")
-		switch local, err := site.Get(ctx, c, "zonegroup"); {
+		switch local, err := site.Get(ctx, rgw.Tool(c), "zonegroup"); {
 		case err != nil:
 			return nil, "", err
 		case local.Text("id") == group.Text("id"):
@@ -150,7 +150,7 @@ func (s realmState) findKey(ctx context.Context, c ceph.Commander) (rgw.Key, err
 	for _, member := range rgw.Zones(s.realm.Period) {
 		site := s.site
 		site.Zone = member.Text("name")
-		zone, err := site.Get(ctx, c, "zone")
+		zone, err := site.Get(ctx, rgw.Tool(c), "zone")
 		if key := rgw.SystemKey(zone); err != nil || !key.IsZero() && zone.Text("id") == member.Text("id") {
 			return key, err
 		}

@@ -50,7 +50,7 @@ func (s state) user(ctx context.Context, c ceph.Commander, id string) (*rgw.User
 			return nil, err
 		}
 	}
-	return s.site.User(ctx, c, id)
+	return s.site.User(ctx, rgw.Tool(c), id)
 }
 
 func (s state) wantsDashboard(cluster access.Cluster) bool {

@@ -113,6 +113,25 @@ type zoneState struct {
 	systemUser *rgw.User
 	rotation   rotation
 	sync       kit.Condition
+	// contacts are the other zones that this reconcile has tried to reach, by name.
+	contacts map[string]contact
+}
+
+// contact is the result of link.reach.
+type contact struct {
+	gateway rgw.Gateway
+	period  rgw.Document
+	err     error
+}
+
+// contact reaches another zone with this zone's key, at most once in a reconcile.
+func (c *zoneController) contact(ctx context.Context, s *zoneState, zone rgw.Document) (rgw.Gateway, rgw.Document, error) {
+	peer, tried := s.contacts[zone.Text("name")]
+	if !tried {
+		peer.gateway, peer.period, peer.err = s.link.with(*s.realm).reach(ctx, c.stores, zone.Strings("endpoints"))
+		s.contacts[zone.Text("name")] = peer
+	}
+	return peer.gateway, peer.period, peer.err
 }
 
 func (s zoneState) recordObject(r zoneProgress) *corev1.ConfigMap {
@@ -146,7 +165,7 @@ func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZon
 	if s.record, s.recorded, err = readZoneRecord(ctx, c.reader, zone); err != nil || s.record.Site.Realm == "" {
 		return s, err
 	}
-	s.site, s.want = s.record.Site, zone.Spec
+	s.site, s.want, s.contacts = s.record.Site, zone.Spec, map[string]contact{}
 	from := c.reader.Cache
 	if s.deleting() {
 		from = c.reader.Live
@@ -271,7 +290,7 @@ func observeZone(ctx context.Context, s *zoneState, c ceph.Commander) error {
 		return err
 	}
 	if s.keyUnknown = !known; s.keyUnknown {
-		s.systemUser, err = s.site.User(ctx, c, s.site.SystemUser())
+		s.systemUser, err = s.site.User(ctx, rgw.Tool(c), s.site.SystemUser())
 	}
 	return err
 }
@@ -289,11 +308,10 @@ func (c *zoneController) observeMaster(ctx context.Context, s *zoneState, comman
 			}
 		}
 	} else if s.needsCommit() {
-		link := s.link.with(*s.realm)
-		master, period, err = link.reach(ctx, c.stores, s.realm.Master().Strings("endpoints"))
+		master, period, err = c.contact(ctx, s, s.realm.Master())
 		if err != nil && s.parent != nil && s.parent.Spec.IsPullRealm() {
 			// The master may have moved while this cluster had no gateway to receive the period.
-			master, period, _ = link.reach(ctx, c.stores, []string{s.parent.Spec.Pull.Endpoint})
+			master, period, _ = s.link.with(*s.realm).reach(ctx, c.stores, []string{s.parent.Spec.Pull.Endpoint})
 		}
 	}
 	if s.master, s.outdated = master, rgw.ComparePeriods(s.realm.Period, period) < 0; !s.outdated {
@@ -315,7 +333,7 @@ func (c *zoneController) Do(ctx context.Context, zone *cephv1.CephObjectZone, cl
 	realm := kit.Key{Namespace: zone.Namespace, Name: commit.Site.Realm}
 	if _, busy := c.committing.LoadOrStore(realm, nil); !busy {
 		defer c.committing.Delete(realm)
-		if err := commit.Run(ctx, cluster.Ceph); !errors.Is(err, rgw.ErrStalePeriod) {
+		if err := commit.Run(ctx, rgw.Tool(cluster.Ceph)); !errors.Is(err, rgw.ErrStalePeriod) {
 			return err
 		}
 	}

@@ -21,7 +21,7 @@ const stepDownInterval = 2 * time.Second
 
 // steppingDown reports whether a failover needs the zone's gateways stopped. That ends with the period.
 func steppingDown(zone *cephv1.CephObjectZone, have rgw.State) bool {
-	return have.Period != nil && !have.Secondary() && zone.Annotations[names.StepDownAnnotation] == have.Period.Text("id")
+	return have.MasterOf(zone.Annotations[names.StepDownAnnotation])
 }
 
 // findSuccessor asks the other zones of a master's group whether there has been a failover. Their gateways
@@ -31,7 +31,7 @@ func (c *zoneController) findSuccessor(ctx context.Context, s *zoneState) (rgw.G
 		if zone.Text("name") == s.site.Zone {
 			continue
 		}
-		gateway, period, _ := s.link.with(*s.realm).reach(ctx, c.stores, zone.Strings("endpoints")) // the condition Synced has the error
+		gateway, period, _ := c.contact(ctx, s, zone) // the condition Synced has the error
 		if period.Int("realm_epoch") > s.realm.Period.Int("realm_epoch") {
 			return gateway, period
 		}

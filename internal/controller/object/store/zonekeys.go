@@ -47,7 +47,7 @@ func (c *zoneController) observeRotation(ctx context.Context, s *zoneState, comm
 	if r.active, err = s.hasKey(ctx, commander, s.link.previous); !r.active {
 		return err
 	}
-	if r.user, err = s.site.ReadSystemUser(ctx, commander); err != nil {
+	if r.user, err = s.site.ReadSystemUser(ctx, rgw.Tool(commander)); err != nil {
 		return err
 	}
 	link := s.link.with(*s.realm)

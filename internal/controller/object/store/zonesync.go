@@ -101,7 +101,7 @@ func (c *zoneController) localGateway(ctx context.Context, s *zoneState) (gatewa
 func (c *zoneController) measure(ctx context.Context, s *zoneState, commander ceph.Commander, local rgw.Gateway, from source) (rgw.Progress, error) {
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	peer, period, err := s.link.with(*s.realm).reach(ctx, c.stores, from.zone.Strings("endpoints"))
+	peer, period, err := c.contact(ctx, s, from.zone)
 	if err != nil {
 		return rgw.Progress{}, err
 	}

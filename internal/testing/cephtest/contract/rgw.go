@@ -31,7 +31,7 @@ func (s *suite) admin(t *testing.T, errno syscall.Errno, commands ...rgw.Command
 
 func (s *suite) document(t *testing.T, kind string) rgw.Document {
 	t.Helper()
-	d, err := site.Get(t.Context(), s.c, kind)
+	d, err := site.Get(t.Context(), rgw.Tool(s.c), kind)
 	succeeds(t, err)
 	return d
 }
@@ -40,7 +40,7 @@ func (s *suite) document(t *testing.T, kind string) rgw.Document {
 func (s *suite) radosgwAdmin(t *testing.T) {
 	ctx, command := t.Context(), site.Command
 	s.usePools(t, rgw.RootPool, "contract-rgw")
-	prints(t, "{map[] map[] map[] map[]}")(site.Read(ctx, s.c))
+	prints(t, "{map[] map[] map[] map[]}")(site.Read(ctx, rgw.Tool(s.c)))
 	create := []rgw.Command{
 		command("realm create"), command("zonegroup create", "--master", "--disable-feature=notification_v2"), command("zone create", "--master"),
 	}
@@ -67,13 +67,13 @@ func (s *suite) radosgwAdmin(t *testing.T) {
 	}
 
 	s.admin(t, 0, command("period update", "--commit"))
-	first, err := site.Read(ctx, s.c)
+	first, err := site.Read(ctx, rgw.Tool(s.c))
 	if err != nil || first.Master().Text("name") != site.Zone || first.Secondary() || first.Foreign() {
 		t.Fatalf("after the first commit: %+v, %v", first, err)
 	}
 	commit := rgw.Commit{Site: site, Base: first.Period, Group: first.Committed()}
-	succeeds(t, commit.Run(ctx, s.c))
-	if err := commit.Run(ctx, s.c); !errors.Is(err, rgw.ErrStalePeriod) {
+	succeeds(t, commit.Run(ctx, rgw.Tool(s.c)))
+	if err := commit.Run(ctx, rgw.Tool(s.c)); !errors.Is(err, rgw.ErrStalePeriod) {
 		t.Errorf("a commit on an old period: %v", err)
 	}
 	realm, period := s.document(t, "realm"), s.document(t, "period")
@@ -81,19 +81,19 @@ func (s *suite) radosgwAdmin(t *testing.T) {
 
 	t.Run("users", s.gatewayUsers)
 	// A master syncs from nobody. TestMultisiteFailover has the secondary's side.
-	head, err := site.MetadataLog(ctx, s.c, period)
+	head, err := site.MetadataLog(ctx, rgw.Tool(s.c), period)
 	prints(t, "64")(len(head), err)
-	prints(t, "64")(site.MetadataBehind(ctx, s.c, period, head))
+	prints(t, "64")(site.MetadataBehind(ctx, rgw.Tool(s.c), period, head))
 
 	s.admin(t, 0, command("zone delete"), command("zonegroup delete"), command("realm rm"))
-	prints(t, "{map[] map[] map[] map[]}")(site.Read(ctx, s.c))
+	prints(t, "{map[] map[] map[] map[]}")(site.Read(ctx, rgw.Tool(s.c)))
 	s.admin(t, 0, site.Pull(func(_ context.Context, _, target string, _ []byte) ([]byte, error) {
 		if strings.HasPrefix(target, "/admin/realm/period") {
 			return []byte(period.JSON()), nil
 		}
 		return []byte(realm.JSON()), nil
 	}))
-	pulled, err := site.Read(ctx, s.c)
+	pulled, err := site.Read(ctx, rgw.Tool(s.c))
 	if err != nil || pulled.Realm.Text("id") != realm.Text("id") || rgw.ComparePeriods(pulled.Period, period) != 0 || pulled.Group == nil || pulled.Zone != nil {
 		t.Errorf("pulled: %+v, %v", pulled, err)
 	}
@@ -103,7 +103,7 @@ func (s *suite) gatewayUsers(t *testing.T) {
 	ctx, command := t.Context(), site.Command
 	user := func(id string, keys int, caps string) *rgw.User {
 		t.Helper()
-		u, err := site.User(ctx, s.c, id)
+		u, err := site.User(ctx, rgw.Tool(s.c), id)
 		if err != nil || u == nil || len(u.Keys) != keys || fmt.Sprint(u.Caps) != caps {
 			t.Fatalf("user %s: %+v, %v; want %d keys and %s", id, u, err, keys, caps)
 		}
@@ -116,10 +116,10 @@ func (s *suite) gatewayUsers(t *testing.T) {
 	user("ann", 2, "[{usage read} {users *}]")
 	s.admin(t, 0, command("user rm", "--uid=ann"))
 	s.admin(t, syscall.ENOENT, command("user rm", "--uid=ann"))
-	prints(t, "<nil>")(site.User(ctx, s.c, "ann"))
+	prints(t, "<nil>")(site.User(ctx, rgw.Tool(s.c), "ann"))
 
 	key := rgw.Key{Access: ceph.NewSecret("ACCESS"), Secret: ceph.NewSecret("secret")}
-	prints(t, "map[]")(site.ReadSystemUser(ctx, s.c))
+	prints(t, "map[]")(site.ReadSystemUser(ctx, rgw.Tool(s.c)))
 	s.admin(t, 0, site.PutSystemUser(key))
 	prints(t, "true")(user(site.SystemUser(), 1, "[]").Keys[0].Equal(key), nil)
 	s.rotateSystemKey(t, key)
@@ -141,7 +141,7 @@ func (s *suite) rotateSystemKey(t *testing.T, old rgw.Key) {
 	key, index := rgw.NewKey(), rgw.Location(s.document(t, "zone").Text("user_keys_pool"))
 	read := func(hasOld, hasNew bool) rgw.Document {
 		t.Helper()
-		user, err := site.ReadSystemUser(t.Context(), s.c)
+		user, err := site.ReadSystemUser(t.Context(), rgw.Tool(s.c))
 		prints(t, fmt.Sprint(hasOld, hasNew))(fmt.Sprint(rgw.UserKey(user, old.Access).Equal(old), rgw.UserKey(user, key.Access).Equal(key)), err)
 		prints(t, "true")(user["system"], nil)
 		prints(t, fmt.Sprint(hasOld))(index.Has(t.Context(), s.c, old.Access.Reveal()))
