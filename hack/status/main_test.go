@@ -24,6 +24,7 @@ func TestStates(t *testing.T) {
 		"failed later":       {"tests: TestA", line("pass", "02"), line("fail", "03"), "| **Lab test failed** |"},
 		"failed earlier":     {"tests: TestA", line("pass", "02"), line("fail", "01"), "| Works |"},
 		"interrupted":        {"tests: TestA", line("fail", "02"), line("interrupted", "03"), "| **Lab test failed** |"},
+		"uncommitted":        {"tests: TestA", "", strings.Replace(line("pass", "02"), "abc", "abc+123456", 1), "| No recorded result |"},
 		"stand-in":           {"tests: TestA, unproven: true", line("pass", "02"), "", "| Unproven |"},
 		"simulated":          {"tests: test/a/TestA", line("pass", "02"), "", "| Simulation only | Simulation: `TestA` |"},
 		"unit":               {"tests: internal/a/TestA", "", "", "| Unit tests only |"},

@@ -20,7 +20,8 @@ type result struct {
 }
 
 // record adds results files to resultsFile, and returns its results by test. Of two results, that of the newer commit
-// counts, and for one commit the later line. A test that was skipped or interrupted changes nothing.
+// counts, and for one commit the later line. A test that was skipped or interrupted changes nothing,
+// nor does one that ran with uncommitted changes.
 func record(files []string) (map[string]result, error) {
 	newest := map[string]result{}
 	for _, file := range append([]string{resultsFile}, files...) {
@@ -33,7 +34,8 @@ func record(files []string) (map[string]result, error) {
 			if err != nil {
 				return nil, fmt.Errorf("%s: %q: %w", file, line, err)
 			}
-			if (r.outcome == "pass" || r.outcome == "fail") && !r.date.Before(newest[r.test].date) {
+			finished, committed := r.outcome == "pass" || r.outcome == "fail", !strings.Contains(r.commit, "+")
+			if finished && committed && !r.date.Before(newest[r.test].date) {
 				newest[r.test] = r
 			}
 		}
