@@ -159,8 +159,9 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 		if !bool(o.Up) && ptr.Deref(o.Deployment.Spec.Replicas, 1) > 0 {
 			o.Excuse = excuse(o.Deployment, v.Pods, unlockable)
 		}
-		if !bool(o.Up) && o.idle() && rollout.Stopped(o.Deployment) {
-			observed.Hold = cmp.Or(observed.Hold, ceph.OSDName(id)+" is not back after an update")
+		// Until an update is complete, an OSD may be down only because of the template that it still has.
+		if o.idle() && rollout.Stopped(o.Deployment) {
+			observed.Hold = cmp.Or(observed.Hold, "an update of the OSDs is not complete (see the condition OSDReady)")
 		}
 		o.Shrink = shrink[o.Deployment.Name]
 		if since, ok := o.outSince(); ok && o.idle() && o.failed() && observed.Now.Sub(since) >= outFor {
@@ -290,13 +291,13 @@ func (o PolicyOSD) next(cl *cephv1.CephCluster, now time.Time, hold bool) kit.Ac
 		return o.annotate("withdrawing its removal", names.RemoveAnnotation, nil)
 	case o.Shrink != "" && o.Intact && o.Shrink != d.Annotations[names.RemoveAnnotation] && (spec.Shrinking(d) || !view.Involved(d)):
 		return o.annotate("requesting its removal", names.RemoveAnnotation, &o.Shrink)
-	case !remove || !o.idle():
+	case !remove || !o.idle() || hold:
 		if d.Annotations[names.OSDOutSinceAnnotation] != "" {
 			return o.annotate("clearing the time since which it is out", names.OSDOutSinceAnnotation, nil)
 		}
 	case !timed:
 		return o.annotate("recording that it is down and out", names.OSDOutSinceAnnotation, new(fmt.Sprintf("%s %d", now.UTC().Format(time.RFC3339), o.UpFrom)))
-	case o.Safe && !hold:
+	case o.Safe:
 		return o.annotate("requesting its removal", names.RemoveAnnotation, new(spec.AutoRemove))
 	}
 	return nil
