@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -47,6 +48,7 @@ func (s *simulation) sameAsFresh() error {
 }
 
 var (
+	daemonApp = regexp.MustCompile(`^rook-ceph-(mon|mgr|osd|mds|rgw)$`)
 	// identities matches what differs between any two clusters: the names of PVCs, UUIDs, hashes, numbers
 	// and the IDs of mons.
 	identities = regexp.MustCompile(`set-data-\w+|\w{8}(-\w{4}){3}-\w{12}|\b[0-9a-f]{8,}\b|\d+|\b[a-z]\b`)
@@ -86,8 +88,11 @@ func outline(store *kittest.Store) sets.Set[string] {
 			add(path, fmt.Sprint("=", v))
 		}
 	}
-	counts := map[string]int{}
+	counts, nodesWithDaemons := map[string]int{}, sets.New[string]()
 	for _, u := range store.All() {
+		if node, _, _ := unstructured.NestedString(u.Object, "spec", "nodeName"); node != "" && daemonApp.MatchString(u.GetLabels()["app"]) {
+			nodesWithDaemons.Insert(node)
+		}
 		if slices.Contains([]string{"Pod", "Node", "PersistentVolume"}, u.GetKind()) || strings.HasPrefix(u.GetAPIVersion(), "ceph.rook.io") {
 			continue
 		}
@@ -102,7 +107,12 @@ func outline(store *kittest.Store) sets.Set[string] {
 		}
 	}
 	for name, n := range counts {
-		add(name, fmt.Sprint(n, " times"))
+		// A node whose OSDs were all removed needs no exporter.
+		if strings.HasPrefix(name, "Deployment rook-ceph-exporter-") && n == nodesWithDaemons.Len() {
+			add(name, "on each node with a daemon")
+		} else {
+			add(name, fmt.Sprint(n, " times"))
+		}
 	}
 	return lines
 }

@@ -120,7 +120,9 @@ func (w *World) pvcJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod) err
 			d.OSD, d.Encrypted = &device.OSD{ID: id, UUID: req.UUID, FSID: req.FSID, Role: device.RoleBlock}, req.Encrypted
 		}
 		w.mu.Unlock()
-		if d.OSD == nil {
+		if ceph.Unreachable(err) {
+			return nil // the pod waits for the mons
+		} else if d.OSD == nil {
 			return err
 		}
 		if keys, err := w.storedKeys(ctx, req.PVCs.Data); err == nil && req.Encrypted {
