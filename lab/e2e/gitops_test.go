@@ -199,7 +199,8 @@ func (g *gitOps) refusedSpec(t *testing.T) {
 	g.awaitHealth(t)
 }
 
-// generated returns the operator's own objects of a kind.
+// generated returns the operator's own objects of a kind, except those of the tenant. The charts let the operator
+// watch no Secret or ConfigMap there, so these take up to five minutes to return.
 func (g *gitOps) generated(t *testing.T, apiVersion, kind string) (objects manifests) {
 	list := &unstructured.UnstructuredList{Object: map[string]any{"apiVersion": apiVersion, "kind": kind + "List"}}
 	noError(t, g.flux.Client().List(t.Context(), list, client.HasLabels{"castellan.ceph.io/owned"}))
@@ -208,7 +209,8 @@ func (g *gitOps) generated(t *testing.T, apiVersion, kind string) (objects manif
 		o := &list.Items[i]
 		app := o.GetLabels()["app"]
 		// Kubernetes copies a Service's labels to its slices. One Deployment of each daemon is enough.
-		if o.GetLabels()["endpointslice.kubernetes.io/managed-by"] != "endpointslice-controller.k8s.io" && (kind != "Deployment" || !apps[app]) {
+		copied := o.GetLabels()["endpointslice.kubernetes.io/managed-by"] == "endpointslice-controller.k8s.io"
+		if !copied && o.GetNamespace() != g.pvc.Namespace && (kind != "Deployment" || !apps[app]) {
 			objects, apps[app] = append(objects, o), true
 		}
 	}
