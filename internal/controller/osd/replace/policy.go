@@ -149,6 +149,8 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 	}
 	if failure != nil {
 		observed.Hold = "the OSDs' new pod template has failed (see the condition OSDReady)"
+	} else if rollout.Paused(cl) {
+		observed.Hold = "updates are paused by the annotation " + names.PauseRolloutAnnotation
 	}
 	unlockable, err := osdkey.Available(ctx, c.Cache, cl.Namespace)
 	if err != nil {
@@ -161,7 +163,8 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 		}
 		// Until an update is complete, an OSD may be down only because of the template that it still has.
 		if o.idle() && rollout.Stopped(o.Deployment) {
-			observed.Hold = cmp.Or(observed.Hold, "an update of the OSDs is not complete (see the condition OSDReady)")
+			observed.Hold = cmp.Or(observed.Hold, "the update of "+ceph.OSDName(id)+" and the others is not complete "+
+				"(see the condition OSDReady; if no update is left, remove its annotation "+names.RolloutStoppedAnnotation+")")
 		}
 		o.Shrink = shrink[o.Deployment.Name]
 		if since, ok := o.outSince(); ok && o.idle() && o.failed() && observed.Now.Sub(since) >= outFor {
