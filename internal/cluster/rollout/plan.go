@@ -260,11 +260,12 @@ func (s State) nextRunning(running []*member) decision {
 
 // holds reports whether the awaited daemon a keeps the new template from m.
 func (s State) holds(a, m *member, proven bool) bool {
+	ranBefore := func(other *member) bool { return other.current() && other.ready && other.step != s.step }
 	switch {
 	case s.noQuorum && a.ready && m.failing() && (a.repaired || m.stopped):
 		return false // a cannot be up until enough of its peers are repaired too
-	case s.noQuorum && m.failing() && s.has(func(w *member) bool { return w.current() && w.ready && w.step != s.step }):
-		return false // the template ran before the latest batch, as after a revert, and the quorum may need m
+	case s.noQuorum && m.failing() && !m.newer && s.has(ranBefore):
+		return false // as after a revert: a is down for another reason than the template, and the quorum may need m
 	case a.repaired && a.overdue:
 		return !proven && !m.running() // a was down before, so it says nothing about the template
 	}
