@@ -483,6 +483,12 @@ func TestClaimFollowsRotationOfItsOwner(t *testing.T) {
 		change(ann, `metadata: {annotations: {`+names.KeyOverlapAnnotation+`: 0s}}`), callAs(pod, "PUT /photos/cat data"))
 }
 
+func TestDeletedSecretAndConfigMapReturn(t *testing.T) {
+	obc := newClaim("app", "delete", "photos")
+	fixture(t).Play(t, create(obc), callAs(keysOf(obc), "PUT /photos/cat data"), remove(keysOf(obc)), remove(addressOf(obc)),
+		shows(keysOf(obc), "!deletionTimestamp"), shows(addressOf(obc), "!deletionTimestamp"), callAs(keysOf(obc), "GET /photos/cat", "data"))
+}
+
 func TestRestoredClaim(t *testing.T) {
 	obc := newClaim("app", "delete", "photos")
 	fixture(t).Play(t, create(obc), callAs(keysOf(obc), "PUT /photos/cat data"),
