@@ -127,7 +127,7 @@ func (c *cluster) bundleOnFailure(t testing.TB) {
 	dir := c.lab.ArtifactDir(t)
 	err := os.MkdirAll(dir, 0o755)
 	if err == nil {
-		_, err = diagnosis{c}.try(ctx, "", "support-bundle "+filepath.Join(dir, "support-bundle.tar.gz"), 0, "Wrote")
+		_, err = diagnosis{c}.try(ctx, "", "-n "+c.ceph.ClusterNamespace()+" support-bundle "+filepath.Join(dir, "support-bundle.tar.gz"), 0, "Wrote")
 	}
 	if err != nil {
 		t.Logf("no support bundle: %v", err)

@@ -83,7 +83,8 @@ issue -subj /CN=rgw -keyout rgw.key -out rgw.crt -CA ca.crt -CAkey ca.key -addex
 	f.sh(t, `admin west user create --uid=tenant --display-name=T --access-key=TENANT --secret=tenant-secret --caps='users=*' >/dev/null
 s3 -X PUT $west/data; put $west first`)
 	east.ready()
-	_ = t.Run("planned", f.planned) && t.Run("forced", f.forced) && t.Run("rotation", f.rotation)
+	old := strings.TrimSpace(f.sh(t, `admin west zone get | jq -r '.system_key | .access_key + ":" + .secret_key'`))
+	_ = t.Run("planned", f.planned) && t.Run("forced", f.forced) && t.Run("rotation", func(t *testing.T) { f.rotation(t, old) })
 }
 
 // planned fails over while a client creates users, buckets and objects in the master zone.
@@ -141,12 +142,11 @@ s3`+direct()+`-X PUT $east/lost; test $(s3 -o /dev/null -w %{http_code} $west/lo
 	store.ready()
 }
 
-// rotation finishes what forced has begun.
-func (f failoverLab) rotation(t *testing.T) {
+// rotation finishes what forced has begun. old is the key pair from before that, as access:secret.
+func (f failoverLab) rotation(t *testing.T, old string) {
 	secret := func(name string) string {
 		return cephObject{f.cluster, t, "Secret", "world-keys"}.kubectl("get", `-o=go-template={{base64decode (index .data "`+name+`")}}`)
 	}
-	old := strings.TrimSpace(f.sh(t, `admin west zone get | jq -r '.system_key | .access_key + ":" + .secret_key'`))
 	begun := time.Now()
 	out := f.expect(t, "", "-n "+ceph.Namespace+" multisite rotate-keys world --peer-namespace "+ceph.SiteNamespace, 0, "(?s)Continuing.*has been removed")
 	measured(t, "multisite/key-rotation", time.Since(begun))
