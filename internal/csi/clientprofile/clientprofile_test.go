@@ -60,8 +60,8 @@ func TestMsgr2StaysRequiredWhileAMonSpeaksNothingElse(t *testing.T) {
 		"a": {ID: "a", Addr: netip.MustParseAddrPort("10.0.0.1:6789")}, "b": {ID: "b", Addr: netip.MustParseAddrPort("10.0.0.2:3300")},
 	}}
 	cl := &cephv1.CephCluster{}
-	if got := clientprofile.Of(cl, mons, "").Kernel; got["ms_mode"] != "prefer-crc" {
-		t.Errorf("the options are %v", got)
+	if got := clientprofile.Of(cl, mons, "").Kernel; got["ms_mode"] != "prefer-crc" || cl.Spec.Network.Connections != nil {
+		t.Errorf("the options are %v, and the spec has %+v", got, cl.Spec.Network.Connections)
 	}
 	if mons.External = []string{"b"}; clientprofile.RequiresMsgr2(&cl.Spec, mons) {
 		t.Error("an external mon changes the protocol of all clients")
