@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -176,7 +177,7 @@ func (w *World) makeJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod, no
 	replaced := wire.Replaced{OSD: req.OSD, OldUUID: req.OldUUID, Attempt: req.Attempt, Device: req.Device, Serial: req.Serial, Result: wire.Failed, Slot: wire.SlotDestroyed}
 	err := w.make(ctx, node, req, &replaced)
 	if err != nil {
-		replaced.Message = err.Error()
+		replaced.Reason, replaced.Message = cmp.Or(replaced.Reason, wire.PrepareFailed), err.Error()
 	} else {
 		replaced.Result = wire.Done
 	}
@@ -223,9 +224,14 @@ func (w *World) make(ctx context.Context, node *Node, req wire.Replace, replaced
 			disk = d
 		}
 	}
+	refuse := func(reason wire.Reason, format string, args ...any) error {
+		replaced.Result, replaced.Reason = wire.Refused, reason
+		return fmt.Errorf(format, args...)
+	}
 	m, err := cephosd.New(w.Ceph).Dump(ctx)
 	if err != nil {
-		return err
+		replaced.Slot = wire.SlotUnknown
+		return refuse(wire.NodeUnreadable, "%w", err)
 	}
 	o, exists := m.Find(req.OSD)
 	claimed := exists && !o.Destroyed() && o.UUID != req.OldUUID
@@ -233,23 +239,24 @@ func (w *World) make(ctx context.Context, node *Node, req wire.Replace, replaced
 		replaced.UUID, replaced.Slot, replaced.SlotUUID = o.UUID, wire.SlotNew, o.UUID // made by an earlier run
 		return nil
 	}
-	if claimed {
-		replaced.Result, replaced.Reason, replaced.Slot, replaced.SlotUUID = wire.Refused, wire.OSDIDClaimed, wire.SlotNew, o.UUID
-	}
 	if req.EraseOld && o.Destroyed() && disk != nil && disk.OSD != nil && disk.OSD.UUID == req.OldUUID {
 		disk.OSD = nil
 	}
 	switch {
-	case disk == nil:
-		return fmt.Errorf("there is no disk %s", req.Device)
-	case disk.OSD != nil || len(disk.Volumes) > 0 && req.Data == nil && len(req.Set) == 0:
-		return fmt.Errorf("%s carries an OSD", req.Device)
-	case req.Serial != "" && req.Serial != disk.Serial:
-		return fmt.Errorf("%s has serial %s, not %s", req.Device, disk.Serial, req.Serial)
-	case disk.Size < req.MinSize:
-		return fmt.Errorf("%s is too small", req.Device)
+	case claimed:
+		replaced.Slot, replaced.SlotUUID = wire.SlotNew, o.UUID
+		return refuse(wire.OSDIDClaimed, "osd.%d is claimed by uuid %s", req.OSD, o.UUID)
 	case exists && !o.Destroyed():
-		return fmt.Errorf("osd.%d is not destroyed", req.OSD)
+		replaced.Slot, replaced.SlotUUID = wire.SlotUsed, o.UUID
+		return refuse(wire.OSDIDInUse, "osd.%d is not destroyed", req.OSD)
+	case disk == nil:
+		return refuse(wire.DiskMissing, "there is no disk %s", req.Device)
+	case disk.OSD != nil || len(disk.Volumes) > 0 && req.Data == nil && len(req.Set) == 0:
+		return refuse(wire.DiskInUse, "%s carries an OSD", req.Device)
+	case req.Serial != "" && req.Serial != disk.Serial:
+		return refuse(wire.WrongDisk, "%s has serial %s, not %s", req.Device, disk.Serial, req.Serial)
+	case disk.Size < req.MinSize:
+		return refuse(wire.DiskTooSmall, "%s is too small", req.Device)
 	}
 	uuid := w.Ceph.NewUUID()
 	key, err := w.newOSDKey()
