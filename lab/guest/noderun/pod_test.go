@@ -103,6 +103,8 @@ func (n *node) setFields(encoded string, fields map[string]any) string {
 // with the other containers are the guest's own directories at their mount paths.
 func mounts(pod corev1.PodSpec, c corev1.Container, others []corev1.Container) string {
 	var script strings.Builder
+	// The lvm.conf that a command writes, which can hide disks, ends with its container.
+	script.WriteString("mount -t tmpfs private /etc/lvm\n")
 	for _, secret := range []string{"/etc/ceph", "/var/lib/ceph/bootstrap-osd"} {
 		if !slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.MountPath == secret }) {
 			fmt.Fprintf(&script, "mount -t tmpfs hidden %s\n", secret)
