@@ -16,6 +16,7 @@ func TestWipeOtherCluster(t *testing.T) {
 		{"ref": "/dev/ubde"},
 	}
 	old := n.provisionNamed(named)
+	n.phantomPartition("/dev/ubdb")
 	var kept osd
 	for _, o := range old {
 		if o.Data.Path == "/dev/ubde" {

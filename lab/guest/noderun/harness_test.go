@@ -642,6 +642,19 @@ func (n *node) restart(osds ...osd) {
 	}
 }
 
+// phantomPartition makes the kernel read an Atari partition table into the label of a stopped raw OSD.
+// Without help, that depends on the label's contents and the size of the disk.
+func (n *node) phantomPartition(disk string) {
+	n.t.Helper()
+	// The table is at byte 450, and the value of the label's first key begins at byte 119.
+	const diskSize, entry, start, size = "\x7f\x7f\x7f\x7f", "\x01LNX", "\x01\x01\x01\x01", "\x01\x01\x01\x01"
+	value := strings.Repeat(".", 450-119) + diskSize + entry + start + size + strings.Repeat(".", 48)
+	guesttest.Must(n.t, n.g, "ceph-bluestore-tool", "set-label-key", "--dev", disk, "-k", "a", "-v", value)
+	guesttest.Must(n.t, n.g, "udevadm", "settle")
+	guesttest.Must(n.t, n.g, "flock", disk, "blockdev", "--rereadpt", disk)
+	guesttest.Must(n.t, n.g, "udevadm", "wait", "--timeout=30", "--settle", disk+"1")
+}
+
 // likeCephVolume compares the OSDs on volumes, as the node has reported them, with
 // ceph-volume's listing.
 func (n *node) likeCephVolume() {

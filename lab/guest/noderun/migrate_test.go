@@ -16,6 +16,7 @@ func TestEncryptInPlace(t *testing.T) {
 	if len(osds) != 3 {
 		t.Fatalf("%+v", osds)
 	}
+	n.phantomPartition("/dev/ubdb")
 	n.up(osds...)
 	n.pool()
 	n.write()
