@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/disk/label"
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 )
@@ -244,9 +245,8 @@ func (d disk) dropCache() error {
 	return nil
 }
 
-// close rereads the partition table, because BlueStore data can resemble one, and closes the disk.
-// Not every device supports partitions.
+// close closes a disk that has been wiped.
 func (d disk) close() error {
-	_ = unix.IoctlSetInt(int(d.f.Fd()), unix.BLKRRPART, 0)
+	inspect.RereadPartitions(d.f)
 	return d.f.Close()
 }

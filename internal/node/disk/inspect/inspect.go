@@ -103,6 +103,7 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 	res := Result{Devices: devices, Unreadable: map[string]error{}}
 	res.addStalled(n.stalled(ctx, devices))
 	lvm := false
+	unlabelled := map[string]bool{}
 	for _, d := range n.readingOrder(res.Devices) {
 		if n.done(res) {
 			break
@@ -119,13 +120,17 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 		l, err := n.label(ctx, d.Path)
 		switch {
 		case errors.Is(err, label.ErrNone):
-			if n.Reprobe && n.forgetErased(ctx, *d) {
-				d.FSType = ""
-			}
+			unlabelled[d.Name] = true
 		case err != nil:
 			res.Unreadable[d.Name] = err
 		default:
 			res.Found = append(res.Found, foundFrom(l, *d))
+		}
+	}
+	res.dropPhantoms()
+	for i, d := range res.Devices {
+		if n.Reprobe && unlabelled[d.Name] && n.forgetErased(ctx, d) {
+			res.Devices[i].FSType = ""
 		}
 	}
 	var lvs []volume.LV
@@ -151,6 +156,37 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 	excluded := func(d device.Device) bool { return !n.admits(d) && d.Type != device.LVM }
 	res.Devices = device.Merge(slices.DeleteFunc(res.Devices, excluded), res.Found)
 	return res, nil
+}
+
+// dropPhantoms removes the partitions that a kernel sees when it mistakes a BlueStore label for an Atari or
+// Acorn partition table. They are slices of the OSD. One that has content of its own stays, and protects its disk.
+func (r *Result) dropPhantoms() {
+	osdOn := map[string]string{}
+	for _, f := range r.Found {
+		osdOn[f.Path] = f.UUID
+	}
+	phantoms := map[string]bool{}
+	for i := range r.Devices {
+		disk := &r.Devices[i]
+		realTable := disk.PartTable != "" && disk.PartTable != "atari"
+		if osdOn[disk.Path] == "" || realTable {
+			continue
+		}
+		disk.PartTable = ""
+		for _, d := range r.Devices {
+			// Older udev rules copy the signature of a disk to its partitions.
+			ownSignature := d.FSType != "" && d.FSType != disk.FSType
+			otherOSD := osdOn[d.Path] != "" && osdOn[d.Path] != osdOn[disk.Path]
+			inUse := len(d.Mounts) > 0 || len(d.Children) > 0
+			if d.Type == device.Partition && slices.Contains(disk.Children, d.Name) && !ownSignature && !otherOSD && !inUse {
+				phantoms[d.Name] = true
+				r.Found = slices.DeleteFunc(r.Found, func(f device.Found) bool { return f.Path == d.Path })
+				delete(r.Unreadable, d.Name)
+			}
+		}
+		disk.Children = slices.DeleteFunc(disk.Children, func(name string) bool { return phantoms[name] })
+	}
+	r.Devices = slices.DeleteFunc(r.Devices, func(d device.Device) bool { return phantoms[d.Name] })
 }
 
 // readingOrder returns the devices that Only admits. Those that udev knows as BlueStore come first if

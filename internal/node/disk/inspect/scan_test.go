@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/disk/label"
 )
 
@@ -122,6 +123,63 @@ func TestMultipathDiskIsFoundOnce(t *testing.T) {
 	h.expect(n, "dm-0")
 	if got, err := n.Hidden(t.Context()); err != nil || !slices.Equal(got, []string{"sda", "sdb"}) {
 		t.Errorf("hidden from LVM: %q, %v", got, err)
+	}
+}
+
+func TestPhantomPartitions(t *testing.T) {
+	const blank, sameLabel, otherLabel, unreadable = "blank", "same label", "other label", "unreadable"
+	for name, tc := range map[string]struct {
+		disk, partition, content string
+		diskBlank, phantom       bool
+	}{
+		"phantom":                  {content: blank, phantom: true},
+		"with udev's copy":         {disk: `,"fstype":"ceph_bluestore"`, partition: `,"fstype":"ceph_bluestore"`, content: blank, phantom: true},
+		"blkid sees the table too": {disk: `,"pttype":"atari"`, content: blank, phantom: true},
+		"at the start of the disk": {content: sameLabel, phantom: true},
+		"unreadable":               {content: unreadable, phantom: true},
+		"no OSD on the disk":       {diskBlank: true, content: blank},
+		"in a real table":          {disk: `,"pttype":"dos"`, content: blank},
+		"with a file system":       {partition: `,"fstype":"xfs"`, content: blank},
+		"mounted":                  {partition: `,"mountpoints":["/data"]`, content: blank},
+		"mapped":                   {partition: `,"children":[{"kname":"dm-0","type":"crypt"}]`, content: blank},
+		"with another OSD":         {content: otherLabel},
+		"not a partition":          {partition: `,"type":"raid1"`, content: blank},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHost(t)
+			disk := h.add("sda", "disk", tc.disk+`,"children":[`+h.add("sda1", "part", tc.partition)+`]`)
+			osd, err := os.ReadFile(h.loop["sda"])
+			if err != nil {
+				t.Fatal(err)
+			}
+			write := func(name string, content []byte) {
+				if err := os.WriteFile(h.loop[name], content, 0); err != nil {
+					t.Fatal(err)
+				}
+			}
+			switch tc.content {
+			case blank:
+				write("sda1", make([]byte, label.Size))
+			case sameLabel:
+				write("sda1", osd)
+			case unreadable:
+				write("sda1", append(osd[:60:60], 0xff, 0xff, 0xff, 0xff, 0xff, 0xff))
+			}
+			if tc.diskBlank {
+				write("sda", make([]byte, label.Size))
+			}
+			got, err := h.node("", disk, h.add("sdb1", "part", "")).Scan(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			if dropped := device.Find(got.Devices, "sda1") < 0; dropped != tc.phantom {
+				t.Fatalf("devices: %+v", got.Devices)
+			}
+			sda := got.Devices[device.Find(got.Devices, "sda")]
+			if tc.phantom && (len(sda.Children) > 0 || sda.PartTable != "" || len(got.Found) != 2 || len(got.Unreadable) > 0) {
+				t.Errorf("traces of the partition remain: %+v", got)
+			}
+		})
 	}
 }
 

@@ -19,6 +19,10 @@ func BlockNumber(info fs.FileInfo) (string, bool) {
 	return majMin(st.Rdev), true
 }
 
+// RereadPartitions makes the kernel forget the phantom partitions of a disk whose BlueStore label has been
+// erased. It ignores errors, because not every device supports partitions.
+func RereadPartitions(disk *os.File) { _ = unix.IoctlSetInt(int(disk.Fd()), unix.BLKRRPART, 0) }
+
 // loopBacking returns "major:minor" of the block device below a loop device, or "" if that is a file.
 // The path in sysfs would not do: it belongs to another mount namespace.
 func loopBacking(path string) (string, error) {

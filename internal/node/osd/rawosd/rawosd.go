@@ -33,6 +33,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/disk/label"
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
@@ -428,6 +429,7 @@ func (m *Maker) wipe(path string, b Attempt) error {
 	if err := f.Sync(); err != nil && !errors.Is(err, fs.ErrInvalid) {
 		return fmt.Errorf("wiping its label: %w", err)
 	}
+	inspect.RereadPartitions(f)
 	return nil
 }
 

@@ -167,7 +167,9 @@ func (h Host) Erase(ctx context.Context, path string, ours func(uuid string) boo
 		case !ours(l.UUID):
 			return fmt.Errorf("it is left alone: it carries osd.%d (%s)", l.ID, l.UUID)
 		}
-		return erase(f, size)
+		err = erase(f, size)
+		inspect.RereadPartitions(f)
+		return err
 	})
 }
 
