@@ -210,7 +210,7 @@ func (h Host) overwriteDisk(ctx context.Context, req task.Request, p part, m met
 	if err == nil {
 		err = d.wipe(ctx, p.UUID, m)
 	}
-	return errors.Join(err, d.close())
+	return errors.Join(err, d.f.Close())
 }
 
 // verifyLabel checks that an open disk still holds the expected OSD.

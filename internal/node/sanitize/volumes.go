@@ -50,5 +50,5 @@ func (h Host) encryptedVolume(ctx context.Context, req task.Request, v crypt.Vol
 	if err != nil {
 		return task.Failed, err
 	}
-	return task.Cleaned, errors.Join(d.wipe(ctx, "", m), d.close())
+	return task.Cleaned, errors.Join(d.wipe(ctx, "", m), d.f.Close())
 }

@@ -72,9 +72,13 @@ func open(path string) (disk, error) {
 	return disk{f: f, size: size}, nil
 }
 
-// wipe overwrites the disk of OSD uuid and verifies by reading back. The start is wiped last, so
-// that the next run detects an interrupted wipe.
+// wipe overwrites the disk of OSD uuid and verifies by reading back.
 func (d disk) wipe(ctx context.Context, uuid string, m method) error {
+	return inspect.Erasing(d.f, func() error { return d.overwrite(ctx, uuid, m) })
+}
+
+// overwrite writes the start of the disk last, so that the next run detects an interrupted wipe.
+func (d disk) overwrite(ctx context.Context, uuid string, m method) error {
 	head := min(int64(edge), d.size)
 	tail := max(d.size-edge, head)
 	if m.complete {
@@ -243,10 +247,4 @@ func (d disk) dropCache() error {
 		return fmt.Errorf("dropping its page cache: %w", err)
 	}
 	return nil
-}
-
-// close closes a disk that has been wiped.
-func (d disk) close() error {
-	inspect.RereadPartitions(d.f)
-	return d.f.Close()
 }

@@ -646,10 +646,11 @@ func (n *node) restart(osds ...osd) {
 // Without help, that depends on the label's contents and the size of the disk.
 func (n *node) phantomPartition(disk string) {
 	n.t.Helper()
-	// The table is at byte 450, and the value of the label's first key begins at byte 119.
-	const diskSize, entry, start, size = "\x7f\x7f\x7f\x7f", "\x01LNX", "\x01\x01\x01\x01", "\x01\x01\x01\x01"
-	value := strings.Repeat(".", 450-119) + diskSize + entry + start + size + strings.Repeat(".", 48)
-	guesttest.Must(n.t, n.g, "ceph-bluestore-tool", "set-label-key", "--dev", disk, "-k", "a", "-v", value)
+	// The table is at byte 454, and the value of the label's first key begins at byte 119. A value has no
+	// zero bytes, so the entry's start and size fit the disk only because their sum overflows.
+	const entry, start, size = `\001LNX`, `\001\001\001\001`, `\377\001\001\001`
+	value := strings.Repeat(".", 454-119) + entry + start + size + strings.Repeat(".", 48)
+	guesttest.Must(n.t, n.g, "sh", "-c", `ceph-bluestore-tool set-label-key --dev "$0" -k a -v "$(printf "$1")"`, disk, value)
 	guesttest.Must(n.t, n.g, "udevadm", "settle")
 	guesttest.Must(n.t, n.g, "flock", disk, "blockdev", "--rereadpt", disk)
 	guesttest.Must(n.t, n.g, "udevadm", "wait", "--timeout=30", "--settle", disk+"1")

@@ -159,7 +159,7 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 }
 
 // dropPhantoms removes the partitions that a kernel sees when it mistakes a BlueStore label for an Atari or
-// Acorn partition table. They are slices of the OSD. One that has content of its own stays, and protects its disk.
+// Acorn partition table. They are slices of the OSD. One that may have content of its own stays, and protects its disk.
 func (r *Result) dropPhantoms() {
 	osdOn := map[string]string{}
 	for _, f := range r.Found {
@@ -177,11 +177,10 @@ func (r *Result) dropPhantoms() {
 			// Older udev rules copy the signature of a disk to its partitions.
 			ownSignature := d.FSType != "" && d.FSType != disk.FSType
 			otherOSD := osdOn[d.Path] != "" && osdOn[d.Path] != osdOn[disk.Path]
-			inUse := len(d.Mounts) > 0 || len(d.Children) > 0
-			if d.Type == device.Partition && slices.Contains(disk.Children, d.Name) && !ownSignature && !otherOSD && !inUse {
+			hasContent := ownSignature || otherOSD || len(d.Mounts) > 0 || len(d.Children) > 0 || r.Unreadable[d.Name] != nil
+			if d.Type == device.Partition && slices.Contains(disk.Children, d.Name) && !hasContent {
 				phantoms[d.Name] = true
 				r.Found = slices.DeleteFunc(r.Found, func(f device.Found) bool { return f.Path == d.Path })
-				delete(r.Unreadable, d.Name)
 			}
 		}
 		disk.Children = slices.DeleteFunc(disk.Children, func(name string) bool { return phantoms[name] })

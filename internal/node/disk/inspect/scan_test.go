@@ -136,7 +136,7 @@ func TestPhantomPartitions(t *testing.T) {
 		"with udev's copy":         {disk: `,"fstype":"ceph_bluestore"`, partition: `,"fstype":"ceph_bluestore"`, content: blank, phantom: true},
 		"blkid sees the table too": {disk: `,"pttype":"atari"`, content: blank, phantom: true},
 		"at the start of the disk": {content: sameLabel, phantom: true},
-		"unreadable":               {content: unreadable, phantom: true},
+		"unreadable":               {content: unreadable},
 		"no OSD on the disk":       {diskBlank: true, content: blank},
 		"in a real table":          {disk: `,"pttype":"dos"`, content: blank},
 		"with a file system":       {partition: `,"fstype":"xfs"`, content: blank},
@@ -176,10 +176,43 @@ func TestPhantomPartitions(t *testing.T) {
 				t.Fatalf("devices: %+v", got.Devices)
 			}
 			sda := got.Devices[device.Find(got.Devices, "sda")]
-			if tc.phantom && (len(sda.Children) > 0 || sda.PartTable != "" || len(got.Found) != 2 || len(got.Unreadable) > 0) {
+			if tc.phantom && (len(sda.Children) > 0 || sda.PartTable != "" || len(got.Found) != 2) {
 				t.Errorf("traces of the partition remain: %+v", got)
 			}
 		})
+	}
+}
+
+func TestErasingRefusesAnOpenPartition(t *testing.T) {
+	t.Parallel()
+	image := filepath.Join(t.TempDir(), "image")
+	if err := os.WriteFile(image, make([]byte, 1<<20), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	out, err := exec.Command("losetup", "--find", "--show", "--partscan", image).CombinedOutput()
+	if err != nil {
+		t.Skipf("needs losetup and root: %v: %s", err, out)
+	}
+	loop := strings.TrimSpace(string(out))
+	t.Cleanup(func() { _ = exec.Command("losetup", "--detach", loop).Run() })
+	disk, err := os.Open(loop)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = disk.Close() }()
+	out, _ = exec.Command("addpart", loop, "1", "8", "8").CombinedOutput()
+	partition, err := os.Open(loop + "p1")
+	if err != nil {
+		t.Skipf("needs partitions on loop devices: %v: %s", err, out)
+	}
+	erased := false
+	erase := func() error { erased = true; return nil }
+	if err := Erasing(disk, erase); err == nil || erased {
+		t.Errorf("with an open partition: erased %v, %v", erased, err)
+	}
+	_ = partition.Close()
+	if err := Erasing(disk, erase); err != nil || !erased {
+		t.Errorf("with a closed partition: erased %v, %v", erased, err)
 	}
 }
 

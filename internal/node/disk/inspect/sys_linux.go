@@ -2,10 +2,12 @@ package inspect
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -19,9 +21,34 @@ func BlockNumber(info fs.FileInfo) (string, bool) {
 	return majMin(st.Rdev), true
 }
 
-// RereadPartitions makes the kernel forget the phantom partitions of a disk whose BlueStore label has been
-// erased. It ignores errors, because not every device supports partitions.
-func RereadPartitions(disk *os.File) { _ = unix.IoctlSetInt(int(disk.Fd()), unix.BLKRRPART, 0) }
+// Erasing calls erase, which removes the BlueStore label of an open disk, unless a phantom partition of
+// the disk is in use. It then makes the kernel forget those partitions, which would look blank.
+func Erasing(disk *os.File, erase func() error) error {
+	if err := rereadPartitions(disk); err != nil {
+		return fmt.Errorf("it is left alone: %w", err)
+	}
+	if err := erase(); err != nil {
+		return err
+	}
+	if err := rereadPartitions(disk); err != nil {
+		return fmt.Errorf("it is erased, but needs `blockdev --rereadpt %s` on the node: %w", disk.Name(), err)
+	}
+	return nil
+}
+
+// rereadPartitions fails only if a partition stays open. udev and LVM open them briefly, and not every
+// device supports partitions.
+func rereadPartitions(disk *os.File) error {
+	deadline := time.After(readTimeout)
+	for errors.Is(unix.IoctlSetInt(int(disk.Fd()), unix.BLKRRPART, 0), unix.EBUSY) {
+		select {
+		case <-deadline:
+			return errors.New("a program has one of its partitions open")
+		case <-time.After(reprobeInterval):
+		}
+	}
+	return nil
+}
 
 // loopBacking returns "major:minor" of the block device below a loop device, or "" if that is a file.
 // The path in sysfs would not do: it belongs to another mount namespace.

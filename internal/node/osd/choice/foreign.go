@@ -35,7 +35,9 @@ func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]st
 			bare.OSDs = nil
 			_, bad := unusable(bare, devices, facts)
 			mixed := slices.ContainsFunc(d.OSDs, func(o device.OSD) bool { return osds[o.UUID] != osds[d.OSDs[0].UUID] })
-			shared := slices.ContainsFunc(devices, func(c device.Device) bool { return len(c.OSDs) == 0 && slices.Contains(d.Children, c.Name) })
+			shared := slices.ContainsFunc(devices, func(c device.Device) bool {
+				return slices.Contains(d.Children, c.Name) && (len(c.OSDs) == 0 || c.Type == device.Partition)
+			})
 			if !selected && !meta[i] || bad || mixed || shared {
 				for _, o := range d.OSDs {
 					delete(osds, o.UUID)

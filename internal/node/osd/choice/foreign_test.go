@@ -23,8 +23,8 @@ func TestWipeable(t *testing.T) {
 	}
 	parent, mounted, mapping := on("sda", "a@old"), on("sda", "a@old"), on("dm-0", "a@old")
 	parent.Children, mounted.Mounts, mapping.Type = []string{"dm-0"}, []string{"/"}, device.Crypt
-	volume := on("dm-0", "a@old")
-	volume.Type = device.LVM
+	volume, partition := on("dm-0", "a@old"), on("dm-0", "b@ours")
+	volume.Type, partition.Type = device.LVM, device.Partition
 	for name, tc := range map[string]struct {
 		devices []device.Device
 		want    string
@@ -35,6 +35,7 @@ func TestWipeable(t *testing.T) {
 		"database of a kept OSD":      {[]device.Device{on("sda", "a@old"), on("sdb", "a@old", "b@old"), on("vda", "b@old")}, ""},
 		"shared with ours":            {[]device.Device{on("sda", "a@old", "b@ours")}, ""},
 		"shared with another volume":  {[]device.Device{parent, on("dm-0")}, ""},
+		"with ours on a partition":    {[]device.Device{parent, partition}, ""},
 		"with its own mapping":        {[]device.Device{parent, mapping}, "a"},
 		"mapping of an unlisted disk": {[]device.Device{on("vda"), mapping}, ""},
 		"with its own volume":         {[]device.Device{parent, volume}, "a"},

@@ -405,6 +405,10 @@ func (m *Maker) wipe(path string, b Attempt) error {
 		return fmt.Errorf("opening it exclusively: %w", err)
 	}
 	defer func() { _ = f.Close() }()
+	return inspect.Erasing(f, func() error { return eraseLabels(f, b) })
+}
+
+func eraseLabels(f *os.File, b Attempt) error {
 	block := make([]byte, label.Size)
 	// Erase the primary label last, so that the next scan detects an interrupted wipe.
 	places := append([]int64{0}, label.Copies()...)
@@ -429,7 +433,6 @@ func (m *Maker) wipe(path string, b Attempt) error {
 	if err := f.Sync(); err != nil && !errors.Is(err, fs.ErrInvalid) {
 		return fmt.Errorf("wiping its label: %w", err)
 	}
-	inspect.RereadPartitions(f)
 	return nil
 }
 

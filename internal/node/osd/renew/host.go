@@ -167,9 +167,7 @@ func (h Host) Erase(ctx context.Context, path string, ours func(uuid string) boo
 		case !ours(l.UUID):
 			return fmt.Errorf("it is left alone: it carries osd.%d (%s)", l.ID, l.UUID)
 		}
-		err = erase(f, size)
-		inspect.RereadPartitions(f)
-		return err
+		return inspect.Erasing(f, func() error { return erase(f, size) })
 	})
 }
 

@@ -95,6 +95,8 @@ func List(root string, f Filter) ([]Disk, error) {
 			return nil, fmt.Errorf("reading about %s: %w", e.Name(), err)
 		}
 		if d.Size > 0 { // a drive without a medium, a loop device without a file
+			// A partition of a BlueStore disk is a phantom: a slice of that OSD.
+			d.Empty = d.Empty && !slices.ContainsFunc(disks, func(o Disk) bool { return o.Name == d.Parent && o.Filesystem == "ceph_bluestore" })
 			disks = append(disks, d)
 		}
 	}
