@@ -16,7 +16,6 @@ import (
 	"net/http"
 	"os"
 	"runtime/debug"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,18 +39,13 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
-var api envtestx.Server
-
 func TestMain(m *testing.M) {
 	ctrl.SetLogger(logr.Discard())
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(400) // hundreds of small worlds: memory is cheaper than time
 	}
-	os.Exit(envtestx.Main(m, &api))
+	os.Exit(m.Run())
 }
-
-// namespaces counts the namespaces created on the real API server.
-var namespaces atomic.Int64
 
 const (
 	oldImage = "quay.io/ceph/ceph:v20.2.4"
@@ -106,9 +100,10 @@ func (fixtures) world(t testing.TB, o options) *kittest.World {
 	b.ceph = cephtest.New(t, cephtest.FSID(operator.FSID), cephtest.Release("20.2.4"))
 	w := &kittest.World{}
 	if o.real {
+		// Runs cannot share a server, because each one's operator reconciles every namespace.
+		var api envtestx.Server
+		t.Cleanup(api.Stop)
 		b.c = api.Client(t, operator.Scheme(t))
-		// Keep the name short so that names derived from it are not truncated.
-		b.ns = fmt.Sprintf("run%d", namespaces.Add(1))
 		if err := b.c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: b.ns}}); err != nil {
 			t.Fatal(err)
 		}
@@ -221,9 +216,6 @@ func (b *fixture) cluster(nodes int, change ...func(*cephv1.CephCluster)) *cephv
 			CrashCollector:  cephv1.CrashCollectorSpec{Disable: true},
 			Storage:         cephv1.StorageScopeSpec{Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}},
 		},
-	}
-	if b.real {
-		cl.Spec.DataDirHostPath = "/var/lib/" + b.ns // fixtures on one API server share its nodes
 	}
 	for i := range nodes {
 		cl.Spec.Storage.Nodes = append(cl.Spec.Storage.Nodes, cephv1.Node{Name: b.node(i + 1)})
