@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"os"
@@ -163,7 +164,7 @@ func TestPhantomPartitions(t *testing.T) {
 			case sameLabel:
 				write("sda1", osd)
 			case unreadable:
-				write("sda1", append(osd[:60:60], 0xff, 0xff, 0xff, 0xff, 0xff, 0xff))
+				write("sda1", append(osd[:60:60], bytes.Repeat([]byte{0xff}, 100)...))
 			}
 			if tc.diskBlank {
 				write("sda", make([]byte, label.Size))

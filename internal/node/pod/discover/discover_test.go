@@ -77,6 +77,16 @@ func sys(t *testing.T) string {
 	})
 }
 
+func TestPhantomPartitionIsNotEmpty(t *testing.T) {
+	root := sys(t)
+	if err := os.WriteFile(filepath.Join(root, "run/udev/data/b8:0"), []byte("E:ID_FS_TYPE=ceph_bluestore\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := List(root, filter(t, false)); err != nil || got[1].Name != "sda1" || got[1].Empty {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
 func TestList(t *testing.T) {
 	got, err := List(sys(t), filter(t, false))
 	if err != nil {
