@@ -18,6 +18,9 @@ import (
 // overrideDir holds the ceph.conf override in the guest.
 const overrideDir = "/run/castellan/override"
 
+// withoutUdev makes LVM remove the links that it created in a pod, of which udev does not know.
+const withoutUdev = "DM_DISABLE_UDEV=1"
+
 // request is what the operator knows when it renders a pod. See test/renderpod.
 type request struct {
 	OSD            *osd

@@ -245,7 +245,7 @@ func (n *node) reboot(o osd) {
 	n.must("close", of(o))
 	for _, p := range []*part{&o.Data, o.DB} {
 		if p != nil && p.VG != "" {
-			guesttest.Must(n.t, n.g, "lvchange", "-an", p.VG+"/"+p.LV)
+			guesttest.Must(n.t, n.g, "env", withoutUdev, "lvchange", "-an", p.VG+"/"+p.LV)
 		}
 	}
 }

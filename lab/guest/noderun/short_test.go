@@ -52,7 +52,7 @@ func TestOwnDatabaseDevice(t *testing.T) {
 		t.Errorf("remade %v", r.Remade)
 	}
 	// The same failure, interrupted before any cleanup.
-	guesttest.Must(t, n.g, "vgremove", "--yes", old.DB.VG)
+	guesttest.Must(t, n.g, "env", withoutUdev, "vgremove", "--yes", old.DB.VG)
 	guesttest.Must(t, n.g, "pvremove", "--yes", "/dev/ubdc")
 	if r = n.replace(req, "done", ""); len(r.Remade) != 1 {
 		t.Errorf("remade %v", r.Remade)
