@@ -23,6 +23,18 @@ type host struct {
 	loop map[string]string
 }
 
+// attachLoop returns a loop device that lasts until the test ends. The arguments are those of losetup.
+func attachLoop(t testing.TB, args ...string) string {
+	t.Helper()
+	out, err := exec.Command("losetup", append([]string{"--find", "--show"}, args...)...).CombinedOutput()
+	if err != nil {
+		t.Skipf("needs losetup and root: %v: %s", err, out)
+	}
+	loop := strings.TrimSpace(string(out))
+	t.Cleanup(func() { _ = exec.Command("losetup", "--detach", loop).Run() })
+	return loop
+}
+
 func (h *host) link(name, target string) {
 	h.t.Helper()
 	path := filepath.Join(h.root, name)
@@ -51,12 +63,7 @@ func (h *host) add(name, kind, fields string, below ...string) string {
 			h.link("sys/class/block/"+name+"/slaves/"+b, "../../"+b)
 		}
 	}
-	out, err := exec.Command("losetup", "--find", "--show", backing).CombinedOutput()
-	if err != nil {
-		h.t.Skipf("needs losetup and root: %v: %s", err, out)
-	}
-	loop := strings.TrimSpace(string(out))
-	h.t.Cleanup(func() { _ = exec.Command("losetup", "--detach", loop).Run() })
+	loop := attachLoop(h.t, backing)
 	info, err := os.Stat(loop)
 	if err != nil {
 		h.t.Fatal(err)
@@ -190,18 +197,13 @@ func TestErasingRefusesAnOpenPartition(t *testing.T) {
 	if err := os.WriteFile(image, make([]byte, 1<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.Command("losetup", "--find", "--show", "--partscan", image).CombinedOutput()
-	if err != nil {
-		t.Skipf("needs losetup and root: %v: %s", err, out)
-	}
-	loop := strings.TrimSpace(string(out))
-	t.Cleanup(func() { _ = exec.Command("losetup", "--detach", loop).Run() })
+	loop := attachLoop(t, "--partscan", image)
 	disk, err := os.Open(loop)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = disk.Close() }()
-	out, _ = exec.Command("addpart", loop, "1", "8", "8").CombinedOutput()
+	out, _ := exec.Command("addpart", loop, "1", "8", "8").CombinedOutput()
 	partition, err := os.Open(loop + "p1")
 	if err != nil {
 		t.Skipf("needs partitions on loop devices: %v: %s", err, out)
