@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/ceph/go-ceph/rgw/admin"
 	corev1 "k8s.io/api/core/v1"
@@ -109,14 +110,19 @@ func TestMasterRotatesKeys(t *testing.T) {
 	zone, _, acts := eastJoins()
 	const west = "zone-west-id-remote"
 	key, bothValid := s3Key("canary-new", "canary-fresh"), shows(systemUser, "canary-access", "canary-new")
-	withCrashes(t, twoClusters, append(acts, promoteEast(),
+	// A crash between the commit and its record repeats the commit: a missed one would leave gateways with the old key.
+	committed := shows(localPeriod, `"id":"period-3"`, `!"epoch":1,`)
+	s := scenario(func(t testing.TB) *kittest.World { return twoClusters(t).World }, append(acts, promoteEast(),
 		replace(rotatedKeys("canary-new", "canary-fresh", "canary-access")), rotationAwaits(zone, "zone west to accept", "InvalidAccessKeyId"),
 		bothValid, shows(eastZone, "canary-access"), isReady(zone), shows(stored(zone), "!canary", "!"+names.ConditionSettingsIgnored),
-		peerAcceptsNewKey(), rotationAwaits(zone, "zone west to use the new key"), shows(eastZone, "canary-new"), shows(localPeriod, `"epoch":2,`),
+		peerAcceptsNewKey(), rotationAwaits(zone, "zone west to use the new key"), shows(eastZone, "canary-new"), committed,
 		peerLoads("another", key), rotationAwaits(zone, "leads to another zone"),
 		masterDown(true), peerLoads(west, key), rotationAwaits(zone, "zone west", "refused"), bothValid,
 		masterDown(false), shows(systemUser, "canary-new", "!canary-access", `"system":true`), shows(stored(zone), "!"+names.ConditionRotatingKeys),
-	)...)
+	))
+	// A process that starts while west is down reports that until its next measurement of the sync.
+	s.Settle = syncInterval + time.Second
+	kittest.Run(t, s)
 }
 
 func TestSecondaryRotatesKeys(t *testing.T) {
