@@ -6,6 +6,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -17,6 +18,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
@@ -393,7 +395,7 @@ func (s *simulation) backUp() {
 }
 
 // outsideEtcd describes the state that etcd shares with Ceph and with volumes. A restore across a change of
-// it needs the manual steps of docs/operations/repairs.md, which are not simulated.
+// it may need manual steps (docs/operations/key-rotation.md, drains.md), which are not simulated.
 func (s *simulation) outsideEtcd() string {
 	var pvcs corev1.PersistentVolumeClaimList
 	cl, err := s.get(s.ctx)
@@ -401,11 +403,19 @@ func (s *simulation) outsideEtcd() string {
 		s.t.Fatal(err)
 	}
 	osds, err := cephosd.New(s.ceph).Dump(s.ctx)
+	users, authErr := auth.New(s.ceph).List(s.ctx)
 	rotating := cl.Spec.Security.CephX.Daemon.KeyGeneration > 0
-	if rotating || err != nil || len(s.cancellable()) > 0 {
+	if rotating || err != nil || authErr != nil || len(s.cancellable()) > 0 {
 		return fmt.Sprint(s.store.Revision())
 	}
-	return fmt.Sprint(s.osdCommands, osds.CrushNodeFlags, s.inv.maxID, s.inv.listed, len(pvcs.Items), s.claims.changes, cl.Spec.CephVersion.Image)
+	// Replacing an MDS revokes its key without a rotation.
+	mdsKeys := map[string]string{}
+	for _, user := range users {
+		if strings.HasPrefix(user.Name, "mds.") {
+			mdsKeys[user.Name] = user.Key.Reveal()
+		}
+	}
+	return fmt.Sprint(s.osdCommands, osds.CrushNodeFlags, s.inv.maxID, s.inv.listed, len(pvcs.Items), s.claims.changes, cl.Spec.CephVersion.Image, mdsKeys)
 }
 
 // restore restores a backup of the last day, and restarts the operator.
