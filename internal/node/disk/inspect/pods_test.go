@@ -2,10 +2,8 @@ package inspect
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
@@ -13,15 +11,6 @@ import (
 )
 
 func TestBlockVolumeOfAPodIsNotBlank(t *testing.T) {
-	attach := func(path string) string {
-		out, err := exec.Command("losetup", "--find", "--show", path).CombinedOutput()
-		if err != nil {
-			t.Skipf("needs losetup and root: %v: %s", err, out)
-		}
-		loop := strings.TrimSpace(string(out))
-		t.Cleanup(func() { _ = exec.Command("losetup", "--detach", loop).Run() })
-		return loop
-	}
 	image := filepath.Join(root(t, nil, nil), "dev/sdb")
 	if err := os.Truncate(image, minSize); err != nil {
 		t.Fatal(err)
@@ -32,8 +21,8 @@ func TestBlockVolumeOfAPodIsNotBlank(t *testing.T) {
 			t.Errorf("%s: %+v, %v; want %q", path, got, err, want)
 		}
 	}
-	volume, other := attach(image), attach(image)
-	kubelet := attach(volume)
+	volume, other := attachLoop(t, image), attachLoop(t, image)
+	kubelet := attachLoop(t, volume)
 	expect(volume, device.PodVolume)
 	expect(kubelet, device.PodVolume)
 	expect(other)
