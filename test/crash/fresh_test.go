@@ -61,12 +61,10 @@ var (
 // outline returns a line for each field of each object that the operator writes, with identities masked.
 // It has the values only of specs and finalizers, and counts the objects that do not belong to an OSD.
 func outline(store *kittest.Store) sets.Set[string] {
-	lines := sets.New[string]()
-	add := func(line, number string) {
-		if line = identities.ReplaceAllString(line, "#"); !records.MatchString(line) {
-			lines.Insert(line + number)
-		}
-	}
+	// Most fields recur in every daemon, so they are collected first and masked once.
+	type entry struct{ line, number string }
+	fields := sets.New[entry]()
+	add := func(line, number string) { fields.Insert(entry{line, number}) }
 	var walk func(path string, v any, values bool)
 	walk = func(path string, v any, values bool) {
 		switch v := v.(type) {
@@ -96,9 +94,9 @@ func outline(store *kittest.Store) sets.Set[string] {
 		if slices.Contains([]string{"Pod", "Node", "PersistentVolume"}, u.GetKind()) || strings.HasPrefix(u.GetAPIVersion(), "ceph.rook.io") {
 			continue
 		}
-		metadata, name := u.Object["metadata"].(map[string]any), u.GetKind()+" "+u.GetName()+" "
-		if masked := identities.ReplaceAllString(name, "#"); !strings.Contains(name, "-osd-") {
-			counts[masked]++
+		metadata, name := u.Object["metadata"].(map[string]any), identities.ReplaceAllString(u.GetKind()+" "+u.GetName()+" ", "#")
+		if !strings.Contains(name, "-osd-") {
+			counts[name]++
 		}
 		walk(name+"spec", u.Object["spec"], true)
 		walk(name+"data", u.Object["data"], false)
@@ -112,6 +110,12 @@ func outline(store *kittest.Store) sets.Set[string] {
 			add(name, "on each node with a daemon")
 		} else {
 			add(name, fmt.Sprint(n, " times"))
+		}
+	}
+	lines := sets.New[string]()
+	for f := range fields {
+		if line := identities.ReplaceAllString(f.line, "#"); !records.MatchString(line) {
+			lines.Insert(line + f.number)
 		}
 	}
 	return lines

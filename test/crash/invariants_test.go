@@ -202,7 +202,7 @@ func (i *invariants) list(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("Q4: mons %s and %s share %s", id, other, m.Addr))
 		}
 		addrs[m.Addr.String()] = id
-		if m.Place != nil && m.Place.Hostname != "" && !i.stopped(ctx, id) && !i.evictions {
+		if m.Place != nil && m.Place.Hostname != "" && !i.evictions && !i.stopped(ctx, id) {
 			if other := hosts[m.Place.Hostname]; other != "" {
 				errs = append(errs, fmt.Errorf("Q4: mons %s and %s share host %s", id, other, m.Place.Hostname))
 			}

@@ -80,6 +80,8 @@ type Model struct {
 	pools map[int]Pool
 	pgs   map[string]*pg
 	ids   []string
+	// report is the result of PGs, or nil after a change.
+	report []PG
 }
 
 // New creates a model without OSDs and pools.
@@ -91,7 +93,7 @@ func New() *Model {
 // become stale if writes can continue without them. Affected PGs peer until the next Step.
 func (m *Model) Sync(osds map[int]OSD, pools []Pool) {
 	old := m.osds
-	m.osds = osds
+	m.osds, m.report = osds, nil
 	m.syncPools(pools)
 	from := make(map[int][]candidate, len(pools))
 	for _, p := range pools {
@@ -185,6 +187,7 @@ func (m *Model) syncPools(pools []Pool) {
 // Step advances time: it finishes peering, creates pending PGs, and completes up to budget copies.
 // With recovery off no data moves.
 func (m *Model) Step(budget int, recovery bool) {
+	m.report = nil
 	for _, id := range m.ids {
 		p := m.pgs[id]
 		pool := m.pools[p.pool]
@@ -308,8 +311,11 @@ func (m *Model) live(p *pg) (osds []int) {
 	return osds
 }
 
-// PGs returns all PGs, by pool and number.
+// PGs returns all PGs, by pool and number. Callers share the result and must not modify it.
 func (m *Model) PGs() []PG {
+	if m.report != nil {
+		return m.report
+	}
 	out := make([]PG, 0, len(m.ids))
 	for _, id := range m.ids {
 		p := m.pgs[id]
@@ -339,6 +345,7 @@ func (m *Model) PGs() []PG {
 		}
 		out = append(out, r)
 	}
+	m.report = out
 	return out
 }
 
