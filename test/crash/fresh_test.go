@@ -1,6 +1,7 @@
 package crash
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -15,8 +16,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
-// freshOutlines caches the outlines of new clusters by their shape and spec.
-var freshOutlines sync.Map
+// matched holds a hash of each shape, spec and outline that a new cluster was found to have.
+var matched sync.Map
 
 // sameAsFresh compares the cluster's objects with those of a new cluster that has the same spec.
 func (s *simulation) sameAsFresh() error {
@@ -30,17 +31,19 @@ func (s *simulation) sameAsFresh() error {
 		}
 	}
 	text, _ := json.Marshal(cl.Spec)
-	fresh, _ := freshOutlines.LoadOrStore(fmt.Sprint(s.shape, string(text)), sync.OnceValues(func() (sets.Set[string], error) {
-		fresh, err := s.shape.create(s.t, func(spec *cephv1.ClusterSpec) { *spec = cl.Spec })
-		return outline(fresh.store), err
-	}))
-	want, err := fresh.(func() (sets.Set[string], error))()
+	have := outline(s.store)
+	hash := sha256.Sum256(fmt.Appendln(text, s.shape, sets.List(have)))
+	if _, ok := matched.Load(hash); ok {
+		return nil
+	}
+	fresh, err := s.shape.create(s.t, func(spec *cephv1.ClusterSpec) { *spec = cl.Spec })
 	if err != nil {
 		return fmt.Errorf("C8: creating a cluster with the final spec: %w", err)
 	}
-	have := outline(s.store)
+	want := outline(fresh.store)
 	extra, missing := sets.List(have.Difference(want)), sets.List(want.Difference(have))
 	if len(extra)+len(missing) == 0 {
+		matched.Store(hash, true)
 		return nil
 	}
 	first := slices.Concat(extra, missing)[0]

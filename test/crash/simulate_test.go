@@ -16,6 +16,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -178,18 +179,27 @@ func symptomOf(err error) string {
 // created caches new clusters by their shape.
 var created sync.Map
 
+// newCluster is a cluster at the end of its creation.
+type newCluster struct {
+	*fixture
+	now time.Time
+}
+
 // begin returns a copy of the cluster, healthy and with data.
 func (h history) begin(t testing.TB) (*simulation, error) {
-	create, _ := created.LoadOrStore(h.shape, sync.OnceValues(func() (*simulation, error) {
+	create, _ := created.LoadOrStore(h.shape, sync.OnceValues(func() (newCluster, error) {
 		s, err := h.create(t, func(*cephv1.ClusterSpec) {})
-		s.fixture = s.fork(t) // the test's cleanup deletes the nodes of the original
-		return s, err
+		// The test's cleanup deletes the nodes of the original. A reference to the test or its
+		// operator would keep all of their clusters in memory.
+		kept := s.fork(nil)
+		kept.connect, kept.s3 = nil, nil
+		return newCluster{kept, s.operator.Now()}, err
 	}))
-	original, err := create.(func() (*simulation, error))()
+	original, err := create.(func() (newCluster, error))()
 	if err != nil {
 		return nil, err
 	}
-	s := newSimulation(t, h.shape, original.fork(t), options{ownedOnly: true, lag: h.Lag, seed: h.Order}, original.operator.Now())
+	s := newSimulation(t, h.shape, original.fork(t), options{ownedOnly: true, lag: h.Lag, seed: h.Order}, original.now)
 	s.random, s.inv.blocked = rand.NewChaCha8([32]byte{byte(h.Order)}), true
 	s.operator.Restart()
 	s.write(0)
