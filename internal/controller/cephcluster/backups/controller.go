@@ -162,8 +162,10 @@ func (c *Controller) fingerprint(ctx context.Context, cluster access.Cluster, se
 			uuids[osd.ID] = osd.UUID
 		}
 	}
+	// A new mon is in the endpoints before it is in the monmap, which the backup also holds.
+	mons := []any{cluster.List.MonHost(), cluster.List.Joined}
 	hash := sha256.New()
-	err := json.NewEncoder(hash).Encode([]any{settings.Data, cluster.Identity.Data(), cluster.List.MonHost(), uuids, keys, rotation})
+	err := json.NewEncoder(hash).Encode([]any{settings.Data, cluster.Identity.Data(), mons, uuids, keys, rotation})
 	return hex.EncodeToString(hash.Sum(nil)), err
 }
 

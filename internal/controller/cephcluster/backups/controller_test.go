@@ -1,0 +1,31 @@
+package backups
+
+import (
+	"testing"
+
+	"k8s.io/client-go/kubernetes/scheme"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+)
+
+func TestFingerprintChangesWhenAMonJoins(t *testing.T) {
+	store, err := kittest.NewStore(scheme.Scheme)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &Controller{Reader: access.Reader{Cache: store.Client()}}
+	fingerprint := func(joined ...string) string {
+		cluster := access.Cluster{Object: &cephv1.CephCluster{}}
+		cluster.List.Joined = joined
+		sum, err := c.fingerprint(t.Context(), cluster, settingsWith())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return sum
+	}
+	if fingerprint("a", "b") == fingerprint("a", "b", "c") {
+		t.Error("a backup whose monmap lacks mon c counts as current")
+	}
+}
