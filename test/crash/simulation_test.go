@@ -1,6 +1,7 @@
 package crash
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -469,14 +470,16 @@ func (s *simulation) converge() error {
 	return fmt.Errorf("C3: %w\n%s", unhealthy, s.conditions())
 }
 
-// advice matches the remedies for a daemon that has failed by itself during a rollout.
-var advice = regexp.MustCompile(`for another reason, delete (?:ConfigMap ([\w-]+)|its Deployment.*not back after the update: mon\.(\w+))`)
+// advice matches the remedies for a daemon that has failed by itself during a rollout, and for a replacement that a
+// restore of etcd has set back.
+var advice = regexp.MustCompile(`for another reason, delete (?:ConfigMap ([\w-]+)|its Deployment.*not back after the update: mon\.(\w+))|` +
+	`to run it, delete Deployment ([\w-]+)`)
 
 func (s *simulation) followAdvice() (err error) {
 	for _, m := range advice.FindAllStringSubmatch(s.conditions(), -1) {
 		var object client.Object = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: m[1]}}
-		if m[2] != "" {
-			object = &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "rook-ceph-mon-" + m[2]}}
+		if m[1] == "" {
+			object = &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: cmp.Or(m[3], "rook-ceph-mon-"+m[2])}}
 		}
 		s.logf("delete %s, as advised", object.GetName())
 		err = errors.Join(err, client.IgnoreNotFound(s.c.Delete(s.ctx, object)))
