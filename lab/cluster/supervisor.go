@@ -216,18 +216,22 @@ func (s *supervisor) startComponent(c component) error {
 	if err != nil {
 		return err
 	}
+	awaitExit := func() error {
+		<-child.Done()
+		log.Print(child.Exit())
+		return fmt.Errorf("%s: %s", child.Exit(), lastLines(path))
+	}
 	host, err := hostPid(child.Pid)
+	if errors.Is(err, unix.ESRCH) { // it has exited already
+		return awaitExit()
+	}
 	if err != nil {
 		return err
 	}
 	s.mu.Lock()
 	s.components = append(s.components, &startedComponent{child: child, hostPid: host})
 	s.mu.Unlock()
-	go func() {
-		<-child.Done()
-		log.Print(child.Exit())
-		s.fail(fmt.Errorf("%s: %s", child.Exit(), lastLines(path)))
-	}()
+	go func() { s.fail(awaitExit()) }()
 	return nil
 }
 
