@@ -427,6 +427,7 @@ func (s *simulation) restore(pick int) error {
 	if b := among(pick, usable...); b.store != nil {
 		s.fault("restore etcd from %s", b.taken.Format(timeFormat))
 		s.store.Restore(b.store, "Node")
+		s.restored = true
 		s.operator.Restart()
 	}
 	return s.keysOpen()

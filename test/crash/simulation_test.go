@@ -82,6 +82,8 @@ type simulation struct {
 	apiErrors, cephErrors int
 	// operating is true while the operator, not the simulation, makes requests.
 	operating bool
+	// restored is true once etcd has been restored.
+	restored bool
 	// dead and cordoned hold nodes.
 	dead, cordoned map[string]bool
 	// noup is Ceph's flag. OSDs that it keeps down look like failed ones; heldDown has the uuids of those
@@ -477,6 +479,9 @@ var advice = regexp.MustCompile(`for another reason, delete (?:ConfigMap ([\w-]+
 
 func (s *simulation) followAdvice() (err error) {
 	for _, m := range advice.FindAllStringSubmatch(s.conditions(), -1) {
+		if m[3] != "" && !s.restored {
+			continue // nothing else may make a replacement forget its new OSD
+		}
 		var object client.Object = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: m[1]}}
 		if m[1] == "" {
 			object = &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: cmp.Or(m[3], "rook-ceph-mon-"+m[2])}}
