@@ -144,7 +144,9 @@ func (p *Plan) OSDs() ([]reports.Record, error) {
 	}
 	var missing []string
 	for _, o := range p.Archive.OSDMap.OSDs {
-		if name := ceph.OSDName(o.ID); byID[o.ID] == nil && !o.Destroyed() && o.UpFrom > 0 && !p.Skipped(name) {
+		// A new OSD's Deployment causes a backup, which may precede its first boot.
+		mayHaveData := !o.Destroyed() && (o.UpFrom > 0 || p.Archive.OSDHosts[o.UUID] != "")
+		if name := ceph.OSDName(o.ID); byID[o.ID] == nil && mayHaveData && !p.Skipped(name) {
 			missing = append(missing, name)
 		}
 	}

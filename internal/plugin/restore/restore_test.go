@@ -85,6 +85,8 @@ func TestOSDs(t *testing.T) {
 		"all":             {func(*Plan) {}, "[0@new0 1@new1 2@new2] <nil>"},
 		"added since":     {func(p *Plan) { p.Archive.OSDMap.OSDs = p.Archive.OSDMap.OSDs[:1] }, "[0@new0 1@new1 2@new2] <nil>"},
 		"missing":         {func(p *Plan) { p.Disks = p.Disks[:2] }, "no node has osd.2"},
+		"booted since":    {func(p *Plan) { p.Disks, p.Archive.OSDMap.OSDs[2].UpFrom = p.Disks[:2], 0 }, "no node has osd.2"},
+		"never deployed":  {func(p *Plan) { p.Disks, p.Archive.OSDMap.OSDs[2] = p.Disks[:2], osd.OSD{ID: 2, UUID: "x"} }, "[0@new0 1@new1] <nil>"},
 		"skipped":         {func(p *Plan) { p.Disks, p.Skip = p.Disks[:2], []string{"osd.2", "osd.0"} }, "[1@new1] <nil>"},
 		"destroyed":       {func(p *Plan) { p.Disks, p.Archive.OSDMap.OSDs[2].State = p.Disks[:2], []string{"destroyed"} }, "[0@new0 1@new1] <nil>"},
 		"another cluster": {func(p *Plan) { p.Disks, p.Archive.FSID = nil, "g" }, "the backup is of another cluster"},
