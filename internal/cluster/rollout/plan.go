@@ -261,13 +261,15 @@ func (s State) nextRunning(running []*member) decision {
 // holds reports whether the awaited daemon a keeps the new template from m.
 func (s State) holds(a, m *member, proven bool) bool {
 	ranBefore := func(other *member) bool { return other.current() && other.ready && other.step != s.step }
+	neededForQuorum := s.noQuorum && m.failing() && !m.newer
 	switch {
 	case s.noQuorum && a.ready && m.failing() && (a.repaired || m.stopped):
 		return false // a cannot be up until enough of its peers are repaired too
-	case s.noQuorum && m.failing() && !m.newer && s.has(ranBefore):
-		return false // as after a revert: a is down for another reason than the template, and the quorum may need m
+	case neededForQuorum && s.has(ranBefore):
+		return false // as after a revert: a is down for another reason than the template
 	case a.repaired && a.overdue:
-		return !proven && !m.running() // a was down before, so it says nothing about the template
+		// a was down before, so it says nothing about the template. Without quorum, no running daemon can prove it either.
+		return !proven && !m.running() && !neededForQuorum
 	}
 	return true
 }
