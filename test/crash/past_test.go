@@ -29,7 +29,7 @@ var pastFailures = map[string]history{
 	"a dead mon does not hold a revert without quorum": {shape{4, "shared metadata device", "size 3"}, 0, 86, []event{
 		{"dead mon", 33, 2}, {"break", 58, 1}, {"prune", 12, 0}, {"confirm cleanup", 18, 8}, {"prune", 24, 0}, {"prune", 41, 2}, {"prune", 42, 8},
 	}},
-	"a pending mon does not hold a fix without quorum": {shape{3, "shared metadata device", "object store"}, 0, 183, []event{
+	"a pending mon holds a corrected spec without quorum": {shape{3, "shared metadata device", "object store"}, 0, 183, []event{
 		{"confirm cleanup", 58, 0}, {"break", 54, 1}, {"edit", 34, 1}, {"prune", 23, 1}, {"prune", 28, 2}, {"wait", 29, 0}, {"prune", 42, 8},
 	}},
 	"a backup while a mon joins": {shape{6, "raw", "erasure coded"}, 20, 192, []event{

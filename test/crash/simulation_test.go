@@ -458,7 +458,7 @@ func (s *simulation) converge() error {
 				return fmt.Errorf("L2: the status names no blocker, but %w", unhealthy)
 			}
 			s.logf("the cluster is blocked")
-			err = errors.Join(s.withdraw(), s.followAdvice())
+			err = errors.Join(s.withdraw(), s.followAdvice(), s.recreateMons())
 		}
 		if err = errors.Join(err, s.happen("speed up", 0), s.replaceDeadDisk(), s.happen("swap", 0), s.wait(pause), s.idle()); err != nil {
 			return err
@@ -488,6 +488,31 @@ func (s *simulation) followAdvice() (err error) {
 		}
 		s.logf("delete %s, as advised", object.GetName())
 		err = errors.Join(err, client.IgnoreNotFound(s.c.Delete(s.ctx, object)))
+	}
+	return err
+}
+
+var heldMons = regexp.MustCompile(`delete the Deployments of (.*?) to recreate`)
+
+// recreateMons follows the advice for a corrected spec without quorum. A revert to the template of a running mon must not need it.
+func (s *simulation) recreateMons() error {
+	cl, err := s.get(s.ctx)
+	var mons appsv1.DeploymentList
+	err = errors.Join(err, s.c.List(s.ctx, &mons, client.MatchingLabels{"app": names.Mon.App()}))
+	runsSpec := func(d appsv1.Deployment) bool {
+		pod := d.Spec.Template
+		return d.Status.ReadyReplicas == 1 && pod.Spec.Containers[0].Image == cl.Spec.CephVersion.Image &&
+			pod.Annotations[editAnnotation] == cl.Spec.Annotations["mon"][editAnnotation]
+	}
+	held := heldMons.FindStringSubmatch(s.conditions())
+	if err != nil || held == nil || slices.ContainsFunc(mons.Items, runsSpec) {
+		return err
+	}
+	for _, d := range mons.Items {
+		if slices.Contains(strings.Split(held[1], ", "), "mon."+d.Labels["mon"]) {
+			s.logf("delete %s, as advised", d.Name)
+			err = errors.Join(err, s.c.Delete(s.ctx, &d))
+		}
 	}
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -139,9 +140,19 @@ func (s State) Plan() Result {
 		if old := s.where(func(m *member) bool { return m.newImage }); len(old) > 0 {
 			w.Message += "; on another image: " + kit.Few(namesOf(old))
 		}
+		if held := s.heldWithoutQuorum(); len(held) > 0 && (w.Reason == ReasonDown || w.Reason == ReasonNotRecovered) {
+			w.Message += "; if the spec is now correct and an earlier one keeps mons from starting, delete the Deployments of " +
+				strings.Join(namesOf(held), ", ") + " to recreate them with their stores"
+		}
 		r.Wait = &w
 	}
 	return r
+}
+
+// heldWithoutQuorum returns the mons that the desired template may bring back. Only the user can tell: no mon can
+// prove a template without quorum, and a broken one would keep down a mon that was about to recover.
+func (s State) heldWithoutQuorum() []*member {
+	return s.where(func(m *member) bool { return s.noQuorum && m.outdated && !m.ready && !m.away && s.gate(m) == nil })
 }
 
 // Outdated reports whether a daemon still has to be restarted.
@@ -261,15 +272,13 @@ func (s State) nextRunning(running []*member) decision {
 // holds reports whether the awaited daemon a keeps the new template from m.
 func (s State) holds(a, m *member, proven bool) bool {
 	ranBefore := func(other *member) bool { return other.current() && other.ready && other.step != s.step }
-	neededForQuorum := s.noQuorum && m.failing() && !m.newer
 	switch {
 	case s.noQuorum && a.ready && m.failing() && (a.repaired || m.stopped):
 		return false // a cannot be up until enough of its peers are repaired too
-	case neededForQuorum && s.has(ranBefore):
-		return false // as after a revert: a is down for another reason than the template
+	case s.noQuorum && m.failing() && !m.newer && s.has(ranBefore):
+		return false // as after a revert: a is down for another reason than the template, and the quorum may need m
 	case a.repaired && a.overdue:
-		// a was down before, so it says nothing about the template. Without quorum, no running daemon can prove it either.
-		return !proven && !m.running() && !neededForQuorum
+		return !proven && !m.running() // a was down before, so it says nothing about the template
 	}
 	return true
 }
