@@ -357,7 +357,9 @@ func (i *invariants) order(ctx context.Context) error {
 	var oldName, newName string
 	for _, d := range list.Items {
 		r := rank[d.Labels["app"]]
-		if r == 0 {
+		// A rollout may delay the deletion of a replaced mon's Deployment.
+		replacedMon := d.Annotations[names.MonRemovingAnnotation] != "" && *d.Spec.Replicas == 0
+		if r == 0 || replacedMon {
 			continue
 		}
 		// A new OSD, which has no old image to run, waits only for daemons of an older release. So does
