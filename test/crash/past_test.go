@@ -32,6 +32,10 @@ var pastFailures = map[string]history{
 	"a pending mon holds a corrected spec without quorum": {shape{3, "shared metadata device", "object store"}, 0, 183, []event{
 		{"confirm cleanup", 58, 0}, {"break", 54, 1}, {"edit", 34, 1}, {"prune", 23, 1}, {"prune", 28, 2}, {"wait", 29, 0}, {"prune", 42, 8},
 	}},
+	"a dead canary holds a corrected spec": {shape{3, "raw", "size 3"}, 0, 178, []event{
+		{"Ceph errors", 13, 0}, {"break", 52, 5}, {"prune", 25, 1}, {"Ceph errors", 39, 0}, {"wait", 48, 8}, {"dead disk", 43, 1}, {"edit", 5, 2},
+		{"wait", 29, 0},
+	}},
 	"a backup while a mon joins": {shape{6, "raw", "erasure coded"}, 20, 192, []event{
 		{"schedule backups", 11, 4}, {"mon count", 19, 1},
 	}},

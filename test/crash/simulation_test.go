@@ -458,7 +458,7 @@ func (s *simulation) converge() error {
 				return fmt.Errorf("L2: the status names no blocker, but %w", unhealthy)
 			}
 			s.logf("the cluster is blocked")
-			err = errors.Join(s.withdraw(), s.followAdvice(), s.recreateMons())
+			err = errors.Join(s.withdraw(), s.followAdvice(), s.recreateMons(), s.excludeDeadCanary())
 		}
 		if err = errors.Join(err, s.happen("speed up", 0), s.replaceDeadDisk(), s.happen("swap", 0), s.wait(pause), s.idle()); err != nil {
 			return err
@@ -490,6 +490,23 @@ func (s *simulation) followAdvice() (err error) {
 		err = errors.Join(err, client.IgnoreNotFound(s.c.Delete(s.ctx, object)))
 	}
 	return err
+}
+
+// excludeDeadCanary follows the advice for an OSD whose disk has died during its update, and that cannot be replaced yet.
+func (s *simulation) excludeDeadCanary() error {
+	for _, o := range s.osds() {
+		advised := regexp.MustCompile(fmt.Sprintf(`not back after the update: osd\.%d\b.*label its Deployment`, o.id))
+		if o.uuid != s.deadDisk || spec.Replacing(o.Annotations) || !advised.MatchString(s.conditions()) {
+			continue
+		}
+		label := func(value string) error {
+			patch := fmt.Appendf(nil, `{"metadata":{"labels":{%q:%s}}}`, names.DoNotReconcileLabel, value)
+			return s.c.Patch(s.ctx, o.DeepCopy(), client.RawPatch(types.MergePatchType, patch))
+		}
+		s.logf("exclude osd.%d until the rollout ends, as advised", o.id)
+		return errors.Join(label(`"true"`), s.wait(15*time.Minute), s.idle(), label("null"))
+	}
+	return nil
 }
 
 var heldMons = regexp.MustCompile(`delete the Deployments of (.*?) to recreate`)
