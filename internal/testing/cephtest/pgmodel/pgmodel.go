@@ -218,7 +218,7 @@ func (m *Model) plan(p *pg) {
 	if len(m.live(p)) == 0 {
 		return
 	}
-	for _, o := range p.up {
+	for _, o := range slices.Concat(p.up, p.acting) {
 		if !p.have[o] {
 			p.moving[o] = "backfill_wait"
 			if m.osds[o].BackfillFull {
@@ -229,7 +229,7 @@ func (m *Model) plan(p *pg) {
 }
 
 func (m *Model) recover(p *pg, pool Pool, budget int) int {
-	for _, o := range p.up {
+	for _, o := range slices.Concat(p.up, p.acting) {
 		if p.moving[o] != "backfill_wait" {
 			continue
 		}
@@ -285,14 +285,15 @@ func (m *Model) chooseActing(p *pg, pool Pool) []int {
 	sort.Ints(strays)
 	// A young PG's log reaches back to its creation, so a new OSD needs no backfill and joins at once.
 	// The OSD that it replaces leaves the acting set although it may have the only copy.
-	objects := perPG(pool.Objects, pool.PGNum, p.seed)
-	replaced := len(p.up) == pool.Size && len(acting) < pool.Size && (len(strays) > 0 || p.fromLog)
+	objects, joined := perPG(pool.Objects, pool.PGNum, p.seed), p.fromLog
+	replaced := len(p.up) == pool.Size && len(acting) < pool.Size && (len(strays) > 0 || joined)
 	if p.fromLog = replaced && objects > 0 && objects <= logEntries; p.fromLog {
 		return slices.Clone(p.up)
 	}
-	for _, o := range strays {
-		if len(acting) < pool.Size {
-			acting = append(acting, o)
+	// An OSD that has joined that way stays while there is room, even if CRUSH no longer wants it.
+	for _, o := range slices.Concat(strays, p.acting) {
+		if len(acting) < pool.Size && m.osds[o].Up && !slices.Contains(acting, o) && (p.have[o] || joined) {
+			acting, p.fromLog = append(acting, o), p.fromLog || !p.have[o]
 		}
 	}
 	return acting
@@ -370,11 +371,14 @@ func (m *Model) state(p *pg, pool Pool) string {
 	case p.peering:
 		p.last = "peering"
 		return p.last
-	case p.fromLog:
+	case p.fromLog && len(p.acting) >= pool.MinSize:
 		if p.last = "active+recovering+degraded"; len(m.live(p)) == 0 {
 			p.last = "active+recovery_unfound+degraded"
 		} else if slices.Contains(values(p.moving), "backfill_toofull") {
 			p.last = "active+recovery_toofull+degraded"
+		}
+		if len(p.acting) < pool.Size {
+			p.last = strings.Replace(p.last, "degraded", "undersized+degraded", 1)
 		}
 		return p.last
 	}

@@ -211,3 +211,23 @@ func TestBackfillFullStops(t *testing.T) {
 		t.Fatalf("%v", got)
 	}
 }
+
+func TestRecoveringOSDStaysWhenADownOSDIsMarkedIn(t *testing.T) {
+	m := New()
+	m.Sync(hosts(4), three)
+	settle(m, 3)
+	out := with(hosts(4), 1, func(x *OSD) { x.Reweight = 0 })
+	m.Sync(out, three)
+	m.Step(0, false)
+	m.Sync(with(out, 1, func(x *OSD) { x.Up, x.Reweight = false, 1 }), three)
+	m.Step(0, false)
+	for _, p := range m.PGs() {
+		if len(p.Acting) != 3 {
+			t.Fatalf("before the recovery: %+v", p)
+		}
+	}
+	settle(m, 3)
+	if got := count(m); got["active+clean"]+got["active+clean+remapped"] != 16 {
+		t.Fatalf("after the recovery: %v", got)
+	}
+}
