@@ -98,8 +98,12 @@ func TestPreflightAccepts(t *testing.T) {
 }
 
 func TestProgressReportsAndKeepsTheExitCode(t *testing.T) {
-	dir := machine(t, map[string]string{"bin/sleep": `/bin/sleep 0.01; echo >>"$HOME/slept"`, "slept": ""})
-	out, err := run(t, dir, "hack/progress", "working", "timeout", "60", "sh", "-c", `until [ $(wc -l <"$HOME/slept") -gt 3 ]; do /bin/sleep 0.01; done; exit 3`)
+	// The last sleep outlives the script, so it must not write to the directory that the test removes.
+	dir := machine(t, map[string]string{
+		"bin/sleep": "exec /bin/sleep 0.01",
+		"bin/work":  `until grep -qs '^working: ' "$HOME/output"; do sleep 1; done; exit 3`,
+	})
+	out, err := run(t, dir, "bash", "-o", "pipefail", "-c", `hack/progress working timeout 60 work | tee "$HOME/output"`)
 	if err == nil || err.Error() != "exit status 3" || !strings.HasPrefix(out, "working\nworking: ") {
 		t.Errorf("%v: %s", err, out)
 	}
