@@ -556,7 +556,13 @@ func (s *simulation) conditions() string {
 
 // steady expects nothing to be written. Scheduled work, such as a key rotation, may be due once.
 func (s *simulation) steady() error {
-	if err := errors.Join(s.wait(settle), s.idle(), s.inv.secrets(s.ctx)); err != nil {
+	pause := settle
+	for _, u := range s.store.All() {
+		if u.GetAnnotations()[names.IdleSinceAnnotation] != "" {
+			pause = 5*time.Minute + settle // an exporter outlasts the last daemon of its node by five minutes
+		}
+	}
+	if err := errors.Join(s.wait(pause), s.idle(), s.inv.secrets(s.ctx)); err != nil {
 		return err
 	}
 	if err := s.operator.Steady(s.ctx); err != nil {
