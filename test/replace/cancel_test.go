@@ -13,6 +13,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
@@ -73,4 +74,24 @@ func TestCancelKeepsPreviouslyOutOSDOut(t *testing.T) {
 		}
 		return nil
 	}))
+}
+
+// Ceph marks a failed OSD out, and in again if it boots. The operator then marks it out, which a cancel must undo.
+func TestCancelRestoresAnOSDThatCameBackIn(t *testing.T) {
+	bs := fixtures{}
+	out := bs.act("out before the request", func(ctx context.Context, b *fixture) error {
+		b.asked[3] = true
+		return cephosd.Out(3).Do(ctx, b.ceph)
+	})
+	in := bs.act("in again", func(ctx context.Context, b *fixture) error { return cephosd.Reweight(3, 0.5).Do(ctx, b.ceph) })
+	hasWeight := func(want float64) kittest.Act {
+		return bs.act(fmt.Sprint("the override weight is ", want), func(ctx context.Context, b *fixture) error {
+			m, err := cephosd.New(b.ceph).Dump(ctx)
+			if o, _ := m.Find(3); err == nil && o.Weight != want {
+				return fmt.Errorf("it is %g", o.Weight)
+			}
+			return err
+		})
+	}
+	bs.play(t, two, bs.holdData(), out, bs.replace(3), in, bs.minute(), hasWeight(0), bs.withdraw(3), hasWeight(0.5))
 }

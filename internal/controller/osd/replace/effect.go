@@ -180,6 +180,9 @@ func accept(b *builder) {
 
 func drainStart(b *builder) {
 	b.saved.Drain = &plan.Drain{Since: b.observed.Now, PGs: b.PGs, Bytes: b.Bytes}
+	if b.In && !b.saved.Before.In {
+		b.saved.Before.In, b.saved.Before.Reweight = true, b.Weight
+	}
 }
 
 func release(b *builder) {

@@ -194,12 +194,14 @@ func (s State) onOldDisk() Action {
 	if a, ok := s.sequence().prepare(s, s.inferredPhase()); ok {
 		return a
 	}
+	// Ceph marks a failed OSD in again when it boots. Its drain then starts over, so that a cancel marks it in.
+	unrecorded := s.Saved.Drain == nil || s.In && !s.Saved.Before.In
 	switch {
 	case s.In && s.Turn != "" && !s.lossAllowed():
 		return s.wait(cephv1.OSDReplacementAccepted, "Queued", s.Turn).poll(PollData)
-	case s.Saved.Drain == nil && !s.Usage:
+	case unrecorded && !s.Usage:
 		return s.wait(draining, "CephUnreachable", "waiting for Ceph to report the OSD's usage (ceph osd df), which is recorded before it is marked out")
-	case s.Saved.Drain == nil:
+	case unrecorded:
 		return s.do(RecordDrainStart, draining, "recording the amount of data to drain")
 	case s.In:
 		return s.do(Out, draining, "marking the OSD out")

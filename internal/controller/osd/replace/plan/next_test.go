@@ -106,7 +106,7 @@ func check(s plan.State, a plan.Action) error {
 		return all(need(s.Requested, "asked"), need(s.Refusal == nil && s.Unchecked == "", "checked"), need(!s.Fenced, "left alone by its user"), need(s.FreshProblem == "", "the disk is recorded"))
 	case plan.Out:
 		return all(need(old, "the OSD is the noted one"), need(s.Requested && s.InProgress && s.Fenced, "requested, marked and fenced"), need(s.Turn == "" || s.Loss && deadSet(s), "its turn"), need(s.Saved.Drain != nil, "the start is noted"),
-			need(gathered(s), "all of the set are claimed and asked for"))
+			need(s.Saved.Before.In, "a cancel marks it in"), need(gathered(s), "all of the set are claimed and asked for"))
 	case plan.Stop:
 		return all(need(old && !s.In, "out"), need(s.Requested, "asked"), need(s.Safety == plan.Safe, "safe to destroy"), need(s.Replicas > 0, "running"),
 			need(gathered(s), "all of the set are claimed and asked for"), need(every(s, func(m plan.Sibling) bool { return !m.In && m.Safe == plan.Safe }), "the whole set is out and safe"))
@@ -377,6 +377,9 @@ func (w *world) do(a plan.Action) {
 		s.Ready = false
 	case plan.RecordDrainStart:
 		n.Drain = &plan.Drain{Since: time.Unix(0, 0), PGs: 10}
+		if s.In && !n.Before.In {
+			n.Before.In, n.Before.Reweight = true, s.Weight
+		}
 		s.Saved = &n
 	case plan.Out:
 		s.In, s.Weight = false, 0

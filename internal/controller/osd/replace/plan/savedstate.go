@@ -61,6 +61,7 @@ type SavedState struct {
 
 // Before is the OSD's state before the replacement.
 type Before struct {
+	// In is also set if the OSD was out at first, and came back in before it was drained.
 	In bool `json:"in"`
 	// Reweight is the override weight, 0 to 1.
 	Reweight    float64           `json:"reweight"`
