@@ -415,7 +415,11 @@ func (s *simulation) outsideEtcd() string {
 			mdsKeys[user.Name] = user.Key.Reveal()
 		}
 	}
-	return fmt.Sprint(s.osdCommands, osds.CrushNodeFlags, s.inv.maxID, s.inv.listed, len(pvcs.Items), s.claims.changes, cl.Spec.CephVersion.Image, mdsKeys)
+	pvcNames := map[string]bool{}
+	for _, pvc := range pvcs.Items {
+		pvcNames[pvc.Name] = true
+	}
+	return fmt.Sprint(s.osdCommands, osds.CrushNodeFlags, s.inv.maxID, s.inv.listed, pvcNames, s.claims.changes, cl.Spec.CephVersion.Image, mdsKeys)
 }
 
 // restore restores a backup of the last day, and restarts the operator.

@@ -36,6 +36,11 @@ var pastFailures = map[string]history{
 		{"Ceph errors", 13, 0}, {"break", 52, 5}, {"prune", 25, 1}, {"Ceph errors", 39, 0}, {"wait", 48, 8}, {"dead disk", 43, 1}, {"edit", 5, 2},
 		{"wait", 29, 0},
 	}},
+	"a cancel after Ceph has marked the OSD in again": {shape{3, "encrypted", "size 2"}, 0, 236, []event{
+		{"restore etcd", 19, 4}, {"dead disk", 37, 4}, {"break", 56, 4}, {"replace", 13, 4}, {"retention", 27, 8}, {"confirm cleanup", 26, 2},
+		{"cancel", 25, 1}, {"power off", 45, 0}, {"stop", 47, 0}, {"replace", 4, 2}, {"swap", 57, 4}, {"wait", 23, 0},
+		{"replace", 53, 4}, {"confirm cleanup", 38, 8}, {"replace", 56, 4}, {"cancel", 30, 4}, {"replace", 36, 8},
+	}},
 	"a backup while a mon joins": {shape{6, "raw", "erasure coded"}, 20, 192, []event{
 		{"schedule backups", 11, 4}, {"mon count", 19, 1},
 	}},
