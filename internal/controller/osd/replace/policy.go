@@ -156,10 +156,15 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 	if err != nil {
 		return PolicyState{}, err
 	}
+	osdReady := cephv1.FindCondition(cl.Status.Conditions, names.ConditionOSDReady)
 	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
 		o := read(cl, v, id)
 		if !bool(o.Up) && ptr.Deref(o.Deployment.Spec.Replicas, 1) > 0 {
 			o.Excuse = excuse(o.Deployment, v.Pods, unlockable)
+		}
+		// An update that is blocked from its start has marked no Deployment, yet a recreated one has its untried template.
+		if osdReady != nil && osdReady.Status != corev1.ConditionTrue && o.idle() {
+			o.Excuse = cmp.Or(o.Excuse, "the condition OSDReady is not True (resolve that, or request the removal yourself)")
 		}
 		// Until an update is complete, an OSD may be down only because of the template that it still has.
 		if o.idle() && rollout.Stopped(o.Deployment) {
