@@ -41,6 +41,11 @@ var pastFailures = map[string]history{
 		{"cancel", 25, 1}, {"power off", 45, 0}, {"stop", 47, 0}, {"replace", 4, 2}, {"swap", 57, 4}, {"wait", 23, 0},
 		{"replace", 53, 4}, {"confirm cleanup", 38, 8}, {"replace", 56, 4}, {"cancel", 30, 4}, {"replace", 36, 8},
 	}},
+	"automatic removal while an update cannot begin": {shape{5, "encrypted PVCs", "size 3"}, 0, 34, []event{
+		{"dead disk", 28, 2}, {"dead mon", 27, 4}, {"stop", 5, 0}, {"Ceph errors", 55, 2}, {"Ceph errors", 36, 4}, {"dead disk", 57, 2},
+		{"prune", 18, 4}, {"undelete", 27, 1}, {"break", 1, 0}, {"prune", 12, 0}, {"prune", 59, 0}, {"Ceph errors", 50, 8},
+		{"remove failed OSDs", 3, 4}, {"start", 20, 2}, {"break", 19, 0}, {"wait", 49, 4}, {"wait", 45, 4},
+	}},
 	"a backup while a mon joins": {shape{6, "raw", "erasure coded"}, 20, 192, []event{
 		{"schedule backups", 11, 4}, {"mon count", 19, 1},
 	}},
