@@ -278,7 +278,7 @@ func testMonUpdate(t *testing.T, c *cluster) {
 	const memory = "68Mi"
 	begun := time.Now()
 	c.patch(t, `{"spec":{"resources":{"mon":{"requests":{"memory":"`+memory+`"}}}}}`)
-	most := 0
+	most, back := 0, map[string]bool{}
 	testlab.Until(t, stepTimeout, "every mon has the change", func(ctx context.Context) error {
 		deps, err := c.deployments(ctx)
 		if err != nil {
@@ -289,11 +289,15 @@ func testMonUpdate(t *testing.T, c *cluster) {
 			if !strings.HasPrefix(name, "rook-ceph-mon-") {
 				continue
 			}
-			if s := d.Status; s.ObservedGeneration < d.Generation || s.UpdatedReplicas != 1 || s.ReadyReplicas != 1 {
+			// Once a mon is back, the removal of the rollout's annotations raises its generation without a restart.
+			aboutToStop := d.Status.ObservedGeneration < d.Generation && !back[name]
+			switch {
+			case aboutToStop || d.Status.UpdatedReplicas != 1 || d.Status.ReadyReplicas != 1:
 				away = append(away, name)
-			}
-			if d.Spec.Template.Spec.Containers[0].Resources.Requests.Memory().String() != memory {
+			case d.Spec.Template.Spec.Containers[0].Resources.Requests.Memory().String() != memory:
 				old = append(old, name)
+			default:
+				back[name] = true
 			}
 		}
 		if most = max(most, len(away)); len(away) > 1 {
