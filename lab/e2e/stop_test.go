@@ -205,7 +205,11 @@ func (s *stopLab) maintenance(t *testing.T) {
 	s.lab.MustKubectl(t, "-n", "default", "delete", "pods", "--all")
 	// Two nodes have no room for four MDSs, so their PodDisruptionBudget would block the drain.
 	s.kubectl(t, "patch", "cephfs", "myfs", "--type=merge", "-p", `{"spec":{"metadataServer":{"activeCount":1}}}`)
-	s.kubectl(t, "wait", "--for=delete", "--timeout=2m", "deployment/rook-ceph-mds-myfs-c", "deployment/rook-ceph-mds-myfs-d")
+	// Which two remain depends on which one holds rank 0.
+	testlab.Until(t, 2*time.Minute, "two MDSs remain", func(context.Context) error {
+		left := strings.Fields(s.kubectl(t, "get", "deployments", "-l", "app=rook-ceph-mds", "-o", "name"))
+		return unless(len(left) == 2, "%v", left)
+	})
 	s.castellan(t, "node maintenance start node2", node, "is in maintenance")
 	s.lab.MustKubectl(t, append(s.guide(t, "kubectl drain node2 --ignore-daemonsets --delete-emptydir-data", node), "--timeout=90s")...)
 	s.lab.Node(t, node, control.Stop)
