@@ -204,7 +204,7 @@ func (p *run) do(ctx context.Context, action Action, ask confirm) error {
 		return err
 	}
 	p.actionsRun++
-	return p.effect(ctx, kindOf(action), action.String(), func(ctx context.Context) error {
+	err := p.effect(ctx, kindOf(action), action.String(), func(ctx context.Context) error {
 		if patch, ok := action.(Patch); ok {
 			return p.patch(ctx, patch)
 		}
@@ -213,6 +213,8 @@ func (p *run) do(ctx context.Context, action Action, ask confirm) error {
 		}
 		return p.ctl.Do(context.WithValue(ctx, actionKey{}, p), p.obj, action)
 	})
+	p.actionFailed = p.actionFailed || err != nil
+	return err
 }
 
 // sequence executes steps until one fails. They share one check.

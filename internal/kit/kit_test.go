@@ -973,6 +973,35 @@ func TestNonConvergenceIsThrottledAndReported(t *testing.T) {
 	}
 }
 
+func TestFailedAttemptsAreNotChanges(t *testing.T) {
+	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
+	b.keeper.observe = func(context.Context, *Keep) (keepState, error) { return keepState{}, nil }
+	b.keeper.plan = func(k *Keep, _ keepState) kit.Plan {
+		return kit.Plan{Do: []kit.Action{setRooms{k.Name, 2}}}
+	}
+	// delayAfter reconciles once for each result of the action, and returns the last requeue.
+	delayAfter := func(results ...error) (delay time.Duration) {
+		for _, b.keeper.depot.broken = range results {
+			res, err := b.reconcile()
+			if err != nil {
+				t.Fatal(err)
+			}
+			delay = res.RequeueAfter
+		}
+		return delay
+	}
+	down := kit.Waiting(kit.Wait{Reason: "Down", Message: "the depot is down", For: time.Minute})
+	if delay := delayAfter(slices.Repeat([]error{down}, 20)...); delay < 5*time.Second {
+		t.Errorf("after 20 failures, the next attempt is in %s", delay)
+	}
+	if delay, c := delayAfter(nil), b.condition("Ready"); delay > time.Second || c.Reason == kit.ReasonNotConverging {
+		t.Errorf("after the first success, the next reconcile is in %s, and Ready is %+v", delay, c)
+	}
+	if delay := delayAfter(slices.Repeat([]error{down, nil}, 20)...); delay < 5*time.Second {
+		t.Errorf("while failures and changes alternate, the next reconcile is in %s", delay)
+	}
+}
+
 func TestExplainDoesNothing(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	r := kit.NewReconciler(kit.Controller[*Keep, keepState](b.keeper), b.env(), keepOptions())

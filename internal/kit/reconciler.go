@@ -40,11 +40,13 @@ const reportTimeout = 15 * time.Second
 
 // Reconciler implements reconcile.Reconciler for any Controller.
 type Reconciler struct {
-	ctl   untyped
-	env   Env
-	opt   Options
-	again workqueue.TypedRateLimiter[Key]
-	sent  *sentEvents
+	ctl  untyped
+	env  Env
+	opt  Options
+	sent *sentEvents
+	// again is the backoff after a change, and attempts that after a failed action. They are separate so that
+	// the first success after an outage is neither delayed nor reported as NotConverging.
+	again, attempts workqueue.TypedRateLimiter[Key]
 	// written maps a Key to the resourceVersion of its last status write, until the cache shows it.
 	written sync.Map
 }
@@ -85,8 +87,9 @@ func newReconciler(ctl untyped, env Env, opt Options) *Reconciler {
 	}
 	return &Reconciler{
 		ctl: ctl, env: env, opt: opt,
-		again: workqueue.NewTypedItemExponentialFailureRateLimiter[Key](requeueMin, requeueMax),
-		sent:  newSentEvents(),
+		again:    workqueue.NewTypedItemExponentialFailureRateLimiter[Key](requeueMin, requeueMax),
+		attempts: workqueue.NewTypedItemExponentialFailureRateLimiter[Key](requeueMin, requeueMax),
+		sent:     newSentEvents(),
 	}
 }
 
@@ -122,6 +125,7 @@ type run struct {
 	now          time.Time
 	effects      int // numbered so far
 	actionsRun   int // of Plan.Do
+	actionFailed bool
 	actionEvents []Event
 	// terminating names an object whose deletion the plan is waiting for.
 	terminating string
@@ -192,6 +196,7 @@ func (p *run) lacksOwnStatus() bool {
 // forget drops the backoff state and board entry of a key.
 func (r *Reconciler) forget(key Key) reconcile.Result {
 	r.again.Forget(key)
+	r.attempts.Forget(key)
 	r.written.Delete(key)
 	r.env.Memos.all.Delete(boardKey{r.opt.Name, key})
 	r.env.Board.drop(r.opt.Name, key)
@@ -395,13 +400,17 @@ func (p *run) finish(ctx context.Context, e runResult) (reconcile.Result, error)
 		return p.forget(p.key), nil
 	}
 	pause := time.Duration(0)
-	if e.outcome == again || p.actionsRun > 0 {
+	switch {
+	case p.actionFailed && e.outcome != again:
+		pause = p.attempts.When(p.key)
+	case e.outcome == again || p.actionsRun > 0:
 		if p.again.NumRequeues(p.key) >= notConvergingAfter && e.outcome == again {
 			e = p.notConverging(e)
 		}
 		pause = p.again.When(p.key)
-	} else {
+	default:
 		p.again.Forget(p.key)
+		p.attempts.Forget(p.key)
 	}
 	p.updateBoard(e)
 	transitioned, err := p.report(ctx, e)
