@@ -46,6 +46,10 @@ var pastFailures = map[string]history{
 		{"prune", 18, 4}, {"undelete", 27, 1}, {"break", 1, 0}, {"prune", 12, 0}, {"prune", 59, 0}, {"Ceph errors", 50, 8},
 		{"remove failed OSDs", 3, 4}, {"start", 20, 2}, {"break", 19, 0}, {"wait", 49, 4}, {"wait", 45, 4},
 	}},
+	"a restore from before an OSD's PVC was bound": {shape{4, "PVCs", "object store"}, 0, 11, []event{
+		{"remove failed OSDs", 32, 1}, {"retention", 57, 8}, {"remove", 28, 1}, {"API errors", 31, 8}, {"edit", 47, 1}, {"start", 52, 4},
+		{"mon count", 56, 4}, {"restore etcd", 7, 0},
+	}},
 	"a backup while a mon joins": {shape{6, "raw", "erasure coded"}, 20, 192, []event{
 		{"schedule backups", 11, 4}, {"mon count", 19, 1},
 	}},

@@ -50,6 +50,8 @@ type Disk struct {
 	Volumes []Volume
 	// Keys is set for the encrypted volume of a PVC whose key is in a Secret.
 	Keys KeySlots
+	// claim is the PVC for which a volume was provisioned.
+	claim types.UID
 }
 
 // Node is a simulated node.
