@@ -47,7 +47,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 		if s.Version.Has(release.StretchWeightTolerance) {
 			allowed = tolerance
 		}
-		if p.Wait = cmp.Or(s.externalMon(cl), s.monsMissing(), topology, s.stillLost(sites), s.unbalanced(sites, allowed), s.poolBlocker()); p.Wait != nil {
+		if p.Wait = cmp.Or(s.externalMon(cl), s.monsMissing(), topology, zoneDown(sites), s.unbalanced(sites, allowed), s.poolBlocker()); p.Wait != nil {
 			p.Wait.Message = "stretch mode is not on yet: " + p.Wait.Message
 		} else {
 			p.Do = []kit.Action{s.enable()}
@@ -56,10 +56,10 @@ func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 	return p
 }
 
-// stillLost reports a zone that Ceph had given up before the mons were rebuilt. Enabling stretch mode again makes every PG need it.
-func (s Observed) stillLost(sites []site) *kit.Wait {
+// zoneDown reports a data zone without an OSD that is up. Enabling stretch mode makes every PG need it.
+func zoneDown(sites []site) *kit.Wait {
 	for _, z := range sites {
-		if s.Map.StretchMode.Degraded > 0 && z.up == 0 {
+		if z.up == 0 {
 			return waiting("ZoneLost", "no OSD of zone %s is up, so turning it on would block I/O; start or replace its OSDs", z.name)
 		}
 	}

@@ -55,6 +55,8 @@ func TestEnabling(t *testing.T) {
 		"is erasure coded":                       func(s *Observed) { s.Map.Pools[0].Type = 3 },
 		"ceph osd pool set vms crush_rule defau": func(s *Observed) { s.Map.Pools[0].Name = "vms" },
 
+		// After a user has left stretch mode, Ceph no longer records that the zone is lost.
+		"no OSD of zone eu.west is up": func(s *Observed) { s.Tree.Nodes[3].Status, s.Tree.Nodes[5].Status = "down", "down" },
 		"no OSD of zone east is up": func(s *Observed) {
 			s.Map.StretchMode.Enabled, s.Map.StretchMode.Degraded = true, 1
 			s.Tree.Nodes[7].Status, s.Tree.Nodes[9].Status = "down", "down"
