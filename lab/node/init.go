@@ -24,6 +24,9 @@ import (
 // startLimit bounds how long a node's programs may take to start.
 const startLimit = 90 * time.Second
 
+// notifySocket receives containerd's sd_notify messages. It is abstract, so private to the node's network namespace.
+const notifySocket = "@containerd-notify"
+
 // Init runs as a node's first process. It returns only on error, and fails unless it is PID 1.
 //
 // It re-executes itself, because only a thread can enter a cgroup namespace and exec makes that
@@ -103,9 +106,14 @@ func run(ctx context.Context, s Spec, report *json.Encoder) error {
 func startPrograms(ctx context.Context, s Spec, group *proc.Group, report *json.Encoder) error {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
+	notifications, err := net.ListenPacket("unixgram", notifySocket)
+	if err != nil {
+		return fmt.Errorf("listening for containerd: %w", err)
+	}
+	context.AfterFunc(ctx, func() { _ = notifications.Close() })
 	for i, args := range programs(s) {
 		if i == 1 {
-			if err := waitContainerd(ctx); err != nil {
+			if err := waitContainerd(notifications); err != nil {
 				return err
 			}
 			if err := waitServer(ctx, s); err != nil {
@@ -132,20 +140,29 @@ func start(group *proc.Group, args []string) (*proc.Child, error) {
 		return nil, fmt.Errorf("opening the log of %s: %w", name, err)
 	}
 	defer func() { _ = out.Close() }()
+	environment := env()
+	if name == "containerd" {
+		environment = append(environment, "NOTIFY_SOCKET="+notifySocket)
+	}
 	return group.Start(proc.Command{
-		Name: name, Path: filepath.Join("/opt/k8s", name), Args: args, Env: env(),
+		Name: name, Path: filepath.Join("/opt/k8s", name), Args: args, Env: environment,
 		Files: []*os.File{nil, out, out},
 	})
 }
 
-func waitContainerd(ctx context.Context) error {
-	return poll(ctx, "containerd to answer", func() error {
-		c, err := net.Dial("unix", containerdSocket)
+// waitContainerd waits until containerd reports readiness, as systemd does. Its socket accepts
+// connections earlier, while it still recovers containers, and a kubelet that connects then exits.
+func waitContainerd(notifications net.PacketConn) error {
+	message := make([]byte, 256)
+	for {
+		n, _, err := notifications.ReadFrom(message)
 		if err != nil {
-			return err
+			return fmt.Errorf("containerd was not ready within %s: %w", startLimit, err)
 		}
-		return c.Close()
-	})
+		if string(message[:n]) == "READY=1" {
+			return nil
+		}
+	}
 }
 
 func waitServer(ctx context.Context, s Spec) error {
