@@ -172,6 +172,13 @@ func (f *facts) decide(ctx context.Context) string {
 		p, err := b.MonEvictions(ctx, inQuorum, false)
 		p.Err = err
 		return planned(p)
+	case "NoEvictions":
+		p, err := b.NoEvictions(ctx)
+		var allowed []string
+		for _, pdb := range p.Apply {
+			allowed = append(allowed, pdb.GetName()+"="+pdb.(*policyv1.PodDisruptionBudget).Spec.MaxUnavailable.String())
+		}
+		return fmt.Sprintf("%v, failed: %t | ", allowed, err != nil)
 	case "Grants":
 		g, err := b.Grants(ctx)
 		return fmt.Sprintf("%v, %d to save, failed: %t | ", g.Holders(), len(b.Save(g)), err != nil)

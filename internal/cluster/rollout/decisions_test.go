@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -125,14 +126,16 @@ func TestObserveDecisions(t *testing.T) {
 	type facts struct {
 		Group
 		decisiontest.Fault
-		// Down is Ceph's view, and Refused that of MayStop. Without AskCeph, Group.Up is nil.
+		// Down is Ceph's view, and Refused that of MayStop, which gives Reason. Without AskCeph, Group.Up is nil.
 		Down, Refused     []string
+		Reason            string
 		AskCeph, Forecast bool
 		Pod               *corev1.Pod
 		Node              *corev1.Node
 		// Other is a Deployment of another group.
 		Other        *appsv1.Deployment
 		Mons, Health string
+		NoMgr        bool
 	}
 	a, b := daemonOf(t, "a"), daemonOf(t, "b")
 	decisiontest.Run(t, "testdata/observe.txt", decisiontest.Table[facts]{
@@ -157,8 +160,12 @@ func TestObserveDecisions(t *testing.T) {
 			}
 			g := f.Group
 			g.Cache, g.Live = f.Reader(objects...), f.Reader(objects...)
+			versions := map[string]map[string]int{"mon": {"ceph version " + cmp.Or(f.Mons, "20.2.4"): 3}, "mgr": {"ceph version 20.2.4": 1}}
+			if f.NoMgr {
+				delete(versions, "mgr")
+			}
 			g.Ceph = f.Fault.Ceph(map[string]any{
-				"versions": map[string]any{"mon": map[string]int{"ceph version " + cmp.Or(f.Mons, "20.2.4"): 3}, "mgr": map[string]int{"ceph version 20.2.4": 1}},
+				"versions": versions,
 				"health":   map[string]any{"checks": map[string]any{cmp.Or(f.Health, "DAEMON_OLD_VERSION"): map[string]string{"severity": "HEALTH_ERR"}}},
 			})
 			if f.AskCeph {
@@ -167,19 +174,23 @@ func TestObserveDecisions(t *testing.T) {
 			}
 			g.MayStop = func(_ context.Context, r budget.Request) (budget.Answer, error) {
 				if slices.Contains(f.Refused, r.Daemons[0]) {
-					return budget.Answer{Refusal: &kit.Wait{Reason: budget.ReasonOSD}}, asked("MayStop")
+					return budget.Answer{Refusal: &kit.Wait{Reason: cmp.Or(f.Reason, budget.ReasonOSD)}}, asked("MayStop")
 				}
 				return budget.Answer{}, asked("MayStop")
 			}
 			ctx := kit.WithRequest(t.Context(), kit.Request{Now: decisiontest.Now, DryRunClient: admission{fault: &f.Fault}})
+			var forecast string
 			if f.Forecast {
-				ctx = OnForecast(ctx, func(Forecast) {})
+				g.Note = func() string { return "note" }
+				ctx = OnForecast(ctx, func(f Forecast) {
+					forecast = fmt.Sprintf("; forecast: %s, obstacle [%s]", f.Note, ptr.Deref(f.Obstacle, kit.Wait{}).Reason)
+				})
 			}
 			s, err := Observe(ctx, g)
 			if err != nil {
 				return decisiontest.Wait(nil, err)
 			}
-			return fmt.Sprintf("%s; asked: %v; dry runs: %d", outcome(s), sent, s.dryRuns)
+			return fmt.Sprintf("%s; asked: %v; dry runs: %d%s", outcome(s), sent, s.dryRuns, forecast)
 		},
 	})
 }

@@ -101,3 +101,11 @@ func TestProgressHasTheTimeLeft(t *testing.T) {
 		t.Error(r.Wait)
 	}
 }
+
+func TestAbout(t *testing.T) {
+	for d, want := range map[time.Duration]string{time.Second: "about 10s", 74 * time.Second: "about 70s", 100 * time.Second: "about 2m"} {
+		if got := About(d); got != want {
+			t.Errorf("%v: got %q, want %q", d, got, want)
+		}
+	}
+}

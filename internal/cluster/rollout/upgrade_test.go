@@ -1,27 +1,51 @@
 package rollout
 
 import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/castellan-storage/castellan/internal/names"
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
-// No mon Deployment has the old release, but the mgr still waits for an external mon.
-func TestNewOSDsWhileTheMgrsAreOld(t *testing.T) {
-	for skipped, want := range map[bool]string{false: "old", true: "new"} {
-		w := newWorld(t, names.Mgr, "a")
-		w.edit("a", func(d *appsv1.Deployment) {
-			d.Labels["app"], d.Labels[names.CephVersionLabel], d.Annotations[names.ImageAnnotation] = names.Mgr.App(), "18.2.7-0", "old"
-			if skipped {
-				d.Labels[names.DoNotReconcileLabel] = "true"
-			}
-		})
-		c, err := ForNewOSDs(t.Context(), w.api, podspec.Cluster{Namespace: "ns", CephImage: "new", CephVersion: "20.2.4-0"})
-		if err != nil || c.CephImage != want {
-			t.Errorf("skipped %v: got %s, %v", skipped, c.CephImage, err)
-		}
+func TestUpgradeDecisions(t *testing.T) {
+	type facts struct {
+		decisiontest.Fault
+		Cluster cephv1.CephCluster
+		Daemon  map[string]*appsv1.Deployment
+		Pod     *corev1.Pod
+		Ask     string
 	}
+	decisiontest.Run(t, "testdata/upgrade.txt", decisiontest.Table[facts]{
+		Decide: func(f *facts) string {
+			var deployments []*appsv1.Deployment
+			objects := []client.Object{f.Pod}
+			for _, name := range slices.Sorted(maps.Keys(f.Daemon)) {
+				d := f.Daemon[name]
+				d.Name, deployments, objects = name, append(deployments, d), append(objects, d)
+			}
+			api := f.Reader(objects...)
+			if f.Ask == "ForNewOSDs" {
+				c, err := ForNewOSDs(t.Context(), api, podspec.Cluster{CephImage: "new", CephVersion: "20.2.4-0"})
+				if err != nil {
+					return decisiontest.Wait(nil, err)
+				}
+				return c.CephImage
+			}
+			var stages []string
+			for _, s := range Upgrade(t.Context(), api, &f.Cluster, deployments, decisiontest.Now) {
+				stages = append(stages, fmt.Sprintf("%s %d/%d %v", s.Type, s.Done, s.Done+s.Left, s.Time))
+			}
+			return cmp.Or(strings.Join(stages, ", "), "none")
+		},
+	})
 }

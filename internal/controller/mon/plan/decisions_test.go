@@ -33,7 +33,8 @@ func TestDecisions(t *testing.T) {
 					continue
 				}
 				index, _ := endpoints.Index(id)
-				s.List.Mons[id] = endpoints.Mon{ID: id, Addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(index)}), endpoints.PortV2)}
+				addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(index)}), endpoints.PortV2)
+				s.List.Mons[id] = endpoints.Mon{ID: id, Addr: addr, OutOfQuorum: s.List.Mons[id].OutOfQuorum}
 				if s.List.MaxID = max(s.List.MaxID, index); s.List.Joined != nil && !slices.Contains(f.NeverJoined, id) {
 					s.List.Joined = append(s.List.Joined, id)
 				}
