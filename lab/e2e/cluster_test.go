@@ -125,9 +125,10 @@ func (c *cluster) bundleOnFailure(t testing.TB) {
 	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
 	defer cancel()
 	dir := c.lab.ArtifactDir(t)
-	err := os.MkdirAll(dir, 0o755)
+	bundle := filepath.Join(dir, "support-bundle.tar.gz")
+	err := errors.Join(os.MkdirAll(dir, 0o755), os.RemoveAll(bundle)) // the plugin does not overwrite that of an earlier run
 	if err == nil {
-		_, err = diagnosis{c}.try(ctx, "", "-n "+c.ceph.ClusterNamespace()+" support-bundle "+filepath.Join(dir, "support-bundle.tar.gz"), 0, "Wrote")
+		_, err = diagnosis{c}.try(ctx, "", "-n "+c.ceph.ClusterNamespace()+" support-bundle "+bundle, 0, "Wrote")
 	}
 	if err != nil {
 		t.Logf("no support bundle: %v", err)

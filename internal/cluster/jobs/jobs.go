@@ -30,7 +30,7 @@ const (
 	Succeeded                // its result can be used
 	Failed                   // it is kept until Status.RetryAt
 	Due                      // it has failed and is to be deleted for a retry
-	Outdated                 // it is to be deleted because the request or the pod settings have changed
+	Outdated                 // it is to be deleted because the request or the pod settings have changed, or its pod will never start
 )
 
 // Access is what a Job does to disks, which decides when it may be deleted.
@@ -88,7 +88,7 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 	case live == nil, live.DeletionTimestamp != nil:
 		return Status{State: Terminating}
 	}
-	s, active := read(live, pods)
+	s, active, lostSandbox := read(live, pods)
 	at, ok, ended := kube.JobEnd(live)
 	if ended && policy.Retry > 0 {
 		s.RetryAt = at.Add(policy.Retry)
@@ -106,7 +106,7 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 		s.State = Due
 	case ended:
 		s.State = Failed
-	case notWorking && (policy.OtherRequest || policy.OtherSettings):
+	case notWorking && (policy.OtherRequest || policy.OtherSettings || lostSandbox):
 		s.State = Outdated
 	case policy.Access != Writes && (policy.OtherRequest || policy.OtherSettings && s.Problem != ""):
 		s.State = Outdated
@@ -152,7 +152,7 @@ func Output(p *corev1.Pod) (message string) {
 }
 
 // read collects what a Job and its pods report. active is true if a pod has not ended.
-func read(j *batchv1.Job, pods []corev1.Pod) (s Status, active bool) {
+func read(j *batchv1.Job, pods []corev1.Pod) (s Status, active, lostSandbox bool) {
 	var errorAt time.Time
 	running := false
 	for i := range pods {
@@ -163,6 +163,7 @@ func read(j *batchv1.Job, pods []corev1.Pod) (s Status, active bool) {
 		pending := p.Status.Phase == "" || p.Status.Phase == corev1.PodPending
 		active, running = active || !kube.PodEnded(p), running || !pending && !kube.PodEnded(p)
 		s.Stuck = s.Stuck || pending && diagnose.Pod(p) != ""
+		lostSandbox = lostSandbox || diagnose.LostSandbox(p)
 		s.Output = cmp.Or(Output(p), s.Output)
 		// The last pod may have been killed by the deadline without a message.
 		if message := errorOf(p); message != "" && !p.CreationTimestamp.Time.Before(errorAt) {
@@ -176,7 +177,7 @@ func read(j *batchv1.Job, pods []corev1.Pod) (s Status, active bool) {
 			s.Failure = strings.TrimSpace(c.Reason + " " + c.Message)
 		}
 	}
-	return s, active
+	return s, active, lostSandbox
 }
 
 func errorOf(p *corev1.Pod) string {

@@ -27,6 +27,18 @@ func pod(phase corev1.PodPhase, state corev1.ContainerState) corev1.Pod {
 	}
 }
 
+// afterPowerCut returns a pod as a kubelet reported it when its node had lost power just after the init container.
+func afterPowerCut(edits ...func(*corev1.Pod)) corev1.Pod {
+	p := pod(corev1.PodPending, corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "PodInitializing"}})
+	p.Spec.RestartPolicy = corev1.RestartPolicyNever
+	p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReadyToStartContainers, Status: "False"}, {Type: corev1.PodReady, Status: "False"}}
+	p.Status.InitContainerStatuses = []corev1.ContainerStatus{{Ready: true, State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{}}}}
+	for _, edit := range edits {
+		edit(&p)
+	}
+	return p
+}
+
 func TestEvaluate(t *testing.T) {
 	type pods = []corev1.Pod
 	running, starting := pod(corev1.PodRunning, corev1.ContainerState{}), pod(corev1.PodPending, corev1.ContainerState{})
@@ -50,6 +62,12 @@ func TestEvaluate(t *testing.T) {
 		{"one pod is stuck, and one writes", unfinished, pods{stuck, running}, Policy{OtherRequest: true}, Running},
 		{"stuck", unfinished, pods{stuck}, Policy{}, Running},
 		{"stuck for another request", unfinished, pods{stuck}, Policy{OtherRequest: true}, Outdated},
+		{"its pod has lost its sandbox", unfinished, pods{afterPowerCut()}, Policy{}, Outdated},
+		{"one pod has lost its sandbox, and one writes", unfinished, pods{afterPowerCut(), running}, Policy{}, Running},
+		{"between two containers", unfinished, pods{afterPowerCut(func(p *corev1.Pod) { p.Status.Conditions[0].Status = "True" })}, Policy{}, Running},
+		{"no sandbox yet", unfinished, pods{afterPowerCut(func(p *corev1.Pod) { p.Status.InitContainerStatuses[0].State.Terminated = nil })}, Policy{}, Running},
+		{"gets another sandbox", unfinished, pods{afterPowerCut(func(p *corev1.Pod) { p.Spec.RestartPolicy = "OnFailure" })}, Policy{}, Running},
+		{"gets another pod", unfinished, pods{afterPowerCut(func(p *corev1.Pod) { p.Status.Phase = corev1.PodFailed })}, Policy{}, Running},
 		{"denied, with other settings", unfinished, nil, Policy{OtherSettings: true}, Outdated},
 		{"interruptible, for another request", unfinished, pods{running}, Policy{Access: Interruptible, OtherRequest: true}, Outdated},
 		{"interruptible, with other settings", unfinished, pods{running}, Policy{Access: Interruptible, OtherSettings: true}, Running},

@@ -138,7 +138,20 @@ func Inspect(p *corev1.Pod) Diagnosis {
 			}
 		}
 	}
+	if LostSandbox(p) {
+		return Diagnosis{Pod: p.Name, Problem: "lost its sandbox while it started, probably because node " + p.Spec.NodeName + " restarted", Remedy: "delete the pod"}
+	}
 	return Diagnosis{}
+}
+
+// LostSandbox reports whether a pod with restartPolicy Never lost its sandbox between two containers. The kubelet
+// creates no other, and since no container has failed, it leaves the pod pending.
+func LostSandbox(p *corev1.Pod) bool {
+	noSandbox := slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.PodReadyToStartContainers && c.Status == corev1.ConditionFalse
+	})
+	initEnded := slices.ContainsFunc(p.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool { return s.State.Terminated != nil })
+	return p.Spec.RestartPolicy == corev1.RestartPolicyNever && p.Status.Phase == corev1.PodPending && noSandbox && initEnded
 }
 
 // Misconfigured reports whether a pod fails for a reason that lies in its specification: it fits no node,

@@ -381,6 +381,8 @@ func watch(cl *cephv1.CephCluster, observed OverviewState, node string, cm *core
 	if err != nil {
 		return nil, fmt.Errorf("building the Job that watches the disks of node %s: %w", node, err)
 	}
+	// It has no deadline, and with Never a reboot can leave its pod pending: see diagnose.LostSandbox.
+	job.Spec.Template.Spec.RestartPolicy = corev1.RestartPolicyOnFailure
 	job.Labels[names.PendingReplacementsLabel] = reports.PendingHash(req.Pending)
 	return job, nil
 }

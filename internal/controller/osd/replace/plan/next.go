@@ -432,7 +432,7 @@ func (s State) awaitDisk() Action {
 	case s.Prepare == Terminating:
 		return s.awaitJob(making, "Preparing", "an earlier Job is being deleted")
 	case s.Prepare == Stale:
-		return s.do(DeletePrepareJob, making, "deleting the Job of an earlier replacement")
+		return s.do(DeletePrepareJob, making, "deleting a Job that is outdated or cannot start")
 	case s.Prepare != NoJob && (a == nil || a.Failed == ""):
 		return s.do(RecordPrepareFailure, making, s.FailureText()+"; "+s.leftoverText())
 	case (s.Prepare == Failed || s.Prepare == Succeeded) && !s.differentDisk(a):
@@ -629,7 +629,7 @@ func (s State) recreated() Action {
 	case len(s.Pods) > 0:
 		return s.waitPods(phase)
 	case s.Prepare == Stale:
-		return s.do(DeletePrepareJob, phase, "deleting the Job of an earlier replacement")
+		return s.do(DeletePrepareJob, phase, "deleting a Job that is outdated or cannot start")
 	case s.Elsewhere != "":
 		return s.idReused(phase)
 	case s.Found && s.Verified && s.unprepared() != "" && a != nil && a.Verified != s.UUID:
@@ -748,7 +748,7 @@ func (s State) absent() Action {
 	case s.Close != NoJob:
 		return s.do(DeleteCloseJob, phase, "deleting the Job that closed dm-crypt mappings")
 	case s.Prepare == Stale:
-		return s.do(DeletePrepareJob, phase, "deleting the Job of an earlier replacement")
+		return s.do(DeletePrepareJob, phase, "deleting a Job that is outdated or cannot start")
 	case s.Saved.Attempt == nil && s.Prepare == NoJob:
 		return s.do(DeleteDeployment, phase, "the OSD was purged externally: removing its Deployment")
 	case s.Prepare == Running:
@@ -815,7 +815,7 @@ func (s State) zapping(phase cephv1.OSDReplacementPhase) Action {
 		}
 		return s.do(DeleteZapJob, phase, "deleting the Job that could not wipe the volumes")
 	case Stale:
-		return s.do(DeleteZapJob, phase, "deleting the Job of an earlier replacement")
+		return s.do(DeleteZapJob, phase, "deleting a Job that is outdated or cannot start")
 	}
 	return s.awaitJob(phase, "Abandoning", fmt.Sprintf("the volumes that the OSD had on a shared device are being wiped on node %s (Job %s)",
 		s.Saved.Node, spec.ZapName(s.ID)))

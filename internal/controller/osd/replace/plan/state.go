@@ -35,7 +35,7 @@ const (
 	Retry
 	// Terminating means that the Job is being deleted or its pods remain.
 	Terminating
-	// Stale means that the Job belongs to an earlier replacement of the OSD.
+	// Stale means that the Job belongs to an earlier replacement of the OSD, or that its pod will never start.
 	Stale
 )
 
