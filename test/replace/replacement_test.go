@@ -78,6 +78,9 @@ func TestReplace(t *testing.T) {
 	}
 	// The node is watched, and while nothing changes nothing is written.
 	r.until(20*time.Second, "a watch", func() bool { return r.job(spec.WatchName(r.nodeOf(before.UUID))) != nil })
+	if policy := r.job(spec.WatchName(r.nodeOf(before.UUID))).Spec.Template.Spec.RestartPolicy; policy != "OnFailure" {
+		t.Errorf("with restartPolicy %s, a reboot can leave the pod of the watch pending", policy)
+	}
 	time.Sleep(2 * time.Second)
 	r.writes.Reset()
 	time.Sleep(4 * time.Second)
