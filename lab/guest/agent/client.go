@@ -160,6 +160,8 @@ func (c *Client) do(ctx context.Context, req request, in io.Reader, out, errOut 
 		return reply{}, err
 	}
 	defer func() { _ = conn.Close() }()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	// Closing the connection signals cancellation to the agent.
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
@@ -169,18 +171,14 @@ func (c *Client) do(ctx context.Context, req request, in io.Reader, out, errOut 
 	if err := f.writeJSON(frameRequest, req); err != nil {
 		return reply{}, ctxError(ctx, err)
 	}
-	feedErr := make(chan error, 1)
-	go func() { feedErr <- feed(f, in, conn) }()
+	go func() {
+		// A failed input cancels the request, so that the agent does not mistake it for EOF.
+		if err := feed(f, in); err != nil {
+			cancel(err)
+		}
+	}()
 	rep, err := receive(f, out, errOut)
 	if err != nil {
-		select {
-		case ferr := <-feedErr:
-			// The input error is more useful than the connection error it caused.
-			if ferr != nil {
-				err = ferr
-			}
-		default:
-		}
 		return reply{}, ctxError(ctx, err)
 	}
 	if rep.Error != "" {
@@ -189,9 +187,8 @@ func (c *Client) do(ctx context.Context, req request, in io.Reader, out, errOut 
 	return rep, nil
 }
 
-// feed sends the input. On a read error it closes the connection, so that the failure is not
-// mistaken for EOF.
-func feed(f *framed, in io.Reader, conn net.Conn) error {
+// feed sends the input. It fails only if the input cannot be read.
+func feed(f *framed, in io.Reader) error {
 	if in == nil {
 		in = strings.NewReader("")
 	}
@@ -210,7 +207,6 @@ func feed(f *framed, in io.Reader, conn net.Conn) error {
 			return nil
 		}
 		if err != nil {
-			_ = conn.Close()
 			return fmt.Errorf("reading the input: %w", err)
 		}
 	}
