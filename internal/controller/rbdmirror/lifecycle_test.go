@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"syscall"
 	"testing"
@@ -219,6 +220,40 @@ func TestSteadyStateWith100Pools(t *testing.T) {
 	}
 }
 
+func TestSupersededConnectionCloses(t *testing.T) {
+	peer := cephtest.Healthy(t, 1, 1)
+	var open []string
+	peers := &Peers{Dial: func(cfg conn.Config) (ceph.Commander, func()) {
+		open = append(open, cfg.MonHost)
+		return peer, func() {
+			open = slices.DeleteFunc(open, func(mons string) bool { return mons == cfg.MonHost })
+		}
+	}}
+	pool := linkUser{cluster: "a", at: images.Location{Pool: "p"}}
+	namespace := linkUser{cluster: "a", at: images.Location{Pool: "p", Namespace: "n"}}
+	for _, step := range []struct {
+		name string
+		user linkUser
+		mons string
+		want []string
+	}{
+		{"the pool connects", pool, "old", []string{"old"}},
+		{"its namespace shares the connection", namespace, "old", []string{"old"}},
+		{"the pool's token changes", pool, "new", []string{"old", "new"}},
+		{"the namespace follows", namespace, "new", []string{"new"}},
+		{"the pool's token changes back", pool, "old", []string{"new", "old"}},
+	} {
+		credentials := token("west", peerKey)
+		credentials.MonHost = step.mons
+		if _, _, err := peers.open(kit.WithRequest(t.Context(), kit.Request{}), step.user, credentials); err != nil {
+			t.Fatal(err)
+		}
+		if !slices.Equal(open, step.want) {
+			t.Fatalf("%s: connections to %v are open, want %v", step.name, open, step.want)
+		}
+	}
+}
+
 func TestOneReconcileWaitsForAnUnreachablePeer(t *testing.T) {
 	peer, dials, open := cephtest.New(t), 0, 0
 	peers := &Peers{Dial: func(conn.Config) (ceph.Commander, func()) {
@@ -227,7 +262,7 @@ func TestOneReconcileWaitsForAnUnreachablePeer(t *testing.T) {
 	}}
 	try := func(at time.Duration) (err error) {
 		for range 100 {
-			_, _, err = peers.open(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch().Add(at)}), token("west", peerKey))
+			_, _, err = peers.open(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch().Add(at)}), linkUser{}, token("west", peerKey))
 		}
 		return err
 	}

@@ -242,7 +242,7 @@ func (o observer) readRemote(ctx context.Context, s *state, token rbd.Token) ima
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	var remote side
-	c, site, err := o.peers.open(ctx, token)
+	c, site, err := o.peers.open(ctx, linkUser{cluster: s.Pool.Namespace, at: s.At}, token)
 	monsAnswer := err == nil
 	if monsAnswer {
 		err = o.peers.readPool(site.FSID, s.At.Pool, func() (err error) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
 	"github.com/castellan-storage/castellan/internal/ceph/rbd"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -17,7 +18,7 @@ const (
 	// peerTimeout limits the reads from a peer, and peerRetry is the time between attempts to reach it.
 	peerTimeout = 8 * time.Second
 	peerRetry   = 20 * time.Second
-	// peerIdle closes the connection of a token that is no longer used. It exceeds the longest poll.
+	// peerIdle closes a connection whose users are deleted or no longer mirrored. It exceeds the longest poll.
 	peerIdle = 2 * slowPoll
 )
 
@@ -35,7 +36,8 @@ func DialRados(cfg conn.Config) (ceph.Commander, func()) {
 type Peers struct {
 	Dial Dial
 
-	mu    sync.Mutex
+	mu sync.Mutex
+	// links is keyed by the whole token, so that nobody reads a peer with another tenant's key.
 	links map[string]*link
 
 	// stalled holds the error of each pool whose last read failed, and retrying is locked while one of them is read.
@@ -43,7 +45,16 @@ type Peers struct {
 	retrying sync.Mutex
 }
 
+// linkUser identifies a mirrored pool or RADOS namespace.
+type linkUser struct {
+	// cluster is the namespace of its CephCluster.
+	cluster string
+	at      images.Location
+}
+
 type link struct {
+	// users are those whose latest read used this link.
+	users map[linkUser]bool
 	// ceph is nil after a failure, because librados spins while mons refuse connections.
 	ceph ceph.Commander
 	done func()
@@ -61,8 +72,8 @@ func (l *link) close() {
 }
 
 // open returns a connection to the cluster of a token after checking that its mons answer.
-func (p *Peers) open(ctx context.Context, t rbd.Token) (ceph.Commander, rbd.Site, error) {
-	l, c := p.acquire(t, kit.Now(ctx))
+func (p *Peers) open(ctx context.Context, user linkUser, t rbd.Token) (ceph.Commander, rbd.Site, error) {
+	l, c := p.acquire(user, t, kit.Now(ctx))
 	if c == nil {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -100,7 +111,7 @@ func (p *Peers) readPool(fsid, pool string, read func() error) error {
 }
 
 // acquire returns no connection while the next attempt is not due.
-func (p *Peers) acquire(t rbd.Token, now time.Time) (*link, ceph.Commander) {
+func (p *Peers) acquire(user linkUser, t rbd.Token, now time.Time) (*link, ceph.Commander) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.links == nil {
@@ -109,13 +120,19 @@ func (p *Peers) acquire(t rbd.Token, now time.Time) (*link, ceph.Commander) {
 	id := names.Hash(t.MonHost + " " + t.ClientID + " " + t.Key.Reveal())
 	l := p.links[id]
 	if l == nil {
-		l = &link{}
-		p.links[id], l.idle = l, time.AfterFunc(peerIdle, func() {
+		l = &link{users: map[linkUser]bool{}}
+		l.idle = time.AfterFunc(peerIdle, func() {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			l.close()
-			delete(p.links, id)
+			if p.links[id] == l {
+				p.remove(id)
+			}
 		})
+		p.links[id] = l
+	}
+	if !l.users[user] {
+		p.release(user)
+		l.users[user] = true
 	}
 	l.idle.Reset(peerIdle)
 	if !l.failed.IsZero() {
@@ -128,4 +145,25 @@ func (p *Peers) acquire(t rbd.Token, now time.Time) (*link, ceph.Commander) {
 		l.ceph, l.done = p.Dial(conn.Config{MonHost: t.MonHost, User: t.User(), Key: t.Key, ConnectTimeout: peerTimeout, Isolated: true})
 	}
 	return l, l.ceph
+}
+
+// release closes the link that user had before its token changed, unless it has other users. The caller holds mu.
+func (p *Peers) release(user linkUser) {
+	for id, l := range p.links {
+		if !l.users[user] {
+			continue
+		}
+		delete(l.users, user)
+		if len(l.users) == 0 {
+			p.remove(id)
+		}
+	}
+}
+
+// remove closes a link and forgets it. The caller holds mu.
+func (p *Peers) remove(id string) {
+	l := p.links[id]
+	l.idle.Stop()
+	l.close()
+	delete(p.links, id)
 }

@@ -105,7 +105,7 @@ func TestPeerCannotFillTheStatus(t *testing.T) {
 
 	west := cephtest.Healthy(t, 1, 1, cephtest.FSID(long))
 	peers := &Peers{Dial: func(conn.Config) (ceph.Commander, func()) { return west, func() {} }}
-	if _, site, err := peers.open(kit.WithRequest(t.Context(), kit.Request{}), token("west", peerKey)); err == nil || site.Name != "" {
+	if _, site, err := peers.open(kit.WithRequest(t.Context(), kit.Request{}), linkUser{}, token("west", peerKey)); err == nil || site.Name != "" {
 		t.Errorf("the peer's name of %d bytes was accepted: %v", len(site.Name), err)
 	}
 }
