@@ -40,6 +40,7 @@ values:
   hostpathRequiresPrivileged: bool
   restrictChildPods: switch
   allowedChildImages: [string]
+  rolloutSoakSeconds: number
   customHostnameLabel: string
   enableDiscoveryDaemon: bool
   discoveryDaemonInterval: string

@@ -18,6 +18,10 @@ import (
 // ConfigMap holds the settings, in the operator's namespace.
 const ConfigMap = "rook-ceph-operator-config"
 
+// DefaultRolloutSoak exceeds the time for which Ceph, by default, reports a stopped daemon as up: 15 s for
+// a mon's lease and an election, 26 s for an OSD's heartbeats. A new pod is ready much sooner.
+const DefaultRolloutSoak = 30 * time.Second
+
 // Settings of the operator.
 type Settings struct {
 	LogLevel string
@@ -46,6 +50,8 @@ type Settings struct {
 	// MonOutTimeout and MonCheckInterval override the CephCluster's, as they did
 	// before it had fields for them; nil where unset.
 	MonOutTimeout, MonCheckInterval, StatusInterval *time.Duration
+	// RolloutSoak is how long each updated mon and the first updated OSD must run before the next restart.
+	RolloutSoak time.Duration
 	// Discover specifies how the discovery daemon's pods are placed.
 	Discover Discover
 	Claims   Claims
@@ -83,7 +89,7 @@ type Problem struct{ Key, Message string }
 // Default settings.
 func Default() Settings {
 	return Settings{
-		LogLevel: "INFO", CommandTimeout: 15 * time.Second, DiscoverInterval: time.Hour,
+		LogLevel: "INFO", CommandTimeout: 15 * time.Second, DiscoverInterval: time.Hour, RolloutSoak: DefaultRolloutSoak,
 		UnreachableSeconds: 5, DeleteUnusedCrushRules: true, Claims: Claims{Namespaced: true},
 		Discover: Discover{UdevBlacklist: "(?i)dm-[0-9]+,(?i)rbd[0-9]+,(?i)nbd[0-9]+"},
 	}
@@ -159,6 +165,7 @@ func (s *Settings) setter(key string) (func(string) error, bool) {
 	set, ok := map[string]func(string) error{
 		"CASTELLAN_RESTRICT_CHILD_PODS":            boolean(&s.Children.Restricted),
 		"CASTELLAN_ALLOWED_CHILD_IMAGES":           text(&s.Children.AllowedImages),
+		"CASTELLAN_ROLLOUT_SOAK_SECONDS":           seconds(&s.RolloutSoak, 5, 120),
 		"ROOK_LOG_LEVEL":                           oneOf(&s.LogLevel, "TRACE", "DEBUG", "INFO", "NOTICE", "WARNING", "ERROR"),
 		"ROOK_CEPH_COMMANDS_TIMEOUT_SECONDS":       seconds(&s.CommandTimeout, 1, 60),
 		"ROOK_CURRENT_NAMESPACE_ONLY":              optionalBool(&s.CurrentNamespaceOnly),

@@ -27,12 +27,13 @@ func TestValues(t *testing.T) {
 	s, problems := Parse(map[string]string{
 		"ROOK_LOG_LEVEL": "debug", "ROOK_CEPH_COMMANDS_TIMEOUT_SECONDS": "30", "ROOK_CEPH_ALLOW_LOOP_DEVICES": "true",
 		"ROOK_DISCOVER_DEVICES_INTERVAL": "90m", "ROOK_MON_OUT_TIMEOUT": "600", "ROOK_REVISION_HISTORY_LIMIT": "3",
-		"ROOK_UNREACHABLE_NODE_TOLERATION_SECONDS": "20", "ROOK_SKIP_OSD_TOPOLOGY_CHECK": "true",
+		"ROOK_UNREACHABLE_NODE_TOLERATION_SECONDS": "20", "ROOK_SKIP_OSD_TOPOLOGY_CHECK": "true", "CASTELLAN_ROLLOUT_SOAK_SECONDS": "10",
 	})
 	if len(problems) != 0 {
 		t.Fatal(problems)
 	}
 	want := Default()
+	want.RolloutSoak = 10 * time.Second
 	limit, out := int32(3), 600*time.Second
 	want.LogLevel, want.CommandTimeout, want.AllowLoopDevices, want.DiscoverInterval = "DEBUG", 30*time.Second, true, 90*time.Minute
 	want.MonOutTimeout, want.RevisionHistoryLimit, want.UnreachableSeconds, want.SkipTopologyCheck = &out, &limit, 20, true
@@ -45,7 +46,7 @@ func TestProblemsNameTheKeyAndKeepTheDefault(t *testing.T) {
 	for key, value := range map[string]string{
 		"ROOK_LOG_LEVEL": "loud", "ROOK_CEPH_COMMANDS_TIMEOUT_SECONDS": "soon", "ROOK_CEPH_ALLOW_LOOP_DEVICES": "perhaps",
 		"ROOK_MON_OUT_TIMEOUT": "-5m", "ROOK_REVISION_HISTORY_LIMIT": "-1", "ROOK_NO_SUCH_KEY": "x", "ROOK_RECONCILE_CONCURRENT_CLUSTERS": "4",
-		"ROOK_DELETE_UNUSED_CRUSH_RULES": "sometimes",
+		"ROOK_DELETE_UNUSED_CRUSH_RULES": "sometimes", "CASTELLAN_ROLLOUT_SOAK_SECONDS": "0",
 	} {
 		s, problems := Parse(map[string]string{key: value})
 		if len(problems) != 1 || problems[0].Key != key || problems[0].Message == "" {

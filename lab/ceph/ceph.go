@@ -69,6 +69,8 @@ type Lab struct {
 	Config []string
 	// Dashboard lets the mgrs load the dashboard module, which slows their startup.
 	Dashboard bool
+	// ShortSoak shortens the soak of rollouts from 30 to 10 seconds, unless Helm is set.
+	ShortSoak bool
 	// Out receives progress output.
 	Out io.Writer
 	// Load imports the operator image into the nodes. It is nil if they already have it.
@@ -378,6 +380,9 @@ func (l *Lab) settings() ([]byte, error) {
 	settings, err := files.ReadFile("files/settings.yaml")
 	if l.Dashboard {
 		settings = bytes.Replace(settings, []byte(" dashboard "), []byte(" "), 1)
+	}
+	if l.ShortSoak { // the operator's ConfigMap comes first
+		settings = bytes.Replace(settings, []byte("\ndata:\n"), []byte("\ndata:\n  CASTELLAN_ROLLOUT_SOAK_SECONDS: \"10\"\n"), 1)
 	}
 	for _, line := range l.Config { // the file ends with that section
 		settings = append(settings, "    "+line+"\n"...)

@@ -46,7 +46,10 @@ type budgetLab struct {
 // TestDisruptionBudget overlaps the operations that stop daemons, under checksummed writes. No PG may
 // become inactive, other than by peering, no object unfound, and no two nodes may lack an OSD at once.
 func TestDisruptionBudget(t *testing.T) {
-	b := &budgetLab{replacements: replaceable(t)}
+	b := &budgetLab{replacements: &replacements{cluster: start(t, "e2ebudget", 3, "node1", "node2", "node3")}}
+	b.ceph.ShortSoak = false
+	b.up(t)
+	b.fill(t)
 	b.patch(t, managePodBudgets)
 	b.blockStorage(t)
 	b.home = b.nodeOf(t, "app=rook-ceph-tools")

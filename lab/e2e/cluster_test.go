@@ -91,6 +91,7 @@ func startWith(t testing.TB, name string, opts testlab.Options, more ...string) 
 	c := &cluster{lab: lab, ceph: ceph.Lab{
 		Kubeconfig: lab.Kubeconfig, Deploy: filepath.Join(repository, "deploy"),
 		OSDs: opts.Nodes + len(more), Out: lineWriter{t}, Begun: time.Now(),
+		ShortSoak: true, // tests of faults during a rollout turn it off
 	}}
 	t.Cleanup(func() { c.bundleOnFailure(t) })
 	var err error

@@ -58,6 +58,7 @@ type majorUpgrade struct {
 func TestMajorUpgrade(t *testing.T) {
 	u := &majorUpgrade{soak: &soak{cluster: start(t, "major", 3), random: seeded(t)}}
 	u.ceph.Reef, u.nfs = true, testNFS{testFS{u.cluster, ceph.Namespace, "myfs"}}
+	u.ceph.ShortSoak = false
 	u.sh = u.terminal(t)
 	u.create(t)
 	defer u.verifyAll(t)

@@ -81,6 +81,7 @@ func TestSoak(t *testing.T) {
 	duration, err := time.ParseDuration(os.Getenv(envSoak))
 	noError(t, err)
 	s := &soak{cluster: start(t, "soak", 3, writerNode), random: seeded(t), edits: 1}
+	s.ceph.ShortSoak = false
 	s.ceph.Patch = managePodBudgets
 	s.startWriters(t)
 	// These warnings outlast their cause: Ceph averages heartbeat times over 15 minutes, and the mons may

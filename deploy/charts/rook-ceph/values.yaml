@@ -83,6 +83,9 @@ hostpathRequiresPrivileged: false
 restrictChildPods: false
 # The complete image references that these kinds may name nevertheless.
 allowedChildImages: []
+# How long each updated mon and the first updated OSD must run before the next restart, from 5 to 120.
+# Below 30, Ceph may not yet have noticed that the daemon is down.
+rolloutSoakSeconds: 30
 # The node label that holds the host name. Empty: kubernetes.io/hostname.
 customHostnameLabel: ""
 

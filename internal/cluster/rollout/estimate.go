@@ -16,6 +16,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/settings"
 )
 
 // Estimates come from the records of the batches done so far or, until there are enough, from how long
@@ -144,7 +145,7 @@ func median[T cmp.Ordered](values []T) (m T) {
 }
 
 // unpaced estimates batches from the time that a pod takes to start, and adds the waits of soak.
-func unpaced(t names.DaemonType, start time.Duration, batches int, canary bool) time.Duration {
+func unpaced(t names.DaemonType, start, soakTime time.Duration, batches int, canary bool) time.Duration {
 	soaks := 0
 	if t == names.Mon {
 		soaks = max(batches-1, 0)
@@ -174,7 +175,8 @@ func startTime(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, 
 }
 
 // Upgrade returns the stages of the move to the accepted image in order, or nil if all daemons have it. It is
-// for readers outside the operator, and needs only the metadata of the Deployments.
+// for readers outside the operator, and needs only the metadata of the Deployments. Until a stage has a
+// pace of its own, it assumes the default soak.
 func Upgrade(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, deployments []*appsv1.Deployment, now time.Time) (stages []Stage) {
 	accepted := cl.Status.CephVersion
 	if accepted == nil || accepted.Image == "" {
@@ -220,8 +222,8 @@ func Upgrade(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, de
 			if starts[s.Type] == 0 {
 				starts[s.Type] = startTime(ctx, from, cl, s.Type)
 			}
-			if s.Time = unpaced(s.Type, starts[s.Type], len(hosts), len(h) == 0); len(h) > 0 {
-				s.Time = max(s.Time, unpaced(s.Type, starts[s.Type], len(hosts)+1, len(h) == 1)-now.Sub(latest))
+			if s.Time = unpaced(s.Type, starts[s.Type], settings.DefaultRolloutSoak, len(hosts), len(h) == 0); len(h) > 0 {
+				s.Time = max(s.Time, unpaced(s.Type, starts[s.Type], settings.DefaultRolloutSoak, len(hosts)+1, len(h) == 1)-now.Sub(latest))
 			}
 		}
 		stages = append(stages, s)

@@ -62,7 +62,7 @@ func (s State) forecast(ctx context.Context, g Group) error {
 	f.Obstacle = cmp.Or(s.cordon(), firstRefusal(ctx, g, running), s.unmanaged())
 	each, _ := s.history().pace()
 	if f.Time = each * time.Duration(turns); each == 0 {
-		f.Time = unpaced(g.Type, startTime(ctx, g.Cache, g.Cluster, g.Type), turns, !s.proven())
+		f.Time = unpaced(g.Type, startTime(ctx, g.Cache, g.Cluster, g.Type), g.soakTime(), turns, !s.proven())
 	}
 	notify(f)
 	return nil

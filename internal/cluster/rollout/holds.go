@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,15 +13,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-const (
-	// soakTime exceeds the time for which Ceph, by default, reports a stopped daemon as up: 15 s for
-	// a mon's lease and an election, 26 s for an OSD's heartbeats. A new pod is ready much sooner.
-	soakTime = 30 * time.Second
-	// crashSoakTime applies after a crash, since a daemon in a crash loop is up for a while each time.
-	crashSoakTime = 5 * time.Minute
-)
+// crashSoakFactor prolongs the soak after a crash, since a daemon in a crash loop is up for a while each time.
+const crashSoakFactor = 10
+
+func (g Group) soakTime() time.Duration { return cmp.Or(g.Soak, settings.DefaultRolloutSoak) }
+
+func (s State) crashSoakTime() time.Duration { return crashSoakFactor * s.soakTime }
 
 // observeSoak finds the updated mons and OSDs that are back but have not run for long enough.
 func (s *State) observeSoak(ctx context.Context, g Group) error {
@@ -35,7 +36,7 @@ func (s *State) observeSoak(ctx context.Context, g Group) error {
 	index := selectorsOf(updated)
 	for i := range list.Items {
 		p := &list.Items[i]
-		young, crashed := soaking(p, s.now)
+		young, crashed := s.soaking(p)
 		if !young && !crashed {
 			continue
 		}
@@ -48,14 +49,14 @@ func (s *State) observeSoak(ctx context.Context, g Group) error {
 
 // soaking reports whether a pod's daemon started within soakTime, and whether it was restarted
 // after a crash within crashSoakTime.
-func soaking(p *corev1.Pod, now time.Time) (young, crashed bool) {
+func (s State) soaking(p *corev1.Pod) (young, crashed bool) {
 	for _, c := range p.Status.ContainerStatuses {
 		if c.Name != p.Spec.Containers[0].Name || c.State.Running == nil {
 			continue
 		}
-		age := now.Sub(c.State.Running.StartedAt.Time).Abs() // the node's clock may be ahead
+		age := s.now.Sub(c.State.Running.StartedAt.Time).Abs() // the node's clock may be ahead
 		last := c.LastTerminationState.Terminated
-		return age < soakTime, age < crashSoakTime && last != nil && last.Reason != "Unknown" // Unknown is a reboot
+		return age < s.soakTime, age < s.crashSoakTime() && last != nil && last.Reason != "Unknown" // Unknown is a reboot
 	}
 	return false, false
 }
@@ -64,7 +65,7 @@ func soaking(p *corev1.Pod, now time.Time) (young, crashed bool) {
 func (s State) soak() *kit.Wait {
 	if crashed := s.where(func(m *member) bool { return m.crashed }); len(crashed) > 0 {
 		return &kit.Wait{
-			Reason: ReasonNotRecovered, Message: fmt.Sprintf("%s crashed after the update and must stay up for %v", describe(crashed), crashSoakTime),
+			Reason: ReasonNotRecovered, Message: fmt.Sprintf("%s crashed after the update and must stay up for %v", describe(crashed), s.crashSoakTime()),
 			Object: crashed[0].Name, For: pollBlocked,
 		}
 	}
@@ -72,7 +73,7 @@ func (s State) soak() *kit.Wait {
 	if len(young) == 0 || s.kind != names.Mon && len(young) < len(s.where((*member).updated)) {
 		return nil
 	}
-	return &kit.Wait{Reason: ReasonRestarting, Message: fmt.Sprintf("%s must stay up for %v before the next restart", describe(young), soakTime),
+	return &kit.Wait{Reason: ReasonRestarting, Message: fmt.Sprintf("%s must stay up for %v before the next restart", describe(young), s.soakTime),
 		Object: young[0].Name, For: pollRestart}
 }
 

@@ -31,14 +31,30 @@ func TestCanaryMustStayUp(t *testing.T) {
 		w.setImage("v2")
 		w.justStarted(nil, "a")
 		w.expect("a", "a must stay up for 30s")
-		w.now = w.now.Add(soakTime)
+		w.now = w.now.Add(30 * time.Second)
 		if w.justStarted(nil, "b"); kind == names.OSD {
 			w.expect("b c", "")
 			continue
 		}
 		w.expect("b", "b must stay up")
-		w.now = w.now.Add(soakTime)
+		w.now = w.now.Add(30 * time.Second)
 		w.expect("c", "")
+	}
+}
+
+func TestSoakFollowsTheSetting(t *testing.T) {
+	for want, last := range map[time.Duration]*corev1.ContainerStateTerminated{
+		10 * time.Second:  nil,
+		100 * time.Second: {Reason: "OOMKilled"},
+	} {
+		w := newWorld(t, names.OSD, "a b c")
+		w.Soak = 10 * time.Second
+		w.setImage("v2")
+		w.justStarted(last, "a")
+		w.now = w.now.Add(want - time.Second)
+		w.expect("a", "must stay up for "+want.String())
+		w.now = w.now.Add(time.Second)
+		w.expect("b c", "")
 	}
 }
 
@@ -53,7 +69,7 @@ func TestCrashLoopingCanaryIsNotBack(t *testing.T) {
 			w.expect("a", "")
 			continue
 		}
-		w.now = w.now.Add(crashSoakTime)
+		w.now = w.now.Add(5 * time.Minute)
 		w.expect("b c", "")
 	}
 }

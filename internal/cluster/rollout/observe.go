@@ -39,6 +39,7 @@ func Observe(ctx context.Context, g Group) (State, error) {
 		return State{}, fmt.Errorf("daemon type %q has no row in package names", g.Type)
 	}
 	s := State{kind: g.Type, now: kit.Now(ctx), limit: max(g.Limit, 1), noQuorum: g.NoQuorum, paused: Paused(g.Cluster)}
+	s.soakTime = g.soakTime()
 	s.detached = network.Detached(g.Cluster)
 	if v := g.Cluster.Status.CephVersion; v != nil {
 		s.image = v.Image

@@ -25,6 +25,8 @@ type State struct {
 	gates
 	kind names.DaemonType
 	now  time.Time
+	// soakTime is Group.Soak or its default.
+	soakTime time.Duration
 	// image and version are the accepted ones.
 	image   string
 	version release.Version

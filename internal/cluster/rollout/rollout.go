@@ -104,6 +104,8 @@ type Group struct {
 	// domain restart together. A daemon without a domain restarts alone.
 	Domains func(ctx context.Context) (map[string]string, error)
 	Limit   int
+	// Soak is the operator setting RolloutSoak, which applies to mons and OSDs. Zero means its default.
+	Soak time.Duration
 	// FailureRecord optionally names the ConfigMap that remembers a failed template: see failure.go.
 	FailureRecord string
 	// Note tells the reader of a Forecast what the controller does besides the restarts. It may be nil.

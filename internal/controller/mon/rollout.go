@@ -26,7 +26,7 @@ func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster,
 	up := map[string]bool{}
 	g := rollout.Group{
 		Type: names.Mon, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Cache: c.Cache, Live: c.Live,
-		Ceph: observed.Stored.Ceph, NoQuorum: !observed.State.Quorum,
+		Ceph: observed.Stored.Ceph, NoQuorum: !observed.State.Quorum, Soak: observed.Stored.Settings.RolloutSoak,
 		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {
 			if why := observed.State.MembershipChange(); why != "" {
 				return budget.Answer{Refusal: &kit.Wait{Reason: budget.ReasonMon, Message: "cannot stop " + r.Daemons[0] + ": " + why, For: 15 * time.Second}}, nil

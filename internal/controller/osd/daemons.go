@@ -88,6 +88,8 @@ type DaemonObserved struct {
 	Problems  []string
 	Decisions []plan.Decision
 	Rollout   rollout.State
+	// Soak is the operator setting RolloutSoak.
+	Soak time.Duration
 	// Unchecked is an ok-to-stop refusal that the spec overrides, or "".
 	Unchecked string
 	// Unlockable is the result of osdkey.Available.
@@ -155,6 +157,7 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 		return DaemonObserved{}, err
 	}
 	observed.build(cl)
+	observed.Soak = cluster.Settings.RolloutSoak
 	err = c.observeRollout(ctx, cl, cluster.Ceph, &observed)
 	return observed, err
 }

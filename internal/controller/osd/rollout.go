@@ -34,6 +34,7 @@ func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, co
 	observed.Rollout, err = rollout.Observe(ctx, rollout.Group{
 		Type: names.OSD, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Daemons: daemons, Cache: c.Cache, Live: c.Live, Ceph: commander,
 		Limit:   cl.Spec.Storage.EffectiveOSDMaxUpdatesInParallel(),
+		Soak:    observed.Soak,
 		Up:      func(context.Context) (map[string]bool, error) { return up, nil },
 		Domains: func(ctx context.Context) (map[string]string, error) { return domains(ctx, commander, observed.Map) },
 		MayStop: func(ctx context.Context, r budget.Request) (_ budget.Answer, err error) {

@@ -29,6 +29,7 @@ metadata:
     (list "ROOK_HOSTPATH_REQUIRES_PRIVILEGED" $privileged "false")
     (list "CASTELLAN_RESTRICT_CHILD_PODS" $v.restrictChildPods "false")
     (list "CASTELLAN_ALLOWED_CHILD_IMAGES" (join "," $v.allowedChildImages) "")
+    (list "CASTELLAN_ROLLOUT_SOAK_SECONDS" $v.rolloutSoakSeconds "30")
     (list "ROOK_CUSTOM_HOSTNAME_LABEL" $v.customHostnameLabel "")
     (list "ROOK_ENABLE_DISCOVERY_DAEMON" $v.enableDiscoveryDaemon "false")
     (list "ROOK_DISCOVER_DEVICES_INTERVAL" $v.discoveryDaemonInterval "60m")
