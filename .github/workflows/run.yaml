@@ -1,0 +1,80 @@
+# Runs one command on a machine that can host the lab, with the lab's parts and Go's caches restored.
+name: Run
+on:
+  workflow_call:
+    inputs:
+      name: {type: string, required: true}
+      command: {type: string, required: true}
+      minutes: {type: number, required: true}
+      # A repository has 10 GB for caches, so only CI and the gate save theirs.
+      save-cache: {type: boolean, default: false}
+permissions:
+  contents: read
+jobs:
+  run:
+    name: ${{ inputs.name }}
+    runs-on: ubuntu-24.04
+    # The lab needs root on Debian 12, loop devices, and one file system other than overlayfs for its cache and state.
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged
+      volumes: [/dev:/dev, /mnt:/mnt]
+    env:
+      XDG_CACHE_HOME: /mnt/cache
+      GOMODCACHE: /mnt/cache/go-mod
+      CASTELLAN_LAB_STATE: /mnt/state
+      GO_CACHES: |
+        /mnt/cache/go-build
+        /mnt/cache/go-mod
+      LAB_CACHES: |
+        /mnt/cache/castellan-lab/parts
+        /mnt/cache/castellan-tools
+    steps:
+      - uses: actions/checkout@v4
+        with: {fetch-depth: 0, persist-credentials: false}
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # Without zstd, the cache action falls back to gzip.
+      - run: hack/packages zstd
+      - uses: mamba-org/setup-micromamba@v2
+        with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
+      - id: week
+        run: date +number=%G-%V >>"$GITHUB_OUTPUT"
+      # A part or tool is stored under a hash of its inputs, so an outdated cache is only incomplete.
+      - id: lab
+        uses: actions/cache/restore@v4
+        with:
+          path: ${{ env.LAB_CACHES }}
+          key: lab-${{ hashFiles('lab/build/**', 'lab/modules/**', 'tools/go.sum') }}-${{ inputs.name }}
+          restore-keys: lab-
+      - id: go
+        uses: actions/cache/restore@v4
+        with:
+          path: ${{ env.GO_CACHES }}
+          key: go-${{ inputs.name }}-${{ hashFiles('**/go.sum') }}-${{ steps.week.outputs.number }}
+          restore-keys: |
+            go-${{ inputs.name }}-
+            go-
+      - run: ${{ inputs.command }} 2>&1 | tee run.out
+        shell: bash
+        timeout-minutes: ${{ inputs.minutes }}
+      - name: Keep the results, also of a failed run
+        if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: ${{ inputs.name }}-${{ github.run_attempt }}
+          retention-days: 90
+          path: |
+            run.out
+            qualify
+            !qualify/*/*.test
+            **/testdata/fuzz
+      - if: ${{ !cancelled() && inputs.save-cache && github.ref_name == 'main' && steps.lab.outputs.cache-hit != 'true' }}
+        uses: actions/cache/save@v4
+        with:
+          path: ${{ env.LAB_CACHES }}
+          key: ${{ steps.lab.outputs.cache-primary-key }}
+      - if: ${{ !cancelled() && inputs.save-cache && github.ref_name == 'main' && steps.go.outputs.cache-hit != 'true' }}
+        uses: actions/cache/save@v4
+        with:
+          path: ${{ env.GO_CACHES }}
+          key: ${{ steps.go.outputs.cache-primary-key }}
