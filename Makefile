@@ -56,19 +56,29 @@ downloads:
 down: $(LAB) ## stop the lab and delete its data
 	$(LAB) down
 
-qualify: lab binaries csi-standin kubectl-plugin $(TOOLS)/gotestsum ## every lab test, or TESTS, one lab at a time; resumes, and writes qualify/results.tsv
+.PHONY: gate qualify-deps
+qualify-deps: packages lab binaries csi-standin kubectl-plugin $(TOOLS)/gotestsum
 	@hack/packages jq
-	@hack/qualify $(TOOLS)/gotestsum $(TESTS)
+
+QUALIFY = hack/qualify $(TOOLS)/gotestsum
+SHARDS  = $(shell grep -oE '^[0-9]+' hack/suites.txt | uniq)
+
+gate: qualify-deps ## the release gate: race, a sample of crashes, and the main paths on real Ceph; resumes (SINCE=commit)
+	@$(QUALIFY) gate
+
+qualify: qualify-deps ## the other lab tests: all, one SHARD of hack/suites.txt, or TESTS; resumes
+	@$(QUALIFY) $(or $(TESTS),$(SHARD),$(SHARDS))
 
 .PHONY: record
-record: ## add the results of make qualify, or FILES, to docs/results.tsv, docs/status.md and README.md
+record: ## add the results of make gate, qualify and soak, or FILES, to docs/results.tsv, docs/status.md and README.md
 	go run ./hack/status $(or $(FILES),qualify/results.tsv)
 
 MINUTES ?= 20
 .PHONY: soak
-soak: lab binaries csi-standin kubectl-plugin ## overlapping faults under block, file and S3 writes (MINUTES=20, SEED=random)
-	cd lab && CASTELLAN_LAB_REQUIRE=1 CASTELLAN_SOAK=$(MINUTES)m CASTELLAN_E2E_SEED=$(SEED) \
-		go test -tags lab -vet=off -count=1 -timeout $$(($(MINUTES) + 45))m -v -run '^TestSoak$$' ./e2e
+soak: qualify-deps ## search: overlapping faults on real Ceph under block, file and S3 writes (MINUTES=20, SEED=random)
+	@seed=$(or $(SEED),$$SRANDOM); \
+		CASTELLAN_SOAK=$(MINUTES)m CASTELLAN_E2E_SEED=$$seed \
+		RERUN=1 TIMEOUT=$$(($(MINUTES) + 45))m NOTE="MINUTES=$(MINUTES) SEED=$$seed" $(QUALIFY) soak
 
 .PHONY: demo-dr
 demo-dr: packages lab binaries csi-standin kubectl-plugin ## mirror a volume to a second Ceph cluster, fail over and fail back
@@ -123,6 +133,7 @@ docs: ## build the documentation into site/ and check its links (needs micromamb
 ## --- checks
 
 verify: generate ## check formatting and that generated files are up to date
+	@hack/qualify --check
 	@git diff --exit-code --stat -- api deploy docs/reference docs/status.md docs/results.tsv README.md internal/names/zz_generated.go || \
 		{ echo "generated files differ: run 'make generate' and commit the result"; exit 1; }
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "gofmt:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
@@ -244,7 +255,7 @@ fuzz-api: ## fuzz the decoding of every kind for FUZZTIME (30s)
 
 # Cached findings carry the paths of their checkout, so checkouts cannot share them.
 lint: export GOLANGCI_LINT_CACHE = $(ROOT)/bin/lint-cache
-lint: $(TOOLS)/golangci-lint ## golangci-lint, including go vet, on all modules, and actionlint
+lint: packages $(TOOLS)/golangci-lint ## golangci-lint, including go vet, on all modules, and actionlint
 	@if command -v micromamba >/dev/null; then "$$(hack/conda-env actionlint=1.7.12)/actionlint"; else echo "skipping actionlint, which needs micromamba"; fi
 	$(TOOLS)/golangci-lint run ./...
 	cd lab && $(TOOLS)/golangci-lint run --config ../.golangci.yml ./...

@@ -1,5 +1,5 @@
 // Command status writes the tables of docs/status.md and the comparison in README.md, from features.yaml and the
-// recorded results of make qualify. Arguments are results files, which it records first. Run it from the repository root.
+// recorded results of hack/qualify. Arguments are results files, which it records first. Run it from the repository root.
 package main
 
 import (
@@ -38,10 +38,11 @@ func main() {
 }
 
 func run(files []string) error {
-	recorded, err := record(files)
+	all, err := record(files)
 	if err != nil {
 		return err
 	}
+	recorded := all.newest()
 	text, err := os.ReadFile("hack/status/features.yaml")
 	if err != nil {
 		return err
@@ -67,7 +68,7 @@ func run(files []string) error {
 		}
 		page.WriteString("\n")
 	}
-	page.WriteString(summary(recorded))
+	page.WriteString(summary(recorded) + "\n" + all.failures())
 	return errors.Join(fill("docs/status.md", page.String()), fill("README.md", readme.String()))
 }
 

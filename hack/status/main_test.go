@@ -15,23 +15,31 @@ func TestStates(t *testing.T) {
 	line := func(outcome, day string) string {
 		return "abc\te2e/TestA\t" + outcome + "\t1\t\t2026-01-" + day + "T00:00:00Z\n"
 	}
+	part := func(outcome, day string) string {
+		return strings.Replace(line(outcome, day), "TestA", "TestA:one,two", 1)
+	}
 	for name, c := range map[string]struct{ row, old, added, want string }{
-		"passed":             {"tests: TestA", line("pass", "02"), "", "| Works | Real Ceph: `TestA` |"},
-		"never run":          {"tests: TestA", "", "", "| No recorded result | Real Ceph: `TestA` (no result) |"},
-		"skipped":            {"tests: TestA", "", line("skip", "02"), "| No recorded result |"},
-		"one of two":         {"tests: TestA TestB", line("pass", "02"), "", "| No recorded result |"},
-		"before the feature": {"tests: TestA, since: 2026-01-03T00:00:00Z", line("pass", "02"), "", "| No recorded result |"},
-		"failed later":       {"tests: TestA", line("pass", "02"), line("fail", "03"), "| **Lab test failed** |"},
-		"failed earlier":     {"tests: TestA", line("pass", "02"), line("fail", "01"), "| Works |"},
-		"interrupted":        {"tests: TestA", line("fail", "02"), line("interrupted", "03"), "| **Lab test failed** |"},
-		"uncommitted":        {"tests: TestA", "", strings.Replace(line("pass", "02"), "abc", "abc+123456", 1), "| No recorded result |"},
-		"stand-in":           {"tests: TestA, unproven: true", line("pass", "02"), "", "| Unproven |"},
-		"simulated":          {"tests: test/a/TestA", line("pass", "02"), "", "| Simulation only | Simulation: `TestA` |"},
-		"unit":               {"tests: internal/a/TestA", "", "", "| Unit tests only |"},
-		"no tests":           {"limits: none", "", "", "| Untested |"},
-		"no such test":       {"tests: TestC", "", "", "has no test TestC"},
-		"a state by hand":    {"state: Works", "", "", "unknown field"},
-		"not a results file": {"tests: TestA", "", "TestA passed\n", "no result of make qualify"},
+		"passed":              {"tests: TestA", line("pass", "02"), "", "| Works | Real Ceph: `TestA` |"},
+		"never run":           {"tests: TestA", "", "", "| No recorded result | Real Ceph: `TestA` (no result) |"},
+		"skipped":             {"tests: TestA", "", line("skip", "02"), "| No recorded result |"},
+		"one of two":          {"tests: TestA TestB", line("pass", "02"), "", "| No recorded result |"},
+		"before the feature":  {"tests: TestA, since: 2026-01-03T00:00:00Z", line("pass", "02"), "", "| No recorded result |"},
+		"failed later":        {"tests: TestA", line("pass", "02"), line("fail", "03"), "| **Lab test failed** |"},
+		"failed earlier":      {"tests: TestA", line("pass", "02"), line("fail", "01"), "| Works |"},
+		"a part passed":       {"tests: TestA", "", part("pass", "02"), "| No recorded result |"},
+		"a part failed":       {"tests: TestA", line("pass", "02"), part("fail", "03"), "| **Lab test failed** |"},
+		"a part was fixed":    {"tests: TestA", line("pass", "02"), part("fail", "03") + part("pass", "04"), "| Works |"},
+		"all of it was fixed": {"tests: TestA", part("fail", "02"), line("pass", "03"), "| Works |"},
+		"flaky":               {"tests: TestA", "", line("fail", "02") + line("pass", "02"), "| Works |"},
+		"interrupted":         {"tests: TestA", line("fail", "02"), line("interrupted", "03"), "| **Lab test failed** |"},
+		"uncommitted":         {"tests: TestA", "", strings.Replace(line("pass", "02"), "abc", "abc+123456", 1), "| No recorded result |"},
+		"stand-in":            {"tests: TestA, unproven: true", line("pass", "02"), "", "| Unproven |"},
+		"simulated":           {"tests: test/a/TestA", line("pass", "02"), "", "| Simulation only | Simulation: `TestA` |"},
+		"unit":                {"tests: internal/a/TestA", "", "", "| Unit tests only |"},
+		"no tests":            {"limits: none", "", "", "| Untested |"},
+		"no such test":        {"tests: TestC", "", "", "has no test TestC"},
+		"a state by hand":     {"state: Works", "", "", "unknown field"},
+		"not a results file":  {"tests: TestA", "", "TestA passed\n", "no result of make qualify"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
@@ -46,7 +54,7 @@ func TestStates(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if err := run([]string{"new.tsv"}); err != nil {
+			if err := run([]string{"new.tsv", "new.tsv"}); err != nil { // recording twice must add nothing
 				if !strings.Contains(err.Error(), c.want) {
 					t.Fatal(err)
 				}
@@ -56,6 +64,10 @@ func TestStates(t *testing.T) {
 				t.Fatal(err)
 			}
 			page, _ := os.ReadFile("docs/status.md")
+			failed := strings.Count(c.old+c.added, "\tfail\t")
+			if listed := strings.Count(string(page), "| `abc` | `e2e/TestA` |"); listed != failed {
+				t.Errorf("%d failed runs are listed, want %d:\n%s", listed, failed, page)
+			}
 			readme, _ := os.ReadFile("README.md")
 			if !strings.Contains(string(page), c.want) || strings.Contains(string(readme), "Works") != strings.Contains(c.want, "Works") {
 				t.Errorf("want %q in\n%s\n%s", c.want, page, readme)

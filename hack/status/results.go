@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -11,19 +12,23 @@ import (
 	"time"
 )
 
-// resultsFile has the columns of qualify/results.tsv, and the commit's date. It keeps the newest result of each test.
+// resultsFile has the columns of qualify/results.tsv, and the commit's date. It keeps every failure,
+// and the newest pass of each test.
 const resultsFile = "docs/results.tsv"
 
 type result struct {
+	// test is a step of hack/suites.txt: PACKAGE/NAME, or PACKAGE/NAME:SUBTESTS for a part.
 	commit, test, outcome, seconds, note string
 	date                                 time.Time
 }
 
-// record adds results files to resultsFile, and returns its results by test. Of two results, that of the newer commit
-// counts, and for one commit the later line. A test that was skipped or interrupted changes nothing,
-// nor does one that ran with uncommitted changes.
-func record(files []string) (map[string]result, error) {
-	newest := map[string]result{}
+// results are sorted by test, then from oldest to newest: by the commit's date, and for one commit by line.
+type results []result
+
+// record adds results files to resultsFile, and returns its content. A test that was skipped or interrupted
+// changes nothing, nor does one that ran with uncommitted changes.
+func record(files []string) (results, error) {
+	var all results
 	for _, file := range append([]string{resultsFile}, files...) {
 		text, err := os.ReadFile(file)
 		if err != nil {
@@ -34,18 +39,62 @@ func record(files []string) (map[string]result, error) {
 			if err != nil {
 				return nil, fmt.Errorf("%s: %q: %w", file, line, err)
 			}
-			finished, committed := r.outcome == "pass" || r.outcome == "fail", !strings.Contains(r.commit, "+")
-			if finished && committed && !r.date.Before(newest[r.test].date) {
-				newest[r.test] = r
+			finished := r.outcome == "pass" || r.outcome == "fail"
+			committed := !strings.Contains(r.commit, "+")
+			if finished && committed {
+				all = append(all, r)
 			}
 		}
 	}
+	slices.SortStableFunc(all, func(a, b result) int { return cmp.Or(cmp.Compare(a.test, b.test), a.date.Compare(b.date)) })
+
+	var kept results
 	text := []byte("commit\ttest\toutcome\tseconds\tnote\tcommitted\n")
-	for _, test := range slices.Sorted(maps.Keys(newest)) {
-		r := newest[test]
-		text = fmt.Appendf(text, "%s\t%s\t%s\t%s\t%s\t%s\n", r.commit, test, r.outcome, r.seconds, r.note, r.date.UTC().Format(time.RFC3339))
+	for i, r := range all {
+		if slices.ContainsFunc(all[i+1:], r.replacedBy) {
+			continue
+		}
+		kept = append(kept, r)
+		text = fmt.Appendf(text, "%s\t%s\t%s\t%s\t%s\t%s\n", r.commit, r.test, r.outcome, r.seconds, r.note, r.date.Format(time.RFC3339))
 	}
-	return newest, os.WriteFile(resultsFile, text, 0o644)
+	return kept, os.WriteFile(resultsFile, text, 0o644)
+}
+
+// replacedBy reports whether later is the same line again, or a newer pass of a test that r passed.
+func (r result) replacedBy(later result) bool {
+	bothPassed := r.test == later.test && r.outcome == "pass" && later.outcome == "pass"
+	return bothPassed || r == later
+}
+
+// newest returns the newest result of each test and part. A part that has failed since also fails its
+// test, but one that has passed says nothing about the rest.
+func (all results) newest() map[string]result {
+	newest := map[string]result{}
+	for _, r := range all {
+		newest[r.test] = r
+	}
+	for _, r := range all {
+		whole, _, isPart := strings.Cut(r.test, ":")
+		stillFails := r.outcome == "fail" && newest[r.test] == r
+		if isPart && stillFails && !r.date.Before(newest[whole].date) {
+			newest[whole] = r
+			delete(newest, r.test)
+		}
+	}
+	return newest
+}
+
+// failures lists every failed run, newest first.
+func (all results) failures() string {
+	var text strings.Builder
+	text.WriteString("## Failed runs\n\nA later pass does not remove a failure from this list.\n\n| Commit | Test | Note |\n|---|---|---|\n")
+	for _, r := range slices.SortedStableFunc(slices.Values(all), func(a, b result) int { return b.date.Compare(a.date) }) {
+		if r.outcome == "fail" {
+			test, _, _ := strings.Cut(r.test, ":")
+			fmt.Fprintf(&text, "| `%s` | `%s` | %s |\n", r.commit, test, r.note)
+		}
+	}
+	return text.String()
 }
 
 func parse(line string) (r result, err error) {
@@ -63,6 +112,7 @@ func parse(line string) (r result, err error) {
 	}
 	r = result{commit: f[0], test: f[1], outcome: f[2], seconds: f[3], note: f[4]}
 	r.date, err = time.Parse(time.RFC3339, f[5])
+	r.date = r.date.UTC() // so that results compare with ==
 	return r, err
 }
 
