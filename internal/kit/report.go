@@ -188,6 +188,9 @@ func (p *run) report(ctx context.Context, e runResult) (transitioned bool, err e
 // status is diffed against the observed object (p.obj), which preserves concurrent writes by other
 // controllers.
 func (p *run) statusPatch(base Object, e runResult) (body []byte, transitioned bool, err error) {
+	if p.statusIsCurrent(base, e) {
+		return nil, false, nil
+	}
 	was, err := statusOf(base)
 	if err != nil {
 		return nil, false, err
@@ -217,11 +220,61 @@ func (p *run) statusPatch(base Object, e runResult) (body []byte, transitioned b
 	return body, transitioned, err
 }
 
+// statusIsCurrent reports whether base certainly needs no patch. It spares most reconciles the
+// conversion of the whole status. After false, the full comparison decides.
+func (p *run) statusIsCurrent(base Object, e runResult) bool {
+	if p.planChangesStatus(e) {
+		return false
+	}
+	was, ok := reportedFields(base, p.conditions(e, nil))
+	if !ok {
+		return false
+	}
+	want, err := p.desiredStatus(was, e)
+	if err != nil {
+		return false
+	}
+	p.setConditions(want, e)
+	return reflect.DeepEqual(was, want)
+}
+
+// reportedFields is like statusOf, but converts only the phase, observedGeneration and the conditions
+// of the reported types. It returns false unless obj has a typed status with conditions.
+func reportedFields(obj Object, reported []Condition) (map[string]any, bool) {
+	status := reflect.Indirect(reflect.ValueOf(obj).Elem().FieldByName("Status"))
+	if status.Kind() != reflect.Struct {
+		return nil, false
+	}
+	conditions := status.FieldByName("Conditions")
+	if conditions.Kind() != reflect.Slice {
+		return nil, false
+	}
+	part := reflect.New(status.Type()).Elem()
+	for _, name := range []string{"Phase", "ObservedGeneration"} {
+		if field := status.FieldByName(name); field.IsValid() {
+			part.FieldByName(name).Set(field)
+		}
+	}
+	kept := part.FieldByName("Conditions")
+	for i := range conditions.Len() {
+		kind := conditions.Index(i).FieldByName("Type").String()
+		if slices.ContainsFunc(reported, func(c Condition) bool { return c.Type == kind }) {
+			kept.Set(reflect.Append(kept, conditions.Index(i)))
+		}
+	}
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(part.Addr().Interface())
+	return fields, err == nil
+}
+
+func (p *run) planChangesStatus(e runResult) bool {
+	return e.plan.Status != nil && !isNil(e.plan.Status) && !sameStatus(p.obj, e.plan.Status)
+}
+
 // desiredStatus applies the plan's changes to a copy of was, and sets phase and
 // observedGeneration.
 func (p *run) desiredStatus(was map[string]any, e runResult) (map[string]any, error) {
 	want := runtime.DeepCopyJSON(was)
-	if e.plan.Status != nil && !isNil(e.plan.Status) && !sameStatus(p.obj, e.plan.Status) {
+	if p.planChangesStatus(e) {
 		observed, err := statusOf(p.obj)
 		if err != nil {
 			return nil, err
