@@ -53,7 +53,8 @@
       tests: TestRelease
       limits: Only amd64, and on the lab's base images. The GitHub workflows have never run.
     - name: "[Helm charts](reference/charts.md): install, upgrade under load, uninstall"
-      tests: TestCharts
+      tests: TestRelease
+      since: 2026-12-30T00:00:00Z
       readme: Helm charts with Rook's values
     - name: "[GitOps](guides/gitops.md): health, no drift, pruning"
       tests: TestGitOps

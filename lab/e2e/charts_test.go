@@ -18,9 +18,9 @@ import (
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
-// TestCharts installs, upgrades and uninstalls the charts, installs and uninstalls the plain
-// manifests, and installs the charts again on the same disks.
-func TestCharts(t *testing.T) {
+// testInstallationLifecycle installs, upgrades and uninstalls the charts, installs and uninstalls the plain
+// manifests, and creates the production example on the same disks. It uses the working tree, not a release.
+func testInstallationLifecycle(t *testing.T) {
 	c := start(t, "charts", 3)
 	noError(t, ceph.LoadDriver(t.Context(), binDir()))
 	install := func(t *testing.T) {
@@ -40,7 +40,7 @@ func TestCharts(t *testing.T) {
 			c.uninstall(t, "2.", "3.", "With Helm", "5.")
 		}) &&
 		t.Run("manifests", c.uninstallManifests) &&
-		t.Run("reinstall", install)
+		t.Run("production example", c.installProductionExample)
 }
 
 // usersCSIResources belong to no chart. Two have finalizers, and the replication blocks the profile.
@@ -169,7 +169,8 @@ func (c *cluster) uninstall(t *testing.T, headings ...string) {
 			t.Fatalf("%s: %v\n%s", script[1], err, out)
 		}
 	}
-	c.awaitNone(t, "namespaces,crds,csidrivers,storageclasses,clusterroles,clusterrolebindings,validatingadmissionpolicies", "ceph|castellan|objectbucket|objectstorage")
+	c.awaitNone(t, "namespaces,crds,csidrivers,storageclasses,clusterroles,clusterrolebindings,validatingadmissionpolicies,validatingadmissionpolicybindings",
+		"ceph|castellan|objectbucket|objectstorage")
 }
 
 // awaitNone waits until no object of the cluster-scoped resources has a matching "kind/name".

@@ -30,13 +30,10 @@ spec:
       schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
 `
 
-// TestProductionExample runs cluster-production.yaml up to a working volume,
-// changing only the image, the devices and the CPU requests.
-func TestProductionExample(t *testing.T) {
-	c := start(t, "e2eproduction", 3)
-	if c.preexisting {
-		t.Skip("the lab already has a CephCluster")
-	}
+// installProductionExample runs cluster-production.yaml up to a working volume,
+// changing only the image, the devices and the CPU requests. It needs three nodes with blank disks.
+func (c *cluster) installProductionExample(t *testing.T) {
+	c.ceph.Out = lineWriter{t}
 	c.lab.MustKubectl(t, "label", "nodes", "--all", "role=storage")
 	c.lab.Apply(t, serviceMonitorCRD)
 

@@ -39,22 +39,21 @@ const registryHost = network.ControlIP + ":5000"
 
 // TestRelease builds a release and follows the install guide in both ways, with nothing but the release's files and a
 // registry that requires a login. Only the images of Ceph and the CSI drivers are on the nodes beforehand.
+// Each subtest can run alone: -run '^TestRelease$/^helm$'.
 func TestRelease(t *testing.T) {
-	t.Setenv(labstate.EnvName, "") // each way needs an empty lab
+	t.Setenv(labstate.EnvName, "") // each installation needs an empty lab
 	installPackages(t, "buildah", "jq", "skopeo", "docker-registry", "apache2-utils")
 	dist := os.Getenv(envDist)
-	if dist == "" {
-		dist = buildRelease(t, "022")
-		t.Run("reproducible", func(t *testing.T) {
-			sums := func(dir string) string { return terminal{dir: dir}.run(t, "sha256sum *") }
-			if diff := cmp.Diff(sums(dist), sums(buildRelease(t, "077"))); diff != "" {
-				t.Errorf("a second build differs:\n%s", diff)
-			}
-		})
+	sharedTempDir := t.TempDir // outlives the subtests
+	release := func(t *testing.T) string {
+		if dist == "" {
+			dist = buildRelease(t, sharedTempDir(), "022")
+		}
+		return dist
 	}
 
 	t.Run("helm", func(t *testing.T) {
-		r := followInstallGuide(t, dist, 3)
+		r := followInstallGuide(t, release(t), 3)
 		noError(t, ceph.LoadDriver(t.Context(), binDir()))
 		r.writeLabValues(t)
 		r.run(t, guide.Install.Section(t, "With Helm")...)
@@ -68,7 +67,7 @@ func TestRelease(t *testing.T) {
 	})
 
 	t.Run("manifests", func(t *testing.T) {
-		r := followInstallGuide(t, dist, 1)
+		r := followInstallGuide(t, release(t), 1)
 		r.run(t, guide.Install.Section(t, "With manifests")...)
 		r.run(t, "kubectl apply -f "+inRepository(t, "lab/ceph/files/settings.yaml"), "kubectl -n rook-ceph rollout restart deploy/rook-ceph-operator",
 			"kubectl -n rook-ceph rollout status deploy/rook-ceph-operator",
@@ -76,15 +75,27 @@ func TestRelease(t *testing.T) {
 		r.run(t, guide.Install.Section(t, "Create a cluster")...)
 		r.checkInstallation(t)
 	})
+
+	if os.Getenv(envDist) != "" {
+		return // the other subtests are about the working tree
+	}
+	t.Run("reproducible", func(t *testing.T) {
+		sums := func(dir string) string { return terminal{dir: dir}.run(t, "sha256sum *") }
+		first := sums(release(t))
+		second := sums(buildRelease(t, t.TempDir(), "077"))
+		if diff := cmp.Diff(first, second); diff != "" {
+			t.Errorf("a second build differs:\n%s", diff)
+		}
+	})
+	t.Run("lifecycle", testInstallationLifecycle)
 }
 
 // buildRelease runs make release for this machine's architecture and returns dist. Each call has its own copy of the
-// working tree and its own image store, and shares only Go's caches.
-func buildRelease(t *testing.T, umask string) string {
+// working tree and its own image store in dir, and shares only Go's caches.
+func buildRelease(t *testing.T, dir, umask string) string {
 	t.Helper()
 	paths, err := build.Ensure(t.Context(), build.PartsRelease()...)
 	noError(t, err)
-	dir := t.TempDir()
 	storage := fmt.Sprintf("[storage]\ndriver = \"overlay\"\ngraphroot = \"%[1]s/images\"\nrunroot = \"%[1]s/run\"\n[storage.options.overlay]\nskip_mount_home = \"true\"\n", dir)
 	noError(t, os.WriteFile(dir+"/storage.conf", []byte(storage), 0o644))
 	shell := terminal{dir: repository, env: append(os.Environ(), "CONTAINERS_STORAGE_CONF="+dir+"/storage.conf", "BUILDAH_ISOLATION=chroot",
@@ -218,7 +229,7 @@ func (r installation) writeLabValues(t *testing.T) {
 		"cephImage":       object{"repository": name, "tag": tag},
 		"configOverride":  strings.Replace(settings.Data["config"], " dashboard ", " ", 1),
 		"cephClusterSpec": object{"resources": nil},
-		// Their requests cannot be changed without replacing the lists. TestCharts has both.
+		// Their requests cannot be changed without replacing the lists. The subtest "lifecycle" has both.
 		"cephFileSystems": []any{}, "cephObjectStores": []any{},
 	})
 }
