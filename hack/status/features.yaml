@@ -64,7 +64,7 @@
       limits: Rook runs in no test. An earlier version was tried once by hand.
       readme: Adopting a running Rook cluster; an earlier version once by hand
     - name: Operator updates without daemon restarts, the small node image
-      tests: TestOperatorUpdate TestNodeImage
+      tests: TestOperatorUpdate TestRelease
     - name: "[Rolling updates](operations/upgrading.md), their revert, switching to the host network"
       tests: TestUpgrade
       limits: Whole racks and large clusters only in simulation

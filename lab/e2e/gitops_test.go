@@ -64,6 +64,7 @@ func TestGitOps(t *testing.T) {
 	log.SetLogger(logr.Discard())
 	g := &gitOps{cluster: start(t, "gitops", 3), pvc: ceph.PVC{Namespace: "shop", Name: "data"}}
 	noError(t, ceph.LoadDriver(t.Context(), binDir()))
+	loadNodeImage(t)
 	config := g.lab.Config()
 	config.QPS = -1
 	api, err := client.New(config, client.Options{})
@@ -74,10 +75,11 @@ func TestGitOps(t *testing.T) {
 	values, err := os.ReadFile("testdata/chart-values.yaml")
 	noError(t, err)
 	g.storage = g.render(t, ceph.ClusterChart, string(values), "cephClusterSpec: {disruptionManagement: {managePodBudgets: true}}")
-	g.all = slices.Concat(g.storage, g.render(t, ceph.DriversChart), g.render(t, ceph.OperatorChart), parseManifests(t, []byte(tenantManifests)))
+	g.all = slices.Concat(g.storage, g.render(t, ceph.DriversChart), g.render(t, ceph.OperatorChart, nodeImageValues), parseManifests(t, []byte(tenantManifests)))
 	if !t.Run("install", g.install) {
 		return
 	}
+	t.Run("node image", g.checkNodeImage)
 	t.Run("no drift", g.noDrift)
 	t.Run("refused spec", g.refusedSpec)
 	t.Run("deleted objects", g.deletedObjects)

@@ -13,20 +13,23 @@ import (
 	"github.com/castellan-storage/castellan/lab/load"
 )
 
-// TestNodeImage creates a cluster whose pods take castellan-node from an image without a C library. Its
-// tag is latest, which Kubernetes pulls at every start by default, and the lab has no registry.
-func TestNodeImage(t *testing.T) {
-	const name = "localhost/castellan-node:latest"
-	c := start(t, "nodeimage", 3)
-	_, _, err := load.Image(t.Context(), name, "pause", image.Config{}, binaries(t)[1:2], build.Options{NoInstall: true})
-	noError(t, err)
-	t.Cleanup(func() { noError(t, build.Unload(context.WithoutCancel(t.Context()), name)) })
-	noError(t, c.ceph.Install(t.Context()))
-	c.lab.MustKubectl(t, "-n", ceph.Namespace, "set", "env", "deployment/rook-ceph-operator", "CASTELLAN_NODE_IMAGE="+name)
-	c.lab.MustKubectl(t, "-n", ceph.Namespace, "rollout", "status", "deployment/rook-ceph-operator")
-	_, err = c.ceph.Up(t.Context())
-	noError(t, err)
+// nodeImage has castellan-node and no C library. Its tag is latest, which Kubernetes pulls at every
+// start by default, and the lab has no registry.
+const (
+	nodeImage       = "localhost/castellan-node:latest"
+	nodeImageValues = "nodeImage: {repository: localhost/castellan-node, tag: latest}"
+)
 
+// loadNodeImage loads nodeImage into the running nodes.
+func loadNodeImage(t *testing.T) {
+	t.Helper()
+	_, _, err := load.Image(t.Context(), nodeImage, "pause", image.Config{}, binaries(t)[1:2], build.Options{NoInstall: true})
+	noError(t, err)
+	t.Cleanup(func() { noError(t, build.Unload(context.WithoutCancel(t.Context()), nodeImage)) })
+}
+
+// checkNodeImage checks that only the operator and the toolbox need the operator's image.
+func (c *cluster) checkNodeImage(t *testing.T) {
 	images := c.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "deployments,daemonsets,jobs", "-o",
 		`jsonpath={range .items[*]}{.metadata.name}: {.spec.template.spec..image}{"\n"}{end}`)
 	for line := range strings.Lines(images) {
@@ -34,7 +37,7 @@ func TestNodeImage(t *testing.T) {
 			t.Errorf("needs the operator's image: %s", line)
 		}
 	}
-	if !strings.Contains(images, name) {
-		t.Errorf("no pod uses %s:\n%s", name, images)
+	if !strings.Contains(images, nodeImage) {
+		t.Errorf("no pod uses %s:\n%s", nodeImage, images)
 	}
 }
