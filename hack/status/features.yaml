@@ -65,9 +65,12 @@
       readme: Adopting a running Rook cluster; an earlier version once by hand
     - name: Operator updates without daemon restarts, the small node image
       tests: TestOperatorUpdate TestRelease
-    - name: "[Rolling updates](operations/upgrading.md), their revert, switching to the host network"
-      tests: TestUpgrade
+    - name: "[Rolling updates](operations/upgrading.md) and their revert"
+      tests: TestMajorUpgrade
       limits: Whole racks and large clusters only in simulation
+    - name: Reverting a broken image without quorum, switching three mons to the host network and back
+      tests: TestBrokenImage TestNetworkChanges
+      since: 2026-12-30T00:00:00Z
     - name: "[Major upgrades](operations/upgrading.md) from Ceph 18.2.7 to 20.2.4"
       tests: TestMajorUpgrade
       limits: Three OSDs; no mirroring, multisite or encryption

@@ -15,9 +15,11 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/castellan-storage/castellan/lab/ceph"
+	"github.com/castellan-storage/castellan/lab/guide"
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
@@ -212,7 +214,12 @@ const exportNet = "10.96.0.1"
 func (c *cluster) clusterSet(t *testing.T) {
 	c.lab.DefineKind(t, "multicluster.x-k8s.io/v1alpha1", "ServiceExport", "serviceexports")
 	hosts := ""
-	for i, daemon := range []string{"mon-a", "mon-b", "osd-0", "osd-1", "osd-2"} {
+	daemons := []string{"osd-0", "osd-1", "osd-2"}
+	// Each change of the network gives the mons new IDs.
+	for id := 'a'; id <= 'p'; id++ {
+		daemons = append(daemons, "mon-"+string(id))
+	}
+	for i, daemon := range daemons {
 		kind, id, _ := strings.Cut(daemon, "-")
 		ip := fmt.Sprintf("%s%02d", exportNet, i)
 		hosts += fmt.Sprintf("%s east.rook-ceph-%s.%s.svc.clusterset.local\n", ip, daemon, ceph.Namespace)
@@ -234,9 +241,19 @@ func TestNetworkChanges(t *testing.T) {
 	c := start(t, "networks", 3)
 	c.multusNetworks(t)
 	c.clusterSet(t)
-	c.ceph.Patch = `{"spec":{"mon":{"count":1},"mgr":{"count":1}}}`
 	c.up(t)
 	c.blockStorage(t)
+	// Three mons on three nodes have no spare node to move to.
+	for _, step := range []struct{ name, provider string }{{"HostNetwork", "host"}, {"PodNetwork", ""}} {
+		ok := t.Run(step.name, func(t *testing.T) {
+			c.whileWriting(t, "network/"+step.name, func() { testNetworkSwitch(t, c, step.provider) })
+		})
+		if !ok {
+			return
+		}
+	}
+
+	c.shrinkToOneMon(t)
 	exports := func(t *testing.T, want int) {
 		testlab.Until(t, stepTimeout, fmt.Sprint(want, " ServiceExports exist"), func(context.Context) error {
 			if got := c.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "serviceexports", "-o", "name"); len(strings.Fields(got)) != want {
@@ -276,4 +293,40 @@ func TestNetworkChanges(t *testing.T) {
 			return
 		}
 	}
+}
+
+// testNetworkSwitch checks that all mons are replaced and that CSI learns their addresses.
+func testNetworkSwitch(t *testing.T, c *cluster, provider string) {
+	host := provider == "host"
+	c.terminal(t).run(t, guide.Upgrade.Command(t, `"provider"`, `"host"`, `"`+provider+`"`))
+	c.untilRolledOut(t, func(p corev1.PodSpec) bool { return p.HostNetwork == host })
+	nodeIPs := strings.Fields(c.lab.MustKubectl(t, "get", "nodes", "-o", "jsonpath={.items[*].status.addresses[*].address}"))
+	testlab.Until(t, stepTimeout, "Ceph and CSI have the new mons", func(ctx context.Context) error {
+		in, addrs, err := c.quorum(ctx)
+		if err != nil {
+			return err
+		}
+		csi := c.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "cephconnection", ceph.Namespace, "-o", "jsonpath={.spec.monitors[*]}")
+		for _, ip := range addrs {
+			if len(in) != 3 || len(strings.Fields(csi)) != 3 || slices.Contains(nodeIPs, ip) != host || !strings.Contains(csi, ip+":") {
+				return fmt.Errorf("quorum %v of %v, CSI has %s", in, addrs, csi)
+			}
+		}
+		return nil
+	})
+}
+
+// shrinkToOneMon leaves one mon and one mgr, which makes each further change of the network shorter.
+func (c *cluster) shrinkToOneMon(t *testing.T) {
+	c.patch(t, `{"spec":{"mon":{"count":1},"mgr":{"count":1}}}`)
+	testlab.Until(t, stepTimeout, "one mon is left", func(ctx context.Context) error {
+		_, addrs, err := c.quorum(ctx)
+		if err != nil {
+			return err
+		}
+		if len(addrs) != 1 {
+			return fmt.Errorf("the mons are %v", addrs)
+		}
+		return c.ready(ctx)
+	})
 }

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -21,51 +20,41 @@ import (
 	"github.com/castellan-storage/castellan/lab/build"
 	"github.com/castellan-storage/castellan/lab/ceph"
 	"github.com/castellan-storage/castellan/lab/cluster/control"
-	"github.com/castellan-storage/castellan/lab/guide"
 	"github.com/castellan-storage/castellan/lab/image"
 	"github.com/castellan-storage/castellan/lab/load"
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
-// Both images contain the lab's Ceph release. The broken one passes version detection.
 const (
-	secondImage = "localhost/ceph:second"
+	// brokenImage contains the lab's Ceph release, and passes version detection.
 	brokenImage = "localhost/ceph:broken"
 	brokenMon   = "#!/bin/sh\ncase \"$*\" in *--foreground*) echo this mon is broken >&2; exit 1;; esac\nexec /usr/bin/ceph-mon \"$@\"\n"
 
 	rolloutTimeout = 10 * time.Minute
 )
 
-// TestUpgrade changes the image and the network of a cluster while a pod writes to a PVC.
-func TestUpgrade(t *testing.T) {
-	c := start(t, "upgrade", 3)
+// TestBrokenImage rolls out an image whose mons do not start, and reverts it, while a pod writes to a PVC.
+func TestBrokenImage(t *testing.T) {
+	c := start(t, "broken", 3)
 	c.up(t)
 	c.blockStorage(t)
-	for _, step := range []struct {
-		name string
-		run  func(*testing.T, *cluster)
-	}{
-		{"SecondImage", testSecondImage},
-		{"BrokenImage", testBrokenImage},
-		{"HostNetwork", func(t *testing.T, c *cluster) { testNetworkSwitch(t, c, "host") }},
-		{"PodNetwork", func(t *testing.T, c *cluster) { testNetworkSwitch(t, c, "") }},
-	} {
-		ok := t.Run(step.name, func(t *testing.T) {
-			// The first mon is the canary, whose node is never rebooted.
-			nodes, pvc := c.monNodes(t), c.createPVC(t, "pvc-rbd.yaml")
-			w, begun := c.startWriter(t, pvc, nodes[0]), time.Now()
-			step.run(t, c)
-			measured(t, "upgrade/"+step.name+"/duration", time.Since(begun))
-			w.progress(t)
-			r := w.stop(t)
-			measured(t, "upgrade/"+step.name+"/writes", r.Writes)
-			measured(t, "upgrade/"+step.name+"/longest-pause", r.LongestPause)
-			c.verify(t, pvc, nodes[1], r)
-		})
-		if !ok {
-			return
-		}
-	}
+	c.whileWriting(t, "broken-image", func() { breakAndRevertImage(t, c) })
+}
+
+// whileWriting changes a cluster with three mons while a pod writes to a new PVC, and verifies the writes.
+func (c *cluster) whileWriting(t *testing.T, name string, change func()) {
+	nodes := c.monNodes(t)
+	pvc := c.createPVC(t, "pvc-rbd.yaml")
+	// The first mon is the canary, whose node is never rebooted.
+	w := c.startWriter(t, pvc, nodes[0])
+	begun := time.Now()
+	change()
+	measured(t, name+"/duration", time.Since(begun))
+	w.progress(t)
+	r := w.stop(t)
+	measured(t, name+"/writes", r.Writes)
+	measured(t, name+"/longest-pause", r.LongestPause)
+	c.verify(t, pvc, nodes[1], r)
 }
 
 // monNodes returns the nodes of the three mons, in mon order.
@@ -131,8 +120,8 @@ func rolloutStates(deps map[string]appsv1.Deployment, updated func(corev1.PodSpe
 }
 
 // untilRolledOut waits until every daemon is updated and the cluster is Ready. It fails if daemons
-// of one type are down on two nodes, if Ready comes early, or, if ordered, if a type goes early.
-func (c *cluster) untilRolledOut(t *testing.T, ordered bool, updated func(corev1.PodSpec) bool) {
+// of one type are down on two nodes, or if Ready comes early.
+func (c *cluster) untilRolledOut(t *testing.T, updated func(corev1.PodSpec) bool) {
 	t.Helper()
 	last := ""
 	testlab.Until(t, rolloutTimeout, "every daemon is updated", func(ctx context.Context) error {
@@ -150,9 +139,6 @@ func (c *cluster) untilRolledOut(t *testing.T, ordered bool, updated func(corev1
 			if len(s.down) > 1 {
 				t.Fatalf("daemons are down on %v at once", slices.Sorted(maps.Keys(s.down)))
 			}
-			if ordered && len(old) > 0 && len(s.updated) > 0 {
-				t.Fatalf("%v were updated before %v", s.updated, old)
-			}
 			old = append(old, s.old...)
 		}
 		if notReady == nil && len(old) > 0 {
@@ -163,15 +149,9 @@ func (c *cluster) untilRolledOut(t *testing.T, ordered bool, updated func(corev1
 	})
 }
 
-func testSecondImage(t *testing.T, c *cluster) {
-	loadCeph(t, secondImage, "/usr/local/share/second", "another image\n")
-	c.setImage(t, secondImage)
-	c.untilRolledOut(t, true, runsImage(secondImage))
-}
-
-// testBrokenImage breaks the canary mon and powers off a second mon's node twice. The first time,
+// breakAndRevertImage breaks the canary mon and powers off a second mon's node twice. The first time,
 // the node restores the quorum by coming back. The second time, reverting the spec does.
-func testBrokenImage(t *testing.T, c *cluster) {
+func breakAndRevertImage(t *testing.T, c *cluster) {
 	good := c.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "cephcluster", "rook-ceph", "-o", "jsonpath={.spec.cephVersion.image}")
 	operator := c.nodeOf(t, "app=rook-ceph-operator")
 	node := slices.DeleteFunc(c.monNodes(t)[1:], func(n string) bool { return n == operator })[0]
@@ -212,36 +192,15 @@ func testBrokenImage(t *testing.T, c *cluster) {
 	begun := time.Now()
 	c.lab.Node(t, node, control.Start)
 	untilMons("the reboot restores the quorum", hasQuorum)
-	measured(t, "upgrade/power-on-until-quorum", time.Since(begun))
+	measured(t, "broken-image/power-on-until-quorum", time.Since(begun))
 	c.lab.MustKubectl(t, "-n", ceph.Namespace, "wait", "--for=condition=Available", "deployment", "-l", "app=rook-ceph-osd", "--timeout=5m")
 
 	powerOff()
 	begun = time.Now()
 	c.setImage(t, good)
 	untilMons("the revert restores the quorum", hasQuorum)
-	measured(t, "upgrade/revert-until-quorum", time.Since(begun))
+	measured(t, "broken-image/revert-until-quorum", time.Since(begun))
 	c.lab.Node(t, node, control.Start)
 	c.lab.MustKubectl(t, "-n", ceph.Namespace, "wait", "--for=condition=Available", "deployment", "--all", "--timeout=5m")
-	c.untilRolledOut(t, false, runsImage(good))
-}
-
-// testNetworkSwitch checks that all mons are replaced and that CSI learns their addresses.
-func testNetworkSwitch(t *testing.T, c *cluster, provider string) {
-	host := provider == "host"
-	c.terminal(t).run(t, guide.Upgrade.Command(t, `"provider"`, `"host"`, `"`+provider+`"`))
-	c.untilRolledOut(t, false, func(p corev1.PodSpec) bool { return p.HostNetwork == host })
-	nodeIPs := strings.Fields(c.lab.MustKubectl(t, "get", "nodes", "-o", "jsonpath={.items[*].status.addresses[*].address}"))
-	testlab.Until(t, stepTimeout, "Ceph and CSI have the new mons", func(ctx context.Context) error {
-		in, addrs, err := c.quorum(ctx)
-		if err != nil {
-			return err
-		}
-		csi := c.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "cephconnection", ceph.Namespace, "-o", "jsonpath={.spec.monitors[*]}")
-		for _, ip := range addrs {
-			if len(in) != 3 || len(strings.Fields(csi)) != 3 || slices.Contains(nodeIPs, ip) != host || !strings.Contains(csi, ip+":") {
-				return fmt.Errorf("quorum %v of %v, CSI has %s", in, addrs, csi)
-			}
-		}
-		return nil
-	})
+	c.untilRolledOut(t, runsImage(good))
 }
