@@ -188,7 +188,8 @@
 - title: Security
   rows:
     - name: "[Key rotation](operations/key-rotation.md) under I/O, and recovery from revoked keys"
-      tests: TestKeyRotation TestRestoreAfterKeyRotation
+      tests: TestRestoreAfterKeyRotation
+      since: 2026-12-30T00:00:00Z
       limits: NFS, NVMe-oF and mirror daemons only in simulation
       readme: cephx key rotation
     - name: Least-privilege RBAC and admission policies, [device discovery](guides/discovery.md)

@@ -23,12 +23,29 @@ import (
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
-// TestKeyRotation rotates every key under I/O and kills the operator in each stage. The daemons go
-// to aes, and then to aes256k as they do after a Ceph upgrade.
-func TestKeyRotation(t *testing.T) {
+// TestRestoreAfterKeyRotation rotates all keys twice. It then follows "After restoring an etcd snapshot" in
+// docs/operations/key-rotation.md, with snapshots from before the second rotation and before the first.
+func TestRestoreAfterKeyRotation(t *testing.T) {
 	s := &soak{cluster: start(t, "e2ekeys", 3)}
+	s.ceph.Patch = `{"spec":{"mgr":{"count":1},"crashCollector":{"disable":false}}}`
+	snapshots := s.rotateTwiceUnderLoad(t)
+	// The mons keep the aes ticket keys for hours. The MDS's warnings may outlast the restart of all OSDs, as in TestSoak.
+	s.toolboxScript(t, "for code in AUTH_INSECURE_ROTATING_SERVICE_KEY_TYPE MDS_SLOW_METADATA_IO MDS_SLOW_REQUEST; do ceph health mute $code --sticky; done")
+	for i, old := range slices.Backward(snapshots) {
+		if !t.Run(fmt.Sprint("generation ", i+1), func(t *testing.T) { s.restore(t, old); s.recoverKeys(t) }) {
+			return
+		}
+	}
+	s.searchSecrets(t)
+}
+
+// rotateTwiceUnderLoad creates the cluster, rotates every key under I/O and kills the operator in each stage. The
+// daemons go to aes, and then to aes256k as they do after a Ceph upgrade. It returns a snapshot from before each rotation.
+func (s *soak) rotateTwiceUnderLoad(t *testing.T) []snapshot {
 	s.startWriters(t)
 	defer s.verifyWriters(t)
+	// An OSD of Ceph 20.2.4 may abort once at its first login with a pending key. The rollout then waits five minutes.
+	s.toolboxScript(t, "ceph health mute RECENT_CRASH --sticky")
 	keys := func() map[string]string {
 		var list []struct{ Entity, Key string }
 		testlab.Until(t, stepTimeout, "the toolbox has the admin key", func(ctx context.Context) error { return s.cephJSON(ctx, &list, "auth", "export") })
@@ -38,13 +55,15 @@ func TestKeyRotation(t *testing.T) {
 		}
 		return all
 	}
+	var snapshots []snapshot
 	for i, keyType := range []string{"aes", "aes256k"} {
+		snapshots = append(snapshots, s.snapshot(t))
 		before, generation, begun := keys(), strconv.Itoa(i+2), time.Now()
 		policy := `"keyRotationPolicy":"KeyGeneration","keyGeneration":` + generation
 		s.patch(t, fmt.Sprintf(`{"spec":{"security":{"cephx":{"daemon":{%s,"keyType":%q},"csi":{%[1]s}}}}}`, policy, keyType))
 		for _, group := range []string{"admin", "mon", "mgr", "osd"} {
 			s.restartOperator(t, true)
-			s.waitForField(t, ceph.Namespace, "cephcluster/rook-ceph", ".status.cephx."+group+".keyGeneration", generation)
+			s.kubectl(t, "wait", "cephcluster/rook-ceph", "--for=jsonpath={.status.cephx."+group+".keyGeneration}="+generation, "--timeout=15m")
 		}
 		for _, object := range []string{"cephfilesystem/myfs", "cephobjectstore/my-store"} {
 			s.waitForField(t, ceph.Namespace, object, ".status.cephx.daemon.keyGeneration", generation)
@@ -60,7 +79,8 @@ func TestKeyRotation(t *testing.T) {
 		if after["client.csi-rbd-node.1"] == "" || after["client.csi-cephfs-node.1"] == "" {
 			t.Error("the key of a mounted volume was deleted")
 		}
-		if progressOf(t, s.writers); keyType == "aes" {
+		progressOf(t, s.writers)
+		if keyType == "aes" {
 			s.toolboxScript(t, "ceph mon set auth_service_cipher aes")
 		}
 	}
@@ -69,31 +89,7 @@ func TestKeyRotation(t *testing.T) {
 		return unless(strings.Contains(monmap, `"auth_service_cipher":{"name":"aes256k"`) && keys()["client.csi-rbd-provisioner.2"] == "", "%s", monmap)
 	})
 	s.searchSecrets(t)
-}
-
-// TestRestoreAfterKeyRotation follows "After restoring an etcd snapshot" in docs/operations/key-rotation.md,
-// with snapshots from before the second rotation and before the first.
-func TestRestoreAfterKeyRotation(t *testing.T) {
-	s := &soak{cluster: start(t, "e2ekeys", 3)}
-	s.ceph.Patch = `{"spec":{"mgr":{"count":1},"crashCollector":{"disable":false}}}`
-	s.up(t)
-	// An OSD of Ceph 20.2.4 may abort once at its first login with a pending key. The rollout then waits five minutes.
-	s.toolboxScript(t, "ceph health mute RECENT_CRASH --sticky")
-	var snapshots []snapshot
-	for _, generation := range []string{"2", "3"} {
-		snapshots = append(snapshots, s.snapshot(t))
-		policy := `{"keyRotationPolicy":"KeyGeneration","keyGeneration":` + generation + `}`
-		s.patch(t, `{"spec":{"security":{"cephx":{"daemon":`+policy+`,"csi":`+policy+`}}}}`)
-		s.kubectl(t, "wait", "cephcluster/rook-ceph", "--for=jsonpath={.status.cephx.osd.keyGeneration}="+generation, "--timeout=15m")
-		s.kubectl(t, "wait", "cephcluster/rook-ceph", "--for=condition=CephxKeysRotated", "--timeout=3m")
-		t.Log("rotated to generation " + generation)
-	}
-	for i, old := range slices.Backward(snapshots) {
-		if !t.Run(fmt.Sprint("generation ", i+1), func(t *testing.T) { s.restore(t, old); s.recoverKeys(t) }) {
-			return
-		}
-	}
-	s.searchSecrets(t)
+	return snapshots
 }
 
 func (s *soak) recoverKeys(t *testing.T) {
