@@ -11,7 +11,7 @@
 - title: Cluster
   rows:
     - name: CephCluster on host devices, [conditions](reference/conditions.md), [mon failover](operations/mons.md), operator crashes
-      tests: TestCluster TestNodesAndOperators test/crash/TestCreate
+      tests: TestCluster test/crash/TestCreate
       limits: Operator crashes during the bootstrap only in simulation
       readme: Mons, mgrs and OSDs on host devices, mon failover
     - name: Mons on PVCs and the host network

@@ -27,6 +27,9 @@ type dayTwo struct{ repairs }
 // TestDayTwo corrects a spec, follows the habits of Rook's users, and changes the nodes' addresses.
 func TestDayTwo(t *testing.T) {
 	d := dayTwo{repairs{diagnosis{start(t, "e2edaytwo", 3)}}}
+	if !d.preexisting {
+		t.Run("wrong from the start", func(t *testing.T) { testInvalidFirstCluster(t, d.cluster) })
+	}
 	if d.preexisting {
 		d.up(t)
 	} else if !t.Run("three mons on one node", d.correctCount) {

@@ -39,6 +39,7 @@ func TestCluster(t *testing.T) {
 	}{
 		{"idle", testIdle},
 		{"the operator restarts", testRestart},
+		{"valid and invalid specs", testSpecEdits},
 		{"killed while the spec is edited", testKilledDuringEdit},
 		{"mons restart one after another", testMonUpdate},
 		{"an OSD pod is deleted", testDeleteOSDPod},

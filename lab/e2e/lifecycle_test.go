@@ -29,40 +29,6 @@ import (
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
-// TestNodesAndOperators adds a node to a running cluster, makes valid and invalid spec edits, and
-// upgrades the operator.
-func TestNodesAndOperators(t *testing.T) {
-	c := start(t, "e2enodes", 4)
-	const late = "node4"
-	if !c.preexisting {
-		c.lab.Node(t, late, control.Stop)
-		c.lab.MustKubectl(t, "delete", "node", late)
-		c.ceph.OSDs--
-		t.Run("wrong from the start", func(t *testing.T) {
-			c.ceph.Out = lineWriter{t}
-			testInvalidFirstCluster(t, c)
-		})
-		c.ceph.Out = lineWriter{t}
-	}
-	c.up(t)
-	for _, p := range []struct {
-		name string
-		run  func(*testing.T, *cluster)
-	}{
-		{"the spec is edited", testSpecEdits},
-		// Run before loading the new image, which a stopped node would miss.
-		{"a node is added", func(t *testing.T, c *cluster) { testAddNode(t, c, late) }},
-		{"another operator comes", testOperatorUpgrade},
-	} {
-		t.Run(p.name, func(t *testing.T) {
-			c.ceph.Out = lineWriter{t}
-			p.run(t, c)
-			c.readBack(t)
-		})
-	}
-	t.Run("no panic and no key in the open", func(t *testing.T) { c.searchSecrets(t) })
-}
-
 // testAddNode starts a new node and checks that its disk becomes an OSD automatically.
 func testAddNode(t *testing.T, c *cluster, name string) {
 	if _, err := c.lab.Kube().CoreV1().Nodes().Get(t.Context(), name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
@@ -137,7 +103,7 @@ func testSpecEdits(t *testing.T, c *cluster) {
 	before := c.objects(t, desiredState)
 	for _, e := range []struct{ name, field, wrong, right string }{
 		{"no-regexp", "deviceFilter", `{"spec":{"storage":{"deviceFilter":"sd["}}}`, `{"spec":{"storage":{"deviceFilter":null}}}`},
-		{"no-such-node", "node9", `{"spec":{"storage":{"useAllNodes":false,"nodes":[{"name":"node9"},{"name":"node1"},{"name":"node2"},{"name":"node3"}]}}}`,
+		{"no-such-node", "node9", `{"spec":{"storage":{"useAllNodes":false,"nodes":[{"name":"node9"},{"name":"node1"},{"name":"node2"},{"name":"node3"},{"name":"node4"}]}}}`,
 			`{"spec":{"storage":{"useAllNodes":true,"nodes":null}}}`},
 		{"invalid-value", "spec.storage.config[osdsPerDevice]", `{"spec":{"storage":{"config":{"osdsPerDevice":"two"}}}}`, `{"spec":{"storage":{"config":null}}}`},
 		{"no-such-device", "/dev/nowhere", `{"spec":{"storage":{"useAllDevices":false,"devices":[{"name":"/dev/nowhere"}]}}}`,

@@ -14,13 +14,20 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/castellan-storage/castellan/lab/ceph"
+	"github.com/castellan-storage/castellan/lab/cluster/control"
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
 
 // TestRemoval adds an OSD, migrates it and removes it, with checksummed data and operator restarts.
-// In a lab of its own it also removes a whole node.
+// In a lab of its own it also adds and removes a whole node.
 func TestRemoval(t *testing.T) {
 	r := &replacements{cluster: start(t, "e2eremove", 4)}
+	const late = "node4"
+	if !r.preexisting {
+		r.lab.Node(t, late, control.Stop)
+		r.lab.MustKubectl(t, "delete", "node", late)
+		r.ceph.OSDs--
+	}
 	r.up(t)
 	r.fill(t)
 	step := func(name string, run func(t *testing.T)) {
@@ -28,6 +35,7 @@ func TestRemoval(t *testing.T) {
 			t.FailNow()
 		}
 	}
+	step("a node is added", func(t *testing.T) { testAddNode(t, r.cluster, late) })
 	o := r.addOSD(t, "node3")
 	id := strconv.Itoa(o.id)
 	step("migrate in place", func(t *testing.T) {
