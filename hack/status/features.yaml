@@ -165,7 +165,7 @@
       limits: Shared pools and external gateways only in simulation.
       readme: Object stores
     - name: "[Users, accounts](guides/object-users.md) and [bucket claims](guides/bucket-claims.md)"
-      tests: TestObjectTenants TestManyTenants
+      tests: TestObjectTenants
       limits: No claims in accounts, and no read-only claims
       readme: Object users, bucket claims
     - name: "[Multisite](guides/object-multisite.md) with two zones, and [notifications](guides/bucket-notifications.md) over HTTP"

@@ -140,6 +140,13 @@ func TestObjectTenants(t *testing.T) {
 	_, err = e.ceph.Tool(t.Context(), rclone, "sh", "-c", "mkdir -p /tmp/tenant && cat >/tmp/tenant/rclone && chmod +x /tmp/tenant/rclone")
 	noError(t, err)
 
+	t.Log("reconciled users and claims cause no writes")
+	const users, claims = 20, 10
+	e.create("CephObjectStoreUser", "many", users, tenantUser, "ReconcileSucceeded")
+	e.create("ObjectBucketClaim", "many", claims, tenantClaim, "ReconcileSucceeded")
+	e.idle(t, stepTimeout)
+	e.checkSteadyState(users + claims)
+
 	t.Log("a user and a claim, with multipart and many-object uploads")
 	e.create("CephObjectStoreUser", "ann", 1, tenantUser+", quotas: {maxSize: 1Mi}", "ReconcileSucceeded")
 	e.create("ObjectBucketClaim", "app", 1, tenantClaim, "ReconcileSucceeded")
@@ -191,6 +198,10 @@ rclone copy --s3-upload-cutoff=5M data :s3:$BUCKET_NAME; s3 -X POST "$url/$BUCKE
 	e.kubectl("delete", "storageclass/"+tenant+"-endpoint", "obc/far-1", "--timeout=3m")
 	e.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "secret", "rgw-admin-ops-user")
 
+	// The hung store is deleted when this subtest ends, so that its claims do not hold up the namespace.
+	t.Run("beside a hung store", func(t *testing.T) { tenants{e.cluster, t, e.store}.bindBesideHungStore(40) })
+	e.kubectl("delete", "storageclass", tenant+"-hung", "--ignore-not-found")
+
 	t.Log("deletion without the StorageClass")
 	e.toolboxScript(t, ann+`s3 -f -X DELETE $url/anns`)
 	e.kubectl("delete", "storageclass,namespace", tenant, "--timeout=5m")
@@ -205,36 +216,37 @@ func BenchmarkObjectTenants(b *testing.B) {
 	if n, err := strconv.Atoi(os.Getenv("CASTELLAN_E2E_USERS")); err == nil {
 		users = n
 	}
-	manyTenants(b, users)
-}
-
-// TestManyTenants checks that reconciled users and claims cause no writes, and that a hung store does
-// not block the claims of another.
-func TestManyTenants(t *testing.T) { manyTenants(t, 20) }
-
-func manyTenants(t testing.TB, users int) {
-	e := startTenants(t)
-	e.lab.Apply(t, "apiVersion: storage.k8s.io/v1\nkind: StorageClass\nmetadata: {name: "+tenant+"-bare}\nprovisioner: example.com/bucket")
+	e := startTenants(b)
+	e.lab.Apply(b, "apiVersion: storage.k8s.io/v1\nkind: StorageClass\nmetadata: {name: "+tenant+"-bare}\nprovisioner: example.com/bucket")
 	compare := func(name string, bare, took time.Duration) {
-		measured(t, name+"/until-ready", took)
-		measured(t, name+"/baseline", bare)
-		measured(t, name+"/ratio", fmt.Sprintf("%.2f", took.Seconds()/bare.Seconds()))
-	}
-	oneClaim := func(name string) {
-		var times []time.Duration
-		for i := range 5 {
-			times = append(times, e.create("ObjectBucketClaim", fmt.Sprint(name, i), 1, tenantClaim, "ReconcileSucceeded"))
-		}
-		slices.Sort(times)
-		measured(t, "claim/"+name, fmt.Sprintf("median %dms, maximum %dms", times[2].Milliseconds(), times[4].Milliseconds()))
+		measured(b, name+"/until-ready", took)
+		measured(b, name+"/baseline", bare)
+		measured(b, name+"/ratio", fmt.Sprintf("%.2f", took.Seconds()/bare.Seconds()))
 	}
 
-	oneClaim("alone")
+	e.bindClaims("alone")
 	compare(fmt.Sprint("users-", users), userBaseline.measure(e, users), e.create("CephObjectStoreUser", "many", users, tenantUser, "ReconcileSucceeded"))
 	compare(fmt.Sprint("claims-", users/2), claimBaseline.measure(e, users/2), e.create("ObjectBucketClaim", "many", users/2, tenantClaim, "ReconcileSucceeded"))
 	e.timed(e.requests(users/2, "K$i:s DELETE bare$i"))
 
-	t.Log("steady state: a change of the store reconciles every user and claim")
+	e.checkSteadyState(users + users/2)
+	e.bindBesideHungStore(max(users/10, 40))
+	e.toolboxScript(b, "rm -r /tmp/tenant")
+}
+
+// bindClaims creates five bucket claims, each once the last is bound.
+func (e tenants) bindClaims(name string) {
+	var times []time.Duration
+	for i := range 5 {
+		times = append(times, e.create("ObjectBucketClaim", fmt.Sprint(name, i), 1, tenantClaim, "ReconcileSucceeded"))
+	}
+	slices.Sort(times)
+	measured(e.t, "claim/"+name, fmt.Sprintf("median %dms, maximum %dms", times[2].Milliseconds(), times[4].Milliseconds()))
+}
+
+// checkSteadyState changes the store, which must reconcile that many users and claims without a write.
+func (e tenants) checkSteadyState(count int) {
+	t := e.t
 	total := func(name string) float64 {
 		m, err := e.metrics(t.Context())
 		noError(t, err)
@@ -243,7 +255,7 @@ func manyTenants(t testing.TB, users int) {
 	effects, reconciles := total("castellan_effects_total"), total("castellan_reconciles_total")
 	e.store.kubectl("annotate", "--overwrite", "e2e="+time.Now().String())
 	testlab.Until(t, stepTimeout, "all are reconciled", func(context.Context) error {
-		if n := int(total("castellan_reconciles_total") - reconciles); n < users+users/2 {
+		if n := int(total("castellan_reconciles_total") - reconciles); n < count {
 			return fmt.Errorf("%d reconciles", n)
 		}
 		return nil
@@ -251,15 +263,18 @@ func manyTenants(t testing.TB, users int) {
 	if after := total("castellan_effects_total"); after != effects || effects == 0 {
 		t.Errorf("%v effects before, %v after", effects, after)
 	}
+}
 
-	t.Log("another store's gateway accepts connections and never answers")
+// bindBesideHungStore checks that claims bind while others wait for a gateway that accepts connections and never answers.
+func (e tenants) bindBesideHungStore(waiting int) {
+	t := e.t
 	toolbox := e.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "pod", "-l", "app=rook-ceph-tools", "-o", "jsonpath={.items[0].status.podIP}")
 	listener := e.toolboxScript(t, `python3 -c 'import socket, time; s = socket.create_server(("", 8201)); time.sleep(300)' >/dev/null 2>&1 & echo $!; sleep 2`)
 	e.lab.MustKubectl(t, "-n", ceph.Namespace, "create", "secret", "generic", "rgw-admin-ops-user", "--from-literal=accessKey=a", "--from-literal=secretKey=s")
 	defer e.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "secret", "rgw-admin-ops-user")
 	e.newCephObject(t, "CephObjectStore", "e2e-hung", "gateway: {port: 8201, externalRgwEndpoints: [{ip: "+toolbox+"}]}")
 	e.class(tenant+"-hung", "e2e-hung", "")
-	e.create("ObjectBucketClaim", "hung", max(users/10, 40), "generateBucketName: app, storageClassName: "+tenant+"-hung", "GatewayUnreachable")
-	oneClaim("beside-hung-store")
-	e.toolboxScript(t, "rm -r /tmp/tenant; kill "+listener)
+	e.create("ObjectBucketClaim", "hung", waiting, "generateBucketName: app, storageClassName: "+tenant+"-hung", "GatewayUnreachable")
+	e.bindClaims("beside-hung-store")
+	e.toolboxScript(t, "kill "+listener)
 }
