@@ -133,7 +133,7 @@
     - name: "[ClientProfileReplication](guides/csi-replication.md)"
       tests: lab/csi/TestCSI
     - name: "[NVMe-oF gateways](guides/nvmeof.md)"
-      tests: TestNVMeOFGateways
+      tests: TestNetworkPolicies internal/controller/nvmeof/TestLifecycle
       unproven: true
       limits: A stand-in container. **The data path has never run.**
       readme: NVMe-oF; the data path has never run

@@ -5,11 +5,14 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/castellan-storage/castellan/lab/build"
 	"github.com/castellan-storage/castellan/lab/ceph"
+	"github.com/castellan-storage/castellan/lab/image"
+	"github.com/castellan-storage/castellan/lab/load"
 	"github.com/castellan-storage/castellan/lab/network"
 	"github.com/castellan-storage/castellan/lab/testlab"
 )
@@ -51,7 +54,8 @@ func TestNetworkPolicies(t *testing.T) {
 	}
 	noError(t, c.ceph.WaitReady(stepContext(t), "cephblockpools.ceph.rook.io", "ceph-blockpool"))
 	c.newCephObject(t, "CephBlockPool", "nvmeof", "name: .nvmeof, replicated: {size: 2}, parameters: {pg_num: '1', pg_autoscale_mode: 'off'}")
-	gateway := c.newCephObject(t, "CephNVMeOFGateway", "gw", "group: g, instances: 1, image: '"+gatewayImage+"'")
+	gatewaySpec := "group: g, instances: 1, image: '" + gatewayImage + "'"
+	gateway := c.newCephObject(t, "CephNVMeOFGateway", "gw", gatewaySpec)
 
 	block := c.createPVC(t, "pvc-rbd.yaml")
 	noError(t, c.ceph.WaitReady(stepContext(t), "cephfilesystems.ceph.rook.io", "ceph-filesystem"))
@@ -110,4 +114,21 @@ func TestNetworkPolicies(t *testing.T) {
 			})
 		}
 	}
+
+	address := gateway.kubectl("get", "-o", "jsonpath={.status.gateways[0].address}")
+	c.toolboxScript(t, "timeout 30 bash -c 'cat </dev/tcp/"+address+"/5500'", "rook-ceph-nvmeof-gw-a")
+	gateway.apply(gatewaySpec + ", externalServiceType: NodePort")
+	gateway.ready()
+}
+
+// loadStandIn loads an image that runs testdata/<name>.py from path, and returns the image's name.
+func loadStandIn(t *testing.T, name, path string) string {
+	t.Helper()
+	source, err := filepath.Abs(filepath.Join("testdata", name+".py"))
+	noError(t, err)
+	name = "localhost/" + name + ":lab"
+	_, _, err = load.Image(t.Context(), name, "ceph", image.Config{Entrypoint: []string{"python3", path}},
+		[]image.Add{{Source: source, Destination: path}}, build.Options{NoInstall: true})
+	noError(t, err)
+	return name
 }
