@@ -181,7 +181,8 @@
     - name: Notifications to Kafka, read affinity
       limits: Debian's gateway is built without Kafka. Only the stored login is checked.
     - name: "[COSI](guides/cosi.md)"
-      tests: TestCOSIDriver
+      tests: TestObjectTenants internal/controller/object/cosi/TestLifecycle
+      since: 2026-12-30T00:00:00Z
       unproven: true
       limits: Stand-ins for the driver and its sidecar. **No bucket was ever provisioned.**
       readme: COSI; no bucket was ever provisioned

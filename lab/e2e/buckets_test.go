@@ -207,6 +207,8 @@ rclone copy --s3-upload-cutoff=5M data :s3:$BUCKET_NAME; s3 -X POST "$url/$BUCKE
 	e.kubectl("delete", "storageclass,namespace", tenant, "--timeout=5m")
 	e.toolboxScript(t, e.env(ceph.Namespace, tenantAdmin)+`echo buckets $(s3 $url/admin/bucket) users $(s3 $url/admin/metadata/user | jq -c '. - ["dashboard-admin"]'); rm -r /tmp/tenant`,
 		`buckets [] users ["rgw-admin-ops-user"]`)
+
+	t.Run("COSI driver", func(t *testing.T) { testCOSIDriver(t, e.cluster) })
 }
 
 // BenchmarkObjectTenants compares 1,000 users and 500 claims with a baseline of the same gateway requests

@@ -33,10 +33,9 @@ func (c *cluster) cosiCRDs(t *testing.T) string {
 	return file
 }
 
-// TestCOSIDriver covers CephCOSIDriver with the real CRDs and stand-ins for the driver and its sidecar.
-func TestCOSIDriver(t *testing.T) {
-	c := start(t, "e2ecosi", 3)
-	c.up(t)
+// testCOSIDriver checks what needs real Kubernetes: the sidecar's RBAC, the examples against the real CRDs, and
+// a restart with a stale socket. The driver and its sidecar are stand-ins.
+func testCOSIDriver(t *testing.T, c *cluster) {
 	const deployment = "deploy/ceph-cosi-driver"
 	install := func(path string) {
 		c.lab.MustKubectl(t, "apply", "-f", path)
@@ -67,11 +66,6 @@ func TestCOSIDriver(t *testing.T) {
 		"import socket; s = socket.socket(socket.AF_UNIX); s.connect('/var/lib/cosi/cosi.sock'); s.send(b'crash')")
 	prints("1 true", "get", "pods", "-l", "app=ceph-cosi-driver", "-o", "jsonpath={.items[0].status.containerStatuses[0]['restartCount','ready']}")
 
-	driver.apply(spec + "Never")
-	driver.expect("Available", "Disabled")
-	prints("", "get", deployment, "--ignore-not-found")
-	driver.apply(spec + "Always")
-	driver.expect("Available", "Running")
 	driver.delete()
 	prints("", "get", deployment, "--ignore-not-found")
 }
