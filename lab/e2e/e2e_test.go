@@ -37,7 +37,6 @@ func TestCluster(t *testing.T) {
 		name string
 		run  func(*testing.T, *cluster)
 	}{
-		{"idle", testIdle},
 		{"the operator restarts", testRestart},
 		{"valid and invalid specs", testSpecEdits},
 		{"killed while the spec is edited", testKilledDuringEdit},
@@ -90,63 +89,65 @@ func (c *cluster) readMetrics(t testing.TB) {
 // statusInterval is the operator's default Ceph health polling interval.
 const statusInterval = time.Minute
 
-// testIdle checks that the operator does no work in steady state.
-func testIdle(t *testing.T, c *cluster) {
-	c.idle(t, stepTimeout)
+// BenchmarkIdle measures a minute of the operator's steady state, and fails if it changes anything.
+func BenchmarkIdle(b *testing.B) {
+	c := start(b, "e2e", 4, "node1", "node2")
+	c.up(b)
+	c.idle(b, stepTimeout)
 	// OSD capacity takes a while to settle and is polled once per status interval, so one more
 	// write is expected.
 	time.Sleep(statusInterval + 5*time.Second)
 	const window = statusInterval + 5*time.Second
-	before := c.objects(t, version)
-	m1, err := c.metrics(t.Context())
+	before := c.objects(b, version)
+	m1, err := c.metrics(b.Context())
 	if err != nil {
-		t.Fatal(err)
+		b.Fatal(err)
 	}
-	p1, err := c.operatorProcess(t.Context())
+	p1, err := c.operatorProcess(b.Context())
 	if err != nil {
-		t.Fatal(err)
+		b.Fatal(err)
 	}
 	for begun := time.Now(); time.Since(begun) < window; time.Sleep(100 * time.Millisecond) {
-		p, err := c.operatorProcess(t.Context())
+		p, err := c.operatorProcess(b.Context())
 		if err != nil {
-			t.Fatal(err)
+			b.Fatal(err)
 		}
 		if p.children != "" {
-			t.Fatalf("the operator has children: %s", p.children)
+			b.Fatalf("the operator has children: %s", p.children)
 		}
 	}
-	p2, err := c.operatorProcess(t.Context())
+	p2, err := c.operatorProcess(b.Context())
 	if err != nil {
-		t.Fatal(err)
+		b.Fatal(err)
 	}
-	m2, err := c.metrics(t.Context())
+	m2, err := c.metrics(b.Context())
 	if err != nil {
-		t.Fatal(err)
+		b.Fatal(err)
 	}
 	if p1.pid != p2.pid {
-		t.Fatal("the operator has restarted by itself")
+		b.Fatal("the operator has restarted by itself")
 	}
 	if p2.childFaults != 0 {
-		t.Errorf("the operator has run other programs: they had %d page faults", p2.childFaults)
+		b.Errorf("the operator has run other programs: they had %d page faults", p2.childFaults)
 	}
-	diff := changes(before, c.objects(t, version))
+	diff := changes(before, c.objects(b, version))
 	if len(diff) > 0 {
-		t.Errorf("in a minute in which nothing happened these have changed:\n%s", strings.Join(diff, "\n"))
+		b.Errorf("in a minute in which nothing happened these have changed:\n%s", strings.Join(diff, "\n"))
 	}
 	effects := sum(m2, "castellan_effects_total") - sum(m1, "castellan_effects_total")
 	if effects != 0 {
-		t.Errorf("the operator has made %v changes", effects)
+		b.Errorf("the operator has made %v changes", effects)
 	}
-	measured(t, "idle/objects-changed-per-minute", len(diff))
-	measured(t, "idle/effects-per-minute", effects)
-	measured(t, "idle/reconciles-per-minute", sum(m2, "castellan_reconciles_total")-sum(m1, "castellan_reconciles_total"))
-	measured(t, "idle/cpu-per-minute", fmt.Sprintf("%.2fs", (p2.cpu-p1.cpu).Seconds()))
-	measured(t, "idle/processes-per-minute", 0)
-	memory(t, "idle", p2)
+	measured(b, "idle/objects-changed-per-minute", len(diff))
+	measured(b, "idle/effects-per-minute", effects)
+	measured(b, "idle/reconciles-per-minute", sum(m2, "castellan_reconciles_total")-sum(m1, "castellan_reconciles_total"))
+	measured(b, "idle/cpu-per-minute", fmt.Sprintf("%.2fs", (p2.cpu-p1.cpu).Seconds()))
+	measured(b, "idle/processes-per-minute", 0)
+	memory(b, "idle", p2)
 }
 
 // memory prints a process's memory usage. The file-backed part is its binary and libraries.
-func memory(t *testing.T, when string, p process) {
+func memory(t testing.TB, when string, p process) {
 	t.Helper()
 	measured(t, when+"/rss-MB", fmt.Sprintf("%.1f", float64(p.rss)/(1<<20)))
 	measured(t, when+"/rss-without-files-MB", fmt.Sprintf("%.1f", float64(p.anon)/(1<<20)))
@@ -154,10 +155,14 @@ func memory(t *testing.T, when string, p process) {
 
 // testRestart kills an idle operator. It keeps its pod, so not even a device scan follows.
 func testRestart(t *testing.T, c *cluster) {
+	c.idle(t, stepTimeout)
 	before := c.objects(t, desiredState)
 	old, err := c.operatorProcess(t.Context())
 	if err != nil {
 		t.Fatal(err)
+	}
+	if old.children != "" || old.childFaults != 0 {
+		t.Errorf("the operator has the children %q, and former ones had %d page faults; want it to run no other program", old.children, old.childFaults)
 	}
 	killed := time.Now()
 	c.kill(t)
@@ -172,7 +177,9 @@ func testRestart(t *testing.T, c *cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	effects := sum(m, "castellan_effects_total")
+	// The status of a new cluster may lag behind Ceph's capacity by one poll.
+	statusWrites := sum(m, `castellan_effects_total{controller="status",kind="status"`)
+	effects := sum(m, "castellan_effects_total") - min(statusWrites, 1)
 	measured(t, "restart/effects", effects)
 	// The initial reconciles cover the whole cluster and have nothing to change.
 	measured(t, "restart/reconciles", sum(m, "castellan_reconciles_total"))
