@@ -31,7 +31,7 @@ func (d diagnosis) try(ctx context.Context, stdin, line string, code int, patter
 	return string(out), nil
 }
 
-func (d diagnosis) expect(t *testing.T, stdin, line string, code int, pattern string) string {
+func (d diagnosis) expect(t testing.TB, stdin, line string, code int, pattern string) string {
 	t.Helper()
 	out, err := d.try(stepContext(t), stdin, line, code, pattern)
 	if err != nil {
@@ -70,7 +70,11 @@ func TestDiagnose(t *testing.T) {
 	d.up(t)
 	d.blockStorage(t)
 	t.Run("tools", d.tools)
-	t.Run("times", d.times)
+	t.Run("healthy", func(t *testing.T) {
+		for _, line := range everydayCommands {
+			d.expect(t, osdEdit, line, 0, "")
+		}
+	})
 	t.Run("plan", d.plan)
 	t.Run("bundle", func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "bundle.tar.gz")
@@ -153,17 +157,27 @@ func (d diagnosis) tools(t *testing.T) {
 	}
 }
 
-func (d diagnosis) times(t *testing.T) {
-	edit := cephManifest("CephCluster", "rook-ceph", "{resources: {osd: {requests: {cpu: 11m}}}}")
-	for _, line := range []string{"status", "health", "why cluster", "why sc/rook-ceph-block", "plan -f -", "ceph status"} {
+// everydayCommands succeed in a healthy cluster. osdEdit is their input.
+var (
+	everydayCommands = []string{"status", "health", "why cluster", "why sc/rook-ceph-block", "plan -f -", "ceph status"}
+	osdEdit          = cephManifest("CephCluster", "rook-ceph", "{resources: {osd: {requests: {cpu: 11m}}}}")
+)
+
+// BenchmarkPlugin reports the median time of three runs of each everyday command.
+func BenchmarkPlugin(b *testing.B) {
+	d := diagnosis{start(b, "e2ediagnose", 3)}
+	d.up(b)
+	d.blockStorage(b)
+	d.untilHealthy(b, stepTimeout, d.ceph.OSDs)
+	for _, line := range everydayCommands {
 		var took []time.Duration
 		for range 3 {
 			began := time.Now()
-			d.expect(t, edit, line, 0, "")
+			d.expect(b, osdEdit, line, 0, "")
 			took = append(took, time.Since(began))
 		}
 		slices.Sort(took)
-		measured(t, "kubectl castellan "+line, took[1].Round(10*time.Millisecond))
+		measured(b, "kubectl castellan "+line, took[1].Round(10*time.Millisecond))
 	}
 }
 

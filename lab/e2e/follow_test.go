@@ -133,7 +133,7 @@ type follower struct {
 }
 
 // follow starts watching; it ends with the test.
-func (c *cluster) follow(t *testing.T) *follower {
+func (c *cluster) follow(t testing.TB) *follower {
 	t.Helper()
 	f := &follower{harm: map[string]string{}, milestones: map[int]map[string]time.Time{}, uuid: map[int]string{}, pods: map[int]map[string]bool{}}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -393,7 +393,7 @@ func last(m map[string]time.Time, names []string) time.Time {
 }
 
 // report prints a replacement's step durations and checks them against their budgets.
-func (f *follower) report(t *testing.T, id int, name string) {
+func (f *follower) report(t testing.TB, id int, name string) {
 	t.Helper()
 	f.mu.Lock()
 	defer f.mu.Unlock()

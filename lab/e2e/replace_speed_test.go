@@ -22,30 +22,34 @@ import (
 // that is up and in.
 const maxSlowdown = 1.3
 
-// testReplaceSpeed compares a replacement with what an administrator would do on the same node.
-func testReplaceSpeed(t *testing.T, r *replacements) {
-	o := r.osd(t, 0)
-	r.request(t, o)
-	r.untilReady(t, o)
-	r.swap(t, o)
-	r.untilBack(t, o, "speed")
+// BenchmarkReplacement compares a replacement with what an administrator would do on the same node.
+func BenchmarkReplacement(b *testing.B) {
+	r := replaceable(b)
+	r.seen = r.follow(b)
+	o := r.osd(b, 0)
+	r.request(b, o)
+	r.untilReady(b, o)
+	r.swap(b, o)
+	r.untilBack(b, o, "speed")
 	r.seen.mu.Lock()
 	operator := r.seen.milestones[o.id][upAndIn].Sub(r.seen.milestones[o.id][noticed])
 	r.seen.mu.Unlock()
-	r.idle(t, stepTimeout)
-	byHand := r.createOSDByHand(t, o.node)
+	r.idle(b, stepTimeout)
+	byHand := r.createOSDByHand(b, o.node)
 	ratio := operator.Seconds() / byHand.Seconds()
-	measured(t, "speed/operator", operator)
-	measured(t, "speed/by-hand", byHand)
-	measured(t, "speed/ratio", fmt.Sprintf("%.2f", ratio))
+	measured(b, "speed/operator", operator)
+	measured(b, "speed/by-hand", byHand)
+	measured(b, "speed/ratio", fmt.Sprintf("%.2f", ratio))
 	if ratio > maxSlowdown {
-		t.Errorf("the operator took %.2f times as long as by hand, want at most %v", ratio, maxSlowdown)
+		b.Errorf("the operator took %.2f times as long as by hand, want at most %v", ratio, maxSlowdown)
 	}
+	r.untilHealthy(b, stepTimeout, r.ceph.OSDs)
+	r.readAll(b)
 }
 
 // createOSDByHand runs ceph-volume raw prepare on an added disk in one pod and the OSD in another. It
 // returns the time until the OSD is up and in, and then removes it. The OSD never gets data.
-func (r *replacements) createOSDByHand(t *testing.T, node string) time.Duration {
+func (r *replacements) createOSDByHand(t testing.TB, node string) time.Duration {
 	t.Helper()
 	job, err := r.lab.Kube().BatchV1().Jobs(ceph.Namespace).Get(t.Context(), "rook-ceph-osd-prepare-"+node, metav1.GetOptions{})
 	noError(t, err)

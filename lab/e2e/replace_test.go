@@ -71,7 +71,6 @@ func TestReplacement(t *testing.T) {
 		{"purged by hand on the way", testReplacePurged},
 		{"given up", testReplaceAbandoned},
 		{"with the plugin", testReplacePlugin},
-		{"against doing it by hand", testReplaceSpeed},
 	} {
 		ok := t.Run(p.name, func(t *testing.T) {
 			r.ceph.Out = lineWriter{t}
@@ -135,7 +134,7 @@ type osd struct {
 }
 
 // osd reads an OSD from Ceph and Kubernetes.
-func (r *replacements) osd(t *testing.T, id int) osd {
+func (r *replacements) osd(t testing.TB, id int) osd {
 	t.Helper()
 	var dump struct {
 		OSDs []struct {
@@ -167,7 +166,7 @@ func (r *replacements) osd(t *testing.T, id int) osd {
 }
 
 // weight is an OSD's weight in CRUSH.
-func (r *replacements) weight(t *testing.T, id int) float64 {
+func (r *replacements) weight(t testing.TB, id int) float64 {
 	t.Helper()
 	var tree struct {
 		Nodes []struct {
@@ -208,7 +207,7 @@ func (r *replacements) annotate(t *testing.T, id int, name, value string) time.T
 	return begun
 }
 
-func (r *replacements) request(t *testing.T, o osd) {
+func (r *replacements) request(t testing.TB, o osd) {
 	t.Helper()
 	sh, line := r.terminal(t), guide.Replacement.Command(t, "osd.rook.io/replace=", "osd-5", fmt.Sprint("osd-", o.id))
 	r.seen.begin(o, time.Now())
@@ -216,7 +215,7 @@ func (r *replacements) request(t *testing.T, o osd) {
 }
 
 // deploymentUntil waits until the OSD's Deployment passes the given check.
-func (r *replacements) deploymentUntil(t *testing.T, id int, what string, is func(d *appsv1.Deployment) error) {
+func (r *replacements) deploymentUntil(t testing.TB, id int, what string, is func(d *appsv1.Deployment) error) {
 	t.Helper()
 	testlab.Until(t, stepTimeout, fmt.Sprintf("osd.%d: %s", id, what), func(ctx context.Context) error {
 		d, err := r.lab.Kube().AppsV1().Deployments(ceph.Namespace).Get(ctx, deployment(id), metav1.GetOptions{})
@@ -260,7 +259,7 @@ func unmarked(d *appsv1.Deployment) error {
 }
 
 // untilReady follows a replacement until the disk may be pulled.
-func (r *replacements) untilReady(t *testing.T, o osd) {
+func (r *replacements) untilReady(t testing.TB, o osd) {
 	t.Helper()
 	r.deploymentUntil(t, o.id, "accepted", has(runningAnnotation))
 	r.deploymentUntil(t, o.id, "ready for the swap", has(readyAnnotation))
@@ -282,14 +281,14 @@ type osdMapEntry struct {
 }
 
 // untilBack waits until the OSD is up and in on a new disk, and reports the duration of each step.
-func (r *replacements) untilBack(t *testing.T, o osd, name string) {
+func (r *replacements) untilBack(t testing.TB, o osd, name string) {
 	t.Helper()
 	r.untilReplaced(t, o, name)
 	r.untilHealthy(t, stepTimeout, r.ceph.OSDs)
 }
 
 // untilReplaced is like untilBack, but allows the next queued OSD to be out already.
-func (r *replacements) untilReplaced(t *testing.T, o osd, name string) {
+func (r *replacements) untilReplaced(t testing.TB, o osd, name string) {
 	t.Helper()
 	testlab.Until(t, stepTimeout, fmt.Sprintf("osd.%d is up and in on the new disk", o.id), func(context.Context) error {
 		m, err := r.seen.osd(o.id)
@@ -315,7 +314,7 @@ func (r *replacements) untilReplaced(t *testing.T, o osd, name string) {
 }
 
 // sameOSDs fails the test if the set of OSD IDs changed.
-func (r *replacements) sameOSDs(t *testing.T) {
+func (r *replacements) sameOSDs(t testing.TB) {
 	t.Helper()
 	var ids []int
 	if err := r.cephJSON(t.Context(), &ids, "osd", "ls"); err != nil {
@@ -327,7 +326,7 @@ func (r *replacements) sameOSDs(t *testing.T) {
 }
 
 // swap puts a blank disk into the slot of the old one.
-func (r *replacements) swap(t *testing.T, o osd) {
+func (r *replacements) swap(t testing.TB, o osd) {
 	t.Helper()
 	r.lab.SwapDisk(t, o.node, o.device, control.Swap{})
 	r.seen.mark(o.id, swapped, time.Now())
