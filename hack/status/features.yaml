@@ -11,7 +11,8 @@
 - title: Cluster
   rows:
     - name: CephCluster on host devices, [conditions](reference/conditions.md), [mon failover](operations/mons.md), operator crashes
-      tests: TestCluster TestKilledDuringBringUp TestNodesAndOperators
+      tests: TestCluster test/crash/TestCreate
+      limits: Operator crashes during the bootstrap only in simulation
       readme: Mons, mgrs and OSDs on host devices, mon failover
     - name: Mons on PVCs and the host network
       tests: TestOtherMons
@@ -53,7 +54,8 @@
       tests: TestRelease
       limits: Only amd64, and on the lab's base images. The GitHub workflows have never run.
     - name: "[Helm charts](reference/charts.md): install, upgrade under load, uninstall"
-      tests: TestCharts
+      tests: TestRelease
+      since: 2026-12-30T00:00:00Z
       readme: Helm charts with Rook's values
     - name: "[GitOps](guides/gitops.md): health, no drift, pruning"
       tests: TestGitOps
@@ -63,10 +65,13 @@
       limits: Rook runs in no test. An earlier version was tried once by hand.
       readme: Adopting a running Rook cluster; an earlier version once by hand
     - name: Operator updates without daemon restarts, the small node image
-      tests: TestOperatorUpdate TestNodeImage
-    - name: "[Rolling updates](operations/upgrading.md), their revert, switching to the host network"
-      tests: TestUpgrade
+      tests: TestOperatorUpdate TestRelease
+    - name: "[Rolling updates](operations/upgrading.md) and their revert"
+      tests: TestMajorUpgrade
       limits: Whole racks and large clusters only in simulation
+    - name: Reverting a broken image without quorum, switching three mons to the host network and back
+      tests: TestBrokenImage TestNetworkChanges
+      since: 2026-12-30T00:00:00Z
     - name: "[Major upgrades](operations/upgrading.md) from Ceph 18.2.7 to 20.2.4"
       tests: TestMajorUpgrade
       limits: Three OSDs; no mirroring, multisite or encryption
@@ -128,7 +133,7 @@
     - name: "[ClientProfileReplication](guides/csi-replication.md)"
       tests: lab/csi/TestCSI
     - name: "[NVMe-oF gateways](guides/nvmeof.md)"
-      tests: TestNVMeOFGateways
+      tests: TestNetworkPolicies internal/controller/nvmeof/TestLifecycle
       unproven: true
       limits: A stand-in container. **The data path has never run.**
       readme: NVMe-oF; the data path has never run
@@ -160,7 +165,7 @@
       limits: Shared pools and external gateways only in simulation.
       readme: Object stores
     - name: "[Users, accounts](guides/object-users.md) and [bucket claims](guides/bucket-claims.md)"
-      tests: TestObjectTenants TestManyTenants
+      tests: TestObjectTenants
       limits: No claims in accounts, and no read-only claims
       readme: Object users, bucket claims
     - name: "[Multisite](guides/object-multisite.md) with two zones, and [notifications](guides/bucket-notifications.md) over HTTP"
@@ -176,7 +181,8 @@
     - name: Notifications to Kafka, read affinity
       limits: Debian's gateway is built without Kafka. Only the stored login is checked.
     - name: "[COSI](guides/cosi.md)"
-      tests: TestCOSIDriver
+      tests: TestObjectTenants internal/controller/object/cosi/TestLifecycle
+      since: 2026-12-30T00:00:00Z
       unproven: true
       limits: Stand-ins for the driver and its sidecar. **No bucket was ever provisioned.**
       readme: COSI; no bucket was ever provisioned
@@ -184,7 +190,8 @@
 - title: Security
   rows:
     - name: "[Key rotation](operations/key-rotation.md) under I/O, and recovery from revoked keys"
-      tests: TestKeyRotation TestRestoreAfterKeyRotation
+      tests: TestRestoreAfterKeyRotation
+      since: 2026-12-30T00:00:00Z
       limits: NFS, NVMe-oF and mirror daemons only in simulation
       readme: cephx key rotation
     - name: Least-privilege RBAC and admission policies, [device discovery](guides/discovery.md)
