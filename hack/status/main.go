@@ -92,7 +92,7 @@ func (f feature) judge(recorded map[string]result) (state, evidence string, err 
 				text += " (**failed**)"
 			case !ok || r.outcome != "pass" || r.date.Before(f.Since):
 				text += " (no result)"
-			case r.note != "":
+			case strings.Contains(r.note, "skipped"):
 				passed++
 				text += " (parts skipped)"
 			default:

@@ -36,6 +36,7 @@ const (
 // TestBrokenImage rolls out an image whose mons do not start, and reverts it, while a pod writes to a PVC.
 func TestBrokenImage(t *testing.T) {
 	c := start(t, "broken", 3)
+	c.ceph.ShortSoak = false
 	c.up(t)
 	c.blockStorage(t)
 	c.whileWriting(t, "broken-image", func() { breakAndRevertImage(t, c) })
