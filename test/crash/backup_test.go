@@ -21,6 +21,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/backup"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 const outsideHost = "s3.example.com"
@@ -108,6 +109,7 @@ func (s *simulation) compareBackup() error {
 
 // Each history ends with a change that the backup must follow.
 func TestBackupsFollowChanges(t *testing.T) {
+	testlevel.Slow(t)
 	for name, c := range map[string]struct {
 		layout string
 		events []event

@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 // evictOSDs is one pass of kubectl drain: it cordons a node, and evicts the OSD pods that the
@@ -177,6 +178,7 @@ func osdsRunning(bs fixtures, want int) kittest.Act {
 // An unattended upgrade of three nodes finishes, and a rollout that begins meanwhile waits for each drain,
 // even one that skips the upgrade checks.
 func TestDrainAllNodesDuringARollout(t *testing.T) {
+	testlevel.Slow(t)
 	bs := fixtures{}
 	acts := []kittest.Act{setup(threeNodeCluster(bs, managePodBudgets)), pool(bs)}
 	for node := 1; node <= 3; node++ {

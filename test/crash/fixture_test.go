@@ -130,6 +130,7 @@ func (fixtures) world(t testing.TB, o options) *kittest.World {
 func (b *fixture) attach(w *kittest.World, o options) *kittest.World {
 	b.ceph.OnCommand(b.inv.command)
 	w.Env.Client = b.c
+	w.TrustInputs = testlevel.Quick()
 	if o.lag > 0 {
 		w.Cache = b.store.Cache(o.seed, o.lag)
 		w.Env.Client, w.Env.Live = w.Cache.Client(), b.c

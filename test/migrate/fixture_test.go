@@ -47,6 +47,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 	"github.com/castellan-storage/castellan/test/lib/operator"
 	"github.com/castellan-storage/castellan/test/lib/rook"
 	"github.com/castellan-storage/castellan/test/lib/sim"
@@ -170,7 +171,7 @@ func (f *fixture) equal(what string, want, got any) {
 // reconcile runs the operator until nothing changes any more.
 func (f *fixture) reconcile() {
 	f.T.Helper()
-	w := &kittest.World{Start: f.now, Step: f.Sim.Step, KeyReader: f.Client, Env: kit.Env{Client: operator.AsCached(f.operator, operator.Cache(f.T, ns)), Live: f.operator}}
+	w := &kittest.World{TrustInputs: testlevel.Quick(), Start: f.now, Step: f.Sim.Step, KeyReader: f.Client, Env: kit.Env{Client: operator.AsCached(f.operator, operator.Cache(f.T, ns)), Live: f.operator}}
 	if f.store != nil {
 		w.Time = f.store.Clock
 	}

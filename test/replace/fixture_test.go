@@ -28,6 +28,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 	"github.com/castellan-storage/castellan/test/lib/operator"
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
@@ -154,7 +155,7 @@ func (b *fixture) live(o options) *kittest.World {
 	w := &kittest.World{Time: func(now func() time.Time) {
 		b.store.Clock(now)
 		b.sim.Clock = now
-	}, Drivers: operator.Drivers(b.parts), Step: b.step, Check: b.check, Digest: b.digest, Data: b}
+	}, Drivers: operator.Drivers(b.parts), Step: b.step, Check: b.check, Digest: b.digest, Data: b, TrustInputs: testlevel.Quick()}
 	b.operatorClient = b.store.Failing(func(verb, kind string, key types.NamespacedName) error {
 		if b.fail == nil {
 			return nil

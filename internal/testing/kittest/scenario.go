@@ -124,6 +124,9 @@ type World struct {
 	// State returns a short fingerprint (writes made, time elapsed) that distinguishes the states
 	// along one run. It is required with Fork.
 	State func() string
+	// TrustInputs skips the checks that controllers leave their inputs unmodified. The large suites
+	// set it in make test, for speed.
+	TrustInputs bool
 }
 
 // Act is a user action. Afterwards the world runs until it is idle.
@@ -580,7 +583,7 @@ func prepare(t testing.TB, s Scenario) (startPoint, error) {
 
 // start creates a run.
 func start(ctx context.Context, s Scenario, w *World, from startPoint, watch watcher, crashes ...Crash) *running {
-	h := &hook{crashes: crashes, effects: slices.Clone(from.effects), check: func(e kit.Effect) error {
+	h := &hook{trustInputs: w.TrustInputs, crashes: crashes, effects: slices.Clone(from.effects), check: func(e kit.Effect) error {
 		if w.Check == nil {
 			return nil
 		}
