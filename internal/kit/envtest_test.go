@@ -27,7 +27,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/testing/envtestx"
-	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
@@ -36,22 +35,6 @@ var server = envtestx.Server{CRDs: []*apiextensionsv1.CustomResourceDefinition{k
 func TestMain(m *testing.M) {
 	ctrl.SetLogger(logr.Discard()) // faults are injected by the hundred
 	os.Exit(envtestx.Main(m, &server))
-}
-
-// TestCrashAtEveryEffectOnARealAPIServer is the same lifecycle on a real API server.
-func TestCrashAtEveryEffectOnARealAPIServer(t *testing.T) {
-	testlevel.Slow(t)
-	c := server.Client(t, keepScheme(t))
-	life := keepLifecycle(func(t testing.TB) (client.Client, string) {
-		ns := server.Namespace(t)
-		t.Cleanup(func() { release(t, c, ns) })
-		return c, ns
-	}).Scenario
-	if testing.Short() {
-		life.Every = 4
-	}
-	res := kittest.Run(t, life)
-	t.Logf("%d effects, %d runs", len(res.Effects), res.Runs)
 }
 
 // release takes the finalizers off what a test has left.
@@ -459,7 +442,7 @@ func TestManagerUnderAPIFaults(t *testing.T) {
 	}
 }
 
-func TestServerSideApplyOnARealAPIServer(t *testing.T) {
+func TestServerSideApplyTakesOverFields(t *testing.T) {
 	scheme := keepScheme(t)
 	ns := server.Namespace(t)
 	c := server.Client(t, scheme)

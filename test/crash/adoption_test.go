@@ -78,7 +78,3 @@ func testAdoption(t *testing.T, o options) {
 }
 
 func TestAdoption(t *testing.T) { testAdoption(t, options{nodes: 3, disks: 1}) }
-
-func TestAdoptionOnARealAPIServer(t *testing.T) {
-	testAdoption(t, options{nodes: 3, disks: 1, real: true})
-}

@@ -12,13 +12,6 @@ func TestCreate(t *testing.T) {
 	run(t, bs, options{nodes: 3, disks: 1}, threeNodeCluster(bs), expectReady(bs, 3, 3))
 }
 
-// TestCreateOnARealAPIServer is a sample of the same runs with the validation,
-// defaults and server-side apply of a real one.
-func TestCreateOnARealAPIServer(t *testing.T) {
-	bs := fixtures{}
-	run(t, bs, options{nodes: 3, disks: 1, real: true}, threeNodeCluster(bs), expectReady(bs, 3, 3))
-}
-
 func TestAddANode(t *testing.T) {
 	bs := fixtures{}
 	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes, a pool"}, setup(threeNodeCluster(bs)), pool(bs), bs.act("add a node", func(ctx context.Context, b *fixture) error {

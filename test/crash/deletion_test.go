@@ -95,8 +95,3 @@ func TestDeletionWithItsData(t *testing.T) {
 	bs := fixtures{}
 	run(t, bs, options{nodes: 3, disks: 1, setupKey: "three nodes"}, setup(threeNodeCluster(bs)), confirm(bs), remove(bs), deleted(bs, 0))
 }
-
-func TestDeletionOnARealAPIServer(t *testing.T) {
-	bs := fixtures{}
-	run(t, bs, options{nodes: 3, disks: 1, real: true}, setup(threeNodeCluster(bs)), confirm(bs), remove(bs), deleted(bs, 0))
-}

@@ -15,7 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/apiutil"
 
@@ -222,41 +221,4 @@ func (b *fixture) disks() string {
 	}
 	slices.Sort(lines)
 	return strings.Join(lines, "\n") + "\n"
-}
-
-// collect emulates garbage collection on a real API server by deleting the dependents of a deleted
-// CephCluster.
-func (b *fixture) collect(ctx context.Context) error {
-	var clusters cephv1.CephClusterList
-	if err := b.c.List(ctx, &clusters, client.InNamespace(b.ns)); err != nil {
-		return err
-	}
-	alive := map[types.UID]bool{}
-	for _, c := range clusters.Items {
-		alive[c.UID] = true
-	}
-	if len(alive) > 0 {
-		return nil
-	}
-	for _, list := range kinds() {
-		if err := b.c.List(ctx, list, client.InNamespace(b.ns)); err != nil {
-			return err
-		}
-		err := meta.EachListItem(list, func(o runtime.Object) error {
-			obj, ok := o.(client.Object)
-			if !ok {
-				return nil
-			}
-			for _, r := range obj.GetOwnerReferences() {
-				if r.Kind == "CephCluster" && !alive[r.UID] && obj.GetDeletionTimestamp() == nil {
-					return client.IgnoreNotFound(b.c.Delete(ctx, obj, client.GracePeriodSeconds(0)))
-				}
-			}
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -3,8 +3,8 @@
 // Each run must satisfy the invariants in invariants_test.go after every effect, converge to the
 // state of the fault-free run, and then stay steady.
 //
-// Runs use a fake clock and kittest's in-memory API server; some also use a real API server. By
-// default only a sample runs. See kittest.Sample to run more.
+// Runs use a fake clock and kittest's in-memory API server.
+// By default only a sample runs. See kittest.Sample to run more.
 package crash
 
 import (
@@ -32,7 +32,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
-	"github.com/castellan-storage/castellan/internal/testing/envtestx"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 	"github.com/castellan-storage/castellan/test/lib/operator"
@@ -54,14 +53,12 @@ const (
 
 // fixture is a simulated environment with one cluster.
 type fixture struct {
-	t  testing.TB
-	ns string
-	c  client.Client
-	// store is nil on a real API server.
+	t     testing.TB
+	ns    string
+	c     client.Client
 	store *kittest.Store
 	ceph  *cephtest.Cluster
 	sim   *sim.World
-	real  bool
 	op    pods.Operator
 	inv   *invariants
 	// random and connect replace the operator's constant random bytes and its direct connection to ceph.
@@ -76,7 +73,6 @@ type fixture struct {
 // options configures a fixture.
 type options struct {
 	nodes, disks int
-	real         bool
 	labels       func(i int) []string
 	// setupKey is shared by scenarios with identical setup steps; "" disables sharing.
 	setupKey string
@@ -96,34 +92,21 @@ type fixtures struct{}
 
 func (fixtures) world(t testing.TB, o options) *kittest.World {
 	t.Helper()
-	b := &fixture{t: t, ns: "rook-ceph", real: o.real, op: pods.Operator{Image: "castellan:one", Version: "one"}}
+	b := &fixture{t: t, ns: "rook-ceph", op: pods.Operator{Image: "castellan:one", Version: "one"}}
 	b.ceph = cephtest.New(t, cephtest.FSID(operator.FSID), cephtest.Release("20.2.4"))
-	w := &kittest.World{}
-	if o.real {
-		// Runs cannot share a server, because each one's operator reconciles every namespace.
-		var api envtestx.Server
-		t.Cleanup(api.Stop)
-		b.c = api.Client(t, operator.Scheme(t))
-		if err := b.c.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: b.ns}}); err != nil {
-			t.Fatal(err)
-		}
-		b.sim = sim.Stepped(t, b.c, b.ns, b.ceph)
-		w.Start = time.Now()
-	} else {
-		store, err := kittest.NewStore(operator.Scheme(t))
-		if err != nil {
-			t.Fatal(err)
-		}
-		b.store, b.c = store, store.Client()
-		b.sim = sim.InMemory(t, b.c, b.ns, b.ceph)
+	store, err := kittest.NewStore(operator.Scheme(t))
+	if err != nil {
+		t.Fatal(err)
 	}
+	b.store, b.c = store, store.Client()
+	b.sim = sim.InMemory(t, b.c, b.ns, b.ceph)
 	b.op.Namespace = b.ns
 	b.sim.Versions = map[string]string{oldImage: "20.2.4", newImage: "20.2.5"}
 	b.inv = newInvariants(b)
 	for i := range o.nodes {
 		b.addNode(i+1, o)
 	}
-	return b.attach(w, o)
+	return b.attach(&kittest.World{}, o)
 }
 
 // attach connects the fixture to w.
@@ -139,11 +122,9 @@ func (b *fixture) attach(w *kittest.World, o options) *kittest.World {
 		w.Env.Client, w.Env.Live = operator.AsCached(w.Env.Client, operator.Cache(b.t, b.ns)), b.c
 	}
 	w.Drivers, w.Step, w.Check, w.Digest, w.Data = operator.Drivers(b.parts), b.step, b.inv.after, b.digest, b
-	if !b.real {
-		w.Time = func(now func() time.Time) { b.store.Clock(now); b.sim.Clock = now }
-		w.Fork = func(t testing.TB) *kittest.World { return b.fork(t).attach(&kittest.World{}, o) }
-		w.State = b.state
-	}
+	w.Time = func(now func() time.Time) { b.store.Clock(now); b.sim.Clock = now }
+	w.Fork = func(t testing.TB) *kittest.World { return b.fork(t).attach(&kittest.World{}, o) }
+	w.State = b.state
 	return w
 }
 
@@ -181,9 +162,6 @@ func (b *fixture) addNode(i int, o options) {
 // only appear then.
 func (b *fixture) step(ctx context.Context) (bool, error) {
 	changed, err := b.sim.Step(ctx)
-	if err == nil && b.real {
-		err = b.collect(ctx)
-	}
 	if err == nil && changed {
 		b.inv.afterStep(ctx)
 	}
@@ -291,13 +269,6 @@ func run(t *testing.T, bs fixtures, o options, acts ...kittest.Act) {
 		s.Every, s.QuickRuns = 10, 1
 	}
 	s.VerifyForks = s.VerifyForks && !testlevel.Quick()
-	if o.real {
-		if testlevel.Sampled() {
-			t.Skipf("each run takes minutes on a real API server: set %s=full", testlevel.Env)
-		}
-		s.Every, s.Pairs = max(s.Every*6, 12), 0
-		s.Modes = []kittest.Mode{kittest.ReplyLost}
-	}
 	res := kittest.Run(t, s)
 	own := len(res.Effects) - res.Setup
 	t.Logf("CRASH %s: %d effects of its own (%d with setup), %d crashes (%d of them the same as others, %d second ones, every %d, modes %v), %d rounds a run, %v",

@@ -4,8 +4,7 @@
 // are run once without faults and then with a crash at every effect.
 //
 // It is for tests only. The in-memory server does not validate or default; what
-// depends on that is tested on a real API server (package envtestx), where the same
-// scenarios run.
+// depends on that is tested on a real API server (package envtestx).
 package kittest
 
 import (
