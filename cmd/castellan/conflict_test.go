@@ -21,9 +21,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/objectstoretest"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 func TestNoWritesWhileAFormerOperatorRuns(t *testing.T) {
+	testlevel.Integration(t)
 	ns, c, ctx := server.Namespace(t), server.Client(t, scheme()), t.Context()
 	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
 	t.Setenv(envCurrentOnly, "true")
@@ -77,6 +79,7 @@ func TestNoWritesWhileAFormerOperatorRuns(t *testing.T) {
 }
 
 func TestOnlyAnOperatorWithRightsCounts(t *testing.T) {
+	testlevel.Integration(t)
 	own, managed, elsewhere, c := server.Namespace(t), server.Namespace(t), server.Namespace(t), server.Client(t, scheme())
 	rook := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: elsewhere, Name: former.RookDeployment}}
 	labels := map[string]string{"app": rook.Name}

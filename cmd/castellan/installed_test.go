@@ -18,6 +18,7 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 // fakeMapper answers for each kind with an error, or nil.
@@ -48,6 +49,7 @@ func TestMissingKindsDisableOnlyTheirControllers(t *testing.T) {
 // Without the kinds of csi.ceph.io the operator runs all else, and starts the CSI
 // controllers when they are installed.
 func TestWithoutCSIKinds(t *testing.T) {
+	testlevel.Integration(t)
 	const ns = "without-csi"
 	c := server.Client(t, scheme())
 	ctx := t.Context()

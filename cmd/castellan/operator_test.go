@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	authenticationv1 "k8s.io/api/authentication/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -21,11 +22,10 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	authenticationv1 "k8s.io/api/authentication/v1"
-
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/testing/envtestx"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 var server envtestx.Server
@@ -148,6 +148,7 @@ func waitReady(t *testing.T, f flags) time.Duration {
 // Covers the whole process: readiness, cluster status, settings changes, metrics authorization,
 // shutdown and lease release.
 func TestOperator(t *testing.T) {
+	testlevel.Integration(t)
 	ns := server.Namespace(t)
 	c := server.Client(t, scheme())
 	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
@@ -275,6 +276,7 @@ func tokenOf(t *testing.T, c client.Client, ns, name string) string {
 // A change of the namespaces starts a new manager in the same process; a change of
 // the log level starts nothing.
 func TestScopeChanges(t *testing.T) {
+	testlevel.Integration(t)
 	ns, other := server.Namespace(t), server.Namespace(t)
 	c := server.Client(t, scheme())
 	t.Setenv("CASTELLAN_IMAGE", "castellan:test")

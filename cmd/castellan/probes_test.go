@@ -16,10 +16,12 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/castellan-storage/castellan/internal/testing/envtestx"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 // The API server first hangs, then times out, and then recovers.
 func TestStartWithASlowAPIServer(t *testing.T) {
+	testlevel.Integration(t)
 	cfg := server.Config(t)
 	transport, err := rest.TransportFor(cfg)
 	target, parseErr := url.Parse(cfg.Host)

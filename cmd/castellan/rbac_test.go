@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -22,10 +24,8 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	appsv1 "k8s.io/api/apps/v1"
-	batchv1 "k8s.io/api/batch/v1"
-
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 // lockedBuffer keeps what the operator logs.
@@ -73,6 +73,7 @@ func applyFile(t *testing.T, c client.Client, file string) {
 // a cluster and starts a mon. The test acts as Job controller and scheduler. The settings request
 // all namespaces, as Rook's do, which the RBAC does not allow.
 func TestDeployedRBAC(t *testing.T) {
+	testlevel.Integration(t)
 	const ns = "rook-ceph"
 	c := server.Client(t, scheme())
 	ctx := t.Context()

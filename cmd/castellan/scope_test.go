@@ -16,11 +16,13 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
 // The new setting resolves to the same namespaces at first, so the manager keeps running.
 func TestWiderScopeIsFollowedWithoutARestart(t *testing.T) {
+	testlevel.Integration(t)
 	const own, later = "rook-ceph", "added-later"
 	c, ctx := server.Client(t, scheme()), t.Context()
 	applyFile(t, c, "common.yaml")
@@ -82,6 +84,7 @@ func TestOnlyUnclaimedClustersAreToldWhy(t *testing.T) {
 // The operator starts although it has no Role in a namespace with a Driver, and runs that once it
 // gets the one in deploy/.
 func TestDriversInSecondNamespace(t *testing.T) {
+	testlevel.Integration(t)
 	const own, second = "rook-ceph", "storage"
 	c, ctx := server.Client(t, scheme()), t.Context()
 	applyFile(t, c, "common.yaml")

@@ -20,10 +20,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/objectstoretest"
 	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 // With the RBAC in deploy/, claims and users work in a namespace that the operator does not watch.
 func TestTenantsOutsideTheScope(t *testing.T) {
+	testlevel.Integration(t)
 	const own = "rook-ceph"
 	tenant, c, ctx := server.Namespace(t), server.Client(t, scheme()), t.Context()
 	applyFile(t, c, "common.yaml")

@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube/lenient"
 	"github.com/castellan-storage/castellan/internal/testing/envtestx"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 // manifests decodes the documents of the files in deploy/ that match pattern.
@@ -78,6 +79,7 @@ func conditionsOf(t testing.TB, c client.Client, obj *unstructured.Unstructured)
 
 // Objects of every kind that were stored under a looser CRD, before the operator started or while it runs.
 func TestUnreadableObjectsAffectOnlyThemselves(t *testing.T) {
+	testlevel.Integration(t)
 	const ns = "rook-ceph"
 	loose, broken := looseServer(t, ns)
 	c, ctx := loose.Client(t, scheme()), t.Context()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/kube/cached"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 func createVolume(t *testing.T, c client.Client, name, driver string) *corev1.PersistentVolume {
@@ -33,6 +34,7 @@ func createVolume(t *testing.T, c client.Client, name, driver string) *corev1.Pe
 }
 
 func TestOnlyOwnVolumesAreCached(t *testing.T) {
+	testlevel.Integration(t)
 	c, opts := server.Client(t, scheme()), cached.Options()
 	cacheOwnVolumes(&opts)
 	opts.Scheme = scheme()
@@ -52,6 +54,7 @@ func TestOnlyOwnVolumesAreCached(t *testing.T) {
 
 // With the RBAC and the admission policies in deploy/, a volume is protected and expires, unless a user retains it.
 func TestRetention(t *testing.T) {
+	testlevel.Integration(t)
 	c, ctx := server.Client(t, scheme()), t.Context()
 	applyFile(t, c, "common.yaml")
 	applyFile(t, c, "undelete.yaml")

@@ -188,7 +188,7 @@
       limits: NFS, NVMe-oF and mirror daemons only in simulation
       readme: cephx key rotation
     - name: Least-privilege RBAC and admission policies, [device discovery](guides/discovery.md)
-      tests: TestLeastPrivilege test/rbac/TestNoAccountEscalates
+      tests: TestLeastPrivilege test/integration/TestNoAccountEscalates
       limits: See `SECURITY.md`. Never on OpenShift.
     - name: "[Invalid objects](reference/invalid-objects.md) and hung clusters affect only themselves"
       tests: cmd/castellan/TestUnreadableObjectsAffectOnlyThemselves cmd/castellan/TestOneClusterCannotHoldAllWorkers

@@ -13,6 +13,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 const anchoredFinalizer = "keep.test.castellan.io"
@@ -147,6 +148,7 @@ func TestTheCacheDoesNotOverruleARefusedStart(t *testing.T) {
 
 // After a foreground or orphan deletion, the anchor may be an object's only owner.
 func TestOwnsFollowsTheAnchor(t *testing.T) {
+	testlevel.Integration(t)
 	b := newRealBench(t, func(opt *kit.Options) { opt.Finalizer = anchoredFinalizer })
 	ctx, keep := t.Context(), newKeep(b.ns, "a", 1)
 	if err := b.c.Create(ctx, keep); err != nil {

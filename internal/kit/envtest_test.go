@@ -165,11 +165,10 @@ func (b *realBench) calm() {
 }
 
 func TestManagerLifecycle(t *testing.T) {
+	testlevel.Integration(t)
 	b := newRealBench(t, nil)
-	started := time.Now()
 	b.create(newKeep(b.ns, "a", 2))
 	b.until("Ready", b.is("Ready", metav1.ConditionTrue, kit.ReasonSucceeded))
-	t.Logf("Ready %s after the create", time.Since(started).Round(time.Millisecond))
 	b.calm()
 
 	t.Run("a steady pass writes nothing", func(t *testing.T) {
@@ -218,12 +217,10 @@ func TestManagerLifecycle(t *testing.T) {
 	t.Run("an edit is acted on at once", func(t *testing.T) {
 		k := b.get()
 		k.Spec.Rooms = 4
-		edited := time.Now()
 		if err := b.c.Update(t.Context(), k); err != nil {
 			t.Fatal(err)
 		}
 		b.until("4 rooms", func() bool { n, _, _ := b.depot.get("a"); return n == 4 })
-		t.Logf("first effect of an edit within %s", time.Since(edited).Round(time.Millisecond))
 		b.until("Ready", func() bool { return b.get().Status.Rooms == 4 })
 	})
 
@@ -262,6 +259,7 @@ func TestManagerLifecycle(t *testing.T) {
 // TestManagerDrivesAKeyedController has one controller keyed on rooms (ConfigMaps of a
 // Keep), and one of the Keep that puts the rooms' waits into its status.
 func TestManagerDrivesAKeyedController(t *testing.T) {
+	testlevel.Integration(t)
 	scheme := keepScheme(t)
 	ns := server.Namespace(t)
 	c := server.Client(t, scheme)
@@ -342,6 +340,7 @@ func TestManagerDrivesAKeyedController(t *testing.T) {
 }
 
 func TestManagerOutcomes(t *testing.T) {
+	testlevel.Integration(t)
 	t.Run("terminal", func(t *testing.T) {
 		b := newRealBench(t, nil)
 		b.create(newKeep(b.ns, "a", -1))
@@ -400,7 +399,7 @@ func TestManagerOutcomes(t *testing.T) {
 // TestManagerUnderAPIFaults temporarily fails each kind of request mid-lifecycle. The controller
 // must converge without extra effects.
 func TestManagerUnderAPIFaults(t *testing.T) {
-	testlevel.Slow(t)
+	testlevel.Integration(t)
 	b := newRealBench(t, nil)
 	b.create(newKeep(b.ns, "a", 2))
 	b.until("Ready", b.is("Ready", metav1.ConditionTrue, ""))
@@ -443,6 +442,7 @@ func TestManagerUnderAPIFaults(t *testing.T) {
 }
 
 func TestServerSideApplyTakesOverFields(t *testing.T) {
+	testlevel.Integration(t)
 	scheme := keepScheme(t)
 	ns := server.Namespace(t)
 	c := server.Client(t, scheme)
@@ -517,6 +517,7 @@ func TestServerSideApplyTakesOverFields(t *testing.T) {
 
 // TestLateWritesLose checks that preconditions reject writes based on stale reads.
 func TestLateWritesLose(t *testing.T) {
+	testlevel.Integration(t)
 	scheme := keepScheme(t)
 	ns := server.Namespace(t)
 	c := server.Client(t, scheme)

@@ -31,7 +31,7 @@ func newSite(t *testing.T, fsid string, link corev1.ConditionStatus) *world {
 	p := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "p"}}
 	p.Spec.Replicated.Size = 3
 	w.create(p)
-	w.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "own"}, StringData: map[string]string{"token": tokenOf(fsid)}})
+	w.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: w.ns, Name: "own"}, Data: map[string][]byte{"token": []byte(tokenOf(fsid))}})
 	w.cluster.Status.CephStatus = &cephv1.CephStatus{FSID: fsid}
 	p.Status = cephv1.CephBlockPoolStatus{
 		Info:            map[string]string{blocknames.InfoToken: "own"},

@@ -2,8 +2,7 @@
 // accept every example in deploy/examples under strict field validation, reject invalid specs with
 // a helpful message, and allow updates to objects that predate a rule.
 //
-// Tests named ...OnServer need API server binaries in KUBEBUILDER_ASSETS and are skipped without
-// them.
+// TestOnServer replaces CRDs, so it has an API server of its own. make test-integration runs it.
 package api_test
 
 import (

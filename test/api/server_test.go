@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -24,6 +23,8 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/restmapper"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
+
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
 // crdTimeout is how long the API server may take to apply a changed CRD.
@@ -38,9 +39,6 @@ type server struct {
 
 func startServer(t *testing.T) *server {
 	t.Helper()
-	if os.Getenv("KUBEBUILDER_ASSETS") == "" {
-		t.Skip("KUBEBUILDER_ASSETS is unset: no API server to test against")
-	}
 	env := &envtest.Environment{ControlPlaneStartTimeout: 2 * time.Minute, ControlPlaneStopTimeout: time.Minute}
 	cfg, err := env.Start()
 	if err != nil {
@@ -168,6 +166,7 @@ func object(t testing.TB, crd *apiextensionsv1.CustomResourceDefinition, name, s
 
 // TestOnServer groups the tests that need a real API server, so that they share its startup cost.
 func TestOnServer(t *testing.T) {
+	testlevel.Integration(t)
 	s := startServer(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 8*time.Minute)
 	defer cancel()

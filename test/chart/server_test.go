@@ -40,7 +40,7 @@ type api struct {
 
 // TestWithAPIServer installs the operator chart, which provides the CRDs for the subtests.
 func TestWithAPIServer(t *testing.T) {
-	testlevel.Slow(t)
+	testlevel.Integration(t)
 	cfg := server.Config(t)
 	a := api{Client: server.Client(t, scheme.Scheme), kubeconfig: filepath.Join(t.TempDir(), "config")}.in(t, "castellan")
 	must(t, clientcmd.WriteToFile(clientcmdapi.Config{

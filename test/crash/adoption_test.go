@@ -66,15 +66,13 @@ func migrated(ctx context.Context, b *fixture) error {
 	return nil
 }
 
-// testAdoption checks that adopting a Rook cluster keeps its identity and mon endpoints, restarts
+// TestAdoption checks that adopting a Rook cluster keeps its identity and mon endpoints, restarts
 // no daemon, and rescans the nodes for OSDs. A later upgrade switches the pods to Castellan's
 // templates.
-func testAdoption(t *testing.T, o options) {
+func TestAdoption(t *testing.T) {
 	bs := fixtures{}
-	o.ownedOnly = true
+	o := options{nodes: 3, disks: 1, ownedOnly: true}
 	run(t, bs, o, bs.act("take over", rookCluster), expectReady(bs, 3, 3, adopted), bs.act("new Ceph", func(ctx context.Context, b *fixture) error {
 		return b.edit(ctx, func(cl *cephv1.CephCluster) { cl.Spec.CephVersion.Image = newImage })
 	}), expectReady(bs, 3, 3, migrated))
 }
-
-func TestAdoption(t *testing.T) { testAdoption(t, options{nodes: 3, disks: 1}) }

@@ -50,11 +50,11 @@ import (
 //	C5  mon, then mgr, then OSD                                           effect: order
 //	C6  no Ceph flag is left behind                                       end: digest
 //	C7  PDBs allow only one mon disruption                                effect: budgets
-//	L2  every wait has a condition                                        internal/kit, test/cephcluster
+//	L2  every wait has a condition                                        internal/kit, test/operator
 //	S1  no key outside Secrets                                            end: secrets
 //
 // D6 and the rest of D2, D3 and D5 belong to replacements, D9 to pools, L1 and L3 to
-// test/cephcluster.
+// test/operator.
 type invariants struct {
 	b *fixture
 	// The fsid and mon IDs observed so far.

@@ -103,16 +103,19 @@ var histories = rapid.Custom(func(t *rapid.T) history {
 })
 
 // TestSimulate runs SEEDS random histories, beginning with the seed SEED, and shrinks those that fail.
+// It goes on to further seeds until SEARCH_SECONDS have passed or one has failed.
 func TestSimulate(t *testing.T) {
 	if os.Getenv("SEED") == "" {
 		testlevel.Slow(t)
 	}
 	first, count := number(t, "SEED", testlevel.Seed()), number(t, "SEEDS", 2)
+	end := time.Now().Add(time.Duration(number(t, "SEARCH_SECONDS", 0)) * time.Second)
+	searching := func() bool { return time.Now().Before(end) && !t.Failed() }
 	var started atomic.Int64
 	for range runtime.GOMAXPROCS(0) {
 		t.Run("worker", func(t *testing.T) {
 			t.Parallel()
-			for n := int(started.Add(1)); n <= count; n = int(started.Add(1)) {
+			for n := int(started.Add(1)); n <= count || searching(); n = int(started.Add(1)) {
 				t.Run(fmt.Sprint("SEED=", first+n-1), func(t *testing.T) { simulate(t, first+n-1) })
 			}
 		})
@@ -127,7 +130,7 @@ func simulate(t *testing.T, seed int) {
 		log, err = h.play(t)
 	}
 	if err != nil {
-		t.Errorf("SEED=%d: %v\nhistory: %v\n%s", seed, err, h, log)
+		t.Errorf("%v\nhistory: %v\n%s\nto replay: make simulate SEED=%d", err, h, log, seed)
 	}
 }
 

@@ -36,7 +36,7 @@ func TestStaleCaches(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for seed := range kittest.Random(t, 1) {
+			for _, seed := range kittest.Seeds(t, 1) {
 				t.Run(fmt.Sprint(seed), func(t *testing.T) {
 					t.Parallel()
 					got, err := kittest.Play(t, bs.withStaleCache(s, c.o, uint64(seed+1)), 0, kittest.Before)

@@ -44,7 +44,7 @@ func rookCRDs() (out []byte) {
 // TestGuide runs the guide's commands with the real kubectl, Helm and plugin on a real API server. The
 // controllers run with the RBAC that those commands have installed.
 func TestGuide(t *testing.T) {
-	testlevel.Slow(t)
+	testlevel.Integration(t)
 	bin := t.TempDir()
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", bin, "../../cmd/kubectl-castellan").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)

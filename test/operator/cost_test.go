@@ -26,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 	"github.com/castellan-storage/castellan/test/lib/operator"
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
@@ -81,6 +82,7 @@ func newSettledOn(t *testing.T, nodes int) settled {
 		}
 	}
 	w := &kittest.World{Env: kit.Env{Client: c, Live: live}, Drivers: process().Drivers(), Step: world.Step, Time: store.Clock}
+	w.TrustInputs = testlevel.Quick()
 	create := func(ctx context.Context, _ *kittest.World) error {
 		cl := &cephv1.CephCluster{
 			ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: namespace},

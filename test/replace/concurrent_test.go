@@ -48,7 +48,7 @@ func TestTwoSwapsOnOneMetadataDevice(t *testing.T) {
 	bs := fixtures{}
 	acts := []kittest.Act{bs.trackSet(isDB), bs.askAll(), bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"), bs.swapBoth(), bs.allDone()}
 	t.Run("crashes", func(t *testing.T) { bs.crash(t, sealed, append([]kittest.Act{bs.guard(true)}, acts...)...) })
-	for seed := range kittest.Random(t, 2) {
+	for _, seed := range kittest.Seeds(t, 2) {
 		t.Run(fmt.Sprint("stale caches ", seed), func(t *testing.T) {
 			if _, err := bs.behind(t, sealed, uint64(seed+1), acts...); err != nil {
 				t.Fatal(err)

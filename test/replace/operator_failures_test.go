@@ -152,7 +152,7 @@ func TestReplacementWithStaleCaches(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, want := bs.play(t, c.o, c.acts...)
-			for seed := range kittest.Random(t, 1) {
+			for _, seed := range kittest.Seeds(t, 1) {
 				t.Run(fmt.Sprint(seed), func(t *testing.T) {
 					t.Parallel()
 					got, err := bs.behind(t, c.o, uint64(seed+1), c.acts...)
@@ -171,7 +171,7 @@ func TestReplacementWithStaleCaches(t *testing.T) {
 // The operator crashes repeatedly, with a real API server and caches. The replacement finishes,
 // and D1 to D6 hold throughout.
 func TestKilledAgainAndAgain(t *testing.T) {
-	testlevel.Slow(t)
+	testlevel.Integration(t)
 	r := newRig(t, 4, 2)
 	const id = 3
 	k := &killer{rng: rand.New(rand.NewPCG(7, 20)), most: 6}

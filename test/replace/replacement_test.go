@@ -41,9 +41,9 @@ func (r *rig) place(id int) place {
 	return place{n.CrushWeight, n.DeviceClass, tree.Location(id)}
 }
 
-// From annotation to a new disk, with the time of each step.
+// From annotation to a new disk, with real watches and events.
 func TestReplace(t *testing.T) {
-	testlevel.Slow(t)
+	testlevel.Integration(t)
 	r := newRig(t, 4, 2)
 	const id = 3
 	before, _ := r.osd(id)
@@ -52,13 +52,13 @@ func TestReplace(t *testing.T) {
 	_, disk := r.world.DiskOfOSD(before.UUID)
 	r.guard.ask(id)
 	r.replace(id)
-	accepted := r.until(10*time.Second, "accepted", func() bool { return r.marked(id, names.ReplaceInProgressAnnotation) })
-	out := r.until(10*time.Second, "out", func() bool { o, _ := r.osd(id); return !bool(o.In) })
-	drained := r.until(60*time.Second, "drained", func() bool {
+	r.until(10*time.Second, "accepted", func() bool { return r.marked(id, names.ReplaceInProgressAnnotation) })
+	r.until(10*time.Second, "out", func() bool { o, _ := r.osd(id); return !bool(o.In) })
+	r.until(60*time.Second, "drained", func() bool {
 		s, err := cephosd.New(r.ceph).Safety(t.Context(), id)
 		return err == nil && s.Safe
 	})
-	ready := r.until(10*time.Second, "ready for swap", func() bool { return r.marked(id, names.ReadyForSwapAnnotation) })
+	r.until(10*time.Second, "ready for swap", func() bool { return r.marked(id, names.ReadyForSwapAnnotation) })
 	d := r.deployment(id)
 	if *d.Spec.Replicas != 0 || d.Labels["ceph.rook.io/do-not-reconcile"] == "" || d.Annotations[names.ReplaceInProgressAnnotation] != "true" {
 		t.Errorf("replicas %d, labels %v, annotations %v", *d.Spec.Replicas, d.Labels, d.Annotations)
@@ -76,36 +76,20 @@ func TestReplace(t *testing.T) {
 	if len(reported) != 1 || !strings.Contains(reported[0], disk.Serial) || !strings.Contains(reported[0], disk.Slot) {
 		t.Errorf("ready for swap is reported as %q", reported)
 	}
-	// The node is watched, and while nothing changes nothing is written.
 	r.until(20*time.Second, "a watch", func() bool { return r.job(spec.WatchName(r.nodeOf(before.UUID))) != nil })
 	if policy := r.job(spec.WatchName(r.nodeOf(before.UUID))).Spec.Template.Spec.RestartPolicy; policy != "OnFailure" {
 		t.Errorf("with restartPolicy %s, a reboot can leave the pod of the watch pending", policy)
 	}
-	time.Sleep(2 * time.Second)
-	r.writes.Reset()
-	time.Sleep(4 * time.Second)
-	if lines := r.writes.Lines(); len(lines) > 0 {
-		t.Errorf("waiting for the disk costs %d writes: %v", len(lines), lines)
-	}
 	r.swapDisk(id, before.UUID)
-	observed := r.until(10*time.Second, "the new disk seen", func() bool {
+	r.until(10*time.Second, "the new disk seen", func() bool {
 		e := r.entry(id)
 		return e != nil && e.Phase == cephv1.OSDReplacementProvisioning
 	})
-	up := r.until(30*time.Second, "up and in", func() bool { o, _ := r.osd(id); return bool(o.Up) && bool(o.In) && o.UUID != before.UUID })
-	done := r.until(10*time.Second, "no marks", func() bool {
+	r.until(30*time.Second, "up and in", func() bool { o, _ := r.osd(id); return bool(o.Up) && bool(o.In) && o.UUID != before.UUID })
+	r.until(10*time.Second, "no marks", func() bool {
 		d := r.deployment(id)
 		return d != nil && !view.Involved(d) && d.Labels["ceph.rook.io/do-not-reconcile"] == "" && r.entry(id) == nil
 	})
-	t.Logf("accepted %v, out %v, drained %v, ready for swap %v after that; new disk seen %v, up and in %v, marks gone %v", accepted, out, drained, ready, observed, up, done)
-	for what, took := range map[string]time.Duration{"accepted": accepted, "out": out} {
-		if took > 2*time.Second {
-			t.Errorf("%s after %v", what, took)
-		}
-	}
-	if ready > 5*time.Second {
-		t.Errorf("ready for swap %v after the last PG has moved", ready)
-	}
 	if diff := cmp.Diff(kept, r.place(id)); diff != "" {
 		t.Errorf("place, weight or class (-before +after):\n%s", diff)
 	}

@@ -45,7 +45,7 @@ func TestTampering(t *testing.T) {
 		if c.set == nil {
 			c.set = one
 		}
-		for seed := range kittest.Random(t, c.usual[0]) {
+		for _, seed := range kittest.Seeds(t, c.usual[0]) {
 			t.Run(fmt.Sprintf("%s/%d", c.name, seed), func(t *testing.T) {
 				t.Parallel()
 				bs := fixtures{}
@@ -54,7 +54,7 @@ func TestTampering(t *testing.T) {
 				bs.play(t, c.o, bs.guard(true), s.note, s.ask, s.ready, in, s.swap, out, s.done)
 			})
 		}
-		for seed := range kittest.Random(t, c.usual[1]) {
+		for _, seed := range kittest.Seeds(t, c.usual[1]) {
 			t.Run(fmt.Sprintf("%s/%d from the request on", c.name, seed), func(t *testing.T) {
 				t.Parallel()
 				bs := fixtures{}

@@ -80,7 +80,7 @@ func installWebhook(w *world) *mirrorWebhook {
 }
 
 func TestAdmissionWebhook(t *testing.T) {
-	testlevel.Slow(t)
+	testlevel.Integration(t)
 	w := worldOn(t, server.Client(t, scheme.Scheme), server.Namespace(t), names.OSD, sixOSDs)
 	operator := func(version string) { w.customize = func(d *appsv1.Deployment) { d.Labels["rook-version"] = version } }
 	operator("one")

@@ -1,7 +1,8 @@
 // Package envtestx runs a real API server for tests: one etcd and kube-apiserver per test package,
 // started on first use, with the repository's CRDs and a fresh namespace per test.
 //
-// If the binaries are missing, tests are skipped with the reason.
+// Such tests belong in test/integration. One that needs the internals of another package calls
+// testlevel.Integration first. Otherwise it fails in make test, which has no API server.
 package envtestx
 
 import (
@@ -75,16 +76,16 @@ func (s *Server) Stop() {
 }
 
 // Config returns a copy of the configuration of an administrator's client without
-// rate limits. It starts the server if need be, and skips the test if there are no
+// rate limits. It starts the server if need be, and fails the test if there are no
 // binaries.
 func (s *Server) Config(t testing.TB) *rest.Config {
 	t.Helper()
 	if os.Getenv(assetsEnv) == "" {
-		t.Skipf("no real API server: %s is not set", assetsEnv)
+		t.Fatalf("no real API server: %s is not set; a test that needs one must call testlevel.Integration", assetsEnv)
 	}
 	for _, binary := range []string{"etcd", "kube-apiserver"} {
 		if _, err := os.Stat(filepath.Join(os.Getenv(assetsEnv), binary)); err != nil {
-			t.Skipf("no real API server: %s: %v", assetsEnv, err)
+			t.Fatalf("no real API server: %s: %v", assetsEnv, err)
 		}
 	}
 	s.once.Do(s.start)

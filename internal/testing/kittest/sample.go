@@ -68,6 +68,24 @@ func Random(t testing.TB, usual int) int {
 	return usual
 }
 
+// Seeds returns the seeds of as many runs as Random asks for.
+func Seeds(t testing.TB, usual int) []int {
+	t.Helper()
+	seeds := make([]int, Random(t, usual))
+	for i := range seeds {
+		seeds[i] = firstSeed() + i
+	}
+	return seeds
+}
+
+// firstSeed is 0, except in the search of make crash.
+func firstSeed() int {
+	if testlevel.Sampled() {
+		return 0
+	}
+	return testlevel.Seed()
+}
+
 // quickRuns is the default of Scenario.QuickRuns: one run per crash mode.
 const quickRuns = 3
 

@@ -384,7 +384,7 @@ func (s Scenario) pairs(base Result, m *checkpoints) []plan {
 	if len(first) == 0 {
 		return nil
 	}
-	rng := rand.New(rand.NewPCG(s.Seed, 2))
+	rng := rand.New(rand.NewPCG(s.Seed+uint64(firstSeed()), 2))
 	var plans []plan
 	for range s.Pairs {
 		k := first[rng.IntN(len(first))]

@@ -3,7 +3,9 @@
 //	unset     quick (make test): every controller, with a few crashes per scenario
 //	sample    every test, with a few crashes per scenario (make test-sample)
 //	a number  every test, with a crash at every nth effect of the large matrices
-//	full      every test, with a crash at every effect (make test-full)
+//	full      every test, with a crash at every effect (make crash)
+//
+// Tests that need a real API server run only if KUBEBUILDER_ASSETS is set (make test-integration).
 //
 // It is for tests only, and has no dependencies so that tests of pure packages link quickly.
 package testlevel
@@ -34,8 +36,20 @@ func Slow(t testing.TB) {
 	}
 }
 
+// HasAPIServer reports whether the binaries of a real API server are configured.
+func HasAPIServer() bool { return os.Getenv("KUBEBUILDER_ASSETS") != "" }
+
+// Integration marks a test outside test/integration that needs a real API server, and skips it without
+// one. Call it in the Test function itself, where hack/test-integration looks for it.
+func Integration(t testing.TB) {
+	t.Helper()
+	if !HasAPIServer() {
+		t.Skip("needs a real API server: run make test-integration, or set KUBEBUILDER_ASSETS")
+	}
+}
+
 // Seed returns the hexadecimal number in CASTELLAN_SAMPLE, or 0. It chooses the sampled crashes and the
-// first history of the simulation. make test-sample sets it from the commit.
+// first history of the simulation. make test-sample sets it from the commit, and make crash from its seed.
 func Seed() int {
 	n, _ := strconv.ParseUint(os.Getenv("CASTELLAN_SAMPLE"), 16, 31) // anything else gives a seed too
 	return int(n)

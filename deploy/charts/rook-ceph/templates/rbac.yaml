@@ -1,7 +1,7 @@
 {{- include "castellan.prepare" . -}}
 {{- /*
 The operator's permissions; see also bucket-claims.yaml, and _shared.tpl for Ceph's pods. After a
-change, run hack/manifests to update deploy/. test/rbac checks that no rule is too broad.
+change, run hack/manifests to update deploy/. test/chart checks that no rule is too broad.
 */ -}}
 apiVersion: v1
 kind: ServiceAccount

@@ -83,7 +83,7 @@ func TestLifecycle(t *testing.T) {
 }
 
 func TestStaleCache(t *testing.T) {
-	for seed := range kittest.Random(t, 6) {
+	for _, seed := range kittest.Seeds(t, 6) {
 		s := lifecycle(providers[seed%3])
 		fresh := s.World
 		s.World = func(t testing.TB) *kittest.World {

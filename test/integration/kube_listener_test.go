@@ -1,0 +1,62 @@
+package integration
+
+import (
+	"context"
+	"runtime"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	toolscache "k8s.io/client-go/tools/cache"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+func TestHandlersShareAListener(t *testing.T) {
+	const handlers = 500
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ns, admin := server.Namespace(t), server.Client(t, clientgoscheme.Scheme)
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "early"}}
+	must(admin.Create(t.Context(), secret))
+	store, err := cache.New(server.Config(t), kube.CacheOptions(kube.CacheConfig{Namespaces: []string{ns}}))
+	must(err)
+	go func() { _ = store.Start(t.Context()) }()
+	store.WaitForCacheSync(t.Context())
+	informer, err := store.GetInformer(t.Context(), &corev1.Secret{})
+	must(err)
+
+	var added, updated, deleted atomic.Int32
+	before := runtime.NumGoroutine()
+	for range handlers {
+		registration, err := informer.AddEventHandlerWithOptions(toolscache.ResourceEventHandlerFuncs{
+			AddFunc: func(any) { added.Add(1) }, UpdateFunc: func(_, _ any) { updated.Add(1) }, DeleteFunc: func(any) { deleted.Add(1) },
+		}, toolscache.HandlerOptions{})
+		must(err)
+		<-registration.HasSyncedChecker().Done()
+	}
+	if added.Load() != handlers {
+		t.Errorf("%d of %d handlers were told of the existing object", added.Load(), handlers)
+	}
+	if more := runtime.NumGoroutine() - before; more >= handlers {
+		t.Errorf("%d handlers started %d goroutines", handlers, more)
+	}
+	secret.Labels = map[string]string{"changed": "true"}
+	must(admin.Update(t.Context(), secret))
+	must(admin.Delete(t.Context(), secret))
+	err = wait.PollUntilContextTimeout(t.Context(), 10*time.Millisecond, time.Minute, true, func(context.Context) (bool, error) {
+		return updated.Load() == handlers && deleted.Load() == handlers, nil
+	})
+	if err != nil {
+		t.Errorf("of %d handlers, %d saw the update and %d the deletion", handlers, updated.Load(), deleted.Load())
+	}
+}

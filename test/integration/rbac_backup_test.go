@@ -1,0 +1,75 @@
+package integration
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/backup"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+)
+
+// With its default rights, the operator derives the PVCs of a backup from their volumes. backups.yaml adds the real ones.
+func TestScheduledBackupsNeedNoFurtherRights(t *testing.T) {
+	admin, ctx := install(t, "common.yaml", "bucket-claims.yaml", "operator.yaml"), t.Context()
+	op, home, tenant := as(t, "rook-ceph-system"), server.Namespace(t), server.Namespace(t)
+	must(t, csiv1.AddToScheme(op.Scheme()))
+	const claim = `accessModes: [ReadWriteOnce], storageClassName: block, volumeMode: Block`
+	for line := range strings.Lines(strings.NewReplacer("HOME", home, "TENANT", tenant, "CLAIM", claim).Replace(
+		`{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: operator, namespace: HOME}, roleRef: {kind: ClusterRole, name: rook-ceph-cluster-mgmt}, subjects: [{kind: ServiceAccount, name: rook-ceph-system, namespace: rook-ceph}]}
+{apiVersion: ceph.rook.io/v1, kind: CephCluster, metadata: {name: c, namespace: HOME}, spec: {dataDirHostPath: /var/lib/rook}}
+{apiVersion: v1, kind: Secret, metadata: {name: rook-ceph-mon, namespace: HOME}, stringData: {fsid: 07070707-0707-4707-8707-070707070707}}
+{apiVersion: v1, kind: ConfigMap, metadata: {name: rook-ceph-mon-endpoints, namespace: HOME}}
+{apiVersion: v1, kind: Secret, metadata: {name: stage, namespace: TENANT}}
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: TENANT, labels: {team: a}}, spec: {CLAIM, volumeName: HOME, resources: {requests: {storage: 1Gi}}}}
+{apiVersion: v1, kind: PersistentVolume, metadata: {name: HOME}, spec: {CLAIM, capacity: {storage: 1Gi}, claimRef: {namespace: TENANT, name: data}, csi: {driver: x.rbd.csi.ceph.com, volumeHandle: h, volumeAttributes: {clusterID: HOME}, nodeStageSecretRef: {namespace: TENANT, name: stage}}}}`)) {
+		u := &unstructured.Unstructured{}
+		must(t, yaml.Unmarshal([]byte(line), u))
+		must(t, admin.Create(ctx, u))
+	}
+	pv, cl := &corev1.PersistentVolume{}, &cephv1.CephCluster{}
+	must(t, admin.Get(ctx, client.ObjectKey{Name: home}, pv))
+	pv.Status.Phase = corev1.VolumeBound
+	must(t, admin.Status().Update(ctx, pv))
+	must(t, admin.Get(ctx, client.ObjectKey{Namespace: home, Name: "c"}, cl))
+	source := backup.Source{Live: op, Ceph: cephtest.Healthy(t, 0, 0, cephtest.FSID("07070707-0707-4707-8707-070707070707")), Cluster: cl, OperatorNamespace: ns, Scheduled: true}
+	// collect waits for new rights to take effect.
+	collect := func(omitted ...string) *unstructured.Unstructured {
+		t.Helper()
+		for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(50 * time.Millisecond) {
+			a, err := backup.Collect(ctx, source, time.Now())
+			if err == nil && slices.Equal(a.Omitted, omitted) && a.Find("Secret", tenant, "stage") == nil && a.Find("Namespace", "", tenant) != nil {
+				return a.Find("PersistentVolumeClaim", tenant, "data")
+			}
+			if time.Now().After(deadline) {
+				must(t, err)
+				t.Fatalf("omitted %v, want %v", a.Omitted, omitted)
+			}
+		}
+	}
+	secret := "Secret " + tenant + "/stage"
+	derived := collect("Namespace", "PersistentVolumeClaim", secret)
+	strict := source
+	strict.Scheduled = false
+	if _, err := backup.Collect(ctx, strict, time.Now()); !apierrors.IsForbidden(err) {
+		t.Errorf("the plugin's backup with too few rights: %v", err)
+	}
+	for _, u := range manifests(t, "backups.yaml") {
+		must(t, admin.Create(ctx, u))
+		defer func() { must(t, admin.Delete(ctx, u)) }()
+	}
+	actual := collect(secret)
+	if d := cmp.Diff(actual.Object["spec"], derived.Object["spec"]); d != "" || actual.GetLabels()["team"] != "a" {
+		t.Errorf("labels %v (-real +derived):\n%s", actual.GetLabels(), d)
+	}
+}

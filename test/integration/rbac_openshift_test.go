@@ -1,0 +1,50 @@
+package integration
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"strings"
+
+	discoveryv1 "k8s.io/api/discovery/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+func TestOperatorMayPublishTheMonsOnOpenShift(t *testing.T) {
+	admin := install(t, "common.yaml", "operator.yaml")
+	for _, obj := range []client.Object{
+		&rbacv1.Role{ObjectMeta: named("slices"), Rules: []rbacv1.PolicyRule{
+			{APIGroups: []string{discoveryv1.GroupName}, Resources: []string{"endpointslices"}, Verbs: []string{"create"}},
+		}},
+		&rbacv1.RoleBinding{
+			ObjectMeta: named("slices"), RoleRef: rbacv1.RoleRef{Kind: "Role", Name: "slices"},
+			Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: ns, Name: "slices"}},
+		},
+	} {
+		if err := admin.Create(t.Context(), obj); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// RBAC and the policy take effect a moment after they are created.
+	await := func(account string, done func(error) bool) {
+		t.Helper()
+		var last error
+		c := as(t, account)
+		if wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, 30*time.Second, true, func(ctx context.Context) (bool, error) {
+			last = c.Create(ctx, &discoveryv1.EndpointSlice{
+				ObjectMeta: named("mons"), AddressType: discoveryv1.AddressTypeIPv4, Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"10.96.0.7"}}},
+			}, client.DryRunAll)
+			return done(last), nil
+		}) != nil {
+			t.Errorf("as %s: %v", account, last)
+		}
+	}
+	await("slices", func(err error) bool {
+		return apierrors.IsForbidden(err) && strings.Contains(err.Error(), "endpointslices/restricted")
+	})
+	await("rook-ceph-system", func(err error) bool { return err == nil })
+}

@@ -1,0 +1,195 @@
+package operator_test
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/controller/disruption"
+	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
+	"github.com/castellan-storage/castellan/internal/node/osd/statusmap"
+	nodediscover "github.com/castellan-storage/castellan/internal/node/pod/discover"
+)
+
+// names lists the objects of a kind with the given app label.
+func (r *clusterRig) names(list client.ObjectList, app string) ([]string, error) {
+	if err := r.Client.List(r.T.Context(), list, client.InNamespace(r.Namespace), client.MatchingLabels{"app": app}); err != nil {
+		return nil, err
+	}
+	var out []string
+	items, err := runtime.DefaultUnstructuredConverter.ToUnstructured(list)
+	if err != nil {
+		return nil, err
+	}
+	all, _, _ := unstructured.NestedSlice(items, "items")
+	for _, i := range all {
+		if m, ok := i.(map[string]any); ok {
+			name, _, _ := unstructured.NestedString(m, "metadata", "name")
+			out = append(out, strings.ReplaceAll(name, r.Namespace+"-n", "n"))
+		}
+	}
+	slices.Sort(out)
+	return out, nil
+}
+
+// has waits until exactly the wanted objects exist.
+func (r *clusterRig) has(list client.ObjectList, app string, want ...string) {
+	r.T.Helper()
+	r.Eventually(30*time.Second, app, func() error {
+		got, err := r.names(list, app)
+		if err != nil {
+			return err
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			return fmt.Errorf("(-want +got):\n%s", diff)
+		}
+		return nil
+	})
+}
+
+func TestDaemonsOfNodes(t *testing.T) {
+	r := newRig(t, 3, 2)
+	r.Settings.EnableDiscovery = true
+	r.Create(func(cl *cephv1.CephCluster) {
+		cl.Spec.CrashCollector = cephv1.CrashCollectorSpec{DaysToRetain: 30}
+		cl.Spec.DisruptionManagement.ManagePodBudgets = true
+		cl.Spec.Storage.Config = map[string]string{"primaryAffinity": "0.5"}
+	})
+	r.Ready(6)
+	r.has(&appsv1.DeploymentList{}, spec.CrashApp, "rook-ceph-crashcollector-n1", "rook-ceph-crashcollector-n2", "rook-ceph-crashcollector-n3")
+	r.has(&appsv1.DeploymentList{}, spec.ExporterApp, "rook-ceph-exporter-n1", "rook-ceph-exporter-n2", "rook-ceph-exporter-n3")
+	r.has(&corev1.ServiceList{}, spec.ExporterApp, "rook-ceph-exporter")
+	r.has(&batchv1.CronJobList{}, spec.CrashApp, spec.Pruner)
+	r.has(&appsv1.DaemonSetList{}, nodediscover.App, "rook-discover")
+	r.has(&policyv1.PodDisruptionBudgetList{}, disruption.App, "rook-ceph-osd")
+	r.affinity(6)
+	r.Settle()
+
+	// Discovery reports a new disk without a manual rescan.
+	r.Sim.AddDisk(r.Node(1), "sdd")
+	m := nodediscover.Map(r.Namespace, r.Node(1), []byte(`[{"name":"sdd"}]`))
+	if err := r.Client.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(withLabels(m)), client.FieldOwner(statusmap.FieldManager), client.ForceOwnership); err != nil {
+		t.Fatal(err)
+	}
+	r.Ready(7)
+	r.affinity(7)
+
+	// Draining one node blocks draining the others.
+	r.cordon(r.Node(2), true)
+	r.drain(r.Node(2), true)
+	r.protects(0, 1, 3)
+	r.cordon(r.Node(2), false)
+	r.drain(r.Node(2), false)
+	r.Ready(7)
+	r.has(&policyv1.PodDisruptionBudgetList{}, disruption.App, "rook-ceph-osd")
+	r.protects(1, 1, 2, 3)
+	r.Settle()
+}
+
+// protects waits until the OSD budget has this maxUnavailable and covers exactly the OSDs of nodes.
+func (r *clusterRig) protects(maxUnavailable int, nodes ...int) {
+	r.T.Helper()
+	want := map[string]bool{}
+	for _, n := range nodes {
+		want[r.Node(n)] = true
+	}
+	r.Eventually(90*time.Second, "OSD budget", func() error {
+		var pdb policyv1.PodDisruptionBudget
+		if err := r.Client.Get(r.T.Context(), client.ObjectKey{Namespace: r.Namespace, Name: disruption.App}, &pdb); err != nil {
+			return err
+		}
+		if got := pdb.Spec.MaxUnavailable.IntValue(); got != maxUnavailable {
+			return fmt.Errorf("maxUnavailable is %d", got)
+		}
+		selector, err := metav1.LabelSelectorAsSelector(pdb.Spec.Selector)
+		if err != nil {
+			return err
+		}
+		var deps appsv1.DeploymentList
+		if err := r.Client.List(r.T.Context(), &deps, client.InNamespace(r.Namespace), client.MatchingLabels{"app": disruption.App}); err != nil {
+			return err
+		}
+		for _, d := range deps.Items {
+			pod := d.Spec.Template
+			if got := selector.Matches(labels.Set(pod.Labels)); got != want[pod.Spec.NodeSelector[corev1.LabelHostname]] {
+				return fmt.Errorf("%s covered: %t", d.Name, got)
+			}
+		}
+		return nil
+	})
+}
+
+// withLabels converts a node's ConfigMap to an unstructured object with correctly typed labels.
+func withLabels(m map[string]any) *unstructured.Unstructured {
+	u := &unstructured.Unstructured{Object: m}
+	labels := map[string]string{}
+	if meta, ok := m["metadata"].(map[string]any); ok {
+		if l, ok := meta["labels"].(map[string]any); ok {
+			for k, v := range l {
+				labels[k] = fmt.Sprint(v)
+			}
+		}
+	}
+	u.SetLabels(labels)
+	return u
+}
+
+// affinity waits until all OSDs have the affinity of the spec.
+func (r *clusterRig) affinity(osds int) {
+	r.T.Helper()
+	r.Eventually(30*time.Second, "primary affinity", func() error {
+		m, err := cephosd.New(r.Ceph).Dump(r.T.Context())
+		if err != nil {
+			return err
+		}
+		n := 0
+		for _, o := range m.OSDs {
+			if o.PrimaryAffinity > 0.49 && o.PrimaryAffinity < 0.51 {
+				n++
+			}
+		}
+		if n != osds {
+			return fmt.Errorf("%d OSDs have it", n)
+		}
+		return nil
+	})
+}
+
+func (r *clusterRig) cordon(node string, on bool) {
+	r.T.Helper()
+	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}
+	patch := client.RawPatch("application/merge-patch+json", []byte(`{"spec":{"unschedulable":`+strconv.FormatBool(on)+`}}`))
+	if err := r.Client.Patch(r.T.Context(), n, patch); err != nil {
+		r.T.Fatal(err)
+	}
+}
+
+// drain lets the OSDs of a node go down, or come back.
+func (r *clusterRig) drain(node string, gone bool) {
+	r.T.Helper()
+	var deps appsv1.DeploymentList
+	if err := r.Client.List(r.T.Context(), &deps, client.InNamespace(r.Namespace), client.MatchingLabels{"app": disruption.App}); err != nil {
+		r.T.Fatal(err)
+	}
+	for _, d := range deps.Items {
+		if d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname] == node {
+			r.Sim.Break("osd."+d.Labels["ceph-osd-id"], gone)
+		}
+	}
+}

@@ -1,0 +1,191 @@
+package operator_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/rollout"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/preview"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/test/lib/operator"
+)
+
+func image(reference string) string {
+	return fmt.Sprintf(`{cephVersion: {image: "quay.io/ceph/ceph%s"}}`, reference)
+}
+
+func (w *world) contains(text string, parts ...string) {
+	w.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			w.Errorf("%q is missing from:\n%s", part, text)
+		}
+	}
+}
+
+// firstLine cancels a watch once it has printed something.
+type firstLine struct {
+	text   string
+	cancel func()
+}
+
+func (f *firstLine) Write(p []byte) (int, error) {
+	f.text += string(p)
+	f.cancel()
+	return len(p), nil
+}
+
+// watch returns what status --watch prints now, or "" if it ends.
+func (w *world) watch() string {
+	ctx, cancel := context.WithCancel(w.Context())
+	defer cancel()
+	out := &firstLine{cancel: cancel}
+	w.plugin.Out = out
+	if err := w.plugin.WatchRollouts(ctx, plugin.Target{Namespace: ns}); (err == nil) != (out.text == "") {
+		w.Errorf("the watch printed %q and returned %v", out.text, err)
+	}
+	return out.text
+}
+
+func TestPlanAndStatusShowTheWholeUpgrade(t *testing.T) {
+	w := worldOf(t, "18.2.7")
+	w.create(`
+apiVersion: ceph.rook.io/v1
+kind: CephFilesystem
+metadata: {name: myfs, namespace: rook-ceph}
+spec: {metadataPool: {replicated: {size: 3}}, dataPools: [{replicated: {size: 3}}], metadataServer: {activeCount: 2, activeStandby: true}}
+---
+apiVersion: ceph.rook.io/v1
+kind: CephObjectStore
+metadata: {name: s3, namespace: rook-ceph}
+spec: {metadataPool: {replicated: {size: 3}}, dataPool: {replicated: {size: 3}}, gateway: {port: 80}}
+---
+{apiVersion: ceph.rook.io/v1, kind: CephNFS, metadata: {name: share, namespace: rook-ceph}, spec: {server: {active: 1}}}`)
+	cl := w.cluster()
+	cl.Spec.CrashCollector.Disable, cl.Spec.Mgr.Count = false, 2
+	w.must(w.c.Update(w.Context(), cl))
+	w.settle()
+
+	obj, p, text := w.plan("CephCluster", ns, image(":v20.2.4"))
+	w.contains(text, "18.2.7 to 20.2.4 is allowed", "Health: passes with HEALTH_", "could stop now", "Point of no return: the restart of the last mon", "require-osd-release tentacle",
+		"rotate the daemons' keys", "1. mon: 3 in 3", "2. mgr: 2 in 2", "3. osd: 6 in 4", "4. mds of myfs: 4 in 4", "has one rank", "4. rgw of s3", "4. nfs of share",
+		"4. crashcollector: 3 in 2", "In all about")
+
+	// The status is read between all steps of the simulation.
+	var lines []string
+	var left []time.Duration
+	var reverts []bool
+	var during strings.Builder
+	step := w.run.Step
+	w.plugin.Now = func() time.Time { return w.run.Env.Clock.Now() }
+	w.run.Step = func(ctx context.Context) (bool, error) {
+		v, err := w.plugin.Status(ctx, plugin.Target{Namespace: ns})
+		w.must(err)
+		line := w.watch()
+		if lines = append(lines, line); v.Upgrade != nil {
+			left = append(left, rollout.TimeLeft(v.Upgrade))
+			w.contains(line, "daemon(s) to go", rollout.About(left[len(left)-1])+" left")
+		}
+		if mons := v.Upgrade; len(mons) > 0 && mons[0].Type == "mon" && mons[0].Done > len(reverts) {
+			_, back, _ := w.plan("CephCluster", ns, image(":v18.2.7"))
+			reverts = append(reverts, len(back.Refused) == 0)
+		}
+		if strings.Contains(line, "osd at 4 of 6") && during.Len() == 0 {
+			w.must(v.Render(&during))
+		}
+		return step(ctx)
+	}
+	want, got := planned(p).Batches, w.apply(obj).Batches
+	w.Logf("%s\n%s", &during, strings.Join(slices.Compact(slices.Clone(lines)), ""))
+	// Which MDS is a standby first depends on the rank that Ceph stops.
+	slices.SortFunc(want["mds"], slices.Compare)
+	slices.SortFunc(got["mds"], slices.Compare)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("batches (-planned +happened):\n%s", diff)
+	}
+	if !slices.Equal(reverts, []bool{true, true, false}) {
+		t.Errorf("the point of no return is not where the plan said: a revert is allowed after each mon: %v", reverts)
+	}
+	w.contains(during.String(), "11 daemon(s) to go", "mds myfs", "0 of 4")
+	w.contains(strings.Join(lines, ""), "see the status of its CephFilesystem")
+	if running := slices.IndexFunc(lines, func(l string) bool { return l == "" }); running < 0 || strings.Join(lines[running:], "") != "" {
+		t.Errorf("the watch ends at step %d of %d, not exactly when the upgrade does", running, len(lines))
+	}
+	var stages []rollout.Stage
+	for _, r := range p.Restarts {
+		stages = append(stages, r.Stage)
+	}
+	if total := rollout.TimeLeft(stages); (left[0]-total).Abs() > total/10 || left[len(left)-1] > total/5 {
+		t.Errorf("the plan estimated %v, and the status %v", total, slices.Compact(left))
+	}
+}
+
+func TestWatchEndsWhenTheClusterIsGone(t *testing.T) {
+	store, err := kittest.NewStore(operator.Scheme(t))
+	w := &world{T: t}
+	w.must(err)
+	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: ns, Namespace: ns}}
+	w.must(store.Client().Create(t.Context(), cl))
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	out := &firstLine{cancel: func() { _ = store.Client().Delete(ctx, cl) }}
+	p := &plugin.Plugin{Client: store.Client(), Now: time.Now, Out: out, PollInterval: time.Millisecond}
+	if err := p.WatchRollouts(ctx, plugin.Target{Namespace: ns}); !apierrors.IsNotFound(err) || out.text == "" {
+		t.Errorf("the watch printed %q and returned %v", out.text, err)
+	}
+}
+
+func TestPlanChecksAnImage(t *testing.T) {
+	w := worldOf(t, "18.2.7")
+	const digest = "@sha256:2026aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
+	for reference, want := range map[string]string{
+		":v18.2.8":          "Point of no return: none",
+		":v20":              "18.2.7 to 20.2.x is allowed",
+		":19.2.3-20260101":  "require-osd-release squid",
+		":v20.2.4" + digest: "18.2.7 to 20.2.4 is allowed, judging by the tag",
+		digest:              "Version: not checked",
+		":latest":           "Point of no return: unknown",
+		":2026.1.1":         "Version: not checked",
+		":v17":              "Ceph 17.2.x is older than",
+	} {
+		_, p, text := w.plan("CephCluster", ns, image(reference))
+		if w.contains(text, want); len(p.Refused) == 0 && len(p.Restarts) != 3 {
+			t.Errorf("%s restarts %v", reference, p.Restarts)
+		}
+	}
+
+	// The OSDs' obstacle shows although it is not their turn.
+	w.sim.Break("osd.5", true)
+	w.sim.Break("osd.4", true)
+	w.ceph.SetHealth("OSD_FULL", "HEALTH_ERR", "1 full osd(s)")
+	w.settle()
+	_, _, text := w.plan("CephCluster", ns, image(":v20.2.4"))
+	w.contains(text, "Health: UpgradeWaitsForHealth: the Ceph upgrade is blocked by OSD_FULL", `budget: see "held up now"`, "held up now: OSDNotOkToStop: cannot stop osd.0", "3. osd: 6 in")
+}
+
+func TestPlanOfALargeUpgradeFitsAScreen(t *testing.T) {
+	osds := remote.Restart{Stage: rollout.Stage{Type: "osd", Left: 3000, NewImage: true, Time: 7 * time.Hour}}
+	for i := 0; i < osds.Left; i += 20 {
+		osds.Batches = append(osds.Batches, slices.Repeat([]string{"osd.1000"}, 20))
+	}
+	var out strings.Builder
+	w := &world{T: t}
+	w.must(preview.Result{Preview: remote.Preview{Restarts: []remote.Restart{osds}}}.Render(&out))
+	w.contains(out.String(), "3000 in 150 batch(es), about 7.0h")
+	for line := range strings.Lines(out.String()) {
+		if len(line) > 120 {
+			t.Errorf("too long: %s", line)
+		}
+	}
+}

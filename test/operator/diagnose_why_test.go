@@ -1,0 +1,183 @@
+package operator_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/health"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
+)
+
+// why checks the verdict and the root causes, "state|subject: message => remedy|...", or the error.
+func (w *world) why(subject, want string) {
+	w.Helper()
+	var a why.Answer
+	var err error
+	w.readOnly(func() { a, err = why.Ask(w.Context(), w.plugin, plugin.Target{Namespace: "shop"}, subject) })
+	var text strings.Builder
+	got := fmt.Sprint("error: ", err)
+	if err == nil {
+		w.must(a.Render(&text))
+		got = string(a.State)
+	}
+	for _, r := range a.RootCauses {
+		got += "|" + r.Subject + ": " + r.Message + " => " + r.Remedy
+	}
+	if !regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(want), `\*`, `[^|]*`) + "$").MatchString(got) {
+		w.Errorf("why %s:\n got %s\nwant %s\n%s", subject, got, want, &text)
+	}
+}
+
+// health checks the results that are not ok.
+func (w *world) health(want string) {
+	w.Helper()
+	var got []string
+	var r health.Report
+	w.readOnly(func() { r = health.Run(w.Context(), w.plugin, w.cluster()) })
+	for _, c := range r.Checks {
+		if c.Status != health.OK {
+			got = append(got, c.Name+" "+c.Status)
+		}
+	}
+	if !regexp.MustCompile(want).MatchString(strings.Join(got, ", ")) {
+		w.Errorf("health: %q does not match %q: %+v", got, want, r)
+	}
+}
+
+// pvc creates a pending PVC and its StorageClass.
+func (w *world) pvc(name, driver, clusterID, pool string) {
+	w.create(fmt.Sprintf(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: %s, namespace: shop}, spec: {storageClassName: %[1]s}}
+---
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: %[1]s}, provisioner: %s.csi.ceph.com, parameters: {clusterID: %s, pool: %s}}`, name, driver, clusterID, pool))
+}
+
+// react lets pods and Ceph follow a failure, without the operator.
+func (w *world) react() {
+	for range 5 {
+		_, err := w.sim.Step(w.Context())
+		w.must(err)
+	}
+	w.ceph.Tick(2)
+}
+
+func TestWhyAndHealth(t *testing.T) {
+	w := newWorld(t)
+	w.create(`{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: rbd.csi.ceph.com, namespace: csi}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}
+---
+{apiVersion: ceph.rook.io/v1, kind: CephBlockPool, metadata: {name: fast, namespace: rook-ceph}, spec: {replicated: {size: 1, requireSafeReplicaSize: true}}}
+---
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: buckets}, provisioner: rook-ceph.ceph.rook.io/bucket, parameters: {objectStoreName: s3}}
+---
+{apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucketClaim, metadata: {name: b, namespace: shop}, spec: {storageClassName: buckets, generateBucketName: b}}`)
+	controller := w.parse(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: rbd.csi.ceph.com-ctrlplugin, namespace: csi}}`)[0]
+	w.must(w.c.Create(t.Context(), controller))
+	w.must(w.c.Status().Patch(t.Context(), controller, client.RawPatch(types.MergePatchType, []byte(`{"status":{"readyReplicas":1}}`))))
+	w.why("cephblockpool/fast", "problem|CephBlockPool rook-ceph/fast: the operator has not reconciled it*")
+	w.settle()
+	w.health("^Pods warning$") // the simulation leaves the pods of finished Jobs without a phase
+	w.must(w.c.DeleteAllOf(t.Context(), &corev1.Pod{}, client.InNamespace(ns), client.MatchingLabels{"app": "rook-ceph-osd-prepare"}))
+	w.health("^$")
+	w.pvc("data", "rbd", ns, "vms")
+	w.pvc("driver", "typo", ns, "vms")
+	w.pvc("profile", "rbd", "typo", "vms")
+	w.pvc("pool", "rbd", ns, "typo")
+	w.pvc("spec", "rbd", ns, "fast")
+	for subject, want := range map[string]string{
+		"cluster": "ok", "osd.0": "ok", "mon/a": "ok", "cephbp/vms": "ok", "sc/data": "ok",
+		"pvc/driver":  "problem|CSI driver typo.csi.ceph.com: is not installed; installed are: rbd.csi.ceph.com*",
+		"pvc/profile": "problem|ClientProfile csi/typo: does not exist*",
+		"pvc/pool":    "problem|pool typo: does not exist*vms*",
+		"pvc/spec":    "problem|CephBlockPool rook-ceph/fast: *requireSafeReplicaSize* => *edit*",
+		"obc/b":       "problem|CephObjectStore rook-ceph/s3: does not exist*",
+		"pvc/none":    "error: PersistentVolumeClaim shop/none: does not exist",
+		"osd.99":      "error: osd.99: does not exist*",
+		"pvc/":        "error: cannot explain*", "": "error: cannot explain*", "service/x": "error: cannot explain*",
+	} {
+		w.why(subject, want)
+	}
+
+	scale := func(replicas int, ids ...int) {
+		for _, id := range ids {
+			d := w.parse(fmt.Sprintf(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: rook-ceph-osd-%d, namespace: rook-ceph}}`, id))[0]
+			w.must(w.c.Patch(t.Context(), d, client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, replicas))))
+		}
+		w.react()
+	}
+	scale(0, 0)
+	w.why("sc/data", "warning|Deployment rook-ceph/rook-ceph-osd-0: scaled to 0 => *--replicas=1")
+	w.why("pvc/data", "problem|PersistentVolumeClaim shop/data*") // a degraded pool is not to blame
+	w.health("^Health warning, OSDs warning, Placement groups warning$")
+
+	w.sim.Kill("n3")
+	w.react()
+	const both = "problem|Deployment rook-ceph/rook-ceph-osd-0: *|Node n3: not ready*"
+	w.why("pvc/data", both)
+	w.health("Mon quorum warning.*Placement groups critical.*Nodes critical")
+
+	w.sim.Kill("n2")
+	w.react()
+	w.why("pvc/data", "problem|Node n*: not ready*|Node n*: not ready*")
+	w.health("^Mon quorum critical, Health error")
+	cl := w.cluster()
+	cl.APIVersion, cl.Kind = "ceph.rook.io/v1", "CephCluster"
+	raw, err := json.Marshal(cl)
+	w.must(err)
+	if _, err := w.planner.Preview(t.Context(), []json.RawMessage{raw}); err == nil || !strings.Contains(err.Error(), "cannot plan without Ceph") {
+		t.Errorf("plan without quorum: %v", err)
+	}
+
+	w.plugin.Exec = func(context.Context, *corev1.Pod, string, []string, plugin.Streams) error {
+		return errors.New("forbidden")
+	}
+	w.why("osd.5", "problem|Node n3: not ready*")
+	w.why("osd.1", "unknown")
+}
+
+func TestWhyNamesAnOfflineFilesystem(t *testing.T) {
+	w := newWorld(t)
+	for _, name := range []string{"old-metadata", "old-data"} {
+		w.must(ceph.Discard(w.ceph.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", name))))
+	}
+	w.must(fs.Create("old", "old-metadata", "old-data").Do(t.Context(), w.ceph))
+	w.must(fs.Fail("old").Do(t.Context(), w.ceph))
+	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephFilesystem, metadata: {name: new, namespace: rook-ceph}, spec: {metadataServer: {activeCount: 1}}}`)
+	hung := `{"status":{"conditions":[{"type":"Ready","status":"False","reason":"CheckFailed","observedGeneration":1,
+		"message":"cannot check subvolume group csi: 4 earlier commands are hung"}]}}`
+	f := w.parse(`{apiVersion: ceph.rook.io/v1, kind: CephFilesystem, metadata: {name: new, namespace: rook-ceph}}`)[0]
+	w.must(w.c.Status().Patch(t.Context(), f, client.RawPatch(types.MergePatchType, []byte(hung))))
+	w.why("cephfs/new", "problem|filesystem old: is offline* => apply CephFilesystem old again*")
+}
+
+func TestWhyPutsTheBlockerBeforeWarnings(t *testing.T) {
+	w := newWorld(t)
+	w.settle()
+	for _, code := range []string{"AUTH_INSECURE_CLIENT_KEY_TYPE", "AUTH_INSECURE_KEYS_ALLOWED", "AUTH_INSECURE_KEYS_CREATABLE", "MON_DISK_LOW"} {
+		w.ceph.SetHealth(code, "HEALTH_WARN", "text")
+	}
+	w.why("cluster", "warning|MON_DISK_LOW: *|AUTH_INSECURE_*: the cluster allows aes keys* => mute*")
+
+	cl := w.cluster()
+	c := cephv1.FindCondition(cl.Status.Conditions, "MgrReady")
+	c.Status, c.Reason, c.Message = "False", "InvalidSpec", "spec.mgr.modules: no such module"
+	w.must(w.c.Status().Update(t.Context(), cl))
+	a, err := why.Ask(t.Context(), w.plugin, plugin.Target{Namespace: ns}, "cluster")
+	w.must(err)
+	if len(a.RootCauses) != 1 || a.RootCauses[0].Subject != "condition MgrReady" || a.Chain.DependsOn[0].Subject != "condition MgrReady" {
+		t.Errorf("the causes are %+v, and the chain starts with %+v", a.RootCauses, a.Chain.DependsOn[0])
+	}
+}

@@ -1,0 +1,150 @@
+package operator_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/operator/dryrun"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/preview"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+	"github.com/castellan-storage/castellan/test/lib/operator"
+	"github.com/castellan-storage/castellan/test/lib/plugintest"
+	"github.com/castellan-storage/castellan/test/lib/sim"
+)
+
+// world is a cluster with two OSDs and a spare disk on each of three nodes, and the pool "vms".
+type world struct {
+	*testing.T
+	c       client.Client
+	store   *kittest.Store
+	ceph    *cephtest.Cluster
+	sim     *sim.World
+	run     *kittest.World
+	plugin  *plugin.Plugin
+	planner *dryrun.Planner
+}
+
+// connection is the fake Ceph with the tools of object stores, and the fsid that the operator generated.
+type connection struct {
+	rgwtest.Cluster
+	fsid string
+}
+
+func (c connection) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+	return sim.Bootstrapped{Cluster: c.Cluster.Cluster, As: c.fsid}.Mon(ctx, cmd)
+}
+
+func newWorld(t *testing.T) *world { return worldOf(t, "20.2.4") }
+
+func worldOf(t *testing.T, version string) *world {
+	store, err := kittest.NewStore(operator.Scheme(t))
+	w := &world{T: t, store: store, ceph: cephtest.New(t, cephtest.StrictReads(), cephtest.Release(version))}
+	w.must(err)
+	w.c = store.Client()
+	w.sim = sim.InMemory(t, w.c, ns, w.ceph, "n1", "n2", "n3")
+	w.sim.Versions = map[string]string{"quay.io/ceph/ceph:v" + version: version, "quay.io/ceph/ceph:v20.2.4": "20.2.4"}
+	for _, node := range []string{"n1", "n2", "n3"} {
+		for _, disk := range []string{"sdb", "sdc", "sdd"} {
+			w.sim.AddDisk(node, disk)
+		}
+	}
+	parts := operator.Parts{
+		Access: access.Reader{Live: w.c, Dial: func(_ string, cfg conn.Config) ceph.Commander {
+			return connection{rgwtest.Cluster{Cluster: w.ceph, T: t}, cfg.FSID}
+		}},
+		Operator: pods.Operator{Image: "castellan:test", Namespace: ns, Version: "test"}, Settings: operator.DefaultSettings, Gateways: w.sim,
+	}
+	w.run = &kittest.World{Env: kit.Env{Client: w.c, Live: w.c, Memos: &kit.Memos{}}, Drivers: parts.Drivers(), Time: store.Clock}
+	w.run.TrustInputs = testlevel.Quick()
+	w.run.Step = func(ctx context.Context) (bool, error) {
+		defer w.ceph.Tick(20) // PGs that are still recovering would make a rollout split its batches
+		return w.sim.Step(ctx)
+	}
+	w.planner = &dryrun.Planner{Deps: parts.Deps(w.run.Env), Controllers: controller.Ceph}
+	w.plugin = plugintest.Connect(t, w.c, "operators", remote.Server{Preview: w.planner.Preview, Ceph: func(context.Context, string) (ceph.Commander, error) { return w.ceph, nil }})
+	w.create(`
+apiVersion: ceph.rook.io/v1
+kind: CephCluster
+metadata: {name: rook-ceph, namespace: rook-ceph}
+spec:
+  cephVersion: {image: "quay.io/ceph/ceph:v` + version + `"}
+  dataDirHostPath: /var/lib/rook
+  mon: {count: 3}
+  crashCollector: {disable: true}
+  monitoring: {metricsDisabled: true}
+  storage: {useAllNodes: true, deviceFilter: "^sd[bc]"}
+---
+apiVersion: ceph.rook.io/v1
+kind: CephBlockPool
+metadata: {name: vms, namespace: rook-ceph}
+spec: {replicated: {size: 3}}`)
+	w.settle()
+	return w
+}
+
+func (w *world) must(err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w *world) parse(manifests string) []*unstructured.Unstructured {
+	w.Helper()
+	objects, err := preview.Read(strings.NewReader("---\n" + manifests))
+	w.must(err)
+	return objects
+}
+
+func (w *world) create(manifests string) {
+	w.Helper()
+	for _, obj := range w.parse(manifests) {
+		w.must(w.c.Create(w.Context(), obj))
+	}
+}
+
+// settle runs the controllers until they have nothing left to do.
+func (w *world) settle() {
+	w.Helper()
+	w.run.Env.Hook = nil
+	_, err := kittest.Play(w, kittest.Scenario{
+		World: func(testing.TB) *kittest.World { return w.run }, Settle: 35 * time.Second,
+		Acts: []kittest.Act{{Name: "run", Do: func(context.Context, *kittest.World) error { return nil }}},
+	}, 0, kittest.Before)
+	w.must(err)
+	w.run.Start, w.planner.Deps.Env.Clock = w.run.Env.Clock.Now(), w.run.Env.Clock
+}
+
+func (w *world) cluster() *cephv1.CephCluster {
+	cl, err := w.plugin.Cluster(w.Context(), plugin.Target{Namespace: ns})
+	w.must(err)
+	return cl
+}
+
+// readOnly fails the test if do changes Kubernetes or Ceph.
+func (w *world) readOnly(do func()) {
+	w.Helper()
+	revision := w.store.Revision()
+	w.ceph.Reset()
+	do()
+	if w.store.Revision() != revision || w.ceph.Counters().Mutations > 0 {
+		w.Errorf("%d writes to Kubernetes and %d to Ceph", w.store.Revision()-revision, w.ceph.Counters().Mutations)
+	}
+}

@@ -1,0 +1,151 @@
+package operator_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/yaml"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/testing/childtest"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/test/lib/operator"
+	"github.com/castellan-storage/castellan/test/lib/rook"
+	"github.com/castellan-storage/castellan/test/lib/sim"
+)
+
+// externalFixture is an empty namespace next to a provider.
+type externalFixture struct {
+	*childtest.Fixture
+	rook *rook.Builder
+	// mayChange allows the operator to change the provider and to run pods.
+	mayChange bool
+}
+
+func objectMeta(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: ns, Name: name} }
+func monSecret() *corev1.Secret                { return &corev1.Secret{ObjectMeta: objectMeta(identity.Secret)} }
+func monList() *corev1.ConfigMap {
+	return &corev1.ConfigMap{ObjectMeta: objectMeta(endpoints.ConfigMap)}
+}
+
+func cluster() *cephv1.CephCluster {
+	return &cephv1.CephCluster{ObjectMeta: objectMeta("external"), Spec: cephv1.ClusterSpec{External: cephv1.ExternalSpec{Enable: true}}}
+}
+
+func newExternalFixture(t testing.TB) *externalFixture {
+	f := &externalFixture{Fixture: childtest.New(t)}
+	for _, obj := range []kit.Object{childtest.Cluster(), monSecret(), monList()} {
+		must(0, f.Client.Delete(t.Context(), obj))
+	}
+	f.rook = &rook.Builder{T: t, Client: f.Client, Sim: sim.InMemory(t, f.Client, ns, f.Ceph, "node1"), Ceph: f.Ceph, Cluster: cluster(), Manager: "rook"}
+	r := f.Reader()
+	r.Dial = f.dial
+	f.World.Env.Client = operator.AsCached(f.Client, operator.Cache(t, ns))
+	f.World.Drivers = operator.Parts{Access: r, Operator: r.Operator, Settings: r.Settings}.Drivers()
+	f.World.Check = func(_ context.Context, e kit.Effect) error {
+		if !f.mayChange && workload.MatchString(e.What) {
+			return errors.New("nothing may run for an external cluster")
+		}
+		return nil
+	}
+	return f
+}
+
+var workload = regexp.MustCompile(`^(creating|applying) (Pod|Job|CronJob|Deployment|DaemonSet)`)
+
+// dial checks addresses, key and fsid as package conn does.
+func (f *externalFixture) dial(_ string, cfg conn.Config) ceph.Commander {
+	if !cfg.Isolated {
+		f.rook.T.Error("the provider is not read in a child process")
+	}
+	var failure error
+	switch {
+	case !strings.Contains(cfg.MonHost, "10.0.0."):
+		failure = context.DeadlineExceeded
+	case cfg.Key.Reveal() != f.Ceph.Key(cfg.User):
+		failure = conn.ErrKeyRejected
+	case cfg.FSID != f.Ceph.FSID():
+		failure = conn.ErrWrongCluster
+	case f.mayChange:
+		return f.Ceph
+	}
+	return ceph.Func(func(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+		// Ceph 20.2.4 answers these with mon "allow r".
+		if !slices.Contains([]string{"quorum_status", "status", "health", "versions", "df", "mgr dump", "fsid"}, cmd.Prefix) {
+			f.rook.T.Errorf("the provider received %s", cmd)
+		}
+		if failure != nil {
+			return ceph.Reply{}, &ceph.UnreachableError{Err: failure}
+		}
+		return ceph.Do(ctx, f.Ceph, to, cmd)
+	})
+}
+
+// settle spans a poll.
+const settle = 31 * time.Second
+
+func (f *externalFixture) play(acts ...kittest.Act) {
+	f.rook.T.Helper()
+	s := kittest.Scenario{World: func(testing.TB) *kittest.World { return f.World }, Acts: acts, Settle: settle}
+	if _, err := kittest.Play(f.rook.T, s, 0, kittest.Before); err != nil {
+		f.rook.T.Fatal(err)
+	}
+}
+
+// contains verifies that the JSON of the stored object has all words, and none that begins with "!".
+func contains(obj kit.Object, words ...string) kittest.Act {
+	return childtest.Verify(obj, func(obj kit.Object) error {
+		text := strings.ReplaceAll(string(must(json.Marshal(obj))), `"`, "")
+		for _, word := range words {
+			if rest, negated := strings.CutPrefix(word, "!"); strings.Contains(text, rest) == negated {
+				return fmt.Errorf("want %s in %s", word, text)
+			}
+		}
+		return nil
+	})
+}
+
+func connected() kittest.Act {
+	return contains(cluster(), "phase:Connected", "state:Connected", "ClusterConnected", "!Connecting", "!MonReady")
+}
+
+func csiMons(list string) kittest.Act {
+	return contains(&csiv1.CephConnection{ObjectMeta: objectMeta(ns)}, "monitors:["+list+"]")
+}
+
+const allMons = "10.0.0.1:3300,10.0.0.2:3300,10.0.0.3:3300"
+
+func setSecret(pairs ...string) kittest.Act {
+	return childtest.Edit(monSecret(), func(s *corev1.Secret) {
+		for pair := range slices.Chunk(pairs, 2) {
+			s.Data[pair[0]] = []byte(pair[1])
+		}
+	})
+}
+
+func setMons(list string) kittest.Act {
+	return childtest.Edit(monList(), func(cm *corev1.ConfigMap) { cm.Data["data"] = list })
+}
+
+func respec(fields string) kittest.Act {
+	return childtest.Edit(cluster(), func(cl *cephv1.CephCluster) { must(0, yaml.UnmarshalStrict([]byte("{"+fields+"}"), &cl.Spec)) })
+}
+
+func (f *externalFixture) importAdmin() kittest.Act {
+	return setSecret("ceph-username", identity.AdminUser, "ceph-secret", f.Ceph.Key(identity.AdminUser))
+}

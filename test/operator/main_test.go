@@ -1,0 +1,20 @@
+// Package operator_test tests all controllers together, in memory. Its suites share one package,
+// because linking the operator takes longer than most of them:
+//
+//	cluster_*   creation, edits and deletion of a CephCluster, driven by watches
+//	diagnose_*  the plugin's why, plan, health and support-bundle
+//	external_*  external clusters, and the export
+//	others      wiring, cost and the structure of the code
+package operator_test
+
+import (
+	"testing"
+
+	"github.com/go-logr/logr"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+)
+
+func TestMain(m *testing.M) {
+	log.SetLogger(logr.Discard())
+	m.Run()
+}
