@@ -132,31 +132,46 @@ assets: packages $(if $(KUBEBUILDER_ASSETS),,$(LAB)) ## install etcd and kube-ap
 
 # go vet runs with the linter. GOGC trades memory for CPU in the linker, the tests
 # and their API servers.
-TEST_ENV = KUBEBUILDER_ASSETS="$(ASSETS)" GOGC=$(or $(GOGC),300)
-# Two packages more than cores, because tests with an API server often wait.
-GO_TEST  = $(TEST_ENV) go test -vet=off -p $$(($$(nproc) + 2))
+TEST_ENV   = GOGC=$(or $(GOGC),300) KUBEBUILDER_ASSETS=
+SERVER_ENV = GOGC=$(or $(GOGC),300) KUBEBUILDER_ASSETS="$(ASSETS)"
+GO_TEST    = $(TEST_ENV) go test -vet=off
 TEST_TIMEOUT ?= 10m
 
-# ./test/... is slowest, so it starts first.
-test: assets ## quick unit and envtest suite, covering every controller (no lab)
-	$(GO_TEST) -timeout $(TEST_TIMEOUT) ./test/... ./...
+# ./test/... is slowest, so it starts first. One package more than cores, because some tests wait.
+test: packages ## tables, golden files and in-memory suites, covering every controller (no root, no Kubernetes)
+	$(GO_TEST) -p $$(($$(nproc) + 1)) -timeout $(TEST_TIMEOUT) $$(go list -find ./test/... ./... | grep -v /test/integration)
 	cd lab && $(GO_TEST) ./...
 	cd test/csidriver && $(GO_TEST) -tags pacific ./...
 
-SLOW_PACKAGES = $(sort $(dir $(shell grep -rlF --include='*_test.go' testlevel.Slow ./api ./cmd ./internal ./test)))
+.PHONY: test-integration test-past
+# Two packages more than cores, because tests with an API server often wait.
+test-integration: assets ## the tests that need a real API server
+	$(SERVER_ENV) hack/test-integration -vet=off -p $$(($$(nproc) + 2)) -timeout 20m
 
-# The commit's code chooses the sample, so that a run before a push or a rebase predicts that of CI.
+PAST := TestPastFailures TestBackupsFollowChanges TestDrainAllNodesDuringARollout TestBlockedDeletionStillReplacesMons
+test-past: packages ## the past failures of the simulation, and three long scenarios
+	CASTELLAN_CRASH=sample $(TEST_ENV) hack/test-named ./test/crash '$(PAST)' -vet=off -timeout 20m
+
+SLOW_PACKAGES = $(shell grep -rlE --include='*_test.go' 'testlevel\.(Slow|Quick)' ./api ./cmd ./internal ./test | xargs dirname | sort -ru)
+
+# The commit's code chooses the sample, so that a run before a push or a rebase predicts that of the gate.
+# Quick scenarios run again: here they get other crashes, and the checks for modified inputs.
 SAMPLE ?= $(shell git ls-tree HEAD api cmd internal 2>/dev/null | sha256sum | cut -c1-7)
-test-sample: assets ## the packages with slow tests, with crashes and 10 histories chosen by the commit (SAMPLE=hex)
+test-sample: packages ## the slow in-memory tests, with crashes and 10 histories chosen by the commit (SAMPLE=hex)
 	@echo "to repeat this sample: make test-sample SAMPLE=$(SAMPLE)"
-	CASTELLAN_CRASH=sample CASTELLAN_SAMPLE=$(SAMPLE) SEEDS=10 $(TEST_ENV) go test -vet=off -timeout 45m $(SLOW_PACKAGES)
+	CASTELLAN_CRASH=sample CASTELLAN_SAMPLE=$(SAMPLE) SEEDS=10 $(GO_TEST) -timeout 45m -skip '^TestPastFailures$$' $(SLOW_PACKAGES)
 
-test-full: ## every test, state walk and crash matrix (hours)
-	CASTELLAN_CRASH=full SEEDS=1000 $(MAKE) test TEST_TIMEOUT=12h
+# A search takes MINUTES. With SEED, it only replays that seed.
+SEARCH_TIME = $(if $(SEED),0,$(shell awk 'BEGIN { print int($(MINUTES) * 60) }'))
+FIRST_SEED  = $(or $(SEED),$$((RANDOM << 15 | RANDOM)))
 
-.PHONY: simulate
-simulate: ## SEEDS (10) random histories of overlapping faults in the simulation; SEED=n replays one
-	SEED=$(or $(SEED),$$RANDOM$$RANDOM) SEEDS=$(or $(SEEDS),$(if $(SEED),1,10)) go test -vet=off -count=1 -timeout 0 -run '^TestSimulate$$' ./test/crash
+.PHONY: simulate crash
+simulate: packages ## search random histories of overlapping faults for MINUTES (20); SEED=n replays one
+	@echo "to replay a history: make simulate SEED=n"
+	SEED=$(FIRST_SEED) SEEDS=$(or $(SEEDS),1) SEARCH_SECONDS=$(SEARCH_TIME) $(GO_TEST) -count=1 -timeout 0 -v -run '^TestSimulate$$' ./test/crash
+
+crash: packages ## search the crash matrices for MINUTES (20); SEED=n replays one slice
+	$(TEST_ENV) hack/crash $(SEARCH_TIME) $(SEED)
 
 .PHONY: mutate
 mutate: ## disable each guard in the code that stops, deletes or wipes; the tests must notice 95 % (PACKAGES=all)
@@ -167,18 +182,14 @@ RACE := ./cmd/castellan $(addprefix ./internal/,kit kube ceph ceph/conn ceph/too
 	$(addprefix ./internal/node/,pod/discover disk/inspect disk/watch osd/provision osd/rawosd run sanitize)
 RACE_LAB := ./guest/agent ./command ./progress ./load ./node/proc
 RACE_FLAGS := -race -short -vet=off -timeout 20m
-RACE_NAMED = CASTELLAN_CRASH=sample $(TEST_ENV) hack/test-named
+RACE_NAMED = $(SERVER_ENV) hack/test-named
 
-race: assets ## concurrent packages and a few cluster lifecycles under the race detector
+race: assets ## concurrent packages, the operator's process and a few lifecycles under the race detector
 	$(TEST_ENV) go test $(RACE_FLAGS) $(RACE)
-	$(RACE_NAMED) ./test/cephcluster 'TestFromManifestToReady TestMonFailover' $(RACE_FLAGS)
+	$(RACE_NAMED) ./cmd/castellan 'TestOperator TestScopeChanges TestWiderScopeIsFollowedWithoutARestart' $(RACE_FLAGS)
+	$(RACE_NAMED) ./test/integration 'TestClusterLifecycle TestHandlersShareAListener TestDriverLifecycle TestTrap15Races' $(RACE_FLAGS)
 	$(RACE_NAMED) ./test/replace TestKilledAgainAndAgain $(RACE_FLAGS)
-	$(RACE_NAMED) ./test/csi 'TestDriverLifecycle TestTrap15Races' $(RACE_FLAGS)
 	cd lab && go test $(RACE_FLAGS) $(RACE_LAB)
-
-race-all: assets ## all tests under the race detector
-	CASTELLAN_CRASH=sample $(TEST_ENV) go test -race -timeout 90m ./...
-	cd lab && CGO_ENABLED=1 go test -race -timeout 90m ./...
 
 smoke: lab ## test the lab itself: nodes, pods, disks, storage guest, teardown
 	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 25m -v ./smoke/... ./guest
@@ -191,7 +202,7 @@ smoke-ceph: packages lab binaries csi-standin ## real Ceph: from blank disks to 
 test-oldest: export CASTELLAN_LAB_KUBERNETES = 1.32.3
 test-oldest: packages lab binaries csi-standin ## the API tests and TestSmoke on the oldest supported Kubernetes (needs micromamba)
 	"$$($(LAB) assets)/kube-apiserver" --version | grep -F "v$$CASTELLAN_LAB_KUBERNETES"
-	CASTELLAN_CRASH=sample KUBEBUILDER_ASSETS="$$($(LAB) assets)" go test -vet=off -count=1 -timeout 20m ./test/api/... ./test/rbac ./internal/kube/...
+	KUBEBUILDER_ASSETS="$$($(LAB) assets)" go test -vet=off -count=1 -timeout 20m ./test/api ./test/integration
 	cd lab && CASTELLAN_LAB_REQUIRE=1 ../hack/test-named ./e2e TestSmoke -tags lab -vet=off -count=1 -timeout 25m
 
 smoke-guest: lab ## Ceph on LVM in the storage guest (several minutes)
@@ -233,14 +244,17 @@ bench-clusters: assets ## time to edit one of CLUSTERS (4) small clusters, befor
 bench-flood: assets ## time to bind a claim beside broken and hanging objects, and then beside FLOOD (0) failing claims
 	KUBEBUILDER_ASSETS="$(ASSETS)" go test -vet=off -timeout 0 -run '^$$' -bench '^BenchmarkTenants$$' -benchtime 1x ./cmd/castellan -flood $(FLOOD)
 
-FUZZTIME ?= 30s
-FUZZSEEDS ?= 200
-fuzz: assets ## every fuzz test for FUZZTIME (30s), and FUZZSEEDS (200) generated objects of each kind (SEED=random)
-	go run ./hack/fuzz -time $(FUZZTIME) api internal
-	$(GO_TEST) -timeout 0 -count=1 -run '^TestAcceptedObjectsDoNotPanic$$' ./test/operator -seeds $(FUZZSEEDS) -seed $(or $(SEED),$$(date +%s))
+.PHONY: bench-csi
+bench-csi: assets ## time to publish a change of a CSI replication, and 1,000 profiles
+	$(SERVER_ENV) go test -vet=off -timeout 0 -run '^$$' -bench '^BenchmarkCSI' -benchtime 1x ./test/integration
 
-fuzz-api: ## fuzz the decoding of every kind for FUZZTIME (30s)
-	go run ./hack/fuzz -time $(FUZZTIME) api
+# Go's fuzzer has no seed: it saves a failing input, and prints the command that replays it.
+FUZZ ?= api internal
+fuzz: assets ## search for MINUTES (20) with objects generated from each CRD and the fuzz tests in FUZZ; SEED=n replays objects
+	seed=$(FIRST_SEED); echo "to replay the first objects: make fuzz SEED=$$seed"; \
+	$(SERVER_ENV) go test -vet=off -timeout 0 -count=1 -run '^TestAcceptedObjectsDoNotPanic$$' ./test/integration \
+		-seed $$seed -seeds 1 -search $$(($(SEARCH_TIME) / 4))s; \
+	$(if $(SEED),,go run ./hack/fuzz -time $$(($(SEARCH_TIME) - SECONDS))s $(FUZZ))
 
 # Cached findings carry the paths of their checkout, so checkouts cannot share them.
 lint: export GOLANGCI_LINT_CACHE = $(ROOT)/bin/lint-cache
@@ -268,4 +282,4 @@ $(TOOLS)/crd-ref-docs:
 	cd tools && go build -o $@ github.com/elastic/crd-ref-docs
 
 FORCE:
-.PHONY: help packages lab up down deploy qualify csi-standin e2e-csi binaries kubectl-plugin generate verify assets test test-sample test-full race race-all smoke smoke-ceph smoke-guest fuzz fuzz-api lint tools FORCE
+.PHONY: help packages lab up down deploy qualify csi-standin e2e-csi binaries kubectl-plugin generate verify assets test test-sample race smoke smoke-ceph smoke-guest fuzz lint tools FORCE

@@ -1,6 +1,7 @@
-// Command fuzz runs each fuzz test under the given directories for a fixed time.
+// Command fuzz divides a total time among the fuzz tests under the given directories.
+// Their order is random, because a short run does not reach them all.
 //
-//	go run ./hack/fuzz -time 30s ./api
+//	go run ./hack/fuzz -time 10m ./api
 //
 // On a loaded machine Go's fuzzer can report "context deadline exceeded" while stopping, without a
 // failing input. Only such runs are retried, once.
@@ -12,6 +13,7 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,10 +23,10 @@ import (
 )
 
 func main() {
-	each := flag.Duration("time", 30*time.Second, "how long each fuzz test runs")
+	total := flag.Duration("time", 10*time.Minute, "how long all fuzz tests run together, including compilation")
 	flag.Parse()
-	n, err := run(context.Background(), *each, flag.Args())
-	fmt.Printf("%d fuzz tests ran for %v each\n", n, *each)
+	n, err := run(context.Background(), *total, flag.Args())
+	fmt.Printf("%d fuzz tests passed\n", n)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "fuzz:", err)
 		os.Exit(1)
@@ -64,12 +66,22 @@ func targets(dirs []string) ([]target, error) {
 	return found, nil
 }
 
-func run(ctx context.Context, each time.Duration, dirs []string) (int, error) {
+// shortestRun is worth the linking of a test binary.
+const shortestRun = 5 * time.Second
+
+func run(ctx context.Context, total time.Duration, dirs []string) (int, error) {
 	list, err := targets(dirs)
 	if err != nil {
 		return 0, err
 	}
+	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	end := time.Now().Add(total)
 	for i, t := range list {
+		left := time.Until(end)
+		if left <= 0 && i > 0 {
+			return i, nil
+		}
+		each := max(left/time.Duration(len(list)-i), shortestRun)
 		fmt.Printf("%d of %d: %s in %s\n", i+1, len(list), t.name, t.dir)
 		out, err := t.fuzz(ctx, each)
 		if err != nil && onlyTimedOut(out) {
@@ -88,7 +100,7 @@ func (t target) fuzz(ctx context.Context, each time.Duration) ([]byte, error) {
 	if !filepath.IsAbs(dir) {
 		dir = "./" + filepath.ToSlash(dir)
 	}
-	cmd := exec.CommandContext(ctx, "go", "test", dir, "-run", "^$", "-fuzz", "^"+t.name+"$", "-fuzztime", each.String())
+	cmd := exec.CommandContext(ctx, "go", "test", "-vet=off", dir, "-run", "^$", "-fuzz", "^"+t.name+"$", "-fuzztime", each.String())
 	return cmd.CombinedOutput()
 }
 
