@@ -186,6 +186,7 @@ RACE_NAMED = $(SERVER_ENV) hack/test-named
 
 race: assets ## concurrent packages, the operator's process and a few lifecycles under the race detector
 	$(TEST_ENV) go test $(RACE_FLAGS) $(RACE)
+	$(RACE_NAMED) ./internal/kit 'TestManagerLifecycle TestManagerDrivesAKeyedController TestManagerOutcomes' $(RACE_FLAGS)
 	$(RACE_NAMED) ./cmd/castellan 'TestOperator TestScopeChanges TestWiderScopeIsFollowedWithoutARestart' $(RACE_FLAGS)
 	$(RACE_NAMED) ./test/integration 'TestClusterLifecycle TestHandlersShareAListener TestDriverLifecycle TestTrap15Races' $(RACE_FLAGS)
 	$(RACE_NAMED) ./test/replace TestKilledAgainAndAgain $(RACE_FLAGS)
