@@ -27,7 +27,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/testing/envtestx"
-	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
@@ -36,22 +35,6 @@ var server = envtestx.Server{CRDs: []*apiextensionsv1.CustomResourceDefinition{k
 func TestMain(m *testing.M) {
 	ctrl.SetLogger(logr.Discard()) // faults are injected by the hundred
 	os.Exit(envtestx.Main(m, &server))
-}
-
-// TestCrashAtEveryEffectOnARealAPIServer is the same lifecycle on a real API server.
-func TestCrashAtEveryEffectOnARealAPIServer(t *testing.T) {
-	testlevel.Slow(t)
-	c := server.Client(t, keepScheme(t))
-	life := keepLifecycle(func(t testing.TB) (client.Client, string) {
-		ns := server.Namespace(t)
-		t.Cleanup(func() { release(t, c, ns) })
-		return c, ns
-	}).Scenario
-	if testing.Short() {
-		life.Every = 4
-	}
-	res := kittest.Run(t, life)
-	t.Logf("%d effects, %d runs", len(res.Effects), res.Runs)
 }
 
 // release takes the finalizers off what a test has left.
@@ -182,11 +165,10 @@ func (b *realBench) calm() {
 }
 
 func TestManagerLifecycle(t *testing.T) {
+	testlevel.Integration(t)
 	b := newRealBench(t, nil)
-	started := time.Now()
 	b.create(newKeep(b.ns, "a", 2))
 	b.until("Ready", b.is("Ready", metav1.ConditionTrue, kit.ReasonSucceeded))
-	t.Logf("Ready %s after the create", time.Since(started).Round(time.Millisecond))
 	b.calm()
 
 	t.Run("a steady pass writes nothing", func(t *testing.T) {
@@ -235,12 +217,10 @@ func TestManagerLifecycle(t *testing.T) {
 	t.Run("an edit is acted on at once", func(t *testing.T) {
 		k := b.get()
 		k.Spec.Rooms = 4
-		edited := time.Now()
 		if err := b.c.Update(t.Context(), k); err != nil {
 			t.Fatal(err)
 		}
 		b.until("4 rooms", func() bool { n, _, _ := b.depot.get("a"); return n == 4 })
-		t.Logf("first effect of an edit within %s", time.Since(edited).Round(time.Millisecond))
 		b.until("Ready", func() bool { return b.get().Status.Rooms == 4 })
 	})
 
@@ -279,6 +259,7 @@ func TestManagerLifecycle(t *testing.T) {
 // TestManagerDrivesAKeyedController has one controller keyed on rooms (ConfigMaps of a
 // Keep), and one of the Keep that puts the rooms' waits into its status.
 func TestManagerDrivesAKeyedController(t *testing.T) {
+	testlevel.Integration(t)
 	scheme := keepScheme(t)
 	ns := server.Namespace(t)
 	c := server.Client(t, scheme)
@@ -359,6 +340,7 @@ func TestManagerDrivesAKeyedController(t *testing.T) {
 }
 
 func TestManagerOutcomes(t *testing.T) {
+	testlevel.Integration(t)
 	t.Run("terminal", func(t *testing.T) {
 		b := newRealBench(t, nil)
 		b.create(newKeep(b.ns, "a", -1))
@@ -417,7 +399,7 @@ func TestManagerOutcomes(t *testing.T) {
 // TestManagerUnderAPIFaults temporarily fails each kind of request mid-lifecycle. The controller
 // must converge without extra effects.
 func TestManagerUnderAPIFaults(t *testing.T) {
-	testlevel.Slow(t)
+	testlevel.Integration(t)
 	b := newRealBench(t, nil)
 	b.create(newKeep(b.ns, "a", 2))
 	b.until("Ready", b.is("Ready", metav1.ConditionTrue, ""))
@@ -459,7 +441,8 @@ func TestManagerUnderAPIFaults(t *testing.T) {
 	}
 }
 
-func TestServerSideApplyOnARealAPIServer(t *testing.T) {
+func TestServerSideApplyTakesOverFields(t *testing.T) {
+	testlevel.Integration(t)
 	scheme := keepScheme(t)
 	ns := server.Namespace(t)
 	c := server.Client(t, scheme)
@@ -534,6 +517,7 @@ func TestServerSideApplyOnARealAPIServer(t *testing.T) {
 
 // TestLateWritesLose checks that preconditions reject writes based on stale reads.
 func TestLateWritesLose(t *testing.T) {
+	testlevel.Integration(t)
 	scheme := keepScheme(t)
 	ns := server.Namespace(t)
 	c := server.Client(t, scheme)

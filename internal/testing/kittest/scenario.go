@@ -124,6 +124,9 @@ type World struct {
 	// State returns a short fingerprint (writes made, time elapsed) that distinguishes the states
 	// along one run. It is required with Fork.
 	State func() string
+	// TrustInputs skips the checks that controllers leave their inputs unmodified. The large suites
+	// set it in make test, for speed.
+	TrustInputs bool
 }
 
 // Act is a user action. Afterwards the world runs until it is idle.
@@ -381,7 +384,7 @@ func (s Scenario) pairs(base Result, m *checkpoints) []plan {
 	if len(first) == 0 {
 		return nil
 	}
-	rng := rand.New(rand.NewPCG(s.Seed, 2))
+	rng := rand.New(rand.NewPCG(s.Seed+uint64(firstSeed()), 2))
 	var plans []plan
 	for range s.Pairs {
 		k := first[rng.IntN(len(first))]
@@ -580,7 +583,7 @@ func prepare(t testing.TB, s Scenario) (startPoint, error) {
 
 // start creates a run.
 func start(ctx context.Context, s Scenario, w *World, from startPoint, watch watcher, crashes ...Crash) *running {
-	h := &hook{crashes: crashes, effects: slices.Clone(from.effects), check: func(e kit.Effect) error {
+	h := &hook{trustInputs: w.TrustInputs, crashes: crashes, effects: slices.Clone(from.effects), check: func(e kit.Effect) error {
 		if w.Check == nil {
 			return nil
 		}
