@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/envtestx"
@@ -34,7 +35,7 @@ func TestClusterLifecycle(t *testing.T) {
 		cl.Spec.CrashCollector = cephv1.CrashCollectorSpec{DaysToRetain: 30}
 		cl.Spec.DisruptionManagement.ManagePodBudgets = true
 	})
-	r.Ready(4)
+	r.bootstrapWithRestarts()
 	r.checkDaemons()
 	r.awaitOtherKinds()
 	r.checkSteadyRestart()
@@ -71,6 +72,40 @@ func newLifecycle(t *testing.T) *lifecycle {
 	}
 	r.Restart()
 	return &lifecycle{r, writes}
+}
+
+// bootstrapWithRestarts stops the operator at varying points of the bootstrap. That must leave one
+// identity, and no further mon or OSD.
+func (r *lifecycle) bootstrapWithRestarts() {
+	t := r.T
+	fsids := map[string]bool{}
+	readFSID := func() {
+		var s corev1.Secret
+		if r.Client.Get(t.Context(), client.ObjectKey{Namespace: r.Namespace, Name: "rook-ceph-mon"}, &s) == nil {
+			fsids[string(s.Data["fsid"])] = true
+		}
+	}
+	for i := range 12 {
+		time.Sleep(time.Duration(40+i*70) * time.Millisecond)
+		readFSID()
+		r.Restart()
+	}
+	r.Ready(4)
+	readFSID()
+	if len(fsids) != 1 {
+		t.Errorf("the cluster was bootstrapped %d times, want once", len(fsids))
+	}
+	if mons := slices.Sorted(slices.Values(r.Ceph.RunningMons())); !slices.Equal(mons, []string{"a", "b", "c"}) {
+		t.Errorf("mons = %v, want a, b and c", mons)
+	}
+	osdMap, err := ceph.MonJSON[struct{ OSDs []struct{ OSD int } }](t.Context(), r.Ceph, ceph.Query("osd dump"))
+	must(t, err)
+	if len(osdMap.OSDs) != 4 {
+		t.Errorf("Ceph has the OSDs %v, want one for each of four disks", osdMap.OSDs)
+	}
+	if lost := r.Ceph.DataLost(); lost != nil {
+		t.Errorf("data lost: %v", lost)
+	}
 }
 
 // awaitOtherKinds waits until the API server has accepted the crash pruner, device discovery and a budget.

@@ -49,20 +49,22 @@ func TestMain(m *testing.M) {
 
 // rig is a cluster of OSDs with data on them, and an operator that can be killed.
 type rig struct {
-	t     *testing.T
-	ns    string
-	c     client.Client
-	ceph  *cephtest.Cluster
-	world *sim.World
-	cfg   *rest.Config
-	stop  func()
-	guard *guard
-	hook  kit.Hook // of operators that are started from now on; may be nil
+	t      *testing.T
+	ns     string
+	c      client.Client
+	ceph   *cephtest.Cluster
+	world  *sim.World
+	cfg    *rest.Config
+	writes *envtestx.Writes
+	stop   func()
+	guard  *guard
+	hook   kit.Hook // of operators that are started from now on; may be nil
 }
 
 func newRig(t *testing.T, nodes, disks int, change ...func(*cephv1.CephCluster)) *rig {
 	t.Helper()
-	r := &rig{t: t, ns: api.Namespace(t), c: api.Client(t, operator.Scheme(t)), cfg: api.Config(t), ceph: cephtest.New(t, cephtest.Recovery(4))}
+	cfg, writes := envtestx.CountWrites(api.Config(t))
+	r := &rig{t: t, ns: api.Namespace(t), c: api.Client(t, operator.Scheme(t)), cfg: cfg, writes: writes, ceph: cephtest.New(t, cephtest.Recovery(4))}
 	names := make([]string, nodes)
 	for i := range names {
 		names[i] = r.node(i + 1)

@@ -80,6 +80,11 @@ func TestReplace(t *testing.T) {
 	if policy := r.job(spec.WatchName(r.nodeOf(before.UUID))).Spec.Template.Spec.RestartPolicy; policy != "OnFailure" {
 		t.Errorf("with restartPolicy %s, a reboot can leave the pod of the watch pending", policy)
 	}
+	r.until(30*time.Second, "no writes while it waits for the disk", func() bool {
+		r.writes.Reset()
+		time.Sleep(4 * time.Second)
+		return len(r.writes.Lines()) == 0
+	})
 	r.swapDisk(id, before.UUID)
 	r.until(10*time.Second, "the new disk seen", func() bool {
 		e := r.entry(id)
