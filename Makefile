@@ -170,7 +170,7 @@ SLOW_PACKAGES = $(shell grep -rlE --include='*_test.go' 'testlevel\.(Slow|Quick)
 SAMPLE ?= $(shell git ls-tree HEAD api cmd internal 2>/dev/null | sha256sum | cut -c1-7)
 test-sample: packages ## the slow in-memory tests, with crashes and 10 histories chosen by the commit (SAMPLE=hex)
 	@echo "to repeat this sample: make test-sample SAMPLE=$(SAMPLE)"
-	CASTELLAN_CRASH=sample CASTELLAN_SAMPLE=$(SAMPLE) SEEDS=10 $(GO_TEST) -timeout 45m -skip '^TestPastFailures$$' $(SLOW_PACKAGES)
+	CASTELLAN_CRASH=sample CASTELLAN_SAMPLE=$(SAMPLE) SEEDS=10 $(GO_TEST) -count=1 -timeout 45m -skip '^TestPastFailures$$' $(SLOW_PACKAGES)
 
 # A search takes MINUTES. With SEED, it only replays that seed.
 SEARCH_TIME = $(if $(SEED),0,$(shell awk 'BEGIN { print int($(MINUTES) * 60) }'))
@@ -181,8 +181,8 @@ simulate: packages ## search random histories of overlapping faults for MINUTES 
 	@echo "to replay a history: make simulate SEED=n"
 	SEED=$(FIRST_SEED) SEEDS=$(or $(SEEDS),1) SEARCH_SECONDS=$(SEARCH_TIME) $(GO_TEST) -count=1 -timeout 0 -v -run '^TestSimulate$$' ./test/crash
 
-crash: packages ## search the crash matrices for MINUTES (20); SEED=n replays one slice
-	$(TEST_ENV) hack/crash $(SEARCH_TIME) $(SEED)
+crash: assets ## search the crash matrices for MINUTES (20); SEED=n replays one slice
+	$(SERVER_ENV) hack/crash $(SEARCH_TIME) $(SEED)
 
 .PHONY: mutate
 mutate: ## disable each guard in the code that stops, deletes or wipes; the tests must notice 95 % (PACKAGES=all)
@@ -192,7 +192,7 @@ mutate: ## disable each guard in the code that stops, deletes or wipes; the test
 RACE := ./cmd/castellan $(addprefix ./internal/,kit kube ceph ceph/conn ceph/tool csi/destinationserver controller/mgr) \
 	$(addprefix ./internal/node/,pod/discover disk/inspect disk/watch osd/provision osd/rawosd run sanitize)
 RACE_LAB := ./guest/agent ./command ./progress ./load ./node/proc
-RACE_FLAGS := -race -short -vet=off -timeout 20m
+RACE_FLAGS := -race -count=1 -short -vet=off -timeout 20m
 RACE_NAMED = $(SERVER_ENV) hack/test-named
 
 race: assets ## concurrent packages, the operator's process and a few lifecycles under the race detector

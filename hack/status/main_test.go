@@ -29,7 +29,7 @@ func TestStates(t *testing.T) {
 		"a part passed":       {"tests: TestA", "", part("pass", "02"), "| No recorded result |"},
 		"a part failed":       {"tests: TestA", line("pass", "02"), part("fail", "03"), "| **Lab test failed** |"},
 		"a part was fixed":    {"tests: TestA", line("pass", "02"), part("fail", "03") + part("pass", "04"), "| Works |"},
-		"all of it was fixed": {"tests: TestA", part("fail", "02"), line("pass", "03"), "| Works |"},
+		"all of it was fixed": {"tests: TestA", part("fail", "02"), line("pass", "02"), "| Works |"},
 		"flaky":               {"tests: TestA", "", line("fail", "02") + line("pass", "02"), "| Works |"},
 		"interrupted":         {"tests: TestA", line("fail", "02"), line("interrupted", "03"), "| **Lab test failed** |"},
 		"uncommitted":         {"tests: TestA", "", strings.Replace(line("pass", "02"), "abc", "abc+123456", 1), "| No recorded result |"},

@@ -47,6 +47,7 @@ func TestQualifyResumes(t *testing.T) {
 		{"a failure after a pass", "RERUN=1 A=false " + gate, "make/a fail, make/b pass", "1 passed, 1 failed", true},
 		{"the run is killed", `A="kill -9 $$" exec ` + gate, "", "", true},
 		{"and resumed", gate, "make/a interrupted, make/a pass", "2 passed, 0 failed", false},
+		{"an edit during the run", `RERUN=1 A="touch new" ` + gate, "make/a pass", "the checkout has changed", true},
 		{"an unknown shard", "hack/qualify gotestsum 9", "", "9 is neither a suite", true},
 		{"a test in no suite", "hack/qualify --check", "", "< e2e/TestUnlisted", true},
 	} {

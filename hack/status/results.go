@@ -22,7 +22,12 @@ type result struct {
 	date                                 time.Time
 }
 
-// results are sorted by test, then from oldest to newest: by the commit's date, and for one commit by line.
+func (r result) wholeTest() string {
+	name, _, _ := strings.Cut(r.test, ":")
+	return name
+}
+
+// results are sorted by whole test, then from oldest to newest: by the commit's date, and for one commit by line.
 type results []result
 
 // record adds results files to resultsFile, and returns its content. A test that was skipped or interrupted
@@ -46,7 +51,7 @@ func record(files []string) (results, error) {
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b result) int { return cmp.Or(cmp.Compare(a.test, b.test), a.date.Compare(b.date)) })
+	slices.SortStableFunc(all, func(a, b result) int { return cmp.Or(cmp.Compare(a.wholeTest(), b.wholeTest()), a.date.Compare(b.date)) })
 
 	var kept results
 	text := []byte("commit\ttest\toutcome\tseconds\tnote\tcommitted\n")
@@ -66,19 +71,15 @@ func (r result) replacedBy(later result) bool {
 	return bothPassed || r == later
 }
 
-// newest returns the newest result of each test and part. A part that has failed since also fails its
-// test, but one that has passed says nothing about the rest.
+// newest returns the newest result of each whole test. A part that has failed since fails its test
+// until it runs again, but one that has passed says nothing about the rest.
 func (all results) newest() map[string]result {
 	newest := map[string]result{}
-	for _, r := range all {
-		newest[r.test] = r
-	}
-	for _, r := range all {
-		whole, _, isPart := strings.Cut(r.test, ":")
-		stillFails := r.outcome == "fail" && newest[r.test] == r
-		if isPart && stillFails && !r.date.Before(newest[whole].date) {
-			newest[whole] = r
-			delete(newest, r.test)
+	for i, r := range all {
+		repeated := slices.ContainsFunc(all[i+1:], func(later result) bool { return later.test == r.test })
+		stillFails := r.outcome == "fail" && !repeated
+		if r.test == r.wholeTest() || stillFails {
+			newest[r.wholeTest()] = r
 		}
 	}
 	return newest
@@ -90,8 +91,7 @@ func (all results) failures() string {
 	text.WriteString("## Failed runs\n\nA later pass does not remove a failure from this list.\n\n| Commit | Test | Note |\n|---|---|---|\n")
 	for _, r := range slices.SortedStableFunc(slices.Values(all), func(a, b result) int { return b.date.Compare(a.date) }) {
 		if r.outcome == "fail" {
-			test, _, _ := strings.Cut(r.test, ":")
-			fmt.Fprintf(&text, "| `%s` | `%s` | %s |\n", r.commit, test, r.note)
+			fmt.Fprintf(&text, "| `%s` | `%s` | %s |\n", r.commit, r.wholeTest(), r.note)
 		}
 	}
 	return text.String()
