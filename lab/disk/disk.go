@@ -1,5 +1,6 @@
 // Package disk creates lab disks from loop devices over sparse files and identifies their content.
 // Loop devices have no serial number or slot, so it supplies both in the node's udev data.
+// It also supplies a WWN, without which useAllDevices and the filters would skip them.
 //
 // It needs only a node's root directory and knows nothing of its processes or of Kubernetes.
 package disk

@@ -68,7 +68,7 @@ func formatted(req wire.Provision, report []wire.Device, wipe bool) (disks []rem
 	devices := make([]device.Device, len(report))
 	for i, d := range report {
 		devices[i] = device.Device{
-			Name: path.Base(d.Path), Path: d.Path, Type: d.Type, Size: d.Size, HasNode: true, Inventory: &device.Inventory{Available: true},
+			Name: path.Base(d.Path), Path: d.Path, Type: d.Type, Size: d.Size, WWN: d.WWN, HasNode: true, Inventory: &device.Inventory{Available: true},
 		}
 		if d.ByID != "" {
 			devices[i].Links = append(devices[i].Links, d.ByID)

@@ -253,6 +253,10 @@ func selects(d device.Device, ref string, sel Selection, facts Facts) (explanati
 	if d.Type == device.Loop && !facts.AllowLoop {
 		return explanation{wire.NotSelectedByName, "loop devices are used only with ROOK_CEPH_ALLOW_LOOP_DEVICES"}, false
 	}
+	// A loop device has a WWN only if udev was set up to present it as a disk, as in the lab.
+	if ref == "" && d.Type == device.Loop && d.WWN == "" {
+		return explanation{wire.NotSelectedByName, "loop devices are used only when listed in devices"}, false
+	}
 	switch {
 	case len(sel.Named) > 0:
 		if ref == "" {

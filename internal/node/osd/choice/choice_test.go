@@ -209,8 +209,9 @@ func TestMetadataDevice(t *testing.T) {
 
 func TestLoopAndVolume(t *testing.T) {
 	loop := with("loop0", func(d *device.Device) { d.Type = device.Loop })
+	loop.WWN = "0x5000"
 	if got := Choose([]device.Device{loop}, Selection{UseAll: true}, Facts{FSID: ours, AllowLoop: true}); !got[0].Use {
-		t.Errorf("loop device with permission: %+v", got[0])
+		t.Errorf("loop device that udev presents as a disk: %+v", got[0])
 	}
 	lv := with("dm-0", func(d *device.Device) { d.Type = device.LVM; d.Links = []string{"/dev/vg/lv"} })
 	if got := Choose([]device.Device{lv}, Selection{Named: []wire.Named{{Ref: "vg/lv"}}}, Facts{FSID: ours}); !got[0].Use {
