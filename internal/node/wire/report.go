@@ -43,6 +43,8 @@ type Part struct {
 	LVUUID     string `json:"lvUUID,omitempty"`
 	// Disk is the kernel name of the disk below an LV.
 	Disk string `json:"disk,omitempty"`
+	// Links are the other paths by which a spec can name the volume or its disk. Only an OSD's data has them.
+	Links []string `json:"links,omitempty"`
 	// Beside lists devices on the same disk that hold no OSD of this cluster. Pulling the disk
 	// removes them too.
 	Beside []string `json:"beside,omitempty"`

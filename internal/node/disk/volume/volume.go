@@ -98,9 +98,13 @@ func Found(lvs []LV) []device.Found {
 		if role == device.RoleBlock {
 			partitions = onPartitions(l.Tags)
 		}
+		class := l.Tags["ceph.crush_device_class"]
+		if class == "None" {
+			class = "" // as ceph-volume wrote it until 2022
+		}
 		found = append(found, device.Found{
 			OSD:  device.OSD{ID: l.OSD(), UUID: l.OSDUUID(), FSID: l.Tags["ceph.cluster_fsid"], Role: role},
-			Path: l.Path, Mode: "lvm", Encrypted: l.Tags["ceph.encrypted"] == "1", DeviceClass: l.Tags["ceph.crush_device_class"],
+			Path: l.Path, Mode: "lvm", Encrypted: l.Tags["ceph.encrypted"] == "1", DeviceClass: class,
 			VG: l.VG, LV: l.Name, LVUUID: l.UUID, LVSize: l.Size, Devices: slices.Sorted(slices.Values(l.Devices)),
 			Partitions: partitions,
 		})

@@ -9,6 +9,7 @@
 package choice
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -70,10 +71,9 @@ func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 	assigned, wipeable := map[string]string{}, Wipeable(devices, sel, facts)
 	verdicts := make([]Verdict, 0, len(devices)+len(missing))
 	for i, d := range devices {
-		v := Verdict{Device: d, Config: sel.Config}
-		if n, ok := named[i]; ok {
-			v.Config, v.Ref = n.Config, n.Ref
-		}
+		v := Verdict{Device: d, Ref: named[i].Ref}
+		v.Config, _ = sel.ConfigOf(d)
+		v.Config.DeviceClass = cmp.Or(v.Config.DeviceClass, sel.DefaultClass(d))
 		if len(d.OSDs) > 0 {
 			v.Foreign = wipeable[d.OSDs[0].UUID]
 		}

@@ -226,6 +226,7 @@ func Results(found []device.Found, devices []device.Device, fsid string) (osds [
 			ID: data.ID, UUID: uuid, FSID: fsid, Mode: data.Mode, Encrypted: data.Encrypted,
 			DeviceClass: data.DeviceClass, Data: part(data, devices, ours),
 		}
+		r.Data.Links = linksOf(r.Data, devices)
 		for role, into := range map[device.Role]**wire.Part{device.RoleDB: &r.DB, device.RoleWAL: &r.WAL} {
 			if f, ok := p[role]; ok {
 				*into = ptr(part(f, devices, ours))
