@@ -13,12 +13,24 @@ import (
 // NewOSD claims an ID for the uuid, as a node does: the given one, or the lowest free one if id is
 // negative. Without a key, Ceph creates no cephx user.
 func NewOSD(ctx context.Context, c ceph.Commander, uuid string, id int, key ceph.Secret) (int, error) {
+	return NewOSDOfClass(ctx, c, uuid, id, key, "")
+}
+
+// NewOSDOfClass is NewOSD with a device class; "" leaves that to the OSD's first boot.
+func NewOSDOfClass(ctx context.Context, c ceph.Commander, uuid string, id int, key ceph.Secret, class string) (int, error) {
 	cmd := ceph.Cmd("osd new", "uuid", uuid)
 	if id >= 0 {
 		cmd.Args["id"] = id
 	}
+	params := map[string]string{}
 	if !key.IsZero() {
-		cmd.In, _ = json.Marshal(map[string]string{"cephx_secret": key.Reveal()}) // strings always encode
+		params["cephx_secret"] = key.Reveal()
+	}
+	if class != "" {
+		params["crush_device_class"] = class
+	}
+	if len(params) > 0 {
+		cmd.In, _ = json.Marshal(params) // strings always encode
 	}
 	reply, err := ceph.MonJSON[struct{ OSDID int }](ctx, c, cmd)
 	return reply.OSDID, err

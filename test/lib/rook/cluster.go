@@ -181,12 +181,12 @@ func (b *Builder) osds(node string, disks []string) {
 		b.check(err)
 		id := strconv.Itoa(n)
 		d := pin(b.deployment("osd", "app=rook-ceph-osd,rook_cluster=$NS,ceph-osd-id="+id,
-			fmt.Sprintf("osd=%s,ceph_daemon_id=%[1]s,ceph_daemon_type=osd,device-class=hdd,device-type=hdd,encrypted=false,osd-store=bluestore,portable=false,failure-domain=%s", id, node),
+			fmt.Sprintf("osd=%s,ceph_daemon_id=%[1]s,ceph_daemon_type=osd,device-class=ssd,device-type=hdd,encrypted=false,osd-store=bluestore,portable=false,failure-domain=%s", id, node),
 			"--id", id, strings.TrimSpace("--crush-location=root=default host="+node+" "+b.zone(node))), node)
 		pod := &d.Spec.Template
 		pod.Annotations = map[string]string{"cephx-status": `{"keyGeneration":1,"keyCephVersion":"` + Version + `"}`}
 		env := []corev1.EnvVar{{Name: "ROOK_OSD_UUID", Value: uuid}, {Name: "ROOK_OSD_ID", Value: id}, {Name: "ROOK_CV_MODE", Value: "raw"}, {Name: "ROOK_BLOCK_PATH", Value: "/dev/" + disk}}
-		pod.Spec.Containers[0].Env = append([]corev1.EnvVar{{Name: "ROOK_NODE_NAME", Value: node}, {Name: "ROOK_OSD_DEVICE_CLASS", Value: "hdd"}}, env...)
+		pod.Spec.Containers[0].Env = append([]corev1.EnvVar{{Name: "ROOK_NODE_NAME", Value: node}, {Name: "ROOK_OSD_DEVICE_CLASS", Value: "ssd"}}, env...)
 		pod.Spec.InitContainers = append(pod.Spec.InitContainers, corev1.Container{
 			Name: "activate", Image: pod.Spec.Containers[0].Image, Env: append([]corev1.EnvVar{{Name: "ROOK_METADATA_DEVICE"}, {Name: "ROOK_WAL_DEVICE"}}, env...),
 		})

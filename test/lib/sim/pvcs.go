@@ -117,7 +117,7 @@ func (w *World) pvcJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod) err
 	}
 	d, end := w.Volume(req.PVCs.Data), corev1.ContainerStateTerminated{ExitCode: 1, Message: "PVC " + req.PVCs.Data + " is not used: Has a FileSystem"}
 	if d.OSD == nil && d.FSType == "" {
-		id, err := cephtest.NewOSD(ctx, w.Ceph, req.UUID, req.ID, ceph.NewSecret(string(key.Data[wire.KeyFile])))
+		id, err := cephtest.NewOSDOfClass(ctx, w.Ceph, req.UUID, req.ID, ceph.NewSecret(string(key.Data[wire.KeyFile])), req.DeviceClass)
 		w.mu.Lock()
 		if err == nil && !w.hold[pod.Spec.NodeName] {
 			d.OSD, d.Encrypted = &device.OSD{ID: id, UUID: req.UUID, FSID: req.FSID, Role: device.RoleBlock}, req.Encrypted

@@ -1040,7 +1040,7 @@ func (w *World) provision(ctx context.Context, node *Node, req wire.Provision) (
 		if err != nil {
 			return provision.Report{}, err
 		}
-		id, err := cephtest.NewOSD(ctx, w.Ceph, uuid, -1, key)
+		id, err := cephtest.NewOSDOfClass(ctx, w.Ceph, uuid, -1, key, v.Config.DeviceClass)
 		if err != nil {
 			r.State, r.Message = provision.Failed, err.Error()
 			continue

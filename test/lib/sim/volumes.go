@@ -67,7 +67,7 @@ func (w *World) volumes(ctx context.Context, node *Node, v choice.Verdict, fsid 
 		if err != nil {
 			return err
 		}
-		id, err := cephtest.NewOSD(ctx, w.Ceph, uuid, -1, key)
+		id, err := cephtest.NewOSDOfClass(ctx, w.Ceph, uuid, -1, key, v.Config.DeviceClass)
 		if err != nil {
 			return err
 		}
