@@ -2527,7 +2527,7 @@ spec:
                     type: array
                   onlyApplyOSDPlacement:
                     description: |-
-                      OnlyApplyOSDPlacement places OSDs of device sets by placement.osd alone, without
+                      OnlyApplyOSDPlacement places OSDs by placement.osd, or that of their device set, without
                       placement.all. Default: false.
                     type: boolean
                   osdMaxUpdatesInParallel:

@@ -31,7 +31,7 @@ type StorageScopeSpec struct {
 	//
 	// +nullable
 	StorageClassDeviceSets []StorageClassDeviceSet `json:"storageClassDeviceSets,omitempty"`
-	// OnlyApplyOSDPlacement places OSDs of device sets by placement.osd alone, without
+	// OnlyApplyOSDPlacement places OSDs by placement.osd, or that of their device set, without
 	// placement.all. Default: false.
 	OnlyApplyOSDPlacement bool `json:"onlyApplyOSDPlacement,omitempty"`
 	// ScheduleAlways starts OSD pods also on nodes that are not ready or unschedulable. Default:
@@ -227,42 +227,6 @@ func (s *StorageScopeSpec) EffectiveOSDMaxUpdatesInParallel() int {
 // GetUseAllDevices reports whether every empty disk is used; unset means no.
 func (s *Selection) GetUseAllDevices() bool {
 	return s.UseAllDevices != nil && *s.UseAllDevices
-}
-
-// IsEmpty reports whether no device selector is set.
-func (s *Selection) IsEmpty() bool {
-	return s.UseAllDevices == nil && s.DeviceFilter == "" && s.DevicePathFilter == "" && len(s.Devices) == 0
-}
-
-// ResolveNode returns a node's effective device selection, config and resources. The node's
-// selection replaces the cluster's, and its config is merged over the cluster's. It returns false
-// if the node is not selected. With useAllNodes every node is selected and `nodes` is ignored.
-func (s *StorageScopeSpec) ResolveNode(name string) (Node, bool) {
-	if s.UseAllNodes {
-		return Node{
-			Name:      name,
-			Selection: *s.Selection.DeepCopy(),
-			Config:    mergeStrings(s.Config, nil),
-		}, true
-	}
-	for i := range s.Nodes {
-		if s.Nodes[i].Name != name {
-			continue
-		}
-		node := *s.Nodes[i].DeepCopy()
-		if node.IsEmpty() {
-			node.Selection = *s.Selection.DeepCopy()
-		}
-		node.Config = mergeStrings(s.Config, node.Config)
-		return node, true
-	}
-	return Node{}, false
-}
-
-// ConfigFor returns the settings of the OSD on a device: those of the node with the device's own
-// on top.
-func (n *Node) ConfigFor(d Device) map[string]string {
-	return mergeStrings(n.Config, d.Config)
 }
 
 // Path returns the path of the device under /dev, from fullpath or name.

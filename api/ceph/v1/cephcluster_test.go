@@ -6,7 +6,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 )
@@ -70,40 +69,7 @@ func TestMonSpec(t *testing.T) {
 	}
 }
 
-func TestResolveNode(t *testing.T) {
-	s := StorageScopeSpec{
-		Selection: Selection{DeviceFilter: "^sd"},
-		Config:    map[string]string{"databaseSizeMB": "1024", "deviceClass": "hdd"},
-		Nodes: []Node{
-			{Name: "a"},
-			{Name: "b", Selection: Selection{Devices: []Device{{Name: "sdb", Config: map[string]string{"deviceClass": "ssd"}}}}, Config: map[string]string{"databaseSizeMB": "2048"}},
-			{Name: "c", Selection: Selection{UseAllDevices: new(false)}},
-		},
-	}
-	if n, ok := s.ResolveNode("a"); !ok || n.DeviceFilter != "^sd" || n.Config["databaseSizeMB"] != "1024" {
-		t.Errorf("a node that says nothing takes the cluster's choice and settings, got %+v %v", n, ok)
-	}
-	n, ok := s.ResolveNode("b")
-	if !ok || n.DeviceFilter != "" || len(n.Devices) != 1 {
-		t.Errorf("a node's own choice goes first, got %+v %v", n, ok)
-	}
-	want := map[string]string{"databaseSizeMB": "2048", "deviceClass": "ssd"}
-	if diff := cmp.Diff(want, n.ConfigFor(n.Devices[0])); diff != "" {
-		t.Errorf("settings of a device (-want +got):\n%s", diff)
-	}
-	if n, ok := s.ResolveNode("c"); !ok || n.DeviceFilter != "" || n.GetUseAllDevices() {
-		t.Errorf("a node that wants no device gets none, got %+v %v", n, ok)
-	}
-	if _, ok := s.ResolveNode("d"); ok {
-		t.Error("a node that is not listed is not chosen")
-	}
-	s.UseAllNodes = true
-	if n, ok := s.ResolveNode("b"); !ok || len(n.Devices) != 0 || n.DeviceFilter != "^sd" {
-		t.Errorf("with useAllNodes the list of nodes says nothing, got %+v %v", n, ok)
-	}
-	if _, ok := s.Config["x"]; ok || len(s.Config) != 2 {
-		t.Error("resolving changed the spec")
-	}
+func TestDevicePath(t *testing.T) {
 	for d, want := range map[*Device]string{{Name: "sdb"}: "/dev/sdb", {Name: "/dev/sdb"}: "/dev/sdb", {Name: "a", FullPath: "/dev/disk/by-id/x"}: "/dev/disk/by-id/x", {}: ""} {
 		if got := d.Path(); got != want {
 			t.Errorf("%+v is at %q, want %q", d, got, want)
@@ -183,13 +149,6 @@ func TestPerDaemon(t *testing.T) {
 	c := PriorityClassNamesSpec{KeyAll: "low", KeyMon: "high"}
 	if c.ForDaemon(KeyMon) != "high" || c.ForDaemon(KeyOSD) != "low" {
 		t.Error("priority classes")
-	}
-	one, two := corev1.ResourceList{"cpu": resource.MustParse("1")}, corev1.ResourceList{"cpu": resource.MustParse("2")}
-	r := ResourceSpec{"osd": {Limits: one}, "osd-nvme": {Limits: two}}
-	for class, want := range map[string]corev1.ResourceList{"": one, "hdd": one, "nvme": two} {
-		if diff := cmp.Diff(want, r.ForOSD(class).Limits); diff != "" {
-			t.Errorf("resources of the class %q (-want +got):\n%s", class, diff)
-		}
 	}
 }
 

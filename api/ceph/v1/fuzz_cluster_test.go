@@ -16,7 +16,7 @@ func FuzzDecodeCephCluster(f *testing.F) {
 		_, _, _ = s.Dashboard.EffectivePort(), s.LogCollector.EffectivePeriodicity(), s.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
 		_, _, _ = s.Monitoring.EffectivePort(), s.Monitoring.EffectiveExternalPort(), s.Monitoring.EffectiveExporterPort()
 		_, _ = s.CleanupPolicy.HasDataDirCleanPolicy(), s.CleanupPolicy.SanitizeDisks.EffectiveIteration()
-		_, _, _ = s.Resources.ForOSD("ssd"), s.Labels.ForDaemon(KeyMon), s.Annotations.ForDaemon(KeyMon)
+		_, _ = s.Labels.ForDaemon(KeyMon), s.Annotations.ForDaemon(KeyMon)
 		_, _ = s.Placement.ForDaemon(KeyOSD), s.PriorityClassNames.ForDaemon(KeyOSD)
 		_ = s.Security.CephX.Daemon.RotationWanted(CephxStatus{})
 		if s.Mon.EffectiveCount() < 1 || s.Mgr.EffectiveCount() < 1 || s.Storage.EffectiveOSDMaxUpdatesInParallel() < 1 {
@@ -28,12 +28,8 @@ func FuzzDecodeCephCluster(f *testing.F) {
 		if d, _ := s.HealthCheck.DaemonHealth.Monitor.EffectiveTimeout(time.Minute); d < 0 {
 			panic("a negative timeout")
 		}
-		node, chosen := s.Storage.ResolveNode("a")
-		if !chosen && node.Name != "" {
-			panic("a node that is not chosen has a name")
-		}
-		for _, d := range node.Devices {
-			_, _ = d.Path(), node.ConfigFor(d)
+		for _, d := range s.Storage.Devices {
+			_ = d.Path()
 		}
 	},
 		`{"spec":{"cephVersion":{"image":"quay.io/ceph/ceph:v20"},"dataDirHostPath":"/var/lib/rook","mon":{"count":3,"volumeClaimTemplate":{"metadata":{"name":"a"},"spec":{}}}}}`,

@@ -144,17 +144,6 @@ func mergeStrings[M ~map[string]string](base, top M) M {
 	return out
 }
 
-// ForOSD returns the resources of an OSD of a device class: the entry `osd-<class>` when there is
-// one, else the entry `osd`.
-func (r ResourceSpec) ForOSD(deviceClass string) corev1.ResourceRequirements {
-	if deviceClass != "" {
-		if res, ok := r[ResourcesKeyOSDPrefix+deviceClass]; ok {
-			return res
-		}
-	}
-	return r[ResourcesKeyOSD]
-}
-
 // ProbeSpec changes or disables one probe of a daemon.
 type ProbeSpec struct {
 	// Disabled removes the probe from the pods.

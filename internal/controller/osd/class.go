@@ -1,90 +1,97 @@
 package osd
 
 import (
-	"cmp"
-	"context"
 	"slices"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 
-	"github.com/castellan-storage/castellan/internal/ceph"
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// classes queries Ceph for the device class of booted OSDs that have none recorded; a raw-mode
-// disk does not store it. The result is saved as a Deployment label, so there is no query in
-// steady state.
-func (s *DaemonObserved) classes(ctx context.Context, commander ceph.Commander) error {
-	if !slices.ContainsFunc(s.Decisions, func(d plan.Decision) bool {
-		deployed := d.Action == plan.Create || d.Action == plan.Keep || d.Action == plan.Rebuild
-		booted := d.Record.UUID != "" && s.State.Known[d.ID].Booted
-		return deployed && booted && s.recordedClass(d) == ""
-	}) {
+// deviceClasses returns the classes in a CRUSH tree by OSD ID. An OSD that has not booted is stray.
+func deviceClasses(tree cephosd.Tree) map[int]string {
+	classes := map[int]string{}
+	for _, nodes := range [][]cephosd.Node{tree.Nodes, tree.Stray} {
+		for _, n := range nodes {
+			classes[n.ID] = n.DeviceClass
+		}
+	}
+	return classes
+}
+
+// labelledClass returns the class on an OSD's Deployment, unless that is for an earlier disk. It counts
+// only while Ceph has none, as between the two commands that change a class.
+func (s *DaemonObserved) labelledClass(d plan.Decision) string {
+	if live := s.Live[d.ID]; live != nil && d.Action != plan.Rebuild {
+		return live.Labels[names.DeviceClassLabel]
+	}
+	return ""
+}
+
+func hasRookPods(live *appsv1.Deployment) bool {
+	return rollout.Foreign(live) || live.Annotations[names.AdoptedAnnotation] != ""
+}
+
+// rookResources returns the resources of the class on Rook's pod, if Ceph has another class that the spec
+// has not asked for. Otherwise it returns nil.
+func rookResources(cl *cephv1.CephCluster, resolver *selection.Resolver, o selection.OSD, settings selection.Settings) *corev1.ResourceRequirements {
+	if o.Live == nil || !hasRookPods(o.Live) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	tree, err := cephosd.New(commander).Tree(ctx)
-	if err != nil {
-		return err
+	o.Class = o.Live.Spec.Template.Labels[names.DeviceClassLabel]
+	requested := cl.Spec.Storage.AllowDeviceClassUpdate && settings.Config.DeviceClass == settings.Class
+	if o.Class == settings.Class || requested {
+		return nil
 	}
-	s.Classes = map[int]string{}
-	for _, n := range tree.Nodes {
-		if n.Type == "osd" {
-			s.Classes[n.ID] = n.DeviceClass
-		}
-	}
-	return nil
+	return new(resolver.Settings(o).Pod.Resources)
 }
 
-// recordedClass returns the device class from the OSD's volume or Deployment. The Deployment is
-// ignored after a disk change, since the class may differ.
-func (s *DaemonObserved) recordedClass(d plan.Decision) string {
-	label := ""
-	if live := s.Live[d.ID]; live != nil && d.Action != plan.Rebuild {
-		label = live.Labels[names.DeviceClassLabel]
-	}
-	return cmp.Or(d.Record.DeviceClass, label)
+// podLabels are the labels of an OSD's pod that Ceph or a device scan can correct.
+type podLabels struct{ class, encrypted string }
+
+func podLabelsOf(d *appsv1.Deployment) podLabels {
+	labels := d.Spec.Template.Labels
+	return podLabels{class: labels[names.DeviceClassLabel], encrypted: labels[spec.EncryptedLabel]}
 }
 
-// class returns an OSD's device class. For an OSD that has never booted, it predicts the class
-// from the spec or, as BlueStore does, from the disk type.
-func (s *DaemonObserved) class(d plan.Decision, conf selection.Settings) string {
-	if c := cmp.Or(s.recordedClass(d), s.Classes[d.ID]); c != "" || s.State.Known[d.ID].Booted {
-		return c
+func (l podLabels) setOn(d *appsv1.Deployment) {
+	labels := d.Spec.Template.Labels
+	labels[spec.EncryptedLabel] = l.encrypted
+	labels[names.DeviceClassLabel] = l.class
+	if l.class == "" {
+		delete(labels, names.DeviceClassLabel)
 	}
-	byDisk := "ssd"
-	if d.Record.Data.Rotational {
-		byDisk = "hdd"
-	}
-	return cmp.Or(conf.Device.DeviceClass, byDisk)
 }
 
-// keepPodClassLabel keeps the pod template's existing device class label if that is the only
-// difference, so that a label change alone never restarts an OSD.
-func keepPodClassLabel(want, live *appsv1.Deployment, nodeImage string) {
-	had := live.Spec.Template.Labels[names.DeviceClassLabel]
-	// An adopted template may have a label that its hash was made without.
-	unchanged := had == want.Spec.Template.Labels[names.DeviceClassLabel] && live.Annotations[names.AdoptedAnnotation] == ""
-	if unchanged || pods.UpToDate(live, pods.Stamp(want, nodeImage)) {
-		return
+// keepPodLabels gives want the podLabels with which the pods of live keep running. If they restart
+// anyway, it leaves the labels alone and returns false.
+func keepPodLabels(want, live *appsv1.Deployment, nodeImage string) bool {
+	correct := podLabelsOf(want)
+	had := podLabelsOf(live)
+	if rollout.Foreign(live) {
+		if rollout.AdoptionRestart(want.Spec.Template.Spec.Containers[0], live) != "" {
+			return false
+		}
+		podLabels{class: had.class, encrypted: correct.encrypted}.setOn(want)
+		return true
 	}
-	for _, label := range []string{had, ""} {
-		if label == want.Spec.Template.Labels[names.DeviceClassLabel] {
-			continue
-		}
-		same := want.DeepCopy()
-		if same.Spec.Template.Labels[names.DeviceClassLabel] = label; label == "" {
-			delete(same.Spec.Template.Labels, names.DeviceClassLabel)
-		}
-		if pods.UpToDate(live, pods.Stamp(same, nodeImage)) {
-			*want = *same
-			return
+	// The hash of an adopted template may have been made with other labels than its own.
+	for _, class := range slices.Compact([]string{had.class, correct.class, ""}) {
+		for _, encrypted := range []string{"false", "true"} {
+			podLabels{class: class, encrypted: encrypted}.setOn(want)
+			if pods.Hash(want.Spec.Template, nodeImage) == live.Annotations[names.TemplateHashAnnotation] {
+				return true
+			}
 		}
 	}
+	correct.setOn(want)
+	return false
 }

@@ -1,7 +1,6 @@
 package osd
 
 import (
-	"context"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -10,6 +9,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -20,15 +20,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// tree is a fake Ceph that serves and counts `osd tree` calls.
-type tree struct {
-	ceph.Commander
-	asked int
-}
-
-func (t *tree) Mon(context.Context, ceph.Command) (ceph.Reply, error) {
-	t.asked++
-	return ceph.Reply{Out: []byte(`{"nodes":[{"id":0,"type":"osd","device_class":"nvme"}],"stray":[]}`)}, nil
+// treeWith returns a CRUSH tree with one OSD of the class nvme, on a host in rack1 of the zone east.
+func treeWith(host string, id int) cephosd.Tree {
+	return cephosd.Tree{Nodes: []cephosd.Node{
+		{ID: -1, Type: "root", Name: "default", Children: []int{-2}},
+		{ID: -2, Type: "zone", Name: "east", Children: []int{-3}},
+		{ID: -3, Type: "rack", Name: "rack1", Children: []int{-4}},
+		{ID: -4, Type: "host", Name: host, Children: []int{id}},
+		{ID: id, Type: "osd", Name: ceph.OSDName(id), DeviceClass: "nvme"},
+	}}
 }
 
 // singleOSD returns a cluster with one raw-mode OSD whose Deployment is live.
@@ -40,6 +40,9 @@ func singleOSD(booted bool, live *appsv1.Deployment) DaemonObserved {
 		State:     plan.State{MapRead: true, Known: map[int]plan.Known{0: {UUID: "u", Booted: booted}}, Live: map[int]plan.Live{}},
 		Decisions: []plan.Decision{{ID: 0, Action: plan.Create, Record: record}},
 	}
+	if booted {
+		observed.Tree = treeWith("n1", 0)
+	}
 	if live != nil {
 		observed.Live[0], observed.State.Live[0], observed.Decisions[0].Action = live, liveOf(live), plan.Keep
 	}
@@ -47,11 +50,8 @@ func singleOSD(booted bool, live *appsv1.Deployment) DaemonObserved {
 }
 
 // build returns the OSD's desired Deployment and whether it requires a restart.
-func build(t *testing.T, cl *cephv1.CephCluster, observed DaemonObserved, c ceph.Commander) (*appsv1.Deployment, bool) {
+func build(t *testing.T, cl *cephv1.CephCluster, observed DaemonObserved) (*appsv1.Deployment, bool) {
 	t.Helper()
-	if err := observed.classes(t.Context(), c); err != nil {
-		t.Fatal(err)
-	}
 	observed.build(cl)
 	if observed.Desired[0] == nil {
 		t.Fatal(observed.Problems)
@@ -63,30 +63,29 @@ func build(t *testing.T, cl *cephv1.CephCluster, observed DaemonObserved, c ceph
 // A raw-mode OSD's class comes from Ceph. It is stored on the Deployment, selects the resources,
 // and never causes a restart on its own.
 func TestRawOSDDeviceClass(t *testing.T) {
-	cl, c := &cephv1.CephCluster{}, &tree{}
-	made, _ := build(t, cl, singleOSD(false, nil), c)
-	if got := made.Labels[names.DeviceClassLabel]; got != "hdd" || c.asked != 0 {
-		t.Errorf("a new OSD on a spinning disk: %q, asked %d times", got, c.asked)
+	cl := &cephv1.CephCluster{}
+	made, _ := build(t, cl, singleOSD(false, nil))
+	if got := made.Labels[names.DeviceClassLabel]; got != "hdd" {
+		t.Errorf("a new OSD on a spinning disk: %q", got)
 	}
 	// A booted OSD whose Deployment was deleted with a previous CephCluster.
-	if taken, _ := build(t, cl, singleOSD(true, nil), c); taken.Labels[names.DeviceClassLabel] != "nvme" || c.asked != 1 {
-		t.Errorf("taken up again: %v, asked %d times", taken.Labels, c.asked)
+	if taken, _ := build(t, cl, singleOSD(true, nil)); taken.Labels[names.DeviceClassLabel] != "nvme" {
+		t.Errorf("taken up again: %v", taken.Labels)
 	}
-	c.asked = 0
 	// A Deployment created before the class was known.
 	old := made.DeepCopy()
 	delete(old.Labels, names.DeviceClassLabel)
 	delete(old.Spec.Template.Labels, names.DeviceClassLabel)
 	pods.Stamp(old, "n")
-	kept, restarts := build(t, cl, singleOSD(true, old), c)
-	if kept.Labels[names.DeviceClassLabel] != "nvme" || kept.Spec.Template.Labels[names.DeviceClassLabel] != "" || restarts || c.asked != 1 {
-		t.Errorf("labels %v, of pods %v, restarts %v, asked %d times", kept.Labels, kept.Spec.Template.Labels, restarts, c.asked)
+	kept, restarts := build(t, cl, singleOSD(true, old))
+	if kept.Labels[names.DeviceClassLabel] != "nvme" || kept.Spec.Template.Labels[names.DeviceClassLabel] != "" || restarts {
+		t.Errorf("labels %v, of pods %v, restarts %v", kept.Labels, kept.Spec.Template.Labels, restarts)
 	}
-	if again, restarts := build(t, cl, singleOSD(true, kept), c); again.Labels[names.DeviceClassLabel] != "nvme" || restarts || c.asked != 1 {
-		t.Errorf("the next reconcile: %v, restarts %v, asked %d times", again.Labels, restarts, c.asked)
+	if again, restarts := build(t, cl, singleOSD(true, kept)); again.Labels[names.DeviceClassLabel] != "nvme" || restarts {
+		t.Errorf("the next reconcile: %v, restarts %v", again.Labels, restarts)
 	}
 	cl.Spec.Resources = cephv1.ResourceSpec{"osd-nvme": {Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("8Gi")}}}
-	more, restarts := build(t, cl, singleOSD(true, kept), c)
+	more, restarts := build(t, cl, singleOSD(true, kept))
 	if got := more.Spec.Template.Spec.Containers[0].Resources.Limits.Memory().String(); got != "8Gi" || !restarts || more.Spec.Template.Labels[names.DeviceClassLabel] != "nvme" {
 		t.Errorf("with resources for the class: %s, restarts %v, labels %v", got, restarts, more.Spec.Template.Labels)
 	}
@@ -102,21 +101,21 @@ func TestDeviceInitialWeight(t *testing.T) {
 		}
 		return ""
 	}
-	plain, c := &cephv1.CephCluster{}, &tree{}
+	plain := &cephv1.CephCluster{}
 	cl := plain.DeepCopy()
 	cl.Spec.Storage.UseAllNodes = true
 	cl.Spec.Storage.Config = map[string]string{"initialWeight": "2"}
 	cl.Spec.Storage.Devices = []cephv1.Device{{Name: "sda", Config: map[string]string{"initialWeight": "3"}}, {Name: "sdb", Config: map[string]string{"initialWeight": "0.5"}}}
-	made, _ := build(t, cl, singleOSD(false, nil), c)
+	made, _ := build(t, cl, singleOSD(false, nil))
 	if got := flag(made); got != "0.5" {
 		t.Errorf("a new OSD: %q", got)
 	}
-	if again, restarts := build(t, cl, singleOSD(true, made), c); flag(again) != "0.5" || restarts {
+	if again, restarts := build(t, cl, singleOSD(true, made)); flag(again) != "0.5" || restarts {
 		t.Errorf("the next reconcile: %q, restarts %v", flag(again), restarts)
 	}
-	before, _ := build(t, plain, singleOSD(false, nil), c)
+	before, _ := build(t, plain, singleOSD(false, nil))
 	cl.Spec.Storage.Config = nil
-	if again, restarts := build(t, cl, singleOSD(true, before), c); flag(again) != "" || restarts {
+	if again, restarts := build(t, cl, singleOSD(true, before)); flag(again) != "" || restarts {
 		t.Errorf("one that was there before: %q, restarts %v", flag(again), restarts)
 	}
 }

@@ -3,7 +3,6 @@ package osd
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -61,14 +60,13 @@ type DaemonObserved struct {
 	Unreachable string
 	State       plan.State
 	Map         cephosd.Map
+	Tree        cephosd.Tree
 	// Live holds the existing Deployments by OSD ID.
 	Live map[int]*appsv1.Deployment
 	// Sets holds the PVCs of OSDs.
 	Sets deviceset.Inventory
 	// Lingering names the pods of OSDs that have no Deployment, by OSD ID.
 	Lingering map[int]string
-	// Classes holds the device classes queried from Ceph, by OSD ID.
-	Classes map[int]string
 	// Keys holds the rotated keys by OSD ID, and Keyrings the changes to their Secrets.
 	Keys     map[int]spec.Keys
 	Keyrings kit.Plan
@@ -78,10 +76,8 @@ type DaemonObserved struct {
 	// kubernetes.io/hostname.
 	Nodes     map[string]*corev1.Node
 	HostLabel string
-	// AnyTopology allows the same label value at two CRUSH levels.
-	AnyTopology bool
-	// Misplaced is the result of topologyConflicts.
-	Misplaced map[string]string
+	// Warnings name the topology labels that new Deployments leave out.
+	Warnings []string
 	// Desired holds the desired Deployments by OSD ID. Problems explains any that could not be
 	// built.
 	Desired   map[int]*rollout.Recipe
@@ -109,7 +105,8 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	if w := cluster.Blocked(); w != nil {
 		return DaemonObserved{}, kit.Waiting(*w)
 	}
-	observed.Cluster, observed.HostLabel, observed.AnyTopology = cluster.Pods, cluster.Settings.HostnameLabel, cluster.Settings.SkipTopologyCheck
+	observed.Cluster = cluster.Pods
+	observed.HostLabel = cluster.Settings.HostnameLabel
 	observed.State = plan.State{Known: map[int]plan.Known{}, Live: map[int]plan.Live{}}
 	if err := c.objects(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
@@ -132,21 +129,15 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 			return DaemonObserved{}, err
 		}
 	}
-	if observed.starts() && !observed.AnyTopology {
-		tree, err := cephosd.New(cluster.Ceph).Tree(ctx)
-		if err != nil {
-			return DaemonObserved{}, fmt.Errorf("reading the CRUSH tree: %w", err)
-		}
-		observed.Misplaced = observed.topologyConflicts(cl, tree)
-	}
 	if err := c.stranded(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
 	if !observed.State.MapRead {
 		return observed, nil
 	}
-	if err := observed.classes(ctx, cluster.Ceph); err != nil {
-		return DaemonObserved{}, fmt.Errorf("querying OSD device classes: %w", err)
+	observed.Tree, err = readTree(ctx, cluster.Ceph)
+	if err != nil {
+		return DaemonObserved{}, err
 	}
 	if observed.Unlockable, err = osdkey.Available(ctx, c.Cache, cl.Namespace); err != nil {
 		return DaemonObserved{}, err
@@ -294,10 +285,13 @@ func liveOf(d *appsv1.Deployment) plan.Live {
 
 // build computes the desired Deployments.
 func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
-	entries := map[string][]int{}
-	for i, n := range cl.Spec.Storage.Nodes {
-		entries[n.Name] = append(entries[n.Name], i)
+	nodes := make([]corev1.Node, 0, len(s.Nodes))
+	for _, n := range s.Nodes {
+		nodes = append(nodes, *n)
 	}
+	resolver := selection.NewResolver(&cl.Spec, nodes, s.HostLabel)
+	locator := s.newLocator(resolver)
+	classes := deviceClasses(s.Tree)
 	cluster := s.Cluster
 	for _, d := range s.Decisions {
 		if d.Action != plan.Create && d.Action != plan.Keep && d.Action != plan.Rebuild || d.Record.UUID == "" {
@@ -307,13 +301,20 @@ func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
 			// Only the Deployment still has the hostname label of a deleted node.
 			d.Record.Host = live.Host
 		}
-		want, err := s.inputs(cl, d, entries[s.specNodeName(d.Record)])
+		want, err := s.inputs(cl, resolver, d, classes[d.ID])
 		if err == nil && d.Record.Volumes != nil {
 			err = s.onPVCs(cl, want)
 		}
 		if err != nil {
 			s.Problems = append(s.Problems, fmt.Sprintf("osd.%d: %v", d.ID, err))
 			continue
+		}
+		if want.osd.Location == "" && d.Record.Volumes == nil {
+			location, warning := locator.locate(d.ID, d.Record.Host)
+			want.osd.Location = location.String()
+			if warning != "" && !slices.Contains(s.Warnings, warning) {
+				s.Warnings = append(s.Warnings, warning)
+			}
 		}
 		live := s.Live[d.ID]
 		if d.Action == plan.Rebuild {
@@ -330,98 +331,65 @@ type daemonInputs struct {
 	osd     spec.OSD
 	user    podspec.User
 	keys    spec.Keys
+	// rookResources is the result of the function of that name. They apply as long as that keeps Rook's pods.
+	rookResources *corev1.ResourceRequirements
 	// unscanned is as in reports.Record.
 	unscanned bool
 }
 
-// deployment builds the Deployment. live is the existing one for the same disk, or nil.
+// deployment builds the Deployment. live is the existing one for the same disk, or nil. Its pods never
+// restart only to correct a label.
 func (in *daemonInputs) deployment(live *appsv1.Deployment) *appsv1.Deployment {
-	want := spec.Deployment(*in.cluster, in.osd, in.user)
+	if live == nil {
+		return in.render(in.user, nil)
+	}
+	if in.rookResources != nil {
+		user := in.user
+		user.Resources = *in.rookResources
+		if kept := in.render(user, live); keepPodLabels(kept, live, in.cluster.NodeImage) {
+			return kept
+		}
+	}
+	want := in.render(in.user, live)
+	if hasRookPods(live) || podLabelsOf(want) != podLabelsOf(live) {
+		keepPodLabels(want, live, in.cluster.NodeImage)
+	}
+	return want
+}
+
+func (in *daemonInputs) render(user podspec.User, live *appsv1.Deployment) *appsv1.Deployment {
+	want := spec.Deployment(*in.cluster, in.osd, user)
 	spec.AddRookRecord(want, in.osd, live)
 	spec.AddKeyring(want, in.keys)
 	if in.unscanned {
 		delete(want.Annotations, names.OSDRecordAnnotation) // a replacement must not rely on it
 	}
-	if live == nil {
-		return want
-	}
-	if ptr.Deref(live.Spec.Replicas, 1) == 0 {
+	if live != nil && ptr.Deref(live.Spec.Replicas, 1) == 0 {
 		want.Spec.Replicas = ptr.To[int32](0)
 	}
-	keepPodClassLabel(want, live, in.cluster.NodeImage)
 	return want
 }
 
-// inputs resolves an OSD's settings. entries are the indexes of its node in spec.storage.nodes.
-func (s *DaemonObserved) inputs(cl *cephv1.CephCluster, d plan.Decision, entries []int) (*daemonInputs, error) {
-	conf, location, err := s.place(cl, d, entries)
-	if err != nil {
-		return nil, err
-	}
-	class := s.class(d, conf)
-	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSD, cephv1.ResourcesKeyOSD)
-	user.Resources = spec.Resources(&cl.Spec, class, s.specNodeName(d.Record))
-	return &daemonInputs{user: user, unscanned: d.Record.Unscanned, osd: spec.OSD{
-		Record: d.Record.OSD, Host: d.Record.Host, Location: location, DeviceClass: class,
-		InitialWeight: conf.Device.InitialWeight, Exported: spec.DesiredExport(cl, s.Live[d.ID]), FlappingHours: cl.Spec.Storage.FlappingRestartIntervalHours,
+// inputs resolves an OSD's settings. class is the one that Ceph has for it, or "". The location is
+// left empty for a host OSD without a Deployment.
+func (s *DaemonObserved) inputs(cl *cephv1.CephCluster, resolver *selection.Resolver, d plan.Decision, class string) (*daemonInputs, error) {
+	live := s.Live[d.ID]
+	o := selection.OSD{Record: d.Record.OSD, Host: d.Record.Host, Class: cmp.Or(class, s.labelledClass(d)), New: !s.State.Known[d.ID].Booted, Live: live}
+	settings := resolver.Settings(o)
+	in := &daemonInputs{user: settings.Pod, unscanned: d.Record.Unscanned, osd: spec.OSD{
+		Record: d.Record.OSD, Host: d.Record.Host, DeviceClass: settings.Class,
+		InitialWeight: settings.Config.InitialWeight, Exported: spec.DesiredExport(cl, live), FlappingHours: cl.Spec.Storage.FlappingRestartIntervalHours,
 		Startup: cl.Spec.HealthCheck.StartupProbe[cephv1.KeyOSD], Liveness: cl.Spec.HealthCheck.LivenessProbe[cephv1.KeyOSD],
-	}}, nil
-}
-
-// specNodeName returns the name spec.storage.nodes uses for an OSD's node: the value of the
-// configured hostname label.
-func (s *DaemonObserved) specNodeName(r reports.Record) string {
-	if n := s.Nodes[r.Node]; n != nil && s.HostLabel != "" {
-		return n.Labels[s.HostLabel]
+	}}
+	in.rookResources = rookResources(cl, resolver, o, settings)
+	if live != nil {
+		// Both only matter when the OSD joins the CRUSH map, so it is not restarted for them.
+		in.osd.InitialWeight = spec.FlagOf(live, spec.WeightFlag)
+		in.osd.Location = spec.LocationOf(live)
+	} else if o.New && settings.Invalid != nil {
+		return nil, settings.Invalid // an edit since its disk was prepared; it might join with the wrong root or weight
 	}
-	return r.Host
-}
-
-// place returns the OSD's device settings and CRUSH location. The location is fixed at creation,
-// so that a later label change does not move data. If the Deployment is recreated, as when a
-// cluster is adopted, Ceph preserves the location: it ignores levels above the host for an OSD
-// already in the CRUSH map.
-func (s *DaemonObserved) place(cl *cephv1.CephCluster, d plan.Decision, entries []int) (selection.Settings, string, error) {
-	if d.Record.Volumes != nil {
-		return s.placeOnPVCs(cl, d.Record.OSD)
-	}
-	conf, problems := selection.Config(cl.Spec.Storage.Config, "spec.storage.config", selection.Settings{})
-	devices, field := cl.Spec.Storage.Devices, "spec.storage"
-	for _, i := range entries {
-		if n := cl.Spec.Storage.Nodes[i]; !cl.Spec.Storage.UseAllNodes {
-			var more []selection.Problem
-			field = fmt.Sprintf("spec.storage.nodes[%d]", i)
-			conf, more = selection.Config(n.Config, field+".config", conf)
-			problems, devices = append(problems, more...), selection.Effective(cl.Spec.Storage.Selection, n.Selection).Devices
-		}
-	}
-	for i, dev := range devices {
-		if selection.Matches(cmp.Or(dev.FullPath, dev.Name), d.Record.Data) {
-			own, more := selection.Config(dev.Config, fmt.Sprintf("%s.devices[%d].config", field, i), conf)
-			conf, problems = own, append(problems, more...)
-			break
-		}
-	}
-	if live := s.Live[d.ID]; live != nil && spec.LocationOf(live) != "" {
-		// The weight only matters when the OSD joins the CRUSH map, so it is not restarted for it.
-		conf.Device.InitialWeight = spec.FlagOf(live, spec.WeightFlag)
-		return conf, spec.LocationOf(live), nil
-	}
-	if len(problems) > 0 {
-		return conf, "", fmt.Errorf("%s: %s", problems[0].Field, problems[0].Message)
-	}
-	labels := map[string]string{}
-	if n := s.Nodes[d.Record.Node]; n != nil {
-		labels = n.Labels
-	}
-	location, err := selection.Topology(labels, d.Record.Host, conf.CrushRoot, s.AnyTopology)
-	if err != nil {
-		return conf, "", fmt.Errorf("node %s: %w", d.Record.Node, err)
-	}
-	if why := s.Misplaced[podspec.HostLabel(d.Record.Host)]; why != "" {
-		return conf, "", errors.New(why)
-	}
-	return conf, location, nil
+	return in, nil
 }
 
 // starts reports whether any OSD is about to start for the first time.
@@ -453,6 +421,9 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 		case plan.Conflict:
 			asked = append(asked, d.Why)
 		}
+	}
+	if len(observed.Warnings) > 0 {
+		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "TopologyLabelIgnored", Message: kit.FewOf(observed.Warnings, "; ")})
 	}
 	replaceStranded(observed, &p)
 	if p.Wait == nil {

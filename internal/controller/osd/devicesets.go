@@ -23,13 +23,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // deviceSets reads the input of deviceset.Plan. bootstrap holds the bootstrap keyring.
@@ -48,6 +46,7 @@ func (c *Provisioner) deviceSets(ctx context.Context, cl *cephv1.CephCluster, cl
 		return observed, fmt.Errorf("listing nodes: %w", err)
 	}
 	observed.Nodes = nodes.Items
+	observed.HostLabel = cluster.Settings.HostnameLabel
 	if observed.Unlockable, err = osdkey.Available(ctx, c.Cache, cl.Namespace); err != nil {
 		return observed, err
 	}
@@ -127,18 +126,8 @@ func (s *DaemonObserved) onPVCs(cl *cephv1.CephCluster, in *daemonInputs) (err e
 	if r.Encrypted && !s.Unlockable.Has(r.Volumes.Data) {
 		return errors.New("it is not started or updated while " + osdkey.Unavailable)
 	}
-	in.osd.Set = spec.SetPodOf(&cl.Spec, r.Volumes.Set, in.osd.DeviceClass, s.Live[r.ID])
-	in.user.Placement, in.user.Resources = cephv1.Placement{}, in.osd.Set.Resources
+	in.osd.Set = spec.SetPodOf(&cl.Spec, r.Volumes.Set, s.Live[r.ID])
+	in.osd.Location = r.Volumes.Location
 	in.osd.Set.Sizes, err = s.Sets.Sizes(r.Volumes.PVCs)
 	return err
-}
-
-// placeOnPVCs is place for an OSD on PVCs. The weight only matters when the OSD joins the CRUSH map.
-func (s *DaemonObserved) placeOnPVCs(cl *cephv1.CephCluster, r wire.OSD) (conf selection.Settings, location string, err error) {
-	if live := s.Live[r.ID]; live != nil {
-		conf.Device.InitialWeight = spec.FlagOf(live, spec.WeightFlag)
-	} else if set, invalid := deviceset.Resolve(&cl.Spec, r.Volumes.Set); !s.State.Known[r.ID].Booted && spec.SetOf(&cl.Spec, r.Volumes.Set) != nil {
-		conf.Device.InitialWeight, err = set.Config.InitialWeight, invalid
-	}
-	return conf, r.Volumes.Location, err
 }

@@ -76,7 +76,8 @@ func (c *Provisioner) nodesInUse(ctx context.Context, cl *cephv1.CephCluster, ho
 		listed.Insert(n.Name)
 	}
 	for i := range nodes.Items {
-		if n := &nodes.Items[i]; cl.Spec.Storage.UseAllNodes || listed.Has(n.Labels[hostLabel]) || observed.Hosts[n.Labels[corev1.LabelHostname]] {
+		n := &nodes.Items[i]
+		if cl.Spec.Storage.UseAllNodes || listed.Has(n.Name) || listed.Has(n.Labels[hostLabel]) || observed.Hosts[n.Labels[corev1.LabelHostname]] {
 			names = append(names, n.Name)
 		}
 	}

@@ -9,7 +9,6 @@
 package osd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -124,10 +123,18 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 	if err != nil {
 		return scan.Observed{}, fmt.Errorf("listing nodes: %w", err)
 	}
-	label := cmp.Or(cluster.Settings.HostnameLabel, corev1.LabelHostname)
-	observed.Resolved = selection.Resolve(&cl.Spec, nodes.Items, label)
+	resolver := selection.NewResolver(&cl.Spec, nodes.Items, cluster.Settings.HostnameLabel)
+	observed.Resolved = resolver.Nodes()
 	if err := c.objects(ctx, cl, cluster, &observed); err != nil {
 		return scan.Observed{}, err
+	}
+	if !cluster.Settings.SkipTopologyCheck {
+		checked, err := refuseMisplaced(ctx, cluster.Ceph, resolver, observed)
+		if err != nil {
+			observed.Unreachable = err.Error()
+			return observed, nil
+		}
+		observed.Resolved.Nodes = checked
 	}
 	c.foreign(ctx, cl, &observed)
 	observed.Restarts = scan.Restarts(cl, observed, c.Operator.Created)

@@ -2,7 +2,6 @@ package osd
 
 import (
 	"errors"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -26,7 +25,7 @@ import (
 // the Deployment is pinned.
 func TestCustomHostLabelAndDeletedNodes(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
-	cl.Spec.Storage.Nodes = []cephv1.Node{{Name: "rack1-slot2", Config: map[string]string{"crushRoot": "fast"}}}
+	cl.Spec.Storage.Nodes = []cephv1.Node{{Name: "rack1-slot2", Config: map[string]string{"deviceClass": "fast"}}}
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1.example.com", Labels: map[string]string{corev1.LabelHostname: "n1", "example.com/slot": "rack1-slot2"}}}
 	record := reports.Record{Node: "n1.example.com", Host: "n1"}
 	record.ID, record.UUID, record.Mode = 0, "u", "raw"
@@ -36,7 +35,7 @@ func TestCustomHostLabelAndDeletedNodes(t *testing.T) {
 		Decisions: []plan.Decision{{ID: 0, Action: plan.Create, Record: record}},
 	}
 	observed.build(cl)
-	if d := observed.Desired[0].Build(); d == nil || !strings.HasPrefix(d.Annotations[names.CrushLocationAnnotation], "root=fast host=n1") {
+	if d := observed.Desired[0].Build(); d.Labels[names.DeviceClassLabel] != "fast" || d.Annotations[names.CrushLocationAnnotation] != "root=default host=rack1-slot2" {
 		t.Fatalf("%v %+v", observed.Problems, d)
 	}
 	// Deleting the Node does not change the pod template.

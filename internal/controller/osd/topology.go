@@ -2,63 +2,114 @@ package osd
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
-	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// topologyConflicts returns, by CRUSH host name, why a host's first OSD must not start. Hosts in
-// the CRUSH tree stay where they are. If two new hosts contradict each other both wait, so that
-// the user can relabel either.
-func (s *DaemonObserved) topologyConflicts(cl *cephv1.CephCluster, tree cephosd.Tree) map[string]string {
-	placed, pending := hostLocations(tree), map[string]selection.Location{}
-	for _, d := range s.Live { // started, but possibly not in the tree yet
-		if l := selection.ParseLocation(d.Annotations[names.CrushLocationAnnotation]); placed[l["host"]] == nil {
-			placed[l["host"]] = l
-		}
+// readTree reads the CRUSH tree.
+func readTree(ctx context.Context, commander ceph.Commander) (cephosd.Tree, error) {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	tree, err := cephosd.New(commander).Tree(ctx)
+	if err != nil {
+		return cephosd.Tree{}, fmt.Errorf("reading the CRUSH tree: %w", err)
 	}
-	nodes := make([]corev1.Node, 0, len(s.Nodes))
-	for _, n := range s.Nodes {
-		nodes = append(nodes, *n)
-	}
-	for _, n := range selection.Resolve(&cl.Spec, nodes, cmp.Or(s.HostLabel, corev1.LabelHostname)).Nodes {
-		text, err := selection.Topology(s.Nodes[n.Name].Labels, n.Host, n.CrushRoot, false)
-		if l := selection.ParseLocation(text); err == nil && placed[l["host"]] == nil {
-			pending[l["host"]] = l
-		}
-	}
-	fixed, movable, out := onePerBucket(placed), onePerBucket(pending), map[string]string{}
-	for host, l := range pending {
-		for _, other := range fixed {
-			out[host] = cmp.Or(out[host], l.Conflict(other))
-		}
-		for _, other := range movable {
-			out[host] = cmp.Or(out[host], l.Conflict(other), other.Conflict(l))
-		}
-	}
-	return out
+	return tree, nil
 }
 
-// onePerBucket keeps the first of the hosts that share a parent bucket, so that the comparisons
-// grow with the racks rather than the hosts.
-func onePerBucket(hosts map[string]selection.Location) []selection.Location {
-	var out []selection.Location
-	seen := map[string]bool{}
-	for _, host := range slices.Sorted(maps.Keys(hosts)) {
-		parents := maps.Clone(hosts[host])
-		delete(parents, "host")
-		if key := fmt.Sprint(parents); !seen[key] {
-			seen[key], out = true, append(out, hosts[host])
+// refuseMisplaced returns the selected nodes, with no disk selected on those whose topology labels are
+// refused. They are still scanned, so that the OSDs that they already have can start.
+func refuseMisplaced(ctx context.Context, commander ceph.Commander, resolver *selection.Resolver, observed scan.Observed) ([]selection.Node, error) {
+	nodes := slices.Clone(observed.Resolved.Nodes)
+	placed := map[string]selection.Location{}
+	var hosts []string
+	mayConflict := false
+	for _, n := range nodes {
+		hosts = append(hosts, n.Host)
+		l, warning := resolver.Location(n.Host, resolver.CRUSHHost(n.Host))
+		hasTopologyLabels := len(l) > 2 || warning != "" // more than the root and the host
+		if observed.Hosts[n.Host] {
+			placed[l["host"]] = l // started, but possibly not in the tree yet
+		} else if hasTopologyLabels {
+			mayConflict = true
 		}
 	}
-	return out
+	if !mayConflict {
+		return nodes, nil
+	}
+	tree, err := readTree(ctx, commander)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(placed, hostLocations(tree))
+	refused := resolver.Refusals(hosts, placed)
+	for i, n := range nodes {
+		if why := refused[n.Host]; why != "" {
+			nodes[i].Refused = why
+			nodes[i].Selection = wire.Selection{}
+		}
+	}
+	return nodes, nil
+}
+
+// locator finds the CRUSH location of host OSDs that get a new Deployment. Nodes are identified by
+// their kubernetes.io/hostname label.
+type locator struct {
+	resolver *selection.Resolver
+	// placed holds the hosts in the CRUSH tree by name, and namesake the node that each name refers to.
+	placed   map[string]selection.Location
+	namesake map[string]string
+	// bucketOf holds the CRUSH host of each OSD that has booted.
+	bucketOf map[int]string
+	// formerName holds, by node, a CRUSH host that has OSDs of the node and the name of no other node.
+	formerName map[string]string
+}
+
+func (s *DaemonObserved) newLocator(resolver *selection.Resolver) locator {
+	l := locator{resolver: resolver, placed: hostLocations(s.Tree), namesake: map[string]string{}, bucketOf: map[int]string{}, formerName: map[string]string{}}
+	for _, name := range sortedKeys(s.Nodes) {
+		host := s.Nodes[name].Labels[corev1.LabelHostname]
+		l.namesake[podspec.HostLabel(host)] = cmp.Or(l.namesake[podspec.HostLabel(host)], host)
+		l.namesake[resolver.CRUSHHost(host)] = host
+	}
+	buckets := s.Tree.Buckets("host")
+	for _, d := range s.Decisions {
+		bucket := buckets[ceph.OSDName(d.ID)]
+		if bucket == "" || !s.State.Known[d.ID].Booted {
+			continue
+		}
+		l.bucketOf[d.ID] = bucket
+		if other := l.namesake[bucket]; other == "" || other == d.Record.Host {
+			l.formerName[d.Record.Host] = bucket
+		}
+	}
+	return l
+}
+
+// locate returns where Ceph has the OSD or its node. Labels count only for a node that Ceph does not have.
+// A disk from another machine joins its new node, because two CRUSH hosts can hold two replicas.
+func (l locator) locate(id int, host string) (_ selection.Location, warning string) {
+	if bucket := l.bucketOf[id]; bucket != "" && l.namesake[bucket] == host {
+		return l.placed[bucket], ""
+	}
+	for _, bucket := range []string{l.resolver.CRUSHHost(host), l.formerName[host]} {
+		if location := l.placed[bucket]; location != nil {
+			return location, ""
+		}
+	}
+	return l.resolver.Location(host, l.resolver.CRUSHHost(host))
 }
 
 func hostLocations(tree cephosd.Tree) map[string]selection.Location {

@@ -1,6 +1,9 @@
 package osd
 
 import (
+	"context"
+	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 
@@ -8,18 +11,32 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
-	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
+	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 )
 
-func TestDuplicateRack(t *testing.T) {
-	cl := &cephv1.CephCluster{}
-	cl.Spec.Storage.UseAllNodes = true
-	n1Placed := cephosd.Tree{Nodes: []cephosd.Node{
-		{ID: -1, Type: "root", Name: "default", Children: []int{-2}}, {ID: -2, Type: "zone", Name: "east", Children: []int{-3}},
-		{ID: -3, Type: "rack", Name: "rack1", Children: []int{-4}}, {ID: -4, Type: "host", Name: "n1"},
-	}}
+func nodeAt(name, zone, rack string) *corev1.Node {
+	labels := map[string]string{corev1.LabelHostname: name, corev1.LabelTopologyZone: zone, "topology.rook.io/rack": rack}
+	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}}
+}
+
+// fixedTree is a Ceph that answers `osd tree`.
+type fixedTree struct {
+	ceph.Commander
+	tree cephosd.Tree
+	err  error
+}
+
+func (f fixedTree) Mon(context.Context, ceph.Command) (ceph.Reply, error) {
+	out, err := json.Marshal(f.tree)
+	return ceph.Reply{Out: out}, errors.Join(err, f.err)
+}
+
+func TestMisplacedNodesTakeNoDisk(t *testing.T) {
+	cluster := &cephv1.ClusterSpec{Storage: cephv1.StorageScopeSpec{UseAllNodes: true, Selection: cephv1.Selection{UseAllDevices: new(true)}}}
+	n1Placed := treeWith("n1", 0)
 	for _, c := range []struct {
 		zone, rack string // of n2
 		tree       cephosd.Tree
@@ -32,25 +49,32 @@ func TestDuplicateRack(t *testing.T) {
 		{"", "rack1", n1Placed, ""},
 		{"west", "rack2", cephosd.Tree{}, ""},
 		{"east", "rack1", n1Placed, ""},
+		{"n2", "", cephosd.Tree{}, ""},
+		{"same", "same", cephosd.Tree{}, "n2"},
+		{"same", "same", treeWith("n2", 0), ""},
+		{"rack1", "rack1", n1Placed, ""},
 	} {
-		s := DaemonObserved{Nodes: map[string]*corev1.Node{}}
-		for name, at := range map[string][2]string{"n1": {"east", "rack1"}, "n2": {c.zone, c.rack}} {
-			s.Nodes[name] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name, corev1.LabelTopologyZone: at[0], "topology.rook.io/rack": at[1]}}}
+		resolver := selection.NewResolver(cluster, []corev1.Node{*nodeAt("n1", "east", "rack1"), *nodeAt("n2", c.zone, c.rack)}, "")
+		observed := scan.Observed{Resolved: resolver.Nodes()}
+		nodes, err := refuseMisplaced(t.Context(), fixedTree{tree: c.tree}, resolver, observed)
+		if err != nil || len(nodes) != 2 {
+			t.Fatalf("nodes = %v, %v; want both to be scanned", nodes, err)
 		}
-		s.Misplaced = s.topologyConflicts(cl, c.tree)
 		refused := ""
-		for _, name := range []string{"n1", "n2"} {
-			if _, _, err := s.place(cl, plan.Decision{Record: reports.Record{Node: name, Host: name}}, nil); err != nil {
-				refused += name
-				for _, want := range []string{"n1", "n2", "topology.rook.io/rack"} {
-					if !strings.Contains(err.Error(), want) {
-						t.Errorf("%q does not name %s", err, want)
-					}
-				}
+		for _, n := range nodes {
+			if n.Selection.UseAll {
+				continue
+			}
+			refused += n.Name
+			if !strings.Contains(n.Refused, "topology.") {
+				t.Errorf("Refused = %q, want it to name a label", n.Refused)
 			}
 		}
 		if refused != c.refused {
-			t.Errorf("%+v: refused %q", c, refused)
+			t.Errorf("zone %q, rack %q: refused %q, want %q", c.zone, c.rack, refused, c.refused)
+		}
+		if _, err := refuseMisplaced(t.Context(), fixedTree{err: errors.New("no quorum")}, resolver, observed); err == nil {
+			t.Error("an unreadable tree counts as empty")
 		}
 	}
 }

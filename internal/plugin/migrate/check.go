@@ -160,6 +160,7 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 		f.add(cl, false, "spec.removeOSDsIfOutAndSafeToRemove: it is ignored until you set it again, "+
 			"because Castellan purges such OSDs from Ceph, where Rook only deletes their Deployments")
 	}
+	in.checkStorage(cl, f)
 	if cl.Spec.Storage.Migration.Confirmation != "" {
 		f.add(cl, true, "spec.storage.migration.confirmation: Castellan does not continue a migration of Rook; remove it first")
 	}

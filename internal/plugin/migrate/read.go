@@ -34,6 +34,7 @@ type Installation struct {
 	namespace string
 	// resources are the custom resources. objects also has the built-in kinds beside them.
 	resources, objects []client.Object
+	nodes              []corev1.Node
 }
 
 // Read reads the installation whose operator is in namespace or, unless explicit is set, the only
@@ -77,6 +78,11 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 			return nil, err
 		}
 	}
+	nodes, err := kube.List(ctx, c, &corev1.NodeList{})
+	if err != nil {
+		return nil, fmt.Errorf("listing nodes: %w", err)
+	}
+	in.nodes = nodes.Items
 	in.objects = slices.Concat(in.objects, in.resources)
 	return in, nil
 }

@@ -15,12 +15,13 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // restart adds a workload and its pods to r.Restarts, unless why is "".
@@ -39,8 +40,9 @@ func (in *Installation) restart(r *Report, workload client.Object, selector *met
 
 // checkDaemons applies the operator's rule for adoption to every daemon of a cluster.
 func (in *Installation) checkDaemons(cl *cephv1.CephCluster, r *Report) {
+	osds := in.resolver(cl)
 	for _, d := range all[*appsv1.Deployment](in, cl.Namespace) {
-		if want := in.container(cl, d); want.Name != "" && rollout.Foreign(d) {
+		if want := in.container(cl, osds, d); want.Name != "" && rollout.Foreign(d) {
 			want.Image = cmp.Or(want.Image, cl.Spec.CephVersion.Image)
 			in.restart(r, d, d.Spec.Selector, rollout.AdoptionRestart(want, d))
 		}
@@ -49,15 +51,14 @@ func (in *Installation) checkDaemons(cl *cephv1.CephCluster, r *Report) {
 
 // container returns what the owner of a Deployment asks of its daemon's container. The name is ""
 // if it is not a daemon, and the image is "" for that of the cluster.
-func (in *Installation) container(cl *cephv1.CephCluster, d *appsv1.Deployment) corev1.Container {
+func (in *Installation) container(cl *cephv1.CephCluster, osds *selection.Resolver, d *appsv1.Deployment) corev1.Container {
 	daemon := names.DaemonOfApp(d.Labels["app"])
 	if daemon.Type == names.OSD {
-		class := d.Labels[names.DeviceClassLabel]
-		resources := osdspec.Resources(&cl.Spec, class, d.Labels[names.FailureDomainLabel])
+		o := selection.OSD{Host: d.Labels[names.FailureDomainLabel], Class: d.Labels[names.DeviceClassLabel], Live: d}
 		if d.Labels[names.PVCLabel] != "" {
-			resources = osdspec.SetPodOf(&cl.Spec, d.Labels[names.DeviceSetLabel], class, d).Resources
+			o.Record.Volumes = &wire.Volumes{Set: d.Labels[names.DeviceSetLabel]}
 		}
-		return corev1.Container{Name: daemon.Container, Resources: resources}
+		return corev1.Container{Name: daemon.Container, Resources: osds.Settings(o).Pod.Resources}
 	}
 	if daemon.OwnerKind == "" {
 		return corev1.Container{Name: daemon.Container, Resources: cl.Spec.Resources[string(daemon.Type)]}

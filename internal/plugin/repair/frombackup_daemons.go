@@ -213,23 +213,24 @@ func (r *fromBackup) createService(ctx context.Context, c podspec.Cluster, id st
 
 func (r *fromBackup) osdDeployment(c podspec.Cluster, found reports.Record) *appsv1.Deployment {
 	spec := &r.object.Spec
-	user := podspec.UserOf(spec, cephv1.KeyOSD, cephv1.ResourcesKeyOSD)
-	user.Resources = osdspec.Resources(spec, found.DeviceClass, found.Host)
+	var nodes []corev1.Node
+	if node := r.nodes[found.Host]; node != nil {
+		nodes = append(nodes, *node)
+	}
+	resolver := selection.NewResolver(spec, nodes, corev1.LabelHostname)
+	user := resolver.Settings(selection.OSD{Record: found.OSD, Host: found.Host, Class: found.DeviceClass}).Pod
 	o := osdspec.OSD{
 		Record: found.OSD, Host: found.Host, DeviceClass: found.DeviceClass, FlappingHours: spec.Storage.FlappingRestartIntervalHours,
 		Startup: spec.HealthCheck.StartupProbe[cephv1.KeyOSD], Liveness: spec.HealthCheck.LivenessProbe[cephv1.KeyOSD],
 	}
 	if v := found.Volumes; v != nil {
-		o.Location, o.Set = v.Location, osdspec.SetPodOf(spec, v.Set, o.DeviceClass, nil)
-		user.Placement, user.Resources = cephv1.Placement{}, o.Set.Resources
+		o.Location = v.Location
+		o.Set = osdspec.SetPodOf(spec, v.Set, nil)
 		return osdspec.Deployment(c, o, user)
 	}
 	// Ceph ignores the levels above the host for an OSD that is in that host already.
-	node, root := r.nodes[found.Host], ""
-	for _, n := range selection.Resolve(spec, []corev1.Node{*node}, corev1.LabelHostname).Nodes {
-		root = n.CrushRoot
-	}
-	o.Location, _ = selection.Topology(node.Labels, found.Host, root, true) // only its check fails
+	location, _ := resolver.Location(found.Host, found.Host)
+	o.Location = location.String()
 	return osdspec.Deployment(c, o, user)
 }
 

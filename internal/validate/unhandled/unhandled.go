@@ -126,8 +126,11 @@ func modules(spec *cephv1.ClusterSpec, add adder) {
 func storage(s *cephv1.StorageScopeSpec, add adder) {
 	config(s.Config, "spec.storage.config", add)
 	devices(s.Devices, "spec.storage.devices", add)
+	listed := map[string]bool{}
 	for i := range s.Nodes {
 		at := fmt.Sprintf("spec.storage.nodes[%d]", i)
+		add(listed[s.Nodes[i].Name], at, "only the first entry of a node counts; merge them")
+		listed[s.Nodes[i].Name] = true
 		config(s.Nodes[i].Config, at+".config", add)
 		devices(s.Nodes[i].Devices, at+".devices", add)
 		add(len(s.Nodes[i].VolumeClaimTemplates) > 0, at+".volumeClaimTemplates", "only the templates in storageClassDeviceSets create OSDs")
@@ -152,6 +155,7 @@ func config(m map[string]string, path string, add adder) {
 	for _, p := range problems {
 		add(p.Unknown, path+"["+p.Key+"]", "this key has no effect; "+p.Hint)
 	}
+	add(given.CrushRoot != "" && path != "spec.storage.config", path+"["+storageconfig.CrushRoot+"]", "only spec.storage.config sets the CRUSH root")
 	storeType(given.StoreType, path+"["+storageconfig.StoreType+"]", add)
 }
 

@@ -1,29 +1,20 @@
 package selection
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// Location maps CRUSH bucket types to names, including host and root.
-type Location map[string]string
-
-// ParseLocation parses the result of Topology.
-func ParseLocation(s string) Location {
-	l := Location{}
-	for level := range strings.FieldsSeq(s) {
-		kind, name, _ := strings.Cut(level, "=")
-		l[kind] = name
-	}
-	return l
-}
-
-// Conflict explains why a new host at l would not end up there in a CRUSH map that has other, or
+// conflict explains why a new host at l would not end up there in a CRUSH map that has other, or
 // returns "". Bucket names are global, so Ceph would attach the host to the existing bucket of that
 // name, wherever it is. Levels that l does not set may have any value.
-func (l Location) Conflict(other Location) string {
+func (l Location) conflict(other Location) string {
 	above := []string{"root"}
 	for _, level := range levels {
 		name := l[level.crush]
@@ -46,4 +37,76 @@ func (l Location) Conflict(other Location) string {
 		above = append(above, level.crush)
 	}
 	return ""
+}
+
+// Refusals returns why the topology labels of some nodes do not allow their first OSD. hosts and the
+// keys of the result are kubernetes.io/hostname labels. placed holds the existing CRUSH hosts by name;
+// those are never refused. If two new hosts contradict each other both are, so that the user can relabel either.
+func (r *Resolver) Refusals(hosts []string, placed map[string]Location) map[string]string {
+	isPlaced := func(host string) bool { return placed[r.CRUSHHost(host)] != nil }
+	fixed := onePerBucket(placed)
+	// A cluster that already runs with a value at two levels must be able to grow.
+	repeatsInUse := slices.ContainsFunc(hosts, func(host string) bool {
+		kind, name, why := repeatedValue(r.nodeOf(host))
+		if why == "" {
+			return false
+		}
+		return isPlaced(host) || slices.ContainsFunc(fixed, func(l Location) bool { return l[kind] == name })
+	})
+	refused := map[string]string{}
+	pending := map[string]Location{}
+	for _, host := range hosts {
+		if isPlaced(host) {
+			continue
+		}
+		l, _ := r.Location(host, r.CRUSHHost(host))
+		if !repeatsInUse {
+			_, _, refused[host] = repeatedValue(r.nodeOf(host))
+		}
+		for _, other := range fixed {
+			refused[host] = cmp.Or(refused[host], l.conflict(other))
+		}
+		if refused[host] == "" {
+			pending[host] = l
+		}
+	}
+	movable := onePerBucket(pending)
+	for host, l := range pending {
+		for _, other := range movable {
+			refused[host] = cmp.Or(refused[host], l.conflict(other), other.conflict(l))
+		}
+	}
+	maps.DeleteFunc(refused, func(_, why string) bool { return why == "" })
+	return refused
+}
+
+// repeatedValue finds two topology labels of a node that have one value. It returns the type and name of
+// the lower bucket, and a message that is "" if there are no such labels.
+func repeatedValue(node *corev1.Node) (kind, name, why string) {
+	lowest := map[string]string{}
+	for _, level := range slices.Backward(levels) {
+		name := podspec.HostLabel(node.Labels[level.label])
+		if kind := lowest[name]; kind != "" && name != "" {
+			return kind, name, fmt.Sprintf("label %s has the value %q, which is also the %s; a CRUSH bucket cannot be in two places, "+
+				"so change the label, or set ROOK_SKIP_OSD_TOPOLOGY_CHECK to leave it out", level.label, name, kind)
+		}
+		lowest[name] = level.crush
+	}
+	return "", "", ""
+}
+
+// onePerBucket keeps the first of the hosts that share a parent bucket, so that the comparisons
+// grow with the racks rather than the hosts.
+func onePerBucket(hosts map[string]Location) []Location {
+	var out []Location
+	seen := map[string]bool{}
+	for _, host := range slices.Sorted(maps.Keys(hosts)) {
+		parents := maps.Clone(hosts[host])
+		delete(parents, "host")
+		if key := fmt.Sprint(parents); !seen[key] {
+			seen[key] = true
+			out = append(out, hosts[host])
+		}
+	}
+	return out
 }

@@ -2,6 +2,7 @@ package selection
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,7 +22,7 @@ import (
 // DeviceSet is a valid storageClassDeviceSet.
 type DeviceSet struct {
 	*cephv1.StorageClassDeviceSet
-	// Config holds the CRUSH settings from the annotations of the data template.
+	// Config holds the CRUSH settings from the annotations of the data template, and the encryption.
 	Config wire.Config
 	// Field is the set's path in the CephCluster, for messages.
 	Field     string
@@ -49,6 +50,10 @@ func ResolveDeviceSet(cluster *cephv1.ClusterSpec, name string) (DeviceSet, erro
 	}
 	if p := arbiterProblem(cluster); p != nil {
 		return DeviceSet{}, fmt.Errorf("%s: %s", p.Field, p.Message)
+	}
+	root := map[string]string{storageconfig.CrushRoot: cluster.Storage.Config[storageconfig.CrushRoot]}
+	if _, problems := overlay(wire.Config{}, root, storageField); len(problems) > 0 {
+		return DeviceSet{}, errors.New(problems[0].String())
 	}
 	for j := range s.VolumeClaimTemplates {
 		if err := s.addTemplate(&s.VolumeClaimTemplates[j], fmt.Sprintf("%s.volumeClaimTemplates[%d]", s.Field, j)); err != nil {
@@ -83,22 +88,34 @@ func (s *DeviceSet) addTemplate(t *cephv1.VolumeClaimTemplate, field string) err
 	case role != device.RoleBlock:
 		return nil
 	}
-	var settings Settings
 	for _, key := range [][2]string{
 		{"crushDeviceClass", storageconfig.DeviceClass}, {"crushInitialWeight", storageconfig.InitialWeight}, {"crushPrimaryAffinity", storageconfig.PrimaryAffinity},
 	} {
 		if value := t.Annotations[key[0]]; value != "" {
 			var problems []Problem
-			if settings, problems = Config(map[string]string{key[1]: value}, "", settings); len(problems) > 0 {
+			s.Config, problems = overlay(s.Config, map[string]string{key[1]: value}, "")
+			if len(problems) > 0 {
 				return fmt.Errorf("%s.metadata.annotations[%s]: %s", field, key[0], problems[0].Message)
 			}
 		}
 	}
-	s.Config = settings.Device
+	s.Config.Encrypted = s.Encrypted
 	return nil
 }
 
 // PVCID returns the value of names.DeviceSetPVCIDLabel.
 func (s DeviceSet) PVCID(role device.Role, index int) string {
 	return strings.NewReplacer(".", "-", " ", "-").Replace(fmt.Sprintf("%s-%s-%d", s.Name, cmp.Or(s.Templates[role].Name, "data"), index))
+}
+
+// HostsOf returns the kubernetes.io/hostname labels of the nodes that may prepare a set's OSDs.
+func (r *Resolver) HostsOf(s DeviceSet) []string {
+	placement := spec.Placement(r.cluster, ptr.Deref(s.PreparePlacement, s.Placement))
+	var hosts []string
+	for i := range r.nodes {
+		if Unschedulable(&r.nodes[i], placement) == "" {
+			hosts = append(hosts, r.nodes[i].Labels[corev1.LabelHostname])
+		}
+	}
+	return hosts
 }

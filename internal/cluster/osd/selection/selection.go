@@ -1,15 +1,14 @@
-// Package selection resolves spec.storage and the cluster's nodes into one request per node,
-// listing the devices to scan and their settings.
+// Package selection says what spec.storage means: which nodes get OSDs, which devices they scan, and
+// the settings and CRUSH location of each OSD. Nothing else interprets those fields.
 //
 // It is pure and never guesses. An invalid setting, unknown node or malformed pattern is reported
 // as a Problem naming the field, and the affected node gets no request.
 package selection
 
 import (
+	"cmp"
 	"fmt"
-	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,10 +16,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
-	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/node/osd/choice"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
 )
 
 // Node is a node selected to run OSDs.
@@ -34,9 +30,8 @@ type Node struct {
 	// Index in spec.storage.nodes, -1 with useAllNodes.
 	Index     int
 	Selection wire.Selection
-	Resources corev1.ResourceRequirements
-	// CrushRoot is the host's CRUSH root, "default" unless overridden.
-	CrushRoot string
+	// Refused explains why the node is only scanned for existing OSDs, with an empty Selection, or is "".
+	Refused string
 }
 
 // Problem describes an invalid field. A problem on one node does not block other nodes.
@@ -46,6 +41,9 @@ type Problem struct {
 	// Node is the node that gets no OSDs as a result, or "" for all nodes.
 	Node string
 }
+
+// String returns the field and the message.
+func (p Problem) String() string { return p.Field + ": " + p.Message }
 
 // Result of resolving spec.storage.
 type Result struct {
@@ -57,266 +55,154 @@ type Result struct {
 
 // Resolve returns the nodes that run OSDs and the device selection for each. nodes lists all
 // cluster nodes; hostLabel is the label that spec.storage.nodes refers to.
-func Resolve(spec *cephv1.ClusterSpec, nodes []corev1.Node, hostLabel string) Result {
-	res := Result{Waiting: map[string]string{}}
-	s := &spec.Storage
-	base, problems := Config(s.Config, "spec.storage.config", Settings{})
-	if p := arbiterProblem(spec); p != nil {
-		problems = append(problems, *p)
+func Resolve(cluster *cephv1.ClusterSpec, nodes []corev1.Node, hostLabel string) Result {
+	return NewResolver(cluster, nodes, hostLabel).Nodes()
+}
+
+// Nodes is Resolve for the Resolver's nodes.
+func (r *Resolver) Nodes() Result {
+	res := Result{Waiting: map[string]string{}, Problems: slices.Clone(r.problems)}
+	if p := arbiterProblem(r.cluster); p != nil {
+		res.Problems = append(res.Problems, *p)
 	}
-	res.Problems = append(res.Problems, problems...)
-	if len(problems) > 0 {
+	if len(res.Problems) > 0 {
 		return res
 	}
-	placement := spec.Placement.ForDaemon(cephv1.KeyOSD)
-	byHost, pinned := map[string]*corev1.Node{}, map[string][]string{}
-	for i := range nodes {
-		byHost[nodes[i].Labels[hostLabel]] = &nodes[i]
-		pinned[nodes[i].Labels[corev1.LabelHostname]] = append(pinned[nodes[i].Labels[corev1.LabelHostname]], nodes[i].Name)
-	}
-	// If nodes share a hostname label, a prepare pod could run on the wrong one and consume its
-	// disks.
-	ambiguous := func(n *corev1.Node, field string) bool {
-		same := pinned[n.Labels[corev1.LabelHostname]]
-		if len(same) > 1 {
-			slices.Sort(same)
-			res.Problems = append(res.Problems, Problem{Field: field, Node: n.Name, Message: fmt.Sprintf("the nodes %s all have the label %s=%s, "+
-				"so a pod for node %s could run on the wrong node; give each node a unique value",
-				strings.Join(same, ", "), corev1.LabelHostname, n.Labels[corev1.LabelHostname], n.Name)})
+	nodes, problems := r.candidates()
+	res.Problems = problems
+	for _, node := range nodes {
+		resolved := r.resolveNode(node)
+		problems := slices.Concat(r.sharedHostname(node), resolved.problems)
+		for _, p := range problems {
+			p.Node = node.Name
+			res.Problems = append(res.Problems, p)
 		}
-		return len(same) > 1
-	}
-	if s.UseAllNodes {
-		for i := range nodes {
-			if ok, _ := fits(&nodes[i], placement); ok && ambiguous(&nodes[i], "spec.storage.useAllNodes") {
-				continue
-			}
-			res.add(&nodes[i], -1, cephv1.Node{}, spec, base, placement, hostLabel)
+		if len(problems) > 0 {
+			continue
 		}
-	} else {
-		for i, n := range s.Nodes {
-			node := byHost[n.Name]
-			if node == nil {
-				res.Problems = append(res.Problems, Problem{
-					Field: fmt.Sprintf("spec.storage.nodes[%d].name", i), Node: n.Name,
-					Message: fmt.Sprintf("no node has the label %s=%s", hostLabel, n.Name),
-				})
-				continue
-			}
-			if ambiguous(node, fmt.Sprintf("spec.storage.nodes[%d].name", i)) {
-				continue
-			}
-			res.add(node, i, n, spec, base, placement, hostLabel)
+		if why := unavailable(node); why != "" && !r.cluster.Storage.ScheduleAlways {
+			res.Waiting[node.Name] = why
 		}
+		res.Nodes = append(res.Nodes, Node{
+			Name: node.Name, Host: node.Labels[corev1.LabelHostname], Machine: node.Status.NodeInfo.SystemUUID + node.Status.NodeInfo.MachineID,
+			Index: r.entryOf(node), Selection: resolved.request,
+		})
 	}
 	slices.SortFunc(res.Nodes, func(a, b Node) int { return strings.Compare(a.Name, b.Name) })
 	return res
 }
 
+// candidates returns the nodes that the spec asks for and that placement allows, and a problem for each
+// listed node that is not among them.
+func (r *Resolver) candidates() (nodes []*corev1.Node, problems []Problem) {
+	if r.cluster.Storage.UseAllNodes {
+		for i := range r.nodes {
+			if r.excluded(&r.nodes[i]) == "" {
+				nodes = append(nodes, &r.nodes[i])
+			}
+		}
+		return nodes, nil
+	}
+	for i, entry := range r.cluster.Storage.Nodes {
+		problem := Problem{Field: nodeField(i) + ".name", Node: entry.Name}
+		node := r.bySpecName[entry.Name]
+		switch {
+		case node == nil:
+			problem.Message = fmt.Sprintf("no node has the label %s=%s, or that name", r.hostLabel, entry.Name)
+		case r.entryOf(node) != i:
+			continue // only the first entry of a node counts
+		case len(r.sharedHostname(node)) == 0: // otherwise Nodes reports that instead
+			problem.Message = r.excluded(node)
+		}
+		if problem.Message != "" {
+			problems = append(problems, problem)
+			continue
+		}
+		nodes = append(nodes, node)
+	}
+	return nodes, problems
+}
+
+// sharedHostname returns a problem if a node's prepare pod could run on another node and consume its disks.
+func (r *Resolver) sharedHostname(node *corev1.Node) []Problem {
+	host := node.Labels[corev1.LabelHostname]
+	if len(r.byHost[host]) == 1 {
+		return nil
+	}
+	var same []string
+	for _, n := range r.byHost[host] {
+		same = append(same, n.Name)
+	}
+	field := "spec.storage.useAllNodes"
+	if i := r.entryOf(node); i >= 0 {
+		field = nodeField(i) + ".name"
+	}
+	return []Problem{{Field: field, Message: fmt.Sprintf("the nodes %s all have the label %s=%s, "+
+		"so a pod for node %s could run on the wrong node; give each node a unique value",
+		strings.Join(same, ", "), corev1.LabelHostname, host, node.Name)}}
+}
+
 // arbiterProblem is set if a stretch cluster does not say which zone must stay without OSDs.
-func arbiterProblem(spec *cephv1.ClusterSpec) *Problem {
-	if l := zones.Of(spec); l != nil && l.Arbiter == "" {
+func arbiterProblem(cluster *cephv1.ClusterSpec) *Problem {
+	if l := zones.Of(cluster); l != nil && l.Arbiter == "" {
 		return &Problem{Field: zones.Field + ".zones", Message: "no OSD is created, because no zone is the arbiter; set arbiter: true on one"}
 	}
 	return nil
 }
 
-// add resolves one node.
-func (r *Result) add(node *corev1.Node, i int, n cephv1.Node, spec *cephv1.ClusterSpec, base Settings, placement cephv1.Placement, hostLabel string) {
-	if ok, why := fits(node, placement); !ok {
-		if i >= 0 {
-			r.Problems = append(r.Problems, Problem{
-				Field: fmt.Sprintf("spec.storage.nodes[%d].name", i), Node: n.Name, Message: "placement keeps OSDs off this node: " + why,
-			})
-		}
-		return
+// excluded returns why a node's disks get no OSDs, or "". A cordon only delays provisioning.
+func (r *Resolver) excluded(node *corev1.Node) string {
+	// Even with onlyApplyOSDPlacement, placement.all takes part in choosing the nodes.
+	merged := r.cluster.Placement[cephv1.KeyAll].Merge(r.cluster.Placement[cephv1.KeyOSD])
+	why := cmp.Or(
+		unmatched(node, merged),
+		untolerated(node, merged, corev1.TaintEffectPreferNoSchedule),
+		Unschedulable(node, r.pod.Placement),
+	)
+	if why != "" {
+		return "placement keeps OSDs off this node: " + why
 	}
-	if l := zones.Of(spec); l != nil && !slices.Contains(l.Data, node.Labels[l.Label]) {
-		if i >= 0 {
-			r.Problems = append(r.Problems, Problem{Field: fmt.Sprintf("spec.storage.nodes[%d].name", i), Node: n.Name,
-				Message: fmt.Sprintf("node %s has the label %s=%q, but a stretch cluster has OSDs only in %s",
-					node.Name, l.Label, node.Labels[l.Label], strings.Join(l.Data, " and "))})
-		}
-		return
+	if why := unmatched(node, r.cluster.Placement[cephv1.KeyOSDPrepare]); why != "" {
+		return "placement.prepareosd keeps OSDs off this node: " + why
 	}
-	field := "spec.storage"
-	if i >= 0 {
-		field = fmt.Sprintf("spec.storage.nodes[%d]", i)
+	if l := zones.Of(r.cluster); l != nil && !slices.Contains(l.Data, node.Labels[l.Label]) {
+		return fmt.Sprintf("node %s has the label %s=%q, but a stretch cluster has OSDs only in %s",
+			node.Name, l.Label, node.Labels[l.Label], strings.Join(l.Data, " and "))
 	}
-	settings, problems := Config(n.Config, field+".config", base)
-	if class := node.Labels[names.NodeDeviceClassLabel]; class != "" && len(problems) == 0 {
-		if settings.Device.DeviceClass != "" && settings.Device.DeviceClass != class {
-			problems = append(problems, Problem{Field: field + ".config[deviceClass]",
-				Message: fmt.Sprintf("is %q, but the node's label %s is %q; set both to the same value", settings.Device.DeviceClass, names.NodeDeviceClassLabel, class)})
-		}
-		settings.Device.DeviceClass = class
-	}
-	sel, more := devices(Effective(spec.Storage.Selection, n.Selection), field, settings)
-	problems = append(problems, more...)
-	if _, err := choice.Compile(sel); err != nil {
-		problems = append(problems, Problem{Field: field, Message: err.Error()})
-	}
-	for j := range problems {
-		problems[j].Node = node.Name
-	}
-	r.Problems = append(r.Problems, problems...)
-	if len(problems) > 0 {
-		return
-	}
-	if why := unavailable(node); why != "" && !spec.Storage.ScheduleAlways {
-		r.Waiting[node.Name] = why
-	}
-	r.Nodes = append(r.Nodes, Node{
-		Name: node.Name, Host: node.Labels[corev1.LabelHostname], Machine: node.Status.NodeInfo.SystemUUID + node.Status.NodeInfo.MachineID,
-		Index: i, Selection: sel, Resources: n.Resources, CrushRoot: settings.CrushRoot,
-	})
+	return ""
 }
 
-// Matches reports whether a device name or path from the spec refers to p.
-func Matches(ref string, p wire.Part) bool {
-	if ref == "" {
-		return false
-	}
-	if !strings.HasPrefix(ref, "/") {
-		ref = "/dev/" + ref
-	}
-	ref = path.Clean(ref)
-	own := []string{p.Path, p.ByID, p.ByPath}
-	if p.Disk != "" {
-		own = append(own, "/dev/"+p.Disk)
-	}
-	return slices.Contains(own, ref)
+// Unschedulable returns why a pod with a placement can never run on a node, or "".
+func Unschedulable(node *corev1.Node, p cephv1.Placement) string {
+	return cmp.Or(unmatched(node, p), untolerated(node, p, corev1.TaintEffectNoSchedule, corev1.TaintEffectNoExecute))
 }
 
-// Effective returns the node's own selection, or the cluster's if the node has none.
-func Effective(cluster, node cephv1.Selection) cephv1.Selection {
-	if node.UseAllDevices == nil && node.DeviceFilter == "" && node.DevicePathFilter == "" && len(node.Devices) == 0 {
-		return cluster
-	}
-	return node
-}
-
-// devices turns the API's selection into the request's.
-func devices(s cephv1.Selection, field string, base Settings) (wire.Selection, []Problem) {
-	sel := wire.Selection{
-		UseAll: s.UseAllDevices != nil && *s.UseAllDevices, Filter: s.DeviceFilter, PathFilter: s.DevicePathFilter, Config: base.Device,
-	}
-	var problems []Problem
-	for i, d := range s.Devices {
-		at := fmt.Sprintf("%s.devices[%d]", field, i)
-		ref := d.FullPath
-		if ref == "" {
-			ref = d.Name
-		}
-		if ref == "" {
-			problems = append(problems, Problem{Field: at, Message: "a device needs a name or a fullpath"})
-			continue
-		}
-		c, more := Config(d.Config, at+".config", base)
-		problems = append(problems, more...)
-		sel.Named = append(sel.Named, wire.Named{Ref: ref, Config: c.Device})
-	}
-	return sel, problems
-}
-
-// Invalid returns the problems of spec.storage that do not depend on the nodes.
-func Invalid(s *cephv1.StorageScopeSpec) []Problem {
-	_, all := Config(s.Config, "spec.storage.config", Settings{})
-	_, more := devices(s.Selection, "spec.storage", Settings{})
-	all = append(all, more...)
-	for i, n := range s.Nodes {
-		if field := fmt.Sprintf("spec.storage.nodes[%d]", i); !s.UseAllNodes {
-			_, own := Config(n.Config, field+".config", Settings{})
-			_, more = devices(n.Selection, field, Settings{})
-			all = slices.Concat(all, own, more)
-		}
-	}
-	return all
-}
-
-// Settings holds the parsed config fields of spec.storage.
-type Settings struct {
-	Device    wire.Config
-	CrushRoot string
-}
-
-// Config applies m on top of the inherited settings. Invalid values are returned as problems naming the
-// key. Unknown keys are ignored; package unhandled reports them.
-func Config(m map[string]string, field string, over Settings) (Settings, []Problem) {
-	s := over
-	if s.CrushRoot == "" {
-		s.CrushRoot = "default"
-	}
-	given, bad := storageconfig.Parse(m)
-	var problems []Problem
-	for _, b := range bad {
-		if !b.Unknown {
-			problems = append(problems, Problem{Field: fmt.Sprintf("%s[%s]", field, b.Key), Message: b.Problem + "; " + b.Hint})
-		}
-	}
-	s.override(m, given)
-	return s, problems
-}
-
-// override replaces the settings whose keys are present in m.
-func (s *Settings) override(m map[string]string, given storageconfig.Settings) {
-	d := &s.Device
-	for key := range m {
-		switch key {
-		case storageconfig.DatabaseSizeMB:
-			d.DatabaseSizeMB = uint64(given.DatabaseSizeMB)
-		case storageconfig.WalSizeMB:
-			d.WALSizeMB = uint64(given.WalSizeMB)
-		case storageconfig.OSDsPerDevice:
-			d.OSDsPerDevice = given.OSDsPerDevice
-		case storageconfig.EncryptedDevice:
-			d.Encrypted = given.EncryptedDevice
-		case storageconfig.MetadataDevice:
-			d.MetadataDevice = given.MetadataDevice
-		case storageconfig.DeviceClass:
-			d.DeviceClass = given.DeviceClass
-		case storageconfig.CrushRoot:
-			s.CrushRoot = given.CrushRoot
-		case storageconfig.InitialWeight:
-			d.InitialWeight = number(given.InitialWeight)
-		case storageconfig.PrimaryAffinity:
-			d.PrimaryAffinity = number(given.PrimaryAffinity)
-		}
-	}
-	if s.CrushRoot == "" {
-		s.CrushRoot = "default"
-	}
-}
-
-// number formats f for Ceph's command line, or returns "" if f is nil.
-func number(f *float64) string {
-	if f == nil {
+// unmatched returns why a node fails a required node affinity, or "".
+func unmatched(node *corev1.Node, p cephv1.Placement) string {
+	if p.NodeAffinity == nil || p.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution == nil {
 		return ""
 	}
-	return strconv.FormatFloat(*f, 'f', -1, 64)
+	sel, err := nodeaffinity.NewNodeSelector(p.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution)
+	if err != nil {
+		return "its nodeAffinity cannot be read: " + err.Error()
+	}
+	if !sel.Match(node) {
+		return "the node does not match its nodeAffinity"
+	}
+	return ""
 }
 
-// fits reports whether affinity and tolerations allow OSDs on a node. A cordon only delays
-// provisioning.
-func fits(node *corev1.Node, p cephv1.Placement) (bool, string) {
-	if p.NodeAffinity != nil && p.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution != nil {
-		sel, err := nodeaffinity.NewNodeSelector(p.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution)
-		if err != nil {
-			return false, "its nodeAffinity cannot be read: " + err.Error()
-		}
-		if !sel.Match(node) {
-			return false, "the node does not match its nodeAffinity"
-		}
-	}
+// untolerated describes a lasting taint with one of the effects that p does not tolerate, or returns "".
+func untolerated(node *corev1.Node, p cephv1.Placement, effects ...corev1.TaintEffect) string {
 	for _, t := range node.Spec.Taints {
-		if t.Effect == corev1.TaintEffectPreferNoSchedule || transient(t) {
+		if !slices.Contains(effects, t.Effect) || transient(t) {
 			continue
 		}
 		if !slices.ContainsFunc(p.Tolerations, func(tol corev1.Toleration) bool { return tolerates(tol, t) }) {
-			return false, fmt.Sprintf("taint %s=%s:%s is not tolerated", t.Key, t.Value, t.Effect)
+			return fmt.Sprintf("taint %s=%s:%s is not tolerated", t.Key, t.Value, t.Effect)
 		}
 	}
-	return true, ""
+	return ""
 }
 
 // transient reports whether a taint reflects a node's current condition rather than its role.
@@ -340,44 +226,4 @@ func unavailable(n *corev1.Node) string {
 		}
 	}
 	return ""
-}
-
-// levels are the CRUSH bucket types that node labels set, largest first.
-var levels = []struct{ crush, label string }{
-	{"region", corev1.LabelTopologyRegion}, {"zone", corev1.LabelTopologyZone},
-	{"datacenter", "topology.rook.io/datacenter"}, {"room", "topology.rook.io/room"}, {"pod", "topology.rook.io/pod"},
-	{"pdu", "topology.rook.io/pdu"}, {"row", "topology.rook.io/row"}, {"rack", "topology.rook.io/rack"}, {"chassis", "topology.rook.io/chassis"},
-}
-
-// LowestLevel returns a node's lowest topology label as label=value, or "" if it has none.
-func LowestLevel(labels map[string]string) string {
-	for _, l := range slices.Backward(levels) {
-		if value := labels[l.label]; value != "" {
-			return l.label + "=" + value
-		}
-	}
-	return ""
-}
-
-// Topology returns the CRUSH location for a node's labels, in Ceph's format. Unless unchecked is
-// true, the same value at two levels is an error, since a bucket cannot be in two places.
-func Topology(labels map[string]string, host, root string, unchecked bool) (string, error) {
-	if root == "" {
-		root = "default"
-	}
-	host = strings.ReplaceAll(host, ".", "-")
-	parts := []string{"root=" + root, "host=" + host}
-	seen := map[string]string{root: "root", host: "host"}
-	for _, l := range levels {
-		v := strings.ReplaceAll(labels[l.label], ".", "-")
-		if v == "" {
-			continue
-		}
-		if other, twice := seen[v]; twice && !unchecked {
-			return "", fmt.Errorf("label %s has the value %q, which is also the %s: a CRUSH bucket cannot be in two places", l.label, v, other)
-		}
-		seen[v] = l.crush
-		parts = append(parts, l.crush+"="+v)
-	}
-	return strings.Join(parts, " "), nil
 }

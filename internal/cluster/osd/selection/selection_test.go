@@ -34,8 +34,8 @@ func nodeNames(r Result) []string {
 }
 
 func TestUnknownKeyIsIgnored(t *testing.T) {
-	s, problems := Config(map[string]string{"journalSizeMB": "1024", "osdsPerDevice": "2"}, "config", Settings{})
-	if len(problems) > 0 || s.Device.OSDsPerDevice != 2 {
+	s, problems := overlay(wire.Config{}, map[string]string{"journalSizeMB": "1024", "osdsPerDevice": "2"}, storageField)
+	if len(problems) > 0 || s.OSDsPerDevice != 2 {
 		t.Errorf("%+v, %v", s, problems)
 	}
 }
@@ -118,24 +118,6 @@ func TestProblemsNameFieldAndAffectOneNode(t *testing.T) {
 	}
 }
 
-func TestTopology(t *testing.T) {
-	got, err := Topology(map[string]string{corev1.LabelTopologyZone: "zone.a", "topology.rook.io/rack": "r1"}, "node1.example.com", "", false)
-	if err != nil || got != "root=default host=node1-example-com zone=zone-a rack=r1" {
-		t.Errorf("%q, %v", got, err)
-	}
-	for _, labels := range []map[string]string{
-		{corev1.LabelTopologyZone: "x", "topology.rook.io/rack": "x"},
-		{"topology.rook.io/rack": "node1"},
-	} {
-		if _, err := Topology(labels, "node1", "", false); err == nil || !strings.Contains(err.Error(), "two places") {
-			t.Errorf("%v: %v", labels, err)
-		}
-		if got, err := Topology(labels, "node1", "", true); err != nil || !strings.Contains(got, "rack=") {
-			t.Errorf("%v, unchecked: %q, %v", labels, got, err)
-		}
-	}
-}
-
 // Nodes may be named by another label; pods are pinned by kubernetes.io/hostname.
 func TestPodsArePinnedByTheHostname(t *testing.T) {
 	n := node("n1", func(n *corev1.Node) { n.Labels["example.com/name"] = "one" })
@@ -188,5 +170,13 @@ func TestNoOSDsInAStretchClusterWithoutArbiter(t *testing.T) {
 	}
 	if _, err := ResolveDeviceSet(&cluster, "set"); err == nil || !strings.Contains(err.Error(), "arbiter") {
 		t.Errorf("device set: %v", err)
+	}
+}
+
+func TestAnEntryNamesOneNode(t *testing.T) {
+	nodes := []corev1.Node{node("a", func(n *corev1.Node) { n.Name = "b" }), node("c", func(n *corev1.Node) { n.Name = "a" })}
+	cluster := cephv1.ClusterSpec{Storage: cephv1.StorageScopeSpec{Nodes: []cephv1.Node{{Name: "a"}}}}
+	if diff := cmp.Diff([]string{"b"}, nodeNames(Resolve(&cluster, nodes, ""))); diff != "" {
+		t.Errorf("the label must win over the name (-want +got):\n%s", diff)
 	}
 }

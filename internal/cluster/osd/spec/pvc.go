@@ -42,7 +42,6 @@ func SetOf(cluster *cephv1.ClusterSpec, name string) *cephv1.StorageClassDeviceS
 // SetPod holds the pod settings that come from an OSD's device set.
 type SetPod struct {
 	Placement cephv1.Placement
-	Resources corev1.ResourceRequirements
 	Scheduler string
 	Flags     []string
 	// Sizes lists the capacity of each PVC.
@@ -57,9 +56,9 @@ const (
 		"--bluestore-prefer-deferred-size-hdd=0 --bluestore-throttle-cost-per-io=4000 --bluestore-deferred-batch-ops=16 --bluestore-cache-size=3221225472"
 )
 
-// SetPodOf returns the pod settings of an OSD of a device class in the named set. If the spec does
+// SetPodOf returns the pod settings of an OSD in the named set. If the spec does
 // not define that set, the OSD keeps those of live, which may be nil.
-func SetPodOf(cluster *cephv1.ClusterSpec, name, class string, live *appsv1.Deployment) SetPod {
+func SetPodOf(cluster *cephv1.ClusterSpec, name string, live *appsv1.Deployment) SetPod {
 	set := SetOf(cluster, name)
 	if set == nil && live != nil {
 		return setPodFrom(&live.Spec.Template.Spec)
@@ -70,11 +69,7 @@ func SetPodOf(cluster *cephv1.ClusterSpec, name, class string, live *appsv1.Depl
 	osds := avoid(100, &metav1.LabelSelector{MatchLabels: map[string]string{"app": App, names.DeviceSetLabel: name}}, corev1.LabelHostname)
 	p := SetPod{
 		Placement: setPlacement(cluster, name, set.Placement, osds),
-		Resources: set.Resources,
 		Scheduler: cmp.Or(set.SchedulerName, corev1.DefaultSchedulerName),
-	}
-	if len(p.Resources.Requests)+len(p.Resources.Limits) == 0 {
-		p.Resources = cluster.Resources.ForOSD(class)
 	}
 	if set.TuneSlowDeviceClass {
 		p.Flags = strings.Fields(slowFlags)
@@ -91,8 +86,8 @@ func setPodFrom(pod *corev1.PodSpec) SetPod {
 			NodeAffinity: a.NodeAffinity, PodAffinity: a.PodAffinity, PodAntiAffinity: a.PodAntiAffinity,
 			Tolerations: pod.Tolerations, TopologySpreadConstraints: pod.TopologySpreadConstraints,
 		},
-		Resources: pod.Containers[0].Resources, Scheduler: cmp.Or(pod.SchedulerName, corev1.DefaultSchedulerName),
-		Flags: slices.DeleteFunc(slices.Clone(pod.Containers[0].Args), func(arg string) bool { return !slices.Contains(tuning, arg) }),
+		Scheduler: cmp.Or(pod.SchedulerName, corev1.DefaultSchedulerName),
+		Flags:     slices.DeleteFunc(slices.Clone(pod.Containers[0].Args), func(arg string) bool { return !slices.Contains(tuning, arg) }),
 	}
 }
 
@@ -100,9 +95,7 @@ func setPodFrom(pod *corev1.PodSpec) SetPod {
 // and then the node with the fewest OSDs of the set, and of all sets. That uses anti-affinity: soft
 // spread constraints ignore nodes without a zone, and their score fades as the counts grow.
 func setPlacement(cluster *cephv1.ClusterSpec, set string, p cephv1.Placement, more ...corev1.WeightedPodAffinityTerm) cephv1.Placement {
-	if !cluster.Storage.OnlyApplyOSDPlacement {
-		p = cluster.Placement[cephv1.KeyAll].Merge(p)
-	}
+	p = Placement(cluster, p)
 	if p.PodAntiAffinity != nil || len(p.TopologySpreadConstraints) > 0 {
 		return p
 	}
@@ -170,8 +163,12 @@ func onPVCs(c podspec.Cluster, pod *corev1.PodSpec, o OSD) {
 
 // PVCJob builds the Job that creates an OSD on the volumes v. It reads the OSD's key from the Secret
 // of its own name, and does not use the API. names.RequestLabel holds the hash of its pod.
-func PVCJob(c podspec.Cluster, cluster *cephv1.ClusterSpec, set *cephv1.StorageClassDeviceSet, v *wire.Volumes, req wire.PreparePVC) (*batchv1.Job, error) {
-	user, name := podspec.UserOf(cluster, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD), JobName(v.Data)
+// It does not run on the nodes whose hostname labels are in refused.
+func PVCJob(
+	c podspec.Cluster, cluster *cephv1.ClusterSpec, set *cephv1.StorageClassDeviceSet, v *wire.Volumes, req wire.PreparePVC, refused ...string,
+) (*batchv1.Job, error) {
+	user := PrepareUser(cluster)
+	name := JobName(v.Data)
 	pod, err := preparePod(c, "prepare-pvc", req, user)
 	if err != nil {
 		return nil, err
@@ -182,6 +179,7 @@ func PVCJob(c podspec.Cluster, cluster *cephv1.ClusterSpec, set *cephv1.StorageC
 	}
 	pod.NodeSelector, pod.SchedulerName = nodeSelector(v), set.SchedulerName
 	placement := setPlacement(cluster, set.Name, ptr.Deref(set.PreparePlacement, set.Placement))
+	placement.NodeAffinity = bothAffinities(placement.NodeAffinity, notOn(refused))
 	if v.Host != "" {
 		placement = cephv1.Placement{Tolerations: placement.Tolerations}
 	}

@@ -38,7 +38,7 @@ func TestDefaultSpread(t *testing.T) {
 	c, cluster := podspec.Cluster{Namespace: "rook-ceph"}, &cephv1.ClusterSpec{}
 	osd := func(portable bool) corev1.PodTemplateSpec {
 		record := wire.OSD{Volumes: &wire.Volumes{Set: "set1", Portable: portable}}
-		return Deployment(c, OSD{Record: record, Set: SetPodOf(cluster, "set1", "", nil)}, podspec.User{}).Spec.Template
+		return Deployment(c, OSD{Record: record, Set: SetPodOf(cluster, "set1", nil)}, podspec.User{}).Spec.Template
 	}
 	job, err := PVCJob(c, cluster, &cephv1.StorageClassDeviceSet{Name: "set1"}, &wire.Volumes{}, wire.PreparePVC{})
 	if err != nil {

@@ -63,7 +63,7 @@ func RookRecord(d *appsv1.Deployment) (wire.OSD, bool) {
 	id, err := IDOf(d)
 	r := wire.OSD{
 		ID: id, UUID: envOf(d, "ROOK_OSD_UUID"), Mode: cmp.Or(envOf(d, "ROOK_CV_MODE"), "lvm"),
-		Encrypted: d.Labels["encrypted"] == "true" || strings.Contains(blockPath(d), "-dmcrypt"),
+		Encrypted: d.Labels[EncryptedLabel] == "true" || strings.Contains(blockPath(d), "-dmcrypt"),
 	}
 	if d.Labels[names.PVCLabel] != "" {
 		rookVolumes(d, &r)

@@ -42,6 +42,12 @@ const (
 // WeightFlag is the ceph-osd flag that sets the initial CRUSH weight.
 const WeightFlag = "--osd-crush-initial-weight="
 
+// threadCacheVariable is set from the OSDs' annotation of the same name.
+const threadCacheVariable = "TCMALLOC_MAX_TOTAL_THREAD_CACHE_BYTES"
+
+// EncryptedLabel is "true" or "false" on an OSD's Deployment and pods.
+const EncryptedLabel = "encrypted"
+
 // FailedTemplateMap is the ConfigMap that exists while the OSDs' new pod template is known to fail.
 const FailedTemplateMap = App + "-failed-template"
 
@@ -190,17 +196,6 @@ type OSD struct {
 	FlappingHours int
 }
 
-// Resources returns the resources of an OSD of a device class on a node, named as in spec.storage.nodes.
-func Resources(cluster *cephv1.ClusterSpec, class, node string) corev1.ResourceRequirements {
-	resources := cluster.Resources.ForOSD(class)
-	for i := range cluster.Storage.Nodes {
-		if n := &cluster.Storage.Nodes[i]; n.Name == node && len(n.Resources.Requests)+len(n.Resources.Limits) > 0 {
-			resources = n.Resources
-		}
-	}
-	return resources
-}
-
 // Daemon describes an OSD for podspec.
 func Daemon(c podspec.Cluster, o OSD) podspec.Daemon {
 	id := strconv.Itoa(o.Record.ID)
@@ -279,9 +274,9 @@ func labels(dep *appsv1.Deployment, o OSD) {
 	id := strconv.Itoa(o.Record.ID)
 	add := map[string]string{
 		names.OSDIDLabel: id, "osd": id, names.FailureDomainLabel: o.Host, "portable": "false", "osd-store": "bluestore",
-		"encrypted": strconv.FormatBool(o.Record.Encrypted),
+		EncryptedLabel: strconv.FormatBool(o.Record.Encrypted),
 	}
-	if o.DeviceClass != "" {
+	if o.DeviceClass != "" && len(validation.IsValidLabelValue(o.DeviceClass)) == 0 {
 		add[names.DeviceClassLabel] = o.DeviceClass
 	}
 	if v := o.Record.Volumes; v != nil {
@@ -320,6 +315,9 @@ func container(c podspec.Cluster, d podspec.Daemon, o OSD, env []corev1.EnvVar, 
 		notHeld := &corev1.ExecAction{Command: []string{"test", "!", "-e", wire.HeldMarker}}
 		readiness = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: notHeld}, PeriodSeconds: 5, TimeoutSeconds: 10, SuccessThreshold: 1, FailureThreshold: 2}
 		command = []string{podspec.Bin, "hold-flapping", strconv.Itoa(min(o.FlappingHours, 365*24)) + "h", "ceph-osd"}
+	}
+	if size := u.Annotations[threadCacheVariable]; size != "" {
+		env = append(env, corev1.EnvVar{Name: threadCacheVariable, Value: size})
 	}
 	return corev1.Container{
 		Name: "osd", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: command, Args: args,

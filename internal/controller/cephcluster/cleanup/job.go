@@ -98,7 +98,7 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 	}, u.Placement.Tolerations...)
 	if v := h.Volumes; v != nil {
 		osdspec.AttachPVCs(&pod, v.PVCs)
-		placement := osdspec.SetPodOf(spec, v.Set, "", nil).Placement
+		placement := osdspec.SetPodOf(spec, v.Set, nil).Placement
 		pod.NodeSelector = nil // the volumes decide
 		podspec.Place(&pod, cephv1.Placement{NodeAffinity: placement.NodeAffinity, Tolerations: placement.Tolerations})
 	} else {

@@ -34,6 +34,8 @@ type Observed struct {
 	Now     time.Time
 	Cluster podspec.Cluster
 	Nodes   []corev1.Node
+	// HostLabel names a node in the CRUSH map; "" means kubernetes.io/hostname.
+	HostLabel string
 	// AnyTopology allows node labels that contradict each other.
 	AnyTopology bool
 	// Jobs, Pods and Secrets are those for preparing PVCs.
@@ -64,6 +66,8 @@ type planner struct {
 	differs []string
 	// protecting holds the members, by data PVC, for which a second patch would conflict.
 	protecting sets.Set[string]
+	// refusals remembers the results of refusedNodes, by set.
+	refusals map[string]refusal
 }
 
 func (p *planner) do(a kit.Action) { p.actions = append(p.actions, a) }

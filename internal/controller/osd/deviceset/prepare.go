@@ -2,7 +2,6 @@ package deviceset
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -50,9 +49,7 @@ func (p *planner) prepare(set Set, m Member) {
 		}
 		node := slices.IndexFunc(p.Nodes, func(n corev1.Node) bool { return n.Name == pod.Spec.NodeName })
 		if found, ok := p.reported(m, pod); ok && node >= 0 {
-			if err := p.record(m, found, &p.Nodes[node]); err != nil {
-				report(&p.Broken, "node %s: %v", pod.Spec.NodeName, err)
-			}
+			p.record(m, found, &p.Nodes[node])
 			return
 		}
 		active = active || !kube.PodEnded(pod)
@@ -65,7 +62,8 @@ func (p *planner) prepare(set Set, m Member) {
 		key.OwnerReferences = []metav1.OwnerReference{names.CoOwner(m.PVC, corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"))}
 		p.do(kit.Create{Object: key})
 	}
-	want, err := p.job(set, m)
+	refused := p.refusedNodes(set, m)
+	want, err := p.job(set, m, refused.hosts)
 	if err != nil {
 		report(&p.Broken, "%v", err)
 		return
@@ -73,7 +71,13 @@ func (p *planner) prepare(set Set, m Member) {
 	// A Job that succeeded has lost its pod, and with it the report.
 	_, reportLost, _ := kube.JobEnd(job)
 	outdated := job != nil && (reportLost && !active || !complete || job.Labels[names.RequestLabel] != want.Labels[names.RequestLabel])
-	switch run := jobs.Evaluate(want.Name, job, p.Pods, p.Now, jobs.Policy{Retry: retryAfter, OtherRequest: outdated}); {
+	run := jobs.Evaluate(want.Name, job, p.Pods, p.Now, jobs.Policy{Retry: retryAfter, OtherRequest: outdated})
+	if run.Problem != "" && refused.why != "" {
+		run.Problem += "; " + refused.why
+	}
+	switch {
+	case job == nil && refused.all:
+		report(&p.Broken, "%s", refused.why)
 	case run.State == jobs.Terminating, job == nil && (active || !complete):
 		report(&p.Busy, "waiting for its other PVCs, or for an earlier prepare pod to stop")
 	case job == nil && m.Encrypted && !p.Unlockable.Has(name):
@@ -113,7 +117,7 @@ func (p *planner) createVolumes(set Set, m Member) (unbound []string, complete b
 	return unbound, complete
 }
 
-func (p *planner) job(set Set, m Member) (*batchv1.Job, error) {
+func (p *planner) job(set Set, m Member, refused []string) (*batchv1.Job, error) {
 	v := *m.Volumes
 	req := wire.PreparePVC{
 		PVCs:        v.PVCs,
@@ -132,7 +136,7 @@ func (p *planner) job(set Set, m Member) (*batchv1.Job, error) {
 	if !slices.ContainsFunc(p.Nodes, func(n corev1.Node) bool { return n.Labels[corev1.LabelHostname] == v.Host }) {
 		v.Host = ""
 	}
-	return spec.PVCJob(p.Cluster, &p.cl.Spec, set.StorageClassDeviceSet, &v, req)
+	return spec.PVCJob(p.Cluster, &p.cl.Spec, set.StorageClassDeviceSet, &v, req, refused...)
 }
 
 // reported returns the OSD that a prepare pod has reported for m.
@@ -142,16 +146,14 @@ func (p *planner) reported(m Member, pod *corev1.Pod) (wire.OSD, bool) {
 }
 
 // record stores a prepared OSD and its place, which follows from the node that prepared it.
-func (p *planner) record(m Member, found wire.OSD, node *corev1.Node) error {
+func (p *planner) record(m Member, found wire.OSD, node *corev1.Node) {
 	v := *m.Volumes
 	if v.Topology = selection.LowestLevel(node.Labels); !v.Portable {
 		v.Host = node.Labels[corev1.LabelHostname]
 	}
+	var warning string
 	if v.Location == "" || v.Host != m.Volumes.Host || v.Portable && v.Topology != m.Volumes.Topology {
-		var err error
-		if v.Location, err = p.locate(node, cmp.Or(v.Host, v.Data)); err != nil {
-			return err
-		}
+		v.Location, warning = p.locate(node, v)
 	}
 	found.Volumes, found.Data.Path = &v, spec.PVCPath(v.Data)
 	m.OSD = found
@@ -160,25 +162,10 @@ func (p *planner) record(m Member, found wire.OSD, node *corev1.Node) error {
 		event.Warning = v.Topology == ""
 		event.Message += "; portable OSDs can share a node, so pools need a failure domain above host to survive its loss"
 	}
+	if warning != "" {
+		event.Warning = true
+		event.Message += "; " + warning
+	}
 	change := patch("recording the OSD of", m.PVC, func(to *claim) { describe(to, m.Record) })
 	p.do(kit.WithEvent{Event: event, Then: change})
-	return nil
-}
-
-// locate returns the CRUSH location of a new OSD.
-func (p *planner) locate(node *corev1.Node, host string) (string, error) {
-	settings, problems := selection.Config(p.cl.Spec.Storage.Config, "spec.storage.config", selection.Settings{})
-	if len(problems) > 0 {
-		return "", fmt.Errorf("%s: %s", problems[0].Field, problems[0].Message)
-	}
-	location, err := selection.Topology(node.Labels, host, settings.CrushRoot, p.AnyTopology)
-	if err != nil || p.AnyTopology {
-		return location, err
-	}
-	for _, other := range p.Members {
-		if why := selection.ParseLocation(location).Conflict(selection.ParseLocation(other.Volumes.Location)); why != "" {
-			return "", errors.New(why)
-		}
-	}
-	return location, nil
 }

@@ -2,7 +2,6 @@ package osdsettings
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
@@ -123,17 +123,14 @@ func (c *Controller) readDesired(ctx context.Context, cl *cephv1.CephCluster, ob
 	if err != nil {
 		return fmt.Errorf("listing nodes: %w", err)
 	}
-	label := corev1.LabelHostname
-	if set.HostnameLabel != "" {
-		label = set.HostnameLabel
-	}
-	byHost := map[string]wire.Selection{}
-	for _, n := range selection.Resolve(&cl.Spec, nodes.Items, label).Nodes {
+	resolver := selection.NewResolver(&cl.Spec, nodes.Items, set.HostnameLabel)
+	selected := map[string]bool{}
+	for _, n := range resolver.Nodes().Nodes {
 		if observed.Allowed != (Allowed{}) || setsAffinity(n.Selection) {
-			byHost[n.Host] = n.Selection
+			selected[n.Host] = true
 		}
 	}
-	if len(byHost) == 0 {
+	if len(selected) == 0 {
 		return nil
 	}
 	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
@@ -141,12 +138,16 @@ func (c *Controller) readDesired(ctx context.Context, cl *cephv1.CephCluster, ob
 		return fmt.Errorf("listing the OSDs' Deployments: %w", err)
 	}
 	for _, d := range deps.Items {
-		sel, ok := byHost[spec.HostOf(&d)]
-		var r wire.OSD
-		if !ok || kube.Skipped(&d) || d.Labels[names.PVCLabel] != "" || json.Unmarshal([]byte(d.Annotations[names.OSDRecordAnnotation]), &r) != nil || r.UUID == "" {
-			continue // on an unselected node, or unmanaged
+		if !selected[spec.HostOf(&d)] || kube.Skipped(&d) || d.Labels[names.PVCLabel] != "" {
+			continue
 		}
-		observed.Desired = append(observed.Desired, Of(r, sel))
+		record, ok := reports.OnDeployment(&d)
+		if !ok {
+			continue
+		}
+		if want, known := desiredOf(resolver, selection.OSD{Record: record.OSD, Host: record.Host}); known {
+			observed.Desired = append(observed.Desired, want)
+		}
 	}
 	slices.SortFunc(observed.Desired, func(a, b Desired) int { return a.ID - b.ID })
 	return nil
@@ -158,9 +159,12 @@ func (c *Controller) readSets(ctx context.Context, cl *cephv1.CephCluster, obser
 		return nil
 	}
 	inventory, err := deviceset.Read(ctx, c.Cache, cl.Namespace)
+	resolver := selection.NewResolver(&cl.Spec, nil, "")
 	for _, m := range inventory.Members {
-		if set, invalid := deviceset.Resolve(&cl.Spec, m.Volumes.Set); invalid == nil && m.PVC != nil && m.Deployment != nil && !kube.Skipped(m.Deployment) {
-			want := fromConfig(m.ID, set.Config)
+		if m.PVC == nil || m.Deployment == nil || kube.Skipped(m.Deployment) {
+			continue
+		}
+		if want, known := desiredOf(resolver, selection.OSD{Record: m.OSD}); known {
 			want.Capacity = m.PVC.Status.Capacity.Storage().AsApproximateFloat64()
 			observed.Desired = append(observed.Desired, want)
 		}

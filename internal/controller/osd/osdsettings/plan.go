@@ -13,7 +13,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
-	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // Desired holds one OSD's settings from the spec.
@@ -101,22 +100,18 @@ func Compare(want []Desired, have map[int]Actual, allow Allowed) []Update {
 	return out
 }
 
-// Of returns an OSD's desired settings from its node's device selection.
-func Of(r wire.OSD, sel wire.Selection) Desired {
-	c := sel.Config
-	for _, n := range sel.Named {
-		if selection.Matches(n.Ref, r.Data) {
-			c = n.Config
-			break
-		}
+// desiredOf returns an OSD's desired settings, and whether the spec is known to mean them.
+func desiredOf(resolver *selection.Resolver, o selection.OSD) (Desired, bool) {
+	s := resolver.Settings(o)
+	setIsGone := s.Unlisted && o.Record.Volumes != nil
+	// Until the next device scan, the record of an earlier version has only some of the disk's links.
+	mayBeListed := s.Unlisted && o.Record.Data.ByID != "" && len(o.Record.Data.Links) == 0
+	if s.Invalid != nil || setIsGone || mayBeListed {
+		return Desired{}, false
 	}
-	return fromConfig(r.ID, c)
-}
-
-func fromConfig(id int, c wire.Config) Desired {
-	w := Desired{ID: id, Class: c.DeviceClass, FixedWeight: c.InitialWeight != ""}
-	if f, err := strconv.ParseFloat(c.PrimaryAffinity, 64); err == nil {
+	w := Desired{ID: o.Record.ID, Class: s.Config.DeviceClass, FixedWeight: s.Config.InitialWeight != ""}
+	if f, err := strconv.ParseFloat(s.Config.PrimaryAffinity, 64); err == nil {
 		w.Affinity = &f
 	}
-	return w
+	return w, true
 }

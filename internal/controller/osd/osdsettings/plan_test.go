@@ -59,28 +59,6 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-// Device settings override node settings.
-func TestOf(t *testing.T) {
-	sel := wire.Selection{
-		Config: wire.Config{DeviceClass: "hdd", InitialWeight: "2"},
-		Named: []wire.Named{
-			{Ref: "sdb", Config: wire.Config{DeviceClass: "ssd", PrimaryAffinity: "0"}},
-			{Ref: "/dev/disk/by-id/x", Config: wire.Config{DeviceClass: "nvme"}},
-		},
-	}
-	zero := 0.0
-	for path, want := range map[string]Desired{
-		"/dev/sdb": {Class: "ssd", Affinity: &zero}, "/dev/sdc": {Class: "hdd", FixedWeight: true},
-	} {
-		if diff := cmp.Diff(want, Of(wire.OSD{Data: wire.Part{Path: path}}, sel)); diff != "" {
-			t.Errorf("%s (-want +got):\n%s", path, diff)
-		}
-	}
-	if got := Of(wire.OSD{Data: wire.Part{Path: "/dev/sdx", ByID: "/dev/disk/by-id/x"}}, sel); got.Class != "nvme" {
-		t.Errorf("by its link: %+v", got)
-	}
-}
-
 const ns = "rook-ceph"
 
 // world is two hosts with an OSD each, in Kubernetes and in Ceph.

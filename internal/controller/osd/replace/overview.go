@@ -372,7 +372,7 @@ func watch(cl *cephv1.CephCluster, observed OverviewState, node string, cm *core
 	}
 	req := wire.Watch{Namespace: cl.Namespace, Node: node, ConfigMap: cm.Name, FSID: observed.Cluster.FSID, Pending: observed.Pending[node]}
 	req.Known = wire.Known(devices)
-	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD)
+	user := spec.PrepareUser(&cl.Spec)
 	// It sleeps for days, so it keeps the limits, which a quota may require, but reserves little.
 	user.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1m"), corev1.ResourceMemory: resource.MustParse("16Mi")}
 	job, err := spec.NodeJobOf(observed.Cluster, spec.NodeJob{

@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/osd/choice"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -89,6 +90,8 @@ type Report struct {
 	Missing []string
 	// Foreign lists the fsids of the other clusters that have OSDs on selected devices.
 	Foreign []string
+	// Unselected is true if a device that is large enough for an OSD was not selected.
+	Unselected bool
 	// Request is the hash of the request that produced this report.
 	Request  string
 	Problems []string
@@ -97,6 +100,9 @@ type Report struct {
 	// Labels of the ConfigMap.
 	Labels map[string]string
 }
+
+// selectable are the verdicts on devices that another selection might take or wipe.
+var selectable = []wire.DeviceReason{wire.NotSelected, wire.NotSelectedByName, wire.ForeignOSD}
 
 // ReadReport parses a node's status ConfigMap. Malformed content is described in the result.
 func ReadReport(cm *corev1.ConfigMap) Report {
@@ -112,6 +118,9 @@ func ReadReport(cm *corev1.ConfigMap) Report {
 	r.State, r.Message = status.Status, status.Message
 	if devices, err := reports.Devices(cm); err == nil {
 		for _, d := range devices {
+			if d.Size >= choice.MinSize && slices.Contains(selectable, d.Reason) {
+				r.Unselected = true
+			}
 			if d.Foreign != "" {
 				r.Foreign = append(r.Foreign, d.Foreign)
 			}
@@ -323,7 +332,7 @@ func node(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Pl
 	}
 	run := jobs.Evaluate(job.Name, job, observed.Pods[n.Name], observed.Now, jobs.Policy{
 		Retry: retry, NoResult: true, OtherRequest: job.Labels[names.RequestLabel] != hash,
-		OtherSettings: !answered && podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD).ChangedSince(job),
+		OtherSettings: !answered && spec.PrepareUser(&cl.Spec).ChangedSince(job),
 	})
 	switch {
 	case run.Delete != nil:
@@ -344,6 +353,9 @@ func node(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Pl
 // completed evaluates the report of a scan that has answered the current request.
 func completed(cl *cephv1.CephCluster, observed Observed, n selection.Node, req wire.Provision) (nodeState, string) {
 	rep := observed.Reports[n.Name]
+	if n.Refused != "" && rep.Unselected {
+		return nodeBroken, "no OSD is created: " + n.Refused
+	}
 	if devices := missing(rep.Missing, observed.Slots[n.Name]); len(devices) > 0 {
 		field := "spec.storage.devices"
 		if n.Index >= 0 && len(cl.Spec.Storage.Nodes[n.Index].Devices) > 0 {
@@ -373,7 +385,7 @@ func start(cl *cephv1.CephCluster, observed Observed, n selection.Node, req wire
 		p.Next = 2 * time.Second // not all of their pods are watched
 		return nodeBusy, other + " is using its disks", nil
 	}
-	user := podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD)
+	user := spec.PrepareUser(&cl.Spec)
 	j, err := spec.Job(observed.Cluster, spec.Prepare{Node: n.Name, Host: n.Host, Request: req, User: user})
 	if err != nil {
 		return nodeBroken, "", fmt.Errorf("building the prepare Job of node %s: %w", n.Name, err)

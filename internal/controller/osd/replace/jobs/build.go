@@ -79,7 +79,7 @@ func Prepare(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, err
 }
 
 func (in Inputs) build(cl *cephv1.CephCluster, s plan.State, n spec.NodeJob) (*batchv1.Job, error) {
-	n.Host, n.UUID, n.User = s.Saved.Host, s.Saved.UUID, podspec.UserOf(&cl.Spec, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD)
+	n.Host, n.UUID, n.User = s.Saved.Host, s.Saved.UUID, spec.PrepareUser(&cl.Spec)
 	job, err := spec.NodeJobOf(in.Cluster, n)
 	if err != nil {
 		return nil, fmt.Errorf("building the Job %s: %w", n.Name, err)

@@ -1,7 +1,6 @@
 package view
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -30,18 +29,15 @@ func (v *View) NeedsEncryption(cl *cephv1.CephCluster, r reports.Record) bool {
 		for _, n := range v.Nodes {
 			nodes = append(nodes, *n)
 		}
-		v.selected = map[string]wire.Selection{}
-		for _, n := range selection.Resolve(&cl.Spec, nodes, cmp.Or(v.Settings.HostnameLabel, corev1.LabelHostname)).Nodes {
-			v.selected[n.Name] = n.Selection
+		v.resolver = selection.NewResolver(&cl.Spec, nodes, v.Settings.HostnameLabel)
+		v.selected = map[string]string{}
+		for _, n := range v.resolver.Nodes().Nodes {
+			v.selected[n.Name] = n.Host
 		}
 	}
-	sel := v.selected[r.Node]
-	for _, n := range sel.Named {
-		if selection.Matches(n.Ref, r.Data) {
-			return n.Config.Encrypted
-		}
-	}
-	return len(sel.Named) == 0 && sel.Config.Encrypted
+	host, selected := v.selected[r.Node]
+	settings := v.resolver.Settings(selection.OSD{Record: r.OSD, Host: host})
+	return selected && !settings.Unlisted && settings.Config.Encrypted
 }
 
 // MigrationBlocker returns why the node could not recreate an OSD on its own disk, or "". It must be

@@ -1,0 +1,148 @@
+package selection
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/osd/choice"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
+)
+
+const storageField = "spec.storage"
+
+func nodeField(index int) string { return fmt.Sprintf("%s.nodes[%d]", storageField, index) }
+
+// resolvedNode is what spec.storage says about one node.
+type resolvedNode struct {
+	request wire.Selection
+	// compiled is request as the node's prepare Job evaluates it.
+	compiled  choice.Selection
+	resources corev1.ResourceRequirements
+	problems  []Problem
+}
+
+func (r *Resolver) resolveNode(node *corev1.Node) resolvedNode {
+	var entry cephv1.Node
+	field := storageField
+	if i := r.entryOf(node); i >= 0 {
+		entry = r.cluster.Storage.Nodes[i]
+		field = nodeField(i)
+	}
+	config, problems := overlay(r.config, entry.Config, field)
+	if class := node.Labels[names.NodeDeviceClassLabel]; class != "" {
+		if config.DeviceClass != "" && config.DeviceClass != class {
+			problems = append(problems, Problem{Field: field + ".config[deviceClass]",
+				Message: fmt.Sprintf("is %q, but the node's label %s is %q; set both to the same value", config.DeviceClass, names.NodeDeviceClassLabel, class)})
+		}
+		config.DeviceClass = class
+	}
+	request, more := strongestSelector(r.cluster.Storage.Selection, entry.Selection, field, config)
+	problems = append(problems, more...)
+	compiled, err := choice.Compile(request)
+	if err != nil {
+		problems = append(problems, Problem{Field: field, Message: err.Error()})
+	}
+	return resolvedNode{request: request, compiled: compiled, resources: entry.Resources, problems: problems}
+}
+
+// strongestSelector returns the one selector that counts for a node, which inherits each of the four separately.
+func strongestSelector(cluster, node cephv1.Selection, field string, config wire.Config) (sel wire.Selection, problems []Problem) {
+	sel.Config = config
+	filter := cmp.Or(node.DeviceFilter, cluster.DeviceFilter)
+	pathFilter := cmp.Or(node.DevicePathFilter, cluster.DevicePathFilter)
+	switch {
+	case len(node.Devices) > 0:
+		sel.Named, problems = namedDevices(node.Devices, field, config)
+	case len(cluster.Devices) > 0:
+		sel.Named, problems = namedDevices(cluster.Devices, storageField, config)
+	case filter == "all":
+		sel.UseAll = true
+	case filter != "":
+		sel.Filter = filter
+	case pathFilter != "":
+		sel.PathFilter = pathFilter
+	default:
+		sel.UseAll = ptr.Deref(node.UseAllDevices, cluster.GetUseAllDevices())
+	}
+	return sel, problems
+}
+
+func namedDevices(devices []cephv1.Device, field string, inherited wire.Config) (named []wire.Named, problems []Problem) {
+	for i, d := range devices {
+		at := fmt.Sprintf("%s.devices[%d]", field, i)
+		ref := cmp.Or(d.FullPath, d.Name)
+		if ref == "" {
+			problems = append(problems, Problem{Field: at, Message: "a device needs a name or a fullpath"})
+			continue
+		}
+		config, more := overlay(inherited, d.Config, at)
+		problems = append(problems, more...)
+		named = append(named, wire.Named{Ref: ref, Config: config})
+	}
+	return named, problems
+}
+
+// Invalid returns the problems of spec.storage that do not depend on the nodes.
+func Invalid(s *cephv1.StorageScopeSpec) []Problem {
+	check := func(config map[string]string, devices []cephv1.Device, field string) []Problem {
+		_, own := overlay(wire.Config{}, config, field)
+		_, ofDevices := namedDevices(devices, field, wire.Config{})
+		return append(own, ofDevices...)
+	}
+	all := check(s.Config, s.Devices, storageField)
+	if s.UseAllNodes {
+		return all
+	}
+	for i, n := range s.Nodes {
+		all = append(all, check(n.Config, n.Devices, nodeField(i))...)
+	}
+	return all
+}
+
+// overlay replaces the settings of c whose keys are in m, the config of the object at field. Invalid
+// values are returned as problems. Keys without effect are left to package unhandled.
+func overlay(c wire.Config, m map[string]string, field string) (wire.Config, []Problem) {
+	given, bad := storageconfig.Parse(m)
+	var problems []Problem
+	for _, b := range bad {
+		if !b.Unknown {
+			problems = append(problems, Problem{Field: fmt.Sprintf("%s.config[%s]", field, b.Key), Message: b.Problem + "; " + b.Hint})
+		}
+	}
+	for key := range m {
+		switch key {
+		case storageconfig.DatabaseSizeMB:
+			c.DatabaseSizeMB = uint64(given.DatabaseSizeMB)
+		case storageconfig.WalSizeMB:
+			c.WALSizeMB = uint64(given.WalSizeMB)
+		case storageconfig.OSDsPerDevice:
+			c.OSDsPerDevice = given.OSDsPerDevice
+		case storageconfig.EncryptedDevice:
+			c.Encrypted = given.EncryptedDevice
+		case storageconfig.MetadataDevice:
+			c.MetadataDevice = given.MetadataDevice
+		case storageconfig.DeviceClass:
+			c.DeviceClass = given.DeviceClass
+		case storageconfig.InitialWeight:
+			c.InitialWeight = number(given.InitialWeight)
+		case storageconfig.PrimaryAffinity:
+			c.PrimaryAffinity = number(given.PrimaryAffinity)
+		}
+	}
+	return c, problems
+}
+
+// number formats f for Ceph's command line, or returns "" if f is nil.
+func number(f *float64) string {
+	if f == nil {
+		return ""
+	}
+	return strconv.FormatFloat(*f, 'f', -1, 64)
+}

@@ -1,0 +1,52 @@
+package deviceset
+
+import (
+	"strings"
+	"testing"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+func TestRefusalsComeBeforeThePrepareJob(t *testing.T) {
+	inZone := func(zone string) corev1.Node {
+		labels := map[string]string{corev1.LabelHostname: "in-" + zone, corev1.LabelTopologyRegion: "region", corev1.LabelTopologyZone: zone}
+		return corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "in-" + zone, Labels: labels}}
+	}
+	bad := inZone("region")
+	good := inZone("zone")
+	cl := clusterWith(t, `{name: a, count: 1, $T: [{$B}]}`)
+	pvc := Plan(cl, Observed{}).Do[0].(kit.Each)[0].(kit.Create).Object.(*claim)
+	prepareOn := func(nodes ...corev1.Node) (pod *corev1.Pod, broken string) {
+		r := Plan(cl, Observed{Inventory: NewInventory([]claim{*pvc}, nil), Nodes: nodes})
+		for _, each := range r.Do {
+			for _, action := range each.(kit.Each) {
+				create, _ := action.(kit.Create)
+				if job, ok := create.Object.(*batchv1.Job); ok {
+					pod = &corev1.Pod{Spec: job.Spec.Template.Spec}
+				}
+			}
+		}
+		return pod, strings.Join(r.Broken, "; ")
+	}
+	if pod, broken := prepareOn(bad); pod != nil || !strings.Contains(broken, corev1.LabelTopologyRegion) {
+		t.Errorf("Broken = %q, want it to name the label, and no Job", broken)
+	}
+	pod, broken := prepareOn(bad, good)
+	if pod == nil {
+		t.Fatalf("one refused node stops the set: %s", broken)
+	}
+	for node, want := range map[*corev1.Node]bool{&bad: false, &good: true} {
+		if got, _ := nodeaffinity.GetRequiredNodeAffinity(pod).Match(node); got != want {
+			t.Errorf("the Job may run on %s: %t, want %t", node.Name, got, want)
+		}
+	}
+	cl.Spec.Storage.Config = map[string]string{"crushRoot": "not valid"}
+	if pod, broken := prepareOn(good); pod != nil || !strings.Contains(broken, "crushRoot") {
+		t.Errorf("Broken = %q, want it to name crushRoot, and no Job", broken)
+	}
+}

@@ -1,0 +1,86 @@
+package osd
+
+import (
+	"fmt"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+func TestRookSemantics(t *testing.T) {
+	limit := func(memory string) corev1.ResourceRequirements {
+		return corev1.ResourceRequirements{Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(memory)}}
+	}
+	const (
+		asCreated = "hdd 4Gi root=default host=n1"
+		asInCeph  = "hdd 4Gi root=default host=n1 zone=east rack=rack1"
+	)
+	setClass := func(s *DaemonObserved, class string) { s.Tree.Nodes[4].DeviceClass = class }
+	for _, c := range []struct {
+		id string
+		// deleted is true if the OSD has lost its Deployment.
+		deleted  bool
+		change   func(*cephv1.ClusterSpec, *DaemonObserved)
+		want     string
+		restarts bool
+	}{
+		{id: "N18", want: asCreated, change: func(cl *cephv1.ClusterSpec, _ *DaemonObserved) { cl.Storage.Nodes = nil }},
+		{id: "N20", want: asCreated, change: func(_ *cephv1.ClusterSpec, s *DaemonObserved) { s.Nodes = nodesOf(nodeAt("n1", "west", "")) }},
+		{id: "B1", deleted: true, want: asInCeph, change: func(cl *cephv1.ClusterSpec, s *DaemonObserved) {
+			s.Nodes = nodesOf(nodeAt("n1", "same", "same"))
+			cl.Storage.Config = map[string]string{"osdsPerDevice": "many"}
+		}},
+		{id: "N21 new OSD beside an old one", deleted: true, want: asInCeph, change: func(_ *cephv1.ClusterSpec, s *DaemonObserved) {
+			s.HostLabel = corev1.LabelTopologyZone
+			s.Nodes = nodesOf(nodeAt("n1", "h1", ""))
+			s.Tree = treeWith("n1", 1)
+			s.State.Known = map[int]plan.Known{1: {Booted: true}}
+			s.Decisions = append(s.Decisions, plan.Decision{ID: 1, Action: plan.Keep, Record: reports.Record{Host: "n1"}})
+		}},
+		{id: "a disk from another node", deleted: true, want: asCreated, change: func(_ *cephv1.ClusterSpec, s *DaemonObserved) {
+			s.Nodes = nodesOf(nodeAt("n1", "", ""), nodeAt("n2", "", ""))
+			s.Tree.Nodes[3].Name = "n2"
+		}},
+		{id: "P14", want: "nvme 8Gi root=default host=n1", restarts: true, change: func(_ *cephv1.ClusterSpec, s *DaemonObserved) { setClass(s, "nvme") }},
+		{id: "P14 between two classes", want: asCreated, change: func(_ *cephv1.ClusterSpec, s *DaemonObserved) { setClass(s, "") }},
+		{id: "a stale LV tag", want: asCreated, change: func(_ *cephv1.ClusterSpec, s *DaemonObserved) { s.Decisions[0].Record.DeviceClass = "nvme" }},
+		{id: "a corrected label", want: asCreated, change: func(_ *cephv1.ClusterSpec, s *DaemonObserved) { s.Decisions[0].Record.Encrypted = true }},
+	} {
+		t.Run(c.id, func(t *testing.T) {
+			cl := &cephv1.CephCluster{}
+			cl.Spec.Storage.Nodes = []cephv1.Node{{Name: "n1"}}
+			cl.Spec.Resources = cephv1.ResourceSpec{"osd-hdd": limit("4Gi"), "osd-nvme": limit("8Gi")}
+			var live *appsv1.Deployment
+			if !c.deleted {
+				live, _ = build(t, cl, singleOSD(false, nil))
+			}
+			observed := singleOSD(true, live)
+			setClass(&observed, "hdd")
+			c.change(&cl.Spec, &observed)
+			d, restarts := build(t, cl, observed)
+			pod := d.Spec.Template
+			got := fmt.Sprint(pod.Labels[names.DeviceClassLabel], " ", pod.Spec.Containers[0].Resources.Limits.Memory(), " ", spec.LocationOf(d))
+			if got != c.want || restarts != c.restarts {
+				t.Errorf("got %q, restarts %t; want %q, %t", got, restarts, c.want, c.restarts)
+			}
+		})
+	}
+}
+
+func TestInvalidConfigHoldsAFirstBoot(t *testing.T) {
+	cl := &cephv1.CephCluster{}
+	cl.Spec.Storage.Config = map[string]string{"crushRoot": "not valid"}
+	observed := singleOSD(false, nil)
+	observed.build(cl)
+	if len(observed.Desired) > 0 || len(observed.Problems) != 1 {
+		t.Errorf("Desired = %v, Problems = %v; want only a problem", observed.Desired, observed.Problems)
+	}
+}

@@ -1,0 +1,107 @@
+package migrate
+
+import (
+	"cmp"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
+	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
+)
+
+// The check cannot see the disks, so it tells their kind from the name.
+var (
+	partitionName = regexp.MustCompile(`((^|/)(sd|vd|xvd)[a-z]+\d+|\dp\d+|-part\d+)$|/by-part`)
+	volumePath    = regexp.MustCompile(`^/dev/([^/]+/[^/]+|(disk/by-id/)?dm-.+)$`)
+)
+
+func (in *Installation) resolver(cl *cephv1.CephCluster) *selection.Resolver {
+	return selection.NewResolver(&cl.Spec, in.nodes, in.parsedSettings().HostnameLabel)
+}
+
+// checkStorage finds the inputs under "OSD selection and settings" in docs/reference/differences.md
+// that affect disks, data or availability.
+func (in *Installation) checkStorage(cl *cephv1.CephCluster, f *findings) {
+	storage := &cl.Spec.Storage
+	if cmp.Or(storage.FullRatio, storage.BackfillFullRatio, storage.NearFullRatio) != nil {
+		f.add(cl, false, "spec.storage: a full ratio that you remove later returns to Ceph's default, which may be below the usage; Rook leaves it")
+	}
+	byName := map[string]*corev1.Node{}
+	for i := range in.nodes {
+		byName[in.nodes[i].Name] = &in.nodes[i]
+	}
+	resolver := in.resolver(cl)
+	affected := map[string][]string{}
+	for _, n := range resolver.Nodes().Nodes {
+		messages := slices.Concat(placementDifferences(&cl.Spec, byName[n.Name]), configDifferences(storage, n, byName[n.Name]))
+		if _, warning := resolver.Location(n.Host, resolver.CRUSHHost(n.Host)); warning != "" {
+			messages = append(messages, "a topology label repeats the name of another CRUSH level, and is left out for new hosts")
+		}
+		for _, d := range n.Selection.Named {
+			messages = append(messages, deviceDifferences(storage, n.Selection.Config, d)...)
+		}
+		for _, message := range messages {
+			affected[message] = append(affected[message], n.Name)
+		}
+	}
+	for _, message := range slices.Sorted(maps.Keys(affected)) {
+		f.add(cl, false, "spec.storage, on %s: %s", kit.Few(affected[message]), message)
+	}
+}
+
+func placementDifferences(cluster *cephv1.ClusterSpec, node *corev1.Node) (messages []string) {
+	if selection.Unschedulable(node, osdspec.Placement(cluster, cluster.Placement[cephv1.KeyOSDPrepare])) != "" {
+		messages = append(messages, "only placement.osd tolerates a taint; Rook creates no OSD there, and Castellan does")
+	}
+	affinity := cmp.Or(cluster.Placement[cephv1.KeyOSD].NodeAffinity, cluster.Placement[cephv1.KeyAll].NodeAffinity, &corev1.NodeAffinity{})
+	required := ptr.Deref(affinity.RequiredDuringSchedulingIgnoredDuringExecution, corev1.NodeSelector{})
+	onlyFields := func(t corev1.NodeSelectorTerm) bool { return len(t.MatchExpressions) == 0 && len(t.MatchFields) > 0 }
+	if slices.ContainsFunc(required.NodeSelectorTerms, onlyFields) {
+		messages = append(messages, "a node affinity term has only matchFields; it selects no node in Rook, and Castellan creates OSDs on those that match")
+	}
+	return messages
+}
+
+func configDifferences(storage *cephv1.StorageScopeSpec, n selection.Node, node *corev1.Node) (messages []string) {
+	class := storage.Config[storageconfig.DeviceClass]
+	if n.Index >= 0 {
+		class = cmp.Or(storage.Nodes[n.Index].Config[storageconfig.DeviceClass], class)
+	}
+	if class != "" && class == node.Labels[names.NodeDeviceClassLabel] {
+		messages = append(messages, "deviceClass repeats the label "+names.NodeDeviceClassLabel+"; Rook creates no OSD there, and Castellan does")
+	}
+	if name := n.Selection.Config.MetadataDevice; partitionName.MatchString(name) {
+		messages = append(messages, "if metadataDevice "+name+" is a partition, Rook creates no OSD, and Castellan one on the first disk")
+	}
+	return messages
+}
+
+func deviceDifferences(storage *cephv1.StorageScopeSpec, node wire.Config, d wire.Named) (messages []string) {
+	add := func(applies bool, message string) {
+		if applies {
+			messages = append(messages, "device "+d.Ref+": "+message)
+		}
+	}
+	path := cephv1.Device{Name: d.Ref}.Path()
+	isLink := strings.HasPrefix(path, "/dev/disk/")
+	ownCount := d.Config.OSDsPerDevice > 1 && d.Config.OSDsPerDevice != node.OSDsPerDevice
+	needsLVM := d.Config.Encrypted || ownCount
+	updatesClass := storage.AllowDeviceClassUpdate && d.Config.DeviceClass != node.DeviceClass
+	add(path != d.Ref && strings.Contains(d.Ref, "/"), "Rook finds no link without /dev/, and Castellan creates an OSD on it")
+	add(needsLVM && volumePath.MatchString(path), "Rook skips a logical volume with encryptedDevice or osdsPerDevice, and Castellan creates one OSD on it")
+	add(d.Config.InitialWeight != node.InitialWeight, "Rook ignores its initialWeight, and Castellan applies it to a new OSD")
+	add(updatesClass && isLink, "Castellan gives an existing OSD its deviceClass at adoption, which moves data if the class differs")
+	add(d.Config.Encrypted && !node.Encrypted, "Rook ignores its encryptedDevice, so an existing OSD is NOT encrypted; Castellan encrypts a new one")
+	add(!d.Config.Encrypted && node.Encrypted, "Rook ignores its encryptedDevice, and Castellan does NOT encrypt a new OSD")
+	return messages
+}
