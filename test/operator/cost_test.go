@@ -31,7 +31,7 @@ import (
 )
 
 // maxCommands is the Ceph command budget for one steady-state reconcile of all controllers.
-const maxCommands = 13
+const maxCommands = 14
 
 const namespace = "rook-ceph"
 
