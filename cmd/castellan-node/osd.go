@@ -84,7 +84,8 @@ func provisionNode(ctx context.Context, req wire.Provision) error {
 		return err
 	}
 	target := statusmap.Target{Namespace: req.Namespace, Name: req.ConfigMap, Node: req.Node, Labels: req.Labels}
-	facts := choice.Facts{FSID: req.FSID, AllowLoop: req.AllowLoop, Reserved: req.Reserved, Pending: req.Pending, Volumes: resolve(req.Volumes)}
+	facts := choice.FactsOf(req)
+	facts.Volumes = resolve(req.Volumes)
 	prep, err := newPreparer(node, runner, req.FSID, statusmap.Journal{Client: client, Target: target})
 	if err != nil {
 		return err

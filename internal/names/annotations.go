@@ -39,6 +39,11 @@ const (
 	// +on=CephCluster +setBy=user
 	RescanAnnotation = "castellan.ceph.io/rescan"
 
+	// UseDisksAnnotation agrees to the use of the disks that the condition DisksAwaitConsent lists. Its value is in
+	// that condition, and covers no other disks.
+	// +on=CephCluster +setBy=user +see=getting-started/migrate-from-rook.md#unused-disks
+	UseDisksAnnotation = "castellan.ceph.io/use-disks"
+
 	// SkipCleanupAnnotation lists permanently lost hosts, separated by commas, to exclude from cleanup. Their data is
 	// left in place.
 	// +on=CephCluster +setBy=user

@@ -187,6 +187,11 @@ const (
 	// +on=CephCluster +polarity=healthy +see=guides/osds-on-pvcs.md#troubleshooting
 	ConditionDeviceSetsApplied = "DeviceSetsApplied"
 
+	// ConditionDisksAwaitConsent lists the selected disks that are left alone because they were unused when the
+	// cluster was adopted.
+	// +on=CephCluster +polarity=problem +see=getting-started/migrate-from-rook.md#unused-disks
+	ConditionDisksAwaitConsent = "DisksAwaitConsent"
+
 	// ConditionEncryptionKeysOwned is False while keys in the KMS may belong to another cluster, so that they are not
 	// rotated or deleted.
 	// +on=CephCluster +polarity=healthy +see=guides/osd-encryption.md

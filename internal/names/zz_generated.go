@@ -43,6 +43,7 @@ var conditions = []condition{
 	{"BackupCurrent", "healthy", ""},
 	{"OSDAutoRemoval", "healthy", ""},
 	{"DeviceSetsApplied", "healthy", ""},
+	{"DisksAwaitConsent", "problem", ""},
 	{"EncryptionKeysOwned", "healthy", ""},
 	{"CSIDriversInstalled", "info", ""},
 	{"CSIPriorKeysInUse", "info", ""},

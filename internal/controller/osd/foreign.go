@@ -28,6 +28,11 @@ func (c *Provisioner) foreign(ctx context.Context, cl *cephv1.CephCluster, obser
 		for _, fsid := range r.Foreign {
 			reported[fsid] = true
 		}
+		for _, d := range r.Unused {
+			if d.Withheld && d.Foreign != "" {
+				reported[d.Foreign] = true
+			}
+		}
 	}
 	var err error
 	if observed.Gone, err = goneClusters(ctx, c.Live, reported); err != nil {

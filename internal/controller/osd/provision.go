@@ -59,6 +59,7 @@ func ProvisionOptions() kit.Options {
 			{Object: &corev1.Node{}, Map: toAll, When: NodeChanged()},
 			{Object: &corev1.ConfigMap{}, Map: kube.OnlyApp("rook-ceph-osd", toAll), When: kube.Changed()},
 			{Object: &corev1.ConfigMap{}, Map: kube.OnlyApp("rook-discover", allClusters), When: kube.Changed()},
+			{Object: &corev1.ConfigMap{}, Map: kube.OnlyNamed(scan.AdoptionRecord.Name(), toAll), When: kube.Changed()},
 			{Object: &corev1.Pod{}, Map: kube.OnlyApp(spec.PrepareApp, toAll), When: kube.Changed()},
 			{Object: &appsv1.Deployment{}, Map: onlyReplacing(toAll), When: kube.Changed()},
 			{Object: &appsv1.Deployment{}, Map: kube.OnlyApp(spec.App, toAll), When: kube.Gone()},
@@ -128,6 +129,11 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 	observed.Resolved = selection.Resolve(&cl.Spec, nodes.Items, label)
 	if err := c.objects(ctx, cl, cluster, &observed); err != nil {
 		return scan.Observed{}, err
+	}
+	if cluster.BootstrappedFor == "" {
+		if observed.Adoption, err = c.readAdoption(ctx, cl, nodes.Items, label, observed.Resolved.Nodes); err != nil {
+			return scan.Observed{}, err
+		}
 	}
 	c.foreign(ctx, cl, &observed)
 	observed.Restarts = scan.Restarts(cl, observed, c.Operator.Created)
@@ -225,7 +231,7 @@ func (c *Provisioner) preparePods(ctx context.Context, ns string) (map[types.UID
 
 // Plan implements kit.Controller.
 func (*Provisioner) Plan(cl *cephv1.CephCluster, observed scan.Observed) kit.Plan {
-	return scan.Plan(cl, observed)
+	return kit.Join(scan.Plan(cl, observed), scan.PlanConsent(cl, observed))
 }
 
 // Teardown implements kit.Controller. Jobs and reports are deleted with the CephCluster.

@@ -66,6 +66,8 @@ type Device struct {
 	Message   string       `json:"message"`
 	// Foreign is the fsid of the other cluster whose OSDs keep a selected device from being used.
 	Foreign string `json:"foreign,omitempty"`
+	// Withheld means that the device is not formatted, or if Foreign is set not wiped, without the user's consent.
+	Withheld bool `json:"withheld,omitempty"`
 }
 
 // DeviceReason is the stable, machine-readable reason for a verdict in the device report.
@@ -86,6 +88,7 @@ const (
 	TooSmall              DeviceReason = "TooSmall"              //
 	MetadataOnly          DeviceReason = "MetadataOnly"          // named as metadataDevice
 	Held                  DeviceReason = "Held"                  // kept for a pending replacement
+	AwaitsConsent         DeviceReason = "AwaitsConsent"         // it was unused when the cluster was adopted
 	NotSelected           DeviceReason = "NotSelected"           // the spec does not select it
 	NotSelectedByName     DeviceReason = "NotSelectedByName"     // LVM and loop devices are used only by name
 	Unavailable           DeviceReason = "Unavailable"           // ceph-volume rejects it

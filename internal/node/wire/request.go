@@ -34,6 +34,8 @@ type Provision struct {
 	Pending []Pending `json:"pending,omitempty"`
 	// Volumes are the PersistentVolumes that may be block devices of this node.
 	Volumes []PersistentVolume `json:"volumes,omitempty"`
+	// Adopted is set for a node that the cluster had when it was adopted.
+	Adopted *Adopted `json:"adopted,omitempty"`
 }
 
 // PersistentVolume holds what Kubernetes knows about the device of a volume.

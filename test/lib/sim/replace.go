@@ -323,6 +323,7 @@ func pendingFacts(facts choice.Facts, req wire.Provision, devices []device.Devic
 		return facts, nil
 	}
 	out := swap.Find(req.Pending, devices, req.Volumes...)
+	out = swap.Withhold(out, req.Pending, devices, req.Adopted)
 	held := map[string]string{}
 	for k, v := range out.Reserved {
 		held[k] = v

@@ -1020,12 +1020,18 @@ func (w *World) provision(ctx context.Context, node *Node, req wire.Provision) (
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	wipeable := choice.Wipeable(w.scanDevices(node), sel, choice.FactsOf(req))
+	for _, d := range node.Disks {
+		if d.OSD != nil && slices.Contains(req.Wipe, wipeable[d.OSD.UUID]) {
+			d.OSD = nil
+		}
+	}
 	devices := w.scanDevices(node)
-	facts, swaps := pendingFacts(choice.Facts{FSID: req.FSID, AllowLoop: req.AllowLoop, Reserved: req.Reserved, Volumes: req.Volumes}, req, devices)
+	facts, swaps := pendingFacts(choice.FactsOf(req), req, devices)
 	verdicts := choice.Choose(devices, sel, facts)
 	r := provision.Report{State: provision.Completed, Swaps: swaps}
 	for _, v := range verdicts {
-		r.Devices = append(r.Devices, wire.Device{Path: v.Device.Path, Type: v.Device.Type, Size: v.Device.Size, Serial: v.Device.Serial, Use: v.Use, Reason: v.Reason, Message: v.Message})
+		r.Devices = append(r.Devices, wire.Device{Path: v.Device.Path, Type: v.Device.Type, Size: v.Device.Size, Serial: v.Device.Serial, Use: v.Use, Reason: v.Reason, Message: v.Message, Foreign: v.Foreign, Withheld: v.Withheld})
 		if !v.Use {
 			continue
 		}

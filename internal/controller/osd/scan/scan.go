@@ -80,6 +80,8 @@ type Observed struct {
 	UnknownSlots map[string]string
 	// Unlabelled is the set of hosts with an OSD Deployment that names.FailureDomainLabel does not select.
 	Unlabelled map[string]bool
+	// Adoption is the zero value unless the cluster was adopted.
+	Adoption Adoption
 }
 
 // Report is the parsed content of a node's status ConfigMap.
@@ -87,8 +89,11 @@ type Report struct {
 	State, Message string
 	// Missing lists devices named in the spec that do not exist on the node.
 	Missing []string
-	// Foreign lists the fsids of the other clusters that have OSDs on selected devices.
+	// Foreign lists the fsids of the other clusters that have OSDs on selected devices, unless those are withheld.
 	Foreign []string
+	// Unused lists the devices that are neither mounted nor OSDs of this cluster. It is valid if HasDevices is set.
+	Unused     []wire.Device
+	HasDevices bool
 	// Request is the hash of the request that produced this report.
 	Request  string
 	Problems []string
@@ -111,8 +116,12 @@ func ReadReport(cm *corev1.ConfigMap) Report {
 	}
 	r.State, r.Message = status.Status, status.Message
 	if devices, err := reports.Devices(cm); err == nil {
+		r.HasDevices = len(devices) > 0 || r.State == "completed"
 		for _, d := range devices {
-			if d.Foreign != "" {
+			if isUnused(d) {
+				r.Unused = append(r.Unused, d)
+			}
+			if d.Foreign != "" && !d.Withheld {
 				r.Foreign = append(r.Foreign, d.Foreign)
 			}
 			if d.Reason == wire.NoSuchDevice {
@@ -407,9 +416,13 @@ func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wi
 	if restart > 0 {
 		reason += "/" + strconv.FormatInt(restart, 10)
 	}
+	if consents := observed.Adoption.Record.Nodes[n.Name].Consents; consents > 0 {
+		reason += "/consent " + strconv.Itoa(consents)
+	}
 	question := req
 	question.Pending = reports.ScanInput(req.Pending)
 	hash := spec.RequestHash(question, reason)
+	req.Adopted = observed.Adoption.of(n) // not hashed: recording the result of a scan must not cause another
 	req.Labels = map[string]string{
 		names.RequestLabel: hash, names.OwnedLabel: "true", names.ClusterLabel: cl.Namespace, "node": names.LabelValue(n.Name),
 	}

@@ -45,6 +45,13 @@ type Facts struct {
 	Pending []wire.Pending
 	// Volumes are PersistentVolumes, with their paths resolved. Their devices are used only if named.
 	Volumes []wire.PersistentVolume
+	// Adopted names the devices that need the user's consent. It may be nil.
+	Adopted *wire.Adopted
+}
+
+// FactsOf returns the facts in a request. The paths of its volumes are not resolved.
+func FactsOf(req wire.Provision) Facts {
+	return Facts{FSID: req.FSID, AllowLoop: req.AllowLoop, Reserved: req.Reserved, Pending: req.Pending, Volumes: req.Volumes, Adopted: req.Adopted}
 }
 
 // Verdict is the decision for one device, or for a spec entry that matches no device (then Device
@@ -60,6 +67,8 @@ type Verdict struct {
 	Ref string
 	// Foreign is the fsid of the device's OSDs if they are Wipeable.
 	Foreign string
+	// Withheld is as in wire.Device.
+	Withheld bool
 }
 
 // Choose returns a verdict for every device, in the order of devices, followed
@@ -95,6 +104,7 @@ func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 		}
 		verdicts = append(verdicts, v)
 	}
+	verdicts = withhold(verdicts, devices, sel, facts)
 	return append(verdicts, missing...)
 }
 

@@ -23,6 +23,7 @@ func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]st
 	maps.DeleteFunc(osds, func(uuid, _ string) bool { return ours[uuid] })
 	named, _ := resolve(devices, sel)
 	meta := metadataDevices(devices, sel)
+	withheld := needConsent(devices, facts)
 	// Keeping an OSD keeps its other disks, and with them their OSDs.
 	for before := -1; before != len(osds); {
 		before = len(osds)
@@ -38,7 +39,8 @@ func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]st
 			shared := slices.ContainsFunc(devices, func(c device.Device) bool {
 				return slices.Contains(d.Children, c.Name) && (len(c.OSDs) == 0 || c.Type == device.Partition)
 			})
-			if !selected && !meta[i] || bad || mixed || shared {
+			unselected := !selected && !meta[i]
+			if unselected || bad || mixed || shared || withheld[i] {
 				for _, o := range d.OSDs {
 					delete(osds, o.UUID)
 				}

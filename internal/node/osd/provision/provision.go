@@ -289,7 +289,7 @@ func lines(verdicts []choice.Verdict) []wire.Device {
 		d := v.Device
 		devices = append(devices, wire.Device{
 			Path: d.Path, Type: d.Type, Size: d.Size, Serial: d.Serial, WWN: d.WWN, Model: d.Model, ByID: d.ByID(), Slot: d.Slot, Enclosure: d.Enclosure, Bay: d.Bay,
-			Use: v.Use, Reason: v.Reason, Message: v.Message, Foreign: v.Foreign,
+			Use: v.Use, Reason: v.Reason, Message: v.Message, Foreign: v.Foreign, Withheld: v.Withheld,
 		})
 	}
 	return devices

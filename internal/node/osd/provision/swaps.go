@@ -40,7 +40,8 @@ func find(facts choice.Facts, devices []device.Device) wire.Outcome {
 			observed[i].OSDs, observed[i].Children, observed[i].FSType = nil, nil, ""
 		}
 	}
-	return swap.Find(facts.Pending, observed, facts.Volumes...)
+	found := swap.Find(facts.Pending, observed, facts.Volumes...)
+	return swap.Withhold(found, facts.Pending, observed, facts.Adopted)
 }
 
 // leftover reports whether a disk holds only data from attempts at pending replacements: raw OSDs

@@ -1,0 +1,179 @@
+package scan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+// AdoptionRecord remembers the disks that the former operator left alone. It only ever allows more than its absence
+// does, so a prepare Job need not wait for it to be written.
+const AdoptionRecord = record.InConfigMap[AdoptedStorage]("rook-ceph-osd-adoption-record")
+
+// AdoptedStorage is a cluster's storage at the time of its adoption.
+type AdoptedStorage struct {
+	Storage   cephv1.StorageScopeSpec `json:"storage"`
+	Placement cephv1.PlacementSpec    `json:"placement,omitempty"`
+	// Nodes has all nodes by name, also those that could not run OSDs at that moment.
+	Nodes map[string]AdoptedNode `json:"nodes"`
+}
+
+// AdoptedNode holds the result of a node's first scan.
+type AdoptedNode struct {
+	// Scanned and Unused are as in wire.Adopted.
+	Scanned bool              `json:"scanned,omitempty"`
+	Unused  []wire.UnusedDisk `json:"unused,omitempty"`
+	// Consents counts how often the user has released disks. Each time causes a scan.
+	Consents int `json:"consents,omitempty"`
+}
+
+// Adoption is the observed state of AdoptionRecord.
+type Adoption struct {
+	Record AdoptedStorage
+	// Stored is nil if Record has yet to be written.
+	Stored *corev1.ConfigMap
+	// Selections holds what the recorded spec selects, by node name.
+	Selections map[string]wire.Selection
+}
+
+// of returns the part of a node's request that withholds disks. It is nil if the node has joined since the
+// adoption, or is selected only by an edit.
+func (a Adoption) of(n selection.Node) *wire.Adopted {
+	node, existed := a.Record.Nodes[n.Name]
+	original, selected := a.Selections[n.Name]
+	if existed && (selected || node.Scanned) {
+		return &wire.Adopted{Selection: original, Scanned: node.Scanned, Unused: node.Unused}
+	}
+	return nil
+}
+
+// isUnused is also true for a device that is not blank, or could not be read: either may change without an edit.
+func isUnused(d wire.Device) bool {
+	return d.Size > 0 && !slices.Contains([]wire.DeviceReason{wire.Selected, wire.InUse, wire.Mounted, wire.UnsupportedDeviceType}, d.Reason)
+}
+
+// PlanConsent records the first scan of each adopted node, lists the withheld disks in a condition, and
+// releases them when the user has agreed to that list.
+func PlanConsent(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	p := kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionDisksAwaitConsent}}}
+	next := observed.Adoption.Record
+	if next.Nodes == nil {
+		return p
+	}
+	next.Nodes = maps.Clone(next.Nodes)
+	changed := false
+	var withheld withheldDisks
+	for _, n := range observed.Resolved.Nodes {
+		req, hash := requestFor(cl, observed, n)
+		report := observed.Reports[n.Name]
+		if req.Adopted == nil || report.Request != hash || !report.HasDevices {
+			continue
+		}
+		if !req.Adopted.Scanned {
+			next.Nodes[n.Name] = firstScan(report)
+			changed = true
+		}
+		for _, d := range report.Unused {
+			wouldBeWritten := d.Foreign == "" || slices.Contains(observed.Gone, d.Foreign)
+			if d.Withheld && wouldBeWritten {
+				withheld = append(withheld, withheldDisk{Device: d, node: n.Name})
+			}
+		}
+	}
+	switch {
+	case len(withheld) == 0:
+	case cl.Annotations[names.UseDisksAnnotation] == withheld.token():
+		for _, d := range withheld {
+			next.Nodes[d.node] = next.Nodes[d.node].without(d.Device)
+		}
+		changed = true
+		p.Events = []kit.Event{{Reason: "DisksReleased", Message: "the annotation " + names.UseDisksAnnotation + " allows the use of " + withheld.String()}}
+	default:
+		p.Conditions[0] = withheld.condition(cl)
+	}
+	if stored := observed.Adoption.Stored; stored == nil {
+		p.Create = []kit.Object{&corev1.ConfigMap{
+			TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
+			ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: AdoptionRecord.Name(), OwnerReferences: []metav1.OwnerReference{observed.Cluster.Owner}},
+			Data:       AdoptionRecord.Data(next),
+		}}
+	} else if changed {
+		p.Do = []kit.Action{kit.Edit("recording the disks that need consent", stored, func(cm *corev1.ConfigMap) { cm.Data = AdoptionRecord.Data(next) })}
+	}
+	return p
+}
+
+func firstScan(report Report) AdoptedNode {
+	node := AdoptedNode{Scanned: true}
+	for _, d := range report.Unused {
+		disk := wire.UnusedDisk{Serial: d.Serial, WWN: d.WWN, Size: d.Size, Partition: d.Type == device.Partition, Selected: d.Withheld}
+		if !slices.Contains(node.Unused, disk) {
+			node.Unused = append(node.Unused, disk)
+		}
+	}
+	return node
+}
+
+// without returns the node after the user has agreed to the use of d.
+func (n AdoptedNode) without(d wire.Device) AdoptedNode {
+	agreed := device.Device{Serial: d.Serial, WWN: d.WWN, Size: d.Size}
+	n.Unused = slices.DeleteFunc(slices.Clone(n.Unused), func(u wire.UnusedDisk) bool { return u.MayBe(agreed) })
+	n.Consents++
+	return n
+}
+
+type withheldDisk struct {
+	wire.Device
+	node string
+}
+
+type withheldDisks []withheldDisk
+
+// token identifies the list whatever the devices' names, so that a consent covers no disk that is found later.
+func (list withheldDisks) token() string {
+	var ids []string
+	for _, d := range list {
+		ids = append(ids, fmt.Sprintf("%s %q %q %d %q", d.node, d.Serial, d.WWN, d.Size, d.Foreign))
+	}
+	slices.Sort(ids)
+	return fmt.Sprintf("%d-%.10s", len(list), names.Hash(strings.Join(ids, "\n")))
+}
+
+// String names the first few disks, beginning with those that hold data.
+func (list withheldDisks) String() string {
+	var foreign, blank []string
+	for _, d := range list {
+		text := fmt.Sprintf("%.100s on %s", d.Path, d.node)
+		if d.Serial != "" {
+			text += fmt.Sprintf(" with serial %.64s", d.Serial)
+		}
+		if d.Foreign == "" {
+			blank = append(blank, text)
+		} else {
+			foreign = append(foreign, fmt.Sprintf("%s, WIPING an OSD of cluster %.36s", text, d.Foreign))
+		}
+	}
+	return kit.FewOf(append(foreign, blank...), "; ")
+}
+
+func (list withheldDisks) condition(cl *cephv1.CephCluster) kit.Condition {
+	return kit.Condition{
+		Type: names.ConditionDisksAwaitConsent, Status: metav1.ConditionTrue, Reason: "UnusedAtAdoption",
+		Message: fmt.Sprintf("spec.storage selects disks that were unused when the cluster was adopted: %s "+
+			"(deselect those to keep; kubectl castellan status --devices shows all; "+
+			"to format them, run `kubectl -n %s annotate --overwrite cephcluster %s %s=%s`)",
+			list, cl.Namespace, cl.Name, names.UseDisksAnnotation, list.token()),
+	}
+}

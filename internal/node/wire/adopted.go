@@ -1,0 +1,50 @@
+package wire
+
+import (
+	"slices"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+)
+
+// Adopted describes a node at the time when its cluster was adopted.
+type Adopted struct {
+	// Selection is that of the spec at that time.
+	Selection Selection `json:"selection"`
+	// Scanned is false until Unused is known. Until then, every device counts as one of them.
+	Scanned bool `json:"scanned,omitempty"`
+	// Unused are the devices that held no OSD of the cluster, without those that the user has since agreed to.
+	Unused []UnusedDisk `json:"unused,omitempty"`
+}
+
+// Had reports whether d may have been there and unused. a may be nil.
+func (a *Adopted) Had(d device.Device) bool {
+	if a == nil {
+		return false
+	}
+	return !a.Scanned || slices.ContainsFunc(a.Unused, func(u UnusedDisk) bool { return u.MayBe(d) })
+}
+
+// UnusedDisk identifies a device by what a reboot does not change.
+type UnusedDisk struct {
+	Serial string `json:"serial,omitempty"`
+	WWN    string `json:"wwn,omitempty"`
+	// Size in bytes.
+	Size      uint64 `json:"size"`
+	Partition bool   `json:"partition,omitempty"`
+	// Selected is true if the spec selected it under the name that it had then.
+	Selected bool `json:"selected,omitempty"`
+}
+
+// MayBe reports whether d may be this device, or a partition of it. Without a serial number or WWN to
+// compare, any device of the same size may be.
+func (u UnusedDisk) MayBe(d device.Device) bool {
+	haveSerials := u.Serial != "" && d.Serial != ""
+	haveWWNs := u.WWN != "" && d.WWN != ""
+	switch {
+	case u.Partition && u.Size != d.Size:
+		return false // the partitions of a disk share its serial number
+	case haveSerials && u.Serial == d.Serial, haveWWNs && u.WWN == d.WWN:
+		return true
+	}
+	return !haveSerials && !haveWWNs && u.Size == d.Size
+}
