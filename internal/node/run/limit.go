@@ -46,7 +46,7 @@ func Limit(name string, args ...string) time.Duration {
 	case "lsblk", "blkid", "lvs", "vgs", "pvs", "ceph-authtool", "dmsetup":
 		return scanTimeout
 	case "vgcreate", "vgremove", "vgchange", "vgextend", "vgreduce", "vgmknodes",
-		"lvcreate", "lvremove", "lvchange", "lvm", "pvcreate", "pvremove", "cryptsetup":
+		"lvcreate", "lvextend", "lvremove", "lvchange", "lvm", "pvcreate", "pvresize", "pvremove", "cryptsetup":
 		return modifyTimeout
 	case "ceph":
 		return cephCLITimeout

@@ -50,6 +50,7 @@ type Node interface {
 // Device is an open disk, volume or mapping.
 type Device interface {
 	io.ReaderAt
+	io.Seeker
 	io.Closer
 }
 
@@ -142,10 +143,7 @@ func raw(ctx context.Context, node Node, runner Runner, req Request, data device
 		return err
 	}
 	if data.LabelSize > 0 && data.DeviceSize >= data.LabelSize+label.Size { // BlueStore rounds sizes down to whole blocks
-		// The disk has grown. Opening the store costs seconds, so this is not done
-		// at every start.
-		_, err := runner.Run(ctx, "ceph-bluestore-tool", "bluefs-bdev-expand", "--path", req.Dir)
-		return err
+		expandStore(ctx, runner, req)
 	}
 	return nil
 }

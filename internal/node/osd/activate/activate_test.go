@@ -142,10 +142,12 @@ func labelOf(l [3]string) []byte {
 	return append(b, make([]byte, label.Size-len(b))...)
 }
 
-// nothing adds a no-op Close to a reader.
+// nothing adds a no-op Close and Seek to a reader.
 type nothing struct{ io.ReaderAt }
 
 func (nothing) Close() error { return nil }
+
+func (nothing) Seek(int64, int) (int64, error) { return 0, nil }
 
 func (n *node) Run(ctx context.Context, name string, args ...string) ([]byte, error) {
 	return n.Feed(ctx, nil, name, args...)

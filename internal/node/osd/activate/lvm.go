@@ -89,7 +89,15 @@ func lvm(ctx context.Context, node Node, runner Runner, req Request, observed in
 			return err
 		}
 	}
-	return prime(node, req, paths)
+	if err := prime(node, req, paths); err != nil {
+		return err
+	}
+	if req.luksKey != "" {
+		return nil // a repair of the mons changes no OSD
+	}
+	_, interrupted := tags[growingTag]
+	g := grower{node: node, runner: runner, req: req, data: data, lockbox: lockbox, interrupted: interrupted}
+	return g.grow(ctx, observed.Devices, pieces, paths)
 }
 
 // readTags returns the data volume's tags and, separately, the lockbox key, which must not be
@@ -115,7 +123,7 @@ func find(ctx context.Context, runner Runner, req Request, observed inspect.Resu
 		switch {
 		case i >= 0:
 			f := observed.Found[i]
-			p := piece{role: role, path: f.Path, lv: wire.LV{VG: f.VG, Name: f.LV, UUID: f.LVUUID}}
+			p := piece{role: role, path: f.Path, lv: wire.LV{VG: f.VG, Name: f.LV, UUID: f.LVUUID, Size: f.LVSize}}
 			for _, below := range f.Devices {
 				if d := device.Find(observed.Devices, below); d >= 0 {
 					p.rotational = p.rotational || observed.Devices[d].Rotational

@@ -19,7 +19,7 @@ func Volumes(ctx context.Context, runner Runner, req Request, volumes []pvc.Volu
 		err = prime(Host{}, req, paths)
 	}
 	if err == nil && grown {
-		_, err = runner.Run(ctx, "ceph-bluestore-tool", "bluefs-bdev-expand", "--path", req.Dir)
+		expandStore(ctx, runner, req)
 	}
 	if err != nil {
 		return fmt.Errorf("activating osd.%d: %w", req.ID, err)
