@@ -104,6 +104,7 @@ func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 		}
 		verdicts = append(verdicts, v)
 	}
+	verdicts = skipPartitionsForBatch(verdicts, devices)
 	verdicts = withhold(verdicts, devices, sel, facts)
 	return append(verdicts, missing...)
 }

@@ -1,0 +1,23 @@
+package choice
+
+import (
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+)
+
+func TestUnusablePartitionIsSkippedAlone(t *testing.T) {
+	devices := []device.Device{with("sda4", func(d *device.Device) { d.Type = device.Partition }), blank("sdb"), blank("nvme0n1")}
+	for config, want := range map[wire.Config]wire.DeviceReason{
+		{}:                          wire.Selected,
+		{Encrypted: true}:           wire.Unavailable,
+		{OSDsPerDevice: 2}:          wire.Unavailable,
+		{MetadataDevice: "nvme0n1"}: wire.Unavailable,
+	} {
+		got := Choose(devices, Selection{UseAll: true, Config: config}, Facts{})
+		if got[0].Reason != want || !got[1].Use {
+			t.Errorf("%+v: the partition is %s and the disk %s, want %s and Selected", config, got[0].Reason, got[1].Reason, want)
+		}
+	}
+}
