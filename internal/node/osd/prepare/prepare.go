@@ -42,49 +42,67 @@ func (c Command) String() string { return "ceph-volume " + strings.Join(c.Args, 
 // Commands returns the calls for the devices to be used, in the order of the
 // devices. Devices that share a metadata device without a fixed database size
 // go into one call, since ceph-volume would give the first of several calls
-// all of the space; every other device gets its own, so that one bad disk
-// fails alone.
+// all of the space; so do logical volumes that share one. Every other device
+// gets its own, so that one bad disk fails alone.
 func Commands(verdicts []choice.Verdict, devices []device.Device) []Command {
-	var commands []Command
-	batches := map[wire.Config]int{} // index in commands
+	databases := map[string]int{} // by metadata device
 	for _, v := range verdicts {
-		if !v.Use {
-			continue
+		if v.Use {
+			databases[pathOf(devices, v.Config.MetadataDevice)] += osdsOn(v)
 		}
-		c := v.Config
-		switch {
-		case needsPrepare(v, devices):
+	}
+	var commands []Command
+	for _, call := range groupIntoCalls(verdicts, devices) {
+		switch v := call[0]; {
+		case choice.NeedsBatch(v, devices):
+			commands = append(commands, batch(call, devices, databases))
+		case v.Device.Type == device.LVM, v.Config.MetadataDevice != "":
 			commands = append(commands, lvmPrepare(v, devices))
-		case !needsLVM(v):
-			commands = append(commands, raw(v))
-		case c.MetadataDevice != "" && c.DatabaseSizeMB == 0:
-			if i, ok := batches[c]; ok {
-				commands[i] = addToBatch(commands[i], v)
-				continue
-			}
-			batches[c] = len(commands)
-			commands = append(commands, batch(v, devices))
 		default:
-			commands = append(commands, batch(v, devices))
+			commands = append(commands, raw(v))
 		}
 	}
 	return commands
 }
 
-// needsLVM: encryption, several OSDs on a device and a metadata device are
-// things that ceph-volume does with LVM only.
-func needsLVM(v choice.Verdict) bool {
-	return v.Config.Encrypted || v.Config.OSDsPerDevice > 1 || v.Config.MetadataDevice != ""
+// groupIntoCalls returns the devices of each call. As in Rook, they may differ in class, and then get that of the first.
+func groupIntoCalls(verdicts []choice.Verdict, devices []device.Device) [][]choice.Verdict {
+	var calls [][]choice.Verdict
+	shared := map[wire.Config]int{} // index in calls
+	for _, v := range verdicts {
+		if !v.Use {
+			continue
+		}
+		c := v.Config
+		sharesDisk := c.MetadataDevice != "" && choice.NeedsBatch(v, devices)
+		together := c.DatabaseSizeMB == 0 || v.Device.Type == device.LVM
+		if sharesDisk && together {
+			layout := wire.Config{MetadataDevice: pathOf(devices, c.MetadataDevice), Encrypted: c.Encrypted, OSDsPerDevice: osdsOn(v), DatabaseSizeMB: databaseMB(c)}
+			if i, ok := shared[layout]; ok {
+				calls[i] = append(calls[i], v)
+				continue
+			}
+			shared[layout] = len(calls)
+		}
+		calls = append(calls, []choice.Verdict{v})
+	}
+	return calls
 }
 
-// needsPrepare: `lvm batch` takes whole devices only. A volume as data, and a
-// partition or volume as database, go through `lvm prepare`.
-func needsPrepare(v choice.Verdict, devices []device.Device) bool {
+// osdsOn returns how many OSDs a device gets in a batch. A logical volume is not divided.
+func osdsOn(v choice.Verdict) int {
 	if v.Device.Type == device.LVM {
-		return true
+		return 1
 	}
-	i := device.Find(devices, v.Config.MetadataDevice)
-	return i >= 0 && (devices[i].Type == device.LVM || devices[i].Type == device.Partition)
+	return max(v.Config.OSDsPerDevice, 1)
+}
+
+// databaseMB returns the size of a database volume, which includes the WAL, or 0 if it is not fixed.
+func databaseMB(c wire.Config) uint64 {
+	if c.DatabaseSizeMB == 0 {
+		return 0
+	}
+	return c.DatabaseSizeMB + c.WALSizeMB
 }
 
 func raw(v choice.Verdict) Command {
@@ -95,9 +113,11 @@ func raw(v choice.Verdict) Command {
 	return Command{Args: args, Devices: []string{v.Device.Path}, OSDs: 1, Raw: true, DeviceClass: v.Config.DeviceClass}
 }
 
-func batch(v choice.Verdict, devices []device.Device) Command {
-	c := v.Config
-	per := max(c.OSDsPerDevice, 1)
+// batch builds one call. databases counts the new databases of all calls, by metadata device.
+func batch(call []choice.Verdict, devices []device.Device, databases map[string]int) Command {
+	c := call[0].Config
+	per := osdsOn(call[0])
+	osds := per * len(call)
 	args := []string{"lvm", "batch", "--prepare", "--bluestore", "--yes", "--no-systemd"}
 	if c.Encrypted {
 		args = append(args, "--dmcrypt")
@@ -111,15 +131,19 @@ func batch(v choice.Verdict, devices []device.Device) Command {
 		meta = pathOf(devices, c.MetadataDevice)
 		args = append(args, "--db-devices", meta)
 		if c.DatabaseSizeMB > 0 {
-			c.DatabaseSizeMB += c.WALSizeMB
+			c.DatabaseSizeMB = databaseMB(c)
 			args = append(args, "--block-db-size", bytesOf(c.DatabaseSizeMB))
 			args = append(args, slots(devices, c)...)
+		} else if databases[meta] > osds { // leave room for the other calls
+			args = append(args, "--block-db-slots", strconv.Itoa(databases[meta]))
 		}
 	}
-	return Command{
-		Args: append(args, "--", v.Device.Path), Devices: []string{v.Device.Path},
-		MetadataDevice: meta, OSDs: per, Encrypted: c.Encrypted,
+	command := Command{Args: append(args, "--"), MetadataDevice: meta, OSDs: osds, Encrypted: c.Encrypted}
+	for _, v := range call {
+		command.Args = append(command.Args, volumeOrPath(v.Device))
+		command.Devices = append(command.Devices, v.Device.Path)
 	}
+	return command
 }
 
 // slots returns the --block-db-slots argument. Without it ceph-volume assumes that this call
@@ -138,13 +162,6 @@ func slots(devices []device.Device, c wire.Config) []string {
 // lvmOverhead is the most space LVM reserves on a device: 1 MiB of aligned metadata and a partial
 // 4 MiB extent.
 const lvmOverhead = 8 << 20
-
-func addToBatch(c Command, v choice.Verdict) Command {
-	c.Args = append(slices.Clone(c.Args), v.Device.Path)
-	c.Devices = append(slices.Clone(c.Devices), v.Device.Path)
-	c.OSDs += max(v.Config.OSDsPerDevice, 1)
-	return c
-}
 
 func lvmPrepare(v choice.Verdict, devices []device.Device) Command {
 	c := v.Config
