@@ -66,5 +66,5 @@ func (p *preparer) Prepare(ctx context.Context, c prepare.Command, devices []dev
 		with.Env = slices.Concat(with.Env, env)
 		return with
 	}}
-	return s.Run(ctx, used, c.Args...)
+	return p.raw.WithGroupCleanup(ctx, c.NewGroups, func() error { return s.Run(ctx, used, c.Args...) })
 }

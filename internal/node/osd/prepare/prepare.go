@@ -26,6 +26,8 @@ type Command struct {
 	Devices []string
 	// MetadataDevice is the device that gets their databases, or "".
 	MetadataDevice string
+	// NewGroups are the blank devices on which ceph-volume may create a volume group.
+	NewGroups []device.Device
 	// OSDs is how many OSDs the command makes.
 	OSDs int
 	// Encrypted asks for dm-crypt.
@@ -53,16 +55,30 @@ func Commands(verdicts []choice.Verdict, devices []device.Device) []Command {
 	}
 	var commands []Command
 	for _, call := range groupIntoCalls(verdicts, devices) {
+		var command Command
 		switch v := call[0]; {
 		case choice.NeedsBatch(v, devices):
-			commands = append(commands, batch(call, devices, databases))
+			command = batch(call, devices, databases)
 		case v.Device.Type == device.LVM, v.Config.MetadataDevice != "":
-			commands = append(commands, lvmPrepare(v, devices))
+			command = lvmPrepare(v, devices)
 		default:
-			commands = append(commands, raw(v))
+			command = raw(v)
 		}
+		command.NewGroups = newGroups(command, devices)
+		commands = append(commands, command)
 	}
 	return commands
+}
+
+func newGroups(c Command, devices []device.Device) []device.Device {
+	var blank []device.Device
+	for _, d := range devices {
+		written := slices.Contains(c.Devices, d.Path) || d.Path == c.MetadataDevice
+		if written && !c.Raw && d.Type != device.LVM && len(d.OSDs) == 0 {
+			blank = append(blank, d)
+		}
+	}
+	return blank
 }
 
 // groupIntoCalls returns the devices of each call. As in Rook, they may differ in class, and then get that of the first.

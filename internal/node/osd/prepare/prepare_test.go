@@ -142,3 +142,13 @@ func TestResultsOmitUnverifiedOSDs(t *testing.T) {
 		t.Errorf("skipped = %v", skipped)
 	}
 }
+
+func TestNewGroupsAreOnlyOnBlankDisks(t *testing.T) {
+	conf := wire.Config{MetadataDevice: "fast"}
+	verdicts := []choice.Verdict{use("sdb", device.Disk, conf), use("dm-1", device.LVM, conf)}
+	inUse := device.Device{Name: "fast", Path: "/dev/fast", Type: device.Disk, OSDs: []device.OSD{{Role: device.RoleDB}}}
+	devices := []device.Device{verdicts[0].Device, verdicts[1].Device, inUse, {Name: "sdc", Path: "/dev/sdc"}}
+	if diff := cmp.Diff(devices[:1], Commands(verdicts, devices)[0].NewGroups); diff != "" {
+		t.Errorf("NewGroups (-want +got):\n%s", diff)
+	}
+}

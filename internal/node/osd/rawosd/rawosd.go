@@ -4,6 +4,7 @@
 // The OSD's uuid is journaled before it is registered with Ceph, until mkfs has finished. After a
 // crash the attempt is rolled back: the id is purged, which Ceph allows only for an OSD that never
 // booted, and the partial store is wiped.
+// The same journal covers the volume groups that a failed ceph-volume leaves behind.
 //
 // A replacement (Renew) is neither journaled nor rolled back, which would lose its id, CRUSH
 // weight and location. Package renew recognizes its attempts by uuid.
@@ -66,6 +67,8 @@ type Attempt struct {
 	Path string `json:"path"`
 	ByID string `json:"byID,omitempty"`
 	Size uint64 `json:"size"`
+	// LVM is true if ceph-volume writes the device. UUID then identifies only the attempt.
+	LVM bool `json:"lvm,omitempty"`
 }
 
 // is reports whether d is the device of b.
@@ -342,7 +345,12 @@ func (m *Maker) Recover(ctx context.Context, devices []device.Device) []string {
 			problems = append(problems, fmt.Sprintf("cannot clean up unfinished OSD %s: device %s is not there", b.UUID, b.Path))
 			continue
 		}
-		if err := m.undo(ctx, b, devices[i].Path); err != nil {
+		if b.LVM {
+			err = m.undoGroup(ctx, b, devices[i])
+		} else {
+			err = m.undo(ctx, b, devices[i].Path)
+		}
+		if err != nil {
 			problems = append(problems, err.Error())
 		}
 	}

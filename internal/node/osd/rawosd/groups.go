@@ -1,0 +1,96 @@
+package rawosd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/volume"
+)
+
+// WithGroupCleanup calls cephVolume, which creates volume groups on blank devices. If that fails, the groups that
+// hold no OSD are removed, so that the next scan finds the devices blank again. After a crash, Recover does so.
+func (m *Maker) WithGroupCleanup(ctx context.Context, blank []device.Device, cephVolume func() error) error {
+	var attempts []Attempt
+	for _, d := range blank {
+		uuid, err := newUUID(m.Random)
+		if err != nil {
+			return err
+		}
+		attempts = append(attempts, Attempt{UUID: uuid, Path: d.Path, ByID: d.ByID(), Size: d.Size, LVM: true})
+	}
+	if err := m.updateJournal(ctx, func(list []Attempt) []Attempt { return append(list, attempts...) }); err != nil {
+		return err
+	}
+	failure := cephVolume()
+	errs := []error{failure}
+	for i, b := range attempts {
+		if failure == nil {
+			errs = append(errs, m.forget(ctx, b))
+		} else {
+			errs = append(errs, m.undoGroup(ctx, b, blank[i]))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (m *Maker) undoGroup(ctx context.Context, b Attempt, d device.Device) error {
+	if err := m.removeUnusedGroup(ctx, d); err != nil {
+		return fmt.Errorf("removing the unfinished volume group on %s: %w", d.Path, err)
+	}
+	return m.forget(ctx, b)
+}
+
+// removeUnusedGroup removes ceph-volume's group on d, unless it may hold data. ceph-volume tags a volume with its
+// OSD before it writes to it, and its own rollback finds only volumes with that tag.
+func (m *Maker) removeUnusedGroup(ctx context.Context, d device.Device) error {
+	group, volumes, err := m.groupOn(ctx, d)
+	if group == "" {
+		return err
+	}
+	const prefix = "osd-block-" // followed by the OSD's uuid
+	if slices.ContainsFunc(volumes, func(l volume.LV) bool { return l.OSDUUID() != "" || !strings.HasPrefix(l.Name, prefix) }) {
+		return nil
+	}
+	for _, l := range volumes {
+		// Ceph refuses this for an OSD that has ever run.
+		if err := m.unregister(ctx, Attempt{UUID: strings.TrimPrefix(l.Name, prefix)}); err != nil {
+			return err
+		}
+		if _, err := m.Run.Run(ctx, "lvremove", "--yes", l.Full()); err != nil {
+			return err
+		}
+	}
+	// Without --force, neither command removes what is still in use.
+	if _, err := m.Run.Run(ctx, "vgremove", group); err != nil {
+		return err
+	}
+	_, err = m.Run.Run(ctx, "pvremove", d.Path)
+	return err
+}
+
+// groupOn returns the name and volumes of ceph-volume's group that is on d alone, or "".
+func (m *Maker) groupOn(ctx context.Context, d device.Device) (string, []volume.LV, error) {
+	out, err := m.Run.Run(ctx, "vgs", volume.VGsArgs()...)
+	if err != nil {
+		return "", nil, err
+	}
+	groups, err := volume.ParseVGs(out)
+	i := slices.IndexFunc(groups, func(g volume.VG) bool {
+		return strings.HasPrefix(g.Name, "ceph-") && len(g.PVs) == 1 && d.Matches(g.PVs[0])
+	})
+	if i < 0 {
+		return "", nil, err
+	}
+	if out, err = m.Run.Run(ctx, "lvs", volume.LVsArgs()...); err != nil {
+		return "", nil, err
+	}
+	volumes, err := volume.ParseLVs(out)
+	if err != nil {
+		return "", nil, err
+	}
+	return groups[i].Name, slices.DeleteFunc(volumes, func(l volume.LV) bool { return l.VG != groups[i].Name }), nil
+}
