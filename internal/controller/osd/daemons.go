@@ -72,6 +72,8 @@ type DaemonObserved struct {
 	// Keys holds the rotated keys by OSD ID, and Keyrings the changes to their Secrets.
 	Keys     map[int]spec.Keys
 	Keyrings kit.Plan
+	// KeyRejected is the set of OSDs that are down because they cannot log in.
+	KeyRejected map[int]bool
 	// Stranded are OSDs that need a new pod to start again.
 	Stranded []Stranded
 	// Nodes is keyed by name. HostLabel is the label that spec.storage.nodes refers to; "" means

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -17,12 +18,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 )
 
-// observeKeys finds the OSDs with rotated keys and plans their Secrets. It asks Ceph only in a
+// observeKeys finds the OSDs with rotated or rejected keys and plans their Secrets. It asks Ceph only in a
 // cluster that may have such OSDs.
 func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, s *DaemonObserved) error {
 	rotation, _, err := cephx.RotationRecord.Read(ctx, c.Cache, cl.Namespace)
@@ -38,7 +40,7 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 	hasKeyring := func(d plan.Decision) bool {
 		name, live := spec.KeyringName(d.Record.UUID), s.Live[d.ID]
 		switch {
-		case versions[name] != "":
+		case versions[name] != "", s.KeyRejected[d.ID]:
 			return true
 		case live == nil:
 			return everRotated && s.State.Known[d.ID].Booted
@@ -65,6 +67,10 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 		if known := s.State.Known[d.ID]; known.UUID != uuid || known.Destroyed || !hasKeyring(d) && !verified.Has(osd.Key) && !verified.Has(lockbox.Key) {
 			continue
 		}
+		if osd.Key.IsZero() && s.KeyRejected[d.ID] {
+			caps := auth.Caps{"mon": "allow profile osd", "mgr": "allow profile osd", "osd": "allow *"} // as `osd new` sets them
+			s.Keyrings.Do = append(s.Keyrings.Do, kit.IfStillPlanned(auth.Create(ceph.OSDName(d.ID), caps, "")))
+		}
 		k := spec.Keys{Secret: spec.KeyringName(uuid)}
 		// If the user was removed from Ceph, the Secret keeps the last good key.
 		if k.Version = versions[k.Secret]; !osd.Key.IsZero() {
@@ -81,6 +87,19 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 		}
 	}
 	return nil
+}
+
+// keyRejected reports whether ceph-osd has exited because the mons do not know its user or its key. Only the end of its
+// log tells: the key is on its disk, and the exit code is that of any failure. A false match costs a Secret and a new pod.
+func keyRejected(p *corev1.Pod) bool {
+	for _, s := range p.Status.ContainerStatuses {
+		for _, exit := range []*corev1.ContainerStateTerminated{s.State.Terminated, s.LastTerminationState.Terminated} {
+			if s.Name == "osd" && exit != nil && strings.Contains(exit.Message, "handle_auth_bad_method") {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // keyrings returns the versions of the Secrets by name, and plans to delete those of former OSDs.

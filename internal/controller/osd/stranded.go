@@ -22,6 +22,7 @@ import (
 // stranded finds OSDs that can no longer start in their current pod. A briefly disconnected disk
 // may return under a different name. The init container that locates it does not rerun on
 // container restarts, so a new pod is needed.
+// It also finds those whose key the mons reject.
 func (c *Daemons) stranded(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	down := map[string]int{}
 	for _, d := range observed.Decisions {
@@ -41,9 +42,13 @@ func (c *Daemons) stranded(ctx context.Context, cl *cephv1.CephCluster, observed
 	if err != nil {
 		return fmt.Errorf("listing the pods of OSDs: %w", err)
 	}
+	observed.KeyRejected = map[int]bool{}
 	for i := range list.Items {
 		p := &list.Items[i]
 		id, is := down[p.Labels[names.OSDIDLabel]]
+		if is && keyRejected(p) {
+			observed.KeyRejected[id] = true
+		}
 		if n := observed.Nodes[p.Spec.NodeName]; is && n != nil && kube.NodeReady(n) && cannotStart(p) {
 			observed.Stranded = append(observed.Stranded, Stranded{ID: id, Pod: p})
 		}
