@@ -10,7 +10,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/osd/choice"
+	"github.com/castellan-storage/castellan/internal/node/osd/pvc"
 	"github.com/castellan-storage/castellan/internal/node/sanitize"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
 // wipeForeign wipes the selected disks that hold OSDs of the given clusters.
@@ -50,4 +52,32 @@ func checkNoPodVolume(ctx context.Context, node inspect.Node, devices []device.D
 		}
 	}
 	return nil
+}
+
+// wipeForeignVolumes wipes the pod's volumes if the request asks for that and they hold OSDs of a cluster that is gone.
+func wipeForeignVolumes(ctx context.Context, node inspect.Node, p pvc.Preparer, req wire.PreparePVC) error {
+	if len(req.WipeExcept) == 0 {
+		return nil
+	}
+	host := sanitize.Host{Run: node.Run, Volumes: p.Volumes}
+	foreign, err := host.FindForeignVolumes(append([]string{req.FSID}, req.WipeExcept...), func(v pvc.Volume) bool {
+		return p.CheckBlank(ctx, device.Device{Name: v.PVC, Path: v.Path}) == nil
+	})
+	if len(foreign) == 0 {
+		return err
+	}
+	observed, err := node.Scan(ctx)
+	if err != nil {
+		return err
+	}
+	if err := host.WipeForeignVolumes(ctx, observed, foreign); err != nil {
+		return err
+	}
+	var errs []error
+	for _, v := range foreign {
+		if i := device.Find(observed.Devices, v.Path); i >= 0 {
+			errs = append(errs, node.AwaitErased(ctx, observed.Devices[i]))
+		}
+	}
+	return errors.Join(errs...)
 }

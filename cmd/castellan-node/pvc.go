@@ -53,8 +53,12 @@ func preparePVC(ctx context.Context, req wire.PreparePVC) (report string, err er
 		return "", err
 	}
 	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}
-	p := pvc.Preparer{Inventory: inspect.Node{Root: "/", Run: runner}.Inventory, Volumes: volumes, Key: string(key), Crypt: luksHost()}
+	node := inspect.Node{Root: "/", Run: runner}
+	p := pvc.Preparer{Inventory: node.Inventory, Volumes: volumes, Key: string(key), Crypt: luksHost()}
 	p.Make = (&rawosd.Maker{Run: runner, Root: "/", FSID: req.FSID, UID: uid, GID: gid, CheckBlank: p.CheckBlank}).MakeStore
+	if err := wipeForeignVolumes(ctx, node, p, req); err != nil {
+		return "", fmt.Errorf("%s%w", wire.WipeFailed, err)
+	}
 	osd, err := p.Prepare(ctx, req)
 	if err != nil {
 		return "", err

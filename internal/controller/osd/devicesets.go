@@ -58,6 +58,7 @@ func (c *Provisioner) deviceSets(ctx context.Context, cl *cephv1.CephCluster, cl
 	for _, class := range classes.Items {
 		observed.Expandable[class.Name] = ptr.Deref(class.AllowVolumeExpansion, false)
 	}
+	observed.WipeExcept, observed.WipeErr = c.clustersToSpare(ctx, cl, observed.Inventory)
 	// PVC names are random, so a stale cache would create too many.
 	if p := deviceset.Plan(cl, observed); !uncached && len(p.Do)+len(p.Delete) == 0 {
 		return observed, nil
@@ -65,6 +66,7 @@ func (c *Provisioner) deviceSets(ctx context.Context, cl *cephv1.CephCluster, cl
 	if err := readSets(ctx, c.Live, cl.Namespace, &observed); err != nil {
 		return observed, err
 	}
+	observed.WipeExcept, observed.WipeErr = c.clustersToSpare(ctx, cl, observed.Inventory)
 	err = c.generate(&observed, bootstrap)
 	return observed, err
 }

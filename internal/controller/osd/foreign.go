@@ -13,6 +13,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
+	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
@@ -42,12 +43,33 @@ func (c *Provisioner) foreign(ctx context.Context, cl *cephv1.CephCluster, obser
 	}
 }
 
-// goneClusters returns the fsids that no namespace has. A deleted CephCluster whose identity was
-// retained can be adopted again, so it still exists.
+// clustersToSpare returns deviceset.Observed.WipeExcept, or why it is unknown.
+func (c *Provisioner) clustersToSpare(ctx context.Context, cl *cephv1.CephCluster, in deviceset.Inventory) ([]string, error) {
+	preparing := slices.ContainsFunc(in.Members, func(m deviceset.Member) bool { return m.UUID == "" })
+	if !preparing || !cl.Spec.CleanupPolicy.WipeDevicesFromOtherClusters {
+		return nil, nil
+	}
+	return existingClusters(ctx, c.Live)
+}
+
+// goneClusters returns the fsids that no namespace has.
 func goneClusters(ctx context.Context, live client.Reader, fsids map[string]bool) ([]string, error) {
 	if len(fsids) == 0 {
 		return nil, nil
 	}
+	existing, err := existingClusters(ctx, live)
+	if err != nil {
+		return nil, err
+	}
+	for _, fsid := range existing {
+		delete(fsids, fsid)
+	}
+	return slices.Sorted(maps.Keys(fsids)), nil
+}
+
+// existingClusters returns the fsids of all namespaces, sorted. A deleted CephCluster whose identity was
+// retained can be adopted again, so it still exists.
+func existingClusters(ctx context.Context, live client.Reader) ([]string, error) {
 	clusters, err := kube.List(ctx, live, &cephv1.CephClusterList{})
 	if err != nil {
 		return nil, fmt.Errorf("listing the CephClusters of all namespaces: %w", err)
@@ -56,17 +78,18 @@ func goneClusters(ctx context.Context, live client.Reader, fsids map[string]bool
 	if err != nil {
 		return nil, fmt.Errorf("listing the Secrets %s of all namespaces: %w", identity.Secret, err)
 	}
+	fsids := map[string]bool{}
 	known := map[string]bool{}
 	for i := range secrets.Items {
 		// A Secret that was restored by hand may spell it differently.
 		fsid := strings.ToLower(strings.TrimSpace(string(secrets.Items[i].Data["fsid"])))
 		known[secrets.Items[i].Namespace] = fsid != ""
-		delete(fsids, fsid)
+		fsids[fsid] = true
 	}
 	for i := range clusters.Items {
 		cl := &clusters.Items[i]
 		if s := cl.Status.CephStatus; s != nil && s.FSID != "" {
-			delete(fsids, s.FSID)
+			fsids[s.FSID] = true
 		} else if !known[cl.Namespace] {
 			return nil, fmt.Errorf("the disks may belong to CephCluster %s/%s, whose fsid is not known yet", cl.Namespace, cl.Name)
 		}

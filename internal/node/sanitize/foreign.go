@@ -13,6 +13,22 @@ import (
 // Foreign wipes the OSDs of cluster fsid whose uuid is a key of osds. It wipes nothing if any OSD of
 // that cluster is in use on the host, because the cluster is then still running.
 func (h Host) Foreign(ctx context.Context, observed inspect.Result, fsid string, osds map[string]string) error {
+	if err := h.checkNotRunning(observed, fsid); err != nil {
+		return err
+	}
+	req := task.Request{FSID: fsid}
+	parts := slices.DeleteFunc(choose(observed, req), func(p part) bool { return osds[p.UUID] != fsid })
+	var errs []error
+	for _, i := range h.wipe(ctx, req, parts, method{iterations: 1}) {
+		if i.Outcome == task.Failed {
+			errs = append(errs, fmt.Errorf("%s: %s", i.Where, i.Message))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// checkNotRunning fails unless every OSD of a cluster on the host can be opened exclusively.
+func (h Host) checkNotRunning(observed inspect.Result, fsid string) error {
 	for _, f := range observed.Found {
 		// An encrypted volume is held by its mapping, which is listed itself.
 		if f.FSID != fsid || f.Encrypted {
@@ -26,13 +42,5 @@ func (h Host) Foreign(ctx context.Context, observed inspect.Result, fsid string,
 			return fmt.Errorf("%s: %w", f.Path, err)
 		}
 	}
-	req := task.Request{FSID: fsid}
-	parts := slices.DeleteFunc(choose(observed, req), func(p part) bool { return osds[p.UUID] != fsid })
-	var errs []error
-	for _, i := range h.wipe(ctx, req, parts, method{iterations: 1}) {
-		if i.Outcome == task.Failed {
-			errs = append(errs, fmt.Errorf("%s: %s", i.Where, i.Message))
-		}
-	}
-	return errors.Join(errs...)
+	return nil
 }

@@ -46,7 +46,12 @@ type PreparePVC struct {
 	Encrypted   bool   `json:"encrypted,omitempty"`
 	// Adopt accepts any OSD of the cluster that is on the volumes already.
 	Adopt bool `json:"adopt,omitempty"`
+	// WipeExcept, unless empty, has the OSDs of other clusters wiped first. It lists the fsids of those that still exist.
+	WipeExcept []string `json:"wipeExcept,omitempty"`
 }
+
+// WipeFailed begins the termination message if the wipe of PreparePVC.WipeExcept was refused or has failed.
+const WipeFailed = "spec.cleanupPolicy.wipeDevicesFromOtherClusters: "
 
 // Paths in the container that runs PreparePVC.
 const (

@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	batchv1 "k8s.io/api/batch/v1"
@@ -116,6 +117,15 @@ func (w *World) pvcJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod) err
 		return client.IgnoreNotFound(err)
 	}
 	d, end := w.Volume(req.PVCs.Data), corev1.ContainerStateTerminated{ExitCode: 1, Message: "PVC " + req.PVCs.Data + " is not used: Has a FileSystem"}
+	if d.OSD != nil && len(req.WipeExcept) > 0 && !slices.Contains(req.WipeExcept, d.OSD.FSID) {
+		w.mu.Lock()
+		if len(d.Mounts) > 0 {
+			end.Message = wire.WipeFailed + "it is in use"
+		} else {
+			d.OSD = nil
+		}
+		w.mu.Unlock()
+	}
 	if d.OSD == nil && d.FSType == "" {
 		id, err := cephtest.NewOSD(ctx, w.Ceph, req.UUID, req.ID, ceph.NewSecret(string(key.Data[wire.KeyFile])))
 		w.mu.Lock()
@@ -132,7 +142,7 @@ func (w *World) pvcJob(ctx context.Context, j *batchv1.Job, pod *corev1.Pod) err
 			d.Keys = KeySlots{keys[wire.CurrentKey]: false}
 		}
 	}
-	if pod.Status.Phase = corev1.PodFailed; d.OSD != nil && (d.OSD.UUID == req.UUID || req.Adopt) {
+	if pod.Status.Phase = corev1.PodFailed; d.OSD != nil && d.OSD.FSID == req.FSID && (d.OSD.UUID == req.UUID || req.Adopt) {
 		report, err := wire.Encode(wire.OSD{ID: d.OSD.ID, UUID: d.OSD.UUID, FSID: d.OSD.FSID, Mode: "raw", Encrypted: d.Encrypted, DeviceClass: req.DeviceClass, Data: wire.Part{Size: d.Size}})
 		if err != nil {
 			return err

@@ -44,6 +44,9 @@ type Observed struct {
 	Expandable map[string]bool
 	// Unlockable is the result of osdkey.Available.
 	Unlockable sets.Set[string]
+	// WipeExcept is as in wire.PreparePVC. It is empty if WipeErr has kept it from being read.
+	WipeExcept []string
+	WipeErr    error
 	// Seed is random. Keys has a new cephx key for each unprepared member, by data PVC.
 	Seed string
 	Keys map[string]ceph.Secret

@@ -73,7 +73,9 @@ func (p *planner) prepare(set Set, m Member) {
 	// A Job that succeeded has lost its pod, and with it the report.
 	_, reportLost, _ := kube.JobEnd(job)
 	outdated := job != nil && (reportLost && !active || !complete || job.Labels[names.RequestLabel] != want.Labels[names.RequestLabel])
-	switch run := jobs.Evaluate(want.Name, job, p.Pods, p.Now, jobs.Policy{Retry: retryAfter, OtherRequest: outdated}); {
+	run := jobs.Evaluate(want.Name, job, p.Pods, p.Now, jobs.Policy{Retry: retryAfter, OtherRequest: outdated})
+	failed := run.State == jobs.Failed || run.State == jobs.Due
+	switch {
 	case run.State == jobs.Terminating, job == nil && (active || !complete):
 		report(&p.Busy, "waiting for its other PVCs, or for an earlier prepare pod to stop")
 	case job == nil && m.Encrypted && !p.Unlockable.Has(name):
@@ -81,6 +83,9 @@ func (p *planner) prepare(set Set, m Member) {
 	case job == nil:
 		p.do(kit.Create{Object: want})
 		report(&p.Busy, "its OSD is being prepared")
+	case failed && strings.HasPrefix(run.Error, wire.WipeFailed):
+		// Not retried: a retry could catch the OSDs of a running cluster while they restart.
+		report(&p.Broken, "%s; delete Job %s to try again", run.Error, job.Name)
 	case run.Delete != nil:
 		p.Delete = append(p.Delete, run.Delete)
 		report(&p.Busy, "its prepare Job is being recreated")
@@ -90,6 +95,9 @@ func (p *planner) prepare(set Set, m Member) {
 		p.Pending = append(p.Pending, strings.Join(unbound, ", ")+": "+cmp.Or(run.Problem, "see its events"))
 	case run.State == jobs.Failed:
 		report(&p.Broken, "%s; Job %s is repeated every %v, or when it is deleted", cmp.Or(run.Problem, "preparing its OSD failed"), job.Name, retryAfter)
+		if p.WipeErr != nil {
+			report(&p.Broken, "%sno volume is wiped: %v", wire.WipeFailed, p.WipeErr)
+		}
 	default:
 		report(&p.Busy, "%s", cmp.Or(run.Problem, "its OSD is being prepared"))
 	}
@@ -123,6 +131,9 @@ func (p *planner) job(set Set, m Member) (*batchv1.Job, error) {
 		DeviceClass: set.Config.DeviceClass,
 		Encrypted:   m.Encrypted,
 		Adopt:       m.Template == "",
+	}
+	if !req.Adopt { // adoption wipes nothing
+		req.WipeExcept = p.WipeExcept
 	}
 	if p.deployments[m.Replaces] != nil {
 		req.ID, req.DeviceClass = m.ID, m.DeviceClass

@@ -1,0 +1,55 @@
+package sanitize
+
+import (
+	"testing"
+
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
+	"github.com/castellan-storage/castellan/internal/node/osd/pvc"
+)
+
+func TestOnlyVolumesOfAGoneClusterAreWiped(t *testing.T) {
+	encrypted := func(fsid string) []byte {
+		b := luksHeader(fsid)
+		copy(b[24:], "pvc_name=old")
+		return b
+	}
+	data := block(osd1, "main", theirs, 1)
+	db := block(osd1, "bluefs db", "", -1)
+	for name, c := range map[string]struct {
+		data, db       []byte
+		running, wiped bool
+	}{
+		"plain":                     {data: data, wiped: true},
+		"with its database":         {data: data, db: db, wiped: true},
+		"in exchanged roles":        {data: db, db: data, wiped: true},
+		"encrypted":                 {data: encrypted(theirs), db: encrypted(theirs), wiped: true},
+		"an existing cluster":       {data: block(osd1, "main", ours, 1)},
+		"encrypted, and it exists":  {data: encrypted(ours)},
+		"encrypted by someone else": {data: luksHeader(theirs)},
+		"an unknown OSD's database": {data: data, db: block(osd2, "bluefs db", "", -1)},
+		"beside a file system":      {data: data, db: []byte("XFSB")},
+		"its cluster runs":          {data: data, running: true},
+	} {
+		h := newHost(t)
+		pod := Host{Run: h, Volumes: []pvc.Volume{
+			{PVC: "db", Role: device.RoleDB, Path: h.disk("db", 8192, map[int64][]byte{0: c.db})},
+			{PVC: "data", Role: device.RoleBlock, Path: h.disk("data", 8192, map[int64][]byte{0: c.data})},
+		}}
+		var observed inspect.Result
+		if c.running {
+			observed.Found = []device.Found{{OSD: device.OSD{FSID: theirs}, Path: t.TempDir() + "/cannot-be-opened"}}
+		}
+		isBlank := func(v pvc.Volume) bool { return zero(h.read(v.Path, 0, 4)) }
+		found, err := pod.FindForeignVolumes([]string{ours}, isBlank)
+		h.must(err)
+		if err := pod.WipeForeignVolumes(t.Context(), observed, found); (err != nil) != c.running {
+			t.Errorf("%s: error = %v, want one: %t", name, err, c.running)
+		}
+		for i, head := range [][]byte{c.db, c.data} {
+			if got := isBlank(pod.Volumes[i]); head != nil && got != c.wiped {
+				t.Errorf("%s: %s is wiped: %t, want %t", name, pod.Volumes[i].PVC, got, c.wiped)
+			}
+		}
+	}
+}

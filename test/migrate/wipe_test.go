@@ -1,0 +1,62 @@
+package migrate
+
+import (
+	"testing"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/node/device"
+	"github.com/castellan-storage/castellan/test/lib/operator"
+)
+
+func TestWipeVolumesOfOtherClusters(t *testing.T) {
+	f := withSet(t, 1)
+	hold := func(on bool) {
+		for _, node := range f.Cluster.Spec.Storage.Nodes {
+			f.Sim.Hold(node.Name, on)
+		}
+	}
+	hold(true)
+	f.reconcile()
+	claim := list(f, &corev1.PersistentVolumeClaim{})[0].Name
+	volume := f.Sim.Volume(claim)
+	volume.OSD = &device.OSD{UUID: "old", FSID: "previous", Role: device.RoleBlock}
+	hold(false)
+	expect := func(when, fsid string) {
+		t.Helper()
+		f.reconcile()
+		f.equal("cluster of the volume "+when, fsid, volume.OSD.FSID)
+	}
+	expect("without the setting", "previous")
+
+	retained := &corev1.Secret{ObjectMeta: meta("rook-ceph-mon"), Data: map[string][]byte{"fsid": []byte("previous")}}
+	retained.Namespace = "previous"
+	f.check(f.Client.Create(t.Context(), retained))
+	f.patch(cluster(), `spec: {cleanupPolicy: {wipeDevicesFromOtherClusters: true}}`)
+	expect("while its identity exists", "previous")
+
+	volume.Mounts = []string{"/in-use"}
+	f.check(f.Client.Delete(t.Context(), retained))
+	expect("while it is in use", "previous")
+	volume.Mounts = nil
+	job := get(f, &batchv1.Job{ObjectMeta: meta(osdspec.JobName(claim))})
+	f.now = job.Status.Conditions[0].LastTransitionTime.Add(time.Hour)
+	expect("an hour after the refusal", "previous")
+
+	f.check(f.Client.Delete(t.Context(), job))
+	expect("after the Job was deleted", operator.FSID)
+}
+
+func TestAdoptedPVCIsNotWiped(t *testing.T) {
+	f := withSet(t, 1)
+	f.check(f.Client.Delete(t.Context(), f.PVCOSD(0, nil)))
+	volume := f.Sim.Volume("set-data-0x7k2p")
+	volume.OSD.FSID = "previous"
+	volume.FSType = "ceph_bluestore"
+	f.patch(cluster(), `spec: {cleanupPolicy: {wipeDevicesFromOtherClusters: true}}`)
+	f.reconcile()
+	f.equal("wiped", false, volume.OSD == nil)
+}
