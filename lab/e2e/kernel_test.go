@@ -59,6 +59,7 @@ func TestKernelNode(t *testing.T) {
 		run  func(*testing.T)
 	}{
 		{"create", k.createOnSharedDevices},
+		{"grow", k.growDisks},
 		{"power cut", func(t *testing.T) { k.cutPower(t, kernelnode.Boot{RenameDisks: true}) }},
 		{"replace encrypted", func(t *testing.T) { k.replace(t, encryptedA) }},
 		{"replace failed", k.replaceFailed},
@@ -253,6 +254,35 @@ func (k *kernelCluster) createOnSharedDevices(t *testing.T) {
 	k.expectUnlocked(t, 4)
 	k.onNode(t, "touch", "/run/lock/lvm/shared")
 	k.lab.MustKubectl(t, "-n", ceph.Namespace, "exec", "deployment/"+deployment(0), "--", "rm", "/run/lock/lvm/shared")
+}
+
+// growDisks enlarges the disks of an encrypted and a plain OSD. The node's driver notices that only at a boot.
+func (k *kernelCluster) growDisks(t *testing.T) {
+	const growth = 2 << 30
+	sizeOf := func(id int) int64 {
+		var metadata struct {
+			Size int64 `json:"bluestore_bdev_size,string"`
+		}
+		noError(t, k.cephJSON(t.Context(), &metadata, "osd", "metadata", fmt.Sprint(id)))
+		return metadata.Size
+	}
+	want := map[int]int64{}
+	for _, slot := range []int{encryptedA, plainA} {
+		o := k.osdIn(t, slot)
+		want[o.ID] = sizeOf(o.ID) + growth
+		noError(t, k.g.GrowDisk(o.Data.Serial, growth))
+	}
+	k.cutPower(t, kernelnode.Boot{})
+	for id, size := range want {
+		// Ceph's metadata has the size of the device. Only the label says how much of it BlueStore uses.
+		out := k.lab.MustKubectl(t, "-n", ceph.Namespace, "exec", "deployment/"+deployment(id), "-c", "osd", "--",
+			"od", "-An", "-tu8", "-j82", "-N8", fmt.Sprintf("/var/lib/ceph/osd/ceph-%d/block", id))
+		used := strings.TrimSpace(out)
+		if got := sizeOf(id); got < size || used != fmt.Sprint(got) {
+			log := k.lab.MustKubectl(t, "-n", ceph.Namespace, "logs", "deployment/"+deployment(id), "-c", "activate")
+			t.Errorf("osd.%d uses %s of %d bytes, want all of at least %d:\n%s", id, used, got, size, log)
+		}
+	}
 }
 
 // cutPower cuts the node's power and boots it. Only then do encrypted OSDs need their keys.

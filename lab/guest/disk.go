@@ -267,6 +267,21 @@ func (g *Guest) unplug(ctx context.Context, d Disk) error {
 	return errors.Join(fmt.Errorf("pulling the disk %s: %w", d.Serial, err), listErr)
 }
 
+// GrowDisk enlarges a disk by some bytes. The guest sees that when it next boots, or the disk is plugged again.
+func (g *Guest) GrowDisk(serial string, by int64) error {
+	return withRecord(g.rec.Name, func(dir string, rec *record) error {
+		i, err := rec.find(serial)
+		if err != nil {
+			return err
+		}
+		rec.Disks[i].Size += by
+		if err := os.Truncate(g.diskFile(rec.Disks[i].Serial), rec.Disks[i].Size); err != nil {
+			return err
+		}
+		return rec.save(dir)
+	})
+}
+
 // DropDisk permanently deletes a pulled disk and its content.
 func (g *Guest) DropDisk(serial string) error {
 	unlock, err := lock(g.dir, lockWait)
