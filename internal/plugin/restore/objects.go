@@ -131,6 +131,9 @@ func (p *Plan) convert(o object, hosts map[string]string) bool {
 		if o.GetNamespace() == metav1.NamespaceSystem && !p.own(o) {
 			return false // it could configure Kubernetes; the operator publishes that of a bucket claim again
 		}
+		if o.GetName() == "rook-ceph-osd-adoption-record" {
+			return false // its disks may now be on other nodes; without it, all unused disks need consent
+		}
 	case "CephConnection":
 		if o.GetAnnotations()[names.CephClusterAnnotation] != "" {
 			return false // it has the old addresses, and the operator writes it again
@@ -167,7 +170,7 @@ func (p *Plan) convert(o object, hosts map[string]string) bool {
 		"metadata deletionTimestamp", "metadata deletionGracePeriodSeconds")
 	// A request to destroy something may have been withdrawn since.
 	for _, key := range []string{
-		names.ForceDeletionAnnotation, names.TeardownAnnotation, names.DiscardKeyAnnotation, names.DiscardPVCVersionAnnotation,
+		names.ForceDeletionAnnotation, names.TeardownAnnotation, names.DiscardKeyAnnotation, names.DiscardPVCVersionAnnotation, names.UseDisksAnnotation,
 		names.ExpiresAtAnnotation, names.DeletedClaimAnnotation, names.StopAnnotation, names.StopStateAnnotation, names.NodeMaintenanceAnnotation,
 		"pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller", "volume.kubernetes.io/selected-node",
 	} {

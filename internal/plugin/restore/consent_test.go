@@ -1,0 +1,17 @@
+package restore
+
+import (
+	"testing"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+)
+
+// With the record, a renamed node would count as new, and its withheld disks would be formatted.
+func TestAdoptionRecordIsNotRestored(t *testing.T) {
+	saved := &unstructured.Unstructured{}
+	saved.SetKind("ConfigMap")
+	saved.SetName("rook-ceph-osd-adoption-record")
+	if new(Plan).convert(saved, map[string]string{"old": "new"}) {
+		t.Error("convert = true, want the record to be left out")
+	}
+}
