@@ -43,6 +43,7 @@ func (p *planner) prepare(set Set, m Member) {
 		job = &p.Jobs[i]
 	}
 	active := false
+	running := false
 	for i := range p.Pods {
 		pod := &p.Pods[i]
 		if pod.Labels[names.PVCLabel] != name {
@@ -56,6 +57,7 @@ func (p *planner) prepare(set Set, m Member) {
 			return
 		}
 		active = active || !kube.PodEnded(pod)
+		running = running || pod.Status.Phase == corev1.PodRunning
 	}
 	unbound, complete := p.createVolumes(set, m)
 	if !slices.ContainsFunc(p.Secrets, func(s corev1.Secret) bool { return s.Name == spec.JobName(name) }) {
@@ -73,7 +75,11 @@ func (p *planner) prepare(set Set, m Member) {
 	// A Job that succeeded has lost its pod, and with it the report.
 	_, reportLost, _ := kube.JobEnd(job)
 	outdated := job != nil && (reportLost && !active || !complete || job.Labels[names.RequestLabel] != want.Labels[names.RequestLabel])
-	run := jobs.Evaluate(want.Name, job, p.Pods, p.Now, jobs.Policy{Retry: retryAfter, OtherRequest: outdated})
+	policy := jobs.Policy{Retry: retryAfter, OtherRequest: outdated}
+	if outdated && !running && wipeWithdrawn(job, p.WipeExcept) {
+		policy.Access = jobs.Interruptible // its pod may wait long for its volumes, and would then wipe them
+	}
+	run := jobs.Evaluate(want.Name, job, p.Pods, p.Now, policy)
 	failed := run.State == jobs.Failed || run.State == jobs.Due
 	switch {
 	case run.State == jobs.Terminating, job == nil && (active || !complete):
@@ -101,6 +107,19 @@ func (p *planner) prepare(set Set, m Member) {
 	default:
 		report(&p.Busy, "%s", cmp.Or(run.Problem, "its OSD is being prepared"))
 	}
+}
+
+// wipeWithdrawn reports whether a Job may wipe volumes that the current wire.PreparePVC.WipeExcept spares.
+func wipeWithdrawn(job *batchv1.Job, wipeExcept []string) bool {
+	for _, c := range job.Spec.Template.Spec.Containers {
+		for _, e := range c.Env {
+			var req wire.PreparePVC
+			if e.Name == wire.Env && wire.Decode(e.Value, &req) == nil {
+				return len(req.WipeExcept) > 0 && !slices.Equal(req.WipeExcept, wipeExcept)
+			}
+		}
+	}
+	return false
 }
 
 // createVolumes creates a member's metadata and WAL PVCs. It describes the PVCs that are not bound, and
