@@ -59,7 +59,6 @@ func TestKernelNode(t *testing.T) {
 		run  func(*testing.T)
 	}{
 		{"create", k.createOnSharedDevices},
-		{"grow", k.growDisks},
 		{"power cut", func(t *testing.T) { k.cutPower(t, kernelnode.Boot{RenameDisks: true}) }},
 		{"replace encrypted", func(t *testing.T) { k.replace(t, encryptedA) }},
 		{"replace failed", k.replaceFailed},
@@ -67,6 +66,7 @@ func TestKernelNode(t *testing.T) {
 		{"wrong disk", k.pullWrongDisk},
 		{"stalled sibling", k.swapBesideStalledSibling},
 		{"power cut during a swap", k.cutPowerDuringSwap},
+		{"grow", k.growDisks}, // after the swaps, whose new disks would be too small
 		{"power cut without LVM", func(t *testing.T) { k.cutPower(t, kernelnode.Boot{RenameDisks: true, WithoutLVM: true}) }},
 		{"krbd", k.mapImage},
 		{"cleanup", k.cleanUp},
