@@ -58,6 +58,7 @@ func ProvisionOptions() kit.Options {
 			{Object: &corev1.Node{}, Map: toAll, When: NodeChanged()},
 			{Object: &corev1.ConfigMap{}, Map: kube.OnlyApp("rook-ceph-osd", toAll), When: kube.Changed()},
 			{Object: &corev1.ConfigMap{}, Map: kube.OnlyApp("rook-discover", allClusters), When: kube.Changed()},
+			{Object: &corev1.ConfigMap{}, Map: kube.OnlyNamed(scan.AdoptionRecord.Name(), toAll), When: kube.Changed()},
 			{Object: &corev1.Pod{}, Map: kube.OnlyApp(spec.PrepareApp, toAll), When: kube.Changed()},
 			{Object: &appsv1.Deployment{}, Map: onlyReplacing(toAll), When: kube.Changed()},
 			{Object: &appsv1.Deployment{}, Map: kube.OnlyApp(spec.App, toAll), When: kube.Gone()},
@@ -127,6 +128,11 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 	observed.Resolved = resolver.Nodes()
 	if err := c.objects(ctx, cl, cluster, &observed); err != nil {
 		return scan.Observed{}, err
+	}
+	if cluster.BootstrappedFor == "" {
+		if observed.Adoption, err = c.readAdoption(ctx, cl, nodes.Items, cluster.Settings.HostnameLabel, observed.Resolved.Nodes); err != nil {
+			return scan.Observed{}, err
+		}
 	}
 	if !cluster.Settings.SkipTopologyCheck {
 		checked, err := refuseMisplaced(ctx, cluster.Ceph, resolver, observed)
@@ -232,7 +238,7 @@ func (c *Provisioner) preparePods(ctx context.Context, ns string) (map[types.UID
 
 // Plan implements kit.Controller.
 func (*Provisioner) Plan(cl *cephv1.CephCluster, observed scan.Observed) kit.Plan {
-	return scan.Plan(cl, observed)
+	return kit.Join(scan.Plan(cl, observed), scan.PlanConsent(cl, observed))
 }
 
 // Teardown implements kit.Controller. Jobs and reports are deleted with the CephCluster.

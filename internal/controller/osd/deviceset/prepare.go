@@ -42,6 +42,7 @@ func (p *planner) prepare(set Set, m Member) {
 		job = &p.Jobs[i]
 	}
 	active := false
+	running := false
 	for i := range p.Pods {
 		pod := &p.Pods[i]
 		if pod.Labels[names.PVCLabel] != name {
@@ -53,6 +54,7 @@ func (p *planner) prepare(set Set, m Member) {
 			return
 		}
 		active = active || !kube.PodEnded(pod)
+		running = running || pod.Status.Phase == corev1.PodRunning
 	}
 	unbound, complete := p.createVolumes(set, m)
 	if !slices.ContainsFunc(p.Secrets, func(s corev1.Secret) bool { return s.Name == spec.JobName(name) }) {
@@ -71,7 +73,12 @@ func (p *planner) prepare(set Set, m Member) {
 	// A Job that succeeded has lost its pod, and with it the report.
 	_, reportLost, _ := kube.JobEnd(job)
 	outdated := job != nil && (reportLost && !active || !complete || job.Labels[names.RequestLabel] != want.Labels[names.RequestLabel])
-	run := jobs.Evaluate(want.Name, job, p.Pods, p.Now, jobs.Policy{Retry: retryAfter, OtherRequest: outdated})
+	policy := jobs.Policy{Retry: retryAfter, OtherRequest: outdated}
+	if outdated && !running && wipeWithdrawn(job, p.WipeExcept) {
+		policy.Access = jobs.Interruptible // its pod may wait long for its volumes, and would then wipe them
+	}
+	run := jobs.Evaluate(want.Name, job, p.Pods, p.Now, policy)
+	failed := run.State == jobs.Failed || run.State == jobs.Due
 	if run.Problem != "" && refused.why != "" {
 		run.Problem += "; " + refused.why
 	}
@@ -85,6 +92,9 @@ func (p *planner) prepare(set Set, m Member) {
 	case job == nil:
 		p.do(kit.Create{Object: want})
 		report(&p.Busy, "its OSD is being prepared")
+	case failed && strings.HasPrefix(run.Error, wire.WipeFailed):
+		// Not retried: a retry could catch the OSDs of a running cluster while they restart.
+		report(&p.Broken, "%s; delete Job %s to try again", run.Error, job.Name)
 	case run.Delete != nil:
 		p.Delete = append(p.Delete, run.Delete)
 		report(&p.Busy, "its prepare Job is being recreated")
@@ -94,9 +104,25 @@ func (p *planner) prepare(set Set, m Member) {
 		p.Pending = append(p.Pending, strings.Join(unbound, ", ")+": "+cmp.Or(run.Problem, "see its events"))
 	case run.State == jobs.Failed:
 		report(&p.Broken, "%s; Job %s is repeated every %v, or when it is deleted", cmp.Or(run.Problem, "preparing its OSD failed"), job.Name, retryAfter)
+		if p.WipeErr != nil {
+			report(&p.Broken, "%sno volume is wiped: %v", wire.WipeFailed, p.WipeErr)
+		}
 	default:
 		report(&p.Busy, "%s", cmp.Or(run.Problem, "its OSD is being prepared"))
 	}
+}
+
+// wipeWithdrawn reports whether a Job may wipe volumes that the current wire.PreparePVC.WipeExcept spares.
+func wipeWithdrawn(job *batchv1.Job, wipeExcept []string) bool {
+	for _, c := range job.Spec.Template.Spec.Containers {
+		for _, e := range c.Env {
+			var req wire.PreparePVC
+			if e.Name == wire.Env && wire.Decode(e.Value, &req) == nil {
+				return len(req.WipeExcept) > 0 && !slices.Equal(req.WipeExcept, wipeExcept)
+			}
+		}
+	}
+	return false
 }
 
 // createVolumes creates a member's metadata and WAL PVCs. It describes the PVCs that are not bound, and
@@ -127,6 +153,9 @@ func (p *planner) job(set Set, m Member, refused []string) (*batchv1.Job, error)
 		DeviceClass: set.Config.DeviceClass,
 		Encrypted:   m.Encrypted,
 		Adopt:       m.Template == "",
+	}
+	if !req.Adopt { // adoption wipes nothing
+		req.WipeExcept = p.WipeExcept
 	}
 	if p.deployments[m.Replaces] != nil {
 		req.ID, req.DeviceClass = m.ID, m.DeviceClass
