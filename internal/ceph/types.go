@@ -2,6 +2,7 @@ package ceph
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"math"
 	"strconv"
@@ -97,3 +98,15 @@ func IDStrings(ids []int) []string {
 
 // Discard drops the reply of a command that is sent for its effect.
 func Discard(_ Reply, err error) error { return err }
+
+// GID is the global ID of a daemon's session. It is unsigned, but Ceph prints it as signed in some fields.
+type GID uint64
+
+// UnmarshalJSON accepts both forms.
+func (g *GID) UnmarshalJSON(b []byte) error {
+	if signed, err := strconv.ParseInt(string(b), 10, 64); err == nil {
+		*g = GID(signed)
+		return nil
+	}
+	return json.Unmarshal(b, (*uint64)(g))
+}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
@@ -32,8 +33,8 @@ func (c Client) List(ctx context.Context) ([]FS, error) {
 
 // MDS is one daemon of an MDS map.
 type MDS struct {
-	GID  int64  `json:"gid"`
-	Name string `json:"name"`
+	GID  ceph.GID `json:"gid"`
+	Name string   `json:"name"`
 	// Rank is -1 for a standby.
 	Rank int `json:"rank"`
 	// State is up:active, up:standby, up:standby-replay, up:replay, ...
@@ -59,20 +60,20 @@ const Application = "cephfs"
 
 // MDSMap is the part of a file system's MDS map that is used.
 type MDSMap struct {
-	Epoch              int              `json:"epoch"`
-	FSName             string           `json:"fs_name"`
-	Enabled            bool             `json:"enabled"`
-	MaxMDS             int              `json:"max_mds"`
-	In                 []int            `json:"in"`
-	Up                 map[string]int64 `json:"up"`
-	Failed             []int            `json:"failed"`
-	Damaged            []int            `json:"damaged"`
-	Stopped            []int            `json:"stopped"`
-	Info               map[string]MDS   `json:"info"`
-	DataPools          []int            `json:"data_pools"`
-	MetadataPool       int              `json:"metadata_pool"`
-	StandbyCountWanted int              `json:"standby_count_wanted"`
-	FlagsState         map[string]bool  `json:"flags_state"`
+	Epoch              int                 `json:"epoch"`
+	FSName             string              `json:"fs_name"`
+	Enabled            bool                `json:"enabled"`
+	MaxMDS             int                 `json:"max_mds"`
+	In                 []int               `json:"in"`
+	Up                 map[string]ceph.GID `json:"up"`
+	Failed             []int               `json:"failed"`
+	Damaged            []int               `json:"damaged"`
+	Stopped            []int               `json:"stopped"`
+	Info               map[string]MDS      `json:"info"`
+	DataPools          []int               `json:"data_pools"`
+	MetadataPool       int                 `json:"metadata_pool"`
+	StandbyCountWanted int                 `json:"standby_count_wanted"`
+	FlagsState         map[string]bool     `json:"flags_state"`
 }
 
 // Filesystem is one file system with its map.
@@ -182,8 +183,12 @@ func Remove(name string) ceph.Change {
 // repeating the command has no effect. EPERM: it reports MDS_TRIM or MDS_CACHE_OVERSIZED and force
 // is false.
 func FailMDS(m MDS, force bool) ceph.Change {
+	who := fmt.Sprint(m.GID)
+	if m.GID > math.MaxInt64 {
+		who = m.Name // the mons parse a GID as a signed number
+	}
 	return ceph.Change{What: fmt.Sprintf("failing rank %d over from mds.%s", m.Rank, m.Name),
-		Command: ceph.Cmd("mds fail", "role_or_gid", fmt.Sprint(m.GID), "yes_i_really_mean_it", force)}
+		Command: ceph.Cmd("mds fail", "role_or_gid", who, "yes_i_really_mean_it", force)}
 }
 
 // Find returns a file system by name, or nil.

@@ -31,15 +31,15 @@ func (c Client) Stat(ctx context.Context) (Stat, error) {
 
 // Standby is a standby mgr.
 type Standby struct {
-	GID  int64  `json:"gid"`
-	Name string `json:"name"`
+	GID  ceph.GID `json:"gid"`
+	Name string   `json:"name"`
 }
 
 // Map is the part of the mgrmap that is used. It is 75 KB on the wire, most of
 // it descriptions of modules: read Stat where that is enough.
 type Map struct {
 	Epoch       int        `json:"epoch"`
-	ActiveGID   int64      `json:"active_gid"`
+	ActiveGID   ceph.GID   `json:"active_gid"`
 	Active      string     `json:"active_name"`
 	ActiveAddrs ceph.Addrs `json:"active_addrs"`
 	Available   bool       `json:"available"`

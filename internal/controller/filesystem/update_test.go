@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
@@ -93,7 +94,7 @@ func TestPausedRolloutLeavesRanksAlone(t *testing.T) {
 func TestStandbyStaysDuringRecovery(t *testing.T) {
 	for _, holder := range []fs.MDS{{State: "up:replay"}, {State: "up:reconnect"}, {State: fs.Active, LaggySince: "noon"}} {
 		s := state{fs: &fs.Filesystem{MDSMap: fs.MDSMap{
-			MaxMDS: 1, In: []int{0}, Up: map[string]int64{"mds_0": 1}, Info: map[string]fs.MDS{"gid_1": holder}, FlagsState: map[string]bool{"joinable": true},
+			MaxMDS: 1, In: []int{0}, Up: map[string]ceph.GID{"mds_0": 1}, Info: map[string]fs.MDS{"gid_1": holder}, FlagsState: map[string]bool{"joinable": true},
 		}}}
 		s.mds = map[string]fs.MDS{"myfs-b": {State: fs.Standby}}
 		if s.mayStop("myfs-b") == nil || s.notReady(myfs(), 1) == nil {
