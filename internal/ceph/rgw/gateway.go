@@ -70,7 +70,7 @@ func (c Command) relay(ctx context.Context, r tool.Runner) ([]byte, error) {
 	c.Via, c.Flags = nil, slices.Concat(c.Flags, []string{
 		"--url=http://" + listener.Addr().String(), "--access-key=" + token, "--secret=unused", "--uid=" + token,
 	})
-	out, err := c.run(ctx, r)
+	out, err := c.run(ctx, r, toolTimeout)
 	select {
 	case err = <-failures: // it says more than the exit code
 	default:

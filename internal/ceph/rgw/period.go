@@ -118,7 +118,7 @@ func (c Commit) Run(ctx context.Context, r tool.Runner) error {
 		}
 	}
 	var staged Document
-	out, err := c.Site.Command("period update").run(ctx, r)
+	out, err := c.Site.Command("period update").run(ctx, r, changeTimeout)
 	if err = cmp.Or(err, decode(out, &staged)); err != nil {
 		return err
 	}

@@ -21,6 +21,10 @@ const RootPool = ".rgw.root"
 // toolTimeout bounds radosgw-admin, which hangs while a PG is inactive.
 const toolTimeout = 45 * time.Second
 
+// changeTimeout replaces it for a local change, which would start over at each attempt. Creating a zone's first
+// user takes two minutes with some builds. A store's reconcile has five.
+const changeTimeout = 4 * time.Minute
+
 // Site names a zone. Every command carries all three names: without them radosgw-admin creates a
 // zone and pools called "default".
 type Site struct{ Realm, Group, Zone string }
@@ -119,19 +123,19 @@ func (c Command) Do(ctx context.Context, commander ceph.Commander) error {
 }
 
 func (c Command) do(ctx context.Context, r tool.Runner) error {
-	_, err := c.run(ctx, r)
+	_, err := c.run(ctx, r, changeTimeout)
 	if slices.ContainsFunc(c.Ignore, func(errno syscall.Errno) bool { return errors.Is(err, errno) }) {
 		return nil
 	}
 	return err
 }
 
-func (c Command) run(ctx context.Context, r tool.Runner) ([]byte, error) {
+func (c Command) run(ctx context.Context, r tool.Runner, timeout time.Duration) ([]byte, error) {
 	if c.Via != nil {
 		return c.relay(ctx, r)
 	}
 	site := []string{"--rgw-realm=" + c.Site.Realm, "--rgw-zonegroup=" + c.Site.Group, "--rgw-zone=" + c.Site.Zone}
-	out, err := r.Run(ctx, tool.Call{Program: "radosgw-admin", Args: slices.Concat(strings.Fields(c.Verb), c.Flags, site), Input: c.Input, Timeout: toolTimeout})
+	out, err := r.Run(ctx, tool.Call{Program: "radosgw-admin", Args: slices.Concat(strings.Fields(c.Verb), c.Flags, site), Input: c.Input, Timeout: timeout})
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("%w; look for inactive PGs in `ceph health detail`", err)
 	}
@@ -141,7 +145,7 @@ func (c Command) run(ctx context.Context, r tool.Runner) ([]byte, error) {
 // read decodes the output into v. It leaves v unchanged if the tool exits with errno and says
 // absent; the exit code alone could also mean that it did not start properly.
 func (c Command) read(ctx context.Context, r tool.Runner, v any, errno syscall.Errno, absent string) error {
-	out, err := c.run(ctx, r)
+	out, err := c.run(ctx, r, toolTimeout)
 	if errors.Is(err, errno) && strings.Contains(err.Error(), absent) {
 		return nil
 	}

@@ -1,0 +1,24 @@
+package rgw
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
+)
+
+type slowTool struct{ takes time.Duration }
+
+func (s slowTool) Run(_ context.Context, call tool.Call) (tool.Output, error) {
+	if call.Timeout < s.takes {
+		return tool.Output{}, context.DeadlineExceeded
+	}
+	return tool.Output{}, nil
+}
+
+func TestSlowChangeCanFinish(t *testing.T) {
+	if err := (Site{}).Command("user create").do(t.Context(), slowTool{3 * time.Minute}); err != nil {
+		t.Error(err)
+	}
+}
