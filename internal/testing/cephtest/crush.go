@@ -449,6 +449,11 @@ func (c *Cluster) renameBucket(a args) reply {
 	default:
 		delete(c.crush.buckets, from)
 		b.name, c.crush.buckets[to] = to, b
+		for _, r := range c.crush.rules { // real rules hold the bucket's ID
+			if r.root == from {
+				r.root = to
+			}
+		}
 	}
 	c.crush.version++
 	c.bumpOSD()

@@ -245,6 +245,9 @@ func (s *suite) crush(t *testing.T) {
 	s.apply(t, 0, crush.RemoveBucket("contract-rack"))
 	s.apply(t, 0, crush.RemoveBucket("contract-rack"))
 	s.apply(t, syscall.ENOTEMPTY, crush.RemoveBucket("default"))
+	s.apply(t, 0, crush.RenameBucket("default", "contract-root"))
+	s.read(t, ceph.ToMon, ceph.Cmd("osd crush rule dump")).must("", "rule_name", "replicated_rule").is("steps.0.item_name", "contract-root")
+	s.apply(t, 0, crush.RenameBucket("contract-root", "default"))
 
 	s.apply(t, 0, crush.SetDeviceClass(class, ids[0]))
 	s.apply(t, syscall.EBUSY, crush.SetDeviceClass("contract", ids[0]))
