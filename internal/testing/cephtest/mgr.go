@@ -1,6 +1,7 @@
 package cephtest
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,6 +25,7 @@ type mgrState struct {
 	standbys []*mgrDaemon
 	enabled  []string
 	services map[string]string
+	crashes  []crashReport
 }
 
 // alwaysOn and optional are the modules of a Ceph 20.2.4 without its
@@ -165,7 +167,9 @@ func mgrCommands() map[string]*spec {
 		"mgr module enable":  entry(rw, "module:str force:bool?", (*Cluster).moduleEnable),
 		"mgr module disable": entry(rw, "module:str", (*Cluster).moduleDisable),
 		"service dump":       entry(onMgr, "", func(*Cluster, args) reply { return jsonReply(obj{"services": obj{}}) }),
-		"crash ls-new":       entry(onMgr, "", func(c *Cluster, _ args) reply { return jsonReply([]obj{}) }),
+		"crash ls-new":       entry(onMgr, "", (*Cluster).crashLsNew),
+		"crash post":         entry(onMgr|rw, "", (*Cluster).crashPost),
+		"crash archive":      entry(onMgr|rw, "id:str", (*Cluster).crashArchive),
 		"osd pool autoscale-status": entry(onMgr, "", func(c *Cluster, _ args) reply {
 			out := []obj{}
 			for _, p := range c.pools {
@@ -309,5 +313,35 @@ func (c *Cluster) moduleDisable(a args) reply {
 	c.mgr.enabled = slices.DeleteFunc(c.mgr.enabled, func(x string) bool { return x == m })
 	c.mgr.epoch++
 	c.serveModules()
+	return reply{}
+}
+
+type crashReport struct {
+	ID        string `json:"crash_id"`
+	Daemon    string `json:"entity_name"`
+	Timestamp string `json:"timestamp"`
+	archived  bool
+}
+
+func (c *Cluster) crashPost(a args) reply {
+	var r crashReport
+	if err := json.Unmarshal(a.in, &r); err != nil {
+		return fail(syscall.EINVAL, "malformed crash metadata: %v", err)
+	}
+	c.mgr.crashes = append(c.mgr.crashes, r)
+	return reply{}
+}
+
+func (c *Cluster) crashLsNew(args) reply {
+	all := append([]crashReport{}, c.mgr.crashes...)
+	return jsonReply(slices.DeleteFunc(all, func(r crashReport) bool { return r.archived }))
+}
+
+func (c *Cluster) crashArchive(a args) reply {
+	i := slices.IndexFunc(c.mgr.crashes, func(r crashReport) bool { return r.ID == a.str("id") })
+	if i < 0 {
+		return fail(syscall.EINVAL, "crash info: %s not found", a.str("id"))
+	}
+	c.mgr.crashes[i].archived = true
 	return reply{}
 }

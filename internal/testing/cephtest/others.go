@@ -3,6 +3,7 @@ package cephtest
 import (
 	"context"
 	"encoding/json"
+	"time"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
@@ -28,4 +29,11 @@ func NewOSD(ctx context.Context, c ceph.Commander, uuid string, id int, key ceph
 func NewUser(ctx context.Context, c ceph.Commander, name string, caps auth.Caps) (auth.Entity, error) {
 	users, err := ceph.MonJSON[[1]auth.Entity](ctx, c, auth.Create(name, caps, "").Command)
 	return users[0], err
+}
+
+// PostCrash reports a crash of a daemon, as a crash collector does.
+func PostCrash(ctx context.Context, c ceph.Commander, daemon string, at time.Time) error {
+	timestamp := at.UTC().Format("2006-01-02T15:04:05.000000Z")
+	report, _ := json.Marshal(crashReport{ID: timestamp + "_" + daemon, Daemon: daemon, Timestamp: timestamp}) // strings always encode
+	return ceph.Discard(c.Mgr(ctx, ceph.Cmd("crash post").WithIn(report)))
 }

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
@@ -23,6 +25,8 @@ type Command struct {
 	Change ceph.Change
 	// NoData is true if Ceph's safety check is skipped because the OSD cannot hold data.
 	NoData bool
+	// Purges names the OSD that Change purges, if it does.
+	Purges string
 }
 
 // String implements kit.Action.
@@ -33,7 +37,17 @@ func (c Command) Kind() string { return "ceph" }
 
 // Do implements access.Action. If Ceph refuses a step as unsafe, the result is a wait.
 func (c Command) Do(ctx context.Context, commander ceph.Commander) error {
-	return refused(c.Change.Do(ctx, commander))
+	if err := c.Change.Do(ctx, commander); err != nil {
+		return refused(err)
+	}
+	if c.Purges == "" {
+		return nil
+	}
+	// Nothing may come between the guard and the purge, and a leftover warning must not fail the removal.
+	if err := status.New(commander).ArchiveCrashes(ctx, c.Purges); err != nil {
+		log.FromContext(ctx).Error(err, "archiving crash reports", "daemon", c.Purges)
+	}
+	return nil
 }
 
 // refused converts Ceph's EBUSY and EAGAIN into a wait.

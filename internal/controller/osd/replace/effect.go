@@ -296,11 +296,17 @@ func reclaim(b *builder) kit.Action {
 	return b.ofEmptyOSD("destroying the never started osd.%d", cephosd.Destroy(b.ID), cephosd.DestroyUnchecked(b.ID))
 }
 
+func purgeDrained(b *builder) kit.Action {
+	return Command{Change: cephosd.Purge(b.ID), Purges: ceph.OSDName(b.ID)}
+}
+
 func purgeDestroyed(b *builder) kit.Action {
 	if b.Operation != spec.Remove {
 		b.message = "purged from Ceph, as " + names.ReplaceAbandonAnnotation + " confirms"
 	}
-	return b.ofEmptyOSD("purging osd.%d", cephosd.Purge(b.ID), cephosd.PurgeUnchecked(b.ID))
+	c := b.ofEmptyOSD("purging osd.%d", cephosd.Purge(b.ID), cephosd.PurgeUnchecked(b.ID))
+	c.Purges = ceph.OSDName(b.ID)
+	return c
 }
 
 // ofEmptyOSD skips Ceph's safety check only if it would fail. The guard of the step must check that the OSD is empty.

@@ -104,7 +104,7 @@ func steps() map[plan.Kind]step {
 		plan.DropSavedState:    {version, patch(unset(names.ReplacedAnnotation)), warning("OSDReplaceEnded")},
 
 		// Purge and clean up.
-		plan.PurgeDrained:          {replan, command(cephosd.Purge), normal("OSDRemovePurged")},
+		plan.PurgeDrained:          {replan, purgeDrained, normal("OSDRemovePurged")},
 		plan.Purge:                 {replan, purgeDestroyed, warning("OSDReplaceAbandoned")},
 		plan.StartZapJob:           {replan, startJob(jobs.Zap), none},
 		plan.DeleteZapJob:          {version, func(b *builder) kit.Action { return deleteJob(b.observed.Jobs.Zap) }, none},

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/crypto/bcrypt"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/mgr"
 	"github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
 func (s *suite) status(t *testing.T) {
@@ -58,6 +60,12 @@ func (s *suite) status(t *testing.T) {
 	s.apply(t, 0, status.UnmuteCode("BLUEFS_SPILLOVER"))
 	s.apply(t, 0, status.UnmuteCode("BLUEFS_SPILLOVER"))
 	s.monOK(t, ceph.Cmd("osd unset", "key", "noscrub"))
+	lastMonth := time.Now().AddDate(0, -1, 0) // too old for RECENT_CRASH
+	succeeds(t, cephtest.PostCrash(t.Context(), s.c, "osd.77", lastMonth))
+	succeeds(t, cephtest.PostCrash(t.Context(), s.c, "osd.78", lastMonth))
+	succeeds(t, status.New(s.c).ArchiveCrashes(t.Context(), "osd.77"))
+	s.read(t, ceph.ToMgr, ceph.Cmd("crash ls-new")).is("0.entity_name", "osd.78")
+	succeeds(t, status.New(s.c).ArchiveCrashes(t.Context(), "osd.78"))
 	s.read(t, ceph.ToMgr, ceph.Cmd("crash ls-new")).is("", []string{})
 	if services, ok := s.read(t, ceph.ToMgr, ceph.Cmd("service dump")).at("services").(map[string]any); !ok || services["rgw"] != nil {
 		t.Errorf("without a gateway the services are %v", services)
