@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,9 +10,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 const (
@@ -74,6 +77,19 @@ func (s State) soak() *kit.Wait {
 	}
 	return &kit.Wait{Reason: ReasonRestarting, Message: fmt.Sprintf("%s must stay up for %v before the next restart", describe(young), soakTime),
 		Object: young[0].Name, For: pollRestart}
+}
+
+// observeOverride holds all restarts while daemons could not start with the user's ceph.conf.
+func (s *State) observeOverride(ctx context.Context, g Group) error {
+	if !s.has(func(m *member) bool { return m.outdated }) {
+		return nil
+	}
+	cm, err := kube.Lookup[corev1.ConfigMap](ctx, g.Live, kit.Key{Namespace: g.Cluster.Namespace, Name: podspec.ConfigOverride})
+	if err != nil {
+		return err
+	}
+	s.cannotStart = cmp.Or(s.cannotStart, pods.CheckOverride(cm))
+	return nil
 }
 
 // observeCordons finds the outdated daemons whose new pod could not be scheduled on their node.

@@ -39,7 +39,7 @@ func Observe(ctx context.Context, g Group) (State, error) {
 		return State{}, fmt.Errorf("daemon type %q has no row in package names", g.Type)
 	}
 	s := State{kind: g.Type, now: kit.Now(ctx), limit: max(g.Limit, 1), noQuorum: g.NoQuorum, paused: Paused(g.Cluster)}
-	s.detached = network.Detached(g.Cluster)
+	s.cannotStart = network.Detached(g.Cluster)
 	if v := g.Cluster.Status.CephVersion; v != nil {
 		s.image = v.Image
 		s.version, _ = release.ParseLabel(v.Version)
@@ -60,7 +60,7 @@ func Observe(ctx context.Context, g Group) (State, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	observers := []func(context.Context, Group) error{
-		s.observeDaemons, s.observeSoak, s.observeCordons, s.observeGates, s.observeCompletion, s.observeBatch,
+		s.observeDaemons, s.observeSoak, s.observeCordons, s.observeOverride, s.observeGates, s.observeCompletion, s.observeBatch,
 	}
 	for _, observe := range observers {
 		if err := observe(ctx, g); err != nil {

@@ -32,8 +32,8 @@ type State struct {
 	// step is the number of the latest batch. stale means that the API server has a later one.
 	step, limit, dryRuns    int
 	paused, noQuorum, stale bool
-	// detached is set while no new pod can get its networks.
-	detached *kit.Wait
+	// cannotStart is set while no new pod can get its networks or read its ceph.conf.
+	cannotStart *kit.Wait
 	// approved is the batch that MayStop allowed with claim, and refusal its first refusal.
 	approved []*member
 	claim    []kit.Object
@@ -127,7 +127,7 @@ func (s State) Plan() Result {
 			wait = cmp.Or(wait, &kit.Wait{Reason: ReasonRestarting, Message: "updating Deployments", For: time.Second})
 		}
 	}
-	r.Upgrading = !s.paused && s.detached == nil && s.has(func(m *member) bool { return m.newImage && s.gate(m) == nil })
+	r.Upgrading = !s.paused && s.cannotStart == nil && s.has(func(m *member) bool { return m.newImage && s.gate(m) == nil })
 	r.InFlight = len(next.batch) > 0 || s.stale || s.has((*member).awaited) || s.has((*member).unsettled)
 	r.CanaryFailed = s.has(func(m *member) bool { return m.awaited() && m.casualty() }) && !s.inService()
 	if wait = cmp.Or(wait, s.unmanaged()); wait != nil {
@@ -171,8 +171,8 @@ func (s State) next() decision {
 	case s.paused:
 		return decision{wait: &kit.Wait{Reason: ReasonPaused, Message: "the rollout is paused", Blocked: true, For: pollBlocked,
 			Hint: "remove the annotation " + names.PauseRolloutAnnotation + " from the CephCluster to resume"}}
-	case s.detached != nil:
-		return decision{wait: s.detached}
+	case s.cannotStart != nil:
+		return decision{wait: s.cannotStart}
 	case s.stale:
 		return decision{wait: &kit.Wait{Reason: ReasonRestarting, Message: "a restart has just begun", For: time.Second}}
 	}
