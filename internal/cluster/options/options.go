@@ -3,6 +3,7 @@
 package options
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -35,6 +36,16 @@ type Value struct {
 	From string
 	// Unresolved means that the value cannot be read. The option keeps its value in Ceph.
 	Unresolved bool
+	// Default marks a value that no spec asks for. It never replaces or hides one that somebody else has set.
+	Default bool
+}
+
+// Default returns a plain value with Value.Default.
+func Default(s string) Value { return Value{Text: ceph.NewSecret(s), Default: true} }
+
+// Replaced returns the event for a setting whose value in Ceph was replaced because of a field of a spec.
+func Replaced(setting, field string) kit.Event {
+	return kit.Event{Reason: "CephSettingReplaced", Message: "replaced the value of " + setting + " in Ceph; it is determined by " + field}
 }
 
 // Plain returns a value that may appear in messages.
@@ -64,6 +75,11 @@ type Entry struct {
 
 // Wants reports whether the entry was recorded for value.
 func (e Entry) Wants(value string) bool { return e.Want == hash(value) }
+
+// wrote reports whether a value in Ceph is the one that the operator has set.
+func (e Entry) wrote(value string) bool {
+	return e.Wants(value) || e.Have == hash(value) || e.Have == isSet
+}
 
 func hash(s string) string {
 	sum := sha256.Sum256([]byte(s))
@@ -133,6 +149,8 @@ type Change struct {
 	// After is the record to store once all of Set is applied, or nil if Set is empty. Until then,
 	// a value that Ceph normalized is indistinguishable from one that was never set.
 	After Record
+	// Events name the options in Set whose present value somebody else has set.
+	Events []kit.Event
 }
 
 // isSet is the placeholder for Entry.Have until the value is read back.
@@ -145,6 +163,7 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 	for _, o := range have {
 		shown[Option{o.Who(), o.Name}] = o.Value
 	}
+	want, record = yieldDefaults(want, shown, record)
 	c := Change{Record: Record{}}
 	for _, o := range slices.SortedFunc(maps.Keys(want), byName) {
 		v := want[o].Text.Reveal()
@@ -165,6 +184,12 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 		default:
 			e.Have = ""
 			c.Set = append(c.Set, Set{Option: o, Value: want[o]})
+			if present && want[o].Default {
+				e = old // until it is replaced, the spec's former value must be known as ours
+			}
+			if retry := old == e; present && !retry && !old.wrote(now) {
+				c.Events = append(c.Events, Replaced(o.String(), cmp.Or(want[o].From, "the spec")))
+			}
 		}
 		c.Record[o.String()] = e
 	}
@@ -183,10 +208,56 @@ func Compare(want map[Option]Value, have []cephconfig.Option, record Record) Cha
 		c.After = maps.Clone(c.Record)
 	}
 	for _, set := range c.Set {
-		c.After[set.Option.String()] = Entry{Want: c.Record[set.Option.String()].Want, Have: isSet}
+		c.After[set.Option.String()] = Entry{Want: hash(set.Value.Text.Reveal()), Have: isSet}
 	}
 	slices.SortFunc(c.Remove, func(a, b Remove) int { return byName(a.Option, b.Option) })
 	return c
+}
+
+// yieldDefaults returns want without the defaults that would replace or hide somebody else's value, and
+// record without the options that have such a value, so that they are not removed.
+func yieldDefaults(want map[Option]Value, shown map[Option]string, record Record) (map[Option]Value, Record) {
+	kept := maps.Clone(want)
+	record = maps.Clone(record)
+	for o, v := range want {
+		if !v.Default {
+			continue
+		}
+		value := v.Text.Reveal()
+		old := record[o.String()]
+		now, present := shown[o]
+		leftBySpec := !old.Wants(value) && old.wrote(now)
+		if present && !Equal(now, value) && !leftBySpec {
+			delete(kept, o)
+			delete(record, o.String())
+		}
+		for _, wider := range o.wider() {
+			other, set := shown[wider]
+			if desired, inSpec := want[wider]; inSpec {
+				other = desired.Text.Reveal()
+				set = true
+			}
+			if set && !Equal(other, value) {
+				delete(kept, o)
+			}
+		}
+	}
+	return kept, record
+}
+
+// wider returns the option in the sections that o's section overrides: for client.rgw.a, these are global,
+// client and client.rgw.
+func (o Option) wider() []Option {
+	if o.Who == "global" {
+		return nil
+	}
+	all := []Option{{"global", o.Name}}
+	for i, c := range o.Who {
+		if c == '.' {
+			all = append(all, Option{o.Who[:i], o.Name})
+		}
+	}
+	return all
 }
 
 func byName(a, b Option) int { return strings.Compare(a.String(), b.String()) }
