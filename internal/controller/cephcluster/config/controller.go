@@ -16,11 +16,13 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephconfig "github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -41,6 +43,9 @@ func Options() kit.Options {
 		Name: "config", Gate: access.AwaitBootstrap, Report: kit.SharedReport(names.ConditionConfigReady),
 		When: predicate.Or(access.When(), restartingChanged()),
 		Owns: []kit.Object{&corev1.Secret{}}, OwnsNamed: access.Named(OptionsRecord.Name()),
+		Watches: []kit.Watch{
+			{Object: &corev1.ConfigMap{}, Map: kube.OnlyNamed(podspec.ConfigOverride, kube.ToAll(&cephv1.CephClusterList{})), When: kube.Changed()},
+		},
 	}
 }
 
@@ -71,6 +76,10 @@ type Observed struct {
 	Release string
 	// Behind names the OSDs that are down and keep require-osd-release from being raised.
 	Behind []string
+	// Override is the ConfigMap with the daemons' ceph.conf, or nil. If it needs a newline, nothing else is set.
+	Override *corev1.ConfigMap
+	// PendingRoot is the result of pendingRoot.
+	PendingRoot string
 }
 
 // New implements kit.Controller.
@@ -78,16 +87,23 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	override, err := c.readOverride(ctx, cl.Namespace)
+	if err != nil {
+		return Observed{}, fmt.Errorf("reading the configuration override: %w", err)
+	}
+	if needsNewline(override) { // also in a stopped cluster, whose mons could not start
+		return Observed{Override: override}, nil
+	}
 	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
-	observed := Observed{Now: kit.Now(ctx), Cluster: cluster.Pods}
+	observed := Observed{Now: kit.Now(ctx), Cluster: cluster.Pods, Override: override}
 	secrets, problems, err := c.secrets(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
-	nodes, more, err := c.overrides(ctx, cl)
+	nodes, more, err := c.overrides(ctx, cl, override)
 	if err != nil {
 		return Observed{}, err
 	}
@@ -107,6 +123,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return observed, nil
 	}
 	if err := c.adoptRanges(ctx, cl, &observed); err != nil {
+		return Observed{}, err
+	}
+	if observed.Want, err = spareOldClients(ctx, cluster.Ceph, observed.Want, observed.Have); err != nil {
 		return Observed{}, err
 	}
 	if observed.Mutes, err = muted(ctx, cl, cluster.Ceph); err != nil {
@@ -150,7 +169,7 @@ func (c *Controller) secrets(ctx context.Context, cl *cephv1.CephCluster) (map[o
 
 // overrides reads per-node settings. Users create these ConfigMaps, so they lack the operator's
 // label and must be read live.
-func (c *Controller) overrides(ctx context.Context, cl *cephv1.CephCluster) (map[options.Option]options.Value, []string, error) {
+func (c *Controller) overrides(ctx context.Context, cl *cephv1.CephCluster, common *corev1.ConfigMap) (map[options.Option]options.Value, []string, error) {
 	list, err := kit.Unwatched(ctx, "node overrides", func() (*corev1.ConfigMapList, error) {
 		return kube.List(ctx, c.Live, &corev1.ConfigMapList{}, client.InNamespace(cl.Namespace), client.HasLabels{names.NodeConfigLabel})
 	})
@@ -160,13 +179,9 @@ func (c *Controller) overrides(ctx context.Context, cl *cephv1.CephCluster) (map
 	if len(list.Items) == 0 {
 		return nil, nil, nil
 	}
-	common, err := kube.Lookup[corev1.ConfigMap](ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: podspec.ConfigOverride})
-	if err != nil {
-		return nil, nil, fmt.Errorf("reading the configuration override: %w", err)
-	}
 	all := Override{Name: podspec.ConfigOverride}
 	if common != nil {
-		all.Conf = common.Data["config"]
+		all.Conf = common.Data[pods.OverrideKey]
 	}
 	var nodes []Override
 	for _, cm := range list.Items {
@@ -184,6 +199,9 @@ func (c *Controller) osds(ctx context.Context, cl *cephv1.CephCluster, commander
 		return fmt.Errorf("reading the OSD map: %w", err)
 	}
 	observed.HasMap = true
+	if observed.PendingRoot, err = pendingRoot(ctx, cl, ceph.Recently(commander), len(observed.Map.Pools)); err != nil {
+		return err
+	}
 	observed.Bootstrapping = Bootstrapping{Age: observed.Now.Sub(cl.CreationTimestamp.Time), Pools: len(observed.Map.Pools)}
 	if observed.Bootstrapping.inProgress(observed.Record) && observed.Bootstrapping.Pools > 0 {
 		now, err := cephstatus.New(commander).Status(ctx)
@@ -205,6 +223,15 @@ func (c *Controller) osds(ctx context.Context, cl *cephv1.CephCluster, commander
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	if needsNewline(observed.Override) {
+		return addNewline(observed.Override)
+	}
+	p := planSettings(cl, observed)
+	p.Await(pods.CheckOverride(observed.Override))
+	return p
+}
+
+func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if !observed.Ready {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "settings wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
@@ -216,13 +243,18 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		p.Next = min(p.Next, left)
 	}
 	change := options.Compare(want, observed.Have, record)
+	p.Events = change.Events
 	if observed.Bootstrapping.inProgress(change.Record) {
 		p.Next = bootstrapRequeue
+	}
+	if observed.PendingRoot != "" {
+		p.Do = append(p.Do, crush.RenameBucket(defaultRoot, observed.PendingRoot).For("spec.storage.config.crushRoot"))
 	}
 	if observed.HasMap {
 		steps, entries := ratios(cl.Spec.Storage, observed.Map, observed.Record)
 		for _, r := range steps {
 			p.Do = append(p.Do, r.change())
+			p.Events = append(p.Events, r.event())
 		}
 		maps.Copy(change.Record, entries)
 	}

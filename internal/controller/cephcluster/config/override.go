@@ -1,14 +1,24 @@
 package config
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
@@ -17,6 +27,34 @@ const nodePrefix = podspec.ConfigOverride + "-"
 
 // Override is a per-node or cluster-wide ceph.conf ConfigMap.
 type Override struct{ Name, Conf string }
+
+// readOverride returns the cluster-wide ConfigMap, or nil. The cache has it only if the operator created it.
+func (c *Controller) readOverride(ctx context.Context, namespace string) (*corev1.ConfigMap, error) {
+	key := kit.Key{Namespace: namespace, Name: podspec.ConfigOverride}
+	cached, err := kube.Lookup[corev1.ConfigMap](ctx, c.Cache, key)
+	if cached != nil || err != nil {
+		return cached, err
+	}
+	return kit.Unwatched(ctx, "override", func() (*corev1.ConfigMap, error) { return kube.Lookup[corev1.ConfigMap](ctx, c.Live, key) })
+}
+
+// needsNewline reports whether the override may be edited, and lacks only a final newline. cm may be nil.
+func needsNewline(cm *corev1.ConfigMap) bool {
+	if cm == nil || kube.Skipped(cm) || ptr.Deref(cm.Immutable, false) {
+		return false
+	}
+	return errors.Is(cephconf.Check(cm.Data[pods.OverrideKey]), cephconf.ErrNoFinalNewline)
+}
+
+// addNewline edits the user's ConfigMap, because pods, also adopted ones, mount it directly.
+func addNewline(cm *corev1.ConfigMap) kit.Plan {
+	what := "adding the final newline that Ceph needs to ConfigMap " + cm.Name
+	return kit.Plan{
+		Do:     []kit.Action{kit.Edit(what, cm, func(cm *corev1.ConfigMap) { cm.Data[pods.OverrideKey] += "\n" })},
+		Events: []kit.Event{{Reason: "ConfigOverrideCompleted", Message: what + "; add it to your manifest too"}},
+		Wait:   &kit.Wait{Reason: kit.ReasonInProgress, Message: what, For: time.Second},
+	}
+}
 
 // setting is one line of a ceph.conf.
 type setting struct{ section, name, value string }
@@ -62,7 +100,7 @@ func parseConf(conf string) (out []setting, bad []int) {
 func nodeSettings(nodes []Override, common Override) (opts map[options.Option]options.Value, problems []string) {
 	opts = map[options.Option]options.Value{}
 	inFile := map[string]bool{}
-	all, _ := parseConf(common.Conf) // Ceph reports errors in this file itself
+	all, _ := parseConf(common.Conf) // pods.CheckOverride reports its errors
 	for _, s := range all {
 		if s.section == "global" || s.section == "osd" {
 			inFile[s.name] = true

@@ -7,10 +7,14 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 func TestParseConf(t *testing.T) {
@@ -114,5 +118,20 @@ func TestUnreachableIsNotRejection(t *testing.T) {
 	}))
 	if _, ok := err.(*kit.WaitError); ok || err == nil { //nolint:errorlint // the very error
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestUnusableOverrideIsReportedWithoutMons(t *testing.T) {
+	unterminated := map[string]string{"config": "[global]\na = b"}
+	for name, cm := range map[string]*corev1.ConfigMap{
+		"no key":     {},
+		"a bad line": {Data: map[string]string{"config": "[global]\ncanary"}},
+		"immutable":  {Data: unterminated, Immutable: new(true)},
+		"paused":     {Data: unterminated, ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{names.DoNotReconcileLabel: "true"}}},
+	} {
+		p := (&Controller{}).Plan(&cephv1.CephCluster{}, Observed{Override: cm})
+		if len(p.Do) > 0 || p.Wait.Reason != "InvalidConfigOverride" || strings.Contains(p.Wait.Message, "canary") {
+			t.Errorf("%s: %s, want only InvalidConfigOverride, without the file's text", name, p)
+		}
 	}
 }

@@ -6,6 +6,7 @@
 package config
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"math"
@@ -14,36 +15,61 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	cephconfig "github.com/castellan-storage/castellan/internal/ceph/config"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
 	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kit"
 )
+
+const insecureReclaim = "auth_allow_insecure_global_id_reclaim"
+
+// spareOldClients returns want without the default that would lock out clients which reclaim their global
+// IDs insecurely, while Ceph warns of such clients. Once the option has a value, Ceph is not asked.
+func spareOldClients(
+	ctx context.Context, commander ceph.Commander, want map[options.Option]options.Value, have []cephconfig.Option,
+) (map[options.Option]options.Value, error) {
+	o := options.Option{Who: "mon", Name: insecureReclaim}
+	if !want[o].Default || slices.ContainsFunc(have, func(h cephconfig.Option) bool { return h.Name == o.Name }) {
+		return want, nil
+	}
+	health, err := cephstatus.New(commander).Health(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("looking for clients that need %s: %w", o.Name, err)
+	}
+	if _, found := health.Checks["AUTH_INSECURE_GLOBAL_ID_RECLAIM"]; found {
+		want = maps.Clone(want)
+		delete(want, o)
+	}
+	return want, nil
+}
 
 // base returns the default settings of every cluster. User settings override them.
 func base(cl *cephv1.CephCluster, mons endpoints.List) map[options.Option]options.Value {
 	opts := map[options.Option]options.Value{
-		{Who: "global", Name: "mon_allow_pool_delete"}:              options.Plain("true"),
-		{Who: "global", Name: "mon_allow_pool_size_one"}:            options.Plain("true"),
-		{Who: "global", Name: "mon_cluster_log_file"}:               options.Plain(""),
-		{Who: "mon", Name: "auth_allow_insecure_global_id_reclaim"}: options.Plain("false"),
+		{Who: "global", Name: "mon_allow_pool_delete"}:   options.Default("true"),
+		{Who: "global", Name: "mon_allow_pool_size_one"}: options.Default("true"),
+		{Who: "global", Name: "mon_cluster_log_file"}:    options.Default(""),
+		{Who: "mon", Name: insecureReclaim}:              options.Default("false"),
 	}
 	if cl.Spec.LogCollector.Enabled {
-		opts[options.Option{Who: "global", Name: "log_to_file"}] = options.Plain("true")
+		opts[options.Option{Who: "global", Name: "log_to_file"}] = options.Value{Text: ceph.NewSecret("true"), From: "spec.logCollector.enabled"}
 	}
 	networkOptions(cl, mons, opts)
 	return opts
 }
 
 // desiredOptions overlays the user's settings on base. secrets holds the resolved
-// cephConfigFromSecret values.
+// cephConfigFromSecret values, over which cephConfig wins.
 func desiredOptions(cl *cephv1.CephCluster, mons endpoints.List, secrets map[options.Option]options.Value) map[options.Option]options.Value {
 	opts := base(cl, mons)
+	maps.Copy(opts, secrets)
 	for who, m := range cl.Spec.CephConfig {
 		for k, v := range m {
 			opts[options.Option{Who: who, Name: options.Normalize(k)}] = options.Value{Text: ceph.NewSecret(v), From: fmt.Sprintf("spec.cephConfig[%s][%s]", who, k)}
 		}
 	}
-	maps.Copy(opts, secrets)
 	return opts
 }
 
@@ -62,6 +88,11 @@ func (r Ratio) change() ceph.Change {
 		return cephosd.SetBackfillfullRatio(r.Value)
 	}
 	return cephosd.SetNearfullRatio(r.Value)
+}
+
+func (r Ratio) event() kit.Event {
+	fields := map[string]string{"full": "fullRatio", "backfillfull": "backfillFullRatio", "nearfull": "nearFullRatio"}
+	return options.Replaced("the "+r.Name+" ratio", "spec.storage."+fields[r.Name])
 }
 
 // Ceph's default ratios, restored when a ratio is removed from the spec.

@@ -1,0 +1,54 @@
+package config
+
+import (
+	"strings"
+	"testing"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/options"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/internal/testing/spectest"
+)
+
+func TestRookSemantics(t *testing.T) {
+	global := func(name string) func(*cephv1.CephCluster) any {
+		return func(o *cephv1.CephCluster) any {
+			secrets := map[options.Option]options.Value{{Who: "global", Name: "both"}: options.Plain("secret")}
+			return desiredOptions(o, endpoints.List{}, secrets)[options.Option{Who: "global", Name: name}].Text.Reveal()
+		}
+	}
+	afterRatio97 := func(o *cephv1.CephCluster) any {
+		steps, _ := ratios(o.Spec.Storage, cephosd.Map{FullRatio: 0.97}, options.Record{ratioKey("full"): {Want: "0.97"}})
+		return steps
+	}
+	root := func(pools int, osdRoots ...string) func(*cephv1.CephCluster) any {
+		return func(o *cephv1.CephCluster) any {
+			fake := cephtest.Healthy(t, 0, 0)
+			for _, root := range osdRoots {
+				fake.AddOSD(cephtest.OSDSpec{Host: "n", Location: map[string]string{"root": root}})
+			}
+			pending, err := pendingRoot(t.Context(), o, ceph.Recently(fake), pools)
+			if err != nil {
+				return err
+			}
+			return strings.Contains(planSettings(o, Observed{Ready: true, PendingRoot: pending}).String(), "bucket default to fast")
+		}
+	}
+	spectest.Row(t, "C13", `storage: {config: {crushRoot: fast}}`, root(0), "true")
+	spectest.Row(t, "C13", `storage: {config: {crushRoot: fast}}`, root(1), "false")
+	spectest.Row(t, "C13", `storage: {config: {crushRoot: fast}}`, root(0, "default"), "false")
+	spectest.Row(t, "C13", `storage: {config: {crushRoot: fast}}`, root(0, "fast"), "false")
+	spectest.Row(t, "C30", `storage: {fullRatio: 0.96}`, afterRatio97, "[{full 0.96}]")
+	spectest.Row(t, "C31", ``, afterRatio97, "[{full 0.95}]")
+	spectest.Row(t, "M3", `network: {provider: host, addressRanges: {public: [10.0.0.0/8]}}`, global("public_network"), "10.0.0.0/8")
+	spectest.Row(t, "M5", `network: {connections: {requireMsgr2: true}}`, global("rbd_default_map_options"), "ms_mode=prefer-crc")
+	spectest.Row(t, "M6", `network: {connections: {encryption: {enabled: true}}}`, global("ms_cluster_mode"), "secure")
+	spectest.Row(t, "M7", `network: {connections: {compression: {enabled: true}}}`, global("ms_osd_compress_mode"), "force")
+	spectest.Row(t, "M31", `logCollector: {enabled: true}, cephConfig: {global: {log_to_file: "false"}}`, global("log_to_file"), "false")
+	spectest.Row(t, "M32", `cephConfig: {global: {both: plain}}`, global("both"), "plain")
+	spectest.Row(t, "M35", `logCollector: {enabled: true}`, global("log_to_file"), "true")
+	spectest.Row(t, "M36", ``, global("log_to_file"), "")
+}
