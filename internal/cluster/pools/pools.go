@@ -30,14 +30,21 @@ type Desired struct {
 	Field string
 	// Application is the tag to use unless Spec names one.
 	Application string
-	Spec        cephv1.PoolSpec
+	// FixedApplication makes Application the tag whatever Spec names, which unhandled.OfChild reports.
+	FixedApplication bool
+	Spec             cephv1.PoolSpec
 
 	// ignored has the problem of each parameter that Plan has taken out of Spec. Its value in Ceph stays.
 	ignored map[string]string
 }
 
 // Tag returns the pool's application tag.
-func (d Desired) Tag() string { return cmp.Or(d.Spec.Application, d.Application) }
+func (d Desired) Tag() string {
+	if d.FixedApplication {
+		return d.Application
+	}
+	return cmp.Or(d.Spec.Application, d.Application)
+}
 
 // size returns the number of replicas or chunks.
 func (d Desired) size() int {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/options"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/validate/poolparams"
 )
@@ -100,6 +101,8 @@ func (s State) planSettings(d Desired, have pool.Detail) (changes kit.Each, befo
 			_, stored := s.Stored(have.ID)
 			action = kit.WithEvent{Then: action, Event: kit.Event{Reason: ReasonDataMovement,
 				Message: fmt.Sprintf("%s of pool %s changed from %s to %s; part of its data (%s) is being moved", key, d.Name, current, w.value, Size(stored))}}
+		} else if _, appliedBefore := old.Settings[key]; appliedBefore {
+			action = kit.WithEvent{Then: action, Event: options.Replaced(key+" of pool "+d.Name, w.field)}
 		}
 		changes = append(changes, action)
 	}

@@ -1,0 +1,98 @@
+package pools
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"sigs.k8s.io/yaml"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/internal/testing/spectest"
+)
+
+func TestRookSemantics(t *testing.T) {
+	s := State{Root: "top"}
+	desired := func(o *cephv1.CephBlockPool) Desired {
+		return Desired{Name: o.Name, Field: "spec", Application: "rbd", Spec: o.Spec.PoolSpec}
+	}
+	rule := func(o *cephv1.CephBlockPool) any { return describe(s.rule(desired(o)), desired(o).size()) }
+	refused := func(o *cephv1.CephBlockPool) any { return s.validate(desired(o)) != nil }
+	tag := func(o *cephv1.CephBlockPool) any { return desired(o).Tag() }
+	values := func(application string) func(*cephv1.CephBlockPool) any {
+		return func(o *cephv1.CephBlockPool) any {
+			all := map[string]string{}
+			for key, v := range (Desired{Application: application, Spec: o.Spec.PoolSpec}).settings() {
+				all[key] = v.value
+			}
+			return all
+		}
+	}
+	inStore := func(o *cephv1.CephBlockPool) any {
+		return withoutEffect([]Desired{{Field: "spec", Application: "rgw", Spec: o.Spec.PoolSpec}})
+	}
+	// editOf applies the spec before, and reports whether the row's spec then plans the action.
+	editOf := func(before, action string) func(*cephv1.CephBlockPool) any {
+		return func(o *cephv1.CephBlockPool) any {
+			old := Desired{Name: o.Name, Field: "spec", Application: "rbd"}
+			if err := yaml.UnmarshalStrict([]byte("{"+before+"}"), &old.Spec); err != nil {
+				return err
+			}
+			fake := cephtest.Healthy(t, 3, 1)
+			for range 5 {
+				state, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, old)
+				if err != nil {
+					return err
+				}
+				do := state.Plan(old).Do
+				if len(do) == 0 {
+					return strings.Contains(fmt.Sprint(state.Plan(desired(o)).Do), action)
+				}
+				if err := carryOut(t.Context(), fake, kit.Each(do)); err != nil {
+					return err
+				}
+			}
+			return "a pool that does not settle"
+		}
+	}
+	const three = `replicated: {size: 3}`
+	const coded = `erasureCoded: {dataChunks: 2, codingChunks: 1}, enableCrushUpdates: true`
+	spectest.Row(t, "L1", `replicated: {size: 3}`, rule, "from top, by host")
+	spectest.Row(t, "L2", ``, refused, "true")
+	spectest.Row(t, "L2", `replicated: {size: 3}, erasureCoded: {dataChunks: 2, codingChunks: 1}`, refused, "true")
+	spectest.Row(t, "L3", `replicated: {size: 1}`, refused, "false")
+	spectest.Row(t, "L3", `replicated: {size: 1, requireSafeReplicaSize: true}`, refused, "true")
+	spectest.Row(t, "L4", `replicated: {size: 2}`, editOf(three, "replicated.size"), "true")
+	spectest.Row(t, "L5", `failureDomain: rack, replicated: {size: 4, replicasPerFailureDomain: 2}`, rule, "from top, by rack, 2 by host")
+	spectest.Row(t, "L5", `failureDomain: rack, replicated: {size: 3, replicasPerFailureDomain: 2}`, refused, "true")
+	spectest.Row(t, "L6", `failureDomain: rack, replicated: {size: 6, replicasPerFailureDomain: 3}`, rule, "from top, by rack, 3 by host")
+	spectest.Row(t, "L7", `replicated: {size: 3, hybridStorage: {primaryDeviceClass: ssd, secondaryDeviceClass: hdd}}`, rule, "from top~ssd, 1 by host, from top~hdd, by host")
+	spectest.Row(t, "L8", `replicated: {size: 3}, failureDomain: osd`, editOf(three, "crush_rule"), "false")
+	spectest.Row(t, "L9", `replicated: {size: 3}, failureDomain: osd, enableCrushUpdates: true`, editOf(three, "crush_rule"), "true")
+	spectest.Row(t, "L10", `erasureCoded: {dataChunks: 2, codingChunks: 1}, failureDomain: osd, enableCrushUpdates: true`, editOf(coded, "crush_rule"), "true")
+	spectest.Row(t, "L11", `erasureCoded: {dataChunks: 2, codingChunks: 1}`, rule, "from top, by host")
+	spectest.Row(t, "L13", `erasureCoded: {dataChunks: 2, codingChunks: 1}`, values("rbd"), "map[allow_ec_overwrites:true]")
+	spectest.Row(t, "L14", `erasureCoded: {dataChunks: 2, codingChunks: 1}`, values("rgw"), "map[]")
+	spectest.Row(t, "L15", `compressionMode: force, parameters: {compression_mode: passive}`, values("rbd"), "map[compression_mode:passive]")
+	spectest.Row(t, "L16", `quotas: {maxSize: 1Ki, maxBytes: 5}`, values("rbd"), "map[max_bytes:1024]")
+	spectest.Row(t, "L17", `replicated: {size: 3}`, editOf(three+`, parameters: {bulk: "true"}`, "removed from spec"), "true")
+	spectest.Row(t, "L19", ``, tag, "rbd")
+	spectest.Row(t, "L21", `mirroring: {enabled: true}`, inStore, "[spec.mirroring applies only to a CephBlockPool.]")
+}
+
+func carryOut(ctx context.Context, c ceph.Commander, action kit.Action) error {
+	each, ok := action.(kit.Each)
+	if !ok {
+		return action.(ceph.Change).Do(ctx, c)
+	}
+	for _, step := range each {
+		if err := carryOut(ctx, c, step); err != nil {
+			return err
+		}
+	}
+	return nil
+}
