@@ -126,7 +126,7 @@ spec:
                   probe:
                     description: |-
                       Probe replaces the timings of the built-in probe; a handler given here
-                      replaces the built-in check too.
+                      is ignored, except for an NVMe-oF gateway.
                     properties:
                       exec:
                         properties:

@@ -1503,7 +1503,7 @@ spec:
                       probe:
                         description: |-
                           Probe replaces the timings of the built-in probe; a handler given here
-                          replaces the built-in check too.
+                          is ignored, except for an NVMe-oF gateway.
                         properties:
                           exec:
                             properties:
@@ -1600,7 +1600,7 @@ spec:
                       probe:
                         description: |-
                           Probe replaces the timings of the built-in probe; a handler given here
-                          replaces the built-in check too.
+                          is ignored, except for an NVMe-oF gateway.
                         properties:
                           exec:
                             properties:
@@ -2243,8 +2243,8 @@ spec:
                           type: string
                         name:
                           description: |-
-                            Name by which users choose the placement. The name default, or the
-                            placement marked as default, is Ceph's default-placement.
+                            Name by which users choose the placement. The name default is not special: the
+                            placement marked as default is Ceph's default-placement.
                           minLength: 1
                           pattern: ^[a-zA-Z0-9._/-]+$
                           type: string

@@ -688,8 +688,8 @@ spec:
                           type: string
                         name:
                           description: |-
-                            Name by which users choose the placement. The name default, or the
-                            placement marked as default, is Ceph's default-placement.
+                            Name by which users choose the placement. The name default is not special: the
+                            placement marked as default is Ceph's default-placement.
                           minLength: 1
                           pattern: ^[a-zA-Z0-9._/-]+$
                           type: string

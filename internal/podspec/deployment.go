@@ -20,6 +20,8 @@ type User struct {
 	Labels        cephv1.Labels
 	Annotations   cephv1.Annotations
 	PriorityClass string
+	// Startup, Liveness and Readiness are for Override. Jobs have none, so they are not in the hash.
+	Startup, Liveness, Readiness *cephv1.ProbeSpec `json:"-"`
 }
 
 // UserOf returns the spec's pod settings for a daemon type. Helper pods also tolerate the taints
@@ -41,25 +43,51 @@ func UserOf(spec *cephv1.ClusterSpec, key cephv1.KeyType, resources string) User
 		inherited = slices.Concat(mon.Tolerations, osd.Tolerations)
 	}
 	u.Placement.Tolerations = append(u.Placement.Tolerations, inherited...)
+	u.Startup = spec.HealthCheck.StartupProbe[key]
+	u.Liveness = spec.HealthCheck.LivenessProbe[key]
 	return u
 }
 
-// UserOver merges a resource's own pod settings (such as a CephFilesystem's for its MDS) over the
-// CephCluster's settings for all daemons.
-func UserOver(spec *cephv1.ClusterSpec, own User) User {
-	labels, annotations := maps.Clone(own.Labels), maps.Clone(own.Annotations)
-	if labels == nil {
-		labels = cephv1.Labels{}
+// UserOfChild is UserOf for the daemons of any other kind than CephCluster. As in Rook, they inherit
+// nothing from the CephCluster, not even its key "all". A kind without daemons has no settings.
+func UserOfChild(owner any) User {
+	switch o := owner.(type) {
+	case *cephv1.CephFilesystem:
+		s := &o.Spec.MetadataServer
+		return User{
+			Placement: s.Placement, Resources: s.Resources, Labels: s.Labels, Annotations: s.Annotations, PriorityClass: s.PriorityClassName,
+			Startup: s.StartupProbe, Liveness: s.LivenessProbe,
+		}
+	case *cephv1.CephObjectStore:
+		s := &o.Spec.Gateway
+		return User{
+			Placement: s.Placement, Resources: s.Resources, Labels: s.Labels, Annotations: s.Annotations, PriorityClass: s.PriorityClassName,
+			Startup: o.Spec.HealthCheck.StartupProbe, Readiness: o.Spec.HealthCheck.ReadinessProbe,
+		}
+	case *cephv1.CephNFS:
+		s := &o.Spec.Server
+		return User{
+			Placement: s.Placement, Resources: s.Resources, Labels: s.Labels, Annotations: s.Annotations, PriorityClass: s.PriorityClassName,
+			Liveness: s.LivenessProbe,
+		}
+	case *cephv1.CephNVMeOFGateway:
+		s := &o.Spec
+		return User{
+			Placement: s.Placement, Resources: s.Resources, Labels: s.Labels, Annotations: s.Annotations, PriorityClass: s.PriorityClassName,
+			Liveness: s.LivenessProbe,
+		}
+	case *cephv1.CephRBDMirror:
+		s := &o.Spec
+		return User{
+			Placement: s.Placement, Resources: s.Resources, Labels: s.Labels, Annotations: s.Annotations, PriorityClass: s.PriorityClassName,
+		}
+	case *cephv1.CephFilesystemMirror:
+		s := &o.Spec
+		return User{
+			Placement: s.Placement, Resources: s.Resources, Labels: s.Labels, Annotations: s.Annotations, PriorityClass: s.PriorityClassName,
+		}
 	}
-	if annotations == nil {
-		annotations = cephv1.Annotations{}
-	}
-	addAbsent(labels, spec.Labels[cephv1.KeyAll])
-	addAbsent(annotations, spec.Annotations[cephv1.KeyAll])
-	return User{
-		Placement: spec.Placement[cephv1.KeyAll].Merge(own.Placement), Resources: own.Resources,
-		Labels: labels, Annotations: annotations, PriorityClass: cmp.Or(own.PriorityClass, spec.PriorityClassNames[cephv1.KeyAll]),
-	}
+	return User{}
 }
 
 // KeyAnnotation restarts a pod when its key changes.

@@ -59,7 +59,9 @@ type Cluster struct {
 	RevisionHistoryLimit *int32
 	// LogCollector is nil when no log files are kept.
 	LogCollector *LogCollector
-	Owner        metav1.OwnerReference
+	// Metadata holds the annotations for the mon endpoints and the mon and admin Secrets.
+	Metadata cephv1.Annotations
+	Owner    metav1.OwnerReference
 }
 
 // Connections are the messenger settings that pods restart for.

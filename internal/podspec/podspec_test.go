@@ -259,10 +259,8 @@ func TestOverride(t *testing.T) {
 		},
 		{
 			"check of the user", own, &cephv1.ProbeSpec{Probe: &corev1.Probe{ProbeHandler: tcp}},
-			&corev1.Probe{ProbeHandler: tcp, PeriodSeconds: 10, TimeoutSeconds: 5, FailureThreshold: 3},
+			own,
 		},
-		{"none of ours, a check of the user", nil, &cephv1.ProbeSpec{Probe: &corev1.Probe{ProbeHandler: tcp, PeriodSeconds: 7}}, &corev1.Probe{ProbeHandler: tcp, PeriodSeconds: 7}},
-		{"none of ours, only numbers", nil, &cephv1.ProbeSpec{Probe: &corev1.Probe{PeriodSeconds: 7}}, nil},
 	} {
 		t.Run(tc.title, func(t *testing.T) {
 			before := tc.spec.DeepCopy()
@@ -353,21 +351,6 @@ func TestUsers(t *testing.T) {
 		Labels: cephv1.Labels{"a": "all", "b": "mgr"}, Annotations: cephv1.Annotations{"c": "all"}, PriorityClass: "high",
 	}, UserOf(spec, cephv1.KeyMgr, "mgr")); diff != "" {
 		t.Errorf("UserOf (-want +got):\n%s", diff)
-	}
-
-	own := User{Placement: cephv1.Placement{Tolerations: tolerate("mds")}, Resources: memory("4Gi"), Labels: cephv1.Labels{"b": "mds"}}
-	if diff := cmp.Diff(User{
-		Placement: cephv1.Placement{Tolerations: append(tolerate("all"), tolerate("mds")...)}, Resources: memory("4Gi"),
-		Labels: cephv1.Labels{"a": "all", "b": "mds"}, Annotations: cephv1.Annotations{"c": "all"}, PriorityClass: "low",
-	}, UserOver(spec, own)); diff != "" {
-		t.Errorf("UserOver (-want +got):\n%s", diff)
-	}
-	if diff := cmp.Diff(cephv1.Labels{"b": "mds"}, own.Labels); diff != "" {
-		t.Errorf("UserOver changed its input:\n%s", diff)
-	}
-	own.PriorityClass = "own"
-	if got := UserOver(spec, own).PriorityClass; got != "own" {
-		t.Errorf("priority class = %q, want the object's own", got)
 	}
 }
 

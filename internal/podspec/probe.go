@@ -1,6 +1,8 @@
 package podspec
 
 import (
+	"cmp"
+
 	corev1 "k8s.io/api/core/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -22,8 +24,11 @@ func Probes(d Daemon, startup int32) (startupProbe, liveness *corev1.Probe) {
 	return startupProbe, liveness
 }
 
-// Override applies the user's probe settings. A user handler replaces the default one, or creates
-// the probe if there is none. Timings and thresholds that are set replace the defaults.
+// usualPeriod is the period of Rook's probes and Kubernetes' default, in seconds. Users choose thresholds for it.
+const usualPeriod = 10
+
+// Override applies the user's timings and thresholds to a default probe, or returns nil if it is disabled.
+// As in Rook, the user's handler is ignored.
 func Override(probe *corev1.Probe, spec *cephv1.ProbeSpec) *corev1.Probe {
 	if spec == nil {
 		return probe
@@ -35,22 +40,14 @@ func Override(probe *corev1.Probe, spec *cephv1.ProbeSpec) *corev1.Probe {
 		return probe
 	}
 	p := spec.Probe.DeepCopy()
-	if probe == nil {
-		if p.ProbeHandler == (corev1.ProbeHandler{}) {
-			return nil // timings without a handler
-		}
-		return p
+	p.ProbeHandler = probe.ProbeHandler
+	if p.FailureThreshold > 0 && p.PeriodSeconds == 0 {
+		p.PeriodSeconds = max(probe.PeriodSeconds, usualPeriod)
 	}
-	if p.ProbeHandler == (corev1.ProbeHandler{}) {
-		p.ProbeHandler = probe.ProbeHandler
-	}
-	for _, f := range []struct{ to, from *int32 }{
-		{&p.InitialDelaySeconds, &probe.InitialDelaySeconds}, {&p.TimeoutSeconds, &probe.TimeoutSeconds},
-		{&p.PeriodSeconds, &probe.PeriodSeconds}, {&p.FailureThreshold, &probe.FailureThreshold}, {&p.SuccessThreshold, &probe.SuccessThreshold},
-	} {
-		if *f.to == 0 {
-			*f.to = *f.from
-		}
-	}
+	p.InitialDelaySeconds = cmp.Or(p.InitialDelaySeconds, probe.InitialDelaySeconds)
+	p.TimeoutSeconds = cmp.Or(p.TimeoutSeconds, probe.TimeoutSeconds)
+	p.PeriodSeconds = cmp.Or(p.PeriodSeconds, probe.PeriodSeconds)
+	p.FailureThreshold = cmp.Or(p.FailureThreshold, probe.FailureThreshold)
+	p.SuccessThreshold = cmp.Or(p.SuccessThreshold, probe.SuccessThreshold)
 	return p
 }

@@ -46,7 +46,10 @@ func TestEveryPodGetsUserSettings(t *testing.T) {
 	c := podspec.Cluster{Namespace: "ns", LogCollector: &podspec.LogCollector{Resources: requests}}
 	user := func(key cephv1.KeyType) podspec.User { return podspec.UserOf(&cl.Spec, key, "mon") }
 	fileSystem := &cephv1.CephFilesystem{}
-	fileSystem.Spec.MetadataServer = cephv1.MetadataServerSpec{Resources: requests, Placement: cl.Spec.Placement["mon"]}
+	fileSystem.Spec.MetadataServer = cephv1.MetadataServerSpec{
+		Resources: requests, Placement: cl.Spec.Placement["mon"],
+		Labels: cl.Spec.Labels["all"], Annotations: cl.Spec.Annotations["all"], PriorityClassName: "high",
+	}
 	canary := monspec.Canary(c, monspec.Mon{ID: "a"}, user("mon"))
 	for name, pod := range map[string]corev1.PodTemplateSpec{
 		"version":         lifecycle.NewVersionJob(cl, c).Spec.Template,
@@ -54,7 +57,7 @@ func TestEveryPodGetsUserSettings(t *testing.T) {
 		"canary":          {ObjectMeta: canary.ObjectMeta, Spec: canary.Spec},
 		"mon":             monspec.Deployment(c, monspec.Mon{ID: "a"}, user("mon")).Spec.Template,
 		"mgr":             mgrspec.Deployment(c, mgrspec.Mgr{ID: "a"}, user("mgr")).Spec.Template,
-		"mds":             filesystem.MDSDeployment(c, &cl.Spec, fileSystem, "myfs-a", "").Spec.Template,
+		"mds":             filesystem.MDSDeployment(c, fileSystem, "myfs-a", "").Spec.Template,
 		"prepare":         must(osdspec.Job(c, osdspec.Prepare{User: user("prepareosd")})).Spec.Template,
 		"replacement":     must(osdspec.NodeJobOf(c, osdspec.NodeJob{User: user("prepareosd")})).Spec.Template,
 		"osd":             osdspec.Deployment(c, osdspec.OSD{}, user("osd")).Spec.Template,

@@ -70,9 +70,9 @@ func TestDefaultPlacement(t *testing.T) {
 	}{
 		{"none", ObjectSharedPoolsSpec{}, "", false},
 		{"only others", ObjectSharedPoolsSpec{PoolPlacements: []PoolPlacementSpec{a}}, "", false},
-		{"by name", ObjectSharedPoolsSpec{PoolPlacements: []PoolPlacementSpec{a, named}}, "default", true},
+		{"not by name", ObjectSharedPoolsSpec{PoolPlacements: []PoolPlacementSpec{a, named}}, "", false},
 		{"by mark", ObjectSharedPoolsSpec{PoolPlacements: []PoolPlacementSpec{named, marked}}, "b", true},
-		{"the pair", ObjectSharedPoolsSpec{MetadataPoolName: "m", DataPoolName: "d", PoolPlacements: []PoolPlacementSpec{a}}, "default", true},
+		{"the pair", ObjectSharedPoolsSpec{MetadataPoolName: "m", DataPoolName: "d", PoolPlacements: []PoolPlacementSpec{a}}, "", true},
 		{"half a pair", ObjectSharedPoolsSpec{MetadataPoolName: "m"}, "", false},
 	} {
 		if got, ok := tc.pools.DefaultPlacement(); got.Name != tc.want || ok != tc.ok {

@@ -136,8 +136,8 @@ type ObjectSharedPoolsSpec struct {
 
 // PoolPlacementSpec is a placement target for buckets.
 type PoolPlacementSpec struct {
-	// Name by which users choose the placement. The name default, or the
-	// placement marked as default, is Ceph's default-placement.
+	// Name by which users choose the placement. The name default is not special: the
+	// placement marked as default is Ceph's default-placement.
 	//
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:Pattern=`^[a-zA-Z0-9._/-]+$`
@@ -246,22 +246,15 @@ func (p *ObjectSharedPoolsSpec) IsEnabled() bool {
 }
 
 // DefaultPlacement returns the placement of buckets that choose none: the one marked as default,
-// else one named default, else the pair of pools of the spec itself. It reports false when there
-// is none.
+// else the pair of pools of the spec itself, which has no name. It reports false when there is none.
 func (p *ObjectSharedPoolsSpec) DefaultPlacement() (PoolPlacementSpec, bool) {
 	for _, pl := range p.PoolPlacements {
 		if pl.Default {
 			return pl, true
 		}
 	}
-	for _, pl := range p.PoolPlacements {
-		if pl.Name == "default" {
-			return pl, true
-		}
-	}
 	if p.MetadataPoolName != "" && p.DataPoolName != "" {
 		return PoolPlacementSpec{
-			Name:             "default",
 			Default:          true,
 			MetadataPoolName: p.MetadataPoolName,
 			DataPoolName:     p.DataPoolName,

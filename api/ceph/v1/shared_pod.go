@@ -105,7 +105,7 @@ func (p Placement) Merge(with Placement) Placement {
 		out.PodAntiAffinity = top.PodAntiAffinity
 	}
 	out.Tolerations = append(out.Tolerations, top.Tolerations...)
-	if len(top.TopologySpreadConstraints) > 0 {
+	if top.TopologySpreadConstraints != nil { // an empty list clears them
 		out.TopologySpreadConstraints = top.TopologySpreadConstraints
 	}
 	return out
@@ -160,6 +160,6 @@ type ProbeSpec struct {
 	// Disabled removes the probe from the pods.
 	Disabled bool `json:"disabled,omitempty"`
 	// Probe replaces the timings of the built-in probe; a handler given here
-	// replaces the built-in check too.
+	// is ignored, except for an NVMe-oF gateway.
 	Probe *corev1.Probe `json:"probe,omitempty"`
 }

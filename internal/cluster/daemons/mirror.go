@@ -13,9 +13,8 @@ import (
 
 // Mirror builds the Deployment of a mirror daemon, which runs program as a client of Ceph and keeps no
 // data. d needs Type, ID, Name, KeyringVersion and PartOf.
-// own holds the pod settings of the daemon's resource.
-func Mirror(cluster access.Cluster, d podspec.Daemon, user cephx.User, own podspec.User, program string, flags ...string) *appsv1.Deployment {
-	c, u := cluster.Pods, podspec.UserOver(&cluster.Object.Spec, own)
+func Mirror(cluster access.Cluster, d podspec.Daemon, user cephx.User, u podspec.User, program string, flags ...string) *appsv1.Deployment {
+	c := cluster.Pods
 	d.Keyring, d.Stateless, d.LogName = user.Secret, true, "ceph-"+user.Entity+".log"
 	command, args := podspec.ChownCommand(d, slices.Concat([]string{program}, podspec.Flags(c, d), []string{"--foreground", "--name=" + user.Entity}, flags)...)
 	pod := corev1.PodSpec{

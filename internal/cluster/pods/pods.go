@@ -49,7 +49,7 @@ func Cluster(cl *cephv1.CephCluster, op Operator, s settings.Settings, fsid, ver
 		HostNetwork: net.IsHost() || s.EnforceHostNetwork,
 		IPv6:        net.IPFamily == cephv1.IPv6, DualStack: net.DualStack,
 		Privileged: s.HostPathRequiresPrivileged, UnreachableSeconds: s.UnreachableSeconds, RevisionHistoryLimit: s.RevisionHistoryLimit,
-		Owner: Owner(cl),
+		Owner: Owner(cl), Metadata: cl.Spec.Annotations[cephv1.KeyClusterMetadata],
 	}
 	c.Network.Public, c.Network.Cluster = network.Links(net, cl.Namespace)
 	c.Network.Flags, c.Network.SelectPodIP = !network.Inherited(cl), cl.Status.Network != nil && cl.Status.Network.SelectPodIP

@@ -63,7 +63,7 @@ func (s *state) set(f *cephv1.CephFilesystem, cluster access.Cluster) daemons.Se
 	return daemons.Set{
 		Type: names.MDS, Owner: f, Labels: mdsLabels(f), IDLabel: mdsIDLabel, Prefix: "mds.", User: mdsUser,
 		Deployment: func(id, keyVersion string) *appsv1.Deployment {
-			return MDSDeployment(cluster.Pods, &cluster.Object.Spec, f, id, keyVersion)
+			return MDSDeployment(cluster.Pods, f, id, keyVersion)
 		},
 		// A pod may linger on a lost node.
 		Running: func(id string) bool { return s.mds[id].Up() },

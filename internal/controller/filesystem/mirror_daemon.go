@@ -62,13 +62,7 @@ func mirrorDeployment(m *cephv1.CephFilesystemMirror, cluster access.Cluster, id
 	d := daemons.Mirror(cluster,
 		podspec.Daemon{Type: names.CephFSMirror, ID: id, Name: "rook-ceph-" + id, KeyringVersion: keyVersion, PartOf: names.LabelValue(m.Name)},
 		mirrorUser(id),
-		podspec.User{
-			Placement:     m.Spec.Placement,
-			Resources:     m.Spec.Resources,
-			Labels:        m.Spec.Labels,
-			Annotations:   m.Spec.Annotations,
-			PriorityClass: m.Spec.PriorityClassName,
-		},
+		podspec.UserOfChild(m),
 		"cephfs-mirror")
 	pod := &d.Spec.Template.Spec
 	sidecar := pod.Containers[0].DeepCopy()

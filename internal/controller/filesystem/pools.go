@@ -33,9 +33,7 @@ func desiredPools(f *cephv1.CephFilesystem) []pools.Desired {
 		all = append(all, pools.Desired{Name: name, Field: fmt.Sprintf("spec.dataPools[%d]", i), Application: fs.Application, Spec: f.Spec.DataPools[i].PoolSpec})
 	}
 	for i := range all {
-		if all[i].Tag() != fs.Application { // unhandled.OfChild reports it
-			all[i].Spec.Application = ""
-		}
+		all[i].FixedApplication = true
 	}
 	return all
 }

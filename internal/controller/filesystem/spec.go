@@ -60,18 +60,15 @@ func mdsUser(id string) cephx.User {
 func joinFlag(f *cephv1.CephFilesystem) string { return "--mds-join-fs=" + f.Name }
 
 // MDSDeployment builds a daemon's Deployment. keyVersion restarts it when its key changes.
-func MDSDeployment(c podspec.Cluster, cluster *cephv1.ClusterSpec, f *cephv1.CephFilesystem, id, keyVersion string) *appsv1.Deployment {
-	mds := &f.Spec.MetadataServer
-	u := podspec.UserOver(cluster, podspec.User{
-		Placement: mds.Placement, Resources: mds.Resources, Labels: mds.Labels, Annotations: mds.Annotations, PriorityClass: mds.PriorityClassName,
-	})
+func MDSDeployment(c podspec.Cluster, f *cephv1.CephFilesystem, id, keyVersion string) *appsv1.Deployment {
+	u := podspec.UserOfChild(f)
 	d := podspec.Daemon{
 		Type: names.MDS, ID: id, Name: mdsName(id), Keyring: mdsUser(id).Secret, KeyringVersion: keyVersion,
 		PartOf: f.Name, Labels: mdsLabels(f),
 	}
 	pod := corev1.PodSpec{
 		InitContainers: []corev1.Container{podspec.CopyBin(c)},
-		Containers:     []corev1.Container{container(c, d, f)},
+		Containers:     []corev1.Container{container(c, d, f, u)},
 		Volumes:        podspec.Volumes(c, d),
 	}
 	podspec.Place(&pod, u.Placement)
@@ -82,7 +79,7 @@ func MDSDeployment(c podspec.Cluster, cluster *cephv1.ClusterSpec, f *cephv1.Cep
 	return dep
 }
 
-func container(c podspec.Cluster, d podspec.Daemon, f *cephv1.CephFilesystem) corev1.Container {
+func container(c podspec.Cluster, d podspec.Daemon, f *cephv1.CephFilesystem, u podspec.User) corev1.Container {
 	mds := &f.Spec.MetadataServer
 	argv := append([]string{podspec.Bin, "mds", "start", d.ID, "--", "ceph-mds"}, podspec.Flags(c, d)...)
 	// An fsync that a failover interrupted returns only at the successor's next tick, by default after up to 5 s.
@@ -99,8 +96,8 @@ func container(c podspec.Cluster, d podspec.Daemon, f *cephv1.CephFilesystem) co
 	return corev1.Container{
 		Name: "mds", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: command, Args: args,
 		Env:          append(podspec.Env(c), podspec.FieldEnv("ROOK_POD_IP", "status.podIP")),
-		VolumeMounts: podspec.Mounts(d), WorkingDir: "/var/log/ceph", Resources: mds.Resources,
-		StartupProbe: podspec.Override(startup, mds.StartupProbe), LivenessProbe: podspec.Override(liveness, mds.LivenessProbe),
+		VolumeMounts: podspec.Mounts(d), WorkingDir: "/var/log/ceph", Resources: u.Resources,
+		StartupProbe: podspec.Override(startup, u.Startup), LivenessProbe: podspec.Override(liveness, u.Liveness),
 		SecurityContext: podspec.ChownSecurityContext(c),
 		Lifecycle: &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{
 			Exec: &corev1.ExecAction{Command: []string{podspec.Bin, "mds", "await-handover", d.ID}},

@@ -135,7 +135,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 	p := kit.Join(kit.Plan{Next: 15 * time.Second}, planMgrs(cl, observed))
 	dash, port := spec.DashboardOf(cl.Spec.Dashboard), spec.MetricsPort(cl.Spec.Monitoring)
-	for _, s := range spec.Services(observed.Cluster, port, dash) {
+	for _, s := range spec.Services(observed.Cluster, port, dash, podspec.UserOf(&cl.Spec, cephv1.KeyDashboard, "")) {
 		p.Apply = append(p.Apply, s)
 	}
 	if port == 0 {

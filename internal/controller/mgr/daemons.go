@@ -18,7 +18,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/daemons"
-	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -114,12 +113,16 @@ func deferStandby(cl *cephv1.CephCluster, observed Observed) bool {
 }
 
 func desired(cl *cephv1.CephCluster, c podspec.Cluster, id, keyVersion string) *appsv1.Deployment {
-	return spec.Deployment(c, spec.Mgr{
+	m := spec.Mgr{
 		ID: id, HostNetwork: ptr.Deref(cl.Spec.Mgr.HostNetwork, c.HostNetwork), AllowMultiplePerNode: cl.Spec.Mgr.AllowMultiplePerNode,
 		MetricsPort: spec.MetricsPort(cl.Spec.Monitoring), Dashboard: spec.DashboardOf(cl.Spec.Dashboard),
-		Startup: cl.Spec.HealthCheck.StartupProbe[cephv1.KeyMgr], Liveness: cl.Spec.HealthCheck.LivenessProbe[cephv1.KeyMgr],
-		KeyVersion: keyVersion, ZoneLabel: ptr.Deref(zones.Of(&cl.Spec), zones.Layout{}).Label,
-	}, podspec.UserOf(&cl.Spec, cephv1.KeyMgr, cephv1.ResourcesKeyMgr))
+		KeyVersion: keyVersion,
+	}
+	if len(cl.Spec.Mon.EffectiveZones()) > 0 {
+		m.ZoneLabel = cl.Spec.Mon.EffectiveFailureDomainLabel()
+		m.OnePerZone = cl.Spec.Mgr.EffectiveCount() > 1 && !m.AllowMultiplePerNode
+	}
+	return spec.Deployment(c, m, podspec.UserOf(&cl.Spec, cephv1.KeyMgr, cephv1.ResourcesKeyMgr))
 }
 
 // expected returns the IDs of the mgrs, except those that may never start.

@@ -24,6 +24,7 @@ import (
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
+	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
@@ -86,7 +87,7 @@ func (a AdminUser) String() string {
 // disabled.
 func dashboardSettings(cl *cephv1.CephCluster, have []config.Option) []Setting {
 	d := cl.Spec.Dashboard
-	port := strconv.Itoa(d.EffectivePort())
+	port := strconv.Itoa(spec.ListenPort(d))
 	// As with Rook, server_port has the port even while TLS makes the dashboard ignore it.
 	opts := []Setting{{optSSL, strconv.FormatBool(d.SSL)}, {optPort, port}, {optSSLPort, map[bool]string{true: port}[d.SSL]}, {optPrefix, d.URLPrefix}}
 	// Verification is set and removed with the spec's endpoint. It may otherwise serve one that the user has set.

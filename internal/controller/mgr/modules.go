@@ -42,6 +42,13 @@ func (s Setting) change() ceph.Change {
 	return config.Set("mgr", s.Name, s.Value, false)
 }
 
+func (s Setting) module() string { return strings.Split(s.Name, "/")[1] }
+
+// field returns the part of the spec that determines the option.
+func (s Setting) field() string {
+	return map[string]string{dashboard: "spec.dashboard", "prometheus": "spec.monitoring", balancer: "spec.mgr.modules"}[s.module()]
+}
+
 // Optional is a change to a module whose failure leaves the cluster ready.
 type Optional struct{ kit.Action }
 
@@ -51,15 +58,30 @@ var reserved = [...]string{"dashboard", "prometheus", "crash", "rook"}
 // orchestrator selects a backend. While it names a disabled module, "ceph nfs" fails.
 const orchestrator = "mgr/orchestrator/orchestrator"
 
-const balancerMode = "mgr/balancer/mode"
+// The balancer's module is always on. balancerActive is the option behind "ceph balancer on" and "off", which
+// the module reads before each round.
+const (
+	balancer       = "balancer"
+	balancerActive = "mgr/balancer/active"
+	balancerMode   = "mgr/balancer/mode"
+)
 
 // readBalancerClient is the oldest release whose clients understand the read balancer's mappings.
 const readBalancerClient = "reef"
 
+// balancerOf returns the last entry for the balancer in spec.mgr.modules.
+func balancerOf(cl *cephv1.CephCluster) (entry cephv1.Module, listed bool) {
+	for _, m := range slices.Backward(cl.Spec.Mgr.Modules) {
+		if m.Name == balancer {
+			return m, true
+		}
+	}
+	return cephv1.Module{}, false
+}
+
 func balancesReads(cl *cephv1.CephCluster) bool {
-	return slices.ContainsFunc(cl.Spec.Mgr.Modules, func(m cephv1.Module) bool {
-		return m.Name == "balancer" && (m.Settings.BalancerMode == "read" || m.Settings.BalancerMode == "upmap-read")
-	})
+	m, _ := balancerOf(cl)
+	return m.Enabled && slices.Contains([]string{"read", "upmap-read"}, m.Settings.BalancerMode)
 }
 
 // desiredModules returns the desired state of each module. Unlisted modules are left alone.
@@ -70,7 +92,7 @@ func desiredModules(cl *cephv1.CephCluster) map[string]bool {
 		"rook":       false,
 	}
 	for _, m := range cl.Spec.Mgr.Modules {
-		if m.Name != "" && !slices.Contains(reserved[:], m.Name) {
+		if m.Name != "" && m.Name != balancer && !slices.Contains(reserved[:], m.Name) {
 			want[m.Name] = m.Enabled
 		}
 	}
@@ -108,7 +130,7 @@ func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	}
 	wrong := slices.DeleteFunc(changedSettings(cl, observed.Config), func(o Setting) bool {
 		// Ceph rejects the options of a module that no mgr has loaded.
-		return o.Value != "" && !loaded(observed.Modules, strings.Split(o.Name, "/")[1]) || noReadBalancer && o.Name == balancerMode
+		return o.Value != "" && !loaded(observed.Modules, o.module()) || noReadBalancer && o.Name == balancerMode
 	})
 	restart := slices.ContainsFunc(wrong, func(o Setting) bool { return readAtStart(observed.Config, o.Name) })
 	if observed.Modules.On(dashboard) && want[dashboard] && restart {
@@ -118,6 +140,9 @@ func modules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	}
 	for _, o := range wrong {
 		p.Do = append(p.Do, o.change())
+		if value(observed.Config, o.Name) != "" {
+			p.Events = append(p.Events, options.Replaced(o.Name, o.field()))
+		}
 	}
 	if value(observed.Config, orchestrator) == "rook" && !setByUser(&cl.Spec, orchestrator) {
 		p.Do = append(p.Do, Setting{Name: orchestrator}.change())
@@ -188,12 +213,15 @@ func cannotRun(m cephmgr.Modules, name string) string {
 	return "this Ceph image does not have it"
 }
 
-const optMetricsPort = "mgr/prometheus/server_port"
+const (
+	optMetricsPort    = "mgr/prometheus/server_port"
+	optScrapeInterval = "mgr/prometheus/scrape_interval"
+)
 
 // defaultOf returns Ceph's default of an option that the spec sets.
 func defaultOf(name string) string {
 	return map[string]string{
-		optSSL: "true", optPort: "8080", optSSLPort: "8443", optAPIVerify: "true", optMetricsPort: "9283",
+		optSSL: "true", optPort: "8080", optSSLPort: "8443", optAPIVerify: "true", optMetricsPort: "9283", optScrapeInterval: "15", balancerActive: "true",
 	}[name]
 }
 
@@ -229,8 +257,12 @@ func settingsOf(cl *cephv1.CephCluster, have []config.Option) []Setting {
 	if port := spec.MetricsPort(cl.Spec.Monitoring); port > 0 {
 		opts[0].Value = strconv.Itoa(int(port))
 	}
-	for _, m := range cl.Spec.Mgr.Modules {
-		if m.Name == "balancer" && m.Settings.BalancerMode != "" {
+	if interval := cl.Spec.Monitoring.Interval; interval != nil && interval.Duration > 0 {
+		opts = append(opts, Setting{Name: optScrapeInterval, Value: strconv.FormatFloat(interval.Seconds(), 'f', -1, 64)})
+	}
+	if m, listed := balancerOf(cl); listed {
+		opts = append(opts, Setting{Name: balancerActive, Value: strconv.FormatBool(m.Enabled)})
+		if m.Enabled && m.Settings.BalancerMode != "" {
 			opts = append(opts, Setting{Name: balancerMode, Value: m.Settings.BalancerMode})
 		}
 	}

@@ -15,10 +15,10 @@ import (
 func TestMissingModuleBlocksNothing(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Spec.Dashboard.Enabled = true
-	cl.Spec.Mgr.Modules = []cephv1.Module{{Name: "rook"}, {Name: "balancer"}}
+	cl.Spec.Mgr.Modules = []cephv1.Module{{Name: "rook"}, {Name: "progress"}}
 	var observed Observed
 	observed.Stat.Available = true
-	if err := json.Unmarshal([]byte(`{"always_on_modules":["balancer"],"disabled_modules":[{"name":"prometheus","can_run":true}]}`), &observed.Modules); err != nil {
+	if err := json.Unmarshal([]byte(`{"always_on_modules":["progress"],"disabled_modules":[{"name":"prometheus","can_run":true}]}`), &observed.Modules); err != nil {
 		t.Fatal(err)
 	}
 	var p kit.Plan
@@ -26,7 +26,7 @@ func TestMissingModuleBlocksNothing(t *testing.T) {
 	if got := fmt.Sprint(p.Do); got != "[enabling mgr module prometheus]" {
 		t.Errorf("actions: %s", got)
 	}
-	if m := p.Conditions[0].Message; !strings.Contains(m, "spec.dashboard.enabled") || !strings.Contains(m, "balancer is always on") || strings.Contains(m, "rook") {
+	if m := p.Conditions[0].Message; !strings.Contains(m, "spec.dashboard.enabled") || !strings.Contains(m, "progress is always on") || strings.Contains(m, "rook") {
 		t.Errorf("condition: %s", m)
 	}
 	// Once every module of the image is on, Ceph lists none as disabled.

@@ -54,8 +54,9 @@ func (s *Observed) neverJoined(id string) bool {
 }
 
 // claim builds a mon's PVC.
-func claim(c podspec.Cluster, m spec.Mon) *corev1.PersistentVolumeClaim {
+func claim(c podspec.Cluster, m spec.Mon, user podspec.User) *corev1.PersistentVolumeClaim {
 	pvc := spec.Claim(c, m)
+	pvc.Annotations = labels.Merge(labels.Set(user.Annotations), pvc.Annotations)
 	pvc.Annotations = labels.Merge(pvc.Annotations, labels.Set{names.MonClaimAnnotation: claimVersion(c, m.Claim)})
 	return pvc
 }

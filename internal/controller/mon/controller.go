@@ -89,6 +89,8 @@ type Observed struct {
 	Canaries map[string]string
 	// Services holds the mons' Services by ID.
 	Services map[string]*corev1.Service
+	// NodeSelectors holds spec.Mon.NodeSelector by mon ID.
+	NodeSelectors map[string]map[string]string
 	// Unschedulable is the set of mons whose pod cannot be scheduled.
 	Unschedulable map[string]bool
 	// MissingPVCs lists the mons whose PVC must be recreated.
@@ -412,9 +414,15 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 		byHost[n.Labels[corev1.LabelHostname]] = n
 	}
 	maintenance := downtime.Nodes(cl)
+	observed.NodeSelectors = map[string]map[string]string{}
 	for id := range observed.State.Mons {
 		observed.set(id, func(m *plan.Mon) {
-			if pinned(observed.Live[id]) {
+			var customLabel string
+			if m.Place != nil && m.Place.Hostname != "" {
+				customLabel = customHostLabel(*m.Place, observed.Live[id], byName[m.Place.Name], observed.Stored.Settings.HostnameLabel)
+			}
+			isPinned := pinned(observed.Live[id], cmp.Or(customLabel, corev1.LabelHostname))
+			if isPinned {
 				m.Maintenance = m.Place != nil && slices.Contains(maintenance, m.Place.Name)
 			} else { // its volume may tie it to a node, and only a pod that is scheduled shows which
 				m.Maintenance = len(maintenance) > 0 && (!m.Scheduled || m.Maintenance)
@@ -424,7 +432,7 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 				if n == nil {
 					m.Canary.Place = nil // gone since; the canary will follow
 				} else {
-					p.Hostname, p.Address = n.Labels[corev1.LabelHostname], spec.InternalIP(n, observed.Cluster.IPv6)
+					p.Hostname, p.Address = n.Labels[corev1.LabelHostname], spec.NodeIP(n, observed.Cluster.IPv6)
 					if len(cl.Spec.Mon.EffectiveZones()) > 0 {
 						p.Zone = n.Labels[zoneLabel]
 					}
@@ -442,7 +450,10 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 			}
 			if m.Place != nil && m.Place.Hostname != "" {
 				n := byHost[m.Place.Hostname]
-				m.NodeGone = n == nil && pinned(observed.Live[id])
+				if customLabel != "" {
+					n, observed.NodeSelectors[id] = selectByLabel(*m.Place, customLabel, list.Items)
+				}
+				m.NodeGone = n == nil && isPinned
 				m.NodeFit = n != nil && !n.Spec.Unschedulable && kube.NodeReady(n)
 				if n != nil && observed.onHost(id) {
 					m.MovedTo = spec.MovedTo(n, m.Addr.Addr())
@@ -455,8 +466,8 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 
 // pinned reports whether a mon can only run on its node. A PVC-backed mon can move, so losing its
 // original node does not matter.
-func pinned(d *appsv1.Deployment) bool {
-	return d == nil || d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname] != ""
+func pinned(d *appsv1.Deployment, hostLabel string) bool {
+	return d == nil || d.Spec.Template.Spec.NodeSelector[hostLabel] != ""
 }
 
 // quorum reads the quorum status. Unreachable mons are input to the plan, not a reconcile error.

@@ -157,7 +157,7 @@ func TestTheAddressOfANode(t *testing.T) {
 		{node("192.0.2.1", "192.0.2.2"), false, "192.0.2.1"},
 		{node(), false, ""},
 	} {
-		if got := spec.InternalIP(c.node, c.v6); got != c.want {
+		if got := spec.NodeIP(c.node, c.v6); got != c.want {
 			t.Errorf("%v, IPv6 %v: %q, want %q", c.node.Status.Addresses, c.v6, got, c.want)
 		}
 	}

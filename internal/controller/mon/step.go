@@ -67,8 +67,8 @@ func (s *Observed) build(cl *cephv1.CephCluster, id string) spec.Mon {
 	}
 	b := spec.Mon{
 		ID: id, Addr: m.Addr, Place: place, HostNetwork: s.onHost(id), AllowMultiplePerNode: s.State.Spec.AllowMultiplePerNode,
-		Startup: cl.Spec.HealthCheck.StartupProbe[cephv1.KeyMon], Liveness: cl.Spec.HealthCheck.LivenessProbe[cephv1.KeyMon],
-		ZoneLabel: cl.Spec.Mon.EffectiveFailureDomainLabel(), Zone: s.zone(cl, id),
+		NodeSelector: s.NodeSelectors[id],
+		ZoneLabel:    cl.Spec.Mon.EffectiveFailureDomainLabel(), Zone: s.zone(cl, id),
 	}
 	b.Claim = cl.Spec.Mon.ClaimFor(b.Zone)
 	if s.State.Spec.Stretch != nil {
@@ -254,7 +254,7 @@ func steady(cl *cephv1.CephCluster, observed Observed) []kit.Object {
 			objs = append(objs, service(observed, id))
 		}
 		if b := observed.build(cl, id); b.Claim != nil && slices.Contains(observed.MissingPVCs, id) {
-			objs = append(objs, claim(observed.Cluster, b))
+			objs = append(objs, claim(observed.Cluster, b, observed.user(cl, id)))
 		}
 	}
 	if len(observed.State.List.Mons) == 0 {
@@ -286,7 +286,7 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 			if m.Claim != nil {
 				// Create the PVC first. The canary completes this step, so a crash after it would
 				// leave the PVC uncreated.
-				p.Do = append(p.Do, kit.Create{Object: claim(observed.Cluster, m)}, kit.Create{Object: canary(observed.Cluster, m, user)})
+				p.Do = append(p.Do, kit.Create{Object: claim(observed.Cluster, m, user)}, kit.Create{Object: canary(observed.Cluster, m, user)})
 			} else {
 				p.Create = append(p.Create, canary(observed.Cluster, m, user))
 			}

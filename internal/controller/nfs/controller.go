@@ -62,7 +62,7 @@ func (c *controller) Observe(ctx context.Context, n *cephv1.CephNFS, cluster acc
 	if CheckName(n) != nil {
 		return s, nil
 	}
-	s.Builder = Builder{NFS: n, Cluster: cluster.Pods, ClusterSpec: &cluster.Object.Spec, MonHost: cluster.List.MonHost()}
+	s.Builder = Builder{NFS: n, Cluster: cluster.Pods, MonHost: cluster.List.MonHost()}
 	s.invalid = checkServers(n, cluster.Settings.Children)
 	for _, observe := range []func(context.Context, *state, access.Cluster) error{
 		c.observeSources, c.observePool, c.observeServices, c.observeSessionIDs, c.observeLostPods, observeExports, c.observeDeletion, c.observeServers,

@@ -22,7 +22,7 @@ func TestNFSEditorIsNoNodeAdministrator(t *testing.T) {
 	if checkServers(n, settings.Children{Restricted: true}) != nil {
 		return
 	}
-	pod := Builder{NFS: n, ClusterSpec: &childtest.Cluster().Spec}.Deployment("a", "1").Spec.Template.Spec
+	pod := Builder{NFS: n}.Deployment("a", "1").Spec.Template.Spec
 	for _, v := range pod.Volumes {
 		if c := pod.Containers[0]; v.HostPath != nil && v.HostPath.Path == "/" && *c.SecurityContext.RunAsUser == 0 {
 			t.Errorf("%s runs as root with %v, tolerates every taint, and mounts the node's /", c.Image, c.SecurityContext.Capabilities.Add)

@@ -35,10 +35,9 @@ const (
 
 // Builder builds the objects of one CephNFS.
 type Builder struct {
-	NFS         *cephv1.CephNFS
-	Cluster     podspec.Cluster
-	ClusterSpec *cephv1.ClusterSpec
-	MonHost     string
+	NFS     *cephv1.CephNFS
+	Cluster podspec.Cluster
+	MonHost string
 	// KerberosInRADOS is true if the servers include KerberosBlock from RADOS, as Rook's do.
 	KerberosInRADOS bool
 	// OldSessionIDs holds the IDs of the servers whose configuration has oldSessionIDs.
@@ -105,17 +104,15 @@ func (b Builder) daemon(id, keyVersion string) podspec.Daemon {
 
 // Deployment builds a server's Deployment.
 func (b Builder) Deployment(id, keyVersion string) *appsv1.Deployment {
-	c, server := b.Cluster, &b.NFS.Spec.Server
+	c := b.Cluster
 	c.HostNetwork, c.LogCollector = b.HostNetwork(), nil // Ganesha writes no log file
-	u := podspec.UserOver(b.ClusterSpec, podspec.User{
-		Placement: server.Placement, Resources: server.Resources, Labels: server.Labels, Annotations: server.Annotations, PriorityClass: server.PriorityClassName,
-	})
+	u := podspec.UserOfChild(b.NFS)
 	config := func(name string, items ...corev1.KeyToPath) corev1.Volume {
 		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
 			LocalObjectReference: corev1.LocalObjectReference{Name: b.Name(id)}, Items: items,
 		}}}
 	}
-	pod := corev1.PodSpec{Hostname: hostname(b.NFS), Containers: []corev1.Container{b.container()}, Volumes: []corev1.Volume{
+	pod := corev1.PodSpec{Hostname: hostname(b.NFS), Containers: []corev1.Container{b.container(u)}, Volumes: []corev1.Volume{
 		config(configVolume), config("ceph-config", corev1.KeyToPath{Key: "ceph.conf", Path: "ceph.conf"}),
 		podspec.KeyringVolume(b.User(id).Secret), emptyDir("run"),
 	}}
@@ -143,7 +140,7 @@ func configFile(key, path string) corev1.VolumeMount {
 	return corev1.VolumeMount{Name: configVolume, SubPath: key, MountPath: path, ReadOnly: true}
 }
 
-func (b Builder) container() corev1.Container {
+func (b Builder) container(u podspec.User) corev1.Container {
 	server := &b.NFS.Spec.Server
 	port := server.EffectivePort()
 	// The NULL procedure of NFS, which is RPC program 100003, at a universal address (RFC 5665).
@@ -163,8 +160,8 @@ func (b Builder) container() corev1.Container {
 			{Name: "run", MountPath: "/run/ganesha"},
 		},
 		// A server listens only once it has mounted all exports, which may wait for an MDS.
-		StartupProbe: probe(1, 600), ReadinessProbe: probe(10, 3), LivenessProbe: podspec.Override(probe(10, 10), server.LivenessProbe),
-		Resources: server.Resources, SecurityContext: podspec.ChownSecurityContext(b.Cluster),
+		StartupProbe: probe(1, 600), ReadinessProbe: probe(10, 3), LivenessProbe: podspec.Override(probe(10, 10), u.Liveness),
+		Resources: u.Resources, SecurityContext: podspec.ChownSecurityContext(b.Cluster),
 	}
 	if caps := c.SecurityContext.Capabilities; caps != nil && port < 1024 {
 		caps.Add = append(caps.Add, "NET_BIND_SERVICE")

@@ -91,9 +91,7 @@ func (controller) New() *cephv1.CephNVMeOFGateway { return &cephv1.CephNVMeOFGat
 func (c controller) Observe(ctx context.Context, gw *cephv1.CephNVMeOFGateway, cluster access.Cluster) (s *state, err error) {
 	spec := &gw.Spec
 	s = &state{gw: gw, ids: idsOf(gw, min(spec.Instances, nvmegw.MaxGateways)), pods: cluster.Pods, enforceHostNetwork: cluster.Settings.EnforceHostNetwork}
-	s.settings = podspec.UserOver(&cluster.Object.Spec, podspec.User{
-		Placement: spec.Placement, Resources: spec.Resources, Labels: spec.Labels, Annotations: spec.Annotations, PriorityClass: spec.PriorityClassName,
-	})
+	s.settings = podspec.UserOfChild(gw)
 	if version, _ := release.ParseLabel(cluster.Pods.CephVersion); version.Major < 20 {
 		s.block(kit.ReasonCephTooOld, "NVMe-oF gateways need Ceph 20 or later", "upgrade spec.cephVersion of the CephCluster")
 	} else if invalid := validateName(gw, ""); invalid != nil {

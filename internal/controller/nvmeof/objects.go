@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
@@ -104,15 +105,17 @@ func (s *state) gatewayContainer() corev1.Container {
 	}
 	c := corev1.Container{
 		Name: container, Image: cmp.Or(spec.Image, s.inherited, defaultImage(s.pods.CephVersion)), ImagePullPolicy: s.pods.PullPolicy,
-		Args: []string{"-c", configFile}, Resources: spec.Resources,
+		Args: []string{"-c", configFile}, Resources: s.settings.Resources,
 		VolumeMounts:    []corev1.VolumeMount{{Name: "ceph", MountPath: cephDir, ReadOnly: true}, {Name: "config", MountPath: configDir}},
 		SecurityContext: &corev1.SecurityContext{Privileged: new(true)}, // for SPDK
 		// The management port opens once the mons know of the new process and the subsystems are loaded.
 		// The I/O port stays closed until there is a listener.
 		ReadinessProbe: &corev1.Probe{ProbeHandler: tcp(ports(spec).GatewayPort), PeriodSeconds: 2, TimeoutSeconds: 2, FailureThreshold: 15},
 	}
-	if spec.LivenessProbe != nil {
-		c.LivenessProbe = podspec.Override(&corev1.Probe{ProbeHandler: tcp(ports(spec).IOPort), InitialDelaySeconds: 60, FailureThreshold: 10}, spec.LivenessProbe)
+	if own := s.settings.Liveness; own != nil {
+		// A gateway has no liveness probe by default, so the user may choose the check.
+		check := cmp.Or(ptr.Deref(own.Probe, corev1.Probe{}).ProbeHandler, tcp(ports(spec).IOPort))
+		c.LivenessProbe = podspec.Override(&corev1.Probe{ProbeHandler: check, InitialDelaySeconds: 60, FailureThreshold: 10}, own)
 	}
 	for _, p := range s.servicePorts() {
 		c.Ports = append(c.Ports, corev1.ContainerPort{Name: p.Name, ContainerPort: p.Port, Protocol: p.Protocol})

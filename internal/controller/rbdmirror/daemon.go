@@ -56,7 +56,7 @@ func deployment(obj *cephv1.CephRBDMirror, cluster access.Cluster, id, keyVersio
 	d := daemons.Mirror(cluster,
 		podspec.Daemon{Type: names.RBDMirror, ID: id, Name: app + "-" + id, KeyringVersion: keyVersion, PartOf: obj.Name},
 		daemonUser(id),
-		podspec.User{Placement: spec.Placement, Resources: spec.Resources, Labels: spec.Labels, Annotations: spec.Annotations, PriorityClass: spec.PriorityClassName},
+		podspec.UserOfChild(obj),
 		"rbd-mirror")
 	d.Spec.Replicas = new(int32(spec.Count))
 	// No surge: ceph-csi takes an image for in use if it has more watchers than spec.count.

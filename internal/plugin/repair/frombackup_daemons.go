@@ -157,8 +157,7 @@ func (r *fromBackup) placeMon(ctx context.Context, c podspec.Cluster, store *res
 	node, old := r.nodes[store.Host], r.plan.Mons.Mons[store.ID].Addr
 	m = monspec.Mon{
 		ID: store.ID, HostNetwork: c.HostNetwork, AllowMultiplePerNode: spec.Mon.AllowMultiplePerNode, ZoneLabel: spec.Mon.EffectiveFailureDomainLabel(),
-		Place:   &endpoints.Place{Name: node.Name, Hostname: store.Host, Address: monspec.InternalIP(node, c.IPv6)},
-		Startup: spec.HealthCheck.StartupProbe[cephv1.KeyMon], Liveness: spec.HealthCheck.LivenessProbe[cephv1.KeyMon],
+		Place: &endpoints.Place{Name: node.Name, Hostname: store.Host, Address: monspec.NodeIP(node, c.IPv6)},
 	}
 	if len(spec.Mon.EffectiveZones()) > 0 {
 		if m.Zone, m.Place.Zone = node.Labels[m.ZoneLabel], node.Labels[m.ZoneLabel]; m.Zone == "" {

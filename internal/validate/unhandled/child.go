@@ -17,7 +17,17 @@ func OfChild(obj any) (out []Field) {
 			out = append(out, Field{Path: path, Instead: instead})
 		}
 	}
+	childProbes(obj, add)
+	application := func(field, given, fixed string) {
+		add(cmp.Or(given, fixed) != fixed, field+".application", "it has no effect; the application is "+fixed)
+	}
+	if zone, ok := obj.(*cephv1.CephObjectZone); ok {
+		application("spec.metadataPool", zone.Spec.MetadataPool.Application, "rgw")
+		application("spec.dataPool", zone.Spec.DataPool.Application, "rgw")
+	}
 	if store, ok := obj.(*cephv1.CephObjectStore); ok {
+		application("spec.metadataPool", store.Spec.MetadataPool.Application, "rgw")
+		application("spec.dataPool", store.Spec.DataPool.Application, "rgw")
 		keystone, security := store.Spec.Auth.Keystone, store.Spec.Security
 		add(keystone != nil && keystone.RevocationInterval != nil, "spec.auth.keystone.revocationInterval", "it no longer exists in Ceph")
 		add(security != nil && security.KeyRotation.Enabled, "spec.security.keyRotation", "it applies only to OSDs")
@@ -51,12 +61,9 @@ func OfChild(obj any) (out []Field) {
 			"it has no effect on an erasure coded pool; mirror the replicated pool that holds the images' metadata")
 	}
 	if f, ok := obj.(*cephv1.CephFilesystem); ok {
-		application := func(field string, p *cephv1.NamedPoolSpec) {
-			add(cmp.Or(p.Application, fs.Application) != fs.Application, field+".application", "it has no effect; the application is "+fs.Application)
-		}
-		application("spec.metadataPool", &f.Spec.MetadataPool)
+		application("spec.metadataPool", f.Spec.MetadataPool.Application, fs.Application)
 		for i := range f.Spec.DataPools {
-			application(fmt.Sprintf("spec.dataPools[%d]", i), &f.Spec.DataPools[i])
+			application(fmt.Sprintf("spec.dataPools[%d]", i), f.Spec.DataPools[i].Application, fs.Application)
 		}
 		interval(f.Spec.StatusCheck.Mirror.Interval, "spec.statusCheck.mirror", add)
 		if _, invalid := Retention(f); invalid != nil {

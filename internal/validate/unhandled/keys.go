@@ -26,8 +26,8 @@ func unknownKeys(spec *cephv1.ClusterSpec) []Field {
 	})
 	out := slices.Concat(
 		keys("spec.placement", spec.Placement, podKeys+" arbiter"),
-		keys("spec.annotations", spec.Annotations, podKeys),
-		keys("spec.labels", spec.Labels, podKeys+" monitoring"),
+		keys("spec.annotations", spec.Annotations, podKeys+" dashboard clusterMetadata"),
+		keys("spec.labels", spec.Labels, podKeys+" dashboard monitoring"),
 		keys("spec.priorityClassNames", spec.PriorityClassNames, podKeys),
 		// mgr-sidecar is in the default Helm values; mgr pods need no such container.
 		keys("spec.resources", resources, "mon mgr mgr-sidecar osd osd-<class> prepareosd cleanup crashcollector logcollector exporter cmd-reporter"),

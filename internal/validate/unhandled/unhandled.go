@@ -75,6 +75,7 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 	add(!isDuration, "spec.healthCheck.daemonHealth.mon.timeout",
 		"it is not a duration, so the default applies; use a value such as 600s, or 0 to disable failover")
 	intervals(spec, add)
+	clusterProbes(spec, add)
 	add(spec.CrashCollector.DaysToRetain > MaxCrashDays, "spec.crashCollector.daysToRetain",
 		fmt.Sprintf("it is negative or above %d, so crash reports are kept forever; use a value such as 30, or remove it", MaxCrashDays))
 	modules(spec, add)

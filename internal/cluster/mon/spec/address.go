@@ -11,11 +11,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// InternalIP returns a node's internal IP, preferring the cluster's IP family.
-func InternalIP(n *corev1.Node, v6 bool) string {
+// NodeIP returns a node's internal IP or, if it has none, its external one. It prefers the cluster's IP family.
+func NodeIP(n *corev1.Node, v6 bool) string {
+	return cmp.Or(addressOfType(n, corev1.NodeInternalIP, v6), addressOfType(n, corev1.NodeExternalIP, v6))
+}
+
+func addressOfType(n *corev1.Node, kind corev1.NodeAddressType, v6 bool) string {
 	first := ""
 	for _, a := range n.Status.Addresses {
-		if a.Type != corev1.NodeInternalIP {
+		if a.Type != kind {
 			continue
 		}
 		if ip, err := netip.ParseAddr(a.Address); err == nil && ip.Is6() == v6 {
@@ -27,16 +31,17 @@ func InternalIP(n *corev1.Node, v6 bool) string {
 }
 
 // HostAddress returns the address of a new mon on the host network: the node's annotation, or else its
-// internal IP. It is invalid if the node has neither.
+// NodeIP. It is invalid if the node has neither.
 func HostAddress(n *corev1.Node, v6 bool) netip.Addr {
-	addr, _ := netip.ParseAddr(cmp.Or(n.Annotations[names.MonIPAnnotation], InternalIP(n, v6)))
+	addr, _ := netip.ParseAddr(cmp.Or(n.Annotations[names.MonIPAnnotation], NodeIP(n, v6)))
 	return addr
 }
 
 // MovedTo returns the address that has replaced a mon's address on its node. It is invalid if the node
 // still reports the old one, or none of its family.
 func MovedTo(n *corev1.Node, old netip.Addr) netip.Addr {
-	now := HostAddress(n, old.Is6())
+	// A node that omits its internal IP for a while must not send its mon to a public address.
+	now, _ := netip.ParseAddr(cmp.Or(n.Annotations[names.MonIPAnnotation], addressOfType(n, corev1.NodeInternalIP, old.Is6())))
 	if now == old || now.Is6() != old.Is6() || slices.ContainsFunc(n.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Address == old.String() }) {
 		return netip.Addr{}
 	}

@@ -7,6 +7,7 @@ package spec
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"path"
 	"slices"
@@ -54,6 +55,8 @@ type Mon struct {
 	KeyVersion string
 	// Place is the node that the mon is pinned to, or nil.
 	Place *endpoints.Place
+	// NodeSelector selects that node if Place.Hostname is the value of a custom label. Otherwise it is nil.
+	NodeSelector map[string]string
 	// HostNetwork mons bind to the node's own address.
 	HostNetwork bool
 	// Exported makes the canary run, because a Service is exported only once it has a ready pod.
@@ -64,8 +67,6 @@ type Mon struct {
 	Bucket string
 	// Claim stores the data on a PVC; nil uses a host path.
 	Claim *cephv1.VolumeClaimTemplate
-	// Startup and Liveness are the user's probe overrides.
-	Startup, Liveness *cephv1.ProbeSpec
 	// AllowMultiplePerNode makes anti-affinity between mons preferred instead of required.
 	AllowMultiplePerNode bool
 	// Tolerations are those the mon was scheduled with.
@@ -132,6 +133,9 @@ func Deployment(c podspec.Cluster, m Mon, u podspec.User) *appsv1.Deployment {
 	init.VolumeMounts = append(init.VolumeMounts, corev1.VolumeMount{Name: joinedVolume, MountPath: joinedDir, ReadOnly: true})
 	if m.Place != nil && m.bound() {
 		pod.NodeSelector = map[string]string{corev1.LabelHostname: m.Place.Hostname}
+		if m.NodeSelector != nil {
+			pod.NodeSelector = m.NodeSelector
+		}
 		placePinned(c, &pod, m, u)
 	} else {
 		place(c, &pod, m, u)
@@ -197,8 +201,8 @@ func container(c podspec.Cluster, d podspec.Daemon, m Mon, u podspec.User) corev
 		VolumeMounts:  podspec.Mounts(d),
 		WorkingDir:    "/var/log/ceph",
 		Resources:     u.Resources,
-		StartupProbe:  podspec.Override(startup, m.Startup),
-		LivenessProbe: podspec.Override(liveness, m.Liveness),
+		StartupProbe:  podspec.Override(startup, u.Startup),
+		LivenessProbe: podspec.Override(liveness, u.Liveness),
 		// No readiness probe: clients reach a mon through its Service, which also publishes
 		// unready mons.
 		SecurityContext: podspec.DaemonSecurityContext(c),
@@ -376,6 +380,7 @@ func EndpointObjects(c podspec.Cluster, l endpoints.List, csi string) (*corev1.C
 		ObjectMeta: metav1.ObjectMeta{Name: endpoints.ConfigMap, Namespace: c.Namespace, Finalizers: []string{names.DisasterProtectionFinalizer}},
 		Data:       data,
 	}
+	cm.Annotations = maps.Clone(c.Metadata)
 	secret := &corev1.Secret{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
 		ObjectMeta: metav1.ObjectMeta{Name: endpoints.Secret, Namespace: c.Namespace, OwnerReferences: []metav1.OwnerReference{c.Owner}},

@@ -323,3 +323,11 @@ func TestJobOfPVCs(t *testing.T) {
 		t.Errorf("request %+v, error %v", req, err)
 	}
 }
+
+func TestMonWithACustomHostLabel(t *testing.T) {
+	f := Facts{Nodes: []corev1.Node{node("n1", "a")}}
+	f.Mons.Mons = map[string]endpoints.Mon{"a": {Place: &endpoints.Place{Name: "n1", Hostname: "h1"}}}
+	if hosts, err := Find(f); err != nil || len(hosts) != 1 || len(hosts["a"].Mons) != 1 {
+		t.Errorf("Find = %v, %v; want the mon on host a", hosts, err)
+	}
+}

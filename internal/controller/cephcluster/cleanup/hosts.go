@@ -83,6 +83,9 @@ func Find(f Facts) (Hosts, error) {
 	for _, id := range f.Mons.IDs() {
 		if p := f.Mons.Mons[id].Place; p != nil {
 			host := cmp.Or(p.Hostname, n.byName[p.Name], p.Name)
+			if n.byHost[host] == "" { // Rook may have stored the value of a custom label
+				host = cmp.Or(n.byName[p.Name], host)
+			}
 			found.add(Host{Name: host, Node: cmp.Or(n.byHost[host], p.Name), Mons: []string{id}})
 		}
 	}

@@ -30,6 +30,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -497,6 +498,7 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 	}
 	mons := cephx.Opaque(observed.Cluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())})
 	admin := cephx.Opaque(observed.Cluster, identity.AdminKeyring, map[string][]byte{"keyring": []byte(id.AdminKeyringFile())})
+	admin.Annotations = maps.Clone(observed.Cluster.Metadata)
 	p.Apply = append(p.Apply, mons, admin)
 	for _, h := range observed.Owned {
 		p.Do = append(p.Do, h)
@@ -518,10 +520,23 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, 
 	if !observed.Stored.Protected && !observed.Stored.Deleted {
 		p.Do = append(p.Do, Retain{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}, Protected: true})
 	}
+	p.Do = append(p.Do, annotateIdentity(observed.Stored.Sources, observed.Cluster.Metadata)...)
 	if (!observed.Stored.Protected || !pods.Bootstrapped(cl)) && observed.Stored.HasEndpoints && (cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == "") {
 		p.Events = append(p.Events, kit.Event{Reason: "ClusterAdopted", Message: fmt.Sprintf("adopted Ceph cluster %s, retained from a previous CephCluster",
 			id.FSID)})
 	}
+}
+
+// annotateIdentity adds annotations to the identity Secret among sources. That Secret is never applied, so it
+// keeps those that leave the spec.
+func annotateIdentity(sources []kit.Object, annotations map[string]string) []kit.Action {
+	for _, obj := range sources {
+		all := labels.Merge(obj.GetAnnotations(), annotations)
+		if obj.GetName() == identity.Secret && !maps.Equal(all, obj.GetAnnotations()) {
+			return []kit.Action{kit.Edit("annotating Secret "+identity.Secret, obj, func(o kit.Object) { o.SetAnnotations(all) })}
+		}
+	}
+	return nil
 }
 
 // identityMismatch returns a message if fsid differs from the one this CephCluster has run with,

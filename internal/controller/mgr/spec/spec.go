@@ -5,12 +5,14 @@
 package spec
 
 import (
+	"maps"
 	"strconv"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
@@ -54,18 +56,30 @@ type Mgr struct {
 	KeyVersion           string
 	HostNetwork          bool
 	AllowMultiplePerNode bool
-	// ZoneLabel spreads the mgrs over the zones of a stretch cluster, unless it is "".
-	ZoneLabel string
+	// ZoneLabel spreads the mgrs over the mons' zones, unless it is "". OnePerZone makes that a requirement.
+	ZoneLabel  string
+	OnePerZone bool
 	// MetricsPort is where the prometheus module serves, 0 when it is off.
-	MetricsPort       int32
-	Dashboard         *Dashboard
-	Startup, Liveness *cephv1.ProbeSpec
+	MetricsPort int32
+	Dashboard   *Dashboard
 }
 
 // Dashboard is the dashboard's listener configuration.
 type Dashboard struct {
-	SSL  bool
-	Port int32
+	SSL bool
+	// Port is the mgr's, and ServicePort the Service's.
+	Port, ServicePort int32
+}
+
+// firstUnprivilegedPort is the lowest port that Ceph's user can bind everywhere.
+const firstUnprivilegedPort = 1024
+
+// ListenPort returns the port that the mgr serves the dashboard on.
+func ListenPort(d cephv1.DashboardSpec) int {
+	if d.Port < firstUnprivilegedPort {
+		d.Port = 0
+	}
+	return d.EffectivePort()
 }
 
 // DashboardOf returns the dashboard configuration, or nil if it is disabled.
@@ -73,7 +87,7 @@ func DashboardOf(d cephv1.DashboardSpec) *Dashboard {
 	if !d.Enabled {
 		return nil
 	}
-	return &Dashboard{SSL: d.SSL, Port: int32(d.EffectivePort())}
+	return &Dashboard{SSL: d.SSL, Port: int32(ListenPort(d)), ServicePort: int32(d.EffectivePort())}
 }
 
 // MetricsPort returns the metrics port, or 0 if metrics are disabled.
@@ -110,7 +124,7 @@ func Deployment(c podspec.Cluster, m Mgr, u podspec.User) *appsv1.Deployment {
 	podspec.Place(&pod, u.Placement)
 	podspec.AddAntiAffinity(&pod, map[string]string{"app": App, names.ClusterLabel: c.Namespace}, corev1.LabelHostname, !m.AllowMultiplePerNode)
 	if m.ZoneLabel != "" {
-		podspec.AddAntiAffinity(&pod, map[string]string{"app": App, names.ClusterLabel: c.Namespace}, m.ZoneLabel, false)
+		podspec.AddAntiAffinity(&pod, map[string]string{"app": App, names.ClusterLabel: c.Namespace}, m.ZoneLabel, m.OnePerZone)
 	}
 	podspec.AddUnreachableToleration(&pod, c)
 	d.Labels = map[string]string{"instance": m.ID}
@@ -146,13 +160,14 @@ func container(c podspec.Cluster, d podspec.Daemon, m Mgr, u podspec.User) corev
 			podspec.FieldEnv("ROOK_POD_IP", "status.podIP"),
 		),
 		Ports: ports, VolumeMounts: podspec.Mounts(d), WorkingDir: "/var/log/ceph", Resources: u.Resources,
-		StartupProbe: podspec.Override(startup, m.Startup), LivenessProbe: podspec.Override(liveness, m.Liveness),
+		StartupProbe: podspec.Override(startup, u.Startup), LivenessProbe: podspec.Override(liveness, u.Liveness),
 		SecurityContext: podspec.ChownSecurityContext(c),
 	}
 }
 
-// Services builds the active mgr's metrics and dashboard Services, if enabled.
-func Services(c podspec.Cluster, metricsPort int32, dash *Dashboard) []*corev1.Service {
+// Services builds the active mgr's metrics and dashboard Services, if enabled. The latter gets the labels and
+// annotations of u.
+func Services(c podspec.Cluster, metricsPort int32, dash *Dashboard, u podspec.User) []*corev1.Service {
 	selector := map[string]string{"app": App, names.ClusterLabel: c.Namespace, names.MgrRoleLabel: "active"}
 	service := func(name, port string, n int32) *corev1.Service {
 		return &corev1.Service{
@@ -174,7 +189,11 @@ func Services(c podspec.Cluster, metricsPort int32, dash *Dashboard) []*corev1.S
 		list = append(list, service(App, "http-metrics", metricsPort))
 	}
 	if dash != nil {
-		list = append(list, service(App+"-dashboard", dash.portName(), dash.Port))
+		s := service(App+"-dashboard", dash.portName(), dash.Port)
+		s.Spec.Ports[0].Port = dash.ServicePort
+		s.Labels = labels.Merge(labels.Set(u.Labels), s.Labels)
+		s.Annotations = maps.Clone(u.Annotations)
+		list = append(list, s)
 	}
 	return list
 }

@@ -70,6 +70,7 @@ func (s state) compareOptions() options.Change {
 func (s state) planOptions(r applied) (p kit.Plan) {
 	change := s.compareOptions()
 	r.Options = change.Record
+	p.Events = change.Events
 	p.Do = append(p.Do, s.save(r))
 	if len(change.Set)+len(change.Remove) > 0 {
 		p.Do = append(p.Do, options.Apply{Set: change.Set, Remove: change.Remove})
@@ -100,7 +101,7 @@ func (c *controller) observeRollout(ctx context.Context, s *state, cluster acces
 	if _, err := kube.Get(ctx, c.reader.Live, s.key(spec.MIMETypesName(s.Store)), &mimeTypes); err != nil {
 		return err
 	}
-	desired := s.Deployment(&cluster.Object.Spec, s.startupOptions(), mimeTypes.Data[spec.MIMETypesKey], s.pods)
+	desired := s.Deployment(s.startupOptions(), mimeTypes.Data[spec.MIMETypesKey], s.pods)
 	if s.adopted() && *desired.Spec.Replicas == 0 {
 		desired.Spec.Replicas = new(int32(1)) // what 0 means to Rook
 	}

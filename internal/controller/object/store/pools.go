@@ -134,7 +134,7 @@ func (s storage) poolExists(name string) bool {
 
 // metadataPool returns a pool that is small unless the spec says otherwise, as with Rook.
 func (s storage) metadataPool(name, field string, from cephv1.PoolSpec) pools.Desired {
-	d := pools.Desired{Name: name, Field: field, Application: "rgw", Spec: *from.DeepCopy()}
+	d := pools.Desired{Name: name, Field: field, Application: "rgw", FixedApplication: true, Spec: *from.DeepCopy()}
 	if p := from.Parameters; !s.poolExists(name) && p["pg_num"]+p["pg_num_min"]+p["pg_num_max"] == "" {
 		d.Spec.Parameters = map[string]string{"pg_num": "8", "pg_num_min": "8"}
 		maps.Copy(d.Spec.Parameters, p)
@@ -146,7 +146,7 @@ func (s storage) metadataPool(name, field string, from cephv1.PoolSpec) pools.De
 func (s storage) ownPools() (own []pools.Desired) {
 	metadata, data := cephv1.PoolNames(s.site.Zone)
 	if from := s.want.DataPool; !from.IsEmpty() {
-		own = append(own, pools.Desired{Name: data, Field: "spec.dataPool", Application: "rgw", Spec: from})
+		own = append(own, pools.Desired{Name: data, Field: "spec.dataPool", Application: "rgw", FixedApplication: true, Spec: from})
 	}
 	if from := s.want.MetadataPool; !from.IsEmpty() {
 		for _, name := range metadata {

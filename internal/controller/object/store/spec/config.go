@@ -249,12 +249,12 @@ func (r *resolver) mounts() {
 // settings adds Rook's defaults and then the user's settings, which override everything else.
 func (r *resolver) settings() {
 	g := &r.store.Spec.Gateway
-	for name, value := range map[string]any{
-		"rgw_run_sync_thread": !g.DisableMultisiteSyncTraffic, "rgw_zone": r.zone.Site.Zone, "rgw_zonegroup": r.zone.Site.Group,
-		"rgw_log_nonexistent_bucket": true, "rgw_log_object_name_utc": true, "rgw_enable_usage_log": true,
-	} {
-		r.set("", name, value)
+	for _, name := range []string{"rgw_log_nonexistent_bucket", "rgw_log_object_name_utc", "rgw_enable_usage_log"} {
+		r.Options[Option(r.store, name)] = options.Default("true")
 	}
+	r.set("spec.gateway.disableMultisiteSyncTraffic", "rgw_run_sync_thread", !g.DisableMultisiteSyncTraffic)
+	r.set("", "rgw_zone", r.zone.Site.Zone)
+	r.set("", "rgw_zonegroup", r.zone.Site.Group)
 	for _, name := range slices.Sorted(maps.Keys(g.RgwConfig)) {
 		r.set(UserOptionField+name+"]", name, g.RgwConfig[name])
 	}

@@ -9,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -19,16 +18,14 @@ import (
 // Deployment builds the gateways' Deployment. A change of startupOptions, the options that gateways
 // read only once, replaces the pods. mimeTypes is the content of the MIME types ConfigMap, or "".
 // pods are the store's current pods.
-func (b Builder) Deployment(cluster *cephv1.ClusterSpec, startupOptions map[string]string, mimeTypes string, pods []corev1.Pod) *appsv1.Deployment {
+func (b Builder) Deployment(startupOptions map[string]string, mimeTypes string, pods []corev1.Pod) *appsv1.Deployment {
 	c, d, g := b.Cluster, b.daemon(), &b.Store.Spec.Gateway
 	c.HostNetwork = b.hostNetwork()
-	u := podspec.UserOver(cluster, podspec.User{
-		Placement: g.Placement, Resources: g.Resources, Labels: g.Labels, Annotations: g.Annotations, PriorityClass: g.PriorityClassName,
-	})
+	u := podspec.UserOfChild(b.Store)
 	pod := corev1.PodSpec{
 		ServiceAccountName:            App,
 		InitContainers:                []corev1.Container{podspec.CopyBin(c)},
-		Containers:                    []corev1.Container{b.container(d, mimeTypes != "")},
+		Containers:                    []corev1.Container{b.container(d, u, mimeTypes != "")},
 		Volumes:                       podspec.Volumes(c, d),
 		TerminationGracePeriodSeconds: new(int64(drainSeconds + idleSeconds + exitSeconds)),
 	}
@@ -80,7 +77,7 @@ func strategy(instances int32, pods []corev1.Pod) appsv1.DeploymentStrategy {
 	return appsv1.DeploymentStrategy{Type: appsv1.RollingUpdateDeploymentStrategyType, RollingUpdate: update}
 }
 
-func (b Builder) container(d podspec.Daemon, mimeTypes bool) corev1.Container {
+func (b Builder) container(d podspec.Daemon, u podspec.User, mimeTypes bool) corev1.Container {
 	c, g := b.Cluster, &b.Store.Spec.Gateway
 	// Without tcp_nodelay, a small response on a reused connection waits 40 ms for a delayed ACK.
 	frontend := "beast tcp_nodelay=1"
@@ -119,8 +116,8 @@ func (b Builder) container(d podspec.Daemon, mimeTypes bool) corev1.Container {
 	preStop := []string{podspec.Bin, "gateway", "await-idle", fmt.Sprintf("--after=%ds", drainSeconds), fmt.Sprintf("--timeout=%ds", idleSeconds)}
 	return corev1.Container{
 		Name: "rgw", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: command, Args: args, Env: podspec.Env(c), Ports: ports,
-		VolumeMounts: podspec.Mounts(d), WorkingDir: "/var/log/ceph", Resources: g.Resources, SecurityContext: security,
-		StartupProbe: startup, ReadinessProbe: readiness,
+		VolumeMounts: podspec.Mounts(d), WorkingDir: "/var/log/ceph", Resources: u.Resources, SecurityContext: security,
+		StartupProbe: podspec.Override(startup, u.Startup), ReadinessProbe: podspec.Override(readiness, u.Readiness),
 		Lifecycle: &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Exec: &corev1.ExecAction{Command: preStop}}},
 	}
 }
@@ -142,11 +139,7 @@ func (b Builder) probes(port corev1.ContainerPort) (startup, readiness *corev1.P
 	// radosgw listens once it is initialized, and gives up after rgw_init_timeout, 300 s.
 	startup = &corev1.Probe{ProbeHandler: listens, PeriodSeconds: 1, TimeoutSeconds: 5, FailureThreshold: 330}
 	readiness = &corev1.Probe{ProbeHandler: answers, PeriodSeconds: 10, TimeoutSeconds: 5, FailureThreshold: 3}
-	check := b.Store.Spec.HealthCheck
-	if s := check.StartupProbe; s != nil && s.Probe != nil && s.Probe.FailureThreshold > 0 {
-		startup.PeriodSeconds = 10 // the period that such a threshold was chosen for
-	}
-	return podspec.Override(startup, check.StartupProbe), podspec.Override(readiness, check.ReadinessProbe)
+	return startup, readiness
 }
 
 // helper returns a container that runs a gateway command of castellan-node.

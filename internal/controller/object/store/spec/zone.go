@@ -66,10 +66,11 @@ func ZoneProblems(zone *cephv1.ObjectZoneSpec) []string {
 }
 
 func (r *resolver) placements(shared *cephv1.ObjectSharedPoolsSpec) {
-	if (shared.MetadataPoolName == "") != (shared.DataPoolName == "") {
+	chosen, hasDefault := shared.DefaultPlacement()
+	onlyOneName := (shared.MetadataPoolName == "") != (shared.DataPoolName == "")
+	if onlyOneName && !hasDefault {
 		r.problem("spec.sharedPools", "set both metadataPoolName and dataPoolName, or neither")
 	}
-	chosen, _ := shared.DefaultPlacement()
 	names := sets.New[string]()
 	for i, p := range shared.PoolPlacements {
 		field := fmt.Sprintf("spec.sharedPools.poolPlacements[%d]", i)
@@ -241,9 +242,9 @@ func (l Layout) EditTargets(group, zone rgw.Document) {
 		return
 	}
 	current, _, _ := strings.Cut(group.Text("default_placement"), "/") // a class may follow
-	// A placement that is only named "default" does not displace the default of an existing zone.
-	main, shared := l.Shared.DefaultPlacement()
-	if _, chosen := l.placements(); l.Shared.IsEnabled() && (main.Default || !shared) && current != chosen || zone.Find("placement_pools", "key", current) == nil {
+	_, chosen := l.placements()
+	changed := l.Shared.IsEnabled() && current != chosen
+	if changed || zone.Find("placement_pools", "key", current) == nil {
 		group["default_placement"] = chosen
 	}
 }

@@ -1,0 +1,52 @@
+package filesystem
+
+import (
+	"slices"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/testing/spectest"
+)
+
+func TestRookSemantics(t *testing.T) {
+	tags := func(o *cephv1.CephFilesystem) any {
+		all := map[string]string{}
+		for _, d := range desiredPools(o) {
+			all[d.Name] = d.Tag()
+		}
+		return all
+	}
+	pod := func(o *cephv1.CephFilesystem) corev1.PodSpec {
+		return MDSDeployment(podspec.Cluster{}, o, "my-a", "").Spec.Template.Spec
+	}
+	preserved := func(o *cephv1.CephFilesystem) any { return o.PreservedOnDelete() }
+	count := func(o *cephv1.CephFilesystem) any { return o.Spec.MetadataServer.DaemonCount() }
+	cache := func(o *cephv1.CephFilesystem) any { return o.Spec.MetadataServer.CacheMemoryLimit() }
+	cacheYields := func(o *cephv1.CephFilesystem) any {
+		return slices.Contains(pod(o).Containers[0].Args, "--default-mds-cache-memory-limit=500")
+	}
+	spread := func(o *cephv1.CephFilesystem) any {
+		return len(pod(o).Affinity.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution) > 0
+	}
+	startup := func(o *cephv1.CephFilesystem) any {
+		p := pod(o).Containers[0].StartupProbe
+		return p.PeriodSeconds * p.FailureThreshold
+	}
+	mustStay := func(o *cephv1.CephFilesystem) any { return mdsBudget(podspec.Cluster{}, o).Spec.MinAvailable }
+	spectest.Row(t, "F1", `dataPools: [{}, {name: b}]`, tags, "map[my-b:cephfs my-data0:cephfs my-metadata:cephfs]")
+	spectest.Row(t, "F1", `dataPools: [{name: b}], preservePoolNames: true`, tags, "map[b:cephfs my-metadata:cephfs]")
+	spectest.Row(t, "F2", `dataPools: [{application: rbd}]`, tags, "map[my-data0:cephfs my-metadata:cephfs]")
+	spectest.Row(t, "F3", ``, preserved, "true")
+	spectest.Row(t, "F6", `metadataServer: {activeCount: 2}`, count, "2")
+	spectest.Row(t, "F7", `metadataServer: {activeCount: 2, activeStandby: true}`, count, "4")
+	spectest.Row(t, "F8", `metadataServer: {resources: {limits: {memory: 1k}}}`, cache, "500")
+	spectest.Row(t, "F8", `metadataServer: {resources: {requests: {memory: 1k}}}`, cache, "800")
+	spectest.Row(t, "F9", `metadataServer: {resources: {limits: {memory: 1k}}}`, cacheYields, "true")
+	spectest.Row(t, "F10", ``, spread, "true")
+	spectest.Row(t, "F11", ``, startup, "60")
+	spectest.Row(t, "F12", `metadataServer: {activeCount: 2, activeStandby: true}`, mustStay, "3")
+	spectest.Row(t, "F13", `dataPools: [{}], preservePoolsOnDelete: true`, preserved, "true")
+}

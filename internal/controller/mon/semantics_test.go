@@ -1,0 +1,103 @@
+package mon
+
+import (
+	"fmt"
+	"net/netip"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/mon/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/testing/spectest"
+)
+
+func TestRookSemantics(t *testing.T) {
+	count := func(o *cephv1.CephCluster) any { return planSpec(o, settings.Default(), false).Count }
+	port := func(o *cephv1.CephCluster) any { return planSpec(o, settings.Default(), false).Port }
+	timing := func(o *cephv1.CephCluster) any {
+		s := planSpec(o, settings.Default(), false)
+		return fmt.Sprint(s.CheckInterval, s.OutTimeout)
+	}
+	pvc := func(o *cephv1.CephCluster) *corev1.PersistentVolumeClaim {
+		return claim(podspec.Cluster{}, spec.Mon{ID: "a", Claim: o.Spec.Mon.ClaimFor("z")}, (&Observed{}).user(o, "a"))
+	}
+	pvcAnnotations := func(o *cephv1.CephCluster) any { return pvc(o).Annotations["a"] + pvc(o).Annotations["b"] }
+	pvcSize := func(o *cephv1.CephCluster) any { return pvc(o).Spec.Resources.Requests.Storage() }
+	pvcModes := func(o *cephv1.CephCluster) any { return pvc(o).Spec.AccessModes }
+	affinity := func(o *cephv1.CephCluster) *corev1.Affinity {
+		m := spec.Mon{ID: "a", Place: &endpoints.Place{Hostname: "a"}, HostNetwork: o.Spec.Network.IsHost(), AllowMultiplePerNode: o.Spec.Mon.AllowMultiplePerNode}
+		return spec.Deployment(podspec.Cluster{Namespace: "ns"}, m, (&Observed{}).user(o, "a")).Spec.Template.Spec.Affinity
+	}
+	hasNodeAffinity := func(o *cephv1.CephCluster) any { return affinity(o).NodeAffinity != nil }
+	avoids := func(o *cephv1.CephCluster) any {
+		return affinity(o).PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution[0].LabelSelector.MatchLabels
+	}
+	binds := func(o *cephv1.CephCluster) any {
+		return podspec.BindFlags(pods.Cluster(o, pods.Operator{}, settings.Default(), "", ""))
+	}
+	external := corev1.NodeAddress{Type: corev1.NodeExternalIP, Address: "192.0.2.1"}
+	internal := corev1.NodeAddress{Type: corev1.NodeInternalIP, Address: "10.0.0.1"}
+	address := func(all ...corev1.NodeAddress) func(*corev1.Node) any {
+		return func(n *corev1.Node) any {
+			n.Status.Addresses = all
+			return fmt.Sprint(spec.HostAddress(n, false), ", moved: ", spec.MovedTo(n, netip.MustParseAddr(internal.Address)).IsValid())
+		}
+	}
+	t.Run("N22", testCustomHostLabel)
+	spectest.Row(t, "P7", `placement: {mon: {nodeAffinity: {}}}`, hasNodeAffinity, "false")
+	spectest.Row(t, "P25", `annotations: {all: {a: "1"}, mon: {b: "2"}}, mon: {volumeClaimTemplate: {}}`, pvcAnnotations, "12")
+	spectest.Row(t, "M4", `network: {connections: {compression: {enabled: true}}}`, port, "3300")
+	spectest.Row(t, "M5", `network: {connections: {requireMsgr2: true}}`, port, "3300")
+	spectest.Row(t, "M8", `network: {ipFamily: IPv6}`, binds, "[--ms-bind-ipv4=false --ms-bind-ipv6=true]")
+	spectest.Row(t, "M8", `network: {dualStack: true}`, binds, "[--ms-bind-ipv4=true --ms-bind-ipv6=true]")
+	spectest.Row(t, "M9", ``, address(external, internal), "10.0.0.1, moved: false")
+	spectest.Row(t, "M10", ``, address(external), "192.0.2.1, moved: false")
+	spectest.Row(t, "M11", ``, count, "3")
+	spectest.Row(t, "M12", `network: {provider: host}, mon: {allowMultiplePerNode: true}`, avoids, "map[app:rook-ceph-mon rook_cluster:ns]")
+	spectest.Row(t, "M13", ``, avoids, "map[app:rook-ceph-mon rook_cluster:ns]")
+	spectest.Row(t, "M14", `mon: {volumeClaimTemplate: {spec: {resources: {requests: {storage: 1Gi}}}}, zones: [{name: z, volumeClaimTemplate: {}}]}`, pvcSize, "10Gi")
+	spectest.Row(t, "M15", `mon: {volumeClaimTemplate: {spec: {accessModes: [ReadWriteOncePod]}}}`, pvcModes, "[ReadWriteOncePod]")
+	spectest.Row(t, "M16", ``, timing, "45s 10m0s")
+	spectest.Row(t, "M16", `healthCheck: {daemonHealth: {mon: {timeout: 0s}}}`, timing, "45s 0s")
+}
+
+func testCustomHostLabel(t *testing.T) {
+	node := func(name, host, slot string) *corev1.Node {
+		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: host, "slot": slot}}}
+	}
+	for name, c := range map[string]struct {
+		nodes []client.Object
+		host  string
+	}{
+		"its node": {[]client.Object{node("n1", "a", "h1")}, "a"},
+		"another node has the value as its hostname": {[]client.Object{node("n0", "h1", "h0"), node("n1", "a", "h1")}, "a"},
+		"two nodes have the value":                   {[]client.Object{node("n0", "b", "h1"), node("n1", "a", "h1")}, "a"},
+		"renamed":                                    {[]client.Object{node("n2", "b", "h1")}, "b"},
+		"deleted":                                    {[]client.Object{node("n0", "h1", "h0")}, ""},
+	} {
+		cl, objs := cluster()
+		list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: endpoints.ConfigMap}, Data: map[string]string{
+			"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": `{"node":{"a":{"Name":"n1","Hostname":"h1"}}}`,
+		}}
+		s := newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{NodeSelector: map[string]string{"slot": "h1"}}))...)
+		s.cache = newStores(t, c.nodes...).live
+		observed, _ := observe(t, s, cl)
+		selector := observed.desired(cl, "a").Spec.Template.Spec.NodeSelector
+		gone := observed.State.Mons["a"].NodeGone
+		if selector["slot"] != "h1" || selector[corev1.LabelHostname] != c.host || gone != (c.host == "") {
+			t.Errorf("%s: pinned to %v, node gone: %t; want slot h1 and host %q", name, selector, gone, c.host)
+		}
+	}
+	for stored, want := range map[string]string{"h1": "slot", "a": ""} {
+		if got := customHostLabel(endpoints.Place{Hostname: stored}, nil, node("n1", "a", "h1"), "slot"); got != want {
+			t.Errorf("without a Deployment, %s is taken for a value of %q, want %q", stored, got, want)
+		}
+	}
+}
