@@ -93,6 +93,7 @@ func (in *Installation) Check() Report {
 	}
 	for _, obj := range in.resources {
 		checkDifferences(obj, &r.Unsupported)
+		in.checkCephSettings(obj, &r.Unsupported)
 		for _, field := range unhandled.OfChild(obj) {
 			r.Unsupported.add(obj, false, "%s", field)
 		}
