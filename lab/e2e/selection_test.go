@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -56,6 +57,17 @@ func TestDiskSelection(t *testing.T) {
 			override.Data["config"] += "osd_max_markdown_count = 7"
 			_, err = configMaps.Update(ctx, override, metav1.UpdateOptions{})
 			return err
+		})
+		// A prepare Job that starts before the repair fails, and is retried only much later.
+		testlab.Until(t, time.Minute, "the operator adds the newline", func(ctx context.Context) error {
+			override, err := configMaps.Get(ctx, "rook-config-override", metav1.GetOptions{})
+			if err != nil {
+				return err
+			}
+			if text := override.Data["config"]; !strings.HasSuffix(text, "\n") {
+				return fmt.Errorf("the override is %q, want a final newline", text)
+			}
+			return nil
 		})
 		c.patch(t, storage(fmt.Sprintf(`, {"name": %q}`, byName.Name())))
 		want[byName.Serial] = selectedOSD{"slow", 1}
