@@ -23,6 +23,19 @@ func TestEveryDaemonHasARow(t *testing.T) {
 	f := installed(t)
 	f.reconcile()
 	f.patch(cluster(), `spec: {labels: {all: {rendered: "true"}}}`) // replaces Rook's pods
+	for _, kind := range child.Kinds() {
+		row := names.DaemonOfOwner(kit.KindOf(kind))
+		if row.Type == "" {
+			continue
+		}
+		fields := `labels: {rendered: "true"}`
+		for _, parent := range slices.Backward(strings.Split(row.Spec, ".")) {
+			fields = parent + ": {" + fields + "}"
+		}
+		for _, owner := range list(f, kind) {
+			f.patch(owner, fields)
+		}
+	}
 	f.reconcile()
 	unused := names.Daemons()
 	for _, d := range list(f, &appsv1.Deployment{}) {
