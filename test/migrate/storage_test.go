@@ -31,7 +31,7 @@ func TestCheckNamesStorageDifferences(t *testing.T) {
 		{"C17", "storage: {config: {deviceClass: fast}}", "metadata: {labels: {osd.rook.io/device-class: fast}}", "on node1: deviceClass repeats"},
 		{"C24", "storage: {config: {metadataDevice: nvme0n1p2}}", "", "is a partition"},
 		{"C27", "storage: {allowDeviceClassUpdate: true, devices: [{name: /dev/disk/by-id/x, config: {deviceClass: fast}}]}", "", "moves data"},
-		{"C31", "storage: {fullRatio: 0.97}", "", "full ratio"},
+		{"C31", "storage: {fullRatio: 0.97}", "", "spec.storage.fullRatio"},
 		{"B1", "", "metadata: {labels: {topology.kubernetes.io/zone: node1}}", "topology label"},
 	} {
 		f.Client = f.store.Fork().Client()

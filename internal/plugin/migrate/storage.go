@@ -33,9 +33,6 @@ func (in *Installation) resolver(cl *cephv1.CephCluster) *selection.Resolver {
 // that affect disks, data or availability.
 func (in *Installation) checkStorage(cl *cephv1.CephCluster, f *findings) {
 	storage := &cl.Spec.Storage
-	if cmp.Or(storage.FullRatio, storage.BackfillFullRatio, storage.NearFullRatio) != nil {
-		f.add(cl, false, "spec.storage: a full ratio that you remove later returns to Ceph's default, which may be below the usage; Rook leaves it")
-	}
 	byName := map[string]*corev1.Node{}
 	for i := range in.nodes {
 		byName[in.nodes[i].Name] = &in.nodes[i]
