@@ -164,7 +164,7 @@ func TestUnsupportedFieldsAreReported(t *testing.T) {
 		// These have been in the values of Rook's chart or in its cluster.yaml.
 		"mgr: {modules: [{name: pg_autoscaler, enabled: true}, {name: rook, enabled: true}]}": {ignored: "spec.mgr.modules[1]"},
 		"storage: {config: {journalSizeMB: '1024'}}":                                          {ignored: "spec.storage.config[journalSizeMB]"},
-		"annotations: {clusterMetadata: {a: b}}":                                              {ignored: "spec.annotations[clusterMetadata]"},
+		"annotations: {clusterMetadata: {a: b}}":                                              {},
 		"{mgr: {modules: [{name: rook, settings: {}}]}, resources: {mgr-sidecar: {}, cleanup: {}, exporter: {}, logcollector: {}}, " +
 			"security: {keyRotation: {enabled: false}, kms: {}}, storage: {store: {}, migration: {}}, network: {multiClusterService: {}}}": {},
 	} {
