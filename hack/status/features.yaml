@@ -64,6 +64,8 @@
       tests: test/migrate/TestGuide test/migrate/TestAdoptEveryKind
       limits: Rook runs in no test. An earlier version was tried once by hand.
       readme: Adopting a running Rook cluster; an earlier version once by hand
+    - name: Adoption takes no [unused disk](getting-started/migrate-from-rook.md#unused-disks) without consent
+      tests: test/migrate/TestAdoptionTakesNoDisk
     - name: Operator updates without daemon restarts, the small node image
       tests: TestOperatorUpdate TestRelease
     - name: "[Rolling updates](operations/upgrading.md) and their revert"
@@ -88,6 +90,9 @@
     - name: "[Disk replacement](operations/osd-replacement.md) on raw devices: failed disks, cancelling, interruptions"
       tests: TestReplacement
       readme: Disk replacement
+    - name: "[Inherited selectors and device classes](guides/osd-provisioning.md#which-setting-applies), an override without a final newline"
+      tests: TestDiskSelection
+      limits: The default class of NVMe disks has only unit tests
     - name: Encryption and metadata devices, with replacement and power cuts; multipath disks
       tests: TestKernelNode TestMultipath
       limits: On the [kernel node](development/lab.md#the-kernel-node), without liveness probes or a TPM
