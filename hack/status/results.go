@@ -51,7 +51,9 @@ func record(files []string) (results, error) {
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b result) int { return cmp.Or(cmp.Compare(a.wholeTest(), b.wholeTest()), a.date.Compare(b.date)) })
+	slices.SortStableFunc(all, func(a, b result) int {
+		return cmp.Or(cmp.Compare(a.wholeTest(), b.wholeTest()), a.date.Compare(b.date))
+	})
 
 	var kept results
 	text := []byte("commit\ttest\toutcome\tseconds\tnote\tcommitted\n")
