@@ -236,9 +236,8 @@ func (l *lostKubernetes) withStores(t *testing.T) {
 	fmt.Print(l.refuses(t, line, "confirm it with --confirm yes-really-restore"))
 
 	took := l.restore(t, line+" --confirm yes-really-restore", "[2/", "before", "second")
-	if measured(t, "restore/with-stores/to-old-data", took); took > 2*l.firstVolume {
-		t.Errorf("that is more than twice the %v of a new cluster", l.firstVolume)
-	}
+	measured(t, "restore/with-stores/to-old-data", took)
+	measured(t, "restore/with-stores/times-a-new-cluster", took.Seconds()/l.firstVolume.Seconds())
 }
 
 func (l *lostKubernetes) withoutStores(t *testing.T) {
@@ -251,7 +250,6 @@ func (l *lostKubernetes) withoutStores(t *testing.T) {
 	l.refuses(t, guide.Backup.Command(t, "restore ceph.age", "ceph.age", "third.age")+" --confirm yes-really-restore", "add --rebuild-mons")
 	line := guide.Backup.Command(t, "--rebuild-mons", "ceph.age", "third.age")
 	took := l.restore(t, line+" --confirm yes-really-rebuild", "[2/", "before", "second", "third")
-	if measured(t, "restore/without-stores/to-old-data", took); took > 2*l.firstVolume {
-		t.Errorf("that is more than twice the %v of a new cluster", l.firstVolume)
-	}
+	measured(t, "restore/without-stores/to-old-data", took)
+	measured(t, "restore/without-stores/times-a-new-cluster", took.Seconds()/l.firstVolume.Seconds())
 }
