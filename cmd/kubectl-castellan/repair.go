@@ -9,15 +9,16 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/repair"
+	"github.com/castellan-storage/castellan/internal/recovery"
 )
 
 const repairTimeout = 10 * time.Minute
 
 func monsCmd(c *connection) *cobra.Command {
-	var opt repair.MonRepair
+	var opt recovery.MonRepair
 	var backupFile, keyFile string
 	complete := c.completeFirst(func(ctx context.Context, p *plugin.Plugin, w plugin.Target) (names []string, _ error) {
-		mons, err := repair.ListMons(ctx, p, w)
+		mons, err := recovery.ListMons(ctx, repair.Env(p, w))
 		for _, m := range mons {
 			names = append(names, m.Name)
 		}
@@ -26,8 +27,8 @@ func monsCmd(c *connection) *cobra.Command {
 	restore := verb(c, &cobra.Command{
 		Use: "restore-quorum MON", Short: "Regain quorum from one surviving mon", Args: cobra.ExactArgs(1), ValidArgsFunction: complete,
 	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-		opt.Mon, opt.Confirm = strings.TrimPrefix(args[0], "mon."), orSkipped(opt.Confirm, repair.ConfirmRestore)
-		return repair.RecoverMons(ctx, p, w, opt)
+		opt.Mon, opt.Confirm = strings.TrimPrefix(args[0], "mon."), orSkipped(opt.Confirm, recovery.ConfirmRestore)
+		return recovery.RecoverMons(ctx, repair.Env(p, w), opt)
 	})
 	rebuild := verb(c, &cobra.Command{
 		Use: "rebuild [MON]", Short: "Rebuild the mons from the OSDs when all their stores are lost", Args: cobra.MaximumNArgs(1), ValidArgsFunction: complete,
@@ -38,7 +39,7 @@ func monsCmd(c *connection) *cobra.Command {
 				return none, err
 			}
 		}
-		return repair.RecoverMons(ctx, p, w, opt)
+		return recovery.RecoverMons(ctx, repair.Env(p, w), opt)
 	})
 	rebuild.Flags().StringVar(&opt.Node, "node", "", "hostname label of the node to move the mon to")
 	rebuild.Flags().IntSliceVar(&opt.Skip, "skip-osd", nil, "IDs of OSDs that are lost for good")
@@ -47,15 +48,15 @@ func monsCmd(c *connection) *cobra.Command {
 	rebuild.MarkFlagsRequiredTogether("backup", "identity")
 	abort := verb(c, &cobra.Command{Use: "abort", Short: "Give up an unfinished repair and resume the operator", Args: cobra.NoArgs},
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plugin.Outcome, error) {
-			return repair.AbortMons(ctx, p, w)
+			return recovery.AbortMons(ctx, repair.Env(p, w))
 		})
 	keys := verb(c, &cobra.Command{Use: "recover-keys", Short: "Read the admin key from the mons after an old Secret was restored", Args: cobra.NoArgs},
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plugin.Outcome, error) {
-			return repair.RecoverKeys(ctx, p, w)
+			return recovery.RecoverKeys(ctx, repair.Env(p, w))
 		})
 	cmd := verb(c, &cobra.Command{Use: "mons", Short: "Print the mons' addresses, or repair the mons", Args: cobra.NoArgs},
-		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (repair.Mons, error) {
-			return repair.ListMons(ctx, p, w)
+		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (recovery.Mons, error) {
+			return recovery.ListMons(ctx, repair.Env(p, w))
 		})
 	for _, sub := range []*cobra.Command{confirmed(&opt.Confirm, restore), confirmed(&opt.Confirm, rebuild), abort, keys} {
 		cmd.AddCommand(waiting(repairTimeout, sub))
@@ -64,19 +65,21 @@ func monsCmd(c *connection) *cobra.Command {
 }
 
 func maintenanceCmd(c *connection) *cobra.Command {
-	var opt repair.Maintenance
-	complete := c.completeFirst(repair.Daemons)
+	var opt recovery.Maintenance
+	complete := c.completeFirst(func(ctx context.Context, p *plugin.Plugin, w plugin.Target) ([]string, error) {
+		return recovery.Daemons(ctx, repair.Env(p, w))
+	})
 	start := verb(c, &cobra.Command{
 		Use: "start DAEMON", Short: "Stop a mon or OSD and start an idle pod with its store", Args: cobra.ExactArgs(1), ValidArgsFunction: complete,
 		Example: "  kubectl castellan maintenance start osd.3\n  kubectl castellan maintenance start rook-ceph-mon-a",
 	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-		return repair.StartMaintenance(ctx, p, w, args[0], opt)
+		return recovery.StartMaintenance(ctx, repair.Env(p, w), args[0], opt)
 	})
 	start.Flags().StringVar(&opt.Image, "alternate-image", "", "image of the pod (default: the daemon's)")
 	start.Flags().BoolVar(&opt.SkipInit, "skip-init", false, "omit the init containers, for an OSD that cannot be activated")
 	stop := verb(c, &cobra.Command{Use: "stop DAEMON", Short: "Remove that pod and start the daemon", Args: cobra.ExactArgs(1), ValidArgsFunction: complete},
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-			return repair.StopMaintenance(ctx, p, w, args[0])
+			return recovery.StopMaintenance(ctx, repair.Env(p, w), args[0])
 		})
 	cmd := &cobra.Command{Use: "maintenance", Short: "Work on the store of a stopped mon or OSD"}
 	cmd.AddCommand(waiting(repairTimeout, confirmed(&opt.Confirm, start)), waiting(repairTimeout, stop))

@@ -8,7 +8,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/repair"
-	"github.com/castellan-storage/castellan/internal/plugin/restore"
+	"github.com/castellan-storage/castellan/internal/recovery"
+	"github.com/castellan-storage/castellan/internal/recovery/restore"
 )
 
 func restoreCmd(c *connection) *cobra.Command {
@@ -27,7 +28,7 @@ func restoreCmd(c *connection) *cobra.Command {
 		for _, id := range osds {
 			opt.Skip = append(opt.Skip, ceph.OSDName(id))
 		}
-		return repair.RestoreBackup(ctx, p, w, a, opt)
+		return recovery.RestoreBackup(ctx, repair.Env(p, w), a, opt)
 	})
 	f := cmd.Flags()
 	f.StringVarP(&keyFile, "identity", "i", "", "file with the backup's private key")

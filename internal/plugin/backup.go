@@ -12,8 +12,8 @@ import (
 
 	agecrypt "filippo.io/age"
 
-	"github.com/castellan-storage/castellan/internal/cluster/backup"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/recovery/backup"
 )
 
 // OpenBackup reads a backup with the private key in keyFile, the value of --identity.

@@ -14,13 +14,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
 
 // OperatorName is the name of the operator's Deployment and container, and its app label.
-const OperatorName = "rook-ceph-operator"
+const OperatorName = cli.OperatorName
 
 // Streams are the standard streams of a command in a pod. Each may be nil.
 type Streams struct {
@@ -111,12 +112,8 @@ func (p *Plugin) runningPod(ctx context.Context, namespace string, labels client
 	return found, nil
 }
 
-// PodReady reports whether a pod's Ready condition is true.
-func PodReady(pod *corev1.Pod) bool {
-	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
-	})
-}
+// PodReady is cli.PodReady.
+func PodReady(pod *corev1.Pod) bool { return cli.PodReady(pod) }
 
 // PodTroubled reports whether a pod is neither ready nor completed.
 func PodTroubled(pod *corev1.Pod) bool {

@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 )
 
 // Format is the value of -o: "json", "yaml", or "" or "text" for people. It implements pflag.Value.
@@ -66,18 +67,8 @@ func (p *Plugin) Progress(format string, args ...any) {
 	}
 }
 
-// Outcome is the result of a command that changes something.
-type Outcome struct {
-	Message string `json:"message"`
-	// Notes say what is left for the user to know or do.
-	Notes []string `json:"notes,omitempty"`
-}
+// Outcome is cli.Outcome.
+type Outcome = cli.Outcome
 
-// Done returns an Outcome without notes.
-func Done(format string, args ...any) Outcome { return Outcome{Message: fmt.Sprintf(format, args...)} }
-
-// Render writes the outcome as text.
-func (o Outcome) Render(out io.Writer) error {
-	_, err := fmt.Fprintln(out, strings.Join(append([]string{o.Message}, o.Notes...), "\n- "))
-	return err
-}
+// Done is cli.Done.
+func Done(format string, args ...any) Outcome { return cli.Done(format, args...) }

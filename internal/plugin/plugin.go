@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -101,16 +102,8 @@ func choose(list []cephv1.CephCluster, w Target) (*cephv1.CephCluster, error) {
 	return nil, fmt.Errorf("there are several CephClusters: name one with -n and --ceph-cluster: %s", strings.Join(names, ", "))
 }
 
-// Explain wraps err, adding a remedy for missing CRDs and permissions.
-func Explain(err error, doing string) error {
-	switch {
-	case meta.IsNoMatchError(err):
-		return fmt.Errorf("%s: its kind is not installed: apply deploy/crds of Castellan: %w", doing, err)
-	case apierrors.IsForbidden(err):
-		return fmt.Errorf("%s: permission denied; ask the cluster administrator: %w", doing, err)
-	}
-	return fmt.Errorf("%s: %w", doing, err)
-}
+// Explain is cli.Explain.
+func Explain(err error, doing string) error { return cli.Explain(err, doing) }
 
 // osd reads an OSD's replacement status and Deployment, which is nil if it does not exist.
 func (p *Plugin) osd(ctx context.Context, cluster *cephv1.CephCluster, id int) (o OSD, err error) {

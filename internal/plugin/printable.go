@@ -4,6 +4,8 @@ import (
 	"io"
 	"strings"
 	"unicode"
+
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 )
 
 // Printable returns a writer that replaces control characters other than newline and tab with U+FFFD.
@@ -36,12 +38,5 @@ func clearLine(w io.Writer) error {
 	return err
 }
 
-// OneLine keeps a value from forging a row or column of its own.
-func OneLine(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsSpace(r) {
-			return ' '
-		}
-		return r
-	}, s)
-}
+// OneLine is cli.OneLine.
+func OneLine(s string) string { return cli.OneLine(s) }

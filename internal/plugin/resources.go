@@ -15,6 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/consumers"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 )
 
 // CephKinds returns the kinds of ceph.rook.io.
@@ -22,12 +23,8 @@ func (p *Plugin) CephKinds() []schema.GroupVersionKind {
 	return slices.DeleteFunc(OwnKinds(p.Client.Scheme()), func(k schema.GroupVersionKind) bool { return k.Group != cephv1.SchemeGroupVersion.Group })
 }
 
-// Resource returns the resource of a kind, such as cephclusters.ceph.rook.io.
-func Resource(kind schema.GroupVersionKind) schema.GroupResource {
-	plural, _ := meta.UnsafeGuessKindToResource(kind)
-	plural.Resource = strings.Replace(plural.Resource, "gatewaies", "gateways", 1)
-	return plural.GroupResource()
-}
+// Resource is cli.Resource.
+func Resource(kind schema.GroupVersionKind) schema.GroupResource { return cli.Resource(kind) }
 
 // CephKind finds one of CephKinds by its name or plural.
 func (p *Plugin) CephKind(name string) (schema.GroupVersionKind, error) {

@@ -23,7 +23,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/cluster/backup"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -31,7 +30,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/plugin/repair"
-	"github.com/castellan-storage/castellan/internal/plugin/restore"
+	"github.com/castellan-storage/castellan/internal/recovery"
+	"github.com/castellan-storage/castellan/internal/recovery/backup"
+	"github.com/castellan-storage/castellan/internal/recovery/restore"
 )
 
 // lost is a Kubernetes cluster with only the operator, and the nodes new0 and new1. As old0 and old1 they had the mons a
@@ -152,7 +153,7 @@ func (l *lost) logIn(context.Context, string) (ceph.Commander, error) {
 }
 
 func (l *lost) restore(*world) (plugin.Outcome, error) {
-	return repair.RestoreBackup(l.t.Context(), l.p, target, l.archive, l.options)
+	return recovery.RestoreBackup(l.t.Context(), repair.Env(l.p, target), l.archive, l.options)
 }
 
 func (l *lost) loseStores() {

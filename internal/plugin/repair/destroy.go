@@ -15,9 +15,12 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/consumers"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/recovery"
 )
 
 const clusterKind = "CephCluster"
@@ -37,31 +40,31 @@ func describe(o *unstructured.Unstructured) string { return o.GetKind() + " " + 
 // Destroy deletes a cluster with its resources and data, and returns when its hosts are clean. It removes
 // no finalizer: the operator releases the CephCluster only after the cleanup.
 func Destroy(ctx context.Context, p *plugin.Plugin, w plugin.Target, confirm string) (none plugin.Outcome, _ error) {
-	c, err := open(ctx, p, w)
+	c, err := Env(p, w).LocalCluster(ctx)
 	if err != nil {
 		return none, err
 	}
 	// Without -n, Rook's plugin means rook-ceph, kubectl means the context's namespace, and a search may
 	// find another cluster on a second run. They must all agree.
-	if !w.Explicit && (c.namespace != "rook-ceph" || w.Namespace != c.namespace && w.Namespace != metav1.NamespaceDefault) {
+	if !w.Explicit && (c.Namespace != "rook-ceph" || w.Namespace != c.Namespace && w.Namespace != metav1.NamespaceDefault) {
 		return none, errors.New("name the namespace of the cluster to destroy with -n")
 	}
-	all, err := members(ctx, p, c.namespace)
-	if err = cmp.Or(err, c.noRepair(), c.mayDestroy(ctx, all)); err != nil {
+	all, err := members(ctx, p, c.Namespace)
+	if err = cmp.Or(err, recovery.NoRepair(c), mayDestroy(ctx, p, c, all)); err != nil {
 		return none, err
 	}
-	what := fmt.Sprintf("CephCluster %s/%s and its %d resources will be deleted, its disks wiped and ALL ITS DATA LOST", c.namespace, c.object.Name, len(all)-1)
+	what := fmt.Sprintf("CephCluster %s/%s and its %d resources will be deleted, its disks wiped and ALL ITS DATA LOST", c.Namespace, c.Name, len(all)-1)
 	if err := p.Confirm(what, ConfirmDestroy, confirm); err != nil {
 		return none, err
 	}
-	if err := edit(ctx, p.Client, c.object, func(cl *cephv1.CephCluster) error {
+	if err := cli.Edit(ctx, p.Client, c, func(cl *cephv1.CephCluster) error {
 		cl.Spec.CleanupPolicy.Confirmation = "yes-really-destroy-data"
 		return nil
 	}); err != nil {
 		return none, err
 	}
 	// Once the cluster is being deleted, its resources are released without a teardown in Ceph.
-	doomed := []client.Object{&appsv1.Deployment{ObjectMeta: c.meta("rook-ceph-tools")}, c.object}
+	doomed := []client.Object{&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: c.Namespace, Name: "rook-ceph-tools"}}, c}
 	for _, o := range all {
 		doomed = append(doomed, o)
 	}
@@ -70,10 +73,10 @@ func Destroy(ctx context.Context, p *plugin.Plugin, w plugin.Target, confirm str
 			return none, err
 		}
 	}
-	done := plugin.Done("CephCluster %s/%s is destroyed and the cleanup of its hosts has finished.", c.namespace, c.object.Name)
+	done := plugin.Done("CephCluster %s/%s is destroyed and the cleanup of its hosts has finished.", c.Namespace, c.Name)
 	done.Notes = []string{"The operator, the CSI drivers, StorageClasses, the CRDs and the namespace remain; see the uninstall guide."}
 	return done, p.Await(ctx, func(ctx context.Context) (string, error) {
-		all, err := members(ctx, p, c.namespace)
+		all, err := members(ctx, p, c.Namespace)
 		var left []string
 		for _, o := range all {
 			state := describe(o)
@@ -82,20 +85,23 @@ func Destroy(ctx context.Context, p *plugin.Plugin, w plugin.Target, confirm str
 			}
 			left = append(left, state)
 		}
-		return pending("the operator to delete", left), err
+		if len(left) == 0 {
+			return "", err
+		}
+		return "the operator to delete: " + kit.Few(left), err
 	})
 }
 
-func (c cluster) mayDestroy(ctx context.Context, all []*unstructured.Unstructured) error {
+func mayDestroy(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, all []*unstructured.Unstructured) error {
 	permissions := []string{"patch cephclusters.ceph.rook.io", "delete deployments.apps"}
 	for _, o := range all {
-		if o.GetKind() == clusterKind && o.GetName() != c.object.Name {
-			return fmt.Errorf("namespace %s also has %s: delete the unused one with kubectl first", c.namespace, describe(o))
+		if o.GetKind() == clusterKind && o.GetName() != c.Name {
+			return fmt.Errorf("namespace %s also has %s: delete the unused one with kubectl first", c.Namespace, describe(o))
 		}
 		permissions = append(permissions, "delete "+plugin.Resource(o.GroupVersionKind()).String())
 	}
-	resolver, err := c.Consumers(ctx, c.namespace)
-	if err = cmp.Or(err, c.Require(ctx, c.namespace, slices.Compact(permissions)...)); err != nil || c.object.Spec.CleanupPolicy.AllowUninstallWithVolumes {
+	resolver, err := p.Consumers(ctx, c.Namespace)
+	if err = cmp.Or(err, p.Require(ctx, c.Namespace, slices.Compact(permissions)...)); err != nil || c.Spec.CleanupPolicy.AllowUninstallWithVolumes {
 		return err
 	}
 	used, err := resolver.Find(ctx, consumers.Cluster())

@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
@@ -215,11 +216,11 @@ func (r *restoration) resumeDeletions(ctx context.Context) error {
 // relabel changes the labels of the matching Ceph resources.
 func (r *restoration) relabel(ctx context.Context, match func(*unstructured.Unstructured) bool, change func(labels.Set)) error {
 	all, err := r.p.Objects(ctx, r.Old.GetNamespace(), r.p.CephKinds()...)
-	return cmp.Or(err, each(all, func(o *unstructured.Unstructured) error {
+	return cmp.Or(err, cli.Each(all, func(o *unstructured.Unstructured) error {
 		if !match(o) {
 			return nil
 		}
-		return client.IgnoreNotFound(edit(ctx, r.p.Client, o, func(o *unstructured.Unstructured) error {
+		return client.IgnoreNotFound(cli.Edit(ctx, r.p.Client, o, func(o *unstructured.Unstructured) error {
 			l := labels.Merge(o.GetLabels(), nil)
 			change(l)
 			o.SetLabels(l)
@@ -271,11 +272,11 @@ func (r *restoration) removeOld(ctx context.Context) error {
 		}
 		const what = "Kubernetes to detach the dependents"
 		if o.GetLabels()[names.DoNotReconcileLabel] != restoring {
-			return what, edit(ctx, r.p.Client, o, pause)
+			return what, cli.Edit(ctx, r.p.Client, o, pause)
 		}
 		err := r.p.Client.Delete(ctx, o, client.PropagationPolicy(metav1.DeletePropagationOrphan), client.Preconditions{UID: new(o.GetUID())})
 		if err == nil {
-			err = edit(ctx, r.p.Client, o, func(o *unstructured.Unstructured) error {
+			err = cli.Edit(ctx, r.p.Client, o, func(o *unstructured.Unstructured) error {
 				all, err := r.candidates(ctx)
 				attached := slices.ContainsFunc(all, func(d *unstructured.Unstructured) bool { return slices.ContainsFunc(d.GetOwnerReferences(), r.isOld) })
 				if !attached && o.GetUID() == r.Old.GetUID() {
@@ -301,10 +302,10 @@ func (r *restoration) createNew(ctx context.Context) error {
 		}
 	}
 	all, err := r.candidates(ctx)
-	if err = cmp.Or(err, each(all, func(dependent *unstructured.Unstructured) error { return r.reown(ctx, dependent, o) })); err != nil {
+	if err = cmp.Or(err, cli.Each(all, func(dependent *unstructured.Unstructured) error { return r.reown(ctx, dependent, o) })); err != nil {
 		return err
 	}
-	return edit(ctx, c, o, func(o *unstructured.Unstructured) error {
+	return cli.Edit(ctx, c, o, func(o *unstructured.Unstructured) error {
 		o.SetLabels(r.Old.GetLabels())
 		return nil
 	})
@@ -319,7 +320,7 @@ func (r *restoration) reown(ctx context.Context, dependent, owner *unstructured.
 		APIVersion: owner.GetAPIVersion(), Kind: owner.GetKind(), Name: owner.GetName(), UID: owner.GetUID(),
 		Controller: &flags[0], BlockOwnerDeletion: &flags[1],
 	}
-	return client.IgnoreNotFound(edit(ctx, r.p.Client, dependent, func(d *unstructured.Unstructured) error {
+	return client.IgnoreNotFound(cli.Edit(ctx, r.p.Client, dependent, func(d *unstructured.Unstructured) error {
 		others := slices.DeleteFunc(d.GetOwnerReferences(), func(o metav1.OwnerReference) bool { return r.isOld(o) || o.UID == ref.UID })
 		d.SetOwnerReferences(append(others, ref))
 		// A record, such as a zone's, is valid only for the owner whose UID it holds.

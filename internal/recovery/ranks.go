@@ -1,4 +1,4 @@
-package repair
+package recovery
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -111,7 +112,7 @@ func (r *monRepair) holdFilesystems(ctx context.Context) error {
 		}
 		r.note("Filesystem %s lacks MDS ranks, and STARTING IT WOULD DAMAGE IT. Its CephFilesystem has the label %s: keep it, and get expert help.",
 			name, names.DoNotReconcileLabel)
-		if err := edit(ctx, r.Client, &cephv1.CephFilesystem{ObjectMeta: r.meta(name)}, func(f *cephv1.CephFilesystem) error {
+		if err := cli.Edit(ctx, r.Client, &cephv1.CephFilesystem{ObjectMeta: r.meta(name)}, func(f *cephv1.CephFilesystem) error {
 			metav1.SetMetaDataLabel(&f.ObjectMeta, names.DoNotReconcileLabel, "true")
 			return nil
 		}); client.IgnoreNotFound(err) != nil {

@@ -1,4 +1,4 @@
-package repair
+package recovery
 
 import (
 	"cmp"
@@ -19,7 +19,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/csi/handle"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 // filesystem is one that a rebuild recovers.
@@ -109,7 +108,7 @@ func (r *monRepair) filesystemIDs(ctx context.Context) (map[string]int64, error)
 func (r *monRepair) rados(ctx context.Context, pool string, args ...string) (out []byte, found bool, _ error) {
 	err := r.Await(ctx, func(ctx context.Context) (_ string, err error) {
 		out, err = r.ToolOutput(ctx, r.namespace, append([]string{"rados", "--rados-osd-op-timeout=15", "--pool", pool}, args...)...)
-		if found = err == nil; found || plugin.ToolNotFound(err) {
+		if found = err == nil; found || r.ToolNotFound(err) {
 			return "", nil
 		}
 		return fmt.Sprintf("pool %s: %v", pool, err), nil

@@ -1,4 +1,4 @@
-package repair
+package recovery
 
 import (
 	"cmp"
@@ -18,9 +18,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
 
 // begin checks that a new repair is needed, possible and confirmed. It changes nothing.
@@ -67,7 +66,7 @@ func (r *monRepair) behind(d *appsv1.Deployment) bool {
 func (r *monRepair) usableNodes(ctx context.Context) (map[string]*corev1.Node, error) {
 	var nodes corev1.NodeList
 	if err := r.Client.List(ctx, &nodes); err != nil {
-		return nil, plugin.Explain(err, "listing nodes")
+		return nil, cli.Explain(err, "listing nodes")
 	}
 	usable := map[string]*corev1.Node{}
 	for _, n := range nodes.Items {
@@ -117,7 +116,7 @@ func (r *monRepair) choose(ctx context.Context) error {
 // needed refuses a cluster that has quorum, and a rebuild while a mon has an up-to-date store. It also
 // asks the mons themselves, because the operator may merely be cut off from them.
 func (r *monRepair) needed(ctx context.Context) error {
-	asking, cancel := context.WithTimeout(ctx, remote.QuorumTimeout)
+	asking, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
 	quorum := errors.New("the mons have quorum, so there is nothing to repair: the operator replaces failed mons by itself")
 	switch m, err := osd.New(r.ceph).Dump(asking); {
@@ -126,11 +125,11 @@ func (r *monRepair) needed(ctx context.Context) error {
 	case !ceph.Unreachable(err):
 		return cmp.Or(err, quorum)
 	}
-	return each(append(slices.Clone(r.others), r.kept), func(d *appsv1.Deployment) error {
+	return cli.Each(append(slices.Clone(r.others), r.kept), func(d *appsv1.Deployment) error {
 		if d.Status.ReadyReplicas == 0 {
 			return nil
 		}
-		asking, cancel := context.WithTimeout(ctx, 3*remote.QuorumTimeout)
+		asking, cancel := context.WithTimeout(ctx, 3*quorumTimeout)
 		defer cancel()
 		var status struct {
 			State  string
@@ -166,7 +165,7 @@ func (r *monRepair) confirm() error {
 			r.note("I/O needs the OSDs of both data zones, unless Ceph had already given one up. " +
 				"If one is lost, see docs/guides/stretch-cluster.md#when-the-mons-have-no-quorum.")
 		}
-		return r.Plugin.Confirm(what, ConfirmRestore, r.MonRepair.Confirm)
+		return r.Env.Confirm(what, ConfirmRestore, r.MonRepair.Confirm)
 	}
 	what += "; all daemons will restart, and volumes must be remounted"
 	r.note("Delete the CSI drivers' pods, whose connections Ceph now rejects. Then remount every volume, and restart other Ceph clients.")
@@ -185,15 +184,11 @@ func (r *monRepair) confirm() error {
 		word += "-and-lose-dmcrypt-keys" // --confirm hides the warning
 		r.note("%s. Keep all old mon stores until then.", warning)
 	}
-	return r.Plugin.Confirm(what, word, r.MonRepair.Confirm)
+	return r.Env.Confirm(what, word, r.MonRepair.Confirm)
 }
 
 // ConfirmRebuild confirms a rebuild that loses no dm-crypt key.
 const ConfirmRebuild = "yes-really-rebuild"
 
-// The confirmations that Rook's plugin also has.
-const (
-	ConfirmRestore        = "yes-really-restore"
-	ConfirmRestoreDeleted = "yes"
-	ConfirmDestroy        = "yes-really-destroy-cluster"
-)
+// ConfirmRestore confirms restore-quorum, as in Rook's plugin, and a restore.
+const ConfirmRestore = "yes-really-restore"

@@ -1,4 +1,4 @@
-package repair
+package recovery
 
 import (
 	"bytes"
@@ -21,16 +21,16 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/mon"
-	"github.com/castellan-storage/castellan/internal/cluster/backup"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/recovery/backup"
 )
 
 // MonRepair holds the arguments of restore-quorum and rebuild.
@@ -131,9 +131,9 @@ func (r *monRepair) steps() []step {
 }
 
 // loadRepair reads the cluster's mons and OSDs and any unfinished repair.
-func loadRepair(ctx context.Context, p *plugin.Plugin, w plugin.Target) (r *monRepair, err error) {
+func loadRepair(ctx context.Context, env Env) (r *monRepair, err error) {
 	r = &monRepair{}
-	if r.cluster, err = open(ctx, p, w); err != nil {
+	if r.cluster, err = open(ctx, env); err != nil {
 		return nil, err
 	}
 	if saved := r.object.Annotations[names.MonRepairProgressAnnotation]; saved != "" {
@@ -141,13 +141,13 @@ func loadRepair(ctx context.Context, p *plugin.Plugin, w plugin.Target) (r *monR
 			return nil, fmt.Errorf("reading the annotation %s of the CephCluster: %w", names.MonRepairProgressAnnotation, err)
 		}
 	}
-	if err := p.Require(ctx, r.namespace, "patch cephclusters.ceph.rook.io", "get,create,patch,delete deployments.apps", "list,delete pods", "create pods/exec",
+	if err := env.Require(ctx, r.namespace, "patch cephclusters.ceph.rook.io", "get,create,patch,delete deployments.apps", "list,delete pods", "create pods/exec",
 		"patch configmaps", "list,patch secrets", "delete services", "get,create persistentvolumeclaims"); err != nil {
 		return nil, err
 	}
 	var errs [4]error
 	r.identity, _, errs[0] = r.readIdentity(ctx)
-	r.list, errs[1] = readEndpoints(ctx, p, r.object)
+	r.list, errs[1] = readEndpoints(ctx, env, r.object)
 	r.others, errs[2] = r.daemons(ctx, monspec.App)
 	r.osds, errs[3] = r.daemons(ctx, osdspec.App)
 	return r, cmp.Or(errs[:]...)
@@ -165,8 +165,8 @@ func (r *monRepair) keep() error {
 }
 
 // RecoverMons starts or continues restore-quorum or rebuild.
-func RecoverMons(ctx context.Context, p *plugin.Plugin, w plugin.Target, want MonRepair) (none plugin.Outcome, _ error) {
-	r, err := loadRepair(ctx, p, w)
+func RecoverMons(ctx context.Context, env Env, want MonRepair) (none cli.Outcome, _ error) {
+	r, err := loadRepair(ctx, env)
 	if err != nil {
 		return none, err
 	}
@@ -197,7 +197,7 @@ func RecoverMons(ctx context.Context, p *plugin.Plugin, w plugin.Target, want Mo
 	if err := r.run(ctx, r.steps()); err != nil {
 		return none, fmt.Errorf("%w; run `mons %s` to continue, or `mons abort`", err, r.command())
 	}
-	done := plugin.Done("mon %s has quorum. The operator now brings the number of mons to %d.", r.Mon, r.object.Spec.Mon.EffectiveCount())
+	done := cli.Done("mon %s has quorum. The operator now brings the number of mons to %d.", r.Mon, r.object.Spec.Mon.EffectiveCount())
 	done.Notes = r.Notes
 	return done, r.save(ctx, "")
 }
@@ -226,16 +226,12 @@ func (r *monRepair) connect(ctx context.Context) (disconnect func(), _ error) {
 		return nil, err
 	}
 	for _, c := range pod.Spec.Containers {
-		if c.Name == plugin.OperatorName {
+		if c.Name == cli.OperatorName {
 			r.tools.NodeImage, r.tools.OwnPullPolicy = c.Image, c.ImagePullPolicy
 		}
 	}
-	operator, err := r.Connect(ctx, r.namespace)
-	if err != nil {
-		return nil, err
-	}
-	r.ceph = operator.Ceph(r.namespace)
-	return operator.Close, nil
+	r.ceph, disconnect, err = r.Connect(ctx, r.namespace)
+	return disconnect, err
 }
 
 func (r *monRepair) resume(ctx context.Context, want MonRepair) error {
@@ -262,7 +258,7 @@ func (r *monRepair) resume(ctx context.Context, want MonRepair) error {
 func (r *monRepair) save(ctx context.Context, next string) error {
 	previous := r.object.Annotations[names.MonRepairProgressAnnotation]
 	r.Step = next
-	return edit(ctx, r.Client, r.object, func(c *cephv1.CephCluster) error {
+	return cli.Edit(ctx, r.Client, r.object, func(c *cephv1.CephCluster) error {
 		if c.Annotations[names.MonRepairProgressAnnotation] != previous {
 			return errors.New("another run of the plugin is repairing the mons")
 		}
@@ -426,7 +422,7 @@ func (r *monRepair) commit(ctx context.Context) error {
 
 // discard makes the kept mon the only one. The others keep their stores, and their IDs stay used.
 func (r *monRepair) discard(ctx context.Context) error {
-	err := edit(ctx, r.Client, &corev1.ConfigMap{ObjectMeta: r.meta(endpoints.ConfigMap)}, func(cm *corev1.ConfigMap) error {
+	err := cli.Edit(ctx, r.Client, &corev1.ConfigMap{ObjectMeta: r.meta(endpoints.ConfigMap)}, func(cm *corev1.ConfigMap) error {
 		list, err := endpoints.Parse(cm.Data)
 		for _, id := range list.IDs() {
 			if id != r.Mon && err == nil {
@@ -449,13 +445,13 @@ func (r *monRepair) discard(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := edit(ctx, r.Client, &corev1.Secret{ObjectMeta: r.meta(endpoints.Secret)}, func(s *corev1.Secret) error {
+	if err := cli.Edit(ctx, r.Client, &corev1.Secret{ObjectMeta: r.meta(endpoints.Secret)}, func(s *corev1.Secret) error {
 		s.Data = map[string][]byte{"mon_host": []byte(r.list.MonHost()), "mon_initial_members": []byte(r.Mon)}
 		return nil
 	}); err != nil {
 		return err
 	}
-	if err := edit(ctx, r.Client, r.kept, func(d *appsv1.Deployment) error {
+	if err := cli.Edit(ctx, r.Client, r.kept, func(d *appsv1.Deployment) error {
 		r.move(&d.Spec.Template.Spec)
 		if r.Address.IsValid() {
 			monspec.SetAddress(&d.Spec.Template.Spec, r.Address)
@@ -469,7 +465,7 @@ func (r *monRepair) discard(ctx context.Context) error {
 	}
 	others := r.others
 	r.others = nil
-	return each(others, func(d *appsv1.Deployment) error {
+	return cli.Each(others, func(d *appsv1.Deployment) error {
 		if err := r.Client.Delete(ctx, &corev1.Service{ObjectMeta: r.meta(d.Name)}); client.IgnoreNotFound(err) != nil {
 			return err
 		}
@@ -501,15 +497,15 @@ func (r *monRepair) startMon(ctx context.Context) error {
 
 // AbortMons ends an unfinished repair. Once the new store may be in place, the other mons are discarded
 // all the same, because they would form a second quorum.
-func AbortMons(ctx context.Context, p *plugin.Plugin, w plugin.Target) (none plugin.Outcome, _ error) {
-	r, err := loadRepair(ctx, p, w)
+func AbortMons(ctx context.Context, env Env) (none cli.Outcome, _ error) {
+	r, err := loadRepair(ctx, env)
 	if err != nil || r.Step == "" {
-		return plugin.Done("No repair is in progress."), err
+		return cli.Done("No repair is in progress."), err
 	}
 	if r.Restoring != "" {
 		return none, errRestoring
 	}
-	done, daemons := plugin.Done("The repair is aborted."), slices.Concat(r.others, r.osds)
+	done, daemons := cli.Done("The repair is aborted."), slices.Concat(r.others, r.osds)
 	if r.Step == stepDaemons { // the operator has resumed, so any other mons are new members of the quorum
 		r.note("Only the last step was left: restart the gateways and all other daemons except mons, mgrs, OSDs and MDSs.")
 		done.Notes = r.Notes
@@ -546,10 +542,10 @@ func AbortMons(ctx context.Context, p *plugin.Plugin, w plugin.Target) (none plu
 	return done, r.save(ctx, "")
 }
 
-func readEndpoints(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster) (endpoints.List, error) {
+func readEndpoints(ctx context.Context, env Env, c *cephv1.CephCluster) (endpoints.List, error) {
 	var cm corev1.ConfigMap
-	if err := p.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: endpoints.ConfigMap}, &cm); err != nil {
-		return endpoints.List{}, plugin.Explain(err, "reading the mon endpoints")
+	if err := env.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: endpoints.ConfigMap}, &cm); err != nil {
+		return endpoints.List{}, cli.Explain(err, "reading the mon endpoints")
 	}
 	if c.Spec.IsExternal() {
 		return endpoints.ParseImported(cm.Data["data"])
@@ -577,13 +573,13 @@ func (m Mons) Render(out io.Writer) error {
 }
 
 // ListMons reads the mon endpoints. It needs no quorum.
-func ListMons(ctx context.Context, p *plugin.Plugin, w plugin.Target) (Mons, error) {
-	c, err := p.Cluster(ctx, w)
+func ListMons(ctx context.Context, env Env) (Mons, error) {
+	c, err := env.Cluster(ctx)
 	if err != nil {
 		return nil, err
 	}
 	mons := Mons{}
-	list, err := readEndpoints(ctx, p, c)
+	list, err := readEndpoints(ctx, env, c)
 	for _, id := range list.IDs() {
 		mons = append(mons, Mon{id, list.Mons[id].Addr.String()})
 	}

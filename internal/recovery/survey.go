@@ -1,4 +1,4 @@
-package repair
+package recovery
 
 import (
 	"bytes"
@@ -23,11 +23,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
-	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/restore"
+	"github.com/castellan-storage/castellan/internal/recovery/restore"
 )
 
 const (
@@ -39,7 +39,7 @@ const (
 func (r *fromBackup) readNodes(ctx context.Context) error {
 	var list corev1.NodeList
 	if err := r.Client.List(ctx, &list); err != nil {
-		return plugin.Explain(err, "listing nodes")
+		return cli.Explain(err, "listing nodes")
 	}
 	r.nodes = map[string]*corev1.Node{}
 	var late []string
@@ -118,13 +118,13 @@ func (r *fromBackup) survey(ctx context.Context, pods map[string]*corev1.Pod, on
 	var mu sync.Mutex
 	defer func() {
 		left, listErr := r.Pods(context.WithoutCancel(ctx), r.namespace, client.MatchingLabels{"app": surveyApp})
-		err = cmp.Or(err, listErr, each(left, func(pod corev1.Pod) error {
+		err = cmp.Or(err, listErr, cli.Each(left, func(pod corev1.Pod) error {
 			return client.IgnoreNotFound(r.Client.Delete(context.WithoutCancel(ctx), &pod))
 		}))
 	}()
 	subjects := slices.Sorted(maps.Keys(pods))
-	if err := each(subjects, func(subject string) error { return r.Client.Create(ctx, pods[subject]) }); err != nil {
-		return plugin.Explain(err, "starting the pods that read the disks")
+	if err := cli.Each(subjects, func(subject string) error { return r.Client.Create(ctx, pods[subject]) }); err != nil {
+		return cli.Explain(err, "starting the pods that read the disks")
 	}
 	if err := r.Await(ctx, func(ctx context.Context) (string, error) {
 		live, err := r.Pods(ctx, r.namespace, client.MatchingLabels{"app": surveyApp})
@@ -141,7 +141,7 @@ func (r *fromBackup) survey(ctx context.Context, pods map[string]*corev1.Pod, on
 	}); err != nil {
 		return fmt.Errorf("%w; list what is lost for good with --skip", err)
 	}
-	return each(subjects, func(subject string) error {
+	return cli.Each(subjects, func(subject string) error {
 		var out bytes.Buffer
 		var found wire.Survey
 		pod := pods[subject]

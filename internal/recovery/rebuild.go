@@ -1,4 +1,4 @@
-package repair
+package recovery
 
 import (
 	"bytes"
@@ -33,6 +33,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -97,7 +98,7 @@ func (r *monRepair) inspect(ctx context.Context, pods map[string]*corev1.Pod, ke
 	var mu sync.Mutex
 	sources, done := r.sources(), 0
 	r.Epoch = 0
-	err = each(sources, func(d *appsv1.Deployment) error {
+	err = cli.Each(sources, func(d *appsv1.Deployment) error {
 		var found wire.StoppedOSD
 		req, o := r.request(), recordOf(d)
 		if key := r.luksKey(d); key != "" {
@@ -238,7 +239,7 @@ func (r *monRepair) restart(ctx context.Context, match func(app string) bool) er
 	if err != nil {
 		return err
 	}
-	return each(pods, func(pod corev1.Pod) error {
+	return cli.Each(pods, func(pod corev1.Pod) error {
 		if !match(pod.Labels["app"]) {
 			return nil
 		}

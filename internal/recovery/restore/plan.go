@@ -1,5 +1,5 @@
 // Package restore plans how a backup and the disks that were found become a cluster again. It is pure; package
-// repair reads the nodes and runs the plan.
+// recovery reads the nodes and runs the plan.
 //
 // The disks say what exists: they may be newer than the backup, and their nodes may have any name. Whatever the
 // backup expects and no node has is an error until the user skips it, because that node may merely be late.
@@ -17,11 +17,11 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/cluster/backup"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/recovery/backup"
 	"github.com/castellan-storage/castellan/internal/release"
 )
 

@@ -1,4 +1,4 @@
-package repair
+package recovery
 
 import (
 	"context"
@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -73,7 +74,7 @@ func (r *monRepair) restoreBackup(ctx context.Context) error {
 	if err := config.Set("mon."+r.Mon, limit, "1G", false).Do(ctx, r.ceph); err != nil {
 		return err
 	}
-	if err := each(keys, func(key string) error { return config.SetKey(key, r.Backup.ConfigKeys[key]).Do(ctx, r.ceph) }); err != nil {
+	if err := cli.Each(keys, func(key string) error { return config.SetKey(key, r.Backup.ConfigKeys[key]).Do(ctx, r.ceph) }); err != nil {
 		return err
 	}
 	r.note("Users and settings are as of %s. Repeat any later changes that were made by hand, such as the removal of a user.",

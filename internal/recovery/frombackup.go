@@ -1,4 +1,4 @@
-package repair
+package recovery
 
 import (
 	"cmp"
@@ -25,7 +25,6 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/cluster/backup"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
@@ -34,9 +33,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/restore"
+	"github.com/castellan-storage/castellan/internal/recovery/backup"
+	"github.com/castellan-storage/castellan/internal/recovery/restore"
 	"github.com/castellan-storage/castellan/internal/validate/refusal"
 )
 
@@ -57,9 +57,13 @@ type fromBackup struct {
 }
 
 // RestoreBackup starts or continues the restore of a cluster whose Kubernetes objects are lost.
-func RestoreBackup(ctx context.Context, p *plugin.Plugin, w plugin.Target, a *backup.Archive, opt restore.Options) (none plugin.Outcome, _ error) {
-	r := &fromBackup{monRepair: &monRepair{cluster: cluster{Plugin: p, namespace: a.Namespace}}, plan: restore.Plan{Options: opt, Archive: a}}
-	if err := r.check(ctx, w); err != nil {
+func RestoreBackup(ctx context.Context, env Env, a *backup.Archive, opt restore.Options) (none cli.Outcome, _ error) {
+	env.Cluster = func(ctx context.Context) (*cephv1.CephCluster, error) {
+		c := &cephv1.CephCluster{}
+		return c, env.Client.Get(ctx, client.ObjectKey{Namespace: a.Namespace, Name: a.Cluster}, c)
+	}
+	r := &fromBackup{monRepair: &monRepair{cluster: cluster{Env: env, namespace: a.Namespace}}, plan: restore.Plan{Options: opt, Archive: a}}
+	if err := r.check(ctx); err != nil {
 		return none, err
 	}
 	if r.needsNewPlan() {
@@ -71,7 +75,7 @@ func RestoreBackup(ctx context.Context, p *plugin.Plugin, w plugin.Target, a *ba
 		}
 	}
 	var err error
-	if r.monRepair, err = loadRepair(ctx, p, plugin.Target{Namespace: a.Namespace, Explicit: true, Name: a.Cluster}); err != nil {
+	if r.monRepair, err = loadRepair(ctx, env); err != nil {
 		return none, err
 	}
 	r.Backup = a
@@ -91,7 +95,7 @@ func RestoreBackup(ctx context.Context, p *plugin.Plugin, w plugin.Target, a *ba
 	if err != nil {
 		return none, fmt.Errorf("%w; run `restore` again to continue", err)
 	}
-	done := plugin.Done("The cluster is restored, and the operator starts its other daemons. Follow it with kubectl castellan -n %s status.", a.Namespace)
+	done := cli.Done("The cluster is restored, and the operator starts its other daemons. Follow it with kubectl castellan -n %s status.", a.Namespace)
 	done.Notes = r.Notes
 	return done, r.save(ctx, "")
 }
@@ -109,10 +113,10 @@ func (r *fromBackup) needsNewPlan() bool {
 }
 
 // check reads the backup, the operator and any unfinished restore.
-func (r *fromBackup) check(ctx context.Context, w plugin.Target) error {
+func (r *fromBackup) check(ctx context.Context) error {
 	a := r.plan.Archive
 	// The file must not choose whose image runs on the nodes.
-	if namespace, err := r.Namespace(ctx, w); err != nil || namespace != a.Namespace {
+	if namespace, err := r.Namespace(ctx); err != nil || namespace != a.Namespace {
 		return cmp.Or(err, fmt.Errorf("the backup is of a cluster in namespace %s, not %s: add -n %[1]s", a.Namespace, namespace))
 	}
 	if err := r.parse(); err != nil {
@@ -120,7 +124,7 @@ func (r *fromBackup) check(ctx context.Context, w plugin.Target) error {
 	}
 	var existing cephv1.CephClusterList
 	if err := r.Client.List(ctx, &existing, client.InNamespace(a.Namespace)); err != nil {
-		return plugin.Explain(err, "listing CephClusters")
+		return cli.Explain(err, "listing CephClusters")
 	}
 	for _, c := range existing.Items {
 		r.earlier = c.Annotations[names.MonRepairProgressAnnotation]
@@ -140,7 +144,7 @@ func (r *fromBackup) check(ctx context.Context, w plugin.Target) error {
 		return fmt.Errorf("the operator is in namespace %s, but the backup's volumes need it in %s: install it there", pod.Namespace, a.OperatorNamespace)
 	}
 	for _, c := range pod.Spec.Containers {
-		if c.Name == plugin.OperatorName {
+		if c.Name == cli.OperatorName {
 			r.operator = pods.Operator{Namespace: pod.Namespace, Image: c.Image, PullPolicy: c.ImagePullPolicy}
 		}
 	}
@@ -205,7 +209,7 @@ func (r *fromBackup) start(ctx context.Context) error {
 	if err := r.createObjects(ctx, groups); err != nil {
 		return err
 	}
-	if r.cluster, err = open(ctx, r.Plugin, plugin.Target{Namespace: r.namespace, Explicit: true}); err != nil {
+	if r.cluster, err = open(ctx, r.Env); err != nil {
 		return err
 	}
 	if err := r.save(ctx, stepObjects); err != nil {
@@ -239,20 +243,20 @@ func (r *fromBackup) checkObjects(ctx context.Context) ([][]*unstructured.Unstru
 	}
 	var mu sync.Mutex
 	var live []*unstructured.Unstructured
-	err = each(slices.Collect(maps.Keys(kinds)), func(kind schema.GroupVersionKind) error {
+	err = cli.Each(slices.Collect(maps.Keys(kinds)), func(kind schema.GroupVersionKind) error {
 		var list unstructured.UnstructuredList
 		list.SetGroupVersionKind(kind.GroupVersion().WithKind(kind.Kind + "List"))
 		if err := r.Client.List(ctx, &list); meta.IsNoMatchError(err) {
 			return fmt.Errorf("the backup has a %s, and that kind is not installed: apply the CRDs of %s", kind.Kind, kind.Group)
 		} else if err != nil {
-			return plugin.Explain(err, "listing "+plugin.Resource(kind).String())
+			return cli.Explain(err, "listing "+cli.Resource(kind).String())
 		}
 		mu.Lock()
 		for i := range list.Items {
 			live = append(live, &list.Items[i])
 		}
 		mu.Unlock()
-		return r.Require(ctx, "", "create,patch "+plugin.Resource(kind).String())
+		return r.Require(ctx, "", "create,patch "+cli.Resource(kind).String())
 	})
 	return groups, cmp.Or(err, r.Require(ctx, r.namespace, "create pods", "create pods/exec", "create,delete deployments.apps", "create services"),
 		restore.Conflicts(all, live))
@@ -286,7 +290,7 @@ func (r *fromBackup) confirmPlan(osds []reports.Record, store *restore.Store) er
 	}
 	for _, s := range r.plan.Stores {
 		if s.Problem != "" {
-			others = append(others, fmt.Sprintf("%s: %s", s, plugin.OneLine(s.Problem)))
+			others = append(others, fmt.Sprintf("%s: %s", s, cli.OneLine(s.Problem)))
 		}
 	}
 	image := r.saved.Spec.CephVersion.Image
@@ -307,7 +311,7 @@ func (r *fromBackup) confirmPlan(osds []reports.Record, store *restore.Store) er
 			r.Progress("%-8s %s", line[0]+":", line[1])
 		}
 	}
-	return r.Plugin.Confirm("this plan runs the backup's images with access to the disks, so the file must be your own", word, r.plan.Confirm)
+	return r.Env.Confirm("this plan runs the backup's images with access to the disks, so the file must be your own", word, r.plan.Confirm)
 }
 
 func (r *fromBackup) addNotes(store *restore.Store) {
@@ -341,7 +345,7 @@ func (r *fromBackup) createObjects(ctx context.Context, groups [][]*unstructured
 	for i := 0; err == nil && i < len(groups); i++ {
 		var mu sync.Mutex
 		owners := maps.Clone(uids)
-		err = each(groups[i], func(o *unstructured.Unstructured) error {
+		err = cli.Each(groups[i], func(o *unstructured.Unstructured) error {
 			old := o.GetUID()
 			if o.GetKind() == clusterKind {
 				o.SetAnnotations(labels.Merge(o.GetAnnotations(), labels.Set{
@@ -349,7 +353,7 @@ func (r *fromBackup) createObjects(ctx context.Context, groups [][]*unstructured
 				}))
 			}
 			if err := r.createObject(ctx, o, owners); err != nil {
-				return fmt.Errorf("creating %s: %w", describe(o), err)
+				return fmt.Errorf("creating %s %s: %w", o.GetKind(), o.GetName(), err)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -394,7 +398,7 @@ func (r *fromBackup) createObject(ctx context.Context, o *unstructured.Unstructu
 func (r *fromBackup) takeOver(ctx context.Context, want, live *unstructured.Unstructured) error {
 	switch want.GetKind() {
 	case clusterKind:
-		return edit(ctx, r.Client, live, func(live *unstructured.Unstructured) error {
+		return cli.Edit(ctx, r.Client, live, func(live *unstructured.Unstructured) error {
 			if r.earlier == "" || live.GetAnnotations()[names.MonRepairProgressAnnotation] != r.earlier {
 				return errors.New("a GitOps tool or another restore has just written it: stop that one")
 			}
@@ -403,7 +407,7 @@ func (r *fromBackup) takeOver(ctx context.Context, want, live *unstructured.Unst
 			return nil
 		})
 	case "PersistentVolumeClaim": // one that names its volume is never provisioned
-		return edit(ctx, r.Client, live, func(live *unstructured.Unstructured) error {
+		return cli.Edit(ctx, r.Client, live, func(live *unstructured.Unstructured) error {
 			volume, _, _ := unstructured.NestedString(want.Object, "spec", "volumeName")
 			return cmp.Or(restore.Conflict(want, live), unstructured.SetNestedField(live.Object, volume, "spec", "volumeName"))
 		})

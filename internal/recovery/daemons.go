@@ -1,10 +1,4 @@
-// Package repair implements the plugin's commands for a broken cluster: maintenance pods, recovering
-// the mons, restoring a resource that is being deleted, and destroying a cluster.
-//
-// The operator keeps running: labels and annotations tell it what to leave alone. Each command checks
-// its input and the caller's permissions first, and keeps its progress in the API server, so that running
-// it again continues it.
-package repair
+package recovery
 
 import (
 	"cmp"
@@ -13,14 +7,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
-	"golang.org/x/sync/errgroup"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
-	"k8s.io/client-go/util/retry"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -29,36 +19,32 @@ import (
 	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 const (
-	wasStopped = "stopped"
-	wasLabeled = "labeled"
+	clusterKind = "CephCluster"
+	wasStopped  = "stopped"
+	wasLabeled  = "labeled"
 	// copySuffix ends the name of a maintenance Deployment, as with Rook's plugin.
 	copySuffix = "-maintenance"
-	// parallel limits concurrent requests.
-	parallel = 16
 )
 
 // cluster is a CephCluster that the operator runs itself.
 type cluster struct {
-	*plugin.Plugin
+	Env
 	object    *cephv1.CephCluster
 	namespace string
 }
 
-func open(ctx context.Context, p *plugin.Plugin, w plugin.Target) (cluster, error) {
-	c, err := p.Cluster(ctx, w)
+func open(ctx context.Context, env Env) (cluster, error) {
+	c, err := env.LocalCluster(ctx)
 	if err != nil {
 		return cluster{}, err
 	}
-	if c.Spec.IsExternal() {
-		return cluster{}, fmt.Errorf("the CephCluster %s/%s is external: run this command on its provider", c.Namespace, c.Name)
-	}
-	return cluster{p, c, c.Namespace}, nil
+	return cluster{env, c, c.Namespace}, nil
 }
 
 func (c cluster) meta(name string) metav1.ObjectMeta {
@@ -73,35 +59,10 @@ func (c cluster) key(name string) client.ObjectKey {
 func (c cluster) readIdentity(ctx context.Context) (identity.Identity, *corev1.Secret, error) {
 	secret := &corev1.Secret{}
 	if err := c.Client.Get(ctx, c.key(identity.Secret), secret); err != nil {
-		return identity.Identity{}, nil, plugin.Explain(err, "reading the cluster's identity")
+		return identity.Identity{}, nil, cli.Explain(err, "reading the cluster's identity")
 	}
 	id, err := identity.Parse(secret.Data)
 	return id, secret, err
-}
-
-// edit reads obj again and patches it with optimistic locking.
-func edit[T client.Object](ctx context.Context, c client.Client, obj T, change func(T) error) error {
-	// While a cluster recovers, the operator writes its status many times a second.
-	backoff := wait.Backoff{Steps: 50, Duration: 10 * time.Millisecond, Factor: 1.1, Jitter: 1}
-	return retry.RetryOnConflict(backoff, func() error {
-		if err := c.Get(ctx, client.ObjectKeyFromObject(obj), obj); err != nil {
-			return err
-		}
-		before, _ := obj.DeepCopyObject().(client.Object)
-		if err := change(obj); err != nil {
-			return err
-		}
-		return c.Patch(ctx, obj, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
-	})
-}
-
-func each[T any](items []T, do func(T) error) error {
-	var g errgroup.Group
-	g.SetLimit(parallel)
-	for _, item := range items {
-		g.Go(func() error { return do(item) })
-	}
-	return g.Wait()
 }
 
 // deploymentOf returns the name of the Deployment of the daemon that a pod or a maintenance copy runs.
@@ -114,7 +75,7 @@ func (c cluster) daemons(ctx context.Context, apps ...string) (found []*appsv1.D
 	for _, app := range apps {
 		var list appsv1.DeploymentList
 		if err := c.Client.List(ctx, &list, client.InNamespace(c.namespace), client.MatchingLabels{"app": app}); err != nil {
-			return nil, plugin.Explain(err, "listing Deployments in namespace "+c.namespace)
+			return nil, cli.Explain(err, "listing Deployments in namespace "+c.namespace)
 		}
 		for i := range list.Items {
 			if d := &list.Items[i]; d.Name == deploymentOf(d) {
@@ -149,8 +110,8 @@ func stopped(d *appsv1.Deployment) bool { return ptr.Deref(d.Spec.Replicas, 1) =
 
 // hold stops daemons and keeps the operator away from them, in one write each.
 func (c cluster) hold(ctx context.Context, daemons ...*appsv1.Deployment) error {
-	return each(daemons, func(d *appsv1.Deployment) error {
-		return edit(ctx, c.Client, d, func(d *appsv1.Deployment) error {
+	return cli.Each(daemons, func(d *appsv1.Deployment) error {
+		return cli.Edit(ctx, c.Client, d, func(d *appsv1.Deployment) error {
 			var was []string
 			if stopped(d) {
 				was = append(was, wasStopped)
@@ -183,8 +144,8 @@ func (c cluster) release(ctx context.Context, start func(*appsv1.Deployment) boo
 	if err := c.awaitGone(ctx, copySuffix, starting...); err != nil {
 		return err
 	}
-	return each(daemons, func(d *appsv1.Deployment) error {
-		return edit(ctx, c.Client, d, func(d *appsv1.Deployment) error {
+	return cli.Each(daemons, func(d *appsv1.Deployment) error {
+		return cli.Edit(ctx, c.Client, d, func(d *appsv1.Deployment) error {
 			if start(d) {
 				d.Spec.Replicas = new(int32(1))
 			}
@@ -198,7 +159,7 @@ func (c cluster) release(ctx context.Context, start func(*appsv1.Deployment) boo
 }
 
 func (c cluster) deleteCopies(ctx context.Context, daemons ...*appsv1.Deployment) error {
-	return each(daemons, func(d *appsv1.Deployment) error {
+	return cli.Each(daemons, func(d *appsv1.Deployment) error {
 		return client.IgnoreNotFound(c.Client.Delete(ctx, &appsv1.Deployment{ObjectMeta: c.meta(d.Name + copySuffix)}))
 	})
 }
@@ -258,7 +219,7 @@ func (c cluster) enter(ctx context.Context, adjust adjustPod, daemons ...*appsv1
 	if err := c.awaitGone(ctx, "", daemons...); err != nil {
 		return nil, err
 	}
-	if err := each(daemons, func(d *appsv1.Deployment) error {
+	if err := cli.Each(daemons, func(d *appsv1.Deployment) error {
 		m := maintenanceCopy(d)
 		adjust(d, &m.Spec.Template.Spec)
 		return client.IgnoreAlreadyExists(c.Client.Create(ctx, m))

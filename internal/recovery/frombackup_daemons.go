@@ -1,4 +1,4 @@
-package repair
+package recovery
 
 import (
 	"cmp"
@@ -32,10 +32,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/remote"
-	"github.com/castellan-storage/castellan/internal/plugin/restore"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/recovery/restore"
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
@@ -48,7 +47,7 @@ func (r *fromBackup) deleteDaemons(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return each(earlier, func(d *appsv1.Deployment) error { return client.IgnoreNotFound(r.Client.Delete(ctx, d)) })
+	return cli.Each(earlier, func(d *appsv1.Deployment) error { return client.IgnoreNotFound(r.Client.Delete(ctx, d)) })
 }
 
 // createDaemons creates the stopped Deployments of one mon and the OSDs. They are built from the disks and not saved in the
@@ -84,7 +83,7 @@ func (r *fromBackup) createDaemons(ctx context.Context, store *restore.Store, os
 	if err != nil {
 		return err
 	}
-	if err := edit(ctx, r.Client, &corev1.ConfigMap{ObjectMeta: r.meta(endpoints.ConfigMap)}, func(live *corev1.ConfigMap) error {
+	if err := cli.Edit(ctx, r.Client, &corev1.ConfigMap{ObjectMeta: r.meta(endpoints.ConfigMap)}, func(live *corev1.ConfigMap) error {
 		live.Data = cm.Data
 		return nil
 	}); err != nil {
@@ -100,7 +99,7 @@ func (r *fromBackup) createDaemons(ctx context.Context, store *restore.Store, os
 	for _, o := range osds {
 		objects = append(objects, r.osdDeployment(c, o))
 	}
-	return each(objects, func(o client.Object) error {
+	return cli.Each(objects, func(o client.Object) error {
 		if d, ok := o.(*appsv1.Deployment); ok {
 			pods.Stamp(d, c.NodeImage).Spec.Replicas = new(int32(0))
 		}
@@ -205,7 +204,7 @@ func (r *fromBackup) createService(ctx context.Context, c podspec.Cluster, id st
 		err = r.Client.Get(ctx, client.ObjectKeyFromObject(s), s)
 	}
 	if err != nil {
-		return netip.Addr{}, plugin.Explain(err, "creating the Service of mon "+id)
+		return netip.Addr{}, cli.Explain(err, "creating the Service of mon "+id)
 	}
 	return netip.ParseAddr(s.Spec.ClusterIP)
 }
@@ -261,9 +260,9 @@ func (r *fromBackup) logIn(ctx context.Context) error {
 		if err != nil {
 			return "the mon: " + err.Error(), nil
 		}
-		asking, cancel := context.WithTimeout(ctx, remote.QuorumTimeout)
+		asking, cancel := context.WithTimeout(ctx, quorumTimeout)
 		defer cancel()
-		if _, err = mon.New(r.ceph).QuorumStatus(asking); err == nil || r.Rebuild || !plugin.PodReady(pod) {
+		if _, err = mon.New(r.ceph).QuorumStatus(asking); err == nil || r.Rebuild || !cli.PodReady(pod) {
 			return pending("a quorum", problems(err)), nil
 		}
 		stored, secret, readErr := r.readIdentity(ctx)

@@ -1,4 +1,4 @@
-package repair
+package cli
 
 import (
 	"testing"
@@ -13,7 +13,7 @@ func TestEditOutlastsABurstOfWrites(t *testing.T) {
 	c := fake.NewClientBuilder().WithObjects(obj).Build()
 	const burst = 10
 	tries := 0
-	err := edit(t.Context(), c, obj, func(cm *corev1.ConfigMap) error {
+	err := Edit(t.Context(), c, obj, func(cm *corev1.ConfigMap) error {
 		if tries++; tries <= burst {
 			return c.Update(t.Context(), cm.DeepCopy())
 		}

@@ -1,9 +1,9 @@
-package repair
+package recovery
 
 import (
 	"testing"
 
-	"github.com/castellan-storage/castellan/internal/plugin/restore"
+	"github.com/castellan-storage/castellan/internal/recovery/restore"
 )
 
 func TestNeedsNewPlan(t *testing.T) {

@@ -1,4 +1,4 @@
-package repair
+package recovery
 
 import (
 	"bytes"
@@ -22,19 +22,19 @@ import (
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 // RecoverKeys puts the admin and mon keys that Ceph has into the identity Secret, which an old backup
 // has replaced. It saves no key that it has not logged in with. The operator then repairs the other
 // Secrets.
-func RecoverKeys(ctx context.Context, p *plugin.Plugin, w plugin.Target) (none plugin.Outcome, _ error) {
-	c, err := open(ctx, p, w)
+func RecoverKeys(ctx context.Context, env Env) (none cli.Outcome, _ error) {
+	c, err := open(ctx, env)
 	if err != nil {
 		return none, err
 	}
-	if err := p.Require(ctx, c.namespace, "list pods", "create pods/exec", "get,create configmaps", "get,patch secrets"); err != nil {
+	if err := env.Require(ctx, c.namespace, "list pods", "create pods/exec", "get,create configmaps", "get,patch secrets"); err != nil {
 		return none, err
 	}
 	stored, secret, err := c.readIdentity(ctx)
@@ -45,12 +45,12 @@ func RecoverKeys(ctx context.Context, p *plugin.Plugin, w plugin.Target) (none p
 	if err != nil {
 		return none, fmt.Errorf("no key was recovered, and nothing was changed; a majority of the mons must run: %w", err)
 	}
-	done := plugin.Done("Secret %s already has Ceph's keys.", identity.Secret)
+	done := cli.Done("Secret %s already has Ceph's keys.", identity.Secret)
 	if !id.Key.Equal(stored.Key) || !id.Mon.Equal(stored.Mon) {
 		if err := c.saveKeys(ctx, secret, id); err != nil {
 			return none, err
 		}
-		done = plugin.Done("Secret %s has Ceph's keys again. The operator now repairs the other Secrets and restarts their daemons.", identity.Secret)
+		done = cli.Done("Secret %s has Ceph's keys again. The operator now repairs the other Secrets and restarts their daemons.", identity.Secret)
 	}
 	if err := c.markStoppedOSDsDown(ctx); err != nil {
 		done.Notes = append(done.Notes, fmt.Sprintf("Stopped OSDs may wait 15 minutes for their restart, unless you run this again: %v", err))
@@ -95,7 +95,7 @@ func (c cluster) markStoppedOSDsDown(ctx context.Context) error {
 
 // findKeys tries one mon after another, because one may be down or have an outdated store.
 func (c cluster) findKeys(ctx context.Context, id identity.Identity) (identity.Identity, error) {
-	list, err := readEndpoints(ctx, c.Plugin, c.object)
+	list, err := readEndpoints(ctx, c.Env, c.object)
 	if err != nil {
 		return id, err
 	}

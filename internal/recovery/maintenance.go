@@ -1,4 +1,4 @@
-package repair
+package recovery
 
 import (
 	"cmp"
@@ -14,15 +14,15 @@ import (
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
 
 // Maintenance holds the flags of maintenance start.
@@ -32,8 +32,8 @@ type Maintenance struct {
 }
 
 // Daemons returns the names of the mons' and OSDs' Deployments.
-func Daemons(ctx context.Context, p *plugin.Plugin, w plugin.Target) ([]string, error) {
-	c, err := open(ctx, p, w)
+func Daemons(ctx context.Context, env Env) ([]string, error) {
+	c, err := open(ctx, env)
 	if err != nil {
 		return nil, err
 	}
@@ -55,12 +55,12 @@ type maintained struct {
 }
 
 // find accepts the name of a Deployment, or one such as osd.3.
-func find(ctx context.Context, p *plugin.Plugin, w plugin.Target, name string) (m maintained, err error) {
-	if m.cluster, err = open(ctx, p, w); err != nil {
+func find(ctx context.Context, env Env, name string) (m maintained, err error) {
+	if m.cluster, err = open(ctx, env); err != nil {
 		return m, err
 	}
 	all, err := m.daemons(ctx, monspec.App, osdspec.App)
-	if err = cmp.Or(err, m.noRepair()); err != nil {
+	if err = cmp.Or(err, NoRepair(m.object)); err != nil {
 		return m, err
 	}
 	i := slices.Index(deploymentNames(all), "rook-ceph-"+strings.NewReplacer("rook-ceph-", "", copySuffix, "", ".", "-").Replace(name))
@@ -68,12 +68,13 @@ func find(ctx context.Context, p *plugin.Plugin, w plugin.Target, name string) (
 		return m, fmt.Errorf("there is no mon or OSD %q in namespace %s; there are %s", name, m.namespace, cmp.Or(kit.Few(deploymentNames(all)), "none"))
 	}
 	m.daemon = all[i]
-	m.copied, err = kube.Lookup[appsv1.Deployment](ctx, p.Client, m.key(m.daemon.Name+copySuffix))
-	return m, cmp.Or(err, p.Require(ctx, m.namespace, "create,patch,delete deployments.apps", "list pods"))
+	m.copied, err = kube.Lookup[appsv1.Deployment](ctx, env.Client, m.key(m.daemon.Name+copySuffix))
+	return m, cmp.Or(err, env.Require(ctx, m.namespace, "create,patch,delete deployments.apps", "list pods"))
 }
 
-func (c cluster) noRepair() error {
-	if command := c.object.Annotations[names.MonRepairAnnotation]; command != "" {
+// NoRepair fails while a repair of the mons is unfinished.
+func NoRepair(c *cephv1.CephCluster) error {
+	if command := c.Annotations[names.MonRepairAnnotation]; command != "" {
 		return fmt.Errorf("the repair `mons %s` is unfinished: run it again, or run `mons abort`", command)
 	}
 	return nil
@@ -81,8 +82,8 @@ func (c cluster) noRepair() error {
 
 // StartMaintenance replaces a daemon's pod with one that has its store and runs nothing. Stopping a
 // running daemon needs a confirmation unless the disruption budget allows it.
-func StartMaintenance(ctx context.Context, p *plugin.Plugin, w plugin.Target, name string, opt Maintenance) (none plugin.Outcome, _ error) {
-	m, err := find(ctx, p, w, name)
+func StartMaintenance(ctx context.Context, env Env, name string, opt Maintenance) (none cli.Outcome, _ error) {
+	m, err := find(ctx, env, name)
 	if err != nil {
 		return none, err
 	}
@@ -91,7 +92,7 @@ func StartMaintenance(ctx context.Context, p *plugin.Plugin, w plugin.Target, na
 		return none, fmt.Errorf("%s is being replaced or removed: finish or cancel that first", name)
 	}
 	if err := m.claimBudget(ctx); err != nil {
-		if err := p.Confirm(fmt.Sprintf("stopping %s may interrupt I/O (%v)", name, err), "yes-really-stop", opt.Confirm); err != nil {
+		if err := env.Confirm(fmt.Sprintf("stopping %s may interrupt I/O (%v)", name, err), "yes-really-stop", opt.Confirm); err != nil {
 			return none, err
 		}
 	}
@@ -100,7 +101,7 @@ func StartMaintenance(ctx context.Context, p *plugin.Plugin, w plugin.Target, na
 			pod.InitContainers = nil
 		}
 	}
-	p.Progress("Stopping %s", d.Name)
+	env.Progress("Stopping %s", d.Name)
 	err = m.hold(ctx, d)
 	if err == nil && m.outdated(opt) {
 		if err = m.deleteCopies(ctx, d); err == nil {
@@ -114,7 +115,7 @@ func StartMaintenance(ctx context.Context, p *plugin.Plugin, w plugin.Target, na
 	if err != nil {
 		return none, fmt.Errorf("%w; run this again, with --skip-init if the store cannot be activated, or run `maintenance stop %s`", err, name)
 	}
-	return plugin.Outcome{Message: d.Name + " is in maintenance", Notes: []string{
+	return cli.Outcome{Message: d.Name + " is in maintenance", Notes: []string{
 		fmt.Sprintf("Enter it with kubectl -n %s exec -it %s -- bash", m.namespace, pods[d.Name].Name),
 		fmt.Sprintf("End it with kubectl castellan -n %s maintenance stop %s", m.namespace, d.Name),
 	}}, nil
@@ -135,16 +136,16 @@ func (m maintained) claimBudget(ctx context.Context) error {
 	if stopped(m.daemon) {
 		return nil
 	}
-	operator, err := m.Connect(ctx, m.namespace)
+	commander, disconnect, err := m.Connect(ctx, m.namespace)
 	if err != nil {
 		return m.unlessUnready(err)
 	}
-	defer operator.Close()
-	ctx, cancel := context.WithTimeout(ctx, remote.QuorumTimeout)
+	defer disconnect()
+	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
 	lostRace := func(err error) bool { return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) }
 	return retry.OnError(retry.DefaultBackoff, lostRace, func() error {
-		b := budget.Budget{Cluster: m.object, Cache: m.Client, Live: m.Client, Ceph: operator.Ceph(m.namespace), Now: m.Now()}
+		b := budget.Budget{Cluster: m.object, Cache: m.Client, Live: m.Client, Ceph: commander, Now: m.Now()}
 		ask, name := b.AskOSDs, ceph.OSDName(osdID(m.daemon))
 		if id, isMon := strings.CutPrefix(m.daemon.Name, monspec.App+"-"); isMon {
 			ask, name = b.AskMons, "mon."+id
@@ -199,16 +200,16 @@ func osdID(d *appsv1.Deployment) int {
 }
 
 // StopMaintenance removes a maintenance pod, also one of Rook's plugin, and then starts the daemon.
-func StopMaintenance(ctx context.Context, p *plugin.Plugin, w plugin.Target, name string) (none plugin.Outcome, _ error) {
-	m, err := find(ctx, p, w, name)
+func StopMaintenance(ctx context.Context, env Env, name string) (none cli.Outcome, _ error) {
+	m, err := find(ctx, env, name)
 	if err != nil {
 		return none, err
 	}
 	if m.copied == nil && !held(m.daemon) {
-		return plugin.Done("%s is not in maintenance", m.daemon.Name), nil
+		return cli.Done("%s is not in maintenance", m.daemon.Name), nil
 	}
 	if err := m.hold(ctx, m.daemon); err != nil { // Rook's plugin labels only the copy
 		return none, err
 	}
-	return plugin.Done("%s is starting", m.daemon.Name), m.release(ctx, always, m.daemon)
+	return cli.Done("%s is starting", m.daemon.Name), m.release(ctx, always, m.daemon)
 }

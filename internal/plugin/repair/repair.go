@@ -1,0 +1,34 @@
+// Package repair restores a resource that is being deleted, destroys a cluster, and connects the plugin to
+// package recovery. Running an interrupted command again continues it.
+package repair
+
+import (
+	"context"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/recovery"
+)
+
+// The confirmations that Rook's plugin also has.
+const (
+	ConfirmRestoreDeleted = "yes"
+	ConfirmDestroy        = "yes-really-destroy-cluster"
+)
+
+// Env lets the commands of package recovery work on the selected cluster.
+func Env(p *plugin.Plugin, w plugin.Target) recovery.Env {
+	return recovery.Env{
+		User: p, Containers: p, Client: p.Client, Now: p.Now, Timeout: p.Timeout, ClusterIDs: p.ClusterIDs, ToolNotFound: plugin.ToolNotFound,
+		Cluster:   func(ctx context.Context) (*cephv1.CephCluster, error) { return p.Cluster(ctx, w) },
+		Namespace: func(ctx context.Context) (string, error) { return p.Namespace(ctx, w) },
+		Connect: func(ctx context.Context, namespace string) (ceph.Commander, func(), error) {
+			operator, err := p.Connect(ctx, namespace)
+			if err != nil {
+				return nil, nil, err
+			}
+			return operator.Ceph(namespace), operator.Close, nil
+		},
+	}
+}

@@ -1,0 +1,79 @@
+// Package recovery brings a broken cluster back: it restores a backup, repairs the mons, and runs the maintenance
+// pods that both need. The plugin and the simulation run it through an Env.
+//
+// The operator keeps running: labels and annotations tell it what to leave alone. Each command checks
+// its input and the caller's permissions first, and keeps its progress in the API server, so that running
+// it again continues it.
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+)
+
+// quorumTimeout is how long a question waits for the mons. It covers one election.
+const quorumTimeout = 5 * time.Second
+
+// Env is all that a command can reach.
+type Env struct {
+	User
+	Containers
+	// Client reads and writes without a cache.
+	Client client.Client
+	Now    func() time.Time
+	// Timeout is the limit of each Await, or 0.
+	Timeout time.Duration
+	// Cluster reads the selected CephCluster. Namespace returns the selected namespace, which may have none.
+	Cluster   func(context.Context) (*cephv1.CephCluster, error)
+	Namespace func(context.Context) (string, error)
+	// Connect reaches Ceph with the operator's credentials.
+	Connect func(ctx context.Context, namespace string) (_ ceph.Commander, disconnect func(), _ error)
+	// ClusterIDs returns the CSI clusterIDs that lead to the cluster in a namespace.
+	ClusterIDs func(ctx context.Context, namespace string) (sets.Set[string], error)
+	// ToolNotFound reports whether ToolOutput failed with ENOENT.
+	ToolNotFound func(error) bool
+}
+
+// User is whoever runs a command.
+type User interface {
+	Progress(format string, args ...any)
+	// Confirm fails unless word was given or is typed.
+	Confirm(what, word, given string) error
+	// Require fails unless the user has all permissions, each as "VERB,VERB RESOURCE[.GROUP][/SUBRESOURCE]".
+	Require(ctx context.Context, namespace string, permissions ...string) error
+	// Await lets time pass until pending returns "" or an error.
+	Await(ctx context.Context, pending func(context.Context) (string, error)) error
+}
+
+// Containers finds the pods of the cluster in a namespace, and runs programs in them.
+type Containers interface {
+	Pods(ctx context.Context, namespace string, opts ...client.ListOption) ([]corev1.Pod, error)
+	// OperatorPod and DaemonPod return a running pod or an error.
+	OperatorPod(ctx context.Context, namespace string) (*corev1.Pod, error)
+	DaemonPod(ctx context.Context, namespace, daemon string) (*corev1.Pod, error)
+	// Run runs a program in a pod's first container.
+	Run(ctx context.Context, pod *corev1.Pod, in io.Reader, out io.Writer, command ...string) error
+	// ToolOutput runs ceph or rados with the operator's credentials.
+	ToolOutput(ctx context.Context, namespace string, command ...string) ([]byte, error)
+}
+
+// LocalCluster is Cluster, but refuses an external one.
+func (e Env) LocalCluster(ctx context.Context) (*cephv1.CephCluster, error) {
+	c, err := e.Cluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if c.Spec.IsExternal() {
+		return nil, fmt.Errorf("the CephCluster %s/%s is external: run this command on its provider", c.Namespace, c.Name)
+	}
+	return c, nil
+}
