@@ -187,6 +187,10 @@ const (
 	// +on=CephCluster +polarity=healthy +see=guides/osds-on-pvcs.md#troubleshooting
 	ConditionDeviceSetsApplied = "DeviceSetsApplied"
 
+	// ConditionOSDSettingsPending lists the parts of spec.storage that existing OSDs do not get, and what would apply each.
+	// +on=CephCluster +polarity=info +see=guides/osd-provisioning.md#edits-and-existing-osds
+	ConditionOSDSettingsPending = "OSDSettingsPending"
+
 	// ConditionDisksAwaitConsent lists the selected disks that are left alone because they were unused when the
 	// cluster was adopted.
 	// +on=CephCluster +polarity=problem +see=getting-started/migrate-from-rook.md#unused-disks

@@ -43,6 +43,7 @@ var conditions = []condition{
 	{"BackupCurrent", "healthy", ""},
 	{"OSDAutoRemoval", "healthy", ""},
 	{"DeviceSetsApplied", "healthy", ""},
+	{"OSDSettingsPending", "info", ""},
 	{"DisksAwaitConsent", "problem", ""},
 	{"EncryptionKeysOwned", "healthy", ""},
 	{"CSIDriversInstalled", "info", ""},

@@ -83,6 +83,11 @@ func (r *Resolver) nodeOf(host string) *corev1.Node {
 	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: host, Labels: map[string]string{r.hostLabel: host}}}
 }
 
+// ListsNode reports whether useAllNodes or spec.storage.nodes covers the node with a kubernetes.io/hostname label.
+func (r *Resolver) ListsNode(host string) bool {
+	return r.cluster.Storage.UseAllNodes || r.entryOf(r.nodeOf(host)) >= 0
+}
+
 // entryOf returns the index of a node's first entry in spec.storage.nodes, or -1.
 func (r *Resolver) entryOf(node *corev1.Node) int {
 	var indexes []int

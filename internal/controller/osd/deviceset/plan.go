@@ -9,6 +9,7 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
@@ -237,8 +238,8 @@ func (p *planner) compare(set Set, m Member) {
 	pvcs := maps.Collect(m.Volumes.All())
 	same := len(pvcs) == len(set.Templates)
 	for role, t := range set.Templates {
-		pvc, class := p.PVCs[pvcs[role]], t.Spec.StorageClassName
-		same = same && pvcs[role] != "" && (pvc == nil || class == nil || ptr.Equal(class, pvc.Spec.StorageClassName))
+		pvc := p.PVCs[pvcs[role]]
+		same = same && pvcs[role] != "" && (pvc == nil || followsTemplate(pvc, t.ToPVC()))
 	}
 	if !same {
 		fields = append(fields, "volumeClaimTemplates")
@@ -246,4 +247,21 @@ func (p *planner) compare(set Set, m Member) {
 	if len(fields) > 0 {
 		p.differ("%s: osd.%d keeps its earlier %s until it is migrated", set.Field, m.ID, strings.Join(fields, " and "))
 	}
+}
+
+// followsTemplate reports whether a PVC has what its template sets, apart from the size and the CRUSH
+// annotations, which apply to existing OSDs.
+func followsTemplate(pvc, template *corev1.PersistentVolumeClaim) bool {
+	want := &corev1.PersistentVolumeClaim{
+		ObjectMeta: metav1.ObjectMeta{Labels: template.Labels, Annotations: maps.Clone(template.Annotations)},
+		Spec: corev1.PersistentVolumeClaimSpec{
+			AccessModes:               template.Spec.AccessModes,
+			Selector:                  template.Spec.Selector,
+			StorageClassName:          template.Spec.StorageClassName,
+			VolumeAttributesClassName: template.Spec.VolumeAttributesClassName,
+		},
+	}
+	maps.DeleteFunc(want.Annotations, func(key, _ string) bool { return strings.HasPrefix(key, "crush") })
+	follows := equality.Semantic.DeepDerivative // ignores what the first argument leaves unset
+	return follows(want.Labels, pvc.Labels) && follows(want.Annotations, pvc.Annotations) && follows(want.Spec, pvc.Spec)
 }

@@ -13,7 +13,7 @@ func TestAffinityIsFoundAtEveryLevel(t *testing.T) {
 	for i, s := range []cephv1.StorageScopeSpec{
 		{Config: config}, {Selection: devices}, {Nodes: []cephv1.Node{{Config: config}}}, {Nodes: []cephv1.Node{{Selection: devices}}},
 	} {
-		if !mentionsAffinity(&s) {
+		if !describesOSDs(&s) {
 			t.Errorf("not found in case %d", i)
 		}
 	}

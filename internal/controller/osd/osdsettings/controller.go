@@ -23,7 +23,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
 )
 
@@ -50,7 +49,7 @@ func Options() kit.Options {
 	}
 }
 
-// firstUp filters for OSDs that became ready or whose record changed.
+// firstUp filters for OSDs that became ready or whose record or class changed.
 func firstUp() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*appsv1.Deployment)
@@ -60,7 +59,8 @@ func firstUp() predicate.Predicate {
 		}
 		becameReady := a.Status.ReadyReplicas == 0 && b.Status.ReadyReplicas > 0
 		recordChanged := a.Annotations[names.OSDRecordAnnotation] != b.Annotations[names.OSDRecordAnnotation]
-		return becameReady || recordChanged
+		newClass := a.Labels[names.DeviceClassLabel] != b.Labels[names.DeviceClassLabel]
+		return becameReady || recordChanged || newClass
 	}}
 }
 
@@ -72,8 +72,11 @@ func classChanged() predicate.Predicate {
 
 // Observed is the input to the plan.
 type Observed struct {
-	Allowed Allowed
-	Desired []Desired
+	Allowed  Allowed
+	Desired  []Desired
+	Existing []Existing
+	// Root is the CRUSH root that the spec names, or "".
+	Root string
 	// Queried is true if there are settings to compare with Ceph. Unreachable is why the query
 	// failed.
 	Queried     bool
@@ -94,7 +97,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err := c.readSets(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
-	observed.Queried = slices.ContainsFunc(observed.Desired, func(w Desired) bool {
+	observed.Root = st.Config[storageconfig.CrushRoot]
+	observed.Queried = observed.Root != "" || slices.ContainsFunc(observed.Desired, func(w Desired) bool {
 		return w.Affinity != nil || observed.Allowed.Class && w.Class != "" || observed.Allowed.Weight && !w.FixedWeight
 	})
 	if !observed.Queried {
@@ -112,7 +116,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 
 // readDesired computes the desired settings of each OSD that has a Deployment.
 func (c *Controller) readDesired(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
-	if observed.Allowed == (Allowed{}) && !mentionsAffinity(&cl.Spec.Storage) {
+	if observed.Allowed == (Allowed{}) && !describesOSDs(&cl.Spec.Storage) {
 		return nil // every OSD that becomes ready would otherwise visit all nodes
 	}
 	set, err := c.Settings(ctx)
@@ -126,29 +130,31 @@ func (c *Controller) readDesired(ctx context.Context, cl *cephv1.CephCluster, ob
 	resolver := selection.NewResolver(&cl.Spec, nodes.Items, set.HostnameLabel)
 	selected := map[string]bool{}
 	for _, n := range resolver.Nodes().Nodes {
-		if observed.Allowed != (Allowed{}) || setsAffinity(n.Selection) {
-			selected[n.Host] = true
-		}
-	}
-	if len(selected) == 0 {
-		return nil
+		selected[n.Host] = true
 	}
 	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the OSDs' Deployments: %w", err)
 	}
 	for _, d := range deps.Items {
-		if !selected[spec.HostOf(&d)] || kube.Skipped(&d) || d.Labels[names.PVCLabel] != "" {
+		if kube.Skipped(&d) || d.Labels[names.PVCLabel] != "" {
 			continue
 		}
 		record, ok := reports.OnDeployment(&d)
 		if !ok {
 			continue
 		}
-		if want, known := desiredOf(resolver, selection.OSD{Record: record.OSD, Host: record.Host}); known {
+		o := selection.OSD{Record: record.OSD, Host: record.Host, Class: d.Labels[names.DeviceClassLabel]}
+		want, known := desiredOf(resolver, o)
+		if !known {
+			continue
+		}
+		observed.Existing = append(observed.Existing, Existing{OSD: o, Spec: resolver.Settings(o), NodeUnlisted: !resolver.ListsNode(o.Host)})
+		if selected[spec.HostOf(&d)] {
 			observed.Desired = append(observed.Desired, want)
 		}
 	}
+	slices.SortFunc(observed.Existing, func(a, b Existing) int { return a.Record.ID - b.Record.ID })
 	slices.SortFunc(observed.Desired, func(a, b Desired) int { return a.ID - b.ID })
 	return nil
 }
@@ -164,7 +170,9 @@ func (c *Controller) readSets(ctx context.Context, cl *cephv1.CephCluster, obser
 		if m.PVC == nil || m.Deployment == nil || kube.Skipped(m.Deployment) {
 			continue
 		}
-		if want, known := desiredOf(resolver, selection.OSD{Record: m.OSD}); known {
+		o := selection.OSD{Record: m.OSD, Class: m.Deployment.Labels[names.DeviceClassLabel]}
+		if want, known := desiredOf(resolver, o); known {
+			observed.Existing = append(observed.Existing, Existing{OSD: o, Spec: resolver.Settings(o)})
 			want.Capacity = m.PVC.Status.Capacity.Storage().AsApproximateFloat64()
 			observed.Desired = append(observed.Desired, want)
 		}
@@ -172,17 +180,9 @@ func (c *Controller) readSets(ctx context.Context, cl *cephv1.CephCluster, obser
 	return err
 }
 
-// mentionsAffinity reports whether any config of the hosts' OSDs has a primary affinity.
-func mentionsAffinity(s *cephv1.StorageScopeSpec) bool {
-	in := func(config map[string]string, devices []cephv1.Device) bool {
-		has := func(d cephv1.Device) bool { return d.Config[storageconfig.PrimaryAffinity] != "" }
-		return config[storageconfig.PrimaryAffinity] != "" || slices.ContainsFunc(devices, has)
-	}
-	return in(s.Config, s.Devices) || slices.ContainsFunc(s.Nodes, func(n cephv1.Node) bool { return in(n.Config, n.Devices) })
-}
-
-func setsAffinity(sel wire.Selection) bool {
-	return sel.Config.PrimaryAffinity != "" || slices.ContainsFunc(sel.Named, func(n wire.Named) bool { return n.Config.PrimaryAffinity != "" })
+// describesOSDs reports whether spec.storage has a config or a list that a host's OSD could differ from.
+func describesOSDs(s *cephv1.StorageScopeSpec) bool {
+	return len(s.Config)+len(s.Devices)+len(s.Nodes) > 0
 }
 
 // readActual reads the current OSD settings from Ceph.
@@ -194,9 +194,10 @@ func readActual(ctx context.Context, commander ceph.Commander, observed *Observe
 	if err != nil {
 		return fmt.Errorf("reading the OSD tree: %w", err)
 	}
+	roots := tree.Buckets("root")
 	for _, n := range tree.Nodes {
 		if n.Type == "osd" {
-			observed.Have[n.ID] = Actual{Class: n.DeviceClass, Affinity: n.PrimaryAffinity, Weight: n.CrushWeight}
+			observed.Have[n.ID] = Actual{Class: n.DeviceClass, Affinity: n.PrimaryAffinity, Weight: n.CrushWeight, Root: roots[n.Name]}
 		}
 	}
 	if !observed.Allowed.Weight {
@@ -217,13 +218,15 @@ func readActual(ctx context.Context, commander ceph.Commander, observed *Observe
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	p := kit.Plan{Conditions: []kit.Condition{pending(observed)}}
 	if !observed.Queried {
-		return kit.Plan{}
+		return p
 	}
 	if observed.Unreachable != "" {
-		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "the settings of OSDs wait for Ceph: " + observed.Unreachable, For: 15 * time.Second}}
+		p.Wait = &kit.Wait{Reason: "MonsNotReady", Message: "the settings of OSDs wait for Ceph: " + observed.Unreachable, For: 15 * time.Second}
+		return p
 	}
-	p := kit.Plan{Next: resyncInterval}
+	p.Next = resyncInterval
 	for _, d := range observed.Desired {
 		// An expanded OSD reports its size some seconds after it is ready.
 		if a, ok := observed.Have[d.ID]; !ok || a.Size > 0 && float64(a.Size) < d.Capacity*(1-tolerance) {

@@ -1,5 +1,5 @@
 // Package osdsettings reconciles the primary affinity of existing OSDs and, if the spec allows it,
-// their device class and CRUSH weight.
+// their device class and CRUSH weight. It reports the settings that only new OSDs get.
 //
 // It never changes an OSD the spec does not cover and never lowers a weight. The OSD daemons are
 // managed by internal/controller/osd.
@@ -32,6 +32,8 @@ type Desired struct {
 type Actual struct {
 	Class    string
 	Affinity float64
+	// Root is the CRUSH root above it, or "".
+	Root string
 	// Weight is the CRUSH weight and Size is in bytes; 0 means unknown.
 	Weight float64
 	Size   uint64
