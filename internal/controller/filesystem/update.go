@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/options"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -169,16 +170,27 @@ func (s *state) planRanks(f *cephv1.CephFilesystem, ranks int, replay, force boo
 		// another version, and are missed there. Ceph before 18.2.4 lacks the setting.
 		do = append(do, child.Refusable{Change: fs.Set(f.Name, "refuse_standby_for_another_fs", true), Errno: syscall.EINVAL})
 	}
+	// announced says that the spec has replaced a setting, unless the filesystem is new or an upgrade asks for it.
+	announced := func(change kit.Action, fromSpec bool, setting, field string) kit.Action {
+		if m.NeverServed() || !fromSpec {
+			return change
+		}
+		return kit.WithEvent{Then: change, Event: options.Replaced(setting+" of filesystem "+f.Name, "spec.metadataServer."+field)}
+	}
 	if m.MaxMDS != ranks {
 		// Warnings do not stop a healthy set of ranks from growing: too few ranks can be their cause.
-		do = append(do, guarded(fs.SetRanks(f.Name, ranks, force || ranks > m.MaxMDS && (m.Serving() || m.NeverServed()))))
+		growsHealthy := ranks > m.MaxMDS && (m.Serving() || m.NeverServed())
+		change := guarded(fs.SetRanks(f.Name, ranks, force || growsHealthy))
+		do = append(do, announced(change, ranks == int(f.Spec.MetadataServer.ActiveCount), "max_mds", "activeCount"))
 	}
 	// Followers are not available for new ranks, so the ranks come first.
 	if m.StandbyReplay() != replay && (!replay || ranks == 1 || len(m.In) >= ranks) {
-		do = append(do, fs.Set(f.Name, "allow_standby_replay", replay))
+		change := fs.Set(f.Name, "allow_standby_replay", replay)
+		do = append(do, announced(change, replay == f.Spec.MetadataServer.ActiveStandby, "allow_standby_replay", "activeStandby"))
 	}
 	if standbys := f.Spec.MetadataServer.Standbys(); m.StandbyCountWanted != standbys {
-		do = append(do, fs.Set(f.Name, "standby_count_wanted", standbys))
+		change := fs.Set(f.Name, "standby_count_wanted", standbys)
+		do = append(do, announced(change, true, "standby_count_wanted", "standbyCount"))
 	}
 	return do
 }
