@@ -56,21 +56,13 @@ func TestEveryCRDHasAController(t *testing.T) {
 // exempt holds patterns for the fields that no code needs to read.
 var exempt = []string{
 	// Deprecated, and without effect in Rook and ceph-csi-operator too.
-	"CephCluster.spec.disruptionManagement.machineDisruptionBudgetNamespace",
-	"CephCluster.spec.disruptionManagement.manageMachineDisruptionBudgets",
-	"CephCluster.spec.disruptionManagement.pgHealthCheckTimeout",
 	"*.enableMetadata",
-	// They apply only to mons or filesystems, which share the type. See docs/status.md.
-	"*.spec.statusCheck.mirror.timeout",
-	// Upstream Ceph has one store, so there is nothing to update.
-	"CephCluster.spec.storage.store.updateStore",
 	// The operator writes it.
 	"ObjectBucketClaim.spec.objectBucketName",
 	// It has no fields.
 	"ClientProfile.spec.nfs",
 	// Details of a feature that is reported as unsupported. Remove the line when implementing it.
 	"CephCluster.spec.mon.floatingMon.*",
-	"CephObjectStore.spec.security.keyRotation.*",
 	"*.spec.*Pool*.mirroring.*",
 	"*.spec.*Pool*.statusCheck.*",
 }

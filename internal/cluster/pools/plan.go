@@ -79,8 +79,16 @@ func withoutEffect(desired []Desired) (messages []string) {
 		} else if r.HybridStorage != nil && r.ReplicasPerFailureDomain > 1 {
 			messages = append(messages, d.Field+".replicated.replicasPerFailureDomain has no effect together with hybridStorage.")
 		}
+		if r := d.Spec.Replicated; r.SubFailureDomain != "" && r.ReplicasPerFailureDomain < 2 {
+			messages = append(messages, d.Field+".replicated.subFailureDomain has no effect unless replicasPerFailureDomain is 2 or more.")
+		}
+		if ec := d.Spec.ErasureCoded; ec.CrushOSDsPerFailureDomain == 1 && int(ec.CrushNumFailureDomains) > d.size() {
+			messages = append(messages, d.Field+".erasureCoded.crushNumFailureDomains has no effect unless crushOSDsPerFailureDomain is 2 or more.")
+		}
+		m := d.Spec.Mirroring
+		mirroring := m.Enabled || m.Mode != "" || m.Peers != nil || len(m.SnapshotSchedules) > 0
 		for field, set := range map[string]bool{
-			"enableRBDStats": d.Spec.EnableRBDStats, "mirroring": d.Spec.Mirroring.Enabled, "statusCheck": d.Spec.StatusCheck != cephv1.MirrorHealthCheckSpec{},
+			"enableRBDStats": d.Spec.EnableRBDStats, "mirroring": mirroring, "statusCheck": d.Spec.StatusCheck != cephv1.MirrorHealthCheckSpec{},
 		} {
 			if set && d.Application != "rbd" {
 				messages = append(messages, d.Field+"."+field+" applies only to a CephBlockPool.")

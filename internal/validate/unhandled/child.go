@@ -30,7 +30,7 @@ func OfChild(obj any) (out []Field) {
 		application("spec.dataPool", store.Spec.DataPool.Application, "rgw")
 		keystone, security := store.Spec.Auth.Keystone, store.Spec.Security
 		add(keystone != nil && keystone.RevocationInterval != nil, "spec.auth.keystone.revocationInterval", "it no longer exists in Ceph")
-		add(security != nil && security.KeyRotation.Enabled, "spec.security.keyRotation", "it applies only to OSDs")
+		add(security != nil && (security.KeyRotation.Enabled || security.KeyRotation.Schedule != ""), "spec.security.keyRotation", "it applies only to OSDs")
 		if security != nil {
 			vault("spec.security.kms", "rgw_crypt_vault_", security.KeyManagementService.ConnectionDetails, add)
 			vault("spec.security.s3", "rgw_crypt_sse_s3_vault_", security.ServerSideEncryptionS3.ConnectionDetails, add)
@@ -57,6 +57,7 @@ func OfChild(obj any) (out []Field) {
 	if p, ok := obj.(*cephv1.CephBlockPool); ok {
 		paths(p.Spec.Mirroring.SnapshotSchedules)
 		interval(p.Spec.StatusCheck.Mirror.Interval, "spec.statusCheck.mirror", add)
+		add(p.Spec.StatusCheck.Mirror.Timeout != "", "spec.statusCheck.mirror.timeout", onlyMonsTimeOut)
 		add(p.Spec.Mirroring.Enabled && p.Spec.IsErasureCoded(), "spec.mirroring",
 			"it has no effect on an erasure coded pool; mirror the replicated pool that holds the images' metadata")
 	}
@@ -66,6 +67,7 @@ func OfChild(obj any) (out []Field) {
 			application(fmt.Sprintf("spec.dataPools[%d]", i), f.Spec.DataPools[i].Application, fs.Application)
 		}
 		interval(f.Spec.StatusCheck.Mirror.Interval, "spec.statusCheck.mirror", add)
+		add(f.Spec.StatusCheck.Mirror.Timeout != "", "spec.statusCheck.mirror.timeout", onlyMonsTimeOut)
 		if _, invalid := Retention(f); invalid != nil {
 			out = append(out, *invalid)
 		}

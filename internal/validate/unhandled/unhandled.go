@@ -74,12 +74,18 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 	_, isDuration := spec.HealthCheck.DaemonHealth.Monitor.EffectiveTimeout(0)
 	add(!isDuration, "spec.healthCheck.daemonHealth.mon.timeout",
 		"it is not a duration, so the default applies; use a value such as 600s, or 0 to disable failover")
+	for i, zone := range mon.Zones {
+		add(zone.Arbiter, fmt.Sprintf("spec.mon.zones[%d].arbiter", i), "it applies only in spec.mon.stretchCluster.zones")
+	}
 	intervals(spec, add)
+	deprecated(spec, add)
+	network(&spec.Network, add)
 	clusterProbes(spec, add)
 	add(spec.CrashCollector.DaysToRetain > MaxCrashDays, "spec.crashCollector.daysToRetain",
 		fmt.Sprintf("it is negative or above %d, so crash reports are kept forever; use a value such as 30, or remove it", MaxCrashDays))
 	modules(spec, add)
 	add(!spec.IsExternal() && len(spec.Monitoring.ExternalMgrEndpoints) > 0, "spec.monitoring.externalMgrEndpoints", "it applies only to external clusters")
+	add(!spec.IsExternal() && spec.Monitoring.ExternalMgrPrometheusPort != 0, "spec.monitoring.externalMgrPrometheusPort", "it applies only to external clusters")
 	add(msgr2Mode.MatchString(spec.CSI.CephFS.KernelMountOptions) && !spec.IsExternal() && !spec.Network.RequiresMsgr2(), "spec.csi.cephfs.kernelMountOptions",
 		"its ms_mode makes mounts fail while the mons are listed with their msgr1 port; set spec.network.connections.requireMsgr2")
 	storage(&spec.Storage, add)
@@ -88,6 +94,8 @@ func Fields(spec *cephv1.ClusterSpec) []Field {
 		add(spec.Security.KeyManagementService.IsEnabled(), "spec.security.kms", onlySets)
 		add(spec.Security.KeyRotation.Enabled, "spec.security.keyRotation", onlySets)
 	}
+	kms := &spec.Security.KeyManagementService
+	add(kms.TokenSecretName != "" && !kms.IsEnabled(), "spec.security.kms.tokenSecretName", "it has no effect without connectionDetails")
 	return append(out, unknownKeys(spec)...)
 }
 
@@ -111,6 +119,26 @@ func intervals(spec *cephv1.ClusterSpec, add adder) {
 	interval(health.Monitor.Interval, at+"mon", add)
 	interval(health.ObjectStorageDaemon.Interval, at+"osd", add)
 	interval(spec.Monitoring.Interval, "spec.monitoring", add)
+	add(health.Status.Timeout != "", at+"status.timeout", onlyMonsTimeOut)
+	add(health.ObjectStorageDaemon.Timeout != "", at+"osd.timeout", onlyMonsTimeOut)
+}
+
+const onlyMonsTimeOut = "it has no effect; only the check of mons has a timeout"
+
+//nolint:staticcheck // reports the deprecated fields
+func deprecated(spec *cephv1.ClusterSpec, add adder) {
+	const at = "spec.disruptionManagement."
+	const instead = "it is deprecated and has no effect, as in Rook; remove it"
+	d := &spec.DisruptionManagement
+	add(d.ManageMachineDisruptionBudgets, at+"manageMachineDisruptionBudgets", instead)
+	add(d.MachineDisruptionBudgetNamespace != "", at+"machineDisruptionBudgetNamespace", instead)
+	add(d.PGHealthCheckTimeout != 0, at+"pgHealthCheckTimeout", instead)
+}
+
+func network(n *cephv1.NetworkSpec, add adder) {
+	add(len(n.Selectors) > 0 && !n.IsMultus(), "spec.network.selectors", "it applies only to the provider multus")
+	add(n.MultiClusterService.ClusterID != "" && !n.MultiClusterService.Enabled, "spec.network.multiClusterService.clusterID",
+		"it has no effect unless enabled is true")
 }
 
 // modules reports the mgr modules that the list cannot turn on or off.
@@ -125,6 +153,7 @@ func modules(spec *cephv1.ClusterSpec, add adder) {
 }
 
 func storage(s *cephv1.StorageScopeSpec, add adder) {
+	const noClaims = "the pods of OSDs have no resource claims; remove it"
 	config(s.Config, "spec.storage.config", add)
 	devices(s.Devices, "spec.storage.devices", add)
 	listed := map[string]bool{}
@@ -134,14 +163,17 @@ func storage(s *cephv1.StorageScopeSpec, add adder) {
 		listed[s.Nodes[i].Name] = true
 		config(s.Nodes[i].Config, at+".config", add)
 		devices(s.Nodes[i].Devices, at+".devices", add)
+		add(len(s.Nodes[i].Resources.Claims) > 0, at+".resources.claims", noClaims)
 		add(len(s.Nodes[i].VolumeClaimTemplates) > 0, at+".volumeClaimTemplates", "only the templates in storageClassDeviceSets create OSDs")
 	}
 	add(len(s.VolumeClaimTemplates) > 0, "spec.storage.volumeClaimTemplates", "only the templates in storageClassDeviceSets create OSDs")
 	for i := range s.StorageClassDeviceSets {
+		add(len(s.StorageClassDeviceSets[i].Resources.Claims) > 0, fmt.Sprintf("spec.storage.storageClassDeviceSets[%d].resources.claims", i), noClaims)
 		add(len(s.StorageClassDeviceSets[i].Config) > 0, fmt.Sprintf("spec.storage.storageClassDeviceSets[%d].config", i),
 			"as in Rook, a set is configured by its other fields and the annotations of its data template")
 	}
 	storeType(s.Store.Type, "spec.storage.store.type", add)
+	add(s.Store.UpdateStore != "", "spec.storage.store.updateStore", "upstream Ceph has one store, so there is nothing to update")
 }
 
 func devices(list []cephv1.Device, path string, add adder) {
