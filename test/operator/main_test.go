@@ -3,6 +3,7 @@
 //
 //	cluster_*   creation, edits and deletion of a CephCluster, driven by watches
 //	diagnose_*  the plugin's why, plan, health and support-bundle
+//	edits_*     an edit of each field in the schemas
 //	external_*  external clusters, and the export
 //	others      wiring, cost and the structure of the code
 package operator_test
