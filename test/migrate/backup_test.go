@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
+	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
@@ -127,6 +128,8 @@ func TestBackupOfEveryKind(t *testing.T) {
 	b.equal("mode", os.FileMode(0o600), must(os.Stat(file)).Mode())
 
 	a := must(plugin.OpenBackup(file, b.keyFile))
+	connection := get(b.fixture, &corev1.Secret{ObjectMeta: meta(objectstore.SecretName("my-store"))})
+	b.equal("has the address of the original's gateways", false, a.Find("Secret", ns, connection.Name) != nil)
 	b.equal("has the OSDs' hosts", true, len(a.OSDHosts) > 0)
 	have := contentsOf(a)
 	want := []string{

@@ -82,7 +82,7 @@ func Advertised(store *cephv1.CephObjectStore) Endpoint {
 
 // Connection is how the operator reaches a store's gateways.
 type Connection struct {
-	// URL bypasses any ingress in front of local gateways.
+	// URL bypasses any ingress in front of local gateways, unless the store was adopted from Rook.
 	URL string
 	// AccessKey and SecretKey are those of AdminUser.
 	AccessKey, SecretKey ceph.Secret

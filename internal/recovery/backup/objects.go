@@ -155,6 +155,10 @@ func (c *collector) cluster(ctx context.Context) error {
 
 // keepSecret keeps the user's Secrets too: the CSI drivers find some by convention, so no reference leads to them.
 func keepSecret(u *object) bool {
+	// The operator derives its connection to a store again. In a clone, the saved address could lead to the original's gateways.
+	if u.GetName() == "rook-ceph-rgw-"+u.GetLabels()[names.ObjectStoreLabel]+"-admin-ops" {
+		return false
+	}
 	kind := text(u, "type")
 	return kind != "helm.sh/release.v1" && kind != names.CopySecretType && kind != string(corev1.SecretTypeDockercfg)
 }

@@ -17,6 +17,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -66,6 +67,8 @@ type fixture struct {
 	runs []string
 	// errorCode is what the gateways answer, if it is set.
 	errorCode string
+	// unreachable matches the hosts that refuse connections, if it is set.
+	unreachable *regexp.Regexp
 	// stuck keeps new pods from becoming ready.
 	stuck bool
 	// listError fails listings.
@@ -149,6 +152,9 @@ func (f *fixture) ListNamespace(ctx context.Context, pool, namespace string, lim
 }
 
 func (f *fixture) RoundTrip(req *http.Request) (*http.Response, error) {
+	if f.unreachable != nil && f.unreachable.MatchString(req.URL.Host) {
+		return nil, syscall.ECONNREFUSED
+	}
 	if strings.HasPrefix(req.URL.Path, "/admin/") {
 		return f.peer.RoundTrip(req)
 	}

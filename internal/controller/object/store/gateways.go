@@ -131,9 +131,13 @@ func (c *controller) observeGateways(ctx context.Context, s *state) {
 		s.probe = &kit.Wait{Reason: ReasonNoGateway, Message: "no gateway has answered yet", For: time.Second}
 		return
 	}
-	store, err := c.stores.Connect(s.Store, connection)
-	if err == nil {
-		err = store.Ping(ctx)
+	err := c.ping(ctx, s.Store, connection)
+	if err != nil && s.bypassesService() {
+		connection.URL = s.serviceEndpoint().URL()
+		if c.ping(ctx, s.Store, connection) == nil {
+			s.connection = connection
+			err = nil
+		}
 	}
 	if w, ok := errors.AsType[*kit.WaitError](err); ok {
 		s.probe = &w.Wait
@@ -142,6 +146,42 @@ func (c *controller) observeGateways(ctx context.Context, s *state) {
 		s.probe = &kit.Wait{Reason: ReasonGatewayError, Message: err.Error(), Blocked: true, For: poll / 2}
 	}
 	s.keysRejected = errors.Is(err, objectstore.ErrKeysRejected)
+}
+
+func (c *controller) ping(ctx context.Context, store *cephv1.CephObjectStore, connection objectstore.Connection) error {
+	opened, err := c.stores.Connect(store, connection)
+	if err != nil {
+		return err
+	}
+	return opened.Ping(ctx)
+}
+
+// serviceEndpoint returns the address of the store's Service, which must exist.
+func (s state) serviceEndpoint() objectstore.Endpoint {
+	endpoint := objectstore.Direct(s.Store)
+	if ip := s.service.Spec.ClusterIP; net.ParseIP(ip) != nil {
+		endpoint.Host = ip // whatever rgw_dns_name is, RGW never takes an address for a bucket
+	}
+	return endpoint
+}
+
+// bypassesService reports whether the operator reaches local gateways at the advertised address, and not at
+// serviceEndpoint. Rook does, and network policies or a service mesh may admit nothing else. So an adopted store
+// keeps that address until it changes, or fails while the Service answers.
+//
+// No store moves in the other direction: in a restored copy of a cluster, the address may lead to the original.
+func (s state) bypassesService() bool {
+	if s.Store.Spec.IsExternal() || s.service == nil {
+		return false
+	}
+	advertised := objectstore.Advertised(s.Store)
+	if advertised == s.serviceEndpoint() {
+		return false
+	}
+	if s.connection.URL == "" {
+		return s.adopted()
+	}
+	return s.connection.URL == advertised.URL()
 }
 
 func (s state) planGateways(cluster access.Cluster) (p kit.Plan) {
@@ -210,14 +250,14 @@ func (s state) publish(trust string, service *corev1.Service, settled bool) []ki
 	if c.AccessKey.IsZero() || s.service == nil {
 		return nil
 	}
-	endpoint := objectstore.Direct(s.Store)
-	if ip := s.service.Spec.ClusterIP; net.ParseIP(ip) != nil {
-		endpoint.Host = ip // whatever rgw_dns_name is, RGW never takes an address for a bucket
-	}
+	endpoint := s.serviceEndpoint()
 	for _, port := range service.Spec.Ports {
 		if !settled && strings.HasPrefix(c.URL, port.Name+"://") { // old pods may lack the other protocol
 			endpoint.Port, endpoint.TLS = port.Port, port.Name == "https"
 		}
+	}
+	if s.bypassesService() {
+		endpoint = objectstore.Advertised(s.Store)
 	}
 	c.URL, c.Trust, c.InsecureSkipVerify = endpoint.URL(), trust, s.Config.Connection.InsecureSkipVerify
 	return []kit.Object{s.Secret(objectstore.SecretName(s.Store.Name), c.Data())}
