@@ -1278,8 +1278,7 @@ spec:
                     minimum: 0
                     type: integer
                   interval:
-                    description: 'Interval between two scrapes, for example 10s. Default:
-                      the Prometheus default.'
+                    description: Interval between two scrapes. The default is 10s.
                     type: string
                   metricsDisabled:
                     description: 'MetricsDisabled turns off the metrics themselves:

@@ -78,7 +78,7 @@ type MonitoringSpec struct {
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535
 	Port int `json:"port,omitempty"`
-	// Interval between two scrapes, for example 10s. Default: the Prometheus default.
+	// Interval between two scrapes. The default is 10s.
 	Interval *metav1.Duration `json:"interval,omitempty"`
 	// Exporter configures ceph-exporter, which serves the performance counters of the daemons of
 	// each node.

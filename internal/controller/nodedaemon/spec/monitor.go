@@ -28,6 +28,9 @@ const (
 // operators.
 const managedByLabel = "rook.io/managedBy"
 
+// defaultScrapeInterval is that of Rook.
+const defaultScrapeInterval = "10s"
+
 // ServiceMonitor builds a ServiceMonitor for the named port of Service app.
 func ServiceMonitor(c podspec.Cluster, app, port string, interval *metav1.Duration, labels cephv1.Labels) *unstructured.Unstructured {
 	setLabel := func(name, value string) any {
@@ -39,7 +42,7 @@ func ServiceMonitor(c podspec.Cluster, app, port string, interval *metav1.Durati
 	if by := labels[managedByLabel]; by != "" {
 		relabelings = append(relabelings, setLabel("managedBy", by))
 	}
-	endpoint := map[string]any{"port": port, "path": "/metrics", "honorLabels": true, "relabelings": relabelings}
+	endpoint := map[string]any{"port": port, "path": "/metrics", "interval": defaultScrapeInterval, "honorLabels": true, "relabelings": relabelings}
 	if interval != nil && interval.Duration > 0 {
 		endpoint["interval"] = promDuration(interval.Duration)
 	}

@@ -13,6 +13,7 @@ metadata:
 spec:
   endpoints:
   - honorLabels: true
+    interval: 10s
     path: /metrics
     port: http-metrics
     relabelings:
