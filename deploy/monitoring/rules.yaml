@@ -20,10 +20,12 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephcertificateerror
           summary: A certificate is invalid
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"CEPHADM_CERT_ERROR"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"CEPHADM_CERT_ERROR"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: critical
           type: ceph_default
@@ -33,10 +35,12 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephcertificatewarning
           summary: A certificate expires soon
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"CEPHADM_CERT_WARNING"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"CEPHADM_CERT_WARNING"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -46,11 +50,14 @@ spec:
             run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdaemoncrash
           summary: A daemon crashed and its report is not archived
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"RECENT_CRASH"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"RECENT_CRASH"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.1.2
           severity: critical
           type: ceph_default
       - alert: CephDaemonSlowOps
@@ -59,10 +66,12 @@ spec:
             kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdaemonslowops
           summary: '{{ $labels.ceph_daemon }} has slow requests'
-        expr: (max by (ceph_daemon) (last_over_time(max without (instance, pod) (ceph_daemon_health_metrics{namespace="rook-ceph",type="SLOW_OPS"})[2m:10s]))
+        expr: (max by (ceph_daemon, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_daemon_health_metrics{namespace="rook-ceph",type="SLOW_OPS"})[2m:10s]))
           > 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -72,11 +81,14 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephhealtherror
           summary: Ceph reports HEALTH_ERR
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_status{namespace="rook-ceph"})[2m:10s]))
+        expr: (max by (container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_status{namespace="rook-ceph"})[2m:10s]))
           == 2) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.2.1
           severity: critical
           type: ceph_default
       - alert: CephHealthWarning
@@ -85,10 +97,12 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephhealthwarning
           summary: Ceph reports HEALTH_WARN
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_status{namespace="rook-ceph"})[2m:10s]))
+        expr: (max by (container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_status{namespace="rook-ceph"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 15m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -98,12 +112,15 @@ spec:
             details, run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephobjectmissing
           summary: Objects are unfound although all OSDs that are in are up
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="OBJECT_UNFOUND"})[2m:10s]))
-          == 1 unless max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="OSD_DOWN"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="OBJECT_UNFOUND"})[2m:10s]))
+          == 1 unless on () max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="OSD_DOWN"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.10.1
           severity: critical
           type: ceph_default
       - alert: CephSlowOps
@@ -112,10 +129,12 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephslowops
           summary: '{{ $value }} requests are slow'
-        expr: (max(last_over_time(max without (instance, pod) (ceph_healthcheck_slow_ops{namespace="rook-ceph"})[2m:10s]))
+        expr: (max by (container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_healthcheck_slow_ops{namespace="rook-ceph"})[2m:10s]))
           > 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -127,10 +146,12 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarefanerror
           summary: A host reports a fan fault
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_FANS"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_FANS"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: critical
           type: ceph_default
@@ -140,10 +161,12 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarememoryerror
           summary: A host reports a memory fault
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_MEMORY"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_MEMORY"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: critical
           type: ceph_default
@@ -153,10 +176,12 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarenetworkerror
           summary: A host reports a network adapter fault
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_NETWORK"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_NETWORK"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: critical
           type: ceph_default
@@ -166,10 +191,12 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarepowererror
           summary: A host reports a power supply fault
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_POWER"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_POWER"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: critical
           type: ceph_default
@@ -179,10 +206,12 @@ spec:
             rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwareprocessorerror
           summary: A host reports a processor fault
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_PROCESSOR"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_PROCESSOR"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: critical
           type: ceph_default
@@ -192,10 +221,12 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#hardwarestorageerror
           summary: A host reports a storage fault
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_STORAGE"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"HARDWARE_STORAGE"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: critical
           type: ceph_default
@@ -207,11 +238,14 @@ spec:
             rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemdamaged
           summary: A filesystem has damaged metadata
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_DAMAGE"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_DAMAGE"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.5.1
           severity: critical
           type: ceph_default
       - alert: CephFilesystemDegraded
@@ -220,11 +254,14 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemdegraded
           summary: An MDS rank has failed or is recovering
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"FS_DEGRADED"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"FS_DEGRADED"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.5.4
           severity: critical
           type: ceph_default
       - alert: CephFilesystemFailureNoStandby
@@ -233,11 +270,14 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemfailurenostandby
           summary: No standby can replace a failed MDS
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"FS_WITH_FAILED_MDS"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"FS_WITH_FAILED_MDS"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.5.5
           severity: critical
           type: ceph_default
       - alert: CephFilesystemInsufficientStandby
@@ -246,10 +286,12 @@ spec:
             rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesysteminsufficientstandby
           summary: A filesystem has too few standbys
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_INSUFFICIENT_STANDBY"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_INSUFFICIENT_STANDBY"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -259,10 +301,12 @@ spec:
             run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemmdsrankslow
           summary: A filesystem has fewer active ranks than configured
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_UP_LESS_THAN_MAX"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_UP_LESS_THAN_MAX"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -272,11 +316,14 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemoffline
           summary: A filesystem has no active MDS
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_ALL_DOWN"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_ALL_DOWN"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.5.3
           severity: critical
           type: ceph_default
       - alert: CephFilesystemReadOnly
@@ -285,11 +332,14 @@ spec:
             rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephfilesystemreadonly
           summary: A filesystem has become read-only
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_READ_ONLY|MDS_HEALTH_READ_ONLY"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MDS_READ_ONLY|MDS_HEALTH_READ_ONLY"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.5.2
           severity: critical
           type: ceph_default
     - name: mgr
@@ -302,10 +352,12 @@ spec:
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellancephmetricsstale
           summary: Ceph's metrics have stopped updating, so the mons may have lost quorum
             or I/O may be blocked
-        expr: (max(up{namespace="rook-ceph",job="rook-ceph-mgr"}) == 1 unless max(changes(ceph_prometheus_collect_duration_seconds_count{namespace="rook-ceph",method="get_health"}[3m]))
+        expr: (max(up{namespace="rook-ceph",job="rook-ceph-mgr"}) == 1 and max(count_over_time(up{namespace="rook-ceph",job="rook-ceph-mgr"}[3m]))
+          >= 2 unless max(changes(ceph_prometheus_collect_duration_seconds_count{namespace="rook-ceph",method="get_health"}[3m]))
           > 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 2m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: critical
           type: ceph_default
@@ -315,11 +367,14 @@ spec:
             cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmgrmodulecrash
           summary: A mgr module crashed
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"RECENT_MGR_MODULE_CRASH"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"RECENT_MGR_MODULE_CRASH"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.6.1
           severity: critical
           type: ceph_default
       - alert: CephMgrPrometheusModuleInactive
@@ -332,6 +387,7 @@ spec:
         for: 1m
         labels:
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.6.2
           severity: critical
           type: ceph_default
       - alert: PrometheusJobExporterMissing
@@ -353,11 +409,12 @@ spec:
             rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#prometheusjobmissing
           summary: Prometheus has no mgr to scrape
-        expr: (absent_over_time(up{namespace="rook-ceph",job="rook-ceph-mgr"}[1m])) unless
-          on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
+        expr: (absent(up{namespace="rook-ceph",job="rook-ceph-mgr"}) and absent_over_time(up{namespace="rook-ceph",job="rook-ceph-mgr"}[1m]))
+          unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.12.1
           severity: critical
           type: ceph_default
     - name: mon
@@ -368,10 +425,12 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmonclockskew
           summary: The clocks of the mons' nodes disagree
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MON_CLOCK_SKEW"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MON_CLOCK_SKEW"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -381,11 +440,14 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmondiskspacecritical
           summary: A mon's filesystem is almost full
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MON_DISK_CRIT"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MON_DISK_CRIT"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.3.2
           severity: critical
           type: ceph_default
       - alert: CephMonDiskspaceLow
@@ -394,10 +456,12 @@ spec:
             rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephmondiskspacelow
           summary: A mon's filesystem is filling up
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MON_DISK_LOW"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"MON_DISK_LOW"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -414,6 +478,7 @@ spec:
           == 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -430,7 +495,9 @@ spec:
           == 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.3.1
           severity: critical
           type: ceph_default
     - name: nodes
@@ -442,9 +509,11 @@ spec:
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephnodediskspacewarning
           summary: '{{ $labels.mountpoint }} on {{ $labels.instance }} will be full within
             five days at its current growth'
-        expr: predict_linear(node_filesystem_avail_bytes{device=~"/.*"}[2d], 5 * 86400)
-          < 0 and node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.4
+        expr: (predict_linear(node_filesystem_avail_bytes{device=~"/.*"}[2d], 5 * 86400)
+          < 0 and node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.4) * on
+          (instance) group_left (nodename) topk by (instance) (1, node_uname_info)
         labels:
+          oid: 1.3.6.1.4.1.50495.1.2.1.8.4
           severity: warning
           type: ceph_default
       - alert: CephNodeInconsistentMTU
@@ -478,6 +547,7 @@ spec:
           >= clamp_min(0.005 * (rate(node_network_receive_packets_total[2m]) + rate(node_network_transmit_packets_total[2m])),
           10)
         labels:
+          oid: 1.3.6.1.4.1.50495.1.2.1.8.2
           severity: warning
           type: ceph_default
       - alert: CephNodeNetworkPacketErrors
@@ -489,6 +559,7 @@ spec:
           > 0) >= clamp_max(0.0001 * (rate(node_network_receive_packets_total[2m]) + rate(node_network_transmit_packets_total[2m])),
           10)
         labels:
+          oid: 1.3.6.1.4.1.50495.1.2.1.8.3
           severity: warning
           type: ceph_default
       - alert: CephNodeRootFilesystemFull
@@ -501,6 +572,7 @@ spec:
           < 0.05 unless node_filesystem_readonly == 1
         for: 5m
         labels:
+          oid: 1.3.6.1.4.1.50495.1.2.1.8.1
           severity: critical
           type: ceph_default
     - name: nvmeof
@@ -515,6 +587,7 @@ spec:
           unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -528,6 +601,7 @@ spec:
           > 128) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -541,6 +615,7 @@ spec:
           >= 0.8) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 10m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -556,6 +631,7 @@ spec:
           on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 10m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -570,6 +646,7 @@ spec:
           > 0) > 0.01) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -585,6 +662,7 @@ spec:
           > 0) > 0.02) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -599,6 +677,7 @@ spec:
           > 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -612,6 +691,7 @@ spec:
           unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -625,6 +705,7 @@ spec:
           unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -638,6 +719,7 @@ spec:
           > 8) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -651,6 +733,7 @@ spec:
           > 4) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -665,6 +748,7 @@ spec:
           > 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 10m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -681,6 +765,7 @@ spec:
           > 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -694,6 +779,7 @@ spec:
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -708,6 +794,7 @@ spec:
           () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -721,6 +808,7 @@ spec:
           > 32) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -734,6 +822,7 @@ spec:
           >= 4096) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -747,6 +836,7 @@ spec:
           >= 128) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -760,6 +850,7 @@ spec:
           > 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1h
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -773,6 +864,7 @@ spec:
           == 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 10m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -871,11 +963,13 @@ spec:
           type: ceph_default
       - alert: CastellanOperatorMetricsMissing
         annotations:
-          description: 'The operator is down, is not scraped or does not manage this cluster.
-            For details, run: kubectl -n rook-ceph describe cephcluster'
+          description: 'The operator is down, is no longer scraped or does not manage
+            this cluster. For details, run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellanoperatormetricsmissing
-          summary: The operator is down, is not scraped or does not manage this cluster
-        expr: absent(last_over_time(max without (instance, pod) (castellan_resources{cluster_namespace="rook-ceph",kind="CephCluster"})[2m:10s]))
+          summary: The operator is down, is no longer scraped or does not manage this
+            cluster
+        expr: absent(castellan_resources{cluster_namespace="rook-ceph",kind="CephCluster"})
+          and on () ({__name__="up",job="rook-ceph-operator-metrics"} or count(last_over_time(castellan_resources{cluster_namespace="rook-ceph",kind="CephCluster"}[1d])))
         for: 10m
         labels:
           namespace: rook-ceph
@@ -916,10 +1010,12 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdevicefailurepredicted
           summary: A disk is expected to fail
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -929,11 +1025,14 @@ spec:
             run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdevicefailurepredictiontoohigh
           summary: More disks are expected to fail than can be drained
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH_TOOMANY"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH_TOOMANY"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.4.7
           severity: critical
           type: ceph_default
       - alert: CephDeviceFailureRelocationIncomplete
@@ -942,10 +1041,12 @@ spec:
             run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephdevicefailurerelocationincomplete
           summary: A disk that is expected to fail still holds data
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH_IN_USE"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"DEVICE_HEALTH_IN_USE"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -955,10 +1056,12 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdbackfillfull
           summary: An OSD is too full to accept backfill
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_BACKFILLFULL"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_BACKFILLFULL"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -968,11 +1071,14 @@ spec:
             cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosddown
           summary: An OSD is down
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_DOWN"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_DOWN"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.4.2
           severity: warning
           type: ceph_default
       - alert: CephOSDDownHigh
@@ -986,7 +1092,9 @@ spec:
           < 5 * 60) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.4.1
           severity: critical
           type: ceph_default
       - alert: CephOSDFlapping
@@ -995,10 +1103,14 @@ spec:
             run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdflapping
           summary: '{{ $labels.ceph_daemon }} keeps going down and up'
-        expr: (changes(max by (ceph_daemon) (ceph_osd_up{namespace="rook-ceph"})[5m:10s])
+        expr: (group by (ceph_daemon, hostname, container, endpoint, job, managedBy, service)
+          (last_over_time(ceph_osd_metadata{namespace="rook-ceph"}[5m])) * on (ceph_daemon)
+          group_left () changes(max by (ceph_daemon) (ceph_osd_up{namespace="rook-ceph"})[5m:10s])
           > 5) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.4.4
           severity: warning
           type: ceph_default
       - alert: CephOSDFull
@@ -1007,11 +1119,14 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdfull
           summary: A full OSD blocks writes
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_FULL"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_FULL"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.4.6
           severity: critical
           type: ceph_default
       - alert: CephOSDHostDown
@@ -1020,11 +1135,14 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdhostdown
           summary: All OSDs of a host are down
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_HOST_DOWN"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_HOST_DOWN"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.4.8
           severity: warning
           type: ceph_default
       - alert: CephOSDInternalDiskSizeMismatch
@@ -1033,10 +1151,12 @@ spec:
             run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdinternaldisksizemismatch
           summary: An OSD's recorded size differs from its device
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"BLUESTORE_DISK_SIZE_MISMATCH"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"BLUESTORE_DISK_SIZE_MISMATCH"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -1046,11 +1166,14 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdnearfull
           summary: An OSD is nearly full
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_NEARFULL"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_NEARFULL"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.4.3
           severity: warning
           type: ceph_default
       - alert: CephOSDReadErrors
@@ -1059,10 +1182,12 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdreaderrors
           summary: An OSD's reads succeed only when retried
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"BLUESTORE_SPURIOUS_READ_ERRORS"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"BLUESTORE_SPURIOUS_READ_ERRORS"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -1072,10 +1197,12 @@ spec:
             kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdtimeoutsclusternetwork
           summary: OSD heartbeats are slow on the cluster network
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_SLOW_PING_TIME_BACK"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_SLOW_PING_TIME_BACK"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -1085,10 +1212,12 @@ spec:
             kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdtimeoutspublicnetwork
           summary: OSD heartbeats are slow on the public network
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_SLOW_PING_TIME_FRONT"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_SLOW_PING_TIME_FRONT"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -1098,10 +1227,12 @@ spec:
             -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephosdtoomanyrepairs
           summary: An OSD has repaired many failed reads
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_TOO_MANY_REPAIRS"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"OSD_TOO_MANY_REPAIRS"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 30s
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -1112,20 +1243,32 @@ spec:
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgimbalance
           summary: The PG count of {{ $labels.ceph_daemon }} is more than 30% off for
             its size and class
-        expr: (abs( (max by (ceph_daemon, device_class) (last_over_time(max without (instance,
-          pod) (ceph_osd_metadata{namespace="rook-ceph"})[2m:10s])) * on (ceph_daemon)
-          group_left () max by (ceph_daemon) ((last_over_time(max without (instance, pod)
-          (ceph_osd_numpg{namespace="rook-ceph"})[2m:10s]) > 0) / (last_over_time(max
+        expr: (group by (ceph_daemon, device_class, hostname, container, endpoint, job,
+          managedBy, service) (last_over_time(max without (instance, pod) (ceph_osd_metadata{namespace="rook-ceph"})[2m:10s]))
+          and on (ceph_daemon) abs( (max by (ceph_daemon, device_class) (last_over_time(max
+          without (instance, pod) (ceph_osd_metadata{namespace="rook-ceph"})[2m:10s]))
+          * on (ceph_daemon) group_left () max by (ceph_daemon) ((last_over_time(max without
+          (instance, pod) (ceph_osd_numpg{namespace="rook-ceph"})[2m:10s]) > 0) / (last_over_time(max
           without (instance, pod) (ceph_osd_stat_bytes{namespace="rook-ceph"})[2m:10s])
           > 0))) / on (device_class) group_left () avg by (device_class) (max by (ceph_daemon,
           device_class) (last_over_time(max without (instance, pod) (ceph_osd_metadata{namespace="rook-ceph"})[2m:10s]))
           * on (ceph_daemon) group_left () max by (ceph_daemon) ((last_over_time(max without
           (instance, pod) (ceph_osd_numpg{namespace="rook-ceph"})[2m:10s]) > 0) / (last_over_time(max
           without (instance, pod) (ceph_osd_stat_bytes{namespace="rook-ceph"})[2m:10s])
-          > 0))) - 1) > 0.3) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
+          > 0))) - 1) > 0.3 and on (ceph_daemon) abs( (max by (ceph_daemon, device_class)
+          (last_over_time(max without (instance, pod) (ceph_osd_metadata{namespace="rook-ceph"})[2m:10s]))
+          * on (ceph_daemon) group_left () max by (ceph_daemon) (last_over_time(max without
+          (instance, pod) (ceph_osd_numpg{namespace="rook-ceph"})[2m:10s]) > 0)) / on
+          (device_class) group_left () avg by (device_class) (max by (ceph_daemon, device_class)
+          (last_over_time(max without (instance, pod) (ceph_osd_metadata{namespace="rook-ceph"})[2m:10s]))
+          * on (ceph_daemon) group_left () max by (ceph_daemon) (last_over_time(max without
+          (instance, pod) (ceph_osd_numpg{namespace="rook-ceph"})[2m:10s]) > 0)) - 1)
+          > 0.3) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.4.5
           severity: warning
           type: ceph_default
     - name: pgs
@@ -1136,11 +1279,14 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgbackfillatrisk
           summary: Full OSDs block backfill
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_BACKFILL_FULL"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_BACKFILL_FULL"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.7.6
           severity: critical
           type: ceph_default
       - alert: CephPGNotDeepScrubbed
@@ -1149,10 +1295,12 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgnotdeepscrubbed
           summary: Deep scrubs are overdue
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_NOT_DEEP_SCRUBBED"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_NOT_DEEP_SCRUBBED"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -1162,10 +1310,12 @@ spec:
             cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgnotscrubbed
           summary: Scrubs are overdue
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_NOT_SCRUBBED"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_NOT_SCRUBBED"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -1175,11 +1325,14 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgrecoveryatrisk
           summary: Full OSDs block recovery
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_RECOVERY_FULL"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_RECOVERY_FULL"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.7.5
           severity: critical
           type: ceph_default
       - alert: CephPGUnavailableBlockingIO
@@ -1188,12 +1341,15 @@ spec:
             kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgunavailableblockingio
           summary: PGs are unavailable although no OSD is down
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="PG_AVAILABILITY"})[2m:10s]))
-          == 1 unless max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="OSD_DOWN"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="PG_AVAILABILITY"})[2m:10s]))
+          == 1 unless on () max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name="OSD_DOWN"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.7.3
           severity: critical
           type: ceph_default
       - alert: CephPGsDamaged
@@ -1202,11 +1358,14 @@ spec:
             rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgsdamaged
           summary: A scrub found inconsistent data
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_DAMAGED|OSD_SCRUB_ERRORS"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"PG_DAMAGED|OSD_SCRUB_ERRORS"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.7.4
           severity: critical
           type: ceph_default
       - alert: CephPGsHighPerOSD
@@ -1215,40 +1374,52 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgshighperosd
           summary: The OSDs hold too many PGs
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"TOO_MANY_PGS"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"TOO_MANY_PGS"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
       - alert: CephPGsInactive
         annotations:
-          description: '{{ $value }} PGs of pool {{ $labels.pool_id }} serve no I/O. For
+          description: '{{ $value }} PGs of pool {{ $labels.name }} serve no I/O. For
             details, run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgsinactive
-          summary: '{{ $value }} PGs of pool {{ $labels.pool_id }} serve no I/O'
-        expr: (max by (pool_id) (last_over_time(max without (instance, pod) (ceph_pg_total{namespace="rook-ceph"})[2m:10s])
-          - last_over_time(max without (instance, pod) (ceph_pg_active{namespace="rook-ceph"})[2m:10s])
-          > 0 or last_over_time(max without (instance, pod) (ceph_pg_stale{namespace="rook-ceph"})[2m:10s])
-          > 0)) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
+          summary: '{{ $value }} PGs of pool {{ $labels.name }} serve no I/O'
+        expr: (group by (pool_id, name, container, endpoint, job, managedBy, service)
+          (last_over_time(max without (instance, pod) (ceph_pool_metadata{namespace="rook-ceph"})[2m:10s]))
+          * on (pool_id) group_left () max by (pool_id) (last_over_time(max without (instance,
+          pod) (ceph_pg_total{namespace="rook-ceph"})[2m:10s]) - last_over_time(max without
+          (instance, pod) (ceph_pg_active{namespace="rook-ceph"})[2m:10s]) > 0 or last_over_time(max
+          without (instance, pod) (ceph_pg_stale{namespace="rook-ceph"})[2m:10s]) > 0))
+          unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.7.1
           severity: critical
           type: ceph_default
       - alert: CephPGsUnclean
         annotations:
-          description: '{{ $value }} PGs of pool {{ $labels.pool_id }} are not clean.
-            For details, run: kubectl -n rook-ceph describe cephcluster'
+          description: '{{ $value }} PGs of pool {{ $labels.name }} are not clean. For
+            details, run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpgsunclean
-          summary: '{{ $value }} PGs of pool {{ $labels.pool_id }} are not clean'
-        expr: (max by (pool_id) (last_over_time(max without (instance, pod) (ceph_pg_total{namespace="rook-ceph"})[2m:10s])
-          - last_over_time(max without (instance, pod) (ceph_pg_clean{namespace="rook-ceph"})[2m:10s]))
-          > 0) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
+          summary: '{{ $value }} PGs of pool {{ $labels.name }} are not clean'
+        expr: (group by (pool_id, name, container, endpoint, job, managedBy, service)
+          (last_over_time(max without (instance, pod) (ceph_pool_metadata{namespace="rook-ceph"})[2m:10s]))
+          * on (pool_id) group_left () max by (pool_id) (last_over_time(max without (instance,
+          pod) (ceph_pg_total{namespace="rook-ceph"})[2m:10s]) - last_over_time(max without
+          (instance, pod) (ceph_pg_clean{namespace="rook-ceph"})[2m:10s])) > 0) unless
+          on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 15m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.7.2
           severity: warning
           type: ceph_default
     - name: pools
@@ -1259,9 +1430,11 @@ spec:
             rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpoolbackfillfull
           summary: A pool is too full for backfill
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"POOL_BACKFILLFULL"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"POOL_BACKFILLFULL"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -1271,27 +1444,33 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpoolfull
           summary: A full pool blocks writes
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"POOL_FULL"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"POOL_FULL"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.9.1
           severity: critical
           type: ceph_default
       - alert: CephPoolGrowthWarning
         annotations:
-          description: 'Pool {{ $labels.pool_id }} will be full within five days at its
-            current growth. For details, run: kubectl -n rook-ceph describe cephcluster'
+          description: 'Pool {{ $labels.name }} will be full within five days at its current
+            growth. For details, run: kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpoolgrowthwarning
-          summary: Pool {{ $labels.pool_id }} will be full within five days at its current
+          summary: Pool {{ $labels.name }} will be full within five days at its current
             growth
-        expr: (predict_linear(max by (pool_id) (ceph_pool_percent_used{namespace="rook-ceph"})[2d:10m],
-          5 * 86400) >= 0.95 and on (pool_id) last_over_time(ceph_pool_percent_used{namespace="rook-ceph"}[5m])
-          and on (pool_id) last_over_time(ceph_pool_percent_used{namespace="rook-ceph"}[1h]
+        expr: (group by (pool_id, name, container, endpoint, job, managedBy, service)
+          (last_over_time(ceph_pool_metadata{namespace="rook-ceph"}[5m])) * on (pool_id)
+          group_left () predict_linear(max by (pool_id) (ceph_pool_percent_used{namespace="rook-ceph"})[2d:10m],
+          5 * 86400) >= 0.95 and on (pool_id) last_over_time(ceph_pool_percent_used{namespace="rook-ceph"}[1h]
           offset 12h)) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1h
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
+          oid: 1.3.6.1.4.1.50495.1.2.1.9.2
           severity: warning
           type: ceph_default
       - alert: CephPoolNearFull
@@ -1300,10 +1479,12 @@ spec:
             describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#cephpoolnearfull
           summary: A pool is nearly full
-        expr: (max(last_over_time(max without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"POOL_NEAR_FULL|POOL_NEARFULL"})[2m:10s]))
+        expr: (max by (name, container, endpoint, job, managedBy, service) (last_over_time(max
+          without (instance, pod) (ceph_health_detail{namespace="rook-ceph",name=~"POOL_NEAR_FULL|POOL_NEARFULL"})[2m:10s]))
           == 1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 5m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -1319,6 +1500,7 @@ spec:
           > 100e6) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: warning
           type: ceph_default
@@ -1334,6 +1516,7 @@ spec:
           on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: critical
           type: ceph_default
@@ -1348,6 +1531,7 @@ spec:
           > 0.1) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: critical
           type: ceph_default
@@ -1361,6 +1545,7 @@ spec:
           > 100) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
         for: 1m
         labels:
+          cluster: rook-ceph
           namespace: rook-ceph
           severity: critical
           type: ceph_default

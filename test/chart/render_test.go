@@ -102,7 +102,9 @@ var cases = map[string]renderCase{
 		CephCluster/rook-ceph .metadata.annotations.castellan\.ceph\.io/default-image quay.io/ceph/ceph:v20.2.4
 		CephCluster/rook-ceph ..requireMsgr2 false
 		CephFilesystemSubVolumeGroup/ceph-filesystem-csi .spec {"filesystemName":"ceph-filesystem","name":"csi","pinning":{"distributed":1}}
-		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-publish-secret-namespace rook-ceph
+		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-stage-secret-namespace rook-ceph
+		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-publish-secret-name
+		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/controller-modify-secret-name
 		StorageClass/ceph-filesystem .parameters.pool ceph-filesystem-data0
 		StorageClass/ceph-bucket .provisioner rook-ceph.ceph.rook.io/bucket
 		NetworkPolicy/castellan-daemons absent
@@ -149,7 +151,7 @@ networkPolicy: {enabled: true, nodeCIDRs: [10.1.0.0/16], clients: [{ipBlock: {ci
 		SecurityContextConstraints/rook-cluster-rook-ceph .allowHostPorts true
 		PrometheusRule/prometheus-ceph-rules .metadata.labels {"prometheus":"rook-prometheus","role":"mine"}
 		PrometheusRule/prometheus-ceph-rules ..rules[?(@.alert=="CephPGImbalance")]
-		PrometheusRule/prometheus-ceph-rules ..rules[?(@.alert=="CephOSDDown")]['for','labels'] 1h {"namespace":"rook-ceph","severity":"critical","type":"ceph_default"}`},
+		PrometheusRule/prometheus-ceph-rules ..rules[?(@.alert=="CephOSDDown")]['for','labels'] 1h {"cluster":"rook-ceph","namespace":"rook-ceph","oid":"1.3.6.1.4.1.50495.1.2.1.4.2","severity":"critical","type":"ceph_default"}`},
 	"plain metrics": {operator, `{operatorMetricsBindAddress: ":8080", monitoring: {serviceMonitor: {enabled: true, labels: {release: mine}}}}`, "", `
 		ServiceMonitor/rook-ceph-operator .spec.endpoints [{"interval":"30s","port":"http-metrics"}]
 		ServiceMonitor/rook-ceph-operator .metadata.labels.release mine
@@ -164,9 +166,18 @@ networkPolicy: {enabled: true, nodeCIDRs: [10.1.0.0/16], clients: [{ipBlock: {ci
 		CephCluster/rook-ceph .spec.cephVersion.image ceph@sha256:1
 		CephCluster/rook-ceph .metadata.annotations
 		Deployment/rook-ceph-tools ..containers[0].image ceph@sha256:1
+		Deployment/rook-ceph-tools ..tolerationSeconds 5
 		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-publish-secret-name
 		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/controller-publish-secret-name rook-csi-rbd-provisioner`},
-	"from Rook 1.21": {cluster, `{rookDefaults: v1.21, cephImage: {tag: v20.2.4}}`, "", `CephCluster/rook-ceph ..requireMsgr2 true`},
+	"from Rook 1.21": {cluster, `{rookDefaults: v1.21, cephImage: {tag: v20.2.4}}`, "", `
+		CephCluster/rook-ceph ..requireMsgr2 true
+		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-publish-secret-name rook-csi-rbd-node
+		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/controller-modify-secret-name rook-csi-rbd-provisioner
+		StorageClass/ceph-filesystem .parameters.csi\.storage\.k8s\.io/node-publish-secret-name`},
+	"from Rook 1.17": {cluster, `{rookDefaults: v1.17, cephImage: {tag: v19.2.2},
+  toolbox: {enabled: true, tolerations: [{key: node.kubernetes.io/unreachable, effect: NoExecute, tolerationSeconds: 60}]}}`, "", `
+		Deployment/rook-ceph-tools ..tolerationSeconds 60
+		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/controller-publish-secret-name`},
 	"drivers for Rook": {drivers, "", "--values=" + drivers + "/values-rook.yaml", `
 		Driver/rook-ceph.rbd.csi.ceph.com .spec.snapshotPolicy
 		Driver/rook-ceph.nfs.csi.ceph.com absent

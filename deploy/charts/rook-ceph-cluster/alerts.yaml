@@ -1,6 +1,9 @@
 # Alerts by group, for templates/prometheusrules.yaml. An alert has either "check", a regular
 # expression for Ceph health codes, or "expr". The severity is "warning" unless "critical" is set.
 #
+# "oid" is the end of the alert's identifier in Ceph's SNMP MIB. TARGET stands for the labels of the scrape
+# target that all mgrs share, which routes and silences may match.
+#
 # "describe" names the resource to inspect. Each alert needs an entry in docs/operations/alerts.md.
 #
 # The template limits every selector of the form ceph_*{...}, castellan_*{...} or up{...} to the cluster.
@@ -10,16 +13,17 @@
 # would resolve all alerts and restart their timers. So the template drops the pod's labels and keeps
 # each last value for two minutes, except in expressions with a range and in rbdmirror and nvmeof.
 cluster:
-  CephHealthError: {expr: "max(ceph_health_status{}) == 2", for: 5m, critical: true, summary: Ceph reports HEALTH_ERR}
-  CephHealthWarning: {expr: "max(ceph_health_status{}) == 1", for: 15m, summary: Ceph reports HEALTH_WARN}
-  CephDaemonCrash: {check: RECENT_CRASH, for: 1m, critical: true, summary: A daemon crashed and its report is not archived}
-  CephSlowOps: {expr: "max(ceph_healthcheck_slow_ops{}) > 0", for: 30s, summary: "{{ $value }} requests are slow"}
+  CephHealthError: {oid: "2.1", expr: "max by (TARGET) (ceph_health_status{}) == 2", for: 5m, critical: true, summary: Ceph reports HEALTH_ERR}
+  CephHealthWarning: {expr: "max by (TARGET) (ceph_health_status{}) == 1", for: 15m, summary: Ceph reports HEALTH_WARN}
+  CephDaemonCrash: {oid: "1.2", check: RECENT_CRASH, for: 1m, critical: true, summary: A daemon crashed and its report is not archived}
+  CephSlowOps: {expr: "max by (TARGET) (ceph_healthcheck_slow_ops{}) > 0", for: 30s, summary: "{{ $value }} requests are slow"}
   CephDaemonSlowOps:
-    expr: max by (ceph_daemon) (ceph_daemon_health_metrics{type="SLOW_OPS"}) > 0
+    expr: max by (ceph_daemon, TARGET) (ceph_daemon_health_metrics{type="SLOW_OPS"}) > 0
     for: 30s
     summary: "{{ $labels.ceph_daemon }} has slow requests"
   CephObjectMissing:
-    expr: max(ceph_health_detail{name="OBJECT_UNFOUND"}) == 1 unless max(ceph_health_detail{name="OSD_DOWN"}) == 1
+    oid: "10.1"
+    expr: max by (name, TARGET) (ceph_health_detail{name="OBJECT_UNFOUND"}) == 1 unless on () max(ceph_health_detail{name="OSD_DOWN"}) == 1
     for: 30s
     critical: true
     summary: Objects are unfound although all OSDs that are in are up
@@ -27,6 +31,7 @@ cluster:
   CephCertificateWarning: {check: CEPHADM_CERT_WARNING, for: 1m, summary: A certificate expires soon}
 mon:
   CephMonDownQuorumAtRisk:
+    oid: "3.1"
     expr: >-
       sum(max by (ceph_daemon) (ceph_mon_quorum_status{})) <= floor(count(max by (ceph_daemon) (ceph_mon_quorum_status{})) / 2) + 1
       and min(ceph_mon_quorum_status{}) == 0
@@ -39,22 +44,32 @@ mon:
       and min(ceph_mon_quorum_status{}) == 0
     for: 30s
     summary: A mon is out of quorum
-  CephMonDiskspaceCritical: {check: MON_DISK_CRIT, for: 1m, critical: true, summary: A mon's filesystem is almost full}
+  CephMonDiskspaceCritical: {oid: "3.2", check: MON_DISK_CRIT, for: 1m, critical: true, summary: A mon's filesystem is almost full}
   CephMonDiskspaceLow: {check: MON_DISK_LOW, for: 5m, summary: A mon's filesystem is filling up}
   CephMonClockSkew: {check: MON_CLOCK_SKEW, for: 1m, summary: The clocks of the mons' nodes disagree}
 mgr:
-  CephMgrModuleCrash: {check: RECENT_MGR_MODULE_CRASH, for: 5m, critical: true, summary: A mgr module crashed}
-  CephMgrPrometheusModuleInactive: {expr: 'max(up{job="rook-ceph-mgr"}) == 0', for: 1m, critical: true, summary: No mgr answers scrapes}
+  CephMgrModuleCrash: {oid: "6.1", check: RECENT_MGR_MODULE_CRASH, for: 5m, critical: true, summary: A mgr module crashed}
+  CephMgrPrometheusModuleInactive: {oid: "6.2", expr: 'max(up{job="rook-ceph-mgr"}) == 0', for: 1m, critical: true, summary: No mgr answers scrapes}
   CastellanCephMetricsStale:
     # Without a quorum, or while it cannot read an RBD pool, the mgr keeps serving its last values.
-    expr: max(up{job="rook-ceph-mgr"}) == 1 unless max(changes(ceph_prometheus_collect_duration_seconds_count{method="get_health"}[3m])) > 0
+    # It takes two scrapes to see a change.
+    expr: >-
+      max(up{job="rook-ceph-mgr"}) == 1 and max(count_over_time(up{job="rook-ceph-mgr"}[3m])) >= 2
+      unless max(changes(ceph_prometheus_collect_duration_seconds_count{method="get_health"}[3m])) > 0
     for: 2m
     critical: true
     summary: Ceph's metrics have stopped updating, so the mons may have lost quorum or I/O may be blocked
-  PrometheusJobMissing: {expr: 'absent_over_time(up{job="rook-ceph-mgr"}[1m])', for: 30s, critical: true, summary: Prometheus has no mgr to scrape}
+  PrometheusJobMissing:
+    oid: "12.1"
+    # The first half allows for long scrape intervals, and the second for a failover.
+    expr: absent(up{job="rook-ceph-mgr"}) and absent_over_time(up{job="rook-ceph-mgr"}[1m])
+    for: 30s
+    critical: true
+    summary: Prometheus has no mgr to scrape
   PrometheusJobExporterMissing: {expr: 'absent(up{job="rook-ceph-exporter"})', for: 30s, critical: true, summary: Prometheus has no ceph-exporter to scrape}
 osd:
   CephOSDDownHigh:
+    oid: "4.1"
     # A rollout stops whole failure domains. The delay lets the operator's metric arrive.
     expr: >-
       avg(max by (ceph_daemon) (ceph_osd_up{})) <= 0.9
@@ -62,10 +77,10 @@ osd:
     for: 1m
     critical: true
     summary: At least 10% of the OSDs are down
-  CephOSDHostDown: {check: OSD_HOST_DOWN, for: 5m, summary: All OSDs of a host are down}
-  CephOSDDown: {check: OSD_DOWN, for: 5m, summary: An OSD is down}
-  CephOSDNearFull: {check: OSD_NEARFULL, for: 5m, summary: An OSD is nearly full}
-  CephOSDFull: {check: OSD_FULL, for: 1m, critical: true, summary: A full OSD blocks writes}
+  CephOSDHostDown: {oid: "4.8", check: OSD_HOST_DOWN, for: 5m, summary: All OSDs of a host are down}
+  CephOSDDown: {oid: "4.2", check: OSD_DOWN, for: 5m, summary: An OSD is down}
+  CephOSDNearFull: {oid: "4.3", check: OSD_NEARFULL, for: 5m, summary: An OSD is nearly full}
+  CephOSDFull: {oid: "4.6", check: OSD_FULL, for: 1m, critical: true, summary: A full OSD blocks writes}
   CephOSDBackfillFull: {check: OSD_BACKFILLFULL, for: 1m, summary: An OSD is too full to accept backfill}
   CephOSDTooManyRepairs: {check: OSD_TOO_MANY_REPAIRS, for: 30s, summary: An OSD has repaired many failed reads}
   CephOSDTimeoutsPublicNetwork: {check: OSD_SLOW_PING_TIME_FRONT, for: 1m, summary: OSD heartbeats are slow on the public network}
@@ -73,36 +88,61 @@ osd:
   CephOSDInternalDiskSizeMismatch: {check: BLUESTORE_DISK_SIZE_MISMATCH, for: 1m, summary: An OSD's recorded size differs from its device}
   CephOSDReadErrors: {check: BLUESTORE_SPURIOUS_READ_ERRORS, for: 30s, summary: An OSD's reads succeed only when retried}
   CephDeviceFailurePredicted: {check: DEVICE_HEALTH, for: 1m, summary: A disk is expected to fail}
-  CephDeviceFailurePredictionTooHigh: {check: DEVICE_HEALTH_TOOMANY, for: 1m, critical: true, summary: More disks are expected to fail than can be drained}
+  CephDeviceFailurePredictionTooHigh: {oid: "4.7", check: DEVICE_HEALTH_TOOMANY, for: 1m, critical: true, summary: More disks are expected to fail than can be drained}
   CephDeviceFailureRelocationIncomplete: {check: DEVICE_HEALTH_IN_USE, for: 1m, summary: A disk that is expected to fail still holds data}
-  CephOSDFlapping: {expr: "changes(max by (ceph_daemon) (ceph_osd_up{})[5m:10s]) > 5", summary: "{{ $labels.ceph_daemon }} keeps going down and up"}
-  CephPGImbalance:
-    # PGs per byte, so that disks of different sizes raise no alarm.
+  CephOSDFlapping:
+    oid: "4.4"
     expr: >-
-      abs(
+      group by (ceph_daemon, hostname, TARGET) (last_over_time(ceph_osd_metadata{}[5m]))
+      * on (ceph_daemon) group_left () changes(max by (ceph_daemon) (ceph_osd_up{})[5m:10s]) > 5
+    summary: "{{ $labels.ceph_daemon }} keeps going down and up"
+  CephPGImbalance:
+    oid: "4.5"
+    # Both the PGs per byte and the PGs must be off. With disks of different sizes, one of them always is.
+    expr: >-
+      group by (ceph_daemon, device_class, hostname, TARGET) (ceph_osd_metadata{}) and on (ceph_daemon) abs(
       (max by (ceph_daemon, device_class) (ceph_osd_metadata{}) * on (ceph_daemon) group_left () max by (ceph_daemon) ((ceph_osd_numpg{} > 0) / (ceph_osd_stat_bytes{} > 0)))
       / on (device_class) group_left () avg by (device_class)
       (max by (ceph_daemon, device_class) (ceph_osd_metadata{}) * on (ceph_daemon) group_left () max by (ceph_daemon) ((ceph_osd_numpg{} > 0) / (ceph_osd_stat_bytes{} > 0)))
       - 1) > 0.3
+      and on (ceph_daemon) abs(
+      (max by (ceph_daemon, device_class) (ceph_osd_metadata{}) * on (ceph_daemon) group_left () max by (ceph_daemon) (ceph_osd_numpg{} > 0))
+      / on (device_class) group_left () avg by (device_class)
+      (max by (ceph_daemon, device_class) (ceph_osd_metadata{}) * on (ceph_daemon) group_left () max by (ceph_daemon) (ceph_osd_numpg{} > 0))
+      - 1) > 0.3
     for: 5m
     summary: "The PG count of {{ $labels.ceph_daemon }} is more than 30% off for its size and class"
 mds:
-  CephFilesystemDamaged: {check: MDS_DAMAGE, for: 1m, critical: true, summary: A filesystem has damaged metadata}
-  CephFilesystemOffline: {check: MDS_ALL_DOWN, for: 1m, critical: true, summary: A filesystem has no active MDS}
-  CephFilesystemDegraded: {check: FS_DEGRADED, for: 1m, critical: true, summary: An MDS rank has failed or is recovering}
-  CephFilesystemFailureNoStandby: {check: FS_WITH_FAILED_MDS, for: 1m, critical: true, summary: No standby can replace a failed MDS}
-  CephFilesystemReadOnly: {check: MDS_READ_ONLY|MDS_HEALTH_READ_ONLY, for: 1m, critical: true, summary: A filesystem has become read-only}
+  CephFilesystemDamaged: {oid: "5.1", check: MDS_DAMAGE, for: 1m, critical: true, summary: A filesystem has damaged metadata}
+  CephFilesystemOffline: {oid: "5.3", check: MDS_ALL_DOWN, for: 1m, critical: true, summary: A filesystem has no active MDS}
+  CephFilesystemDegraded: {oid: "5.4", check: FS_DEGRADED, for: 1m, critical: true, summary: An MDS rank has failed or is recovering}
+  CephFilesystemFailureNoStandby: {oid: "5.5", check: FS_WITH_FAILED_MDS, for: 1m, critical: true, summary: No standby can replace a failed MDS}
+  CephFilesystemReadOnly: {oid: "5.2", check: MDS_READ_ONLY|MDS_HEALTH_READ_ONLY, for: 1m, critical: true, summary: A filesystem has become read-only}
   CephFilesystemMDSRanksLow: {check: MDS_UP_LESS_THAN_MAX, for: 1m, summary: A filesystem has fewer active ranks than configured}
   CephFilesystemInsufficientStandby: {check: MDS_INSUFFICIENT_STANDBY, for: 1m, summary: A filesystem has too few standbys}
 pgs:
   # A PG that loses all its OSDs at once stays "active", and becomes "stale".
-  CephPGsInactive: {expr: "max by (pool_id) (ceph_pg_total{} - ceph_pg_active{} > 0 or ceph_pg_stale{} > 0)", for: 5m, critical: true, summary: "{{ $value }} PGs of pool {{ $labels.pool_id }} serve no I/O"}
-  CephPGsUnclean: {expr: "max by (pool_id) (ceph_pg_total{} - ceph_pg_clean{}) > 0", for: 15m, summary: "{{ $value }} PGs of pool {{ $labels.pool_id }} are not clean"}
-  CephPGsDamaged: {check: PG_DAMAGED|OSD_SCRUB_ERRORS, for: 5m, critical: true, summary: A scrub found inconsistent data}
-  CephPGRecoveryAtRisk: {check: PG_RECOVERY_FULL, for: 1m, critical: true, summary: Full OSDs block recovery}
-  CephPGBackfillAtRisk: {check: PG_BACKFILL_FULL, for: 1m, critical: true, summary: Full OSDs block backfill}
+  CephPGsInactive:
+    oid: "7.1"
+    expr: >-
+      group by (pool_id, name, TARGET) (ceph_pool_metadata{})
+      * on (pool_id) group_left () max by (pool_id) (ceph_pg_total{} - ceph_pg_active{} > 0 or ceph_pg_stale{} > 0)
+    for: 5m
+    critical: true
+    summary: "{{ $value }} PGs of pool {{ $labels.name }} serve no I/O"
+  CephPGsUnclean:
+    oid: "7.2"
+    expr: >-
+      group by (pool_id, name, TARGET) (ceph_pool_metadata{})
+      * on (pool_id) group_left () max by (pool_id) (ceph_pg_total{} - ceph_pg_clean{}) > 0
+    for: 15m
+    summary: "{{ $value }} PGs of pool {{ $labels.name }} are not clean"
+  CephPGsDamaged: {oid: "7.4", check: PG_DAMAGED|OSD_SCRUB_ERRORS, for: 5m, critical: true, summary: A scrub found inconsistent data}
+  CephPGRecoveryAtRisk: {oid: "7.5", check: PG_RECOVERY_FULL, for: 1m, critical: true, summary: Full OSDs block recovery}
+  CephPGBackfillAtRisk: {oid: "7.6", check: PG_BACKFILL_FULL, for: 1m, critical: true, summary: Full OSDs block backfill}
   CephPGUnavailableBlockingIO:
-    expr: max(ceph_health_detail{name="PG_AVAILABILITY"}) == 1 unless max(ceph_health_detail{name="OSD_DOWN"}) == 1
+    oid: "7.3"
+    expr: max by (name, TARGET) (ceph_health_detail{name="PG_AVAILABILITY"}) == 1 unless on () max(ceph_health_detail{name="OSD_DOWN"}) == 1
     for: 1m
     critical: true
     summary: PGs are unavailable although no OSD is down
@@ -111,32 +151,39 @@ pgs:
   CephPGsHighPerOSD: {check: TOO_MANY_PGS, for: 1m, summary: The OSDs hold too many PGs}
 pools:
   CephPoolGrowthWarning:
+    oid: "9.2"
     # Despite its name, the metric is a ratio from 0 to 1.
     # The pool must still exist, and be old enough to have a trend.
     expr: >-
-      predict_linear(max by (pool_id) (ceph_pool_percent_used{})[2d:10m], 5 * 86400) >= 0.95
-      and on (pool_id) last_over_time(ceph_pool_percent_used{}[5m])
+      group by (pool_id, name, TARGET) (last_over_time(ceph_pool_metadata{}[5m]))
+      * on (pool_id) group_left () predict_linear(max by (pool_id) (ceph_pool_percent_used{})[2d:10m], 5 * 86400) >= 0.95
       and on (pool_id) last_over_time(ceph_pool_percent_used{}[1h] offset 12h)
     for: 1h
-    summary: "Pool {{ $labels.pool_id }} will be full within five days at its current growth"
+    summary: "Pool {{ $labels.name }} will be full within five days at its current growth"
   CephPoolBackfillFull: {check: POOL_BACKFILLFULL, summary: A pool is too full for backfill}
-  CephPoolFull: {check: POOL_FULL, for: 1m, critical: true, summary: A full pool blocks writes}
+  CephPoolFull: {oid: "9.1", check: POOL_FULL, for: 1m, critical: true, summary: A full pool blocks writes}
   CephPoolNearFull: {check: POOL_NEAR_FULL|POOL_NEARFULL, for: 5m, summary: A pool is nearly full}
 nodes:
   CephNodeRootFilesystemFull:
+    oid: "8.1"
     expr: node_filesystem_avail_bytes{mountpoint="/"} / node_filesystem_size_bytes < 0.05 unless node_filesystem_readonly == 1
     for: 5m
     critical: true
     summary: "Less than 5% of the root filesystem of {{ $labels.instance }} is free"
   CephNodeDiskspaceWarning:
-    expr: predict_linear(node_filesystem_avail_bytes{device=~"/.*"}[2d], 5 * 86400) < 0 and node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.4
+    oid: "8.4"
+    expr: >-
+      (predict_linear(node_filesystem_avail_bytes{device=~"/.*"}[2d], 5 * 86400) < 0 and node_filesystem_avail_bytes / node_filesystem_size_bytes < 0.4)
+      * on (instance) group_left (nodename) topk by (instance) (1, node_uname_info)
     summary: "{{ $labels.mountpoint }} on {{ $labels.instance }} will be full within five days at its current growth"
   CephNodeNetworkPacketDrops:
+    oid: "8.2"
     expr: >-
       rate(node_network_receive_drop_total{device!="lo"}[2m]) + rate(node_network_transmit_drop_total[2m])
       >= clamp_min(0.005 * (rate(node_network_receive_packets_total[2m]) + rate(node_network_transmit_packets_total[2m])), 10)
     summary: "{{ $labels.device }} on {{ $labels.instance }} drops packets"
   CephNodeNetworkPacketErrors:
+    oid: "8.3"
     expr: >-
       (rate(node_network_receive_errs_total{device!="lo"}[2m]) + rate(node_network_transmit_errs_total[2m]) > 0)
       >= clamp_max(0.0001 * (rate(node_network_receive_packets_total[2m]) + rate(node_network_transmit_packets_total[2m])), 10)
@@ -154,9 +201,12 @@ hardware:
   HardwareFanError: {check: HARDWARE_FANS, for: 30s, critical: true, summary: A host reports a fan fault}
 operator:
   CastellanOperatorMetricsMissing:
-    expr: absent(castellan_resources{kind="CephCluster"})
+    # Rook's values do not scrape the operator, so it must be a target or have had metrics. It may run in any namespace.
+    expr: >-
+      absent(castellan_resources{kind="CephCluster"})
+      and on () ({__name__="up",job="rook-ceph-operator-metrics"} or count(last_over_time(castellan_resources{kind="CephCluster"}[1d])))
     for: 10m
-    summary: The operator is down, is not scraped or does not manage this cluster
+    summary: The operator is down, is no longer scraped or does not manage this cluster
   CastellanOperatorMemoryLow:
     expr: max(castellan_operator_memory_wanted_bytes{}) / 1048576
     summary: "The operator is close to its memory limit; set it to {{ $value }}Mi"

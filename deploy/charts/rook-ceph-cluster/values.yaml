@@ -155,7 +155,7 @@ cephBlockPools:
       enabled: true
       name: ceph-block
       isDefault: true
-      # Omit the Secret parameters that the release in rookDefaults did not have.
+      # Adjust the Secret parameters, which are those of Rook 1.18 to 1.20, to the release in rookDefaults.
       useRookDefaults: true
       parameters:
         imageFormat: "2"
@@ -166,13 +166,14 @@ cephBlockPools:
         csi.storage.k8s.io/controller-expand-secret-namespace: "{{ .Release.Namespace }}"
         csi.storage.k8s.io/controller-publish-secret-name: rook-csi-rbd-provisioner
         csi.storage.k8s.io/controller-publish-secret-namespace: "{{ .Release.Namespace }}"
-        csi.storage.k8s.io/controller-modify-secret-name: rook-csi-rbd-provisioner
-        csi.storage.k8s.io/controller-modify-secret-namespace: "{{ .Release.Namespace }}"
         csi.storage.k8s.io/node-stage-secret-name: rook-csi-rbd-node
         csi.storage.k8s.io/node-stage-secret-namespace: "{{ .Release.Namespace }}"
-        csi.storage.k8s.io/node-publish-secret-name: rook-csi-rbd-node
-        csi.storage.k8s.io/node-publish-secret-namespace: "{{ .Release.Namespace }}"
         csi.storage.k8s.io/fstype: ext4
+        # Rook 1.21 adds these, for VolumeAttributesClasses.
+        # csi.storage.k8s.io/controller-modify-secret-name: rook-csi-rbd-provisioner
+        # csi.storage.k8s.io/controller-modify-secret-namespace: "{{ .Release.Namespace }}"
+        # csi.storage.k8s.io/node-publish-secret-name: rook-csi-rbd-node
+        # csi.storage.k8s.io/node-publish-secret-namespace: "{{ .Release.Namespace }}"
 
 # Each entry creates the pools <name> and <name>-metadata.
 cephECBlockPools: []

@@ -190,6 +190,9 @@ tests:
     input_series:
       - {series: 'ceph_osd_up{namespace="rook-ceph",ceph_daemon="osd.0"}', values: 0+0x10}
       - {series: 'ceph_health_detail{namespace="rook-ceph",name="OBJECT_UNFOUND"}', values: 1+0x10}
+      - {series: 'ceph_pool_metadata{namespace="rook-ceph",pool_id="1",name="vms",job="rook-ceph-mgr"}', values: 1+0x10}
+      - {series: 'ceph_pool_metadata{namespace="rook-ceph",pool_id="2",name="fine",job="rook-ceph-mgr"}', values: 1+0x10}
+      - {series: 'ceph_health_detail{namespace="rook-ceph",name="OSD_FULL",job="rook-ceph-mgr"}', values: 1+0x10}
       - {series: 'ceph_pg_total{namespace="rook-ceph",pool_id="1"}', values: 8+0x10}
       - {series: 'ceph_pg_active{namespace="rook-ceph",pool_id="1"}', values: 8+0x10}
       - {series: 'ceph_pg_stale{namespace="rook-ceph",pool_id="1"}', values: 2+0x10}
@@ -198,12 +201,59 @@ tests:
       - {series: 'ceph_pg_stale{namespace="rook-ceph",pool_id="2"}', values: 0+0x10}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname=~"CephObjectMissing|CephPGsInactive",alertstate="firing"})', eval_time: 6m, exp_samples: [{labels: '{}', value: 2}]}
+      - expr: count by (cluster, job, name) (ALERTS{alertname=~"CephOSDFull|CephPGsInactive",alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{cluster="rook-ceph",job="rook-ceph-mgr",name="OSD_FULL"}', value: 1}
+          - {labels: '{cluster="rook-ceph",job="rook-ceph-mgr",name="vms"}', value: 1}
 
   - name: a new pool grows for 14 hours and is deleted
     interval: 2m
     input_series:
       - {series: 'ceph_pool_percent_used{namespace="rook-ceph",pool_id="1"}', values: 0+0.001x420 stale}
+      - {series: 'ceph_pool_metadata{namespace="rook-ceph",pool_id="1",name="vms"}', values: 1+0x420 stale}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname=~"CephPoolGrowthWarning",alertstate="firing"})', eval_time: 2h, exp_samples: []}
       - {expr: 'count(ALERTS{alertname=~"CephPoolGrowthWarning",alertstate="firing"})', eval_time: 14h, exp_samples: [{labels: '{}', value: 1}]}
       - {expr: 'count(ALERTS{alertname=~"CephPoolGrowthWarning",alertstate="firing"})', eval_time: 14h10m, exp_samples: []}
+
+  - name: a healthy cluster with Rook's values, rare scrapes, and a replica on each of two unequal disks
+    interval: 4m
+    input_series:
+      - {series: 'up{namespace="rook-ceph",job="rook-ceph-mgr"}', values: 1+0x15}
+      - {series: 'up{namespace="rook-ceph",job="rook-ceph-exporter"}', values: 1+0x15}
+      - {series: 'ceph_prometheus_collect_duration_seconds_count{namespace="rook-ceph",method="get_health"}', values: 1+1x15}
+      - {series: 'ceph_osd_metadata{namespace="rook-ceph",ceph_daemon="osd.0",hostname="node0"}', values: 1+0x15}
+      - {series: 'ceph_osd_numpg{namespace="rook-ceph",ceph_daemon="osd.0"}', values: 100+0x15}
+      - {series: 'ceph_osd_stat_bytes{namespace="rook-ceph",ceph_daemon="osd.0"}', values: 1000+0x15}
+      - {series: 'ceph_osd_metadata{namespace="rook-ceph",ceph_daemon="osd.1",hostname="node1"}', values: 1+0x15}
+      - {series: 'ceph_osd_numpg{namespace="rook-ceph",ceph_daemon="osd.1"}', values: 100+0x15}
+      - {series: 'ceph_osd_stat_bytes{namespace="rook-ceph",ceph_daemon="osd.1"}', values: 4000+0x15}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (last_over_time(ALERTS[15m]))', eval_time: 15m, exp_samples: []}
+
+  - name: an operator that never answered, an OSD that flaps and has too many PGs, and a filling node
+    interval: 30s
+    input_series:
+      - {series: 'up{namespace="operators",job="rook-ceph-operator-metrics"}', values: 0+0x25}
+      - {series: 'ceph_osd_up{namespace="rook-ceph",ceph_daemon="osd.2"}', values: 1+0x15 0 1 0 1 0 1 0}
+      - {series: 'node_filesystem_avail_bytes{instance="x",device="/dev/sda"}', values: 30-1x25}
+      - {series: 'node_filesystem_size_bytes{instance="x",device="/dev/sda"}', values: 100+0x25}
+      - {series: 'node_uname_info{instance="x",nodename="node0"}', values: 1+0x25}
+      - {series: 'ceph_osd_metadata{namespace="rook-ceph",ceph_daemon="osd.0",hostname="node0"}', values: 1+0x15}
+      - {series: 'ceph_osd_numpg{namespace="rook-ceph",ceph_daemon="osd.0"}', values: 100+0x15}
+      - {series: 'ceph_osd_stat_bytes{namespace="rook-ceph",ceph_daemon="osd.0"}', values: 1000+0x15}
+      - {series: 'ceph_osd_metadata{namespace="rook-ceph",ceph_daemon="osd.1",hostname="node1"}', values: 1+0x15}
+      - {series: 'ceph_osd_numpg{namespace="rook-ceph",ceph_daemon="osd.1"}', values: 100+0x15}
+      - {series: 'ceph_osd_stat_bytes{namespace="rook-ceph",ceph_daemon="osd.1"}', values: 1000+0x15}
+      - {series: 'ceph_osd_metadata{namespace="rook-ceph",ceph_daemon="osd.2",hostname="node2"}', values: 1+0x15}
+      - {series: 'ceph_osd_numpg{namespace="rook-ceph",ceph_daemon="osd.2"}', values: 180+0x15}
+      - {series: 'ceph_osd_stat_bytes{namespace="rook-ceph",ceph_daemon="osd.2"}', values: 1000+0x15}
+    promql_expr_test:
+      - expr: count by (alertname, hostname, nodename) (ALERTS{alertname=~".*(MetricsMissing|Flapping|Imbalance|DiskspaceWarning)",alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="CastellanOperatorMetricsMissing"}', value: 1}
+          - {labels: '{alertname="CephOSDFlapping",hostname="node2"}', value: 1}
+          - {labels: '{alertname="CephPGImbalance",hostname="node2"}', value: 1}
+          - {labels: '{alertname="CephNodeDiskspaceWarning",nodename="node0"}', value: 1}

@@ -54,13 +54,16 @@ snapshots, metadata, omap, encryption, spec, labels, annotations}.
 {{- $list := list -}}
 {{- range $type := list "rbd" "cephfs" "nfs" "nvmeof" -}}
 {{- $d := get $root.Values.drivers $type | default dict -}}
+{{- $name := $d.name | default (print $type ".csi.ceph.com") -}}
+{{- $live := dict -}}
+{{- if $root.Capabilities.APIVersions.Has "csi.ceph.io/v1/Driver" -}}
+{{- $live = lookup "csi.ceph.io/v1" "Driver" $root.Release.Namespace $name -}}
+{{- end -}}
 {{- $enabled := $d.enabled -}}
-{{- if and (kindIs "invalid" $enabled) $d.name ($root.Capabilities.APIVersions.Has "csi.ceph.io/v1/Driver") -}}
-{{- $live := lookup "csi.ceph.io/v1" "Driver" $root.Release.Namespace $d.name -}}
+{{- if and (kindIs "invalid" $enabled) $d.name $live -}}
 {{- $enabled = eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $live) $root.Release.Name -}}
 {{- end -}}
 {{- if $enabled -}}
-{{- $name := $d.name | default (print $type ".csi.ceph.com") -}}
 {{- if not (regexMatch (printf "^(.+\\.)?%s\\.csi\\.ceph\\.com$" $type) $name) -}}
 {{- include "castellan.warn" (list $root (printf "drivers.%s.name does not end in %s.csi.ceph.com, so the operator does not run %s as a driver of that type" $type $type $name)) -}}
 {{- end -}}
@@ -70,6 +73,10 @@ snapshots, metadata, omap, encryption, spec, labels, annotations}.
 {{- with $spec.log }}{{ $_ := set $spec "log" (mergeOverwrite (deepCopy (($root.Values.operatorConfig.driverSpecDefaults).log | default dict)) .) }}{{ end -}}
 {{- $spec = include "ceph-csi-drivers.spec" $spec | fromYaml -}}
 {{- if and (eq $type "nvmeof") (not $spec.snapshotPolicy) }}{{ $_ := set $spec "snapshotPolicy" "none" }}{{ end -}}
+{{- /* With another policy, the kubelet would start or cease to change the group and mode of users' files. */ -}}
+{{- if not (or $spec.fsGroupPolicy $defaults.fsGroupPolicy) -}}
+{{- with ($live.spec).fsGroupPolicy }}{{ $_ := set $spec "fsGroupPolicy" . }}{{ end -}}
+{{- end -}}
 {{- $controller := $spec.controllerPlugin | default dict -}}
 {{- $node := $spec.nodePlugin | default dict -}}
 {{- $controllerAccount := $controller.serviceAccountName | default (printf "%s-ctrlplugin-sa" $base) -}}

@@ -54,10 +54,8 @@ for. A lenient class is one for which Rook's chart dropped parameters.
 {{- $class := dict "provisioner" ($v.provisioner | default $provisioner) "reclaimPolicy" ($v.reclaimPolicy | default "Delete") "volumeBindingMode" ($v.volumeBindingMode | default "Immediate") -}}
 {{- $parameters := .parameters -}}
 {{- include "rook-ceph-cluster.addParameters" (list .root $parameters $v.parameters) -}}
-{{- range $operation, $before := dict "controller-publish" "<1.18" "controller-modify" "<1.21" "node-publish" "<1.21" -}}
-{{- if and $v.useRookDefaults (include "rook-ceph-cluster.fromRook" (list $.root $before)) -}}
-{{- $parameters = omit $parameters (printf "csi.storage.k8s.io/%s-secret-name" $operation) (printf "csi.storage.k8s.io/%s-secret-namespace" $operation) -}}
-{{- end -}}
+{{- if and $v.useRookDefaults (include "rook-ceph-cluster.fromRook" (list .root "<1.18")) -}}
+{{- $parameters = omit $parameters "csi.storage.k8s.io/controller-publish-secret-name" "csi.storage.k8s.io/controller-publish-secret-namespace" -}}
 {{- end -}}
 {{- $annotations := deepCopy ($v.annotations | default dict) -}}
 {{- if not $bucket -}}
@@ -116,8 +114,15 @@ allowVolumeExpansion: {{ ne (toString $v.allowVolumeExpansion) "false" }}
 {{/* All StorageClasses. */}}
 {{- define "rook-ceph-cluster.storageClasses" -}}
 {{- range $i, $pool := .Values.cephBlockPools }}
+{{- $parameters := dict "clusterID" $.Release.Namespace "pool" .name }}
+{{- if and (.storageClass).useRookDefaults (include "rook-ceph-cluster.fromRook" (list $ ">=1.21")) }}
+{{- range $operation, $user := dict "controller-modify" "provisioner" "node-publish" "node" }}
+{{- $_ := set $parameters (printf "csi.storage.k8s.io/%s-secret-name" $operation) (print "rook-csi-rbd-" $user) }}
+{{- $_ := set $parameters (printf "csi.storage.k8s.io/%s-secret-namespace" $operation) $.Release.Namespace }}
+{{- end }}
+{{- end }}
 {{ include "rook-ceph-cluster.storageClass" (dict "root" $ "key" (printf "cephBlockPools[%d]" $i) "name" .name "values" .storageClass "type" "rbd"
-  "parameters" (dict "clusterID" $.Release.Namespace "pool" .name)) }}
+  "parameters" $parameters) }}
 {{- end }}
 
 {{- range $i, $pool := .Values.cephECBlockPools }}

@@ -8,7 +8,7 @@
 {{- range $group, $alerts := .Files.Get "alerts.yaml" | fromYaml }}
 {{- $rules := list }}
 {{- range $name, $alert := $alerts }}
-{{- $expr := .expr | default (printf "max(ceph_health_detail{name=~%q}) == 1" .check) }}
+{{- $expr := .expr | default (printf "max by (name, TARGET) (ceph_health_detail{name=~%q}) == 1" .check) | replace "TARGET" "container, endpoint, job, managedBy, service" }}
 {{- $scoped := regexReplaceAll `\b(ceph_\w+|up)\{` $expr (printf "${1}{%s=%q," (eq $group "rbdmirror" | ternary "cluster" "namespace") $namespace) }}
 {{- $scoped = regexReplaceAll `\bcastellan_\w+\{` $scoped (printf "${0}cluster_namespace=%q," $namespace) | replace ",}" "}" }}
 {{- if not (or (contains "[" $expr) (has $group (list "rbdmirror" "nvmeof"))) }}
@@ -18,6 +18,8 @@
 {{- $scoped = printf "(%s) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace=%q}[5m])" $scoped $namespace }}
 {{- end }}
 {{- $labels := dict "type" "ceph_default" "severity" (empty .critical | ternary "warning" "critical") }}
+{{- with .oid }}{{ $_ := set $labels "oid" (print "1.3.6.1.4.1.50495.1.2.1." .) }}{{ end }}
+{{- if regexMatch `\bceph_\w+\{` $expr }}{{ $_ := set $labels "cluster" $namespace }}{{ end }}
 {{- $description := print .summary "." }}
 {{- if ne $scoped $expr }}
 {{- $_ := set $labels "namespace" $namespace }}

@@ -10,6 +10,11 @@
 {{- if $security.privileged }}{{ $security = omit $security "allowPrivilegeEscalation" }}{{ end }}
 {{- $container := include "castellan.nonEmpty" (dict "resources" $v.resources "securityContext" $security "imagePullPolicy" ((.Values.cephImage).imagePullPolicy | default "IfNotPresent")) }}
 {{- $labels := merge (dict "app" "rook-ceph-tools") ($v.labels | default dict) | toYaml }}
+{{- $tolerations := $v.tolerations | default list }}
+{{- $unreachable := "node.kubernetes.io/unreachable" }}
+{{- if not (contains $unreachable (toJson $tolerations)) }}
+{{- $tolerations = prepend $tolerations (dict "key" $unreachable "operator" "Exists" "effect" "NoExecute" "tolerationSeconds" 5) }}
+{{- end }}
 {{- $network := (.Values.cephClusterSpec).network | default dict -}}
 apiVersion: apps/v1
 kind: Deployment
@@ -38,7 +43,7 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: 1
-      {{- include "castellan.nonEmpty" (pick $v "tolerations" "affinity" "priorityClassName") | nindent 6 }}
+      {{- include "castellan.nonEmpty" (set (pick $v "affinity" "priorityClassName") "tolerations" $tolerations) | nindent 6 }}
       {{- if or $network.hostNetwork (eq (toString $network.provider) "host") }}
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
