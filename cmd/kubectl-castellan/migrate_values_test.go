@@ -15,8 +15,8 @@ func TestMigrateChecksValuesWithoutCluster(t *testing.T) {
 		values, flags, want string
 		err                 error
 	}{
-		{"csi: {enableRbdDriver: true}", "", "moved to drivers.rbd.enabled in the chart ceph-csi-drivers\n\nOnly the values were checked", nil},
-		{"cephBlockPools: pool", "--server http://127.0.0.1:1", "BLOCKING chart rook-ceph-cluster: cephBlockPools must be a list", plugin.ExitCode(2)},
+		{"csi: {enableRbdDriver: true}", "", "Could not read:\n  the cluster: ", nil},
+		{"cephBlockPools: pool", "--server http://127.0.0.1:1", "Blockers:\n  chart rook-ceph-cluster: cephBlockPools must be a list", plugin.ExitCode(2)},
 		{"cephBlockPools: pool", "-o json", `"blocking": true`, plugin.ExitCode(2)},
 	} {
 		file := filepath.Join(t.TempDir(), "values.yaml")

@@ -174,7 +174,7 @@ func TestMigrateCheckFindsTheChart(t *testing.T) {
 	}
 	var text strings.Builder
 	must(t, migrateCheck(t, "testdata/users/flux.yaml", tempFile(t, "csi: {enableLiveness: null, nfs: {enabled: true}}")).Render(&text))
-	if want := "Values:\n  chart rook-ceph: csi.nfs has no effect: it moved to drivers.nfs.enabled in the chart ceph-csi-drivers\n" +
+	if want := "Blockers: none\nChanges and warnings:\n  chart rook-ceph: csi.nfs has no effect: it moved to drivers.nfs.enabled in the chart ceph-csi-drivers\n" +
 		"  chart rook-ceph-cluster: monitoring.rulesNamespace has no effect"; !strings.HasPrefix(text.String(), want) {
 		t.Errorf("got:\n%swant:\n%s", &text, want)
 	}

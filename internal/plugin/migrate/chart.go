@@ -77,8 +77,32 @@ func (r helmRelease) lookup(ctx context.Context, apiVersion, kind, namespace, na
 	return u.Object, nil
 }
 
-// check runs the template castellan.check, and returns the messages that Helm would print.
-func (c chart) check(ctx context.Context, r helmRelease, values object) (refusals, warnings []string, err error) {
+// evaluation is what a chart makes of its values.
+type evaluation struct {
+	// refusals and warnings are the messages that Helm would print.
+	refusals, warnings []string
+	// values are merged with the defaults, and converted to their types.
+	values object
+
+	templates *template.Template
+	root      object
+}
+
+// into renders a template in the chart's context, and decodes the resulting YAML.
+func (e evaluation) into(target any, text string) error {
+	t, err := e.templates.New("query").Parse(text)
+	if err != nil {
+		return err
+	}
+	var b strings.Builder
+	if err := t.Execute(&b, e.root); err != nil {
+		return err
+	}
+	return yaml.Unmarshal([]byte(b.String()), target)
+}
+
+// check runs the template castellan.check.
+func (c chart) check(ctx context.Context, r helmRelease, values object) (evaluation, error) {
 	t := template.New("").Option("missingkey=zero")
 	t.Funcs(sprig.HermeticTxtFuncMap()).Funcs(helmFuncs(t)).Funcs(template.FuncMap{
 		"lookup": func(apiVersion, kind, namespace, name string) (object, error) {
@@ -87,7 +111,7 @@ func (c chart) check(ctx context.Context, r helmRelease, values object) (refusal
 	})
 	const shared = "charts/" + string(operatorChart) + "/templates/" // the other charts link to these
 	if _, err := t.ParseFS(deploy.Charts, shared+"_shared.tpl", shared+"_values.tpl", "charts/"+string(c)+"/templates/_*.tpl"); err != nil {
-		return nil, nil, fmt.Errorf("loading the chart %s: %w", c, err)
+		return evaluation{}, fmt.Errorf("loading the chart %s: %w", c, err)
 	}
 	root := object{
 		"Values": merge(decode[object](c.Get("values.yaml")), values), "Files": c,
@@ -97,14 +121,15 @@ func (c chart) check(ctx context.Context, r helmRelease, values object) (refusal
 		"Capabilities": object{"APIVersions": r, "KubeVersion": object{"Version": "v2.0.0"}},
 	}
 	if err := t.ExecuteTemplate(&strings.Builder{}, "castellan.check", root); err != nil {
-		return nil, nil, fmt.Errorf("checking the values of the chart %s: %w", c, err)
+		return evaluation{}, fmt.Errorf("checking the values of the chart %s: %w", c, err)
 	}
 	messages := func(set string) []string {
 		m, _, _ := unstructured.NestedFieldNoCopy(root, "castellan", set)
 		found, _ := m.(object)
 		return sets.List(sets.KeySet(found))
 	}
-	return messages("refusals"), messages("warnings"), nil
+	clean, _ := root["Values"].(object)
+	return evaluation{refusals: messages("refusals"), warnings: messages("warnings"), values: clean, templates: t, root: root}, nil
 }
 
 // helmFuncs returns the functions that Helm adds to Sprig's.

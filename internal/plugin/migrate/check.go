@@ -42,6 +42,8 @@ type Report struct {
 	Unfinished findings `json:"unfinished"`
 	// Restarts lists the workloads whose pods adoption replaces.
 	Restarts findings `json:"restarts"`
+	// Unread lists what the check could not take into account.
+	Unread findings `json:"unread"`
 	// Next holds the shell commands of the migration. It is empty unless Ready.
 	Next []string `json:"next"`
 }
@@ -119,6 +121,8 @@ func (in *Installation) Check() Report {
 	for _, p := range problems {
 		r.Unsupported.add(in.Settings(), false, "%s: %s", p.Key, p.Message)
 	}
+	r.Unread = findings{{Object: "Ceph and the disks", Message: "the check relies on the status that Rook wrote"}}
+	in.checkCharts(&r)
 	if r.Ready = !slices.ContainsFunc(slices.Concat(r.Unsupported, r.Unfinished), func(f Finding) bool { return f.Blocking }); r.Ready {
 		r.Next = in.commands()
 	}
@@ -164,11 +168,6 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 	in.checkStorage(cl, f)
 	if cl.Spec.Storage.Migration.Confirmation != "" {
 		f.add(cl, true, "spec.storage.migration.confirmation: Castellan does not continue a migration of Rook; remove it first")
-	}
-	for i, m := range cl.Spec.Mgr.Modules {
-		if m.Name == "rook" && m.Enabled {
-			f.add(cl, false, "spec.mgr.modules[%d]: the rook module is disabled, which respawns the mgrs inside their pods", i)
-		}
 	}
 	if v, err := release.ParseLabel(ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{}).Version); err == nil {
 		if verdict := release.Supported(v, cl.Spec.CephVersion.AllowUnsupported); !verdict.OK() {

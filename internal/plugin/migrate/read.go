@@ -35,6 +35,8 @@ type Installation struct {
 	// resources are the custom resources. objects also has the built-in kinds beside them.
 	resources, objects []client.Object
 	nodes              []corev1.Node
+	// given holds the values that the user has passed for each chart.
+	given map[chart]object
 }
 
 // Read reads the installation whose operator is in namespace or, unless explicit is set, the only

@@ -145,7 +145,8 @@ func network(n *cephv1.NetworkSpec, add adder) {
 func modules(spec *cephv1.ClusterSpec, add adder) {
 	for i, m := range spec.Mgr.Modules {
 		at := fmt.Sprintf("spec.mgr.modules[%d]", i)
-		add(m.Name == "rook" && m.Enabled, at, "the rook module is not supported and stays disabled; remove the entry")
+		add(m.Name == "rook" && m.Enabled, at,
+			"the rook module is disabled, so `ceph orch` and the dashboard pages that need it do not work, and mgrs that ran it respawn once; remove the entry")
 		add(m.Name == "crash" && !m.Enabled, at, "the crash module is always on; remove the entry")
 		add(m.Name == "dashboard" && m.Enabled != spec.Dashboard.Enabled, at, "it has no effect; use spec.dashboard.enabled")
 		add(m.Name == "prometheus" && m.Enabled == spec.Monitoring.MetricsDisabled, at, "it has no effect; use spec.monitoring.metricsDisabled")

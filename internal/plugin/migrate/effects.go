@@ -1,0 +1,204 @@
+package migrate
+
+import (
+	"encoding/json"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/util/version"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/csi/layout"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// chartOfKind names the chart that installs the operator's Deployment, CephClusters and Drivers.
+var chartOfKind = map[string]chart{"Deployment": operatorChart, "CephCluster": clusterChart, "Driver": driversChart}
+
+// templated reports whether obj seems to come from `helm template`, as under Argo CD, where a chart cannot see it.
+func (in *Installation) templated(obj client.Object) bool {
+	if obj.GetAnnotations()[releaseAnnotation] != "" {
+		return false
+	}
+	operator := in.operators[0].Object
+	fromChart := operator.GetLabels()["helm.sh/chart"] != ""
+	tracked := obj.GetAnnotations()["argocd.argoproj.io/tracking-id"] != ""
+	withoutRelease := tracked || operator.GetAnnotations()[releaseAnnotation] == ""
+	return fromChart && withoutRelease
+}
+
+// checkCharts names the charts whose values were not given, and the values that a chart needs if it cannot see the cluster.
+func (in *Installation) checkCharts(r *Report) {
+	unread := sets.New[string]()
+	for _, obj := range append([]client.Object{in.operators[0].Object}, in.resources...) {
+		c := chartOfKind[kit.KindOf(obj)]
+		fromChart := obj.GetAnnotations()[releaseAnnotation] != "" || in.templated(obj)
+		if c != "" && fromChart && in.given[c] == nil {
+			unread.Insert(string(c))
+		}
+	}
+	if len(unread) > 0 {
+		r.Unread = append(r.Unread, Finding{Object: "the values of " + strings.Join(sets.List(unread), ", "), Message: "pass them with --values CHART=FILE"})
+	}
+	for _, cl := range all[*cephv1.CephCluster](in, "") {
+		if in.templated(cl) && valueAt[string](in.given[clusterChart], "rookDefaults") == "" {
+			r.Unsupported.add(cl, false, "if you switch the chart %s, add {rookDefaults: %s, %s} to keep its StorageClasses and Ceph version",
+				clusterChart, in.rookDefaults(cl), imageValue(cl.Spec.CephVersion.Image))
+		}
+	}
+	for _, d := range all[*csiv1.Driver](in, "") {
+		policy := d.Spec.FsGroupPolicy
+		isDefault := policy == "" || policy == storagev1.FileFSGroupPolicy
+		if in.templated(d) && !isDefault && in.given[driversChart] == nil {
+			r.Unsupported.add(d, false, "if you switch the chart %s, set fsGroupPolicy: %s for this driver, or the kubelet changes the group of files",
+				driversChart, policy)
+		}
+	}
+}
+
+// rookDefaults returns the minor release of Rook that has written a cluster's daemons, such as "v1.20".
+func (in *Installation) rookDefaults(cl *cephv1.CephCluster) string {
+	for _, d := range all[*appsv1.Deployment](in, cl.Namespace) {
+		if v, err := version.ParseGeneric(d.Labels["rook-version"]); err == nil {
+			return fmt.Sprintf("v%d.%d", v.Major(), v.Minor())
+		}
+	}
+	return "<the version of Rook's chart>"
+}
+
+// imageValue returns the value of the cluster chart that pins the version of a Ceph image, as YAML.
+func imageValue(image string) string {
+	name, tag, _ := strings.Cut(path.Base(image), ":")
+	if tag == "" || strings.Contains(name, "@") {
+		return fmt.Sprintf("cephClusterSpec: {cephVersion: {image: %q}}", image)
+	}
+	return fmt.Sprintf("cephImage: {tag: %q}", tag)
+}
+
+// checkVersion refuses the version of a chart of Rook that cannot be adopted. A range is left to the check of the cluster.
+func (c chart) checkVersion(text string) findings {
+	v, err := version.ParseGeneric(text)
+	if err != nil || c == driversChart || v.Major() != 1 || v.Minor() >= 14 {
+		return nil
+	}
+	return findings{c.finding(true, fmt.Sprintf("Rook %s cannot be adopted; upgrade to Rook 1.14 first", text))}
+}
+
+// ignoredByRook finds the values of the cluster chart that have no effect in Rook's chart, but do in this one.
+func ignoredByRook(values object) findings {
+	var keys []string
+	add := func(set bool, key string) {
+		if set {
+			keys = append(keys, key)
+		}
+	}
+	add(valueAt[bool](values, "monitoring", "metricsDisabled"), "monitoring.metricsDisabled")
+	for _, list := range []string{"cephBlockPools", "cephECBlockPools", "cephFileSystems"} {
+		for i, entry := range valueAt[[]any](values, list) {
+			at := fmt.Sprintf("%s[%d].", list, i)
+			class := valueAt[object](entry, "storageClass")
+			expands, isSet := class["allowVolumeExpansion"].(bool)
+			add(isSet && !expands, at+"storageClass.allowVolumeExpansion")
+			if list != "cephECBlockPools" {
+				continue
+			}
+			add(valueAt[string](class, "provisioner") != "", at+"storageClass.provisioner")
+			add(len(valueAt[object](class, "parameters")) > 0, at+"storageClass.parameters")
+			for _, key := range sets.List(sets.KeySet(valueAt[object](entry, "parameters"))) {
+				add(!slices.Contains([]string{"clusterID", "imageFormat", "imageFeatures"}, key), at+"parameters."+key)
+			}
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	return findings{clusterChart.finding(false, "Rook ignores these values, and Castellan does not; remove them to change nothing: "+strings.Join(keys, ", "))}
+}
+
+// renderedDrivers is the template for what driverChanges needs from the drivers chart.
+const renderedDrivers = `
+drivers: {{ include "ceph-csi-drivers.list" . | nindent 2 }}
+{{- if .Values.operatorConfig.create }}
+defaults: {{ include "ceph-csi-drivers.spec" .Values.operatorConfig.driverSpecDefaults | nindent 2 }}
+{{- end }}`
+
+// driverChanges compares the effective settings of the existing Drivers with those that the drivers chart would give them.
+func (in *Installation) driverChanges(e evaluation, namespace string) (f findings, err error) {
+	var rendered struct {
+		Drivers []struct {
+			Type, Name string
+			Spec       csiv1.DriverSpec
+		}
+		Defaults *csiv1.DriverSpec
+	}
+	if err := e.into(&rendered, renderedDrivers); err != nil {
+		return nil, err
+	}
+	liveDefaults := &csiv1.DriverSpec{}
+	if config := named[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName); config != nil && config.Spec.DriverSpecDefaults != nil {
+		liveDefaults = config.Spec.DriverSpecDefaults
+	}
+	if rendered.Defaults == nil {
+		rendered.Defaults = liveDefaults
+	}
+	for _, d := range rendered.Drivers {
+		live := named[*csiv1.Driver](in, namespace, d.Name)
+		if live == nil {
+			continue
+		}
+		before := effectiveSettings(live.Spec, liveDefaults)
+		after := effectiveSettings(d.Spec, rendered.Defaults)
+		chosen := d.Spec.FsGroupPolicy != "" || rendered.Defaults.FsGroupPolicy != ""
+		if policy := before["fsGroupPolicy"]; !chosen && policy != after["fsGroupPolicy"] {
+			f.add(live, true, "the kubelet would start to change the group and mode of files; set drivers.%s.fsGroupPolicy: %s in the chart %s",
+				d.Type, policy, driversChart)
+		}
+		if changed := changedFields("", before, after); len(changed) > 0 {
+			f.add(live, false, "the chart %s changes %s", driversChart, strings.Join(changed, ", "))
+		}
+	}
+	return f, nil
+}
+
+func effectiveSettings(spec csiv1.DriverSpec, defaults *csiv1.DriverSpec) object {
+	merged := layout.Merge(spec, defaults)
+	if merged.ImageSet == nil {
+		merged.ImageSet = defaults.ImageSet
+	}
+	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(&merged) // it was decoded from JSON
+	return fields
+}
+
+// changedFields describes each difference between two nested maps as "a.b from 1 to 2".
+func changedFields(prefix string, before, after object) (changed []string) {
+	for _, key := range sets.List(sets.KeySet(before).Union(sets.KeySet(after))) {
+		oldMap, wasMap := before[key].(object)
+		newMap, isMap := after[key].(object)
+		if wasMap || isMap {
+			changed = append(changed, changedFields(prefix+key+".", oldMap, newMap)...)
+			continue
+		}
+		from := settingText(before[key])
+		to := settingText(after[key])
+		if from != to {
+			changed = append(changed, fmt.Sprintf("%s%s from %s to %s", prefix, key, from, to))
+		}
+	}
+	return changed
+}
+
+func settingText(value any) string {
+	if value == nil || value == "" {
+		return "unset"
+	}
+	text, _ := json.Marshal(value) // it was decoded from JSON
+	return string(text)
+}

@@ -1,0 +1,143 @@
+package migrate
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta/testrestmapper"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+func valuesFrom(t *testing.T, text string) ValuesFiles {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "values.yaml")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	values, err := ReadValues([]string{file})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return values
+}
+
+// expectScreen checks that a report shows each text, or does not if it starts with "!".
+func expectScreen(t *testing.T, r plugin.Result, texts ...string) {
+	t.Helper()
+	var screen strings.Builder
+	if err := r.Render(&screen); err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range texts {
+		if rest, absent := strings.CutPrefix(text, "!"); strings.Contains(screen.String(), rest) == absent {
+			t.Errorf("want %q in:\n%s", text, &screen)
+		}
+	}
+}
+
+func TestCheckOfValuesAlone(t *testing.T) {
+	const flux = "{kind: HelmRelease, metadata: {name: a}, spec: {chart: {spec: {chart: %s, version: %s}}, %s}}"
+	for values, want := range map[string][]string{
+		fmt.Sprintf(flux, operatorChart, "v1.14.0", "valuesFrom: [{name: b}]"):            {"Blockers: none", "Could not read:\n  HelmRelease a: valuesFrom;", "!Ready"},
+		fmt.Sprintf(flux, operatorChart, "v1.13.10", ""):                                  {"Blockers:\n  chart rook-ceph: Rook v1.13.10 cannot", "Not ready"},
+		fmt.Sprintf(flux, operatorChart, "0.1.0", `values: {logLevel: "${LEVEL:=INFO}"}`): {"Blockers: none", "variables such as ${LEVEL"},
+		fmt.Sprintf(flux, driversChart, "1.0.1", ""):                                      {"Blockers: none", "Could not read:\n  the cluster"},
+
+		"{kind: Application, spec: {source: {chart: rook-ceph, targetRevision: v1.12.x, helm: {valueFiles: [a], parameters: [{}]}}}}": {
+			"v1.12.x cannot", "valueFiles, parameters;",
+		},
+		"logLevel: INFO\n---\nmonitoring: {enabled: true}": {"their chart is not known"},
+		"toolbox: {enabled: true}":                         {"warnings: none"},
+		`{monitoring: {metricsDisabled: true}, cephECBlockPools: [{name: a, parameters: {imageFormat: "2", mapOptions: b}, storageClass: {allowVolumeExpansion: false}}]}`: {
+			": monitoring.metricsDisabled, cephECBlockPools[0].storageClass.allowVolumeExpansion, cephECBlockPools[0].parameters.mapOptions\n",
+		},
+	} {
+		r, err := valuesFrom(t, values).Check(t.Context(), "rook-ceph")
+		if err != nil {
+			t.Fatal(err)
+		}
+		expectScreen(t, r, want...)
+	}
+}
+
+// fromCharts has a Driver like those of ceph-csi-drivers 1.0.1, whose empty list masks the default tolerations.
+const fromCharts = `
+- {apiVersion: apps/v1, kind: Deployment, metadata: {name: rook-ceph-operator, labels: {helm.sh/chart: rook-ceph}},
+   spec: {template: {spec: {containers: [{image: "rook/ceph:v1.20.6", args: [ceph, operator]}]}}}}
+- {apiVersion: apps/v1, kind: Deployment, metadata: {name: rook-ceph-mon-a, labels: {app: rook-ceph-mon, rook_cluster: rook-ceph, rook-version: v1.20.6}},
+   spec: {selector: {}, template: {spec: {containers: [{name: mon, image: "mirror:5000/ceph:v19.2.3"}]}}}}
+- {apiVersion: ceph.rook.io/v1, kind: CephCluster, metadata: {name: rook-ceph}, spec: {cephVersion: {image: "mirror:5000/ceph:v19.2.3"}}}
+- {apiVersion: csi.ceph.io/v1, kind: OperatorConfig, metadata: {name: ceph-csi-operator-config},
+   spec: {driverSpecDefaults: {nodePlugin: {tolerations: [{operator: Exists}]}}}}
+- {apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: cephfs.csi.ceph.com},
+   spec: {fsGroupPolicy: None, grpcTimeout: 30, controllerPlugin: {replicas: 1}, nodePlugin: {tolerations: []}}}`
+
+func TestCheckOfChartsAgainstTheCluster(t *testing.T) {
+	s := runtime.NewScheme()
+	if err := errors.Join(scheme.AddToScheme(s), cephv1.AddToScheme(s), csiv1.AddToScheme(s)); err != nil {
+		t.Fatal(err)
+	}
+	const tolerant = "operatorConfig: {driverSpecDefaults: {nodePlugin: {tolerations: [{operator: Exists}]}}}"
+	for _, c := range []struct {
+		helm   bool
+		values string
+		want   []string
+	}{
+		{true, tolerant, []string{
+			"!fsGroupPolicy", "!rookDefaults", "grpcTimeout from 30 to 150", "controllerPlugin.replicas from 1 to unset",
+			`nodePlugin.tolerations from unset to [{"operator":"Exists"}]`, "the values of rook-ceph, rook-ceph-cluster: pass",
+		}},
+		{true, "drivers: {cephfs: {fsGroupPolicy: File}}", []string{`fsGroupPolicy from "None" to "File"`, "!kubelet"}},
+		{true, "operatorConfig: {driverSpecDefaults: {fsGroupPolicy: File}}", []string{`fsGroupPolicy from "None" to "File"`, "!kubelet"}},
+		{false, tolerant, []string{"Blockers:\n  Driver", "set drivers.cephfs.fsGroupPolicy: None", `{rookDefaults: v1.20, cephImage: {tag: "v19.2.3"}}`}},
+		{false, "{rookDefaults: v1.20, cephImage: {tag: v19.2.3}}", []string{"!rookDefaults", "set fsGroupPolicy: None for this driver"}},
+	} {
+		builder := fake.NewClientBuilder().WithScheme(s).WithRESTMapper(testrestmapper.TestOnlyStaticRESTMapper(s))
+		builder.WithIndex(&appsv1.Deployment{}, "metadata.name", func(obj client.Object) []string { return []string{obj.GetName()} })
+		for _, fields := range decode[[]any](fromCharts) {
+			u := &unstructured.Unstructured{Object: valueAt[object](fields)}
+			u.SetNamespace("rook-ceph")
+			if c.helm {
+				u.SetAnnotations(map[string]string{releaseAnnotation: string(chartOfKind[u.GetKind()]), "meta.helm.sh/release-namespace": "rook-ceph"})
+			}
+			builder.WithObjects(u)
+		}
+		api := builder.Build()
+		in, err := Read(t.Context(), api, "rook-ceph", true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		// Unlike an API server, the fake drops empty lists.
+		all[*csiv1.Driver](in, "")[0].Spec.NodePlugin.Tolerations = []corev1.Toleration{}
+		r, err := valuesFrom(t, c.values).CheckWith(t.Context(), api, in)
+		if err != nil {
+			t.Fatal(err)
+		}
+		expectScreen(t, r, c.want...)
+	}
+}
+
+func TestLargeReportFitsOneScreen(t *testing.T) {
+	r := Report{Operators: []string{"Rook"}}
+	for i := range 1000 {
+		r.Restarts = append(r.Restarts, Finding{Object: fmt.Sprint("osd-", i), Message: "its image differs"})
+		r.Unsupported = append(r.Unsupported, Finding{Object: "pool", Message: fmt.Sprint("change ", i)})
+	}
+	r.Unfinished = findings{{Object: "mon\na", Message: "it is\ndown", Blocking: true}}
+	expectScreen(t, r, "Blockers:\n  mon a: it is down\nRestarts:\n  osd-0 and 999 more: its image differs\nChanges",
+		"change 7\n  and 992 more: read them with -o json\nCould not read")
+}
