@@ -97,6 +97,7 @@ nav:
       - reference/csi-behavior.md
       - reference/differences.md
       - reference/rook-manifests.md
+      - reference/migration.md
       - reference/invalid-objects.md
       - API:
           - ceph.rook.io: reference/ceph.md

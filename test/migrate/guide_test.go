@@ -112,9 +112,9 @@ func followGuide(t *testing.T, bin, method, install string) {
 	sh(guide.Migration.Section(t, "1. Check and back up")...)
 	var report migrate.Report
 	f.check(json.Unmarshal(sh("kubectl castellan migrate check -o json"), &report))
-	forth, back := guide.Migration.Section(t, "With manifests"), guide.Migration.Section(t, "Back to Rook's manifests")
+	forth, back := guide.Adoption.Section(t, "With manifests"), guide.Adoption.Section(t, "Back to Rook's manifests")
 	if method == "Helm" {
-		forth, back = guide.Migration.Section(t, "With Helm"), guide.Migration.Section(t, "Back to Rook's chart")
+		forth, back = guide.Migration.Section(t, "With Helm"), guide.Adoption.Section(t, "Back to Rook's chart")
 	}
 	report.Next = slices.DeleteFunc(report.Next, func(line string) bool { return strings.HasPrefix(line, "#") })
 	f.equal("the commands of the check", forth, report.Next)
@@ -133,10 +133,10 @@ func followGuide(t *testing.T, bin, method, install string) {
 	f.adopt()
 	sh(guide.Migration.Section(t, "3. Verify")...)
 	if method == "manifests" {
-		sh(guide.Migration.Section(t, "Remove the rest of Rook's manifests")...)
+		sh(guide.Adoption.Section(t, "Remove the rest of Rook's manifests")...)
 	} else {
 		// Rook has become the manager of the fields that it has rewritten.
-		steps := guide.Migration.Section(t, "Switch the other charts")
+		steps := guide.Adoption.Section(t, "Switch the other charts")
 		if out := sh(steps[0], "! "+strings.Replace(steps[1], "--force-conflicts", "", 1)); !strings.Contains(string(out), `conflicts with "rook"`) {
 			t.Errorf("without --force-conflicts: %s", out)
 		}

@@ -96,7 +96,7 @@ func TestAdoptionDeletesVersionJobs(t *testing.T) {
 }
 
 func TestGuideListsTheChangesInCeph(t *testing.T) {
-	_, text, _ := strings.Cut(string(must(os.ReadFile("../../docs/getting-started/migrate-from-rook.md"))), "## What adoption changes")
+	_, text, _ := strings.Cut(string(must(os.ReadFile("../../docs/reference/migration.md"))), "## What adoption changes")
 	for change, words := range cephChanges {
 		if !strings.Contains(text, words) {
 			t.Errorf("the guide does not explain %q with %q", change, words)

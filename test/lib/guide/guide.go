@@ -18,6 +18,7 @@ type Page string
 // guide.Backup.Command(t, "literal", ...). A block that no test can run follows the line <!-- not run: REASON -->.
 const (
 	Migration   Page = "getting-started/migrate-from-rook.md"
+	Adoption    Page = "reference/migration.md"
 	Quickstart  Page = "getting-started/quickstart.md"
 	Install     Page = "getting-started/install.md"
 	Replacement Page = "operations/osd-replacement.md"
