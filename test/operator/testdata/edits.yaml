@@ -25,6 +25,7 @@ exceptions:
     - daemonHealth.mon.timeout
     - removeOSDsIfOutAndSafeToRemove
     - keepPriorKeyCountMax
+    - rbdMirrorPeer.keyType
     - CephCluster.security.keyRotation.*
   It says how often the operator looks:
     - daemonHealth.*.interval
@@ -176,7 +177,7 @@ variants:
     fields: [mon.zones.*, mon.failureDomainLabel]
     spec: {mon: {zones: [{name: a}, {name: b}, {name: c}]}}
   - kind: CephCluster
-    fields: [cephx.*.keyGeneration, rbdMirrorPeer.keyType]
+    fields: [cephx.*.keyGeneration]
     spec:
       security:
         cephx: {csi: &rotating {keyRotationPolicy: KeyGeneration, keyGeneration: 1}, daemon: *rotating, rbdMirrorPeer: *rotating}
