@@ -80,6 +80,8 @@ type simulation struct {
 	startAt int
 	// apiErrors and cephErrors are the rounds until which some of the operator's requests fail.
 	apiErrors, cephErrors int
+	// mgrLatency delays the answers of the mgr to the operator.
+	mgrLatency sim.Latency
 	// operating is true while the operator, not the simulation, makes requests.
 	operating bool
 	// restored is true once etcd has been restored.
@@ -387,6 +389,9 @@ func (f flakyCeph) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error
 }
 
 func (f flakyCeph) Mgr(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+	if err := f.s.mgrLatency.Spend(ctx, cmd); err != nil {
+		return ceph.Reply{}, err
+	}
 	return f.send(ctx, cmd, f.Cluster.Mgr)
 }
 

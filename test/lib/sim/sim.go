@@ -24,7 +24,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
@@ -73,7 +72,7 @@ type World struct {
 	// Versions maps images to the Ceph version ("19.2.3") that their version pod and daemons
 	// report, overriding Image.
 	Versions map[string]string
-	// Clock supplies Job completion times; nil means real time.
+	// Clock supplies the times in statuses; nil means real time.
 	Clock  func() time.Time
 	mu     sync.Mutex
 	nodes  map[string]*Node
@@ -107,6 +106,9 @@ type World struct {
 	// daemonPods are those of all daemons, by their names in Ceph.
 	daemonPods map[string]types.UID
 	templates  map[types.UID]template
+	// processes is nil without ReportContainers, and startTimes without SlowStart.
+	processes  map[types.UID]process
+	startTimes map[string]time.Duration
 	// ips are the addresses given out, to Services and to nodes.
 	ips     map[string]string
 	nodeIPs int
@@ -464,77 +466,6 @@ func (w *World) node(name string) *Node {
 	return w.nodes[name]
 }
 
-// schedule binds a pod to the first node that fits, or says why none does.
-func (w *World) schedule(ctx context.Context, p *corev1.Pod, all []corev1.Pod) error {
-	var nodes corev1.NodeList
-	if err := w.c.List(ctx, &nodes, client.UnsafeDisableDeepCopy); err != nil {
-		return err
-	}
-	w.mu.Lock()
-	fits := map[string]*corev1.Node{}
-	for i := range nodes.Items {
-		if n := &nodes.Items[i]; w.nodes[n.Name] != nil && w.nodes[n.Name].Alive && !n.Spec.Unschedulable {
-			fits[n.Name] = n
-		}
-	}
-	w.mu.Unlock()
-	names := slices.Sorted(maps.Keys(fits))
-	slices.SortStableFunc(names, func(a, b string) int { return crowding(p, a, fits, all) - crowding(p, b, fits, all) })
-	if bound, err := w.bind(ctx, p); err != nil {
-		return err
-	} else if !bound || slices.ContainsFunc(p.Spec.Containers, tooLarge) {
-		names = nil
-	}
-	affinity := nodeaffinity.GetRequiredNodeAffinity(p)
-	for _, n := range names {
-		if ok, err := affinity.Match(fits[n]); err != nil || !ok || !apart(p, n, all) {
-			continue
-		}
-		if w.memory {
-			p.Spec.NodeName = n
-			return w.c.Update(ctx, p)
-		}
-		b := &corev1.Binding{ObjectMeta: metav1.ObjectMeta{Name: p.Name, Namespace: p.Namespace}, Target: corev1.ObjectReference{Kind: "Node", Name: n}}
-		if err := w.c.SubResource("binding").Create(ctx, p, b); err != nil {
-			return err
-		}
-		p.Spec.NodeName = n
-		return nil
-	}
-	msg := fmt.Sprintf("0/%d nodes are available", len(names))
-	for _, c := range p.Status.Conditions {
-		if c.Type == corev1.PodScheduled && c.Message == msg {
-			return nil
-		}
-	}
-	p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: msg}}
-	return w.c.Status().Update(ctx, p)
-}
-
-// apart checks required anti-affinity by host, both ways as the scheduler does.
-func apart(p *corev1.Pod, node string, all []corev1.Pod) bool {
-	for i := range all {
-		o := &all[i]
-		if o.Spec.NodeName == node && o.UID != p.UID && (repels(p, o) || repels(o, p)) {
-			return false
-		}
-	}
-	return true
-}
-
-func repels(p, o *corev1.Pod) bool {
-	if p.Spec.Affinity == nil || p.Spec.Affinity.PodAntiAffinity == nil {
-		return false
-	}
-	for _, term := range p.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
-		sel, err := metav1.LabelSelectorAsSelector(term.LabelSelector)
-		if err == nil && sel.Matches(labels.Set(o.Labels)) {
-			return true
-		}
-	}
-	return false
-}
-
 // deployment keeps a Deployment's one pod and its status. Recreate: an old pod
 // goes before a new one comes.
 func (w *World) deployment(ctx context.Context, d *appsv1.Deployment, pods []corev1.Pod) error {
@@ -581,7 +512,7 @@ func (w *World) deployment(ctx context.Context, d *appsv1.Deployment, pods []cor
 		} else if !pulled {
 			continue
 		}
-		up := w.up(p)
+		up := w.CanRun(p)
 		if d.Labels["app"] == "rook-ceph-mon" {
 			if up, err = w.monUp(ctx, p, up); err != nil {
 				return err
@@ -590,7 +521,7 @@ func (w *World) deployment(ctx context.Context, d *appsv1.Deployment, pods []cor
 		if err := w.podStatus(ctx, p, up); err != nil {
 			return err
 		}
-		if up {
+		if up && !w.Starting(p) {
 			ready++
 		}
 	}
@@ -661,8 +592,8 @@ func (w *World) version(p *corev1.Pod) []cephtest.DaemonOption {
 	return opts
 }
 
-// up reports whether a pod's daemon runs: its node is alive and it is not broken.
-func (w *World) up(p *corev1.Pod) bool {
+// CanRun reports whether a pod's daemon runs or is starting: its node is alive and it is not broken.
+func (w *World) CanRun(p *corev1.Pod) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := w.nodes[p.Spec.NodeName]
@@ -678,26 +609,6 @@ func daemonOf(p *corev1.Pod) string {
 		return ""
 	}
 	return p.Labels["ceph_daemon_type"] + "." + p.Labels["ceph_daemon_id"]
-}
-
-func (w *World) podStatus(ctx context.Context, p *corev1.Pod, up bool) error {
-	status := corev1.ConditionFalse
-	if up {
-		status = corev1.ConditionTrue
-	}
-	for _, c := range p.Status.Conditions {
-		if c.Type == corev1.PodReady && c.Status == status {
-			return nil
-		}
-	}
-	p.Status.Phase = corev1.PodRunning
-	if p.Annotations[BrokenAnnotation] != "" {
-		crashing := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
-		exited := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error"}}
-		p.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: p.Spec.Containers[0].Name, RestartCount: 3, State: crashing, LastTerminationState: exited}}
-	}
-	p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionTrue}, {Type: corev1.PodReady, Status: status}}
-	return w.c.Status().Update(ctx, p)
 }
 
 // daemons tells Ceph which daemons run. One whose pod was exchanged since the last call is stopped, and
@@ -960,10 +871,7 @@ func (w *World) versionOutput(j *batchv1.Job) string {
 }
 
 func (w *World) endJob(ctx context.Context, j *batchv1.Job, ok bool) error {
-	now := metav1.Now()
-	if w.Clock != nil {
-		now = metav1.NewTime(w.Clock())
-	}
+	now := metav1.NewTime(w.now())
 	j.Status.StartTime = &now
 	if ok {
 		j.Status.Succeeded = 1
