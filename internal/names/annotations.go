@@ -149,6 +149,18 @@ const (
 	// blamed for the PGs that the next drain degrades.
 	// +on=PodDisruptionBudget +setBy=operator
 	RecoveredOSDsAnnotation = "castellan.ceph.io/recovered-osds"
+
+	// ProtectedOSDsAnnotation lists the OSDs that the PodDisruptionBudget rook-ceph-osd-protected covers instead.
+	// +on=PodDisruptionBudget +setBy=operator
+	ProtectedOSDsAnnotation = "castellan.ceph.io/protected-osds"
+
+	// FailedOverAnnotation is the time at which the operator failed the mgr over because it did not answer.
+	// +on=mgr pod +setBy=operator
+	FailedOverAnnotation = "castellan.ceph.io/failed-over-at"
+
+	// MDSMissingSinceAnnotation is the time at which the running MDS was first missing from Ceph's FS map.
+	// +on=MDS pod +setBy=operator
+	MDSMissingSinceAnnotation = "castellan.ceph.io/mds-missing-since"
 )
 
 // Annotations that hold the state of rollouts, Jobs and other owned objects.
@@ -191,6 +203,10 @@ const (
 	// +on=Deployment +setBy=operator
 	RolloutRepairedAnnotation = "castellan.ceph.io/rollout-repaired-at"
 
+	// RolloutProvenAnnotation records that the OSD's new pod template has passed its soak, on this OSD or on another.
+	// +on=OSD Deployment +setBy=operator
+	RolloutProvenAnnotation = "castellan.ceph.io/rollout-proven"
+
 	// ConfigHashAnnotation identifies the config.json that a driver pod was last refreshed for, or the nvmeof.conf
 	// that a gateway started with.
 	// +on=CSI driver pod, NVMe-oF gateway pod +setBy=operator
@@ -212,7 +228,7 @@ const (
 	// +on=crash collector and exporter Deployments +setBy=operator
 	IdleSinceAnnotation = "castellan.ceph.io/idle-since"
 
-	// PodSettingsAnnotation is a hash of the user's pod settings.
+	// PodSettingsAnnotation is a hash of the images and the user's pod settings.
 	// +on=Job +setBy=operator
 	PodSettingsAnnotation = "castellan.ceph.io/pod-settings"
 

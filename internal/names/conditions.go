@@ -115,6 +115,10 @@ const (
 	// +on=CephCluster +polarity=problem +cluster=degrades
 	ConditionMgrUnschedulable = "MgrUnschedulable"
 
+	// ConditionMgrUnresponsive is present while the mons call a mgr active that does not answer the operator.
+	// +on=CephCluster +polarity=problem +cluster=degrades +see=operations/troubleshooting.md#a-mgr-or-mds-hangs
+	ConditionMgrUnresponsive = "MgrUnresponsive"
+
 	// ConditionOperatorMemoryLow is present while the operator is close to its memory limit. It names the limit to set.
 	// +on=CephCluster +polarity=problem +cluster=degrades +see=guides/operator.md#set-the-memory-limit
 	ConditionOperatorMemoryLow = "OperatorMemoryLow"

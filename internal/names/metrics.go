@@ -33,6 +33,8 @@ var (
 	MetricClusterStopped  = statusMetric("cluster_stopped", "1 for each CephCluster that is stopping, stopped or starting on request.", "name")
 	MetricRolloutProgress = statusMetric("rollout_last_progress_timestamp_seconds",
 		"When an unfinished rollout last advanced or, while it waits, when it began.", "kind", "name", "reason")
+	MetricDrainBlocked = statusMetric("drain_blocked",
+		"1 for each PodDisruptionBudget of the operator that refuses to evict a pod from a cordoned node.", "hostname", "budget", "reason")
 	MetricOSDOperation = statusMetric("osd_operation",
 		"1 for each OSD that is being replaced, removed or migrated.", "name", "ceph_daemon", "operation", "phase", "hostname", "serial")
 	MetricBackupStale = statusMetric("backup_stale",

@@ -28,6 +28,7 @@ var conditions = []condition{
 	{"StretchDegraded", "problem", "degrades"},
 	{"MgrModulesConfigured", "healthy", "degrades"},
 	{"MgrUnschedulable", "problem", "degrades"},
+	{"MgrUnresponsive", "problem", "degrades"},
 	{"OperatorMemoryLow", "problem", "degrades"},
 	{"VolumeRetentionFailing", "problem", "degrades"},
 	{"MonEndpointsDeleted", "problem", "degrades"},
