@@ -79,6 +79,8 @@ type Request struct {
 
 	// eviction marks the request of a node drain.
 	eviction bool
+	// exceptDoubtful limits a request without daemons to the OSDs that are not doubtful.
+	exceptDoubtful bool
 }
 
 // Answer is the reply to a Request.
@@ -118,7 +120,11 @@ func (s *State) refusal(ctx context.Context, r Request) (*kit.Wait, error) {
 
 // Unanswered returns the refusal for a failed read or Ask.
 func Unanswered(daemons string, err error) *kit.Wait {
-	return &kit.Wait{Reason: ReasonCheckFailed, Message: fmt.Sprintf("cannot check whether %s may stop: %v", daemons, err), For: Poll}
+	w := &kit.Wait{Reason: ReasonCheckFailed, Message: fmt.Sprintf("cannot check whether %s may stop: %v", daemons, err), For: Poll}
+	if ceph.Unreachable(err) {
+		w.Hint = "if this lasts, run kubectl castellan health to check the mons and the active mgr"
+	}
+	return w
 }
 
 const deploymentPrefix = "rook-ceph-"

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
@@ -42,8 +43,12 @@ type State struct {
 	// OSDs only.
 	osdMap cephosd.Map
 	tree   cephosd.Tree
-	// pgs is valid once readPGs has run.
-	pgs *pg.Stat
+	rules  []crush.Rule
+	// protected holds the IDs of the OSDs that ProtectedPDB covers instead of pdb.
+	protected sets.Set[string]
+	// pgs is valid once readPGs has run. located means that it has set daemon.needed.
+	pgs     *pg.Stat
+	located bool
 	// healthy is spec.disruptionManagement.pgHealthyRegex, or nil.
 	healthy *regexp.Regexp
 
@@ -55,9 +60,9 @@ type State struct {
 type daemon struct {
 	// domain is an OSD's failure domain. Other daemons are their own.
 	name, domain string
-	// up is Ceph's view: up, in quorum or AVAILABLE. recovered means that an OSD is down, and that all
-	// PGs have had all their copies since.
-	up, recovered bool
+	// up is Ceph's view: up, in quorum or AVAILABLE. recovered means that an OSD is down, and that Ceph
+	// has made up for it since. out means that it is marked out.
+	up, recovered, out bool
 	// unready means that its Deployment lacks a ready pod with the current template. skipped means
 	// that it has no Deployment, or one that the operator leaves alone.
 	unready, skipped bool
@@ -66,7 +71,7 @@ type daemon struct {
 	// holder is who stops or has stopped it, or "". granted means that the stop is yet to happen.
 	holder  string
 	granted bool
-	// exempt means that the PDB does not cover its pod.
+	// exempt means that no PDB covers its pod.
 	exempt bool
 
 	// cordoned names its node if that is being drained. locked means that Ceph needs it, and that it
@@ -74,7 +79,16 @@ type daemon struct {
 	// start or stop.
 	cordoned           string
 	locked, unreported bool
+	// node identifies an OSD's node, or is "". needed means that PGs which lack copies depend on the OSD.
+	node   string
+	needed bool
 }
+
+// doubtful reports whether an OSD must not stop, for a reason that need not concern the others.
+func (d daemon) doubtful() bool { return d.locked || d.needed }
+
+// awaited reports whether Ceph waits for a missing OSD to return, instead of recovering its data.
+func (d daemon) awaited() bool { return d.missing() && !d.out }
 
 // stopping reports whether Ceph still counts on a daemon that is about to stop, or has stopped.
 func (d daemon) stopping() bool { return d.up && (d.granted || d.unready) }
@@ -104,7 +118,7 @@ func (d daemon) String() string {
 type question struct {
 	*State
 	Request
-	// asked are the daemons of the request, domain all of its failure domain, and elsewhere the rest.
+	// asked are the daemons of the request, domain all of their failure domains, and elsewhere the rest.
 	asked, domain, elsewhere []daemon
 	// okToStop is Ceph's answer for OSDs, or nil before it is asked.
 	okToStop *cephosd.StopAnswer
@@ -154,8 +168,12 @@ func (s *State) question(r Request) question {
 		asked[name] = true
 	}
 	q := question{State: s, Request: r, asked: where(s.daemons, func(d daemon) bool { return asked[d.name] })}
+	domains := domainsOf(q.asked[:min(len(q.asked), 1)])
+	if r.eviction { // a node can have several
+		domains = domainsOf(q.asked)
+	}
 	for _, d := range s.daemons {
-		if len(q.asked) > 0 && d.domain == q.asked[0].domain {
+		if domains.Has(d.domain) {
 			q.domain = append(q.domain, d)
 		} else {
 			q.elsewhere = append(q.elsewhere, d)
@@ -210,7 +228,7 @@ func keysOpenVolumes(q question) *kit.Wait {
 		candidates = q.daemons
 	}
 	locked := where(candidates, func(d daemon) bool { return d.locked })
-	if len(locked) == 0 || q.Permanent {
+	if len(locked) == 0 || q.Permanent || q.exceptDoubtful {
 		return nil
 	}
 	return &kit.Wait{Reason: ReasonKey, Object: locked[0].name, Blocked: true, Message: describe(locked) + " could not start again: " + osdkey.Unavailable}
@@ -255,7 +273,7 @@ func cleanIfRequired(q question) *kit.Wait {
 // OSDs that they are recovering to.
 func noRecoveryFromOutage(q question) *kit.Wait {
 	inactive := q.pgs.Except(func(state string) bool { return !pg.AwaitsRecovery(state) })
-	if inactive == "" || q.okToStop == nil { // Ceph's refusal, which names the PGs, comes first
+	if inactive == "" || q.unaffected() || q.okToStop == nil { // Ceph's refusal, which names the PGs, comes first
 		return nil
 	}
 	return &kit.Wait{Reason: ReasonOSD, Message: "inactive PGs wait for a recovery (" + inactive + ")"}
@@ -268,18 +286,31 @@ func redundancyRestored(q question) *kit.Wait {
 	alreadyOpen := len(down) == 0 && slices.ContainsFunc(q.domain, daemon.missing)
 	// The first eviction does not ask ok-to-stop, so pgHealthyRegex must not excuse a missing OSD.
 	unguarded := len(q.Daemons) == 0 && len(down) > 0 && q.pgs.Except(pg.Redundant) != ""
-	if q.redundant() && !unguarded || alreadyOpen {
+	restored := q.redundant() && !unguarded
+	if restored || alreadyOpen || q.unaffected() {
 		return nil
 	}
 	states := cmp.Or(q.pgs.Except(pg.Redundant), q.pgs.Except(q.isHealthy))
 	w := &kit.Wait{Reason: ReasonOSD, Message: "PGs are not healthy (" + states + ")"}
 	if len(down) > 0 {
 		w.Object, w.Message = down[0].name, w.Message+" while Ceph has "+describe(down)+" down"
-		w.Hint = "if " + down[0].name + " does not start, repair or replace it, or wait until Ceph has recovered its data on other OSDs"
+		w.Hint = "if " + down[0].name + " does not start, repair or replace it, or wait until Ceph has marked it out and recovered its data"
 	} else {
 		w.Hint = "wait for the recovery; if `ceph status` shows none, add OSDs until every pool has enough failure domains"
 	}
 	return w
+}
+
+// unaffected reports whether the PGs that lack copies can do without the requested OSDs.
+func (q question) unaffected() bool {
+	userDecides := q.eviction && q.healthy != nil
+	if !q.located || userDecides || slices.ContainsFunc(q.elsewhere, daemon.awaited) {
+		return false
+	}
+	if len(q.Daemons) == 0 {
+		return q.exceptDoubtful
+	}
+	return !slices.ContainsFunc(q.asked, func(d daemon) bool { return d.needed })
 }
 
 // statisticsCurrent is needed because OSDs report their PGs only every five seconds.
@@ -313,13 +344,27 @@ func pgsStayActive(q question) *kit.Wait {
 		return nil
 	}
 	slices.Sort(bad)
-	return &kit.Wait{Reason: ReasonOSD, Message: "pgs " + kit.Few(slices.Compact(bad)) + " would be inactive"}
+	w := &kit.Wait{Reason: ReasonOSD, Message: "pgs " + kit.Few(slices.Compact(bad)) + " would be inactive"}
+	if pool, ok := q.poolOf(bad[0]); ok && len(domainsOf(q.asked)) > 1 {
+		w.Hint = fmt.Sprintf("if pool %q keeps several copies on one node, give it a larger failureDomain", pool.Name)
+	}
+	return w
 }
 
 // toleratesNoFailure reports whether a PG's pool needs all of its copies to be active.
 func (s *State) toleratesNoFailure(pgID string) bool {
+	pool, ok := s.poolOf(pgID)
+	return ok && pool.Size <= pool.MinSize
+}
+
+func (s *State) poolOf(pgID string) (cephosd.Pool, bool) {
 	id, _, _ := strings.Cut(pgID, ".")
-	return slices.ContainsFunc(s.osdMap.Pools, func(p cephosd.Pool) bool { return strconv.Itoa(p.ID) == id && p.Size <= p.MinSize })
+	for _, p := range s.osdMap.Pools {
+		if strconv.Itoa(p.ID) == id {
+			return p, true
+		}
+	}
+	return cephosd.Pool{}, false
 }
 
 func (q question) redundant() bool { return q.pgs.Except(q.isHealthy) == "" }
@@ -416,6 +461,14 @@ func where(list []daemon, keep func(daemon) bool) (kept []daemon) {
 		}
 	}
 	return kept
+}
+
+func domainsOf(list []daemon) sets.Set[string] {
+	domains := sets.New[string]()
+	for _, d := range list {
+		domains.Insert(d.domain)
+	}
+	return domains
 }
 
 func namesOf(list []daemon) (out []string) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -20,6 +21,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
@@ -40,10 +42,10 @@ type facts struct {
 	Ask     string
 	Cluster cephv1.CephCluster
 	// Daemon is keyed by ID. The OSDs 0 and 1 are on node n0, 2 and 3 on n1, and so on.
-	Daemon   map[string]*daemonFacts
-	PDB      *policyv1.PodDisruptionBudget
-	Key      *corev1.Secret
-	Cordoned []string
+	Daemon         map[string]*daemonFacts
+	PDB, Protected *policyv1.PodDisruptionBudget
+	Key            *corev1.Secret
+	Cordoned       []string
 	// Ledger replaces the grants, and Named limits the gateways to some Deployments.
 	Ledger string
 	Named  []string
@@ -54,12 +56,17 @@ type facts struct {
 	PGs, LaterPGs string
 	Mapped        []int
 	MgrBehind     bool
+	// PG is the reply to pg dump.
+	PG      []pg.PG
+	Rules   []crush.Rule
+	Latency time.Duration
 	// sent lists the commands.
 	sent []string
 }
 
 type daemonFacts struct {
 	cephosd.OSD
+	Class                       string
 	Purged, Deleting, Switching bool
 	Deployment                  *appsv1.Deployment
 	Pod                         *corev1.Pod
@@ -69,7 +76,7 @@ type daemonFacts struct {
 func nodeOf(id string) string { return "n" + strconv.Itoa(int(id[0]-'0')/2) }
 
 func (f *facts) kubernetes() client.Reader {
-	objects, grants := []client.Object{f.PDB, f.Key}, map[string]grant{}
+	objects, grants := []client.Object{f.PDB, f.Protected, f.Key}, map[string]grant{}
 	for _, id := range slices.Sorted(maps.Keys(f.Daemon)) {
 		d, name := f.Daemon[id], string(f.Type)+"."+id
 		labels := map[string]string{"app": f.Type.App(), names.OSDIDLabel: id}
@@ -118,7 +125,7 @@ func (f *facts) ceph() ceph.Commander {
 			gateway.Paths = "WAIT_FAILBACK_PREPARED"
 		}
 		f.Map.OSDs, quorum.Monmap.Mons, group.Gateways = append(f.Map.OSDs, d.OSD), append(quorum.Monmap.Mons, cephmon.Mon{Name: id}), append(group.Gateways, gateway)
-		tree.Nodes, hosts[nodeOf(id)] = append(tree.Nodes, cephosd.Node{ID: d.ID, Name: ceph.OSDName(d.ID), Type: "osd"}), append(hosts[nodeOf(id)], d.ID)
+		tree.Nodes, hosts[nodeOf(id)] = append(tree.Nodes, cephosd.Node{ID: d.ID, Name: ceph.OSDName(d.ID), Type: "osd", DeviceClass: d.Class}), append(hosts[nodeOf(id)], d.ID)
 	}
 	for i, name := range slices.Sorted(maps.Keys(hosts)) {
 		tree.Nodes = append(tree.Nodes, cephosd.Node{ID: -1 - i, Name: name, Type: "host", TypeID: 1, Children: hosts[name]})
@@ -128,8 +135,8 @@ func (f *facts) ceph() ceph.Commander {
 		onOSD = &ceph.Error{Errno: syscall.EAGAIN}
 	}
 	stub := f.Ceph(map[string]any{
-		"quorum_status": quorum, "mgr dump": mgrMap, "nvme-gw show": group, "osd dump": f.Map, "osd tree": tree, "osd crush rule dump": []any{},
-		"osd ok-to-stop": f.OkToStop, "osd safe-to-destroy": cephosd.SafeAnswer{Active: f.Mapped}, "pg ls-by-osd": onOSD, "pg dump": map[string]bool{"pg_ready": true},
+		"quorum_status": quorum, "mgr dump": mgrMap, "nvme-gw show": group, "osd dump": f.Map, "osd tree": tree, "osd crush rule dump": append([]crush.Rule{}, f.Rules...),
+		"osd ok-to-stop": f.OkToStop, "osd safe-to-destroy": cephosd.SafeAnswer{Active: f.Mapped}, "pg ls-by-osd": onOSD, "pg dump": map[string]any{"pg_ready": true, "pg_stats": f.PG},
 		"pg stat": func() any {
 			state := f.PGs
 			f.PGs = cmp.Or(f.LaterPGs, f.PGs)
@@ -137,6 +144,9 @@ func (f *facts) ceph() ceph.Commander {
 		},
 	})
 	return ceph.Func(func(ctx context.Context, _ ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+		if f.Latency > cmp.Or(cmd.Timeout, ceph.DefaultTimeout) {
+			return ceph.Reply{}, &ceph.UnreachableError{Prefix: cmd.Prefix, Err: context.DeadlineExceeded}
+		}
 		if f.sent = append(f.sent, cmd.Prefix); cmd.Args["ids"] != nil {
 			f.sent[len(f.sent)-1] += fmt.Sprint(" ", cmd.Args["ids"])
 		}
@@ -150,8 +160,18 @@ func planned(p kit.Plan) string {
 		summary, _, _ := strings.Cut(decisiontest.Plan(p), " | ")
 		return summary + " | "
 	}
-	pdb := p.Apply[0].(*policyv1.PodDisruptionBudget)
-	return fmt.Sprintf("allow %s | %s; annotations %v", describePDB(pdb), metav1.FormatLabelSelector(pdb.Spec.Selector), pdb.Annotations)
+	var summary []string
+	var detail string
+	for _, obj := range p.Apply {
+		pdb := obj.(*policyv1.PodDisruptionBudget)
+		if pdb.Name == ProtectedPDB {
+			summary = append(summary, fmt.Sprint("keep ", pdb.Spec.MinAvailable, " of ", pdb.Spec.Selector.MatchExpressions[0].Values))
+			continue
+		}
+		summary = append(summary, "allow "+describePDB(pdb))
+		detail = fmt.Sprintf("%s; annotations %v", metav1.FormatLabelSelector(pdb.Spec.Selector), pdb.Annotations)
+	}
+	return strings.Join(summary, ", ") + " | " + detail
 }
 
 func (f *facts) decide(ctx context.Context) string {

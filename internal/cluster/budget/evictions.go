@@ -1,10 +1,12 @@
 package budget
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -12,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -49,11 +52,14 @@ func (s *State) recovered() string {
 // Labels of pods, part of the compatibility contract.
 const monLabel = "mon"
 
-// desiredPDB covers all daemons but the exempt ones, so that a new daemon is always protected. It keeps
+func (s *State) podLabels() map[string]string {
+	return map[string]string{"app": s.kind.App(), names.ClusterLabel: s.budget.Cluster.Namespace}
+}
+
+// desiredPDB covers all daemons but the exempt and protected ones, so that it covers a new one at once. It keeps
 // Kubernetes' default for unready pods, because such a daemon may still serve.
 func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDisruptionBudget {
-	ofType := map[string]string{"app": s.kind.App(), names.ClusterLabel: s.budget.Cluster.Namespace}
-	selector := &metav1.LabelSelector{MatchLabels: ofType}
+	selector := &metav1.LabelSelector{MatchLabels: s.podLabels()}
 	pdb := &policyv1.PodDisruptionBudget{
 		ObjectMeta: s.budget.meta(pdbOf(s.kind), ""),
 		Spec:       policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.FromInt(maxUnavailable)), Selector: selector},
@@ -66,7 +72,7 @@ func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDis
 	}
 	ids := metav1.LabelSelectorRequirement{Key: names.OSDIDLabel, Operator: metav1.LabelSelectorOpNotIn}
 	if s.kind == names.OSD {
-		pdb.Labels = maps.Clone(ofType)
+		pdb.Labels = s.podLabels()
 	} else {
 		// A canary has no scalable controller, so Kubernetes could not count the expected pods and
 		// would deny every eviction.
@@ -75,7 +81,11 @@ func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDis
 	for _, d := range exempt {
 		ids.Values = append(ids.Values, idOf(d.name))
 	}
-	if len(exempt) > 0 {
+	if len(s.protected) > 0 {
+		metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, names.ProtectedOSDsAnnotation, strings.Join(sets.List(s.protected), " "))
+		ids.Values = append(ids.Values, sets.List(s.protected)...)
+	}
+	if len(ids.Values) > 0 {
 		selector.MatchExpressions = append(selector.MatchExpressions, ids)
 	}
 	return pdb
@@ -100,19 +110,23 @@ func (s *State) planPDB(maxUnavailable int, exempt []daemon) kit.Plan {
 	if s.pdb != nil && edited(s.pdb) != "" && !kube.Skipped(s.pdb) {
 		return kit.Plan{Delete: []kit.Object{s.pdb}} // the next reconcile recreates it
 	}
-	return kit.Plan{Apply: []kit.Object{s.desiredPDB(maxUnavailable, exempt)}}
+	for _, d := range exempt {
+		s.protected.Delete(idOf(d.name))
+	}
+	return kit.Plan{Apply: append([]kit.Object{s.desiredPDB(maxUnavailable, exempt)}, s.protectedPDB()...)}
 }
 
 // Evictions is what a node drain may do to the OSDs.
 type Evictions struct {
-	// Plan updates the PDB.
+	// Plan updates the PDBs.
 	Plan kit.Plan
-	// Closed is why not every OSD may be evicted, or nil.
-	Closed *kit.Wait
-	// Draining lists the failure domains that have a cordoned node and lack an OSD. Down also has those
-	// without a cordoned node. Both are empty if Closed is nil.
+	// Closed is why not every OSD may be evicted, or nil. If Protected names any OSDs, it holds only those.
+	Closed    *kit.Wait
+	Protected []string
+	// Down lists the failure domains that lack an OSD. Draining lists those of the node whose drain has
+	// begun, starting with one that is in Down. Both are empty if Closed is nil.
 	Draining, Down []string
-	// Blocked is why the rest of Draining[0] may not be evicted, or nil.
+	// Blocked is why the rest of that node may not be evicted, or nil.
 	Blocked *kit.Wait
 	// Waiting lists the cordoned nodes with OSDs that may not be evicted.
 	Waiting []string
@@ -120,56 +134,141 @@ type Evictions struct {
 	NoOut map[string]bool
 }
 
-// Evictions allows one eviction while any OSD may stop. The first eviction then chooses the failure
-// domain, because some tools cordon all nodes before they drain any. The rest of that domain follows once
-// Ceph can spare it. A failed read is returned as a refusal.
+// openTimeout limits each command while the PDB allows an eviction, so that a hung Ceph closes it soon.
+const openTimeout = 5 * time.Second
+
+// Evictions allows one eviction among the OSDs that may stop. The first eviction then chooses the node,
+// because some tools cordon all nodes before they drain any. The rest of that node follows once Ceph can
+// spare it. A failed read is returned as a refusal.
 func (b Budget) Evictions(ctx context.Context) Evictions {
 	s, err := b.read(ctx, names.OSD, b.Cache)
 	if err != nil {
-		s = &State{budget: b, kind: names.OSD}
-	} else {
-		err = s.readOSDs(ctx)
+		return Evictions{Plan: b.closeFromCache(ctx), Closed: Unanswered("an OSD", err)}
 	}
-	if err != nil {
+	if s.allowsEviction() {
+		s.budget.Ceph = ceph.WithTimeout(b.Ceph, openTimeout)
+	}
+	if err := s.readOSDs(ctx); err != nil {
 		return Evictions{Plan: s.planPDB(0, nil), Closed: Unanswered("an OSD", err)}
 	}
 	// A drain often evicts the active mgr, and must be recognized without its PG statistics.
-	e, exempt, pgErr := Evictions{NoOut: s.noOut()}, daemon.released, s.readPGs(ctx)
+	e := Evictions{NoOut: s.noOut()}
+	pgErr := s.readPGs(ctx)
 	if pgErr != nil {
 		e.Closed = Unanswered("an OSD", pgErr)
-	} else {
-		e.Closed = s.decide(Request{eviction: true}, nil)
-	}
-	if e.Closed == nil {
-		e.Plan = s.planPDB(1, where(s.daemons, exempt))
+	} else if e.Closed = s.decide(Request{eviction: true}, nil); e.Closed == nil {
+		e.Plan = s.planOpen(nil)
 		return e
 	}
-	down, cordoned := sets.New[string](), sets.New[string]()
-	for _, d := range s.daemons {
-		if d.missing() || d.up && d.unready {
-			down.Insert(d.domain)
+	down := domainsOf(where(s.daemons, daemon.absent))
+	node := s.drainedNode(down)
+	e.Down = sets.List(down)
+	e.Draining = slices.Concat(sets.List(domainsOf(node).Intersection(down)), sets.List(domainsOf(node).Difference(down)))
+	var granted []daemon
+	switch {
+	case pgErr != nil:
+		e.Blocked = e.Closed
+	case len(node) > 0:
+		granted, e.Blocked = s.askForDrain(ctx, node)
+	default:
+		protected, ok := s.toProtect(ctx)
+		if ok && len(protected) == 0 {
+			return Evictions{Plan: s.planOpen(nil), NoOut: e.NoOut}
 		}
-		if d.cordoned != "" {
-			cordoned.Insert(d.domain)
+		if ok {
+			e.Plan = s.planOpen(protected)
+			e.Protected = namesOf(protected)
+			e.Waiting = waitingNodes(protected)
+			return e
 		}
 	}
-	if e.Down, e.Draining = sets.List(down), sets.List(down.Intersection(cordoned)); len(e.Draining) > 0 {
-		inDomain := func(d daemon) bool { return d.domain == e.Draining[0] }
-		if pgErr != nil {
-			e.Blocked = e.Closed
-		} else if e.Blocked, err = s.refusal(ctx, Request{Daemons: namesOf(where(s.daemons, inDomain)), eviction: true}); err != nil {
-			e.Blocked = Unanswered("the OSDs of "+e.Draining[0], err)
-		}
-		if e.Blocked == nil {
-			exempt = func(d daemon) bool { return d.released() || inDomain(d) }
-		}
-	}
-	waiting := sets.New[string]()
-	for _, d := range where(s.daemons, func(d daemon) bool { return d.cordoned != "" && !d.unready && !exempt(d) }) {
-		waiting.Insert(d.cordoned)
-	}
-	e.Plan, e.Waiting = s.planPDB(0, where(s.daemons, exempt)), sets.List(waiting)
+	exempt := sets.New(namesOf(slices.Concat(granted, where(s.daemons, daemon.released)))...)
+	e.Plan = s.planPDB(0, where(s.daemons, func(d daemon) bool { return exempt.Has(d.name) }))
+	e.Waiting = waitingNodes(where(s.daemons, func(d daemon) bool { return !exempt.Has(d.name) }))
 	return e
+}
+
+// closeFromCache closes the OSDs' PDB after a failed read, and keeps what is recorded on it.
+func (b Budget) closeFromCache(ctx context.Context) kit.Plan {
+	pdb, err := kube.Lookup[policyv1.PodDisruptionBudget](ctx, b.Cache, b.key(OSDPDB))
+	if err != nil {
+		return kit.Plan{Err: err}
+	}
+	s := &State{budget: b, kind: names.OSD, pdb: pdb}
+	if pdb != nil {
+		s.protected = protectedBy(pdb)
+	}
+	return s.planPDB(0, nil)
+}
+
+func (s *State) allowsEviction() bool {
+	for _, d := range s.deployments {
+		if kube.RolledOut(d) && s.exempts(d) {
+			return true
+		}
+	}
+	return s.allows() != 0
+}
+
+// absent reports whether an OSD is missing, or has stopped without Ceph noticing.
+func (d daemon) absent() bool {
+	unnoticed := d.up && d.unready
+	return d.missing() || unnoticed
+}
+
+// drainedNode returns the OSDs of one cordoned node in a failure domain that lacks an OSD, if there is any. It
+// prefers a node with OSDs left to evict, and then one that has lost an OSD itself.
+func (s *State) drainedNode(down sets.Set[string]) []daemon {
+	candidates := sets.New[string]()
+	running := map[string]int{}
+	begun := map[string]int{}
+	for _, d := range where(s.daemons, func(d daemon) bool { return d.cordoned != "" }) {
+		if down.Has(d.domain) {
+			candidates.Insert(d.cordoned)
+		}
+		if !d.unready {
+			running[d.cordoned] = 1
+		}
+		if d.absent() {
+			begun[d.cordoned] = 1
+		}
+	}
+	if len(candidates) == 0 {
+		return nil
+	}
+	node := slices.MaxFunc(sets.List(candidates), func(a, b string) int { return cmp.Or(running[a]-running[b], begun[a]-begun[b]) })
+	return where(s.daemons, func(d daemon) bool { return d.cordoned == node })
+}
+
+// askForDrain returns the OSDs that may be evicted: the whole failure domains of a node's OSDs, so that the
+// nodes of a zone can be drained together, or else those OSDs alone.
+func (s *State) askForDrain(ctx context.Context, node []daemon) (granted []daemon, refusal *kit.Wait) {
+	choices := [][]daemon{s.question(Request{Daemons: namesOf(node), eviction: true}).domain}
+	if len(choices[0]) > len(node) {
+		choices = append(choices, node)
+	}
+	for _, osds := range choices {
+		var err error
+		refusal, err = s.refusal(ctx, Request{Daemons: namesOf(osds), eviction: true})
+		if err != nil {
+			return nil, Unanswered("the OSDs of node "+node[0].cordoned, err)
+		}
+		if refusal == nil {
+			return osds, nil
+		}
+	}
+	return nil, refusal
+}
+
+// waitingNodes returns the cordoned nodes on which any of these OSDs runs.
+func waitingNodes(held []daemon) []string {
+	nodes := sets.New[string]()
+	for _, d := range held {
+		if d.cordoned != "" && !d.unready {
+			nodes.Insert(d.cordoned)
+		}
+	}
+	return sets.List(nodes)
 }
 
 // StaysOpen returns the plan of an open PDB if nothing has happened that could close it. It makes polling
@@ -186,18 +285,21 @@ func (b Budget) StaysOpen(ctx context.Context) (kit.Plan, bool) {
 			return kit.Plan{}, false
 		}
 	}
-	stat, err := pg.New(b.Ceph).Stat(ctx)
+	stat, err := pg.New(ceph.WithTimeout(b.Ceph, openTimeout)).Stat(ctx)
 	return s.planPDB(1, nil), err == nil && stat.Except(pg.Redundant)+stat.Except(s.question(Request{eviction: true}).isHealthy) == ""
 }
 
 // NoEvictions closes the PDBs of the mons and OSDs, for as long as no controller keeps them current.
 func (b Budget) NoEvictions(ctx context.Context) (p kit.Plan, _ error) {
+	if !b.Cluster.Spec.DisruptionManagement.ManagePodBudgets {
+		return p, nil
+	}
 	for _, k := range []names.DaemonType{names.Mon, names.OSD} {
 		s, err := b.read(ctx, k, b.Cache)
 		if err != nil {
 			return kit.Plan{}, err
 		}
-		if spec := &b.Cluster.Spec; k == names.Mon && spec.Mon.EffectiveCount() >= 3 || k == names.OSD && spec.DisruptionManagement.ManagePodBudgets {
+		if k == names.OSD || b.Cluster.Spec.Mon.EffectiveCount() >= 3 {
 			p = kit.Join(p, s.planPDB(0, nil))
 		}
 	}
@@ -226,7 +328,8 @@ func (s *State) noOut() map[string]bool {
 // MonEvictions plans the mons' PDB. inQuorum has an entry for each mon by its ID; none is true without a
 // quorum. In steady state it reads only the cache.
 func (b Budget) MonEvictions(ctx context.Context, inQuorum map[string]bool, stretched bool) (kit.Plan, error) {
-	if len(inQuorum) < 3 { // they have no quorum to protect
+	noneToSpare := len(inQuorum) < 3
+	if noneToSpare || !b.Cluster.Spec.DisruptionManagement.ManagePodBudgets {
 		return kit.Plan{Delete: []kit.Object{&policyv1.PodDisruptionBudget{ObjectMeta: b.meta(MonPDB, "")}}}, nil
 	}
 	tolerated := 1

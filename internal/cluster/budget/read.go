@@ -45,7 +45,7 @@ func (b Budget) read(ctx context.Context, k names.DaemonType, deployments client
 		untested:    sets.New[string](),
 	}
 	var err error
-	if k == names.Mon || k == names.OSD && b.Cluster.Spec.DisruptionManagement.ManagePodBudgets {
+	if pdbOf(k) != "" && b.Cluster.Spec.DisruptionManagement.ManagePodBudgets {
 		if s.pdb, err = kube.Lookup[policyv1.PodDisruptionBudget](ctx, b.Live, b.key(pdbOf(k))); err != nil {
 			return nil, fmt.Errorf("reading PodDisruptionBudget %s: %w", pdbOf(k), err)
 		}
@@ -74,6 +74,7 @@ func (s *State) readPDB() {
 	if selector, err := metav1.LabelSelectorAsSelector(s.pdb.Spec.Selector); err == nil {
 		s.covers = selector
 	}
+	s.protected = protectedBy(s.pdb)
 	var ready int32
 	for _, d := range s.deployments {
 		if kube.RolledOut(d) && s.covers.Matches(labels.Set(d.Spec.Template.Labels)) {
@@ -85,6 +86,12 @@ func (s *State) readPDB() {
 	s.evicting = len(status.DisruptedPods) > 0 || counted && (outdated || status.CurrentHealthy < ready)
 }
 
+// exempts reports whether no PDB covers the pod of a Deployment.
+func (s *State) exempts(d *appsv1.Deployment) bool {
+	pod := labels.Set(d.Spec.Template.Labels)
+	return !s.covers.Matches(pod) && !s.protected.Has(pod[names.OSDIDLabel])
+}
+
 // add completes Ceph's view of a daemon with that of Kubernetes.
 func (s *State) add(d daemon) {
 	deployment := s.deployments[deploymentOf(d.name)]
@@ -93,7 +100,7 @@ func (s *State) add(d daemon) {
 		d.unready = !kube.RolledOut(deployment)
 		d.leaving = ptr.Deref(deployment.Spec.Replicas, 1) == 0 && deployment.Status.ReadyReplicas > 0
 		d.locked = s.locked.Has(deployment.Name) && !d.recovered || s.untested.Has(deployment.Name) && d.up
-		d.exempt = !s.covers.Matches(labels.Set(deployment.Spec.Template.Labels))
+		d.exempt = s.exempts(deployment)
 	}
 	if g, ok := s.ledger.byDaemon[d.name]; ok {
 		if d.granted = g.pending(instanceOf(deployment), s.budget.Now); d.granted || d.unready {
@@ -179,10 +186,25 @@ func (b Budget) OSDs(ctx context.Context) (*State, error) {
 }
 
 func (s *State) readOSDs(ctx context.Context) error {
-	for _, read := range []func(context.Context) error{s.readOSDMap, s.readCordons, s.readPurged} {
-		if err := read(ctx); err != nil {
-			return err
+	if err := s.readOSDMap(ctx); err != nil {
+		return err
+	}
+	list, err := kube.List(ctx, s.budget.Cache, &corev1.PodList{}, client.InNamespace(s.budget.Cluster.Namespace), client.MatchingLabels{"app": names.OSD.App()})
+	if err != nil {
+		return fmt.Errorf("listing the OSDs' pods: %w", err)
+	}
+	podsOf := map[string][]*corev1.Pod{}
+	for i := range list.Items {
+		if id, err := strconv.Atoi(list.Items[i].Labels[names.OSDIDLabel]); err == nil {
+			podsOf[ceph.OSDName(id)] = append(podsOf[ceph.OSDName(id)], &list.Items[i])
 		}
+	}
+	if err := s.readNodes(ctx, podsOf); err != nil {
+		return err
+	}
+	// Kubernetes would count the pod of a purged OSD against the PDB forever.
+	for _, name := range sets.List(sets.KeySet(podsOf).Delete(namesOf(s.daemons)...)) {
+		s.daemons = append(s.daemons, daemon{name: name, domain: name, recovered: true, unready: true})
 	}
 	return nil
 }
@@ -195,19 +217,18 @@ func (s *State) readOSDMap(ctx context.Context) (err error) {
 	if s.tree, err = cephosd.New(s.budget.Ceph).Tree(ctx); err != nil {
 		return fmt.Errorf("reading the OSD tree: %w", err)
 	}
-	rules, err := crush.New(s.budget.Ceph).Rules(ctx)
-	if err != nil {
+	if s.rules, err = crush.New(s.budget.Ceph).Rules(ctx); err != nil {
 		return fmt.Errorf("reading the CRUSH rules: %w", err)
 	}
 	recorded := sets.New(strings.Fields(s.recoveredRecord())...)
-	domains := s.tree.Buckets(cephosd.FailureDomain(s.osdMap.Pools, rules, s.tree))
+	domains := s.tree.Buckets(cephosd.FailureDomain(s.osdMap.Pools, s.rules, s.tree))
 	for _, o := range s.osdMap.OSDs {
 		name := ceph.OSDName(o.ID)
 		recovered := !bool(o.In) // without a PDB, nothing better is recorded
 		if s.pdb != nil {
 			recovered = recorded.Has(lastBoot(o))
 		}
-		s.add(daemon{name: name, domain: domains[name], up: bool(o.Up), recovered: recovered && !bool(o.Up)})
+		s.add(daemon{name: name, domain: domains[name], up: bool(o.Up), out: !bool(o.In), recovered: recovered && !bool(o.Up)})
 	}
 	return nil
 }
@@ -215,26 +236,8 @@ func (s *State) readOSDMap(ctx context.Context) (err error) {
 // lastBoot identifies an OSD until it starts again.
 func lastBoot(o cephosd.OSD) string { return fmt.Sprintf("%d@%d", o.ID, o.UpFrom) }
 
-// readPurged adds the OSDs that Ceph no longer has but that still have a pod. Kubernetes would count it
-// against the PDB forever.
-func (s *State) readPurged(ctx context.Context) error {
-	list, err := kube.List(ctx, s.budget.Cache, &corev1.PodList{}, client.InNamespace(s.budget.Cluster.Namespace), client.MatchingLabels{"app": names.OSD.App()})
-	if err != nil {
-		return fmt.Errorf("listing the OSDs' pods: %w", err)
-	}
-	known, purged := sets.New(namesOf(s.daemons)...), sets.New[string]()
-	for i := range list.Items {
-		if id, err := strconv.Atoi(list.Items[i].Labels[names.OSDIDLabel]); err == nil && !known.Has(ceph.OSDName(id)) {
-			purged.Insert(ceph.OSDName(id))
-		}
-	}
-	for _, name := range sets.List(purged) {
-		s.daemons = append(s.daemons, daemon{name: name, domain: name, recovered: true, unready: true})
-	}
-	return nil
-}
-
-func (s *State) readCordons(ctx context.Context) error {
+// readNodes sets daemon.node and daemon.cordoned.
+func (s *State) readNodes(ctx context.Context, podsOf map[string][]*corev1.Pod) error {
 	nodes, err := kube.List(ctx, s.budget.Cache, &corev1.NodeList{})
 	if err != nil {
 		return fmt.Errorf("listing nodes: %w", err)
@@ -243,46 +246,55 @@ func (s *State) readCordons(ctx context.Context) error {
 	byHostname := map[string]string{}
 	for i := range nodes.Items {
 		if n := &nodes.Items[i]; n.Spec.Unschedulable {
-			cordoned, byHostname[n.Labels[corev1.LabelHostname]] = append(cordoned, n), n.Name
+			cordoned = append(cordoned, n)
+			byHostname[n.Labels[corev1.LabelHostname]] = n.Name
 		}
 	}
-	for i, d := range s.daemons {
+	// An evicted pod leaves no trace of its node. The likeliest one has lost some of its OSDs, but not all.
+	left := map[string]int{}
+	for _, pods := range podsOf {
+		left[pods[0].Spec.NodeName]++
+	}
+	rank := func(n *corev1.Node) int { return cmp.Or(left[n.Name], len(podsOf)+1) }
+	slices.SortFunc(cordoned, func(a, b *corev1.Node) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Name, b.Name)) })
+	for i := range s.daemons {
+		d := &s.daemons[i]
 		deployment := s.deployments[deploymentOf(d.name)]
-		if deployment == nil || len(cordoned) == 0 {
+		if deployment == nil {
 			continue
 		}
-		if host := deployment.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; host != "" {
-			s.daemons[i].cordoned = byHostname[host]
-		} else if s.daemons[i].cordoned, err = s.cordonOfPortable(ctx, deployment, cordoned); err != nil {
-			return err
+		if d.node = deployment.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; d.node != "" {
+			d.cordoned = byHostname[d.node]
+			continue
 		}
+		for _, p := range podsOf[d.name] {
+			d.node = max(d.node, p.Spec.NodeName)
+		}
+		d.cordoned = cordonOfPortable(deployment, podsOf[d.name], cordoned)
 	}
 	return nil
 }
 
 // cordonOfPortable returns the cordoned node that a portable OSD is on or may have been evicted from,
 // or "". One that fails on another node is not waiting for a drain.
-func (s *State) cordonOfPortable(ctx context.Context, d *appsv1.Deployment, cordoned []*corev1.Node) (string, error) {
-	ofOSD := client.MatchingLabels{"app": names.OSD.App(), names.OSDIDLabel: d.Labels[names.OSDIDLabel]}
-	list, err := kube.List(ctx, s.budget.Cache, &corev1.PodList{}, client.InNamespace(d.Namespace), ofOSD)
-	if err != nil {
-		return "", fmt.Errorf("listing the pods of Deployment %s: %w", d.Name, err)
-	}
-	evicted := !kube.RolledOut(d) && diagnose.Deployment(d, nil) == "" && (d.Spec.Replicas == nil || *d.Spec.Replicas > 0)
-	for i := range list.Items {
-		p := &list.Items[i]
+func cordonOfPortable(d *appsv1.Deployment, pods []*corev1.Pod, cordoned []*corev1.Node) string {
+	evicted := !kube.RolledOut(d) && diagnose.Deployment(d, nil) == "" && ptr.Deref(d.Spec.Replicas, 1) > 0
+	for _, p := range pods {
 		if slices.ContainsFunc(cordoned, func(n *corev1.Node) bool { return n.Name == p.Spec.NodeName }) {
-			return p.Spec.NodeName, nil
+			return p.Spec.NodeName
 		}
 		evicted = evicted && (p.Spec.NodeName == "" || diagnose.Pod(p) == "")
 	}
+	if !evicted {
+		return ""
+	}
 	affinity := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: d.Spec.Template.Spec})
 	for _, n := range cordoned {
-		if fits, _ := affinity.Match(n); fits && evicted {
-			return n.Name, nil
+		if fits, _ := affinity.Match(n); fits {
+			return n.Name
 		}
 	}
-	return "", nil
+	return ""
 }
 
 // readKeys finds the OSDs whose encryption key is missing, or does not open their volumes.
@@ -327,6 +339,12 @@ func (s *State) readPGs(ctx context.Context) error {
 		if err = cmp.Or(s.findUnreportedStops(ctx), s.findUnreportedStarts(ctx)); err == nil {
 			stat, err = pgs.Stat(ctx) // the first reply may be older than what was verified
 		}
+	}
+	// As in an ordinary drain, the failure domains of the missing OSDs then decide alone.
+	missing := where(s.daemons, daemon.missing)
+	allAwaited := len(missing) > 0 && len(where(missing, daemon.awaited)) == len(missing)
+	if err == nil && !verified && !allAwaited {
+		err = s.locateDegraded(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("reading the state of the PGs: %w", err)
@@ -385,8 +403,12 @@ func (s *State) okToStop(ctx context.Context, r Request) (cephosd.StopAnswer, er
 	if len(q.asked) < len(r.Daemons) {
 		return cephosd.StopAnswer{}, errors.New("the OSD map lacks one of them")
 	}
+	mayBeGone := func(d daemon) bool {
+		evictable := r.eviction && d.exempt
+		return d.stopping() || d.unreported || !d.up || evictable
+	}
 	var ids []int
-	for _, d := range slices.Concat(q.asked, where(q.domain, func(d daemon) bool { return d.stopping() || d.unreported || !d.up })) {
+	for _, d := range slices.Concat(q.asked, where(q.domain, mayBeGone)) {
 		id, _ := strconv.Atoi(idOf(d.name))
 		ids = append(ids, id)
 	}

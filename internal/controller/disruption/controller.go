@@ -14,6 +14,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
@@ -38,8 +39,8 @@ const (
 	keyNoOut  = "set-no-out"
 )
 
-// cephTimeout bounds the time for which a hung Ceph leaves the PDB open.
-const cephTimeout = 5 * time.Second
+// cephTimeout limits all queries of a reconcile together, and allows for a slow mgr. Package budget limits each one.
+const cephTimeout = 90 * time.Second
 
 // Controller reconciles the OSD PDBs of CephClusters.
 type Controller struct{ access.Reader }
@@ -94,8 +95,8 @@ type Observed struct {
 	Ledger  []kit.Object
 	// Evictions is zero if the cluster has no OSDs, or if it has neither a PDB to manage nor a drain.
 	Evictions budget.Evictions
-	// Budgets names the existing PDBs of OSDs that the cluster owns.
-	Budgets []string
+	// Budgets identifies the existing PDBs of OSDs that the cluster owns.
+	Budgets []metav1.ObjectMeta
 	// Drain is the content of StateMap, which exists if HasStateMap is set.
 	Drain       drain
 	HasStateMap bool
@@ -149,7 +150,7 @@ func (c *Controller) objects(ctx context.Context, cl *cephv1.CephCluster, observ
 	for _, b := range budgets.Items {
 		owned := names.OwnedBy(&b, "CephCluster", cl)
 		if owned && (b.Name == App || strings.HasPrefix(b.Name, App+"-")) {
-			observed.Budgets = append(observed.Budgets, b.Name)
+			observed.Budgets = append(observed.Budgets, metav1.ObjectMeta{Namespace: b.Namespace, Name: b.Name, UID: b.UID})
 		}
 	}
 	cm, err := kit.Unwatched(ctx, StateMap, func() (*corev1.ConfigMap, error) {

@@ -422,6 +422,19 @@ func TestNoOutFlag(t *testing.T) {
 	}
 }
 
+func TestNoOutCoversTheWholeNode(t *testing.T) {
+	e := budget.Evictions{Down: []string{"b"}, Draining: []string{"b", "a", "users"}, NoOut: map[string]bool{"users": true}}
+	observed := Observed{Now: kittest.Epoch()}
+	for _, want := range []string{"[setting noout of b, a]", "[clearing noout of b, a]"} {
+		p := planDrain(&cephv1.CephCluster{}, observed, e)
+		if fmt.Sprint(p.Do) != want {
+			t.Errorf("actions = %v, want %s", p.Do, want)
+		}
+		observed.Drain = parseDrain(p.Apply[0].(*corev1.ConfigMap).Data, observed.Now)
+		e = budget.Evictions{NoOut: map[string]bool{"a": true, "b": true, "users": true}}
+	}
+}
+
 func TestReportNamesHoldersAndWaiters(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Status.Conditions = []cephv1.Condition{{Type: "OSDReady", Reason: budget.ReasonHeld}, {Type: "MonReady", Reason: "RollingOut"}}

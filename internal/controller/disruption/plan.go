@@ -28,10 +28,10 @@ const pollIdle = 10 * time.Second
 
 // drain is the state of an ongoing drain. It only serves the noout flag: the PDB does not depend on it.
 type drain struct {
-	// Domain is "" if no drain is in progress.
+	// Domain holds the failure domains of the drained node, separated by spaces. It is "" without a drain.
 	Domain string
 	Since  time.Time
-	// NoOut reports whether the operator owns the domain's noout flag.
+	// NoOut reports whether the operator owns their noout flags.
 	NoOut bool
 }
 
@@ -57,10 +57,11 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	} else {
 		e = budget.Evictions{NoOut: e.NoOut, Closed: unlessRead(e)}
 	}
-	for _, name := range observed.Budgets {
-		// The others are a previous operator's, one per failure domain.
-		if replaced := name != App && len(e.Plan.Apply) > 0; replaced || !settings.ManagePodBudgets {
-			p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: cl.Namespace}})
+	for _, pdb := range observed.Budgets {
+		// This includes a previous operator's, one per failure domain.
+		replaced := len(e.Plan.Apply) > 0 && !slices.ContainsFunc(e.Plan.Apply, func(o kit.Object) bool { return o.GetName() == pdb.Name })
+		if replaced || !settings.ManagePodBudgets {
+			p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: pdb})
 		}
 	}
 	// Last, because a conflict with a new grant must not keep the PDB open.
@@ -93,26 +94,37 @@ func unlessRead(e budget.Evictions) *kit.Wait {
 // osdMaintenanceTimeout has passed.
 func planDrain(cl *cephv1.CephCluster, observed Observed, e budget.Evictions) (p kit.Plan) {
 	d := observed.Drain
-	flagged := e.NoOut[d.Domain]
-	over := !slices.Contains(e.Down, d.Domain)
+	var flagged, exposed []string
+	over := true
+	for domain := range strings.FieldsSeq(d.Domain) {
+		down := slices.Contains(e.Down, domain)
+		over = over && !down
+		if e.NoOut[domain] {
+			flagged = append(flagged, domain)
+		} else if down {
+			exposed = append(exposed, domain)
+		}
+	}
 	late := observed.Now.Sub(d.Since) >= cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
 	switch {
 	case d.Domain == "" && len(e.Draining) > 0:
 		// An existing flag is somebody else's.
 		d = drain{Domain: e.Draining[0], Since: observed.Now, NoOut: !e.NoOut[e.Draining[0]]}
-		p.Events = []kit.Event{{Reason: "DrainStarted", Message: "OSDs of " + d.Domain + " are being evicted; other failure domains wait until Ceph has recovered"}}
 		if d.NoOut {
-			p.Do = []kit.Action{cephosd.SetGroup("noout", d.Domain)}
+			ours := slices.DeleteFunc(slices.Clone(e.Draining), func(domain string) bool { return e.NoOut[domain] })
+			d.Domain = strings.Join(ours, " ")
+			p.Do = []kit.Action{cephosd.SetGroup("noout", ours...)}
 		}
+		p.Events = []kit.Event{{Reason: "DrainStarted", Message: "OSDs of " + d.Domain + " are being evicted; other failure domains wait until Ceph has recovered"}}
 	case d.Domain == "" || e.NoOut == nil:
-	case d.NoOut && flagged && (over || late):
-		p.Do = []kit.Action{cephosd.UnsetGroup("noout", d.Domain)}
+	case d.NoOut && len(flagged) > 0 && (over || late):
+		p.Do = []kit.Action{cephosd.UnsetGroup("noout", flagged...)}
 	case over:
 		d, p.Events = drain{}, []kit.Event{{Reason: "DrainFinished", Message: "the drain of " + d.Domain + " is over"}}
 	case late:
 		d.NoOut = false // it is cleared; one that comes later is not ours
-	case d.NoOut && !flagged:
-		p.Do = []kit.Action{cephosd.SetGroup("noout", d.Domain)}
+	case d.NoOut && len(exposed) > 0:
+		p.Do = []kit.Action{cephosd.SetGroup("noout", exposed...)}
 	}
 	cm := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Name: StateMap, Namespace: cl.Namespace, OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)}},
@@ -133,8 +145,9 @@ func planDrain(cl *cephv1.CephCluster, observed Observed, e budget.Evictions) (p
 // report says who holds the budget and who waits for it. It returns nil at rest.
 func report(cl *cephv1.CephCluster, holders []string, e budget.Evictions) *kit.Wait {
 	w, waiting := kit.Wait{Reason: budget.ReasonHeld, For: budget.Poll}, waiters(cl, e)
-	for _, domain := range e.Draining {
-		holders, w.Reason = append(slices.Clip(holders), "the drain of "+domain), "Draining"
+	if len(e.Draining) > 0 {
+		holders = append(slices.Clip(holders), "the drain of "+kit.Few(e.Draining))
+		w.Reason = "Draining"
 	}
 	osdReady := cephv1.FindCondition(cl.Status.Conditions, names.ConditionOSDReady)
 	restarting := osdReady != nil && osdReady.Reason == rollout.ReasonRestarting
@@ -151,10 +164,18 @@ func report(cl *cephv1.CephCluster, holders []string, e budget.Evictions) *kit.W
 	}
 	switch cause := cmp.Or(e.Blocked, e.Closed); {
 	case len(e.Draining) > 0 && e.Blocked == nil:
-		parts = append(parts, "only OSDs of "+e.Draining[0]+" may be evicted")
+		parts = append(parts, "only OSDs of "+kit.Few(e.Draining)+" may be evicted")
 	case cause != nil:
-		parts, w.Hint, w.Object, w.Blocked = append(parts, "no OSD may be evicted: "+cause.Message), cause.Hint, cause.Object, cause.Blocked
-		if len(holders) == 0 {
+		held := "no OSD may be evicted: "
+		if len(e.Protected) > 0 {
+			held = kit.Few(e.Protected) + " may not be evicted: "
+		}
+		parts = append(parts, held+cause.Message)
+		w.Hint = cause.Hint
+		w.Object = cause.Object
+		w.Blocked = cause.Blocked
+		drainWaits := e.Blocked != nil && len(e.Waiting) > 0
+		if len(holders) == 0 || drainWaits {
 			w.Reason = cause.Reason
 		}
 	}

@@ -144,7 +144,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if dash == nil {
 		p.Delete = append(p.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.App + "-dashboard", Namespace: cl.Namespace}})
 	}
-	if b := spec.Budget(observed.Cluster, cl.Spec.Mgr.EffectiveCount()); b != nil {
+	if b := spec.Budget(observed.Cluster, cl.Spec.Mgr.EffectiveCount()); b != nil && cl.Spec.DisruptionManagement.ManagePodBudgets {
 		p.Apply = append(p.Apply, b)
 	} else {
 		p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: spec.App + "-pdb", Namespace: cl.Namespace}})

@@ -51,6 +51,7 @@ func cluster() (*cephv1.CephCluster, []client.Object) {
 	cl.Spec.DataDirHostPath, cl.Spec.Mon.Count = "/var/lib/rook", 3
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "quay.io/ceph/ceph:v20.2.4", Version: "20.2.4-0"}
 	cl.Spec.CephVersion.Image = cl.Status.CephVersion.Image
+	cl.Spec.DisruptionManagement.ManagePodBudgets = true
 	in := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "rook-ceph", Name: name} }
 	bootstrapped := in("rook-ceph-mon")
 	bootstrapped.Annotations = map[string]string{names.BootstrappedForAnnotation: "u"}

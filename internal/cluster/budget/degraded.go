@@ -1,0 +1,122 @@
+package budget
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
+)
+
+// This file finds the OSDs on which PGs that lack copies depend. A recovery in another device class, or a
+// pool that is undersized for good, then holds only those.
+
+// locateDegraded sets daemon.needed, and what follows from the PGs for the OSDs that are down.
+func (s *State) locateDegraded(ctx context.Context) error {
+	if err := s.findUnreportedStarts(ctx); err != nil {
+		return err
+	}
+	all, err := pg.New(s.budget.Ceph).Dump(ctx)
+	if err != nil {
+		return err
+	}
+	mapped := sets.New[int]()
+	needed := sets.New[int]()
+	recoveringRules := sets.New[int]()
+	degraded := false
+	for _, p := range all {
+		if !p.Has("stale") {
+			mapped.Insert(p.Acting...)
+		}
+		if pg.Redundant(p.State) {
+			continue
+		}
+		degraded = true
+		pool, ok := s.poolOf(p.ID)
+		switch {
+		case !ok || p.Has("unknown"):
+			return nil // it may be on any OSD
+		case !atRest(p):
+			recoveringRules.Insert(pool.CrushRule)
+			needed.Insert(p.Acting...)
+		case !hasSpareCopy(p, pool):
+			needed.Insert(p.Acting...)
+		}
+	}
+	if !degraded {
+		return nil // the summary is of another moment
+	}
+	// A recovery also reads from OSDs that the PG has left.
+	for rule := range recoveringRules {
+		needed.Insert(s.osdsOfRule(rule)...)
+	}
+	for i, o := range s.osdMap.OSDs {
+		d := &s.daemons[i]
+		if d.up {
+			d.needed = needed.Has(o.ID)
+			continue
+		}
+		d.unreported = mapped.Has(o.ID)
+		madeUpFor := d.out && !d.unreported && len(needed) == 0
+		d.recovered = d.recovered || madeUpFor
+	}
+	s.located = true
+	return nil
+}
+
+// restingStates are the parts of a PG's state that do not indicate peering, a recovery or a search for data.
+var restingStates = sets.New("active", "clean", "peered", "stale", "undersized", "degraded", "remapped", "backfill_toofull",
+	"scrubbing", "deep", "snaptrim", "snaptrim_wait")
+
+// atRest reports whether a PG lacks an OSD, and Ceph can do nothing about it.
+func atRest(p pg.PG) bool {
+	lacksOSD := p.Has("undersized") || p.Has("stale")
+	return lacksOSD && restingStates.HasAll(strings.Split(p.State, "+")...)
+}
+
+// noOSD stands for a missing shard in the acting set of an erasure-coded PG (CRUSH_ITEM_NONE).
+const noOSD = 1<<31 - 1
+
+// hasSpareCopy reports whether a PG at rest stays active and keeps two copies if any one of its OSDs stops.
+func hasSpareCopy(p pg.PG, pool cephosd.Pool) bool {
+	copies := sets.New(p.Acting...).Delete(noOSD).Len()
+	return p.Has("active") && !p.Has("stale") && pool.PeeringBuckets == 0 && copies > max(pool.MinSize, 2)
+}
+
+// osdsOfRule returns the OSDs in the roots and device classes of a CRUSH rule, or all if it finds none.
+func (s *State) osdsOfRule(id int) (ids []int) {
+	for _, rule := range s.rules {
+		if rule.ID != id {
+			continue
+		}
+		for _, step := range rule.Steps {
+			ids = append(ids, s.osdsTakenBy(step)...)
+		}
+	}
+	if len(ids) == 0 {
+		for _, o := range s.osdMap.OSDs {
+			ids = append(ids, o.ID)
+		}
+	}
+	return ids
+}
+
+func (s *State) osdsTakenBy(step crush.Step) (ids []int) {
+	root, class, _ := strings.Cut(step.ItemName, "~")
+	i := slices.IndexFunc(s.tree.Nodes, func(n cephosd.Node) bool { return n.Name == root })
+	if i < 0 {
+		return nil
+	}
+	bucketOf := s.tree.Buckets(s.tree.Nodes[i].Type)
+	for _, n := range s.tree.Nodes {
+		ofClass := class == "" || n.DeviceClass == class
+		if bucketOf[n.Name] == root && ofClass {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}

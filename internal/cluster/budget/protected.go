@@ -1,0 +1,85 @@
+package budget
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// ProtectedPDB allows no eviction of the OSDs that it covers, so that OSDPDB can be open for the others. The
+// eviction API fails for a pod with two PDBs, so OSDPDB leaves them out. It also lists them in an annotation,
+// which makes its resourceVersion stand for both.
+const ProtectedPDB = OSDPDB + "-protected"
+
+func protectedBy(pdb *policyv1.PodDisruptionBudget) sets.Set[string] {
+	ids := sets.New[string]()
+	for id := range strings.FieldsSeq(pdb.Annotations[names.ProtectedOSDsAnnotation]) {
+		if _, err := strconv.ParseUint(id, 10, 31); err == nil {
+			ids.Insert(id)
+		}
+	}
+	return ids
+}
+
+// protectedPDB returns ProtectedPDB, or nothing if it has no OSDs. The disruption controller then deletes it.
+func (s *State) protectedPDB() []kit.Object {
+	if len(s.protected) == 0 {
+		return nil
+	}
+	pdb := &policyv1.PodDisruptionBudget{ObjectMeta: s.budget.meta(ProtectedPDB, "")}
+	pdb.Labels = s.podLabels()
+	// Unlike maxUnavailable, this never counts the pod of a Deployment that is scaled down as a spare one.
+	pdb.Spec.MinAvailable = new(intstr.FromInt(len(s.protected)))
+	pdb.Spec.Selector = &metav1.LabelSelector{
+		MatchLabels:      s.podLabels(),
+		MatchExpressions: []metav1.LabelSelectorRequirement{{Key: names.OSDIDLabel, Operator: metav1.LabelSelectorOpIn, Values: sets.List(s.protected)}},
+	}
+	return []kit.Object{pdb}
+}
+
+// toProtect returns the doubtful OSDs with those of their nodes, whose drain could begin but not end. ok
+// means that there are others, and that any one of those may stop.
+func (s *State) toProtect(ctx context.Context) (protected []daemon, ok bool) {
+	nodes := sets.New[string]()
+	for _, d := range where(s.daemons, daemon.doubtful) {
+		nodes.Insert(d.node)
+	}
+	covered := where(s.daemons, func(d daemon) bool { return !d.released() })
+	protected = where(covered, func(d daemon) bool { return nodes.Has(d.node) })
+	if len(protected) == len(covered) || s.decide(Request{eviction: true, exceptDoubtful: true}, nil) != nil {
+		return nil, false
+	}
+	pdb, err := kube.Lookup[policyv1.PodDisruptionBudget](ctx, s.budget.Cache, s.budget.key(ProtectedPDB))
+	frozen := pdb != nil && kube.Skipped(pdb)
+	return protected, err == nil && !frozen
+}
+
+// planOpen allows one eviction among all but the protected OSDs. An OSD enters one PDB before it leaves the other.
+func (s *State) planOpen(protected []daemon) kit.Plan {
+	released := where(s.daemons, daemon.released)
+	ids := sets.New[string]()
+	for _, d := range protected {
+		ids.Insert(idOf(d.name))
+	}
+	if s.protected.IsSuperset(ids) {
+		s.protected = ids
+		return s.planPDB(1, released)
+	}
+	if s.allows() != 0 { // close it first, in case ProtectedPDB cannot be written
+		return s.planPDB(0, released)
+	}
+	s.protected = s.protected.Union(ids)
+	p := s.planPDB(1, released)
+	slices.Reverse(p.Apply)
+	return p
+}
