@@ -94,10 +94,14 @@ func (m *member) withoutRestart(want *appsv1.Deployment) *appsv1.Deployment {
 	return d
 }
 
+var stateAnnotations = []string{
+	names.RolloutStoppedAnnotation, names.RolloutRepairedAnnotation, names.RolloutProvenAnnotation, names.AdmittedGenerationAnnotation,
+}
+
 // withState gives d the rollout state of live, and returns it.
 func withState(d, live *appsv1.Deployment) *appsv1.Deployment {
 	carry(&d.Labels, live.Labels, names.RolloutStepLabel)
-	carry(&d.Annotations, live.Annotations, names.RolloutStoppedAnnotation, names.RolloutRepairedAnnotation, names.AdmittedGenerationAnnotation)
+	carry(&d.Annotations, live.Annotations, stateAnnotations...)
 	return d
 }
 
@@ -145,7 +149,8 @@ func (m *member) restart(step int, now time.Time, running bool) *appsv1.Deployme
 		return d
 	}
 	key := names.RolloutRepairedAnnotation
-	if running || m.stopped {
+	brokenByRollout := m.stopped && !m.templateProven
+	if running || brokenByRollout {
 		key = names.RolloutStoppedAnnotation
 	}
 	d.Annotations[key], d.Annotations[names.AdmittedGenerationAnnotation] = now.UTC().Format(time.RFC3339), nextGeneration(m.Live)

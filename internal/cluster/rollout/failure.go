@@ -48,7 +48,7 @@ func (s *State) observeFailure(ctx context.Context, g Group) (err error) {
 func (m *member) template() string { return m.want().Annotations[names.TemplateHashAnnotation] }
 
 // failedBefore returns the wait for a recorded failure. It is nil once the template has changed, the daemon
-// works with it, or the user has excluded the daemon.
+// works with it or has failed alone, or the user has excluded the daemon.
 func (s State) failedBefore() *kit.Wait {
 	record := s.failure.record
 	if record == nil {
@@ -60,7 +60,7 @@ func (s State) failedBefore() *kit.Wait {
 	})
 	resolved := s.has(func(m *member) bool {
 		excluded := m.Live != nil && kube.Skipped(m.Live) && !m.Retiring
-		return m.Name == failed && (m.current() && m.back() || excluded)
+		return m.Name == failed && (m.current() && m.back() || excluded || m.isolated)
 	})
 	if !unchanged || resolved {
 		return nil
@@ -76,7 +76,7 @@ func (s State) planFailure(r *Result) {
 	if s.failure.meta.Name == "" || s.failedBefore() != nil {
 		return
 	}
-	failed := s.where(func(m *member) bool { return m.awaited() && m.casualty() && (m.failing() || m.overdue) })
+	failed := s.where(func(m *member) bool { return m.awaited() && m.casualty() && !m.isolated && (m.failing() || m.overdue) })
 	witnesses := s.where(func(m *member) bool { return m.outdated && m.running() })
 	switch {
 	case len(failed) > 0 && len(witnesses) > 0:

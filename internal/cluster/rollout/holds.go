@@ -7,12 +7,15 @@ import (
 	"slices"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
@@ -38,25 +41,56 @@ func (s *State) observeSoak(ctx context.Context, g Group) error {
 	index := selectorsOf(updated)
 	for i := range list.Items {
 		p := &list.Items[i]
-		young, crashed := s.soaking(p)
-		if !young && !crashed {
-			continue
-		}
 		for _, m := range index.selecting(p) {
-			m.young, m.crashed = young, crashed && m.stopped
+			young, crashed := s.soaking(p, daemonContainer(m.Live).Name)
+			if young || crashed {
+				m.young = young
+				m.crashed = crashed && m.stopped
+			}
 		}
 	}
 	return nil
 }
 
-// soaking reports whether a pod's daemon started within soakTime, and whether it was restarted
-// after a crash within crashSoakTime.
-func (s State) soaking(p *corev1.Pod) (young, crashed bool) {
+// startLimit is how long an OSD's startup probe waits.
+const startLimit = 2 * time.Hour
+
+// Starting returns how long ago a rollout stopped a daemon whose new pod runs, has not failed, and has yet to pass
+// its startup probe. It returns 0 for any other daemon, and after startLimit. pods are those of d.
+func Starting(d *appsv1.Deployment, pods []corev1.Pod, now time.Time) time.Duration {
+	stopped, err := time.Parse(time.RFC3339, d.Annotations[names.RolloutStoppedAnnotation])
+	if err != nil || now.Sub(stopped) >= startLimit {
+		return 0
+	}
+	runs := func(c corev1.ContainerStatus) bool { return c.State.Running != nil }
+	loads := func(c corev1.ContainerStatus) bool {
+		return c.Name == daemonContainer(d).Name && runs(c) && !ptr.Deref(c.Started, false)
+	}
+	for i := range pods {
+		p := &pods[i]
+		initializing := p.Status.Phase == corev1.PodPending && slices.ContainsFunc(p.Status.InitContainerStatuses, runs)
+		busy := initializing || slices.ContainsFunc(p.Status.ContainerStatuses, loads)
+		if busy && p.DeletionTimestamp == nil && diagnose.Pod(p) == "" {
+			return max(now.Sub(stopped), 0)
+		}
+	}
+	return 0
+}
+
+// soaking reports whether a pod's daemon became ready within soakTime, and whether it did so after a
+// crash within crashSoakTime.
+func (s State) soaking(p *corev1.Pod, container string) (young, crashed bool) {
 	for _, c := range p.Status.ContainerStatuses {
-		if c.Name != p.Spec.Containers[0].Name || c.State.Running == nil {
+		if c.Name != container || c.State.Running == nil {
 			continue
 		}
-		age := s.now.Sub(c.State.Running.StartedAt.Time).Abs() // the node's clock may be ahead
+		since := c.State.Running.StartedAt.Time
+		for _, condition := range p.Status.Conditions {
+			if condition.Type == corev1.PodReady && condition.LastTransitionTime.After(since) {
+				since = condition.LastTransitionTime.Time
+			}
+		}
+		age := s.now.Sub(since).Abs() // the node's clock may be ahead
 		last := c.LastTerminationState.Terminated
 		return age < s.soakTime, age < s.crashSoakTime() && last != nil && last.Reason != "Unknown" // Unknown is a reboot
 	}
@@ -65,7 +99,7 @@ func (s State) soaking(p *corev1.Pod) (young, crashed bool) {
 
 // soak returns the wait for the canary, for every mon, and for daemons that have crashed, or nil.
 func (s State) soak() *kit.Wait {
-	if crashed := s.where(func(m *member) bool { return m.crashed }); len(crashed) > 0 {
+	if crashed := s.where(func(m *member) bool { return m.crashed && !m.excused() }); len(crashed) > 0 {
 		return &kit.Wait{
 			Reason: ReasonNotRecovered, Message: fmt.Sprintf("%s crashed after the update and must stay up for %v", describe(crashed), s.crashSoakTime()),
 			Object: crashed[0].Name, For: pollBlocked,

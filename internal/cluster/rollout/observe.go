@@ -28,8 +28,8 @@ import (
 const (
 	// maxDryRuns limits the running daemons whose writes are previewed in one reconcile.
 	maxDryRuns = 50
-	// queryTimeout limits the queries that precede a restart.
-	queryTimeout = 15 * time.Second
+	// queryTimeout limits the queries that precede a restart, and allows for a slow mgr.
+	queryTimeout = time.Minute
 )
 
 // Observe gathers the input of State.Plan. In steady state it makes no request. Call it last in a
@@ -61,7 +61,8 @@ func Observe(ctx context.Context, g Group) (State, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	observers := []func(context.Context, Group) error{
-		s.observeDaemons, s.observeSoak, s.observeCordons, s.observeOverride, s.observeGates, s.observeCompletion, s.observeBatch,
+		s.observeDaemons, s.observeSoak, s.observeIsolated, s.observeCordons, s.observeOverride, s.observeGates,
+		s.observeCompletion, s.observeBatch, s.observeProof,
 	}
 	for _, observe := range observers {
 		if err := observe(ctx, g); err != nil {
@@ -89,6 +90,7 @@ func (s *State) newMember(d Daemon, nodeImage string) *member {
 	}
 	stopped, repaired := d.Live.Annotations[names.RolloutStoppedAnnotation], d.Live.Annotations[names.RolloutRepairedAnnotation]
 	m.stopped, m.repaired = stopped != "", repaired != ""
+	m.templateProven = d.Live.Annotations[names.RolloutProvenAnnotation] != ""
 	// A time that is malformed or from a clock that was ahead must not prolong a wait.
 	at, _ := time.Parse(time.RFC3339, cmp.Or(stopped, repaired))
 	m.overdue = s.now.Sub(at) >= StuckAfter || at.Sub(s.now) > time.Minute
@@ -192,14 +194,14 @@ func (s *State) observeDaemons(ctx context.Context, g Group) error {
 	if len(unready) == 0 {
 		return nil
 	}
-	if err := diagnoseAll(ctx, g.Cache, unready); err != nil {
+	if err := s.diagnoseAll(ctx, g.Cache, unready); err != nil {
 		return fmt.Errorf("diagnosing %s: %w", kit.Few(namesOf(unready)), err)
 	}
 	return nil
 }
 
-// diagnoseAll distinguishes failing pods from unavailable nodes.
-func diagnoseAll(ctx context.Context, cache client.Reader, unready []*member) error {
+// diagnoseAll distinguishes failing pods from starting ones and from unavailable nodes.
+func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []*member) error {
 	index, podsOf, available := selectorsOf(unready), map[*member][]corev1.Pod{}, map[string]bool{"": true}
 	list, err := kube.List(ctx, cache, &corev1.PodList{}, client.InNamespace(unready[0].Live.Namespace), client.MatchingLabels(index.common))
 	if err != nil {
@@ -222,6 +224,19 @@ func diagnoseAll(ctx context.Context, cache client.Reader, unready []*member) er
 		if m.problem = diagnose.Deployment(m.Live, podsOf[m]); !available[host] {
 			m.away, m.problem = true, "node "+host+" is cordoned or not ready"
 		}
+		portable := host == "" && s.kind == names.OSD
+		if portable && len(podsOf[m]) == 1 && podsOf[m][0].Spec.NodeName != "" {
+			node, err := kube.Lookup[corev1.Node](ctx, cache, client.ObjectKey{Name: podsOf[m][0].Spec.NodeName})
+			if err != nil {
+				return err
+			}
+			m.away = node == nil || !kube.NodeReady(node)
+		}
+		m.starting = !m.away && Starting(m.Live, podsOf[m], s.now) > 0
+		if m.starting {
+			m.slow = m.overdue
+			m.overdue = false
+		}
 	}
 	return nil
 }
@@ -232,21 +247,32 @@ func (s *State) observeCompletion(ctx context.Context, _ Group) error {
 	if s.has(func(m *member) bool { return m.outdated || m.unchecked }) {
 		return nil
 	}
-	for _, m := range s.members {
-		if !m.restarted() || !m.back() && !m.scaledDown || s.dryRuns >= maxDryRuns {
+	// The records of the OSDs that work show that the others have failed alone, so they go last.
+	keepWorking := s.kind == names.OSD && s.has(func(m *member) bool { return m.stopped && !m.back() && !m.scaledDown })
+	for _, m := range s.where((*member).restarted) {
+		works := m.back() && !keepWorking
+		done := works || m.scaledDown || m.excused()
+		if !done || s.dryRuns >= maxDryRuns {
 			continue
 		}
 		d := m.keepingPods()
 		carry(&d.Labels, nil, names.RolloutStepLabel)
-		carry(&d.Annotations, nil, names.RolloutStoppedAnnotation, names.RolloutRepairedAnnotation, names.AdmittedGenerationAnnotation)
-		restarts, err := s.restarts(ctx, d, m.Live)
-		if err != nil {
+		carry(&d.Annotations, nil, stateAnnotations...)
+		if err := s.writeUnlessRestarts(ctx, m, d); err != nil {
 			return err
 		}
-		if !restarts {
-			m.steady, m.write = d, true
-		}
 	}
+	return nil
+}
+
+// writeUnlessRestarts makes d the daemon's next write, if a dry run shows that it keeps the pods.
+func (s *State) writeUnlessRestarts(ctx context.Context, m *member, d *appsv1.Deployment) error {
+	restarts, err := s.restarts(ctx, d, m.Live)
+	if err != nil || restarts {
+		return err
+	}
+	m.steady = d
+	m.write = true
 	return nil
 }
 

@@ -62,6 +62,10 @@ type member struct {
 	ready, up, scaledDown, away bool
 	// stopped and repaired mirror the annotations; overdue means that StuckAfter has passed since.
 	stopped, repaired, overdue bool
+	// starting is the result of Starting. Such a daemon is slow instead of overdue.
+	starting, slow bool
+	// templateProven mirrors the annotation. isolated is set by observeIsolated.
+	templateProven, isolated bool
 	// young and crashed are set by observeSoak, and cordoned by observeCordons.
 	young, crashed, cordoned bool
 	// problem is why the pod does not run, or "" if it runs or is just starting.
@@ -81,7 +85,9 @@ func (m *member) failing() bool   { return !m.running() && m.problem != "" && !m
 func (m *member) updated() bool { return m.restarted() && m.current() && m.back() }
 
 // awaited reports whether the daemon was given the desired template and is not back.
-func (m *member) awaited() bool { return m.restarted() && !m.outdated && !m.back() && !m.scaledDown }
+func (m *member) awaited() bool {
+	return m.restarted() && !m.outdated && !m.back() && !m.scaledDown && !m.excused()
+}
 
 // casualty reports whether an earlier template took the daemon down.
 func (m *member) casualty() bool { return m.stopped && !m.up && !m.away && !m.scaledDown }
@@ -342,7 +348,12 @@ func notBack(awaited []*member) *kit.Wait {
 	}
 	stuck := filter(awaited, func(m *member) bool { return m.overdue || m.problem != "" })
 	if len(stuck) == 0 {
-		return restart(awaited).wait
+		w := restart(awaited).wait
+		if slow := filter(awaited, func(m *member) bool { return m.slow }); len(slow) > 0 {
+			w.Message = "still starting: " + kit.Few(namesOf(slow))
+			w.Object = slow[0].Name
+		}
+		return w
 	}
 	return &kit.Wait{
 		Reason: ReasonNotRecovered, Message: "not back after the update: " + describe(stuck), Object: stuck[0].Name, Blocked: true, For: pollBlocked,

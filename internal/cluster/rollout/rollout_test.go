@@ -138,14 +138,53 @@ func TestDeadDaemonsGoLast(t *testing.T) {
 	w.expect("b0", "")
 }
 
-func TestFailureAfterComingBackHoldsTheRollout(t *testing.T) {
-	w := newWorld(t, names.OSD, "a b c")
-	w.refused["c"] = true
+func TestSeveralFailuresAfterComingBackHoldTheRollout(t *testing.T) {
+	w := newWorld(t, names.OSD, "a b c d")
+	w.refused["d"] = true
 	w.setImage("v2")
-	w.expect("a b", "2 of 3")
-	w.dead["a"], w.refused["c"], w.now = true, false, w.now.Add(time.Hour)
+	w.expect("a b c", "3 of 4")
+	clear(w.refused)
+	w.dead["a"] = true
+	w.expect("", ReasonNotRecovered) // others may be about to fail too
+	w.dead["b"] = true
+	w.now = w.now.Add(time.Hour)
 	w.expect("", ReasonNotRecovered)
 	w.edit("a", func(d *appsv1.Deployment) { d.Labels[names.DoNotReconcileLabel] = "true" })
+	w.expect("d", "")
+	if Stopped(w.get("b")) {
+		t.Error("b keeps its record, want it removed so that later daemon types are updated")
+	}
+}
+
+func TestSoakedCanaryIsDone(t *testing.T) {
+	for _, image := range []string{"v2", "v3"} {
+		w := newWorld(t, names.OSD, "a b")
+		w.FailureRecord = "failure"
+		w.refused["b"] = true
+		w.setImage("v2")
+		w.expect("a", "1 of 2")
+		w.dead["a"] = true
+		w.setImage(image)
+		w.settle()
+		w.batches = nil
+		clear(w.refused)
+		w.now = w.now.Add(StuckAfter)
+		w.expect("b", "")
+	}
+}
+
+func TestOneCanaryStandsInForALostNode(t *testing.T) {
+	w := newWorld(t, names.OSD, "a b c")
+	w.MayStop = nil
+	w.setImage("v2")
+	for _, canary := range []string{"a", "b"} {
+		w.reconcile()
+		w.off[canary] = true
+		w.now = w.now.Add(StuckAfter)
+	}
+	w.expect("a b", ReasonNotRecovered)
+	clear(w.starting)
+	w.off["b"] = false
 	w.expect("c", "")
 }
 

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -27,7 +28,8 @@ import (
 const maintenanceRecord = record.InCeph[changes]("castellan/node-maintenance")
 
 // Maintenance keeps the OSDs of the nodes in maintenance in. It stops nothing; a drain does, with the disruption
-// budget. It flags the OSDs and not their host, whose flag belongs to the drain and expires.
+// budget. It flags the OSDs and not their host, whose flag belongs to the drain and expires. It also flags the OSDs that
+// are slow to start after an update, so that an OSD's flag has one owner.
 type Maintenance struct{ access.Reader }
 
 // MaintenanceOptions returns the controller's options for kit.Register.
@@ -35,6 +37,10 @@ func MaintenanceOptions() kit.Options {
 	return kit.Options{
 		Name: "node-maintenance", Gate: whileRunning(names.ConditionNodeMaintenance), When: access.When(),
 		Report: kit.SharedReport(names.ConditionNodeMaintenance),
+		Watches: []kit.Watch{{
+			Object: &appsv1.Deployment{}, When: predicate.And(kube.SpecChanged(), predicate.NewPredicateFuncs(inRollout)),
+			Map: kube.OnlyApp(osdspec.App, kube.ToAll(&cephv1.CephClusterList{})),
+		}},
 	}
 }
 
@@ -43,8 +49,10 @@ type MaintenanceState struct {
 	Now time.Time
 	// Ceph is nil if it could not be read, and no node is in maintenance.
 	Ceph *cephState
-	// OSDs has those that can only run on a node in maintenance, by their names in Ceph.
+	// OSDs has those that can only run on a node in maintenance or are slow to start, by their names in Ceph.
 	OSDs map[string]hold
+	// Restarting means that a rollout waits for an OSD.
+	Restarting bool
 }
 
 // New implements kit.Controller.
@@ -52,11 +60,16 @@ func (*Maintenance) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Maintenance) Observe(ctx context.Context, cl *cephv1.CephCluster) (MaintenanceState, error) {
-	observed, nodes := MaintenanceState{Now: kit.Now(ctx), OSDs: map[string]hold{}}, downtime.Nodes(cl)
+	slow, restarting, err := c.findSlowStarts(ctx, cl)
+	if err != nil {
+		return MaintenanceState{}, err
+	}
+	observed := MaintenanceState{Now: kit.Now(ctx), OSDs: slow, Restarting: restarting}
+	nodes := downtime.Nodes(cl)
 	cluster, err := c.Open(ctx, cl)
 	var state cephState
 	if err == nil {
-		state, err = readCeph(ctx, cluster, maintenanceRecord, len(nodes) > 0)
+		state, err = readCeph(ctx, cluster, maintenanceRecord, len(nodes)+len(slow) > 0)
 	}
 	if err == nil {
 		observed.Ceph = &state
@@ -103,6 +116,13 @@ func (*Maintenance) Plan(cl *cephv1.CephCluster, observed MaintenanceState) kit.
 	}
 	flags := observed.Ceph.planFlags(cl, observed.OSDs, observed.Now)
 	p.Do, p.Wait = append(observed.Ceph.save(maintenanceRecord, changes{NoOut: flags.Holds}), flags.Do...), flags.Wait
+	if observed.Restarting {
+		p.Next = pollIdle
+	}
+	forNode := func(h hold) bool { return h.Node != "" }
+	if len(nodes) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(observed.Ceph.Changes.NoOut)), forNode) {
+		return p // the rollout reports slow starts
+	}
 	if len(p.Do) > 0 || len(nodes) == 0 && p.Wait != nil {
 		p.Conditions = nil // kit reports the wait or a failure
 	} else if len(nodes) > 0 {

@@ -1,0 +1,66 @@
+package rollout
+
+import (
+	"context"
+	"slices"
+
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// In a rollout of hours, some disk or node fails by itself. This file tells such an OSD from one that the new
+// template has broken. The disruption budget still waits until Ceph has recovered its data.
+
+// workingPerFailure is how many OSDs must work with the new template for each tolerated failure after the first.
+const workingPerFailure = 50
+
+// soaked reports whether the daemon has run with the desired template for long enough.
+func (m *member) soaked() bool { return m.updated() && !m.young && !m.crashed }
+
+// excused reports whether the rollout goes on without the daemon.
+func (m *member) excused() bool { return m.isolated && m.overdue }
+
+// lost reports whether the daemon is down or crashing with the desired template.
+func (m *member) lost() bool {
+	down := !m.running() && !m.scaledDown && !m.starting
+	return m.stopped && m.current() && (down || m.crashed)
+}
+
+// observeIsolated finds the OSDs whose failure says nothing about the template.
+func (s *State) observeIsolated(context.Context, Group) error {
+	if s.kind != names.OSD {
+		return nil
+	}
+	working := len(s.where((*member).soaked))
+	lost := s.where((*member).lost)
+	failed := filter(lost, func(m *member) bool { return !m.away && (m.failing() || m.crashed || m.overdue) })
+	few := len(failed) <= 1+working/workingPerFailure
+	for _, m := range lost {
+		if working > 0 || m.templateProven {
+			m.isolated = m.away || few
+		} else { // one other canary stands in for one whose node has gone
+			m.isolated = m.away && len(lost) == 1 && s.failure.record == nil
+		}
+	}
+	return nil
+}
+
+// observeProof prepares names.RolloutProvenAnnotation where the other OSDs cannot show it later: on a canary
+// after which the rollout waits, and on an excused OSD, which the next template must not take for its canary.
+func (s *State) observeProof(ctx context.Context, _ Group) error {
+	if s.kind != names.OSD || !s.has((*member).soaked) || !s.has(func(m *member) bool { return m.outdated }) {
+		return nil
+	}
+	proven := s.where((*member).excused)
+	if restarted := s.where((*member).restarted); len(restarted) == 1 && len(s.approved) == 0 {
+		proven = restarted
+	}
+	for _, m := range slices.DeleteFunc(proven, func(m *member) bool { return m.templateProven }) {
+		d := m.keepingPods()
+		d.Annotations[names.RolloutProvenAnnotation] = "true"
+		d.Annotations[names.AdmittedGenerationAnnotation] = nextGeneration(m.Live)
+		if err := s.writeUnlessRestarts(ctx, m, d); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,62 @@
+package shutdown
+
+import (
+	"context"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/rollout"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// slowStart is how long after its stop an OSD that is still starting gets noout. Ceph would mark it out after ten
+// minutes, and begin a backfill.
+const slowStart = time.Minute
+
+func inRollout(obj client.Object) bool {
+	d, ok := obj.(*appsv1.Deployment)
+	return ok && rollout.Stopped(d)
+}
+
+// findSlowStarts returns the OSDs that a rollout has restarted and that are slow to start. restarting means
+// that any is not back yet.
+func (c *Maintenance) findSlowStarts(ctx context.Context, cl *cephv1.CephCluster) (slow map[string]hold, restarting bool, _ error) {
+	list, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
+	if err != nil {
+		return nil, false, err
+	}
+	slow = map[string]hold{}
+	for i := range list.Items {
+		d := &list.Items[i]
+		id, err := spec.IDOf(d)
+		if err != nil || !rollout.Stopped(d) || kube.RolledOut(d) {
+			continue
+		}
+		restarting = true
+		ofOSD := client.MatchingLabels{"app": spec.App, names.OSDIDLabel: d.Labels[names.OSDIDLabel]}
+		pods, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), ofOSD)
+		if err != nil {
+			return nil, false, err
+		}
+		if rollout.Starting(d, pods.Items, kit.Now(ctx)) < slowStart {
+			continue
+		}
+		// The pods of a lost node keep their last status.
+		node, err := kube.Lookup[corev1.Node](ctx, c.Cache, client.ObjectKey{Name: pods.Items[0].Spec.NodeName})
+		if err != nil {
+			return nil, false, err
+		}
+		if node != nil && kube.NodeReady(node) {
+			slow[ceph.OSDName(id)] = hold{}
+		}
+	}
+	return slow, restarting, nil
+}
