@@ -67,7 +67,7 @@ func Job(c Cluster, name string, labels map[string]string, pod corev1.PodSpec, u
 		},
 		Spec: batchv1.JobSpec{BackoffLimit: &retries, Template: template},
 	}
-	job.Annotations[names.PodSettingsAnnotation] = u.hash()
+	job.Annotations[names.PodSettingsAnnotation] = u.hash(c)
 	if deadline > 0 {
 		job.Spec.ActiveDeadlineSeconds = ptr.To(int64(deadline.Seconds()))
 	}
@@ -83,7 +83,7 @@ func WritesDisks(job *batchv1.Job) *batchv1.Job {
 	return job
 }
 
-// SettingsChanged reports whether the user's pod settings differ between two Jobs. Jobs are
+// SettingsChanged reports whether the images or the user's pod settings differ between two Jobs. Jobs are
 // immutable, so one that cannot run must be recreated for a correction to take effect.
 func SettingsChanged(live, want *batchv1.Job) bool {
 	was := live.Annotations[names.PodSettingsAnnotation]
@@ -91,13 +91,13 @@ func SettingsChanged(live, want *batchv1.Job) bool {
 }
 
 // ChangedSince is SettingsChanged for callers that have not built the new Job yet.
-func (u User) ChangedSince(live *batchv1.Job) bool {
+func (u User) ChangedSince(c Cluster, live *batchv1.Job) bool {
 	was := live.Annotations[names.PodSettingsAnnotation]
-	return was != "" && was != u.hash()
+	return was != "" && was != u.hash(c)
 }
 
-func (u User) hash() string {
-	settings, err := json.Marshal(u)
+func (u User) hash(c Cluster) string {
+	settings, err := json.Marshal([]any{u, c.CephImage, c.NodeImage})
 	if err != nil {
 		panic("encoding pod settings: " + err.Error()) // plain values always encode
 	}

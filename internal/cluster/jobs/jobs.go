@@ -6,6 +6,7 @@ package jobs
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -13,10 +14,12 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
 // State is the state of a Job with respect to what its controller wants.
@@ -53,11 +56,13 @@ type Policy struct {
 	Retry time.Duration
 	// OtherRequest is true if the Job was created for a request other than the current one.
 	OtherRequest bool
-	// OtherSettings is true if the user's pod settings have changed since. That only matters to a Job
+	// OtherSettings is true if the images or the user's pod settings have changed since. That only matters to a Job
 	// that has failed or cannot run.
 	OtherSettings bool
 	// NoResult makes a successful Job count as failed, because its result is lost or unusable.
 	NoResult bool
+	// AwaitPod keeps a Job Running until its pod has ended, even if only a Status.Sidecar still runs.
+	AwaitPod bool
 }
 
 // Status is what is known of a Job.
@@ -73,6 +78,10 @@ type Status struct {
 	HasRemedy bool
 	// Failure is the reason that Kubernetes gives for a failed Job.
 	Failure string
+	// Sidecar names an injected container that keeps the pod running after the Job's own have ended.
+	Sidecar string
+	// EndedAt is when the Job's work ended, or zero.
+	EndedAt time.Time
 	// RetryAt is when a Failed Job becomes Due, or zero for never.
 	RetryAt time.Time
 	// Delete is the object to delete in the states Due and Outdated, with its preconditions.
@@ -90,6 +99,22 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 	}
 	s, active, lostSandbox := read(live, pods)
 	at, ok, ended := kube.JobEnd(live)
+	if work := findOutlived(live, pods); !ended && work.sidecar != "" {
+		s.Sidecar = work.sidecar
+		s.Problem = cmp.Or(s.Problem, fmt.Sprintf("container %s keeps Job %s from ending (exclude the pod from sidecar injection)", s.Sidecar, name))
+		if !policy.AwaitPod {
+			at = work.endedAt
+			ok = work.succeeded
+			ended = true
+		}
+	}
+	s.EndedAt = at
+	suspended := !ended && !active && ptr.Deref(live.Spec.Suspend, false)
+	if suspended {
+		s.Problem = "Job " + name + " is suspended (set its spec.suspend to false, and exclude it from any queueing system)"
+		s.Stuck = true
+		s.HasRemedy = true
+	}
 	if ended && policy.Retry > 0 {
 		s.RetryAt = at.Add(policy.Retry)
 	}
@@ -106,6 +131,8 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 		s.State = Due
 	case ended:
 		s.State = Failed
+	case suspended && pastDeadline(live, now):
+		s.State = Outdated
 	case notWorking && (policy.OtherRequest || policy.OtherSettings || lostSandbox):
 		s.State = Outdated
 	case policy.Access != Writes && (policy.OtherRequest || policy.OtherSettings && s.Problem != ""):
@@ -115,11 +142,69 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 	}
 	if s.State == Due || s.State == Outdated {
 		s.Delete = Ref(live)
-		if !ended && policy.Access == Writes {
+		unfinished := !ended || s.Sidecar != ""
+		if unfinished && policy.Access == Writes {
 			s.Delete.SetResourceVersion(live.ResourceVersion) // spares a Job whose pod has started since
 		}
 	}
 	return s
+}
+
+// pastDeadline is needed because Kubernetes does not apply the deadline to a suspended Job.
+func pastDeadline(j *batchv1.Job, now time.Time) bool {
+	seconds := j.Spec.ActiveDeadlineSeconds
+	return seconds != nil && now.Sub(j.CreationTimestamp.Time) >= time.Duration(*seconds)*time.Second
+}
+
+// outlived is the result of a Job's container, in a pod that a sidecar keeps running.
+type outlived struct {
+	sidecar   string
+	endedAt   time.Time
+	succeeded bool
+}
+
+// findOutlived returns the zero value unless the Job has one active pod, in which only a sidecar still runs.
+func findOutlived(j *batchv1.Job, pods []corev1.Pod) outlived {
+	var active []*corev1.Pod
+	for i := range pods {
+		if p := &pods[i]; belongsTo(p, j) && !kube.PodEnded(p) {
+			active = append(active, p)
+		}
+	}
+	if len(active) != 1 {
+		return outlived{}
+	}
+	var end *corev1.ContainerStateTerminated
+	var sidecar string
+	for _, c := range active[0].Status.ContainerStatuses {
+		if c.Name == ownContainer(j) {
+			end = c.State.Terminated
+		} else if c.State.Terminated == nil {
+			sidecar = c.Name
+		}
+	}
+	if end == nil {
+		return outlived{}
+	}
+	if end.ExitCode != 0 && active[0].Spec.RestartPolicy == corev1.RestartPolicyOnFailure {
+		return outlived{} // the kubelet starts it again
+	}
+	return outlived{sidecar: sidecar, endedAt: end.FinishedAt.Time, succeeded: end.ExitCode == 0}
+}
+
+// ownContainer names the one container that the operator gives a Job, or returns "" if it cannot tell.
+func ownContainer(j *batchv1.Job) string {
+	containers := j.Spec.Template.Spec.Containers
+	for _, c := range containers {
+		if len(containers) == 1 || slices.Contains(c.Command, podspec.Bin) {
+			return c.Name
+		}
+	}
+	return ""
+}
+
+func belongsTo(p *corev1.Pod, j *batchv1.Job) bool {
+	return slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == j.UID })
 }
 
 // Plan returns the creation of want or the deletion of the live Job, whichever is next, and schedules
@@ -157,7 +242,7 @@ func read(j *batchv1.Job, pods []corev1.Pod) (s Status, active, lostSandbox bool
 	running := false
 	for i := range pods {
 		p := &pods[i]
-		if !slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == j.UID }) {
+		if !belongsTo(p, j) {
 			continue
 		}
 		pending := p.Status.Phase == "" || p.Status.Phase == corev1.PodPending

@@ -46,6 +46,22 @@ func TestEvaluate(t *testing.T) {
 	unfinished, uncached := job("", 0), job("", 0)
 	uncached.Status.Active = 1
 	succeeded, failed := job(batchv1.JobComplete, time.Minute), job(batchv1.JobFailed, time.Minute)
+	unfinished.Spec.Template.Spec.Containers = []corev1.Container{{Name: "own"}}
+	withSidecar := func(end *corev1.ContainerStateTerminated) corev1.Pod {
+		p := pod(corev1.PodRunning, corev1.ContainerState{})
+		p.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "proxy"}, {Name: "own", State: corev1.ContainerState{Terminated: end}}}
+		return p
+	}
+	done := withSidecar(&corev1.ContainerStateTerminated{})
+	crashed := withSidecar(&corev1.ContainerStateTerminated{ExitCode: 1})
+	restarting := crashed
+	restarting.Spec.RestartPolicy = corev1.RestartPolicyOnFailure
+	suspended := func(deadline *int64) *batchv1.Job {
+		j := job("", 0)
+		j.CreationTimestamp = metav1.NewTime(now.Add(-time.Minute))
+		j.Spec = batchv1.JobSpec{Suspend: new(true), ActiveDeadlineSeconds: deadline}
+		return j
+	}
 	for _, c := range []struct {
 		name   string
 		live   *batchv1.Job
@@ -53,6 +69,16 @@ func TestEvaluate(t *testing.T) {
 		policy Policy
 		want   State
 	}{
+		{"writing beside a sidecar", unfinished, pods{withSidecar(nil)}, Policy{}, Running},
+		{"only a sidecar is left", unfinished, pods{done}, Policy{}, Succeeded},
+		{"only a sidecar is left, but the pod must end", unfinished, pods{done}, Policy{AwaitPod: true}, Running},
+		{"a sidecar is left, and another pod writes", unfinished, pods{done, running}, Policy{}, Running},
+		{"failed beside a sidecar", unfinished, pods{crashed}, Policy{Retry: time.Minute}, Due},
+		{"restarting beside a sidecar", unfinished, pods{restarting}, Policy{Retry: time.Minute}, Running},
+		{"suspended", suspended(new(int64(61))), nil, Policy{}, Running},
+		{"suspended past its deadline", suspended(new(int64(60))), nil, Policy{}, Outdated},
+		{"suspended, and still writing", suspended(new(int64(60))), pods{running}, Policy{}, Running},
+		{"suspended without a deadline", suspended(nil), nil, Policy{}, Running},
 		{"none", nil, nil, Policy{}, Missing},
 		{"a pod has outlived it", nil, pods{running}, Policy{}, Terminating},
 		{"a pod that only reads has outlived it", nil, pods{running}, Policy{Access: ReadOnly}, Missing},

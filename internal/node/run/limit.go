@@ -26,6 +26,8 @@ const (
 	// prepareTimeout is for OSD creation and mkfs. It leaves time for cleanup within the
 	// replacement Job's 30 minutes.
 	prepareTimeout = 20 * time.Minute
+	// furtherOSDTimeout is added for each OSD of a batch after the first.
+	furtherOSDTimeout = 3 * time.Minute
 	// monMkfsTimeout is for mkfs of a mon, which writes some files on the host's own disk.
 	monMkfsTimeout = 5 * time.Minute
 	// openStoreTimeout is for commands that open BlueStore or RocksDB. After a crash they replay
@@ -52,7 +54,7 @@ func Limit(name string, args ...string) time.Duration {
 		return cephCLITimeout
 	case "ceph-volume":
 		if verb("prepare", "batch", "create", "zap", "activate") {
-			return prepareTimeout
+			return prepareTimeout + time.Duration(batchSize(args)-1)*furtherOSDTimeout
 		}
 		return listTimeout
 	case "ceph-osd":
@@ -72,6 +74,19 @@ func Limit(name string, args ...string) time.Duration {
 		return openStoreTimeout
 	}
 	return defaultTimeout
+}
+
+// batchSize returns the number of OSDs that ceph-volume creates on the devices after "--", and at least 1.
+func batchSize(args []string) int {
+	end := slices.Index(args, "--")
+	if end < 0 {
+		return 1
+	}
+	perDevice := 1
+	if i := slices.Index(args[:end], "--osds-per-device"); i >= 0 {
+		perDevice, _ = strconv.Atoi(args[i+1]) // ceph-volume refuses anything but a number
+	}
+	return max(perDevice*len(args[end+1:]), 1)
 }
 
 // opened returns the devices that a process and its descendants have open, from /proc under root.

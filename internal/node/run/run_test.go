@@ -138,6 +138,7 @@ func TestLimits(t *testing.T) {
 		{"ceph-volume inventory /dev/sdb", listTimeout},
 		{"ceph-volume lvm prepare --osd-id 5", prepareTimeout},
 		{"ceph-volume lvm batch --prepare", prepareTimeout},
+		{"ceph-volume lvm batch --osds-per-device 2 --db-devices /dev/sda -- /dev/sdb /dev/sdc", prepareTimeout + 3*furtherOSDTimeout},
 		{"ceph-osd --mkfs -i 5", prepareTimeout},
 		{"monmaptool --create --clobber /tmp/monmap", quickTimeout},
 		{"ceph-mon --mkfs --id a", monMkfsTimeout},

@@ -167,8 +167,9 @@ func KMSTestJob(c podspec.Cluster, osd *appsv1.Deployment, name string, u podspe
 // jobBeside builds a Job that runs on an OSD's node with its ServiceAccount.
 func jobBeside(c podspec.Cluster, osd *appsv1.Deployment, name string, pod corev1.PodSpec, u podspec.User) *batchv1.Job {
 	pod.RestartPolicy, pod.ServiceAccountName, pod.HostNetwork = corev1.RestartPolicyNever, ServiceAccount, c.HostNetwork
+	cordon := []corev1.Toleration{{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists}}
 	podspec.Place(&pod, cephv1.Placement{
-		Tolerations: slices.Concat(u.Placement.Tolerations, osd.Spec.Template.Spec.Tolerations),
+		Tolerations: slices.Concat(u.Placement.Tolerations, osd.Spec.Template.Spec.Tolerations, cordon),
 		PodAffinity: &corev1.PodAffinity{
 			RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{LabelSelector: osd.Spec.Selector, TopologyKey: corev1.LabelHostname}},
 		},

@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -71,6 +72,16 @@ func Bootstrap() cephx.User {
 // disks take minutes, but a Job that hangs in the kernel would never finish.
 const PrepareDeadline = time.Hour
 
+// prepareDeadline is longer with a metadata device. One command creates all of its OSDs, so the next Job
+// could not continue where this one was stopped.
+func prepareDeadline(s wire.Selection) time.Duration {
+	shares := func(n wire.Named) bool { return n.Config.MetadataDevice != "" }
+	if s.Config.MetadataDevice != "" || slices.ContainsFunc(s.Named, shares) {
+		return 4 * PrepareDeadline
+	}
+	return PrepareDeadline
+}
+
 // Name returns the name of OSD id's Deployment.
 func Name(id int) string { return App + "-" + strconv.Itoa(id) }
 
@@ -115,7 +126,7 @@ func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
 	}
 	pod.AutomountServiceAccountToken, pod.NodeSelector = ptr.To(true), map[string]string{corev1.LabelHostname: p.Host}
 	podspec.Place(&pod, cephv1.Placement{Tolerations: p.User.Placement.Tolerations})
-	return podspec.WritesDisks(podspec.Job(c, JobName(p.Node), labels, pod, p.User, 2, PrepareDeadline)), nil
+	return podspec.WritesDisks(podspec.Job(c, JobName(p.Node), labels, pod, p.User, 2, prepareDeadline(p.Request.Selection))), nil
 }
 
 // preparePod returns a pod that creates OSDs with a castellan-node command.

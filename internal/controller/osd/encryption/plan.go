@@ -490,7 +490,7 @@ func (p *planner) job(name string) *batchv1.Job {
 
 // await reports a Job that is stuck or has failed, and deletes it when a retry is due.
 func (p *planner) await(k *key, job *batchv1.Job, reason string) (step kit.Action, succeeded bool) {
-	run := jobs.Evaluate(job.Name, job, p.Pods, p.Now, jobs.Policy{Retry: retryAfter})
+	run := p.evaluate(job)
 	switch {
 	case run.Delete != nil:
 		step = kit.Delete{Object: run.Delete}
@@ -498,4 +498,8 @@ func (p *planner) await(k *key, job *batchv1.Job, reason string) (step kit.Actio
 		p.report(k, reason, "Job "+job.Name+" has not succeeded and will be retried: "+cmp.Or(run.Problem, "see its events"))
 	}
 	return step, run.State == jobs.Succeeded
+}
+
+func (p *planner) evaluate(job *batchv1.Job) jobs.Status {
+	return jobs.Evaluate(job.Name, job, p.Pods, p.Now, jobs.Policy{Retry: retryAfter, OtherSettings: p.jobSettings().ChangedSince(p.Cluster, job)})
 }

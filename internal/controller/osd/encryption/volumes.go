@@ -57,15 +57,13 @@ func (p *planner) checkVolumes(k *key) kit.Action {
 	name := k.checkJobName(p.Now)
 	job := p.job(name)
 	if job == nil {
-		// An OSD may need a restart to become ready, and gets none before its key is accepted.
-		checkable := k.running() || k.hasPod() && (k.Stored.Reason != "" || k.rejected())
-		if name == "" || !checkable || kube.Skipped(k.Secret) || p.checks >= maxChecks {
+		if name == "" || !k.checkable() || kube.Skipped(k.Secret) || p.checks >= maxChecks {
 			return nil
 		}
 		p.checks++
 		return kit.Create{Object: spec.KeyCheckJob(p.Cluster, k.OSD, name, k.Stored.Current, p.jobSettings())}
 	}
-	at, _, _ := kube.JobEnd(job)
+	at := p.evaluate(job).EndedAt
 	result := p.change(k, *k.Record, "recording the check of", nil)
 	setChecked(&result.secret.ObjectMeta, at)
 	if foundWrongKey(job) {
@@ -82,6 +80,16 @@ func (p *planner) checkVolumes(k *key) kit.Action {
 	result.record.Rotated = p.Now.UTC() // a rotation that the record has missed may have just ended
 	message := "accepted the stored key of PVC " + k.PVC + ", because it opens the volumes"
 	return kit.WithEvent{Event: kit.Event{Reason: "KeyAccepted", Message: message}, Then: result}
+}
+
+// checkable reports whether a check Job can run beside the key's OSD.
+func (k *key) checkable() bool {
+	if kube.Skipped(k.OSD) {
+		return kube.RolledOut(k.OSD) // the check changes nothing
+	}
+	// An OSD may need a restart to become ready, and gets none before its key is accepted.
+	doubted := k.Stored.Reason != "" || k.rejected()
+	return k.running() || k.hasPod() && doubted
 }
 
 // runningChecks counts the check Jobs that have not ended.

@@ -13,6 +13,7 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
@@ -341,12 +342,15 @@ func node(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Pl
 	}
 	run := jobs.Evaluate(job.Name, job, observed.Pods[n.Name], observed.Now, jobs.Policy{
 		Retry: retry, NoResult: true, OtherRequest: job.Labels[names.RequestLabel] != hash,
-		OtherSettings: !answered && spec.PrepareUser(&cl.Spec).ChangedSince(job),
+		OtherSettings: spec.PrepareUser(&cl.Spec).ChangedSince(observed.Cluster, job),
 	})
 	switch {
 	case run.Delete != nil:
 		p.Delete = append(p.Delete, run.Delete)
 		return nodeBusy, "its earlier prepare Job is being deleted", nil
+	case run.Sidecar != "" && answered && rep.State == "completed":
+		p.Delete = append(p.Delete, jobs.Ref(job))
+		return nodeBusy, "its prepare Job is done, and is being deleted to stop container " + run.Sidecar, nil
 	case run.State == jobs.Failed:
 		return nodeBroken, failure(rep, job, answered), nil
 	case observed.Resolved.Waiting[n.Name] != "":
@@ -451,7 +455,8 @@ func activity(job *batchv1.Job, hash string, now time.Time) string {
 	case job.Labels[names.RequestLabel] != hash:
 		return "finishing an earlier request"
 	case now.Sub(begun) > slowScanThreshold:
-		return fmt.Sprintf("scanning devices since %s; Job %s times out after %v", begun.UTC().Format(time.RFC3339), job.Name, spec.PrepareDeadline)
+		deadline := time.Duration(ptr.Deref(job.Spec.ActiveDeadlineSeconds, 0)) * time.Second
+		return fmt.Sprintf("scanning devices since %s; Job %s times out after %v", begun.UTC().Format(time.RFC3339), job.Name, deadline)
 	}
 	return "scanning devices"
 }

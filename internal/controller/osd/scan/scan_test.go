@@ -246,3 +246,38 @@ func TestSameMessageIsListedOnce(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestJobThatHasReportedIsReplaced(t *testing.T) {
+	for change, want := range map[string]int{"nothing": 0, "resources": 1, "image": 1, "a sidecar": 1} {
+		cl := &cephv1.CephCluster{}
+		n := selection.Node{Name: "n1", Host: "n1"}
+		observed := Observed{Now: time.Unix(1790000000, 0), Cluster: podspec.Cluster{CephImage: "i"}}
+		var p kit.Plan
+		if _, _, err := node(cl, observed, n, &p); err != nil {
+			t.Fatal(err)
+		}
+		job := p.Create[0].(*batchv1.Job)
+		now := metav1.NewTime(observed.Now)
+		job.Status.Conditions = []batchv1.JobCondition{{Type: batchv1.JobFailed, Status: corev1.ConditionTrue, LastTransitionTime: now}}
+		report := Report{Request: job.Labels[names.RequestLabel], State: "failed"}
+		switch change {
+		case "resources":
+			cl.Spec.Resources = cephv1.ResourceSpec{"prepareosd": {Limits: corev1.ResourceList{corev1.ResourceMemory: {}}}}
+		case "image":
+			observed.Cluster.CephImage = "other"
+		case "a sidecar":
+			job.Status.Conditions = nil
+			report.State = "completed"
+			done := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{FinishedAt: now}}
+			observed.Pods = map[string][]corev1.Pod{"n1": {{
+				ObjectMeta: metav1.ObjectMeta{OwnerReferences: []metav1.OwnerReference{{UID: job.UID}}},
+				Status:     corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "proxy"}, {Name: "provision", State: done}}},
+			}}}
+		}
+		observed.Jobs = map[string]*batchv1.Job{"n1": job}
+		observed.Reports = map[string]Report{"n1": report}
+		if _, why, err := node(cl, observed, n, &p); err != nil || len(p.Delete) != want {
+			t.Errorf("%s: %d Jobs are deleted (%s, %v), want %d", change, len(p.Delete), why, err, want)
+		}
+	}
+}

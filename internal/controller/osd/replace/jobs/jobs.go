@@ -75,8 +75,24 @@ type Status struct {
 	// Problem is why it failed, and RetryAt when it is repeated; zero means never.
 	Problem string
 	RetryAt time.Time
+	// Obstacle is what keeps a Job that has not finished from starting or ending, or "".
+	Obstacle string
 	// Age is the time since it finished.
 	Age time.Duration
+
+	stuck bool
+}
+
+// WithOtherSettings returns the status of a Job whose images or pod settings have changed since. If it has
+// failed, it is repeated at once. If it cannot start, it is replaced.
+func (s Status) WithOtherSettings() Status {
+	switch {
+	case s.State == plan.Failed:
+		s.State = plan.Retry
+	case s.State == plan.Running && s.stuck:
+		s.State = plan.Stale
+	}
+	return s
 }
 
 // CloseStatus evaluates the close Job of OSD id with the given uuid and Deployment generation.
@@ -114,8 +130,13 @@ var states = map[runner.State]plan.JobState{
 
 func evaluate(name string, j *batchv1.Job, pods []corev1.Pod, now time.Time, policy runner.Policy) Status {
 	now = now.Add(skew(j))
+	policy.AwaitPod = true // the guards accept only the Job's own status
 	run := runner.Evaluate(name, j, pods, now, policy)
-	s := Status{State: states[run.State]}
+	s := Status{State: states[run.State], stuck: run.Stuck}
+	obstructed := run.Stuck || run.Sidecar != ""
+	if s.State == plan.Running && obstructed {
+		s.Obstacle = plan.Truncate(run.Problem, 400)
+	}
 	if at, _, ended := kube.JobEnd(j); ended {
 		s.Age = now.Sub(at)
 	}

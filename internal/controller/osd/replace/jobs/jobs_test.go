@@ -74,3 +74,18 @@ func TestAPodThatHangs(t *testing.T) {
 		}
 	}
 }
+
+func TestOtherSettings(t *testing.T) {
+	running := endedJob("x", begun, false)
+	running.Status = batchv1.JobStatus{}
+	suspended := running.DeepCopy()
+	suspended.Spec.Suspend = new(true)
+	for want, job := range map[plan.JobState]*batchv1.Job{
+		plan.Retry: endedJob("x", begun, false), plan.Succeeded: endedJob("x", begun, true), plan.Running: running, plan.Stale: suspended,
+	} {
+		got := PrepareStatus(5, job, nil, "u5", true, begun).WithOtherSettings()
+		if got.State != want || (got.Obstacle != "") != (job == suspended) {
+			t.Errorf("status = %+v, want the state %v, and an obstacle only if it is suspended", got, want)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
@@ -43,16 +44,23 @@ func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed)
 	s.Final = report != nil && report.Result != wire.Done && !transient
 	final := s.Final || saved.Attempt != nil && saved.Attempt.Final
 
-	closing := jobs.CloseStatus(s.ID, observed.Jobs.Close, v.Pods, saved.UUID, d.Generation, v.Now)
+	current := func(j *batchv1.Job, status jobs.Status) jobs.Status {
+		if j != nil && v.JobSettings.ChangedSince(v.Cluster, j) {
+			return status.WithOtherSettings()
+		}
+		return status
+	}
+	closing := current(observed.Jobs.Close, jobs.CloseStatus(s.ID, observed.Jobs.Close, v.Pods, saved.UUID, d.Generation, v.Now))
 	s.Close, s.CloseProblem, s.CloseRetryAt = closing.State, closing.Problem, closing.RetryAt
 	s.CloseLost = jobs.ChecksDeviceLost(observed.Jobs.Close)
-	zap := jobs.ZapStatus(s.ID, observed.Jobs.Zap, v.Pods, saved.UUID, v.Now)
+	zap := current(observed.Jobs.Zap, jobs.ZapStatus(s.ID, observed.Jobs.Zap, v.Pods, saved.UUID, v.Now))
 	s.Zap, s.ZapProblem, s.ZapRetryAt = zap.State, zap.Problem, zap.RetryAt
-	prepare := jobs.PrepareStatus(s.ID, observed.Jobs.Prepare, v.Pods, saved.UUID, final, v.Now)
+	prepare := current(observed.Jobs.Prepare, jobs.PrepareStatus(s.ID, observed.Jobs.Prepare, v.Pods, saved.UUID, final, v.Now))
 	s.Prepare, s.PrepareProblem, s.RetryAt, s.prepareAge = prepare.State, prepare.Problem, prepare.RetryAt, prepare.Age
 	if report == nil && prepare.Problem != "" {
 		s.PrepareProblem = reportProblem + "; " + prepare.Problem
 	}
+	s.JobObstacle = cmp.Or(closing.Obstacle, zap.Obstacle, prepare.Obstacle)
 	s.Hung = jobs.Hung(v.Pods, v.Now, saved.Host)
 	switch cm := v.Maps[spec.StatusMap(saved.Node)]; {
 	case observed.Jobs.Busy && cm != nil:

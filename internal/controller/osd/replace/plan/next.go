@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -895,8 +896,9 @@ func (s State) wait(phase cephv1.OSDReplacementPhase, reason, message string) Ac
 // awaitJob waits for a Job, and reports node problems that keep it from finishing.
 func (s State) awaitJob(phase cephv1.OSDReplacementPhase, reason, message string) Action {
 	a := s.wait(phase, reason, message).poll(PollNode)
-	if s.NodeProblem != "" {
-		a.Message, a.Blocked = a.Message+"; "+s.NodeProblem, true
+	if problem := cmp.Or(s.NodeProblem, s.JobObstacle); problem != "" {
+		a.Message += "; " + problem
+		a.Blocked = true
 	}
 	if s.Lingering != "" {
 		a.Message, a.Hint = a.Message+"; "+s.Lingering, spec.StalledRemedy

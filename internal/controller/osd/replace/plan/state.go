@@ -169,6 +169,8 @@ type State struct {
 	// Hung describes a pod on the node that is stuck terminating, and Lingering the trouble that a Job
 	// which has not ended has reported.
 	Hung, Lingering string
+	// JobObstacle is what keeps a Job from starting or ending, with its remedy.
+	JobObstacle string
 	// Volumes describes the database, WAL and neighboring volumes after a failed attempt; "" if
 	// there are none.
 	Volumes string

@@ -35,8 +35,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// CephTimeout limits the Ceph queries of one reconcile.
-const CephTimeout = 10 * time.Second
+// CephTimeout limits the Ceph queries of one reconcile. The disruption budget sends a mgr, which may be slow, up to eight.
+const CephTimeout = 40 * time.Second
 
 // operationAnnotations request an operation or record its outcome.
 var operationAnnotations = []string{
@@ -66,6 +66,8 @@ type View struct {
 	// Stored holds the cluster's identity and Ceph connection, Cluster the inputs for its pods.
 	Stored  access.Cluster
 	Cluster podspec.Cluster
+	// JobSettings are the user's pod settings for the Jobs.
+	JobSettings podspec.User
 	// Recheck is true while kit plans again, just before a step.
 	Recheck bool
 	// Budget decides whether a running OSD may stop.
@@ -119,7 +121,7 @@ func ReadFor(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, id in
 // read builds a View, in which the node of the replacement liveFor is read live unless that is nil.
 func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor *plan.SavedState) (*View, error) {
 	v := &View{
-		Now: kit.Now(ctx), Namespace: cl.Namespace, Recheck: kube.BypassesCache(ctx),
+		Now: kit.Now(ctx), Namespace: cl.Namespace, Recheck: kube.BypassesCache(ctx), JobSettings: spec.PrepareUser(&cl.Spec),
 		Jobs: map[string]*batchv1.Job{}, Nodes: map[string]*corev1.Node{},
 	}
 	var err error
