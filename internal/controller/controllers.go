@@ -86,6 +86,7 @@ func Ceph(d Deps) []kit.Definition {
 		networks.Define(r, d.Net),
 		kit.Define(&mon.Controller{Reader: r}, mon.Options()),
 		kit.Define(&mgr.Controller{Reader: r, Random: d.Random}, mgr.Options()),
+		kit.Define(&mgr.Watchdog{Reader: r}, mgr.WatchdogOptions()),
 		kit.Define(&osd.Provisioner{Reader: r, Random: d.Random}, osd.ProvisionOptions()),
 		kit.Define(&osd.Daemons{Reader: r}, osd.DaemonOptions()),
 		kit.Define(&encryption.Controller{Reader: r, KMS: d.KMS, Random: d.Random}, encryption.Options()),

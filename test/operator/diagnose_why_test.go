@@ -163,6 +163,16 @@ func TestWhyNamesAnOfflineFilesystem(t *testing.T) {
 	w.why("cephfs/new", "problem|filesystem old: is offline* => apply CephFilesystem old again*")
 }
 
+func TestUnresponsiveMgrIsNamed(t *testing.T) {
+	w := newWorld(t)
+	w.settle()
+	cl := w.cluster()
+	cl.Status.Conditions = append(cl.Status.Conditions, cephv1.Condition{Type: "MgrUnresponsive", Status: "True", Message: "mgr.a does not answer"})
+	w.must(w.c.Status().Update(t.Context(), cl))
+	w.health("Mgr critical, Placement groups error")
+	w.why("mgr.a", "problem|mgr: mgr.a does not answer*")
+}
+
 func TestWhyPutsTheBlockerBeforeWarnings(t *testing.T) {
 	w := newWorld(t)
 	w.settle()

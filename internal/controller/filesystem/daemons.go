@@ -148,7 +148,7 @@ func (s *state) planDaemons(f *cephv1.CephFilesystem, cluster access.Cluster) ki
 	} else if s.hasBudget {
 		p.Delete = append(p.Delete, pdb)
 	}
-	return kit.Join(p, s.planUpdate(f, cluster))
+	return kit.Join(p, s.planUpdate(f, cluster), s.planHung())
 }
 
 // surplus returns the next daemon to remove, or "". It never holds a rank.

@@ -127,9 +127,10 @@ func Run(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster) Report {
 		cephErr = errNotChecked
 	}
 	r.add("Ceph", "Health", cephErr, healthCodes(s.Health))
-	r.add("Ceph", "Mgr", cephErr, result(!s.MgrMap.Available, false, "%d active, %d standby", map[bool]int{true: 1}[s.MgrMap.Available], s.MgrMap.NumStandbys))
+	mgr := activeMgr(cl, s)
+	r.add("Ceph", "Mgr", cephErr, mgr)
 	r.add("Ceph", "OSDs", cephErr, osdCounts(s))
-	if cephErr == nil && !s.MgrMap.Available {
+	if cephErr == nil && mgr.Status != OK {
 		cephErr = errNotChecked // the statistics are stale
 	}
 	r.add("Ceph", "Placement groups", cephErr, placementGroups(s))
@@ -162,6 +163,16 @@ func healthCodes(h status.Health) Check {
 		}
 	}
 	return c
+}
+
+func activeMgr(cl *cephv1.CephCluster, s status.Status) Check {
+	if !s.MgrMap.Available {
+		return result(true, false, "0 active, %d standby", s.MgrMap.NumStandbys)
+	}
+	if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionMgrUnresponsive); c != nil {
+		return result(true, false, "%s", c.Message)
+	}
+	return result(false, false, "1 active, %d standby", s.MgrMap.NumStandbys)
 }
 
 func osdCounts(s status.Status) Check {

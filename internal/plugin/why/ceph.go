@@ -223,6 +223,14 @@ func (q *inquiry) daemon(namespace, kind, id string) *Finding {
 		f.needs(c.failure)
 	case c.failure != nil:
 		f.is(Unknown, "%s", c.failure.Message)
+	case kind == "mds":
+		if fsmap, err := c.fsmap(); err != nil {
+			f.is(Unknown, "%v", err)
+		} else if !fsmap.Daemons()[id].Up() {
+			f.is(Problem, "runs, but does not report to the mons").do("check its network, and kubectl -n %s logs deployment/%s", namespace, name)
+		}
+	case kind == "mgr":
+		f.needs(q.unresponsiveMgr(namespace))
 	case inTree && node.Reweight == 0:
 		f.is(Warning, "up but out, so it gets no data").do("kubectl castellan -n %s ceph osd in %s, unless that is intended", namespace, id)
 	}
@@ -241,8 +249,21 @@ func (q *inquiry) movedMons(namespace string) *Finding {
 	})
 }
 
-// mgr returns a problem if no mgr is active, or else nil.
+// unresponsiveMgr returns the operator's report of an active mgr that does not answer, or nil.
+func (q *inquiry) unresponsiveMgr(namespace string) *Finding {
+	if cl := q.cephCluster(namespace); cl != nil {
+		if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionMgrUnresponsive); c != nil {
+			return about("mgr").is(Problem, "%s", c.Message)
+		}
+	}
+	return nil
+}
+
+// mgr returns a problem if no mgr is active and answers, or else nil.
 func (q *inquiry) mgr(namespace string) *Finding {
+	if f := q.unresponsiveMgr(namespace); f != nil {
+		return f
+	}
 	if c := q.ceph(namespace); c.failure != nil || c.status.MgrMap.Available {
 		return nil
 	}

@@ -1,0 +1,151 @@
+package mgr
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
+	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
+	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+const (
+	probePeriod = 30 * time.Second
+	// failOverAfter is how long the active mgr may answer no probe.
+	failOverAfter = 5 * time.Minute
+	// failOverInterval limits the harm if the fault is in the operator's network, or in every mgr.
+	failOverInterval = 30 * time.Minute
+)
+
+// Watchdog fails over an active mgr that sends beacons to the mons but answers no command. It is apart from
+// Controller, which must not wait for such a mgr.
+type Watchdog struct{ access.Reader }
+
+// WatchdogOptions returns the controller's options for kit.Register.
+func WatchdogOptions() kit.Options {
+	gate := func(obj kit.Object) *kit.Plan {
+		if access.IfBootstrapped(obj) != nil {
+			return &kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionMgrUnresponsive}}}
+		}
+		return nil
+	}
+	return kit.Options{Name: "mgr-watchdog", Gate: gate, When: access.When(), Report: kit.Report{Shared: true}}
+}
+
+// Probe is the input to Watchdog.Plan.
+type Probe struct {
+	Now time.Time
+	// Unresponsive is the ID of the active mgr if it has not answered, or "".
+	Unresponsive string
+	HasStandby   bool
+	// Pod is that mgr's if it is to be failed over now, with Claim from the disruption budget.
+	Pod   *corev1.Pod
+	Claim []kit.Object
+}
+
+// New implements kit.Controller.
+func (*Watchdog) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
+
+// Observe implements kit.Controller. Other conditions report mons that do not answer, and the lack of an active mgr.
+func (w *Watchdog) Observe(ctx context.Context, cl *cephv1.CephCluster) (Probe, error) {
+	probe := Probe{Now: kit.Now(ctx)}
+	cluster, err := w.Open(ctx, cl)
+	if err != nil {
+		return probe, nil
+	}
+	before, err := cephmgr.New(cluster.Ceph).Stat(ctx)
+	if err != nil || !before.Available {
+		return probe, nil
+	}
+	if _, err := pg.New(cluster.Ceph).Stat(ctx); !ceph.Unreachable(err) {
+		return probe, nil
+	}
+	mgrs, err := cephmgr.New(cluster.Ceph).Dump(ctx)
+	if err != nil || !mgrs.Available || mgrs.Active != before.Active {
+		return probe, nil
+	}
+	probe.Unresponsive = mgrs.Active
+	probe.HasStandby = len(mgrs.Standbys) > 0
+	since := cephv1.FindCondition(cl.Status.Conditions, names.ConditionMgrUnresponsive)
+	if !probe.HasStandby || since == nil || probe.Now.Sub(since.LastTransitionTime.Time).Abs() < failOverAfter {
+		return probe, nil
+	}
+	pod, err := w.podToFailOver(ctx, cl.Namespace, mgrs.Active)
+	if err != nil || pod == nil {
+		return probe, err
+	}
+	request := budget.Request{Holder: "the mgr failover", Daemons: []string{namePrefix + mgrs.Active}}
+	answer, err := w.Budget(ctx, cl, cluster.Ceph).AskMgrs(ctx, []string{mgrs.Active, mgrs.Standbys[0].Name}, request)
+	if err != nil || answer.Refusal != nil {
+		return probe, err
+	}
+	probe.Pod = pod
+	probe.Claim = answer.Claim
+	return probe, nil
+}
+
+// podToFailOver returns the pod of a mgr, or nil if it is to be left alone or any mgr was failed over recently.
+func (w *Watchdog) podToFailOver(ctx context.Context, namespace, id string) (pod *corev1.Pod, _ error) {
+	d, err := kube.Lookup[appsv1.Deployment](ctx, w.Live, kit.Key{Namespace: namespace, Name: spec.App + "-" + id})
+	if err != nil || d == nil || kube.Skipped(d) {
+		return nil, err
+	}
+	list, err := kube.List(ctx, w.Live, &corev1.PodList{}, client.InNamespace(namespace), client.MatchingLabels{"app": spec.App})
+	if err != nil {
+		return nil, err
+	}
+	for i := range list.Items {
+		p := &list.Items[i]
+		last, _ := time.Parse(time.RFC3339, p.Annotations[names.FailedOverAnnotation])
+		if kit.Now(ctx).Sub(last).Abs() < failOverInterval {
+			return nil, nil
+		}
+		if p.Labels["mgr"] == id && p.Status.Phase == corev1.PodRunning {
+			pod = p
+		}
+	}
+	return pod, nil
+}
+
+// Plan implements kit.Controller.
+func (*Watchdog) Plan(cl *cephv1.CephCluster, probe Probe) kit.Plan {
+	p := kit.Plan{Next: probePeriod, Conditions: []kit.Condition{{Type: names.ConditionMgrUnresponsive}}}
+	if probe.Unresponsive == "" {
+		return p
+	}
+	problem := namePrefix + probe.Unresponsive + " is active but does not answer the operator"
+	if probe.Pod != nil {
+		record := kit.Edit("recording the failover on pod "+probe.Pod.Name, probe.Pod, func(pod *corev1.Pod) {
+			metav1.SetMetaDataAnnotation(&pod.ObjectMeta, names.FailedOverAnnotation, probe.Now.UTC().Format(time.RFC3339))
+		})
+		event := kit.Event{Warning: true, Reason: "MgrFailedOver", Message: problem + "; a standby takes over"}
+		p.Apply = probe.Claim
+		p.Do = []kit.Action{record, kit.WithEvent{Event: event, Then: cephmgr.Fail(probe.Unresponsive)}}
+		return p
+	}
+	outlook := "there is no standby"
+	if probe.HasStandby {
+		outlook = fmt.Sprintf("a failover is due after %v, and at most every %v", failOverAfter, failOverInterval)
+	}
+	p.Conditions[0] = kit.Condition{
+		Type: names.ConditionMgrUnresponsive, Status: metav1.ConditionTrue, Reason: "MgrUnresponsive",
+		Message: fmt.Sprintf("%s; %s (check the network to it, or run kubectl castellan -n %s ceph mgr fail)", problem, outlook, cl.Namespace),
+	}
+	return p
+}
+
+// Teardown implements kit.Controller.
+func (*Watchdog) Teardown(*cephv1.CephCluster, Probe) kit.Plan { return kit.Plan{} }
