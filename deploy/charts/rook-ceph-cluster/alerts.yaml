@@ -224,11 +224,17 @@ operator:
   CastellanRolloutStalled:
     # Between two restarts, the metric falls back to the start of the rollout.
     expr: >-
-      time() - max by (kind, name) (max_over_time(castellan_rollout_last_progress_timestamp_seconds{}[1d])) > 25 * 60
-      and on (kind, name) last_over_time(castellan_rollout_last_progress_timestamp_seconds{}[2m])
-    for: 5m
+      (time() - max by (kind, name) (max_over_time(castellan_rollout_last_progress_timestamp_seconds{}[1d])) > 29 * 60)
+      * on (kind, name) group_right () group by (kind, name, reason) (last_over_time(castellan_rollout_last_progress_timestamp_seconds{}[2m]))
+    for: 1m
     describe: *resource
-    summary: "The rollout of {{ $labels.kind }} {{ $labels.name }} has not advanced for {{ $value | humanizeDuration }}"
+    summary: "The rollout of {{ $labels.kind }} {{ $labels.name }} has not advanced for {{ $value | humanizeDuration }}: {{ $labels.reason }}"
+  CastellanDrainStalled:
+    # Unlike "for", the count does not start again when the reason changes.
+    expr: >-
+      max by (hostname, budget, reason) (last_over_time(castellan_drain_blocked{}[2m]))
+      and on (hostname) count_over_time((max by (hostname) (last_over_time(castellan_drain_blocked{}[2m])))[30m:1m]) >= 30
+    summary: "The drain of {{ $labels.hostname }} has waited for 30 minutes, now for PodDisruptionBudget {{ $labels.budget }}: {{ $labels.reason }}"
   CastellanDiskReadyForSwap:
     expr: max by (ceph_daemon, hostname, serial) (castellan_osd_operation{operation="Replace",phase="ReadyForSwap"})
     summary: "The disk of {{ $labels.ceph_daemon }} on {{ $labels.hostname }} can be swapped{{ with $labels.serial }} (serial {{ . }}){{ end }}"

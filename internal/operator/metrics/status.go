@@ -69,7 +69,7 @@ func NewStatus(cache client.Client, kinds []kit.Object, memoryWanted func() int6
 // Describe implements prometheus.Collector.
 func (*Status) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		resourcesMetric, blockedMetric, degradedMetric, stoppedMetric, rolloutMetric, operationMetric, backupMetric, memoryMetric,
+		resourcesMetric, blockedMetric, degradedMetric, stoppedMetric, rolloutMetric, drainMetric, operationMetric, backupMetric, memoryMetric,
 	} {
 		out <- d
 	}
@@ -99,6 +99,7 @@ func (s *Status) Collect(out chan<- prometheus.Metric) {
 			}
 		}
 	}
+	s.collectDrains(ctx, out)
 }
 
 func gauge(d *prometheus.Desc, value int64, labels ...string) prometheus.Metric {

@@ -182,8 +182,20 @@ tests:
       - {series: 'castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph",reason="PGsNotClean"}', values: _x31 0+0x34 stale}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname=~"CastellanRolloutStalled",alertstate="firing"})', eval_time: 45m, exp_samples: []}
-      - {expr: 'count(ALERTS{alertname=~"CastellanRolloutStalled",alertstate="firing"})', eval_time: 62m, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: 'count(ALERTS{alertname=~"CastellanRolloutStalled",alertstate="firing",reason="PGsNotClean"})', eval_time: 62m, exp_samples: [{labels: '{}', value: 1}]}
       - {expr: 'count(ALERTS{alertname=~"CastellanRolloutStalled",alertstate="firing"})', eval_time: 70m, exp_samples: []}
+
+  - name: a drain waits for 40 minutes, for two reasons in turn
+    interval: 1m
+    input_series:
+      - {series: 'castellan_drain_blocked{cluster_namespace="rook-ceph",hostname="n1",reason="Draining"}', values: 1+0x19 stale}
+      - {series: 'castellan_drain_blocked{cluster_namespace="rook-ceph",hostname="n1",reason="CheckFailed"}', values: _x20 1+0x19 stale}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname=~"CastellanDrainStalled"})', eval_time: 25m, exp_samples: []}
+      - expr: count by (hostname, reason) (ALERTS{alertname=~"CastellanDrainStalled",alertstate="firing"})
+        eval_time: 32m
+        exp_samples: [{labels: '{hostname="n1",reason="CheckFailed"}', value: 1}]
+      - {expr: 'count(ALERTS{alertname=~"CastellanDrainStalled"})', eval_time: 45m, exp_samples: []}
 
   - name: unfound objects and stale PGs after a dead OSD was marked out
     interval: 1m
