@@ -286,14 +286,18 @@ func (b *budgetLab) replaceTwoOfAPair(t *testing.T) {
 
 // drainAllNodes is an unattended node upgrade: each drain starts as soon as the previous node is uncordoned.
 func (b *budgetLab) drainAllNodes(t *testing.T) {
+	var draining time.Duration // without the reboots
 	for _, node := range append([]string{b.home}, b.others...) {
+		begun := time.Now()
 		noError(t, b.drain(t, node, rolloutTimeout))
+		draining += time.Since(begun)
 		if node != b.home {
 			b.lab.Node(t, node, control.Stop)
 			b.lab.Node(t, node, control.Start)
 		}
 		b.lab.MustKubectl(t, "uncordon", node)
 	}
+	measured(t, "budget/all-nodes-in-turn/three-drains", draining)
 }
 
 // deleteInForeground prunes the CephCluster as Argo CD does. The budget must go on working.
