@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
+	"github.com/castellan-storage/castellan/internal/node/mon/monstore"
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
 
@@ -32,7 +33,7 @@ const (
 
 // makeMonCmd execs ceph-mon --mkfs, which leaves an existing store unchanged. The initial mons get
 // a monmap that lists all of them, and the future leader lets the others start first. A mon that
-// lost its store gets a new one only if the operator allows it.
+// lost its store, or has a corrupt one, gets a new one only if the operator allows it.
 func makeMonCmd() *cobra.Command {
 	var id, fsid, joinedFile string
 	cmd := &cobra.Command{
@@ -47,6 +48,10 @@ func makeMonCmd() *cobra.Command {
 				err = checkStoreOwner(cmd.Context(), run.Exec{Log: os.Stderr}, id, fsid, dir, joinedFile, command)
 			}
 			if err != nil {
+				return writeTermination(err)
+			}
+			rebuilt, err := rebuildStore(cmd.Context(), run.Exec{Log: os.Stderr}, id, dir, joinedFile, exists, command)
+			if rebuilt || err != nil {
 				return writeTermination(err)
 			}
 			return makeMon(cmd.Context(), id, fsid, exists, command)
@@ -88,6 +93,45 @@ func makeMon(ctx context.Context, id, fsid string, exists bool, command []string
 		fmt.Fprintf(os.Stderr, "mons at %v are unreachable after %v; starting mon %s anyway\n", missing, peerTimeout, id)
 	}
 	return nil
+}
+
+// rebuildStore gives a mon an empty store in place of one that is corrupt or partly gone, if the operator allows it.
+// What was there moves to a backup directory. command is the mkfs command line.
+func rebuildStore(ctx context.Context, r run.Runner, id, dir, joinedFile string, exists bool, command []string) (rebuilt bool, _ error) {
+	joined, err := readJoined(joinedFile)
+	if err != nil || !monmap.MayRebuild(id, joined) {
+		return false, err
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil || len(entries) == 0 {
+		return false, err
+	}
+	if exists && !isCorrupt(ctx, r, command) {
+		return false, nil
+	}
+	store := monstore.Mon{Dir: dir, Runner: r}
+	store.Stamp = time.Now().UnixMilli()
+	backup, err := store.Recreate(ctx, command)
+	if err != nil {
+		return false, fmt.Errorf("recreating the store of mon %s: %w", id, err)
+	}
+	if backup != "" {
+		fmt.Fprintf(os.Stderr, "the old store of mon %s is kept in %s\n", id, filepath.Join(dir, backup))
+	}
+	return true, nil
+}
+
+// isCorrupt opens the store, because it may have been repaired since the operator saw the mon fail.
+func isCorrupt(ctx context.Context, r run.Runner, command []string) bool {
+	var failure *run.Error
+	return errors.As(extractMonmap(ctx, r, command, os.DevNull), &failure) && monmap.Corrupt(failure.Stderr)
+}
+
+// extractMonmap writes the monmap of the mon's store to path. command is the mkfs command line.
+func extractMonmap(ctx context.Context, r run.Runner, command []string, path string) error {
+	ask := slices.DeleteFunc(slices.Clone(command), func(arg string) bool { return arg == "--mkfs" })
+	_, err := r.Run(ctx, ask[0], append(ask[1:], "--extract-monmap", path)...)
+	return err
 }
 
 // checkMkfs reports whether dir contains a store, and fails if it is missing and must not be
@@ -172,8 +216,7 @@ func fsidOf(ctx context.Context, r run.Runner, command []string) string {
 		return ""
 	}
 	path := filepath.Join(dir, "monmap")
-	ask := slices.DeleteFunc(slices.Clone(command), func(arg string) bool { return arg == "--mkfs" })
-	if _, err := r.Run(ctx, ask[0], append(ask[1:], "--extract-monmap", path)...); err != nil {
+	if err := extractMonmap(ctx, r, command, path); err != nil {
 		return ""
 	}
 	out, err := r.Run(ctx, "monmaptool", "--print", path)

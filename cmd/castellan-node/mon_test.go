@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
+	"github.com/castellan-storage/castellan/internal/node/run"
 )
 
 // The mon that wins elections starts after its peers, or after a timeout.
@@ -181,5 +182,49 @@ func TestAMonDoesNotTakeTheStoreOfAnotherCluster(t *testing.T) {
 				t.Errorf("exit %d, want %d: %v", code, c.code, err)
 			}
 		})
+	}
+}
+
+// failingStore fakes ceph-mon for a store that fails to open with this log; "" means that it opens.
+type failingStore string
+
+func (f failingStore) Run(_ context.Context, _ string, args ...string) ([]byte, error) {
+	if dir, ok := strings.CutPrefix(args[0], "--mon-data="); ok {
+		return nil, os.MkdirAll(filepath.Join(dir, "store.db", "new"), 0o700)
+	}
+	if f == "" {
+		return nil, nil
+	}
+	return nil, &run.Error{Code: 1, Stderr: string(f)}
+}
+
+func TestCorruptStoreIsSetAside(t *testing.T) {
+	const corrupt = "rocksdb: Corruption: checksum mismatch\nerror opening mon data directory at '/var/lib/ceph/mon/ceph-b': (22) Invalid argument"
+	for name, c := range map[string]struct {
+		log                  failingStore
+		joined, old, wantOld string
+		rebuilt              bool
+	}{
+		"allowed":               {corrupt, "a,c", "store.db/old", "backup-*/store.db/old", true},
+		"not allowed":           {corrupt, "a,b,c", "store.db/old", "store.db/old", false},
+		"no mon has joined":     {corrupt, "", "store.db/old", "store.db/old", false},
+		"repaired since":        {"", "a,c", "store.db/old", "store.db/old", false},
+		"locked":                {"IO error: lock\nerror opening mon data directory", "a,c", "store.db/old", "store.db/old", false},
+		"only store.db is gone": {"", "a,c", "other", "other", true},
+		"a new mon":             {"", "a,c", ".", ".", false},
+	} {
+		dir := t.TempDir()
+		joined := filepath.Join(t.TempDir(), "joined")
+		if err := errors.Join(os.MkdirAll(filepath.Join(dir, c.old), 0o700), os.WriteFile(joined, []byte(c.joined), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		rebuilt, err := rebuildStore(t.Context(), c.log, "b", dir, joined, c.old == "store.db/old", []string{"ceph-mon", "--mkfs"})
+		_, noNewStore := os.Stat(filepath.Join(dir, "store.db", "new"))
+		if err != nil || rebuilt != c.rebuilt || (noNewStore == nil) != c.rebuilt {
+			t.Errorf("%s: rebuilt = %t (%v, %v), want %t", name, rebuilt, err, noNewStore, c.rebuilt)
+		}
+		if kept, _ := filepath.Glob(filepath.Join(dir, c.wantOld)); len(kept) != 1 {
+			t.Errorf("%s: found %v, want the old files in %s", name, kept, c.wantOld)
+		}
 	}
 }

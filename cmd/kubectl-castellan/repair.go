@@ -46,6 +46,13 @@ func monsCmd(c *connection) *cobra.Command {
 	rebuild.Flags().StringVar(&backupFile, "backup", "", "backup with the users, settings and dm-crypt keys to restore")
 	rebuild.Flags().StringVar(&keyFile, "identity", "", "file with the backup's private key")
 	rebuild.MarkFlagsRequiredTogether("backup", "identity")
+	var cancel bool
+	move := verb(c, &cobra.Command{
+		Use: "move MON", Short: "Replace a mon with a new one on another node", Args: cobra.ExactArgs(1), ValidArgsFunction: complete,
+	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+		return p.MoveMon(ctx, w, strings.TrimPrefix(args[0], "mon."), cancel)
+	})
+	move.Flags().BoolVar(&cancel, "cancel", false, "withdraw the request")
 	abort := verb(c, &cobra.Command{Use: "abort", Short: "Give up an unfinished repair and resume the operator", Args: cobra.NoArgs},
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plugin.Outcome, error) {
 			return recovery.AbortMons(ctx, repair.Env(p, w))
@@ -54,11 +61,11 @@ func monsCmd(c *connection) *cobra.Command {
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plugin.Outcome, error) {
 			return recovery.RecoverKeys(ctx, repair.Env(p, w))
 		})
-	cmd := verb(c, &cobra.Command{Use: "mons", Short: "Print the mons' addresses, or repair the mons", Args: cobra.NoArgs},
+	cmd := verb(c, &cobra.Command{Use: "mons", Short: "Print the mons' addresses, or move or repair the mons", Args: cobra.NoArgs},
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (recovery.Mons, error) {
 			return recovery.ListMons(ctx, repair.Env(p, w))
 		})
-	for _, sub := range []*cobra.Command{confirmed(&opt.Confirm, restore), confirmed(&opt.Confirm, rebuild), abort, keys} {
+	for _, sub := range []*cobra.Command{confirmed(&opt.Confirm, restore), confirmed(&opt.Confirm, rebuild), abort, keys, move} {
 		cmd.AddCommand(waiting(repairTimeout, sub))
 	}
 	return cmd

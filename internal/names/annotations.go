@@ -135,6 +135,20 @@ const (
 	// +on=mon Deployment +setBy=operator
 	MonStoppedForFailoverAnnotation = "castellan.ceph.io/mon-stopped-for-failover"
 
+	// MoveMonAnnotation, if "true", has the mon replaced by a new one on another node.
+	// +on=mon Deployment +setBy=user, plugin +see=operations/mons.md#move-a-mon
+	MoveMonAnnotation = "castellan.ceph.io/move-mon"
+
+	// MonResumedAnnotation holds the CephCluster's generation and the time at which the mon was started again, after
+	// it had freed its node in vain.
+	// +on=mon Deployment +setBy=operator
+	MonResumedAnnotation = "castellan.ceph.io/mon-resumed"
+
+	// MonAdoptedSpecAnnotation is the hash of the settings that a mon did not satisfy when it was adopted. It is not
+	// moved until they change.
+	// +on=mon Deployment +setBy=operator
+	MonAdoptedSpecAnnotation = "castellan.ceph.io/mon-adopted-spec"
+
 	// StoppedForRepairAnnotation marks a daemon that a repair has stopped. It lists whether the daemon was already
 	// stopped or labelled do-not-reconcile.
 	// +on=Deployment +setBy=plugin

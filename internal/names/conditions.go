@@ -136,6 +136,11 @@ const (
 	// +on=CephCluster +polarity=problem +cluster=degrades
 	ConditionIdentityDeleted = "IdentityDeleted"
 
+	// ConditionMonMoveHeld is present while a mon that should move stays, because it was adopted like this or
+	// rollouts are paused.
+	// +on=CephCluster +polarity=problem +see=operations/mons.md#move-a-mon
+	ConditionMonMoveHeld = "MonMoveHeld"
+
 	// ConditionMonMessengerV1 is present while older mons still accept msgr1.
 	// +on=CephCluster +polarity=problem +cluster=degrades
 	ConditionMonMessengerV1 = "MonMessengerV1"

@@ -33,6 +33,7 @@ var conditions = []condition{
 	{"VolumeRetentionFailing", "problem", "degrades"},
 	{"MonEndpointsDeleted", "problem", "degrades"},
 	{"IdentityDeleted", "problem", "degrades"},
+	{"MonMoveHeld", "problem", ""},
 	{"MonMessengerV1", "problem", "degrades"},
 	{"CSIConnected", "healthy", "degrades"},
 	{"CSIPoolsMapped", "healthy", "degrades"},

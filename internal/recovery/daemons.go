@@ -207,6 +207,7 @@ func maintenanceCopy(d *appsv1.Deployment) *appsv1.Deployment {
 	main := &pod.Containers[0]
 	main.Command, main.Args = []string{"sleep", "infinity"}, nil
 	main.StartupProbe, main.LivenessProbe, main.ReadinessProbe = nil, nil, nil
+	main.Lifecycle = nil
 	return m
 }
 

@@ -8,12 +8,14 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
@@ -149,6 +151,47 @@ func TestEvenMonCount(t *testing.T) {
 		setup(threeNodeCluster(bs, func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 2 })), expectReady(bs, 3, 2, monsAre("a,b")),
 		count(bs, 4), expectReady(bs, 3, 4, monsAre("a,b,c,d")), count(bs, 2), expectReady(bs, 3, 2, monsAre("a,b")),
 	)
+}
+
+func editMons(bs fixtures, change func(*cephv1.CephCluster)) kittest.Act {
+	return bs.act("edit the mons", func(ctx context.Context, b *fixture) error { return b.edit(ctx, change) })
+}
+
+func TestMonsSpreadFromOneNode(t *testing.T) {
+	bs := fixtures{}
+	create := bs.act("create", func(ctx context.Context, b *fixture) error {
+		cl := b.cluster(1)
+		return errors.Join(mergeSpec(cl, `mon: {count: 3, allowMultiplePerNode: true}, placement: {mon: {nodeAffinity: {
+			requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [
+			{key: kubernetes.io/hostname, operator: In, values: [`+b.node(1)+`]}]}]}}}}`), b.c.Create(ctx, cl))
+	})
+	spread := editMons(bs, func(cl *cephv1.CephCluster) {
+		cl.Spec.Mon.AllowMultiplePerNode = false
+		cl.Spec.Placement = nil
+	})
+	run(t, bs, options{nodes: 3, disks: 1}, setup(create), spread, expectReady(bs, 1, 3, monsAre("c,d,e")))
+}
+
+// Without a spare node, each move also uses up the ID of the canary that found none.
+func TestMonsMoveToVolumes(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	toVolumes := editMons(bs, func(cl *cephv1.CephCluster) { cl.Spec.Mon.VolumeClaimTemplate = &cephv1.VolumeClaimTemplate{} })
+	run(t, bs, options{nodes: 3, disks: 1}, setup(threeNodeCluster(bs)), toVolumes, expectReady(bs, 3, 3, monsAre("e,g,i")))
+}
+
+func TestMonMovesOnRequest(t *testing.T) {
+	testlevel.Slow(t)
+	bs := fixtures{}
+	request := bs.act("request the move", func(ctx context.Context, b *fixture) error {
+		var d appsv1.Deployment
+		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph-mon-b"}, &d); err != nil {
+			return err
+		}
+		d.Annotations[names.MoveMonAnnotation] = "true"
+		return b.c.Update(ctx, &d)
+	})
+	run(t, bs, options{nodes: 4, disks: 1}, setup(threeNodeCluster(bs)), request, expectReady(bs, 3, 3, monsAre("a,c,d")))
 }
 
 // Mons are spread one per zone.

@@ -38,7 +38,7 @@ type MonSpec struct {
 	// be set when the cluster is created.
 	StretchCluster *StretchClusterSpec `json:"stretchCluster,omitempty"`
 	// VolumeClaimTemplate keeps mon data on a PVC each, instead of dataDirHostPath. Existing mons
-	// are not moved when it changes.
+	// are replaced one at a time when it is added or removed, or names another StorageClass.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	VolumeClaimTemplate *VolumeClaimTemplate `json:"volumeClaimTemplate,omitempty"`

@@ -83,7 +83,7 @@ type Observed struct {
 	// Evictions updates the PDB. Stop is the budget's answer if the next step stops a mon that is in quorum.
 	Evictions kit.Plan
 	Stop      budget.Answer
-	// Refused holds, by mon ID, the pods that refuse to recreate a lost store.
+	// Refused holds, by mon ID, the pods whose store is lost or corrupt.
 	Refused map[string]*corev1.Pod
 	// Canaries maps the mon ID of each canary to its spec hash.
 	Canaries map[string]string
@@ -91,6 +91,13 @@ type Observed struct {
 	Services map[string]*corev1.Service
 	// NodeSelectors holds spec.Mon.NodeSelector by mon ID.
 	NodeSelectors map[string]map[string]string
+	// Nodes holds, by mon ID, the node that the mon is pinned to or runs on, if it exists. PodNodes has the names of the pods' nodes.
+	Nodes    map[string]*corev1.Node
+	PodNodes map[string]string
+	// Pinned is the set of mons that can run only on their node.
+	Pinned map[string]bool
+	// Misfits holds, by mon ID, what the spec asks for that the mon cannot satisfy.
+	Misfits map[string]misfit
 	// Unschedulable is the set of mons whose pod cannot be scheduled.
 	Unschedulable map[string]bool
 	// MissingPVCs lists the mons whose PVC must be recreated.
@@ -125,6 +132,10 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		Canaries:      map[string]string{},
 		Refused:       map[string]*corev1.Pod{},
 		Services:      map[string]*corev1.Service{},
+		Nodes:         map[string]*corev1.Node{},
+		PodNodes:      map[string]string{},
+		Pinned:        map[string]bool{},
+		Misfits:       map[string]misfit{},
 		Unschedulable: map[string]bool{},
 		EmptyPVCs:     map[string]*corev1.PersistentVolumeClaim{},
 	}
@@ -144,7 +155,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	observed.KeyVersion = rotation.MonKeyring
 	observed.State = plan.State{
 		Now: observed.Now, List: observed.Stored.List, Mons: map[string]plan.Mon{}, External: cl.Spec.Mon.ExternalMonIDs,
-		Spec: planSpec(cl, cluster.Settings, observed.Cluster.HostNetwork),
+		Spec: planSpec(cl, cluster.Settings, observed.Cluster.HostNetwork), Paused: rollout.Paused(cl),
 	}
 	if observed.Version != "" {
 		// The endpoints record this version before any mon runs it.
@@ -154,6 +165,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		observed.State.Ran = "the CephCluster's status shows that Ceph has run with fsid " + st.FSID
 	} else if observed.Stored.Bootstrapped && observed.Stored.BootstrappedFor != cl.UID {
 		observed.State.Ran = "Secret " + identity.Secret + " belongs to a cluster that predates this CephCluster"
+		observed.State.Inherited = true
 	}
 	for _, id := range observed.Stored.List.IDs() {
 		m := observed.Stored.List.Mons[id]
@@ -167,6 +179,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	observed.followExports(cl)
 	observed.ZoneError = observed.assignZones(cl)
 	observed.State.Frozen = observed.ZoneError != nil
+	if err := c.observeMisfits(ctx, cl, &observed); err != nil {
+		return Observed{}, err
+	}
 	if err := c.claims(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
@@ -201,6 +216,7 @@ func planSpec(cl *cephv1.CephCluster, set settings.Settings, hostNetwork bool) p
 	s := plan.Spec{
 		Count: cl.Spec.Mon.EffectiveCount(), AllowMultiplePerNode: cl.Spec.Mon.AllowMultiplePerNode, HostNetwork: hostNetwork,
 		CheckInterval: health.EffectiveInterval(cephv1.DefaultMonHealthInterval), Port: endpoints.PortV1, Stretch: zones.Of(&cl.Spec),
+		Soak: cmp.Or(set.RolloutSoak, settings.DefaultRolloutSoak),
 	}
 	// Package unhandled reports an invalid timeout.
 	s.OutTimeout, _ = health.EffectiveTimeout(cephv1.DefaultMonOutTimeout)
@@ -279,7 +295,8 @@ func (c *Controller) deployments(ctx context.Context, cl *cephv1.CephCluster, fr
 		observed.set(id, func(m *plan.Mon) {
 			m.Deployed, m.Created, m.Skipped = true, d.CreationTimestamp.Time, m.Skipped || kube.Skipped(d)
 			m.Stopped = d.Spec.Replicas != nil && *d.Spec.Replicas == 0
-			m.WrongNetwork = d.Spec.Template.Spec.HostNetwork != observed.State.Spec.HostNetwork
+			m.MoveRequested = d.Annotations[names.MoveMonAnnotation] == "true"
+			m.ResumedAt = resumedAt(cl, d)
 			m.Leaving = d.Annotations[names.MonRemovingAnnotation] != ""
 			m.OutSince, m.VacatedAt = annotationTime(d, names.MonOutSinceAnnotation, observed.Now),
 				annotationTime(d, names.MonStoppedForFailoverAnnotation, observed.Now)
@@ -318,7 +335,7 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, observed 
 				continue
 			}
 			observed.set(id, func(m *plan.Mon) {
-				m.Canary.Exists, m.Canary.Created = true, p.CreationTimestamp.Time
+				m.Canary.Exists = true
 				observed.Canaries[id] = p.Annotations[names.TemplateHashAnnotation]
 				if p.Spec.NodeName != "" {
 					m.Canary.Place = &endpoints.Place{Name: p.Spec.NodeName, Hostname: p.Spec.NodeName}
@@ -334,6 +351,9 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, observed 
 		observed.set(id, func(m *plan.Mon) {
 			m.Scheduled, m.Maintenance = m.Scheduled || p.Spec.NodeName != "", m.Maintenance || slices.Contains(downtime.Nodes(cl), p.Spec.NodeName)
 		})
+		if p.Spec.NodeName != "" && !kube.PodEnded(&p) {
+			observed.PodNodes[id] = p.Spec.NodeName
+		}
 		if p.DeletionTimestamp == nil {
 			if kube.Unschedulable(&p) != "" {
 				observed.Unschedulable[id] = true
@@ -341,7 +361,9 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, observed 
 			observed.set(id, func(m *plan.Mon) {
 				m.Ready, m.Started = m.Ready || ready(&p), cmp.Or(started(&p), m.Started)
 				m.StoreForeign = cmp.Or(m.StoreForeign, storeForeign(&p))
+				m.Crashed = m.Crashed || diagnose.Inspect(&p).Crashed
 				if storeGone(&p) {
+					m.StoreCorrupt = storeCorrupt(&p)
 					observed.Refused[id] = &p
 					m.StoreGone, m.Node, m.PodCreated = true, p.Spec.NodeName, p.CreationTimestamp.Time
 				}
@@ -351,10 +373,19 @@ func (c *Controller) pods(ctx context.Context, cl *cephv1.CephCluster, observed 
 	return nil
 }
 
-// storeGone reports whether the pod's last init attempt refused to recreate a lost store.
+// storeGone reports whether the pod's last init attempt refused to recreate a lost store, or its mon found a corrupt one.
 func storeGone(p *corev1.Pod) bool {
 	end := lastTry(p)
-	return end != nil && end.ExitCode == monmap.ExitStoreGone
+	missing := end != nil && end.ExitCode == monmap.ExitStoreGone
+	return missing || storeCorrupt(p)
+}
+
+// storeCorrupt reports whether the pod's mon could not open its store when it last tried.
+func storeCorrupt(p *corev1.Pod) bool {
+	return slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		end := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
+		return !c.Ready && end != nil && monmap.Corrupt(end.Message)
+	})
 }
 
 // storeForeign returns the message of a new mon's pod that found another cluster's store, or "".
@@ -458,6 +489,14 @@ func (c *Controller) nodes(ctx context.Context, cl *cephv1.CephCluster, observed
 				if n != nil && observed.onHost(id) {
 					m.MovedTo = spec.MovedTo(n, m.Addr.Addr())
 				}
+				if isPinned || !observed.Unschedulable[id] { // between two pods, the first node is the best guess
+					observed.Nodes[id] = n
+				}
+			}
+			observed.Pinned[id] = isPinned
+			if n := byName[observed.PodNodes[id]]; n != nil && !isPinned {
+				observed.Nodes[id] = n
+				m.NodeFit = !n.Spec.Unschedulable && kube.NodeReady(n)
 			}
 		})
 	}

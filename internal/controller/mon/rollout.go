@@ -48,7 +48,6 @@ func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster,
 	for id := range observed.Unschedulable { // Ceph has yet to notice that its previous pod is gone
 		observed.State.Restarting = observed.State.Restarting || observed.State.Mons[id].InQuorum
 	}
-	observed.State.Paused = rollout.Paused(cl)
 	return err
 }
 
@@ -72,6 +71,9 @@ func (s *Observed) desired(cl *cephv1.CephCluster, id string) *appsv1.Deployment
 		return nil
 	}
 	user, m, live := s.user(cl, id), s.build(cl, id), s.Live[id]
+	if s.excessiveRequest(cl, id) != "" {
+		user.Resources = liveResources(live, user.Resources)
+	}
 	d := pods.Stamp(spec.Deployment(s.Cluster, m, user), s.Cluster.NodeImage)
 	if live == nil {
 		return d
@@ -84,10 +86,13 @@ func (s *Observed) desired(cl *cephv1.CephCluster, id string) *appsv1.Deployment
 		}
 	}
 	// Only steps change the state annotations and the replicas.
-	for _, a := range []string{names.MonRemovingAnnotation, names.MonOutSinceAnnotation, names.MonStoppedForFailoverAnnotation} {
+	for _, a := range []string{names.MonRemovingAnnotation, names.MonOutSinceAnnotation, names.MonStoppedForFailoverAnnotation, names.MonResumedAnnotation} {
 		if v := live.Annotations[a]; v != "" {
 			d.Annotations[a] = v
 		}
+	}
+	if s.Misfits[id].adopted {
+		d.Annotations[names.MonAdoptedSpecAnnotation] = s.fitHash(cl, id)
 	}
 	if s.State.Mons[id].Stopped {
 		d.Spec.Replicas = ptr.To[int32](0)

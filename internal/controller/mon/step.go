@@ -78,6 +78,14 @@ func (s *Observed) build(cl *cephv1.CephCluster, id string) spec.Mon {
 	b.KeyVersion = s.KeyVersion
 	onHostPath := b.Claim == nil
 	b.Preserve(s.Live[id])
+	if !m.Listed {
+		b.Avoid = s.reservedNodes()
+	} else if len(s.neighbours(id)) > 0 {
+		b.AllowMultiplePerNode = true // until it is alone, or it could not start again
+	}
+	if s.Misfits[id].node != "" {
+		b.PlacedLike = &s.Live[id].Spec.Template.Spec // its volume may tie it to its node
+	}
 	if onHostPath && place != nil && s.neverJoined(id) && slices.Contains(s.MissingPVCs, id) {
 		b.Claim = nil // it has no store to preserve
 	}
@@ -99,14 +107,14 @@ func (s *Observed) zone(cl *cephv1.CephCluster, id string) string {
 	if len(zones) == 0 {
 		return ""
 	}
-	if p := s.State.Mons[id].Place; p != nil && p.Zone != "" {
-		return p.Zone
+	if zone := s.currentZone(cl, id); zone != "" || s.Nodes[id] != nil {
+		return zone
 	}
 	// Do not count mons that are being removed or replaced.
 	count, replaced := map[string]int{}, s.State.Replaced()
 	for _, other := range s.State.List.IDs() {
-		if m := s.State.Mons[other]; m.Place != nil && !m.Leaving && other != id && other != replaced {
-			count[m.Place.Zone]++
+		if m := s.State.Mons[other]; !m.Leaving && other != id && other != replaced {
+			count[s.currentZone(cl, other)]++
 		}
 	}
 	// The initial mons are placed together, so assign zones round-robin.
@@ -204,10 +212,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		// Otherwise the cluster would be Ready between accepting an image and the first restart.
 		p.Await(&kit.Wait{Reason: "ImageNotAccepted", Message: "the mons wait for " + image + " to be accepted", For: p.Next})
 	}
-	if ids := observed.State.WrongNetwork(); len(ids) > 0 {
-		p.Await(&kit.Wait{Reason: "MonChangingNetwork", For: 5 * time.Second,
-			Message: "spec.network has changed and a mon cannot change its address, so the operator replaces mon " + join(ids)})
-	}
+	p.Wait = observed.explainMoves(p.Wait)
 	if moves := observed.State.Moves(); moves != "" && p.Wait != nil && p.Wait.Reason != plan.ReasonAddressChanged {
 		p.Wait = movedWait(observed, moves, *p.Wait)
 	}
@@ -277,7 +282,7 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 	case plan.Nothing:
 	case plan.Await:
 		p.Await(&kit.Wait{Reason: a.Reason, Message: a.Message, Blocked: a.Blocked, For: waitFor(observed)})
-		if a.Reason == plan.ReasonRestarting {
+		if a.Reason == plan.ReasonRestarting || a.Reason == plan.ReasonSoaking {
 			p.Wait.For = min(p.Wait.For, time.Second)
 		}
 	case plan.Place:
@@ -312,7 +317,7 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 		p.Do = append(p.Do, kit.Confirmed{Check: StoreGone{Mon: a.IDs[0], Pod: pod.Name}, Then: kit.Delete{Object: gone}})
 		p.Await(&kit.Wait{Reason: plan.ReasonStoreMissing, Message: "mon " + a.IDs[0] + " is rebuilding its store from the quorum", For: time.Second})
 	case plan.Start:
-		start(observed, a, p)
+		start(cl, observed, a, p)
 	case plan.MarkOut, plan.MarkIn, plan.Vacate, plan.MarkLeave, plan.CancelRemoval:
 		annotate(observed, a, p)
 	case plan.Abandon:
@@ -377,6 +382,9 @@ func store(observed Observed, a plan.Action, p *kit.Plan) error {
 		id := a.IDs[0]
 		p.Do = append(p.Do,
 			kit.Confirmed{Check: StoreGone{Mon: id, Pod: observed.Refused[id].Name, Rebuild: true}, Then: kit.Apply{Object: cm}})
+		if observed.State.Mons[id].StoreCorrupt {
+			a.Message += ", and is set aside as backup-<time> in the mon's data directory"
+		}
 		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "MonStoreRecreated", Message: a.Message + "; it is being rebuilt from the quorum, " +
 			"which does not depend on it"})
 		p.Await(&kit.Wait{Reason: plan.ReasonStoreMissing, Message: a.Message + "; it is being rebuilt from the quorum", For: time.Second})
@@ -402,10 +410,13 @@ func waitFor(observed Observed) time.Duration {
 	return min(observed.State.Spec.CheckInterval, 15*time.Second)
 }
 
-func start(observed Observed, a plan.Action, p *kit.Plan) {
+func start(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) {
 	for _, id := range a.IDs {
 		d := observed.Rollout.Unchanged(namePrefix + id)
 		d.Spec.Replicas = ptr.To[int32](1)
+		if observed.State.Quorum && !observed.State.Mons[id].VacatedAt.IsZero() {
+			d.Annotations[names.MonResumedAnnotation] = resumedPrefix(cl) + observed.Now.UTC().Format(time.RFC3339)
+		}
 		delete(d.Annotations, names.MonStoppedForFailoverAnnotation)
 		p.Apply = append(without(p.Apply, d.Name), d)
 	}

@@ -49,9 +49,9 @@ func advisoryConditions(cl *cephv1.CephCluster, observed Observed) []kit.Conditi
 	if old := msgr1Mons(cl, observed.State.List); len(old) > 0 {
 		v1.Status, v1.Reason = metav1.ConditionTrue, "MonsPredateSetting"
 		v1.Message = fmt.Sprintf("spec.network.connections began to require msgr2 after the creation of mon %s, so port %d still accepts "+
-			"unencrypted msgr1 connections there. Only new mons use msgr2 alone, and the operator replaces no mon for this", join(old), endpoints.PortV1)
+			"unencrypted msgr1 connections there. Only new mons use msgr2 alone: run kubectl castellan mons move for each", join(old), endpoints.PortV1)
 	}
-	return []kit.Condition{deleted, v1}
+	return []kit.Condition{deleted, v1, observed.heldMoves()}
 }
 
 // msgr1Mons returns the mons that accept msgr1 although the spec requires msgr2.

@@ -18,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
 )
 
 // fields are the spec fields that configure a type of pod.
@@ -122,6 +123,8 @@ func Inspect(p *corev1.Pod) Diagnosis {
 			remedy = "stop the pod that has " + portsOf(p.Spec.Containers...) + ", or " + portRemedy(p.Labels)
 		case strings.Contains(cause, "were unschedulable"):
 			remedy = "uncordon the cordoned nodes when their maintenance is over"
+		case p.Labels[names.MonCanaryLabel] != "": // its node affinity excludes the nodes of the other mons
+			remedy = "add a node, lower spec.mon.count or change " + f.placement + ": a new mon needs a node without one"
 		case strings.Contains(cause, "anti-affinity"):
 			remedy = "add a node, or check the daemon's count and " + f.placement
 		}
@@ -212,6 +215,11 @@ func container(p *corev1.Pod, s *corev1.ContainerStatus) Diagnosis {
 		return d
 	}
 	d.Crashed = true
+	if monmap.Corrupt(end.Message) {
+		d.Problem = "cannot open the mon's store, which is corrupt"
+		d.Remedy = "check the disk of node " + p.Spec.NodeName + "; if the other mons have quorum, the operator sets the store aside and rebuilds it"
+		return d
+	}
 	if d.Problem, d.Remedy = bindFailure(p, s.Name, end.Message); d.Problem != "" {
 		return d
 	}

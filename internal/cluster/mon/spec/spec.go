@@ -73,6 +73,10 @@ type Mon struct {
 	Tolerations []corev1.Toleration
 	// AsPlaced applies the canary's full placement to a pinned mon.
 	AsPlaced bool
+	// PlacedLike, if set, is the pod whose placement a mon that is not pinned keeps instead of the spec's.
+	PlacedLike *corev1.PodSpec
+	// Avoid names the nodes that the canary must leave to other mons.
+	Avoid []string
 }
 
 // Preserve copies from the live Deployment what a spec change must not alter for an existing mon:
@@ -137,6 +141,10 @@ func Deployment(c podspec.Cluster, m Mon, u podspec.User) *appsv1.Deployment {
 			pod.NodeSelector = m.NodeSelector
 		}
 		placePinned(c, &pod, m, u)
+	} else if like := m.PlacedLike; like != nil {
+		pod.Affinity = like.Affinity
+		pod.Tolerations = slices.Clone(like.Tolerations)
+		pod.TopologySpreadConstraints = like.TopologySpreadConstraints
 	} else {
 		place(c, &pod, m, u)
 	}
@@ -171,6 +179,14 @@ func flags(c podspec.Cluster, d podspec.Daemon, m Mon) []string {
 	return append(podspec.Flags(c, d), addressFlag+m.Addr.Addr().String())
 }
 
+const (
+	// startupSeconds allows for a store of gigabytes that replays its log or is compacted.
+	startupSeconds = 30 * 60
+	// stopDelaySeconds keeps a mon serving while the OSDs and the MDS of a drained node hand over. An election
+	// would lose their messages, and clients would wait for a timeout.
+	stopDelaySeconds = 5
+)
+
 func container(c podspec.Cluster, d podspec.Daemon, m Mon, u podspec.User) corev1.Container {
 	// Keep Ceph's default election timeout. With a shorter one, a new cluster's majority proceeds
 	// without a mon that starts a second late, using a map that lacks its address; mons have
@@ -193,7 +209,7 @@ func container(c podspec.Cluster, d podspec.Daemon, m Mon, u podspec.User) corev
 	if m.Zone != "" {
 		args = append(args, locationFlag, path.Base(m.ZoneLabel)+"="+cmp.Or(m.Bucket, m.Zone))
 	}
-	startup, liveness := podspec.Probes(d, 60)
+	startup, liveness := podspec.Probes(d, startupSeconds)
 	return corev1.Container{
 		Name: "mon", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{"ceph-mon"}, Args: args,
 		Env:           append(podspec.Env(c), podspec.FieldEnv("ROOK_POD_IP", "status.podIP")),
@@ -203,6 +219,7 @@ func container(c podspec.Cluster, d podspec.Daemon, m Mon, u podspec.User) corev
 		Resources:     u.Resources,
 		StartupProbe:  podspec.Override(startup, u.Startup),
 		LivenessProbe: podspec.Override(liveness, u.Liveness),
+		Lifecycle:     &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Sleep: &corev1.SleepAction{Seconds: stopDelaySeconds}}},
 		// No readiness probe: clients reach a mon through its Service, which also publishes
 		// unready mons.
 		SecurityContext: podspec.DaemonSecurityContext(c),
@@ -244,7 +261,7 @@ func place(c podspec.Cluster, pod *corev1.PodSpec, m Mon, u podspec.User) {
 }
 
 // placePinned is place for a pinned mon. The canary has already chosen the node; later placement
-// edits apply to new mons and must not separate this one from its store.
+// edits must not separate this one from its store. If they exclude its node, it gets a successor.
 func placePinned(c podspec.Cluster, pod *corev1.PodSpec, m Mon, u podspec.User) {
 	if !m.AsPlaced {
 		m.Zone = ""
@@ -292,6 +309,7 @@ func Canary(c podspec.Cluster, m Mon, u podspec.User) *corev1.Pod {
 		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: podspec.VolumeData, VolumeSource: *Daemon(c, m).Data})
 	}
 	place(c, &pod, m, u)
+	avoid(pod.Affinity, m.Avoid)
 	template := podspec.Template(labels, pod, u)
 	return &corev1.Pod{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
@@ -303,6 +321,29 @@ func Canary(c podspec.Cluster, m Mon, u podspec.User) *corev1.Pod {
 			OwnerReferences: []metav1.OwnerReference{c.Owner},
 		},
 		Spec: template.Spec,
+	}
+}
+
+// avoid excludes nodes by name. Anti-affinity alone does not keep a node for a mon whose pod is being replaced.
+func avoid(affinity *corev1.Affinity, nodes []string) {
+	if len(nodes) == 0 {
+		return
+	}
+	var excluded []corev1.NodeSelectorRequirement
+	for _, name := range nodes { // a field requirement takes only one value
+		excluded = append(excluded, corev1.NodeSelectorRequirement{Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpNotIn, Values: []string{name}})
+	}
+	affinity.NodeAffinity = cmp.Or(affinity.NodeAffinity, &corev1.NodeAffinity{})
+	required := affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
+	if required == nil {
+		required = &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchFields: excluded}}}
+		affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution = required
+		return
+	}
+	for i, term := range required.NodeSelectorTerms {
+		if len(term.MatchExpressions)+len(term.MatchFields) > 0 { // an empty term matches no node
+			required.NodeSelectorTerms[i].MatchFields = slices.Concat(term.MatchFields, excluded)
+		}
 	}
 }
 

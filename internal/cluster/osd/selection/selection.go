@@ -192,6 +192,11 @@ func unmatched(node *corev1.Node, p cephv1.Placement) string {
 	return ""
 }
 
+// Tolerates reports whether no lasting taint keeps a pod with the placement off the node.
+func Tolerates(node *corev1.Node, p cephv1.Placement) bool {
+	return untolerated(node, p, corev1.TaintEffectNoSchedule, corev1.TaintEffectNoExecute) == ""
+}
+
 // untolerated describes a lasting taint with one of the effects that p does not tolerate, or returns "".
 func untolerated(node *corev1.Node, p cephv1.Placement, effects ...corev1.TaintEffect) string {
 	for _, t := range node.Spec.Taints {

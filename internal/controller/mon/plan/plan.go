@@ -31,6 +31,8 @@ type Spec struct {
 	// CheckInterval is how long a new mon may take before it counts as out of
 	// quorum.
 	CheckInterval time.Duration
+	// Soak is how long a successor must have run before a healthy mon is removed for it.
+	Soak time.Duration
 	// Port is the endpoint port: 3300 with msgr2 only, else 6789.
 	Port uint16
 	// Stretch is nil unless the cluster is stretched.
@@ -57,6 +59,12 @@ type Mon struct {
 	// WrongNetwork means that the mon is on the pod network and the spec asks for the host's, or
 	// the reverse. Its address cannot change, so it must be replaced.
 	WrongNetwork bool
+	// WrongVolume means that the spec asks for another kind of storage, and WrongNode that it excludes the mon's node.
+	WrongVolume, WrongNode bool
+	// MoveRequested is set by the user's annotation.
+	MoveRequested bool
+	// ResumedAt is when the mon was started again after it had freed its node in vain, if the spec is still the same.
+	ResumedAt time.Time
 	// MovedTo is the new address of the mon's node if the mon is on the host network and the node no
 	// longer has Addr. The mon cannot start then.
 	MovedTo netip.Addr
@@ -68,13 +76,15 @@ type Mon struct {
 	Leaving bool
 	// Scheduled and Ready describe the mon's pod.
 	Scheduled, Ready bool
+	// Crashed means that a container of that pod keeps exiting with an error.
+	Crashed bool
 	// Started is when the running mon container started, if known.
 	Started time.Time
-	// StoreGone means that the mon's store is missing and its pod refuses to create a new one.
-	// Node and PodCreated describe that pod.
-	StoreGone  bool
-	Node       string
-	PodCreated time.Time
+	// StoreGone means that the mon's store is missing, so that its pod refuses to create a new one, or that
+	// it is corrupt. StoreCorrupt tells which. Node and PodCreated describe that pod.
+	StoreGone, StoreCorrupt bool
+	Node                    string
+	PodCreated              time.Time
 	// StoreForeign is the pod's message if it found another cluster's store, or "".
 	StoreForeign string
 	// OutdatedPVC means that the mon has never joined, and waits for a volume of an earlier template.
@@ -96,8 +106,7 @@ type Mon struct {
 
 // Canary is the state of the pod that selects a node for a new mon.
 type Canary struct {
-	Exists  bool
-	Created time.Time
+	Exists bool
 	// Place is set once the canary is scheduled.
 	Place *endpoints.Place
 	// Refused is the scheduler's reason when it has found no node.
@@ -121,9 +130,11 @@ type State struct {
 	External []string
 	// Ran describes other evidence that the cluster has had mons, or is "".
 	Ran string
+	// Inherited means that the identity is an earlier CephCluster's, and that its mons have never answered this one.
+	Inherited bool
 	// Restarting and TemplateFailed are InFlight and CanaryFailed of rollout.Result.
 	Restarting, TemplateFailed bool
-	// Paused keeps further mons from changing networks.
+	// Paused keeps further mons from moving.
 	Paused bool
 	// Tiebreaker is the mon that has this role in the monmap, or "".
 	Tiebreaker string
@@ -208,6 +219,11 @@ func Next(s State) Action {
 	}
 	if !s.Quorum {
 		if lost := s.lost(); lost != "" {
+			if s.Inherited {
+				return await(ReasonStoreMissing, true,
+					"%s, and this CephCluster has adopted the identity of an earlier one (to keep that cluster's data, restore the stores "+
+						"or see docs/operations/mons.md; to destroy it and start over, run `kubectl castellan destroy-cluster` and apply the CephCluster again)", lost)
+			}
 			return await(ReasonStoreMissing, true,
 				"%s, so the mons have no quorum (restore the node's dataDirHostPath or the mon's volume; "+
 					"otherwise run `kubectl castellan mons restore-quorum MON` with a mon that has its store, "+
@@ -348,8 +364,8 @@ func (s State) leftoverCanaries() []string {
 	return ids
 }
 
-// idle returns listed mons that need starting. Mons that are leaving or have vacated their node
-// stay stopped.
+// idle returns listed mons that need starting. Mons that are leaving, have vacated their node
+// or are superseded stay stopped.
 func (s State) idle() []string {
 	var ids []string
 	for _, id := range s.List.IDs() {
@@ -357,7 +373,9 @@ func (s State) idle() []string {
 		if m.Skipped || m.Leaving || slices.Contains(s.External, id) {
 			continue
 		}
-		if !m.Deployed || m.Stopped && !s.vacated(id) && !s.justStopped(m) {
+		failedOver := s.overdue(id) && s.superseded(id)
+		staysStopped := s.vacated(id) || s.justStopped(m) || failedOver
+		if !m.Deployed || m.Stopped && !staysStopped {
 			ids = append(ids, id)
 		}
 	}
@@ -373,8 +391,8 @@ func (s State) justStopped(m Mon) bool {
 // vacated reports whether mon id should stay stopped for its replacement.
 func (s State) vacated(id string) bool {
 	m := s.Mons[id]
-	// A healthy mon that was stopped only to change networks is needed if another one fails.
-	if m.WrongNetwork && !s.Quorum && s.Now.Sub(m.VacatedAt) >= time.Minute && len(s.List.Mons) <= s.Spec.Count {
+	// A healthy mon that was stopped only to move is needed if another one fails.
+	if m.movesInPlace() && !s.Quorum && s.Now.Sub(m.VacatedAt) >= time.Minute && len(s.List.Mons) <= s.Spec.Count {
 		return false
 	}
 	return !m.VacatedAt.IsZero() && (s.Now.Sub(m.VacatedAt) < s.vacateTimeout() || s.superseded(id))
@@ -504,7 +522,7 @@ func unknown(s State) (Action, bool) {
 // unlikely to schedule either.
 func (s State) overdue(id string) bool {
 	m := s.Mons[id]
-	if m.InQuorum || m.Skipped || m.Leaving || m.OutSince.IsZero() || s.Spec.OutTimeout <= 0 || slices.Contains(s.External, id) {
+	if m.InQuorum || m.Skipped || m.Leaving || m.OutSince.IsZero() || !s.failsOver(m) || slices.Contains(s.External, id) {
 		return false
 	}
 	if m.Zone != "" && !s.surplus(id) {
@@ -516,12 +534,17 @@ func (s State) overdue(id string) bool {
 	return s.outFor(m) >= s.timeout(m)
 }
 
+// failsOver reports whether a mon is replaced if it stays out of quorum.
+func (s State) failsOver(m Mon) bool { return s.Spec.OutTimeout > 0 || m.MoveRequested }
+
 // timeout returns how long a mon may be out of quorum. One that is not scheduled may be waiting
 // for the end of a drain.
 func (s State) timeout(m Mon) time.Duration {
 	switch {
 	case m.NodeGone:
 		return 0
+	case m.MoveRequested:
+		return s.Spec.CheckInterval
 	case m.MovedTo.IsValid() && m.NodeFit: // a drain or reboot is no evidence that the address is gone
 		return min(s.Spec.OutTimeout, s.Spec.CheckInterval)
 	case !m.Scheduled && !m.Stopped:
@@ -534,49 +557,30 @@ func (s State) timeout(m Mon) time.Duration {
 // majority of its processes, so the time that the cluster was powered off does not count.
 func (s State) outFor(m Mon) time.Duration {
 	var started []time.Time
+	members := 0
 	for _, other := range s.Mons {
+		if !other.InMap || other.Created.After(m.OutSince) { // a successor's start says nothing about the quorum's age
+			continue
+		}
+		members++
 		if other.InQuorum {
 			started = append(started, other.Started)
 		}
 	}
 	slices.SortFunc(started, time.Time.Compare)
-	if i := len(s.members()) / 2; i < len(started) && started[i].After(m.OutSince) && !started[i].After(s.Now.Add(time.Minute)) {
+	if i := members / 2; i < len(started) && started[i].After(m.OutSince) && !started[i].After(s.Now.Add(time.Minute)) {
 		return max(s.Now.Sub(started[i]), 0)
 	}
 	return s.Now.Sub(m.OutSince)
 }
 
-// WrongNetwork returns the mons that must be replaced to follow spec.network.
-func (s State) WrongNetwork() []string {
-	return slices.DeleteFunc(s.ownIDs(), func(id string) bool { return !s.Mons[id].WrongNetwork })
-}
-
-// nextToMove returns the mon to replace for its network, or "". A move starts only from a full,
-// settled quorum.
-func (s State) nextToMove() string {
-	ids := slices.DeleteFunc(s.WrongNetwork(), func(id string) bool { return s.Mons[id].Skipped })
-	if i := slices.IndexFunc(ids, s.vacated); i >= 0 {
-		return ids[i]
-	}
-	if len(ids) == 0 || s.Restarting || len(s.List.Mons) < s.Spec.Count || s.Paused && len(s.List.Mons) == s.Spec.Count ||
-		slices.ContainsFunc(s.List.IDs(), func(id string) bool { return !s.Mons[id].InQuorum }) {
-		return ""
-	}
-	return ids[0]
-}
-
 // failed returns the mon that has to be replaced, if there is one. With several,
-// the one that has been out longest; with none, one that is on the wrong network.
+// the one that has been out longest; with none, one that has to move.
 func (s State) failed() (string, bool) {
 	worst := ""
 	ids := slices.DeleteFunc(s.List.IDs(), func(id string) bool { return !s.overdue(id) || s.failoverHold(id) != "" })
 	// One zone's replacement ends before another's starts, and a full zone delays no other.
-	for _, first := range []func(string) bool{s.surplus, s.hasRoom} {
-		if slices.ContainsFunc(ids, first) {
-			ids = slices.DeleteFunc(ids, func(id string) bool { return !first(id) })
-		}
-	}
-	for _, id := range ids {
+	for _, id := range prefer(ids, s.surplus, s.hasRoom) {
 		if worst == "" || s.Mons[id].OutSince.Before(s.Mons[worst].OutSince) {
 			worst = id
 		}
@@ -623,7 +627,11 @@ func replace(s State) (Action, bool) {
 		return s.reserve(id), true
 	}
 	m, room := s.Mons[id], s.Mons[old]
-	if m.Canary.Refused != "" && m.Canary.Place == nil && s.mayVacate(old, m.Canary) {
+	noRoom := m.Canary.Refused != "" && m.Canary.Place == nil && !m.Canary.Stale
+	if noRoom && room.MoveRequested && s.mayGiveUp(old) {
+		return Action{Kind: MarkLeave, IDs: []string{old}}, true
+	}
+	if noRoom && s.mayVacate(old) {
 		return Action{Kind: Vacate, IDs: []string{old}, Message: "no other node can take its replacement"}, true
 	}
 	if holder := s.movedFrom(m.Address); holder != "" && s.removalBlocker(holder) == "" {
@@ -635,18 +643,11 @@ func replace(s State) (Action, bool) {
 	}
 	if a.Reason == "MonUnschedulable" && !room.OutSince.IsZero() {
 		a.Message = fmt.Sprintf("mon %s has been out of quorum since %s, and %s", old, room.OutSince.UTC().Format(time.RFC3339), a.Message)
+		if s.mayGiveUp(old) {
+			a.Message += fmt.Sprintf("; mon %s keeps crashing: to give it up for a new mon on its node, run kubectl castellan mons move %[1]s", old)
+		}
 	}
 	return a, true
-}
-
-// mayVacate reports whether stopping mon id can make room for its replacement.
-func (s State) mayVacate(id string, canary Canary) bool {
-	m := s.Mons[id]
-	if !m.NodeFit || !m.VacatedAt.IsZero() || s.Spec.HostNetwork && !m.WrongNetwork && !m.MovedTo.IsValid() { // both would have one address
-		return false
-	}
-	// A healthy mon is stopped once per canary: if that did not help, it stays in service.
-	return !m.InQuorum || HasMajorityWithout(s.members(), id) && s.Now.Sub(canary.Created) < s.vacateTimeout()
 }
 
 // finishReplacement removes mon old once its replacement is in quorum. A replacement that never
@@ -658,6 +659,9 @@ func finishReplacement(s State, old string) Action {
 		if s.Mons[id].Zone == s.Mons[old].Zone {
 			newest = id
 		}
+	}
+	if old == newest && !s.List.HasJoined(newest) {
+		old = cmp.Or(s.predecessor(newest), old)
 	}
 	if m := s.Mons[newest]; newest != old && (!s.List.HasJoined(newest) || old == s.Tiebreaker) && s.overdue(newest) {
 		// Every attempt uses up an ID, so the gap counts them. Each gets twice as long, up to 8 times.
@@ -673,6 +677,10 @@ func finishReplacement(s State, old string) Action {
 	}
 	if id, joining := s.joining(old); joining && (old != newest || s.List.HasJoined(old)) {
 		return await("MonJoining", false, "mon %s replaces mon %s and is joining the quorum", id, old)
+	}
+	// A template that crashes mons must not reach all of them. The node's clock may be ahead.
+	if s.Mons[old].InQuorum && s.Now.Sub(s.Mons[newest].Started).Abs() < s.Spec.Soak {
+		return await(ReasonSoaking, false, "mon %s must stay up for %v before mon %s is removed", newest, s.Spec.Soak, old)
 	}
 	if a := removeFromMonmap(s, old); a.Kind == Await {
 		return a
@@ -713,7 +721,7 @@ func dropUnneeded(s State) (Action, bool) {
 		}
 		staying := slices.DeleteFunc(s.Siblings(id), func(other string) bool {
 			o := s.Mons[other]
-			return !o.InQuorum || o.Stopped || o.WrongNetwork
+			return !o.InQuorum || o.Stopped || o.mustMove()
 		})
 		if m.OutdatedPVC || len(staying) >= s.quota(m.Zone) {
 			return Action{Kind: MarkLeave, IDs: []string{id}}, true
@@ -753,17 +761,32 @@ func awaitFullQuorum(s State) (Action, bool) {
 	case !m.Scheduled:
 		msg += ": its pod is not scheduled"
 	}
-	if s.excused(id) {
-		msg += "; it is not replaced during the node maintenance"
-	} else if !m.OutSince.IsZero() {
+	if !m.OutSince.IsZero() {
 		msg += " since " + m.OutSince.UTC().Format(time.RFC3339)
-		if s.Spec.OutTimeout > 0 {
-			msg += fmt.Sprintf("; the operator replaces it after %v out of quorum", s.timeout(m))
-		} else {
-			msg += "; failover is disabled (timeout 0)"
-		}
+	}
+	if outlook := s.outlook(id); outlook != "" {
+		msg += "; " + outlook
 	}
 	return Action{Kind: Await, IDs: []string{id}, Reason: reason, Message: msg}, true
+}
+
+// outlook says what happens if mon id stays out of quorum, or returns "".
+func (s State) outlook(id string) string {
+	m := s.Mons[id]
+	replacedFirst := s.failsOver(m) && s.timeout(m) < s.Spec.CheckInterval
+	switch {
+	case s.excused(id):
+		return "it is not replaced during the node maintenance"
+	case m.OutSince.IsZero():
+		return ""
+	case m.Stopped && m.VacatedAt.IsZero() && !replacedFirst:
+		return fmt.Sprintf("the operator starts it again after %v (to move it, run kubectl castellan mons move %s)", s.Spec.CheckInterval, id)
+	case !s.failsOver(m):
+		return "failover is disabled (timeout 0)"
+	case s.TemplateFailed:
+		return "it is not replaced while the new pod template fails"
+	}
+	return fmt.Sprintf("the operator tries to replace it after %v out of quorum", s.timeout(m))
 }
 
 // awaitRestart defers changes of membership while a mon restarts. Ceph reports a stopped mon as in

@@ -29,8 +29,8 @@ type world struct {
 	log   []string
 	ip    int
 	// newMonsFail breaks every mon that is created. booted is when all running mons started.
-	newMonsFail        bool
-	booted, canaryMade time.Time
+	newMonsFail bool
+	booted      time.Time
 }
 
 func (w *world) nextIP() int { w.ip++; return w.ip }
@@ -103,7 +103,7 @@ func (w *world) state() State {
 			m.StoreGone, m.Node, m.PodCreated = d.refused, d.node, d.podMade
 		}
 		if node, ok := w.can[id]; ok {
-			m.Canary.Exists, m.Canary.Created = true, w.canaryMade
+			m.Canary.Exists = true
 			if node == "" {
 				node = w.schedule()
 				w.can[id] = node
@@ -159,7 +159,7 @@ func (w *world) do(a Action) {
 		d := w.dep[id]
 		switch a.Kind {
 		case Place:
-			w.can[id], w.canaryMade = "", w.now
+			w.can[id] = ""
 		case Expose:
 			w.svc[id] = netip.MustParseAddr(fmt.Sprintf("10.96.0.%d", w.nextIP()))
 		case Start:

@@ -58,7 +58,7 @@ func (s State) ownIDs() []string {
 
 // rebuildStore lets a mon that has lost its store create a new one and sync from the others, which
 // must have quorum without it. It handles one mon at a time, since any mon that has not joined may
-// also have an empty store.
+// also have an empty store. The pod sets a corrupt store aside.
 func rebuildStore(s State) (Action, bool) {
 	for _, id := range s.ownIDs() {
 		m := s.Mons[id]
@@ -107,6 +107,9 @@ func (s State) MayStartEmpty(id string) bool {
 
 // lostStore describes a mon's lost store.
 func (s State) lostStore(id string) string {
+	if s.Mons[id].StoreCorrupt {
+		return fmt.Sprintf("the store of mon %s on node %s is corrupt", id, s.Mons[id].Node)
+	}
 	return fmt.Sprintf("the store of mon %s on node %s is gone", id, s.Mons[id].Node)
 }
 

@@ -99,7 +99,7 @@ func TestTimeoutOfUnscheduledMonIsReported(t *testing.T) {
 	m := s.Mons["b"]
 	m.Scheduled, m.OutSince = false, s.Now.Add(-90*time.Second)
 	s.Mons["b"] = m
-	if got := Next(s).Message; !strings.HasSuffix(got, "the operator replaces it after 2m0s out of quorum") {
+	if got := Next(s).Message; !strings.HasSuffix(got, "the operator tries to replace it after 2m0s out of quorum") {
 		t.Error(got)
 	}
 }

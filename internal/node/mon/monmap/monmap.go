@@ -48,6 +48,17 @@ func CheckMkfs(id string, exists bool, joined []string) error {
 	return nil
 }
 
+// Corrupt reports whether the end of ceph-mon's log says that RocksDB cannot open the store because it is damaged.
+// A full disk, a lock or an I/O error is no corruption.
+func Corrupt(log string) bool {
+	return strings.Contains(log, "Corruption: ") && strings.Contains(log, "error opening mon data directory")
+}
+
+// MayRebuild reports whether the operator lets mon id copy its store from the others: they are in joined, and it is not.
+func MayRebuild(id string, joined []string) bool {
+	return len(joined) > 0 && !slices.Contains(joined, id)
+}
+
 // StoreForeign is the error for a mon whose directory holds another cluster's store. Ceph would
 // use that store, and the mon would try to join the other cluster.
 type StoreForeign struct {

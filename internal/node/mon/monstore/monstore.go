@@ -282,6 +282,16 @@ func (m Mon) Commit() (string, error) {
 	return filepath.Base(backup), err
 }
 
+// Recreate installs an empty store as Commit does. mkfs is the command line of ceph-mon --mkfs, which
+// does nothing in a directory that is not empty.
+func (m Mon) Recreate(ctx context.Context, mkfs []string) (backup string, _ error) {
+	staged := m.sub("staged")
+	if _, err := m.Run(ctx, mkfs[0], append([]string{"--mon-data=" + staged}, mkfs[1:]...)...); err != nil {
+		return "", errors.Join(err, os.RemoveAll(staged))
+	}
+	return m.Commit()
+}
+
 func absent(path string) bool {
 	_, err := os.Lstat(path)
 	return errors.Is(err, fs.ErrNotExist)

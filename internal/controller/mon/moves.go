@@ -1,0 +1,334 @@
+package mon
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/mon/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
+	"github.com/castellan-storage/castellan/internal/cluster/rollout"
+	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/podspec"
+)
+
+// misfit is what the spec asks for that only a successor of a mon can satisfy. Each text is a cause, or "".
+type misfit struct {
+	node, volume, network string
+	// adopted means that a former operator has left the mon like this, and that the settings have not changed since.
+	adopted bool
+}
+
+func (m misfit) cause() string { return cmp.Or(m.node, m.volume, m.network) }
+
+// observeMisfits compares each mon with the spec, and tells the planner which ones to move.
+func (c *Controller) observeMisfits(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	for _, id := range observed.State.List.IDs() {
+		live := observed.Live[id]
+		if live == nil || observed.State.Frozen {
+			continue
+		}
+		volume, err := c.wrongVolume(ctx, cl, observed, id)
+		if err != nil {
+			return err
+		}
+		found := misfit{node: observed.wrongNode(cl, id), volume: volume}
+		if live.Spec.Template.Spec.HostNetwork != observed.State.Spec.HostNetwork {
+			found.network = "spec.network asks for another network"
+		}
+		adopting := rollout.Foreign(live) && found.cause() != "" && !kit.Edited(ctx)
+		found.adopted = adopting || live.Annotations[names.MonAdoptedSpecAnnotation] == observed.fitHash(cl, id)
+		observed.Misfits[id] = found
+		if found.adopted && !observed.State.Mons[id].MoveRequested {
+			continue
+		}
+		observed.set(id, func(m *plan.Mon) {
+			m.WrongNode = found.node != ""
+			m.WrongVolume = found.volume != ""
+			m.WrongNetwork = found.network != ""
+		})
+	}
+	return nil
+}
+
+// fitHash identifies the settings that a misfit depends on.
+func (s *Observed) fitHash(cl *cephv1.CephCluster, id string) string {
+	settings := []any{cl.Spec.Mon, s.user(cl, id).Placement, s.State.Spec.HostNetwork}
+	text, _ := json.Marshal(settings) //nolint:errchkjson // they were decoded from JSON
+	return names.Hash(string(text))
+}
+
+// wrongVolume returns how a mon's storage differs from the spec, or "".
+func (c *Controller) wrongVolume(ctx context.Context, cl *cephv1.CephCluster, observed *Observed, id string) (string, error) {
+	volumes := observed.Live[id].Spec.Template.Spec.Volumes
+	i := slices.IndexFunc(volumes, func(v corev1.Volume) bool { return v.Name == podspec.VolumeData })
+	if i < 0 {
+		return "", nil
+	}
+	have := volumes[i].PersistentVolumeClaim
+	want := cl.Spec.Mon.ClaimFor(observed.zone(cl, id))
+	switch {
+	case have == nil && want != nil:
+		return "it is on a host path, and spec.mon has a volumeClaimTemplate", nil
+	case have != nil && want == nil:
+		return "it is on a PVC, and spec.mon has no volumeClaimTemplate", nil
+	case have == nil, want.Spec.StorageClassName == nil:
+		return "", nil
+	}
+	key := kit.Key{Namespace: cl.Namespace, Name: have.ClaimName}
+	pvc, err := kit.Unwatched(ctx, "PVC "+key.Name, func() (*corev1.PersistentVolumeClaim, error) {
+		return kube.Lookup[corev1.PersistentVolumeClaim](ctx, kube.CacheFirst(c.Cache, c.Live), key)
+	})
+	if err != nil {
+		return "", fmt.Errorf("reading the PVC of mon %s: %w", id, err)
+	}
+	// If admission has changed the class, it would change that of every successor.
+	if pvc == nil || pvc.Annotations[names.MonClaimAnnotation] == claimVersion(observed.Cluster, want) {
+		return "", nil
+	}
+	if class := *want.Spec.StorageClassName; class != ptr.Deref(pvc.Spec.StorageClassName, "") {
+		return fmt.Sprintf("its PVC does not have the StorageClass %q of the volumeClaimTemplate", class), nil
+	}
+	return "", nil
+}
+
+// wrongNode returns why the spec excludes a mon's node, or "". Each check must hold for a node that the
+// scheduler gives to a canary, or mons would move forever.
+func (s *Observed) wrongNode(cl *cephv1.CephCluster, id string) string {
+	if s.Nodes[id] == nil {
+		return ""
+	}
+	return cmp.Or(s.excludedNode(cl, id), s.sharedNode(id), s.sharedDomain(cl, id), s.wrongZone(cl, id), s.excessiveRequest(cl, id))
+}
+
+// excludedNode ignores a taint that the mon has never tolerated: that is no change of the spec.
+func (s *Observed) excludedNode(cl *cephv1.CephCluster, id string) string {
+	node := s.Nodes[id]
+	placement := s.user(cl, id).Placement
+	var pod corev1.Pod
+	podspec.Place(&pod.Spec, placement)
+	if fits, _ := nodeaffinity.GetRequiredNodeAffinity(&pod).Match(node); !fits { // an invalid term matches no node
+		return "the node affinity of spec.placement excludes its node " + node.Name
+	}
+	placedWith := cephv1.Placement{Tolerations: s.Live[id].Spec.Template.Spec.Tolerations}
+	if selection.Tolerates(node, placedWith) && !selection.Tolerates(node, placement) {
+		return "spec.placement no longer tolerates the taints of its node " + node.Name
+	}
+	return ""
+}
+
+// sharedNode lets the newest mon of a node stay.
+func (s *Observed) sharedNode(id string) string {
+	if s.State.Spec.AllowMultiplePerNode && !s.State.Spec.HostNetwork {
+		return ""
+	}
+	for _, other := range s.newerMons(id) {
+		if slices.Contains(s.neighbours(id), other) {
+			return "it shares node " + s.Nodes[id].Name + " with mon " + other
+		}
+	}
+	return ""
+}
+
+// sharedDomain checks the user's required anti-affinity between mons.
+func (s *Observed) sharedDomain(cl *cephv1.CephCluster, id string) string {
+	anti := ptr.Deref(s.user(cl, id).Placement.PodAntiAffinity, corev1.PodAntiAffinity{})
+	for _, term := range anti.RequiredDuringSchedulingIgnoredDuringExecution {
+		domain := s.Nodes[id].Labels[term.TopologyKey]
+		for _, other := range s.newerMons(id) {
+			if domain != "" && s.Nodes[other].Labels[term.TopologyKey] == domain && selects(term, s.Live[other]) {
+				return fmt.Sprintf("it shares %s=%s with mon %s, against the anti-affinity of spec.placement", term.TopologyKey, domain, other)
+			}
+		}
+	}
+	return ""
+}
+
+// wrongZone checks spec.mon.zones. The mons of a stretch cluster never change zones.
+func (s *Observed) wrongZone(cl *cephv1.CephCluster, id string) string {
+	zones := cl.Spec.Mon.Zones
+	if len(zones) == 0 || s.State.Spec.Stretch != nil {
+		return ""
+	}
+	zone := s.currentZone(cl, id)
+	if !slices.ContainsFunc(zones, func(z cephv1.MonZoneSpec) bool { return z.Name == zone }) {
+		return "its node " + s.Nodes[id].Name + " is in none of spec.mon.zones"
+	}
+	// These zones can take any number of mons.
+	open := map[string]bool{}
+	for _, z := range zones {
+		if !z.Arbiter {
+			open[z.Name] = true
+		}
+	}
+	newer := slices.DeleteFunc(s.newerMons(id), func(other string) bool { return s.currentZone(cl, other) != zone })
+	if len(newer)*len(open) >= s.State.Spec.Count {
+		return "zone " + zone + " has more than its share of the mons"
+	}
+	return ""
+}
+
+// excessiveRequest finds a request that the mon's node could not meet even if it were empty.
+func (s *Observed) excessiveRequest(cl *cephv1.CephCluster, id string) string {
+	node := s.Nodes[id]
+	if node == nil || s.Live[id] == nil {
+		return ""
+	}
+	resources := s.user(cl, id).Resources
+	for _, name := range []corev1.ResourceName{corev1.ResourceCPU, corev1.ResourceMemory} {
+		request, set := resources.Requests[name]
+		if !set {
+			request = resources.Limits[name]
+		}
+		if has, known := node.Status.Allocatable[name]; known && request.Cmp(has) > 0 {
+			return fmt.Sprintf("spec.resources.mon asks for more %s than its node %s has", name, node.Name)
+		}
+	}
+	return ""
+}
+
+// liveResources returns the resources of a Deployment's mon container.
+func liveResources(d *appsv1.Deployment, fallback corev1.ResourceRequirements) corev1.ResourceRequirements {
+	for _, c := range d.Spec.Template.Spec.Containers {
+		if c.Name == "mon" {
+			return c.Resources
+		}
+	}
+	return fallback
+}
+
+// currentZone returns the zone of a mon outside a stretch cluster, or "". The mon may predate spec.mon.zones.
+func (s *Observed) currentZone(cl *cephv1.CephCluster, id string) string {
+	if p := s.State.Mons[id].Place; p != nil && p.Zone != "" {
+		return p.Zone
+	}
+	label := cl.Spec.Mon.EffectiveFailureDomainLabel()
+	if zone := spec.LocationOf(s.Live[id], path.Base(label)); zone != "" && !s.Pinned[id] {
+		return zone
+	}
+	if node := s.Nodes[id]; node != nil {
+		return node.Labels[label]
+	}
+	return ""
+}
+
+// occupies reports whether a mon has a node, and has not freed it for its successor.
+func (s *Observed) occupies(id string) bool {
+	m := s.State.Mons[id]
+	vacated := m.Stopped && !m.VacatedAt.IsZero()
+	return s.Nodes[id] != nil && !vacated
+}
+
+// newerMons returns the deployed mons that were added after mon id, and occupy a node.
+func (s *Observed) newerMons(id string) []string {
+	ids := s.State.List.IDs()
+	return slices.DeleteFunc(ids[slices.Index(ids, id)+1:], func(other string) bool { return s.Live[other] == nil || !s.occupies(other) })
+}
+
+// neighbours returns the other mons that can run on the node of mon id at the same time.
+func (s *Observed) neighbours(id string) []string {
+	canShare := func(mon string) bool { return s.occupies(mon) && !repelsMons(s.Live[mon]) }
+	if !canShare(id) {
+		return nil
+	}
+	return slices.DeleteFunc(s.State.List.IDs(), func(other string) bool {
+		return other == id || !canShare(other) || s.Nodes[other].Name != s.Nodes[id].Name
+	})
+}
+
+// repelsMons reports whether a mon's pod needs a node without other mons. d may be nil.
+func repelsMons(d *appsv1.Deployment) bool {
+	if d == nil {
+		return false
+	}
+	affinity := ptr.Deref(d.Spec.Template.Spec.Affinity, corev1.Affinity{})
+	terms := ptr.Deref(affinity.PodAntiAffinity, corev1.PodAntiAffinity{}).RequiredDuringSchedulingIgnoredDuringExecution
+	return slices.ContainsFunc(terms, func(term corev1.PodAffinityTerm) bool { return selects(term, d) })
+}
+
+// selects reports whether a term is certain to match the pods of a Deployment in the same namespace.
+func selects(term corev1.PodAffinityTerm, d *appsv1.Deployment) bool {
+	ownNamespace := len(term.Namespaces) == 0 && term.NamespaceSelector == nil
+	inScope := ownNamespace || slices.Contains(term.Namespaces, d.Namespace)
+	narrowed := len(term.MatchLabelKeys)+len(term.MismatchLabelKeys) > 0
+	selector, err := metav1.LabelSelectorAsSelector(term.LabelSelector)
+	return err == nil && inScope && !narrowed && selector.Matches(labels.Set(d.Spec.Template.Labels))
+}
+
+// reservedNodes returns the nodes that a canary must not get: those that a pinned mon needs for itself, even
+// while it has no pod, and those that the user wants a mon to leave.
+func (s *Observed) reservedNodes() []string {
+	exclusive := !s.State.Spec.AllowMultiplePerNode || s.State.Spec.HostNetwork
+	var nodes []string
+	for _, id := range s.State.List.IDs() {
+		needsNode := s.Pinned[id] && (exclusive || repelsMons(s.Live[id]))
+		if s.occupies(id) && (needsNode || s.State.Mons[id].MoveRequested) {
+			nodes = append(nodes, s.Nodes[id].Name)
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+// resumedPrefix precedes the time in names.MonResumedAnnotation.
+func resumedPrefix(cl *cephv1.CephCluster) string { return fmt.Sprintf("%d/", cl.Generation) }
+
+// resumedAt returns plan.Mon.ResumedAt. The value of another generation does not parse.
+func resumedAt(cl *cephv1.CephCluster, d *appsv1.Deployment) time.Time {
+	at, _ := time.Parse(time.RFC3339, strings.TrimPrefix(d.Annotations[names.MonResumedAnnotation], resumedPrefix(cl)))
+	return at
+}
+
+// describeMoves names the cause for the first of ids, which must not be empty.
+func (s *Observed) describeMoves(ids []string) string {
+	text := "mon " + ids[0] + " needs a successor: " + cmp.Or(s.Misfits[ids[0]].cause(), "its move was requested")
+	if len(ids) > 1 {
+		text += "; so does mon " + join(ids[1:])
+	}
+	return text
+}
+
+// explainMoves puts the cause of the moves before the wait for the current step, which may be nil.
+func (s *Observed) explainMoves(step *kit.Wait) *kit.Wait {
+	ids := s.State.ToMove()
+	if len(ids) == 0 || s.State.Paused || !s.State.Quorum {
+		return step
+	}
+	w := ptr.Deref(step, kit.Wait{Reason: "MonsChanging", Message: "a mon moves only while all are in quorum and none restarts", For: 5 * time.Second})
+	w.Message = s.describeMoves(ids) + "; " + w.Message
+	return &w
+}
+
+// heldMoves reports the mons that move only after a step of the user.
+func (s *Observed) heldMoves() kit.Condition {
+	held := func(reason string, ids []string, remedy string) kit.Condition {
+		return kit.Condition{Type: names.ConditionMonMoveHeld, Status: metav1.ConditionTrue, Reason: reason, Message: s.describeMoves(ids) + " (" + remedy + ")"}
+	}
+	moving := s.State.ToMove()
+	if len(moving) > 0 && s.State.Paused {
+		return held(rollout.ReasonPaused, moving, "remove the annotation "+names.PauseRolloutAnnotation+" from the CephCluster")
+	}
+	adopted := slices.DeleteFunc(s.State.List.IDs(), func(id string) bool {
+		return !s.Misfits[id].adopted || s.Misfits[id].cause() == "" || slices.Contains(moving, id)
+	})
+	if len(adopted) > 0 {
+		return held("Adopted", adopted, "run kubectl castellan mons move "+adopted[0]+", because adoption moves no mon")
+	}
+	return kit.Condition{Type: names.ConditionMonMoveHeld}
+}

@@ -1,0 +1,218 @@
+package mon
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/mon/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+)
+
+// placedMons has the mons a, b and c. Nodes n1 and n2 are in zone z1, n3 and n4 in z2, and n4 has a taint.
+type placedMons struct {
+	t     *testing.T
+	cl    *cephv1.CephCluster
+	ceph  *cephtest.Cluster
+	objs  []client.Object
+	nodes []*corev1.Node
+	live  map[string]*appsv1.Deployment
+}
+
+// placeMons creates the mons from a spec, on the nodes with the given digits.
+func placeMons(t *testing.T, fields, on string) *placedMons {
+	t.Helper()
+	f := &placedMons{t: t, live: map[string]*appsv1.Deployment{}}
+	f.cl, f.objs, f.ceph = running(t, "3300", "a", "b", "c")
+	f.objs = slices.DeleteFunc(f.objs, func(o client.Object) bool { return kit.KindOf(o) == "Deployment" })
+	var places []string
+	for i, digit := range on {
+		places = append(places, fmt.Sprintf(`"%c":{"Name":"n%c","Hostname":"n%[2]c"}`, 'a'+i, digit))
+	}
+	f.objs[len(f.objs)-1].(*corev1.ConfigMap).Data["mapping"] = `{"node":{` + strings.Join(places, ",") + `}}`
+	for i, zone := range []string{"z1", "z1", "z2", "z2"} {
+		name := fmt.Sprint("n", i+1)
+		n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name, corev1.LabelTopologyZone: zone}}}
+		n.Status.Allocatable = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("4")}
+		f.nodes = append(f.nodes, n)
+		f.objs = append(f.objs, n)
+	}
+	f.nodes[3].Spec.Taints = []corev1.Taint{{Key: "t", Effect: corev1.TaintEffectNoSchedule}}
+	observed := f.observe(fields)
+	for _, id := range observed.State.List.IDs() {
+		f.live[id] = observed.desired(f.cl, id)
+		if m := observed.build(f.cl, id); m.Claim != nil {
+			f.objs = append(f.objs, claim(observed.Cluster, m, observed.user(f.cl, id)))
+		}
+	}
+	return f
+}
+
+// observe gives the cluster a spec with these fields.
+func (f *placedMons) observe(fields string) *Observed {
+	f.t.Helper()
+	f.cl, _ = cluster()
+	if err := yaml.UnmarshalStrict([]byte("{"+fields+"}"), &f.cl.Spec); err != nil {
+		f.t.Fatal(err)
+	}
+	objs := slices.Clone(f.objs)
+	for _, d := range f.live {
+		d.OwnerReferences = nil
+		objs = append(objs, d)
+	}
+	s := newStores(f.t, objs...)
+	s.cache = s.live
+	observed, _ := observeWith(f.t, s, f.cl, f.ceph)
+	return &observed
+}
+
+const (
+	notOnN1 = `placement: {mon: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{}, ` +
+		`{matchExpressions: [{key: kubernetes.io/hostname, operator: NotIn, values: [n1]}]}]}}}}`
+	onePerZone = `placement: {mon: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [` +
+		`{topologyKey: topology.kubernetes.io/zone, labelSelector: {matchLabels: {app: rook-ceph-mon}}}]}}}`
+	sharing = `mon: {allowMultiplePerNode: true}`
+	onPVCs  = `mon: {volumeClaimTemplate: {spec: {storageClassName: fast}}}`
+)
+
+// A mon that cannot satisfy an edit gets a successor, and no new template.
+func TestWhichMonsMove(t *testing.T) {
+	for name, c := range map[string]struct{ before, on, after, want string }{
+		"no edit":                           {sharing, "111", sharing, ""},
+		"shared node":                       {sharing, "111", "", "a, b"},
+		"node affinity":                     {"", "123", notOnN1, "a"},
+		"node affinity on PVCs":             {onPVCs, "123", onPVCs + ", " + notOnN1, "a"},
+		"anti-affinity":                     {"", "123", onePerZone, "a"},
+		"anti-affinity to other pods":       {"", "123", strings.Replace(onePerZone, "rook-ceph-mon", "web", 1), ""},
+		"anti-affinity to other namespaces": {"", "123", strings.Replace(onePerZone, "topologyKey", "namespaces: [x], topologyKey", 1), ""},
+		"removed toleration":                {"placement: {mon: {tolerations: [{key: t}]}}", "124", "", "c"},
+		"new taint":                         {"", "124", "", ""},
+		"removed zone":                      {"mon: {zones: [{name: z1}, {name: z2}]}", "123", "mon: {zones: [{name: z1}]}", "c"},
+		"added zone":                        {"mon: {zones: [{name: z1}, {name: z2}]}", "123", "mon: {zones: [{name: z1}, {name: z2}, {name: z3}]}", "a"},
+		"zones that fit":                    {"", "123", "mon: {zones: [{name: z1}, {name: z2}]}", ""},
+		"resources":                         {"", "123", "resources: {mon: {limits: {cpu: 5}}}", "a, b, c"},
+		"resources that fit":                {"", "123", "resources: {mon: {requests: {cpu: 4}, limits: {cpu: 5}}}", ""},
+		"to PVCs":                           {"", "123", onPVCs, "a, b, c"},
+		"from PVCs":                         {onPVCs, "123", "", "a, b, c"},
+		"another class":                     {onPVCs, "123", strings.Replace(onPVCs, "fast", "slow", 1), "a, b, c"},
+		"the same class":                    {onPVCs, "123", strings.Replace(onPVCs, "fast", "fast, volumeMode: Filesystem", 1), ""},
+	} {
+		f := placeMons(t, c.before, c.on)
+		observed := f.observe(c.after)
+		if got := join(observed.State.ToMove()); got != c.want {
+			t.Errorf("%s: the mons %q move, want %q", name, got, c.want)
+		}
+		for _, id := range observed.State.ToMove() {
+			if !pods.UpToDate(f.live[id], observed.desired(f.cl, id)) {
+				t.Errorf("%s: mon %s gets a new template, want it to keep running", name, id)
+			}
+		}
+	}
+}
+
+func TestAdoptionMovesNoMon(t *testing.T) {
+	f := placeMons(t, "", "123")
+	delete(f.live["a"].Annotations, names.TemplateHashAnnotation)
+	for _, when := range []string{"during", "after"} {
+		observed := f.observe(notOnN1)
+		if moving, held := observed.State.ToMove(), observed.heldMoves(); len(moving) > 0 || !strings.Contains(held.Message, "mons move a") {
+			t.Errorf("%s the adoption, %v move with the condition %q; want none, and the command", when, moving, held.Message)
+		}
+		f.live["a"] = observed.desired(f.cl, "a")
+	}
+	if !f.observe(notOnN1 + ", " + sharing).State.Mons["a"].WrongNode {
+		t.Error("mon a stays after an edit, want it to move")
+	}
+	f.live["a"].Annotations[names.MoveMonAnnotation] = "true"
+	if !f.observe(notOnN1).State.Mons["a"].WrongNode {
+		t.Error("mon a stays after a request, want it to move")
+	}
+}
+
+// No mon has a pod here, so anti-affinity protects none of their nodes.
+func TestCanaryNeverTakesAMonsPlace(t *testing.T) {
+	for name, c := range map[string]struct {
+		fields string
+		b      plan.Mon
+		want   string
+	}{
+		"restarting":               {"", plan.Mon{}, "n4"},
+		"with the user's affinity": {strings.Replace(notOnN1, "n1", "n4", 1), plan.Mon{}, ""},
+		"stopped by the user":      {"", plan.Mon{Stopped: true}, "n4"},
+		"stopped for it":           {"", plan.Mon{Stopped: true, VacatedAt: time.Now()}, "n2, n4"},
+		"mons may share":           {sharing, plan.Mon{MoveRequested: true}, "n1, n3, n4"},
+	} {
+		f := placeMons(t, c.fields, "123")
+		observed := f.observe(c.fields)
+		observed.State.Mons["b"] = c.b
+		affinity := nodeaffinity.GetRequiredNodeAffinity(spec.Canary(observed.Cluster, observed.build(f.cl, "d"), observed.user(f.cl, "d")))
+		var open []string
+		for _, n := range f.nodes {
+			if fits, _ := affinity.Match(n); fits {
+				open = append(open, n.Name)
+			}
+		}
+		if join(open) != c.want {
+			t.Errorf("%s: the canary may get %v, want %q", name, open, c.want)
+		}
+	}
+}
+
+func TestResumedMonIsRememberedUntilAnEdit(t *testing.T) {
+	f := placeMons(t, "", "123")
+	observed := f.observe("")
+	observed.set("a", func(m *plan.Mon) { m.VacatedAt = observed.Now })
+	var p kit.Plan
+	start(f.cl, *observed, plan.Action{IDs: []string{"a"}}, &p)
+	observed.Live["a"] = p.Apply[0].(*appsv1.Deployment)
+	for _, want := range []time.Time{observed.Now, {}} {
+		if got := resumedAt(f.cl, observed.desired(f.cl, "a")); !got.Equal(want) {
+			t.Errorf("in generation %d, resumed at %v, want %v", f.cl.Generation, got, want)
+		}
+		f.cl.Generation++
+	}
+}
+
+func TestCorruptStoreIsRebuilt(t *testing.T) {
+	const corrupt = "rocksdb: Corruption: checksum mismatch\nerror opening mon data directory at '/var/lib/ceph/mon/ceph-b': (22) Invalid argument"
+	for name, c := range map[string]struct {
+		log         string
+		ready, want bool
+	}{
+		"corrupt":          {log: corrupt, want: true},
+		"repaired since":   {log: corrupt, ready: true},
+		"another error":    {log: "IO error: No space left\nerror opening mon data directory"},
+		"corruption later": {log: "Corruption: block checksum mismatch"},
+	} {
+		f := placeMons(t, "", "123")
+		f.ceph.StopMon("b")
+		pod := monPod("b", ended(0), nil)
+		last := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1, Message: c.log}}
+		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "mon", Ready: c.ready, LastTerminationState: last}}
+		f.objs = append(f.objs, pod)
+		observed := f.observe("")
+		observed.set("b", func(m *plan.Mon) { m.OutSince = observed.Now })
+		if next := plan.Next(observed.State); (next.Kind == plan.RebuildStore) != c.want {
+			t.Errorf("%s: the next step is %s, want a rebuild: %t", name, next, c.want)
+		}
+		if why := diagnose.Pod(pod); strings.Contains(why, "sets the store aside") != c.want {
+			t.Errorf("%s: the diagnosis is %q, want it to announce a rebuild: %t", name, why, c.want)
+		}
+	}
+}

@@ -1,0 +1,68 @@
+package plugin
+
+import (
+	"context"
+	"fmt"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/rollout"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// MoveMon asks the operator to replace a mon, and waits until it has. With cancel, it withdraws the request.
+func (p *Plugin) MoveMon(ctx context.Context, w Target, id string, cancel bool) (none Outcome, _ error) {
+	c, err := p.managedCluster(ctx, w)
+	if err != nil {
+		return none, err
+	}
+	key := client.ObjectKey{Namespace: c.Namespace, Name: monspec.Name(id)}
+	d, err := kube.Lookup[appsv1.Deployment](ctx, p.Client, key)
+	switch {
+	case err != nil:
+		return none, Explain(err, "reading the Deployment of mon "+id)
+	case d == nil:
+		return none, fmt.Errorf("there is no mon %s in namespace %s (no Deployment %s)", id, c.Namespace, key.Name)
+	case cancel && d.Annotations[names.MonRemovingAnnotation] != "":
+		return none, fmt.Errorf("mon %s is already being removed", id)
+	case cancel:
+		return Done("the request to move mon %s is withdrawn", id), p.requestMove(ctx, d, false)
+	case kube.Skipped(d):
+		return none, fmt.Errorf("the operator leaves mon %s alone: end its maintenance, or remove the label %s from its Deployment", id, names.DoNotReconcileLabel)
+	case rollout.Paused(c):
+		return none, fmt.Errorf("no mon moves while the CephCluster has the annotation %s", names.PauseRolloutAnnotation)
+	}
+	if err := p.requestMove(ctx, d, true); err != nil {
+		return none, err
+	}
+	p.Progress("The request stays until the mon has moved. To withdraw it, run kubectl castellan -n %s mons move %s --cancel", c.Namespace, id)
+	err = p.awaitCondition(ctx, c, names.ConditionMonReady, func() (bool, error) {
+		d, err := kube.Lookup[appsv1.Deployment](ctx, p.Client, key)
+		if err != nil {
+			return false, Explain(err, "reading the Deployment of mon "+id)
+		}
+		if d != nil && d.Annotations[names.MoveMonAnnotation] == "" {
+			return false, fmt.Errorf("the request to move mon %s has been withdrawn", id)
+		}
+		return d == nil && conditionOf(c, names.ConditionMonReady).Status == corev1.ConditionTrue, nil
+	})
+	notes := []string{"Update the clients outside Kubernetes that have the mons' addresses in their configuration"}
+	return Outcome{Message: "mon " + id + " has been replaced", Notes: notes}, err
+}
+
+func (p *Plugin) requestMove(ctx context.Context, d *appsv1.Deployment, move bool) error {
+	before := d.DeepCopy()
+	delete(d.Annotations, names.MoveMonAnnotation)
+	if move {
+		metav1.SetMetaDataAnnotation(&d.ObjectMeta, names.MoveMonAnnotation, "true")
+	}
+	if err := p.Client.Patch(ctx, d, client.MergeFrom(before)); err != nil {
+		return Explain(err, "annotating Deployment "+d.Name)
+	}
+	return nil
+}
