@@ -16,6 +16,9 @@
       readme: Mons, mgrs and OSDs on host devices, mon failover
     - name: Mons on PVCs and the host network
       tests: TestOtherMons
+    - name: "[Moving mons](operations/mons.md#move-a-mon), and rebuilding a corrupt store"
+      tests: TestMonsHeal
+      limits: Moves for placement, zones and volumes only in simulation
     - name: A corrected mon count, [changed node addresses](operations/mons.md#a-nodes-address-has-changed)
       tests: TestDayTwo
       limits: Never in a stretch cluster without quorum

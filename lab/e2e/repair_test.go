@@ -143,6 +143,8 @@ func (r repairs) repair(t *testing.T, line, confirm, interruptAt string, mons ..
 // restoreQuorum keeps a mon on a host, and gets new ones on PVCs.
 func (r repairs) restoreQuorum(t *testing.T) {
 	r.expect(t, "", "mons restore-quorum b --confirm yes-really-restore", 1, "^error: the mons have quorum")
+	// Otherwise the edits of this step and the next would move the mons that the repairs keep.
+	r.patch(t, `{"metadata":{"annotations":{"castellan.ceph.io/pause-rollout":"true"}}}`)
 	r.patch(t, `{"spec":{"mon":{"volumeClaimTemplate":{"spec":{"storageClassName":"mons","resources":{"requests":{"storage":"5Gi"}}}}}}}`)
 	r.damage(t, map[string]string{"a": "echo bad >store.db/CURRENT", "c": "echo bad >store.db/CURRENT"})
 	r.repair(t, "mons restore-quorum b", "yes-really-restore", "[2/4]", "b", "d", "e")
