@@ -75,6 +75,8 @@ type invariants struct {
 	strict, lost bool
 	// evictions: a daemon may lose its pod or its Deployment, and a mon thereby its node to a new mon.
 	evictions bool
+	// sharedHost is where the spec has let mons share a node, or "".
+	sharedHost string
 	// peeredFast: the operator has set proposeInterval.
 	peeredFast bool
 	broken     []error
@@ -203,7 +205,7 @@ func (i *invariants) list(ctx context.Context) error {
 		}
 		addrs[m.Addr.String()] = id
 		if m.Place != nil && m.Place.Hostname != "" && !i.evictions && !i.stopped(ctx, id) {
-			if other := hosts[m.Place.Hostname]; other != "" {
+			if other := hosts[m.Place.Hostname]; other != "" && m.Place.Hostname != i.sharedHost {
 				errs = append(errs, fmt.Errorf("Q4: mons %s and %s share host %s", id, other, m.Place.Hostname))
 			}
 			hosts[m.Place.Hostname] = id

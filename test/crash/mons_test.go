@@ -161,6 +161,7 @@ func TestMonsSpreadFromOneNode(t *testing.T) {
 	bs := fixtures{}
 	create := bs.act("create", func(ctx context.Context, b *fixture) error {
 		cl := b.cluster(1)
+		b.inv.sharedHost = b.node(1)
 		return errors.Join(mergeSpec(cl, `mon: {count: 3, allowMultiplePerNode: true}, placement: {mon: {nodeAffinity: {
 			requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [
 			{key: kubernetes.io/hostname, operator: In, values: [`+b.node(1)+`]}]}]}}}}`), b.c.Create(ctx, cl))
