@@ -929,7 +929,7 @@ spec:
                   volumeClaimTemplate:
                     description: |-
                       VolumeClaimTemplate keeps mon data on a PVC each, instead of dataDirHostPath. Existing mons
-                      are not moved when it changes.
+                      are replaced one at a time when it is added or removed, or names another StorageClass.
                     properties:
                       metadata:
                         properties:

@@ -135,7 +135,7 @@ const (
 	// +on=mon Deployment +setBy=operator
 	MonStoppedForFailoverAnnotation = "castellan.ceph.io/mon-stopped-for-failover"
 
-	// MoveMonAnnotation, if "true", has the mon replaced by a new one on another node.
+	// MoveMonAnnotation asks for a successor of the mon on another node, if it is "true".
 	// +on=mon Deployment +setBy=user, plugin +see=operations/mons.md#move-a-mon
 	MoveMonAnnotation = "castellan.ceph.io/move-mon"
 
