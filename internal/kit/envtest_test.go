@@ -17,6 +17,7 @@ import (
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -443,6 +444,16 @@ func TestManagerUnderAPIFaults(t *testing.T) {
 
 func TestServerSideApplyTakesOverFields(t *testing.T) {
 	testlevel.Integration(t)
+	for name, patch := range map[string]string{
+		"edited by hand":        `[{"op": "add", "path": "/spec/template/spec/containers/0/env/-", "value": {"name": "BY_HAND"}}]`,
+		"duplicate variable":    `[{"op": "add", "path": "/spec/template/spec/containers/0/env/-", "value": {"name": "OLD"}}]`,
+		"without managedFields": `[{"op": "replace", "path": "/metadata/managedFields", "value": [{}]}]`,
+	} {
+		t.Run(name, func(t *testing.T) { takeOverFields(t, client.RawPatch(types.JSONPatchType, []byte(patch))) })
+	}
+}
+
+func takeOverFields(t *testing.T, edit client.Patch) {
 	scheme := keepScheme(t)
 	ns := server.Namespace(t)
 	c := server.Client(t, scheme)
@@ -456,6 +467,9 @@ func TestServerSideApplyTakesOverFields(t *testing.T) {
 	old.Spec.Template.Spec.Containers[0].Env = append(old.Spec.Template.Spec.Containers[0].Env, corev1.EnvVar{Name: "OLD", Value: "1"})
 	old.Labels["users"] = "label"
 	if err := c.Create(t.Context(), old, client.FieldOwner("rook")); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Patch(t.Context(), old, edit, client.FieldOwner("kubectl")); err != nil {
 		t.Fatal(err)
 	}
 	opt := keepOptions()

@@ -4,20 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"strings"
 
-	appsv1 "k8s.io/api/apps/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/kubernetes/scheme"
-	"k8s.io/client-go/util/csaupgrade"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-
-	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Absent is the resourceVersion of an object to apply that must not exist yet.
@@ -50,52 +44,6 @@ func Apply(ctx context.Context, c client.Client, u *unstructured.Unstructured) e
 	response.SetNamespace(u.GetNamespace())
 	response.SetName(u.GetName())
 	return c.Patch(ctx, response, client.RawPatch(types.ApplyPatchType, body), client.FieldOwner(FieldOwner), client.ForceOwnership)
-}
-
-// AdoptPatch returns a patch that transfers the fields that managers own through Update to
-// FieldOwner, so that the next apply can remove them. It returns nil if there are none. live must
-// include managedFields. The patch has a resourceVersion precondition.
-func AdoptPatch(live client.Object, managers sets.Set[string]) (client.Patch, error) {
-	if managers.Len() == 0 {
-		return nil, nil
-	}
-	if _, ours := live.GetAnnotations()[names.AppliedHashAnnotation]; ours {
-		return nil, nil
-	}
-	managers = managers.Union(creators(live))
-	found := false
-	for _, entry := range live.GetManagedFields() {
-		found = found || entry.Operation == metav1.ManagedFieldsOperationUpdate && entry.Subresource == "" && managers.Has(entry.Manager)
-	}
-	if !found {
-		return nil, nil
-	}
-	data, err := csaupgrade.UpgradeManagedFieldsPatch(live, managers, FieldOwner)
-	if err != nil {
-		return nil, fmt.Errorf("adopting the fields of %T %s: %w", live, live.GetName(), err)
-	}
-	if data == nil {
-		return nil, nil
-	}
-	return client.RawPatch(types.JSONPatchType, data), nil
-}
-
-// creators returns the managers that own a workload's selector, and so created it. After a restore
-// from backup that is not the former operator, and its containers would be merged with ours.
-func creators(live client.Object) sets.Set[string] {
-	switch live.(type) {
-	case *appsv1.Deployment, *appsv1.DaemonSet:
-	default:
-		return nil
-	}
-	names := sets.New[string]()
-	for _, entry := range live.GetManagedFields() {
-		var fields map[string]map[string]json.RawMessage
-		if raw, err := json.Marshal(entry.FieldsV1); err == nil && json.Unmarshal(raw, &fields) == nil && fields["f:spec"]["f:selector"] != nil {
-			names.Insert(entry.Manager)
-		}
-	}
-	return names
 }
 
 // immutable holds, by kind, the fields that cannot be changed once an object
