@@ -1,5 +1,7 @@
 // Package former finds the operators that Castellan replaces: Rook's and ceph-csi-operator. Rook
 // holds no lease, so they are recognized by their Deployments and pods.
+//
+// It also holds all knowledge of Rook's older releases, and converts what they left to today's forms.
 package former
 
 import (
