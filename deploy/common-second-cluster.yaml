@@ -90,32 +90,6 @@ metadata:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: rook-ceph-mgr
-  namespace: rook-ceph-secondary # namespace:cluster
-  labels:
-    operator: rook
-    storage-backend: ceph
-    app.kubernetes.io/name: rook-ceph
-    app.kubernetes.io/part-of: rook-ceph-operator
-rules:
-  - apiGroups:
-    - ""
-    resources:
-    - pods
-    verbs:
-    - get
-    - list
-    - update
-  - apiGroups:
-    - ceph.rook.io
-    resources:
-    - cephclusters
-    verbs:
-    - get
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
   name: rook-ceph-osd
   namespace: rook-ceph-secondary # namespace:cluster
   labels:
@@ -166,22 +140,6 @@ subjects:
   - kind: ServiceAccount
     name: rook-ceph-system
     namespace: rook-ceph # namespace:operator
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: rook-ceph-mgr
-  namespace: rook-ceph-secondary # namespace:cluster
-  labels:
-    operator: rook
-    storage-backend: ceph
-    app.kubernetes.io/name: rook-ceph
-    app.kubernetes.io/part-of: rook-ceph-operator
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: rook-ceph-mgr}
-subjects:
-  - kind: ServiceAccount
-    name: rook-ceph-mgr
-    namespace: rook-ceph-secondary # namespace:cluster
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

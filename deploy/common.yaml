@@ -282,37 +282,6 @@ subjects:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: castellan-mgr-role
-  labels:
-    operator: rook
-    storage-backend: ceph
-    app.kubernetes.io/name: rook-ceph
-    app.kubernetes.io/part-of: rook-ceph-operator
-spec:
-  failurePolicy: Fail
-  matchConstraints:
-    resourceRules:
-      - {apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [pods]}
-  matchConditions:
-    - name: mgr-account
-      expression: >-
-        request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':rook-ceph-mgr')
-  variables:
-    - {name: before, expression: "oldObject.metadata.?labels.orValue({})"}
-    - {name: after, expression: "object.metadata.?labels.orValue({})"}
-  validations:
-    - expression: >-
-        oldObject.metadata.?labels[?'app'].orValue('') == 'rook-ceph-mgr' && object.spec == oldObject.spec &&
-        object.metadata.?annotations == oldObject.metadata.?annotations &&
-        object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
-        object.metadata.?finalizers == oldObject.metadata.?finalizers &&
-        [variables.before, variables.after].all(m, m.all(k,
-        k in ["mgr_role"] || variables.before[?k] == variables.after[?k]))
-      message: this ServiceAccount changes only the labels mgr_role of objects labelled app=rook-ceph-mgr
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
   name: castellan-purge-requests
   labels:
     operator: rook
@@ -482,20 +451,6 @@ spec:
         !variables.before[?'mapping'].orValue('').startsWith('{"node":{"')
       message: this would overwrite the mons of the Ceph cluster in this namespace; import the external cluster into another one
 ---
-# The sidecar of a mgr that was adopted from Rook marks the active mgr.
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: castellan-mgr-role
-  labels:
-    operator: rook
-    storage-backend: ceph
-    app.kubernetes.io/name: rook-ceph
-    app.kubernetes.io/part-of: rook-ceph-operator
-spec:
-  policyName: castellan-mgr-role
-  validationActions: [Deny]
----
 # The purge Job asks the operator to remove OSDs.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
@@ -664,32 +619,6 @@ metadata:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
-  name: rook-ceph-mgr
-  namespace: rook-ceph # namespace:cluster
-  labels:
-    operator: rook
-    storage-backend: ceph
-    app.kubernetes.io/name: rook-ceph
-    app.kubernetes.io/part-of: rook-ceph-operator
-rules:
-  - apiGroups:
-    - ""
-    resources:
-    - pods
-    verbs:
-    - get
-    - list
-    - update
-  - apiGroups:
-    - ceph.rook.io
-    resources:
-    - cephclusters
-    verbs:
-    - get
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
   name: rook-ceph-osd
   namespace: rook-ceph # namespace:cluster
   labels:
@@ -740,22 +669,6 @@ subjects:
   - kind: ServiceAccount
     name: rook-ceph-system
     namespace: rook-ceph # namespace:operator
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: rook-ceph-mgr
-  namespace: rook-ceph # namespace:cluster
-  labels:
-    operator: rook
-    storage-backend: ceph
-    app.kubernetes.io/name: rook-ceph
-    app.kubernetes.io/part-of: rook-ceph-operator
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: rook-ceph-mgr}
-subjects:
-  - kind: ServiceAccount
-    name: rook-ceph-mgr
-    namespace: rook-ceph # namespace:cluster
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -287,7 +287,6 @@ func TestWritesAreConfined(t *testing.T) {
 	operators := []string{"rook-ceph-cluster-mgmt", "rook-ceph-object-bucket", "castellan-csi"}
 	confined := map[string]string{
 		"rook-ceph-osd configmaps":               "create patch",
-		"rook-ceph-mgr pods":                     "update",
 		"rook-ceph-purge-osd deployments":        "patch",
 		"objectstorage-provisioner-role secrets": "create update delete",
 		"castellan-undelete persistentvolumes":   "patch",

@@ -3,7 +3,6 @@ package crash
 import (
 	"context"
 	"fmt"
-	"maps"
 	"strconv"
 	"strings"
 	"testing"
@@ -25,13 +24,13 @@ func rookCluster(ctx context.Context, b *fixture) error {
 	return err
 }
 
-// adopted checks that no daemon restarted and that the OSDs' disks are recorded.
+// adopted checks that only the mgrs restarted and that the OSDs' disks are recorded.
 func adopted(ctx context.Context, b *fixture) error {
 	now, err := b.daemonPods(ctx)
 	if err != nil {
 		return err
 	}
-	if len(now) != 8 || !maps.Equal(now, b.savedPods) {
+	if len(now) != 8 || !onlyMgrsReplaced(b.savedPods, now) {
 		return fmt.Errorf("pods were restarted by the takeover: %v, then %v", b.savedPods, now)
 	}
 	for id := range 3 {
@@ -44,6 +43,17 @@ func adopted(ctx context.Context, b *fixture) error {
 		}
 	}
 	return nil
+}
+
+// onlyMgrsReplaced compares two results of daemonPods.
+func onlyMgrsReplaced(before, now map[string]string) bool {
+	for name, pod := range now {
+		replaced := pod != before[name]
+		if replaced != strings.HasPrefix(name, "mgr.") {
+			return false
+		}
+	}
+	return len(before) == len(now)
 }
 
 // migrated checks that every daemon runs the new image with Castellan's pod template.
@@ -67,7 +77,7 @@ func migrated(ctx context.Context, b *fixture) error {
 }
 
 // TestAdoption checks that adopting a Rook cluster keeps its identity and mon endpoints, restarts
-// no daemon, and rescans the nodes for OSDs. A later upgrade switches the pods to Castellan's
+// only the mgrs, and rescans the nodes for OSDs. A later upgrade switches the pods to Castellan's
 // templates.
 func TestAdoption(t *testing.T) {
 	bs := fixtures{}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -141,7 +140,7 @@ func TestStretchMonCount(t *testing.T) {
 		count(bs, 5), expectReady(bs, 4, 5, monmapIs(initialMonmap)))
 }
 
-// Rook's stretch cluster is adopted without a restart, and can then be upgraded and lose its arbiter.
+// Rook's stretch cluster is adopted without a restart of a mon or OSD, and can then be upgraded and lose its arbiter.
 func TestStretchAdoption(t *testing.T) {
 	testlevel.Slow(t)
 	bs, o := fixtures{}, stretchNodes("")
@@ -152,7 +151,7 @@ func TestStretchAdoption(t *testing.T) {
 		return err
 	}), expectReady(bs, 4, 5, reasonIs("StretchDegraded", ""), func(ctx context.Context, b *fixture) error {
 		now, err := b.daemonPods(ctx)
-		if err == nil && !maps.Equal(now, b.savedPods) {
+		if err == nil && !onlyMgrsReplaced(b.savedPods, now) {
 			err = fmt.Errorf("pods were restarted: %v, then %v", b.savedPods, now)
 		}
 		return err

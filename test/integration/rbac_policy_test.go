@@ -9,7 +9,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -43,35 +42,6 @@ func deniedBy(t *testing.T, policy, what string, request func() error) {
 
 func labelled(name, app string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: ns, Name: name, Labels: map[string]string{"app": app}}
-}
-
-func TestMgrChangesOnlyItsRole(t *testing.T) {
-	admin, mgr := install(t, "common.yaml"), client.NewDryRunClient(as(t, "rook-ceph-mgr"))
-	spec := corev1.PodSpec{Containers: []corev1.Container{{Name: "x", Image: "x"}}}
-	own, other := &corev1.Pod{ObjectMeta: labelled("mgr", "rook-ceph-mgr"), Spec: spec}, &corev1.Pod{ObjectMeta: labelled("mon", "rook-ceph-mon"), Spec: spec}
-	must(t, admin.Create(t.Context(), own))
-	must(t, admin.Create(t.Context(), other))
-	update := func(pod *corev1.Pod, change func(*corev1.Pod)) error {
-		pod = pod.DeepCopy()
-		change(pod)
-		return mgr.Update(t.Context(), pod)
-	}
-	activate := func(p *corev1.Pod) { p.Labels["mgr_role"] = "active" }
-	deniedBy(t, "castellan-mgr-role", "another pod", func() error { return update(other, activate) })
-	for what, change := range map[string]func(*corev1.Pod){
-		"the image":       func(p *corev1.Pod) { p.Spec.Containers[0].Image = "y" },
-		"a new label":     func(p *corev1.Pod) { p.Labels["mon"] = "a" },
-		"a removed label": func(p *corev1.Pod) { p.Labels = nil },
-		"an annotation":   func(p *corev1.Pod) { p.Annotations = map[string]string{"a": "b"} },
-		"a finalizer":     func(p *corev1.Pod) { p.Finalizers = []string{"a.b/c"} },
-	} {
-		deniedBy(t, "castellan-mgr-role", what, func() error { return update(own, change) })
-	}
-	must(t, update(own, activate))
-	// The sidecar reads the CephCluster before it sets the label.
-	if err := mgr.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: "absent"}, &cephv1.CephCluster{}); !apierrors.IsNotFound(err) {
-		t.Errorf("reading a CephCluster: %v", err)
-	}
 }
 
 func TestPurgeJobOnlyRequestsRemovals(t *testing.T) {

@@ -255,13 +255,10 @@ func TestNodePermissions(t *testing.T) {
 			t.Errorf("%s: %v, want it refused", what, err)
 		}
 	}
-	// The others may list nothing, except that the sidecar of an adopted mgr lists pods.
+	// The others may list nothing.
 	for _, account := range []string{"rook-ceph-default", "rook-ceph-mgr", "rook-ceph-purge-osd", "rook-ceph-nvmeof", "rook-ceph-rgw", "rook-ceph-cmd-reporter"} {
 		c := as(t, account)
 		for _, list := range []client.ObjectList{&corev1.SecretList{}, &corev1.ConfigMapList{}, &corev1.PodList{}, &cephv1.CephClusterList{}} {
-			if _, pods := list.(*corev1.PodList); pods && account == "rook-ceph-mgr" {
-				continue
-			}
 			if err := c.List(ctx, list, client.InNamespace(ns)); !apierrors.IsForbidden(err) {
 				t.Errorf("%s: listing %T: %v, want it forbidden", account, list, err)
 			}

@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/nvmegw"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
@@ -97,7 +98,8 @@ func (s *State) add(d daemon) {
 	deployment := s.deployments[deploymentOf(d.name)]
 	d.domain, d.skipped = cmp.Or(d.domain, d.name), deployment == nil || kube.Skipped(deployment)
 	if deployment != nil {
-		d.unready = !kube.RolledOut(deployment)
+		runsAnyway := d.up && former.HasMgrSidecar(deployment)
+		d.unready = !kube.RolledOut(deployment) && !runsAnyway
 		d.leaving = ptr.Deref(deployment.Spec.Replicas, 1) == 0 && deployment.Status.ReadyReplicas > 0
 		d.locked = s.locked.Has(deployment.Name) && !d.recovered || s.untested.Has(deployment.Name) && d.up
 		d.exempt = s.exempts(deployment)

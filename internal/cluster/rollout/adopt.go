@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/utils/ptr"
 
+	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -26,7 +27,7 @@ func hasFormerPods(d *appsv1.Deployment) bool {
 // adoptable reports whether the daemon's pods are a former operator's and can be kept.
 func (m *member) adoptable(want *appsv1.Deployment) bool {
 	if !Foreign(m.Live) {
-		return m.Live.Annotations[names.AdoptedAnnotation] != "" && pods.UpToDate(m.Live, want)
+		return m.Live.Annotations[names.AdoptedAnnotation] != "" && pods.UpToDate(m.Live, want) && former.MustReplace(m.Live) == ""
 	}
 	return AdoptionRestart(daemonContainer(want), m.Live) == "" && (!m.edited || hasSettings(want, m.Live))
 }
@@ -42,10 +43,8 @@ func AdoptionRestart(want corev1.Container, live *appsv1.Deployment) string {
 		return fmt.Sprintf("it runs %s, and the spec asks for %s", have.Image, want.Image)
 	case !equality.Semantic.DeepEqual(have.Resources, want.Resources):
 		return "its resource requests or limits differ from the spec"
-	case slices.ContainsFunc(live.Spec.Template.Spec.InitContainers, func(c corev1.Container) bool { return c.Name == "encryption-kms-get-kek" }):
-		return "it needs Rook's RBAC to fetch its key from the KMS, and could not start again"
 	}
-	return ""
+	return former.MustReplace(live)
 }
 
 func containerNamed(d *appsv1.Deployment, name string) corev1.Container {

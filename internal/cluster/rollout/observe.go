@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -188,6 +189,9 @@ func (s *State) observeDaemons(ctx context.Context, g Group) error {
 		}
 		for _, m := range s.members {
 			m.up = up[m.Name]
+			if m.up && former.HasMgrSidecar(m.Live) {
+				m.ready = true
+			}
 		}
 	}
 	unready := filter(involved, func(m *member) bool { return !m.ready && !m.scaledDown })

@@ -82,22 +82,3 @@ spec:
 {{- define "rook-ceph.isAccount" -}}
 request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith('{{ . }}')
 {{- end }}
-
-{{/*
-Validations that let an update change only some keys. Takes a dict: app (the label of the objects that may
-change), keys, field (labels or annotations, where the keys are) and other (the other of the two).
-*/}}
-{{- define "rook-ceph.onlyChanges" }}
-  variables:
-    - {name: before, expression: "oldObject.metadata.?{{ .field }}.orValue({})"}
-    - {name: after, expression: "object.metadata.?{{ .field }}.orValue({})"}
-  validations:
-    - expression: >-
-        oldObject.metadata.?labels[?'app'].orValue('') == '{{ .app }}' && object.spec == oldObject.spec &&
-        {{- range list .other "ownerReferences" "finalizers" }}
-        object.metadata.?{{ . }} == oldObject.metadata.?{{ . }} &&
-        {{- end }}
-        [variables.before, variables.after].all(m, m.all(k,
-        k in {{ toJson .keys }} || variables.before[?k] == variables.after[?k]))
-      message: this ServiceAccount changes only the {{ .field }} {{ join " and " .keys }} of objects labelled app={{ .app }}
-{{- end }}

@@ -90,12 +90,9 @@ disabling it here would break pods adopted from Rook, which rely on the default.
 {{- define "castellan.serviceAccounts" -}}
 rook-ceph-cmd-reporter: []
 rook-ceph-default: []
+rook-ceph-mgr: []
 rook-ceph-nvmeof: []
 rook-ceph-rgw: []
-# For the sidecar of a mgr pod adopted from Rook. The policy castellan-mgr-role limits it to one label.
-rook-ceph-mgr:
-  - {apiGroups: [""], resources: [pods], verbs: [get, list, update]}
-  - {apiGroups: [ceph.rook.io], resources: [cephclusters], verbs: [get]}
 # Per-node device reports. The policy castellan-node-reports limits each node to its own.
 rook-ceph-osd:
   - {apiGroups: [""], resources: [configmaps], verbs: [create, patch]}

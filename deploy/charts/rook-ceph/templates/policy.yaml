@@ -1,15 +1,4 @@
 {{- include "castellan.prepare" . -}}
-# The sidecar of a mgr that was adopted from Rook marks the active mgr.
-{{ include "rook-ceph.policy" (list . "castellan-mgr-role") }}
-  matchConstraints:
-    resourceRules:
-      - {apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [pods]}
-  matchConditions:
-    - name: mgr-account
-      expression: >-
-        {{ include "rook-ceph.isAccount" ":rook-ceph-mgr" }}
-  {{- include "rook-ceph.onlyChanges" (dict "app" "rook-ceph-mgr" "field" "labels" "other" "annotations" "keys" (list "mgr_role")) }}
----
 # The purge Job asks the operator to remove OSDs.
 {{ include "rook-ceph.policy" (list . "castellan-purge-requests") }}
   matchConstraints:
@@ -19,8 +8,18 @@
     - name: purge-account
       expression: >-
         {{ include "rook-ceph.isAccount" ":rook-ceph-purge-osd" }}
-  {{- $requests := list "osd.rook.io/remove" "osd.rook.io/preserve-pvc" }}
-  {{- include "rook-ceph.onlyChanges" (dict "app" "rook-ceph-osd" "field" "annotations" "other" "labels" "keys" $requests) }}
+  variables:
+    - {name: before, expression: "oldObject.metadata.?annotations.orValue({})"}
+    - {name: after, expression: "object.metadata.?annotations.orValue({})"}
+  validations:
+    - expression: >-
+        oldObject.metadata.?labels[?'app'].orValue('') == 'rook-ceph-osd' && object.spec == oldObject.spec &&
+        object.metadata.?labels == oldObject.metadata.?labels &&
+        object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
+        object.metadata.?finalizers == oldObject.metadata.?finalizers &&
+        [variables.before, variables.after].all(m, m.all(k,
+        k in ["osd.rook.io/remove","osd.rook.io/preserve-pvc"] || variables.before[?k] == variables.after[?k]))
+      message: this ServiceAccount changes only the annotations osd.rook.io/remove and osd.rook.io/preserve-pvc of objects labelled app=rook-ceph-osd
 ---
 # Outside its namespaces, which are those where it may delete, the operator writes only the Secrets and
 # ConfigMaps of bucket claims and object users. A restored one may have lost its owner, but keeps its label.
