@@ -40,8 +40,7 @@ spec:
       openAPIV3Schema:
         description: |-
           CephNVMeOFGateway runs gateways that offer RBD images as NVMe namespaces over TCP. The gateways
-          of one group provide failover for each other. The pool ".nvmeof" must exist: create a
-          CephBlockPool with spec.name ".nvmeof".
+          of one group provide failover for each other. The pool of spec.pool must exist.
         properties:
           apiVersion:
             description: |-
@@ -744,6 +743,11 @@ spec:
                       type: object
                     type: array
                 type: object
+              pool:
+                description: |-
+                  Pool is the pool in which the gateways keep their subsystems, so the operator refuses to
+                  change it. Default: ".nvmeof", which a CephBlockPool with that spec.name creates.
+                type: string
               ports:
                 description: Ports are the TCP ports of each gateway.
                 properties:
@@ -922,6 +926,10 @@ spec:
               phase:
                 description: 'Phase summarizes the state: Progressing, Ready, Failure,
                   Deleting, ...'
+                type: string
+              pool:
+                description: Pool is the pool in which the gateways are registered
+                  in Ceph.
                 type: string
             type: object
         required:

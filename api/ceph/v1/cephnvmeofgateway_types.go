@@ -1,6 +1,7 @@
 package v1
 
 import (
+	"cmp"
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
@@ -8,8 +9,7 @@ import (
 )
 
 // CephNVMeOFGateway runs gateways that offer RBD images as NVMe namespaces over TCP. The gateways
-// of one group provide failover for each other. The pool ".nvmeof" must exist: create a
-// CephBlockPool with spec.name ".nvmeof".
+// of one group provide failover for each other. The pool of spec.pool must exist.
 //
 // +genclient
 // +kubebuilder:object:root=true
@@ -56,6 +56,11 @@ type NVMeOFGatewaySpec struct {
 	// the operator refuses to change the name.
 	// +kubebuilder:validation:MinLength=1
 	Group string `json:"group"`
+
+	// Pool is the pool in which the gateways keep their subsystems, so the operator refuses to
+	// change it. Default: ".nvmeof", which a CephBlockPool with that spec.name creates.
+	// +optional
+	Pool string `json:"pool,omitempty"`
 
 	// Instances is the number of gateways; Ceph 20 allows 16 in a group. Initiators need two to
 	// survive a failure. Scaling down removes the highest-numbered gateways from the group.
@@ -156,6 +161,10 @@ type NVMeOFGatewayStatus struct {
 	// +optional
 	Group string `json:"group,omitempty"`
 
+	// Pool is the pool in which the gateways are registered in Ceph.
+	// +optional
+	Pool string `json:"pool,omitempty"`
+
 	// Gateways lists the gateways.
 	// +optional
 	// +listType=atomic
@@ -179,7 +188,7 @@ type NVMeOFInstanceStatus struct {
 }
 
 const (
-	// NVMeOFPoolName is the pool in which gateways keep their state.
+	// NVMeOFPoolName is the default of spec.pool.
 	NVMeOFPoolName = ".nvmeof"
 	// DefaultNVMeOFIOPort is the IANA port of NVMe over TCP.
 	DefaultNVMeOFIOPort int32 = 4420
@@ -190,6 +199,12 @@ const (
 	// DefaultNVMeOFDiscoveryPort is the IANA port of NVMe discovery over TCP.
 	DefaultNVMeOFDiscoveryPort int32 = 8009
 )
+
+// EffectivePool returns spec.pool or its default.
+func (s *NVMeOFGatewaySpec) EffectivePool() string { return cmp.Or(s.Pool, NVMeOFPoolName) }
+
+// PoolName returns the pool that holds the gateways' state, even if spec.pool has changed since.
+func (g *CephNVMeOFGateway) PoolName() string { return cmp.Or(g.Status.Pool, g.Spec.EffectivePool()) }
 
 // EffectivePorts returns the ports with defaults applied.
 func (s *NVMeOFGatewaySpec) EffectivePorts() NVMeOFGatewayPorts {

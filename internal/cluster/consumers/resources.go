@@ -22,8 +22,8 @@ func (r Resolver) visitResources(ctx context.Context, visit func(kit.Object, ...
 		}),
 		each(ctx, r, &cephv1.CephObjectRealm{}, visit, func(*cephv1.CephObjectRealm) []Place { return []Place{Pool(rootPool)} }),
 		each(ctx, r, &cephv1.CephNFS{}, visit, nfsPlaces),
-		each(ctx, r, &cephv1.CephNVMeOFGateway{}, visit, func(*cephv1.CephNVMeOFGateway) []Place {
-			return []Place{Pool(cephv1.NVMeOFPoolName)}
+		each(ctx, r, &cephv1.CephNVMeOFGateway{}, visit, func(gw *cephv1.CephNVMeOFGateway) []Place {
+			return []Place{Pool(gw.PoolName())}
 		}),
 		each(ctx, r, &cephv1.CephFilesystemSubVolumeGroup{}, visit, func(g *cephv1.CephFilesystemSubVolumeGroup) []Place {
 			return []Place{Filesystem(g.Spec.FilesystemName)}

@@ -97,6 +97,8 @@ func validate(gw *cephv1.CephNVMeOFGateway) error {
 	case groupOf(gw).Name != spec.Group:
 		return kit.Terminal("spec.group",
 			"cannot change, because the subsystems belong to group %q: restore it, and create another CephNVMeOFGateway for a new group", gw.Status.Group)
+	case gw.PoolName() != spec.EffectivePool():
+		return kit.Terminal("spec.pool", "cannot change, because the subsystems are stored in pool %q: restore it", gw.PoolName())
 	case spec.Instances > nvmegw.MaxGateways:
 		return kit.Terminal("spec.instances", "Ceph allows %d gateways in a group", nvmegw.MaxGateways)
 	case conflict != "":

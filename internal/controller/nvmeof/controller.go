@@ -168,8 +168,9 @@ func observeCeph(ctx context.Context, s *state, cluster access.Cluster) error {
 	if err != nil {
 		return err
 	}
-	if _, ok := pools.Pools[cephv1.NVMeOFPoolName]; !ok {
-		s.block(ReasonPoolNotFound, "pool "+cephv1.NVMeOFPoolName+" does not exist", "create a CephBlockPool with spec.name: "+cephv1.NVMeOFPoolName)
+	name := s.gw.PoolName()
+	if _, ok := pools.Pools[name]; !ok {
+		s.block(ReasonPoolNotFound, "pool "+name+" does not exist", "create a CephBlockPool for it, or set spec.pool")
 	}
 	entities, err := auth.Recent(ctx, cluster.Recent())
 	if cephx.Selectable(cluster.Object) {
@@ -253,7 +254,8 @@ func (controller) Plan(gw *cephv1.CephNVMeOFGateway, _ access.Cluster, s *state)
 		return *s.refusal
 	}
 	status := gw.DeepCopy()
-	if gw.Status.Group == "" {
+	if gw.Status.Pool == "" {
+		status.Status.Pool = gw.PoolName()
 		status.Status.Group = gw.Spec.Group
 		return child.Record(status, "registering the gateways")
 	}

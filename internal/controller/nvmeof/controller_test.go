@@ -229,6 +229,7 @@ func TestBadInputLeavesGatewaysRunning(t *testing.T) {
 	f := newFixture(t)
 	f.Play(t, ct.Create(newGateway()))
 	for want, change := range map[string]func(*spec){
+		"spec.pool: cannot change":                   func(s *spec) { s.Pool = ".mgr" },
 		"spec.instances":                             func(s *spec) { s.Instances = 17 },
 		"spec.ports: ports.ioPort":                   func(s *spec) { s.Ports = &cephv1.NVMeOFGatewayPorts{GatewayPort: 4421} },
 		"spec.configMapRef: the operator overwrites": func(s *spec) { s.ConfigMapRef = a + "-config" },
@@ -333,4 +334,10 @@ func TestAdoptGateways(t *testing.T) {
 	f.Play(t, become(nvmegw.Available, a, b), ct.Create(newGateway()), ready(), only(a, b), ct.Runs(a, "former"), ct.Runs(b, "former"), configured(a, configKey, "id = admin"),
 		setImage("broken"), configured(a, configKey, "id = nvmeof."), configured(b, configKey, "id = admin"),
 		setImage("gateway:2"), ready(), ct.Runs(b, b+"-keyring"), configured(b, configKey, "id = nvmeof."))
+}
+
+func TestOwnPool(t *testing.T) {
+	gw := newGateway()
+	gw.Spec.Pool = ".mgr"
+	newFixture(t).Play(t, ct.Create(gw), ready(), configured(a, configKey, "pool = .mgr"))
 }

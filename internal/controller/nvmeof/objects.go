@@ -68,7 +68,7 @@ func configName(id string) string { return nameOf(id) + "-config" }
 
 // groupOf returns the group that the gateways are registered in, even if spec.group has changed since.
 func groupOf(gw *cephv1.CephNVMeOFGateway) nvmegw.Group {
-	return nvmegw.Group{Pool: cephv1.NVMeOFPoolName, Name: cmp.Or(gw.Status.Group, gw.Spec.Group)}
+	return nvmegw.Group{Pool: gw.PoolName(), Name: cmp.Or(gw.Status.Group, gw.Spec.Group)}
 }
 
 func (s *state) labels() map[string]string {

@@ -67,7 +67,7 @@ func Parse(spec *cephv1.NVMeOFGatewaySpec, custom string) (Options, error) {
 	fixed := Options{
 		"gateway":   {"name": PlaceholderName, "group": spec.Group, "port": fmt.Sprint(spec.EffectivePorts().GatewayPort)},
 		"discovery": {"port": fmt.Sprint(spec.EffectivePorts().DiscoveryPort)},
-		"ceph":      {"pool": cephv1.NVMeOFPoolName, "config_file": "/etc/ceph/ceph.conf"},
+		"ceph":      {"pool": spec.EffectivePool(), "config_file": "/etc/ceph/ceph.conf"},
 	}
 	for _, from := range []Options{user, fixed} {
 		for _, section := range validate.Keys(from) {
@@ -78,7 +78,7 @@ func Parse(spec *cephv1.NVMeOFGatewaySpec, custom string) (Options, error) {
 				case strings.ContainsFunc(value, unicode.IsControl) || strings.Contains(interpolation.ReplaceAllString(value, ""), "%"):
 					return nil, refuse("%s.%s contains a line break, a control character or a %% that is not written as %%%%", section, key)
 				case want != "" && value != "" && strings.ReplaceAll(value, PlaceholderGroup, spec.Group) != want:
-					return nil, refuse("%s.%s must be %s or omitted: the operator sets it, the group and ports from spec.group and spec.ports", section, key, want)
+					return nil, refuse("%s.%s must be %s or omitted: the operator sets it, from spec.pool, spec.group and spec.ports", section, key, want)
 				case section == "gateway-logs" && strings.EqualFold(key, "log_level") && !slices.Contains(strings.Fields(logLevels), strings.ToLower(value)):
 					return nil, refuse("%s.%s is %q; the levels are: %s", section, key, value, logLevels)
 				}

@@ -42,7 +42,7 @@ func groupOfGateway(ctx context.Context, b budget.Budget, deployment string) (nv
 		return nvmegw.Group{}, err
 	}
 	for _, gw := range list.Items {
-		group := nvmegw.Group{Pool: cephv1.NVMeOFPoolName, Name: cmp.Or(gw.Status.Group, gw.Spec.Group)}
+		group := nvmegw.Group{Pool: gw.PoolName(), Name: cmp.Or(gw.Status.Group, gw.Spec.Group)}
 		if m, err := group.Show(ctx, b.Ceph); err != nil || m.State(deployment) != "" {
 			return group, err
 		}
