@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/castellan-storage/castellan/internal/cluster/former"
@@ -47,6 +49,27 @@ func (p *process) conflict(ctx context.Context, s scope, list []entry) (string, 
 		strings.Join(names, ", ") + ". Scale its Deployment to 0 and wait until its pod is gone", nil
 }
 
+// unadoptable returns a message that names a managed cluster which only Rook can run, or "" if there is none.
+func (p *process) unadoptable(ctx context.Context, s scope) (_ string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	if len(s.namespaces) == 0 {
+		if s, err = inUse(ctx, p.live); err != nil {
+			return "", err
+		}
+	}
+	for _, namespace := range s.namespaces {
+		why, err := former.Unadoptable(ctx, p.live, namespace)
+		if err != nil && !apierrors.IsForbidden(err) { // then it cannot be adopted either
+			return "", err
+		}
+		if why != "" {
+			return fmt.Sprintf("Castellan changes nothing, because it cannot adopt the cluster in namespace %s. Go back to Rook: %s", namespace, why), nil
+		}
+	}
+	return "", nil
+}
+
 // hasRights reports whether o can act in a managed namespace. Anyone can name a Deployment like a
 // former operator's.
 func (p *process) hasRights(ctx context.Context, s scope, o former.Operator) (_ bool, err error) {
@@ -65,6 +88,14 @@ func (p *process) unlessConflict(ctx context.Context, s scope, list []entry, cha
 	if err != nil {
 		return nil, err
 	}
+	// Only a run of Rook changes this answer, and that restarts the manager.
+	refusal := ""
+	if slices.ContainsFunc(list, func(e entry) bool { return !isCSI(e) }) {
+		if refusal, err = p.unadoptable(ctx, s); err != nil {
+			return nil, err
+		}
+	}
+	standBy := cmp.Or(refusal, message)
 	// Not a runnable of the manager, which would start only after the caches have synced.
 	go func() {
 		err := wait.PollUntilContextCancel(ctx, conflictPollInterval, false, func(ctx context.Context) (bool, error) {
@@ -82,12 +113,12 @@ func (p *process) unlessConflict(ctx context.Context, s scope, list []entry, cha
 	var run []entry
 	for _, kind := range []string{"CephCluster", "Driver"} {
 		if i := slices.IndexFunc(list, func(e entry) bool { return kit.KindOf(e.Primary) == kind }); i >= 0 {
-			def := conflict.Define(list[i].Primary, message)
+			def := conflict.Define(list[i].Primary, standBy)
 			run = append(run, entry{def.Options.Name, list[i].group, def})
 		}
 	}
-	if message != "" {
-		p.log.Error(errors.New(message), "standing by")
+	if standBy != "" {
+		p.log.Error(errors.New(standBy), "standing by")
 		return run, nil
 	}
 	return append(run, list...), nil

@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/objectstoretest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
@@ -122,5 +123,26 @@ func TestOnlyAnOperatorWithRightsCounts(t *testing.T) {
 			message, err := find(c, s)
 			return objectstoretest.Match(message, err, "Deployment "+elsewhere)
 		})
+	}
+}
+
+func TestStandsByForARookThatIsTooOld(t *testing.T) {
+	for version, want := range map[string]int{"v1.13.10": 1, "v1.14.0": 2} {
+		store, err := kittest.NewStore(scheme())
+		if err != nil {
+			t.Fatal(err)
+		}
+		labels := map[string]string{"app": "rook-ceph-mon", former.VersionLabel: version}
+		mon := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "storage", Name: "rook-ceph-mon-a", Labels: labels}}
+		if err := store.Client().Create(t.Context(), mon); err != nil {
+			t.Fatal(err)
+		}
+		controller := entry{group: groupCeph}
+		controller.Primary = &cephv1.CephCluster{}
+		p := &process{live: store.Client(), operator: pods.Operator{Namespace: "storage"}}
+		run, err := p.unlessConflict(t.Context(), scope{namespaces: []string{"storage"}}, []entry{controller}, func() {})
+		if err != nil || len(run) != want {
+			t.Errorf("%s: %d controllers run (%v), want %d, including the one that reports conflicts", version, len(run), err, want)
+		}
 	}
 }

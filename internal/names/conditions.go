@@ -26,8 +26,8 @@ const (
 	// +on=the kinds in a cluster, ObjectBucketClaim, OperatorConfig +polarity=problem
 	ConditionSettingsIgnored = "SettingsIgnored"
 
-	// ConditionOperatorConflict is present while Rook or ceph-csi-operator still runs, so that Castellan changes
-	// nothing.
+	// ConditionOperatorConflict is present while Rook or ceph-csi-operator still runs, or the release of Rook or Ceph
+	// cannot be adopted, so that Castellan changes nothing.
 	// +on=CephCluster, Driver +polarity=problem +see=getting-started/migrate-from-rook.md#3-verify
 	ConditionOperatorConflict = "OperatorConflict"
 )

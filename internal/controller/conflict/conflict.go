@@ -1,4 +1,4 @@
-// Package conflict reports that Castellan stands by because a former operator is running. It is the
+// Package conflict reports that Castellan stands by because a former operator is running, or must run first. It is the
 // only controller that runs then, and it writes nothing but its condition.
 package conflict
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -18,6 +17,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/cluster/network"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
@@ -64,18 +64,15 @@ func (f *findings) add(obj client.Object, blocking bool, format string, args ...
 	*f = append(*f, Finding{Object: kit.Name(obj), Blocking: blocking, Message: fmt.Sprintf(format, args...)})
 }
 
-// oldRook matches the image of a release before 1.20, whose chart holds the CSI drivers' RBAC.
-var oldRook = regexp.MustCompile(`:v?1\.1?\d\.\d`)
-
 // Check reports what stands in the way of the migration, and what the migration would do.
 func (in *Installation) Check() Report {
 	r := Report{Unsupported: findings{}, Unfinished: findings{}, Restarts: findings{}, Next: []string{}}
 	for _, o := range in.operators {
 		r.Operators = append(r.Operators, o.String())
 	}
-	if o := in.operators[0]; oldRook.MatchString(o.Image) {
-		r.Unsupported.add(o.Object, true, "it runs %s; upgrade to Rook 1.20 first", o.Image)
-	}
+	in.checkRelease(&r)
+	in.checkKubernetes(&r.Unsupported)
+	in.checkClaims(&r.Unsupported)
 	for _, cl := range all[*cephv1.CephCluster](in, "") {
 		in.checkSupport(cl, &r.Unsupported)
 		in.checkIdentity(cl, &r.Unfinished)
@@ -171,7 +168,7 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 	}
 	if v, err := release.ParseLabel(ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{}).Version); err == nil {
 		if verdict := release.Supported(v, cl.Spec.CephVersion.AllowUnsupported); !verdict.OK() {
-			f.add(cl, true, "spec.cephVersion.image: %s", verdict.Refusal)
+			f.add(cl, true, "spec.cephVersion.image: %s", cmp.Or(former.CephRefusal(cl.Status.CephVersion.Version), verdict.Refusal))
 		} else if old := release.Outdated(v); old != "" {
 			f.add(cl, false, "spec.cephVersion.image: %s after the migration", old)
 		}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -125,6 +126,9 @@ func (in *Installation) commands() (list []string) {
 	}
 	if in.namespace != "rook-ceph" {
 		add("sed -i.orig 's/rook-ceph # namespace:/{ns} # namespace:/' deploy/*.yaml")
+	}
+	if operator.(*appsv1.Deployment).Spec.Strategy.Type == appsv1.RollingUpdateDeploymentStrategyType { // an apply cannot remove its defaults
+		add(`kubectl -n {ns} patch deployment %s --type=merge -p '{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}'`, former.RookDeployment)
 	}
 	add("kubectl castellan -n {ns} migrate settings > settings.yaml")
 	stop(in.operators)

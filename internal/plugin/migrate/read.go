@@ -40,7 +40,7 @@ type Installation struct {
 }
 
 // Read reads the installation whose operator is in namespace or, unless explicit is set, the only
-// one in the Kubernetes cluster. c must know the kinds of ceph.rook.io and csi.ceph.io.
+// one in the Kubernetes cluster. c must know the kinds of ceph.rook.io, csi.ceph.io and objectbucket.io.
 func Read(ctx context.Context, c client.Client, namespace string, explicit bool) (*Installation, error) {
 	found, err := former.Find(ctx, c, namespace)
 	if err != nil {
@@ -85,7 +85,11 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 		return nil, fmt.Errorf("listing nodes: %w", err)
 	}
 	in.nodes = nodes.Items
-	in.objects = slices.Concat(in.objects, in.resources)
+	claims, err := readClaims(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	in.objects = slices.Concat(in.objects, in.resources, claims)
 	return in, nil
 }
 
@@ -171,7 +175,7 @@ func (in *Installation) data(namespace, name string) map[string]string {
 }
 
 func (in *Installation) settings() map[string]string {
-	return settings.Merge(in.data(in.namespace, settings.ConfigMap), in.operators[0].Env)
+	return in.release().WithImpliedSettings(settings.Merge(in.data(in.namespace, settings.ConfigMap), in.operators[0].Env))
 }
 
 func (in *Installation) parsedSettings() settings.Settings {

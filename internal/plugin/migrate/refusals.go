@@ -190,7 +190,7 @@ func defines(obj client.Object) string {
 	case *cephv1.CephFilesystemSubVolumeGroup:
 		return "group " + o.Spec.FilesystemName + "/" + o.GroupName() + of
 	case *cephv1.CephNVMeOFGateway:
-		return "gateway group " + o.Spec.Group + of
+		return "gateway group " + o.Spec.Group + " in pool " + o.PoolName() + of
 	case *cephv1.CephRBDMirror:
 		return "the rbd-mirror daemons" + of
 	case *cephv1.CephFilesystemMirror:
