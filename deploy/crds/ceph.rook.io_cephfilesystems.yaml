@@ -1367,7 +1367,8 @@ spec:
                     x-kubernetes-preserve-unknown-fields: true
                   standbyCount:
                     description: |-
-                      StandbyCount is the number of standby daemons. Default: activeCount with activeStandby,
+                      StandbyCount is the number of standby daemons. Default: activeCount with activeStandby
+                      or if Rook 1.18 or older ran standbys without it,
                       otherwise 0. With activeStandby it must be at least activeCount, because a standby-replay
                       daemon can take over only the rank that it follows.
                     format: int32

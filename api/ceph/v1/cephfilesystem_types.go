@@ -117,7 +117,8 @@ type MetadataServerSpec struct {
 	// +optional
 	ActiveStandby bool `json:"activeStandby,omitempty"`
 
-	// StandbyCount is the number of standby daemons. Default: activeCount with activeStandby,
+	// StandbyCount is the number of standby daemons. Default: activeCount with activeStandby
+	// or if Rook 1.18 or older ran standbys without it,
 	// otherwise 0. With activeStandby it must be at least activeCount, because a standby-replay
 	// daemon can take over only the rank that it follows.
 	// +optional

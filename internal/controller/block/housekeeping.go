@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
+	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 )
@@ -27,6 +28,9 @@ const (
 	// sweepInterval is the time between two searches for unused CRUSH rules. A rule is removed when
 	// two in a row find it, which leaves an administrator time to assign a new rule to a pool.
 	sweepInterval = 10 * time.Minute
+	// adoptedRules names the rules that an adopted cluster came with. They are never removed, because their
+	// author may not have known an operator that does so.
+	adoptedRules = record.InCeph[[]string]("castellan/adopted-crush-rules")
 )
 
 // DefineHousekeeping returns the controller of what the pools of a cluster share: the mgr's list of
@@ -56,6 +60,8 @@ type housekeepingState struct {
 	Stats  sets.Set[string]
 	Pools  pool.Map
 	Unused []crush.Rule
+	// Adopted is the value of adoptedRules if that is yet to be saved.
+	Adopted []string
 }
 
 func (*housekeeping) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
@@ -79,29 +85,47 @@ func (h *housekeeping) Observe(ctx context.Context, cl *cephv1.CephCluster) (s h
 	}
 	list, err := kube.List(ctx, h.Cache, &cephv1.CephBlockPoolList{}, client.InNamespace(cl.Namespace), client.UnsafeDisableDeepCopy)
 	if s.Objects = list.Items; err == nil && cluster.Settings.DeleteUnusedCrushRules {
-		s.Unused, err = h.sweep(ctx, cluster)
+		s.Unused, s.Adopted, err = h.sweep(ctx, cluster)
 	}
 	return s, err
 }
 
-// sweep returns the rules that are unused now and were so at the previous sweep.
-func (h *housekeeping) sweep(ctx context.Context, cluster access.Cluster) (unused []crush.Rule, err error) {
+// sweep returns the rules that are unused now and were so at the previous sweep. The first sweep of an
+// adopted cluster returns the names of all rules instead.
+func (h *housekeeping) sweep(ctx context.Context, cluster access.Cluster) (unused []crush.Rule, adopted []string, err error) {
 	stored, _ := h.sweeps.LoadOrStore(cluster.Object.Namespace, sweep{at: kit.Now(ctx)})
 	last, next := stored.(sweep), sweep{kit.Now(ctx), sets.New[string]()}
 	if next.at.Sub(last.at) < sweepInterval {
-		return nil, nil
+		return nil, nil, nil
 	}
 	s, err := pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec)
 	if err != nil || len(s.Pools) == 0 {
-		return nil, err
+		return nil, nil, err
+	}
+	records, err := record.ReadKeys(ctx, cluster.Recent())
+	if err != nil {
+		return nil, nil, err
+	}
+	if cluster.BootstrappedFor == "" && !adoptedRules.In(records) {
+		for _, r := range s.Crush.Rules {
+			adopted = append(adopted, r.Name)
+		}
+		return nil, adopted, nil
+	}
+	kept, err := adoptedRules.Read(records)
+	if err != nil {
+		return nil, nil, err
 	}
 	for _, r := range s.UnusedRules() {
+		if slices.Contains(kept, r.Name) {
+			continue
+		}
 		if next.unused.Insert(r.Name); last.unused.Has(r.Name) {
 			unused = append(unused, r)
 		}
 	}
 	h.sweeps.Store(cluster.Object.Namespace, next)
-	return unused, nil
+	return unused, nil, nil
 }
 
 func (*housekeeping) Plan(cl *cephv1.CephCluster, s housekeepingState) kit.Plan {
@@ -134,6 +158,9 @@ func (*housekeeping) Plan(cl *cephv1.CephCluster, s housekeepingState) kit.Plan 
 		p.Do = append(p.Do, config.Remove("mgr", statsOption))
 	default:
 		p.Do = append(p.Do, config.Set("mgr", statsOption, strings.Join(sets.List(want), ","), true))
+	}
+	if len(s.Adopted) > 0 {
+		p.Do = append(p.Do, adoptedRules.Save(s.Adopted))
 	}
 	for _, r := range s.Unused {
 		if !named.Has(r.Name) {

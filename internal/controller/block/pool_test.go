@@ -267,13 +267,20 @@ func TestUnusedRules(t *testing.T) {
 		enabled bool
 		after   time.Duration
 		rules   string
-	}{{true, sweepInterval / 2, "3"}, {true, 3 * sweepInterval, "2"}, {false, 3 * sweepInterval, "3"}} {
+		// fromRook means that the rules exist when the cluster is adopted.
+		fromRook bool
+	}{{true, sweepInterval / 2, "3", false}, {true, 3 * sweepInterval, "2", false}, {false, 3 * sweepInterval, "3", false}, {true, 3 * sweepInterval, "3", true}} {
 		f := childtest.New(t, func(r access.Reader) kit.Definition {
 			r.Settings = func(context.Context) (settings.Settings, error) {
 				return settings.Settings{DeleteUnusedCrushRules: c.enabled}, nil
 			}
 			return DefineHousekeeping(r)
 		})
+		if !c.fromRook {
+			if err := adoptedRules.Save([]string{"replicated_rule"}).Do(t.Context(), f.Ceph); err != nil {
+				t.Fatal(err)
+			}
+		}
 		playFor(t, f, c.after, inCeph("create rules", func(ctx context.Context, c *cephtest.Cluster) error {
 			return errors.Join(crush.CreateReplicatedRule("used", "default", "host", "").Do(ctx, c),
 				crush.CreateReplicatedRule("unused", "default", "host", "").Do(ctx, c), pool.Set(".mgr", "crush_rule", "used").Do(ctx, c))

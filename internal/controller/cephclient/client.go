@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -290,13 +291,15 @@ func planSecret(next *cephv1.CephClient, s state, user auth.Entity) (p kit.Plan)
 	key := []byte(user.Key.Reveal())
 	data := map[string][]byte{next.ClientName(): key}
 	data["userID"], data["userKey"] = []byte(next.ClientName()), key
-	p.Apply = []kit.Object{&corev1.Secret{
+	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: next.Namespace, Name: next.SecretName(), Annotations: map[string]string{"cephx-keyring": ""},
 			OwnerReferences: []metav1.OwnerReference{names.Owner(next, cephv1.SchemeGroupVersion.WithKind("CephClient"))},
 		},
 		Type: "kubernetes.io/rook", Data: data,
-	}}
+	}
+	former.KeepAdminKeys(secret, s.Secret)
+	p.Apply = []kit.Object{secret}
 	return p
 }
 

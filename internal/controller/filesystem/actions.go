@@ -53,6 +53,7 @@ func (epoch sameMap) Confirm(ctx context.Context, c ceph.Commander) (*kit.Wait, 
 const (
 	filesystemRecord = record.InCeph[filesystemChanges]("castellan/filesystems/<filesystem>")
 	groupRecord      = record.InCeph[groupSettings]("castellan/filesystems/<filesystem>/groups/<group>")
+	standbysRecord   = record.InCeph[bool]("castellan/filesystems/<filesystem>/standbys")
 	mirrorRecord     = record.InCeph[mirrorSettings]("castellan/filesystems/<filesystem>/mirroring")
 )
 

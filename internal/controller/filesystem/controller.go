@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/consumers"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -116,6 +117,7 @@ func (c *controller) Observe(ctx context.Context, f *cephv1.CephFilesystem, clus
 	if s.fs != nil && s.fs.ID != s.record.ID {
 		s.record = filesystemChanges{}
 	}
+	f = s.withImpliedStandbys(f)
 	if err := c.observeDaemons(ctx, f, cluster, &s); err != nil {
 		return s, err
 	}
@@ -143,6 +145,16 @@ func (c *controller) Observe(ctx context.Context, f *cephv1.CephFilesystem, clus
 	return s, nil
 }
 
+// withImpliedStandbys returns f with the default standbyCount that it had under Rook, if that was another.
+func (s *state) withImpliedStandbys(f *cephv1.CephFilesystem) *cephv1.CephFilesystem {
+	if f.Spec.MetadataServer.StandbyCount != nil || !standbysRecord.Of(f.Name).In(s.records) {
+		return f
+	}
+	f = f.DeepCopy()
+	f.Spec.MetadataServer.StandbyCount = new(f.Spec.MetadataServer.ActiveCount)
+	return f
+}
+
 func (s *state) readMap(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) (err error) {
 	s.fsmap, err = fs.New(cluster.Ceph).Dump(ctx)
 	s.fs, s.mds = s.fsmap.Find(f.Name), s.fsmap.Daemons()
@@ -166,9 +178,12 @@ func healthChecks(ctx context.Context, f *cephv1.CephFilesystem, cluster access.
 }
 
 func (*controller) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s state) kit.Plan {
+	f = s.withImpliedStandbys(f)
 	switch {
 	case !validName(f.Name):
 		return kit.Plan{Err: kit.Terminal("metadata.name", "must begin with a letter and have at most %d characters, because it is part of the MDS names", maxName)}
+	case former.HasImpliedStandbys(&f.Spec.MetadataServer, s.Deployments): // adoption removes the evidence
+		return kit.Plan{Do: []kit.Action{standbysRecord.Of(f.Name).Save(true)}, Wait: waiting(ReasonMDSNotReady, "adopting the standbys of filesystem %s", f.Name)}
 	case deleting(f):
 		return s.planWhileBlocked(f, cluster)
 	case s.fs == nil:

@@ -28,6 +28,7 @@ import (
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
@@ -237,8 +238,11 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 
 func (o Observed) keys(cl *cephv1.CephCluster) Keys {
 	k := Keys{Cluster: o.Cluster, Entities: o.Entities, Mounted: o.Mounted, InUse: map[string]string{}, Spec: cl.Spec.Security.CephX.CSI}
+	k.Secrets = map[string]*corev1.Secret{}
 	for i := range o.Secrets {
-		k.InUse[o.Secrets[i].Name] = string(o.Secrets[i].Data["userID"])
+		secret := &o.Secrets[i]
+		k.Secrets[secret.Name] = secret
+		k.InUse[secret.Name] = former.UserID(secret)
 	}
 	if !cephx.Selectable(cl) {
 		k.Spec.KeyType = ""

@@ -15,6 +15,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/csi/clientprofile"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -66,6 +67,8 @@ type Keys struct {
 	Cluster podspec.Cluster
 	// Entities are those that Ceph has.
 	Entities []auth.Entity
+	// Secrets are those that exist, by name.
+	Secrets map[string]*corev1.Secret
 	// InUse are the userIDs in the Secrets that exist, by the Secret's name.
 	InUse map[string]string
 	Spec  cephv1.CSICephxConfig
@@ -120,7 +123,9 @@ func Decide(k Keys) Decision {
 			d.Do = append(d.Do, auth.SetCaps(e.Name, u.Caps))
 		}
 		types[string(cephx.TypeOf(e.Key))] = true
-		d.Apply = append(d.Apply, cephx.Secret(k.Cluster, cephx.User{Entity: e.Name, Secret: u.Secret, KeyOnly: true}, e.Key))
+		published := cephx.Secret(k.Cluster, cephx.User{Entity: e.Name, Secret: u.Secret, KeyOnly: true}, e.Key)
+		former.KeepAdminKeys(published, k.Secrets[u.Secret])
+		d.Apply = append(d.Apply, published)
 		prior, mounted := u.former(k.Entities, want), 0
 		// A change of type alone revokes nothing: mounted volumes still use the old keys.
 		if k.rotates() && k.Spec.KeyGeneration >= want && k.InUse[u.Secret] == strings.TrimPrefix(e.Name, "client.") {

@@ -322,7 +322,8 @@ func TestProvisionerNames(t *testing.T) {
 		{"rook-ceph.ceph.rook.io/bucket", "ROOK_OBC_PROVISIONER_NAME_PREFIX", "acme", false},
 		{"acme.ceph.rook.io/bucket", "ROOK_OBC_PROVISIONER_NAME_PREFIX", "acme", true},
 		{"ceph.rook.io/bucket", "ROOK_OBC_WATCH_OPERATOR_NAMESPACE", "false", true},
-		{provisioner: "ceph.rook.io/bucket"},
+		{provisioner: "ceph.rook.io/bucket", ours: true},
+		{"ceph.rook.io/bucket", "ROOK_OBC_PROVISIONER_NAME_PREFIX", "acme", false},
 		{provisioner: "unwatched.ceph.rook.io/bucket"},
 		{provisioner: "noobaa.io/obc"},
 	} {
@@ -393,6 +394,19 @@ func TestAdoptClaim(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Rook has applied the lifecycle rule, and has only recorded the quota.
+func TestAdoptClaimWithRestrictedKeys(t *testing.T) {
+	const user = "ceph-user-AbCd1234"
+	f := fixture(t)
+	f.Settings.Claims.AllowedConfig = ""
+	obc := newClaim("app", "delete", "photos", "bucketMaxSize", "1Gi", "bucketLifecycle", expire("rook", 9))
+	f.Play(t, call("", "PUT /admin/user?display-name=u&access-key=ROOK&secret-key=s&uid="+user),
+		call(user, "PUT /photos"), call(user, putRule("rook", "<Prefix>tmp/</Prefix>")))
+	boundByRook(t, f, obc, map[string]string{"cephUser": user})
+	f.Play(t, objectstoretest.Reachable(true), bound(obc), shows(obc, "stays as Rook left it"), objectstoretest.Untouched(),
+		configure(obc, "bucketMaxSize", "2Gi"), shows(obc, "is not allowed here"))
 }
 
 func classAt(store, endpoint string) *storagev1.StorageClass {

@@ -27,6 +27,7 @@ import (
 
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
@@ -212,7 +213,7 @@ func classStore(class *storagev1.StorageClass, set settings.Claims, operatorName
 	switch {
 	case set.Prefix != "":
 		ours = class.Provisioner == set.Prefix+"."+provisioner
-	case set.Namespaced:
+	case set.Namespaced && !former.IsEarlyBucketClass(class):
 		store.Namespace, ours = strings.CutSuffix(class.Provisioner, "."+provisioner)
 	default:
 		ours = class.Provisioner == provisioner

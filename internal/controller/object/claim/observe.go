@@ -28,7 +28,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
-	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
 	"github.com/castellan-storage/castellan/internal/validate/refusal"
 )
 
@@ -229,7 +228,7 @@ func (c *controller) observeGateway(ctx context.Context, s *state) error {
 	if err := c.observeRotation(ctx, s); err != nil {
 		return err
 	}
-	if s.config, err = parseConfig(s.claim.Spec.AdditionalConfig, bucketconfig.ParseAllowed(s.settings.AllowedConfig), s.Granted); err != nil {
+	if s.config, err = parseConfig(s.claim.Spec.AdditionalConfig, s.allowedKeys(), s.Granted, s.inheritedKeys()...); err != nil {
 		return err
 	}
 	if s.successor = s.user; s.successorID() != s.User {
@@ -277,7 +276,7 @@ func (s *state) adopt(ctx context.Context, store *objectstore.Store) error {
 	} else if !s.generated() && s.ownedBy(s.user) {
 		record[stateMarker] = s.bucket.Marker
 	}
-	applied, _ := parseConfig(s.ob.Spec.Endpoint.AdditionalConfig, bucketconfig.Known(), s.Granted) // what is invalid stays unmanaged
+	applied, _ := parseConfig(s.ob.Spec.Endpoint.AdditionalConfig, s.allowedKeys(), s.Granted) // what is invalid or not allowed stays unmanaged
 	setManaged(s.ob, applied.items())
 	return nil
 }

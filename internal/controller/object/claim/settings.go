@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"reflect"
+	"slices"
 	"strings"
 
 	s3types "github.com/aws/aws-sdk-go-v2/service/s3/types"
@@ -11,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
+	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/object/rgwuser"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -31,8 +33,8 @@ type config struct {
 	ignored     []string
 }
 
-// parseConfig returns the valid settings, and a terminal error if there are others.
-func parseConfig(values map[string]string, allowed []string, granted bool) (c config, err error) {
+// parseConfig returns the valid settings, and a terminal error if there are others. It ignores the inherited keys.
+func parseConfig(values map[string]string, allowed []string, granted bool, inherited ...string) (c config, err error) {
 	values = maps.Clone(values)
 	ignore := func(why string, keys ...string) {
 		for _, key := range keys {
@@ -50,6 +52,7 @@ func parseConfig(values map[string]string, allowed []string, granted bool) (c co
 	if granted || strings.TrimSpace(values[bucketconfig.BucketOwner]) != "" {
 		ignore("the quota of the bucket's owner applies", bucketconfig.MaxObjects, bucketconfig.MaxSize)
 	}
+	ignore("the bucket stays as Rook left it until the administrator adds the key to "+bucketconfig.AllowSetting, inherited...)
 	var problems []validate.Problem
 	c.Config, problems = bucketconfig.Parse(values, allowed)
 	for _, p := range problems {
@@ -67,6 +70,17 @@ func parseConfig(values map[string]string, allowed []string, granted bool) (c co
 		err = kit.Terminal(configField+bucketconfig.BucketLifecycle, "%w", invalid)
 	}
 	return c, err
+}
+
+func (s state) allowedKeys() []string { return bucketconfig.ParseAllowed(s.settings.AllowedConfig) }
+
+// inheritedKeys returns the keys that are not allowed, and still have the value that Rook recorded. They are neither
+// removed from the bucket nor applied: an older Rook also recorded keys that it did not know.
+func (s state) inheritedKeys() []string {
+	return slices.DeleteFunc(former.RestrictedClaimKeys(), func(key string) bool {
+		edited := s.claim.Spec.AdditionalConfig[key] != s.ob.Spec.Endpoint.AdditionalConfig[key]
+		return edited || slices.Contains(s.allowedKeys(), key) || s.managed().Has(key)
+	})
 }
 
 func (c config) condition() kit.Condition {
