@@ -99,7 +99,7 @@ func TestRookCanReadANewCluster(t *testing.T) {
 	f.Cluster.Spec.Storage.Nodes[2].Config = map[string]string{"metadataDevice": "nvme0n1"}
 	f.check(f.Client.Create(t.Context(), f.Cluster))
 	f.reconcile()
-	f.Pool(".nvmeof", "nvmeof-meta")
+	f.Pool("gateways", "rbd")
 	for _, kind := range child.Kinds() {
 		for _, obj := range list(theirs, kind) {
 			obj.SetResourceVersion("")

@@ -120,21 +120,24 @@ func (b *backend) takeChanges() []string {
 }
 
 // newFixture uses an in-memory API server if c is nil.
-func newFixture(t *testing.T, c client.Client) *fixture {
-	fake := cephtest.New(t, cephtest.FSID(operator.FSID), cephtest.Release("20.2.4"))
+func newFixture(t *testing.T, c client.Client) *fixture { return newFixtureOn(t, c, "20.2.4") }
+
+func newFixtureOn(t *testing.T, c client.Client, cephVersion string) *fixture {
+	image := "quay.io/ceph/ceph:v" + cephVersion
+	fake := cephtest.New(t, cephtest.FSID(operator.FSID), cephtest.Release(cephVersion))
 	f, nodes := &fixture{ceph: &backend{Cluster: rgwtest.Cluster{Cluster: fake, T: t}}, now: time.Now()}, sim.Stepped
 	if c == nil {
 		f.store, f.now, nodes = must(kittest.NewStore(operator.Scheme(t))), kittest.Epoch().Add(24*time.Hour), sim.InMemory
 		c = f.store.Client()
 	}
 	f.operator, f.Builder = c, &rook.Builder{T: t, Client: c, Ceph: f.ceph, Sim: nodes(t, c, ns, fake), Manager: "rook", Cluster: cluster()}
-	f.check(yaml.UnmarshalStrict([]byte(`{cephVersion: {image: "`+oldImage+`"}, dataDirHostPath: /var/lib/rook, mon: {count: 3}, mgr: {count: 2, modules: [{name: rook}]},
+	f.check(yaml.UnmarshalStrict([]byte(`{cephVersion: {image: "`+image+`"}, dataDirHostPath: /var/lib/rook, mon: {count: 3}, mgr: {count: 2, modules: [{name: rook}]},
   disruptionManagement: {managePodBudgets: true}, security: {cephx: {csi: {keyType: aes}}}, dashboard: {enabled: true, ssl: true},
   healthCheck: {daemonHealth: {osd: {interval: 60s}, status: {interval: 60s}}, muteHealthWarning: {AUTH_INSECURE_KEYS_ALLOWED: {policy: mute}}},
   storage: {useAllDevices: true, nodes: [{name: node1}, {name: node2}, {name: node3}]}}`), &f.Cluster.Spec))
 	gateway := rook.NewGateway()
 	f.Gateway, gateway.Extensions = gateway, slices.Insert(gateway.Extensions, 0, f.ceph.record)
-	f.Sim.Versions = map[string]string{oldImage: "20.2.4", newImage: "20.2.5"}
+	f.Sim.Versions = map[string]string{image: cephVersion, newImage: "20.2.5"}
 	for _, node := range f.Cluster.Spec.Storage.Nodes {
 		f.Sim.AddNode(node.Name)
 		f.Sim.AddDisk(node.Name, "sdb")
@@ -145,13 +148,18 @@ func newFixture(t *testing.T, c client.Client) *fixture {
 // installed returns an in-memory fixture with Rook's manifests and a cluster of every kind.
 func installed(t *testing.T) *fixture {
 	f := newFixture(t, nil)
-	for _, file := range []string{"common", "operator", "csi-operator"} {
-		for doc := range strings.SplitSeq(string(must(os.ReadFile("testdata/rook/templates/"+file+".yaml"))), "\n---\n") {
-			f.create(doc)
-		}
-	}
+	f.install("common", "operator", "csi-operator")
 	f.Everything("sdb")
 	return f
+}
+
+// install creates the objects of Rook's manifests.
+func (f *fixture) install(files ...string) {
+	for _, file := range files {
+		for doc := range strings.SplitSeq(string(must(os.ReadFile("testdata/rook/templates/"+file+".yaml"))), "\n---\n") {
+			f.create(strings.ReplaceAll(doc, "docker.io/rook/ceph:v1.20.6", f.Image()))
+		}
+	}
 }
 
 func (f *fixture) check(err error) {
@@ -280,6 +288,9 @@ func (f *fixture) clientView() map[string]any {
 		view[kit.Name(s)] = []any{s.UID, s.Spec.ClusterIP, s.Spec.Ports}
 	}
 	for _, cm := range list(f, &corev1.ConfigMap{}) {
+		if strings.HasPrefix(cm.Name, "rook-ceph-nfs-") {
+			continue // adoption rewrites it
+		}
 		for key, value := range cm.Data {
 			view[kit.Name(cm)+" "+key] = slices.Sorted(strings.SplitSeq(value, ",")) // Rook lists mons in any order
 		}

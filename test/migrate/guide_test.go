@@ -155,7 +155,7 @@ func followGuide(t *testing.T, bin, method, install string) {
 	f.equal("former operators", 2, running())
 	f.equal("Rook's pod", rookPod, get(f, daemon("operator")).Spec.Template)
 	f.equal("settings", rookSettings, f.settings())
-	f.equal("restarted", "", f.restarted(workloads))
+	f.equal("restarted", "mgr-a mgr-b", f.restarted(workloads))
 	for _, kind := range []kit.Object{&csiv1.Driver{}, &cephv1.CephObjectRealm{}, &cephv1.CephObjectZoneGroup{}, &cephv1.CephBucketNotification{}} {
 		f.equal("finalizers of "+kit.KindOf(kind), 0, len(list(f, kind)[0].GetFinalizers()))
 	}

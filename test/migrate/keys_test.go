@@ -13,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
@@ -27,6 +28,10 @@ func TestRotateAdoptedKeys(t *testing.T) {
 	f.reconcile()
 	f.equal("the label of osd.0", f.ceph.Key("osd.0"), f.ceph.StoredKey("osd.0"))
 	f.equal("the pod of osd.0", before["rook-ceph-osd-0"], f.workloads()["rook-ceph-osd-0"])
+
+	// Rook's gateway has the admin key, and would hold the rotation.
+	f.patch(daemon("nvmeof-gw-a"), `metadata: {annotations: {`+names.AdoptedAnnotation+`: null}}`)
+	f.reconcile()
 
 	f.Sim.CheckKeys()
 	users := must(auth.New(f.ceph).List(t.Context()))

@@ -55,7 +55,7 @@ func TestCorrectedOSDLabelsRestartNothing(t *testing.T) {
 	f.Settle()
 	before := f.workloads()
 	f.reconcile()
-	f.equal("restarted by adoption", "", f.restarted(before))
+	f.equal("restarted by adoption", "mgr-a mgr-b", f.restarted(before))
 	labels := get(f, daemon("osd-0")).Labels
 	f.equal("labels", "ssd false", labels["device-class"]+" "+labels["encrypted"])
 

@@ -18,8 +18,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 )
 
-const firstKey = `{keyGeneration: 1, keyCephVersion: ` + Version + `}`
-
 // Core creates a Ready CephCluster with three mons, two mgrs, node daemons, CSI users, and an OSD on
 // the given disks of each node.
 func (b *Builder) Core(disks ...string) {
@@ -27,6 +25,7 @@ func (b *Builder) Core(disks ...string) {
 	cl.Finalizers = []string{"cephcluster.ceph.rook.io"}
 	b.create(cl.Name, cl)
 	own := b.ownedBy(cl)
+	own.object("v1 ConfigMap rook-config-override", `data: {config: ""}`)
 	own.mons()
 	own.detectedRanges()
 	own.csiUsers()
@@ -36,9 +35,10 @@ func (b *Builder) Core(disks ...string) {
 		own.nodeDaemons(node.Name, i == 0)
 	}
 	for _, daemon := range []string{"osd", "mds", "mgr", "rbd", "rbd-mirror", "rgw"} {
-		b.command("auth rm", "entity", "client.bootstrap-"+daemon)
+		if !b.Before(18) {
+			b.command("auth rm", "entity", "client.bootstrap-"+daemon)
+		}
 	}
-	own.object("v1 ConfigMap rook-config-override", `data: {config: ""}`)
 	own.object("v1 Service rook-ceph-exporter", `metadata: {labels: %s}, spec: {selector: %[1]s,
 		ports: [{name: ceph-exporter-http-metrics, port: 9926, targetPort: 9926, protocol: TCP}]}`, b.json(b.set("app=rook-ceph-exporter,rook_cluster=$NS")))
 	peerKey := b.user("client.rbd-mirror-peer", "", auth.Caps{"mon": "profile rbd-mirror-peer", "osd": "profile rbd"})
@@ -58,8 +58,8 @@ func (b *Builder) Core(disks ...string) {
 	b.stretch()
 	b.check(yaml.UnmarshalStrict(fmt.Appendf(nil, `{phase: Ready, state: Created, observedGeneration: %d, version: {image: %q, version: %s},
   conditions: [{type: Ready, status: "True", reason: ClusterCreated}], ceph: {health: HEALTH_OK, fsid: %s}, storage: {osd: {storeType: {bluestore: %d}}},
-  cephx: {admin: {}, mon: %s, mgr: %[6]s, osd: %[6]s, crashCollector: %[6]s, cephExporter: %[6]s, rbdMirrorPeer: %[6]s, csi: %[6]s}}`,
-		cl.Generation, cl.Spec.CephVersion.Image, Version, b.Sim.Ceph.FSID(), 3*len(disks), firstKey), &cl.Status))
+  %s}`, cl.Generation, cl.Spec.CephVersion.Image, b.cephVersion(), b.Sim.Ceph.FSID(), 3*len(disks),
+		b.cephx(`{admin: {}, mon: $KEY, mgr: $KEY, osd: $KEY, crashCollector: $KEY, cephExporter: $KEY, rbdMirrorPeer: $KEY, csi: $KEY}`)), &cl.Status))
 	b.check(b.Client.Status().Update(b.ctx(), cl))
 }
 
@@ -91,6 +91,10 @@ func (b *Builder) mons() {
 	}
 	fake := b.Sim.Ceph
 	identity := secret("fsid", fake.FSID(), "mon-secret", fake.Key("mon."), "ceph-username", "client.admin", "ceph-secret", fake.Key("client.admin"))
+	if b.BornLongAgo {
+		identity.Data["admin-secret"] = identity.Data["ceph-secret"]
+		identity.Data["cluster-name"] = []byte(b.ns())
+	}
 	identity.Finalizers = []string{"ceph.rook.io/disaster-protection"}
 	b.create("rook-ceph-mon", identity)
 	b.object("v1 ConfigMap rook-ceph-mon-endpoints", `metadata: {finalizers: [ceph.rook.io/disaster-protection]},
@@ -99,7 +103,9 @@ func (b *Builder) mons() {
 	admin := "[client.admin]\n\tkey = " + fake.Key("client.admin") + "\n"
 	b.create("rook-ceph-admin-keyring", secret("keyring", admin))
 	b.create("rook-ceph-mons-keyring", secret("keyring", "[mon.]\n\tkey = "+fake.Key("mon.")+"\n"+admin))
-	b.ownedBy(nil).object("csi.ceph.io/v1 CephConnection "+b.ns(), `spec: {monitors: %s}`, b.json(addrs))
+	if !b.Before(18) {
+		b.ownedBy(nil).object("csi.ceph.io/v1 CephConnection "+b.ns(), `spec: {monitors: %s}`, b.json(addrs))
+	}
 	b.Settle()
 	for name, value := range map[string]string{"mon_allow_pool_delete": "true", "mon_allow_pool_size_one": "true", "mon_cluster_log_file": ""} {
 		fake.SetOption("global", name, value)
@@ -113,17 +119,28 @@ func publishSecret(driver string) string {
 }
 
 func (b *Builder) csiUsers() {
-	b.check(mon.SetCiphers(mon.AllowedCiphers, "aes", "aes256k").Do(b.ctx(), b.Ceph))
+	if !b.Before(18) {
+		b.check(mon.SetCiphers(mon.AllowedCiphers, "aes", "aes256k").Do(b.ctx(), b.Ceph))
+	}
 	b.Sim.Ceph.Settle()
 	add := func(name string, caps auth.Caps) {
 		caps["mgr"] = "allow rw"
-		b.create("rook-"+name, secret("userID", name+".1", "userKey", b.user("client."+name+".1", "aes", caps)))
+		switch {
+		case !b.Before(18):
+			b.create("rook-"+name, secret("userID", name+".1", "userKey", b.user("client."+name+".1", "aes", caps)))
+		case strings.Contains(name, "cephfs"):
+			b.create("rook-"+name, secret("adminID", name, "adminKey", b.user("client."+name, "", caps)))
+		default:
+			b.create("rook-"+name, secret("userID", name, "userKey", b.user("client."+name, "", caps)))
+		}
 	}
 	add("csi-rbd-node", auth.Caps{"mon": "profile rbd", "osd": "profile rbd"})
 	add("csi-rbd-provisioner", auth.Caps{"mon": "profile rbd, allow command 'osd blocklist'", "osd": "profile rbd"})
 	add("csi-cephfs-node", auth.Caps{"mon": "allow r", "mds": "allow rw", "osd": "allow rwx tag cephfs metadata=*, allow rw tag cephfs data=*"})
 	add("csi-cephfs-provisioner", auth.Caps{"mon": "allow r, allow command 'osd blocklist'", "mds": "allow *", "osd": "allow rw tag cephfs metadata=*"})
-	b.ownedBy(nil).object("csi.ceph.io/v1 ClientProfile "+b.ns(), `spec: {cephConnectionRef: {name: $NS}, rbd: {%s}, cephFs: {%s}}`, publishSecret("rbd"), publishSecret("cephfs"))
+	if !b.Before(18) {
+		b.ownedBy(nil).object("csi.ceph.io/v1 ClientProfile "+b.ns(), `spec: {cephConnectionRef: {name: $NS}, rbd: {%s}, cephFs: {%s}}`, publishSecret("rbd"), publishSecret("cephfs"))
+	}
 }
 
 func (b *Builder) mgrs() {
@@ -132,7 +149,7 @@ func (b *Builder) mgrs() {
 		d := b.daemon("mgr", id, "instance="+id)
 		pod := &d.Spec.Template
 		pod.Labels["mgr_role"] = "active"
-		pod.Spec.Containers = append(pod.Spec.Containers, corev1.Container{Name: "watch-active", Image: "docker.io/rook/ceph:v1.20.6"})
+		pod.Spec.Containers = append(pod.Spec.Containers, corev1.Container{Name: "watch-active", Image: b.Image()})
 		b.create("rook-ceph-mgr-"+id, d)
 	}
 	b.object("v1 Service rook-ceph-mgr", `spec: {selector: {app: rook-ceph-mgr, mgr_role: active, rook_cluster: $NS}, ports: [{name: http-metrics, port: 9283, targetPort: 9283, protocol: TCP}]}`)
@@ -184,8 +201,15 @@ func (b *Builder) osds(node string, disks []string) {
 			fmt.Sprintf("osd=%s,ceph_daemon_id=%[1]s,ceph_daemon_type=osd,device-class=ssd,device-type=hdd,encrypted=false,osd-store=bluestore,portable=false,failure-domain=%s", id, node),
 			"--id", id, strings.TrimSpace("--crush-location=root=default host="+node+" "+b.zone(node))), node)
 		pod := &d.Spec.Template
-		pod.Annotations = map[string]string{"cephx-status": `{"keyGeneration":1,"keyCephVersion":"` + Version + `"}`}
-		env := []corev1.EnvVar{{Name: "ROOK_OSD_UUID", Value: uuid}, {Name: "ROOK_OSD_ID", Value: id}, {Name: "ROOK_CV_MODE", Value: "raw"}, {Name: "ROOK_BLOCK_PATH", Value: "/dev/" + disk}}
+		pod.Annotations = map[string]string{"cephx-status": `{"keyGeneration":1,"keyCephVersion":"` + b.cephVersion() + `"}`}
+		mode := "raw"
+		path := "/dev/" + disk
+		if b.BornLongAgo {
+			mode = "lvm"
+			path = b.toLVM(uuid)
+		}
+		pod.Spec.Containers[0].Resources = b.OSDResources
+		env := []corev1.EnvVar{{Name: "ROOK_OSD_UUID", Value: uuid}, {Name: "ROOK_OSD_ID", Value: id}, {Name: "ROOK_CV_MODE", Value: mode}, {Name: "ROOK_BLOCK_PATH", Value: path}}
 		pod.Spec.Containers[0].Env = append([]corev1.EnvVar{{Name: "ROOK_NODE_NAME", Value: node}, {Name: "ROOK_OSD_DEVICE_CLASS", Value: "ssd"}}, env...)
 		pod.Spec.InitContainers = append(pod.Spec.InitContainers, corev1.Container{
 			Name: "activate", Image: pod.Spec.Containers[0].Image, Env: append([]corev1.EnvVar{{Name: "ROOK_METADATA_DEVICE"}, {Name: "ROOK_WAL_DEVICE"}}, env...),

@@ -40,7 +40,7 @@ func (b *Builder) External() {
 		spec: {external: {enable: true}, cephVersion: {image: ceph}, dataDirHostPath: /var/lib/rook, mon: {count: 3}, storage: {useAllNodes: true, useAllDevices: true},
 			monitoring: {enabled: true, externalMgrEndpoints: [{ip: "fd00::1"}, {ip: "fd00::2"}]}},
 		status: {phase: Connected, state: Connected, ceph: {fsid: %q, health: HEALTH_OK}, version: {image: ceph, version: %s},
-			conditions: [{type: Connecting, status: "True", reason: ClusterConnecting}, {type: Connected, status: "True", reason: ClusterConnected}]}`, b.Sim.Ceph.FSID(), Version))
+			conditions: [{type: Connecting, status: "True", reason: ClusterConnecting}, {type: Connected, status: "True", reason: ClusterConnected}]}`, b.Sim.Ceph.FSID(), b.cephVersion()))
 	var mons corev1.ConfigMap
 	b.check(b.Client.Get(b.ctx(), client.ObjectKey{Namespace: b.ns(), Name: "rook-ceph-mon-endpoints"}, &mons))
 	mons.Data["data"] = "c=10.0.0.3:3300,a=10.0.0.1:3300,b=10.0.0.2:3300"

@@ -1,5 +1,5 @@
 // Package rook builds a cluster as Rook leaves it, on simulated nodes and a fake Ceph. Names, labels,
-// users and settings are those observed on a cluster of Rook d0c3b9c. They are spelled out here,
+// users and settings are those observed on clusters of Rook 1.17.9 and d0c3b9c. They are spelled out here,
 // without the operator's builders, so that a change to those cannot change the fixture too.
 package rook
 
@@ -29,9 +29,6 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
-// Version is the Ceph version of the cluster, as a label.
-const Version = "20.2.4-0"
-
 // Builder creates the objects of one cluster. Its methods fail the test on any error.
 type Builder struct {
 	T      testing.TB
@@ -47,6 +44,13 @@ type Builder struct {
 	Arbiter string
 	// Manager is the field manager of the objects: "rook", unless they were restored from backup.
 	Manager string
+	// Release is Rook's version. Default: v1.20.6.
+	Release string
+	// BornLongAgo gives the cluster what upgrades leave alone since Rook 1.2: objects without managedFields, encrypted
+	// OSDs in LVM mode, the first keys of the mons' Secret, and the first name of the bucket provisioner.
+	BornLongAgo bool
+	// OSDResources are those of the containers of host OSDs.
+	OSDResources corev1.ResourceRequirements
 
 	owner *metav1.OwnerReference
 }
@@ -80,11 +84,17 @@ func (b *Builder) create(name string, obj client.Object) {
 	}
 	if d, ok := obj.(*appsv1.Deployment); ok {
 		b.attach(d)
+		b.backdate(d)
+		declareNeeds(d)
 	}
 	if b.owner != nil {
 		obj.SetOwnerReferences([]metav1.OwnerReference{*b.owner})
 	}
-	err := b.Client.Create(b.ctx(), obj, client.FieldOwner(b.Manager))
+	manager := b.Manager
+	if b.BornLongAgo {
+		manager = "" // the in-memory store then records none
+	}
+	err := b.Client.Create(b.ctx(), obj, client.FieldOwner(manager))
 	if apierrors.IsAlreadyExists(err) {
 		err = b.rewrite(obj)
 	}
@@ -188,7 +198,7 @@ func (b *Builder) deployment(container, selector, more string, args ...string) *
 			Containers:     []corev1.Container{{Name: container, Image: image, Args: args}},
 		}},
 	}
-	d.Labels = b.set("rook-version=v1.20.6,ceph-version=" + Version)
+	d.Labels = b.set("rook-version=" + b.release() + ",ceph-version=" + b.cephVersion())
 	maps.Copy(d.Labels, d.Spec.Template.Labels)
 	d.Annotations = map[string]string{"banzaicloud.com/last-applied": "{}"}
 	return d

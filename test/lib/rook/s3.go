@@ -48,23 +48,33 @@ func (b *Builder) S3() {
 	user("my-user", "USER", "display-name=my+user")
 	publish(b.resource("CephObjectStoreUser", "my-user", `store: my-store, displayName: my user`, `info: {secretName: `+userSecret+`}`), userSecret, "USER")
 
-	account := b.resource("CephObjectStoreAccount", "team", `store: my-store`, `accountID: `+accountID)
-	b.request(adminKey, "POST /admin/account?name=team&id="+accountID)
-	user(string(account.owner.UID), "ROOT", "display-name=root-team&account-root=true&account-id="+accountID)
-	publish(account, "rook-ceph-object-root-user-team", "ROOT")
+	if !b.Before(20) {
+		account := b.resource("CephObjectStoreAccount", "team", `store: my-store`, `accountID: `+accountID)
+		b.request(adminKey, "POST /admin/account?name=team&id="+accountID)
+		user(string(account.owner.UID), "ROOT", "display-name=root-team&account-root=true&account-id="+accountID)
+		publish(account, "rook-ceph-object-root-user-team", "ROOT")
+	}
 
 	const metadata = `metadata: {finalizers: [objectbucket.io/finalizer], labels: {bucket-provisioner: $NS.ceph.rook.io-bucket}}, `
 	const store = `objectStoreName: my-store, objectStoreNamespace: $NS`
-	b.object("storage.k8s.io/v1 StorageClass bucket", `provisioner: $NS.ceph.rook.io/bucket, reclaimPolicy: Delete, parameters: {`+store+`}`)
+	provisioner := "$NS.ceph.rook.io/bucket"
+	if b.BornLongAgo {
+		provisioner = "ceph.rook.io/bucket"
+	}
+	config := ""
+	if b.Before(17) {
+		config = "additionalConfig: {bucketMaxSize: 1Gi}"
+	}
+	b.object("storage.k8s.io/v1 StorageClass bucket", `provisioner: %s, reclaimPolicy: Delete, parameters: {`+store+`}`, provisioner)
 	claim := b.object("objectbucket.io/v1alpha1 ObjectBucketClaim photos",
-		`%s spec: {storageClassName: bucket, bucketName: photos, objectBucketName: obc-$NS-photos}, status: {phase: Bound}`,
-		strings.Replace(metadata, "labels: {", "labels: {bucket-notification-uploads: uploads, ", 1))
+		`%s spec: {storageClassName: bucket, bucketName: photos, objectBucketName: obc-$NS-photos, %s}, status: {phase: Bound}`,
+		strings.Replace(metadata, "labels: {", "labels: {bucket-notification-uploads: uploads, ", 1), config)
 	owner := "obc-" + b.ns() + "-photos-" + string(claim.GetUID())
 	user(owner, "CLAIM", "max-buckets=1&display-name="+owner)
 	b.request("CLAIM", "PUT /photos")
 	b.object("objectbucket.io/v1alpha1 ObjectBucket obc-"+b.ns()+"-photos", metadata+`status: {phase: Bound}, spec: {storageClassName: bucket, reclaimPolicy: Delete,
-		claimRef: {namespace: $NS, name: photos, uid: %q}, endpoint: {bucketHost: %s, bucketPort: 80, bucketName: photos}, additionalState: {cephUser: %s, `+store+`}}`,
-		claim.GetUID(), host, owner)
+		claimRef: {namespace: $NS, name: photos, uid: %q}, endpoint: {bucketHost: %s, bucketPort: 80, bucketName: photos, %s}, additionalState: {cephUser: %s, `+store+`}}`,
+		claim.GetUID(), host, config, owner)
 	own := b.ownedBy(claim)
 	own.object("v1 Secret photos", metadata+`type: Opaque, data: %s`, b.json(secret("AWS_ACCESS_KEY_ID", "CLAIM", "AWS_SECRET_ACCESS_KEY", "secret").Data))
 	own.object("v1 ConfigMap photos", metadata+`data: {BUCKET_NAME: photos, BUCKET_HOST: %s, BUCKET_PORT: "80", BUCKET_REGION: "", BUCKET_SUBREGION: ""}`, host)

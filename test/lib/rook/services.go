@@ -18,6 +18,7 @@ func (b *Builder) NFS() {
 	own.keyring(name, "client.nfs-ganesha.my.a", auth.Caps{"mon": "allow r", "osd": "allow rw pool=.nfs namespace=my"})
 	d := b.daemon("nfs", "my-a", "ceph_nfs=my,instance=a")
 	d.Spec.Template.Spec.Containers[0].Name, d.Spec.Strategy = "nfs-ganesha", rollingUpdate()
+	own.object("v1 ConfigMap "+name, `data: {config: "NFS_CORE_PARAM {}"}`)
 	own.create(name, d)
 	own.object("v1 Service "+name, `spec: {selector: %s, ports: [{name: nfs, port: 2049, targetPort: 2049, protocol: TCP}, {name: nfs-metrics, port: 9587, targetPort: 9587, protocol: TCP}]}`,
 		b.json(d.Spec.Selector.MatchLabels))
@@ -41,9 +42,9 @@ func (b *Builder) Mirrors() {
 // NVMeOF adds one NVMe-oF gateway, which uses the admin key.
 func (b *Builder) NVMeOF() {
 	const name, image = "rook-ceph-nvmeof-gw-a", "quay.io/ceph/nvmeof:1.5"
-	own := b.resource("CephNVMeOFGateway", "gw", `group: g, instances: 1, image: "`+image+`"`, "")
-	b.Pool(".nvmeof", "nvmeof-meta")
-	b.do(nvmegw.Group{Pool: ".nvmeof", Name: "g"}.Register(name))
+	own := b.resource("CephNVMeOFGateway", "gw", `pool: gateways, group: g, instances: 1, image: "`+image+`"`, "")
+	b.Pool("gateways", "rbd")
+	b.do(nvmegw.Group{Pool: "gateways", Name: "g"}.Register(name))
 	b.Sim.Ceph.NVMeBeacon(name, cephtest.NVMeGateway{State: nvmegw.Available})
 	d := b.deployment("nvmeof-gateway", "app=rook-ceph-nvmeof,rook_cluster=$NS,nvmeof=gw-a,ceph_daemon_id=gw-a", "app.kubernetes.io/part-of=gw")
 	d.Spec.Template.Spec.Containers[0].Image = image

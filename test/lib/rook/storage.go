@@ -49,7 +49,9 @@ func (b *Builder) Pool(name, application string) {
 // profile creates the ClientProfile that is named after a hash of the namespace and suffix.
 func (b *Builder) profile(suffix, fields string) (clusterID string) {
 	clusterID = fmt.Sprintf("%.16x", sha256.Sum256([]byte(b.ns()+suffix)))
-	b.object("csi.ceph.io/v1 ClientProfile "+clusterID, `spec: {cephConnectionRef: {name: $NS}, %s}`, fields)
+	if !b.Before(18) {
+		b.object("csi.ceph.io/v1 ClientProfile "+clusterID, `spec: {cephConnectionRef: {name: $NS}, %s}`, fields)
+	}
 	return clusterID
 }
 
@@ -66,18 +68,24 @@ func (b *Builder) Block() {
 
 	caps := auth.Caps{"mon": "profile rbd, allow r", "osd": "profile rbd pool=replicapool"}
 	key := b.user("client.example", "", caps)
-	b.resource("CephClient", "example", `caps: `+b.json(caps), `info: {secretName: rook-ceph-client-example}, cephx: `+firstKey).
-		create("rook-ceph-client-example", secret("example", key, "userID", "example", "userKey", key))
+	pairs := []string{"example", key, "userID", "example", "userKey", key}
+	if b.Before(18) {
+		pairs = append(pairs, "adminID", "example", "adminKey", key)
+	}
+	b.resource("CephClient", "example", `caps: `+b.json(caps), `info: {secretName: rook-ceph-client-example}, `+b.cephx("$KEY")).
+		create("rook-ceph-client-example", secret(pairs...))
 }
 
 // File adds the filesystem myfs and its subvolume group.
 func (b *Builder) File() {
+	replay := !b.Before(19) // older releases run a standby in any case
 	own := b.resource("CephFilesystem", "myfs",
-		`metadataPool: {`+poolSpec+`}, dataPools: [{name: replicated, `+poolSpec+`}], metadataServer: {activeCount: 1, activeStandby: true}`, `cephx: {daemon: `+firstKey+`}`)
+		`metadataPool: {`+poolSpec+`}, dataPools: [{name: replicated, `+poolSpec+`}], metadataServer: {activeCount: 1, activeStandby: `+b.json(replay)+`}`,
+		b.cephx("{daemon: $KEY}"))
 	b.Pool("myfs-metadata", "cephfs")
 	b.Pool("myfs-replicated", "cephfs")
 	b.do(fs.Create("myfs", "myfs-metadata", "myfs-replicated"))
-	b.do(fs.Set("myfs", "allow_standby_replay", true))
+	b.do(fs.Set("myfs", "allow_standby_replay", replay))
 	b.do(fs.Set("myfs", "standby_count_wanted", 1))
 	for _, id := range []string{"myfs-a", "myfs-b"} {
 		own.keyring("rook-ceph-mds-"+id, "mds."+id, auth.Caps{"mon": "allow profile mds", "mds": "allow", "osd": "allow *"})
@@ -125,7 +133,7 @@ func (b *Builder) metadataPool(name string) {
 func (b *Builder) store(store, spec string, site rgw.Site) {
 	name, entity := "rook-ceph-rgw-"+store, "client.rgw."+strings.ReplaceAll(store, "-", ".")+".a"
 	endpoint := "http://" + name + "." + b.ns() + ".svc:80"
-	own := b.resource("CephObjectStore", store, spec+`, gateway: {instances: 1, port: 80}`, `info: {endpoint: "`+endpoint+`"}, cephx: {daemon: `+firstKey+`}`)
+	own := b.resource("CephObjectStore", store, spec+`, gateway: {instances: 1, port: 80}`, `info: {endpoint: "`+endpoint+`"}, `+b.cephx("{daemon: $KEY}"))
 	b.Pool(site.Zone+".rgw.buckets.data", "rgw")
 	for _, suffix := range []string{"control", "meta", "log", "otp", "buckets.index", "buckets.non-ec"} {
 		b.metadataPool(site.Zone + ".rgw." + suffix)

@@ -303,7 +303,7 @@ func found(node *Node) []device.Found {
 	for _, d := range node.Disks {
 		for _, v := range d.Volumes {
 			out = append(out, device.Found{OSD: v.OSD, Path: "/dev/" + v.VG + "/" + v.Name, Mode: "lvm", Encrypted: v.Encrypted,
-				VG: v.VG, LV: v.Name, LVUUID: v.UUID, LVSize: v.Size, Devices: []string{d.Path}})
+				VG: v.VG, LV: v.Name, LVUUID: v.UUID, LVSize: v.Size, DeviceClass: v.Class, Devices: []string{d.Path}})
 		}
 		if d.OSD == nil {
 			continue

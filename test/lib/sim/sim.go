@@ -72,6 +72,8 @@ type World struct {
 	// Versions maps images to the Ceph version ("19.2.3") that their version pod and daemons
 	// report, overriding Image.
 	Versions map[string]string
+	// ContainerFails optionally keeps the new pods of a Deployment from becoming ready, although their daemon runs.
+	ContainerFails func(*appsv1.Deployment) bool
 	// Clock supplies the times in statuses; nil means real time.
 	Clock  func() time.Time
 	mu     sync.Mutex
@@ -517,6 +519,9 @@ func (w *World) deployment(ctx context.Context, d *appsv1.Deployment, pods []cor
 			if up, err = w.monUp(ctx, p, up); err != nil {
 				return err
 			}
+		}
+		if w.ContainerFails != nil && !healthy(p) && w.ContainerFails(d) {
+			up = false
 		}
 		if err := w.podStatus(ctx, p, up); err != nil {
 			return err

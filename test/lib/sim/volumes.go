@@ -19,6 +19,8 @@ type Volume struct {
 	VG, Name, UUID string
 	Size           uint64
 	Encrypted      bool
+	// Class is the tag ceph.crush_device_class.
+	Class string
 }
 
 // volume of an OSD in a role; nil for none.
