@@ -310,7 +310,7 @@ func (s *Observed) explainMoves(step *kit.Wait) *kit.Wait {
 	if len(ids) == 0 || s.State.Paused || !s.State.Quorum {
 		return step
 	}
-	w := ptr.Deref(step, kit.Wait{Reason: "MonsChanging", Message: "a mon moves only while all are in quorum and none restarts", For: 5 * time.Second})
+	w := ptr.Deref(step, kit.Wait{Reason: "MonsChanging", Message: "mons are replaced one at a time, starting from a full quorum", For: 5 * time.Second})
 	w.Message = s.describeMoves(ids) + "; " + w.Message
 	return &w
 }
