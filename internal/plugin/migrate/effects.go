@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	appsv1 "k8s.io/api/apps/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -16,6 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/kit"
 )
@@ -51,7 +51,7 @@ func (in *Installation) checkCharts(r *Report) {
 	for _, cl := range all[*cephv1.CephCluster](in, "") {
 		if in.templated(cl) && valueAt[string](in.given[clusterChart], "rookDefaults") == "" {
 			r.Unsupported.add(cl, false, "if you switch the chart %s, add {rookDefaults: %s, %s} to keep its StorageClasses and Ceph version",
-				clusterChart, in.rookDefaults(cl), imageValue(cl.Spec.CephVersion.Image))
+				clusterChart, in.rookDefaults(), imageValue(cl.Spec.CephVersion.Image))
 		}
 	}
 	for _, d := range all[*csiv1.Driver](in, "") {
@@ -64,12 +64,10 @@ func (in *Installation) checkCharts(r *Report) {
 	}
 }
 
-// rookDefaults returns the minor release of Rook that has written a cluster's daemons, such as "v1.20".
-func (in *Installation) rookDefaults(cl *cephv1.CephCluster) string {
-	for _, d := range all[*appsv1.Deployment](in, cl.Namespace) {
-		if v, err := version.ParseGeneric(d.Labels["rook-version"]); err == nil {
-			return fmt.Sprintf("v%d.%d", v.Major(), v.Minor())
-		}
+// rookDefaults returns the installation's release as a value of the cluster chart, such as "v1.20".
+func (in *Installation) rookDefaults() string {
+	if release := in.release(); release != 0 {
+		return "v" + release.String()
 	}
 	return "<the version of Rook's chart>"
 }
@@ -86,10 +84,13 @@ func imageValue(image string) string {
 // checkVersion refuses the version of a chart of Rook that cannot be adopted. A range is left to the check of the cluster.
 func (c chart) checkVersion(text string) findings {
 	v, err := version.ParseGeneric(text)
-	if err != nil || c == driversChart || v.Major() != 1 || v.Minor() >= 14 {
+	if err != nil || c == driversChart || v.Major() != 1 {
 		return nil
 	}
-	return findings{c.finding(true, fmt.Sprintf("Rook %s cannot be adopted; upgrade to Rook 1.14 first", text))}
+	if refusal := former.Release(v.Minor()).Refusal(); refusal != "" {
+		return findings{c.finding(true, refusal)}
+	}
+	return nil
 }
 
 // ignoredByRook finds the values of the cluster chart that have no effect in Rook's chart, but do in this one.

@@ -19,6 +19,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -53,12 +54,12 @@ func TestCheckOfValuesAlone(t *testing.T) {
 	const flux = "{kind: HelmRelease, metadata: {name: a}, spec: {chart: {spec: {chart: %s, version: %s}}, %s}}"
 	for values, want := range map[string][]string{
 		fmt.Sprintf(flux, operatorChart, "v1.14.0", "valuesFrom: [{name: b}]"):            {"Blockers: none", "Could not read:\n  HelmRelease a: valuesFrom;", "!Ready"},
-		fmt.Sprintf(flux, operatorChart, "v1.13.10", ""):                                  {"Blockers:\n  chart rook-ceph: Rook v1.13.10 cannot", "Not ready"},
+		fmt.Sprintf(flux, operatorChart, "v1.13.10", ""):                                  {"Blockers:\n  chart rook-ceph: Rook 1.13 is too old", "Not ready"},
 		fmt.Sprintf(flux, operatorChart, "0.1.0", `values: {logLevel: "${LEVEL:=INFO}"}`): {"Blockers: none", "variables such as ${LEVEL"},
 		fmt.Sprintf(flux, driversChart, "1.0.1", ""):                                      {"Blockers: none", "Could not read:\n  the cluster"},
 
 		"{kind: Application, spec: {source: {chart: rook-ceph, targetRevision: v1.12.x, helm: {valueFiles: [a], parameters: [{}]}}}}": {
-			"v1.12.x cannot", "valueFiles, parameters;",
+			"Rook 1.12 is too old", "valueFiles, parameters;",
 		},
 		"logLevel: INFO\n---\nmonitoring: {enabled: true}": {"their chart is not known"},
 		"toolbox: {enabled: true}":                         {"warnings: none"},
@@ -88,7 +89,7 @@ const fromCharts = `
 
 func TestCheckOfChartsAgainstTheCluster(t *testing.T) {
 	s := runtime.NewScheme()
-	if err := errors.Join(scheme.AddToScheme(s), cephv1.AddToScheme(s), csiv1.AddToScheme(s)); err != nil {
+	if err := errors.Join(scheme.AddToScheme(s), cephv1.AddToScheme(s), csiv1.AddToScheme(s), bucketv1alpha1.AddToScheme(s)); err != nil {
 		t.Fatal(err)
 	}
 	const tolerant = "operatorConfig: {driverSpecDefaults: {nodePlugin: {tolerations: [{operator: Exists}]}}}"
