@@ -35,13 +35,13 @@ type Ref struct {
 
 // Store is a session with a service. A key is base64 text, and that text is the LUKS passphrase.
 // Every request has a timeout. A Store is not safe for concurrent use.
+//
+// Keys are only added. A clone from an etcd snapshot cannot be told from its original, so any key may be in use.
 type Store interface {
 	// Get returns a key and its ID, or ErrNotFound.
 	Get(ctx context.Context, ref Ref) (key, id string, err error)
-	// Put stores a key. It replaces one without an ID, not necessarily atomically.
+	// Put stores a key under a name that Get has not found.
 	Put(ctx context.Context, name, key string) error
-	// Delete deletes all versions of a key. It succeeds if there is none.
-	Delete(ctx context.Context, ref Ref) error
 	// Validity returns the lifetime of the credential, or the zero value if it is unlimited or unknown.
 	Validity(ctx context.Context) Validity
 	Close(ctx context.Context)

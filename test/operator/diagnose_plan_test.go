@@ -200,7 +200,7 @@ func (v vandal) Observe(ctx context.Context, cl *cephv1.CephCluster) (bool, erro
 	_, toolErr := c.Objects.(tool.Runner).Run(ctx, tool.Call{Program: "rbd", Args: []string{"namespace", "create", "--pool=vms", "--namespace=x"}})
 	_, httpErr := v.WrapGateways(nil).RoundTrip(httptest.NewRequest(http.MethodPost, "/", strings.NewReader("Action=DeleteTopic")))
 	keys, _ := v.KMS(ctx, kms.Config{})
-	for i, err := range []error{keys.Put(ctx, "k", "v"), keys.Delete(ctx, kms.Ref{}), toolErr, httpErr, ceph.Discard(c.Ceph.Mon(ctx, ceph.Cmd("osd set", "key", "noout"))), c.Objects.WriteObject(ctx, ceph.Object{Pool: "vms", Name: "x"}, nil)} {
+	for i, err := range []error{keys.Put(ctx, "k", "v"), toolErr, httpErr, ceph.Discard(c.Ceph.Mon(ctx, ceph.Cmd("osd set", "key", "noout"))), c.Objects.WriteObject(ctx, ceph.Object{Pool: "vms", Name: "x"}, nil)} {
 		if err == nil || !strings.Contains(err.Error(), "refused in a dry run") {
 			v.t.Errorf("write %d: %v", i, err)
 		}

@@ -88,12 +88,6 @@ func (a *azure) Put(ctx context.Context, name, key string) error {
 	return a.shorten(err)
 }
 
-// Delete leaves purging to the vault's retention policy.
-func (a *azure) Delete(ctx context.Context, ref kms.Ref) error {
-	_, err := a.client.DeleteSecret(ctx, kms.Prefix+ref.Name, nil)
-	return ignoreNotFound(a.shorten(err))
-}
-
 func (a *azure) Validity(context.Context) kms.Validity { return a.certificate }
 
 func (*azure) Close(context.Context) {}

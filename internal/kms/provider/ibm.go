@@ -33,7 +33,6 @@ const (
 )
 
 type ibmKey struct {
-	ID      string `json:"id"`
 	State   int    `json:"state"`
 	Payload []byte `json:"payload"`
 }
@@ -100,7 +99,6 @@ func (k *ibm) Get(ctx context.Context, ref kms.Ref) (key, id string, err error) 
 	return passphrase(found.Payload), "", nil
 }
 
-// Put deletes the previous key first: standard keys are immutable, and aliases are unique.
 func (k *ibm) Put(ctx context.Context, name, key string) error {
 	body, err := json.Marshal(map[string]any{
 		"metadata":  map[string]any{"collectionType": ibmKeyType, "collectionTotal": 1},
@@ -109,19 +107,8 @@ func (k *ibm) Put(ctx context.Context, name, key string) error {
 	if err != nil {
 		return err
 	}
-	if err := k.Delete(ctx, kms.Ref{Name: name}); err != nil {
-		return err
-	}
 	_, err = k.call(ctx, http.MethodPost, "", body)
 	return err
-}
-
-func (k *ibm) Delete(ctx context.Context, ref kms.Ref) error {
-	found, err := k.find(ctx, ref.Name)
-	if err == nil {
-		_, err = k.call(ctx, http.MethodDelete, "/"+url.PathEscape(found.ID), nil)
-	}
-	return ignoreNotFound(err)
 }
 
 func (*ibm) Validity(context.Context) kms.Validity { return kms.Validity{} }

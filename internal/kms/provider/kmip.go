@@ -99,28 +99,6 @@ func (k *kmipStore) Put(ctx context.Context, name, key string) error {
 	return err
 }
 
-func (k *kmipStore) Delete(ctx context.Context, ref kms.Ref) (err error) {
-	ids := []string{ref.ID}
-	if ref.ID == "" {
-		ids, err = k.locate(ctx, ref.Name)
-	}
-	for _, id := range ids {
-		// Some servers activate keys on their own, and an active key cannot be destroyed. For any
-		// other key this fails.
-		_, _ = k.client.Revoke(id).WithRevocationReasonCode(kmip.RevocationReasonCodeCessationOfOperation).ExecContext(ctx)
-		if _, err := k.client.Destroy(id).ExecContext(ctx); ignoreNotFound(err) != nil && !k.destroyed(ctx, id) {
-			return err
-		}
-	}
-	return err
-}
-
-// destroyed reports whether only the metadata of a key is left, which a server may keep.
-func (k *kmipStore) destroyed(ctx context.Context, id string) bool {
-	got, err := k.client.GetAttributes(id, kmip.AttributeNameState).ExecContext(ctx)
-	return err == nil && len(got.Attribute) == 1 && got.Attribute[0].AttributeValue == kmip.StateDestroyed
-}
-
 func (k *kmipStore) Validity(context.Context) kms.Validity { return k.certificate }
 
 func (k *kmipStore) Close(context.Context) {

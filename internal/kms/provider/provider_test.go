@@ -73,15 +73,8 @@ func contract(t *testing.T, s kms.Store) string {
 	check(s.Put(ctx, "kept", kept))
 	expect(ref, "")
 	check(s.Put(ctx, ref.Name, key))
-	if ref.ID = expect(ref, key); ref.ID == "" {
-		key = newKey(128)
-		check(s.Put(ctx, ref.Name, key))
-	}
+	ref.ID = expect(ref, key)
 	expect(ref, key)
-	for _, r := range []kms.Ref{ref, ref, {Name: ref.Name}} {
-		check(s.Delete(ctx, r))
-		expect(r, "")
-	}
 	expect(kms.Ref{Name: "kept"}, kept)
 	return kept
 }
@@ -162,9 +155,8 @@ listener "tcp" {
 	})
 	check(root.Sys().Mount("rook", &api.MountInput{Type: "kv"}))
 	check(root.Sys().PutPolicy("osd", `
-path "rook/*" { capabilities = ["create", "read", "update", "delete"] }
-path "secret/data/*" { capabilities = ["create", "read", "update"] }
-path "secret/metadata/*" { capabilities = ["delete"] }`))
+path "rook/*" { capabilities = ["create", "read"] }
+path "secret/data/*" { capabilities = ["create", "read"] }`))
 	issue := func(ttl string) string {
 		return must(root.Auth().Token().Create(&api.TokenCreateRequest{Policies: []string{"osd"}, TTL: ttl})).Auth.ClientToken
 	}
@@ -181,7 +173,7 @@ path "secret/metadata/*" { capabilities = ["delete"] }`))
 
 	const name = "rook-ceph-osd-encryption-key-kept"
 	for _, c := range []struct{ path, version, stored string }{
-		{"", "", "secret/data/"}, {"secret/", "v2", "secret/data/"}, {"secret/a/b", "", "secret/data/a/b/"}, {"rook", "", "rook/"}, {"rook/a", "v1", "rook/a/"},
+		{"", "", "secret/data/"}, {"secret/c/", "v2", "secret/data/c/"}, {"secret/a/b", "", "secret/data/a/b/"}, {"rook", "", "rook/"}, {"rook/a", "v1", "rook/a/"},
 	} {
 		key := contract(t, must(dial(token, "VAULT_BACKEND_PATH", c.path, "VAULT_BACKEND", c.version)))
 		if got := fmt.Sprint(must(root.Logical().Read(c.stored + name)).Data); !strings.Contains(got, "map["+name+":"+key+"]") {
@@ -202,7 +194,7 @@ path "secret/metadata/*" { capabilities = ["delete"] }`))
 	must(root.Logical().Write("auth/k8s/role/osd", map[string]any{"bound_service_account_names": "rook-ceph-osd", "bound_service_account_namespaces": "ns", "policies": "osd"}))
 	encode := func(s string) string { return base64.RawURLEncoding.EncodeToString([]byte(s)) }
 	write(dir, "jwt", encode(`{"alg":"RS256"}`)+"."+encode(fmt.Sprintf(`{"iat":%d,"kubernetes.io":{"namespace":"ns","serviceaccount":{"name":"rook-ceph-osd","uid":"1"}}}`, time.Now().Unix()))+"."+encode("signature"))
-	session := must(dial("", "VAULT_AUTH_MOUNT_PATH", "k8s", "VAULT_AUTH_KUBERNETES_ROLE", "osd"))
+	session := must(dial("", "VAULT_BACKEND_PATH", "secret/d", "VAULT_AUTH_MOUNT_PATH", "k8s", "VAULT_AUTH_KUBERNETES_ROLE", "osd"))
 	contract(t, session)
 	session.Close(ctx)
 
@@ -253,10 +245,9 @@ database_path=%[2]s/db
 	if got, _, err := s.Get(ctx, kms.Ref{Name: "unnamed", ID: id}); got != key {
 		t.Errorf("by ID alone, as for Rook's keys: %q, %v", got, err)
 	}
-	must(s.(*kmipStore).client.Activate(id).Exec())
-	check(s.Delete(ctx, kms.Ref{Name: "kept"}))
+	must(s.(*kmipStore).client.Destroy(id).Exec())
 	if _, _, err := s.Get(ctx, kms.Ref{ID: id}); !errors.Is(err, kms.ErrNotFound) {
-		t.Errorf("an active key was not destroyed: %v", err)
+		t.Errorf("a destroyed key gives %v, want ErrNotFound", err)
 	}
 }
 
@@ -326,14 +317,12 @@ func TestFakeAzure(t *testing.T) {
 			secrets[name] = body.Value
 		case secrets[name] == "":
 			return 404, `{"error":{"code":"SecretNotFound"}}`
-		case r.Method == http.MethodDelete:
-			delete(secrets, name)
 		}
 		return 200, fmt.Sprintf(`{"value":%q}`, secrets[name])
 	})}
 	c, _ := certificateFor(t, must(rsa.GenerateKey(rand.Reader, 2048)))
 	c.Cert, c.Details = slices.Concat(c.Cert, c.Key), map[string]string{"AZURE_VAULT_URL": "https://ceph.vault.azure.net", "AZURE_TENANT_ID": "tenant", "AZURE_CLIENT_ID": "app"}
-	if key := contract(t, must(dialAzure(c, client))); secrets["rook-ceph-osd-encryption-key-kept"] != key || len(secrets) != 1 {
+	if key := contract(t, must(dialAzure(c, client))); secrets["rook-ceph-osd-encryption-key-kept"] != key || len(secrets) != 2 {
 		t.Errorf("the vault holds %v", secrets)
 	}
 	wrapped := `{"rook-ceph-osd-encryption-key-rook":"a+b/c="}`
@@ -372,20 +361,17 @@ func TestFakeIBM(t *testing.T) {
 			}
 			payloads[k.Aliases[0]] = k.Payload
 			return 201, "{}"
-		case r.Method == http.MethodDelete && strings.HasPrefix(name, "id-"):
-			delete(payloads, name[3:])
-			return 204, ""
 		case payloads[name] == "":
 			return 404, "{}"
 		}
 		return 200, fmt.Sprintf(`{"resources":[{"id":"id-%s","state":1,"payload":%q}]}`, name, payloads[name])
 	})}
 	c := kms.Config{Token: "sesame", Details: map[string]string{"IBM_KP_SERVICE_INSTANCE_ID": "instance"}}
-	if key := contract(t, must(dialIBM(t.Context(), c, client))); payloads["kept"] != key || len(payloads) != 1 {
+	if key := contract(t, must(dialIBM(t.Context(), c, client))); payloads["kept"] != key || len(payloads) != 2 {
 		t.Errorf("the instance holds %v", payloads)
 	}
 	c.Details["IBM_KP_SERVICE_INSTANCE_ID"] = "other"
-	wantError(t, must(dialIBM(t.Context(), c, client)).Delete(t.Context(), kms.Ref{Name: "kept"}), "401")
+	wantError(t, must(dialIBM(t.Context(), c, client)).Put(t.Context(), "new", newKey(32)), "401")
 	c.Token = "wrong"
 	_, err := dialIBM(t.Context(), c, client)
 	wantError(t, err, "IBM_KP_SERVICE_API_KEY")

@@ -106,7 +106,8 @@ func vaultError(err error) error {
 }
 
 // path returns the API path of a key. endpoint applies only to KV version 2.
-func (v *vault) path(endpoint, name string) string {
+func (v *vault) path(name string) string {
+	endpoint := "data"
 	if !v.v2 {
 		endpoint = ""
 	}
@@ -114,7 +115,7 @@ func (v *vault) path(endpoint, name string) string {
 }
 
 func (v *vault) Get(ctx context.Context, ref kms.Ref) (key, id string, err error) {
-	s, err := v.client.Logical().ReadWithContext(ctx, v.path("data", ref.Name))
+	s, err := v.client.Logical().ReadWithContext(ctx, v.path(ref.Name))
 	if err != nil || s == nil {
 		return "", "", cmp.Or(vaultError(err), kms.ErrNotFound)
 	}
@@ -132,23 +133,9 @@ func (v *vault) Put(ctx context.Context, name, key string) error {
 	body := map[string]any{kms.Prefix + name: key}
 	if v.v2 {
 		// With check-and-set, a request that timed out cannot overwrite a later one.
-		old, err := v.client.Logical().ReadWithContext(ctx, v.path("data", name))
-		if err != nil {
-			return vaultError(err)
-		}
-		options := map[string]any{"cas": 0}
-		if old != nil {
-			metadata, _ := old.Data["metadata"].(map[string]any)
-			options["cas"] = metadata["version"]
-		}
-		body = map[string]any{"data": body, "options": options}
+		body = map[string]any{"data": body, "options": map[string]any{"cas": 0}}
 	}
-	_, err := v.client.Logical().WriteWithContext(ctx, v.path("data", name), body)
-	return vaultError(err)
-}
-
-func (v *vault) Delete(ctx context.Context, ref kms.Ref) error {
-	_, err := v.client.Logical().DeleteWithContext(ctx, v.path("metadata", ref.Name))
+	_, err := v.client.Logical().WriteWithContext(ctx, v.path(name), body)
 	return vaultError(err)
 }
 

@@ -105,7 +105,6 @@ func (readOnlyCeph) RemoveOmapKey(context.Context, ceph.Object, string, ceph.Rew
 type readOnlyKMS struct{ kms.Store }
 
 func (readOnlyKMS) Put(context.Context, string, string) error { return errWrite }
-func (readOnlyKMS) Delete(context.Context, kms.Ref) error     { return errWrite }
 
 // readOnlyHTTP guards the requests to object stores.
 type readOnlyHTTP struct{ next http.RoundTripper }

@@ -10,7 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// DiscardConfirmation is the value of names.DiscardKeyAnnotation that permits deleting the key.
+// DiscardConfirmation is the value of names.DiscardKeyAnnotation that permits deleting the key's Secret.
 const DiscardConfirmation = "yes-really-destroy-data"
 
 // Discarded reports whether a key's Secret permits its deletion.

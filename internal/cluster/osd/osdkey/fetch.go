@@ -28,8 +28,6 @@ func Keys(ctx context.Context, dial kms.Dial, data map[string][]byte) (map[strin
 	}
 	defer store.Close(ctx)
 	keys := map[string]string{}
-	// In this order a rotation that ends meanwhile is harmless: the next key is deleted only after
-	// it has become the current one.
 	files := []string{wire.NextKey, wire.CurrentKey}
 	for i, ref := range []*kms.Ref{r.Next, &r.Current} {
 		if ref == nil {

@@ -52,8 +52,8 @@ const (
 // SecretName returns the name of the Secret for an OSD's data PVC.
 func SecretName(pvc string) string { return kms.Prefix + pvc }
 
-// Record says where the keys of an OSD are. A key is named here before it is stored, and until
-// after it is deleted, so no crash orphans one. Pods keep their operator image across updates, so
+// Record says where the keys of an OSD are. A key is named here before it is stored,
+// so no crash loses one. Pods keep their operator image across updates, so
 // earlier releases must be able to read it.
 type Record struct {
 	KMS     kms.Config `json:"kms,omitzero"`
@@ -65,10 +65,6 @@ type Record struct {
 	Next            *kms.Ref `json:"next,omitempty"`
 	NextFingerprint string   `json:"nextFingerprint,omitempty"`
 	NextInstalled   bool     `json:"nextInstalled,omitempty"`
-	// Previous is the key before the current one, if keys have IDs. Backups of the Secret refer to it.
-	Previous *kms.Ref `json:"previous,omitempty"`
-	// Retired is what a finished rotation has yet to delete.
-	Retired *kms.Ref `json:"retired,omitempty"`
 	// Since is when the latest rotation began, or else when the record was created.
 	Since time.Time `json:"since"`
 	// Rotated is when the latest rotation ended, or zero if there was none.
@@ -114,11 +110,6 @@ func (s inline) Get(_ context.Context, ref kms.Ref) (key, id string, err error) 
 
 func (s inline) Put(_ context.Context, name, key string) error {
 	s.data[s.field(name)] = []byte(key)
-	return nil
-}
-
-func (s inline) Delete(_ context.Context, ref kms.Ref) error {
-	delete(s.data, s.field(ref.Name))
 	return nil
 }
 

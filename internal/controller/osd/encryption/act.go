@@ -7,8 +7,8 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -110,15 +110,6 @@ func (t *transaction) setCurrent(fingerprint string) {
 	}
 }
 
-func (t *transaction) delete(ctx context.Context, refs ...*kms.Ref) error {
-	for _, ref := range slices.DeleteFunc(refs, func(r *kms.Ref) bool { return r == nil }) {
-		if err := kit.Step(ctx, "kms", "deleting "+ref.Name, func(ctx context.Context) error { return t.store.Delete(ctx, *ref) }); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func storeCurrent(ctx context.Context, t *transaction) error {
 	fingerprint, err := t.ensure(ctx, &t.record.Current, t.record.New)
 	t.setCurrent(fingerprint)
@@ -138,46 +129,41 @@ func move(ctx context.Context, t *transaction) error {
 	return err
 }
 
+// nameNext begins a rotation. The name has a random part because a clone of the cluster has the same schedule.
+func nameNext(_ context.Context, t *transaction) error {
+	suffix := make([]byte, 4)
+	if _, err := io.ReadFull(t.random, suffix); err != nil {
+		return err
+	}
+	t.record.Next = &kms.Ref{Name: fmt.Sprintf("%s-%d-%x", t.pvc, t.now.Unix(), suffix)}
+	t.record.Since = t.now.UTC()
+	delete(t.secret.Data, osdkey.NextField)
+	return nil
+}
+
 func storeNext(ctx context.Context, t *transaction) (err error) {
 	t.record.Next = new(*t.record.Next)
 	t.record.NextFingerprint, err = t.ensure(ctx, t.record.Next, true)
 	return err
 }
 
-// promote makes the next key the current one: by ID, or else by copying it to the usual name.
+// promote makes the next key the current one. In a KMS, the replaced key stays as it is.
 func promote(ctx context.Context, t *transaction) error {
 	r := &t.record
 	key, _, err := get(ctx, t.store, *r.Next, r.NextFingerprint)
 	if err != nil {
 		return err
 	}
-	if r.Next.ID != "" {
-		r.Retired, r.Previous, r.Current = r.Previous, new(r.Current), *r.Next
+	if r.KMS.Provider() == kms.Secrets {
+		t.secret.Data[osdkey.KeyField] = []byte(key)
+		delete(t.secret.Data, osdkey.NextField)
 	} else {
-		r.Retired = r.Next
-		_, err = t.put(ctx, r.Current, key)
+		r.Current = *r.Next
 	}
 	t.setCurrent(r.NextFingerprint)
 	setChecked(&t.secret.ObjectMeta, r.Since) // by the rotation's Job
 	r.Next, r.NextFingerprint, r.NextInstalled, r.Rotated = nil, "", false, t.now.UTC()
-	return err
-}
-
-func deleteRetired(ctx context.Context, t *transaction) error {
-	if err := verify(ctx, t.store, t.secret, t.record); err != nil {
-		return err
-	}
-	retired := t.record.Retired
-	t.record.Retired = nil
-	return t.delete(ctx, retired)
-}
-
-func deleteAll(ctx context.Context, t *transaction) error {
-	// A different key under this name or ID is someone else's.
-	if err := verify(ctx, t.store, t.secret, t.record); errors.Is(err, errChanged) {
-		return err
-	}
-	return t.delete(ctx, t.record.Retired, t.record.Previous, t.record.Next, &t.record.Current)
+	return nil
 }
 
 // Confirm implements kit.Confirmer for volumeGone.
@@ -212,7 +198,7 @@ func (c *Controller) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.A
 		}
 		f := failure(a.record.KMS, err)
 		w := problem{f.Reason, f.Message}.wait(a.pvc)
-		w.Hint = "the credential must permit creating, reading, updating and deleting keys"
+		w.Hint = "the credential must permit creating and reading keys"
 		return kit.Waiting(*w)
 	}
 	if a.secret.Data[osdkey.RecordField], err = json.Marshal(a.record); err != nil {

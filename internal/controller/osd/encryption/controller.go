@@ -1,8 +1,9 @@
 // Package encryption creates, checks, rotates and deletes the keys of encrypted OSDs on PVCs. Its
 // state is one Secret per OSD: see package osdkey.
 //
-// A rotation stores the next key beside the current one, has a Job install it on the volumes, makes
-// it the current key and deletes the leftover. Pods try both keys, so an OSD can start at any point.
+// A rotation stores the next key beside the current one, has a Job install it on the volumes, and makes
+// it the current key. Pods try both keys, so an OSD can start at any point. No key in a KMS is ever overwritten or
+// deleted: see kms.Store.
 //
 // The replaced key opens the volumes until the next rotation, which waits for rotationInterval. So a
 // backup of the Secret works for at least that long.

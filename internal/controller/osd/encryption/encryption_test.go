@@ -36,7 +36,7 @@ func pvc0() *corev1.PersistentVolumeClaim {
 	return &corev1.PersistentVolumeClaim{ObjectMeta: meta("0")}
 }
 
-// settled checks that the key is where Rook would look for it. No other exists, except the previous one in KMIP.
+// settled checks that pods get the newest key. A KMS also still has the first one, where Rook would look for it.
 func settled(w *world) {
 	w.t.Helper()
 	w.expect(kit.ReasonSucceeded, "")
@@ -47,12 +47,12 @@ func settled(w *world) {
 		w.want(held == w.volumes["0"] && len(s.Data) == 2, "the Secret holds %s", s.Data)
 		return
 	}
-	keys := w.keys
-	if held != "" && w.volumes["0"] != w.first["0"] {
-		w.want(w.slots["0"][keys[0].value], "the KMS has lost the previous key: %v", keys)
-		keys = keys[1:]
-	}
-	w.want(len(keys) == 1 && keys[0].value == w.volumes["0"] && keys[0].id == held && (held != "" || keys[0].name == "0"), "the KMS holds %v, the Secret %q", w.keys, held)
+	first := w.keys[0]
+	w.want(first.value == w.first["0"] && (held != "" || first.name == "0"), "the KMS holds %v, want the first key in its place", w.keys)
+	newest := w.keys[len(w.keys)-1]
+	w.want(newest.value == w.volumes["0"] && newest.id == held, "the KMS holds %v and the Secret %q, want the newest key", w.keys, held)
+	key, err := w.fetch("0", wire.CurrentKey)
+	w.want(key == newest.value, "a pod does not get the newest key: %v", err)
 }
 
 func rotated(w *world) {
@@ -72,7 +72,8 @@ func lifecycle(provider string) kittest.Scenario {
 		delete(w.volumes, "0")
 		w.remove(osd0())
 	}, func(w *world) {
-		w.want(len(w.keys) == 0 && len(w.store.All()) == 2, "left: %v, %v", w.keys, w.store.All())
+		w.want(len(w.store.All()) == 2, "left: %v, want only the cluster and its credential", w.store.All())
+		w.want(provider == kms.Secrets || len(w.keys) == 2, "the KMS holds %v, want both keys", w.keys)
 	})
 }
 
@@ -108,15 +109,11 @@ func TestKeysOutliveEverythingUnlessDiscarded(t *testing.T) {
 		w.ok(w.c.Create(w.t.Context(), pvc0())) // without labels, as when it was preserved
 		w.discard("0", true)
 	}, func(w *world) {
-		w.want(len(w.keys) == 1, "the key of an existing PVC was deleted")
+		w.want(w.secret("0") != nil, "the key of an existing PVC was deleted")
 		delete(w.volumes, "0")
 		w.discard("0", false)
-		w.down = true
 	}, func(w *world) {
-		w.want(w.secret("0") != nil, "the key was forgotten while the KMS was down")
-		w.down = false
-	}, func(w *world) {
-		w.want(len(w.keys) == 0 && w.secret("0") == nil, "the key is left")
+		w.want(len(w.keys) == 1 && w.secret("0") == nil, "the KMS holds %v, want the key there and no Secret", w.keys)
 	})
 }
 
@@ -217,7 +214,7 @@ func TestManyKeys(t *testing.T) {
 	}, (*world).rotateSoon, func(w *world) {
 		all := slices.AppendSeq(slices.Collect(maps.Values(w.first)), maps.Values(w.volumes))
 		slices.Sort(all)
-		w.want(len(slices.Compact(all)) == 2*n && len(w.keys) == n, "not every OSD has had two keys of its own")
+		w.want(len(slices.Compact(all)) == 2*n && len(w.keys) == 2*n, "not every OSD has had two keys of its own")
 		w.gets = 0
 	}, func(w *world) {
 		w.want(w.gets >= 4 && w.gets < 2*n, "%d reads in two idle minutes", w.gets)

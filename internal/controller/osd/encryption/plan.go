@@ -210,7 +210,7 @@ func ownership(cl *cephv1.CephCluster, keys []*key) []kit.Condition {
 		return []kit.Condition{{Type: names.ConditionEncryptionKeysOwned}}
 	}
 	return []kit.Condition{{Type: names.ConditionEncryptionKeysOwned, Status: metav1.ConditionFalse, Reason: reasonRestored, Message: fmt.Sprintf(
-		"the keys of PVC %s are not rotated or deleted in the KMS, because this cluster may be a clone of one that uses them; "+
+		"the keys of PVC %s are not rotated, because this cluster may be a clone of one that uses them; "+
 			"if that is gone for good, run `kubectl -n %s annotate secrets -l %s %s-`", kit.Few(pvcs), cl.Namespace, osdkey.PVCLabel, names.KeyOwnerAnnotation)}}
 }
 
@@ -311,12 +311,13 @@ func (p *planner) next(k *key) kit.Action {
 		return p.change(k, k.movedTo(p.Desired), "updating the KMS settings of", move)
 	case p.nothingToMove(k):
 		return p.change(k, k.movedTo(p.Desired), "updating the KMS settings of", nil)
-	case discarded && !k.inUse() && k.shared():
-		event := kit.Event{Reason: "KeyRetained", Message: "left the key of PVC " + k.PVC + " in " + r.KMS.String() + ": " + sharedMessage}
-		return kit.WithEvent{Event: event, Then: erase(labelled)}
-	case discarded && !k.inUse() && !k.Stored.Down && k.Stored.Reason != reasonChanged:
+	case discarded && !k.inUse() && r.KMS.Provider() != kms.Secrets:
+		message := fmt.Sprintf("left the keys of PVC %s in %s, the last one as %s; delete them there unless a clone of this cluster, or its original, uses them",
+			k.PVC, r.KMS, cmp.Or(r.Current.ID, r.Current.Name))
+		return kit.WithEvent{Event: kit.Event{Reason: "KeyRetained", Message: message}, Then: erase(labelled)}
+	case discarded && !k.inUse() && k.Stored.Reason != reasonChanged:
 		event := kit.Event{Reason: "KeyDeleted", Message: "deleted the key of PVC " + k.PVC + " from " + r.KMS.String()}
-		return kit.WithEvent{Event: event, Then: erase(p.change(k, r, "deleting", deleteAll))}
+		return kit.WithEvent{Event: event, Then: erase(labelled)}
 	case !reflect.DeepEqual(labelled.secret.ObjectMeta, k.Secret.ObjectMeta) || !bytes.Equal(k.Proposed, k.Secret.Data[osdkey.ProposedField]):
 		return labelled
 	case discarded || access.Stopping(p.cluster):
@@ -422,11 +423,9 @@ func (p *planner) check(k *key) {
 func (p *planner) rotate(k *key) kit.Action {
 	switch r := *k.Record; {
 	case k.shared():
-		if k.inUse() && (p.schedule != nil || r.Next != nil || r.Retired != nil) {
+		if k.inUse() && (p.schedule != nil || r.Next != nil) {
 			p.report(k, reasonRotation, sharedMessage+"; if none does, remove the annotation "+names.KeyOwnerAnnotation+" from the Secret")
 		}
-	case r.Retired != nil:
-		return p.change(k, r, "deleting the leftover of", deleteRetired)
 	case r.NextInstalled:
 		return kit.WithEvent{Event: kit.Event{Reason: "KeyRotated", Message: "rotated the key of PVC " + k.PVC}, Then: p.change(k, r, "replacing", promote)}
 	case k.OSD == nil:
@@ -442,9 +441,7 @@ func (p *planner) rotate(k *key) kit.Action {
 		p.report(k, reasonRotation, rookPodMessage)
 	case !p.busy && k.running() && p.followsSpec(k):
 		p.busy = true
-		// Azure reserves the name of a deleted secret, so each rotation needs its own.
-		r.Next, r.Since = &kms.Ref{Name: fmt.Sprintf("%s-%d", k.PVC, p.Now.Unix())}, p.Now.UTC()
-		return p.change(k, r, "rotating", nil)
+		return p.change(k, r, "rotating", nameNext)
 	}
 	return nil
 }

@@ -30,9 +30,7 @@ var errChanged = errors.New("the stored key is not the one that its Secret has r
 // reading is the result of reading an OSD's keys. Reason is empty on success.
 type reading struct {
 	Reason, Message string
-	// Down means that the whole service failed.
-	Down     bool
-	Validity kms.Validity
+	Validity        kms.Validity
 	// Current is the fingerprint of the key that pods get as the current one, or "" if that is unknown.
 	Current string
 }
@@ -115,8 +113,7 @@ func (s *session) read(ctx context.Context, dial kms.Dial, purpose string, secre
 		return result
 	}
 	result := failure(r.KMS, err)
-	result.Down = s.down != nil
-	if result.Reason != reasonUnavailable && !result.Down && !r.New {
+	if result.Reason != reasonUnavailable && s.down == nil && !r.New {
 		if key, _, err := s.store.Get(ctx, r.Current); err == nil {
 			result.Current = wire.Fingerprint(key)
 		}
@@ -164,7 +161,7 @@ func (c *Controller) readKeys(ctx context.Context, o *Observed) {
 		}
 		k.Record, k.Stored = &r, read("stored ", k.Secret, r)
 		// A rotation ends with the provider that it began with.
-		if o.Invalid == "" && !r.KMS.Equal(o.Desired) && (r.KMS.Provider() == o.Desired.Provider() || r.Next == nil && r.Retired == nil) {
+		if o.Invalid == "" && !r.KMS.Equal(o.Desired) && (r.KMS.Provider() == o.Desired.Provider() || r.Next == nil) {
 			k.Moved = new(read("moved ", k.Secret, k.movedTo(o.Desired)))
 			if r.KMS.Provider() == kms.Secrets && k.rookPod() {
 				k.Moved = &reading{Reason: reasonRefused, Message: rookPodMessage}
@@ -182,7 +179,7 @@ func (c *Controller) readKeys(ctx context.Context, o *Observed) {
 func (k *key) movedTo(c kms.Config) osdkey.Record {
 	r := *k.Record
 	if r.KMS.Provider() != c.Provider() {
-		r.Current, r.Previous = kms.Ref{Name: k.PVC}, nil
+		r.Current = kms.Ref{Name: k.PVC}
 	}
 	r.KMS = c
 	return r

@@ -97,20 +97,14 @@ func (s fakeStore) Get(_ context.Context, ref kms.Ref) (key, id string, err erro
 	return "", "", kms.ErrNotFound
 }
 
-// Put registers a new object each time, as KMIP does, or replaces a key in two steps, as IBM's does.
-func (s fakeStore) Put(ctx context.Context, name, key string) error {
+// Put fails the test if the name is taken.
+func (s fakeStore) Put(_ context.Context, name, key string) error {
+	s.want(!slices.ContainsFunc(s.keys, s.is(kms.Ref{Name: name})), "the key %s is overwritten, want only new names", name)
 	k := storedKey{service: s.config.String(), name: name, value: key}
 	if s.puts++; s.config.Provider() == kms.KMIP {
 		k.id = strconv.Itoa(s.puts)
-	} else if err := kit.Step(ctx, "kms", "making room for "+name, func(ctx context.Context) error { return s.Delete(ctx, kms.Ref{Name: name}) }); err != nil {
-		return err
 	}
 	s.keys = append(s.keys, k)
-	return nil
-}
-
-func (s fakeStore) Delete(_ context.Context, ref kms.Ref) error {
-	s.keys = slices.DeleteFunc(s.keys, s.is(ref))
 	return nil
 }
 
