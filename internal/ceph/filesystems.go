@@ -30,12 +30,20 @@ type Tree interface {
 	// LayoutPool returns the data pool named by the layout of a file or directory, or "" if it
 	// has no layout of its own.
 	LayoutPool(path string, dir bool) (string, error)
-	// Clients describes the mounted clients, except mgrs and Mount itself: "client.4123 on n1".
-	Clients() ([]string, error)
+	// Clients returns the mounted clients, except mgrs, the mirror daemon and Mount itself.
+	Clients() ([]MountedClient, error)
 }
 
 // DirEntry is one entry of a directory.
 type DirEntry struct {
 	Name string
 	Dir  bool
+}
+
+// MountedClient is a client that has a session with a filesystem.
+type MountedClient struct {
+	// Name describes it: "client.4123 on n1".
+	Name string
+	// User is the ID of its cephx user, as the client reports it: "csi-cephfs-node".
+	User string
 }

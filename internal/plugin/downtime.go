@@ -93,7 +93,7 @@ func (p *Plugin) StopCluster(ctx context.Context, w Target, force bool) (none Ou
 	if force || c.Annotations[names.StopAnnotation] == downtime.Force {
 		value = downtime.Force
 	} else if downtime.StateOf(c).Phase != downtime.Stopping {
-		p.Progress("Clients without a PVC, such as those of S3 or outside Kubernetes, are not detected. Stop them first.")
+		p.Progress("Clients of S3, NFS and RBD that have no PVC are not detected. Stop them first.")
 		if err := p.Await(ctx, func(ctx context.Context) (string, error) { return p.podsWithVolumes(ctx, c) }); err != nil {
 			return none, fmt.Errorf("%w; nothing was changed", err)
 		}

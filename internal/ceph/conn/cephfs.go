@@ -87,7 +87,7 @@ func (t tree) LayoutPool(path string, dir bool) (string, error) {
 	return string(pool), nil
 }
 
-func (t tree) Clients() ([]string, error) {
+func (t tree) Clients() ([]ceph.MountedClient, error) {
 	// Every client has a session with rank 0, which holds the root directory.
 	out, _, err := t.m.MdsCommand(t.name+":0", [][]byte{[]byte(`{"prefix":"session ls","format":"json"}`)})
 	if err != nil {
@@ -102,13 +102,14 @@ func (t tree) Clients() ([]string, error) {
 		Metadata map[string]any `json:"client_metadata"`
 	}]("session ls", out)
 	const mgr = 16 // CEPH_ENTITY_TYPE_MGR
-	var clients []string
+	var clients []ceph.MountedClient
 	for _, s := range sessions {
 		// The mirror daemon mounts every mirrored filesystem, and only reads.
 		if s.Auth.Type != mgr && s.Metadata["entity_id"] != "fs-mirror" && s.Metadata[sessionTag] == nil && s.State != "closed" {
-			clients = append(clients, fmt.Sprintf("client.%d on %v", s.ID, s.Metadata["hostname"]))
+			user, _ := s.Metadata["entity_id"].(string)
+			clients = append(clients, ceph.MountedClient{Name: fmt.Sprintf("client.%d on %v", s.ID, s.Metadata["hostname"]), User: user})
 		}
 	}
-	slices.Sort(clients)
+	slices.SortFunc(clients, func(a, b ceph.MountedClient) int { return strings.Compare(a.Name, b.Name) })
 	return clients, err
 }

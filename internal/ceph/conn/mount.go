@@ -35,7 +35,7 @@ type treeRequest struct {
 
 type treeReply struct {
 	Entries   []ceph.DirEntry
-	Clients   []string
+	Clients   []ceph.MountedClient
 	Pool, Err string
 }
 
@@ -122,7 +122,7 @@ func (t remoteTree) LayoutPool(path string, dir bool) (string, error) {
 	return r.Pool, err
 }
 
-func (t remoteTree) Clients() ([]string, error) {
+func (t remoteTree) Clients() ([]ceph.MountedClient, error) {
 	r, err := t.call(treeRequest{Op: opClients})
 	return r.Clients, err
 }

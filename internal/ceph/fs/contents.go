@@ -130,9 +130,9 @@ func FindLayout(ctx context.Context, f ceph.Filesystems, name, pool string) (str
 	return found, nil
 }
 
-// Clients describes the clients that have a filesystem mounted.
-func Clients(ctx context.Context, f ceph.Filesystems, name string) ([]string, error) {
-	var clients []string
+// Clients returns the clients that have a filesystem mounted.
+func Clients(ctx context.Context, f ceph.Filesystems, name string) ([]ceph.MountedClient, error) {
+	var clients []ceph.MountedClient
 	err := f.Mount(ctx, name, func(t ceph.Tree) (err error) {
 		clients, err = t.Clients()
 		return err

@@ -105,7 +105,9 @@ func findClients(ctx context.Context, f *cephv1.CephFilesystem, cluster access.C
 		return fmt.Errorf("not all ranks are active; to remove the daemons anyway, run `ceph fs fail %s`", f.Name)
 	}
 	clients, err := fs.Clients(ctx, ceph.FilesystemsOf(cluster.Ceph), f.Name)
-	found.Add("mounted", clients...)
+	for _, c := range clients {
+		found.Add("mounted", c.Name)
+	}
 	return err
 }
 

@@ -1,7 +1,7 @@
 // Package shutdown carries out planned downtime: it stops and starts a whole cluster, and keeps the OSDs of
 // nodes in maintenance in.
 //
-// A stop is the one exception to the disruption budget. It waits until no volume is attached, pauses all other
+// A stop is the one exception to the disruption budget. It waits until no volume is attached or mounted, pauses all other
 // controllers with names.StopStateAnnotation, lets the stops in flight end, and scales the daemons to zero in
 // stages. Each step follows from the Deployments, so either direction can be interrupted or reversed at any point.
 // Once the other controllers are paused, every wait for Ceph has a time limit.
@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/consumers"
@@ -73,6 +74,10 @@ type Observed struct {
 	Ceph        *cephState
 	CephErr     error
 	Filesystems fs.Map
+	// Mounted describes the clients of the filesystems. It omits NFS servers, which the stop ends itself. NFSMounted
+	// says whether one of those has a session.
+	Mounted    []string
+	NFSMounted bool
 }
 
 // New implements kit.Controller.
@@ -99,7 +104,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		observed.NoEvictions, err = c.Budget(ctx, cl, nil).NoEvictions(ctx)
 	}
 	if err == nil && observed.needsCeph(phase) {
-		observed.CephErr = c.readCeph(ctx, cl, phase != downtime.Running, &observed)
+		observed.CephErr = c.readCeph(ctx, cl, phase != downtime.Running, unforced && len(observed.Attached) == 0, &observed)
 	}
 	if err == nil && phase == downtime.Stopping && unforced && observed.flushIsNext() {
 		observed.Attached, err = c.attached(ctx, cl) // a pod may have started since the stop began
@@ -153,7 +158,7 @@ func (c *Controller) inFlight(ctx context.Context, cl *cephv1.CephCluster) ([]st
 	return append(grants.Holders(), slices.Sorted(maps.Values(kube.DiskWriters(jobs.Items, nil)))...), nil
 }
 
-func (c *Controller) readCeph(ctx context.Context, cl *cephv1.CephCluster, paused bool, observed *Observed) error {
+func (c *Controller) readCeph(ctx context.Context, cl *cephv1.CephCluster, paused, withClients bool, observed *Observed) error {
 	reader := c.Reader
 	if paused {
 		reader = reader.IgnoringPause()
@@ -163,15 +168,45 @@ func (c *Controller) readCeph(ctx context.Context, cl *cephv1.CephCluster, pause
 		return err
 	}
 	state, err := readCeph(ctx, cluster, stopRecord, paused)
-	if err == nil && (paused || len(state.Changes.Filesystems) > 0) {
+	if err == nil && (paused || withClients || len(state.Changes.Filesystems) > 0) {
 		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
 		defer cancel()
 		observed.Filesystems, err = fs.New(cluster.Ceph).Dump(ctx)
 	}
-	if err == nil {
-		observed.Ceph = &state
+	if err != nil {
+		return err
+	}
+	observed.Ceph = &state
+	underWay := downtime.StateOf(cl).Phase == downtime.Stopping && slices.ContainsFunc(observed.Daemons, held)
+	clientsMatter := !underWay || observed.flushIsNext()
+	if withClients && clientsMatter {
+		observed.Mounted, observed.NFSMounted, err = readClients(ctx, cluster, observed.Filesystems)
 	}
 	return err
+}
+
+// readClients returns Observed.Mounted and NFSMounted, as far as it gets. Only a filesystem that serves can be asked,
+// and no other is taken down.
+func readClients(ctx context.Context, cluster access.Cluster, filesystems fs.Map) (mounted []string, byNFS bool, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for _, f := range filesystems.Filesystems {
+		if !f.MDSMap.Serving() || f.MDSMap.Offline() {
+			continue
+		}
+		sessions, err := fs.Clients(ctx, ceph.FilesystemsOf(cluster.Ceph), f.MDSMap.FSName)
+		if err != nil {
+			return mounted, byNFS, fmt.Errorf("listing the clients of filesystem %s: %w", f.MDSMap.FSName, err)
+		}
+		for _, session := range sessions {
+			if strings.HasPrefix(session.User, "nfs.") || strings.HasPrefix(session.User, "nfs-ganesha.") {
+				byNFS = true
+			} else {
+				mounted = append(mounted, f.MDSMap.FSName+" by "+kit.Clip(session.Name, 100))
+			}
+		}
+	}
+	return mounted, byNFS, nil
 }
 
 // Teardown implements kit.Controller. The next CephCluster of a retained cluster finds the record.

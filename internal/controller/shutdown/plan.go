@@ -88,6 +88,8 @@ func (o Observed) needsCeph(phase downtime.Phase) bool {
 	return !monsHeld && (phase != downtime.Stopping || current <= osds)
 }
 
+func (o Observed) inUse() bool { return len(o.Attached)+len(o.Mounted) > 0 }
+
 // flushIsNext reports whether the next step of a stop may take a filesystem down.
 func (o Observed) flushIsNext() bool {
 	current, _ := o.stopping()
@@ -138,9 +140,11 @@ func (o Observed) next(cl *cephv1.CephCluster) kit.Plan {
 	state, value := downtime.StateOf(cl), cl.Annotations[names.StopAnnotation]
 	active := state.Phase != downtime.Running || slices.ContainsFunc(o.Daemons, held)
 	switch requested := downtime.Requested(cl); {
+	case state.Phase == downtime.Stopping && len(o.Mounted) > 0 && !slices.ContainsFunc(o.Daemons, held):
+		return o.enter(cl, downtime.Starting, "Starting", "postponing the stop, because a filesystem is mounted")
 	case requested && state.Phase == downtime.Stopping:
 		return o.stop(cl, o.Now.Sub(state.Since).Abs(), value == downtime.Force)
-	case requested && (len(o.Attached) == 0 || active && state.Phase != downtime.Starting):
+	case requested && (!o.inUse() || active && state.Phase != downtime.Starting):
 		return o.enter(cl, downtime.Stopping, "Stopping", "stopping all daemons")
 	case state.Phase == downtime.Starting:
 		return o.start(cl, o.Now.Sub(state.Since).Abs() >= startTimeout)
@@ -148,12 +152,18 @@ func (o Observed) next(cl *cephv1.CephCluster) kit.Plan {
 		return o.enter(cl, downtime.Starting, "Starting", "starting all daemons")
 	}
 	p := o.undo(cl, false)
-	if value == downtime.Stop {
+	switch {
+	case len(o.Mounted) > 0:
+		p.Wait = &kit.Wait{
+			Reason: "FilesystemsMounted", Message: "the stop waits for mounted filesystems: " + kit.Few(o.Mounted), Blocked: true, For: 10 * time.Second,
+			Hint: "unmount them, or run kubectl castellan -n " + cl.Namespace + " cluster stop --force",
+		}
+	case value == downtime.Stop:
 		p.Wait = &kit.Wait{
 			Reason: "VolumesInUse", Message: "the stop waits for attached volumes: " + kit.Few(o.Attached), Blocked: true, For: 5 * time.Second,
 			Hint: "stop their pods, which kubectl castellan -n " + cl.Namespace + " cluster stop names",
 		}
-	} else if value != "" && value != "false" {
+	case value != "" && value != "false":
 		p.Wait = &kit.Wait{
 			Reason: "InvalidRequest", Message: fmt.Sprintf("annotation %s has the value %q, which is ignored", names.StopAnnotation, value),
 			Hint: "set it to true or force, or remove it", Blocked: true, For: pollIdle,
@@ -193,7 +203,7 @@ func (o Observed) stop(cl *cephv1.CephCluster, elapsed time.Duration, force bool
 		return p
 	case o.Ceph != nil:
 		// Taking a filesystem down closes its sessions. Clients that are left behind can reconnect otherwise.
-		do, flushing := o.prepare(cl, patient && current == metadataServers && len(o.Attached) == 0)
+		do, flushing := o.prepare(cl, patient && current == metadataServers && !o.inUse() && !o.NFSMounted)
 		if len(do) > 0 {
 			return o.step(reason, "preparing Ceph for the stop of the "+current.String(), do...)
 		}

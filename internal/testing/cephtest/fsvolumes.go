@@ -94,7 +94,7 @@ func (c *Cluster) RemoveFiles(fs, root string) {
 	c.withFilesystem(fs, func(f *filesystem) { f.removeAll(root) })
 }
 
-// SetClients sets the clients that have a filesystem mounted.
+// SetClients sets the clients that have a filesystem mounted. Each is named after its user.
 func (c *Cluster) SetClients(fs string, clients ...string) {
 	c.withFilesystem(fs, func(f *filesystem) { f.clients = clients })
 }
@@ -134,7 +134,12 @@ func (f *filesystem) ReadDir(dir string, limit int) ([]ceph.DirEntry, error) {
 
 func (f *filesystem) LayoutPool(p string, _ bool) (string, error) { return f.files[p].pool, nil }
 
-func (f *filesystem) Clients() ([]string, error) { return slices.Clone(f.clients), nil }
+func (f *filesystem) Clients() (clients []ceph.MountedClient, _ error) {
+	for _, user := range f.clients {
+		clients = append(clients, ceph.MountedClient{Name: user, User: user})
+	}
+	return clients, nil
+}
 
 // volumeCommand is a command of the mgr's volumes module. run gets the path of the group, or of
 // the subvolume if one is named.

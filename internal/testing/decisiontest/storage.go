@@ -103,7 +103,12 @@ type tree struct {
 	s *Storage
 }
 
-func (t tree) Clients() ([]string, error) { return t.s.Clients, nil }
+func (t tree) Clients() (clients []ceph.MountedClient, _ error) {
+	for _, user := range t.s.Clients {
+		clients = append(clients, ceph.MountedClient{Name: user, User: user})
+	}
+	return clients, nil
+}
 
 func (t tree) ReadDir(path string, _ int) (entries []ceph.DirEntry, err error) {
 	if path != "/" {
