@@ -15,6 +15,13 @@ rules:
   - apiGroups: [""]
     resources: [persistentvolumes]
     verbs: [get, watch, patch]
+  - apiGroups: [""]
+    resources: [persistentvolumeclaims]
+    verbs: [get, list, watch, patch]
+  # An event on a PVC says why it is not protected.
+  - apiGroups: [events.k8s.io]
+    resources: [events]
+    verbs: [create, patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -53,21 +60,23 @@ spec:
     - expression: oldObject.spec.?csi.?driver.orValue('').endsWith('.csi.ceph.com')
       message: the operator changes only volumes of the Ceph CSI drivers
     - expression: >-
-        'castellan.ceph.io/retention' in oldObject.metadata.?labels.orValue({}) || oldObject.spec.persistentVolumeReclaimPolicy == 'Delete'
+        oldObject.spec.persistentVolumeReclaimPolicy == 'Delete' ||
+        oldObject.metadata.?labels[?'castellan.ceph.io/deleted-pvc'].orValue('none') == oldObject.spec.?claimRef.?uid.orValue('') ||
+        (object.spec.persistentVolumeReclaimPolicy == 'Retain' && !('castellan.ceph.io/deleted-pvc' in object.metadata.?labels.orValue({})))
       message: the operator does not change a volume that a user has retained
     - expression: >-
         [object, oldObject].all(o, dyn(o).spec.all(k, k == 'persistentVolumeReclaimPolicy' || dyn(object).spec[?k] == dyn(oldObject).spec[?k])) &&
-        [object, oldObject].all(o, o.metadata.?annotations.orValue({}).all(k, k in ["castellan.ceph.io/expires-at","castellan.ceph.io/deleted-claim","castellan.ceph.io/undeleting"] ||
+        [object, oldObject].all(o, o.metadata.?annotations.orValue({}).all(k, k in ["castellan.ceph.io/expires-at","castellan.ceph.io/undeleting"] ||
         object.metadata.?annotations[?k] == oldObject.metadata.?annotations[?k])) &&
-        [object, oldObject].all(o, o.metadata.?labels.orValue({}).all(k, k in ["castellan.ceph.io/retention"] ||
+        [object, oldObject].all(o, o.metadata.?labels.orValue({}).all(k, k in ["castellan.ceph.io/retention","castellan.ceph.io/deleted-pvc"] ||
         object.metadata.?labels[?k] == oldObject.metadata.?labels[?k])) &&
         object.metadata.?finalizers == oldObject.metadata.?finalizers && object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences
-      message: the operator changes only the reclaim policy and its own label and annotations
+      message: the operator changes only the reclaim policy and its own labels and annotations
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: castellan-protected-volumes
+  name: castellan-pvc-finalizer
   labels:
     operator: rook
     storage-backend: ceph
@@ -76,26 +85,22 @@ metadata:
 spec:
   failurePolicy: Fail
   matchConstraints:
-    objectSelector:
-      matchExpressions: [{key: castellan.ceph.io/retention, operator: Exists}]
     resourceRules:
-      - {apiGroups: [""], apiVersions: [v1], operations: [UPDATE, DELETE], resources: [persistentvolumes]}
+      - {apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [persistentvolumeclaims]}
   matchConditions:
-    - name: person-or-tool
+    - name: operator-elsewhere
       expression: >-
-        !['system:kube-', 'system:serviceaccount:kube-system:'].exists(s, request.userInfo.username.startsWith(s)) &&
-        ![':rook-ceph-system', '-ctrlplugin-sa', '-provisioner-sa'].exists(s, request.userInfo.username.endsWith(s))
-    - name: retained
-      expression: oldObject.spec.persistentVolumeReclaimPolicy == 'Retain'
+        request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':rook-ceph-system') &&
+        !authorizer.group('').resource('persistentvolumeclaims').namespace(request.namespace).check('delete').allowed()
   validations:
-    - expression: request.operation != 'DELETE' || request.userInfo.username.startsWith('system:serviceaccount:')
-      message: >-
-        this would leave the data in Ceph. Delete the PVC and run kubectl castellan volume purge, or
-        to keep the data, first remove the label castellan.ceph.io/retention
-    - expression: request.operation != 'UPDATE' || object != oldObject
-      message: >-
-        this changes nothing, and the volume still expires after its PVC is deleted. To retain it for good,
-        remove the label castellan.ceph.io/retention
+    - expression: >-
+        object.spec == oldObject.spec &&
+        object.metadata.?labels == oldObject.metadata.?labels &&
+        object.metadata.?annotations == oldObject.metadata.?annotations &&
+        object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
+        object.metadata.?finalizers.orValue([]).filter(f, f != 'castellan.ceph.io/undelete') ==
+        oldObject.metadata.?finalizers.orValue([]).filter(f, f != 'castellan.ceph.io/undelete')
+      message: outside its namespaces the operator changes only the finalizer castellan.ceph.io/undelete of a PVC
 ---
 # The operator cannot give a volume to another PVC, or delete one that a user has retained.
 apiVersion: admissionregistration.k8s.io/v1
@@ -111,16 +116,16 @@ spec:
   policyName: castellan-volume-retention
   validationActions: [Deny]
 ---
-# A protected volume looks retained, but expires. Stop the two mistakes that this invites.
+# Outside its namespaces, which are those where it may delete PVCs, the operator changes only its finalizer.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: castellan-protected-volumes
+  name: castellan-pvc-finalizer
   labels:
     operator: rook
     storage-backend: ceph
     app.kubernetes.io/name: rook-ceph
     app.kubernetes.io/part-of: rook-ceph-operator
 spec:
-  policyName: castellan-protected-volumes
+  policyName: castellan-pvc-finalizer
   validationActions: [Deny]

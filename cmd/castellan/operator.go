@@ -369,6 +369,11 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 		Dial: p.dial,
 	}}
 	deps.MemoryWarning, deps.RetainsVolumes = p.memory.Warning, s.volumes
+	if s.volumes {
+		if deps.PVCs, err = cachePVCs(mgr); err != nil {
+			return err
+		}
+	}
 	selected, err := selectControllers(controllers(deps, files), p.flags.controllers)
 	if err != nil {
 		return err

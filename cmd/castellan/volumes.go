@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -11,14 +12,46 @@ import (
 	toolscache "k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/castellan-storage/castellan/internal/controller/retention"
+	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 // retainsVolumes reports whether the operator has the optional role in deploy/undelete.yaml.
 func retainsVolumes(ctx context.Context, c client.Client) (bool, error) {
-	return mayAll(ctx, c, "", "", "persistentvolumes", "patch", "get", "list", "watch")
+	for _, resource := range []string{"persistentvolumes", "persistentvolumeclaims"} {
+		if ok, err := mayAll(ctx, c, "", "", resource, "patch", "get", "list", "watch"); !ok {
+			return false, err
+		}
+	}
+	return true, nil
 }
+
+// cachePVCs adds a cache of the PVCs of all namespaces to a manager.
+func cachePVCs(mgr manager.Manager) (none retention.PVCs, _ error) {
+	opts := kube.CacheOptions(kube.CacheConfig{Strip: retention.StripPVC})
+	opts.HTTPClient = mgr.GetHTTPClient()
+	opts.Scheme = mgr.GetScheme()
+	opts.Mapper = mgr.GetRESTMapper()
+	pvcs, err := cache.New(mgr.GetConfig(), opts)
+	if err != nil {
+		return none, fmt.Errorf("creating the cache of PVCs: %w", err)
+	}
+	if err := mgr.Add(earlyCache{pvcs}); err != nil {
+		return none, fmt.Errorf("adding the cache of PVCs: %w", err)
+	}
+	changes := source.Kind[client.Object](pvcs, &corev1.PersistentVolumeClaim{}, &handler.EnqueueRequestForObject{})
+	return retention.PVCs{Reader: pvcs, Changes: changes}, nil
+}
+
+// earlyCache is a cache that the manager starts with its own, before any controller.
+type earlyCache struct{ cache.Cache }
+
+// GetCache is how the manager recognizes it.
+func (c earlyCache) GetCache() cache.Cache { return c.Cache }
 
 // cacheOwnVolumes keeps the PersistentVolumes of other drivers out of a cache. No selector can do that.
 func cacheOwnVolumes(opts *cache.Options) {

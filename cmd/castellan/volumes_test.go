@@ -10,6 +10,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -80,14 +81,37 @@ func TestRetention(t *testing.T) {
 		spec := applycorev1.PersistentVolumeSpec().WithPersistentVolumeReclaimPolicy(corev1.PersistentVolumeReclaimRetain)
 		return c.Apply(ctx, applycorev1.PersistentVolume(applied.Name).WithSpec(spec), client.FieldOwner("user"))
 	}
-	const protected = "Retain map[castellan.ceph.io/retention:1s] map[other:kept]"
+	pvcs := map[string]*corev1.PersistentVolumeClaim{}
+	for _, pv := range []*corev1.PersistentVolume{expiring, applied} {
+		pvc := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: pv.Name}, Spec: corev1.PersistentVolumeClaimSpec{
+			VolumeName: pv.Name, AccessModes: pv.Spec.AccessModes, Resources: corev1.VolumeResourceRequirements{Requests: pv.Spec.Capacity},
+		}}
+		if err := c.Create(ctx, pvc); err != nil {
+			t.Fatal(err)
+		}
+		pvcs[pv.Name] = pvc
+	}
+	bind := func(pv *corev1.PersistentVolume) func() error {
+		return func() error {
+			pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "default", Name: pv.Name, UID: pvcs[pv.Name].UID}
+			return c.Update(ctx, pv)
+		}
+	}
+	deletePVC := func() error {
+		pvc := pvcs[expiring.Name]
+		unused := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":["`+names.UndeleteFinalizer+`"]}}`))
+		return cmp.Or(c.Delete(ctx, pvc), c.Patch(ctx, pvc, unused))
+	}
+	const protected = "Delete map[castellan.ceph.io/retention:1s] map[other:kept]"
+	retained := fmt.Sprintf("Retain map[%s:%s castellan.ceph.io/retention:1s] map[other:kept]", names.DeletedPVCLabel, pvcs[expiring.Name].UID)
 	for _, step := range []struct {
 		pv   *corev1.PersistentVolume
 		do   func() error
 		want string
 	}{
-		{expiring, enter(expiring, corev1.VolumeBound), protected}, {expiring, enter(expiring, corev1.VolumeReleased), "Delete map[] map[other:kept]"},
-		{applied, enter(applied, corev1.VolumeBound), protected}, {applied, retain, "Retain map[] map[other:kept]"},
+		{expiring, bind(expiring), protected}, {expiring, deletePVC, retained},
+		{expiring, enter(expiring, corev1.VolumeReleased), "Delete map[] map[other:kept]"},
+		{applied, bind(applied), protected}, {applied, retain, "Retain map[] map[other:kept]"},
 	} {
 		pv := step.pv
 		if err := step.do(); err != nil {

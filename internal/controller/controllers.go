@@ -69,8 +69,9 @@ type Deps struct {
 	Net networks.Net
 	// Namespaces are those whose clusters the operator manages. Empty means all.
 	Namespaces []string
-	// RetainsVolumes says that the operator may watch and patch PersistentVolumes.
+	// RetainsVolumes says that the operator may watch and patch PersistentVolumes and PVCs. PVCs is set only then.
 	RetainsVolumes bool
+	PVCs           retention.PVCs
 	// MemoryWarning is as in status.Controller.
 	MemoryWarning func() string
 }
@@ -133,7 +134,7 @@ func Ceph(d Deps) []kit.Definition {
 		retention.DefineReport(r, d.RetainsVolumes),
 	}
 	if d.RetainsVolumes {
-		all = append(all, retention.Define(r))
+		all = append(all, retention.Define(r), retention.DefineProtection(r, d.PVCs))
 	}
 	return keepServing(fenceProviders(all))
 }

@@ -49,7 +49,7 @@ const (
 	// +on=CephCluster +setBy=user
 	SkipCleanupAnnotation = "castellan.ceph.io/skip-cleanup-hosts"
 
-	// DiscardKeyAnnotation deletes a key whose PVC and OSD are gone. Its value must be "yes-really-destroy-data".
+	// DiscardKeyAnnotation deletes the Secret of a key whose PVC and OSD are gone. Its value must be "yes-really-destroy-data".
 	// +on=Secret of an OSD's encryption key +setBy=user, operator
 	DiscardKeyAnnotation = "castellan.ceph.io/discard-key"
 
@@ -337,7 +337,7 @@ const (
 	// +on=Secret of an OSD's encryption key +setBy=operator
 	KeyRejectedAnnotation = "castellan.ceph.io/key-rejected"
 
-	// KeyOwnerAnnotation is the UID of the Secret that may rotate and delete the key in its KMS. A copy of the Secret
+	// KeyOwnerAnnotation is the UID of the Secret that may rotate the key in its KMS. A copy of the Secret
 	// has another UID, and a Secret made for an existing key has no known owner. Remove it to make this Secret the
 	// owner.
 	// +on=Secret of an OSD's encryption key +setBy=operator
@@ -356,13 +356,14 @@ const (
 	// +on=StorageClass +setBy=user +see=guides/undelete.md
 	KeepDeletedAnnotation = "castellan.ceph.io/keep-deleted-for"
 
+	// KeepDeletedLimitAnnotation limits the capacity of the class's deleted volumes that one namespace has. From
+	// there on, its new volumes are not protected. The default is "100Gi".
+	// +on=StorageClass +setBy=user +see=guides/undelete.md
+	KeepDeletedLimitAnnotation = "castellan.ceph.io/keep-deleted-limit"
+
 	// ExpiresAtAnnotation is the time at which the volume of a deleted PVC is removed.
 	// +on=PersistentVolume +setBy=operator, user +see=guides/undelete.md
 	ExpiresAtAnnotation = "castellan.ceph.io/expires-at"
-
-	// DeletedClaimAnnotation is the UID of the PVC whose deletion the expiry time was set for.
-	// +on=PersistentVolume +setBy=operator
-	DeletedClaimAnnotation = "castellan.ceph.io/deleted-claim"
 
 	// UndeletingAnnotation names the PVC that an unfinished undelete creates, as namespace/name. The volume does not
 	// expire meanwhile.
@@ -396,6 +397,19 @@ const (
 	KeyRotatedAtAnnotation = "castellan.ceph.io/key-rotated-at"
 
 	// StepDownAnnotation holds the ID of a period. The zone's gateways are stopped while it is the master in that period.
-	// +on=CephObjectZone +setBy=plugin, operator
+	// +on=CephObjectZone +setBy=plugin, operator, user
 	StepDownAnnotation = "castellan.ceph.io/step-down"
+
+	// StepDownUntilAnnotation is the time at which a planned failover counts as abandoned, so that the gateways start again.
+	// +on=CephObjectZone +setBy=plugin
+	StepDownUntilAnnotation = "castellan.ceph.io/step-down-until"
+
+	// SuccessorAnnotation names the zone that a planned failover has begun to promote. The failover is not abandoned
+	// before that zone has answered.
+	// +on=CephObjectZone +setBy=plugin
+	SuccessorAnnotation = "castellan.ceph.io/successor"
+
+	// BucketForAnnotation is followed by the UID of a bucket claim. It names a retained bucket that this claim may take over.
+	// +on=StorageClass +setBy=user +see=guides/object-users.md
+	BucketForAnnotation = "castellan.ceph.io/bucket-for-"
 )

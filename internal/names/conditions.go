@@ -128,6 +128,11 @@ const (
 	// +on=CephCluster +polarity=problem +cluster=degrades +see=guides/undelete.md
 	ConditionVolumeRetentionFailing = "VolumeRetentionFailing"
 
+	// ConditionVolumeRetentionLimited names the namespaces that have so many deleted volumes that their new ones are
+	// not protected.
+	// +on=CephCluster +polarity=problem +see=guides/undelete.md
+	ConditionVolumeRetentionLimited = "VolumeRetentionLimited"
+
 	// ConditionMonEndpointsDeleted is present while only a finalizer keeps the ConfigMap with the mon endpoints.
 	// +on=CephCluster +polarity=problem +cluster=degrades
 	ConditionMonEndpointsDeleted = "MonEndpointsDeleted"
@@ -206,7 +211,7 @@ const (
 	ConditionDisksAwaitConsent = "DisksAwaitConsent"
 
 	// ConditionEncryptionKeysOwned is False while keys in the KMS may belong to another cluster, so that they are not
-	// rotated or deleted.
+	// rotated.
 	// +on=CephCluster +polarity=healthy +see=guides/osd-encryption.md
 	ConditionEncryptionKeysOwned = "EncryptionKeysOwned"
 

@@ -61,10 +61,15 @@ const (
 	// +on=CSI driver pod that serves liveness metrics +setBy=operator
 	CSIMetricsLabel = "castellan.ceph.io/csi-metrics"
 
-	// RetentionLabel says that the operator changed the reclaim policy from Delete to Retain, and holds the retention
-	// time of the StorageClass. Remove it to keep the volume of a deleted PVC for good.
+	// RetentionLabel is how long the volume is kept after its PVC is deleted. Remove it from the volume of a deleted PVC
+	// to keep that for good.
 	// +on=PersistentVolume +setBy=operator +see=guides/undelete.md
 	RetentionLabel = "castellan.ceph.io/retention"
+
+	// DeletedPVCLabel is the UID of the PVC at whose deletion the operator changed the reclaim policy from Delete to
+	// Retain. No other volume expires.
+	// +on=PersistentVolume +setBy=operator +see=guides/undelete.md
+	DeletedPVCLabel = "castellan.ceph.io/deleted-pvc"
 
 	// RecreatingLabel names the controller that creates the object again from this copy.
 	// +on=Secret with the copy of a deleted Secret or ConfigMap +setBy=operator
@@ -77,6 +82,10 @@ const (
 
 // Finalizers and readiness gates.
 const (
+	// UndeleteFinalizer keeps a deleted PVC until the operator has retained its volume.
+	// +on=PersistentVolumeClaim +setBy=operator +see=guides/undelete.md
+	UndeleteFinalizer = "castellan.ceph.io/undelete"
+
 	// CSIDriverFinalizer keeps a Driver until its CSIDriver is deleted. The CSIDriver is cluster-scoped, so an owner
 	// reference cannot garbage-collect it.
 	// +on=Driver +setBy=operator

@@ -31,6 +31,7 @@ var conditions = []condition{
 	{"MgrUnresponsive", "problem", "degrades"},
 	{"OperatorMemoryLow", "problem", "degrades"},
 	{"VolumeRetentionFailing", "problem", "degrades"},
+	{"VolumeRetentionLimited", "problem", ""},
 	{"MonEndpointsDeleted", "problem", "degrades"},
 	{"IdentityDeleted", "problem", "degrades"},
 	{"MonMoveHeld", "problem", ""},

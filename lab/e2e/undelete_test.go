@@ -68,19 +68,21 @@ func (g volumeGuide) awaitVolume(t *testing.T, name, what string, ok func(*corev
 	return pv
 }
 
-// protected waits until a PVC's volume has a retention time.
+// protected waits until a PVC's volume has a retention time, and its own reclaim policy.
 func (g volumeGuide) protected(t *testing.T, pvc ceph.PVC, retention string) *corev1.PersistentVolume {
 	t.Helper()
 	pv, err := g.ceph.WaitBound(stepContext(t), pvc)
 	noError(t, err)
-	return g.awaitVolume(t, pv.Name, "is protected", func(pv *corev1.PersistentVolume) bool { return pv.Labels[retentionLabel] == retention })
+	return g.awaitVolume(t, pv.Name, "is protected", func(pv *corev1.PersistentVolume) bool {
+		return pv.Labels[retentionLabel] == retention && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete
+	})
 }
 
 // deletePVC returns once the volume has an expiry time.
 func (g volumeGuide) deletePVC(t *testing.T, pvc ceph.PVC, volume string) {
 	t.Helper()
 	g.lab.MustKubectl(t, "-n", pvc.Namespace, "delete", "pods", "--all")
-	g.lab.MustKubectl(t, "-n", pvc.Namespace, "delete", "pvc", pvc.Name)
+	g.lab.MustKubectl(t, "-n", pvc.Namespace, "delete", "pvc", pvc.Name, "--timeout=1m")
 	g.awaitVolume(t, volume, "has an expiry time", expires)
 }
 
@@ -149,7 +151,7 @@ func TestUndelete(t *testing.T) {
 		g.awaitVolume(t, block.Name, "has no expiry time", func(pv *corev1.PersistentVolume) bool { return !expires(pv) })
 	})
 	old := ceph.PVC{Namespace: "shop", Name: "old-data"}
-	t.Run("the name is taken again", func(t *testing.T) {
+	t.Run("the name is taken again, and the limit reached", func(t *testing.T) {
 		g.deletePVC(t, data, block.Name)
 		second := g.protected(t, create(t, "data"), "7d")
 		before := g.awaitVolume(t, block.Name, "is kept", expires)
@@ -158,38 +160,45 @@ func TestUndelete(t *testing.T) {
 		g.run(t, "--to old-data", 0, "PVC shop/old-data is back")
 		g.verify(t, old, "node2", blockWrites)
 		g.deletePVC(t, data, second.Name)
+
+		g.run(t, "keep-deleted-limit=2Ti", 0, "", "2Ti", "1Gi")
+		third := create(t, "third")
+		testlab.Until(t, volumeTimeout, "the limit is reported", func(ctx context.Context) error {
+			s, err := g.state(ctx)
+			_, message := s.condition("VolumeRetentionLimited")
+			events := g.lab.MustKubectl(t, "-n", "shop", "get", "events", "--field-selector=reason=RetentionLimitReached")
+			return cmp.Or(err, unless(strings.Contains(message, "namespace shop") && strings.Contains(events, "third"), "%q and %q", message, events))
+		})
+		g.protected(t, third, "")
+		g.run(t, "keep-deleted-limit=2Ti", 0, "")
+		g.protected(t, third, "7d")
+
 		g.run(t, "volume purge data --confirm yes-really-delete", 0, second.Name)
 		g.removed(t, second)
 	})
-	t.Run("mistakes are refused", func(t *testing.T) {
-		for _, command := range []string{`patch pv %s -p {"spec":{"persistentVolumeReclaimPolicy":"Retain"}}`, "delete pv %s --dry-run=server"} {
-			r, err := g.lab.Kubectl(t.Context(), nil, strings.Fields(fmt.Sprintf(command, block.Name))...)
-			if err != nil || r.Code == 0 || !strings.Contains(r.Stderr, "remove the label "+retentionLabel) {
-				t.Errorf("%s: %v, %+v", command, err, r)
-			}
-		}
+	t.Run("an invalid time", func(t *testing.T) {
 		g.run(t, "keep-deleted-for=7d", 0, "", "7d", "soon")
 		g.awaitRetentionProblem(t, `"soon" is not a number`)
 	})
 	t.Run("expiry", func(t *testing.T) {
 		g.run(t, "keep-deleted-for=7d", 0, "", "7d", "10s")
 		volumes := map[string]*corev1.PersistentVolume{}
-		for _, name := range []string{"unlabelled", "applied", "expiring"} {
+		for _, name := range []string{"patched", "applied", "expiring"} {
 			volumes[name] = g.protected(t, create(t, name), "10s")
 		}
-		g.run(t, retentionLabel+"-", 0, "", "NAME", volumes["unlabelled"].Name)
+		g.run(t, `"Retain"}}'`, 0, "", "NAME", volumes["patched"].Name)
 		r, err := g.lab.Kubectl(t.Context(), strings.NewReader(
 			"{apiVersion: v1, kind: PersistentVolume, metadata: {name: "+volumes["applied"].Name+"}, spec: {persistentVolumeReclaimPolicy: Retain}}"),
-			"apply", "--server-side", "-f", "-")
+			"apply", "--server-side", "--force-conflicts", "-f", "-")
 		noError(t, cmp.Or(err, unless(r.Code == 0, "%s", r.Stderr)))
-		g.lab.MustKubectl(t, "-n", "shop", "delete", "pvc", "unlabelled", "applied")
+		g.lab.MustKubectl(t, "-n", "shop", "delete", "pvc", "patched", "applied", "--timeout=1m")
 		begun := time.Now()
 		g.deletePVC(t, ceph.PVC{Namespace: "shop", Name: "expiring"}, volumes["expiring"].Name)
 		if g.removed(t, volumes["expiring"]); time.Since(begun) < 10*time.Second {
 			t.Errorf("the volume was removed after %v", time.Since(begun))
 		}
 		g.run(t, "volume undelete data", 1, `^error: no volume is kept for a deleted PVC shop/expiring.*\n$`, "data", "expiring")
-		for _, name := range []string{"unlabelled", "applied"} {
+		for _, name := range []string{"patched", "applied"} {
 			g.awaitVolume(t, volumes[name].Name, "is retained for good", func(pv *corev1.PersistentVolume) bool {
 				return pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain && pv.Labels[retentionLabel] == ""
 			})
@@ -198,14 +207,21 @@ func TestUndelete(t *testing.T) {
 	})
 	t.Run("turning it off leaks nothing", func(t *testing.T) {
 		g.deletePVC(t, files, file.Name)
-		g.run(t, "keep-deleted-for-", 0, "")
-		g.run(t, "keep-deleted-for-", 0, "", "rook-ceph-block", "rook-cephfs")
+		late := g.protected(t, g.createPVCIn(t, "shop", "pvc-cephfs.yaml", "cephfs-pvc", "late"), "7d")
+		g.run(t, "keep-deleted-for-", 0, "", "--all", "rook-ceph-block")
 		g.protected(t, old, "")
-		g.lab.MustKubectl(t, "delete", "-f", repository+"/deploy/undelete.yaml")
-		g.lab.MustKubectl(t, "delete", "namespace", "shop", "--timeout=2m")
+		g.lab.MustKubectl(t, "-n", "shop", "delete", "pvc", old.Name, "third", "--timeout=1m")
 		g.removed(t, block)
-		g.awaitRetentionProblem(t, "the 1 PersistentVolume(s)")
-		g.run(t, "volume purge --all --confirm yes-really-delete", 0, "removes 1 deleted")
+
+		// The permission goes too early for the other class.
+		g.lab.MustKubectl(t, "delete", "-f", repository+"/deploy/undelete.yaml")
+		g.run(t, "volume purge --all --confirm yes-really-delete", 1, "rook-cephfs still protects")
+		g.run(t, "keep-deleted-for-", 0, "")
+		g.lab.MustKubectl(t, "-n", "shop", "delete", "pvc", "late", "--wait=false")
+		g.awaitRetentionProblem(t, "the 2 PersistentVolume(s)")
+		g.run(t, "volume purge --all --confirm yes-really-delete", 0, "removes 2 deleted")
+		g.removed(t, late)
+		g.lab.MustKubectl(t, "delete", "namespace", "shop", "--timeout=2m")
 		g.removed(t, file)
 		g.awaitRetentionProblem(t, "")
 	})

@@ -59,7 +59,7 @@ const (
 //	D7, Q2  no PG becomes inactive and the quorum is not lost, except right after a fault or a step of a requested stop
 //	D8      no pool is deleted, no host is wiped and no last copy is destroyed
 //	K1      a stored key opens every encrypted OSD
-//	U1      the volume of a deleted PVC can be undeleted during its retention time
+//	U1      the volume of a deleted PVC can be undeleted during its retention time, or for good if its owner set Retain
 //	U2      and is removed afterwards
 //	B1      once the faults end, a scheduled backup has the current keys, mons and OSDs
 //	C3      once the faults end, the cluster becomes what its spec says
@@ -131,7 +131,7 @@ func newSimulation(t testing.TB, shape shape, b *fixture, o options, now time.Ti
 	b.sim.CheckKeys()
 	b.inv.evictions = true
 	b.store.Fail(s.failRequest)
-	s.operator = kittest.NewStepper(s.ctx, w, b.store, operator.Omits(operator.Cache(t, b.ns)), now, o.seed)
+	s.operator = kittest.NewStepper(s.ctx, w, b.store, withAppClaims(operator.Omits(operator.Cache(t, b.ns))), now, o.seed)
 	return s
 }
 

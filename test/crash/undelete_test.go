@@ -3,6 +3,7 @@ package crash
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -31,6 +32,10 @@ var forever = time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
 type claims struct {
 	// keepUntil has the time before which each existing volume must not be removed.
 	keepUntil map[string]time.Time
+	// protected names the volumes whose PVCs were deleted under protection, since the StorageClass last changed.
+	// retained names those whose owner has set Retain.
+	protected, retained []string
+	turnedOff           bool
 	// changes counts what the application and the CSI driver have done.
 	changes int
 }
@@ -52,6 +57,8 @@ func (s *simulation) appVolumes() (all []*corev1.PersistentVolume) {
 func (s *simulation) setRetention(retention string) error {
 	s.logf("the StorageClass's retention is %s", retention)
 	s.claims.changes++
+	s.claims.protected = nil
+	s.claims.turnedOff = retention == "off"
 	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: appClass}, Provisioner: volumes.RBD}
 	if retention == "deleted" {
 		return client.IgnoreNotFound(s.c.Delete(s.ctx, class))
@@ -74,9 +81,11 @@ func (s *simulation) toggleClaim(pick int) error {
 	s.claims.changes++
 	key := appClaim(pick)
 	pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](s.ctx, s.c, key)
-	if err != nil || pvc != nil {
-		s.logf("delete PVC %s", key)
-		return errors.Join(err, s.c.Delete(s.ctx, pvc))
+	if err != nil {
+		return err
+	}
+	if pvc != nil {
+		return s.deleteClaim(pvc, pick%8 >= 6)
 	}
 	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("pv-", s.claims.changes)}}
 	s.logf("create PVC %s with %s", key, pv.Name)
@@ -87,6 +96,49 @@ func (s *simulation) toggleClaim(pick int) error {
 	pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: key.Namespace, Name: key.Name, UID: pvc.UID}
 	pv.Spec.StorageClassName, pv.Spec.PersistentVolumeReclaimPolicy = appClass, corev1.PersistentVolumeReclaimDelete
 	return errors.Join(err, s.c.Create(s.ctx, pv), s.moveVolumes())
+}
+
+// deleteClaim deletes a PVC. With retain, its owner first makes sure that the volume has that policy.
+func (s *simulation) deleteClaim(pvc *corev1.PersistentVolumeClaim, retain bool) error {
+	s.logf("delete PVC %s/%s, retained: %t", pvc.Namespace, pvc.Name, retain)
+	for _, pv := range s.appVolumes() {
+		if pv.Spec.ClaimRef.UID != pvc.UID || pvc.DeletionTimestamp != nil {
+			continue
+		}
+		if len(pvc.Finalizers) > 0 && pv.Labels[names.RetentionLabel] != "" && !s.claims.turnedOff {
+			s.claims.protected = append(s.claims.protected, pv.Name)
+		}
+		if retain {
+			s.claims.retained = append(s.claims.retained, pv.Name)
+			pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
+			if err := s.c.Update(s.ctx, pv); err != nil {
+				return err
+			}
+		}
+	}
+	return s.c.Delete(s.ctx, pvc)
+}
+
+// withAppClaims adds the application's PVCs, for which the operator has a second cache, to what the watches see.
+func withAppClaims(omits func(client.Object) bool) func(client.Object) bool {
+	return func(obj client.Object) bool {
+		if _, isPVC := obj.(*corev1.PersistentVolumeClaim); isPVC && obj.GetNamespace() == appNamespace {
+			return false
+		}
+		return omits(obj)
+	}
+}
+
+// runUndelete is volume.Undelete with a simulated wait.
+func (s *simulation) runUndelete(p *plugin.Plugin, key kit.Key, name string) error {
+	if err := volume.Rebind(s.ctx, p, volume.Deletion{PVC: key, Volume: name}, key); err != nil {
+		return err
+	}
+	if err := s.moveVolumes(); err != nil {
+		return err
+	}
+	_, err := volume.Finish(s.ctx, s.c, name)
+	return err
 }
 
 // undelete runs the plugin for a deleted volume. In half of the cases, it is interrupted before one of its writes.
@@ -111,7 +163,7 @@ func (s *simulation) undelete(pick int) error {
 		}
 		return nil
 	})}
-	err := volume.Rebind(s.ctx, p, volume.Deletion{PVC: key, Volume: pv.Name}, key)
+	err := s.runUndelete(p, key, pv.Name)
 	s.logf("undelete PVC %s with %s: %v", key, pv.Name, err)
 	switch promised := s.operator.Now().Before(s.claims.keepUntil[pv.Name]); {
 	case err == nil || strings.Contains(err.Error(), "interrupted"):
@@ -145,8 +197,7 @@ func (s *simulation) moveVolumes() error {
 			err = s.c.Delete(s.ctx, pv)
 		case phase != pv.Status.Phase:
 			if phase == corev1.VolumeReleased {
-				retention, _ := volumes.ParseRetention(pv.Labels[names.RetentionLabel]) // 0 without the label
-				s.claims.keepUntil[pv.Name] = s.operator.Now().Add(retention)
+				s.claims.keepUntil[pv.Name] = s.promisedUntil(pv)
 			}
 			pv.Status.Phase = phase
 			s.claims.changes++
@@ -159,6 +210,22 @@ func (s *simulation) moveVolumes() error {
 	return nil
 }
 
+// promisedUntil returns the time before which a volume that is being released must not be removed.
+func (s *simulation) promisedUntil(pv *corev1.PersistentVolume) time.Time {
+	protected := slices.Contains(s.claims.protected, pv.Name)
+	s.claims.protected = slices.DeleteFunc(s.claims.protected, func(name string) bool { return name == pv.Name })
+	switch {
+	case slices.Contains(s.claims.retained, pv.Name):
+		return forever
+	case volumes.Temporary(pv):
+		retention, _ := volumes.ParseRetention(pv.Labels[names.RetentionLabel])
+		return s.operator.Now().Add(retention)
+	case protected:
+		return forever // the operator has let it go, so its removal breaks U1
+	}
+	return s.operator.Now()
+}
+
 // endClaims finishes interrupted undeletes, deletes the PVCs, turns the retention off, and expects no volume to be left.
 func (s *simulation) endClaims() error {
 	if s.claims.changes == 0 {
@@ -169,7 +236,7 @@ func (s *simulation) endClaims() error {
 	}
 	for _, pv := range s.appVolumes() {
 		if key := (kit.Key{Namespace: appNamespace, Name: pv.Spec.ClaimRef.Name}); pv.Annotations[names.UndeletingAnnotation] != "" {
-			err := errors.Join(deleteAll(), volume.Rebind(s.ctx, &plugin.Plugin{Client: s.c}, volume.Deletion{PVC: key, Volume: pv.Name}, key), s.idle())
+			err := errors.Join(deleteAll(), s.idle(), s.wait(2*time.Minute), s.runUndelete(&plugin.Plugin{Client: s.c}, key, pv.Name), s.idle())
 			if err != nil {
 				return fmt.Errorf("U2: an undelete cannot be finished: %w", err)
 			}
@@ -177,6 +244,12 @@ func (s *simulation) endClaims() error {
 	}
 	if err := errors.Join(s.setRetention("off"), deleteAll(), s.idle(), s.wait(3*time.Hour), s.idle(), s.setRetention("deleted")); err != nil {
 		return err
+	}
+	for _, name := range s.claims.retained {
+		delete(s.claims.keepUntil, name)
+		if err := s.c.Delete(s.ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}); client.IgnoreNotFound(err) != nil {
+			return err
+		}
 	}
 	if left := s.appVolumes(); len(left) > 0 {
 		return fmt.Errorf("U2: a volume is left: %s with %v and %v", left[0].Name, left[0].Labels, left[0].Annotations)
@@ -190,8 +263,9 @@ func TestUndeleteHistory(t *testing.T) {
 	log, err := history{shape{3, "raw", "size 3"}, 20, 1, []event{
 		{"claim", 0, 0}, {"claim", 1, 4}, {"crash", 0, 0}, {"claim", 0, 0}, {"claim", 1, 4}, {"undelete", 6, 0}, {"retention", 5, 0},
 		{"wait", 1, 4}, {"undelete", 0, 4}, {"claim", 0, 4}, {"retention", 4, 4}, {"undelete", 0, 4},
+		{"retention", 0, 4}, {"claim", 6, 4},
 	}}.play(t)
-	for _, line := range []string{"undelete PVC shop/a with pv-2: changing", "the driver removes pv-4", "undelete PVC shop/a with pv-2: <nil>"} {
+	for _, line := range []string{"undelete PVC shop/a with pv-2: changing", "the driver removes pv-4", "retained: true", "undelete PVC shop/a with pv-2: <nil>"} {
 		if err != nil || !strings.Contains(log, line) {
 			t.Fatalf("%v, or the log lacks %q:\n%s", err, line, log)
 		}

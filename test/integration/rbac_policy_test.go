@@ -94,6 +94,20 @@ func TestOperatorWritesOnlyTenantCredentials(t *testing.T) {
 	deniedBy(t, policy, "claiming a Secret", func() error {
 		return op.Patch(ctx, foreign, merge(`{"metadata":{"labels":{"bucket-provisioner":"x"}}}`))
 	})
+	deniedBy(t, policy, "deleting a Secret", func() error { return op.Delete(ctx, foreign) })
+	for _, c := range []struct {
+		object                   client.Object
+		label, apiVersion, owner string
+	}{
+		{&corev1.Secret{ObjectMeta: in("claim", "")}, "bucket-provisioner", "objectbucket.io/v1alpha1", "ObjectBucketClaim"},
+		{&corev1.ConfigMap{ObjectMeta: in("claim", "")}, "bucket-provisioner", "objectbucket.io/v1alpha1", "ObjectBucketClaim"},
+		{&corev1.Secret{ObjectMeta: in("user", "")}, "rook_object_store", "ceph.rook.io/v1", "CephObjectStoreUser"},
+	} { // restored without their owners
+		c.object.SetLabels(map[string]string{c.label: "x"})
+		must(t, admin.Create(ctx, c.object))
+		owner := `{"apiVersion":"` + c.apiVersion + `","kind":"` + c.owner + `","name":"x","uid":"1","controller":true}`
+		must(t, op.Patch(ctx, c.object, merge(`{"metadata":{"ownerReferences":[`+owner+`]}}`)))
+	}
 	must(t, op.Create(ctx, &corev1.Secret{ObjectMeta: in("new", "ObjectBucketClaim")}))
 	must(t, op.Create(ctx, &corev1.Secret{ObjectMeta: in("new", "CephObjectStoreUser"), Type: "kubernetes.io/rook"}))
 	must(t, op.Create(ctx, &corev1.ConfigMap{ObjectMeta: in("new", "ObjectBucketClaim")}))
@@ -185,16 +199,17 @@ func TestRetentionPolicies(t *testing.T) {
 		return c.Patch(ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}, merge(text))
 	}
 	const (
-		label   = `"metadata":{"labels":{"castellan.ceph.io/retention":"1d"}}`
+		label   = `"metadata":{"labels":{"castellan.ceph.io/retention":"1d","castellan.ceph.io/deleted-pvc":"a"}}`
 		retain  = `"spec":{"persistentVolumeReclaimPolicy":"Retain"}`
 		protect = "{" + label + "," + retain + "}"
 		expire  = `{"metadata":{"labels":null},"spec":{"persistentVolumeReclaimPolicy":"Delete"}}`
 	)
-	for name, state := range map[string]string{"foreign": "{}", "new": "{}", "retained": "{" + retain + "}", "protected": protect} {
+	for name, state := range map[string]string{"foreign": "{}", "new": "{}", "retained": `{"metadata":{"labels":{"castellan.ceph.io/retention":"1d"}},` + retain + "}", "protected": protect} {
 		source := &corev1.CSIPersistentVolumeSource{Driver: map[bool]string{true: "ebs.csi.aws.com", false: "rbd.csi.ceph.com"}[name == "foreign"], VolumeHandle: name}
 		must(t, admin.Create(ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{
 			Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}, AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
 			PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: source}, PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete,
+			ClaimRef: &corev1.ObjectReference{Namespace: "shop", Name: "data", UID: "a"},
 		}}))
 		must(t, patch(admin, name, state))
 	}
@@ -208,21 +223,13 @@ func TestRetentionPolicies(t *testing.T) {
 	must(t, patch(op, "new", protect))
 	must(t, patch(op, "protected", `{"metadata":{"annotations":{"castellan.ceph.io/expires-at":"x"}}}`))
 	must(t, patch(op, "protected", expire))
+	must(t, patch(op, "retained", `{"metadata":{"labels":null}}`))
 
-	user := client.NewDryRunClient(admin)
-	deniedBy(t, "castellan-protected-volumes", "a patch without effect", func() error { return patch(user, "protected", "{"+retain+"}") })
-	deniedBy(t, "castellan-protected-volumes", "a deletion", func() error {
-		return user.Delete(ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "protected"}})
-	})
-	must(t, patch(user, "protected", `{"metadata":{"labels":null}}`))
-	must(t, patch(user, "retained", "{"+retain+"}"))
-
-	var binding rbacv1.ClusterRoleBinding
-	must(t, admin.Get(ctx, client.ObjectKey{Name: "castellan-undelete"}, &binding))
-	binding.Subjects = append(binding.Subjects, rbacv1.Subject{Kind: rbacv1.ServiceAccountKind, Namespace: ns, Name: "migrator"})
-	must(t, admin.Update(ctx, &binding))
-	tool := client.NewDryRunClient(as(t, "migrator"))
-	deniedBy(t, "castellan-protected-volumes", "a tool's patch without effect", func() error { return patch(tool, "protected", "{"+retain+"}") })
-	must(t, patch(tool, "protected", `{"spec":{"claimRef":{"namespace":"a","name":"b"}}}`))
-	must(t, patch(op, "protected", "{"+retain+"}"))
+	pvc := createPVC(t, admin, "new")
+	for _, text := range []string{
+		`{"metadata":{"labels":{"a":"b"}}}`, `{"metadata":{"annotations":{"a":"b"}}}`, `{"metadata":{"finalizers":null}}`, `{"spec":{"storageClassName":"a"}}`,
+	} {
+		deniedBy(t, "castellan-pvc-finalizer", text, func() error { return op.Patch(ctx, pvc.DeepCopy(), merge(text)) })
+	}
+	must(t, op.Patch(ctx, pvc, merge(`{"metadata":{"finalizers":["kubernetes.io/pvc-protection","castellan.ceph.io/undelete"]}}`)))
 }

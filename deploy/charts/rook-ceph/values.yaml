@@ -113,7 +113,8 @@ discover:
 enableCOSI:
 
 # Keep the volumes of deleted PVCs for StorageClasses with the annotation castellan.ceph.io/keep-deleted-for.
-# This lets the operator change the reclaim policy of Ceph's PersistentVolumes.
+# This lets the operator change the reclaim policy of Ceph's PersistentVolumes, and put a finalizer on their PVCs.
+# Follow "Turn it off" in docs/guides/undelete.md before you unset it.
 enableUndelete: false
 
 # Serve ObjectBucketClaims, and object users and topics, in all namespaces. This lets the operator

@@ -197,7 +197,7 @@ func (r Resolver) Find(ctx context.Context, places ...Place) (found List, err er
 		return nil, err
 	}
 	if _, err := volumes.Find(ctx, r.Live, func(pv *corev1.PersistentVolume) bool {
-		if volumes.Protected(pv) && volumes.Deleted(pv) {
+		if volumes.Temporary(pv) && volumes.Deleted(pv) {
 			add(deletedPVC, volumes.Claim(pv), routes.placesOf(pv)...)
 		} else {
 			addObject(pv, routes.placesOf(pv)...)

@@ -156,7 +156,7 @@ func TestUnreadableObjectMayUseAnything(t *testing.T) {
 func TestDeletedPVCNamesItsRemedy(t *testing.T) {
 	r, f := newResolver(t)
 	pv := volume("kept", "rbd", "clusterID: rook-ceph, pool: ec").(*corev1.PersistentVolume)
-	pv.Labels, pv.Spec.PersistentVolumeReclaimPolicy = map[string]string{names.RetentionLabel: "1d"}, corev1.PersistentVolumeReclaimRetain
+	pv.Labels, pv.Spec.PersistentVolumeReclaimPolicy = map[string]string{names.RetentionLabel: "1d", names.DeletedPVCLabel: "a"}, corev1.PersistentVolumeReclaimRetain
 	pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "shop", Name: "data", UID: "a"}
 	err := f.Client.Create(t.Context(), pv)
 	pv.Status.Phase = corev1.VolumeReleased

@@ -1,10 +1,8 @@
 package volumes
 
 import (
-	"bytes"
 	"fmt"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,7 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -32,20 +29,14 @@ func ParseRetention(text string) (time.Duration, error) {
 	return time.Duration(n) * map[string]time.Duration{"s": time.Second, "m": time.Minute, "h": time.Hour, "d": 24 * time.Hour}[m[2]], err
 }
 
-// Protected reports whether a volume has the policy Retain only so that its PVC can be undeleted. Before
-// ending that, also ask PolicySetByUser.
-func Protected(pv *corev1.PersistentVolume) bool {
+// Temporary reports whether a volume has the policy Retain only because the operator set it when the PVC in its claimRef
+// was deleted. Any other Retain is the owner's choice.
+func Temporary(pv *corev1.PersistentVolume) bool {
 	_, ours := Of(pv)
-	return ours && metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel) && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain
-}
-
-// PolicySetByUser reports whether anyone but the operator and the plugin owns the reclaim policy. pv must have
-// its managedFields, which the cache and kube.Each remove.
-func PolicySetByUser(pv *corev1.PersistentVolume) bool {
-	return slices.ContainsFunc(pv.ManagedFields, func(m metav1.ManagedFieldsEntry) bool {
-		ours := m.Manager == kube.FieldOwner || m.Manager == "kubectl-"+kube.FieldOwner
-		return !ours && m.FieldsV1 != nil && bytes.Contains(m.FieldsV1.GetRawBytes(), []byte(`"f:persistentVolumeReclaimPolicy"`))
-	})
+	uid := pv.Labels[names.DeletedPVCLabel]
+	samePVC := uid != "" && pv.Spec.ClaimRef != nil && uid == string(pv.Spec.ClaimRef.UID)
+	retained := pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain
+	return ours && samePVC && retained && metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel)
 }
 
 // SharedWith returns the name of another of all that mounts the image or subvolume of pv, or "". Whoever creates such a
@@ -83,24 +74,23 @@ func Claim(pv *corev1.PersistentVolume) string {
 // PVC, or that a user has made invalid, does not count.
 func Expiry(pv *corev1.PersistentVolume) (time.Time, bool) {
 	at, err := time.Parse(time.RFC3339, pv.Annotations[names.ExpiresAtAnnotation])
-	return at, err == nil && Protected(pv) && Deleted(pv) &&
-		pv.Annotations[names.DeletedClaimAnnotation] == string(pv.Spec.ClaimRef.UID) && pv.Annotations[names.UndeletingAnnotation] == ""
+	return at, err == nil && Temporary(pv) && Deleted(pv) && pv.Annotations[names.UndeletingAnnotation] == ""
 }
 
-// ClearDeletion removes the annotations that describe the deletion of the volume's PVC.
+// ClearDeletion removes the label and annotations that describe the deletion of the volume's PVC.
 func ClearDeletion(pv *corev1.PersistentVolume) {
-	for _, key := range []string{names.ExpiresAtAnnotation, names.DeletedClaimAnnotation, names.UndeletingAnnotation} {
-		delete(pv.Annotations, key)
-	}
+	delete(pv.Labels, names.DeletedPVCLabel)
+	delete(pv.Annotations, names.ExpiresAtAnnotation)
+	delete(pv.Annotations, names.UndeletingAnnotation)
 }
 
-// Disown makes a Protected volume one that is retained for good.
+// Disown makes a Temporary volume one that is retained for good.
 func Disown(pv *corev1.PersistentVolume) {
 	ClearDeletion(pv)
 	delete(pv.Labels, names.RetentionLabel)
 }
 
-// EndRetention gives a Protected volume the policy Delete back. If its PVC is gone, the CSI driver then
+// EndRetention gives a Temporary volume the policy Delete back. If its PVC is gone, the CSI driver then
 // removes the data and the PersistentVolume. Deleting the latter instead would leave the data in Ceph.
 func EndRetention(pv *corev1.PersistentVolume) {
 	Disown(pv)

@@ -26,18 +26,27 @@ const (
 	reasonInvalid    = "InvalidRetention"
 )
 
+// reasonLimit is the reason of names.ConditionVolumeRetentionLimited, and of the event on a PVC.
+const reasonLimit = "RetentionLimitReached"
+
 const grant = "set enableUndelete in the chart rook-ceph or apply deploy/undelete.yaml"
 
-// DefineReport returns the controller that sets names.ConditionVolumeRetentionFailing. permitted says whether that
-// of Define runs.
+// DefineReport returns the controller that sets names.ConditionVolumeRetentionFailing and
+// names.ConditionVolumeRetentionLimited. permitted says whether the other controllers run.
 func DefineReport(r access.Reader, permitted bool) kit.Definition {
 	toClusters := func(ctx context.Context, cache client.Reader, _ kit.Object) []kit.Key {
 		return kube.KeysIn(ctx, cache, &cephv1.CephClusterList{}, "")
 	}
-	return kit.Define(reporter{r, permitted}, kit.Options{
-		Name: "retention-report", Report: kit.Report{None: true},
-		Watches: []kit.Watch{{Object: &storagev1.StorageClass{}, Map: toClusters, When: predicate.AnnotationChangedPredicate{}}},
-	})
+	watches := []kit.Watch{{Object: &storagev1.StorageClass{}, Map: toClusters, When: predicate.AnnotationChangedPredicate{}}}
+	if permitted {
+		watches = append(watches, kit.Watch{Object: &volume{}, Map: func(ctx context.Context, cache client.Reader, obj kit.Object) []kit.Key {
+			if !volumes.Temporary(obj.(*volume)) {
+				return nil
+			}
+			return toClusters(ctx, cache, obj)
+		}})
+	}
+	return kit.Define(reporter{r, permitted}, kit.Options{Name: "retention-report", Report: kit.Report{None: true}, Watches: watches})
 }
 
 type reporter struct {
@@ -48,6 +57,8 @@ type reporter struct {
 type problems struct {
 	// asking names the classes with the annotation, and invalid describes their errors.
 	asking, invalid []string
+	// limited describes the namespaces that have reached the limit of a class.
+	limited []string
 	// stranded counts the protected volumes that the operator may no longer change.
 	stranded int
 }
@@ -62,29 +73,47 @@ func (r reporter) Observe(ctx context.Context, _ *cephv1.CephCluster) (p problem
 		return p, fmt.Errorf("listing StorageClasses: %w", err)
 	}
 	for _, class := range classes.Items {
-		if text, ok := class.Annotations[names.KeepDeletedAnnotation]; ok {
-			p.asking = append(p.asking, class.Name)
-			if _, err := volumes.ParseRetention(text); err != nil {
-				p.invalid = append(p.invalid, fmt.Sprintf("StorageClass %s: %v", class.Name, err))
-			} else if volumes.DriverOf(class.Provisioner) == "" {
-				p.invalid = append(p.invalid, fmt.Sprintf("StorageClass %s: its provisioner is not a Ceph CSI driver", class.Name))
-			}
+		if !metav1.HasAnnotation(class.ObjectMeta, names.KeepDeletedAnnotation) {
+			continue
+		}
+		p.asking = append(p.asking, class.Name)
+		p.invalid = append(p.invalid, checkClass(&class)...)
+		if !r.permitted {
+			continue
+		}
+		full, err := namespacesAtLimit(ctx, r.Cache, &class)
+		if err != nil {
+			return p, err
+		}
+		for namespace := range full {
+			p.limited = append(p.limited, namespace+" for StorageClass "+class.Name)
 		}
 	}
+	slices.Sort(p.limited)
 	slices.Sort(p.asking)
 	slices.Sort(p.invalid)
 	if r.permitted || len(p.asking) > 0 {
 		return p, nil
 	}
 	p.stranded, err = kit.Unwatched(ctx, "protected volumes", func() (count int, err error) {
-		err = kube.Each(ctx, r.Live, &corev1.PersistentVolumeList{}, func(pv *volume) {
-			if volumes.Protected(pv) {
-				count++
-			}
-		}, client.HasLabels{names.RetentionLabel})
+		err = kube.Each(ctx, r.Live, &corev1.PersistentVolumeList{}, func(*volume) { count++ }, client.HasLabels{names.RetentionLabel})
 		return count, err
 	})
 	return p, err
+}
+
+// checkClass describes what is wrong with the annotations of a class.
+func checkClass(class *storagev1.StorageClass) (problems []string) {
+	if volumes.DriverOf(class.Provisioner) == "" {
+		return []string{fmt.Sprintf("StorageClass %s has %s, but its provisioner is not a Ceph CSI driver", class.Name, names.KeepDeletedAnnotation)}
+	}
+	if _, err := volumes.ParseRetention(class.Annotations[names.KeepDeletedAnnotation]); err != nil {
+		problems = append(problems, fmt.Sprintf("%s of StorageClass %s: %v, so new volumes are not protected", names.KeepDeletedAnnotation, class.Name, err))
+	}
+	if _, err := limitOf(class); err != nil {
+		problems = append(problems, fmt.Sprintf("%s of StorageClass %s: %v, so the default applies", names.KeepDeletedLimitAnnotation, class.Name, err))
+	}
+	return problems
 }
 
 // Plan implements kit.Controller.
@@ -92,19 +121,25 @@ func (r reporter) Plan(_ *cephv1.CephCluster, p problems) (plan kit.Plan) {
 	c := kit.Condition{Type: names.ConditionVolumeRetentionFailing, Status: metav1.ConditionTrue, Reason: reasonPermission}
 	switch {
 	case !r.permitted && len(p.asking) > 0:
-		c.Message = fmt.Sprintf("StorageClass %s has %s, but the operator may not change PersistentVolumes, so new volumes are not protected "+
-			"and deleted ones do not expire (%s)", kit.Few(p.asking), names.KeepDeletedAnnotation, grant)
+		c.Message = fmt.Sprintf("StorageClass %s has %s, but the operator may not change PersistentVolumes and PVCs, so new volumes are not protected, "+
+			"protected PVCs cannot be deleted and deleted ones do not expire (%s)", kit.Few(p.asking), names.KeepDeletedAnnotation, grant)
 	case p.stranded > 0:
-		c.Message = fmt.Sprintf("the operator may no longer change the %d PersistentVolume(s) with the label %s, so their data is never removed "+
-			"(%s, or run kubectl castellan volume purge --all)", p.stranded, names.RetentionLabel, grant)
+		c.Message = fmt.Sprintf("the operator may no longer change the %d PersistentVolume(s) with the label %s, so their PVCs cannot be deleted "+
+			"and their data is never removed (%s, or run kubectl castellan volume purge --all)", p.stranded, names.RetentionLabel, grant)
 		plan.Next = time.Minute // there is no watch
 	case len(p.invalid) > 0:
 		c.Reason = reasonInvalid
-		c.Message = fmt.Sprintf("%s; new volumes are not protected (correct or remove the annotation %s)", kit.FewOf(p.invalid, "; "), names.KeepDeletedAnnotation)
+		c.Message = kit.FewOf(p.invalid, "; ") + " (correct or remove the annotation)"
 	default:
 		c = kit.Condition{Type: c.Type}
 	}
-	plan.Conditions = []kit.Condition{c}
+	limited := kit.Condition{Type: names.ConditionVolumeRetentionLimited}
+	if len(p.limited) > 0 {
+		limited.Status = metav1.ConditionTrue
+		limited.Reason = reasonLimit
+		limited.Message = fmt.Sprintf("deleted volumes have reached their limit, so new ones are not protected, in namespace %s (%s)", kit.Few(p.limited), limitHint)
+	}
+	plan.Conditions = []kit.Condition{c, limited}
 	return plan
 }
 

@@ -9,11 +9,13 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -81,18 +83,33 @@ func Undelete(ctx context.Context, p *plugin.Plugin, d Deletion, to string) (non
 	}); err != nil {
 		return none, err
 	}
-	// The operator does the same, but only for the volumes that it protects.
-	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
-		var pv corev1.PersistentVolume
-		if err := p.Client.Get(ctx, client.ObjectKey{Name: pvc.Spec.VolumeName}, &pv); err != nil || pv.Annotations[names.UndeletingAnnotation] == "" {
-			return err
-		}
-		return change(ctx, p.Client, &pv, volumes.ClearDeletion)
-	})
-	return plugin.Done("PVC %s is back, with PersistentVolume %s.", key, pvc.Spec.VolumeName), err
+	policy, err := Finish(ctx, p.Client, pvc.Spec.VolumeName)
+	return plugin.Done("PVC %s is back, with PersistentVolume %s and the reclaim policy %s.", key, pvc.Spec.VolumeName, policy), err
 }
 
-// Rebind is Undelete without the wait. It first stops the expiry, then creates the PVC, and then names that by
+// Finish gives an undeleted volume the reclaim policy that it had before the deletion, and returns that. The operator
+// never does so, because somebody may have come to rely on the policy Retain of a bound volume.
+func Finish(ctx context.Context, c client.Client, volume string) (corev1.PersistentVolumeReclaimPolicy, error) {
+	var pv corev1.PersistentVolume
+	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		pv = corev1.PersistentVolume{}
+		if err := c.Get(ctx, client.ObjectKey{Name: volume}, &pv); err != nil || pv.Annotations[names.UndeletingAnnotation] == "" {
+			return err
+		}
+		if pv.Status.Phase != corev1.VolumeBound { // with Delete, the CSI driver would remove it
+			return fmt.Errorf("PersistentVolume %s is %s instead of Bound: run the command again", volume, pv.Status.Phase)
+		}
+		return change(ctx, c, &pv, func(pv *corev1.PersistentVolume) {
+			if metav1.HasLabel(pv.ObjectMeta, names.DeletedPVCLabel) && metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel) {
+				pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimDelete
+			}
+			volumes.ClearDeletion(pv)
+		})
+	})
+	return pv.Spec.PersistentVolumeReclaimPolicy, err
+}
+
+// Rebind is Undelete up to the wait. It first stops the expiry, then creates the PVC, and then names that by
 // its UID in the volume, which is thus never open to another PVC. It continues from any of these steps.
 func Rebind(ctx context.Context, p *plugin.Plugin, d Deletion, to client.ObjectKey) error {
 	pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](ctx, p.Client, to)
@@ -113,6 +130,9 @@ func Rebind(ctx context.Context, p *plugin.Plugin, d Deletion, to client.ObjectK
 		}
 	}
 	return change(ctx, p.Client, pv, func(pv *corev1.PersistentVolume) {
+		if !volumes.Temporary(pv) {
+			delete(pv.Labels, names.DeletedPVCLabel) // so that Finish leaves it retained
+		}
 		pv.Spec.ClaimRef = &corev1.ObjectReference{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: to.Namespace, Name: to.Name, UID: pvc.UID}
 	})
 }
@@ -198,13 +218,12 @@ func Purge(ctx context.Context, p *plugin.Plugin, d *Deletion, confirm string) (
 		if d != nil && !d.matches(pv) {
 			continue
 		}
-		if !volumes.Protected(pv) || volumes.PolicySetByUser(pv) {
+		if !volumes.Temporary(pv) {
 			retained = append(retained, pv.Name)
 			continue
 		}
-		if chosen = append(chosen, pv); pv.Status.Phase == corev1.VolumeReleased {
-			deleted = append(deleted, volumes.Claim(pv))
-		}
+		chosen = append(chosen, pv)
+		deleted = append(deleted, volumes.Claim(pv))
 	}
 	if d != nil {
 		if len(chosen) == 0 && len(retained) > 0 {
@@ -220,16 +239,25 @@ func Purge(ctx context.Context, p *plugin.Plugin, d *Deletion, confirm string) (
 				other, pv.Name, names.RetentionLabel)
 		}
 	}
+	var protected []*corev1.PersistentVolumeClaim
+	if d == nil {
+		var err error
+		if protected, err = findProtectedPVCs(ctx, p.Client); err != nil {
+			return none, err
+		}
+	}
+	for _, pvc := range protected {
+		if pvc.DeletionTimestamp != nil {
+			deleted = append(deleted, client.ObjectKeyFromObject(pvc).String())
+		}
+	}
 	if len(deleted) > 0 {
 		if err := p.Confirm("the data of the deleted PVC "+kit.Few(deleted)+" will be removed", "yes-really-delete", confirm); err != nil {
 			return none, err
 		}
 	}
 	for _, pv := range chosen {
-		err := checkNotRebinding(ctx, p.Client, pv)
-		if err == nil {
-			err = change(ctx, p.Client, pv, volumes.EndRetention)
-		}
+		err := change(ctx, p.Client, pv, volumes.EndRetention)
 		if apierrors.IsConflict(err) {
 			err = errors.New("PersistentVolume " + pv.Name + " has changed meanwhile: run the command again")
 		}
@@ -240,21 +268,50 @@ func Purge(ctx context.Context, p *plugin.Plugin, d *Deletion, confirm string) (
 	if d != nil {
 		return plugin.Done("The CSI driver removes PersistentVolume %s.", chosen[0].Name), nil
 	}
-	return plugin.Outcome{
-		Message: fmt.Sprintf("The CSI driver removes %d deleted volume(s), and %d other(s) have the policy Delete again.", len(deleted), len(chosen)-len(deleted)),
-		Notes:   []string{"The operator protects the volumes of a StorageClass again while it has the annotation " + names.KeepDeletedAnnotation + "."},
-	}, nil
+	if err := unprotect(ctx, p.Client, list.Items, protected); err != nil {
+		return none, fmt.Errorf("%w; run the command again", err)
+	}
+	return plugin.Done("The CSI driver removes %d deleted volume(s), and %d PVC(s) are no longer protected.", len(deleted), len(protected)), nil
 }
 
-// checkNotRebinding fails for a volume whose phase is still Released although it has a new PVC.
-func checkNotRebinding(ctx context.Context, c client.Reader, pv *corev1.PersistentVolume) error {
-	ref := pv.Spec.ClaimRef
-	if pv.Status.Phase != corev1.VolumeReleased || ref == nil {
-		return nil
+// findProtectedPVCs returns the PVCs with the operator's finalizer. It fails if the operator would add that again.
+func findProtectedPVCs(ctx context.Context, c client.Reader) (protected []*corev1.PersistentVolumeClaim, _ error) {
+	var classes storagev1.StorageClassList
+	if err := c.List(ctx, &classes); err != nil {
+		return nil, plugin.Explain(err, "listing StorageClasses")
 	}
-	pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](ctx, c, client.ObjectKey{Namespace: ref.Namespace, Name: ref.Name})
-	if err == nil && pvc != nil && cmp.Or(ref.UID, pvc.UID) == pvc.UID {
-		return fmt.Errorf("PVC %s is being bound to PersistentVolume %s: try again in a minute", volumes.Claim(pv), pv.Name)
+	for _, class := range classes.Items {
+		if metav1.HasAnnotation(class.ObjectMeta, names.KeepDeletedAnnotation) {
+			return nil, fmt.Errorf("StorageClass %s still protects its volumes: run kubectl annotate storageclass --all %s-", class.Name, names.KeepDeletedAnnotation)
+		}
 	}
-	return err
+	err := kube.Each(ctx, c, &corev1.PersistentVolumeClaimList{}, func(pvc *corev1.PersistentVolumeClaim) {
+		if controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) {
+			protected = append(protected, pvc)
+		}
+	})
+	if err != nil {
+		return nil, plugin.Explain(err, "listing the PVCs of all namespaces")
+	}
+	return protected, nil
+}
+
+// unprotect removes the operator's labels and finalizers. It changes no reclaim policy.
+func unprotect(ctx context.Context, c client.Client, pvs []corev1.PersistentVolume, pvcs []*corev1.PersistentVolumeClaim) error {
+	for i := range pvs {
+		if !metav1.HasLabel(pvs[i].ObjectMeta, names.RetentionLabel) {
+			continue
+		}
+		if err := change(ctx, c, &pvs[i], volumes.Disown); err != nil {
+			return err
+		}
+	}
+	for _, pvc := range pvcs {
+		before := pvc.DeepCopy()
+		controllerutil.RemoveFinalizer(pvc, names.UndeleteFinalizer)
+		if err := c.Patch(ctx, pvc, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})); client.IgnoreNotFound(err) != nil {
+			return plugin.Explain(err, "changing "+kit.Name(pvc))
+		}
+	}
+	return nil
 }

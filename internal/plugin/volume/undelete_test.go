@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
@@ -37,7 +38,7 @@ var data = Deletion{PVC: kit.Key{Namespace: "shop", Name: "data"}}
 func kept(name string, changes ...func(*corev1.PersistentVolume)) *corev1.PersistentVolume {
 	pv := &corev1.PersistentVolume{}
 	if err := yaml.UnmarshalStrict(fmt.Appendf(nil, `
-metadata: {name: %s, labels: {%s: 2d}, annotations: {%s: old, %s: "2026-01-03T00:00:00Z"}}
+metadata: {name: %s, labels: {%s: 2d, %s: old}, annotations: {%s: "2026-01-03T00:00:00Z"}}
 spec:
   csi: {driver: x.rbd.csi.ceph.com, volumeHandle: h, volumeAttributes: {clusterID: rook-ceph, pool: p, imageName: %[1]s}}
   claimRef: {namespace: shop, name: data, uid: old}
@@ -46,7 +47,7 @@ spec:
   accessModes: [ReadWriteOnce]
   volumeMode: Block
   capacity: {storage: 1Gi}
-status: {phase: Released}`, name, names.RetentionLabel, names.DeletedClaimAnnotation, names.ExpiresAtAnnotation), pv); err != nil {
+status: {phase: Released}`, name, names.RetentionLabel, names.DeletedPVCLabel, names.ExpiresAtAnnotation), pv); err != nil {
 		panic(err)
 	}
 	for _, change := range changes {
@@ -98,6 +99,10 @@ func TestInterruptedUndeleteNeitherExpiresNorOpensTheVolume(t *testing.T) {
 		must(t, store.Client().Get(t.Context(), to, &pvc))
 		pvc.Status.Phase = corev1.ClaimBound
 		must(t, store.Client().Status().Update(t.Context(), &pvc))
+		if policy, err := Finish(t.Context(), p.Client, "pv"); err == nil {
+			t.Errorf("a released volume got the policy %s, want an error", policy)
+		}
+		bind(t, store, "pv")
 		_, err := Undelete(t.Context(), p, data, "other/copy")
 		must(t, err)
 		pv, s := read(t, store, "pv"), pvc.Spec
@@ -132,6 +137,7 @@ func TestUndeleteLosesToAnExpiry(t *testing.T) {
 
 func TestRefusalsChangeNothing(t *testing.T) {
 	taken := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "data", UID: "new"}}
+	protecting := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast", Annotations: map[string]string{names.KeepDeletedAnnotation: "1d"}}}
 	forged := claimFor(kept("pv"), data.PVC)
 	rebinding := kept("pv", func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.UID = "" })
 	shared := func(pv *corev1.PersistentVolume) { pv.Spec.CSI.VolumeHandle = "csi-vol-" + uuid + "1" }
@@ -157,7 +163,8 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		{"no volume is kept", purge(&data, "yes-really-delete"), []client.Object{kept("pv", bound)}},
 		{"choose one with --volume", purge(&data, "yes-really-delete"), []client.Object{kept("a"), kept("b")}},
 		{"static uses the data of pv", purge(&data, "yes-really-delete"), []client.Object{kept("pv", shared), kept("static", shared, bound, volumes.Disown)}},
-		{"is being bound", purge(nil, "yes-really-delete"), []client.Object{rebinding, taken}},
+		{"no volume is kept", purge(&data, "yes-really-delete"), []client.Object{rebinding, taken}},
+		{"still protects its volumes", purge(nil, "yes-really-delete"), []client.Object{kept("pv"), protecting}},
 	} {
 		p, store := newPlugin(t, c.objects...)
 		before := store.Revision()
@@ -168,11 +175,11 @@ func TestRefusalsChangeNothing(t *testing.T) {
 }
 
 func TestPurge(t *testing.T) {
-	p, store := newPlugin(t, kept("a"), kept("b"), kept("bound", bound), kept("retained", volumes.Disown))
+	p, store := newPlugin(t, kept("a"), kept("b"), kept("bound", bound, volumes.ClearDeletion), protectedPVC(), kept("retained", volumes.Disown))
 	for _, step := range []struct {
 		d    *Deletion
 		want string
-	}{{&Deletion{data.PVC, "b"}, "Retain Delete Retain Retain "}, {nil, "Delete Delete Delete Retain "}} {
+	}{{&Deletion{data.PVC, "b"}, "Retain Delete Retain Retain "}, {nil, "Delete Delete Retain Retain "}} {
 		_, err := Purge(t.Context(), p, step.d, "yes-really-delete")
 		must(t, err)
 		got := ""
@@ -181,6 +188,44 @@ func TestPurge(t *testing.T) {
 		}
 		if got != step.want {
 			t.Errorf("%v: got %s, want %s", step.d, got, step.want)
+		}
+	}
+	for _, obj := range store.All() {
+		if len(obj.GetLabels())+len(obj.GetFinalizers()) > 0 {
+			t.Errorf("%s has %v and %v, want no label or finalizer", obj.GetName(), obj.GetLabels(), obj.GetFinalizers())
+		}
+	}
+}
+
+func TestPurgeAsksBeforeItReleasesADeletedPVC(t *testing.T) {
+	p, _ := newPlugin(t, protectedPVC())
+	must(t, p.Client.Delete(t.Context(), protectedPVC()))
+	if _, err := Purge(t.Context(), p, nil, ""); err == nil || !strings.Contains(err.Error(), "shop/live") {
+		t.Errorf("got %v, want a request to confirm shop/live", err)
+	}
+}
+
+func protectedPVC() *corev1.PersistentVolumeClaim {
+	return &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "live", Finalizers: []string{names.UndeleteFinalizer}}}
+}
+
+func bind(t *testing.T, store *kittest.Store, name string) {
+	pv := read(t, store, name)
+	bound(pv)
+	must(t, store.Client().Status().Update(t.Context(), pv))
+}
+
+func TestUndeleteRestoresTheOwnersPolicy(t *testing.T) {
+	for pv, want := range map[*corev1.PersistentVolume]corev1.PersistentVolumeReclaimPolicy{
+		kept("temporary"):                corev1.PersistentVolumeReclaimDelete,
+		kept("retained", volumes.Disown): corev1.PersistentVolumeReclaimRetain,
+		kept("bound-since", func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.UID = "later" }): corev1.PersistentVolumeReclaimRetain,
+	} {
+		p, store := newPlugin(t, pv)
+		must(t, Rebind(t.Context(), p, data, data.PVC))
+		bind(t, store, pv.Name)
+		if got, err := Finish(t.Context(), p.Client, pv.Name); err != nil || got != want {
+			t.Errorf("%s: got %s, %v, want %s", pv.Name, got, err, want)
 		}
 	}
 }

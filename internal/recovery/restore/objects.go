@@ -171,7 +171,7 @@ func (p *Plan) convert(o object, hosts map[string]string) bool {
 	// A request to destroy something may have been withdrawn since.
 	for _, key := range []string{
 		names.ForceDeletionAnnotation, names.TeardownAnnotation, names.DiscardKeyAnnotation, names.DiscardPVCVersionAnnotation, names.UseDisksAnnotation,
-		names.ExpiresAtAnnotation, names.DeletedClaimAnnotation, names.StopAnnotation, names.StopStateAnnotation, names.NodeMaintenanceAnnotation,
+		names.ExpiresAtAnnotation, names.StopAnnotation, names.StopStateAnnotation, names.NodeMaintenanceAnnotation,
 		"pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller", "volume.kubernetes.io/selected-node",
 	} {
 		remove(o, "metadata annotations "+key)

@@ -110,7 +110,7 @@ type Parts struct {
 	Gateways http.RoundTripper
 	// Net is required for a cluster with dedicated networks or exported Services.
 	Net networks.Net
-	// RetainsVolumes adds the controller of PersistentVolumes.
+	// RetainsVolumes adds the controllers for undelete.
 	RetainsVolumes bool
 }
 
@@ -122,7 +122,9 @@ func (p Parts) Deps(env kit.Env) controller.Deps {
 	r := p.Access
 	r.Cache, r.Operator, r.Settings = env.Client, p.Operator, p.Settings
 	dial := func(cfg conn.Config) (ceph.Commander, func()) { return r.Dial("", cfg), func() {} }
-	return controller.Deps{Env: env, Access: r, Random: p.Random, Net: p.Net, Peers: dial, Gateways: p.Gateways, RetainsVolumes: p.RetainsVolumes}
+	deps := controller.Deps{Env: env, Access: r, Random: p.Random, Net: p.Net, Peers: dial, Gateways: p.Gateways, RetainsVolumes: p.RetainsVolumes}
+	deps.PVCs.Reader = r.Live
+	return deps
 }
 
 // Register registers all controllers with a manager.

@@ -1,7 +1,8 @@
 {{- include "castellan.prepare" . -}}
 {{- if .Values.enableUndelete -}}
 {{- $label := "castellan.ceph.io/retention" -}}
-{{- $annotations := list "castellan.ceph.io/expires-at" "castellan.ceph.io/deleted-claim" "castellan.ceph.io/undeleting" -}}
+{{- $deleted := "castellan.ceph.io/deleted-pvc" -}}
+{{- $annotations := list "castellan.ceph.io/expires-at" "castellan.ceph.io/undeleting" -}}
 # The operator cannot give a volume to another PVC, or delete one that a user has retained.
 {{ include "rook-ceph.policy" (list . "castellan-volume-retention") }}
   matchConstraints:
@@ -15,40 +16,38 @@
     - expression: oldObject.spec.?csi.?driver.orValue('').endsWith('.csi.ceph.com')
       message: the operator changes only volumes of the Ceph CSI drivers
     - expression: >-
-        '{{ $label }}' in oldObject.metadata.?labels.orValue({}) || oldObject.spec.persistentVolumeReclaimPolicy == 'Delete'
+        oldObject.spec.persistentVolumeReclaimPolicy == 'Delete' ||
+        oldObject.metadata.?labels[?'{{ $deleted }}'].orValue('none') == oldObject.spec.?claimRef.?uid.orValue('') ||
+        (object.spec.persistentVolumeReclaimPolicy == 'Retain' && !('{{ $deleted }}' in object.metadata.?labels.orValue({})))
       message: the operator does not change a volume that a user has retained
     - expression: >-
         [object, oldObject].all(o, dyn(o).spec.all(k, k == 'persistentVolumeReclaimPolicy' || dyn(object).spec[?k] == dyn(oldObject).spec[?k])) &&
-        {{- range $field, $keys := dict "labels" (list $label) "annotations" $annotations }}
+        {{- range $field, $keys := dict "labels" (list $label $deleted) "annotations" $annotations }}
         [object, oldObject].all(o, o.metadata.?{{ $field }}.orValue({}).all(k, k in {{ toJson $keys }} ||
         object.metadata.?{{ $field }}[?k] == oldObject.metadata.?{{ $field }}[?k])) &&
         {{- end }}
         object.metadata.?finalizers == oldObject.metadata.?finalizers && object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences
-      message: the operator changes only the reclaim policy and its own label and annotations
+      message: the operator changes only the reclaim policy and its own labels and annotations
 ---
-# A protected volume looks retained, but expires. Stop the two mistakes that this invites.
-{{ include "rook-ceph.policy" (list . "castellan-protected-volumes") }}
+# Outside its namespaces, which are those where it may delete PVCs, the operator changes only its finalizer.
+{{ include "rook-ceph.policy" (list . "castellan-pvc-finalizer") }}
   matchConstraints:
-    objectSelector:
-      matchExpressions: [{key: {{ $label }}, operator: Exists}]
     resourceRules:
-      - {apiGroups: [""], apiVersions: [v1], operations: [UPDATE, DELETE], resources: [persistentvolumes]}
+      - {apiGroups: [""], apiVersions: [v1], operations: [UPDATE], resources: [persistentvolumeclaims]}
   matchConditions:
-    - name: person-or-tool
+    - name: operator-elsewhere
       expression: >-
-        !['system:kube-', 'system:serviceaccount:kube-system:'].exists(s, request.userInfo.username.startsWith(s)) &&
-        ![':rook-ceph-system', '-ctrlplugin-sa', '-provisioner-sa'].exists(s, request.userInfo.username.endsWith(s))
-    - name: retained
-      expression: oldObject.spec.persistentVolumeReclaimPolicy == 'Retain'
+        {{ include "rook-ceph.isAccount" ":rook-ceph-system" }} &&
+        !authorizer.group('').resource('persistentvolumeclaims').namespace(request.namespace).check('delete').allowed()
   validations:
-    - expression: request.operation != 'DELETE' || request.userInfo.username.startsWith('system:serviceaccount:')
-      message: >-
-        this would leave the data in Ceph. Delete the PVC and run kubectl castellan volume purge, or
-        to keep the data, first remove the label {{ $label }}
-    - expression: request.operation != 'UPDATE' || object != oldObject
-      message: >-
-        this changes nothing, and the volume still expires after its PVC is deleted. To retain it for good,
-        remove the label {{ $label }}
+    - expression: >-
+        object.spec == oldObject.spec &&
+        {{- range list "labels" "annotations" "ownerReferences" }}
+        object.metadata.?{{ . }} == oldObject.metadata.?{{ . }} &&
+        {{- end }}
+        object.metadata.?finalizers.orValue([]).filter(f, f != 'castellan.ceph.io/undelete') ==
+        oldObject.metadata.?finalizers.orValue([]).filter(f, f != 'castellan.ceph.io/undelete')
+      message: outside its namespaces the operator changes only the finalizer castellan.ceph.io/undelete of a PVC
 {{- if .Values.rbacEnable }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -60,6 +59,13 @@ rules:
   - apiGroups: [""]
     resources: [persistentvolumes]
     verbs: [get, watch, patch]
+  - apiGroups: [""]
+    resources: [persistentvolumeclaims]
+    verbs: [get, list, watch, patch]
+  # An event on a PVC says why it is not protected.
+  - apiGroups: [events.k8s.io]
+    resources: [events]
+    verbs: [create, patch]
 {{ include "rook-ceph.binding" (dict "root" . "role" "castellan-undelete") }}
 {{- end }}
 {{- end }}

@@ -1,0 +1,63 @@
+package retention
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// The limit decides whether a volume gets protected, and never ends a protection. So a namespace's deleted
+// volumes exceed it by at most what the namespace had in use at one time, which its quota bounds.
+
+const (
+	defaultLimit = 100 << 30
+	// minCapacity is the least that a volume counts as, which also limits their number.
+	minCapacity = 1 << 30
+
+	limitHint = "wait for an expiry, run kubectl castellan volume purge, or raise " + names.KeepDeletedLimitAnnotation + " on the StorageClass"
+)
+
+// limitOf returns a class's limit in bytes. With an error, it returns the default.
+func limitOf(class *storagev1.StorageClass) (float64, error) {
+	text, set := class.Annotations[names.KeepDeletedLimitAnnotation]
+	if !set {
+		return defaultLimit, nil
+	}
+	limit, err := resource.ParseQuantity(text)
+	if err != nil || limit.AsApproximateFloat64() < minCapacity {
+		return defaultLimit, fmt.Errorf("%.20q is not a size of at least 1Gi", text)
+	}
+	return limit.AsApproximateFloat64(), nil
+}
+
+// namespacesAtLimit returns the namespaces whose deleted volumes of a class have reached its limit.
+func namespacesAtLimit(ctx context.Context, cache client.Reader, class *storagev1.StorageClass) (sets.Set[string], error) {
+	deleted, err := kube.List(ctx, cache, &corev1.PersistentVolumeList{}, client.HasLabels{names.DeletedPVCLabel}, client.UnsafeDisableDeepCopy)
+	if err != nil {
+		return nil, err
+	}
+	limit, _ := limitOf(class)   // the reporter shows the error
+	kept := map[string]float64{} // tenants choose the sizes, and could make integers overflow
+	full := sets.New[string]()
+	for i := range deleted.Items {
+		pv := &deleted.Items[i]
+		if pv.Spec.StorageClassName != class.Name || !volumes.Temporary(pv) {
+			continue
+		}
+		namespace := pv.Spec.ClaimRef.Namespace
+		kept[namespace] += max(pv.Spec.Capacity.Storage().AsApproximateFloat64(), minCapacity)
+		if kept[namespace] >= limit {
+			full.Insert(namespace)
+		}
+	}
+	return full, nil
+}

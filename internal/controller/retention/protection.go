@@ -1,0 +1,220 @@
+package retention
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	"sigs.k8s.io/controller-runtime/pkg/source"
+
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// PVCs is a cache of the PVCs of all namespaces, of which the manager's has only the operator's own.
+type PVCs struct {
+	Reader client.Reader
+	// Changes enqueues each PVC that changes. If it is nil, the manager's cache is watched.
+	Changes source.Source
+}
+
+// StripPVC reduces a PVC to what the controller reads.
+func StripPVC(obj client.Object) {
+	if pvc, ok := obj.(*corev1.PersistentVolumeClaim); ok {
+		pvc.Labels = nil
+		pvc.Annotations = nil
+		pvc.Spec = corev1.PersistentVolumeClaimSpec{VolumeName: pvc.Spec.VolumeName}
+		pvc.Status = corev1.PersistentVolumeClaimStatus{}
+	}
+}
+
+// DefineProtection returns the controller of names.UndeleteFinalizer. It needs the permissions in deploy/undelete.yaml.
+func DefineProtection(r access.Reader, pvcs PVCs) kit.Definition {
+	options := kit.Options{
+		Name: "retention-protection", Concurrency: 4, PerNamespace: 2, PollGap: 50 * time.Millisecond, Report: kit.Report{None: true},
+		Watches: []kit.Watch{{Object: &volume{}, Map: pvcOfVolume}, {Object: &storagev1.StorageClass{}, Map: pvcsOfClass}},
+	}
+	if pvcs.Changes != nil {
+		options.Sources = []source.Source{pvcs.Changes}
+	} else {
+		options.Watches = append(options.Watches, kit.Watch{Object: &corev1.PersistentVolumeClaim{}, Map: kube.ToSelf()})
+	}
+	return kit.Define(protector{r, pvcs.Reader}, options)
+}
+
+func pvcOfVolume(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
+	if ref := obj.(*volume).Spec.ClaimRef; ref != nil {
+		return []kit.Key{{Namespace: ref.Namespace, Name: ref.Name}}
+	}
+	return nil
+}
+
+func pvcsOfClass(ctx context.Context, cache client.Reader, class kit.Object) (keys []kit.Key) {
+	var list corev1.PersistentVolumeList
+	_ = cache.List(ctx, &list, client.UnsafeDisableDeepCopy) // fails only before the first list, which enqueues all
+	for i := range list.Items {
+		if pv := &list.Items[i]; pv.Spec.StorageClassName == class.GetName() {
+			keys = append(keys, pvcOfVolume(ctx, cache, pv)...)
+		}
+	}
+	return keys
+}
+
+type protector struct {
+	access.Reader
+	pvcs client.Reader
+}
+
+// protection is the observed state of a PVC.
+type protection struct {
+	// volume is nil unless Kubernetes would delete it with the PVC.
+	volume *volume
+	// retention is the time for which it is to be kept instead, or "".
+	retention string
+	// limited means that the limit of the namespace keeps it from being protected.
+	limited bool
+	// inputs are the cached objects that this follows from.
+	inputs []kit.Object
+}
+
+// New implements kit.Controller.
+func (protector) New() *corev1.PersistentVolumeClaim { return &corev1.PersistentVolumeClaim{} }
+
+// Fetch implements kit.Keyed.
+func (c protector) Fetch(ctx context.Context, key kit.Key) (*corev1.PersistentVolumeClaim, error) {
+	pvc := c.New()
+	return pvc, c.pvcs.Get(ctx, key, pvc)
+}
+
+// deletedWith reports whether the deletion of a PVC will make a Ceph CSI driver remove pv. One that is being deleted
+// itself cannot be kept: with Retain, it would go and leave its data in Ceph.
+func deletedWith(pv *volume, pvc *corev1.PersistentVolumeClaim) bool {
+	_, ours := volumes.Of(pv)
+	bound := pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID == pvc.UID && !volumes.Deleted(pv)
+	return ours && bound && pv.DeletionTimestamp == nil && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete
+}
+
+// Observe implements kit.Controller.
+func (c protector) Observe(ctx context.Context, pvc *corev1.PersistentVolumeClaim) (s protection, _ error) {
+	if pvc.Spec.VolumeName == "" {
+		return s, nil
+	}
+	from := c.Cache
+	if controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) {
+		from = kube.CacheFirst(c.Cache, c.Live)
+	}
+	pv, err := kube.Lookup[volume](ctx, from, kit.Key{Name: pvc.Spec.VolumeName})
+	if err != nil || pv == nil {
+		return s, err
+	}
+	s.inputs = []kit.Object{pvc, pv}
+	if !deletedWith(pv, pvc) {
+		return s, nil
+	}
+	s.volume = pv
+	if pv.Spec.StorageClassName == "" {
+		return s, nil
+	}
+	class, err := kube.Lookup[storagev1.StorageClass](ctx, c.Cache, kit.Key{Name: pv.Spec.StorageClassName})
+	if err != nil {
+		return s, err
+	}
+	promised := pv.Labels[names.RetentionLabel]
+	if class == nil { // it may be in the middle of being replaced, or have been deleted by the same mistake
+		s.retention = promised
+		return s, nil
+	}
+	s.inputs = append(s.inputs, class)
+	if !metav1.HasAnnotation(class.ObjectMeta, names.KeepDeletedAnnotation) {
+		return s, nil
+	}
+	if promised == "" {
+		full, err := namespacesAtLimit(ctx, c.Cache, class)
+		if err != nil {
+			return s, err
+		}
+		s.limited = full.Has(pvc.Namespace)
+	}
+	if !s.limited {
+		s.retention = cmp.Or(validRetention(class), promised)
+	}
+	return s, nil
+}
+
+// validRetention returns the class's retention time, or "" if it is invalid.
+func validRetention(class *storagev1.StorageClass) string {
+	text := class.Annotations[names.KeepDeletedAnnotation]
+	if _, err := volumes.ParseRetention(text); err != nil {
+		return ""
+	}
+	return text
+}
+
+// Plan implements kit.Controller. The label is added last and removed first, because it tells users that the volume is protected.
+func (protector) Plan(pvc *corev1.PersistentVolumeClaim, s protection) (plan kit.Plan) {
+	if s.retention == "" {
+		return s.unprotect(pvc)
+	}
+	if !controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) {
+		plan.Do = append(plan.Do, kit.Edit("protecting "+kit.Name(pvc), pvc, func(pvc *corev1.PersistentVolumeClaim) {
+			controllerutil.AddFinalizer(pvc, names.UndeleteFinalizer)
+		}))
+	}
+	if s.volume.Labels[names.RetentionLabel] != s.retention || metav1.HasLabel(s.volume.ObjectMeta, names.DeletedPVCLabel) {
+		plan.Do = append(plan.Do, kit.Edit("setting the retention time of "+kit.Name(s.volume), s.volume, s.label))
+	}
+	return plan
+}
+
+func (s protection) label(pv *volume) {
+	volumes.ClearDeletion(pv)
+	metav1.SetMetaDataLabel(&pv.ObjectMeta, names.RetentionLabel, s.retention)
+}
+
+func (s protection) unprotect(pvc *corev1.PersistentVolumeClaim) kit.Plan {
+	plan := kit.Plan{IfUnchanged: s.inputs}
+	if s.volume != nil && metav1.HasLabel(s.volume.ObjectMeta, names.RetentionLabel) {
+		plan.Do = append(plan.Do, kit.Edit("ending the protection of "+kit.Name(s.volume), s.volume, volumes.Disown))
+	}
+	if controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) {
+		plan.Do = append(plan.Do, release(pvc))
+	}
+	if s.limited {
+		plan.Wait = &kit.Wait{Reason: reasonLimit, Blocked: true, For: time.Minute, Hint: limitHint, Message: fmt.Sprintf(
+			"this PVC cannot be undeleted, because the namespace's deleted volumes have reached the limit of StorageClass %s", s.volume.Spec.StorageClassName)}
+	}
+	return plan
+}
+
+func release(pvc *corev1.PersistentVolumeClaim) kit.Action {
+	patch := kit.Edit("releasing "+kit.Name(pvc), pvc, func(pvc *corev1.PersistentVolumeClaim) {
+		controllerutil.RemoveFinalizer(pvc, names.UndeleteFinalizer)
+	})
+	patch.IfExists = true
+	return patch
+}
+
+// Teardown implements kit.Controller.
+func (protector) Teardown(pvc *corev1.PersistentVolumeClaim, s protection) kit.Plan {
+	if s.retention == "" || !controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) {
+		return s.unprotect(pvc)
+	}
+	if len(pvc.Finalizers) > 1 {
+		return kit.Plan{} // as while a pod uses it; the owner can still rescue the volume by setting Retain
+	}
+	retain := kit.Edit("retaining "+kit.Name(s.volume), s.volume, func(pv *volume) {
+		s.label(pv)
+		pv.Labels[names.DeletedPVCLabel] = string(pvc.UID)
+		pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
+	})
+	return kit.Plan{IfUnchanged: s.inputs, Do: []kit.Action{retain, release(pvc)}}
+}

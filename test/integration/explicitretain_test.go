@@ -1,0 +1,95 @@
+package integration
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	clocktesting "k8s.io/utils/clock/testing"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/controller/retention"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// createPVC creates the PVC of a volume in a new namespace.
+func createPVC(t *testing.T, c client.Client, volume string) *corev1.PersistentVolumeClaim {
+	t.Helper()
+	pvc := &corev1.PersistentVolumeClaim{
+		ObjectMeta: metav1.ObjectMeta{Namespace: server.Namespace(t), Name: "data", Finalizers: []string{"kubernetes.io/pvc-protection"}},
+		Spec: corev1.PersistentVolumeClaimSpec{
+			VolumeName: volume, AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+			Resources: corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}},
+		},
+	}
+	must(t, c.Create(t.Context(), pvc))
+	return pvc
+}
+
+// An administrator sets a volume to Retain, and then deletes its PVC. The data stays.
+func TestAcceptedRetainKeepsTheVolume(t *testing.T) {
+	admin, ctx := install(t, "common.yaml", "undelete.yaml"), t.Context()
+	defer func() { // other tests run without it
+		must(t, admin.Delete(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "castellan-undelete"}}))
+	}()
+	class := &storagev1.StorageClass{
+		ObjectMeta: metav1.ObjectMeta{Name: "kept", Annotations: map[string]string{names.KeepDeletedAnnotation: "7d"}}, Provisioner: "rbd.csi.ceph.com",
+	}
+	must(t, admin.Create(ctx, class))
+	defer func() { must(t, admin.Delete(ctx, class)) }()
+	const retain = `"spec":{"persistentVolumeReclaimPolicy":"Retain"}`
+	for i, c := range []struct{ name, patch string }{
+		{"control", `{` + retain + `}`},
+		{"client-side apply", `{"metadata":{"annotations":{"` + corev1.LastAppliedConfigAnnotation + `":` + fmt.Sprintf("%q", "{"+retain+"}") + `}},` + retain + `}`},
+		{"with a label", `{"metadata":{"labels":{"legal-hold":"true"}},` + retain + `}`},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			name, clock := fmt.Sprint("explicit-", i), clocktesting.NewFakeClock(time.Now())
+			pvc := createPVC(t, admin, name)
+			pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{
+				Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}, AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+				PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: "rbd.csi.ceph.com", VolumeHandle: name}},
+				ClaimRef:               &corev1.ObjectReference{Namespace: pvc.Namespace, Name: pvc.Name, UID: pvc.UID},
+				StorageClassName:       "kept", PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete,
+			}}
+			operator := retention.Define(access.Reader{Cache: admin, Live: admin}).Reconciler(kit.Env{Client: admin, Live: admin, Clock: clock})
+			protector := retention.DefineProtection(access.Reader{Cache: admin, Live: admin}, retention.PVCs{Reader: admin}).Reconciler(kit.Env{Client: admin})
+			run := func() {
+				_, err := protector.Reconcile(ctx, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(pvc)})
+				must(t, err)
+				_, err = operator.Reconcile(ctx, reconcile.Request{NamespacedName: kit.Key{Name: name}})
+				must(t, err)
+				*pv = corev1.PersistentVolume{}
+				must(t, admin.Get(ctx, kit.Key{Name: name}, pv))
+			}
+			must(t, admin.Create(ctx, pv))
+			must(t, admin.Status().Patch(ctx, pv, merge(`{"status":{"phase":"Bound"}}`)))
+			run()
+			if pv.Labels[names.RetentionLabel] != "7d" {
+				t.Fatalf("the volume has the labels %v, want it protected", pv.Labels)
+			}
+
+			must(t, admin.Patch(ctx, pv, merge(c.patch), client.FieldOwner("kubectl")))
+			must(t, admin.Delete(ctx, pvc))
+			must(t, admin.Patch(ctx, pvc, merge(`{"metadata":{"finalizers":["`+names.UndeleteFinalizer+`"]}}`))) // no pod uses it
+			run()
+			if admin.Get(ctx, client.ObjectKeyFromObject(pvc), pvc) == nil {
+				t.Errorf("the PVC has the finalizers %v, want it gone", pvc.Finalizers)
+			}
+			must(t, admin.Status().Patch(ctx, pv, merge(`{"status":{"phase":"Released"}}`)))
+			run()
+			clock.Step(7*24*time.Hour + time.Minute)
+			if run(); pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain {
+				t.Errorf("Retain was accepted, and a week later the released volume has the policy %s, so the CSI driver destroys it", pv.Spec.PersistentVolumeReclaimPolicy)
+			}
+		})
+	}
+}
