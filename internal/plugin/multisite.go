@@ -14,7 +14,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/util/retry"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -100,13 +100,62 @@ func (z *zone) steppingDown() bool {
 	return z.MasterOf(z.object.Annotations[names.StepDownAnnotation])
 }
 
-// stepDown sets names.StepDownAnnotation to a period's ID, or removes it for nil.
-func (z *zone) stepDown(ctx context.Context, period any) error {
-	patch := rgw.Document{"metadata": rgw.Document{"annotations": rgw.Document{names.StepDownAnnotation: period}}}
-	if err := z.p.Client.Patch(ctx, z.object.DeepCopy(), client.RawPatch(types.MergePatchType, []byte(patch.JSON()))); err != nil {
+// stepDownLease is how long a master's gateways stay stopped for a command that has died.
+const stepDownLease = 10 * time.Minute
+
+// editAnnotations changes the annotations of the latest CephObjectZone, unless edit fails.
+func (z *zone) editAnnotations(ctx context.Context, edit func(map[string]string) error) error {
+	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		var before cephv1.CephObjectZone
+		if err := z.p.Client.Get(ctx, client.ObjectKeyFromObject(z.object), &before); err != nil {
+			return err
+		}
+		after := before.DeepCopy()
+		if after.Annotations == nil {
+			after.Annotations = map[string]string{}
+		}
+		if err := edit(after.Annotations); err != nil {
+			return err
+		}
+		return z.p.Client.Patch(ctx, after, client.MergeFromWithOptions(&before, client.MergeFromWithOptimisticLock{}))
+	})
+	if err != nil {
 		return Explain(err, "changing the annotation "+names.StepDownAnnotation+" of CephObjectZone "+z.site.Zone)
 	}
 	return nil
+}
+
+func (z *zone) leaseEnd() string { return z.p.Now().Add(stepDownLease).UTC().Format(time.RFC3339) }
+
+// stepDown has the zone's gateways stopped while it is the master of a period.
+func (z *zone) stepDown(ctx context.Context, period string) error {
+	return z.editAnnotations(ctx, func(annotations map[string]string) error {
+		annotations[names.StepDownAnnotation] = period
+		annotations[names.StepDownUntilAnnotation] = z.leaseEnd()
+		return nil
+	})
+}
+
+// nameSuccessor must precede a promotion. It fails if the gateways may have started again.
+func (z *zone) nameSuccessor(ctx context.Context, period, successor string) error {
+	return z.editAnnotations(ctx, func(annotations map[string]string) error {
+		if annotations[names.StepDownAnnotation] != period {
+			return fmt.Errorf("the failover was cancelled, or took more than %v", stepDownLease)
+		}
+		annotations[names.SuccessorAnnotation] = successor
+		annotations[names.StepDownUntilAnnotation] = z.leaseEnd()
+		return nil
+	})
+}
+
+// endStepDown lets the zone's gateways run.
+func (z *zone) endStepDown(ctx context.Context) error {
+	return z.editAnnotations(ctx, func(annotations map[string]string) error {
+		delete(annotations, names.StepDownAnnotation)
+		delete(annotations, names.StepDownUntilAnnotation)
+		delete(annotations, names.SuccessorAnnotation)
+		return nil
+	})
 }
 
 // candidate returns the named zone if it can be the realm's master.
@@ -195,8 +244,10 @@ func (p *Plugin) Failover(ctx context.Context, w Target, name string, other *Plu
 	} else if len(peers) == 0 {
 		return none, fmt.Errorf("zone %s already takes itself for the master; name another zone's cluster with --peer-context or --peer-namespace", name)
 	}
-	if err := to.promote(ctx, false); err != nil {
-		return none, fmt.Errorf("%w (the gateways of the former master stay stopped meanwhile)", err)
+	withinLease, cancel := context.WithTimeout(ctx, stepDownLease/2)
+	defer cancel()
+	if err := to.promote(withinLease, false); err != nil {
+		return none, fmt.Errorf("%w (the gateways of the former master stay stopped for %v)", err, stepDownLease)
 	}
 	for _, z := range peers {
 		err := p.Await(ctx, func(ctx context.Context) (string, error) {
@@ -206,7 +257,7 @@ func (p *Plugin) Failover(ctx context.Context, w Target, name string, other *Plu
 			return fmt.Sprintf("zone %s to get the new period from %s", z.site.Zone, kit.Few(to.Master().Strings("endpoints"))), nil
 		})
 		if err == nil {
-			err = z.stepDown(ctx, nil)
+			err = z.endStepDown(ctx)
 		}
 		if err != nil {
 			return none, fmt.Errorf("zone %s is the master now, but: %w", name, err)
@@ -241,7 +292,7 @@ func (z *zone) takeOver(ctx context.Context, master *zone) (err error) {
 		if err != nil {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 			defer cancel()
-			err = errors.Join(fmt.Errorf("%w; zone %s stays the master", err, master.site.Zone), master.stepDown(ctx, nil))
+			err = errors.Join(fmt.Errorf("%w; zone %s stays the master", err, master.site.Zone), master.endStepDown(ctx))
 		}
 	}()
 	z.p.Progress("Stopping the gateways of zone %s", master.site.Zone)
@@ -255,7 +306,10 @@ func (z *zone) takeOver(ctx context.Context, master *zone) (err error) {
 	if missing != "" {
 		return fmt.Errorf("the gateways stopped too early for %s; pause changes to users and buckets, and try again", missing)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return master.nameSuccessor(ctx, period, z.site.Zone)
 }
 
 // keepsGateways fails unless the zone has a store that stays. The deletion of a master's last store waits

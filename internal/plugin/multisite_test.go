@@ -83,7 +83,7 @@ func newZoneSite(t *testing.T, name string) *zoneSite {
 		&corev1.Pod{ObjectMeta: labelled("unrelated", "rook-ceph-rgw"), Spec: gateway("other")},
 		&appsv1.Deployment{ObjectMeta: labelled("gateways", "rook-ceph-rgw"), Spec: appsv1.DeploymentSpec{Template: corev1.PodTemplateSpec{Spec: gateway(name)}}},
 	).Build()
-	s.plugin = &plugin.Plugin{Client: s, Exec: s.exec, Out: io.Discard, PollInterval: time.Millisecond}
+	s.plugin = &plugin.Plugin{Client: s, Exec: s.exec, Out: io.Discard, Now: time.Now, PollInterval: time.Millisecond}
 	return s
 }
 
@@ -219,6 +219,11 @@ func TestFailover(t *testing.T) {
 		"commit while stopping": {want: "agree on the period", whileStopping: func(r realm) {
 			r.west.run(r.west.site.Command("period update", "--commit"))
 		}},
+		"abandoned by the operator": {want: "the failover was cancelled", whileStopping: func(r realm) {
+			z := r.west.zone()
+			z.Annotations = nil
+			must(0, r.west.Update(t.Context(), z))
+		}},
 		"unreadable log": {want: "connection lost; zone west stays the master", whileStopping: func(r realm) { r.west.broken = "mdlog" }},
 		"interrupted while a pod runs": {want: "stop pod slow: context canceled; zone west stays the master", whileStopping: func(r realm) {
 			spec := corev1.PodSpec{Containers: []corev1.Container{{Args: []string{"--rgw-zone=west"}}}}
@@ -251,6 +256,7 @@ func TestFailoverIsRepeated(t *testing.T) {
 	if r.west.zone().Annotations[names.StepDownAnnotation] == "" {
 		t.Error("the gateways start although the commit may have happened")
 	}
+	contains(t, fmt.Sprint(r.west.zone().Annotations), names.SuccessorAnnotation+":east", names.StepDownUntilAnnotation)
 	r.east.broken = ""
 	r.east.report(names.ConditionSynced, corev1.ConditionUnknown, "refused")
 	for range 2 {

@@ -75,6 +75,48 @@ func TestFormerMasterReturns(t *testing.T) {
 	)...)
 }
 
+func annotateZone(zone *cephv1.CephObjectZone, annotations map[string]string) kittest.Act {
+	return childtest.Edit(zone, func(z *cephv1.CephObjectZone) { z.Annotations = annotations })
+}
+
+func TestUnauthenticatedReplyStopsNoGateway(t *testing.T) {
+	unverified := realmKeys()
+	unverified.Data["insecureSkipVerify"] = []byte("true")
+	overHTTP := do("reach west over HTTP", func(ctx context.Context, f *fixture) error {
+		have := must(inZone("east").Read(ctx, rgw.Tool(f)))
+		group := have.Committed().Clone()
+		group.Find("zones", "name", "west")["endpoints"] = []any{"http://127.0.0.1:1"}
+		return rgw.Commit{Site: inZone("east"), Base: have.Period, Group: group}.Run(ctx, rgw.Tool(f))
+	})
+	for name, weaken := range map[string]kittest.Act{"HTTP": overHTTP, "unverified HTTPS": replace(unverified)} {
+		t.Run(name, func(t *testing.T) {
+			f, zone, s := runningSecondary(t)
+			running := shows(stored(gateways()), `"spec":{"replicas":1`)
+			f.play(promoteEast(), weaken, promoteWest(), running, shows(localPeriod, `"id":"period-3"`),
+				childtest.Expect(zone, "Ready", ReasonUnverifiedFailover, names.StepDownAnnotation+"=period-3"),
+				annotateZone(zone, map[string]string{names.StepDownAnnotation: "period-3"}),
+				shows(localPeriod, `"id":"period-4"`), running, all(isReady, zone, s))
+		})
+	}
+}
+
+func TestAbandonedFailoverStartsTheGateways(t *testing.T) {
+	f, zone, _ := runningSecondary(t)
+	planned := func(left time.Duration, successor string) kittest.Act {
+		return annotateZone(zone, map[string]string{
+			names.StepDownAnnotation: "period-3", names.SuccessorAnnotation: successor,
+			names.StepDownUntilAnnotation: kittest.Epoch().Add(left).Format(time.RFC3339),
+		})
+	}
+	running := shows(stored(gateways()), `"spec":{"replicas":1`)
+	stopped := shows(stored(gateways()), `"spec":{"replicas":0`)
+	f.play(promoteEast(), masterDown(true), planned(time.Hour, ""), stopped,
+		planned(0, ""), running,
+		planned(0, "west"), stopped, // west may have been promoted
+		masterDown(false), running, shows(localPeriod, `"id":"period-3"`),
+		planned(time.Hour, "west"), promoteWest(), running, shows(stored(zone), `!"`+names.StepDownUntilAnnotation))
+}
+
 func rotatedKeys(access, secret, previous string) *corev1.Secret {
 	return newSecret("world-keys", "access-key", access, "secret-key", secret, "previous-access-key", previous)
 }

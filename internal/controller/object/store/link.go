@@ -102,6 +102,19 @@ func (l link) reach(ctx context.Context, stores *objectstore.Opener, endpoints [
 	return nil, nil, errors.New(cmp.Or(kit.FewOf(problems, "; "), "it has no endpoints"))
 }
 
+// authenticated returns the endpoints whose replies come from a verified server. The realm's key signs only requests.
+func (l link) authenticated(endpoints []string) (verified []string) {
+	if objectstore.ParseConnection(ptr.Deref(l.secret, corev1.Secret{}).Data).InsecureSkipVerify {
+		return nil
+	}
+	for _, endpoint := range endpoints {
+		if strings.HasPrefix(endpoint, "https://") {
+			verified = append(verified, endpoint)
+		}
+	}
+	return verified
+}
+
 func noMaster(have rgw.State, err error) *kit.Wait {
 	return &kit.Wait{Reason: ReasonNoMaster, Blocked: true, For: retry,
 		Message: fmt.Sprintf("cannot reach master zone %s: %v", have.Master().Text("name"), err),

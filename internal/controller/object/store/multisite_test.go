@@ -30,7 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
 )
 
-const westURL = "http://127.0.0.1:1"
+const westURL = "https://127.0.0.1:1"
 
 // peer is the gateway of the master zone, and of the local zone for its sync status.
 type peer struct {

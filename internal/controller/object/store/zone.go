@@ -108,6 +108,9 @@ type zoneState struct {
 	outdated bool
 	// serving are the Deployments of such a zone that have gateways.
 	serving []string
+	// unverifiedSuccessor names a zone whose endpoint says so without being authenticated.
+	unverifiedSuccessor string
+	now                 time.Time
 	// keyUnknown means that no user of this master zone has its key. systemUser is read only then.
 	keyUnknown bool
 	systemUser *rgw.User
@@ -302,7 +305,8 @@ func (c *zoneController) observeMaster(ctx context.Context, s *zoneState, comman
 		period rgw.Document
 	)
 	if !s.realm.Secondary() {
-		if master, period = c.findSuccessor(ctx, s); master != nil {
+		s.now = kit.Now(ctx)
+		if master, period, s.unverifiedSuccessor = c.findSuccessor(ctx, s); master != nil {
 			if s.serving, err = c.servingDeployments(ctx, s); err != nil {
 				return err
 			}

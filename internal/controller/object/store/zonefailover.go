@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -16,6 +17,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// ReasonUnverifiedFailover is the reason of a master zone that an unauthenticated peer calls replaced.
+const ReasonUnverifiedFailover = "UnverifiedFailover"
+
 // stepDownInterval is the time between checks while a master's gateways are stopped.
 const stepDownInterval = 2 * time.Second
 
@@ -26,17 +30,66 @@ func steppingDown(zone *cephv1.CephObjectZone, have rgw.State) bool {
 
 // findSuccessor asks the other zones of a master's group whether there has been a failover. Their gateways
 // would say so by themselves, but only to gateways that run.
-func (c *zoneController) findSuccessor(ctx context.Context, s *zoneState) (rgw.Gateway, rgw.Document) {
+//
+// An unauthenticated reply counts only once an administrator has stopped the gateways. Until then, only its zone is returned.
+func (c *zoneController) findSuccessor(ctx context.Context, s *zoneState) (_ rgw.Gateway, _ rgw.Document, unverified string) {
+	later := func(period rgw.Document) bool { return period.Int("realm_epoch") > s.realm.Period.Int("realm_epoch") }
 	for _, zone := range s.realm.Committed().List("zones") {
 		if zone.Text("name") == s.site.Zone {
 			continue
 		}
 		gateway, period, _ := c.contact(ctx, s, zone) // the condition Synced has the error
-		if period.Int("realm_epoch") > s.realm.Period.Int("realm_epoch") {
-			return gateway, period
+		if !later(period) {
+			continue
 		}
+		if !steppingDown(s.zone, *s.realm) {
+			gateway, period, _ = s.link.with(*s.realm).reach(ctx, c.stores, s.link.authenticated(zone.Strings("endpoints")))
+		}
+		if later(period) {
+			return gateway, period, ""
+		}
+		unverified = zone.Text("name")
 	}
-	return nil, nil
+	return nil, nil, unverified
+}
+
+// awaitConsent returns the wait for an administrator's judgment of an unauthenticated reply, or nil.
+func (s zoneState) awaitConsent() *kit.Wait {
+	if s.unverifiedSuccessor == "" {
+		return nil
+	}
+	return &kit.Wait{Reason: ReasonUnverifiedFailover, Blocked: true, For: syncInterval,
+		Message: "an endpoint of zone " + s.unverifiedSuccessor + " without verified HTTPS says that this zone is no longer the master",
+		Hint: fmt.Sprintf("if there was a failover, keep clients away and run kubectl -n %s annotate --overwrite cephobjectzone %s %s=%s",
+			s.zone.Namespace, s.zone.Name, names.StepDownAnnotation, s.realm.Period.Text("id"))}
+}
+
+func clearPlannedFailover(zone *cephv1.CephObjectZone) {
+	delete(zone.Annotations, names.StepDownUntilAnnotation)
+	delete(zone.Annotations, names.SuccessorAnnotation)
+}
+
+// endPlannedFailover returns the action that cleans up after a failover command that has not done so, or nil. It must
+// not be called if a successor was found.
+func (s zoneState) endPlannedFailover() kit.Action {
+	until, err := time.Parse(time.RFC3339, s.zone.Annotations[names.StepDownUntilAnnotation])
+	if err != nil {
+		return nil
+	}
+	end := kit.Edit("ending the planned failover", s.zone, func(z *cephv1.CephObjectZone) {
+		delete(z.Annotations, names.StepDownAnnotation)
+		clearPlannedFailover(z)
+	})
+	if !steppingDown(s.zone, *s.realm) {
+		return end
+	}
+	successor := s.zone.Annotations[names.SuccessorAnnotation]
+	mayBePromoted := successor != "" && s.contacts[successor].period == nil
+	if s.now.Before(until) || mayBePromoted {
+		return nil
+	}
+	event := kit.Event{Warning: true, Reason: "FailoverAbandoned", Message: "no zone was promoted in time, so this one stays the master and starts its gateways"}
+	return kit.WithEvent{Event: event, Then: end}
 }
 
 func (c *zoneController) servingDeployments(ctx context.Context, s *zoneState) (serving []string, _ error) {
@@ -59,6 +112,7 @@ func (s zoneState) planStepDown() kit.Plan {
 	case !steppingDown(s.zone, *s.realm):
 		return kit.Plan{Do: []kit.Action{kit.Edit("stopping the gateways of the former master zone", s.zone, func(z *cephv1.CephObjectZone) {
 			metav1.SetMetaDataAnnotation(&z.ObjectMeta, names.StepDownAnnotation, s.realm.Period.Text("id"))
+			clearPlannedFailover(z)
 		})}}
 	case len(s.serving) > 0:
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonSteppingDown, For: stepDownInterval, Hint: "if this lasts, see the status of its CephObjectStore",

@@ -26,6 +26,7 @@ func (*zoneController) Plan(_ *cephv1.CephObjectZone, _ access.Cluster, s zoneSt
 	if !refused(p) {
 		p, ignored = s.plan(), s.ignored()
 	}
+	p.Await(s.awaitConsent())
 	p.Next = syncInterval
 	var rotating []string
 	if s.rotation.active {
@@ -61,6 +62,9 @@ func (s zoneState) plan() kit.Plan {
 	}
 	if s.outdated && !s.realm.Secondary() {
 		return s.planStepDown()
+	}
+	if end := s.endPlannedFailover(); end != nil {
+		return kit.Plan{Do: []kit.Action{end}}
 	}
 	if p := s.refusal(); refused(p) {
 		return p
