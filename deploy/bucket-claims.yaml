@@ -34,10 +34,11 @@ rules:
   - apiGroups: [ceph.rook.io]
     resources: [cephobjectstoreusers/finalizers]
     verbs: [update]
-  # A claim's credentials and endpoint are in the claim's namespace.
+  # A claim's credentials and endpoint are in the claim's namespace. OwnerReferencesPermissionEnforcement requires
+  # "delete" to give restored ones an owner. The policy castellan-tenant-credentials confines all writes.
   - apiGroups: [""]
     resources: [configmaps, secrets]
-    verbs: [get, create, patch]
+    verbs: [get, create, patch, delete]
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]

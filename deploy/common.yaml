@@ -323,12 +323,12 @@ spec:
   failurePolicy: Fail
   matchConstraints:
     resourceRules:
-      - {apiGroups: [""], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [secrets, configmaps]}
+      - {apiGroups: [""], apiVersions: [v1], operations: [CREATE, UPDATE, DELETE], resources: [secrets, configmaps]}
   matchConditions:
     - name: operator-elsewhere
       expression: >-
         request.userInfo.username.startsWith('system:serviceaccount:') && request.userInfo.username.endsWith(':rook-ceph-system') &&
-        !authorizer.group('').resource(request.resource.resource).namespace(request.namespace).check('delete').allowed()
+        !authorizer.group('').resource(request.resource.resource).namespace(request.namespace).check('watch').allowed()
   variables:
     - {name: subject, expression: "oldObject == null ? object : oldObject"}
     - name: owned
@@ -338,7 +338,7 @@ spec:
   validations:
     - expression: variables.owned || (oldObject != null && variables.labelled)
       message: outside its namespaces the operator writes only what belongs to an ObjectBucketClaim or a CephObjectStoreUser
-    - expression: dyn(object).?type.orValue('Opaque') in ['Opaque', 'kubernetes.io/rook']
+    - expression: dyn(variables.subject).?type.orValue('Opaque') in ['Opaque', 'kubernetes.io/rook']
       message: outside its namespaces the operator writes only Secrets of the types Opaque and kubernetes.io/rook
 ---
 apiVersion: admissionregistration.k8s.io/v1
@@ -465,7 +465,7 @@ spec:
   policyName: castellan-purge-requests
   validationActions: [Deny]
 ---
-# Outside its namespaces, which are those where it may delete, the operator writes only the Secrets and
+# Outside its namespaces, which are those where it may watch them, the operator writes only the Secrets and
 # ConfigMaps of bucket claims and object users. A restored one may have lost its owner, but keeps its label.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

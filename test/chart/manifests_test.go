@@ -48,7 +48,7 @@ func TestRules(t *testing.T) {
 	exceptions := map[string]rbacv1.PolicyRule{
 		"objectstorage-provisioner-role": {APIGroups: []string{""}, Resources: []string{"secrets"}, Verbs: []string{"get", "create", "update", "delete"}},
 		"rook-ceph-global":               {APIGroups: []string{"apps"}, Resources: []string{"deployments"}, Verbs: []string{"list"}},
-		"rook-ceph-object-bucket":        {APIGroups: []string{""}, Resources: []string{"configmaps", "secrets"}, Verbs: []string{"get", "create", "patch"}},
+		"rook-ceph-object-bucket":        {APIGroups: []string{""}, Resources: []string{"configmaps", "secrets"}, Verbs: []string{"get", "create", "patch", "delete"}},
 	}
 	const perNamespace = "rook-ceph-cluster-mgmt"
 	n := 0

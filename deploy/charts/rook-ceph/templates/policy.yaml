@@ -21,17 +21,17 @@
         k in ["osd.rook.io/remove","osd.rook.io/preserve-pvc"] || variables.before[?k] == variables.after[?k]))
       message: this ServiceAccount changes only the annotations osd.rook.io/remove and osd.rook.io/preserve-pvc of objects labelled app=rook-ceph-osd
 ---
-# Outside its namespaces, which are those where it may delete, the operator writes only the Secrets and
+# Outside its namespaces, which are those where it may watch them, the operator writes only the Secrets and
 # ConfigMaps of bucket claims and object users. A restored one may have lost its owner, but keeps its label.
 {{ include "rook-ceph.policy" (list . "castellan-tenant-credentials") }}
   matchConstraints:
     resourceRules:
-      - {apiGroups: [""], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [secrets, configmaps]}
+      - {apiGroups: [""], apiVersions: [v1], operations: [CREATE, UPDATE, DELETE], resources: [secrets, configmaps]}
   matchConditions:
     - name: operator-elsewhere
       expression: >-
         {{ include "rook-ceph.isAccount" ":rook-ceph-system" }} &&
-        !authorizer.group('').resource(request.resource.resource).namespace(request.namespace).check('delete').allowed()
+        !authorizer.group('').resource(request.resource.resource).namespace(request.namespace).check('watch').allowed()
   variables:
     - {name: subject, expression: "oldObject == null ? object : oldObject"}
     - name: owned
@@ -41,7 +41,7 @@
   validations:
     - expression: variables.owned || (oldObject != null && variables.labelled)
       message: outside its namespaces the operator writes only what belongs to an ObjectBucketClaim or a CephObjectStoreUser
-    - expression: dyn(object).?type.orValue('Opaque') in ['Opaque', 'kubernetes.io/rook']
+    - expression: dyn(variables.subject).?type.orValue('Opaque') in ['Opaque', 'kubernetes.io/rook']
       message: outside its namespaces the operator writes only Secrets of the types Opaque and kubernetes.io/rook
 ---
 # The status of a CephCluster names the image that its daemons run. An operator that may not change the

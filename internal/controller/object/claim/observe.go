@@ -137,7 +137,8 @@ func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
 		return nil
 	case ob != nil && cmp.Or(ob.Spec.ClaimRef.UID, obc.UID) != obc.UID:
 		return blocked(child.ReasonConflict,
-			"metadata.name: %s belongs to an earlier claim of this name; an administrator can remove its spec.claimRef.uid to bind it to this one", kit.Name(ob))
+			"metadata.name: %s belongs to an earlier claim of this name; an administrator can remove its spec.claimRef.uid to bind it to this one: "+
+				`kubectl patch objectbucket %s --type=merge -p '{"spec":{"claimRef":{"uid":null}}}'`, kit.Name(ob), ob.Name)
 	case s.address != "" && invalid != nil:
 		return blocked(kit.ReasonInvalidSpec, "spec.storageClassName: parameter endpoint: %v. An administrator must recreate the StorageClass", invalid)
 	case ob != nil && s.storeKey.Name+s.address == "":
@@ -229,6 +230,9 @@ func (c *controller) observeGateway(ctx context.Context, s *state) error {
 		return err
 	}
 	if s.config, err = parseConfig(s.claim.Spec.AdditionalConfig, s.allowedKeys(), s.Granted, s.inheritedKeys()...); err != nil {
+		return err
+	}
+	if err := c.observeRetained(ctx, s, store); err != nil {
 		return err
 	}
 	if s.successor = s.user; s.successorID() != s.User {

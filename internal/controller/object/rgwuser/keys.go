@@ -43,6 +43,8 @@ func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
 		return kit.Plan{Err: kit.Terminal("metadata.annotations", "%s must be a duration such as 10m or 24h", names.KeyOverlapAnnotation)}, false
 	}
 	have, old := objectstore.Keys(c.User), ptr.Deref(c.Published, corev1.Secret{})
+	// The key of Revoke would outlast the next revocation.
+	have = slices.DeleteFunc(have, func(key rgw.Key) bool { return len(c.Supplied) == 0 && key.Access.Equal(revocationKey(c.User).Access) })
 	published, want := string(old.Data[c.AccessField]), c.Supplied
 	rotating := len(want) == 0 && c.Annotations[names.RotateKeyAnnotation] != ""
 	switch current := cmp.Or(c.Preferred, find(have, published)); {
@@ -82,9 +84,11 @@ func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
 // Revoke replaces a user's keys with one that is never published. The operator needs that key to
 // grant access to the user's buckets.
 func Revoke(u *admin.User) []kit.Action {
-	want := []rgw.Key{derivedKey(u.ID, "revoke")}
+	want := []rgw.Key{revocationKey(u)}
 	return append(addKeys(u, want), removeKeys(u, want)...)
 }
+
+func revocationKey(u *admin.User) rgw.Key { return derivedKey(u.ID, "revoke") }
 
 // RotatedKey returns the key that the annotations of a user's resource request, or nil if the user
 // does not have it.

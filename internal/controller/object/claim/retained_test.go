@@ -1,0 +1,62 @@
+package claim
+
+import (
+	"context"
+	"testing"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/objectstoretest"
+)
+
+// consent runs the command that a refused claim names.
+func consent(obc *bucketClaim, bucket string) kittest.Act {
+	return objectstoretest.Do("consent", func(ctx context.Context, f *objectstoretest.Fixture) error {
+		var stored bucketClaim
+		if err := f.Client.Get(ctx, client.ObjectKeyFromObject(obc), &stored); err != nil {
+			return err
+		}
+		patch := "metadata: {annotations: {" + names.BucketForAnnotation + string(stored.UID) + ": " + bucket + "}}"
+		return change(newClass(obc.Spec.StorageClassName), patch).Do(ctx, f.World)
+	})
+}
+
+func TestRestoredNamespaceGetsItsRetainedBucket(t *testing.T) {
+	obc := newClaim("app", "delete", "photos", "maxObjects", "7")
+	secret := objectstoretest.Secret("team", "app", "AWS_ACCESS_KEY_ID", "REVOKED", "AWS_SECRET_ACCESS_KEY", "s")
+	address := addressOf(obc)
+	for _, restored := range []kit.Object{secret, address} {
+		restored.SetLabels(map[string]string{provisionerLabel: "rook-ceph.ceph.rook.io-bucket"})
+	}
+	old := objectstoretest.Secret("team", "old")
+	refused := expect(obc, "Ready", ReasonNotOwned, "kubectl annotate storageclass delete "+names.BucketForAnnotation, "=photos")
+	objectstoretest.Lifecycle(t, fixture,
+		create(obc), callAs(keysOf(obc), "PUT /photos/cat data"), change(recordOf(obc), `spec: {reclaimPolicy: Retain}`), remove(obc), gone(recordOf(obc)),
+		create(secret), create(address), create(obc), refused, consent(obc, "another"), refused,
+		consent(obc, "photos"), bound(obc), callAs(keysOf(obc), "GET /photos/cat", "data"), configure(obc, "maxObjects", "9"), ownerShows(`"max_objects":9`),
+		objectstoretest.Copy(keysOf(obc), old), remove(obc), gone(secret), gone(address),
+		call("", getPhotos, `"num_objects":1`), callAs(old, "GET /photos/cat", "InvalidAccessKeyId"),
+		create(obc), refused, remove(obc),
+	)
+}
+
+func TestRetainedBucketOfAnotherKindOfUser(t *testing.T) {
+	for user, config := range map[string][]string{"ceph-user-AbCd1234": nil, "ann": {"bucketOwner", "ann"}} {
+		t.Run(user, func(t *testing.T) {
+			obc := newClaim("app", "retain", "photos", config...)
+			rival := newClaim("rival", "retain", "photos", config...)
+			fixture(t).Play(t, call("", "PUT /admin/user?display-name=u&uid="+user), call(user, "PUT /photos"), call(user, "PUT /photos/cat data"),
+				create(obc), expect(obc, "Ready", ReasonNotOwned, user), consent(obc, "photos"), bound(obc), callAs(keysOf(obc), "GET /photos/cat", "data"),
+				create(rival), consent(rival, "photos"), expect(rival, "Ready", ReasonNotOwned), gone(keysOf(rival)))
+		})
+	}
+}
+
+func TestRetainedBucketOfAnotherClaimIsNotOffered(t *testing.T) {
+	first := newClaim("app-two", "retain", "photos")
+	other := newClaim("app", "retain", "photos")
+	fixture(t).Play(t, create(first), remove(first), create(other), consent(other, "photos"), shows(other, ReasonNotOwned, "!annotate"), gone(keysOf(other)))
+}
