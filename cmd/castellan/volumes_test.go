@@ -79,7 +79,7 @@ func TestRetention(t *testing.T) {
 	}
 	retain := func() error {
 		spec := applycorev1.PersistentVolumeSpec().WithPersistentVolumeReclaimPolicy(corev1.PersistentVolumeReclaimRetain)
-		return c.Apply(ctx, applycorev1.PersistentVolume(applied.Name).WithSpec(spec), client.FieldOwner("user"))
+		return c.Apply(ctx, applycorev1.PersistentVolume(applied.Name).WithSpec(spec), client.FieldOwner("user"), client.ForceOwnership)
 	}
 	pvcs := map[string]*corev1.PersistentVolumeClaim{}
 	for _, pv := range []*corev1.PersistentVolume{expiring, applied} {
