@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
@@ -144,6 +145,9 @@ func (p *Plan) convert(o object, hosts map[string]string) bool {
 		if text(o, "spec", "volumeName") == "" {
 			return false // it may have got a volume since, and would now get an empty one
 		}
+		if controllerutil.ContainsFinalizer(o, names.UndeleteFinalizer) { // the operator adds it again if undelete is on
+			controllerutil.RemoveFinalizer(o, names.UndeleteFinalizer)
+		}
 		if found := p.osdOn(o, hosts); found != nil {
 			var record map[string]any // it has more fields than the OSD
 			_ = json.Unmarshal([]byte(o.GetAnnotations()[names.PVCRecordAnnotation]), &record)
@@ -194,6 +198,7 @@ func importFrom(o object, status, source string) bool {
 }
 
 func convertVolume(o object) {
+	remove(o, "metadata labels "+names.RetentionLabel, "metadata labels "+names.DeletedPVCLabel) // so no Retain expires
 	remove(o, "spec claimRef resourceVersion")
 	if phase := text(o, "status", "phase"); phase != string(corev1.VolumeReleased) && phase != string(corev1.VolumeFailed) {
 		remove(o, "spec claimRef uid") // with the old one, Kubernetes would delete the volume
@@ -201,7 +206,6 @@ func convertVolume(o object) {
 	}
 	// It may have been undeleted since.
 	set(o, string(corev1.PersistentVolumeReclaimRetain), "spec", "persistentVolumeReclaimPolicy")
-	remove(o, "metadata labels "+names.RetentionLabel)
 }
 
 func (p *Plan) convertCluster(o object, hosts map[string]string) {
