@@ -1,6 +1,6 @@
 # Generated from deploy/charts/rook-ceph by hack/manifests; do not edit.
 #
-# Optional RBAC for scheduled backups. It lets the operator list PVCs, snapshots and namespaces.
+# Optional RBAC for scheduled backups. It lets the operator list snapshots.
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -12,9 +12,6 @@ metadata:
     app.kubernetes.io/name: rook-ceph
     app.kubernetes.io/part-of: rook-ceph-operator
 rules:
-  - apiGroups: [""]
-    resources: [namespaces, persistentvolumeclaims]
-    verbs: [list]
   - apiGroups: [snapshot.storage.k8s.io]
     resources: [volumesnapshotclasses, volumesnapshotcontents, volumesnapshots]
     verbs: [list]

@@ -21,6 +21,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -31,6 +32,7 @@ import (
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/recovery/backup"
 )
 
 // version is set when the program is linked.
@@ -120,7 +122,9 @@ func (c *connection) open(cmd *cobra.Command) (*plugin.Plugin, plugin.Target, er
 			return nil, plugin.Target{}, fmt.Errorf("registering kinds: %w", err)
 		}
 	}
-	cl, err := client.New(cfg, client.Options{Scheme: s})
+	bounded := rest.CopyConfig(cfg)
+	bounded.Wrap(backup.Decoder().WrapAsStored)
+	cl, err := client.New(bounded, client.Options{Scheme: s})
 	if err != nil {
 		return nil, plugin.Target{}, fmt.Errorf("connecting to %s: %w", cfg.Host, err)
 	}

@@ -120,8 +120,7 @@ enableUndelete: false
 # Serve ObjectBucketClaims, and object users and topics, in all namespaces. This lets the operator
 # read and write Secrets there.
 enableBucketClaims: true
-# Add snapshots, and the labels and annotations of PVCs and namespaces, to scheduled backups. This
-# lets the operator list them in all namespaces.
+# Add snapshots to scheduled backups. This lets the operator list them in all namespaces.
 enableFullBackups: false
 # Bucket StorageClasses name the provisioner <prefix>.ceph.rook.io/bucket. The default prefix is
 # the cluster's namespace, or none if enableOBCWatchOperatorNamespace is false.

@@ -153,3 +153,28 @@ func FuzzRepair(f *testing.F) {
 		}
 	})
 }
+
+func TestAsStored(t *testing.T) {
+	d, _ := newDecoder()
+	huge := `, spec: {bucketName: ` + strings.Repeat("x", MaxSize) + `, mon: 1}`
+	deep := `{"spec":` + strings.Repeat("[", 9999) + strings.Repeat("]", 9999) + "," + manifest(claim)[1:]
+	for name, c := range map[string]struct {
+		object string
+		kept   bool
+	}{
+		"invalid":               {manifest(claim + `, spec: {bucketName: 1, unknown: a}`), true},
+		"huge, but not limited": {manifest(cluster + huge), true},
+		"huge":                  {manifest(claim + huge), false},
+		"deep":                  {deep, false},
+	} {
+		req, err := http.NewRequestWithContext(AsStored(t.Context()), http.MethodGet, "https://server/apis/ceph.rook.io/v1/things", nil)
+		utilruntime.Must(err)
+		reply := `{"items":[` + c.object + `]}`
+		resp, err := d.Wrap(replying{strings.NewReader(reply)}).RoundTrip(req)
+		utilruntime.Must(err)
+		got, err := io.ReadAll(resp.Body)
+		if err != nil || json.Unmarshal(got, new(any)) != nil || (string(got) == reply) != c.kept {
+			t.Errorf("%s: got %.200s, %v; want valid JSON, unchanged: %v", name, got, err, c.kept)
+		}
+	}
+}

@@ -8,6 +8,7 @@ package lenient
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"regexp"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -44,11 +46,43 @@ func New(scheme *runtime.Scheme, groups []string, limited ...runtime.Object) *De
 }
 
 // Wrap is the argument of rest.Config.Wrap.
-func (d *Decoder) Wrap(next http.RoundTripper) http.RoundTripper { return transport{d, next} }
+func (d *Decoder) Wrap(next http.RoundTripper) http.RoundTripper {
+	return transport{decoder: d, next: next}
+}
+
+// WrapAsStored is Wrap for a client whose responses stay untouched, except for requests made with AsStored.
+func (d *Decoder) WrapAsStored(next http.RoundTripper) http.RoundTripper {
+	return transport{decoder: d, next: next, onlyAsStored: true}
+}
+
+type asStoredKey struct{}
+
+// AsStored returns a context whose requests get objects as the API server stores them, for unstructured reads. Only an
+// object of a limited kind that could exhaust the memory or the JSON decoder is still repaired.
+func AsStored(ctx context.Context) context.Context {
+	return context.WithValue(ctx, asStoredKey{}, true)
+}
+
+// maxBrackets keeps the depth of an object far below the 10,000 levels that encoding/json accepts.
+const maxBrackets = 5000
+
+// bound is Repair for AsStored.
+func (d *Decoder) bound(raw []byte) []byte {
+	brackets := bytes.Count(raw, []byte("{")) + bytes.Count(raw, []byte("["))
+	if len(raw) <= MaxSize && brackets <= maxBrackets {
+		return raw
+	}
+	var kind metav1.TypeMeta
+	if json.Unmarshal(raw, &kind) == nil && !d.limited.Has(d.types[kind.GroupVersionKind()]) {
+		return raw
+	}
+	return d.Repair(raw)
+}
 
 type transport struct {
-	decoder *Decoder
-	next    http.RoundTripper
+	decoder      *Decoder
+	next         http.RoundTripper
+	onlyAsStored bool
 }
 
 // resourcePath captures the API group and, unless the path is that of a collection, the object's name.
@@ -67,7 +101,12 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if match == nil || !t.decoder.groups.Has(match[1]) {
 		return resp, nil
 	}
-	b := &body{Closer: resp.Body, decoder: t.decoder, in: json.NewDecoder(resp.Body)}
+	b := &body{Closer: resp.Body, repair: t.decoder.Repair, in: json.NewDecoder(resp.Body)}
+	if req.Context().Value(asStoredKey{}) != nil {
+		b.repair = t.decoder.bound
+	} else if t.onlyAsStored {
+		return resp, nil
+	}
 	switch {
 	case req.URL.Query().Get("watch") == "true":
 		b.next = b.event
@@ -84,9 +123,9 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 // body rewrites a response one object at a time, so that the oversized ones are never in memory together.
 type body struct {
 	io.Closer
-	decoder *Decoder
-	in      *json.Decoder
-	out     bytes.Buffer
+	repair func([]byte) []byte
+	in     *json.Decoder
+	out    bytes.Buffer
 	// next adds to out. It returns io.EOF at the end of the response.
 	next func() error
 	err  error
@@ -110,7 +149,7 @@ func (b *body) object() error {
 	if err := b.in.Decode(&raw); err != nil {
 		return err
 	}
-	b.out.Write(b.decoder.Repair(raw))
+	b.out.Write(b.repair(raw))
 	return nil
 }
 

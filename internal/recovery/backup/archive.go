@@ -47,8 +47,8 @@ type Archive struct {
 	// Objects are as the API server returned them, with status, UID and owners, but without managed fields and
 	// resourceVersion. They are sorted by kind, namespace and name.
 	Objects []*unstructured.Unstructured `json:"objects"`
-	// Omitted names the kinds and Secrets that a scheduled backup could not read outside the cluster's namespace. Objects
-	// then has the Namespaces and the bound PVCs without their labels and annotations.
+	// Omitted names the kinds and Secrets that a scheduled backup could not read outside the cluster's namespace, and
+	// the objects of applications that exceed lenient.MaxSize.
 	Omitted []string `json:"omitted,omitempty"`
 
 	// Auth is the auth database as a keyring, for auth.Import. A keyring cannot hold PendingKeys, which are the next

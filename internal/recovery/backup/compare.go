@@ -101,7 +101,7 @@ func pools(a *Archive) map[string]string {
 	return ids
 }
 
-// named maps the names of a kind's objects to the handle and claim of each.
+// named maps the names of a kind's objects to the handle and reclaim policy of each.
 func (a *Archive) named(kind string) map[string]string {
 	values := map[string]string{}
 	for _, u := range a.OfKind(kind) {
@@ -109,7 +109,7 @@ func (a *Archive) named(kind string) map[string]string {
 		if claim := referenceAt(u, "", "claimRef"); claim.name != "" {
 			name += " (" + claim.namespace + "/" + claim.name + ")"
 		}
-		values[name] = text(u, "spec", "csi", "volumeHandle")
+		values[name] = text(u, "spec", "csi", "volumeHandle") + " " + text(u, "spec", "persistentVolumeReclaimPolicy")
 	}
 	return values
 }

@@ -8,16 +8,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -30,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/handle"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/lenient"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
@@ -37,6 +34,9 @@ import (
 
 // RecordName is the ConfigMap in which the operator remembers its latest backup.
 const RecordName = "rook-ceph-backup-record"
+
+// RestoreRecordName is the ConfigMap in which a restore remembers what it has left undone.
+const RestoreRecordName = "rook-ceph-restore-record"
 
 // Versions of the API groups.
 const (
@@ -85,8 +85,12 @@ func (c *collector) saved(kind string) []*object {
 func (c *collector) list(ctx context.Context, apiVersion, kind, namespace string, keep filter) error {
 	list := &unstructured.UnstructuredList{}
 	list.SetGroupVersionKind(schema.FromAPIVersionAndKind(apiVersion, kind+"List"))
-	err := kube.Each(ctx, c.Live, list, func(u *object) {
-		if keep(u) {
+	err := kube.Each(lenient.AsStored(ctx), c.Live, list, func(u *object) {
+		switch {
+		case !keep(u):
+		case IsTenantKind(kind) && kube.Unreadable(u): // it is oversized, and this is only a part of it
+			c.omitted.Insert(idOf(u).String())
+		default:
 			c.add(u)
 		}
 	}, client.InNamespace(namespace))
@@ -123,18 +127,6 @@ func (c *collector) get(ctx context.Context, id objectID) error {
 	return err
 }
 
-var cephKinds = sync.OnceValue(func() (kinds []string) {
-	s := runtime.NewScheme()
-	utilruntime.Must(cephv1.AddToScheme(s))
-	for kind := range s.KnownTypes(cephv1.SchemeGroupVersion) {
-		if s.Recognizes(cephv1.SchemeGroupVersion.WithKind(kind + "List")) {
-			kinds = append(kinds, kind)
-		}
-	}
-	slices.Sort(kinds)
-	return kinds
-})
-
 // cluster adds the objects of the cluster's namespace.
 func (c *collector) cluster(ctx context.Context) error {
 	ofMon := func(u *object) bool { return u.GetLabels()["app"] == monspec.App }
@@ -168,7 +160,7 @@ func keepConfigMap(u *object) bool {
 	switch u.GetName() {
 	case endpoints.ConfigMap, podspec.ConfigOverride, "rook-ceph-pdbstatemap":
 		return true
-	case identity.CleanupConfigMap, RecordName, "kube-root-ca.crt", "openshift-service-ca.crt":
+	case identity.CleanupConfigMap, RecordName, RestoreRecordName, "kube-root-ca.crt", "openshift-service-ca.crt":
 		return false
 	}
 	labels := u.GetLabels()
@@ -242,29 +234,7 @@ func (c *collector) volumes(ctx context.Context) error {
 		pv := c.objects[objectID{"PersistentVolume", "", text(pvc, "spec", "volumeName")}]
 		return pv != nil && referenceAt(pv, pvc.GetKind(), "claimRef") == idOf(pvc)
 	}
-	if err := c.listIfGranted(ctx, coreAPI, "PersistentVolumeClaim", bound); err != nil || !c.omitted.Has("PersistentVolumeClaim") {
-		return err
-	}
-	for _, pv := range c.saved("PersistentVolume") {
-		if id := referenceAt(pv, "PersistentVolumeClaim", "claimRef"); c.objects[id] == nil && text(pv, "status", "phase") == string(corev1.VolumeBound) {
-			c.add(derivedClaim(pv, id))
-		}
-	}
-	return nil
-}
-
-// derivedClaim returns the PVC that a bound volume describes. It lacks the labels and annotations of the real one.
-func derivedClaim(pv *object, id objectID) *object {
-	spec := map[string]any{
-		"volumeName": pv.GetName(), "storageClassName": text(pv, "spec", "storageClassName"),
-		"volumeMode":  cmp.Or(text(pv, "spec", "volumeMode"), string(corev1.PersistentVolumeFilesystem)),
-		"accessModes": nested(pv.Object, "spec", "accessModes"),
-		"resources":   map[string]any{"requests": nested(pv.Object, "spec", "capacity")},
-	}
-	return &object{Object: runtime.DeepCopyJSON(map[string]any{
-		"apiVersion": coreAPI, "kind": id.kind, "spec": spec, "status": map[string]any{"phase": string(corev1.ClaimBound)},
-		"metadata": map[string]any{"namespace": id.namespace, "name": id.name, "uid": text(pv, "spec", "claimRef", "uid")},
-	})}
+	return c.list(ctx, coreAPI, "PersistentVolumeClaim", "", bound)
 }
 
 func (c *collector) snapshots(ctx context.Context) error {
@@ -319,13 +289,7 @@ func (c *collector) namespaces(ctx context.Context) error {
 	for id := range c.objects {
 		used.Insert(id.namespace)
 	}
-	err := c.listIfGranted(ctx, coreAPI, "Namespace", func(u *object) bool { return used.Has(u.GetName()) })
-	for name := range used.Delete(metav1.NamespaceNone) {
-		if !c.has("Namespace", "", name) {
-			c.add(&object{Object: map[string]any{"apiVersion": coreAPI, "kind": "Namespace", "metadata": map[string]any{"name": name}}})
-		}
-	}
-	return err
+	return c.list(ctx, coreAPI, "Namespace", "", func(u *object) bool { return used.Has(u.GetName()) })
 }
 
 // nested returns the value at a path of decoded JSON, or nil.

@@ -6,9 +6,6 @@ metadata:
   name: castellan-backups
   {{ include "castellan.labels" . }}
 rules:
-  - apiGroups: [""]
-    resources: [namespaces, persistentvolumeclaims]
-    verbs: [list]
   - apiGroups: [snapshot.storage.k8s.io]
     resources: [volumesnapshotclasses, volumesnapshotcontents, volumesnapshots]
     verbs: [list]

@@ -40,6 +40,10 @@ rules:
   - apiGroups: [""]
     resources: [persistentvolumes]
     verbs: [list]
+  # Scheduled backups hold the PVCs and their namespaces, with the labels that policies select.
+  - apiGroups: [""]
+    resources: [namespaces, persistentvolumeclaims]
+    verbs: [list]
   # Attached volumes block the removal of their cephx key.
   - apiGroups: [storage.k8s.io]
     resources: [volumeattachments]

@@ -1,4 +1,4 @@
-// Package backups writes the backups of a CephCluster to S3: on a schedule, and after its keys, mons or OSDs
+// Package backups writes the backups of a CephCluster to S3: on a schedule, and after its keys, mons, OSDs or specs
 // have changed.
 //
 // It only ever adds objects to the bucket, and has only the public key. It polls instead of watching, so that the
@@ -144,13 +144,14 @@ func (c *Controller) ownStore(ctx context.Context, namespace string, t target) (
 	return "", nil
 }
 
-// fingerprint hashes the settings, the mons, the OSDs' UUIDs, the operator's Secrets and the progress of a key rotation.
+// fingerprint hashes the settings, the specs, the mons, the OSDs' UUIDs, the operator's Secrets and the progress of a key rotation.
 func (c *Controller) fingerprint(ctx context.Context, cluster access.Cluster, settings *corev1.Secret) (string, error) {
 	namespace := cluster.Object.Namespace
 	secrets, secretErr := kube.List(ctx, c.Cache, &corev1.SecretList{}, client.InNamespace(namespace), client.HasLabels{names.OwnedLabel})
 	osds, osdErr := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(namespace), client.MatchingLabels{"app": osdspec.App})
 	rotation, _, rotationErr := cephx.RotationRecord.Read(ctx, c.Cache, namespace)
-	if err := cmp.Or(secretErr, osdErr, rotationErr); err != nil {
+	specs, specErr := backup.Generations(ctx, c.Cache, namespace)
+	if err := cmp.Or(secretErr, osdErr, rotationErr, specErr); err != nil {
 		return "", err
 	}
 	keys, uuids := map[string]map[string][]byte{}, map[int]string{}
@@ -165,7 +166,7 @@ func (c *Controller) fingerprint(ctx context.Context, cluster access.Cluster, se
 	// A new mon is in the endpoints before it is in the monmap, which the backup also holds.
 	mons := []any{cluster.List.MonHost(), cluster.List.Joined}
 	hash := sha256.New()
-	err := json.NewEncoder(hash).Encode([]any{settings.Data, cluster.Identity.Data(), mons, uuids, keys, rotation})
+	err := json.NewEncoder(hash).Encode([]any{settings.Data, cluster.Identity.Data(), mons, uuids, keys, rotation, specs})
 	return hex.EncodeToString(hash.Sum(nil)), err
 }
 

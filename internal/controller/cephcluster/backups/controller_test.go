@@ -3,6 +3,8 @@ package backups
 import (
 	"testing"
 
+	"k8s.io/apimachinery/pkg/runtime"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -11,7 +13,10 @@ import (
 )
 
 func TestFingerprintChangesWhenAMonJoins(t *testing.T) {
-	store, err := kittest.NewStore(scheme.Scheme)
+	kinds := runtime.NewScheme()
+	utilruntime.Must(scheme.AddToScheme(kinds))
+	utilruntime.Must(cephv1.AddToScheme(kinds))
+	store, err := kittest.NewStore(kinds)
 	if err != nil {
 		t.Fatal(err)
 	}
