@@ -23,7 +23,7 @@ with age. With the disks, it brings the cluster back after Kubernetes was lost. 
 		return p.WriteBackup(ctx, w, args[0], *recipients)
 	})
 	verify := &cobra.Command{
-		Use: "verify FILE", Short: "Compare a backup with the cluster; the exit code is 1 if it is outdated or unreadable", Args: cobra.ExactArgs(1),
+		Use: "verify FILE", Short: "Compare a backup with the cluster; the exit code is 1 if it is outdated, refused or unreadable", Args: cobra.ExactArgs(1),
 		ValidArgsFunction: cmd.ValidArgsFunction,
 	}
 	keyFile := verify.Flags().StringP("identity", "i", "", "file with the private key")

@@ -13,6 +13,7 @@ import (
 	agecrypt "filippo.io/age"
 
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/recovery"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
 )
 
@@ -103,9 +104,11 @@ type Verification struct {
 	// Outdated says what a restore would lack. Omitted is as in backup.Archive.
 	Outdated []string `json:"outdated,omitempty"`
 	Omitted  []string `json:"omitted,omitempty"`
+	// Refused names each object that the API server would not accept, and why.
+	Refused []string `json:"refused,omitempty"`
 }
 
-// VerifyBackup compares a backup with the cluster. One of another cluster is an error.
+// VerifyBackup compares a backup with the cluster, and tries its objects. One of another cluster is an error.
 func (p *Plugin) VerifyBackup(ctx context.Context, w Target, file, keyFile string) (Verification, error) {
 	a, err := OpenBackup(file, keyFile)
 	if err != nil {
@@ -118,24 +121,31 @@ func (p *Plugin) VerifyBackup(ctx context.Context, w Target, file, keyFile strin
 	if a.FSID != now.FSID {
 		return Verification{}, fmt.Errorf("%s belongs to another cluster: it is a %s, and this cluster has the fsid %s", file, a, now.FSID)
 	}
-	return Verification{Backup: fmt.Sprintf("%s, with %s", a, contents(a)), Outdated: a.Outdated(now), Omitted: a.Omitted}, nil
+	refused, err := recovery.TryObjects(ctx, p.Client, a)
+	if err != nil {
+		return Verification{}, err
+	}
+	return Verification{Backup: fmt.Sprintf("%s, with %s", a, contents(a)), Outdated: a.Outdated(now), Omitted: a.Omitted, Refused: refused}, nil
 }
 
 // Render implements Result.
 func (v Verification) Render(out io.Writer) error {
-	o := Outcome{Message: "current: " + v.Backup, Notes: slices.Clone(v.Outdated)}
+	o := Outcome{Message: "current: " + v.Backup, Notes: slices.Concat(v.Outdated, v.Refused)}
 	if len(v.Outdated) > 0 {
 		o.Message = "outdated: " + v.Backup
 	}
+	if len(v.Refused) > 0 {
+		o.Message = "refused in part: " + v.Backup
+	}
 	if len(v.Omitted) > 0 {
-		o.Notes = append(o.Notes, "the operator could not read these outside the cluster's namespace: "+kit.Few(v.Omitted))
+		o.Notes = append(o.Notes, "left out, because they are oversized or the operator may not read them: "+kit.Few(v.Omitted))
 	}
 	return o.Render(out)
 }
 
-// Err fails the command if the backup is outdated.
+// Err fails the command if the backup is outdated or refused.
 func (v Verification) Err() error {
-	if len(v.Outdated) > 0 {
+	if len(v.Outdated)+len(v.Refused) > 0 {
 		return ExitCode(1)
 	}
 	return nil

@@ -10,17 +10,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -29,7 +22,6 @@ import (
 	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/cluster/record"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kms"
@@ -43,7 +35,8 @@ import (
 // stepObjects precedes the steps of a repair. Until stepCommit no disk has changed, so a second run makes a new plan.
 const stepObjects = "objects"
 
-// fromBackup is a running restore: it creates the objects of a backup with the operator paused, and then repairs the mons.
+// fromBackup is a running restore: with the operator paused, it creates the cluster's own objects, repairs the mons,
+// starts the OSDs, and then creates the objects of applications.
 type fromBackup struct {
 	*monRepair
 	plan restore.Plan
@@ -52,30 +45,52 @@ type fromBackup struct {
 	// earlier is the progress annotation of the run that this one continues, or "".
 	earlier  string
 	operator pods.Operator
+	// left is what an earlier run has left undone. refused has the objects that this one could not create, by restore.Describe.
+	left    leftovers
+	refused map[string]error
 	// nodes are keyed by their hostname label.
 	nodes map[string]*corev1.Node
 }
 
-// RestoreBackup starts or continues the restore of a cluster whose Kubernetes objects are lost.
-func RestoreBackup(ctx context.Context, env Env, a *backup.Archive, opt restore.Options) (none cli.Outcome, _ error) {
+// loadRestore reads the backup, and how far its restore has come.
+func loadRestore(ctx context.Context, env Env, a *backup.Archive, opt restore.Options) (*fromBackup, error) {
 	env.Cluster = func(ctx context.Context) (*cephv1.CephCluster, error) {
 		c := &cephv1.CephCluster{}
 		return c, env.Client.Get(ctx, client.ObjectKey{Namespace: a.Namespace, Name: a.Cluster}, c)
 	}
 	r := &fromBackup{monRepair: &monRepair{cluster: cluster{Env: env, namespace: a.Namespace}}, plan: restore.Plan{Options: opt, Archive: a}}
-	if err := r.check(ctx); err != nil {
+	return r, r.check(ctx)
+}
+
+// RestoreBackup starts or continues the restore of a cluster whose Kubernetes objects are lost. If objects of
+// applications are refused, the outcome names them and is Unfinished, and another run tries only those.
+func RestoreBackup(ctx context.Context, env Env, a *backup.Archive, opt restore.Options) (none cli.Outcome, _ error) {
+	r, err := loadRestore(ctx, env, a, opt)
+	if err != nil {
+		return none, err
+	}
+	if r.Step == stepAbort {
+		return none, errors.New("the restore is being aborted: run it again with --abort")
+	}
+	if r.object != nil && r.Step == "" {
+		r.Hosts = r.left.Hosts
+		if err := r.createApplications(ctx); err != nil {
+			return none, err
+		}
+		return r.outcome(cli.Done("The cluster was already restored, and the remaining objects have been tried again.")), nil
+	}
+	if err := r.findOperator(ctx); err != nil {
 		return none, err
 	}
 	if r.needsNewPlan() {
 		if err := r.start(ctx); err != nil {
 			if r.Step != "" {
-				err = fmt.Errorf("%w; run `restore` again to continue", err)
+				err = fmt.Errorf("%w; run `restore` again to continue, or with --abort", err)
 			}
 			return none, err
 		}
 	}
-	var err error
-	if r.monRepair, err = loadRepair(ctx, env); err != nil {
+	if r.monRepair, err = loadRepair(ctx, r.Env); err != nil {
 		return none, err
 	}
 	r.Backup = a
@@ -93,11 +108,10 @@ func RestoreBackup(ctx context.Context, env Env, a *backup.Archive, opt restore.
 		err = r.run(ctx, r.restoreSteps())
 	}
 	if err != nil {
-		return none, fmt.Errorf("%w; run `restore` again to continue", err)
+		return none, fmt.Errorf("%w; run `restore` again to continue, or with --abort", err)
 	}
 	done := cli.Done("The cluster is restored, and the operator starts its other daemons. Follow it with kubectl castellan -n %s status.", a.Namespace)
-	done.Notes = r.Notes
-	return done, r.save(ctx, "")
+	return r.outcome(done), r.save(ctx, "")
 }
 
 // needsNewPlan reports whether this run makes a plan instead of continuing one. Until an OSD has seen the chosen mon, the
@@ -112,7 +126,7 @@ func (r *fromBackup) needsNewPlan() bool {
 	return false
 }
 
-// check reads the backup, the operator and any unfinished restore.
+// check reads the backup and any unfinished restore.
 func (r *fromBackup) check(ctx context.Context) error {
 	a := r.plan.Archive
 	// The file must not choose whose image runs on the nodes.
@@ -126,16 +140,27 @@ func (r *fromBackup) check(ctx context.Context) error {
 	if err := r.Client.List(ctx, &existing, client.InNamespace(a.Namespace)); err != nil {
 		return cli.Explain(err, "listing CephClusters")
 	}
+	var err error
+	if r.left, _, err = restoreRecord.Read(ctx, r.Client, a.Namespace); err != nil {
+		return cli.Explain(err, "reading the record of an earlier restore")
+	}
 	for _, c := range existing.Items {
+		r.object = &c
 		r.earlier = c.Annotations[names.MonRepairProgressAnnotation]
 		_ = json.Unmarshal([]byte(r.earlier), &r.progress) // anything else is no restore
 		switch {
+		case r.earlier == "" && r.hasLeftovers() && c.DeletionTimestamp == nil:
 		case r.Restoring == "" || c.Name != a.Cluster:
 			return fmt.Errorf("the CephCluster %s/%s exists, and a restore never replaces one: see docs/operations/backup.md#what-can-go-wrong", c.Namespace, c.Name)
 		case r.Restoring != a.String():
-			return fmt.Errorf("the restore of the %s is unfinished: run it again with that file", r.Restoring)
+			return fmt.Errorf("the restore of the %s is unfinished: run it again with that file, and add --abort to give it up", r.Restoring)
 		}
 	}
+	return nil
+}
+
+func (r *fromBackup) findOperator(ctx context.Context) error {
+	a := r.plan.Archive
 	pod, err := r.OperatorPod(ctx, a.Namespace)
 	if err != nil {
 		return err
@@ -160,7 +185,7 @@ func (r *fromBackup) parse() (err error) {
 	a := r.plan.Archive
 	required := map[[2]string]any{{clusterKind, a.Cluster}: &r.saved, {"Secret", identity.Secret}: &secret, {"ConfigMap", endpoints.ConfigMap}: &list}
 	for kind, into := range required {
-		if u := a.Find(kind[0], a.Namespace, kind[1]); u == nil || runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, into) != nil {
+		if u := a.Find(kind[0], a.Namespace, kind[1]); u == nil || backup.Decode(u, into) != nil {
 			return fmt.Errorf("it has no valid %s %s", kind[0], kind[1])
 		}
 	}
@@ -173,6 +198,7 @@ func (r *fromBackup) parse() (err error) {
 
 // start shows the plan and, once that is confirmed, creates everything that the repair of the mons needs.
 func (r *fromBackup) start(ctx context.Context) error {
+	r.plan.Skip = slices.Concat(r.plan.Skip, r.left.HalfRebuilt)
 	// Before the slow part. The nodes' names are not known yet, and do not matter here.
 	if _, err := r.checkObjects(ctx); err != nil {
 		return err
@@ -201,11 +227,11 @@ func (r *fromBackup) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.Progress("Creating the objects")
+	r.Progress("Creating the cluster's objects")
 	if r.Step != stepObjects && r.Step != stepStage {
 		r.Stamp = 0 // it identifies a store, and one may have been installed
 	}
-	r.progress = progress{Restoring: r.plan.Archive.String(), Stamp: cmp.Or(r.Stamp, r.Now().UnixMilli()), Step: stepObjects}
+	r.progress = progress{Restoring: r.plan.Archive.String(), Stamp: cmp.Or(r.Stamp, r.Now().UnixMilli()), Step: stepObjects, Hosts: r.plan.Hosts()}
 	if err := r.createObjects(ctx, groups); err != nil {
 		return err
 	}
@@ -229,37 +255,6 @@ func (r *fromBackup) start(ctx context.Context) error {
 	}
 	r.addNotes(store)
 	return r.save(ctx, stepStage)
-}
-
-// checkObjects returns the objects to create if their kinds are installed, their names free, and the caller may create them.
-func (r *fromBackup) checkObjects(ctx context.Context) ([][]*unstructured.Unstructured, error) {
-	groups, err := r.plan.Objects()
-	if err != nil {
-		return nil, err
-	}
-	all, kinds := slices.Concat(groups...), map[schema.GroupVersionKind]bool{}
-	for _, o := range all {
-		kinds[o.GroupVersionKind()] = true
-	}
-	var mu sync.Mutex
-	var live []*unstructured.Unstructured
-	err = cli.Each(slices.Collect(maps.Keys(kinds)), func(kind schema.GroupVersionKind) error {
-		var list unstructured.UnstructuredList
-		list.SetGroupVersionKind(kind.GroupVersion().WithKind(kind.Kind + "List"))
-		if err := r.Client.List(ctx, &list); meta.IsNoMatchError(err) {
-			return fmt.Errorf("the backup has a %s, and that kind is not installed: apply the CRDs of %s", kind.Kind, kind.Group)
-		} else if err != nil {
-			return cli.Explain(err, "listing "+cli.Resource(kind).String())
-		}
-		mu.Lock()
-		for i := range list.Items {
-			live = append(live, &list.Items[i])
-		}
-		mu.Unlock()
-		return r.Require(ctx, "", "create,patch "+cli.Resource(kind).String())
-	})
-	return groups, cmp.Or(err, r.Require(ctx, r.namespace, "create pods", "create pods/exec", "create,delete deployments.apps", "create services"),
-		restore.Conflicts(all, live))
 }
 
 func (r *fromBackup) confirmPlan(osds []reports.Record, store *restore.Store) error {
@@ -336,81 +331,4 @@ func (r *fromBackup) addNotes(store *restore.Store) {
 	if len(a.OfKind("CephObjectStoreAccount")) > 0 {
 		r.note("Each CephObjectStoreAccount gets a new root user, which is named after the resource's UID. The old one remains.")
 	}
-}
-
-// createObjects creates what does not exist. The CephCluster is paused from its creation on, and so are the resources in it.
-func (r *fromBackup) createObjects(ctx context.Context, groups [][]*unstructured.Unstructured) error {
-	state, err := json.Marshal(r.progress)
-	uids := map[types.UID]types.UID{}
-	for i := 0; err == nil && i < len(groups); i++ {
-		var mu sync.Mutex
-		owners := maps.Clone(uids)
-		err = cli.Each(groups[i], func(o *unstructured.Unstructured) error {
-			old := o.GetUID()
-			if o.GetKind() == clusterKind {
-				o.SetAnnotations(labels.Merge(o.GetAnnotations(), labels.Set{
-					names.MonRepairAnnotation: r.command(), names.MonRepairProgressAnnotation: string(state),
-				}))
-			}
-			if err := r.createObject(ctx, o, owners); err != nil {
-				return fmt.Errorf("creating %s %s: %w", o.GetKind(), o.GetName(), err)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			uids[old] = o.GetUID()
-			return nil
-		})
-	}
-	return err
-}
-
-// createObject leaves the live object in o. uids has the new UIDs of the possible owners.
-func (r *fromBackup) createObject(ctx context.Context, o *unstructured.Unstructured, uids map[types.UID]types.UID) error {
-	var refs []metav1.OwnerReference
-	for _, ref := range o.GetOwnerReferences() {
-		if now := uids[ref.UID]; now != "" { // a missing owner would have the object deleted
-			// A record, such as a zone's, is valid only for the owner whose UID it holds.
-			if text, _, _ := unstructured.NestedString(o.Object, "data", record.DataKey); text != "" && o.GetKind() == "ConfigMap" {
-				text = strings.ReplaceAll(text, strconv.Quote(string(ref.UID)), strconv.Quote(string(now)))
-				_ = unstructured.SetNestedField(o.Object, text, "data", record.DataKey) // it exists
-			}
-			ref.UID = now
-			refs = append(refs, ref)
-		}
-	}
-	o.SetOwnerReferences(refs)
-	o.SetUID("")
-	want := o.DeepCopy()
-	err := r.Client.Create(ctx, o)
-	if client.IgnoreAlreadyExists(err) == nil && err != nil {
-		if err = cmp.Or(r.Client.Get(ctx, client.ObjectKeyFromObject(o), o), restore.Conflict(want, o)); err == nil {
-			err = r.takeOver(ctx, want, o)
-		}
-	}
-	if status := want.Object["status"]; err == nil && status != nil {
-		patch, _ := json.Marshal(map[string]any{"status": status}) // it was decoded from JSON
-		err = r.Client.Status().Patch(ctx, o, client.RawPatch(types.MergePatchType, patch))
-	}
-	return err
-}
-
-// takeOver deals with an object that a GitOps tool or an earlier run has created.
-func (r *fromBackup) takeOver(ctx context.Context, want, live *unstructured.Unstructured) error {
-	switch want.GetKind() {
-	case clusterKind:
-		return cli.Edit(ctx, r.Client, live, func(live *unstructured.Unstructured) error {
-			if r.earlier == "" || live.GetAnnotations()[names.MonRepairProgressAnnotation] != r.earlier {
-				return errors.New("a GitOps tool or another restore has just written it: stop that one")
-			}
-			live.SetAnnotations(want.GetAnnotations())
-			live.Object["spec"] = want.Object["spec"] // the nodes or the image may differ from those of the earlier run
-			return nil
-		})
-	case "PersistentVolumeClaim": // one that names its volume is never provisioned
-		return cli.Edit(ctx, r.Client, live, func(live *unstructured.Unstructured) error {
-			volume, _, _ := unstructured.NestedString(want.Object, "spec", "volumeName")
-			return cmp.Or(restore.Conflict(want, live), unstructured.SetNestedField(live.Object, volume, "spec", "volumeName"))
-		})
-	}
-	return nil
 }

@@ -8,11 +8,13 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/go-logr/logr"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	schedulinghelper "k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -29,6 +31,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/cluster/zones"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -38,7 +41,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// deleteDaemons removes the Deployments of an earlier run, which has started no OSD.
+// deleteDaemons removes the Deployments of an earlier run.
 func (r *fromBackup) deleteDaemons(ctx context.Context) error {
 	earlier, err := r.daemons(ctx, monspec.App, osdspec.App)
 	if err = cmp.Or(err, r.deleteCopies(ctx, earlier...)); err == nil {
@@ -244,10 +247,38 @@ func (r *fromBackup) restoreSteps() (steps []step) {
 			steps = append(steps, s)
 		}
 	}
-	if r.Rebuild {
-		return steps
+	if !r.Rebuild {
+		steps = append(steps, step{"osds", "Starting the OSDs", func(ctx context.Context) error { return r.release(ctx, r.used, r.osds...) }})
 	}
-	return append(steps, step{"osds", "Starting the OSDs", func(ctx context.Context) error { return r.release(ctx, r.used, r.osds...) }})
+	return append(steps,
+		step{"pools", "Comparing the pools with their specs", r.keepRedundancy},
+		step{stepApplications, "Creating the objects of applications", r.createApplications})
+}
+
+// keepRedundancy runs before the operator sees the backup's specs, which may be older than the pools.
+func (r *fromBackup) keepRedundancy(ctx context.Context) error {
+	state, err := pools.ObserveLayout(ctx, r.ceph, &r.object.Spec)
+	if err != nil {
+		return fmt.Errorf("reading the pools: %w", err)
+	}
+	for _, saved := range r.plan.Archive.Objects {
+		if !restore.HasPools(saved.GetKind()) {
+			continue
+		}
+		var edits []string
+		err := cli.Edit(ctx, r.Client, reference(saved), func(live *unstructured.Unstructured) (err error) {
+			edits, err = restore.KeepRedundancy(live, state)
+			return err
+		})
+		if client.IgnoreNotFound(err) != nil {
+			return fmt.Errorf("keeping the redundancy of %s: %w", restore.Describe(saved), err)
+		}
+		if len(edits) > 0 {
+			r.note("%s now has %s, so that its pools keep their redundancy. Check your manifest before you apply it.",
+				restore.Describe(saved), strings.Join(edits, ", "))
+		}
+	}
+	return nil
 }
 
 // logIn starts the mon, whose store has other keys than the backup if they were rotated since.

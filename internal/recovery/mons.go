@@ -59,6 +59,8 @@ type progress struct {
 	Notes []string `json:"notes,omitempty"`
 	// Restoring names the backup if the repair is a part of its restore.
 	Restoring string `json:"restoring,omitempty"`
+	// Hosts maps the old hostname labels of a restore to the new ones.
+	Hosts map[string]string `json:"hosts,omitempty"`
 	// Filesystems are those that are being recovered, by name.
 	Filesystems map[string]filesystem `json:"filesystems,omitempty"`
 	// NeedsBackup means that the rebuild began with a backup.
@@ -78,7 +80,7 @@ func (p progress) command() string {
 }
 
 // errRestoring refuses the commands that would take a restore for an ordinary repair.
-var errRestoring = errors.New("a backup is being restored: run `restore` again with its file")
+var errRestoring = errors.New("a backup is being restored: run `restore` again with its file, and add --abort to give it up")
 
 // monRepair is a running repair. Both kinds leave one mon, to which the operator then adds new ones.
 type monRepair struct {

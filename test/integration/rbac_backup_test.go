@@ -1,25 +1,28 @@
 package integration
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/recovery"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
-// With its default rights, the operator derives the PVCs of a backup from their volumes. backups.yaml adds the real ones.
+// With its default rights, the operator saves PVCs and namespaces as they are stored.
 func TestScheduledBackupsNeedNoFurtherRights(t *testing.T) {
 	admin, ctx := install(t, "common.yaml", "bucket-claims.yaml", "operator.yaml"), t.Context()
 	op, home, tenant := as(t, "rook-ceph-system"), server.Namespace(t), server.Namespace(t)
@@ -44,12 +47,12 @@ func TestScheduledBackupsNeedNoFurtherRights(t *testing.T) {
 	must(t, admin.Get(ctx, client.ObjectKey{Namespace: home, Name: "c"}, cl))
 	source := backup.Source{Live: op, Ceph: cephtest.Healthy(t, 0, 0, cephtest.FSID("07070707-0707-4707-8707-070707070707")), Cluster: cl, OperatorNamespace: ns, Scheduled: true}
 	// collect waits for new rights to take effect.
-	collect := func(omitted ...string) *unstructured.Unstructured {
+	collect := func(omitted ...string) *backup.Archive {
 		t.Helper()
 		for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(50 * time.Millisecond) {
 			a, err := backup.Collect(ctx, source, time.Now())
 			if err == nil && slices.Equal(a.Omitted, omitted) && a.Find("Secret", tenant, "stage") == nil && a.Find("Namespace", "", tenant) != nil {
-				return a.Find("PersistentVolumeClaim", tenant, "data")
+				return a
 			}
 			if time.Now().After(deadline) {
 				must(t, err)
@@ -57,19 +60,38 @@ func TestScheduledBackupsNeedNoFurtherRights(t *testing.T) {
 			}
 		}
 	}
-	secret := "Secret " + tenant + "/stage"
-	derived := collect("Namespace", "PersistentVolumeClaim", secret)
-	strict := source
-	strict.Scheduled = false
-	if _, err := backup.Collect(ctx, strict, time.Now()); !apierrors.IsForbidden(err) {
-		t.Errorf("the plugin's backup with too few rights: %v", err)
+	a := collect("Secret " + tenant + "/stage")
+	pvc := a.Find("PersistentVolumeClaim", tenant, "data")
+	namespace := a.Find("Namespace", "", tenant)
+	if pvc.GetLabels()["team"] != "a" || namespace.GetLabels()[corev1.LabelMetadataName] != tenant {
+		t.Errorf("the PVC has the labels %v and its namespace %v, want the stored ones", pvc.GetLabels(), namespace.GetLabels())
 	}
-	for _, u := range manifests(t, "backups.yaml") {
-		must(t, admin.Create(ctx, u))
-		defer func() { must(t, admin.Delete(ctx, u)) }()
-	}
-	actual := collect(secret)
-	if d := cmp.Diff(actual.Object["spec"], derived.Object["spec"]); d != "" || actual.GetLabels()["team"] != "a" {
-		t.Errorf("labels %v (-real +derived):\n%s", actual.GetLabels(), d)
-	}
+
+	t.Run("verify", func(t *testing.T) {
+		full := corev1.ResourceList{corev1.ResourcePersistentVolumeClaims: resource.MustParse("1")}
+		quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "full"}, Spec: corev1.ResourceQuotaSpec{Hard: full}}
+		must(t, admin.Create(ctx, quota))
+		quota.Status = corev1.ResourceQuotaStatus{Hard: full, Used: full}
+		must(t, admin.Status().Update(ctx, quota))
+		extra := pvc.DeepCopy()
+		extra.SetName("extra")
+		deleted := a.Find("ConfigMap", home, "rook-ceph-mon-endpoints").DeepCopy()
+		deleted.SetName("deleted")
+		a.Objects = append(a.Objects, extra, deleted)
+		a.Find("PersistentVolume", "", home).SetLabels(map[string]string{"not a key": ""})
+		want := regexp.MustCompile(`^PersistentVolume \S+ would be refused: .*not a key.*\nPersistentVolumeClaim \S+/extra would be refused: .*exceeded quota.*$`)
+		for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(50 * time.Millisecond) {
+			refused, err := recovery.TryObjects(ctx, admin, a)
+			must(t, err)
+			if want.MatchString(strings.Join(refused, "\n")) {
+				break
+			}
+			if time.Now().After(deadline) {
+				t.Fatalf("refused = %q, want it to match %s", refused, want)
+			}
+		}
+		if err := admin.Get(ctx, client.ObjectKeyFromObject(deleted), deleted); !apierrors.IsNotFound(err) {
+			t.Errorf("reading an object that was only tried: %v, want NotFound", err)
+		}
+	})
 }

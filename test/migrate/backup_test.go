@@ -166,6 +166,17 @@ func TestBackupOfEveryKind(t *testing.T) {
 		t.Errorf("%v: %s", err, out)
 	}
 
+	b.store.Fail(func(verb, kind string, _ types.NamespacedName) error {
+		if verb == "create" && kind == "PersistentVolumeClaim" {
+			return errors.New("a label is required")
+		}
+		return nil
+	})
+	if out, err := b.verify(file); err == nil || !strings.Contains(out, "PersistentVolumeClaim app/data would be refused: a label is required") {
+		t.Errorf("verify = %v: %s, want it to fail and name the PVC", err, out)
+	}
+	b.store.Fail(nil)
+
 	_, err := b.backUp("first")
 	b.fails(err, "exists, and a backup replaces no file")
 	_, err = b.plugin.WriteBackup(ctx, plugin.Target{Namespace: ns}, filepath.Join(b.dir, "x"), []string{b.key.String()})
@@ -314,6 +325,8 @@ func TestScheduledBackups(t *testing.T) {
 	follows("new mons")
 	b.create(`{apiVersion: ceph.rook.io/v1, kind: CephClient, metadata: {name: new, namespace: rook-ceph}, spec: {caps: {mon: allow r}}}`)
 	follows("a new key")
+	b.patch(cluster(), `spec: {skipUpgradeChecks: true}`)
+	follows("an edit of a spec")
 	count := len(files)
 	refusals = 1
 	after(time.Hour, count+1, written)

@@ -56,12 +56,16 @@ func withoutKubernetes(t *testing.T) *lost {
 	}
 	l.patch(get[cephv1.CephCluster](l.world, "c"), `{"spec":{"dataDirHostPath":"/d","network":{"provider":"host"},"storage":{"nodes":[{"name":"old0"}]}}}`)
 	pool := &cephv1.CephBlockPool{ObjectMeta: named("pool"), Status: cephv1.CephBlockPoolStatus{PoolID: 3}}
+	pool.Spec.Replicated.Size = 2
+	pool.Finalizers = []string{"cephblockpool.ceph.rook.io"}
 	l.add(pool)
 	owned := &corev1.Secret{ObjectMeta: named("owned")}
 	owned.OwnerReferences = []metav1.OwnerReference{names.Owner(pool, cephv1.SchemeGroupVersion.WithKind("CephBlockPool")), {Name: "anchor", UID: "gone"}}
+	claim := &corev1.PersistentVolumeClaim{ObjectMeta: named("data"), Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "old"}}
+	l.add(claim)
 	volume := pv(uuid, nil)
-	volume.Name, volume.Spec.ClaimRef = "old", &corev1.ObjectReference{Namespace: ns, Name: "data", UID: "old-uid"}
-	l.add(owned, volume, &corev1.PersistentVolumeClaim{ObjectMeta: named("data"), Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "old"}})
+	volume.Name, volume.Spec.ClaimRef = "old", &corev1.ObjectReference{Namespace: ns, Name: "data", UID: claim.UID}
+	l.add(owned, volume)
 	for _, o := range l.store.All() {
 		if strings.HasPrefix(o.GetName(), plugin.OperatorName) {
 			continue
@@ -69,6 +73,7 @@ func withoutKubernetes(t *testing.T) *lost {
 		if o.GetKind() != "Deployment" && o.GetKind() != "Pod" {
 			l.archive.Objects = append(l.archive.Objects, o.DeepCopy())
 		}
+		l.patch(o, `{"metadata":{"finalizers":null}}`)
 		l.must(l.Client.Delete(t.Context(), o.DeepCopy()))
 	}
 	for i := range 2 {
@@ -84,11 +89,12 @@ func withoutKubernetes(t *testing.T) *lost {
 	}
 	l.found["new1"].OSDs = append(l.found["new1"].OSDs, wire.OSD{ID: 2, UUID: "replaced", Mode: "raw"})
 	l.answers = map[string]string{
-		"quorum_status": `{"quorum":[0],"quorum_names":["b"],"monmap":{"epoch":1,"fsid":"x","mons":[{"name":"b"}]}}`,
-		"osd dump":      `{"epoch":99,"fsid":"x","osds":[{"osd":0,"uuid":"u0","up":1,"up_from":99},{"osd":1,"uuid":"u1","up":1,"up_from":99},{"osd":2,"uuid":"u2"}]}`,
-		"osdmap":        `{"osds":[{"osd":0,"uuid":"u0","up":1},{"osd":1,"uuid":"u1","up":1}]}`,
-		"osd tree":      `{"nodes":[{"id":-2,"name":"old0","type":"host","children":[0]},{"id":-3,"name":"old1","type":"host","children":[1,2]}]}`,
-		"osd pool ls":   `[]`, "fs dump": `{"epoch":1,"filesystems":[]}`,
+		"quorum_status":  `{"quorum":[0],"quorum_names":["b"],"monmap":{"epoch":1,"fsid":"x","mons":[{"name":"b"}]}}`,
+		"osd dump":       `{"epoch":99,"fsid":"x","pools":[{"pool":3,"pool_name":"pool","size":3}],"osds":[{"osd":0,"uuid":"u0","up":1,"up_from":99},{"osd":1,"uuid":"u1","up":1,"up_from":99},{"osd":2,"uuid":"u2"}]}`,
+		"osdmap":         `{"osds":[{"osd":0,"uuid":"u0","up":1},{"osd":1,"uuid":"u1","up":1}]}`,
+		"osd tree":       `{"nodes":[{"id":-2,"name":"old0","type":"host","children":[0]},{"id":-3,"name":"old1","type":"host","children":[1,2]}]}`,
+		"osd crush dump": `{"types":[{"name":"osd"}],"devices":[],"buckets":[],"rules":[]}`, "config dump": `[]`,
+		"osd pool ls": `[]`, "fs dump": `{"epoch":1,"filesystems":[]}`,
 	}
 	return l
 }
@@ -168,6 +174,9 @@ func (l *lost) checkHarmless() {
 		}
 		if !l.repairing() && !strings.Contains(fmt.Sprint(l.changes), "rename-bucket") {
 			l.t.Error("the operator is not paused")
+		}
+		if !l.repairing() && get[cephv1.CephBlockPool](l.world, "pool").Spec.Replicated.Size != 3 {
+			l.t.Error("the operator would take a replica from the pool, which has 3")
 		}
 	}
 	if get[corev1.PersistentVolumeClaim](l.world, "data") != nil {
@@ -270,9 +279,7 @@ func TestRestoreRefuses(t *testing.T) {
 		"need it in other":                             func(l *lost) { l.archive.OperatorNamespace = "other" },
 		"damaged":                                      func(l *lost) { l.archive.FSID = "other" },
 		"must create persistentvolumes":                func(l *lost) { l.denied = "persistentvolumes" },
-		"exists with another volume": func(l *lost) {
-			l.add(&corev1.PersistentVolumeClaim{ObjectMeta: named("data"), Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "empty"}})
-		},
+		"belongs to another Ceph cluster":              func(l *lost) { l.add(&corev1.Secret{ObjectMeta: named(identity.Secret)}) },
 		"not written by Castellan": func(l *lost) {
 			l.archive.Objects = append(l.archive.Objects, &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "PersistentVolume"}})
 		},

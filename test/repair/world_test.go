@@ -197,7 +197,7 @@ func (w *world) Create(ctx context.Context, o client.Object, opts ...client.Crea
 	} else if slices.Contains(opts, client.CreateOption(client.DryRunAll)) {
 		return nil
 	}
-	return w.write(func() error { return w.Client.Create(ctx, o) })
+	return w.write(func() error { return w.Client.Create(ctx, o, opts...) })
 }
 
 func (w *world) Patch(ctx context.Context, o client.Object, patch client.Patch, _ ...client.PatchOption) error {

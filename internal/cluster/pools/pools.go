@@ -81,8 +81,8 @@ type State struct {
 	Stretch bool
 }
 
-// Observe reads the state of all pools with a fixed number of shared reads.
-func Observe(ctx context.Context, c ceph.Commander, cluster *cephv1.ClusterSpec, desired ...Desired) (State, error) {
+// ObserveLayout is Observe without Usage and UnknownParameters, and so needs no mgr.
+func ObserveLayout(ctx context.Context, c ceph.Commander, cluster *cephv1.ClusterSpec) (State, error) {
 	s := State{
 		Root: cmp.Or(cluster.Storage.Config[storageconfig.CrushRoot], "default"),
 	}
@@ -98,10 +98,17 @@ func Observe(ctx context.Context, c ceph.Commander, cluster *cephv1.ClusterSpec,
 	if s.Config, err = config.Recent(ctx, recent); err != nil {
 		return s, err
 	}
-	if s.Records, err = record.ReadKeys(ctx, recent); err != nil {
+	s.Records, err = record.ReadKeys(ctx, recent)
+	return s, err
+}
+
+// Observe reads the state of all pools with a fixed number of shared reads.
+func Observe(ctx context.Context, c ceph.Commander, cluster *cephv1.ClusterSpec, desired ...Desired) (State, error) {
+	s, err := ObserveLayout(ctx, c, cluster)
+	if err != nil {
 		return s, err
 	}
-	df, err := status.RecentDF(ctx, recent)
+	df, err := status.RecentDF(ctx, ceph.Recently(c))
 	if err != nil {
 		return s, err
 	}

@@ -4,6 +4,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -24,14 +25,24 @@ import (
 // OperatorName is the name of the operator's Deployment and container, and its app label.
 const OperatorName = "rook-ceph-operator"
 
-// parallel limits concurrent requests.
-const parallel = 16
+// Parallel limits concurrent requests. A simulation that must replay exactly sets it to 1.
+var Parallel = 16
 
 // Outcome is the result of a command that changes something.
 type Outcome struct {
 	Message string `json:"message"`
 	// Notes say what is left for the user to know or do.
 	Notes []string `json:"notes,omitempty"`
+	// Unfinished, if set, says what the command could not do, and makes it fail.
+	Unfinished string `json:"unfinished,omitempty"`
+}
+
+// Err returns Unfinished as an error, or nil.
+func (o Outcome) Err() error {
+	if o.Unfinished == "" {
+		return nil
+	}
+	return errors.New(o.Unfinished)
 }
 
 // Done returns an Outcome without notes.
@@ -97,7 +108,7 @@ func Edit[T client.Object](ctx context.Context, c client.Client, obj T, change f
 // Each calls do for all items, several at a time, and returns the first error.
 func Each[T any](items []T, do func(T) error) error {
 	var g errgroup.Group
-	g.SetLimit(parallel)
+	g.SetLimit(Parallel)
 	for _, item := range items {
 		g.Go(func() error { return do(item) })
 	}

@@ -11,7 +11,7 @@ func TestAdoptionRecordIsNotRestored(t *testing.T) {
 	saved := &unstructured.Unstructured{}
 	saved.SetKind("ConfigMap")
 	saved.SetName("rook-ceph-osd-adoption-record")
-	if new(Plan).convert(saved, map[string]string{"old": "new"}) {
+	if new(Plan).convert(saved, map[string]string{"old": "new"}, nil) {
 		t.Error("convert = true, want the record to be left out")
 	}
 }

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -20,16 +21,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/recovery/backup"
 )
 
 type object = *unstructured.Unstructured
 
 const (
-	clusterKind = "CephCluster"
-	pvKind      = "PersistentVolume"
-	pvcKind     = "PersistentVolumeClaim"
-	bucketKind  = "ObjectBucket"
-	contentKind = "VolumeSnapshotContent"
+	clusterKind     = "CephCluster"
+	pvKind          = "PersistentVolume"
+	pvcKind         = "PersistentVolumeClaim"
+	bucketKind      = "ObjectBucket"
+	bucketClaimKind = "ObjectBucketClaim"
+	snapshotKind    = "VolumeSnapshot"
+	contentKind     = "VolumeSnapshotContent"
 )
 
 // The order of creation. Whenever it is interrupted, the operator finds an identity before a CephCluster, and a claim
@@ -71,11 +75,18 @@ func (p *Plan) wave(o object) int {
 // Objects returns what to create, in groups whose order matters. They still have their old UIDs and owners.
 func (p *Plan) Objects() ([][]*unstructured.Unstructured, error) {
 	groups, hosts := make([][]object, waves), p.Hosts()
+	claimUIDs := map[string]string{}
+	for _, claim := range slices.Concat(p.Archive.OfKind(pvcKind), p.Archive.OfKind(bucketClaimKind)) {
+		claimUIDs[Describe(claim)] = string(claim.GetUID())
+	}
 	for _, saved := range p.Archive.Objects {
+		if name := p.SkipName(saved); name != "" && p.Skipped(name) {
+			continue
+		}
 		if err := p.checkScope(saved); err != nil {
 			return nil, err
 		}
-		if o := saved.DeepCopy(); p.convert(o, hosts) {
+		if o := saved.DeepCopy(); p.convert(o, hosts, claimUIDs) {
 			wave := p.wave(o)
 			if wave <= claims {
 				o.SetOwnerReferences(nil) // they must outlive every owner
@@ -93,7 +104,7 @@ func (p *Plan) checkScope(o object) error {
 	token := kind == "Secret" && o.GetNamespace() == metav1.NamespaceSystem && text(o, "type") == string(corev1.SecretTypeBootstrapToken)
 	hostAccess := kind == pvKind && text(o, "spec", "csi", "driver") == "" && text(o, "spec", "claimRef", "namespace") != a.Namespace
 	if secondCluster || token && !p.own(o) || hostAccess {
-		return fmt.Errorf("the file was not written by Castellan: it holds %s", describe(o))
+		return fmt.Errorf("the file was not written by Castellan: it holds %s", Describe(o))
 	}
 	return nil
 }
@@ -119,12 +130,14 @@ func remove(o object, paths ...string) {
 	}
 }
 
-func describe(o object) string {
+// Describe returns "Secret rook-ceph/rook-ceph-mon", which identifies an object of a backup.
+func Describe(o *unstructured.Unstructured) string {
 	return o.GetKind() + " " + strings.TrimPrefix(o.GetNamespace()+"/"+o.GetName(), "/")
 }
 
-// convert turns a saved object into the one to create, or returns false if there is none.
-func (p *Plan) convert(o object, hosts map[string]string) bool {
+// convert turns a saved object into the one to create, or returns false if there is none. claimUIDs has those of
+// the saved claims, by Describe.
+func (p *Plan) convert(o object, hosts, claimUIDs map[string]string) bool {
 	switch o.GetKind() {
 	case "Service":
 		return false // its address may be out of range
@@ -140,6 +153,9 @@ func (p *Plan) convert(o object, hosts map[string]string) bool {
 			return false // it has the old addresses, and the operator writes it again
 		}
 	case pvKind:
+		if later := claimUIDs[ClaimOf(o)]; later != "" && later != cmp.Or(text(o, "spec", "claimRef", "uid"), later) {
+			set(o, string(corev1.VolumeReleased), "status", "phase") // Kubernetes had not noticed it yet
+		}
 		convertVolume(o)
 	case pvcKind:
 		if text(o, "spec", "volumeName") == "" {
@@ -156,13 +172,16 @@ func (p *Plan) convert(o object, hosts map[string]string) bool {
 			set(o, string(encoded), "metadata", "annotations", names.PVCRecordAnnotation)
 		}
 	case bucketKind:
-		remove(o, "spec claimRef uid", "spec claimRef resourceVersion")
+		remove(o, "spec claimRef resourceVersion")
+		if claimUIDs[ClaimOf(o)] == text(o, "spec", "claimRef", "uid") { // any other claim of that name was refused this bucket
+			remove(o, "spec claimRef uid")
+		}
 	case contentKind:
 		remove(o, "spec volumeSnapshotRef uid", "spec volumeSnapshotRef resourceVersion")
 		if !importFrom(o, "snapshotHandle", "snapshotHandle") {
 			return false
 		}
-	case "VolumeSnapshot":
+	case snapshotKind:
 		if !importFrom(o, "boundVolumeSnapshotContentName", "volumeSnapshotContentName") {
 			return false
 		}
@@ -209,6 +228,10 @@ func convertVolume(o object) {
 }
 
 func (p *Plan) convertCluster(o object, hosts map[string]string) {
+	var readable unstructured.Unstructured
+	if backup.Decode(o, &readable) == nil && readable.GetAnnotations()[names.UnreadableAnnotation] == "" {
+		o.Object = readable.Object // the repair of the mons reads it with its Go type
+	}
 	// Other clusters on these nodes are not restored yet, so their disks would count as abandoned.
 	remove(o, "spec cleanupPolicy confirmation", "spec cleanupPolicy wipeDevicesFromOtherClusters")
 	nodes, _, _ := unstructured.NestedFieldNoCopy(o.Object, "spec", "storage", "nodes")
@@ -306,30 +329,49 @@ func Conflict(want, live *unstructured.Unstructured) error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("%s %s: the restore needs its name, so save what it holds and remove it", describe(live), why)
+	return fmt.Errorf("%s %s: the restore needs its name, so save what it holds and remove it", Describe(live), why)
 }
 
-// Conflicts checks all objects against the existing ones.
-func Conflicts(want, live []*unstructured.Unstructured) error {
-	byName, byHandle := map[string]object{}, map[string]object{}
+// Conflicts returns why existing objects keep some of want from being created, by Describe.
+func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
+	wanted := sets.New[string]()
+	for _, o := range want {
+		wanted.Insert(Describe(o))
+	}
 	handle := func(o object) string {
 		return text(o, "spec", "csi", "driver") + text(o, "spec", "csi", "volumeHandle")
 	}
+	byName := map[string]object{}
+	byHandle := map[string]object{}
 	for _, o := range live {
-		byName[describe(o)], byHandle[handle(o)] = o, o
-	}
-	var errs []error
-	for _, o := range want {
-		if existing := byName[describe(o)]; existing != nil {
-			errs = append(errs, Conflict(o, existing))
-		} else if twin := byHandle[handle(o)]; twin != nil && handle(o) != "" { // deleting either would destroy the data of both
-			errs = append(errs, fmt.Errorf("%s already has the volume of %s: set its reclaim policy to Retain and remove it", describe(twin), describe(o)))
+		byName[Describe(o)] = o
+		if handle(o) != "" && !wanted.Has(Describe(o)) {
+			byHandle[handle(o)] = o
 		}
 	}
-	if errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil }); len(errs) > 1 {
-		return fmt.Errorf("%w (and %d more conflicts)", errs[0], len(errs)-1)
+	conflicts := map[string]error{}
+	for _, o := range want {
+		var err error
+		existing := byName[Describe(o)]
+		twin := byHandle[handle(o)]
+		claim := byName[ClaimOf(o)]
+		switch {
+		case existing != nil:
+			err = Conflict(o, existing)
+		case twin != nil: // deleting either would destroy the data of both
+			err = fmt.Errorf("%s already has the volume of %s: set its reclaim policy to Retain and remove it", Describe(twin), Describe(o))
+		case claim != nil && claim.GetDeletionTimestamp() != nil:
+			err = fmt.Errorf("%s is being deleted, and could take the data with it: wait until it is gone", Describe(claim))
+		}
+		if err == nil {
+			continue
+		}
+		conflicts[Describe(o)] = err
+		if wanted.Has(ClaimOf(o)) { // it would be bound to other data
+			conflicts[ClaimOf(o)] = err
+		}
 	}
-	return cmp.Or(errs...)
+	return conflicts
 }
 
 // Summary counts objects by kind, and names their namespaces.

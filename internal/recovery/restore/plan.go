@@ -29,7 +29,7 @@ import (
 type Options struct {
 	// Nodes maps old hostname labels to new ones, where the disks do not show that.
 	Nodes map[string]string
-	// Skip lists what is lost for good: nodes by name, and daemons as mon.a or osd.3.
+	// Skip lists what is lost for good: nodes by name, daemons as mon.a or osd.3, and objects by SkipName.
 	Skip []string
 	// Rebuild builds a mon's store from the OSDs. Minority accepts the newest of too few stores.
 	Rebuild, Minority bool
@@ -115,6 +115,12 @@ func (p *Plan) Store() (*Store, error) {
 // LastMon returns the index of the highest mon ID that may have a store. A new mon with such an ID would start it.
 func (p *Plan) LastMon() int {
 	last := p.Mons.MaxID
+	for _, name := range p.Skip {
+		id, isMon := strings.CutPrefix(name, "mon.")
+		if i, err := endpoints.Index(id); isMon && err == nil && !slices.Contains(p.Mons.External, id) {
+			last = max(last, i)
+		}
+	}
 	for _, s := range p.Stores {
 		for _, id := range append([]string{s.ID}, s.Members...) {
 			if i, err := endpoints.Index(id); err == nil && !slices.Contains(p.Mons.External, id) {

@@ -1,7 +1,9 @@
 package restore
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -9,8 +11,11 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/pools"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
@@ -166,7 +171,7 @@ const (
 	volume = `kind: PersistentVolume, metadata: {name: pv, labels: {castellan.ceph.io/retention: 1d}, annotations: {castellan.ceph.io/expires-at: x}},
 		spec: {csi: {driver: d, volumeHandle: h}, persistentVolumeReclaimPolicy: Delete, claimRef: {namespace: app, name: data, uid: old-uid}}`
 	claim  = `kind: PersistentVolumeClaim, metadata: {namespace: app, name: data, ownerReferences: [{uid: x}]}, spec: {volumeName: pv}`
-	bucket = `apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucket, metadata: {name: ob}, spec: {claimRef: {uid: old-uid}, endpoint: {bucketName: b}},
+	bucket = `apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucket, metadata: {name: ob}, spec: {claimRef: {namespace: app, name: data, uid: old-uid}, endpoint: {bucketName: b}},
 		status: {phase: Bound}`
 	cephCluster = `apiVersion: ceph.rook.io/v1, kind: CephCluster, metadata: {namespace: ns, name: c, annotations: {castellan.ceph.io/stop: "true"}},
 		spec: {cleanupPolicy: {confirmation: yes-really, wipeDevicesFromOtherClusters: true}, storage: {nodes: [{name: old1}, {name: other}]},
@@ -182,7 +187,7 @@ func TestObjects(t *testing.T) {
 		volume + ", status: {phase: Released}": {"old-uid", "Retain", "!retention", "!expires-at"},
 		claim:                                  {"volumeName:pv", "!ownerReferences"},
 		osdPVC:                                 {`"host":"new2"`, "host=new2 zone", `"template":"t"`},
-		bucket:                                 {"Bound", "!old-uid"},
+		bucket:                                 {"Bound", "old-uid"},
 		cephCluster:                            {"fsid:f", "admin:2", "image:old", "name:new1", "name:other", "[new0]", "[old2]", "!yes-really", "!wipe", "!Ready", "!HEALTH", "!stop"},
 
 		`kind: PersistentVolumeClaim, metadata: {namespace: app, name: pending}`: {"!pending"},
@@ -241,6 +246,55 @@ func TestConflicts(t *testing.T) {
 		edited(bucket, "bucketName: b", "bucketName: empty"):                                 "exists for another bucket",
 		edited(identitySecret, "Zg==", "Zw=="):                                               "belongs to another Ceph cluster",
 	} {
-		expect(t, live, Conflicts(want, objects(t, live)), message)
+		expect(t, live, errors.Join(slices.Collect(maps.Values(Conflicts(want, objects(t, live))))...), message)
+	}
+}
+
+func TestConflictsBetweenVolumesAndClaims(t *testing.T) {
+	want := objects(t, volume, claim, strings.Replace(volume, "name: pv", "name: shared", 1))
+	blocked := func(live string) []string { return slices.Sorted(maps.Keys(Conflicts(want, objects(t, live)))) }
+	expect(t, "a PVC that is being deleted", blocked(strings.Replace(claim, "name: data", `name: data, deletionTimestamp: "2020-01-01T00:00:00Z"`, 1)), "PersistentVolume pv")
+	expect(t, "another volume of that name", blocked(strings.Replace(volume, "volumeHandle: h", "volumeHandle: i", 1)), "PersistentVolumeClaim app/data")
+	expect(t, "two saved volumes with one handle", blocked(volume), "[]")
+}
+
+func TestOnlyTheSavedClaimIsBound(t *testing.T) {
+	for kind, held := range map[string]string{pvcKind: volume, bucketClaimKind: bucket} {
+		for uid, want := range map[string][]string{"old-uid": {"!old-uid"}, "later": {"old-uid", "!Delete"}} {
+			p := found()
+			p.Archive.Objects = objects(t, held, "kind: "+kind+", metadata: {namespace: app, name: data, uid: "+uid+"}")
+			groups, _ := p.Objects()
+			expect(t, kind+" "+uid, groups[volumes][0], want...)
+		}
+	}
+}
+
+func TestKeepRedundancy(t *testing.T) {
+	var state pools.State
+	state.Root = "default"
+	state.Crush.Rules = []crush.Rule{{Name: "zones", Type: crush.TypeReplicated, Steps: []crush.Step{
+		{Op: "take", ItemName: "default"}, {Op: "chooseleaf_firstn", Type: "zone"}, {Op: "emit"},
+	}}}
+	state.Pools = map[string]pool.Detail{}
+	for name, size := range map[string]int{"x": 3, "x-data1": 3, "x.rgw.control": 4, "x.rgw.meta": 3, "x.rgw.buckets.data": 3} {
+		state.Pools[name] = pool.Detail{Name: name, Size: size, MinSize: 2}
+	}
+	const two = "{replicated: {size: 2}}"
+	for _, c := range [][3]string{
+		{"CephBlockPool", two, "[spec.replicated.size: 3]"},
+		{"CephBlockPool", "{replicated: {size: 4}}", "[]"},
+		{"CephBlockPool", "{replicated: {size: 3}, parameters: {min_size: 1}}", "[spec.parameters.min_size: 2]"},
+		{"CephBlockPool", "{replicated: {size: 3}, parameters: {crush_rule: hosts}}", "[spec.parameters.crush_rule: zones]"},
+		{"CephBlockPool", "{replicated: {size: 3}, failureDomain: host, enableCrushUpdates: true}", "[spec.enableCrushUpdates: false]"},
+		{"CephBlockPool", "{replicated: {size: 3}, failureDomain: zone, enableCrushUpdates: true}", "[]"},
+		{"CephFilesystem", "{dataPools: [" + two + ", " + two + "]}", "[spec.dataPools[1].replicated.size: 3]"},
+		{"CephObjectStore", "{metadataPool: " + two + "}", "spec.metadataPool.replicated.size: 4"},
+		{"CephObjectZone", "{dataPool: " + two + "}", "[spec.dataPool.replicated.size: 3]"},
+	} {
+		o := objects(t, "apiVersion: ceph.rook.io/v1, metadata: {name: x}, kind: "+c[0]+", spec: "+c[1])[0]
+		for _, want := range []string{c[2], "[]"} {
+			edits, err := KeepRedundancy(o, state)
+			expect(t, c[0]+" "+c[1], fmt.Sprint(edits, err), want, "<nil>")
+		}
 	}
 }

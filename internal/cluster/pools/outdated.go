@@ -1,0 +1,49 @@
+package pools
+
+import (
+	"strconv"
+
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+)
+
+// KeepRedundancy returns the edits that keep an outdated spec from lowering a pool's size or min_size, or from giving
+// it another CRUSH rule. They map a path in the PoolSpec, such as "replicated.size", to a JSON value.
+func (s State) KeepRedundancy(d Desired) map[string]any {
+	have, exists := s.Pools[d.Name]
+	if !exists || s.Stretch { // there, Plan changes none of them
+		return nil
+	}
+	edits := map[string]any{}
+	if d.Spec.IsReplicated() && d.size() < have.Size {
+		d.Spec.Replicated.Size = uint(have.Size)
+		edits["replicated.size"] = int64(have.Size)
+		if d.Spec.Parameters["size"] != "" {
+			edits["parameters.size"] = strconv.Itoa(have.Size)
+		}
+	}
+	if s.plannedMinSize(d, have) < have.MinSize {
+		edits["parameters.min_size"] = strconv.Itoa(have.MinSize)
+	}
+	switch {
+	case !s.placement(d, have).move:
+	case s.namedRule(d) != "":
+		edits["parameters.crush_rule"], _ = s.Placement(have)
+	default:
+		edits["enableCrushUpdates"] = false
+	}
+	return edits
+}
+
+// plannedMinSize returns the min_size that a pool has after planSettings.
+func (s State) plannedMinSize(d Desired, have pool.Detail) int {
+	if wanted := d.number("min_size"); wanted > 0 {
+		return wanted
+	}
+	old, _ := s.recorded(have)
+	if _, fromSpec := old.Settings["min_size"]; !fromSpec {
+		return have.MinSize
+	}
+	_, reset := s.defaultOf(d, have, "min_size")
+	size, _ := strconv.Atoi(reset) // it was formatted from a number
+	return size
+}

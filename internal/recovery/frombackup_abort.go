@@ -1,0 +1,116 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/util/retry"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
+	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/recovery/backup"
+	"github.com/castellan-storage/castellan/internal/recovery/restore"
+)
+
+// AbortRestore ends an unfinished restore. Once Ceph is back, it resumes the operator. Before that, it stops the daemons
+// and removes the CephCluster with its resources, so that any backup can be restored. It changes no disk, and needs the
+// backup as proof that the keys which it removes exist elsewhere.
+func AbortRestore(ctx context.Context, env Env, a *backup.Archive) (none cli.Outcome, _ error) {
+	r, err := loadRestore(ctx, env, a, restore.Options{})
+	if err != nil {
+		return none, err
+	}
+	switch r.Step {
+	case "":
+		return cli.Done("No restore is in progress."), nil
+	case stepApplications:
+		if err := r.saveMissing(ctx, nil); err != nil {
+			return none, err
+		}
+		done := cli.Done("Ceph is already restored, so the operator takes over. PVCs and claims may be missing: run `restore` again to create them.")
+		return r.outcome(done), r.save(ctx, "")
+	}
+	if err := r.undo(ctx); err != nil {
+		return none, fmt.Errorf("%w; run `restore --abort` again", err)
+	}
+	done := cli.Done("The restore is aborted. The cluster's identity, the PVCs of its mons and OSDs, and the data on its disks remain.")
+	done.Notes = []string{"Run `restore` with this backup or another one. Do not apply a CephCluster instead."}
+	return done, nil
+}
+
+func (r *fromBackup) undo(ctx context.Context) error {
+	groups, _, err := r.plan.Split()
+	if err != nil {
+		return err
+	}
+	if err := r.Require(ctx, r.namespace, "patch,delete cephclusters.ceph.rook.io", "delete deployments.apps", "delete secrets"); err != nil {
+		return err
+	}
+	if err := r.save(ctx, stepAbort); err != nil {
+		return err
+	}
+	if r.Rebuild {
+		mons := sets.New(r.left.HalfRebuilt...).Insert("mon." + r.Mon)
+		if err := r.saveLeftovers(ctx, leftovers{HalfRebuilt: sets.List(mons)}); err != nil {
+			return err
+		}
+	}
+	if err := r.stopDaemons(ctx); err != nil {
+		return err
+	}
+	for _, group := range slices.Backward(groups) {
+		if err := cli.Each(group, func(saved *unstructured.Unstructured) error {
+			return r.removeIf(ctx, saved, func(live *unstructured.Unstructured) bool {
+				created := slices.ContainsFunc(live.GetManagedFields(), func(m metav1.ManagedFieldsEntry) bool { return m.Manager == creator })
+				return created && r.plan.Removable(saved, live)
+			})
+		}); err != nil {
+			return err
+		}
+	}
+	// Last, because it pauses the operator.
+	return r.removeIf(ctx, r.plan.Archive.Find(clusterKind, r.namespace, r.object.Name), func(live *unstructured.Unstructured) bool {
+		return live.GetUID() == r.object.UID
+	})
+}
+
+func (r *fromBackup) stopDaemons(ctx context.Context) error {
+	daemons, err := r.daemons(ctx, monspec.App, osdspec.App)
+	if err != nil {
+		return err
+	}
+	if err := r.hold(ctx, daemons...); err != nil {
+		return err
+	}
+	if err := r.awaitGone(ctx, "", daemons...); err != nil {
+		return err
+	}
+	return r.deleteDaemons(ctx)
+}
+
+// removeIf deletes only a version of an object that has no finalizer, so that the operator never sees a deletion and
+// tears nothing down.
+func (r *fromBackup) removeIf(ctx context.Context, saved *unstructured.Unstructured, removable func(live *unstructured.Unstructured) bool) error {
+	err := retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+		live := reference(saved)
+		if err := r.Client.Get(ctx, client.ObjectKeyFromObject(live), live); err != nil || !removable(live) {
+			return err
+		}
+		before := live.DeepCopy()
+		live.SetFinalizers(nil)
+		if err := r.Client.Patch(ctx, live, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{})); err != nil {
+			return err
+		}
+		return r.Client.Delete(ctx, live, client.Preconditions{ResourceVersion: new(live.GetResourceVersion())})
+	})
+	if client.IgnoreNotFound(err) != nil {
+		return cli.Explain(err, "removing "+restore.Describe(saved))
+	}
+	return nil
+}

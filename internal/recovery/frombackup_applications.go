@@ -1,0 +1,145 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/cluster/record"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/recovery/backup"
+	"github.com/castellan-storage/castellan/internal/recovery/restore"
+)
+
+// stepApplications is the last step of a restore. From there on, the operator can take over.
+const stepApplications = "applications"
+
+// leftovers is what a restore has left undone.
+type leftovers struct {
+	// Backup and Cluster identify the restore that could not create the objects in Missing. If that is empty, any
+	// object of an application may be missing. Hosts is as in progress.
+	Backup  string            `json:"backup,omitempty"`
+	Cluster types.UID         `json:"cluster,omitempty"`
+	Missing []string          `json:"missing,omitempty"`
+	Hosts   map[string]string `json:"hosts,omitempty"`
+	// HalfRebuilt has the mons, such as "mon.d", whose rebuild was aborted. Their stores look like the newest, but may
+	// lack users, keys and filesystems.
+	HalfRebuilt []string `json:"halfRebuilt,omitempty"`
+}
+
+const restoreRecord = record.InConfigMap[leftovers](backup.RestoreRecordName)
+
+// maxMissing is a number of names that fits a ConfigMap.
+const maxMissing = 3000
+
+// hasLeftovers reports whether the record is about this backup and this CephCluster.
+func (r *fromBackup) hasLeftovers() bool {
+	return r.left.Backup == r.plan.Archive.String() && r.left.Cluster == r.object.UID
+}
+
+func (r *fromBackup) saveMissing(ctx context.Context, missing []string) error {
+	if len(missing) > maxMissing {
+		missing = nil
+	}
+	return r.saveLeftovers(ctx, leftovers{Backup: r.plan.Archive.String(), Cluster: r.object.UID, Missing: missing, Hosts: r.Hosts})
+}
+
+func (r *fromBackup) saveLeftovers(ctx context.Context, left leftovers) error {
+	cm := &corev1.ConfigMap{ObjectMeta: r.meta(restoreRecord.Name()), Data: restoreRecord.Data(left)}
+	if err := r.Client.Create(ctx, cm); !apierrors.IsAlreadyExists(err) {
+		return err
+	}
+	return cli.Edit(ctx, r.Client, cm, func(cm *corev1.ConfigMap) error {
+		cm.Data = restoreRecord.Data(left)
+		return nil
+	})
+}
+
+// createApplications creates what it can, and records the rest. A later run tries only that, so it brings nothing back
+// that was deleted since.
+func (r *fromBackup) createApplications(ctx context.Context) error {
+	r.plan.Nodes = r.Hosts
+	_, groups, err := r.plan.Split()
+	if err != nil {
+		return err
+	}
+	all := slices.Concat(groups...)
+	live, obstacles, err := r.readExisting(ctx, all)
+	if err != nil {
+		return err
+	}
+	uids := liveUIDs(all, live)
+	missing := sets.New[string]()
+	if r.hasLeftovers() {
+		missing.Insert(r.left.Missing...)
+	}
+	r.refused = map[string]error{}
+	for _, group := range groups {
+		var ready []*unstructured.Unstructured
+		for _, o := range group {
+			name := restore.Describe(o)
+			if missing.Len() > 0 && !missing.Has(name) {
+				continue
+			}
+			if err := cmp.Or(obstacles[name], r.refusedOwner(o)); err != nil {
+				r.refused[name] = err
+			} else {
+				ready = append(ready, o)
+			}
+		}
+		maps.Copy(r.refused, r.createGroup(ctx, ready, uids))
+		for _, o := range group {
+			// Unlike a PVC, which waits for the volume that it names, the claim would get a new bucket.
+			if o.GetKind() == "ObjectBucket" && r.refused[restore.Describe(o)] != nil {
+				obstacles[restore.ClaimOf(o)] = errors.New("it needs " + restore.Describe(o))
+			}
+		}
+	}
+	if len(r.refused) > 0 {
+		return r.saveMissing(ctx, slices.Sorted(maps.Keys(r.refused)))
+	}
+	return client.IgnoreNotFound(r.Client.Delete(ctx, &corev1.ConfigMap{ObjectMeta: r.meta(restoreRecord.Name())}))
+}
+
+// liveUIDs maps the UIDs of saved objects to those of the live ones with their names.
+func liveUIDs(saved, live []*unstructured.Unstructured) map[types.UID]types.UID {
+	byName := map[string]types.UID{}
+	for _, o := range live {
+		byName[restore.Describe(o)] = o.GetUID()
+	}
+	uids := map[types.UID]types.UID{}
+	for _, o := range saved {
+		uids[o.GetUID()] = byName[restore.Describe(o)]
+	}
+	return uids
+}
+
+// refusedOwner keeps credentials from being published without their claim or user.
+func (r *fromBackup) refusedOwner(o *unstructured.Unstructured) error {
+	for _, ref := range o.GetOwnerReferences() {
+		if owner := ref.Kind + " " + o.GetNamespace() + "/" + ref.Name; r.refused[owner] != nil {
+			return errors.New("it needs " + owner)
+		}
+	}
+	return nil
+}
+
+// outcome adds the notes and the refused objects.
+func (r *fromBackup) outcome(done cli.Outcome) cli.Outcome {
+	done.Notes = slices.Concat(r.Notes, describeRefusals(r.refused, "was not created"))
+	if len(r.refused) > 0 {
+		done.Unfinished = fmt.Sprintf("%d of the applications' objects could not be created; their data is untouched: "+
+			"remove the cause and run `restore` again with the same file", len(r.refused))
+	}
+	return done
+}

@@ -1,0 +1,260 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/cluster/record"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/kube/lenient"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/recovery/backup"
+	"github.com/castellan-storage/castellan/internal/recovery/restore"
+)
+
+// reference returns an object with only the kind and name of o.
+func reference(o *unstructured.Unstructured) *unstructured.Unstructured {
+	ref := &unstructured.Unstructured{}
+	ref.SetGroupVersionKind(o.GroupVersionKind())
+	ref.SetNamespace(o.GetNamespace())
+	ref.SetName(o.GetName())
+	return ref
+}
+
+func kindsOf(objects []*unstructured.Unstructured) []schema.GroupVersionKind {
+	kinds := sets.New[schema.GroupVersionKind]()
+	for _, o := range objects {
+		kinds.Insert(o.GroupVersionKind())
+	}
+	return kinds.UnsortedList()
+}
+
+// checkObjects returns the cluster's own objects if their kinds are installed, their names free, and the caller may
+// create everything in the backup.
+func (r *fromBackup) checkObjects(ctx context.Context) (restore.Groups, error) {
+	groups, _, err := r.plan.Split()
+	if err != nil {
+		return nil, err
+	}
+	if err := cli.Each(kindsOf(r.plan.Archive.Objects), func(kind schema.GroupVersionKind) error {
+		return r.Require(ctx, "", "create,list,patch "+cli.Resource(kind).String())
+	}); err != nil {
+		return nil, err
+	}
+	if err := r.Require(ctx, r.namespace, "create pods", "create pods/exec", "create,delete deployments.apps", "create services"); err != nil {
+		return nil, err
+	}
+	_, conflicts, err := r.readExisting(ctx, slices.Concat(groups...))
+	if err != nil || len(conflicts) == 0 {
+		return groups, err
+	}
+	err = conflicts[slices.Min(slices.Collect(maps.Keys(conflicts)))]
+	if len(conflicts) > 1 {
+		err = fmt.Errorf("%w (and %d more conflicts)", err, len(conflicts)-1)
+	}
+	return nil, err
+}
+
+// readExisting returns the live objects of the wanted kinds, and why some of want cannot be created, by restore.Describe.
+func (r *fromBackup) readExisting(ctx context.Context, want []*unstructured.Unstructured) (live []*unstructured.Unstructured, _ map[string]error, _ error) {
+	notInstalled := map[string]error{}
+	for _, kind := range kindsOf(want) {
+		list := &unstructured.UnstructuredList{}
+		list.SetGroupVersionKind(kind.GroupVersion().WithKind(kind.Kind + "List"))
+		err := kube.Each(lenient.AsStored(ctx), r.Client, list, func(o *unstructured.Unstructured) { live = append(live, o) })
+		if meta.IsNoMatchError(err) {
+			notInstalled[kind.Kind] = fmt.Errorf("the backup has a %s, and that kind is not installed: apply the CRDs of %s", kind.Kind, kind.Group)
+		} else if err != nil {
+			return nil, nil, cli.Explain(err, "listing "+cli.Resource(kind).String())
+		}
+	}
+	conflicts := restore.Conflicts(want, live)
+	for _, o := range want {
+		if err := notInstalled[o.GetKind()]; err != nil {
+			conflicts[restore.Describe(o)] = err
+		}
+	}
+	return live, conflicts, nil
+}
+
+// createObjects creates the cluster's own objects. The CephCluster is paused from its creation on, and so are the resources in it.
+func (r *fromBackup) createObjects(ctx context.Context, groups restore.Groups) error {
+	state, err := json.Marshal(r.progress)
+	if err != nil {
+		return err
+	}
+	uids := map[types.UID]types.UID{}
+	for _, group := range groups {
+		for _, o := range group {
+			if o.GetKind() == clusterKind {
+				o.SetAnnotations(labels.Merge(o.GetAnnotations(), labels.Set{
+					names.MonRepairAnnotation: r.command(), names.MonRepairProgressAnnotation: string(state),
+				}))
+			}
+		}
+		refused := r.createGroup(ctx, group, uids)
+		for _, o := range group {
+			err := refused[restore.Describe(o)]
+			if err == nil {
+				continue
+			}
+			if name := r.plan.SkipName(o); name != "" && (apierrors.IsInvalid(err) || apierrors.IsForbidden(err)) {
+				err = fmt.Errorf("%w; create a corrected one yourself, or do without it: --skip %s", err, name)
+			}
+			return fmt.Errorf("creating %s: %w", restore.Describe(o), err)
+		}
+	}
+	return nil
+}
+
+// createGroup returns its failures by restore.Describe. uids maps the saved UIDs of possible owners to their new ones,
+// and gains those of the group.
+func (r *fromBackup) createGroup(ctx context.Context, group []*unstructured.Unstructured, uids map[types.UID]types.UID) map[string]error {
+	var mu sync.Mutex
+	owners := maps.Clone(uids)
+	refused := map[string]error{}
+	_ = cli.Each(group, func(o *unstructured.Unstructured) error {
+		uid, err := r.createObject(ctx, withOwners(o, owners))
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			refused[restore.Describe(o)] = err
+		} else {
+			uids[o.GetUID()] = uid
+		}
+		return nil
+	})
+	return refused
+}
+
+// withOwners returns a copy of a saved object that has no UID, and only the owners whose new UIDs are in uids. A missing
+// owner would have the object deleted.
+func withOwners(saved *unstructured.Unstructured, uids map[types.UID]types.UID) *unstructured.Unstructured {
+	o := saved.DeepCopy()
+	var refs []metav1.OwnerReference
+	for _, ref := range o.GetOwnerReferences() {
+		now := uids[ref.UID]
+		if now == "" {
+			continue
+		}
+		// A record, such as a zone's, is valid only for the owner whose UID it holds.
+		if text, _, _ := unstructured.NestedString(o.Object, "data", record.DataKey); text != "" && o.GetKind() == "ConfigMap" {
+			text = strings.ReplaceAll(text, strconv.Quote(string(ref.UID)), strconv.Quote(string(now)))
+			_ = unstructured.SetNestedField(o.Object, text, "data", record.DataKey) // it exists
+		}
+		ref.UID = now
+		refs = append(refs, ref)
+	}
+	o.SetOwnerReferences(refs)
+	o.SetUID("")
+	return o
+}
+
+// creator is the field manager by which an abort tells the objects of a restore from those that existed before it.
+const creator = "castellan-restore"
+
+// createObject creates an object unless one can stand in for it, and returns its UID.
+func (r *fromBackup) createObject(ctx context.Context, want *unstructured.Unstructured) (types.UID, error) {
+	live := want.DeepCopy()
+	if err := r.Client.Create(ctx, live, client.FieldOwner(creator)); err != nil {
+		// Validation, policies and quotas also refuse an object whose name is taken.
+		live = reference(want)
+		if r.Client.Get(ctx, client.ObjectKeyFromObject(want), live) != nil {
+			return "", err
+		}
+		if err := restore.Conflict(want, live); err != nil {
+			return "", err
+		}
+		if err := r.takeOver(ctx, want, live); err != nil {
+			return "", err
+		}
+	}
+	status := want.Object["status"]
+	if status == nil {
+		return live.GetUID(), nil
+	}
+	patch, _ := json.Marshal(map[string]any{"status": status}) // it was decoded from JSON
+	return live.GetUID(), r.Client.Status().Patch(ctx, live, client.RawPatch(types.MergePatchType, patch))
+}
+
+// takeOver deals with an object that a GitOps tool or an earlier run has created.
+func (r *fromBackup) takeOver(ctx context.Context, want, live *unstructured.Unstructured) error {
+	switch want.GetKind() {
+	case clusterKind:
+		return cli.Edit(ctx, r.Client, live, func(live *unstructured.Unstructured) error {
+			if r.earlier == "" || live.GetAnnotations()[names.MonRepairProgressAnnotation] != r.earlier {
+				return errors.New("a GitOps tool or another restore has just written it: stop that one")
+			}
+			live.SetAnnotations(want.GetAnnotations())
+			live.Object["spec"] = want.Object["spec"] // the nodes or the image may differ from those of the earlier run
+			return nil
+		})
+	case "PersistentVolumeClaim": // one that names its volume is never provisioned
+		return cli.Edit(ctx, r.Client, live, func(live *unstructured.Unstructured) error {
+			volume, _, _ := unstructured.NestedString(want.Object, "spec", "volumeName")
+			return cmp.Or(restore.Conflict(want, live), unstructured.SetNestedField(live.Object, volume, "spec", "volumeName"))
+		})
+	}
+	return nil
+}
+
+// TryObjects sends the objects of a restore to the API server as dry runs, and describes those that it refuses.
+func TryObjects(ctx context.Context, c client.Client, a *backup.Archive) ([]string, error) {
+	groups, err := (&restore.Plan{Archive: a}).Objects()
+	if err != nil {
+		return nil, err
+	}
+	var mu sync.Mutex
+	refused := map[string]error{}
+	_ = cli.Each(slices.Concat(groups...), func(o *unstructured.Unstructured) error {
+		if err := tryObject(ctx, c, o); err != nil {
+			mu.Lock()
+			defer mu.Unlock()
+			refused[restore.Describe(o)] = err
+		}
+		return nil
+	})
+	return describeRefusals(refused, "would be refused"), ctx.Err()
+}
+
+func tryObject(ctx context.Context, c client.Client, o *unstructured.Unstructured) error {
+	err := c.Create(ctx, withOwners(o, nil), client.DryRunAll)
+	namespaceGone := apierrors.IsNotFound(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)
+	// The API server checks the name last, and before that the quota, whose refusal has no cause to test for.
+	if err == nil || apierrors.IsAlreadyExists(err) || namespaceGone {
+		return nil
+	}
+	overQuota := apierrors.IsForbidden(err) && strings.Contains(err.Error(), "exceeded quota")
+	if overQuota && c.Get(ctx, client.ObjectKeyFromObject(o), reference(o)) == nil {
+		return nil // the quota has counted it twice
+	}
+	return err
+}
+
+func describeRefusals(refused map[string]error, verdict string) (lines []string) {
+	for _, name := range slices.Sorted(maps.Keys(refused)) {
+		lines = append(lines, cli.OneLine(fmt.Sprintf("%s %s: %s", name, verdict, kit.Clip(refused[name].Error(), 400))))
+	}
+	return lines
+}

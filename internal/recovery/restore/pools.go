@@ -1,0 +1,81 @@
+package restore
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
+	"github.com/castellan-storage/castellan/internal/cluster/pools"
+	"github.com/castellan-storage/castellan/internal/recovery/backup"
+)
+
+// HasPools reports whether resources of a kind define pools.
+func HasPools(kind string) bool {
+	return slices.Contains([]string{"CephBlockPool", "CephFilesystem", "CephObjectStore", "CephObjectZone"}, kind)
+}
+
+// definedPool is a pool, and the part of a resource's JSON that defines it.
+type definedPool struct {
+	pools.Desired
+	fields map[string]any
+}
+
+func poolsOf(o object) (all []definedPool, err error) {
+	spec, _ := o.Object["spec"].(map[string]any)
+	add := func(name, field string, typed cephv1.PoolSpec, value any) {
+		if fields, ok := value.(map[string]any); ok && !typed.IsEmpty() {
+			all = append(all, definedPool{pools.Desired{Name: name, Field: field, Spec: typed}, fields})
+		}
+	}
+	switch o.GetKind() {
+	case "CephBlockPool":
+		var p cephv1.CephBlockPool
+		err = backup.Decode(o, &p)
+		add(blocknames.Pool(&p), "spec", p.Spec.PoolSpec, spec)
+	case "CephFilesystem":
+		var f cephv1.CephFilesystem
+		err = backup.Decode(o, &f)
+		add(f.MetadataPoolName(), "spec.metadataPool", f.Spec.MetadataPool.PoolSpec, spec["metadataPool"])
+		data, _ := spec["dataPools"].([]any)
+		for i, name := range f.DataPoolNames() {
+			add(name, fmt.Sprintf("spec.dataPools[%d]", i), f.Spec.DataPools[i].PoolSpec, data[i])
+		}
+	default: // a store or a zone
+		var z struct {
+			Spec struct{ MetadataPool, DataPool cephv1.PoolSpec }
+		}
+		err = backup.Decode(o, &z)
+		metadata, data := cephv1.PoolNames(o.GetName())
+		add(data, "spec.dataPool", z.Spec.DataPool, spec["dataPool"])
+		for _, name := range metadata {
+			add(name, "spec.metadataPool", z.Spec.MetadataPool, spec["metadataPool"])
+		}
+	}
+	return all, err
+}
+
+// KeepRedundancy edits a resource that HasPools, so that the operator takes nothing from its pools that they have gained
+// since the backup. It returns the edits, such as "spec.replicated.size: 3".
+func KeepRedundancy(o *unstructured.Unstructured, state pools.State) (edits []string, _ error) {
+	// Several pools may share a spec, so each sees the edits for those before it.
+	for i := 0; ; i++ {
+		all, err := poolsOf(o)
+		if err != nil || i >= len(all) {
+			slices.Sort(edits)
+			return edits, err
+		}
+		for path, value := range state.KeepRedundancy(all[i].Desired) {
+			if all[i].fields["parameters"] == nil {
+				delete(all[i].fields, "parameters") // it may be null
+			}
+			if err := unstructured.SetNestedField(all[i].fields, value, strings.Split(path, ".")...); err != nil {
+				return nil, err
+			}
+			edits = append(edits, fmt.Sprintf("%s.%s: %v", all[i].Field, path, value))
+		}
+	}
+}
