@@ -66,7 +66,7 @@ func (s *simulation) scheduleBackups(int) error {
 }
 
 // followed matches the changes that must cause a backup.
-var followed = regexp.MustCompile(`^(cephx keys|encryption keys|mons|OSDs) `)
+var followed = regexp.MustCompile(`^(cephx keys|encryption keys|mons|OSDs|resources) `)
 
 // backupIsCurrent checks the latest backup of a healthy cluster, and then turns backups off.
 func (s *simulation) backupIsCurrent() error {
@@ -85,17 +85,29 @@ func (s *simulation) backupIsCurrent() error {
 		client.IgnoreNotFound(s.c.Delete(s.ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: backup.RecordName}})))
 }
 
-func (s *simulation) compareBackup() error {
+func (s *simulation) latestBackup() (*backup.Archive, error) {
 	cl, err := s.get(s.ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	message := cmp.Or(cephv1.FindCondition(cl.Status.Conditions, names.ConditionBackupCurrent), &cephv1.Condition{}).Message
 	key, _ := backupKey()
 	_, url, _ := strings.Cut(message, "the latest backup is ")
 	saved, err := backup.Read(bytes.NewReader(s.outside.files[url]), key)
 	if err != nil {
-		return fmt.Errorf("%w: %s", err, message)
+		return nil, fmt.Errorf("%w: %s", err, message)
+	}
+	return saved, nil
+}
+
+func (s *simulation) compareBackup() error {
+	saved, err := s.latestBackup()
+	if err != nil {
+		return err
+	}
+	cl, err := s.get(s.ctx)
+	if err != nil {
+		return err
 	}
 	now, err := backup.Collect(s.ctx, backup.Source{Live: s.c, Ceph: s.ceph, Cluster: cl, OperatorNamespace: s.op.Namespace}, s.operator.Now())
 	if err != nil {

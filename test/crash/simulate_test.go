@@ -123,7 +123,7 @@ func TestSimulate(t *testing.T) {
 }
 
 func simulate(t *testing.T, seed int) {
-	h := histories.Example(seed)
+	h := histories.Example(seed).sometimesRestored(seed)
 	log, err := h.play(t)
 	if err != nil && os.Getenv("SHRINK") != "false" {
 		h = h.shrink(t, symptomOf(err))

@@ -65,6 +65,7 @@ const (
 //	C3      once the faults end, the cluster becomes what its spec says
 //	C2      and then nothing is written
 //	C8      its objects are those of a new cluster with that spec
+//	B2      the latest backup restores it on an empty Kubernetes cluster
 //	L4      a deletion finishes once the volume is gone
 type simulation struct {
 	*fixture
@@ -155,8 +156,9 @@ func (h history) play(t testing.TB) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("creating the cluster: %w", err)
 	}
-	err = s.play(h.Events)
-	for _, next := range []func() error{s.converge, s.backupIsCurrent, s.endClaims, s.steady, s.sameAsFresh, s.finishDeletion} {
+	events, restore := s.splitRestore(h.Events)
+	err = s.play(events)
+	for _, next := range []func() error{s.converge, s.backupIsCurrent, s.endClaims, s.steady, s.sameAsFresh, restore, s.finishDeletion} {
 		if err == nil {
 			err = next()
 		}

@@ -610,7 +610,7 @@ func (w *World) CanRun(p *corev1.Pod) bool {
 
 // daemonOf is Ceph's name of a pod's daemon, "" for other pods.
 func daemonOf(p *corev1.Pod) string {
-	if p.Labels["mon_canary"] == "true" || p.Labels["ceph_daemon_type"] == "" {
+	if p.Labels["mon_canary"] == "true" || p.Labels["ceph_daemon_type"] == "" || inMaintenance(p) {
 		return ""
 	}
 	return p.Labels["ceph_daemon_type"] + "." + p.Labels["ceph_daemon_id"]
