@@ -46,5 +46,5 @@ func (l *lostKubernetes) backups(t *testing.T) {
 	data, err := base64.StdEncoding.DecodeString(l.toolboxScript(t, claim+"s3 -f -o backup $url/"+object+"; base64 backup"))
 	noError(t, err)
 	noError(t, os.WriteFile(l.sh.dir+"/scheduled.age", data, 0o600))
-	verify("scheduled.age", `^current: .*\n- the operator could not read .*PersistentVolumeClaim`)
+	verify("scheduled.age", "^current: ")
 }

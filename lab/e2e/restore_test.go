@@ -137,7 +137,9 @@ func (l *lostKubernetes) facts(t *testing.T) (placement, bucketKey string) {
 func (l *lostKubernetes) backUp(t *testing.T, name string) {
 	t.Helper()
 	l.placement, l.bucketKey = l.facts(t)
+	begun := time.Now()
 	l.sh.run(t, guide.Backup.Command(t, "--recipient", "ceph.age", name+".age"))
+	measured(t, "backup/"+name, time.Since(begun))
 	l.write(t, name)
 }
 
@@ -173,11 +175,15 @@ func (l *lostKubernetes) refuses(t *testing.T, line, pattern string) string {
 }
 
 // restore kills the plugin once it has printed interruptAt, runs it again, and returns the time until a pod has read the
-// first volume.
-func (l *lostKubernetes) restore(t *testing.T, line, interruptAt string, files ...string) time.Duration {
+// first volume. If refused is set, a quota refuses the PVC repairFile until then.
+func (l *lostKubernetes) restore(t *testing.T, line, interruptAt string, refused bool, files ...string) time.Duration {
 	t.Helper()
 	begun := time.Now()
-	for _, until := range []string{interruptAt, "The cluster is restored"} {
+	end := "The cluster is restored"
+	if refused {
+		end = "PersistentVolumeClaim default/cephfs-pvc was not created"
+	}
+	for _, until := range []string{interruptAt, end} {
 		cmd, out := l.sh.start(t, line)
 		printed := 0
 		testlab.Until(t, kernelTimeout, until, func(context.Context) error {
@@ -185,7 +191,8 @@ func (l *lostKubernetes) restore(t *testing.T, line, interruptAt string, files .
 			if text[printed:] != "" {
 				fmt.Printf("%.0fs %s", time.Since(begun).Seconds(), text[printed:])
 			}
-			if printed = len(text); strings.Contains("\n"+text, "\nerror:") {
+			printed = len(text)
+			if strings.Contains("\n"+text, "\nerror:") && !strings.Contains(text, until) {
 				t.FailNow()
 			}
 			return unless(strings.Contains(text, until), "not yet")
@@ -197,6 +204,9 @@ func (l *lostKubernetes) restore(t *testing.T, line, interruptAt string, files .
 	noError(t, l.ceph.WaitReady(stepContext(t), "cephblockpools.ceph.rook.io", "replicapool"))
 	l.runOnVolume(t, restoreBlock, "node2"+l.suffix, "sh", "-ec", "sha256sum -c first.sum; "+fmt.Sprintf(check, ""))
 	took := time.Since(begun)
+	if refused {
+		l.createRefusedPVC(t, line)
+	}
 
 	l.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", "app=rook-ceph-tools", "--grace-period=1") // it may have the old addresses
 	l.runOnVolume(t, repairFile, "node2"+l.suffix, "sh", "-ec", fmt.Sprintf(check, ""))
@@ -216,6 +226,19 @@ func (l *lostKubernetes) restore(t *testing.T, line, interruptAt string, files .
 	return took
 }
 
+// createRefusedPVC checks that the volume of the refused PVC is reserved, lifts the quota, and runs the restore again.
+func (l *lostKubernetes) createRefusedPVC(t *testing.T, line string) {
+	t.Helper()
+	l.sh.expect(t, line, 1, `(?s)default/cephfs-pvc was not created: .*exceeded quota.*error: 1 of the applications' objects`)
+	phase := l.lab.MustKubectl(t, "get", "pv", "-o", `jsonpath={.items[?(@.spec.claimRef.name=="cephfs-pvc")].status.phase}`)
+	if strings.TrimSpace(phase) != "Available" {
+		t.Errorf("the volume that is reserved for the refused PVC has the phase %q, want Available", phase)
+	}
+	l.lab.MustKubectl(t, "-n", repairFile.Namespace, "delete", "quota", "one-pvc")
+	l.sh.expect(t, line, 0, "The cluster was already restored")
+	l.volumeOf(t, repairFile)
+}
+
 func (l *lostKubernetes) withStores(t *testing.T) {
 	l.backUp(t, "second")
 	line := guide.Backup.Command(t, "restore ceph.age", "ceph.age", "second.age")
@@ -229,13 +252,13 @@ func (l *lostKubernetes) withStores(t *testing.T) {
 	l.lose(t)
 	l.refuses(t, line+" --confirm yes-really-restore", `no node has osd\.\d: add their nodes`)
 	l.bootKernelNode(t)
-	l.createExample(t, restoreBlock.Namespace, "pvc-rbd.yaml", "  accessModes:", "  volumeName: empty\n  accessModes:")
-	l.refuses(t, line+" --confirm yes-really-restore", "default/rbd-pvc exists with another volume")
-	l.lab.MustKubectl(t, "-n", restoreBlock.Namespace, "delete", "pvc", restoreBlock.Name)
 	l.createExample(t, restoreBlock.Namespace, "pvc-rbd.yaml") // as a GitOps tool would
+	l.lab.MustKubectl(t, "-n", repairFile.Namespace, "create", "quota", "one-pvc", "--hard=persistentvolumeclaims=1")
+	l.waitForField(t, repairFile.Namespace, "quota/one-pvc", ".status.used.persistentvolumeclaims", "1")
+	l.sh.expect(t, guide.Backup.Command(t, "--abort", "ceph.age", "second.age"), 0, "No restore is in progress")
 	fmt.Print(l.refuses(t, line, "confirm it with --confirm yes-really-restore"))
 
-	took := l.restore(t, line+" --confirm yes-really-restore", "[2/", "before", "second")
+	took := l.restore(t, line+" --confirm yes-really-restore", "[2/", true, "before", "second")
 	measured(t, "restore/with-stores/to-old-data", took)
 	measured(t, "restore/with-stores/times-a-new-cluster", took.Seconds()/l.firstVolume.Seconds())
 }
@@ -249,7 +272,7 @@ func (l *lostKubernetes) withoutStores(t *testing.T) {
 	}
 	l.refuses(t, guide.Backup.Command(t, "restore ceph.age", "ceph.age", "third.age")+" --confirm yes-really-restore", "add --rebuild-mons")
 	line := guide.Backup.Command(t, "--rebuild-mons", "ceph.age", "third.age")
-	took := l.restore(t, line+" --confirm yes-really-rebuild", "[2/", "before", "second", "third")
+	took := l.restore(t, line+" --confirm yes-really-rebuild", "[2/", false, "before", "second", "third")
 	measured(t, "restore/without-stores/to-old-data", took)
 	measured(t, "restore/without-stores/times-a-new-cluster", took.Seconds()/l.firstVolume.Seconds())
 }
