@@ -173,8 +173,12 @@ path "secret/data/*" { capabilities = ["create", "read"] }`))
 
 	const name = "rook-ceph-osd-encryption-key-kept"
 	for _, c := range []struct{ path, version, stored string }{
-		{"", "", "secret/data/"}, {"secret/c/", "v2", "secret/data/c/"}, {"secret/a/b", "", "secret/data/a/b/"}, {"rook", "", "rook/"}, {"rook/a", "v1", "rook/a/"},
+		{"", "", "secret/data/"}, {"secret/", "v2", "secret/data/"}, {"secret/a/b", "", "secret/data/a/b/"}, {"rook", "", "rook/"}, {"rook/a", "v1", "rook/a/"},
 	} {
+		if c.version == "v2" { // the previous case has used these names
+			must(root.Logical().Delete("secret/metadata/" + name))
+			must(root.Logical().Delete("secret/metadata/" + kms.Prefix + "set1-data-0abcde"))
+		}
 		key := contract(t, must(dial(token, "VAULT_BACKEND_PATH", c.path, "VAULT_BACKEND", c.version)))
 		if got := fmt.Sprint(must(root.Logical().Read(c.stored + name)).Data); !strings.Contains(got, "map["+name+":"+key+"]") {
 			t.Errorf("%+v: Vault holds %s", c, got)

@@ -105,7 +105,7 @@ func vaultError(err error) error {
 	return fmt.Errorf("HTTP %d: %.200s", e.StatusCode, strings.Join(strings.Fields(strings.Join(e.Errors, "; ")), " "))
 }
 
-// path returns the API path of a key. endpoint applies only to KV version 2.
+// path returns the API path of a key.
 func (v *vault) path(name string) string {
 	endpoint := "data"
 	if !v.v2 {
