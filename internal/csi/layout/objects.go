@@ -124,13 +124,12 @@ func tcp(port int) []networkingv1.NetworkPolicyPort {
 	return []networkingv1.NetworkPolicyPort{{Protocol: ptr.To(corev1.ProtocolTCP), Port: ptr.To(intstr.FromInt(port))}}
 }
 
-// policy builds a NetworkPolicy that allows all egress and the given ingress.
+// policy builds a NetworkPolicy that allows the given ingress. An egress rule would undo a namespace's default denial.
 func (d driver) policy(name string, rules []networkingv1.NetworkPolicyIngressRule) *networkingv1.NetworkPolicy {
 	return &networkingv1.NetworkPolicy{ObjectMeta: d.meta(name), Spec: networkingv1.NetworkPolicySpec{
 		PodSelector: *selector(name),
-		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress},
+		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
 		Ingress:     rules,
-		Egress:      []networkingv1.NetworkPolicyEgressRule{{}},
 	}}
 }
 

@@ -96,8 +96,6 @@ metadata:
     name: rook-ceph.cephfs.csi.ceph.com
     uid: u-1
 spec:
-  egress:
-  - {}
   ingress:
   - from:
     - namespaceSelector: {}
@@ -113,7 +111,6 @@ spec:
       app: rook-ceph.cephfs.csi.ceph.com-nodeplugin-csi-addons
   policyTypes:
   - Ingress
-  - Egress
 --- # ControllerPolicy
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -128,8 +125,6 @@ metadata:
     name: rook-ceph.cephfs.csi.ceph.com
     uid: u-1
 spec:
-  egress:
-  - {}
   ingress:
   - from:
     - namespaceSelector: {}
@@ -145,7 +140,6 @@ spec:
       app: rook-ceph.cephfs.csi.ceph.com-ctrlplugin
   policyTypes:
   - Ingress
-  - Egress
 --- # DaemonSet
 apiVersion: apps/v1
 kind: DaemonSet

@@ -12,8 +12,6 @@ metadata:
     name: rook-ceph.cephfs.csi.ceph.com
     uid: u-1
 spec:
-  egress:
-  - {}
   ingress:
   - ports:
     - port: 9080
@@ -23,7 +21,6 @@ spec:
       app: rook-ceph.cephfs.csi.ceph.com-ctrlplugin
   policyTypes:
   - Ingress
-  - Egress
 --- # DaemonSet
 apiVersion: apps/v1
 kind: DaemonSet

@@ -111,8 +111,6 @@ metadata:
     name: rook-ceph.cephfs.csi.ceph.com
     uid: u-1
 spec:
-  egress:
-  - {}
   ingress:
   - from:
     - namespaceSelector: {}
@@ -128,7 +126,6 @@ spec:
       app: rook-ceph.cephfs.csi.ceph.com-nodeplugin-csi-addons
   policyTypes:
   - Ingress
-  - Egress
 --- # ControllerPolicy
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -143,8 +140,6 @@ metadata:
     name: rook-ceph.cephfs.csi.ceph.com
     uid: u-1
 spec:
-  egress:
-  - {}
   ingress:
   - from:
     - namespaceSelector: {}
@@ -160,7 +155,6 @@ spec:
       app: rook-ceph.cephfs.csi.ceph.com-ctrlplugin
   policyTypes:
   - Ingress
-  - Egress
 --- # DaemonSet
 apiVersion: apps/v1
 kind: DaemonSet

@@ -24,14 +24,11 @@ metadata:
     name: rook-ceph.nvmeof.csi.ceph.com
     uid: u-1
 spec:
-  egress:
-  - {}
   podSelector:
     matchLabels:
       app: rook-ceph.nvmeof.csi.ceph.com-ctrlplugin
   policyTypes:
   - Ingress
-  - Egress
 --- # DaemonSet
 apiVersion: apps/v1
 kind: DaemonSet

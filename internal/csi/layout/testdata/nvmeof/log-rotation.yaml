@@ -149,8 +149,6 @@ metadata:
     name: rook-ceph.nvmeof.csi.ceph.com
     uid: u-1
 spec:
-  egress:
-  - {}
   ingress:
   - from:
     - namespaceSelector: {}
@@ -166,7 +164,6 @@ spec:
       app: rook-ceph.nvmeof.csi.ceph.com-nodeplugin-csi-addons
   policyTypes:
   - Ingress
-  - Egress
 --- # ControllerPolicy
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -181,8 +178,6 @@ metadata:
     name: rook-ceph.nvmeof.csi.ceph.com
     uid: u-1
 spec:
-  egress:
-  - {}
   ingress:
   - from:
     - namespaceSelector: {}
@@ -198,7 +193,6 @@ spec:
       app: rook-ceph.nvmeof.csi.ceph.com-ctrlplugin
   policyTypes:
   - Ingress
-  - Egress
 --- # DaemonSet
 apiVersion: apps/v1
 kind: DaemonSet

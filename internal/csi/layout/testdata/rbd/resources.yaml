@@ -156,8 +156,6 @@ metadata:
     name: rook-ceph.rbd.csi.ceph.com
     uid: u-1
 spec:
-  egress:
-  - {}
   ingress:
   - from:
     - namespaceSelector: {}
@@ -173,7 +171,6 @@ spec:
       app: rook-ceph.rbd.csi.ceph.com-nodeplugin-csi-addons
   policyTypes:
   - Ingress
-  - Egress
 --- # ControllerPolicy
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -188,8 +185,6 @@ metadata:
     name: rook-ceph.rbd.csi.ceph.com
     uid: u-1
 spec:
-  egress:
-  - {}
   ingress:
   - from:
     - namespaceSelector: {}
@@ -208,7 +203,6 @@ spec:
       app: rook-ceph.rbd.csi.ceph.com-ctrlplugin
   policyTypes:
   - Ingress
-  - Egress
 --- # DaemonSet
 apiVersion: apps/v1
 kind: DaemonSet
