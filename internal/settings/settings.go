@@ -52,6 +52,8 @@ type Settings struct {
 	MonOutTimeout, MonCheckInterval, StatusInterval *time.Duration
 	// RolloutSoak is how long each updated mon and the first updated OSD must run before the next restart.
 	RolloutSoak time.Duration
+	// KernelMountOptions is the default of a CephCluster's spec.csi.cephfs.kernelMountOptions.
+	KernelMountOptions string
 	// Discover specifies how the discovery daemon's pods are placed.
 	Discover Discover
 	Claims   Claims
@@ -100,7 +102,6 @@ var ignoredKeys = map[string]string{
 	"ROOK_RECONCILE_CONCURRENT_CLUSTERS":         "clusters are always reconciled concurrently; the key has no effect",
 	"ROOK_CEPH_MON_RUN_AS_ROOT":                  "mons drop to Ceph's user in every image; the key has no effect",
 	"ROOK_OPERATOR_METRICS_BIND_ADDRESS":         "metrics are on by default; set the flag --metrics-bind-address instead",
-	"CSI_CEPHFS_KERNEL_MOUNT_OPTIONS":            "set spec.csi.cephfs.kernelMountOptions of the CephCluster instead",
 	"OPERATOR_RESOURCES_SPECIFIED":               "the key has no effect",
 	"ROOK_USE_CSI_OPERATOR":                      "the CSI operator is always in use; the key has no effect",
 	"ROOK_DISABLE_ADMISSION_CONTROLLER":          "there is no admission webhook; the key has no effect",
@@ -166,6 +167,7 @@ func (s *Settings) setter(key string) (func(string) error, bool) {
 		"CASTELLAN_RESTRICT_CHILD_PODS":            boolean(&s.Children.Restricted),
 		"CASTELLAN_ALLOWED_CHILD_IMAGES":           text(&s.Children.AllowedImages),
 		"CASTELLAN_ROLLOUT_SOAK_SECONDS":           seconds(&s.RolloutSoak, 5, 120),
+		"CSI_CEPHFS_KERNEL_MOUNT_OPTIONS":          text(&s.KernelMountOptions),
 		"ROOK_LOG_LEVEL":                           oneOf(&s.LogLevel, "TRACE", "DEBUG", "INFO", "NOTICE", "WARNING", "ERROR"),
 		"ROOK_CEPH_COMMANDS_TIMEOUT_SECONDS":       seconds(&s.CommandTimeout, 1, 60),
 		"ROOK_CURRENT_NAMESPACE_ONLY":              optionalBool(&s.CurrentNamespaceOnly),

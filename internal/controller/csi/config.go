@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/controller/csi/plan"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
@@ -41,6 +42,7 @@ type configWriter struct {
 	client client.Reader
 	live   client.Reader
 	files  *store.Store
+	opt    Options
 }
 
 // configState is the observed state of a namespace.
@@ -51,10 +53,12 @@ type configState struct {
 	// onlyOurs is true if the ConfigMap has no data but the two files, and our label.
 	onlyOurs bool
 	disown   []kit.Action
+	// plugins are the pods that Rook runs itself. They get the same config.json.
+	plugins former.Plugins
 }
 
-func configParts(env kit.Env, files *store.Store, _ Options) (kit.Controller[*corev1.ConfigMap, configState], kit.Options) {
-	w := &configWriter{client: env.Client, live: env.Live, files: files}
+func configParts(env kit.Env, files *store.Store, opt Options) (kit.Controller[*corev1.ConfigMap, configState], kit.Options) {
+	w := &configWriter{client: env.Client, live: env.Live, files: files, opt: opt}
 	return w, kit.Options{
 		Name:   "csi-config",
 		Report: kit.Report{None: true},
@@ -64,7 +68,7 @@ func configParts(env kit.Env, files *store.Store, _ Options) (kit.Controller[*co
 			{Object: &csiv1.ClientProfileReplication{}, Map: toFiles, When: kube.SpecChanged()},
 			{Object: &csiv1.Driver{}, Map: toFiles, When: kube.SpecChanged()},
 		},
-		Sources: []source.Source{files.Source(onlyFiles)},
+		Sources: []source.Source{files.Source(onlyFiles), files.Source(opt.onlyPluginConfig)},
 	}
 }
 
@@ -128,6 +132,11 @@ func (w *configWriter) Observe(ctx context.Context, cm *corev1.ConfigMap) (confi
 	s.namespace.Frozen = withUnreadableParts(s.namespace)
 	s.mappings = len(mappings.Items)
 	s.onlyOurs = ownedOnly(cm)
+	if cm.Namespace == w.opt.OperatorNamespace {
+		if s.plugins, err = former.ReadPlugins(ctx, w.live, cm.Namespace); err != nil {
+			return s, err
+		}
+	}
 	s.disown, err = observeOwners(ctx, w.client, w.files, cm.Namespace)
 	return s, err
 }
@@ -182,7 +191,7 @@ func (*configWriter) Plan(cm *corev1.ConfigMap, s configState) kit.Plan {
 	if len(s.disown) > 0 {
 		return kit.Plan{Do: s.disown}
 	}
-	want, err := plan.Decide(s.namespace, s.files.Text, s.files.Ours)
+	want, err := s.desired()
 	if errors.Is(err, clusterconfig.ErrBroken) {
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonConfigInvalid, Message: err.Error(), Blocked: true, For: time.Hour,
 			Hint: "fix the file, or delete the key " + clusterconfig.ConfigKey + " to regenerate it"}}
@@ -199,9 +208,24 @@ func (*configWriter) Plan(cm *corev1.ConfigMap, s configState) kit.Plan {
 	case unused:
 		return kit.Plan{}
 	case s.files.Exists && want.Text == s.files.Text && slices.Equal(want.Ours, s.files.Ours):
-		return kit.Plan{}
+		return kit.Plan{Do: s.plugins.Publish(want.Text, true)}
 	}
-	return kit.Plan{Do: []kit.Action{writeConfig{Namespace: cm.Namespace, Version: s.files.Version, Text: want.Text, Ours: want.Ours, Orphans: want.Orphans}}}
+	write := writeConfig{Namespace: cm.Namespace, Version: s.files.Version, Text: want.Text, Ours: want.Ours, Orphans: want.Orphans}
+	// Rook's file comes first, or a record that is removed could be imported again.
+	return kit.Plan{Do: append(s.plugins.Publish(want.Text, false), write)}
+}
+
+func (s configState) desired() (plan.Config, error) {
+	text, err := s.plugins.Records(s.files.Text, s.files.Ours)
+	if err != nil {
+		return plan.Config{}, err
+	}
+	want, err := plan.Decide(s.namespace, text, s.files.Ours)
+	if err != nil {
+		return plan.Config{}, err
+	}
+	want.Text, err = former.FollowMons(want.Text, want.Ours, s.namespace.Connections)
+	return want, err
 }
 
 // Teardown implements kit.Controller: a ConfigMap that is being deleted is recreated when it is

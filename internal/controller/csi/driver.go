@@ -23,6 +23,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -76,6 +77,10 @@ type driverState struct {
 	diagnosis string
 	// oldPod names a pod of a deleted node plugin DaemonSet that may still run.
 	oldPod string
+	// policies are the NetworkPolicies of the workloads.
+	policies []*networkingv1.NetworkPolicy
+	// takeover is nil unless the Driver is replacing pods that Rook runs itself.
+	takeover *former.Takeover
 }
 
 func driverParts(env kit.Env, files *store.Store, opt Options) (kit.Controller[*csiv1.Driver, driverState], kit.Options) {
@@ -172,6 +177,7 @@ func (c *driverController) Observe(ctx context.Context, d *csiv1.Driver) (driver
 	}
 	for _, read := range []func(context.Context, *csiv1.Driver, *driverState) error{
 		c.observeDefaults, c.observeImages, c.observeNodes, c.observeObjects, c.observePrerequisites, c.observePods, c.observeOldPods,
+		c.observePolicies, c.observeTakeover,
 	} {
 		if err := read(ctx, d, &s); err != nil {
 			return s, err
@@ -219,12 +225,19 @@ func (c *driverController) observeOldPods(ctx context.Context, d *csiv1.Driver, 
 		return fmt.Errorf("listing the driver's pods: %w", err)
 	}
 	for _, pod := range list.Items {
-		// The new DaemonSet adopts an orphan. A pod that outlasts its grace period is on a lost node.
-		if end := pod.DeletionTimestamp; end == nil && len(pod.OwnerReferences) > 0 || end != nil && kit.Now(ctx).Before(end.Add(10*time.Second)) {
+		if stopping(&pod, kit.Now(ctx)) { // the new DaemonSet adopts an orphan
 			s.oldPod = pod.Name
 		}
 	}
 	return nil
+}
+
+// stopping reports whether a pod of a deleted workload is about to end. One that outlasts its grace period is on a lost node.
+func stopping(pod *corev1.Pod, now time.Time) bool {
+	if pod.DeletionTimestamp == nil {
+		return len(pod.OwnerReferences) > 0
+	}
+	return now.Before(pod.DeletionTimestamp.Add(10 * time.Second))
 }
 
 func (c *driverController) observeDefaults(ctx context.Context, _ *csiv1.Driver, s *driverState) error {
@@ -329,9 +342,9 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 	case s.otherOwner != "":
 		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" belongs to Driver "+s.otherOwner,
 			"delete that Driver, or use another name")
-	case s.csiDriver != nil && s.csiDriver.Annotations[layout.OwnerRefAnnotation] == "":
+	case s.csiDriver != nil && !s.registered() && s.takeover == nil:
 		return blocked(p, status, ReasonNameTaken, "invalid driver name: CSIDriver "+d.Name+" exists but is not owned by a Driver",
-			"delete it, or annotate it with "+layout.OwnerRefAnnotation)
+			fmt.Sprintf(`delete the workloads that serve it, then annotate it with %s={"Namespace":%q,"Name":%q}`, layout.OwnerRefAnnotation, d.Namespace, d.Name))
 	}
 	in := s.input(d)
 	objects, err := s.build(d, &in)
@@ -345,7 +358,14 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 		p.Phase, status.Status.Message = "Failed", p.Wait.Message
 		return p
 	}
+	p.Delete, p.Wait = s.planTakeover()
+	if p.Wait != nil {
+		status.Status.Message = p.Wait.Message
+		return p
+	}
 	s.keepPods(objects)
+	s.keepEgress(objects.ControllerPolicy)
+	s.keepEgress(objects.AddonsPolicy)
 	s.keepMountSettings(objects)
 	p.Apply = applied(objects)
 	if s.oldPod != "" {

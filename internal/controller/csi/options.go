@@ -45,6 +45,7 @@ func Definitions(env kit.Env, files *store.Store, opt Options) []kit.Definition 
 		kit.Define(connectionParts(env, files, opt)),
 		kit.Define(mappingStatusParts(env, files, opt)),
 		kit.Define(operatorConfigParts(env, files, opt)),
+		kit.Define(converterParts(env, files, opt)),
 		kit.Define(driverParts(env, files, opt)),
 	}
 }

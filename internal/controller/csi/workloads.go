@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
@@ -68,6 +69,37 @@ func (s driverState) unmet(namespace string) *kit.Wait {
 		return nil
 	}
 	return w
+}
+
+func (c *driverController) observePolicies(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+	var workloads []string
+	if s.deployment != nil {
+		workloads = append(workloads, s.deployment.Name)
+	}
+	if s.addons != nil {
+		workloads = append(workloads, s.addons.Name)
+	}
+	for _, name := range workloads {
+		policy, err := kube.Lookup[networkingv1.NetworkPolicy](ctx, kube.CacheFirst(c.client, c.live), kit.Key{Namespace: d.Namespace, Name: name})
+		if err != nil {
+			return err
+		}
+		if policy != nil {
+			s.policies = append(s.policies, policy)
+		}
+	}
+	return nil
+}
+
+// keepEgress keeps the egress rules of an existing policy, which ceph-csi-operator writes since 1.1. Where egress is
+// denied by default, the pods depend on them. want may be nil.
+func (s driverState) keepEgress(want *networkingv1.NetworkPolicy) {
+	for _, have := range s.policies {
+		if want != nil && have.Name == want.Name && len(have.Spec.Egress) > 0 {
+			want.Spec.Egress = have.Spec.Egress
+			want.Spec.PolicyTypes = append(want.Spec.PolicyTypes, networkingv1.PolicyTypeEgress)
+		}
+	}
 }
 
 // keepPods changes the desired workloads so that neither adoption nor a new operator image restarts

@@ -243,7 +243,7 @@ func notServing(g *group) *kit.Wait {
 }
 
 func (c *groupController) Plan(g *group, cluster access.Cluster, s groupState) kit.Plan {
-	ref := clientprofile.Of(cluster.Object, cluster.List, c.reader.Operator.Namespace)
+	ref := clientprofile.Of(clientprofile.WithDefaults(cluster.Object, cluster.Settings.KernelMountOptions), cluster.List, c.reader.Operator.Namespace)
 	switch err := cmp.Or(validateIdentity(g), s.validate(g)); {
 	case err != nil:
 		return child.Invalid(err)

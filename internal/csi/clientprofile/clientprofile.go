@@ -57,6 +57,13 @@ func Of(cl *cephv1.CephCluster, mons endpoints.List, drivers string) Cluster {
 	}
 }
 
+// WithDefaults returns a shallow copy of cl that has the operator's kernel mount options, unless it has its own.
+func WithDefaults(cl *cephv1.CephCluster, kernelMountOptions string) *cephv1.CephCluster {
+	completed := *cl
+	completed.Spec.CSI.CephFS.KernelMountOptions = or(cl.Spec.CSI.CephFS.KernelMountOptions, kernelMountOptions)
+	return &completed
+}
+
 // Owner returns the reference to cl for objects in the namespace drivers, or nil if cl is in another one.
 func Owner(cl *cephv1.CephCluster, drivers string) *metav1.OwnerReference {
 	if cl.Namespace != drivers {

@@ -146,6 +146,24 @@ func (f *File) Set(r Record) error {
 	return nil
 }
 
+// Raw returns the JSON of the first record with the cluster id, or nil.
+func (f File) Raw(id string) json.RawMessage {
+	if i := f.index(id); i >= 0 {
+		return f.entries[i].raw
+	}
+	return nil
+}
+
+// SetRaw puts the JSON of a record in place of the first with the same cluster id, or at the end.
+func (f *File) SetRaw(raw json.RawMessage) {
+	id := clusterIDOf(raw)
+	if i := f.index(id); i >= 0 {
+		f.entries[i].raw = raw
+		return
+	}
+	f.entries = append(f.entries, entry{id, raw})
+}
+
 // Remove drops every record with the cluster id. The others keep their order.
 func (f *File) Remove(id string) {
 	f.entries = slices.DeleteFunc(f.entries, func(e entry) bool { return e.id != "" && e.id == id })

@@ -108,6 +108,8 @@ type Observed struct {
 	// Mirrors is the number of rbd-mirror daemons, 0 for none.
 	Mirrors int
 	Drivers Drivers
+	// KernelMountOptions is the operator setting.
+	KernelMountOptions string
 	// Imported and ProviderFailure are set only for an external cluster.
 	Imported        clientprofile.Secrets
 	ProviderFailure *kit.Wait
@@ -125,7 +127,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err != nil {
 		return Observed{}, err
 	}
-	observed := Observed{Cluster: cluster.Pods, Mons: cluster.List}
+	observed := Observed{Cluster: cluster.Pods, Mons: cluster.List, KernelMountOptions: cluster.Settings.KernelMountOptions}
 	if observed.Missing, err = c.missing(ctx); err != nil {
 		return Observed{}, err
 	}
@@ -318,7 +320,7 @@ func (c *Controller) connect(cl *cephv1.CephCluster, observed Observed, version 
 	case len(observed.Mons.Mons) == 0:
 		return kit.Condition{Type: names.ConditionCSIConnected} // MonReady reports it
 	}
-	ref := clientprofile.Of(cl, observed.Mons, c.Operator.Namespace)
+	ref := clientprofile.Of(clientprofile.WithDefaults(cl, observed.KernelMountOptions), observed.Mons, c.Operator.Namespace)
 	if cl.Spec.IsExternal() {
 		ref = ref.Imported(observed.Mons, observed.Imported)
 	}

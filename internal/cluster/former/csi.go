@@ -1,0 +1,161 @@
+package former
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Plugin is a CSI driver whose pods Rook runs itself, without a Driver. That is the default until
+// Rook 1.17, and an option until 1.19.
+type Plugin struct {
+	// Name is the driver name, which PersistentVolumes contain.
+	Name, Namespace string
+	Type            csiv1.DriverType
+	// Node, Controller and CSIDriver are nil if they do not exist.
+	Node       *appsv1.DaemonSet
+	Controller *appsv1.Deployment
+	CSIDriver  *storagev1.CSIDriver
+}
+
+// nodeApp names the DaemonSet, its label "app", and the driver's container in both workloads.
+func nodeApp(t csiv1.DriverType) string { return "csi-" + string(t) + "plugin" }
+
+func controllerApp(t csiv1.DriverType) string { return nodeApp(t) + "-provisioner" }
+
+// Plugins is what Rook runs for CSI in its operator's namespace.
+type Plugins struct {
+	List []Plugin
+	// config is the ConfigMap PluginConfigMap, or nil. It outlives the plugins.
+	config *corev1.ConfigMap
+}
+
+// ReadPlugins returns the plugins of which a workload exists. live must not be a cache.
+func ReadPlugins(ctx context.Context, live client.Reader, namespace string) (Plugins, error) {
+	config, err := kube.Lookup[corev1.ConfigMap](ctx, live, kit.Key{Namespace: namespace, Name: PluginConfigMap})
+	if err != nil || config == nil {
+		return Plugins{}, err
+	}
+	plugins := Plugins{config: config}
+	for _, t := range []csiv1.DriverType{csiv1.RBDDriver, csiv1.CephFSDriver, csiv1.NFSDriver} {
+		p, err := readPlugin(ctx, live, namespace, t)
+		if err != nil {
+			return Plugins{}, fmt.Errorf("reading Rook's %s plugin: %w", t, err)
+		}
+		if p.Name != "" {
+			plugins.List = append(plugins.List, p)
+		}
+	}
+	return plugins, nil
+}
+
+// readPlugin returns a plugin without a name if there is none.
+func readPlugin(ctx context.Context, live client.Reader, namespace string, t csiv1.DriverType) (Plugin, error) {
+	p := Plugin{Namespace: namespace, Type: t}
+	controller, err := kube.Lookup[appsv1.Deployment](ctx, live, kit.Key{Namespace: namespace, Name: controllerApp(t)})
+	if err != nil {
+		return p, err
+	}
+	if controller != nil && driverOf(controller.Spec.Template.Spec, t) != "" {
+		p.Controller = controller
+		p.Name = driverOf(controller.Spec.Template.Spec, t)
+	}
+	node, err := kube.Lookup[appsv1.DaemonSet](ctx, live, kit.Key{Namespace: namespace, Name: nodeApp(t)})
+	if err != nil {
+		return p, err
+	}
+	if node != nil && driverOf(node.Spec.Template.Spec, t) != "" {
+		p.Node = node
+		p.Name = driverOf(node.Spec.Template.Spec, t)
+	}
+	if p.Name == "" {
+		return p, nil
+	}
+	p.CSIDriver, err = kube.Lookup[storagev1.CSIDriver](ctx, live, kit.Key{Name: p.Name})
+	return p, err
+}
+
+// driverOf returns the driver name of one of Rook's pods, or "". The manifests of ceph-csi itself use the
+// same workload names, but another ConfigMap.
+func driverOf(pod corev1.PodSpec, t csiv1.DriverType) string {
+	if !mountsConfigMap(pod, PluginConfigMap) {
+		return ""
+	}
+	return flagOf(containerOf(pod, nodeApp(t)), "--drivername")
+}
+
+func mountsConfigMap(pod corev1.PodSpec, name string) bool {
+	projects := func(p corev1.VolumeProjection) bool { return p.ConfigMap != nil && p.ConfigMap.Name == name }
+	return slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool {
+		if v.Projected != nil {
+			return slices.ContainsFunc(v.Projected.Sources, projects)
+		}
+		return v.ConfigMap != nil && v.ConfigMap.Name == name
+	})
+}
+
+// containerOf returns the zero value if the pod has no such container.
+func containerOf(pod corev1.PodSpec, name string) corev1.Container {
+	for _, c := range pod.Containers {
+		if c.Name == name {
+			return c
+		}
+	}
+	return corev1.Container{}
+}
+
+// flagOf returns the last value of a flag that is written as --name=value, or "".
+func flagOf(c corev1.Container, name string) string {
+	for _, arg := range slices.Backward(c.Args) {
+		if value, ok := strings.CutPrefix(arg, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}
+
+// csiAccount is repeated in the chart rook-ceph, in templates/_rook.tpl.
+var csiAccount = regexp.MustCompile(`^rook-csi-(rbd|cephfs|nfs)-(plugin|provisioner)-sa$|(rbd|cephfs|nfs|nvmeof)-(ctrl|node)plugin-sa$`)
+
+// IsCSIAccount reports whether a ServiceAccount is named like those in the operator's chart until Rook 1.19.
+// Castellan's chart keeps them while they are used.
+func IsCSIAccount(name string) bool { return csiAccount.MatchString(name) }
+
+// IsCSISetting reports whether a key is one of the operator settings from which Rook built its plugins or
+// Drivers until 1.19.
+func IsCSISetting(key string) bool {
+	return strings.HasPrefix(key, "CSI_") || strings.HasPrefix(key, "ROOK_CSI") || key == "ROOK_USE_CSI_OPERATOR"
+}
+
+// AlphaCRDs returns the CRDs of csi.ceph.io that have stored v1alpha1, as those of Rook 1.15 to 1.17 do.
+// Kubernetes refuses to replace them with Castellan's, which have only v1.
+func AlphaCRDs(ctx context.Context, live client.Reader) ([]client.Object, error) {
+	var found []client.Object
+	for _, plural := range []string{"cephconnections", "clientprofilemappings", "clientprofiles", "drivers", "operatorconfigs"} {
+		crd := &unstructured.Unstructured{}
+		crd.SetAPIVersion("apiextensions.k8s.io/v1")
+		crd.SetKind("CustomResourceDefinition")
+		_, err := kube.Get(ctx, live, kit.Key{Name: plural + "." + csiv1.SchemeGroupVersion.Group}, crd)
+		if err != nil && !meta.IsNoMatchError(err) {
+			return nil, err
+		}
+		stored, _, _ := unstructured.NestedStringSlice(crd.Object, "status", "storedVersions")
+		if slices.Contains(stored, "v1alpha1") {
+			found = append(found, crd)
+		}
+	}
+	return found, nil
+}

@@ -1,0 +1,374 @@
+package former
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
+	"github.com/castellan-storage/castellan/internal/csi/layout"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+const (
+	// ChartImageSet is the ConfigMap with the CSI images of the chart rook-ceph.
+	ChartImageSet = "rook-csi-operator-image-set-configmap"
+	// keptImageSet has the plugins' images if ChartImageSet does not.
+	keptImageSet = "rook-csi-images"
+
+	kmsConfigMap     = "rook-ceph-csi-kms-config"
+	mappingConfigMap = "rook-ceph-csi-mapping-config"
+	mappingKey       = "csi-mapping-config-json"
+)
+
+// Successors returns the objects that replace the plugins, in the order in which to create them: an image set and
+// a ClientProfileMapping if they are needed, and the Drivers. live must not be a cache.
+func (ps Plugins) Successors(ctx context.Context, live client.Reader) ([]kit.Object, error) {
+	if len(ps.List) == 0 {
+		return nil, nil
+	}
+	namespace := ps.config.Namespace
+	var chartImages, peers corev1.ConfigMap
+	if _, err := kube.Get(ctx, live, kit.Key{Namespace: namespace, Name: ChartImageSet}, &chartImages); err != nil {
+		return nil, err
+	}
+	if _, err := kube.Get(ctx, live, kit.Key{Namespace: namespace, Name: mappingConfigMap}, &peers); err != nil {
+		return nil, err
+	}
+	var objects []kit.Object
+	imageSet := ChartImageSet
+	images := map[string]string{}
+	maps.Copy(images, chartImages.Data)
+	maps.Copy(images, ps.Images())
+	if !maps.Equal(images, chartImages.Data) {
+		imageSet = keptImageSet
+		objects = append(objects, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: imageSet}, Data: images})
+	}
+	if mappings := convertMappings(peers.Data[mappingKey]); len(mappings) > 0 {
+		objects = append(objects, &csiv1.ClientProfileMapping{
+			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: mappingConfigMap},
+			Spec:       csiv1.ClientProfileMappingSpec{Mappings: mappings},
+		})
+	}
+	for _, p := range ps.List {
+		driver, _ := p.Driver() // its status will report the same error, and the plugin stays
+		driver.Spec.ImageSet = &corev1.LocalObjectReference{Name: imageSet}
+		objects = append(objects, driver)
+	}
+	return objects, nil
+}
+
+// convertMappings converts a cluster-mapping.json whose keys are the peer's IDs. Drivers use a pair in both directions.
+func convertMappings(text string) []csiv1.MappingsSpec {
+	records, _ := clusterconfig.ParseMappings(text) // the plugins could not use it either
+	var mappings []csiv1.MappingsSpec
+	for _, r := range records {
+		var pools []csiv1.BlockPoolIDPair
+		for _, pairs := range r.RBDPoolIDMapping {
+			for _, remote := range slices.Sorted(maps.Keys(pairs)) {
+				pools = append(pools, csiv1.BlockPoolIDPair{pairs[remote], remote})
+			}
+		}
+		for _, remote := range slices.Sorted(maps.Keys(r.ClusterIDMapping)) {
+			mappings = append(mappings, csiv1.MappingsSpec{LocalClientProfile: r.ClusterIDMapping[remote], RemoteClientProfile: remote, BlockPoolIdMapping: pools})
+		}
+	}
+	return mappings
+}
+
+// Images returns the plugins' images, by the keys of an image set. Rook gives all plugins the same.
+func (ps Plugins) Images() map[string]string {
+	images := map[string]string{}
+	for _, p := range ps.List {
+		keys := map[string]string{
+			nodeApp(p.Type):    layout.ImagePlugin,
+			"driver-registrar": layout.ImageRegistrar,
+			"csi-provisioner":  layout.ImageProvisioner,
+			"csi-attacher":     layout.ImageAttacher,
+			"csi-resizer":      layout.ImageResizer,
+			"csi-snapshotter":  layout.ImageSnapshotter,
+			"csi-addons":       layout.ImageAddons,
+		}
+		for _, c := range slices.Concat(p.controllerPod().Spec.Containers, p.nodePod().Spec.Containers) {
+			if key := keys[c.Name]; key != "" {
+				images[key] = c.Image
+			}
+		}
+	}
+	return images
+}
+
+func (p Plugin) nodePod() corev1.PodTemplateSpec {
+	if p.Node == nil {
+		return corev1.PodTemplateSpec{}
+	}
+	return p.Node.Spec.Template
+}
+
+func (p Plugin) controllerPod() corev1.PodTemplateSpec {
+	if p.Controller == nil {
+		return corev1.PodTemplateSpec{}
+	}
+	return p.Controller.Spec.Template
+}
+
+// WritesLogFiles reports whether the plugin also logs to its nodes. Its Driver does not: rotating the files needs
+// the operator's image, which every node would have to pull while it has no plugin.
+func (p Plugin) WritesLogFiles() bool {
+	return flagOf(containerOf(p.nodePod().Spec, nodeApp(p.Type)), "--log_file") != ""
+}
+
+// Driver returns the Driver with the plugin's settings, without an image set, and why it cannot run, if so.
+// The settings come from the workloads: the operator's ConfigMap lacks the defaults of its release, and
+// the switch overwrites it.
+func (p Plugin) Driver() (*csiv1.Driver, error) {
+	d := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name}, Spec: p.driverSpec()}
+	built, err := layout.Build(layout.Input{Name: p.Name, Namespace: p.Namespace, Spec: layout.Merge(d.Spec, nil), Images: layout.BuiltInImages()})
+	if err != nil {
+		return d, err
+	}
+	node := built.DaemonSet.Spec.Template.Spec
+	if built.AddonsDaemonSet != nil {
+		node.Containers = append(node.Containers, built.AddonsDaemonSet.Spec.Template.Spec.Containers...)
+	}
+	d.Spec.NodePlugin.Volumes = p.missingVolumes(p.nodePod().Spec, node)
+	d.Spec.NodePlugin.ContainerExtraArgs = missingArgs(p.nodePod().Spec, node)
+	controller := built.Deployment.Spec.Template.Spec
+	d.Spec.ControllerPlugin.Volumes = p.missingVolumes(p.controllerPod().Spec, controller)
+	d.Spec.ControllerPlugin.ContainerExtraArgs = missingArgs(p.controllerPod().Spec, controller)
+	return d, nil
+}
+
+func (p Plugin) driverSpec() csiv1.DriverSpec {
+	node := p.nodePod().Spec
+	controller := p.controllerPod().Spec
+	plugin := containerOf(node, nodeApp(p.Type))
+	provisioner := containerOf(controller, "csi-provisioner")
+	spec := csiv1.DriverSpec{
+		Log:              &csiv1.LogSpec{Verbosity: min(numberOf(plugin, "--v"), 5)},
+		ClusterName:      unlessEmpty(flagOf(containerOf(controller, nodeApp(p.Type)), "--clustername")),
+		GRpcTimeout:      secondsOf(provisioner, "--timeout"),
+		SnapshotPolicy:   snapshotPolicy(containerOf(controller, "csi-snapshotter")),
+		GenerateOMapInfo: new(containerOf(controller, "csi-omap-generator").Name != ""),
+		DeployCsiAddons:  new(containerOf(controller, "csi-addons").Name != ""),
+		LeaderElection: &csiv1.LeaderElectionSpec{
+			LeaseDuration: secondsOf(provisioner, "--leader-election-lease-duration"),
+			RenewDeadline: secondsOf(provisioner, "--leader-election-renew-deadline"),
+			RetryPeriod:   secondsOf(provisioner, "--leader-election-retry-period"),
+		},
+		CephFsClientType: csiv1.AutoDetectCephFsClient,
+		NodePlugin:       p.nodeSpec(),
+		ControllerPlugin: p.controllerSpec(),
+	}
+	if flagOf(plugin, "--forcecephkernelclient") == "true" {
+		spec.CephFsClientType = csiv1.KernelCephFsClient
+	}
+	if port := numberOf(containerOf(node, "liveness-prometheus"), "--metricsport"); port != 0 {
+		spec.Liveness = &csiv1.LivenessSpec{MetricsPort: port}
+	}
+	if mountsConfigMap(node, kmsConfigMap) {
+		spec.Encryption = &csiv1.EncryptionSpec{ConfigMapName: corev1.LocalObjectReference{Name: kmsConfigMap}}
+	}
+	if p.CSIDriver != nil {
+		spec.AttachRequired = p.CSIDriver.Spec.AttachRequired
+		spec.FsGroupPolicy = ptr.Deref(p.CSIDriver.Spec.FSGroupPolicy, "")
+	}
+	return spec
+}
+
+// snapshotPolicy takes the snapshotter's container. Before version 8.2 that has a flag for groups, which
+// missingArgs keeps, and rejects the feature gate.
+func snapshotPolicy(c corev1.Container) csiv1.SnapshotPolicyType {
+	switch {
+	case c.Name == "":
+		return csiv1.NoneSnapshotPolicy
+	case slices.Contains(c.Args, "--feature-gates=CSIVolumeGroupSnapshot=true"):
+		return csiv1.VolumeGroupSnapshotPolicy
+	}
+	return csiv1.VolumeSnapshotPolicy
+}
+
+func (p Plugin) nodeSpec() *csiv1.NodePluginSpec {
+	pod := p.nodePod().Spec
+	socket := flagOf(containerOf(pod, "driver-registrar"), "--kubelet-registration-path")
+	spec := &csiv1.NodePluginSpec{
+		PodCommonSpec:          p.podSpec(p.nodePod(), "plugin"),
+		KubeletDirPath:         strings.TrimSuffix(socket, "/plugins/"+p.Name+"/csi.sock"),
+		EnableSeLinuxHostMount: new(mountAt(containerOf(pod, nodeApp(p.Type)), "/etc/selinux").Name != ""),
+		Resources: csiv1.NodePluginResourcesSpec{
+			Plugin:    resourcesOf(pod, nodeApp(p.Type)),
+			Registrar: resourcesOf(pod, "driver-registrar"),
+			Liveness:  resourcesOf(pod, "liveness-prometheus"),
+			Addons:    resourcesOf(pod, "csi-addons"),
+		},
+	}
+	if p.Node != nil {
+		spec.UpdateStrategy = &p.Node.Spec.UpdateStrategy
+	}
+	if labels := flagOf(containerOf(pod, nodeApp(p.Type)), "--domainlabels"); labels != "" {
+		spec.Topology = &csiv1.TopologySpec{DomainLabels: strings.Split(labels, ",")}
+	}
+	return spec
+}
+
+func (p Plugin) controllerSpec() *csiv1.ControllerPluginSpec {
+	pod := p.controllerPod().Spec
+	spec := &csiv1.ControllerPluginSpec{
+		PodCommonSpec: p.podSpec(p.controllerPod(), "provisioner"),
+		HostNetwork:   new(pod.HostNetwork),
+		Resources: csiv1.ControllerPluginResourcesSpec{
+			Plugin:        resourcesOf(pod, nodeApp(p.Type)),
+			Provisioner:   resourcesOf(pod, "csi-provisioner"),
+			Attacher:      resourcesOf(pod, "csi-attacher"),
+			Resizer:       resourcesOf(pod, "csi-resizer"),
+			Snapshotter:   resourcesOf(pod, "csi-snapshotter"),
+			OMapGenerator: resourcesOf(pod, "csi-omap-generator"),
+			Liveness:      resourcesOf(pod, "liveness-prometheus"),
+			Addons:        resourcesOf(pod, "csi-addons"),
+		},
+	}
+	if p.Controller != nil {
+		spec.Replicas = new(max(ptr.Deref(p.Controller.Spec.Replicas, 1), 1))
+	}
+	return spec
+}
+
+// podSpec keeps the ServiceAccount, because Vault roles and SecurityContextConstraints name it.
+func (p Plugin) podSpec(pod corev1.PodTemplateSpec, role string) csiv1.PodCommonSpec {
+	spec := csiv1.PodCommonSpec{
+		ServiceAccountName: new(cmp.Or(pod.Spec.ServiceAccountName, fmt.Sprintf("rook-csi-%s-%s-sa", p.Type, role))),
+		PriorityClassName:  unlessEmpty(pod.Spec.PriorityClassName),
+		Labels:             maps.Clone(pod.Labels),
+		Annotations:        pod.Annotations,
+		Tolerations:        pod.Spec.Tolerations,
+		ImagePullPolicy:    containerOf(pod.Spec, nodeApp(p.Type)).ImagePullPolicy,
+	}
+	delete(spec.Labels, "app")
+	delete(spec.Labels, "contains")
+	if a := pod.Spec.Affinity; a != nil && a.NodeAffinity.Size() > 0 {
+		spec.Affinity = &corev1.Affinity{NodeAffinity: a.NodeAffinity}
+	}
+	return spec
+}
+
+// missingVolumes returns what the driver's container mounts in old, and not, or from another host path, in built.
+func (p Plugin) missingVolumes(old, built corev1.PodSpec) []csiv1.VolumeSpec {
+	plugin := containerOf(old, nodeApp(p.Type))
+	logDir := path.Dir(flagOf(plugin, "--log_file"))
+	var missing []csiv1.VolumeSpec
+	for i, mount := range plugin.VolumeMounts {
+		volume := volumeOf(old, mount.Name)
+		ours := volumeOf(built, mountAt(containerOf(built, plugin.Name), mount.MountPath).Name)
+		present := ours.Name != "" && hostPathOf(ours) == hostPathOf(volume)
+		if present || path.Clean(mount.MountPath) == logDir {
+			continue
+		}
+		// In a Driver, a name stands for one mount, and replaces the built-in one.
+		repeated := slices.ContainsFunc(missing, func(v csiv1.VolumeSpec) bool { return v.Volume.Name == volume.Name })
+		if ours.Name != "" {
+			volume.Name = ours.Name
+		} else if repeated || volumeOf(built, volume.Name).Name != "" {
+			volume.Name = fmt.Sprintf("%s-%d", volume.Name, i)
+		}
+		mount.Name = volume.Name
+		missing = append(missing, csiv1.VolumeSpec{Volume: volume, Mount: mount})
+	}
+	return missing
+}
+
+// missingArgs returns, by container, the arguments of old for which a Driver has no field.
+func missingArgs(old, built corev1.PodSpec) map[string][]string {
+	missing := map[string][]string{}
+	for _, ours := range built.Containers {
+		theirs := containerOf(old, ours.Name)
+		for _, arg := range theirs.Args {
+			if !slices.Contains(ours.Args, arg) && stillNeeded(arg, theirs.Image, ours) {
+				missing[ours.Name] = append(missing[ours.Name], arg)
+			}
+		}
+	}
+	return missing
+}
+
+var beforeVersion5 = regexp.MustCompile(`:v[0-4]\.`)
+
+// stillNeeded reports whether an old argument would change how the container ours behaves with an image.
+func stillNeeded(arg, image string, ours corev1.Container) bool {
+	name, value, _ := strings.Cut(arg, "=")
+	switch name {
+	case "--v": // the sidecars have a level of their own
+		return true
+	case "--log_file", "--logtostderr", "--alsologtostderr", "--forcecephkernelclient", "--domainlabels", "--clustername":
+		return false
+	case "--feature-gates": // newer sidecars reject gates that have become the default
+		optIn := value == "HonorPVReclaimPolicy=true" && beforeVersion5.MatchString(image)
+		return optIn || value == "CrossNamespaceVolumeDataSource=true"
+	}
+	usesOldEnvironment := strings.Contains(value, "$(")
+	return flagOf(ours, name) == "" && !usesOldEnvironment
+}
+
+func mountAt(c corev1.Container, dir string) corev1.VolumeMount {
+	for _, m := range c.VolumeMounts {
+		if path.Clean(m.MountPath) == path.Clean(dir) {
+			return m
+		}
+	}
+	return corev1.VolumeMount{}
+}
+
+func volumeOf(pod corev1.PodSpec, name string) corev1.Volume {
+	for _, v := range pod.Volumes {
+		if v.Name == name {
+			return v
+		}
+	}
+	return corev1.Volume{}
+}
+
+func hostPathOf(v corev1.Volume) string {
+	if v.HostPath == nil {
+		return ""
+	}
+	return path.Clean(v.HostPath.Path)
+}
+
+func resourcesOf(pod corev1.PodSpec, container string) *corev1.ResourceRequirements {
+	resources := containerOf(pod, container).Resources
+	if resources.Size() == 0 {
+		return nil
+	}
+	return &resources
+}
+
+// numberOf and secondsOf return 0, a Driver's default, for a missing flag. With an invalid one the container would not start.
+func numberOf(c corev1.Container, flag string) int {
+	n, _ := strconv.Atoi(flagOf(c, flag))
+	return n
+}
+
+func secondsOf(c corev1.Container, flag string) int {
+	d, _ := time.ParseDuration(flagOf(c, flag))
+	return int(d.Seconds())
+}
+
+func unlessEmpty(s string) *string {
+	if s == "" {
+		return nil
+	}
+	return &s
+}

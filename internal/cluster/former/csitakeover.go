@@ -1,0 +1,275 @@
+package former
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/csi/layout"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// Takeover is what is left of the Plugin that a Driver replaces. Its fields are in the order of the steps. The
+// Driver's pods may start only afterwards, because they use the same sockets on each node.
+type Takeover struct {
+	// Blockers are the reasons to leave the plugin running.
+	Blockers []Blocker
+	// Imported is true once the Driver's config.json has the plugin's records.
+	Imported bool
+	// Objects are to be deleted.
+	Objects []kit.Object
+	// Pods have to end.
+	Pods []corev1.Pod
+	// Leases are to be deleted then. Stopped sidecars keep them, so new ones would wait until they expire.
+	Leases []kit.Object
+}
+
+// Blocker is an object because of which a plugin's pods must not stop.
+type Blocker struct {
+	Object        client.Object
+	Problem, Hint string
+}
+
+// ReadTakeover returns nil unless Rook has run a plugin of the Driver's name in its namespace. live must
+// not be a cache.
+func ReadTakeover(ctx context.Context, live client.Reader, driver kit.Key) (*Takeover, error) {
+	plugins, err := ReadPlugins(ctx, live, driver.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	t := &Takeover{Imported: plugins.imported(driver.Name)}
+	if i := slices.IndexFunc(plugins.List, func(p Plugin) bool { return p.Name == driver.Name }); i >= 0 {
+		if t.Objects, err = plugins.List[i].readObjects(ctx, live); err != nil {
+			return nil, err
+		}
+		t.Blockers, err = plugins.Blockers(ctx, live, plugins.List[i])
+		return t, err
+	}
+	if !t.Imported {
+		return nil, nil
+	}
+	if t.Pods, err = readPluginPods(ctx, live, driver); err != nil {
+		return nil, err
+	}
+	for i := range t.Pods {
+		if pod := &t.Pods[i]; len(pod.OwnerReferences) == 0 && pod.DeletionTimestamp == nil {
+			t.Blockers = append(t.Blockers, Blocker{pod, "it has outlived its workload", "delete it once no FUSE or nbd volume is mounted on its node"})
+		}
+	}
+	t.Leases, err = readLeases(ctx, live, driver)
+	return t, err
+}
+
+func (p Plugin) workloads() []kit.Object {
+	var list []kit.Object
+	if p.Controller != nil {
+		list = append(list, p.Controller)
+	}
+	if p.Node != nil {
+		list = append(list, p.Node)
+	}
+	return list
+}
+
+// readObjects returns the workloads last, because they are how the plugin is found.
+func (p Plugin) readObjects(ctx context.Context, live client.Reader) ([]kit.Object, error) {
+	metrics, err := kube.Lookup[corev1.Service](ctx, live, kit.Key{Namespace: p.Namespace, Name: nodeApp(p.Type) + "-metrics"})
+	if err != nil || metrics == nil {
+		return p.workloads(), err
+	}
+	return append([]kit.Object{metrics}, p.workloads()...), nil
+}
+
+func readPluginPods(ctx context.Context, live client.Reader, driver kit.Key) ([]corev1.Pod, error) {
+	t, err := layout.TypeOf(driver.Name)
+	if err != nil {
+		return nil, err
+	}
+	var pods []corev1.Pod
+	for _, app := range []string{nodeApp(t), controllerApp(t)} {
+		list, err := kube.List(ctx, live, &corev1.PodList{}, client.InNamespace(driver.Namespace), client.MatchingLabels{"app": app})
+		if err != nil {
+			return nil, fmt.Errorf("listing the pods of %s: %w", app, err)
+		}
+		for _, pod := range list.Items {
+			if driverOf(pod.Spec, t) == driver.Name && !kube.PodEnded(&pod) {
+				pods = append(pods, pod)
+			}
+		}
+	}
+	return pods, nil
+}
+
+// readLeases returns the Leases of the provisioner, attacher, resizer, snapshotter and csi-addons sidecars.
+func readLeases(ctx context.Context, live client.Reader, driver kit.Key) ([]kit.Object, error) {
+	base := strings.ReplaceAll(driver.Name, ".", "-")
+	var leases []kit.Object
+	for _, format := range []string{"%s", "external-attacher-leader-%s", "external-resizer-%s", "external-snapshotter-leader-%s", "%s-csi-addons"} {
+		lease, err := kube.Lookup[coordinationv1.Lease](ctx, live, kit.Key{Namespace: driver.Namespace, Name: fmt.Sprintf(format, base)})
+		if err != nil {
+			return nil, err
+		}
+		if lease != nil {
+			leases = append(leases, lease)
+		}
+	}
+	return leases, nil
+}
+
+// Blockers returns the reasons not to replace the pods of p, one of the plugins. live must not be a cache.
+func (ps Plugins) Blockers(ctx context.Context, live client.Reader, p Plugin) ([]Blocker, error) {
+	var all []Blocker
+	if _, err := ps.Records("", nil); err != nil {
+		all = append(all, Blocker{ps.config, "its key " + pluginConfigKey + " is not a JSON list", "correct it"})
+	}
+	for _, workload := range p.workloads() {
+		if kube.Skipped(workload) {
+			all = append(all, Blocker{workload, "it has the label " + names.DoNotReconcileLabel, "remove the label"})
+		}
+	}
+	for _, find := range []func(context.Context, client.Reader) ([]Blocker, error){p.findHolders, p.findPolicies, p.findMounts} {
+		found, err := find(ctx, live)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found...)
+	}
+	return all, nil
+}
+
+// findHolders finds the DaemonSets that own the network namespace of mounts, which Rook has until 1.15.
+func (p Plugin) findHolders(ctx context.Context, live client.Reader) ([]Blocker, error) {
+	list, err := kube.List(ctx, live, &appsv1.DaemonSetList{}, client.InNamespace(p.Namespace))
+	if err != nil {
+		return nil, fmt.Errorf("looking for holder pods: %w", err)
+	}
+	var found []Blocker
+	for i := range list.Items {
+		if ds := &list.Items[i]; strings.HasPrefix(ds.Name, nodeApp(p.Type)+"-holder") {
+			found = append(found, Blocker{ds, "mounts use the network of its pods", "disable the holder pods under Rook, drain each node, and delete it"})
+		}
+	}
+	return found, nil
+}
+
+// findPolicies finds the NetworkPolicies that name the old controller pods, unless one names the new ones.
+func (p Plugin) findPolicies(ctx context.Context, live client.Reader) ([]Blocker, error) {
+	list, err := kube.List(ctx, live, &networkingv1.NetworkPolicyList{}, client.InNamespace(p.Namespace))
+	if err != nil {
+		return nil, fmt.Errorf("listing NetworkPolicies: %w", err)
+	}
+	successor := p.Name + "-ctrlplugin"
+	var found []Blocker
+	for i := range list.Items {
+		policy := &list.Items[i]
+		switch spec := policy.Spec.String(); {
+		case strings.Contains(spec, successor):
+			return nil, nil
+		case strings.Contains(spec, controllerApp(p.Type)):
+			found = append(found, Blocker{policy, "it selects app=" + controllerApp(p.Type), "allow the same for app=" + successor})
+		}
+	}
+	return found, nil
+}
+
+func (p Plugin) findMounts(ctx context.Context, live client.Reader) ([]Blocker, error) {
+	if p.Node == nil {
+		return nil, nil
+	}
+	return UserspaceMounts(ctx, live, p.Name)
+}
+
+// UserspaceMounts returns the PersistentVolumes of a driver that may be mounted with ceph-fuse or rbd-nbd. Those
+// programs run in the node plugin's pod, so the mounts end with it.
+func UserspaceMounts(ctx context.Context, live client.Reader, driver string) ([]Blocker, error) {
+	volumes := map[string]*corev1.PersistentVolume{}
+	err := kube.Each(ctx, live, &corev1.PersistentVolumeList{}, func(pv *corev1.PersistentVolume) {
+		if pv.Spec.CSI != nil && pv.Spec.CSI.Driver == driver && userspaceMounter(pv) != "" {
+			volumes[pv.Name] = pv.DeepCopy()
+		}
+	})
+	if err != nil || len(volumes) == 0 {
+		return nil, err
+	}
+	mounted, err := findMounted(ctx, live, driver, volumes)
+	if err != nil {
+		return nil, err
+	}
+	var found []Blocker
+	for _, name := range slices.Sorted(maps.Keys(volumes)) {
+		if mounted[name] {
+			problem := "its mount (" + userspaceMounter(volumes[name]) + ") would end with the node plugin"
+			found = append(found, Blocker{volumes[name], problem, "stop the pods that use it until the plugin is replaced"})
+		}
+	}
+	return found, nil
+}
+
+// userspaceMounter returns the attribute that lets ceph-csi mount a volume without the kernel's client, or "".
+func userspaceMounter(pv *corev1.PersistentVolume) string {
+	attributes := pv.Spec.CSI.VolumeAttributes
+	if mounter := attributes["mounter"]; mounter == "fuse" || mounter == "rbd-nbd" {
+		return "mounter: " + mounter
+	}
+	if fallback, _ := strconv.ParseBool(attributes["tryOtherMounters"]); fallback {
+		return "tryOtherMounters: true"
+	}
+	return ""
+}
+
+// findMounted returns which volumes are attached or, if the driver attaches nothing, may be used by a pod.
+func findMounted(ctx context.Context, live client.Reader, driver string, volumes map[string]*corev1.PersistentVolume) (map[string]bool, error) {
+	registered, err := kube.Lookup[storagev1.CSIDriver](ctx, live, kit.Key{Name: driver})
+	if err != nil {
+		return nil, err
+	}
+	mounted := map[string]bool{}
+	if registered != nil && ptr.Deref(registered.Spec.AttachRequired, true) {
+		err := kube.Each(ctx, live, &storagev1.VolumeAttachmentList{}, func(a *storagev1.VolumeAttachment) {
+			mounted[ptr.Deref(a.Spec.Source.PersistentVolumeName, "")] = true
+		})
+		return mounted, err
+	}
+	for name, pv := range volumes {
+		if mounted[name], err = mayHavePod(ctx, live, pv); err != nil {
+			return nil, err
+		}
+	}
+	return mounted, nil
+}
+
+// mayHavePod is also true if the pods may not be listed, as the operator may not outside its namespaces.
+func mayHavePod(ctx context.Context, live client.Reader, pv *corev1.PersistentVolume) (bool, error) {
+	claim := pv.Spec.ClaimRef
+	if claim == nil || pv.Status.Phase == corev1.VolumeReleased {
+		return false, nil
+	}
+	used := false
+	err := kube.Each(ctx, live, &corev1.PodList{}, func(pod *corev1.Pod) {
+		for _, v := range pod.Spec.Volumes {
+			named := v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim.Name
+			generated := v.Ephemeral != nil && pod.Name+"-"+v.Name == claim.Name
+			if named || generated {
+				used = used || !kube.PodEnded(pod)
+			}
+		}
+	}, client.InNamespace(claim.Namespace))
+	if apierrors.IsForbidden(err) {
+		return true, nil
+	}
+	return used, err
+}

@@ -1,0 +1,136 @@
+package csi
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/source"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
+	"github.com/castellan-storage/castellan/internal/controller/csi/store"
+	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
+	"github.com/castellan-storage/castellan/internal/csi/layout"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// Reasons of a Driver that replaces pods which Rook runs itself.
+const (
+	ReasonTakeoverBlocked = "TakeoverBlocked"
+	ReasonTakingOver      = "TakingOver"
+)
+
+// converter creates a Driver for each CSI plugin that Rook runs itself, and never changes one. It is keyed like
+// configWriter, on the operator's namespace only.
+type converter struct{ live client.Reader }
+
+func converterParts(env kit.Env, files *store.Store, opt Options) (kit.Controller[*corev1.ConfigMap, []kit.Object], kit.Options) {
+	keys := []kit.Key{filesKey(opt.OperatorNamespace)}
+	toOperator := func(context.Context, client.Reader, client.Object) []kit.Key { return keys }
+	return converter{env.Live}, kit.Options{
+		Name:    "csi-takeover",
+		Report:  kit.Report{None: true},
+		Keys:    func(context.Context, client.Reader) ([]kit.Key, error) { return keys, nil },
+		Watches: []kit.Watch{{Object: &csiv1.Driver{}, Map: toOperator, When: kube.Gone()}},
+		Sources: []source.Source{files.Source(opt.onlyPluginConfig)},
+	}
+}
+
+// onlyPluginConfig selects the ConfigMap of Rook's plugins.
+func (o Options) onlyPluginConfig(_ context.Context, cm *corev1.ConfigMap) []kit.Key {
+	if cm.Namespace != o.OperatorNamespace || cm.Name != former.PluginConfigMap {
+		return nil
+	}
+	return []kit.Key{filesKey(cm.Namespace)}
+}
+
+// New implements kit.Controller.
+func (converter) New() *corev1.ConfigMap { return &corev1.ConfigMap{} }
+
+// Fetch implements kit.Keyed.
+func (converter) Fetch(_ context.Context, key kit.Key) (*corev1.ConfigMap, error) {
+	return store.Empty(key.Namespace), nil
+}
+
+// Observe implements kit.Controller.
+func (c converter) Observe(ctx context.Context, cm *corev1.ConfigMap) ([]kit.Object, error) {
+	plugins, err := former.ReadPlugins(ctx, c.live, cm.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	return plugins.Successors(ctx, c.live)
+}
+
+// Plan implements kit.Controller.
+func (converter) Plan(_ *corev1.ConfigMap, successors []kit.Object) kit.Plan {
+	return kit.Plan{Create: successors}
+}
+
+// Teardown implements kit.Controller.
+func (converter) Teardown(*corev1.ConfigMap, []kit.Object) kit.Plan { return kit.Plan{} }
+
+// observeTakeover reads live and last, because the deletion of Rook's pods follows at once.
+func (c *driverController) observeTakeover(ctx context.Context, d *csiv1.Driver, s *driverState) error {
+	finished := s.daemonSet != nil && s.registered()
+	if finished || d.Namespace != c.opt.OperatorNamespace {
+		return nil
+	}
+	var err error
+	s.takeover, err = former.ReadTakeover(ctx, c.live, client.ObjectKeyFromObject(d))
+	if err != nil || s.takeover == nil {
+		return err
+	}
+	s.takeover.Pods = slices.DeleteFunc(s.takeover.Pods, func(pod corev1.Pod) bool { return !stopping(&pod, kit.Now(ctx)) })
+	return nil
+}
+
+// registered reports whether the CSIDriver belongs to a Driver.
+func (s driverState) registered() bool {
+	return s.csiDriver != nil && s.csiDriver.Annotations[layout.OwnerRefAnnotation] != ""
+}
+
+// planTakeover returns the next step in replacing Rook's pods. The wait is nil once the Driver's may start.
+func (s driverState) planTakeover() ([]kit.Object, *kit.Wait) {
+	step := func(message string) *kit.Wait {
+		return &kit.Wait{Reason: ReasonTakingOver, Message: message, For: time.Second}
+	}
+	ownPodsMayLead := s.deployment != nil || s.registered()
+	switch t := s.takeover; {
+	case t == nil:
+		return nil, nil
+	case len(t.Blockers) > 0:
+		return nil, takeoverBlocked(t.Blockers)
+	case !t.Imported:
+		wait := step("waiting until ConfigMap " + clusterconfig.ConfigMapName + " has the clusters of Rook's pods")
+		wait.Hint = "if this lasts, see the status of the ClientProfiles"
+		wait.For = prerequisitePoll
+		return nil, wait
+	case len(t.Objects) > 0:
+		return t.Objects, step("stopping Rook's pods")
+	case len(t.Pods) > 0:
+		return nil, step("Rook's pod " + t.Pods[0].Name + " is still stopping")
+	case len(t.Leases) > 0 && !ownPodsMayLead:
+		return t.Leases, step("releasing the Leases of Rook's pods")
+	}
+	return nil, nil
+}
+
+func takeoverBlocked(blockers []former.Blocker) *kit.Wait {
+	var problems, hints []string
+	for _, b := range blockers {
+		problems = append(problems, kit.Name(b.Object)+": "+b.Problem)
+		hints = append(hints, b.Hint)
+	}
+	return &kit.Wait{
+		Reason:  ReasonTakeoverBlocked,
+		Message: "Rook's pods keep serving this driver: " + kit.FewOf(problems, "; "),
+		Hint:    strings.Join(slices.Compact(hints), "; ") + "; see docs/reference/csi-takeover.md",
+		Blocked: true,
+		For:     time.Minute,
+	}
+}
