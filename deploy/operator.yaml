@@ -43,6 +43,7 @@ metadata:
   # ROOK_OBC_PROVISIONER_NAME_PREFIX: ""
   # ROOK_OBC_ALLOW_ADDITIONAL_CONFIG_FIELDS: "maxObjects,maxSize"
   # ROOK_OBC_WATCH_OPERATOR_NAMESPACE: "true"
+  # CSI_CEPHFS_KERNEL_MOUNT_OPTIONS: ""
 ---
 apiVersion: v1
 kind: Service

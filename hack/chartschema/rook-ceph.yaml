@@ -12,6 +12,7 @@ values:
   image!: {repository!: string, tag: string, pullPolicy!: string}
   imagePullSecrets: [{name: string}]
   crds!: {enabled: switch, csi!: bool}
+  migration!: {checked: bool, csiServiceAccounts: [string]}
   nodeImage: {repository: string, tag: string}
   resources: crd:cephfilesystems.metadataServer.resources
   nodeSelector: $labels
@@ -66,6 +67,7 @@ values:
     serviceMonitor: {enabled: bool, labels: $labels, interval: string, tlsConfig: any}
   csi!:
     installCsiOperator!: switch
+    cephFSKernelMountOptions: string
     cephcsi: $csiImage
     registrar: $csiImage
     provisioner: $csiImage

@@ -66,6 +66,7 @@ func TestWithAPIServer(t *testing.T) {
 	_, err := helm(t, "", "uninstall", "rook-ceph", "--kubeconfig", a.kubeconfig, "--namespace", a.namespace)
 	must(t, err)
 	a.survivors(t, former[:1])
+	t.Run("operator from an old Rook", a.in(t, "old").operatorFromOldRook)
 }
 
 func (a api) in(t *testing.T, namespace string) api {
@@ -306,9 +307,9 @@ func (a api) refusesOutages(t *testing.T) {
 	const account = "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: %s}\n"
 	a.installFormer(t, operator, "apiVersion: ceph.rook.io/v1\nkind: CephBlockPool\nmetadata: {name: data}\nspec: {replicated: {size: 3}}")
 	a.refuses(t, operator, "", "would delete CephBlockPool data")
-	a.installFormer(t, operator, fmt.Sprintf(account, "rbd-nodeplugin-sa"))
+	a.installFormer(t, operator, fmt.Sprintf(account, "my-plugin-sa"))
 	a.create(t, `{apiVersion: apps/v1, kind: DaemonSet, metadata: {name: plugin, namespace: outage}, spec: {selector: {matchLabels: {a: b}},
-  template: {metadata: {labels: {a: b}}, spec: {serviceAccountName: rbd-nodeplugin-sa, containers: [{name: c, image: c}]}}}}
+  template: {metadata: {labels: {a: b}}, spec: {serviceAccountName: my-plugin-sa, containers: [{name: c, image: c}]}}}}
 ---
 {apiVersion: v1, kind: PersistentVolume, metadata: {name: data},
   spec: {accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, csi: {driver: outage.rbd.csi.ceph.com, volumeHandle: h}}}
@@ -318,9 +319,7 @@ func (a api) refusesOutages(t *testing.T) {
 ---
 {apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: tenants}, provisioner: outage.rbd.csi.ceph.com,
   parameters: {csi.storage.k8s.io/provisioner-secret-namespace: "${pvc.namespace}"}}`)
-	if notes := a.install(t, operator, "", "--dry-run=server", "--take-ownership"); !strings.Contains(warnings(notes), "deletes ServiceAccount rbd-nodeplugin-sa") {
-		t.Errorf("the warnings are: %s", warnings(notes))
-	}
+	a.refuses(t, operator, "", "would delete ServiceAccount my-plugin-sa")
 
 	former := a.installFormer(t, drivers, fmt.Sprintf(account, "mine")+`---
 apiVersion: csi.ceph.io/v1

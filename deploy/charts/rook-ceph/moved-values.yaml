@@ -42,7 +42,6 @@ csi\.:
     enable.+Snapshotter: <type>.snapshotPolicy
     enableLiveness|.+LivenessMetricsPort: <type>.liveness.metricsPort
   "it moved to %s":
-    cephFSKernelMountOptions: cephClusterSpec.csi.cephfs.kernelMountOptions in the chart rook-ceph-cluster
     readAffinity: cephClusterSpec.csi.readAffinity in the chart rook-ceph-cluster
     .+\.image: the keys repository and tag next to it
   "%s":

@@ -22,6 +22,14 @@ crds:
   # csi.ceph.io, unless csi.installCsiOperator is false.
   csi: true
 
+# For the switch from Rook; "kubectl castellan migrate values" prints both.
+migration:
+  # "migrate check" has passed, so the chart skips its own checks of Rook's daemons and mounts.
+  checked: false
+  # The ServiceAccounts of Rook 1.19 or older that CSI pods use, to keep with their permissions. Only
+  # read where Helm cannot look them up, as under Argo CD.
+  csiServiceAccounts: []
+
 ## The operator's pod
 
 resources:
@@ -74,7 +82,8 @@ unreachableNodeTolerationSeconds: 5
 revisionHistoryLimit:
 # Allow OSDs on loop devices, for tests.
 allowLoopDevices: false
-deleteUnusedCrushRules: true
+# Unset: true, but an upgrade keeps false, which is also how Rook behaves before 1.20.
+deleteUnusedCrushRules:
 # Put the pods of every cluster on the host network.
 enforceHostNetwork: false
 # Make containers with host paths privileged, for SELinux. Always true on OpenShift.
@@ -145,6 +154,8 @@ monitoring:
 csi:
   # Run the controllers of csi.ceph.io, which are part of the operator.
   installCsiOperator: true
+  # The default of spec.csi.cephfs.kernelMountOptions in every CephCluster.
+  cephFSKernelMountOptions: ""
   # The images in the ConfigMap rook-csi-operator-image-set-configmap.
   cephcsi: {repository: quay.io/cephcsi/cephcsi, tag: v3.17.0}
   registrar: {repository: registry.k8s.io/sig-storage/csi-node-driver-registrar, tag: v2.17.0}

@@ -37,11 +37,12 @@
 {{- include "castellan.refuse" (list $ (printf "this upgrade would delete %s %s, which is part of release %s: if that is an umbrella chart, change its dependency instead" (base $kind) . $.Release.Name)) }}
 {{- end }}
 {{- end }}
+{{- include "rook-ceph.checkRook" . }}
 {{- range $account := include "castellan.released" (list . "v1/ServiceAccount") | fromJsonArray }}
-{{- if hasSuffix "plugin-sa" . }}
+{{- if and (hasSuffix "plugin-sa" .) (not (has . $.castellan.csiAccounts)) }}
 {{- range (lookup "apps/v1" "DaemonSet" $.Release.Namespace "").items }}
 {{- if eq (toString .spec.template.spec.serviceAccountName) $account }}
-{{- include "castellan.warn" (list $ (printf "this upgrade deletes ServiceAccount %s, which DaemonSet %s needs: new mounts hang until you install the chart ceph-csi-drivers" $account .metadata.name)) }}
+{{- include "castellan.refuse" (list $ (printf "this upgrade would delete ServiceAccount %s, which DaemonSet %s needs: move it and its RBAC out of this release" $account .metadata.name)) }}
 {{- end }}
 {{- end }}
 {{- end }}

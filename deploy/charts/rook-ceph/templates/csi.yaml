@@ -1,4 +1,5 @@
 {{- include "castellan.prepare" . -}}
+{{- if not .castellan.foreignImageSet -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -12,6 +13,7 @@ data:
   {{ $key }}: {{ include "castellan.image" (list $image.repository $image.tag) | quote }}
   {{- end }}
   {{- end }}
+{{- end }}
 {{- if and (.Values.monitoring).enabled (.Values.csi.serviceMonitor).enabled }}
 {{- with .Values.csi.serviceMonitor }}
 ---

@@ -149,7 +149,7 @@ rules:
     resources: [events]
     verbs: [create, patch]
 ---
-# Leader election.
+# Leader election, and replacing the CSI pods of an older Rook: with a Driver, and without their Leases.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -159,7 +159,10 @@ metadata:
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
-    verbs: [get, create, update]
+    verbs: [get, create, update, delete]
+  - apiGroups: [csi.ceph.io]
+    resources: [drivers]
+    verbs: [create]
 {{ include "rook-ceph.binding" (dict "root" . "kind" "Role" "role" "rook-ceph-system" "namespace" .Release.Namespace) }}
 ---
 # Bind this to the ServiceAccount that scrapes the operator's metrics.

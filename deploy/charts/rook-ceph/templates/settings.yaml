@@ -7,6 +7,7 @@
 {{- range $key, $value := $podLabels }}{{ $pairs = append $pairs (printf "%s=%v" $key $value) }}{{ end }}
 {{- $podLabels = join "," $pairs }}
 {{- end }}
+{{- $mountOptions := "CSI_CEPHFS_KERNEL_MOUNT_OPTIONS" }}
 {{- $privileged := or $v.hostpathRequiresPrivileged (.Capabilities.APIVersions.Has "security.openshift.io/v1") -}}
 # Settings, explained in the chart's values.yaml. Comments show the defaults. A change takes effect
 # without a restart. The operator logs any key or value that it cannot use.
@@ -46,8 +47,12 @@ metadata:
     (list "ROOK_OBC_PROVISIONER_NAME_PREFIX" $v.obcProvisionerNamePrefix "")
     (list "ROOK_OBC_ALLOW_ADDITIONAL_CONFIG_FIELDS" $v.obcAllowAdditionalConfigFields "maxObjects,maxSize")
     (list "ROOK_OBC_WATCH_OPERATOR_NAMESPACE" $v.enableOBCWatchOperatorNamespace "true")
+    (list $mountOptions ($v.csi.cephFSKernelMountOptions | default (get .castellan.csiSettings $mountOptions)) "")
   }}
   {{- $lines = append $lines (include "rook-ceph.setting" .) }}
+  {{- end }}
+  {{- range $key, $value := omit .castellan.csiSettings $mountOptions }}
+  {{- $lines = append $lines (printf "%s: %s" $key (quote $value)) }}
   {{- end }}
 {{ if not (regexMatch "(?m)^[A-Z]" (join "\n" $lines)) }}# {{ end }}data:
   {{- join "\n" $lines | nindent 2 }}

@@ -1,0 +1,77 @@
+package chart
+
+import (
+	"fmt"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// Argo CD gives Helm nothing but the API versions.
+func TestSwitchWithoutLookup(t *testing.T) {
+	const rookCRDs = "--api-versions=ceph.rook.io/v1/CephCluster"
+	_, err := template(t, operator, "", rookCRDs)
+	wantError(t, err, "kubectl castellan migrate values")
+	render(t, operator, "", rookCRDs+",csi.ceph.io/v1/ClientProfileReplication", "--show-only=templates/csi.yaml")
+	_, err = template(t, operator, "{migration: {csiServiceAccounts: [default]}, csi: {installCsiOperator: false}}")
+	wantError(t, err, "default is not a ServiceAccount of Rook's", "set csi.installCsiOperator")
+
+	const values = `{csi: {cephFSKernelMountOptions: ms_mode=crc}, imagePullSecrets: [{name: pull}],
+  migration: {checked: true, csiServiceAccounts: [ceph-csi-rbd-ctrlplugin-sa, rook-csi-nfs-plugin-sa]}}`
+	expect(t, render(t, operator, values, rookCRDs, noCRDs, openShift), `
+		ServiceAccount/rook-csi-nfs-plugin-sa .imagePullSecrets[0].name pull
+		ClusterRoleBinding/rook-ceph-kept-csi-node .subjects[*].name rook-csi-nfs-plugin-sa
+		ClusterRoleBinding/rook-ceph-kept-csi-keys .subjects[*].name ceph-csi-rbd-ctrlplugin-sa
+		RoleBinding/rook-ceph-kept-csi-election .subjects[*].name ceph-csi-rbd-ctrlplugin-sa
+		SecurityContextConstraints/rook-ceph-csi .users[0] system:serviceaccount:rook-ceph:ceph-csi-rbd-ctrlplugin-sa
+		ConfigMap/rook-ceph-operator-config .data.CSI_CEPHFS_KERNEL_MOUNT_OPTIONS ms_mode=crc`)
+}
+
+// operatorFromOldRook changes only the chart of a release of Rook 1.19 or older.
+func (a api) operatorFromOldRook(t *testing.T) {
+	const workload = `{apiVersion: apps/v1, kind: %s, metadata: {name: %s, namespace: old, labels: {%s}}, spec: {selector: {matchLabels: {a: b}},
+  template: {metadata: {labels: {a: b}}, spec: {serviceAccountName: rook-csi-rbd-plugin-sa, containers: [{name: c, image: c}]}}}}`
+	const values = "{crds: {enabled: false, csi: false}, currentNamespaceOnly: true}"
+	former := a.installFormer(t, operator, `apiVersion: v1
+kind: ServiceAccount
+metadata: {name: rook-csi-rbd-plugin-sa}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: objectstorage-provisioner}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: rook-ceph-operator-config}
+data: {CSI_PLUGIN_TOLERATIONS: "- key: a\n  operator: Exists"}
+`+formerOperator)
+	former = append(former, a.create(t, `{apiVersion: ceph.rook.io/v1, kind: CephCluster, metadata: {name: old, namespace: old}, spec: {}}
+---
+{apiVersion: ceph.rook.io/v1, kind: CephCOSIDriver, metadata: {name: ceph-cosi-driver, namespace: old}, spec: {}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: rook-csi-operator-image-set-configmap, namespace: old}, data: {plugin: mine}}`)...)
+	users := a.create(t, fmt.Sprintf(workload, "Deployment", "mon", "app: rook-ceph-mon, rook-version: v1.18.1, ceph-version: 18.2.7-0"))
+	obstacles := a.create(t, fmt.Sprintf(workload, "Deployment", "osd", "app: rook-ceph-osd, rook-version: v1.13.1, ceph-version: 17.2.7-0")+"\n---\n"+
+		fmt.Sprintf(workload, "DaemonSet", "csi-rbdplugin-holder-old", "")+`
+---
+{apiVersion: v1, kind: PersistentVolume, metadata: {name: fuse}, spec: {accessModes: [ReadWriteOnce], capacity: {storage: 1Gi},
+  claimRef: {name: a}, csi: {driver: old.cephfs.csi.ceph.com, volumeHandle: h, volumeAttributes: {mounter: fuse}}}}`)
+	a.refuses(t, operator, values, "Rook 1.13 is too old", "Ceph 17.2.7 is too old", "Rook 1.13 and 1.18", "csi-rbdplugin-holder-old", "PersistentVolumes fuse")
+	for _, obj := range obstacles {
+		must(t, a.Patch(t.Context(), obj, client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`))))
+		must(t, a.Delete(t.Context(), obj))
+	}
+
+	for _, tolerations := range []string{`- key: a\n  operator: Exists`, ""} { // only Rook needs them
+		a.install(t, operator, values)
+		expect(t, append(a.survivors(t, former), a.list(t, "rbac.authorization.k8s.io/v1", "ClusterRoleBinding")...), `
+			ClusterRoleBinding/old-kept-csi-keys .subjects[*].name rook-csi-rbd-plugin-sa
+			ConfigMap/rook-csi-operator-image-set-configmap .data.plugin mine
+			ConfigMap/rook-ceph-operator-config .data.ROOK_DELETE_UNUSED_CRUSH_RULES false
+			ConfigMap/rook-ceph-operator-config .data.CSI_PLUGIN_TOLERATIONS `+tolerations)
+	}
+	must(t, a.Delete(t.Context(), users[0]))
+	a.install(t, operator, values)
+	expect(t, a.list(t, "v1", "ServiceAccount"), "ServiceAccount/rook-csi-rbd-plugin-sa absent")
+}
