@@ -10,7 +10,7 @@ import (
 )
 
 func migrateCmd(c *connection) *cobra.Command {
-	yamlCmd := func(use, short string, of func(*migrate.Installation) any) *cobra.Command {
+	yamlCmd := func(use, short string, of func(*migrate.Installation) (any, error)) *cobra.Command {
 		return &cobra.Command{
 			Use: use, Short: short, Args: cobra.NoArgs,
 			RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) error {
@@ -18,7 +18,11 @@ func migrateCmd(c *connection) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return plugin.PrintYAML(p.Out, of(in))
+				document, err := of(in)
+				if err != nil {
+					return err
+				}
+				return plugin.PrintYAML(p.Out, document)
 			}),
 		}
 	}
@@ -31,11 +35,14 @@ func migrateCmd(c *connection) *cobra.Command {
 		}
 		return in.Check(), nil
 	})
+	var chart string
+	values := yamlCmd("values", "Print Helm values that keep the CSI images and the watched namespaces",
+		func(in *migrate.Installation) (any, error) { return in.ValuesOf(chart) })
+	values.Flags().StringVar(&chart, "chart", "rook-ceph", "the chart to print values for: rook-ceph or ceph-csi-drivers")
 	cmd := &cobra.Command{Use: "migrate", Short: "Prepare the migration from Rook; changes nothing"}
 	cmd.AddCommand(withValues(c, check),
 		yamlCmd("settings", "Print Rook's operator settings, including its environment, as one ConfigMap",
-			func(in *migrate.Installation) any { return in.Settings() }),
-		yamlCmd("values", "Print Helm values that keep the CSI images and the watched namespaces",
-			func(in *migrate.Installation) any { return in.Values() }))
+			func(in *migrate.Installation) (any, error) { return in.Settings(), nil }),
+		values)
 	return cmd
 }

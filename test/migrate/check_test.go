@@ -90,7 +90,6 @@ func TestCheck(t *testing.T) {
 		{patch(&batchv1.Job{ObjectMeta: meta("rook-ceph-osd-prepare-node1")}, `status: {conditions: null}`), false, "may be creating an OSD"},
 		{create(daemon("osd-0-maintenance")), false, "is in maintenance"},
 		{create(daemon("mon-d-canary")), false, "a mon is being placed"},
-		{create(&appsv1.DaemonSet{ObjectMeta: meta("csi-rbdplugin")}), false, "Rook 1.20"},
 		{patch(configMap("rook-ceph-operator-config"), `data: {ROOK_TYPO: x}`), true, "ROOK_TYPO"},
 		{func() {
 			fs := &cephv1.CephFilesystem{ObjectMeta: meta("myfs")}
@@ -136,6 +135,7 @@ func TestValues(t *testing.T) {
 
 	values := must(migrate.Read(t.Context(), f.Client, ns, true)).Values()
 	delete(values, "csi")
+	delete(values, "migration")
 	delete(values, "enableCOSI")
 	f.equal("values", map[string]any{"enforceHostNetwork": true, "obcProvisionerNamePrefix": "mine", "enableOBCWatchOperatorNamespace": true}, values)
 	f.equal("operators to replace", 2, len(f.report().Operators))

@@ -27,7 +27,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
-	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
@@ -106,20 +105,13 @@ func (in *Installation) Check() Report {
 			checkPhase(obj, &r.Unfinished)
 		}
 	}
-	for _, ds := range all[*appsv1.DaemonSet](in, in.namespace) {
-		switch ds.Name {
-		case "rook-discover":
-			in.restart(&r, ds, ds.Spec.Selector, "it runs Rook's own program, and serves no I/O")
-		case "csi-rbdplugin", "csi-cephfsplugin", "csi-nfsplugin":
-			r.Unsupported.add(ds, true, "only CSI drivers of ceph-csi-operator are adopted; upgrade to Rook 1.20 first")
-		}
-	}
-	_, problems := settings.Parse(in.settings())
-	for _, p := range problems {
-		r.Unsupported.add(in.Settings(), false, "%s: %s", p.Key, p.Message)
+	if ds := named[*appsv1.DaemonSet](in, in.namespace, "rook-discover"); ds != nil {
+		in.restart(&r, ds, ds.Spec.Selector, "it runs Rook's own program, and serves no I/O")
 	}
 	r.Unread = findings{{Object: "Ceph and the disks", Message: "the check relies on the status that Rook wrote"}}
 	in.checkCharts(&r)
+	in.checkCSI(&r)
+	in.checkSettings(&r.Unsupported)
 	if r.Ready = !slices.ContainsFunc(slices.Concat(r.Unsupported, r.Unfinished), func(f Finding) bool { return f.Blocking }); r.Ready {
 		r.Next = in.commands()
 	}

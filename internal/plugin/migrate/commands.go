@@ -32,7 +32,8 @@ func (in *Installation) Settings() *corev1.ConfigMap {
 // images, the COSI driver's RBAC, access to resources outside the namespaces of clusters, and the
 // settings that daemons and buckets depend on, which may have been set with kubectl.
 func (in *Installation) Values() map[string]any {
-	csi, images := map[string]any{}, in.data(in.namespace, "rook-csi-operator-image-set-configmap")
+	csi := map[string]any{}
+	images := in.csiImages()
 	for key, value := range map[string]string{
 		"plugin": "cephcsi", "addons": "csiAddons", "registrar": "registrar",
 		"provisioner": "provisioner", "snapshotter": "snapshotter", "attacher": "attacher", "resizer": "resizer",
@@ -41,7 +42,13 @@ func (in *Installation) Values() map[string]any {
 			csi[value] = map[string]string{"repository": images[key][:i], "tag": images[key][i+1:]}
 		}
 	}
-	values := map[string]any{"csi": csi}
+	if options := in.parsedSettings().KernelMountOptions; options != "" {
+		csi["cephFSKernelMountOptions"] = options
+	}
+	if len(in.csi.plugins.List) > 0 {
+		csi["installCsiOperator"] = true
+	}
+	values := map[string]any{"csi": csi, "migration": in.migrationValues()}
 	live := in.settings()
 	for key, value := range map[string]string{
 		"ROOK_ENFORCE_HOST_NETWORK": "enforceHostNetwork", "ROOK_HOSTPATH_REQUIRES_PRIVILEGED": "hostpathRequiresPrivileged",

@@ -37,6 +37,7 @@ type Installation struct {
 	nodes              []corev1.Node
 	// given holds the values that the user has passed for each chart.
 	given map[chart]object
+	csi   csiState
 }
 
 // Read reads the installation whose operator is in namespace or, unless explicit is set, the only
@@ -90,6 +91,9 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 		return nil, err
 	}
 	in.objects = slices.Concat(in.objects, in.resources, claims)
+	if in.csi, err = in.readCSI(ctx, c); err != nil {
+		return nil, fmt.Errorf("examining the CSI drivers: %w", err)
+	}
 	return in, nil
 }
 

@@ -90,14 +90,8 @@ func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
 	controllerAccounts, nodeAccounts := layout.AccountCandidates(input,
 		controller.Spec.Template.Spec.ServiceAccountName, node.Spec.Template.Spec.ServiceAccountName)
 	input.Spec.ControllerPlugin.ServiceAccountName, input.Spec.NodePlugin.ServiceAccountName = &controllerAccounts[0], &nodeAccounts[0]
-	for _, name := range []string{controllerAccounts[0], nodeAccounts[0]} {
-		if account := named[*corev1.ServiceAccount](in, d.Namespace, name); account == nil {
-			r.Unfinished.add(d, true, "ServiceAccount %s does not exist; install the driver's RBAC", name)
-		} else if in.inOperatorRelease(account) && !in.inOperatorRelease(d) {
-			r.Unsupported.add(account, true, "the upgrade of Helm release %s would delete it; upgrade to Rook 1.20 and the chart ceph-csi-drivers first",
-				account.Annotations[releaseAnnotation])
-		}
-	}
+	in.checkAccount(d, controllerAccounts[0], r)
+	in.checkAccount(d, nodeAccounts[0], r)
 	var want *layout.Objects
 	var err error
 	if input.VolumeCondition, err = layout.VolumeCondition(d.Annotations); err == nil {
@@ -108,6 +102,10 @@ func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
 		return
 	}
 	in.restart(r, controller, controller.Spec.Selector, layout.Difference(want.Deployment.Spec.Template, controller.Spec.Template))
+	rolls := want.DaemonSet.Spec.UpdateStrategy.Type != appsv1.OnDeleteDaemonSetStrategyType
+	if rolls && layout.Difference(want.DaemonSet.Spec.Template, node.Spec.Template) != "" {
+		in.addBlockers(d.Name, r)
+	}
 	for _, ds := range []*appsv1.DaemonSet{want.DaemonSet, want.AddonsDaemonSet} {
 		if ds == nil {
 			continue

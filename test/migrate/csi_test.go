@@ -1,0 +1,363 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
+	"github.com/castellan-storage/castellan/internal/controller/csi"
+	"github.com/castellan-storage/castellan/internal/controller/csi/store"
+	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/plugin/migrate"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/test/lib/operator"
+)
+
+const rbdDriver = ns + ".rbd.csi.ceph.com"
+
+// takeoverControllers are in the worst order: each runs before the one that it has to wait for.
+var takeoverControllers = []string{"csi-takeover", "csi-driver", "csi-config"}
+
+func oldNodePlugin() *appsv1.DaemonSet { return &appsv1.DaemonSet{ObjectMeta: meta("csi-rbdplugin")} }
+func newNodePlugin() *appsv1.DaemonSet {
+	return &appsv1.DaemonSet{ObjectMeta: meta(rbdDriver + "-nodeplugin")}
+}
+
+// withPlugin returns Rook with the RBD plugin of 1.17, and no CephCluster.
+func withPlugin(t *testing.T, edits ...string) *fixture {
+	f := newFixture(t, nil)
+	f.install("operator")
+	f.PluginConfig("10.0.0.1:6789")
+	f.Plugin("rbd", edits...)
+	return f
+}
+
+func (f *fixture) has(obj client.Object) bool {
+	return must(kube.Get(f.T.Context(), f.Client, client.ObjectKeyFromObject(obj), obj))
+}
+
+func (f *fixture) expectText(what, got string, want ...string) {
+	f.T.Helper()
+	for _, text := range want {
+		if !strings.Contains(got, text) {
+			f.T.Errorf("%s is %s, want it to contain %q", what, got, text)
+		}
+	}
+}
+
+// takeoverWorld runs only the controllers of a takeover, and checks its order after every effect.
+func (f *fixture) takeoverWorld() *kittest.World {
+	w := &kittest.World{Start: f.now, Time: f.store.Clock, Env: kit.Env{Client: operator.AsCached(f.Client, operator.Cache(f.T, ns)), Live: f.Client}}
+	all := csi.Definitions(w.Env, store.Direct(f.Client, f.Client), csi.Options{OperatorNamespace: ns})
+	for _, name := range takeoverControllers {
+		d := all[slices.IndexFunc(all, func(d kit.Definition) bool { return d.Options.Name == name })]
+		if d.Keyed {
+			d.Options.Keys = func(context.Context, client.Reader) ([]kit.Key, error) {
+				return []kit.Key{{Namespace: ns, Name: "ceph-csi-config"}}, nil
+			}
+		}
+		w.Drivers = append(w.Drivers, func(env kit.Env) kittest.Runner { return kittest.RunnerOf(d, env) })
+	}
+	w.Check = func(context.Context, kit.Effect) error {
+		switch oldRuns := f.has(oldNodePlugin()); {
+		case oldRuns && f.has(newNodePlugin()):
+			return errors.New("want one node plugin, and there are two")
+		case oldRuns && len(list(f, &coordinationv1.Lease{})) < 4:
+			return errors.New("want the Leases to stay while their holders run")
+		case !oldRuns && !f.has(configMap("ceph-csi-config")):
+			return errors.New("want the configuration to be copied before the old pods stop")
+		}
+		return nil
+	}
+	w.Digest = func(ctx context.Context) (string, error) {
+		return kittest.Digest(ctx, f.Client, "", &appsv1.DaemonSetList{}, &appsv1.DeploymentList{}, &corev1.ConfigMapList{},
+			&coordinationv1.LeaseList{}, &storagev1.CSIDriverList{})
+	}
+	return w
+}
+
+func takeoverScenario(world func() *kittest.World) kittest.Scenario {
+	return kittest.Scenario{
+		World:  func(testing.TB) *kittest.World { return world() },
+		Settle: 6 * time.Second,
+		Acts:   []kittest.Act{{Name: "start", Do: func(context.Context, *kittest.World) error { return nil }}},
+	}
+}
+
+func (f *fixture) takeOver() {
+	f.T.Helper()
+	_, err := kittest.Play(f.T, takeoverScenario(f.takeoverWorld), 0, kittest.Before)
+	f.check(err)
+}
+
+func (f *fixture) expectTakenOver() {
+	f.T.Helper()
+	f.equal("Rook's plugins", 0, len(must(former.ReadPlugins(f.T.Context(), f.Client, ns)).List))
+	f.equal("Leases of Rook's pods", 0, len(list(f, &coordinationv1.Lease{})))
+	f.equal("what the new node plugin lacks", "", f.Lacks(&get(f, newNodePlugin()).Spec.Template.Spec))
+}
+
+func TestInterruptedTakeoverContinues(t *testing.T) {
+	var f *fixture
+	kittest.Run(t, takeoverScenario(func() *kittest.World {
+		f = withPlugin(t)
+		return f.takeoverWorld()
+	}))
+	f.expectTakenOver()
+}
+
+func TestTakeoverKeepsTheSettings(t *testing.T) {
+	const name = "east.rbd.csi.ceph.com"
+	f := withPlugin(t, rbdDriver, name, "/var/lib/kubelet", "/var/lib/k0s/kubelet", "2m30s", "1m", "2m17s", "3m", "v5.2.0", "v4.0.1",
+		"attachRequired: true, fsGroupPolicy: File", "attachRequired: false, fsGroupPolicy: None",
+		"[--v=0,", "[--v=3,", "contains:", "team: a, contains:", "{path: /lib/modules}", "{path: /run/modules}",
+		"{type: RollingUpdate, rollingUpdate: {maxUnavailable: 1}}", "{type: OnDelete}",
+		"--feature-gates=CSIVolumeGroupSnapshot", "--enable-volume-group-snapshots", "DataSource=false", "DataSource=true",
+		"- --nodeserver=true", "- --nodeserver=true\n            - --domainlabels=zone,rack",
+		"- --controllerserver=true", "- --controllerserver=true\n            - --setmetadata=true\n            - --clustername=prod",
+		"- name: driver-registrar", "- {name: liveness-prometheus, args: [--metricsport=9080]}\n        - name: driver-registrar",
+		"- {name: socket-dir, mountPath", "- {name: conf, mountPath: /etc/ceph}\n            - {name: socket-dir, mountPath",
+		"- {name: socket-dir, emptyDir", "- {name: conf, configMap: {name: csi-ceph-conf-override}}\n        - {name: socket-dir, emptyDir",
+		"- {name: registration-dir, hostPath", "- {name: kms, configMap: {name: rook-ceph-csi-kms-config}}\n        - {name: registration-dir, hostPath")
+	f.Plugin("cephfs", "v5.2.0", "v4.0.1")
+	f.Plugin("nfs", "v5.2.0", "v4.0.1")
+	f.create(`{apiVersion: v1, kind: ConfigMap, metadata: {name: rook-ceph-csi-kms-config, namespace: rook-ceph}, data: {config.json: "{}"}}`)
+	f.patch(configMap("rook-ceph-csi-mapping-config"), `data: {csi-mapping-config-json: '[{"ClusterIDMapping":{"west":"rook-ceph"},"RBDPoolIDMapping":[{"7":"2"}]}]'}`)
+	registered := get(f, &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: name}})
+	f.takeOver()
+
+	var want csiv1.DriverSpec
+	f.check(yaml.UnmarshalStrict([]byte(`{imageSet: {name: rook-csi-images}, log: {}, clusterName: prod, grpcTimeout: 60, snapshotPolicy: volumeSnapshot,
+  generateOMapInfo: false, deployCsiAddons: false, fsGroupPolicy: None, attachRequired: false, cephFsClientType: autodetect, liveness: {metricsPort: 9080},
+  encryption: {configMapName: {name: rook-ceph-csi-kms-config}}, leaderElection: {leaseDuration: 180, renewDeadline: 107, retryPeriod: 26},
+  nodePlugin: {serviceAccountName: rook-csi-rbd-plugin-sa, priorityClassName: system-node-critical, labels: {team: a}, imagePullPolicy: IfNotPresent,
+    tolerations: [{key: dedicated, operator: Exists}], updateStrategy: {type: OnDelete}, kubeletDirPath: /var/lib/k0s/kubelet,
+    enableSeLinuxHostMount: false, topology: {domainLabels: [zone, rack]}, containerExtraArgs: {driver-registrar: [--v=3]},
+    volumes: [&modules {volume: {name: lib-modules, hostPath: {path: /run/modules}}, mount: {name: lib-modules, mountPath: /lib/modules, readOnly: true}}],
+    resources: {plugin: &large {limits: {memory: 1Gi}, requests: {cpu: 10m, memory: 512Mi}},
+      registrar: &small {limits: {memory: 256Mi}, requests: {cpu: 10m, memory: 128Mi}}}},
+  controllerPlugin: {serviceAccountName: rook-csi-rbd-provisioner-sa, priorityClassName: system-cluster-critical, labels: {team: a},
+    imagePullPolicy: IfNotPresent, replicas: 1, hostNetwork: false,
+    volumes: [{volume: {name: conf, configMap: {name: csi-ceph-conf-override}}, mount: {name: conf, mountPath: /etc/ceph}}, *modules],
+    resources: {plugin: *large, provisioner: *small, attacher: *small, resizer: *small, snapshotter: *small},
+    containerExtraArgs: {csi-rbdplugin: [--setmetadata=true], csi-snapshotter: [--enable-volume-group-snapshots=true],
+      csi-provisioner: [--feature-gates=HonorPVReclaimPolicy=true, --feature-gates=CrossNamespaceVolumeDataSource=true]}}}`), &want))
+	f.equal("the Driver", want, get(f, &csiv1.Driver{ObjectMeta: meta(name)}).Spec)
+	cephfs := get(f, &csiv1.Driver{ObjectMeta: meta(ns + ".cephfs.csi.ceph.com")}).Spec
+	f.equal("CephFS", "kernel volumeGroupSnapshot", fmt.Sprintf("%s %s", cephfs.CephFsClientType, cephfs.SnapshotPolicy))
+	get(f, &appsv1.DaemonSet{ObjectMeta: meta(ns + ".nfs.csi.ceph.com-nodeplugin")})
+	f.expectText("the controller", get(f, &appsv1.Deployment{ObjectMeta: meta(name + "-ctrlplugin")}).String(), "cephcsi:v3.14.2", "provisioner:v4.0.1")
+	now := get(f, registered.DeepCopy())
+	f.equal("the CSIDriver", []any{registered.UID, registered.Spec}, []any{now.UID, now.Spec})
+	f.equal("the peer's pools", "[{rook-ceph west [[2 7]]}]", fmt.Sprint(list(f, &csiv1.ClientProfileMapping{})[0].Spec.Mappings))
+}
+
+func TestTakeoverUsesTheChartsImagesIfTheyAreTheSame(t *testing.T) {
+	f := withPlugin(t)
+	images := must(former.ReadPlugins(t.Context(), f.Client, ns)).Images()
+	f.check(f.Client.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: meta(former.ChartImageSet), Data: images}))
+	f.takeOver()
+	f.equal("the image set", former.ChartImageSet, get(f, &csiv1.Driver{ObjectMeta: meta(rbdDriver)}).Spec.ImageSet.Name)
+}
+
+func TestUsersDriverTakesOver(t *testing.T) {
+	f := withPlugin(t)
+	f.create(`{apiVersion: v1, kind: ServiceAccount, metadata: {name: mine, namespace: rook-ceph}}`)
+	f.create(`{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: ` + rbdDriver + `, namespace: rook-ceph},
+  spec: {nodePlugin: {serviceAccountName: mine}, controllerPlugin: {serviceAccountName: mine}}}`)
+	f.takeOver()
+	f.expectTakenOver()
+	f.equal("the ServiceAccount", "mine", get(f, newNodePlugin()).Spec.Template.Spec.ServiceAccountName)
+
+	f.create(`{apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {name: rook-ceph-rbd-csi-ceph-com, namespace: rook-ceph}}`)
+	f.check(f.Client.Delete(t.Context(), newNodePlugin()))
+	f.takeOver()
+	f.equal("Leases of the new pods", 1, len(list(f, &coordinationv1.Lease{})))
+}
+
+func TestCephCSIOfTheSameNameIsLeftAlone(t *testing.T) {
+	f := withPlugin(t, "rook-ceph-csi-config", "upstream-config")
+	f.takeOver()
+	get(f, oldNodePlugin())
+	f.equal("Drivers", 0, len(list(f, &csiv1.Driver{})))
+}
+
+func TestTakeoverWaitsForTheOldPods(t *testing.T) {
+	f := withPlugin(t)
+	template := get(f, oldNodePlugin()).Spec.Template
+	pod := &corev1.Pod{ObjectMeta: meta("old"), Spec: template.Spec}
+	pod.Labels = template.Labels
+	pod.Finalizers = []string{"example.com/lost-node"}
+	f.check(f.Client.Create(t.Context(), pod))
+	f.takeOver()
+	f.equal("a new plugin beside an orphaned pod", false, f.has(newNodePlugin()))
+
+	f.check(f.Client.Delete(t.Context(), pod))
+	f.now = get(f, pod).DeletionTimestamp.Add(-time.Hour)
+	f.takeOver()
+	f.equal("a new plugin beside a stopping pod", false, f.has(newNodePlugin()))
+	f.equal("Leases", 4, len(list(f, &coordinationv1.Lease{})))
+
+	f.now = f.now.Add(time.Hour + time.Minute)
+	f.takeOver()
+	f.expectTakenOver()
+}
+
+// attachVolume creates the attached PersistentVolume "data" of the RBD driver.
+func (f *fixture) attachVolume(attribute string) {
+	f.create(`{apiVersion: v1, kind: PersistentVolume, metadata: {name: data},
+  spec: {claimRef: {namespace: shop, name: data}, csi: {driver: ` + rbdDriver + `, volumeHandle: h, volumeAttributes: {` + attribute + `}}}}`)
+	f.create(`{apiVersion: storage.k8s.io/v1, kind: VolumeAttachment, metadata: {name: data}, spec: {source: {persistentVolumeName: data}}}`)
+}
+
+func (f *fixture) detachVolume() {
+	f.check(f.Client.Delete(f.T.Context(), &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "data"}}))
+}
+
+func TestTakeoverBlockers(t *testing.T) {
+	type step = func(*fixture)
+	attach := func(attribute string) step { return func(f *fixture) { f.attachVolume(attribute) } }
+	create := func(obj client.Object) step { return func(f *fixture) { f.check(f.Client.Create(t.Context(), obj)) } }
+	remove := func(obj client.Object) step { return func(f *fixture) { f.check(f.Client.Delete(t.Context(), obj)) } }
+	patch := func(obj client.Object, fields string) step { return func(f *fixture) { f.patch(obj, fields) } }
+	allow := func(app string) step {
+		selector := metav1.LabelSelector{MatchLabels: map[string]string{"app": app}}
+		return create(&networkingv1.NetworkPolicy{ObjectMeta: meta("allow-" + app), Spec: networkingv1.NetworkPolicySpec{PodSelector: selector}})
+	}
+	holder := &appsv1.DaemonSet{ObjectMeta: meta("csi-rbdplugin-holder-rook-ceph")}
+	account := &corev1.ServiceAccount{ObjectMeta: meta("rook-csi-rbd-plugin-sa")}
+	for name, c := range map[string]struct {
+		block, resolve step
+		named          string
+	}{
+		"nbd":             {attach("mounter: rbd-nbd"), (*fixture).detachVolume, "PersistentVolume data"},
+		"FUSE":            {attach("mounter: fuse"), (*fixture).detachVolume, "PersistentVolume data"},
+		"fallback to nbd": {attach(`tryOtherMounters: "true"`), remove(oldNodePlugin()), "PersistentVolume data"},
+		"without attachments": {func(f *fixture) {
+			f.attachVolume("mounter: fuse")
+			f.detachVolume()
+			f.patch(&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: rbdDriver}}, "spec: {attachRequired: false}")
+			f.create(`{apiVersion: v1, kind: Pod, metadata: {namespace: shop, name: app}, spec: {volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]}}`)
+		}, remove(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "app"}}), "PersistentVolume data"},
+		"holder":         {create(holder), remove(holder), holder.Name},
+		"NetworkPolicy":  {allow("csi-rbdplugin-provisioner"), allow(rbdDriver + "-ctrlplugin"), "allow-csi-rbdplugin-provisioner"},
+		"ServiceAccount": {remove(account), create(account), account.Name},
+		"paused": {patch(oldNodePlugin(), `metadata: {labels: {ceph.rook.io/do-not-reconcile: "true"}}`),
+			patch(oldNodePlugin(), `metadata: {labels: null}`), "do-not-reconcile"},
+		"broken records": {patch(configMap(former.PluginConfigMap), `data: {csi-cluster-config-json: "["}`),
+			patch(configMap(former.PluginConfigMap), `data: {csi-cluster-config-json: "[]"}`), former.PluginConfigMap},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := withPlugin(t)
+			c.block(f)
+			f.equal("the check passes", false, f.report().Ready)
+			f.expectText("the check", fmt.Sprintf("%#v", f.report()), c.named)
+			before := f.workloads()
+			f.takeOver()
+			f.equal("replaced", "", f.restarted(before))
+			f.expectText("the Driver's message", get(f, &csiv1.Driver{ObjectMeta: meta(rbdDriver)}).Status.Message, c.named)
+			c.resolve(f)
+			f.takeOver()
+			f.expectTakenOver()
+		})
+	}
+}
+
+func TestTakeoverNeedsEveryRead(t *testing.T) {
+	f := withPlugin(t)
+	f.attachVolume("mounter: rbd-nbd")
+	failure := errors.New("unavailable")
+	for _, unreadable := range []string{"ConfigMap", "DaemonSet", "Deployment", "CSIDriver", "NetworkPolicy", "PersistentVolume", "VolumeAttachment"} {
+		c := f.store.Failing(func(_, kind string, _ types.NamespacedName) error { return map[string]error{unreadable: failure}[kind] })
+		if _, err := former.ReadTakeover(t.Context(), c, kit.Key{Namespace: ns, Name: rbdDriver}); !errors.Is(err, failure) {
+			t.Errorf("with unreadable %s the error is %v, want %v", unreadable, err, failure)
+		}
+	}
+}
+
+func TestOldAndNewPodsFollowTheMons(t *testing.T) {
+	f := withPlugin(t)
+	records := func(name, key string) (summary string) {
+		file := must(clusterconfig.Parse(get(f, configMap(name)).Data[key]))
+		for _, id := range file.IDs() {
+			record, _, err := file.Get(id)
+			f.check(err)
+			summary += fmt.Sprintf("%s/%s%v ", id, record.RBD.RadosNamespace, record.Monitors)
+		}
+		return summary
+	}
+	f.attachVolume("mounter: rbd-nbd")
+	f.create(`{apiVersion: csi.ceph.io/v1, kind: CephConnection, metadata: {name: rook-ceph, namespace: rook-ceph}, spec: {monitors: [b]}}`)
+	for _, name := range []string{ns, "new"} {
+		f.create(`{apiVersion: csi.ceph.io/v1, kind: ClientProfile, spec: {cephConnectionRef: {name: rook-ceph}},
+  metadata: {name: ` + name + `, namespace: rook-ceph, finalizers: [` + csiv1.ClientProfileFinalizer + `]}}`)
+	}
+	f.takeOver()
+	f.equal("the old pods' records", "rook-ceph/[b] by-hand/team[b] elsewhere/[192.0.2.1:6789] new/[b] ", records(former.PluginConfigMap, "csi-cluster-config-json"))
+
+	f.detachVolume()
+	f.takeOver()
+	f.patch(&csiv1.CephConnection{ObjectMeta: meta(ns)}, "spec: {monitors: [c]}")
+	f.takeOver()
+	f.equal("the new pods' records", "rook-ceph/[c] by-hand/team[c] elsewhere/[192.0.2.1:6789] new/[c] ", records("ceph-csi-config", "config.json"))
+}
+
+func TestCheckAndValuesOfRooksPlugins(t *testing.T) {
+	f := withPlugin(t)
+	f.attachVolume("mounter: rbd")
+	f.patch(configMap("rook-ceph-operator-config"),
+		`data: {CSI_LOG_LEVEL: "0", ROOK_CSI_ENABLE_RBD: "true", ROOK_CSIADDONS_IMAGE: a, CSI_CEPHFS_KERNEL_MOUNT_OPTIONS: ms_mode=crc}`)
+	values := func(chart string) string {
+		return fmt.Sprint(must(must(migrate.Read(t.Context(), f.Client, ns, true)).ValuesOf(chart)))
+	}
+	f.equal("workloads that restart", 2, len(f.report().Restarts))
+	f.expectText("the check", f.report().String(), "3 CSI_* and ROOK_CSI* keys")
+	f.expectText("the operator's values", values("rook-ceph"), "tag:v3.14.2", "cephFSKernelMountOptions:ms_mode=crc",
+		"checked:true csiServiceAccounts:[rook-csi-rbd-plugin-sa rook-csi-rbd-provisioner-sa]")
+	f.expectText("the drivers' values", values("ceph-csi-drivers"), "name:"+rbdDriver, "key:dedicated", "memory:512Mi", "cephfs:map[enabled:false]")
+	drivers := must(must(migrate.Read(t.Context(), f.Client, ns, true)).ValuesOf("ceph-csi-drivers"))
+	f.equal("what the chart says about them", "[]", fmt.Sprint(must(migrate.ValuesFiles{"ceph-csi-drivers": drivers}.Check(t.Context(), ns)).Values))
+
+	crd := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition"}}
+	crd.SetName("drivers.csi.ceph.io")
+	f.check(f.Client.Create(t.Context(), crd))
+	f.patch(crd, "status: {storedVersions: [v1alpha1, v1]}")
+	f.expectText("the check", f.report().String(), "stored v1alpha1")
+	f.expectText("the operator's values", values("rook-ceph"), "checked:false")
+}
+
+func TestAdoptedDriver(t *testing.T) {
+	f := newFixture(t, nil)
+	f.install("operator")
+	f.CSI()
+	f.attachVolume("mounter: rbd-nbd")
+	f.equal("the check passes while the node plugin stays", true, f.report().Ready)
+	f.patch(configMap(former.ChartImageSet), `data: {registrar: "registrar:v2"}`)
+	f.equal("the check passes if it restarts", false, f.report().Ready)
+
+	policy := &networkingv1.NetworkPolicy{ObjectMeta: meta(rbdDriver + "-ctrlplugin")}
+	f.reconcile()
+	f.equal("a new policy", "[Ingress]", fmt.Sprint(get(f, policy).Spec.PolicyTypes))
+	f.patch(policy, `spec: {policyTypes: [Ingress, Egress], egress: [{}]}`)
+	f.reconcile()
+	f.equal("a policy that allows egress", "[Ingress Egress]", fmt.Sprint(get(f, policy).Spec.PolicyTypes))
+}
