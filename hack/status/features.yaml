@@ -69,6 +69,9 @@
       readme: Adopting a running Rook cluster; an earlier version once by hand
     - name: Adoption takes no [unused disk](getting-started/migrate-from-rook.md#unused-disks) without consent
       tests: test/migrate/TestAdoptionTakesNoDisk
+    - name: "[Taking over the CSI pods](reference/csi-takeover.md) of Rook 1.14 to 1.19"
+      tests: TestCSITakeover
+      limits: RBD with the stand-in, in workloads modeled on Rook 1.17; the rest only in simulation
     - name: Operator updates without daemon restarts, the small node image
       tests: TestOperatorUpdate TestRelease
     - name: "[Rolling updates](operations/upgrading.md) and their revert"

@@ -38,7 +38,11 @@ func (d *driver) NodeStageVolume(ctx context.Context, r *csi.NodeStageVolumeRequ
 }
 
 func (d *driver) NodeUnstageVolume(ctx context.Context, r *csi.NodeUnstageVolumeRequest) (*csi.NodeUnstageVolumeResponse, error) {
-	return &csi.NodeUnstageVolumeResponse{}, d.backend.unmount(ctx, r.GetStagingTargetPath())
+	err := d.backend.unmount(ctx, r.GetStagingTargetPath())
+	if err == nil && d.node == kernelNode {
+		err = unmapImage(r.GetVolumeId())
+	}
+	return &csi.NodeUnstageVolumeResponse{}, err
 }
 
 func (d *driver) NodePublishVolume(_ context.Context, r *csi.NodePublishVolumeRequest) (*csi.NodePublishVolumeResponse, error) {

@@ -103,7 +103,7 @@ func runPlugin(ctx context.Context, flags map[string]string) error {
 	d := &driver{name: flags["drivername"], node: flags["nodeid"]}
 	switch flags["type"] {
 	case "rbd":
-		d.backend = &rbdBackend{}
+		d.backend = &rbdBackend{kernel: d.node == kernelNode}
 	case "cephfs":
 		d.backend = &cephfsBackend{}
 	default:

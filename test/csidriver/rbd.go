@@ -18,6 +18,8 @@ const tempSuffix = "-temp"
 // rbdBackend lays out images as ceph-csi does, but never flattens one. A snapshot is a clone of its volume
 // with one RBD snapshot, and a clone of a volume goes through the intermediate image NAME-temp.
 type rbdBackend struct {
+	// kernel selects krbd.
+	kernel  bool
 	exports sync.Map // staging path to a channel that closes when its export exits
 }
 

@@ -12,9 +12,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mount needs neither krbd nor NBD: it mounts a loop device over a FUSE file
+// mount needs neither krbd nor NBD on ordinary nodes: it mounts a loop device over a FUSE file
 // that librbd serves. Unmounting releases the device, which ends the export.
 func (b *rbdBackend) mount(ctx context.Context, r *csi.NodeStageVolumeRequest) error {
+	if b.kernel {
+		return mountWithKernel(r)
+	}
 	// ceph-csi inspects the image first, which leaves a connection in the node plugin.
 	if err := withHandle(volumePrefix, r.GetVolumeId(), r.GetSecrets(), func(c *cluster, h handle) error {
 		return c.withImage(h, func(*rbd.Image) error { return nil })
