@@ -95,6 +95,7 @@ nav:
       - reference/charts.md
       - reference/benchmarks.md
       - reference/csi-behavior.md
+      - reference/csi-takeover.md
       - reference/differences.md
       - reference/rook-manifests.md
       - reference/migration.md
