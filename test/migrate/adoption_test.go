@@ -34,14 +34,20 @@ var cephChanges = map[string]string{
 	"pin group_name=csi pin_setting=1 pin_type=distributed": "pinning is set again, to the same value",
 }
 
-// adopt starts the operator and checks that it replaces only the mgrs.
+// adopt starts the operator and checks that it replaces only the mgrs, and the CSI pods that Rook runs itself.
 func (f *fixture) adopt() {
 	f.T.Helper()
 	workloads, view := f.workloads(), f.clientView()
+	restarts := "mgr-a mgr-b"
+	if f.has(oldNodePlugin()) {
+		restarts = "csi-cephfsplugin csi-cephfsplugin-provisioner csi-rbdplugin csi-rbdplugin-provisioner mgr-a mgr-b " +
+			"rook-ceph.cephfs.csi.ceph.com-ctrlplugin rook-ceph.cephfs.csi.ceph.com-nodeplugin " + rbdDriver + "-ctrlplugin " + rbdDriver + "-nodeplugin"
+		delete(view, "ConfigMap rook-ceph/rook-ceph-csi-config csi-cluster-config-json") // see TestOldAndNewPodsFollowTheMons
+	}
 	f.ceph.takeChanges()
 	f.reconcile()
 	f.expectReady()
-	f.equal("restarted", "mgr-a mgr-b", f.restarted(workloads))
+	f.equal("restarted", restarts, f.restarted(workloads))
 	now := f.clientView()
 	for name, was := range view {
 		f.equal(name, was, now[name])

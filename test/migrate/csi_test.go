@@ -1,9 +1,12 @@
 package migrate
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -335,7 +338,9 @@ func TestCheckAndValuesOfRooksPlugins(t *testing.T) {
 		"checked:true csiServiceAccounts:[rook-csi-rbd-plugin-sa rook-csi-rbd-provisioner-sa]")
 	f.expectText("the drivers' values", values("ceph-csi-drivers"), "name:"+rbdDriver, "key:dedicated", "memory:512Mi", "cephfs:map[enabled:false]")
 	drivers := must(must(migrate.Read(t.Context(), f.Client, ns, true)).ValuesOf("ceph-csi-drivers"))
-	f.equal("what the chart says about them", "[]", fmt.Sprint(must(migrate.ValuesFiles{"ceph-csi-drivers": drivers}.Check(t.Context(), ns)).Values))
+	file := t.TempDir() + "/values.yaml"
+	f.check(os.WriteFile(file, must(yaml.Marshal(drivers)), 0o600))
+	f.equal("what the chart says about them", "[]", fmt.Sprint(must(must(migrate.ReadValues([]string{file})).Check(t.Context(), ns)).Values))
 
 	crd := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition"}}
 	crd.SetName("drivers.csi.ceph.io")
@@ -360,4 +365,35 @@ func TestAdoptedDriver(t *testing.T) {
 	f.patch(policy, `spec: {policyTypes: [Ingress, Egress], egress: [{}]}`)
 	f.reconcile()
 	f.equal("a policy that allows egress", "[Ingress Egress]", fmt.Sprint(get(f, policy).Spec.PolicyTypes))
+}
+
+// keptCSIAccounts returns the manifests that the operator's chart renders for the output of "migrate values".
+func (f *fixture) keptCSIAccounts() []string {
+	values := must(migrate.Read(f.T.Context(), f.Client, ns, true)).Values()
+	helm := exec.CommandContext(f.T.Context(), "../../hack/helm", "template", "../../deploy/charts/rook-ceph", "--namespace", ns, "--values=-",
+		"--set=crds.enabled=false,crds.csi=false", "--api-versions=ceph.rook.io/v1/CephCluster", "--show-only=templates/rook-csi.yaml")
+	helm.Stdin = bytes.NewReader(must(yaml.Marshal(values)))
+	var stderr strings.Builder
+	helm.Stderr = &stderr
+	out, err := helm.Output()
+	if err != nil {
+		f.T.Fatalf("want the chart to accept the values: %v\n%s", err, &stderr)
+	}
+	return strings.Split(string(out), "\n---\n")
+}
+
+func TestKernelMountOptionsOfTheOperator(t *testing.T) {
+	f := newFixture(t, nil)
+	f.Core("sdb")
+	f.File()
+	f.operatorSettings = map[string]string{"CSI_CEPHFS_KERNEL_MOUNT_OPTIONS": "noatime"}
+	for _, want := range []string{"noatime", "nowsync"} {
+		f.reconcile()
+		var got []string
+		for _, p := range list(f, &csiv1.ClientProfile{}) {
+			got = append(got, clusterconfig.MountOptions(p.Spec.CephFs.KernelMountOptions))
+		}
+		f.equal("the options of the cluster and its subvolume group", []string{want, want}, got)
+		f.patch(cluster(), "spec: {csi: {cephfs: {kernelMountOptions: nowsync}}}")
+	}
 }

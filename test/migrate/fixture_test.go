@@ -44,6 +44,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
@@ -81,6 +82,7 @@ type fixture struct {
 	now      time.Time
 	// allCSI runs every CSI controller, and not only that of the drivers. writeCSI includes those that write ceph-csi-config.
 	allCSI, writeCSI bool
+	operatorSettings map[string]string
 }
 
 // backend is the fake Ceph with its tools and gateways. It records their changes.
@@ -184,9 +186,11 @@ func (f *fixture) reconcile() {
 		w.Time = f.store.Clock
 	}
 	deps := controller.Deps{Env: w.Env, Random: operator.FixedRandom{}, Gateways: f.Gateway, Access: access.Reader{
-		Cache: inNamespace{w.Env.Client}, Live: f.operator, Settings: operator.DefaultSettings, Operator: pods.Operator{Namespace: ns, Image: "castellan:test", Version: "test"},
+		Cache: inNamespace{w.Env.Client}, Live: f.operator, Operator: pods.Operator{Namespace: ns, Image: "castellan:test", Version: "test"},
 		Dial: func(string, conn.Config) ceph.Commander { return f.ceph },
 	}}
+	parsed, _ := settings.Parse(f.operatorSettings)
+	deps.Access.Settings = func(context.Context) (settings.Settings, error) { return parsed, nil }
 	deps.Peers = func(cfg conn.Config) (ceph.Commander, func()) { return f.ceph.As(cfg.User, cfg.Key), func() {} }
 	// The package of the other CSI controllers tests their adoption.
 	drivers := slices.DeleteFunc(controller.CSI(deps, store.Direct(f.operator, f.operator), csi.Options{OperatorNamespace: ns, OperatorImage: "castellan:test"}),

@@ -73,12 +73,20 @@ func TestAdoptReleases(t *testing.T) {
 				testlevel.Slow(t)
 			}
 			f := ofRelease(t, o)
+			f.allCSI = true
+			f.writeCSI = true
+			f.CSI()
 			f.expectPodsRun()
 			if r := f.report(); !r.Ready {
 				t.Fatalf("want the check to pass:\n%s", r)
 			}
+			kept := f.keptCSIAccounts()
 			f.replaceRBAC()
+			for _, manifest := range kept {
+				f.create(manifest)
+			}
 			f.adopt()
+			f.expectTakenOver()
 			f.expectOwnPods("rook-ceph-mgr", f.Cluster.Spec.CephVersion.Image)
 
 			f.restartPods()

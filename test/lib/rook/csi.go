@@ -20,12 +20,18 @@ var pluginManifest string
 
 // CSI adds the drivers as the release runs them by default. Rook's operator and the mons must exist.
 func (b *Builder) CSI() {
+	b.object("rbac.authorization.k8s.io/v1 Role csi-leases", `rules: [{apiGroups: [coordination.k8s.io], resources: [leases], verbs: [update]}]`)
+	for _, account := range []string{"rook-csi-rbd-provisioner-sa", "rook-csi-cephfs-provisioner-sa", "ceph-csi-rbd-ctrlplugin-sa"} {
+		b.object("rbac.authorization.k8s.io/v1 RoleBinding "+account,
+			`roleRef: {kind: Role, name: csi-leases}, subjects: [{kind: ServiceAccount, namespace: $NS, name: %s}]`, account)
+	}
 	if b.Before(18) {
 		var endpoints corev1.ConfigMap
 		b.check(b.Client.Get(b.ctx(), client.ObjectKey{Namespace: b.ns(), Name: "rook-ceph-mon-endpoints"}, &endpoints))
 		b.PluginConfig(regexp.MustCompile(`[\d.]+:\d+`).FindAllString(endpoints.Data["data"], -1)...)
 		b.Plugin("rbd")
 		b.Plugin("cephfs")
+		b.Settle()
 		return
 	}
 	b.Driver("ceph-csi-")

@@ -14,6 +14,7 @@ import (
 
 // permissions holds, by the name of a container, the "verb resource" without which it exits.
 var permissions = map[string][]string{
+	"csi-provisioner":        {"update leases"},
 	"watch-active":           {"get configmaps", "get cephclusters", "update pods", "create services"},
 	"encryption-kms-get-kek": {"get cephclusters", "get secrets"},
 }
