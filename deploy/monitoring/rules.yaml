@@ -920,6 +920,21 @@ spec:
           namespace: rook-ceph
           severity: warning
           type: ceph_default
+      - alert: CastellanDrainStalled
+        annotations:
+          description: 'The drain of {{ $labels.hostname }} has waited for 30 minutes,
+            now for PodDisruptionBudget {{ $labels.budget }}: {{ $labels.reason }}. For
+            details, run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellandrainstalled
+          summary: 'The drain of {{ $labels.hostname }} has waited for 30 minutes, now
+            for PodDisruptionBudget {{ $labels.budget }}: {{ $labels.reason }}'
+        expr: max by (hostname, budget, reason) (last_over_time(castellan_drain_blocked{cluster_namespace="rook-ceph"}[2m]))
+          and on (hostname) count_over_time((max by (hostname) (last_over_time(castellan_drain_blocked{cluster_namespace="rook-ceph"}[2m])))[30m:1m])
+          >= 30
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
       - alert: CastellanMirrorLagHigh
         annotations:
           description: 'The mirror of {{ $labels.kind }} {{ $labels.name }} is {{ $value
@@ -990,14 +1005,14 @@ spec:
       - alert: CastellanRolloutStalled
         annotations:
           description: 'The rollout of {{ $labels.kind }} {{ $labels.name }} has not advanced
-            for {{ $value | humanizeDuration }}. For details, run: kubectl -n rook-ceph
-            describe {{ $labels.kind }} {{ $labels.name }}'
+            for {{ $value | humanizeDuration }}: {{ $labels.reason }}. For details, run:
+            kubectl -n rook-ceph describe {{ $labels.kind }} {{ $labels.name }}'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellanrolloutstalled
-          summary: The rollout of {{ $labels.kind }} {{ $labels.name }} has not advanced
-            for {{ $value | humanizeDuration }}
-        expr: time() - max by (kind, name) (max_over_time(castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph"}[1d]))
-          > 25 * 60 and on (kind, name) last_over_time(castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph"}[2m])
-        for: 5m
+          summary: 'The rollout of {{ $labels.kind }} {{ $labels.name }} has not advanced
+            for {{ $value | humanizeDuration }}: {{ $labels.reason }}'
+        expr: (time() - max by (kind, name) (max_over_time(castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph"}[1d]))
+          > 29 * 60) * on (kind, name) group_right () group by (kind, name, reason) (last_over_time(castellan_rollout_last_progress_timestamp_seconds{cluster_namespace="rook-ceph"}[2m]))
+        for: 1m
         labels:
           namespace: rook-ceph
           severity: warning
