@@ -251,7 +251,7 @@ subjects:
     name: rook-ceph-system
     namespace: rook-ceph # namespace:operator
 ---
-# Leader election, and replacing the CSI pods of an older Rook: with a Driver, and without their Leases.
+# Leader election, and replacing the CSI pods of an older Rook, whose Leases have to be released.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -265,7 +265,7 @@ metadata:
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
-    verbs: [get, create, update, delete]
+    verbs: [get, create, update, patch]
   - apiGroups: [csi.ceph.io]
     resources: [drivers]
     verbs: [create]

@@ -58,6 +58,10 @@ func (f *fixture) has(obj client.Object) bool {
 	return must(kube.Get(f.T.Context(), f.Client, client.ObjectKeyFromObject(obj), obj))
 }
 
+func (f *fixture) heldLeases() int {
+	return len(slices.DeleteFunc(list(f, &coordinationv1.Lease{}), func(l *coordinationv1.Lease) bool { return l.Spec.HolderIdentity == nil }))
+}
+
 func (f *fixture) expectText(what, got string, want ...string) {
 	f.T.Helper()
 	for _, text := range want {
@@ -84,7 +88,7 @@ func (f *fixture) takeoverWorld() *kittest.World {
 		switch oldRuns := f.has(oldNodePlugin()); {
 		case oldRuns && f.has(newNodePlugin()):
 			return errors.New("want one node plugin, and there are two")
-		case oldRuns && len(list(f, &coordinationv1.Lease{})) < 4:
+		case oldRuns && f.heldLeases() < 4:
 			return errors.New("want the Leases to stay while their holders run")
 		case !oldRuns && !f.has(configMap("ceph-csi-config")):
 			return errors.New("want the configuration to be copied before the old pods stop")
@@ -115,7 +119,7 @@ func (f *fixture) takeOver() {
 func (f *fixture) expectTakenOver() {
 	f.T.Helper()
 	f.equal("Rook's plugins", 0, len(must(former.ReadPlugins(f.T.Context(), f.Client, ns)).List))
-	f.equal("Leases of Rook's pods", 0, len(list(f, &coordinationv1.Lease{})))
+	f.equal("Leases of Rook's pods", 0, f.heldLeases())
 	f.equal("what the new node plugin lacks", "", f.Lacks(&get(f, newNodePlugin()).Spec.Template.Spec))
 }
 
@@ -191,10 +195,10 @@ func TestUsersDriverTakesOver(t *testing.T) {
 	f.expectTakenOver()
 	f.equal("the ServiceAccount", "mine", get(f, newNodePlugin()).Spec.Template.Spec.ServiceAccountName)
 
-	f.create(`{apiVersion: coordination.k8s.io/v1, kind: Lease, metadata: {name: rook-ceph-rbd-csi-ceph-com, namespace: rook-ceph}}`)
+	f.patch(&coordinationv1.Lease{ObjectMeta: meta("rook-ceph-rbd-csi-ceph-com")}, "spec: {holderIdentity: new}")
 	f.check(f.Client.Delete(t.Context(), newNodePlugin()))
 	f.takeOver()
-	f.equal("Leases of the new pods", 1, len(list(f, &coordinationv1.Lease{})))
+	f.equal("Leases of the new pods", 1, f.heldLeases())
 }
 
 func TestCephCSIOfTheSameNameIsLeftAlone(t *testing.T) {
@@ -218,7 +222,7 @@ func TestTakeoverWaitsForTheOldPods(t *testing.T) {
 	f.now = get(f, pod).DeletionTimestamp.Add(-time.Hour)
 	f.takeOver()
 	f.equal("a new plugin beside a stopping pod", false, f.has(newNodePlugin()))
-	f.equal("Leases", 4, len(list(f, &coordinationv1.Lease{})))
+	f.equal("Leases", 4, f.heldLeases())
 
 	f.now = f.now.Add(time.Hour + time.Minute)
 	f.takeOver()

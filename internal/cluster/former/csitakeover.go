@@ -34,8 +34,8 @@ type Takeover struct {
 	Objects []kit.Object
 	// Pods have to end.
 	Pods []corev1.Pod
-	// Leases are to be deleted then. Stopped sidecars keep them, so new ones would wait until they expire.
-	Leases []kit.Object
+	// Leases are to be released then. Stopped sidecars keep them, so new ones would wait until they expire.
+	Leases []*coordinationv1.Lease
 }
 
 // Blocker is an object because of which a plugin's pods must not stop.
@@ -114,16 +114,16 @@ func readPluginPods(ctx context.Context, live client.Reader, driver kit.Key) ([]
 	return pods, nil
 }
 
-// readLeases returns the Leases of the provisioner, attacher, resizer, snapshotter and csi-addons sidecars.
-func readLeases(ctx context.Context, live client.Reader, driver kit.Key) ([]kit.Object, error) {
+// readLeases returns the held Leases of the provisioner, attacher, resizer, snapshotter and csi-addons sidecars.
+func readLeases(ctx context.Context, live client.Reader, driver kit.Key) ([]*coordinationv1.Lease, error) {
 	base := strings.ReplaceAll(driver.Name, ".", "-")
-	var leases []kit.Object
+	var leases []*coordinationv1.Lease
 	for _, format := range []string{"%s", "external-attacher-leader-%s", "external-resizer-%s", "external-snapshotter-leader-%s", "%s-csi-addons"} {
 		lease, err := kube.Lookup[coordinationv1.Lease](ctx, live, kit.Key{Namespace: driver.Namespace, Name: fmt.Sprintf(format, base)})
 		if err != nil {
 			return nil, err
 		}
-		if lease != nil {
+		if lease != nil && lease.Spec.HolderIdentity != nil {
 			leases = append(leases, lease)
 		}
 	}

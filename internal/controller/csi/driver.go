@@ -358,7 +358,7 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 		p.Phase, status.Status.Message = "Failed", p.Wait.Message
 		return p
 	}
-	p.Delete, p.Wait = s.planTakeover()
+	p.Do, p.Wait = s.planTakeover()
 	if p.Wait != nil {
 		status.Status.Message = p.Wait.Message
 		return p

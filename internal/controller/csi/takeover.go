@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/source"
@@ -95,11 +96,12 @@ func (s driverState) registered() bool {
 }
 
 // planTakeover returns the next step in replacing Rook's pods. The wait is nil once the Driver's may start.
-func (s driverState) planTakeover() ([]kit.Object, *kit.Wait) {
+func (s driverState) planTakeover() ([]kit.Action, *kit.Wait) {
 	step := func(message string) *kit.Wait {
 		return &kit.Wait{Reason: ReasonTakingOver, Message: message, For: time.Second}
 	}
 	ownPodsMayLead := s.deployment != nil || s.registered()
+	var actions []kit.Action
 	switch t := s.takeover; {
 	case t == nil:
 		return nil, nil
@@ -111,11 +113,17 @@ func (s driverState) planTakeover() ([]kit.Object, *kit.Wait) {
 		wait.For = prerequisitePoll
 		return nil, wait
 	case len(t.Objects) > 0:
-		return t.Objects, step("stopping Rook's pods")
+		for _, obj := range t.Objects {
+			actions = append(actions, kit.Delete{Object: obj})
+		}
+		return actions, step("stopping Rook's pods")
 	case len(t.Pods) > 0:
 		return nil, step("Rook's pod " + t.Pods[0].Name + " is still stopping")
 	case len(t.Leases) > 0 && !ownPodsMayLead:
-		return t.Leases, step("releasing the Leases of Rook's pods")
+		for _, lease := range t.Leases {
+			actions = append(actions, kit.Edit("releasing "+kit.Name(lease), lease, func(l *coordinationv1.Lease) { l.Spec.HolderIdentity = nil }))
+		}
+		return actions, step("releasing the Leases of Rook's pods")
 	}
 	return nil, nil
 }

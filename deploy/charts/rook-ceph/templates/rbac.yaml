@@ -149,7 +149,7 @@ rules:
     resources: [events]
     verbs: [create, patch]
 ---
-# Leader election, and replacing the CSI pods of an older Rook: with a Driver, and without their Leases.
+# Leader election, and replacing the CSI pods of an older Rook, whose Leases have to be released.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -159,7 +159,7 @@ metadata:
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
-    verbs: [get, create, update, delete]
+    verbs: [get, create, update, patch]
   - apiGroups: [csi.ceph.io]
     resources: [drivers]
     verbs: [create]
