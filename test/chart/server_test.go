@@ -23,6 +23,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/plugin/migrate"
 	"github.com/castellan-storage/castellan/internal/testing/envtestx"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
@@ -212,7 +213,7 @@ func (a api) migrateCheck(t *testing.T, values string) migrate.ValuesReport {
 	must(t, a.Create(t.Context(), former))
 	defer func() { must(t, a.Delete(t.Context(), former)) }()
 	s := runtime.NewScheme()
-	must(t, errors.Join(scheme.AddToScheme(s), cephv1.AddToScheme(s), csiv1.AddToScheme(s)))
+	must(t, errors.Join(scheme.AddToScheme(s), cephv1.AddToScheme(s), csiv1.AddToScheme(s), bucketv1alpha1.AddToScheme(s)))
 	c := server.Client(t, s)
 	in, err := migrate.Read(t.Context(), c, a.namespace, true)
 	must(t, err)
