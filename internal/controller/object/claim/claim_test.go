@@ -322,8 +322,7 @@ func TestProvisionerNames(t *testing.T) {
 		{"rook-ceph.ceph.rook.io/bucket", "ROOK_OBC_PROVISIONER_NAME_PREFIX", "acme", false},
 		{"acme.ceph.rook.io/bucket", "ROOK_OBC_PROVISIONER_NAME_PREFIX", "acme", true},
 		{"ceph.rook.io/bucket", "ROOK_OBC_WATCH_OPERATOR_NAMESPACE", "false", true},
-		{provisioner: "ceph.rook.io/bucket", ours: true},
-		{"ceph.rook.io/bucket", "ROOK_OBC_PROVISIONER_NAME_PREFIX", "acme", false},
+		{provisioner: "ceph.rook.io/bucket"},
 		{provisioner: "unwatched.ceph.rook.io/bucket"},
 		{provisioner: "noobaa.io/obc"},
 	} {
@@ -338,6 +337,14 @@ func TestProvisionerNames(t *testing.T) {
 			f.Play(t, remove(class), remove(obc), shows(obc, bucketv1alpha1.Finalizer, "!conditions"), objectstoretest.Untouched())
 		})
 	}
+}
+
+func TestEarlyProvisionerName(t *testing.T) {
+	class := newClass("early")
+	class.Provisioner = "ceph.rook.io/bucket"
+	class.Parameters["objectStoreNamespace"] = childtest.Namespace
+	obc := newClaim("app", "early", "photos")
+	fixture(t).Play(t, create(class), create(obc), bound(obc))
 }
 
 // boundByRook creates the objects of a claim as Rook leaves them. The user's key is ROOK.
