@@ -2,7 +2,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   annotations:
-    castellan.ceph.io/pod-settings: 8557b420eee7d8228848095530831484
+    castellan.ceph.io/pod-settings: 1f2cfa683489aa70b93f37384cf8388e
     castellan.ceph.io/request: 237ecb2eb3d5db5d
   labels:
     app: rook-ceph-cleanup

@@ -3,7 +3,7 @@ kind: Job
 metadata:
   annotations:
     castellan.ceph.io/image: quay.io/ceph/ceph:v20.2.5
-    castellan.ceph.io/pod-settings: d98273cd205f1594f3ec7690063510eb
+    castellan.ceph.io/pod-settings: 021016a37a62fc9c27044cc0b421b1a4
   labels:
     app: rook-ceph-image-facts
     rook_cluster: rook-ceph
