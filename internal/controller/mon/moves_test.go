@@ -176,7 +176,7 @@ func TestCanaryNeverTakesAMonsPlace(t *testing.T) {
 
 func TestResumedMonIsRememberedUntilAnEdit(t *testing.T) {
 	f := placeMons(t, "", "123")
-	observed := f.observe("")
+	observed := f.observe(onPVCs)
 	observed.set("a", func(m *plan.Mon) { m.VacatedAt = observed.Now })
 	var p kit.Plan
 	start(f.cl, *observed, plan.Action{IDs: []string{"a"}}, &p)

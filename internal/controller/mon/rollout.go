@@ -91,6 +91,9 @@ func (s *Observed) desired(cl *cephv1.CephCluster, id string) *appsv1.Deployment
 			d.Annotations[a] = v
 		}
 	}
+	if s.Misfits[id].cause() == "" {
+		delete(d.Annotations, names.MonResumedAnnotation) // it only delays a move
+	}
 	if s.Misfits[id].adopted {
 		d.Annotations[names.MonAdoptedSpecAnnotation] = s.fitHash(cl, id)
 	}
