@@ -326,7 +326,7 @@ func (r *fromBackup) addNotes(store *restore.Store) {
 		return !slices.Contains([]string{"", kms.Secrets}, s.GetLabels()[names.KMSLabel])
 	}
 	if slices.ContainsFunc(a.OfKind("Secret"), inKMS) {
-		r.note("Keys in the KMS are not rotated or deleted until you take ownership of them: see the condition %s.", names.ConditionEncryptionKeysOwned)
+		r.note("Keys in the KMS are not rotated until you take ownership of them: see the condition %s.", names.ConditionEncryptionKeysOwned)
 	}
 	if len(a.OfKind("CephObjectStoreAccount")) > 0 {
 		r.note("Each CephObjectStoreAccount gets a new root user, which is named after the resource's UID. The old one remains.")

@@ -13,7 +13,7 @@ import (
 )
 
 // Keys returns the keys that a Secret's data leads to, by wire.CurrentKey and wire.NextKey. There
-// is at least one.
+// is at least one. Those of Record.Later are named wire.NextKey with a hyphen and a number.
 func Keys(ctx context.Context, dial kms.Dial, data map[string][]byte) (map[string]string, error) {
 	r, err := Parse(data)
 	if err != nil {
@@ -41,6 +41,10 @@ func Keys(ctx context.Context, dial kms.Dial, data map[string][]byte) (map[strin
 	}
 	if len(keys) == 0 {
 		return nil, failed(kms.ErrNotFound)
+	}
+	later, _, _ := r.Later(ctx, store) // a credential that is limited to the current key must still start the OSD
+	for i, key := range later {
+		keys[fmt.Sprintf("%s-%d", wire.NextKey, i)] = key
 	}
 	return keys, nil
 }

@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"time"
 
@@ -129,13 +128,13 @@ func move(ctx context.Context, t *transaction) error {
 	return err
 }
 
-// nameNext begins a rotation. The name has a random part because a clone of the cluster has the same schedule.
-func nameNext(_ context.Context, t *transaction) error {
-	suffix := make([]byte, 4)
-	if _, err := io.ReadFull(t.random, suffix); err != nil {
+// nameNext begins a rotation. It skips the names that are taken, whose keys may have been revoked.
+func nameNext(ctx context.Context, t *transaction) error {
+	_, unused, err := t.record.Later(ctx, t.store)
+	if err != nil {
 		return err
 	}
-	t.record.Next = &kms.Ref{Name: fmt.Sprintf("%s-%d-%x", t.pvc, t.now.Unix(), suffix)}
+	t.record.Next = &unused
 	t.record.Since = t.now.UTC()
 	delete(t.secret.Data, osdkey.NextField)
 	return nil

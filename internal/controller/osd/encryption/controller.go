@@ -83,6 +83,8 @@ type key struct {
 	// the spec, or nil if they are the same or invalid.
 	Stored reading
 	Moved  *reading
+	// Outdated means that the volumes have rejected the recorded key, and that the KMS has a later one.
+	Outdated bool
 	// Proposed is the moved record as JSON if a Job has to test it before pods depend on it.
 	Proposed []byte
 }

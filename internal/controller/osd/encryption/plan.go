@@ -305,6 +305,9 @@ func (p *planner) next(k *key) kit.Action {
 	labelled := p.change(k, r, "labelling", nil)
 	test, passed := p.test(k)
 	switch discarded := osdkey.Discarded(k.Secret); {
+	case k.rookPod() && r.Current.ID == "" && r.Current.Name != k.PVC:
+		r.Current.Name = k.PVC // after a rollback, Rook has read and rotated the key there
+		return p.change(k, r, "returning to Rook's name for", storeCurrent)
 	case readable && k.unverified() && r.Next == nil:
 		return p.change(k, r, "recording", storeCurrent)
 	case k.Moved != nil && k.Moved.Reason == "" && passed:
@@ -326,6 +329,8 @@ func (p *planner) next(k *key) kit.Action {
 	case r.New && k.inUse() && k.Stored.Reason == reasonNotFound && p.followsSpec(k):
 		return p.change(k, r, "generating", storeCurrent)
 	case p.rookRotates(k):
+	case k.Outdated:
+		return p.change(k, r, "trying the successor of", advance)
 	default:
 		if step := p.checkVolumes(k); step != nil || !readable {
 			return step

@@ -160,6 +160,10 @@ func (c *Controller) readKeys(ctx context.Context, o *Observed) {
 			continue
 		}
 		k.Record, k.Stored = &r, read("stored ", k.Secret, r)
+		if r.KMS.Provider() != kms.Secrets && k.recordedKeyRejected() {
+			later := osdkey.Record{KMS: r.KMS, Current: osdkey.After(r.Current), New: true}
+			k.Outdated = read("later "+k.PVC, &corev1.Secret{}, later).Reason == ""
+		}
 		// A rotation ends with the provider that it began with.
 		if o.Invalid == "" && !r.KMS.Equal(o.Desired) && (r.KMS.Provider() == o.Desired.Provider() || r.Next == nil) {
 			k.Moved = new(read("moved ", k.Secret, k.movedTo(o.Desired)))

@@ -33,6 +33,18 @@ func (k *key) rejected() bool {
 	return k.Stored.Current != "" && k.Secret.Annotations[names.KeyRejectedAnnotation] != ""
 }
 
+// recordedKeyRejected reports whether the latest check rejected the very key that is recorded and stored.
+func (k *key) recordedKeyRejected() bool {
+	return k.rejected() && k.Stored.Reason == "" && k.Secret.Annotations[names.KeyRejectedAnnotation] == k.Stored.Current
+}
+
+// advance moves an outdated record on by one key, which counts as rejected until it is checked. It must not skip
+// any: the newest may be a clone's, and pods try no key before the current one.
+func advance(ctx context.Context, t *transaction) error {
+	t.record = osdkey.Record{KMS: t.record.KMS, Current: osdkey.After(t.record.Current), Since: t.record.Since, Rotated: t.now.UTC()}
+	return storeCurrent(ctx, t)
+}
+
 // checkJobName returns the name of the Job that checks the stored key, or "" if no check is due. Each
 // check has its own, so that no result counts twice.
 func (k *key) checkJobName(now time.Time) string {

@@ -164,8 +164,13 @@ func (h Host) unlock(ctx context.Context, v Volume) error {
 	return h.cryptsetup(ctx, "open", device, v.Mapping(), "--disable-keyring", "--allow-discards", "--key-file", key)
 }
 
+// acceptedKey also tries the keys of later rotations, which the Secret of an old backup does not name.
 func (h Host) acceptedKey(ctx context.Context, device string) (file string, err error) {
-	for _, key := range []string{wire.CurrentKey, wire.NextKey} {
+	later, err := fs.Glob(os.DirFS(h.keyFile("")), wire.NextKey+"-*")
+	if err != nil {
+		return "", err
+	}
+	for _, key := range append([]string{wire.CurrentKey, wire.NextKey}, later...) {
 		if ok, err := h.accepts(ctx, device, key); ok || err != nil {
 			return h.keyFile(key), err
 		}

@@ -131,6 +131,17 @@ func TestRotateInterruptedAfterEveryWrite(t *testing.T) {
 	}
 }
 
+func TestKeysOfLaterRotationsAreTried(t *testing.T) {
+	f := formatted(t)
+	f.write(wire.LUKSKeyDir+"/"+wire.CurrentKey, "revoked")
+	f.write(wire.LUKSKeyDir+"/"+wire.NextKey+"-0", "also revoked")
+	f.write(wire.LUKSKeyDir+"/"+wire.NextKey+"-1", key0)
+	got, err := f.acceptedKey(t.Context(), f.Root+f.volumes[0].Path)
+	if want := f.keyFile(wire.NextKey + "-1"); err != nil || got != want {
+		t.Errorf("got %q, %v, want %q", got, err, want)
+	}
+}
+
 func TestRotateAfterARestore(t *testing.T) {
 	f := formatted(t)
 	f.ok(f.rotate(f.Host, key0, "1"))

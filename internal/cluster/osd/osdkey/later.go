@@ -1,0 +1,48 @@
+package osdkey
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+
+	"github.com/castellan-storage/castellan/internal/kms"
+)
+
+// maxLaterKeys is more than ten years of rotations.
+const maxLaterKeys = 2000
+
+var numberedName = regexp.MustCompile(`^(.+)-key([0-9]{1,9})$`)
+
+// After returns the key that follows another. Rotated keys are numbered without gaps, so that the Secret of any
+// backup, or the name of the PVC alone, leads to all later ones.
+func After(ref kms.Ref) kms.Ref {
+	m := numberedName.FindStringSubmatch(ref.Name)
+	if m == nil {
+		return kms.Ref{Name: ref.Name + "-key2"}
+	}
+	n, _ := strconv.Atoi(m[2]) // the pattern admits only numbers
+	return kms.Ref{Name: fmt.Sprintf("%s-key%d", m[1], n+1)}
+}
+
+// Later returns the keys that a KMS has after the current one, as far as it gets, and the first unused name.
+// They are from rotations that the record has missed, or from those of a clone.
+func (r Record) Later(ctx context.Context, store kms.Store) (keys []string, unused kms.Ref, _ error) {
+	ref := After(r.Current)
+	if r.KMS.Provider() == kms.Secrets {
+		return nil, ref, nil
+	}
+	for range maxLaterKeys {
+		key, _, err := store.Get(ctx, ref)
+		if errors.Is(err, kms.ErrNotFound) {
+			return keys, ref, nil
+		}
+		if err != nil {
+			return keys, unused, err
+		}
+		keys = append(keys, key)
+		ref = After(ref)
+	}
+	return keys, unused, fmt.Errorf("at least %d keys follow %s", maxLaterKeys, r.Current.Name)
+}
