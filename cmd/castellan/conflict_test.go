@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -145,4 +147,52 @@ func TestStandsByForARookThatIsTooOld(t *testing.T) {
 			t.Errorf("%s: %d controllers run (%v), want %d, including the one that reports conflicts", version, len(run), err, want)
 		}
 	}
+}
+
+func TestUnadoptableClusterStopsNoRunningOne(t *testing.T) {
+	store, err := kittest.NewStore(scheme())
+	if err != nil {
+		t.Fatal(err)
+	}
+	mon := func(namespace, label, value string) *appsv1.Deployment {
+		labels := map[string]string{"app": "rook-ceph-mon", label: value}
+		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "rook-ceph-mon-a", Labels: labels}}
+		if err := store.Client().Create(t.Context(), d); err != nil {
+			t.Fatal(err)
+		}
+		return d
+	}
+	running := mon("storage", names.OwnedLabel, "true")
+	stale := mon("tenant", former.VersionLabel, "v1.9.0")
+	controller := entry{group: groupCeph}
+	controller.Primary = &cephv1.CephCluster{}
+	p := &process{live: store.Client(), operator: pods.Operator{Namespace: "storage"}}
+
+	synctest.Test(t, func(t *testing.T) {
+		restarted := make(chan struct{})
+		run, err := p.unlessConflict(t.Context(), scope{namespaces: []string{"storage", "tenant"}}, []entry{controller}, func() { close(restarted) })
+		if err != nil || len(run) != 2 {
+			t.Fatalf("%d controllers run (%v), want 2, including the one that reports conflicts", len(run), err)
+		}
+		gate := run[1].Options.Gate
+		if plan := gate(running); plan != nil {
+			t.Errorf("the running cluster gets %+v, want it reconciled", plan)
+		}
+		if plan := gate(stale); plan == nil || !strings.Contains(plan.Wait.Message, "Rook 1.9 is too old") {
+			t.Errorf("the old cluster gets %+v, want a wait that names its release", plan)
+		}
+		select {
+		case <-restarted:
+			t.Fatal("the manager restarted, want it to run while nothing changes")
+		case <-time.After(time.Minute):
+		}
+		if err := store.Client().Delete(t.Context(), stale); err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case <-restarted:
+		case <-time.After(time.Minute):
+			t.Error("the refusal outlived its Deployment, want the manager restarted")
+		}
+	})
 }

@@ -16,6 +16,9 @@ import (
 // Reason is that of names.ConditionOperatorConflict.
 const Reason = "FormerOperatorRunning"
 
+// ReasonUnadoptable means that the cluster's release of Rook or Ceph cannot be adopted.
+const ReasonUnadoptable = "Unadoptable"
+
 // Define returns the controller for the objects of one kind. An empty message removes the condition.
 func Define(kind kit.Object, message string) kit.Definition {
 	return kit.Define(controller{kind, message}, kit.Options{
