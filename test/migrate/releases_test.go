@@ -254,6 +254,12 @@ func TestCheckReleases(t *testing.T) {
 			label("mon-c", "rook-version: v1.9.0")
 			f.patch(daemon("mon-c"), `status: {readyReplicas: 0}`)
 		}},
+		"all mons stayed behind": {func() {
+			label("mon", "rook-version: v1.9.0")
+			for _, id := range []string{"a", "b", "c"} {
+				f.patch(daemon("mon-"+id), `status: {readyReplicas: 0}`)
+			}
+		}, true, true, "Rook 1.9 is too old"},
 		"Ceph 17": {func() {
 			label("", "ceph-version: 17.2.7-0")
 			f.patch(cluster(), `status: {version: {version: 17.2.7-0}}`)

@@ -79,6 +79,7 @@ func (in *Installation) Check() Report {
 		checkStatus(cl, &r.Unfinished)
 		in.checkDaemons(cl, &r)
 	}
+	in.checkAdoptable(&r.Unsupported)
 	in.checkRefusals(&r.Unsupported)
 	for _, d := range all[*csiv1.Driver](in, "") {
 		in.checkDriver(d, &r)

@@ -38,6 +38,8 @@ type Installation struct {
 	// given holds the values that the user has passed for each chart.
 	given map[chart]object
 	csi   csiState
+	// unadoptable holds, by namespace, why the operator would refuse its mons, or "".
+	unadoptable map[string]string
 }
 
 // Read reads the installation whose operator is in namespace or, unless explicit is set, the only
@@ -78,6 +80,12 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 	}
 	for _, namespace := range in.otherNamespaces("CephCluster", "Driver") {
 		if err := in.readNamespace(ctx, c, namespace); err != nil {
+			return nil, err
+		}
+	}
+	in.unadoptable = map[string]string{}
+	for _, namespace := range managed {
+		if in.unadoptable[namespace], err = former.Unadoptable(ctx, c, namespace); err != nil {
 			return nil, err
 		}
 	}

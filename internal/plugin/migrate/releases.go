@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -62,6 +63,17 @@ func (in *Installation) checkRelease(r *Report) {
 		if own := former.ReleaseOf(d); own.Before(running) && d.Status.ReadyReplicas > 0 {
 			r.Unfinished.add(d, true, "Rook has not updated it from %s to %s; let Rook finish, or remove its label %s if Rook skips it",
 				own, running, former.VersionLabel)
+		}
+	}
+}
+
+// checkAdoptable adds the operator's own refusals that f lacks, such as that of a cluster which was stopped long ago.
+func (in *Installation) checkAdoptable(f *findings) {
+	for _, namespace := range slices.Sorted(maps.Keys(in.unadoptable)) {
+		why := in.unadoptable[namespace]
+		reported := slices.ContainsFunc(*f, func(have Finding) bool { return have.Blocking && strings.Contains(have.Message, why) })
+		if why != "" && !reported {
+			*f = append(*f, Finding{Object: "the mon Deployments in namespace " + namespace, Blocking: true, Message: why})
 		}
 	}
 }
