@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/util/sets"
+
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -33,12 +35,22 @@ func (s *State) observeIsolated(context.Context, Group) error {
 	working := len(s.where((*member).soaked))
 	lost := s.where((*member).lost)
 	failed := filter(lost, func(m *member) bool { return !m.away && (m.failing() || m.crashed || m.overdue) })
-	few := len(failed) <= 1+working/workingPerFailure
+	// A template can also take down nodes, for example by exhausting their memory.
+	failedNodes := sets.New[string]()
 	for _, m := range lost {
-		if working > 0 || m.templateProven {
-			m.isolated = m.away || few
-		} else { // one other canary stands in for one whose node has gone
+		if m.failedNode != "" {
+			failedNodes.Insert(m.failedNode)
+		}
+	}
+	tolerated := 1 + working/workingPerFailure
+	for _, m := range lost {
+		switch {
+		case working == 0 && !m.templateProven: // one other canary stands in for one whose node has gone
 			m.isolated = m.away && len(lost) == 1 && s.failure.record == nil
+		case m.away:
+			m.isolated = len(failedNodes) <= tolerated
+		default:
+			m.isolated = len(failed) <= tolerated
 		}
 	}
 	return nil

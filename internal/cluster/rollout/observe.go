@@ -216,6 +216,7 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 			podsOf[m] = append(podsOf[m], list.Items[i])
 		}
 	}
+	cordoned := map[string]bool{}
 	for _, m := range unready {
 		host := m.want().Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
 		if _, known := available[host]; !known {
@@ -224,17 +225,23 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 				return err
 			}
 			available[host] = slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool { return kube.NodeReady(&n) && !n.Spec.Unschedulable })
+			cordoned[host] = slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool { return n.Spec.Unschedulable })
 		}
 		if m.problem = diagnose.Deployment(m.Live, podsOf[m]); !available[host] {
 			m.away, m.problem = true, "node "+host+" is cordoned or not ready"
 		}
 		portable := host == "" && s.kind == names.OSD
 		if portable && len(podsOf[m]) == 1 && podsOf[m][0].Spec.NodeName != "" {
-			node, err := kube.Lookup[corev1.Node](ctx, cache, client.ObjectKey{Name: podsOf[m][0].Spec.NodeName})
+			host = podsOf[m][0].Spec.NodeName
+			node, err := kube.Lookup[corev1.Node](ctx, cache, client.ObjectKey{Name: host})
 			if err != nil {
 				return err
 			}
 			m.away = node == nil || !kube.NodeReady(node)
+			cordoned[host] = node != nil && node.Spec.Unschedulable
+		}
+		if m.away && !cordoned[host] {
+			m.failedNode = host
 		}
 		m.starting = !m.away && Starting(m.Live, podsOf[m], s.now) > 0
 		if m.starting {

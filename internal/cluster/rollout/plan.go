@@ -70,6 +70,8 @@ type member struct {
 	young, crashed, cordoned bool
 	// problem is why the pod does not run, or "" if it runs or is just starting.
 	problem, domain string
+	// failedNode names the node if the daemon is away, and no cordon explains that.
+	failedNode string
 	// step is the number of the batch that last restarted the daemon, or 0.
 	step int
 }

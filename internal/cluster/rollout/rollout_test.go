@@ -156,6 +156,20 @@ func TestSeveralFailuresAfterComingBackHoldTheRollout(t *testing.T) {
 	}
 }
 
+func TestSeveralFailedNodesHoldTheRollout(t *testing.T) {
+	w := newWorld(t, names.OSD, "a0 b0 b1 c0 d0")
+	w.refused["d0"] = true
+	w.setImage("v2")
+	w.expect("a0 b0+b1 c0", "4 of 5")
+	w.MayStop = nil // Ceph has recovered
+	w.off["b"] = true
+	w.off["c"] = true
+	w.now = w.now.Add(time.Hour)
+	w.expect("", ReasonNotRecovered)
+	w.off["c"] = false
+	w.expect("d0", "")
+}
+
 func TestSoakedCanaryIsDone(t *testing.T) {
 	for _, image := range []string{"v2", "v3"} {
 		w := newWorld(t, names.OSD, "a b")
