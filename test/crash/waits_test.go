@@ -118,6 +118,13 @@ func TestHungMgrIsFailedOver(t *testing.T) {
 	s.ceph.BootMgr("a")
 	s.passMinutes(1)
 	s.expect("failovers with a standby", s.effectsWith(failover), 2)
+
+	s.operator.Advance(time.Hour)
+	s.passMinutes(7)
+	s.expect("failovers once each mgr has been tried", s.effectsWith(failover), 2)
+	s.operator.Advance(24 * time.Hour)
+	s.passMinutes(1)
+	s.expect("failovers a day later", s.effectsWith(failover), 3)
 }
 
 func TestHungMDSIsRestarted(t *testing.T) {

@@ -28,6 +28,8 @@ const (
 	failOverAfter = 5 * time.Minute
 	// failOverInterval limits the harm if the fault is in the operator's network, or in every mgr.
 	failOverInterval = 30 * time.Minute
+	// sameMgrInterval keeps such a fault from passing the role back and forth once each mgr has been tried.
+	sameMgrInterval = 24 * time.Hour
 )
 
 // Watchdog fails over an active mgr that sends beacons to the mons but answers no command. It is apart from
@@ -110,7 +112,11 @@ func (w *Watchdog) podToFailOver(ctx context.Context, namespace, id string) (pod
 	for i := range list.Items {
 		p := &list.Items[i]
 		last, _ := time.Parse(time.RFC3339, p.Annotations[names.FailedOverAnnotation])
-		if kit.Now(ctx).Sub(last).Abs() < failOverInterval {
+		interval := failOverInterval
+		if p.Labels["mgr"] == id {
+			interval = sameMgrInterval
+		}
+		if kit.Now(ctx).Sub(last).Abs() < interval {
 			return nil, nil
 		}
 		if p.Labels["mgr"] == id && p.Status.Phase == corev1.PodRunning {
@@ -138,7 +144,7 @@ func (*Watchdog) Plan(cl *cephv1.CephCluster, probe Probe) kit.Plan {
 	}
 	outlook := "there is no standby"
 	if probe.HasStandby {
-		outlook = fmt.Sprintf("a failover is due after %v, and at most every %v", failOverAfter, failOverInterval)
+		outlook = fmt.Sprintf("a failover is due after %v, at most every %v, and once a day for each mgr", failOverAfter, failOverInterval)
 	}
 	p.Conditions[0] = kit.Condition{
 		Type: names.ConditionMgrUnresponsive, Status: metav1.ConditionTrue, Reason: "MgrUnresponsive",
