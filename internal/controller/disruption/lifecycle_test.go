@@ -435,6 +435,20 @@ func TestNoOutCoversTheWholeNode(t *testing.T) {
 	}
 }
 
+func TestExpiredDrainYieldsToTheNext(t *testing.T) {
+	for _, c := range []struct {
+		draining string
+		flagged  bool
+		want     string
+	}{{"a", false, "[]"}, {"b", false, "[setting noout of b]"}, {"b", true, "[clearing noout of a]"}} {
+		observed := Observed{Now: kittest.Epoch().Add(time.Hour), Drain: drain{Domain: "a", Since: kittest.Epoch(), NoOut: c.flagged}}
+		e := budget.Evictions{Down: []string{"a", "b"}, Draining: []string{c.draining}, NoOut: map[string]bool{"a": c.flagged}}
+		if p := planDrain(&cephv1.CephCluster{}, observed, e); fmt.Sprint(p.Do) != c.want {
+			t.Errorf("draining %s: actions = %v, want %s", c.draining, p.Do, c.want)
+		}
+	}
+}
+
 func TestReportNamesHoldersAndWaiters(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Status.Conditions = []cephv1.Condition{{Type: "OSDReady", Reason: budget.ReasonHeld}, {Type: "MonReady", Reason: "RollingOut"}}

@@ -106,8 +106,12 @@ func planDrain(cl *cephv1.CephCluster, observed Observed, e budget.Evictions) (p
 		}
 	}
 	late := observed.Now.Sub(d.Since) >= cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
+	// An OSD that never returns must not keep the flag from later drains.
+	recorded := func(domain string) bool { return slices.Contains(strings.Fields(d.Domain), domain) }
+	superseded := late && !d.NoOut && !slices.ContainsFunc(e.Draining, recorded)
+	vacant := d.Domain == "" || superseded
 	switch {
-	case d.Domain == "" && len(e.Draining) > 0:
+	case vacant && len(e.Draining) > 0:
 		// An existing flag is somebody else's.
 		d = drain{Domain: e.Draining[0], Since: observed.Now, NoOut: !e.NoOut[e.Draining[0]]}
 		if d.NoOut {
