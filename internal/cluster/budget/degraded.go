@@ -16,9 +16,12 @@ import (
 // pool that is undersized for good, then holds only those.
 
 // locateDegraded sets daemon.needed, and what follows from the PGs for the OSDs that are down.
-func (s *State) locateDegraded(ctx context.Context) error {
+func (s *State) locateDegraded(ctx context.Context, stat pg.Stat) error {
 	if err := s.findUnreportedStarts(ctx); err != nil {
 		return err
+	}
+	if s.recoveryHoldsAll(stat) {
+		return nil
 	}
 	all, err := pg.New(s.budget.Ceph).Dump(ctx)
 	if err != nil {
@@ -66,6 +69,22 @@ func (s *State) locateDegraded(ctx context.Context) error {
 	}
 	s.located = true
 	return nil
+}
+
+// recoveryHoldsAll reports whether a pool recovers, and every pool can use every OSD. The list of all PGs, which
+// has megabytes in a large cluster, would then add nothing.
+func (s *State) recoveryHoldsAll(stat pg.Stat) bool {
+	recovers := func(c pg.Count) bool { return !pg.Redundant(c.Name) && !atRest(pg.PG{State: c.Name}) }
+	if !slices.ContainsFunc(stat.ByState, recovers) {
+		return false
+	}
+	for _, pool := range s.osdMap.Pools {
+		used := sets.New(s.osdsOfRule(pool.CrushRule)...)
+		if slices.ContainsFunc(s.osdMap.OSDs, func(o cephosd.OSD) bool { return bool(o.Up) && !used.Has(o.ID) }) {
+			return false
+		}
+	}
+	return true
 }
 
 // restingStates are the parts of a PG's state that do not indicate peering, a recovery or a search for data.

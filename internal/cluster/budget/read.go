@@ -346,7 +346,7 @@ func (s *State) readPGs(ctx context.Context) error {
 	missing := where(s.daemons, daemon.missing)
 	allAwaited := len(missing) > 0 && len(where(missing, daemon.awaited)) == len(missing)
 	if err == nil && !verified && !allAwaited {
-		err = s.locateDegraded(ctx)
+		err = s.locateDegraded(ctx, stat)
 	}
 	if err != nil {
 		return fmt.Errorf("reading the state of the PGs: %w", err)
