@@ -173,3 +173,16 @@ func TestReleaseNeverCompletesADeletion(t *testing.T) {
 		t.Error("a deleted PVC lost its finalizer")
 	}
 }
+
+func TestTemplateMetadataNeedsNoMigration(t *testing.T) {
+	pvc := &corev1.PersistentVolumeClaim{}
+	template := pvc.DeepCopy()
+	template.Labels = map[string]string{"chart": "2", "encrypted": "yes"}
+	template.Annotations = map[string]string{"crushDeviceClass": "ssd"}
+	if !followsTemplate(pvc, template) {
+		t.Error("a label asks for a migration, want none")
+	}
+	if got := editableDifferences(pvc, template); !slices.Equal(got, []string{"label chart"}) {
+		t.Errorf("differences = %q, want only the label chart", got)
+	}
+}

@@ -246,22 +246,46 @@ func (p *planner) compare(set Set, m Member) {
 	}
 	if len(fields) > 0 {
 		p.differ("%s: osd.%d keeps its earlier %s until it is migrated", set.Field, m.ID, strings.Join(fields, " and "))
+		return
+	}
+	for role, name := range m.Volumes.All() {
+		pvc := p.PVCs[name]
+		if pvc == nil {
+			continue
+		}
+		if found := editableDifferences(pvc, set.Templates[role].ToPVC()); len(found) > 0 {
+			p.differ("%s.volumeClaimTemplates: PVC %s lacks the template's %s; use kubectl edit pvc", set.Field, name, kit.Few(found))
+		}
 	}
 }
 
-// followsTemplate reports whether a PVC has what its template sets, apart from the size and the CRUSH
-// annotations, which apply to existing OSDs.
+// followsTemplate reports whether a PVC has the immutable fields that its template sets.
 func followsTemplate(pvc, template *corev1.PersistentVolumeClaim) bool {
-	want := &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Labels: template.Labels, Annotations: maps.Clone(template.Annotations)},
-		Spec: corev1.PersistentVolumeClaimSpec{
-			AccessModes:               template.Spec.AccessModes,
-			Selector:                  template.Spec.Selector,
-			StorageClassName:          template.Spec.StorageClassName,
-			VolumeAttributesClassName: template.Spec.VolumeAttributesClassName,
-		},
+	want := corev1.PersistentVolumeClaimSpec{
+		AccessModes:      template.Spec.AccessModes,
+		Selector:         template.Spec.Selector,
+		StorageClassName: template.Spec.StorageClassName,
 	}
-	maps.DeleteFunc(want.Annotations, func(key, _ string) bool { return strings.HasPrefix(key, "crush") })
-	follows := equality.Semantic.DeepDerivative // ignores what the first argument leaves unset
-	return follows(want.Labels, pvc.Labels) && follows(want.Annotations, pvc.Annotations) && follows(want.Spec, pvc.Spec)
+	return equality.Semantic.DeepDerivative(want, pvc.Spec) // ignores what want leaves unset
+}
+
+// editableDifferences names what a template sets, its PVC lacks, and the user can change in place.
+func editableDifferences(pvc, template *corev1.PersistentVolumeClaim) (found []string) {
+	for key, value := range template.Labels {
+		setByOperator := key == "encrypted" || strings.HasPrefix(key, "ceph.rook.io/")
+		if !setByOperator && pvc.Labels[key] != value {
+			found = append(found, "label "+key)
+		}
+	}
+	for key, value := range template.Annotations {
+		readFromTemplate := strings.HasPrefix(key, "crush")
+		if !readFromTemplate && pvc.Annotations[key] != value {
+			found = append(found, "annotation "+key)
+		}
+	}
+	if !equality.Semantic.DeepDerivative(template.Spec.VolumeAttributesClassName, pvc.Spec.VolumeAttributesClassName) {
+		found = append(found, "volumeAttributesClassName")
+	}
+	slices.Sort(found)
+	return found
 }

@@ -29,7 +29,7 @@ func (o Existing) disk() string { return o.Host + " " + cmp.Or(o.Record.Data.Dis
 // difference is a part of the spec that does not apply to some OSDs by itself.
 type difference struct{ problem, remedy string }
 
-const recreate = "remove each with `kubectl castellan osd remove` and add its disk again"
+const recreate = "use `kubectl castellan osd remove` on one disk at a time, wipe it and add it again (a partition may not be accepted)"
 
 // differences compares an OSD with the spec. onDisk is the number of OSDs that share its disk.
 func differences(o Existing, onDisk int, observed Observed) (found []difference) {
@@ -39,8 +39,14 @@ func differences(o Existing, onDisk int, observed Observed) (found []difference)
 		}
 	}
 	onHost := o.Record.Volumes == nil
-	if o.NodeUnlisted || (onHost && o.Spec.Unlisted) {
-		add(true, "leaving spec.storage.nodes or a list of devices does not stop", "use `kubectl castellan osd remove`")
+	scanned := o.Record.Data.Size > 0 // until then, an adopted OSD's record lacks its disk's links and layout
+	if o.NodeUnlisted {
+		add(true, "leaving spec.storage.nodes does not stop", "use `kubectl castellan osd remove`")
+		return found
+	}
+	if onHost && o.Spec.Unlisted {
+		add(scanned, "the list of devices does not cover", "list the disks by /dev/disk/by-id, because names such as sdb change "+
+			"(only `kubectl castellan osd remove` retires an OSD)")
 		return found
 	}
 	want := o.Spec.Config
@@ -49,22 +55,37 @@ func differences(o Existing, onDisk int, observed Observed) (found []difference)
 	root := observed.Have[o.Record.ID].Root
 	otherRoot := observed.Root != "" && root != "" && observed.Root != root
 	add(otherRoot, "crushRoot is not applied to", "use `ceph osd crush move` on their hosts, which moves data")
-	// Package deviceset compares the PVCs of a set. A record has sizes once its node has been scanned.
-	if !onHost || o.Record.Data.Size == 0 {
+	// Package deviceset compares the PVCs of a set.
+	if !onHost || !scanned {
 		return found
 	}
 	add(want.Encrypted && !o.Record.Encrypted, "encryptedDevice is not applied to",
 		"set spec.storage.migration.confirmation to "+cephv1.MigrationConfirmation+", which recreates them one at a time")
 	add(!want.Encrypted && o.Record.Encrypted, "turning encryptedDevice off does not decrypt", recreate)
-	add(want.OSDsPerDevice > 0 && want.OSDsPerDevice != onDisk, "osdsPerDevice is not applied to", recreate)
+	otherCount := want.OSDsPerDevice > 0 && want.OSDsPerDevice != onDisk
+	ownVolume := o.Record.Data.LV != "" && !fromCephVolume(o.Record.Data) // it is never divided
+	add(otherCount && !ownVolume, "osdsPerDevice is not applied to", recreate)
 	add(want.MetadataDevice != "" && o.Record.DB == nil, "metadataDevice is not applied to", recreate)
-	add(otherDatabaseSize(want, o.Record), "databaseSizeMB and walSizeMB are not applied to", "give them a metadataDevice, "+recreate)
+	add(otherDatabaseSize(want, o.Record), "databaseSizeMB and walSizeMB are not applied to", recreate)
 	return found
 }
 
+// fromCephVolume reports whether a part is a logical volume that ceph-volume has created, and so sized.
+func fromCephVolume(p wire.Part) bool {
+	return strings.HasPrefix(p.VG, "ceph-") && strings.HasPrefix(p.LV, "osd-")
+}
+
+// sizesUnused reports whether the spec has a database size although no OSD has or would get a database volume.
+func sizesUnused(all []Existing) bool {
+	hasSize := func(o Existing) bool { return o.Spec.Config.DatabaseSizeMB+o.Spec.Config.WALSizeMB > 0 }
+	hasDevice := func(o Existing) bool { return o.Spec.Config.MetadataDevice != "" || o.Record.DB != nil }
+	mayHaveDevice := func(o Existing) bool { return hasDevice(o) || o.Spec.Unlisted }
+	return slices.ContainsFunc(all, hasSize) && !slices.ContainsFunc(all, mayHaveDevice)
+}
+
 func otherDatabaseSize(want wire.Config, osd wire.OSD) bool {
-	if osd.DB == nil {
-		return want.DatabaseSizeMB+want.WALSizeMB > 0
+	if osd.DB == nil || !fromCephVolume(*osd.DB) {
+		return false
 	}
 	if want.DatabaseSizeMB == 0 || osd.DB.Size == 0 {
 		return false
@@ -86,12 +107,15 @@ func pending(observed Observed) kit.Condition {
 			affected[d] = append(affected[d], ceph.OSDName(o.Record.ID))
 		}
 	}
-	if len(affected) == 0 {
-		return kit.Condition{Type: names.ConditionOSDSettingsPending}
-	}
 	var messages []string
 	for d, osds := range affected {
 		messages = append(messages, d.problem+" "+kit.FewOf(osds, ", ")+": if you want that, "+d.remedy)
+	}
+	if sizesUnused(observed.Existing) {
+		messages = append(messages, "databaseSizeMB and walSizeMB have no effect without a metadataDevice: you can delete these keys")
+	}
+	if len(messages) == 0 {
+		return kit.Condition{Type: names.ConditionOSDSettingsPending}
 	}
 	slices.Sort(messages)
 	return kit.Condition{Type: names.ConditionOSDSettingsPending, Status: metav1.ConditionTrue, Reason: "OnlyForNewOSDs", Message: strings.Join(messages, "; ")}

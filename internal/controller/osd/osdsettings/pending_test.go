@@ -9,7 +9,7 @@ import (
 
 func TestPending(t *testing.T) {
 	database := func(o *Existing, wantMB uint64) {
-		o.Record.DB = &wire.Part{Size: 2048 << 20}
+		o.Record.DB = &wire.Part{VG: "ceph-1", LV: "osd-db-1", Size: 2048 << 20}
 		o.Spec.Config = wire.Config{MetadataDevice: "sdc", DatabaseSizeMB: wantMB}
 	}
 	for name, c := range map[string]struct {
@@ -22,7 +22,21 @@ func TestPending(t *testing.T) {
 		"still encrypted":    {func(o *Existing) { o.Record.Encrypted = true }, "does not decrypt osd.3"},
 		"not scanned yet":    {func(o *Existing) { o.Record = wire.OSD{Encrypted: true} }, ""},
 		"an unlisted node":   {func(o *Existing) { o.NodeUnlisted = true }, "does not stop osd.3"},
-		"an unlisted disk":   {func(o *Existing) { o.Spec.Unlisted = true }, "does not stop osd.3"},
+		"an unlisted disk":   {func(o *Existing) { o.Spec.Unlisted = true }, "does not cover osd.3: if you want that, list"},
+		"only a size":        {func(o *Existing) { o.Spec.Config.DatabaseSizeMB = 1024 }, "you can delete these keys"},
+		"an undivided disk":  {func(o *Existing) { o.Spec.Config.OSDsPerDevice = 2 }, "wipe it"},
+		"the user's volume": {func(o *Existing) {
+			o.Spec.Config.OSDsPerDevice = 2
+			o.Record.Data.LV = "mine"
+		}, ""},
+		"a database partition": {func(o *Existing) {
+			database(o, 4096)
+			o.Record.DB.LV = ""
+		}, ""},
+		"links not known yet": {func(o *Existing) {
+			o.Spec.Unlisted = true
+			o.Record.Data.Size = 0
+		}, ""},
 	} {
 		var o Existing
 		o.Class = "hdd"
