@@ -123,6 +123,27 @@ func TestAdoptionTakesNoDisk(t *testing.T) {
 		s.patch(node("node3"), `spec: {taints: null}`)
 		s.expect("node1/sdc", "node2/sdc node3/sdc")
 	})
+	t.Run("on a renamed node", func(t *testing.T) {
+		s := withSpares(t)
+		join := func(name, machine string) *corev1.Node {
+			s.Sim.AddNode(name)
+			s.insert(name + "/sdc")
+			node := get(s.fixture, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
+			node.Status.NodeInfo.MachineID = machine
+			s.check(s.Client.Status().Update(t.Context(), node))
+			return node
+		}
+		old := join("old", "first")
+		s.patch(cluster(), `spec: {storage: {nodes: [{name: node1}, {name: node2}, {name: node3}, {name: old}]}}`)
+		s.expect("", "old/sdc")
+		s.check(s.Client.Delete(t.Context(), old))
+		join("renamed", "first")
+		join("added", "second")
+		s.patch(cluster(), `spec: {storage: {nodes: [{name: node1}, {name: node2}, {name: node3}, {name: renamed}, {name: added}]}}`)
+		s.expect("added/sdc", "renamed/sdc")
+		s.agree()
+		s.expect("added/sdc renamed/sdc", "")
+	})
 	t.Run("unless an edit selects it", func(t *testing.T) {
 		s := withSpares(t, "node1/sdc", "node1/sdd", "node2/sdx", "node3/sdc")
 		s.patch(cluster(), `spec: {storage: {deviceFilter: "^sd[bc]", nodes: [{name: node1}, {name: node2}]}}`)

@@ -2,6 +2,7 @@ package osd
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -9,6 +10,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
@@ -32,7 +34,16 @@ func (c *Provisioner) readAdoption(
 	spec.Placement = adopted.Placement
 	original := selection.Resolve(&spec, nodes, hostLabel)
 	selections := map[string]wire.Selection{}
+	machines := map[string]bool{}
+	for _, n := range adopted.Nodes {
+		machines[n.Machine] = n.Machine != ""
+	}
 	for _, n := range selected {
+		recorded := adopted.Nodes[n.Name]
+		if renamed := recorded.Machine == "" && machines[machineHash(n.Machine)]; renamed {
+			adopted.Nodes[n.Name] = recorded // it is adopted anew
+			selections[n.Name] = n.Selection
+		}
 		// An edit that only makes the spec valid selects nothing new.
 		if slices.ContainsFunc(original.Problems, func(p selection.Problem) bool { return p.Node == "" || p.Node == n.Name }) {
 			selections[n.Name] = n.Selection
@@ -47,11 +58,19 @@ func (c *Provisioner) readAdoption(
 func currentStorage(cl *cephv1.CephCluster, nodes []corev1.Node) scan.AdoptedStorage {
 	s := scan.AdoptedStorage{Storage: cl.Spec.Storage, Placement: cl.Spec.Placement, Nodes: map[string]scan.AdoptedNode{}}
 	s.Storage.StorageClassDeviceSets = nil
-	for i := range nodes {
-		s.Nodes[nodes[i].Name] = scan.AdoptedNode{}
-	}
 	for _, n := range cl.Spec.Storage.Nodes { // the Node of a machine that is down may have been deleted
 		s.Nodes[n.Name] = scan.AdoptedNode{}
 	}
+	for i := range nodes {
+		s.Nodes[nodes[i].Name] = scan.AdoptedNode{Machine: machineHash(selection.MachineOf(&nodes[i]))}
+	}
 	return s
+}
+
+// machineHash shortens a selection.Node.Machine, because the record has one for every node.
+func machineHash(machine string) string {
+	if machine == "" {
+		return ""
+	}
+	return fmt.Sprintf("%.10s", names.Hash(machine))
 }

@@ -129,6 +129,7 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 	if err := c.objects(ctx, cl, cluster, &observed); err != nil {
 		return scan.Observed{}, err
 	}
+	observed.Unscanned = scan.Unscanned(resolver, nodes.Items, observed.Slots)
 	if cluster.BootstrappedFor == "" {
 		if observed.Adoption, err = c.readAdoption(ctx, cl, nodes.Items, cluster.Settings.HostnameLabel, observed.Resolved.Nodes); err != nil {
 			return scan.Observed{}, err

@@ -34,6 +34,11 @@ type Node struct {
 	Refused string
 }
 
+// MachineOf returns Node.Machine.
+func MachineOf(node *corev1.Node) string {
+	return node.Status.NodeInfo.SystemUUID + node.Status.NodeInfo.MachineID
+}
+
 // Problem describes an invalid field. A problem on one node does not block other nodes.
 type Problem struct {
 	Field   string
@@ -84,7 +89,7 @@ func (r *Resolver) Nodes() Result {
 			res.Waiting[node.Name] = why
 		}
 		res.Nodes = append(res.Nodes, Node{
-			Name: node.Name, Host: node.Labels[corev1.LabelHostname], Machine: node.Status.NodeInfo.SystemUUID + node.Status.NodeInfo.MachineID,
+			Name: node.Name, Host: node.Labels[corev1.LabelHostname], Machine: MachineOf(node),
 			Index: r.entryOf(node), Selection: resolved.request,
 		})
 	}
@@ -148,6 +153,14 @@ func arbiterProblem(cluster *cephv1.ClusterSpec) *Problem {
 		return &Problem{Field: zones.Field + ".zones", Message: "no OSD is created, because no zone is the arbiter; set arbiter: true on one"}
 	}
 	return nil
+}
+
+// WhyUnselected returns why the spec leaves a node out, or "".
+func (r *Resolver) WhyUnselected(node *corev1.Node) string {
+	if !r.cluster.Storage.UseAllNodes && r.entryOf(node) < 0 {
+		return "spec.storage.nodes does not list it"
+	}
+	return r.excluded(node)
 }
 
 // excluded returns why a node's disks get no OSDs, or "". A cordon only delays provisioning.

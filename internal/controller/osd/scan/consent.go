@@ -32,6 +32,8 @@ type AdoptedStorage struct {
 
 // AdoptedNode holds the result of a node's first scan.
 type AdoptedNode struct {
+	// Machine is a hash that recognizes the node under another name. It is "" for that other name, and if unknown.
+	Machine string `json:"machine,omitempty"`
 	// Scanned and Unused are as in wire.Adopted.
 	Scanned bool              `json:"scanned,omitempty"`
 	Unused  []wire.UnusedDisk `json:"unused,omitempty"`
@@ -82,7 +84,7 @@ func PlanConsent(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			continue
 		}
 		if !req.Adopted.Scanned {
-			next.Nodes[n.Name] = firstScan(report)
+			next.Nodes[n.Name] = firstScan(next.Nodes[n.Name].Machine, report)
 			changed = true
 		}
 		for _, d := range report.Unused {
@@ -115,8 +117,8 @@ func PlanConsent(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return p
 }
 
-func firstScan(report Report) AdoptedNode {
-	node := AdoptedNode{Scanned: true}
+func firstScan(machine string, report Report) AdoptedNode {
+	node := AdoptedNode{Machine: machine, Scanned: true}
 	for _, d := range report.Unused {
 		disk := wire.UnusedDisk{Serial: d.Serial, WWN: d.WWN, Size: d.Size, Partition: d.Type == device.Partition, Selected: d.Withheld}
 		if !slices.Contains(node.Unused, disk) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -70,5 +71,23 @@ func TestReplacementIsNotProvisioningFailure(t *testing.T) {
 	observed.Reports["n1"] = Report{State: "completed", Request: job.Labels[names.RequestLabel], Missing: []string{"/dev/disk/by-id/ata-X_S1"}}
 	if p = Plan(cl, observed); p.Wait == nil || p.Wait.Reason != spec.ReasonDeviceMissing {
 		t.Errorf("without a replacement: %s", p)
+	}
+}
+
+func TestReplacementOnUnselectedNodeIsReported(t *testing.T) {
+	nodes := []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}}
+	nodes[0].Spec.Taints = []corev1.Taint{{Key: "t", Effect: corev1.TaintEffectPreferNoSchedule}}
+	for allNodes, want := range map[bool]string{true: "PreferNoSchedule is not tolerated", false: "does not list it"} {
+		cl := &cephv1.CephCluster{}
+		cl.Spec.Storage.UseAllNodes = allNodes
+		resolver := selection.NewResolver(&cl.Spec, nodes, "")
+		if got := Unscanned(resolver, nodes, nil); len(got) > 0 {
+			t.Errorf("Unscanned = %v without a replacement, want none", got)
+		}
+		observed := Observed{HasKey: true, Slots: map[string][]wire.Pending{"n1": {{OSD: 3}}}}
+		observed.Unscanned = Unscanned(resolver, nodes, observed.Slots)
+		if got := Plan(cl, observed).Wait.Message; !strings.Contains(got, want) || !strings.Contains(got, "osd.3") {
+			t.Errorf("message = %q, want osd.3 and %q", got, want)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -74,6 +75,8 @@ type Observed struct {
 	Slots     map[string][]wire.Pending
 	Triggers  map[string]Triggers
 	Preparing map[string]bool
+	// Unscanned is the result of the function Unscanned.
+	Unscanned map[string]string
 	// Writers names the Job or pod that is using a host's disks.
 	Writers map[string]string
 	// Hosts is the set of hosts with OSD Deployments. UnknownSlots maps each host with a vacated
@@ -193,6 +196,10 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			o.add(&o.unavailable, n.Name, "device scan postponed until the node accepts pods: "+why)
 		}
 	}
+	for _, name := range slices.Sorted(maps.Keys(observed.Unscanned)) {
+		osds := replacing(observed, selection.Node{Name: name})
+		o.add(&o.broken, name, "it is not scanned for the new disk of "+osds+" as long as "+observed.Unscanned[name])
+	}
 	for _, pr := range observed.Resolved.Problems {
 		o.broken = append(o.broken, pr.Field+": "+pr.Message)
 	}
@@ -205,6 +212,20 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	o.missingDevices = append(o.missingDevices, sets.Pending...)
 	summarize(observed, o, &p)
 	return p
+}
+
+// Unscanned returns, by node name, why the spec leaves out a node on which a replacement waits for a disk.
+func Unscanned(resolver *selection.Resolver, nodes []corev1.Node, slots map[string][]wire.Pending) map[string]string {
+	reasons := map[string]string{}
+	for i := range nodes {
+		if len(slots[nodes[i].Name]) == 0 {
+			continue
+		}
+		if why := resolver.WhyUnselected(&nodes[i]); why != "" {
+			reasons[nodes[i].Name] = why
+		}
+	}
+	return reasons
 }
 
 // replacing names the node's OSDs whose disks are being replaced, or returns "". Disk problems
