@@ -76,7 +76,7 @@ type Observed struct {
 	Release string
 	// Behind names the OSDs that are down and keep require-osd-release from being raised.
 	Behind []string
-	// Override is the ConfigMap with the daemons' ceph.conf, or nil. If it needs a newline, nothing else is set.
+	// Override is the ConfigMap with the daemons' ceph.conf, or nil.
 	Override *corev1.ConfigMap
 	// PendingRoot is the result of pendingRoot.
 	PendingRoot string
@@ -91,9 +91,14 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err != nil {
 		return Observed{}, fmt.Errorf("reading the configuration override: %w", err)
 	}
-	if needsNewline(override) { // also in a stopped cluster, whose mons could not start
-		return Observed{Override: override}, nil
+	observed, err := c.observeSettings(ctx, cl, override)
+	if err != nil && needsNewline(override) { // also in a stopped cluster, whose mons could not start
+		return Observed{Override: override, Unreachable: err.Error()}, nil
 	}
+	return observed, err
+}
+
+func (c *Controller) observeSettings(ctx context.Context, cl *cephv1.CephCluster, override *corev1.ConfigMap) (Observed, error) {
 	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
@@ -223,10 +228,10 @@ func (c *Controller) osds(ctx context.Context, cl *cephv1.CephCluster, commander
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	if needsNewline(observed.Override) {
-		return addNewline(observed.Override)
-	}
 	p := planSettings(cl, observed)
+	if needsNewline(observed.Override) {
+		return withNewline(p, observed.Override)
+	}
 	p.Await(pods.CheckOverride(observed.Override))
 	return p
 }

@@ -46,14 +46,20 @@ func needsNewline(cm *corev1.ConfigMap) bool {
 	return errors.Is(cephconf.Check(cm.Data[pods.OverrideKey]), cephconf.ErrNoFinalNewline)
 }
 
-// addNewline edits the user's ConfigMap, because pods, also adopted ones, mount it directly.
-func addNewline(cm *corev1.ConfigMap) kit.Plan {
+// withNewline adds an edit of the user's ConfigMap to p, because pods, also adopted ones, mount it directly.
+// The edit may be denied or reverted, so the other settings do not depend on it.
+func withNewline(p kit.Plan, cm *corev1.ConfigMap) kit.Plan {
 	what := "adding the final newline that Ceph needs to ConfigMap " + cm.Name
-	return kit.Plan{
-		Do:     []kit.Action{kit.Edit(what, cm, func(cm *corev1.ConfigMap) { cm.Data[pods.OverrideKey] += "\n" })},
-		Events: []kit.Event{{Reason: "ConfigOverrideCompleted", Message: what + "; add it to your manifest too"}},
-		Wait:   &kit.Wait{Reason: kit.ReasonInProgress, Message: what, For: time.Second},
+	each := kit.Each{kit.WithEvent{
+		Then:  kit.Edit(what, cm, func(cm *corev1.ConfigMap) { cm.Data[pods.OverrideKey] += "\n" }),
+		Event: kit.Event{Reason: "ConfigOverrideCompleted", Message: what + "; add it to your manifest too"},
+	}}
+	if len(p.Do) > 0 {
+		each = append(each, kit.Sequence{What: kit.Each(p.Do).String(), Steps: p.Do})
 	}
+	p.Do = []kit.Action{each}
+	p.Await(&kit.Wait{Reason: kit.ReasonInProgress, Message: what, For: time.Second})
+	return p
 }
 
 // setting is one line of a ceph.conf.

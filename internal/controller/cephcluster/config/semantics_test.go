@@ -37,6 +37,21 @@ func TestRookSemantics(t *testing.T) {
 			return strings.Contains(planSettings(o, Observed{Ready: true, PendingRoot: pending}).String(), "bucket default to fast")
 		}
 	}
+	removedAfterA := func(o *cephv1.CephCluster) any {
+		d := database{}
+		earlier := map[options.Option]options.Value{{Who: "global", Name: "a"}: options.Plain("1")}
+		record, _ := carryOut(t, planSettings(o, Observed{Ready: true, Want: earlier}), d, options.Record{})
+		for _, removal := range options.Compare(desiredOptions(o, endpoints.List{}, nil), d.dump(), record).Remove {
+			if removal.Option.Name == "a" {
+				return true
+			}
+		}
+		return false
+	}
+	bothOverrides := func(*cephv1.CephCluster) any {
+		opts, problems := nodeSettings([]Override{{Name: nodePrefix + "n", Conf: "a = 1"}}, Override{Name: "common", Conf: "a = 2"})
+		return len(opts) == 0 && strings.Contains(strings.Join(problems, ""), "common, which takes precedence")
+	}
 	spectest.Row(t, "C13", `storage: {config: {crushRoot: fast}}`, root(0), "true")
 	spectest.Row(t, "C13", `storage: {config: {crushRoot: fast}}`, root(1), "false")
 	spectest.Row(t, "C13", `storage: {config: {crushRoot: fast}}`, root(0, "default"), "false")
@@ -51,4 +66,7 @@ func TestRookSemantics(t *testing.T) {
 	spectest.Row(t, "M32", `cephConfig: {global: {both: plain}}`, global("both"), "plain")
 	spectest.Row(t, "M35", `logCollector: {enabled: true}`, global("log_to_file"), "true")
 	spectest.Row(t, "M36", ``, global("log_to_file"), "")
+	spectest.Row(t, "M33", ``, removedAfterA, "true")
+	spectest.Row(t, "M33", `cephConfig: {global: {a: "1"}}`, removedAfterA, "false")
+	spectest.Row(t, "M34 differs", ``, bothOverrides, "true")
 }
