@@ -200,7 +200,13 @@ func (s storage) unusablePools() kit.Plan {
 	if len(missing) == 0 {
 		return kit.Plan{}
 	}
-	return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoPool, Message: kit.FewOf(missing, "; "), Blocked: true, For: 3 * time.Second}}
+	wait := &kit.Wait{Reason: ReasonNoPool, Message: kit.FewOf(missing, "; "), Blocked: true, For: 3 * time.Second}
+	_, hasDefault := s.want.SharedPools.DefaultPlacement()
+	onlyPlacements := len(own) == 0 && len(s.want.SharedPools.PoolPlacements) > 0
+	if onlyPlacements && !hasDefault {
+		wait.Hint = "to use only spec.sharedPools.poolPlacements, set default: true on one; the name default is not enough"
+	}
+	return kit.Plan{Wait: wait}
 }
 
 func (s storage) planPools() kit.Plan {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -52,6 +53,18 @@ func TestRookSemantics(t *testing.T) {
 		}
 		return all
 	}
+	refusal := func(part string) func(*cephv1.CephObjectStore) any {
+		return func(o *cephv1.CephObjectStore) any {
+			wait := storage{want: impliedZone(o)}.unusablePools().Wait
+			return strings.Contains(wait.Message+wait.Hint, part)
+		}
+	}
+	gatewayHas := func(part string) func(*cephv1.CephObjectStore) any {
+		return func(o *cephv1.CephObjectStore) any {
+			c := spec.Builder{Store: o}.Deployment(nil, "", nil).Spec.Template.Spec.Containers[0]
+			return strings.Contains(fmt.Sprint(c.Args, c.VolumeMounts), part)
+		}
+	}
 	spectest.Row(t, "O1", `gateway: {instances: 0}`, instances, "1")
 	spectest.Row(t, "O2", `gateway: {port: 80}`, target, "8080")
 	spectest.Row(t, "O2", `gateway: {port: 80, hostNetwork: true}`, target, "80")
@@ -77,4 +90,8 @@ func TestRookSemantics(t *testing.T) {
 	spectest.Row(t, "O21", ``, dashboard, "true")
 	spectest.Row(t, "O23", `security: {kms: {connectionDetails: {KMS_PROVIDER: vault, VAULT_SECRET_ENGINE: kv, VAULT_BACKEND_PATH: p}}}`, flag("rgw-crypt-vault-prefix"), "/v1/p/data")
 	spectest.Row(t, "O24", `security: {kms: {connectionDetails: {KMS_PROVIDER: vault, VAULT_SKIP_VERIFY: "true"}}}`, flag("rgw-crypt-vault-verify-ssl"), "false")
+	spectest.Row(t, "O10", `dataPool: {replicated: {size: 3}}, sharedPools: {metadataPoolName: m, dataPoolName: d}`, refusal("remove one or the other"), "true")
+	spectest.Row(t, "O14", `sharedPools: {poolPlacements: [{name: default, metadataPoolName: p}]}`, refusal("set default: true"), "true")
+	spectest.Row(t, "O22", `gateway: {securePort: 443, sslCertificateRef: c}, security: {sslOptions: {}}`, gatewayHas("ssl_options=no_sslv2:no_sslv3:no_tlsv1:no_tlsv1_1 "), "true")
+	spectest.Row(t, "O25", `gateway: {port: 80, additionalVolumeMounts: [{subPath: ldap, volumeSource: {secret: {secretName: s}}}]}`, gatewayHas(" /var/rgw/ldap "), "true")
 }

@@ -62,7 +62,10 @@ func (p Preparer) format(ctx context.Context, fsid string) error {
 		case header.Keyless && header.For(v.LUKS(), fsid):
 			blank = append(blank, v.LUKS())
 		default:
-			if _, err = p.Crypt.Unlock(ctx, v.LUKS()); err != nil {
+			_, err = p.Crypt.Unlock(ctx, v.LUKS())
+			if foreign := header.FSID != "" && header.FSID != fsid; err != nil && foreign {
+				err = fmt.Errorf("PVC %s is not used: it is encrypted already, by cluster %s; %s", v.PVC, header.FSID, wipeRule)
+			} else if err != nil {
 				err = fmt.Errorf("PVC %s is not used: it is encrypted already: %w", v.PVC, err)
 			}
 		}

@@ -16,6 +16,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
+// wipeRule ends the refusal of a volume that belongs to another cluster.
+const wipeRule = "spec.cleanupPolicy.wipeDevicesFromOtherClusters erases it only if that cluster and its Secret rook-ceph-mon are gone, " +
+	"Rook did not create the PVC, and the OSD's other volumes are blank or erased too"
+
 // Preparer creates an OSD on a pod's volumes.
 type Preparer struct {
 	// Inventory is that of inspect.Node, and Make is rawosd.Maker.MakeStore.
@@ -66,8 +70,10 @@ func (p Preparer) create(ctx context.Context, req wire.PreparePVC) error {
 			err = p.CheckBlank(ctx, d)
 		case l.UUID != req.UUID && l.FSID == req.FSID: // a device scan may have taken the volume
 			err = fmt.Errorf("PVC %s is not used: it holds osd.%d of this cluster; do not wipe or delete it while `ceph osd dump` lists %s", v.PVC, l.ID, l.UUID)
+		case l.FSID != "" && l.FSID != req.FSID && l.UUID != req.UUID:
+			err = fmt.Errorf("PVC %s is not used: it holds OSD %s of cluster %s; %s", v.PVC, l.UUID, l.FSID, wipeRule)
 		case l.UUID != req.UUID || l.Ready:
-			err = fmt.Errorf("PVC %s is not used: it holds OSD %s of cluster %s", v.PVC, l.UUID, cmp.Or(l.FSID, "unknown"))
+			err = fmt.Errorf("PVC %s is not used: it holds a part of OSD %s; do not wipe it while `ceph osd dump` of any cluster lists that", v.PVC, l.UUID)
 		}
 		if err != nil {
 			return err

@@ -46,8 +46,8 @@ func TestPrepareWritesOnlyToItsOwnVolumes(t *testing.T) {
 		"adopted":              {data: data(other, "ours"), db: db(other), adopt: true, want: other},
 		"database added later": {data: data(other, "ours"), adopt: true, want: "PVC db is not the db device"},
 		"a removed OSD":        {data: data(other, "ours"), want: "PVC data is not used: it holds osd.3 of this cluster; do not wipe"},
-		"another cluster":      {data: data(other, "theirs"), adopt: true, want: "PVC data is not used"},
-		"another database":     {db: db(other), adopt: true, want: "PVC db is not used"},
+		"another cluster":      {data: data(other, "theirs"), adopt: true, want: "PVC data is not used: it holds OSD " + other + " of cluster theirs; " + wipeRule},
+		"another database":     {db: db(other), adopt: true, want: "PVC db is not used: it holds a part of OSD"},
 		"a filesystem":         {db: []byte("Has a FileSystem"), want: "PVC db is not used: Has a FileSystem"},
 		"too small":            {data: []byte(device.InsufficientSpace), want: "PVC data is not used"},
 	} {

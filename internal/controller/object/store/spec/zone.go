@@ -153,7 +153,8 @@ func (l Layout) EditZone(zone rgw.Document, inUse bool, poolExists func(string) 
 	edited = zone.Clone()
 	main, shared := l.Shared.DefaultPlacement()
 	if root := rgw.Location(zone.Text("domain_root")); !shared && l.Owns(root) {
-		return nil, nil, kit.Terminal("spec.sharedPools", "the zone is in shared pool %s and cannot move; restore the setting", root.Pool())
+		return nil, nil, kit.Terminal("spec.sharedPools", "the zone is in shared pool %s and cannot move; "+
+			"name it in metadataPoolName, or set default: true on its placement (the name default is not enough)", root.Pool())
 	}
 	for field, namespace := range systemNamespaces() {
 		// A newer release adds fields, which default to dedicated pools that do not exist.
