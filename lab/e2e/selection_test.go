@@ -82,6 +82,28 @@ func TestDiskSelection(t *testing.T) {
 		}
 		c.readBack(t)
 	})
+
+	t.Run("a removed cephx user", func(t *testing.T) {
+		var before, now struct {
+			Up     int `json:"up"`
+			UpFrom int `json:"up_from"`
+		}
+		noError(t, c.cephJSON(t.Context(), &before, "osd", "info", "osd.0"))
+		_, err := c.ceph.Tool(t.Context(), nil, "ceph", "auth", "rm", "osd.0")
+		noError(t, err)
+		itsPod := metav1.ListOptions{LabelSelector: "app=rook-ceph-osd,ceph-osd-id=0"}
+		noError(t, c.lab.Kube().CoreV1().Pods(ceph.Namespace).DeleteCollection(t.Context(), metav1.DeleteOptions{}, itsPod))
+		testlab.Until(t, 3*time.Minute, "osd.0 has booted again", func(ctx context.Context) error {
+			if err := c.cephJSON(ctx, &now, "osd", "info", "osd.0"); err != nil {
+				return err
+			}
+			if now.Up == 0 || now.UpFrom <= before.UpFrom {
+				return fmt.Errorf("osd.0 is %+v, want it up from an epoch after %d", now, before.UpFrom)
+			}
+			return c.healthy(ctx, len(want))
+		})
+		c.readBack(t)
+	})
 }
 
 type selectedOSD struct {
