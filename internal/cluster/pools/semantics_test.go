@@ -10,6 +10,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/spectest"
@@ -50,6 +51,10 @@ func TestRookSemantics(t *testing.T) {
 				}
 				do := state.Plan(old).Do
 				if len(do) == 0 {
+					scaled := state.Pools[o.Name] // as by the autoscaler
+					scaled.PGNum *= 2
+					scaled.PGNumTarget *= 2
+					state.Pools[o.Name] = scaled
 					return strings.Contains(fmt.Sprint(state.Plan(desired(o)).Do), action)
 				}
 				if err := carryOut(t.Context(), fake, kit.Each(do)); err != nil {
@@ -61,6 +66,12 @@ func TestRookSemantics(t *testing.T) {
 	}
 	const three = `replicated: {size: 3}`
 	const coded = `erasureCoded: {dataChunks: 2, codingChunks: 1}, enableCrushUpdates: true`
+	profile := func(o *cephv1.CephBlockPool) any {
+		var state State
+		state.Profiles = map[string]pool.Profile{"default": {"plugin": "isa", "technique": "cauchy"}}
+		sent := fmt.Sprintf("%#v", state.ensureProfile(desired(o)))
+		return strings.Contains(sent, "plugin=isa") && strings.Contains(sent, "technique=cauchy")
+	}
 	spectest.Row(t, "L1", `replicated: {size: 3}`, rule, "from top, by host")
 	spectest.Row(t, "L2", ``, refused, "true")
 	spectest.Row(t, "L2", `replicated: {size: 3}, erasureCoded: {dataChunks: 2, codingChunks: 1}`, refused, "true")
@@ -82,6 +93,9 @@ func TestRookSemantics(t *testing.T) {
 	spectest.Row(t, "L17", `replicated: {size: 3}`, editOf(three+`, parameters: {bulk: "true"}`, "removed from spec"), "true")
 	spectest.Row(t, "L19", ``, tag, "rbd")
 	spectest.Row(t, "L21", `mirroring: {enabled: true}`, inStore, "[spec.mirroring applies only to a CephBlockPool.]")
+	spectest.Row(t, "L12", `erasureCoded: {dataChunks: 2, codingChunks: 1}`, profile, "true")
+	spectest.Row(t, "L18", `replicated: {size: 3}, parameters: {pg_num: "64"}`, editOf(three+`, parameters: {pg_num: "16"}`, "pg_num"), "true")
+	spectest.Row(t, "L18", `replicated: {size: 3}, parameters: {pg_num: "16"}`, editOf(three+`, parameters: {pg_num: "16"}`, "pg_num"), "false")
 }
 
 func carryOut(ctx context.Context, c ceph.Commander, action kit.Action) error {

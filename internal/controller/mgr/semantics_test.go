@@ -7,7 +7,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
+	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -55,6 +57,16 @@ func TestRookSemantics(t *testing.T) {
 		modules(o, observed, &p)
 		return fmt.Sprintf("%v, events: %d%s", p.Do, len(p.Events), p.Conditions[0].Message)
 	}
+	dashboardSteps := func(d Dashboard) func(*cephv1.CephCluster) any {
+		return func(o *cephv1.CephCluster) any {
+			observed := Observed{Dashboard: d}
+			observed.Modules.AlwaysOn = []string{dashboard}
+			observed.Stat.Available = true
+			var p kit.Plan
+			planDashboard(o, observed, &p)
+			return p.Do
+		}
+	}
 	spectest.Row(t, "P23", `dashboard: {enabled: true}, labels: {all: {a: b}, dashboard: {app: x}}, annotations: {dashboard: {c: d}}`, metadata, "map[a:b app:rook-ceph-mgr rook_cluster:ns] map[c:d]")
 	spectest.Row(t, "P27", ``, scraped, "true")
 	spectest.Row(t, "P27", `annotations: {mgr: {a: b}}`, scraped, "")
@@ -83,4 +95,7 @@ func TestRookSemantics(t *testing.T) {
 	spectest.Row(t, "M40", `mgr: {count: 2}`, hasPDB, "true")
 	spectest.Row(t, "low port", `dashboard: {enabled: true, ssl: true, port: 443}`, ports, "map[443:8443 9283:9283]")
 	spectest.Row(t, "low port", `dashboard: {enabled: true, ssl: true, port: 443}`, changes, "[{mgr/dashboard/server_port 8443}]")
+	spectest.Row(t, "M27", `dashboard: {enabled: true, ssl: true}`, dashboardSteps(Dashboard{}), "["+cephmgr.CreateDashboardCertificate().String()+"]")
+	spectest.Row(t, "M27", `dashboard: {enabled: true, ssl: true}`, dashboardSteps(Dashboard{Certificate: true}), "[]")
+	spectest.Row(t, "M30", `dashboard: {enabled: true}`, dashboardSteps(Dashboard{User: true, Password: ceph.NewSecret("p")}), "[setting the dashboard password from Secret rook-ceph-dashboard-password]")
 }

@@ -12,6 +12,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/settings"
@@ -51,6 +52,16 @@ func TestRookSemantics(t *testing.T) {
 		}
 	}
 	t.Run("N22", testCustomHostLabel)
+	arbiterTolerates := func(o *cephv1.CephCluster) any {
+		var observed Observed
+		observed.State.Spec = planSpec(o, settings.Default(), false)
+		observed.State.Mons = map[string]plan.Mon{"a": {Listed: true, Zone: "a"}}
+		var keys []string
+		for _, toleration := range observed.user(o, "a").Placement.Tolerations {
+			keys = append(keys, toleration.Key)
+		}
+		return keys
+	}
 	spectest.Row(t, "P7", `placement: {mon: {nodeAffinity: {}}}`, hasNodeAffinity, "false")
 	spectest.Row(t, "P25", `annotations: {all: {a: "1"}, mon: {b: "2"}}, mon: {volumeClaimTemplate: {}}`, pvcAnnotations, "12")
 	spectest.Row(t, "M4", `network: {connections: {compression: {enabled: true}}}`, port, "3300")
@@ -66,6 +77,8 @@ func TestRookSemantics(t *testing.T) {
 	spectest.Row(t, "M15", `mon: {volumeClaimTemplate: {spec: {accessModes: [ReadWriteOncePod]}}}`, pvcModes, "[ReadWriteOncePod]")
 	spectest.Row(t, "M16", ``, timing, "45s 10m0s")
 	spectest.Row(t, "M16", `healthCheck: {daemonHealth: {mon: {timeout: 0s}}}`, timing, "45s 0s")
+	spectest.Row(t, "P4", `mon: {stretchCluster: {zones: [{name: a, arbiter: true}, {name: b}, {name: c}]}}, placement: {all: {tolerations: [{key: all}]}, arbiter: {tolerations: [{key: own}]}}`, arbiterTolerates, "[own]")
+	spectest.Row(t, "P4", `mon: {stretchCluster: {zones: [{name: a, arbiter: true}, {name: b}, {name: c}]}}, placement: {mon: {tolerations: [{key: mon}]}}`, arbiterTolerates, "[mon]")
 }
 
 func testCustomHostLabel(t *testing.T) {

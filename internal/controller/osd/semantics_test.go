@@ -3,16 +3,20 @@ package osd
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/spectest"
 )
 
 func TestRookSemantics(t *testing.T) {
@@ -73,6 +77,20 @@ func TestRookSemantics(t *testing.T) {
 			}
 		})
 	}
+	maintenance := func(o *cephv1.CephCluster) any { return o.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout() }
+	parallel := func(o *cephv1.CephCluster) any { return o.Spec.Storage.EffectiveOSDMaxUpdatesInParallel() }
+	continuesAfter := func(wait time.Duration) func(*cephv1.CephCluster) any {
+		return func(o *cephv1.CephCluster) any {
+			since := metav1.Unix(1, 0)
+			o.Status.Conditions = []cephv1.Condition{{Type: names.ConditionOSDReady, Reason: budget.ReasonOSD, LastTransitionTime: since}}
+			return continueAfterTimeout(o, since.Add(wait))
+		}
+	}
+	spectest.Row(t, "M41", ``, maintenance, "30m0s")
+	spectest.Row(t, "M41", `disruptionManagement: {osdMaintenanceTimeout: 5}`, maintenance, "5m0s")
+	spectest.Row(t, "M42", ``, parallel, "20")
+	spectest.Row(t, "M43", `continueUpgradeAfterChecksEvenIfNotHealthy: true`, continuesAfter(0), "false")
+	spectest.Row(t, "M43", `continueUpgradeAfterChecksEvenIfNotHealthy: true`, continuesAfter(10*time.Minute), "true")
 }
 
 func TestInvalidConfigHoldsAFirstBoot(t *testing.T) {

@@ -1,0 +1,53 @@
+package nodedaemon
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
+	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/testing/spectest"
+)
+
+func TestRookSemantics(t *testing.T) {
+	node := func(name string) *corev1.Node {
+		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}}
+	}
+	observed := Observed{
+		Facts:    &wire.ImageFacts{},
+		Keys:     map[string]string{spec.CrashSecret: "1"},
+		Monitors: true,
+		Nodes:    map[string]*corev1.Node{"busy": node("busy"), "idle": node("idle")},
+		Daemons:  map[string][]*corev1.Pod{"busy": {{Spec: corev1.PodSpec{Tolerations: []corev1.Toleration{{Key: "storage"}}}}}},
+	}
+	monitor := func(o *cephv1.CephCluster) any {
+		m := monitors(o, observed, true, false).Apply[0]
+		return fmt.Sprint(m.GetLabels()["a"], " ", strings.Contains(fmt.Sprint(m), "replacement:east targetLabel:managedBy"))
+	}
+	collectors := func(o *cephv1.CephCluster) any {
+		tolerated := map[string]string{}
+		for _, d := range desiredSets(o, observed)[0].Daemons {
+			pod := d.Recipe.Build().Spec.Template.Spec
+			tolerated[pod.NodeSelector[corev1.LabelHostname]] = pod.Tolerations[0].Key
+		}
+		return tolerated
+	}
+	schedules := func(o *cephv1.CephCluster) any {
+		var all []string
+		for _, job := range pruner(o, observed, true).Apply {
+			all = append(all, job.(*batchv1.CronJob).Spec.Schedule)
+		}
+		return all
+	}
+	spectest.Row(t, "P28", `monitoring: {enabled: true}, labels: {monitoring: {a: b, rook.io/managedBy: east}}`, monitor, "b true")
+	spectest.Row(t, "M37", ``, collectors, "map[busy:storage]")
+	spectest.Row(t, "M37", `crashCollector: {disable: true}`, collectors, "map[]")
+	spectest.Row(t, "M38", `crashCollector: {daysToRetain: 7}`, schedules, "[0 0 * * *]")
+	spectest.Row(t, "M38", ``, schedules, "[]")
+}
