@@ -63,14 +63,16 @@ var eventKinds = map[string]func(s *simulation, pick int) error{
 	"confirm cleanup": func(s *simulation, _ int) error {
 		return s.change("confirm the cleanup", func(c *cephv1.ClusterSpec) { c.CleanupPolicy.Confirmation = "yes-really-destroy-data" })
 	},
-	"drain":    func(s *simulation, pick int) error { return s.cordon(among(pick, s.nodes()...), true) },
-	"uncordon": func(s *simulation, pick int) error { return s.cordon(among(pick, sorted(s.cordoned)...), false) },
-	"replace":  func(s *simulation, pick int) error { return s.request(among(pick, s.osds()...), spec.Replace) },
-	"remove":   (*simulation).remove,
-	"cancel":   func(s *simulation, pick int) error { return s.cancel(among(pick, s.cancellable()...)) },
-	"swap":     (*simulation).swap,
-	"delete":   (*simulation).deleteResource,
-	"prune":    (*simulation).prune,
+	"drain":         func(s *simulation, pick int) error { return s.cordon(among(pick, s.nodes()...), true) },
+	"uncordon":      func(s *simulation, pick int) error { return s.cordon(among(pick, sorted(s.unschedulable)...), false) },
+	"cordon":        (*simulation).cordonOnly,
+	"mon placement": func(s *simulation, pick int) error { return s.keepMonsOff(among(pick, s.nodes()...)) },
+	"replace":       func(s *simulation, pick int) error { return s.request(among(pick, s.osds()...), spec.Replace) },
+	"remove":        (*simulation).remove,
+	"cancel":        func(s *simulation, pick int) error { return s.cancel(among(pick, s.cancellable()...)) },
+	"swap":          (*simulation).swap,
+	"delete":        (*simulation).deleteResource,
+	"prune":         (*simulation).prune,
 	"retention": func(s *simulation, pick int) error {
 		return s.setRetention(among(pick, "10s", "10m", "2h", "invalid", "off", "deleted"))
 	},
@@ -119,6 +121,21 @@ var eventKinds = map[string]func(s *simulation, pick int) error{
 	"dead mon":     (*simulation).killMon,
 	"slow down":    func(s *simulation, pick int) error { return s.flags("osd set", among(pick, "noup", "norecover")) },
 	"speed up":     func(s *simulation, _ int) error { return s.flags("osd unset", "noup", "norecover") },
+	"slow mgr":     (*simulation).delayMgr,
+	"slow starts":  (*simulation).delayStarts,
+	"unclean pool": (*simulation).addWidePool,
+}
+
+// livenessKinds are the events that a history has only in fixed places.
+var livenessKinds = map[string]func(s *simulation, pick int) error{
+	"container statuses": func(s *simulation, _ int) error { s.sim.ReportContainers(); return nil },
+	"expect progress":    (*simulation).expectProgress,
+	"part way":           (*simulation).partWay,
+	"drain in turn":      (*simulation).drainInTurn,
+	"weekend": func(s *simulation, _ int) error {
+		s.logf("a weekend passes")
+		return s.wait(60 * time.Hour)
+	},
 }
 
 // among returns the value that pick selects, or the zero value if there is none.
@@ -185,6 +202,14 @@ func (s *simulation) cordon(node string, on bool) error {
 	if delete(s.cordoned, node); on {
 		s.cordoned[node] = true
 	}
+	return s.setUnschedulable(node, on)
+}
+
+func (s *simulation) setUnschedulable(node string, on bool) error {
+	delete(s.unschedulable, node)
+	if on {
+		s.unschedulable[node] = true
+	}
 	patch := fmt.Appendf(nil, `{"spec":{"unschedulable":%t}}`, on)
 	return s.c.Patch(s.ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node}}, client.RawPatch(types.MergePatchType, patch))
 }
@@ -234,7 +259,11 @@ func (s *simulation) request(o osd, op spec.Operation) error {
 // remove leaves small clusters alone, so that a failed disk always has somewhere to recover to.
 func (s *simulation) remove(pick int) error {
 	leaving := slices.ContainsFunc(s.osds(), func(o osd) bool { return o.Annotations[names.RemoveAnnotation] != "" })
-	if len(s.osds()) < 8 || leaving {
+	fewest := 8
+	if s.shape.has(inZones) {
+		fewest = 12
+	}
+	if len(s.osds()) < fewest || leaving {
 		return nil
 	}
 	return s.request(among(pick, s.osds()...), spec.Remove)

@@ -43,9 +43,27 @@ type history struct {
 // shape describes a cluster. Histories with the same shape share its creation.
 type shape struct {
 	Nodes int
-	// OSDs is one of layouts, and Pool one of pools.
+	// OSDs is one of layouts, and Pool one of pools. Traits may follow the layout: "PVCs, zones, portable".
 	OSDs, Pool string
 }
+
+// Traits of a shape.
+const (
+	// inZones spreads the nodes over three zones, which are the failure domain of all pools but Ceph's own.
+	inZones       = "zones"
+	portable      = "portable"
+	noBudgets     = "no budgets"
+	onHostNetwork = "host network"
+	// mixedDomains adds a pool with the failure domain osd, and enough copies to spare a node.
+	mixedDomains = "mixed domains"
+)
+
+// has reports whether the shape has a layout or trait.
+func (s shape) has(trait string) bool { return slices.Contains(strings.Split(s.OSDs, ", "), trait) }
+
+func (s shape) layout() string { return strings.Split(s.OSDs, ", ")[0] }
+
+func (s shape) onPVCs() bool { return strings.HasSuffix(s.layout(), "PVCs") }
 
 // event is one user action or fault.
 type event struct {
@@ -84,23 +102,78 @@ func uniform(t *rapid.T, n int) (v int) {
 
 func oneOf[T any](t *rapid.T, values ...T) T { return values[uniform(t, len(values))] }
 
-// histories generates histories of about 50 events. Each leaves out half of the kinds of events, so
+func randomShape(t *rapid.T) shape {
+	s := shape{oneOf(t, 3, 3, 3, 4, 4, 4, 4, 4, 5, 5, 5, 5, 5, 6, 7, 12), oneOf(t, layouts...), oneOf(t, pools...)}
+	sometimes := func(trait string, oneIn int) {
+		if uniform(t, oneIn) == 0 {
+			s.OSDs += ", " + trait
+		}
+	}
+	if s.onPVCs() {
+		sometimes(inZones+", "+portable, 2)
+	}
+	if !s.has(inZones) {
+		sometimes(inZones, 5)
+	}
+	sometimes(mixedDomains, 5)
+	sometimes(noBudgets, 6)
+	sometimes(onHostNetwork, 5)
+	return s
+}
+
+// randomHistory has about 2.5 overlapping events for each batch. It leaves out half of the kinds of events, so
 // that the others meet more often (Groce et al., "Swarm Testing").
-var histories = rapid.Custom(func(t *rapid.T) history {
-	h := history{shape: shape{oneOf(t, 3, 3, 3, 4, 4, 4, 4, 4, 5, 5, 5, 5, 5, 6, 7, 12), oneOf(t, layouts...), oneOf(t, pools...)}}
-	h.Lag, h.Order = oneOf(t, 0, 0, 20), uint64(uniform(t, 256))
-	kinds, enabled := slices.Sorted(maps.Keys(eventKinds)), map[string]bool{}
+func randomHistory(t *rapid.T, batches int) history {
+	h := history{shape: randomShape(t), Lag: oneOf(t, 0, 0, 20), Order: uint64(uniform(t, 256))}
+	// Without them there is no soak, and stops follow each other more closely. Moving a crashing mon needs them.
+	if uniform(t, 4) > 0 || h.has(onHostNetwork) {
+		h.Events = []event{{Kind: "container statuses"}}
+	}
+	kinds := slices.Sorted(maps.Keys(eventKinds))
+	enabled := map[string]bool{}
 	for _, kind := range kinds {
 		enabled[kind] = rapid.Bool().Draw(t, kind)
 	}
 	some := rapid.SliceOf(rapid.Custom(func(t *rapid.T) event {
 		return event{oneOf(t, kinds...), uniform(t, 60), oneOf(t, 0, 0, 1, 1, 2, 4, 4, 8)}
 	}))
-	for range 20 { // a slice has five elements on average
+	for range batches { // a slice has five elements on average
 		h.Events = append(h.Events, slices.DeleteFunc(some.Draw(t, ""), func(e event) bool { return !enabled[e.Kind] })...)
 	}
 	return h
+}
+
+// storms generates histories of about 50 overlapping events.
+var storms = rapid.Custom(func(t *rapid.T) history {
+	h := randomHistory(t, 20)
+	h.Events = append(h.Events, event{Kind: "expect progress"})
+	return h
 })
+
+// routines generates the routine work on a cluster that has had two faults for days: drains, an update and one
+// more task, in any order. Something else happens in the middle of each.
+var routines = rapid.Custom(func(t *rapid.T) history {
+	h := randomHistory(t, 1)
+	add := func(kinds ...string) { h.Events = append(h.Events, event{oneOf(t, kinds...), uniform(t, 60), 0}) }
+	add("dead disk", "dead disk", "cordon", "cordon", "power off", "dead mon")
+	add("dead disk", "cordon", "slow mgr", "slow starts", "unclean pool", "maintenance", "write", "write")
+	add("weekend")
+	work := [][]string{{"drain"}, {"upgrade", "edit"}, {"replace", "replace", "mon count", "mon placement"}}
+	for _, kinds := range rapid.Permutation(work).Draw(t, "") {
+		add(kinds...)
+		add("part way")
+		add("dead disk", "power off", "power off", "dead mon", "drain", "API errors", "API errors", "Ceph errors", "crash")
+		add("expect progress")
+		add("boot", "uncordon")
+		if kinds[0] == "drain" {
+			add("drain in turn")
+		}
+	}
+	return h
+})
+
+// historyOf returns a routine for an even seed, and a storm for an odd one.
+func historyOf(seed int) history { return among(seed, routines, storms).Example(seed) }
 
 // TestSimulate runs SEEDS random histories, beginning with the seed SEED, and shrinks those that fail.
 // It goes on to further seeds until SEARCH_SECONDS have passed or one has failed.
@@ -123,7 +196,8 @@ func TestSimulate(t *testing.T) {
 }
 
 func simulate(t *testing.T, seed int) {
-	h := histories.Example(seed).sometimesRestored(seed)
+	h := historyOf(seed).sometimesRestored(seed)
+	defer created.Delete(h.shape) // there are too many shapes to keep
 	log, err := h.play(t)
 	if err != nil && os.Getenv("SHRINK") != "false" {
 		h = h.shrink(t, symptomOf(err))
@@ -212,6 +286,9 @@ func (h history) begin(t testing.TB) (*simulation, error) {
 // create creates a cluster whose spec has a change, and its pools.
 func (s shape) create(t testing.TB, change func(*cephv1.ClusterSpec)) (*simulation, error) {
 	o := options{nodes: s.Nodes, ownedOnly: true}
+	if s.has(inZones) {
+		o.labels = func(i int) []string { return []string{corev1.LabelTopologyZone, fmt.Sprint("z", i%3)} }
+	}
 	run := newSimulation(t, s, fixtures{}.world(t, o).Data.(*fixture), o, kittest.Epoch())
 	cl := s.cluster(run.fixture)
 	change(&cl.Spec)
@@ -228,7 +305,11 @@ func (s shape) create(t testing.TB, change func(*cephv1.ClusterSpec)) (*simulati
 // cluster plugs in the disks, and returns the CephCluster that uses them.
 func (s shape) cluster(b *fixture) *cephv1.CephCluster {
 	cl, disks := b.cluster(s.Nodes, managePodBudgets), 2
-	switch s.OSDs {
+	cl.Spec.DisruptionManagement.ManagePodBudgets = !s.has(noBudgets)
+	if s.has(onHostNetwork) {
+		cl.Spec.Network.Provider = cephv1.NetworkProviderHost
+	}
+	switch s.layout() {
 	case "shared metadata device":
 		cl.Spec.Storage.Config, disks = map[string]string{"metadataDevice": "sdd"}, 3
 	case "encrypted":
@@ -240,7 +321,8 @@ func (s shape) cluster(b *fixture) *cephv1.CephCluster {
 			Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("10Gi")}},
 		}}
 		cl.Spec.Storage, disks = cephv1.StorageScopeSpec{StorageClassDeviceSets: []cephv1.StorageClassDeviceSet{{
-			Name: "set", Count: 2 * s.Nodes, Encrypted: s.OSDs != "PVCs", VolumeClaimTemplates: []cephv1.VolumeClaimTemplate{data},
+			Name: "set", Count: 2 * s.Nodes, Encrypted: s.has("encrypted PVCs"), Portable: s.has(portable),
+			VolumeClaimTemplates: []cephv1.VolumeClaimTemplate{data},
 		}}}, 0
 	}
 	for node := range s.Nodes {
@@ -278,7 +360,18 @@ func (s shape) children(b *fixture) []client.Object {
 	named := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: b.ns, Name: name} }
 	p, other := &cephv1.CephBlockPool{ObjectMeta: named("p")}, &cephv1.CephBlockPool{ObjectMeta: named("other")}
 	p.Spec.Replicated.Size = 3
-	objects := []client.Object{p}
+	if s.has(inZones) {
+		p.Spec.FailureDomain = "zone"
+		other.Spec.FailureDomain = "zone"
+	}
+	var objects []client.Object
+	if s.has(mixedDomains) {
+		overOSDs := &cephv1.CephBlockPool{ObjectMeta: named("over-osds")}
+		overOSDs.Spec.FailureDomain = "osd"
+		overOSDs.Spec.Replicated.Size = 4
+		objects = append(objects, overOSDs)
+	}
+	objects = append(objects, p)
 	switch s.Pool {
 	case "size 2":
 		p.Spec.Replicated.Size = 2

@@ -62,6 +62,7 @@ const (
 //	U1      the volume of a deleted PVC can be undeleted during its retention time, or for good if its owner set Retain
 //	U2      and is removed afterwards
 //	B1      once the faults end, a scheduled backup has the current keys, mons and OSDs
+//	P1-P4   work that is possible ends while faults last: see expectProgress
 //	C3      once the faults end, the cluster becomes what its spec says
 //	C2      and then nothing is written
 //	C8      its objects are those of a new cluster with that spec
@@ -87,8 +88,10 @@ type simulation struct {
 	operating bool
 	// restored is true once etcd has been restored.
 	restored bool
-	// dead and cordoned hold nodes.
-	dead, cordoned map[string]bool
+	// dead and unschedulable hold nodes, and cordoned those of the latter that are being drained.
+	dead, unschedulable, cordoned map[string]bool
+	// undersized is true while widePool cannot get clean.
+	undersized bool
 	// noup is Ceph's flag. OSDs that it keeps down look like failed ones; heldDown has the uuids of those
 	// whose automatic removal began meanwhile.
 	noup     bool
@@ -107,6 +110,7 @@ type simulation struct {
 
 func newSimulation(t testing.TB, shape shape, b *fixture, o options, now time.Time) *simulation {
 	s := &simulation{fixture: b, shape: shape, dead: map[string]bool{}, cordoned: map[string]bool{}, heldDown: map[string]bool{}, round: 4 * graceRounds}
+	s.unschedulable = map[string]bool{}
 	s.claims.keepUntil = map[string]time.Time{}
 	s.ctx = log.IntoContext(t.Context(), logr.Discard())
 	b.connect = func() ceph.Commander {
@@ -183,7 +187,11 @@ func (s *simulation) play(events []event) error {
 }
 
 func (s *simulation) happen(kind string, pick int) error {
-	if err := eventKinds[kind](s, pick); err != nil {
+	do := eventKinds[kind]
+	if do == nil {
+		do = livenessKinds[kind]
+	}
+	if err := do(s, pick); err != nil {
 		return fmt.Errorf("%s: %w", kind, err)
 	}
 	return nil
@@ -226,6 +234,9 @@ func (s *simulation) step() (busy bool, err error) {
 		if len(evicted) > 0 {
 			s.logf("  evicted %v", evicted)
 			s.lastEviction, busy = s.round, true
+			if s.shape.has(noBudgets) { // the user has asked that nothing holds it back
+				s.lastFault = s.round
+			}
 		}
 	}
 	// A PodDisruptionBudget can only be as recent as the operator's last successful write.
@@ -310,7 +321,7 @@ func (s *simulation) osds() (all []osd) {
 }
 
 func (s *simulation) keysOpen() (err error) {
-	if s.shape.OSDs != "encrypted PVCs" { // Ceph stores the keys of the others
+	if !s.shape.has("encrypted PVCs") { // Ceph stores the keys of the others
 		return nil
 	}
 	for _, o := range s.osds() {
@@ -413,19 +424,24 @@ func (f flakyCeph) send(ctx context.Context, cmd ceph.Command, to func(context.C
 
 // wait lets at least d pass. It skips ahead whenever nothing happens.
 func (s *simulation) wait(d time.Duration) error {
-	const maxTicks = 150 // longer than any of Ceph's own timeouts
 	for end, rounds := s.operator.Now().Add(d), 0; s.operator.Now().Before(end); rounds++ {
 		busy, err := s.step()
 		if err != nil {
 			return err
 		}
 		if !busy || rounds%40 == 39 {
-			s.operator.Advance(d / 5)
-			s.backUp()
-			s.ceph.Tick(min(int(d/5/cephtest.TickLength), maxTicks))
+			s.skip(d / 5)
 		}
 	}
 	return nil
+}
+
+// skip moves the clocks on without running the operator.
+func (s *simulation) skip(d time.Duration) {
+	const maxTicks = 150 // longer than any of Ceph's own timeouts
+	s.operator.Advance(d)
+	s.backUp()
+	s.ceph.Tick(min(int(d/cephtest.TickLength), maxTicks))
 }
 
 // idle runs until nothing has happened for two rounds.
@@ -449,12 +465,7 @@ func (s *simulation) idle() error {
 func (s *simulation) converge() error {
 	s.logf("the faults end")
 	s.apiErrors, s.cephErrors = min(s.apiErrors, s.round), min(s.cephErrors, s.round)
-	for len(s.dead)+len(s.cordoned) > 0 {
-		if err := errors.Join(s.happen("boot", 0), s.happen("uncordon", 0)); err != nil {
-			return err
-		}
-	}
-	err := errors.Join(s.start(), s.annotate(s.ctx, names.NodeMaintenanceAnnotation, ""), s.happen("revert", 0), s.idle())
+	err := errors.Join(s.endLastingFaults(), s.start(), s.annotate(s.ctx, names.NodeMaintenanceAnnotation, ""), s.happen("revert", 0), s.idle())
 	var unhealthy error
 	for _, pause := range []time.Duration{0, 0, time.Minute, 15 * time.Minute, 0, time.Hour, -1, 0, time.Minute, 15 * time.Minute, 0, time.Hour} {
 		if err != nil {
@@ -465,8 +476,9 @@ func (s *simulation) converge() error {
 				return fmt.Errorf("L2: the status names no blocker, but %w", unhealthy)
 			}
 			s.logf("the cluster is blocked")
-			err = errors.Join(s.withdraw(), s.followAdvice(), s.recreateMons(), s.excludeDeadCanary())
+			err = errors.Join(s.withdraw(), s.followAdvice(), s.recreateMons(), s.excludeDeadCanary(), s.moveCrashingMon())
 		}
+		s.shrinkWidePool()
 		if err = errors.Join(err, s.happen("speed up", 0), s.replaceDeadDisk(), s.happen("swap", 0), s.wait(pause), s.idle()); err != nil {
 			return err
 		}
@@ -514,6 +526,20 @@ func (s *simulation) excludeDeadCanary() error {
 		return errors.Join(label(`"true"`), s.wait(15*time.Minute), s.idle(), label("null"))
 	}
 	return nil
+}
+
+var monToMove = regexp.MustCompile(`castellan mons move (\w+)`)
+
+// moveCrashingMon follows the advice for a mon on the host network whose successor has no free node.
+func (s *simulation) moveCrashingMon() error {
+	advised := monToMove.FindStringSubmatch(s.conditions())
+	if advised == nil || !s.shape.has(onHostNetwork) {
+		return nil
+	}
+	s.logf("move mon %s, as advised", advised[1])
+	mon := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: "rook-ceph-mon-" + advised[1]}}
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"true"}}}`, names.MoveMonAnnotation)
+	return s.c.Patch(s.ctx, mon, client.RawPatch(types.MergePatchType, patch))
 }
 
 var heldMons = regexp.MustCompile(`delete the Deployments of (.*?) to recreate`)

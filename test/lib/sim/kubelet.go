@@ -38,6 +38,9 @@ func (w *World) SlowStart(daemon string, d time.Duration) {
 	w.startTimes[daemon] = d
 }
 
+// EndSlowStarts makes all future starts immediate.
+func (w *World) EndSlowStarts() { w.startTimes = nil }
+
 func (w *World) now() time.Time {
 	if w.Clock == nil {
 		return time.Now()

@@ -1,0 +1,331 @@
+package crash
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/test/lib/sim"
+)
+
+const (
+	// stallLimit is how long no task may end although one is possible. It exceeds the longest chain of timeouts: a
+	// drain's noout, Ceph marking OSDs out, and a mon failover.
+	stallLimit = 90 * time.Minute
+	// drainStallLimit applies to a drain while no other node lacks a daemon, so that none of those timeouts matters.
+	drainStallLimit = 20 * time.Minute
+	// maxProgressRounds ends an operator that keeps busy without finishing.
+	maxProgressRounds = 1500
+)
+
+// task is unfinished work.
+type task struct {
+	// what begins with the rule, and changes when the task advances.
+	what string
+	// possible means that Ceph and the nodes allow it now. It must then advance within limit.
+	possible bool
+	limit    time.Duration
+}
+
+// expectProgress is the liveness mode. Faults stay, nobody follows advice, and yet:
+//
+//	P1  a drain ends if ok-to-stop accepts the node and a quorum remains
+//	P2  an update reaches every daemon that can run and that Ceph can spare
+//	P3  the mons reach their count and placement if enough nodes exist
+//	P4  a replacement or removal ends if its data has somewhere to go
+//
+// The rules ask the fake Ceph and the nodes, never the disruption budget or a condition.
+func (s *simulation) expectProgress(int) error {
+	s.logf("expect progress")
+	if err := s.endHolds(); err != nil {
+		return err
+	}
+	var before []task
+	advanced := s.operator.Now()
+	for rounds := range maxProgressRounds {
+		busy, err := s.step()
+		if err != nil {
+			return err
+		}
+		if busy && rounds%40 != 39 || s.round <= max(s.apiErrors, s.cephErrors) {
+			continue
+		}
+		if err := s.swap(0); err != nil {
+			return err
+		}
+		v, err := s.survey()
+		if err != nil {
+			return err
+		}
+		tasks := v.tasks()
+		if len(tasks) == 0 {
+			return nil
+		}
+		starting := slices.ContainsFunc(v.pods, s.sim.Starting)
+		if starting || !slices.Equal(tasks, before) {
+			before = tasks
+			advanced = s.operator.Now()
+		}
+		stalled := s.operator.Now().Sub(advanced)
+		for _, t := range tasks {
+			if t.possible && stalled > t.limit {
+				return fmt.Errorf("%s after %v; PGs %v\n%s", t.what, stalled.Round(time.Minute), s.pgStates(), s.conditions())
+			}
+		}
+		if stalled > stallLimit {
+			s.logf("  not possible: %v", tasks)
+			return nil
+		}
+		if starting {
+			s.skip(slowStart / 3)
+		} else {
+			s.skip(min(15*time.Second+stalled, 15*time.Minute))
+		}
+	}
+	return fmt.Errorf("P0: the tasks keep changing and do not end: %v\n%s", before, s.conditions())
+}
+
+// partWay runs until a share of the current tasks, which pick selects, has advanced, or none has for a minute.
+func (s *simulation) partWay(pick int) error {
+	const patience = 12
+	v, err := s.survey()
+	if err != nil {
+		return err
+	}
+	left := v.tasks()
+	goal := len(left) * pick / 100
+	for rounds := 0; len(left) > goal && rounds < patience; rounds++ {
+		if _, err := s.step(); err != nil {
+			return err
+		}
+		if v, err = s.survey(); err != nil {
+			return err
+		}
+		now := v.tasks()
+		count := len(left)
+		left = slices.DeleteFunc(left, func(t task) bool { return !slices.ContainsFunc(now, func(n task) bool { return n.what == t.what }) })
+		if len(left) < count {
+			rounds = 0
+		}
+	}
+	return nil
+}
+
+// endHolds withdraws what the user has done to hold the cluster, and leaves at most one dead node and two drains.
+func (s *simulation) endHolds() error {
+	for len(s.dead) > 1 {
+		s.power(sorted(s.dead)[0], true)
+	}
+	for len(s.cordoned) > 2 {
+		if err := s.cordon(sorted(s.cordoned)[0], false); err != nil {
+			return err
+		}
+	}
+	return errors.Join(s.start(), s.revert(0))
+}
+
+// survey is the true state of a cluster.
+type survey struct {
+	*simulation
+	cluster *cephv1.CephCluster
+	// inQuorum is empty without a quorum. monCount is the size of the monmap.
+	inQuorum []string
+	monCount int
+	osdMap   cephosd.Map
+	// pods are those of daemons that have a node and are not terminating.
+	pods []*corev1.Pod
+}
+
+func (s *simulation) survey() (survey, error) {
+	// The user can clear Ceph's flags only once it has a quorum.
+	flagErr := s.flags("osd unset", "noup", "norecover")
+	var pods corev1.PodList
+	cl, err := s.get(s.ctx)
+	if err = errors.Join(err, flagErr, s.c.List(s.ctx, &pods, client.UnsafeDisableDeepCopy)); err != nil {
+		return survey{}, err
+	}
+	v := survey{simulation: s, cluster: cl}
+	for i := range pods.Items {
+		p := &pods.Items[i]
+		placed := p.Spec.NodeName != "" && p.DeletionTimestamp == nil
+		if placed && daemonApp.MatchString(p.Labels["app"]) && p.Labels[names.MonCanaryLabel] == "" {
+			v.pods = append(v.pods, p)
+		}
+	}
+	if quorum, noQuorum := cephmon.New(s.ceph).QuorumStatus(s.ctx); noQuorum == nil {
+		v.inQuorum = quorum.Names
+		v.monCount = len(quorum.Monmap.Mons)
+		v.osdMap, err = cephosd.New(s.ceph).Dump(s.ctx)
+	}
+	return v, err
+}
+
+func (v survey) tasks() []task {
+	if len(v.inQuorum) == 0 {
+		return []task{{what: "there is no quorum"}}
+	}
+	return slices.Concat(v.drainTasks(), v.updateTasks(), v.monTasks(), v.replacementTasks())
+}
+
+func podType(p *corev1.Pod) string   { return strings.TrimPrefix(p.Labels["app"], "rook-ceph-") }
+func podID(p *corev1.Pod) string     { return p.Labels["ceph_daemon_id"] }
+func podDaemon(p *corev1.Pod) string { return podType(p) + "." + podID(p) }
+
+func (v survey) podsWhere(keep func(*corev1.Pod) bool) []*corev1.Pod {
+	return slices.DeleteFunc(slices.Clone(v.pods), func(p *corev1.Pod) bool { return !keep(p) })
+}
+
+func (v survey) isMonInQuorum(p *corev1.Pod) bool {
+	return podType(p) == "mon" && slices.Contains(v.inQuorum, podID(p))
+}
+
+func (v survey) isCrashingMon(p *corev1.Pod) bool { return podType(p) == "mon" && !v.sim.CanRun(p) }
+
+// takesPods reports whether a new pod could start on a node.
+func (v survey) takesPods(node string) bool { return !v.dead[node] && !v.unschedulable[node] }
+
+// canSpare reports whether a quorum remains without the pods, and ok-to-stop accepts their OSDs.
+func (v survey) canSpare(pods ...*corev1.Pod) bool {
+	mons := len(v.inQuorum)
+	var osds []int
+	for _, p := range pods {
+		if v.isMonInQuorum(p) {
+			mons--
+		}
+		if id, err := strconv.Atoi(podID(p)); err == nil && podType(p) == "osd" {
+			osds = append(osds, id)
+		}
+	}
+	if len(osds) > 0 {
+		if answer, err := cephosd.New(v.ceph).OkToStop(v.ctx, 0, osds...); err != nil || !answer.OK {
+			return false
+		}
+	}
+	return 2*mons > v.monCount
+}
+
+func (v survey) drainTasks() (tasks []task) {
+	for _, node := range sorted(v.cordoned) {
+		left := v.podsWhere(func(p *corev1.Pod) bool { return p.Spec.NodeName == node })
+		var daemons []string
+		for _, p := range left {
+			// Without managePodBudgets, the mons and OSDs must not even wait for Ceph.
+			if v.shape.has(noBudgets) && slices.Contains([]string{"mon", "osd"}, podType(p)) {
+				tasks = append(tasks, task{"P1: a drain waits although budgets are off: " + podDaemon(p), true, drainStallLimit})
+			}
+			daemons = append(daemons, podDaemon(p))
+		}
+		if len(left) == 0 {
+			continue
+		}
+		drain := task{what: fmt.Sprintf("P1: a drain does not end: %s still has %v", node, daemons), limit: drainStallLimit}
+		// The last mgr, MDS or gateway needs somewhere to go.
+		drain.possible = v.canSpare(left...) && slices.ContainsFunc(v.nodes(), v.takesPods)
+		if v.awaitsTimeout(node) {
+			drain.limit = stallLimit
+		}
+		tasks = append(tasks, drain)
+	}
+	return tasks
+}
+
+// awaitsTimeout reports whether a daemon of another node may be down, and not yet be marked out or failed over.
+func (v survey) awaitsTimeout(node string) bool {
+	otherCordons := len(v.unschedulable) > 1
+	return otherCordons || slices.ContainsFunc(v.pods, func(p *corev1.Pod) bool {
+		out := slices.ContainsFunc(v.osdMap.OSDs, func(o cephosd.OSD) bool { return fmt.Sprint("osd.", o.ID) == podDaemon(p) && !bool(o.In) })
+		return p.Spec.NodeName != node && !v.sim.CanRun(p) && !out
+	})
+}
+
+// upgradeRank orders the types of daemons as Ceph's upgrade notes do.
+var upgradeRank = map[string]int{"mon": 0, "mgr": 1, "osd": 2, "mds": 3, "rgw": 3}
+
+func (v survey) updateTasks() (tasks []task) {
+	oldImage := func(p *corev1.Pod) bool { return p.Spec.Containers[0].Image != v.cluster.Spec.CephVersion.Image }
+	leaving := map[string]bool{}
+	for _, o := range v.osds() {
+		leaving[fmt.Sprint("osd.", o.id)] = spec.Replacing(o.Annotations)
+	}
+	for _, p := range v.pods {
+		broken := p.Annotations[sim.BrokenAnnotation] != ""
+		oldEdit := p.Annotations[editAnnotation] != v.cluster.Spec.Annotations[cephv1.KeyType(podType(p))][editAnnotation]
+		outdated := v.sim.CanRun(p) && (oldImage(p) || oldEdit)
+		if !broken && !outdated || leaving[podDaemon(p)] {
+			continue
+		}
+		notItsTurn := oldImage(p) && slices.ContainsFunc(v.pods, func(o *corev1.Pod) bool {
+			return upgradeRank[podType(o)] < upgradeRank[podType(p)] && oldImage(o) && v.sim.CanRun(o)
+		})
+		possible := !notItsTurn && v.takesPods(p.Spec.NodeName) && v.canSpare(p)
+		tasks = append(tasks, task{fmt.Sprintf("P2: an update does not reach each %s: %s is outdated", podType(p), podDaemon(p)), possible, stallLimit})
+	}
+	return tasks
+}
+
+func (v survey) monTasks() []task {
+	excluded := nodeWithoutMons(v.cluster)
+	hosts := map[string]bool{}
+	for _, p := range v.podsWhere(v.isMonInQuorum) {
+		hosts[p.Spec.NodeName] = true
+	}
+	count := v.cluster.Spec.Mon.Count
+	if len(hosts) == count && v.monCount == count && !hosts[excluded] {
+		return nil
+	}
+	usable := slices.DeleteFunc(v.nodes(), func(node string) bool { return node == excluded || !hosts[node] && !v.takesPods(node) })
+	if v.shape.has(onHostNetwork) { // a mon that crashes keeps the ports and the address of its node
+		for _, p := range v.podsWhere(v.isCrashingMon) {
+			usable = slices.DeleteFunc(usable, func(node string) bool { return node == p.Spec.NodeName })
+		}
+	}
+	// Maintenance is the user's request to wait for a node's mon.
+	awaited := v.cluster.Annotations[names.NodeMaintenanceAnnotation]
+	held := awaited != "" && !hosts[awaited] && len(v.inQuorum) < v.monCount
+	what := fmt.Sprintf("P3: the mons do not reach their count and placement: %v of %d are in quorum on %v, want %d on %v",
+		v.inQuorum, v.monCount, sorted(hosts), count, usable)
+	return []task{{what, len(usable) >= count && !held, stallLimit}}
+}
+
+func (v survey) replacementTasks() (tasks []task) {
+	for _, o := range v.osds() {
+		requested := cmp.Or(o.Annotations[names.ReplaceAnnotation], o.Annotations[names.RemoveAnnotation]) != ""
+		expired := strings.Contains(o.Annotations[names.ReplaceRefusedAnnotation], "RequestTooOld")
+		if !spec.Replacing(o.Annotations) && (!requested || expired) {
+			continue
+		}
+		node := spec.HostOf(o.Deployment)
+		nodeWorks := v.takesPods(node)
+		if v.shape.onPVCs() { // the new volume may have to be on any node
+			nodeWorks = len(v.dead)+len(v.unschedulable) == 0
+		}
+		tasks = append(tasks, task{fmt.Sprintf("P4: a replacement or removal does not end: osd.%d", o.id), nodeWorks && v.canEmpty(o.id), stallLimit})
+	}
+	return tasks
+}
+
+// canEmpty tries on a copy of Ceph whether an OSD becomes safe to destroy once it is out and stopped.
+func (v survey) canEmpty(id int) bool {
+	const recoveryTicks = 60
+	trial := v.ceph.Fork(v.t)
+	if cephosd.Out(id).Do(v.ctx, trial) != nil {
+		return false
+	}
+	trial.Tick(recoveryTicks)
+	trial.StopOSD(id)
+	trial.Tick(2)
+	answer, err := cephosd.New(trial).SafeToDestroy(v.ctx, id)
+	return err == nil && slices.Contains(answer.Safe, id)
+}
