@@ -66,6 +66,8 @@ type daemon struct {
 	// unready means that its Deployment lacks a ready pod with the current template. skipped means
 	// that it has no Deployment, or one that the operator leaves alone.
 	unready, skipped bool
+	// longGone means that a mon has no ready pod, and has been out of quorum for monReturnLimit.
+	longGone bool
 	// leaving means that its Deployment is about to be scaled down, or has been and still has a ready pod.
 	leaving bool
 	// holder is who stops or has stopped it, or "". granted means that the stop is yet to happen.
@@ -400,9 +402,12 @@ func lastInZone(tree cephosd.Tree, zoneType int, pgs []pg.PG, ids []int) (bad []
 	return bad
 }
 
+// monReturnLimit is longer than a default failover takes, so a mon that is still missing has found no node.
+const monReturnLimit = 30 * time.Minute
+
 // otherMonsInQuorum ignores the mons that the operator cannot bring back.
 func otherMonsInQuorum(q question) *kit.Wait {
-	out := where(q.elsewhere, func(d daemon) bool { return !d.up && !d.skipped })
+	out := where(q.elsewhere, func(d daemon) bool { return !d.up && !d.skipped && !d.longGone })
 	if len(out) == 0 || q.Permanent {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -103,6 +104,9 @@ func (s *State) add(d daemon) {
 		d.leaving = ptr.Deref(deployment.Spec.Replicas, 1) == 0 && deployment.Status.ReadyReplicas > 0
 		d.locked = s.locked.Has(deployment.Name) && !d.recovered || s.untested.Has(deployment.Name) && d.up
 		d.exempt = s.exempts(deployment)
+		if since, err := time.Parse(time.RFC3339, deployment.Annotations[names.MonOutSinceAnnotation]); err == nil {
+			d.longGone = d.unready && s.budget.Now.Sub(since) >= monReturnLimit
+		}
 	}
 	if g, ok := s.ledger.byDaemon[d.name]; ok {
 		if d.granted = g.pending(instanceOf(deployment), s.budget.Now); d.granted || d.unready {

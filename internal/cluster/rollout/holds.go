@@ -9,6 +9,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -147,8 +148,53 @@ func (s *State) observeCordons(ctx context.Context, g Group) error {
 		if host := pod.NodeSelector[corev1.LabelHostname]; cordoned[host] && !slices.ContainsFunc(pod.Tolerations, toleratesCordon) {
 			m.cordoned, m.problem = true, "node "+host+" is cordoned"
 		}
+		if len(cordoned) > 0 && s.portable(m) {
+			if node := onlyCordonedFit(m, nodes.Items); node != "" {
+				m.cordoned = true
+				m.problem = "node " + node + " is cordoned, and no other fits"
+			}
+		}
 	}
 	return nil
+}
+
+// observeEvicted finds the portable OSDs that wait for the end of a drain, as pinned ones do.
+func (s *State) observeEvicted(ctx context.Context, g Group) error {
+	failing := s.where(func(m *member) bool { return m.failing() && s.portable(m) })
+	if len(failing) == 0 {
+		return nil
+	}
+	nodes, err := kube.List(ctx, g.Cache, &corev1.NodeList{})
+	if err != nil {
+		return err
+	}
+	for _, m := range failing {
+		m.away = onlyCordonedFit(m, nodes.Items) != ""
+	}
+	return nil
+}
+
+// portable reports whether a daemon is an OSD that may run on any node that its affinity selects.
+func (s *State) portable(m *member) bool {
+	pod := &m.Live.Spec.Template.Spec
+	return s.kind == names.OSD && pod.NodeSelector[corev1.LabelHostname] == ""
+}
+
+// onlyCordonedFit returns a cordoned node that a daemon's next pod selects, or "" if it also selects a usable one.
+func onlyCordonedFit(m *member, nodes []corev1.Node) (cordoned string) {
+	pod := &corev1.Pod{Spec: m.want().Spec.Template.Spec}
+	affinity := nodeaffinity.GetRequiredNodeAffinity(pod)
+	for i := range nodes {
+		n := &nodes[i]
+		if fits, _ := affinity.Match(n); !fits || !kube.NodeReady(n) {
+			continue
+		}
+		if !n.Spec.Unschedulable || slices.ContainsFunc(pod.Spec.Tolerations, toleratesCordon) {
+			return ""
+		}
+		cordoned = max(cordoned, n.Name)
+	}
+	return cordoned
 }
 
 func toleratesCordon(t corev1.Toleration) bool {

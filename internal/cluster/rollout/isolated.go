@@ -76,3 +76,15 @@ func (s *State) observeProof(ctx context.Context, _ Group) error {
 	}
 	return nil
 }
+
+// observeAwayMons passes over an updated mon whose node has gone, if another works with the template. Without a free node
+// no failover ends the wait for it. The disruption budget still keeps the quorum.
+func (s *State) observeAwayMons(context.Context, Group) error {
+	if s.kind != names.Mon || !s.inService() {
+		return nil
+	}
+	for _, m := range s.where((*member).lost) {
+		m.isolated = m.away
+	}
+	return nil
+}

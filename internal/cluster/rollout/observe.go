@@ -62,8 +62,8 @@ func Observe(ctx context.Context, g Group) (State, error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	observers := []func(context.Context, Group) error{
-		s.observeDaemons, s.observeSoak, s.observeIsolated, s.observeCordons, s.observeOverride, s.observeGates,
-		s.observeCompletion, s.observeBatch, s.observeProof,
+		s.observeDaemons, s.observeEvicted, s.observeSoak, s.observeIsolated, s.observeAwayMons, s.observeCordons,
+		s.observeOverride, s.observeGates, s.observeCompletion, s.observeBatch, s.observeProof,
 	}
 	for _, observe := range observers {
 		if err := observe(ctx, g); err != nil {
