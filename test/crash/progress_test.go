@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -49,7 +50,7 @@ type task struct {
 // The rules ask the fake Ceph and the nodes, never the disruption budget or a condition.
 func (s *simulation) expectProgress(int) error {
 	s.logf("expect progress")
-	if err := s.endHolds(); err != nil {
+	if err := errors.Join(s.endHolds(), s.sim.EvictFromDeadNodes(s.ctx)); err != nil {
 		return err
 	}
 	var before []task
@@ -146,6 +147,8 @@ type survey struct {
 	osdMap   cephosd.Map
 	// pods are those of daemons that have a node and are not terminating.
 	pods []*corev1.Pod
+	// deadCanary has the types of which the only updated daemon has died by itself. Nobody can tell that from a bad update.
+	deadCanary map[string]bool
 }
 
 func (s *simulation) survey() (survey, error) {
@@ -164,12 +167,34 @@ func (s *simulation) survey() (survey, error) {
 			v.pods = append(v.pods, p)
 		}
 	}
+	if v.deadCanary, err = v.findDeadCanaries(); err != nil {
+		return v, err
+	}
 	if quorum, noQuorum := cephmon.New(s.ceph).QuorumStatus(s.ctx); noQuorum == nil {
 		v.inQuorum = quorum.Names
 		v.monCount = len(quorum.Monmap.Mons)
 		v.osdMap, err = cephosd.New(s.ceph).Dump(s.ctx)
 	}
 	return v, err
+}
+
+func (v survey) findDeadCanaries() (map[string]bool, error) {
+	var list appsv1.DeploymentList
+	err := v.c.List(v.ctx, &list, client.UnsafeDisableDeepCopy)
+	updated := map[string][]string{}
+	for i := range list.Items {
+		if d := &list.Items[i]; d.Annotations[names.RolloutStoppedAnnotation] != "" {
+			updated[d.Labels["app"]] = append(updated[d.Labels["app"]], d.Spec.Template.Labels["ceph_daemon_id"])
+		}
+	}
+	dead := map[string]bool{}
+	for _, p := range v.pods {
+		diedByItself := !v.sim.CanRun(p) && !v.dead[p.Spec.NodeName] && p.Annotations[sim.BrokenAnnotation] == ""
+		if diedByItself && slices.Equal(updated[p.Labels["app"]], []string{podID(p)}) {
+			dead[podType(p)] = true
+		}
+	}
+	return dead, err
 }
 
 func (v survey) tasks() []task {
@@ -269,6 +294,10 @@ func (v survey) updateTasks() (tasks []task) {
 		notItsTurn := oldImage(p) && slices.ContainsFunc(v.pods, func(o *corev1.Pod) bool {
 			return upgradeRank[podType(o)] < upgradeRank[podType(p)] && oldImage(o) && v.sim.CanRun(o)
 		})
+		for kind, rank := range upgradeRank {
+			comesFirst := kind == podType(p) || oldImage(p) && rank < upgradeRank[podType(p)]
+			notItsTurn = notItsTurn || comesFirst && v.deadCanary[kind]
+		}
 		possible := !notItsTurn && v.takesPods(p.Spec.NodeName) && v.canSpare(p)
 		tasks = append(tasks, task{fmt.Sprintf("P2: an update does not reach each %s: %s is outdated", podType(p), podDaemon(p)), possible, stallLimit})
 	}
@@ -296,7 +325,7 @@ func (v survey) monTasks() []task {
 	held := awaited != "" && !hosts[awaited] && len(v.inQuorum) < v.monCount
 	what := fmt.Sprintf("P3: the mons do not reach their count and placement: %v of %d are in quorum on %v, want %d on %v",
 		v.inQuorum, v.monCount, sorted(hosts), count, usable)
-	return []task{{what, len(usable) >= count && !held, stallLimit}}
+	return []task{{what, len(usable) >= count && !held && !v.deadCanary["mon"], stallLimit}}
 }
 
 func (v survey) replacementTasks() (tasks []task) {
