@@ -56,6 +56,27 @@ var pastFailures = map[string]history{
 	"a backup from before a key rotation": {shape{3, "encrypted PVCs", "size 3"}, 0, 0, []event{
 		{"rotate LUKS keys", 0, 2}, {"wait", 5, 8}, {"restore etcd", 0, 2},
 	}},
+	"a drain with a slow mgr": {shape{6, "encrypted PVCs, zones, portable", "size 2"}, 20, 64, []event{
+		{"container statuses", 0, 0}, {"Ceph errors", 48, 1}, {"remove failed OSDs", 0, 0}, {"slow mgr", 19, 1}, {"dead disk", 44, 0},
+		{"write", 36, 0}, {"weekend", 27, 0}, {"drain", 3, 0}, {"part way", 31, 0}, {"crash", 55, 0},
+		{"expect progress", 54, 0},
+	}},
+	"an update of portable OSDs in a cordoned zone": {shape{5, "PVCs, zones, portable, mixed domains, no budgets", "size 2"}, 0, 152, []event{
+		{"container statuses", 0, 0}, {"schedule backups", 32, 0}, {"cordon", 7, 0}, {"dead disk", 12, 0}, {"weekend", 19, 0},
+		{"mon count", 25, 0}, {"part way", 54, 0}, {"API errors", 33, 0}, {"expect progress", 2, 0}, {"boot", 6, 0},
+		{"edit", 1, 0}, {"part way", 54, 0}, {"API errors", 43, 0}, {"expect progress", 41, 0},
+	}},
+	"a drain after a long cordon of encrypted OSDs": {shape{4, "encrypted PVCs, zones, portable, mixed domains", "filesystem"}, 0, 104, []event{
+		{"container statuses", 0, 0}, {"cordon", 40, 0}, {"cordon", 36, 0}, {"weekend", 41, 0}, {"upgrade", 33, 0},
+		{"part way", 5, 0}, {"API errors", 0, 0}, {"expect progress", 46, 0}, {"boot", 0, 0}, {"drain", 51, 0},
+		{"part way", 11, 0}, {"drain", 2, 0}, {"expect progress", 45, 0},
+	}},
+	"a disk dies during an upgrade": {shape{6, "PVCs, no budgets", "size 3"}, 0, 140, []event{
+		{"container statuses", 0, 0}, {"power off", 20, 0}, {"maintenance", 54, 0}, {"weekend", 28, 0}, {"drain", 6, 0},
+		{"part way", 6, 0}, {"drain", 36, 0}, {"expect progress", 52, 0}, {"uncordon", 51, 0}, {"drain in turn", 20, 0},
+		{"mon count", 3, 0}, {"part way", 54, 0}, {"crash", 0, 0}, {"expect progress", 41, 0}, {"boot", 3, 0},
+		{"upgrade", 26, 0}, {"part way", 24, 0}, {"dead disk", 18, 0}, {"expect progress", 36, 0},
+	}},
 }
 
 func TestPastFailures(t *testing.T) {
