@@ -281,8 +281,9 @@ func TestOtherMons(t *testing.T) {
 	}
 	t.Run("a mon's pod is deleted", func(t *testing.T) {
 		begun := time.Now()
-		c.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", "app=rook-ceph-mon,mon=b", "--wait=false")
-		testlab.Until(t, stepTimeout, "mon b has left or joined again", func(ctx context.Context) error {
+		c.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "-l", "app=rook-ceph-mon,mon=b") // it serves until its pod is gone
+		c.lab.MustKubectl(t, "-n", ceph.Namespace, "rollout", "status", "deployment/rook-ceph-mon-b", "--timeout="+stepTimeout.String())
+		testlab.Until(t, stepTimeout, "mon b has joined again", func(ctx context.Context) error {
 			in, _, err := c.quorum(ctx)
 			if err == nil && len(in) != 3 {
 				err = fmt.Errorf("in quorum %v", in)
