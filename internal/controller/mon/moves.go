@@ -19,6 +19,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/mon/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
@@ -31,7 +32,7 @@ import (
 // misfit is what the spec asks for that only a successor of a mon can satisfy. Each text is a cause, or "".
 type misfit struct {
 	node, volume, network string
-	// adopted means that a former operator has left the mon like this, and that the settings have not changed since.
+	// adopted means that a former operator or admission has left the mon like this, and that the settings have not changed since.
 	adopted bool
 }
 
@@ -48,10 +49,7 @@ func (c *Controller) observeMisfits(ctx context.Context, cl *cephv1.CephCluster,
 		if err != nil {
 			return err
 		}
-		found := misfit{node: observed.wrongNode(cl, id), volume: volume}
-		if live.Spec.Template.Spec.HostNetwork != observed.State.Spec.HostNetwork {
-			found.network = "spec.network asks for another network"
-		}
+		found := misfit{node: observed.wrongNode(cl, id), volume: volume, network: observed.wrongNetwork(cl, id)}
 		adopting := rollout.Foreign(live) && found.cause() != "" && !kit.Edited(ctx)
 		found.adopted = adopting || live.Annotations[names.MonAdoptedSpecAnnotation] == observed.fitHash(cl, id)
 		observed.Misfits[id] = found
@@ -69,9 +67,23 @@ func (c *Controller) observeMisfits(ctx context.Context, cl *cephv1.CephCluster,
 
 // fitHash identifies the settings that a misfit depends on.
 func (s *Observed) fitHash(cl *cephv1.CephCluster, id string) string {
-	settings := []any{cl.Spec.Mon, s.user(cl, id).Placement, s.State.Spec.HostNetwork}
+	settings := []any{cl.Spec.Mon, s.user(cl, id).Placement, s.State.Spec.HostNetwork, exporting(cl)}
 	text, _ := json.Marshal(settings) //nolint:errchkjson // they were decoded from JSON
 	return names.Hash(string(text))
+}
+
+// wrongNetwork returns why a mon needs another address, or "". It may lack its exported address, or still
+// have it after the export was turned off.
+func (s *Observed) wrongNetwork(cl *cephv1.CephCluster, id string) string {
+	if s.onHost(id) != s.State.Spec.HostNetwork {
+		return "spec.network asks for another network"
+	}
+	m := s.State.Mons[id]
+	exported := network.Exported(cl, spec.Name(id)).IsValid()
+	if exported && m.Address.IsValid() && m.Addr.Addr() != m.Address {
+		return "spec.network.multiClusterService asks for another address"
+	}
+	return ""
 }
 
 // wrongVolume returns how a mon's storage differs from the spec, or "".
@@ -328,7 +340,7 @@ func (s *Observed) heldMoves() kit.Condition {
 		return !s.Misfits[id].adopted || s.Misfits[id].cause() == "" || slices.Contains(moving, id)
 	})
 	if len(adopted) > 0 {
-		return held("Adopted", adopted, "run kubectl castellan mons move "+adopted[0]+", because adoption moves no mon")
+		return held("Adopted", adopted, "it was adopted or placed like this: run kubectl castellan mons move "+adopted[0])
 	}
 	return kit.Condition{Type: names.ConditionMonMoveHeld}
 }

@@ -145,6 +145,14 @@ func TestAdoptionMovesNoMon(t *testing.T) {
 	}
 }
 
+func TestInjectedTolerationMovesNoMon(t *testing.T) {
+	f := placeMons(t, "", "124")
+	f.live["c"].Spec.Template.Spec.Tolerations = []corev1.Toleration{{Key: "t"}}
+	if moving := f.observe("").State.ToMove(); len(moving) > 0 {
+		t.Errorf("the mons %v move, want none: their successors would get the same toleration", moving)
+	}
+}
+
 // No mon has a pod here, so anti-affinity protects none of their nodes.
 func TestCanaryNeverTakesAMonsPlace(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -214,5 +222,25 @@ func TestCorruptStoreIsRebuilt(t *testing.T) {
 		if why := diagnose.Pod(pod); strings.Contains(why, "sets the store aside") != c.want {
 			t.Errorf("%s: the diagnosis is %q, want it to announce a rebuild: %t", name, why, c.want)
 		}
+	}
+}
+
+func TestMonMovesToItsExportedAddress(t *testing.T) {
+	cl, objs, ceph := running(t, "3300", "a", "b", "c")
+	cl.Spec.Network.MultiClusterService.Enabled = true
+	cl.Status.Network = &cephv1.NetworkStatus{
+		ExportedAddresses: map[string]string{spec.Name("a"): "10.96.0.1", spec.Name("b"): "192.0.2.2"},
+	}
+	cl.Status.Network.Accepted.MultiClusterService.Enabled = true
+	for _, o := range objs {
+		if d, ok := o.(*appsv1.Deployment); ok {
+			metav1.SetMetaDataAnnotation(&d.ObjectMeta, names.TemplateHashAnnotation, "own")
+		}
+	}
+	s := newStores(t, objs...)
+	s.cache = s.live
+	observed, _ := observeWith(t, s, cl, ceph)
+	if got := join(observed.State.ToMove()); got != "b" {
+		t.Errorf("the mons %q move, want b", got)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/mon/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/controller/mon/plan"
@@ -76,6 +77,10 @@ func (s *Observed) desired(cl *cephv1.CephCluster, id string) *appsv1.Deployment
 	}
 	d := pods.Stamp(spec.Deployment(s.Cluster, m, user), s.Cluster.NodeImage)
 	if live == nil {
+		// If admission has given the canary a toleration, every successor would get such a node too.
+		if node := s.Nodes[id]; node != nil && !selection.Tolerates(node, user.Placement) {
+			d.Annotations[names.MonAdoptedSpecAnnotation] = s.fitHash(cl, id)
+		}
 		return d
 	}
 	if !pods.UpToDate(live, d) && !s.Unschedulable[id] {

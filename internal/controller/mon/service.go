@@ -34,8 +34,7 @@ func (c *Controller) services(ctx context.Context, cl *cephv1.CephCluster, obser
 // exporting reports whether mons must have their Services' addresses in the cluster set.
 func exporting(cl *cephv1.CephCluster) bool { return network.Effective(cl).MultiClusterService.Enabled }
 
-// followExports gives new mons their exported address, and marks for replacement those that lack it,
-// or that still have it after the export was turned off.
+// followExports gives new mons their exported address.
 func (s *Observed) followExports(cl *cephv1.CephCluster) {
 	for id, svc := range s.Services {
 		exported := network.Exported(cl, svc.Name)
@@ -43,7 +42,6 @@ func (s *Observed) followExports(cl *cephv1.CephCluster) {
 			if exporting(cl) && (m.Listed || m.Canary.Exists) { // any other Service is left over
 				m.Address = exported
 			}
-			m.WrongNetwork = m.WrongNetwork || m.Listed && exported.IsValid() && m.Address.IsValid() && m.Addr.Addr() != m.Address
 		})
 	}
 }

@@ -61,6 +61,24 @@ func (s State) predecessor(id string) string {
 	return ""
 }
 
+// newestBeside returns the newest mon in the zone of the listed mon id.
+func (s State) newestBeside(id string) string {
+	ids := s.inZone(s.Mons[id].Zone)
+	return ids[len(ids)-1]
+}
+
+// successorScheduled reports whether the replacement of mon id has a node. One that waits for its volume has none.
+func (s State) successorScheduled(id string) bool {
+	return s.surplus(id) && s.Mons[s.newestBeside(id)].Scheduled
+}
+
+// soaking reports whether mon id has yet to prove its template, which must not reach all mons if it crashes them.
+// Ceph reports a crashed mon as in quorum for a few seconds. The node's clock may be ahead.
+func (s State) soaking(id string) bool {
+	m := s.Mons[id]
+	return !m.Ready || s.Now.Sub(m.Started).Abs() < s.Spec.Soak
+}
+
 // blocksAddress reports whether a successor on the mon's node would need the mon's address.
 func (s State) blocksAddress(m Mon) bool {
 	return s.Spec.HostNetwork && !m.WrongNetwork && !m.MovedTo.IsValid()

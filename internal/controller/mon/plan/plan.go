@@ -392,7 +392,7 @@ func (s State) justStopped(m Mon) bool {
 func (s State) vacated(id string) bool {
 	m := s.Mons[id]
 	// A healthy mon that was stopped only to move is needed if another one fails.
-	if m.movesInPlace() && !s.Quorum && s.Now.Sub(m.VacatedAt) >= time.Minute && len(s.List.Mons) <= s.Spec.Count {
+	if m.movesInPlace() && !s.Quorum && s.Now.Sub(m.VacatedAt) >= time.Minute && !s.successorScheduled(id) {
 		return false
 	}
 	return !m.VacatedAt.IsZero() && (s.Now.Sub(m.VacatedAt) < s.vacateTimeout() || s.superseded(id))
@@ -403,8 +403,7 @@ func (s State) superseded(id string) bool {
 	if !s.Quorum || !s.surplus(id) {
 		return false
 	}
-	ids := s.inZone(s.Mons[id].Zone)
-	newest := ids[len(ids)-1]
+	newest := s.newestBeside(id)
 	m := s.Mons[newest]
 	return newest != id && (m.InQuorum || m.OutSince.IsZero() || s.outFor(m) < s.vacateTimeout())
 }
@@ -632,6 +631,10 @@ func replace(s State) (Action, bool) {
 		return Action{Kind: MarkLeave, IDs: []string{old}}, true
 	}
 	if noRoom && s.mayVacate(old) {
+		ids := s.List.IDs()
+		if newest := ids[len(ids)-1]; room.InQuorum && s.soaking(newest) {
+			return await(ReasonSoaking, false, "mon %s must stay up for %v before mon %s is stopped", newest, s.Spec.Soak, old), true
+		}
 		return Action{Kind: Vacate, IDs: []string{old}, Message: "no other node can take its replacement"}, true
 	}
 	if holder := s.movedFrom(m.Address); holder != "" && s.removalBlocker(holder) == "" {
@@ -678,8 +681,7 @@ func finishReplacement(s State, old string) Action {
 	if id, joining := s.joining(old); joining && (old != newest || s.List.HasJoined(old)) {
 		return await("MonJoining", false, "mon %s replaces mon %s and is joining the quorum", id, old)
 	}
-	// A template that crashes mons must not reach all of them. The node's clock may be ahead.
-	if s.Mons[old].InQuorum && s.Now.Sub(s.Mons[newest].Started).Abs() < s.Spec.Soak {
+	if s.Mons[old].InQuorum && s.soaking(newest) {
 		return await(ReasonSoaking, false, "mon %s must stay up for %v before mon %s is removed", newest, s.Spec.Soak, old)
 	}
 	if a := removeFromMonmap(s, old); a.Kind == Await {
