@@ -108,12 +108,33 @@ func allowed(u *unstructured.Unstructured) bool {
 
 // Write encrypts an archive so that each of the recipients can read it.
 func Write(w io.Writer, a *Archive, recipients ...age.Recipient) error {
+	return encrypt(w, a, maxSize, recipients)
+}
+
+// encrypt fails for an archive that decrypt would refuse with the same limit.
+func encrypt(w io.Writer, a *Archive, limit int, recipients []age.Recipient) error {
 	encrypted, err := age.Encrypt(w, recipients...)
 	if err != nil {
 		return fmt.Errorf("encrypting the backup: %w", err)
 	}
 	compressed := gzip.NewWriter(encrypted)
-	return errors.Join(json.NewEncoder(compressed).Encode(a), compressed.Close(), encrypted.Close())
+	return errors.Join(json.NewEncoder(&limitedWriter{compressed, limit}).Encode(a), compressed.Close(), encrypted.Close())
+}
+
+var errTooLarge = errors.New("the backup would be too large to restore: look for a namespace with very many large PVCs or other objects")
+
+type limitedWriter struct {
+	to   io.Writer
+	left int
+}
+
+// Write implements io.Writer.
+func (w *limitedWriter) Write(p []byte) (int, error) {
+	w.left -= len(p)
+	if w.left < 0 {
+		return 0, errTooLarge
+	}
+	return w.to.Write(p)
 }
 
 // Errors of Read. None quotes the file, which may hold keys.

@@ -126,3 +126,13 @@ func TestOutdated(t *testing.T) {
 		}
 	}
 }
+
+func TestNoBackupIsTooLargeToRead(t *testing.T) {
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := encrypt(&bytes.Buffer{}, sample(), 100, []age.Recipient{key.Recipient()}); !errors.Is(err, errTooLarge) {
+		t.Errorf("got %v, want %v", err, errTooLarge)
+	}
+}
