@@ -69,6 +69,10 @@ func RestoreBackup(ctx context.Context, env Env, a *backup.Archive, opt restore.
 	if err != nil {
 		return none, err
 	}
+	if r.resumedByHand() {
+		return none, fmt.Errorf("the annotation %s was removed from the CephCluster, so the operator has taken over: "+
+			"end the restore with --abort, which then stops nothing", names.MonRepairAnnotation)
+	}
 	if r.Step == stepAbort {
 		return none, errors.New("the restore is being aborted: run it again with --abort")
 	}
@@ -112,6 +116,12 @@ func RestoreBackup(ctx context.Context, env Env, a *backup.Archive, opt restore.
 	}
 	done := cli.Done("The cluster is restored, and the operator starts its other daemons. Follow it with kubectl castellan -n %s status.", a.Namespace)
 	return r.outcome(done), r.save(ctx, "")
+}
+
+// resumedByHand reports whether someone has ended the operator's pause during the restore. The cluster may then be in
+// use, with other mons.
+func (r *fromBackup) resumedByHand() bool {
+	return r.Step != "" && r.object.Annotations[names.MonRepairAnnotation] == ""
 }
 
 // needsNewPlan reports whether this run makes a plan instead of continuing one. Until an OSD has seen the chosen mon, the
@@ -198,7 +208,10 @@ func (r *fromBackup) parse() (err error) {
 
 // start shows the plan and, once that is confirmed, creates everything that the repair of the mons needs.
 func (r *fromBackup) start(ctx context.Context) error {
-	r.plan.Skip = slices.Concat(r.plan.Skip, r.left.HalfRebuilt)
+	if mons := r.left.Unusable; len(mons) > 0 {
+		r.Progress("Ignoring the stores of %s, as an aborted restore has recorded in ConfigMap %s", strings.Join(mons, ", "), restoreRecord.Name())
+		r.plan.Skip = slices.Concat(r.plan.Skip, mons)
+	}
 	// Before the slow part. The nodes' names are not known yet, and do not matter here.
 	if _, err := r.checkObjects(ctx); err != nil {
 		return err
@@ -252,6 +265,11 @@ func (r *fromBackup) start(ctx context.Context) error {
 	}
 	if err := r.createDaemons(ctx, store, osds); err != nil {
 		return err
+	}
+	for _, s := range r.plan.Stores {
+		if name := "mon." + s.ID; s.ID != r.Mon && s.FSID == r.plan.Archive.FSID && !r.plan.Skipped(name) {
+			r.Older = append(r.Older, name)
+		}
 	}
 	r.addNotes(store)
 	return r.save(ctx, stepStage)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/sets"
@@ -26,14 +27,14 @@ func AbortRestore(ctx context.Context, env Env, a *backup.Archive) (none cli.Out
 	if err != nil {
 		return none, err
 	}
-	switch r.Step {
-	case "":
+	switch {
+	case r.Step == "":
 		return cli.Done("No restore is in progress."), nil
-	case stepApplications:
+	case r.Step == stepApplications || r.resumedByHand():
 		if err := r.saveMissing(ctx, nil); err != nil {
 			return none, err
 		}
-		done := cli.Done("Ceph is already restored, so the operator takes over. PVCs and claims may be missing: run `restore` again to create them.")
+		done := cli.Done("Nothing was stopped, and the operator takes over. PVCs and claims may be missing: run `restore` again to create them.")
 		return r.outcome(done), r.save(ctx, "")
 	}
 	if err := r.undo(ctx); err != nil {
@@ -52,12 +53,15 @@ func (r *fromBackup) undo(ctx context.Context) error {
 	if err := r.Require(ctx, r.namespace, "patch,delete cephclusters.ceph.rook.io", "delete deployments.apps", "delete secrets"); err != nil {
 		return err
 	}
+	if r.Step != stepAbort {
+		r.AbortedAt = r.Step
+	}
 	if err := r.save(ctx, stepAbort); err != nil {
 		return err
 	}
-	if r.Rebuild {
-		mons := sets.New(r.left.HalfRebuilt...).Insert("mon." + r.Mon)
-		if err := r.saveLeftovers(ctx, leftovers{HalfRebuilt: sets.List(mons)}); err != nil {
+	if mons := r.unusableStores(); len(mons) > 0 {
+		all := sets.New(r.left.Unusable...).Insert(mons...)
+		if err := r.saveLeftovers(ctx, leftovers{Unusable: sets.List(all)}); err != nil {
 			return err
 		}
 	}
@@ -78,6 +82,21 @@ func (r *fromBackup) undo(ctx context.Context) error {
 	return r.removeIf(ctx, r.plan.Archive.Find(clusterKind, r.namespace, r.object.Name), func(live *unstructured.Unstructured) bool {
 		return live.GetUID() == r.object.UID
 	})
+}
+
+// unusableStores returns the mons whose stores the abort leaves unfit to start from.
+func (r *fromBackup) unusableStores() (mons []string) {
+	switch r.AbortedAt {
+	case stepObjects, stepStage: // no store has changed
+		return nil
+	case stepCommit, "discard", "quorum", "hosts": // no OSD has started
+	default:
+		mons = slices.Clone(r.Older) // the OSDs may have maps that these lack
+	}
+	if r.Rebuild {
+		mons = append(mons, "mon."+r.Mon) // it looks like the newest, but may lack users, keys and filesystems
+	}
+	return mons
 }
 
 func (r *fromBackup) stopDaemons(ctx context.Context) error {
@@ -109,7 +128,7 @@ func (r *fromBackup) removeIf(ctx context.Context, saved *unstructured.Unstructu
 		}
 		return r.Client.Delete(ctx, live, client.Preconditions{ResourceVersion: new(live.GetResourceVersion())})
 	})
-	if client.IgnoreNotFound(err) != nil {
+	if client.IgnoreNotFound(err) != nil && !meta.IsNoMatchError(err) {
 		return cli.Explain(err, "removing "+restore.Describe(saved))
 	}
 	return nil

@@ -32,9 +32,8 @@ type leftovers struct {
 	Cluster types.UID         `json:"cluster,omitempty"`
 	Missing []string          `json:"missing,omitempty"`
 	Hosts   map[string]string `json:"hosts,omitempty"`
-	// HalfRebuilt has the mons, such as "mon.d", whose rebuild was aborted. Their stores look like the newest, but may
-	// lack users, keys and filesystems.
-	HalfRebuilt []string `json:"halfRebuilt,omitempty"`
+	// Unusable has the mons, such as "mon.d", whose stores no restore may start from after an abort.
+	Unusable []string `json:"unusable,omitempty"`
 }
 
 const restoreRecord = record.InConfigMap[leftovers](backup.RestoreRecordName)
@@ -51,7 +50,7 @@ func (r *fromBackup) saveMissing(ctx context.Context, missing []string) error {
 	if len(missing) > maxMissing {
 		missing = nil
 	}
-	return r.saveLeftovers(ctx, leftovers{Backup: r.plan.Archive.String(), Cluster: r.object.UID, Missing: missing, Hosts: r.Hosts})
+	return r.saveLeftovers(ctx, leftovers{Backup: r.plan.Archive.String(), Cluster: r.object.UID, Missing: missing, Hosts: r.Hosts, Unusable: r.left.Unusable})
 }
 
 func (r *fromBackup) saveLeftovers(ctx context.Context, left leftovers) error {

@@ -61,6 +61,10 @@ type progress struct {
 	Restoring string `json:"restoring,omitempty"`
 	// Hosts maps the old hostname labels of a restore to the new ones.
 	Hosts map[string]string `json:"hosts,omitempty"`
+	// Older has the mons, such as "mon.a", whose stores a restore has found and not chosen.
+	Older []string `json:"older,omitempty"`
+	// AbortedAt is the step that a restore had reached when its abort began.
+	AbortedAt string `json:"abortedAt,omitempty"`
 	// Filesystems are those that are being recovered, by name.
 	Filesystems map[string]filesystem `json:"filesystems,omitempty"`
 	// NeedsBackup means that the rebuild began with a backup.

@@ -143,6 +143,13 @@ func (l *lost) exec(ctx context.Context, pod *corev1.Pod, container string, comm
 	case command[1] == "survey":
 		return json.NewEncoder(s.Out).Encode(l.found[pod.Spec.NodeName])
 	case command[1] == "mon-store" && command[2] == "commit":
+		for _, found := range l.found {
+			for i, store := range found.Stores {
+				if store.ID == pod.Labels["ceph_daemon_id"] {
+					found.Stores[i].Members = []string{store.ID}
+				}
+			}
+		}
 		_, _ = io.WriteString(s.Out, `""`)
 		return l.change("commit")
 	}

@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -208,4 +209,77 @@ func TestAbortedRebuildLeavesNoStoreToStartFrom(t *testing.T) {
 	l.found["new0"].Stores = []wire.FoundStore{{ID: "c", FSID: l.id.FSID, Members: []string{"c"}, Epoch: 99}}
 	l.options = plain
 	l.refuses("add --rebuild-mons", l.restore)
+}
+
+// A late node has the real mon c, which is newer than the backup.
+func TestEarlyAbortOfARebuildHidesNoStore(t *testing.T) {
+	l := withoutKubernetes(t)
+	plain := l.options
+	l.loseStores()
+	l.options = restore.Options{Rebuild: true, Confirm: recovery.ConfirmRebuild}
+	l.stopAt("stage")
+	l.succeeds(l.abort)
+	l.found["new1"].Stores = []wire.FoundStore{{ID: "c", FSID: l.id.FSID, Members: []string{"c"}, Epoch: 99}}
+	l.options = plain
+	l.succeeds(l.restore)
+}
+
+func TestAbortLeavesNoStoreThatIsBehindTheOSDs(t *testing.T) {
+	for step, want := range map[string]string{"quorum": "confirm it with", "pools": "add --rebuild-mons"} {
+		l := withoutKubernetes(t)
+		l.stopAt(step)
+		l.succeeds(l.abort)
+		l.found["new1"].Stores = nil
+		l.options = restore.Options{Minority: true}
+		l.refuses(want, l.restore)
+	}
+}
+
+func TestAbortSparesAClusterThatWasResumedByHand(t *testing.T) {
+	l := withoutKubernetes(t)
+	l.stopAt("pools")
+	l.patch(get[cephv1.CephCluster](l.world, "c"), `{"metadata":{"annotations":{"`+names.MonRepairAnnotation+`":null}}}`)
+	l.refuses("the operator has taken over", l.restore)
+	l.succeeds(l.abort)
+	if osd := get[appsv1.Deployment](l.world, "rook-ceph-osd-0"); osd == nil || *osd.Spec.Replicas != 1 {
+		t.Fatal("want the OSDs to keep running")
+	}
+	l.succeeds(l.restore)
+	l.contains(get[corev1.PersistentVolumeClaim](l.world, "data").Spec.VolumeName, "old")
+}
+
+func TestAbortWithAKindThatIsNotInstalled(t *testing.T) {
+	l := withoutKubernetes(t)
+	l.options.Skip = []string{"CephBlockPool/rook-ceph/pool"}
+	l.store.Fail(func(_, kind string, _ types.NamespacedName) error {
+		if kind == "CephBlockPool" {
+			return &meta.NoKindMatchError{}
+		}
+		return nil
+	})
+	l.stopAt("commit")
+	l.succeeds(l.abort)
+}
+
+// Newer backups would lack the key too.
+func TestRestoreSkipsNoKeyOfAnOSD(t *testing.T) {
+	l := withoutKubernetes(t)
+	key := l.save(`{apiVersion: v1, kind: Secret, metadata: {namespace: rook-ceph, name: ` + kms.Prefix + `set-0}}`)
+	l.options.Skip = []string{"Secret/rook-ceph/" + key.GetName()}
+	l.succeeds(l.restore)
+	if !l.exists(key) {
+		t.Error("want the key to be restored")
+	}
+}
+
+// Another PVC has bound the reserved volume and was deleted. Undelete keeps the volume, but only for a while.
+func TestSecondRestoreReportsAReleasedVolume(t *testing.T) {
+	l := withoutKubernetes(t)
+	l.forbid("PersistentVolumeClaim")
+	l.succeeds(l.restore)
+	l.forbid()
+	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "old"}}
+	l.patch(volume, `{"spec":{"claimRef":{"uid":"other"}}}`)
+	l.must(l.Status().Patch(t.Context(), volume, client.RawPatch(types.MergePatchType, []byte(`{"status":{"phase":"Released"}}`))))
+	l.contains(l.succeeds(l.restore).Notes, "rook-ceph/data was not created", "was released", "reclaim policy to Retain")
 }

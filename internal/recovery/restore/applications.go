@@ -77,9 +77,10 @@ func ClaimOf(o *unstructured.Unstructured) string {
 }
 
 // SkipName returns the name with which --skip leaves an object out, such as "CephNFS/rook-ceph/my-nfs". It is "" for
-// namespaces, volumes and PVCs, the identity and the CephCluster.
+// namespaces, volumes and PVCs, the identity, the CephCluster and the keys of encrypted OSDs.
 func (p *Plan) SkipName(o *unstructured.Unstructured) string {
-	if p.wave(o) <= claims {
+	osdKey := o.GetKind() == "Secret" && o.GetNamespace() == p.Archive.Namespace && strings.HasPrefix(o.GetName(), kms.Prefix)
+	if p.wave(o) <= claims || osdKey {
 		return ""
 	}
 	return strings.Replace(Describe(o), " ", "/", 1)

@@ -324,12 +324,18 @@ func Conflict(want, live *unstructured.Unstructured) error {
 		why = "exists for another volume"
 	case kind == pvKind && text(live, "spec", "claimRef", "name") != "" && (differs("spec", "claimRef", "name") || differs("spec", "claimRef", "namespace")):
 		why = "is reserved for another PVC"
+	case kind == pvKind && text(live, "status", "phase") == string(corev1.VolumeReleased) && text(want, "spec", "claimRef", "uid") == "":
+		why = "was released by a PVC that has been deleted"
 	case kind == bucketKind && differs("spec", "endpoint", "bucketName"):
 		why = "exists for another bucket"
 	default:
 		return nil
 	}
-	return fmt.Errorf("%s %s: the restore needs its name, so save what it holds and remove it", Describe(live), why)
+	remedy := "save what it holds and remove it"
+	if want.GetKind() == pvKind { // it may be the very data that is being restored
+		remedy = "set its reclaim policy to Retain, save its manifest and remove it, unless it is in use"
+	}
+	return fmt.Errorf("%s %s: the restore needs its name, so %s", Describe(live), why, remedy)
 }
 
 // Conflicts returns why existing objects keep some of want from being created, by Describe.
