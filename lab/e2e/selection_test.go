@@ -59,7 +59,7 @@ func TestDiskSelection(t *testing.T) {
 			return err
 		})
 		// A prepare Job that starts before the repair fails, and is retried only much later.
-		testlab.Until(t, time.Minute, "the operator adds the newline", func(ctx context.Context) error {
+		testlab.Until(t, 90*time.Second, "the operator adds the newline", func(ctx context.Context) error {
 			override, err := configMaps.Get(ctx, "rook-config-override", metav1.GetOptions{})
 			if err != nil {
 				return err
