@@ -201,6 +201,32 @@ func TestUsersDriverTakesOver(t *testing.T) {
 	f.equal("Leases of the new pods", 1, f.heldLeases())
 }
 
+// A rollback without hack/prepare-rollback, such as Flux's, leaves both node plugins running.
+func TestTakeoverAfterRookHasRunAgain(t *testing.T) {
+	for name, annotations := range map[string]string{"CSIDriver kept": "{}", "CSIDriver rewritten": "null"} {
+		t.Run(name, func(t *testing.T) {
+			f := withPlugin(t)
+			again := oldNodePlugin()
+			again.Spec = get(f, oldNodePlugin()).Spec
+			f.takeOver()
+			first := get(f, newNodePlugin()).UID
+			f.check(f.Client.Create(t.Context(), again))
+			f.patch(&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: rbdDriver}}, "metadata: {annotations: "+annotations+"}")
+
+			w := f.takeoverWorld()
+			w.Check = func(context.Context, kit.Effect) error {
+				if ours := newNodePlugin(); !f.has(oldNodePlugin()) && f.has(ours) && ours.UID == first {
+					return errors.New("want our node plugin to start after Rook's has removed the socket")
+				}
+				return nil
+			}
+			_, err := kittest.Play(t, takeoverScenario(func() *kittest.World { return w }), 0, kittest.Before)
+			f.check(err)
+			f.expectTakenOver()
+		})
+	}
+}
+
 func TestCephCSIOfTheSameNameIsLeftAlone(t *testing.T) {
 	f := withPlugin(t, "rook-ceph-csi-config", "upstream-config")
 	f.takeOver()
@@ -265,6 +291,13 @@ func TestTakeoverBlockers(t *testing.T) {
 			f.patch(&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: rbdDriver}}, "spec: {attachRequired: false}")
 			f.create(`{apiVersion: v1, kind: Pod, metadata: {namespace: shop, name: app}, spec: {volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]}}`)
 		}, remove(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "app"}}), "PersistentVolume data"},
+		"pod network": {func(f *fixture) {
+			template := get(f, oldNodePlugin()).Spec.Template
+			pod := &corev1.Pod{ObjectMeta: meta("outdated"), Spec: template.Spec}
+			pod.Labels = template.Labels
+			pod.Spec.HostNetwork = false
+			create(pod)(f)
+		}, remove(&corev1.Pod{ObjectMeta: meta("outdated")}), "not on the host network"},
 		"holder":         {create(holder), remove(holder), holder.Name},
 		"NetworkPolicy":  {allow("csi-rbdplugin-provisioner"), allow(rbdDriver + "-ctrlplugin"), "allow-csi-rbdplugin-provisioner"},
 		"ServiceAccount": {remove(account), create(account), account.Name},
@@ -293,9 +326,9 @@ func TestTakeoverNeedsEveryRead(t *testing.T) {
 	f := withPlugin(t)
 	f.attachVolume("mounter: rbd-nbd")
 	failure := errors.New("unavailable")
-	for _, unreadable := range []string{"ConfigMap", "DaemonSet", "Deployment", "CSIDriver", "NetworkPolicy", "PersistentVolume", "VolumeAttachment"} {
+	for _, unreadable := range []string{"ConfigMap", "DaemonSet", "Deployment", "CSIDriver", "Pod", "NetworkPolicy", "PersistentVolume", "VolumeAttachment"} {
 		c := f.store.Failing(func(_, kind string, _ types.NamespacedName) error { return map[string]error{unreadable: failure}[kind] })
-		if _, err := former.ReadTakeover(t.Context(), c, kit.Key{Namespace: ns, Name: rbdDriver}); !errors.Is(err, failure) {
+		if _, err := former.ReadTakeover(t.Context(), c, kit.Key{Namespace: ns, Name: rbdDriver}, false); !errors.Is(err, failure) {
 			t.Errorf("with unreadable %s the error is %v, want %v", unreadable, err, failure)
 		}
 	}

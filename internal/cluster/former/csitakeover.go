@@ -17,6 +17,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -30,6 +31,8 @@ type Takeover struct {
 	Blockers []Blocker
 	// Imported is true once the Driver's config.json has the plugin's records.
 	Imported bool
+	// HasNodePlugin is true while Rook's DaemonSet exists.
+	HasNodePlugin bool
 	// Objects are to be deleted.
 	Objects []kit.Object
 	// Pods have to end.
@@ -45,8 +48,8 @@ type Blocker struct {
 }
 
 // ReadTakeover returns nil unless Rook has run a plugin of the Driver's name in its namespace. live must
-// not be a cache.
-func ReadTakeover(ctx context.Context, live client.Reader, driver kit.Key) (*Takeover, error) {
+// not be a cache. If the Driver is running, only workloads count: a Rook that is started again creates them anew.
+func ReadTakeover(ctx context.Context, live client.Reader, driver kit.Key, running bool) (*Takeover, error) {
 	plugins, err := ReadPlugins(ctx, live, driver.Namespace)
 	if err != nil {
 		return nil, err
@@ -56,13 +59,18 @@ func ReadTakeover(ctx context.Context, live client.Reader, driver kit.Key) (*Tak
 		if t.Objects, err = plugins.List[i].readObjects(ctx, live); err != nil {
 			return nil, err
 		}
+		t.HasNodePlugin = plugins.List[i].Node != nil
 		t.Blockers, err = plugins.Blockers(ctx, live, plugins.List[i])
 		return t, err
 	}
-	if !t.Imported {
+	if running || !t.Imported {
 		return nil, nil
 	}
-	if t.Pods, err = readPluginPods(ctx, live, driver); err != nil {
+	kind, err := layout.TypeOf(driver.Name)
+	if err != nil {
+		return nil, err
+	}
+	if t.Pods, err = readPluginPods(ctx, live, driver, kind, nodeApp(kind), controllerApp(kind)); err != nil {
 		return nil, err
 	}
 	for i := range t.Pods {
@@ -94,13 +102,9 @@ func (p Plugin) readObjects(ctx context.Context, live client.Reader) ([]kit.Obje
 	return append([]kit.Object{metrics}, p.workloads()...), nil
 }
 
-func readPluginPods(ctx context.Context, live client.Reader, driver kit.Key) ([]corev1.Pod, error) {
-	t, err := layout.TypeOf(driver.Name)
-	if err != nil {
-		return nil, err
-	}
+func readPluginPods(ctx context.Context, live client.Reader, driver kit.Key, t csiv1.DriverType, apps ...string) ([]corev1.Pod, error) {
 	var pods []corev1.Pod
-	for _, app := range []string{nodeApp(t), controllerApp(t)} {
+	for _, app := range apps {
 		list, err := kube.List(ctx, live, &corev1.PodList{}, client.InNamespace(driver.Namespace), client.MatchingLabels{"app": app})
 		if err != nil {
 			return nil, fmt.Errorf("listing the pods of %s: %w", app, err)
@@ -141,7 +145,7 @@ func (ps Plugins) Blockers(ctx context.Context, live client.Reader, p Plugin) ([
 			all = append(all, Blocker{workload, "it has the label " + names.DoNotReconcileLabel, "remove the label"})
 		}
 	}
-	for _, find := range []func(context.Context, client.Reader) ([]Blocker, error){p.findHolders, p.findPolicies, p.findMounts} {
+	for _, find := range []func(context.Context, client.Reader) ([]Blocker, error){p.findHolders, p.findPodNetworks, p.findPolicies, p.findMounts} {
 		found, err := find(ctx, live)
 		if err != nil {
 			return nil, err
@@ -161,6 +165,23 @@ func (p Plugin) findHolders(ctx context.Context, live client.Reader) ([]Blocker,
 	for i := range list.Items {
 		if ds := &list.Items[i]; strings.HasPrefix(ds.Name, nodeApp(p.Type)+"-holder") {
 			found = append(found, Blocker{ds, "mounts use the network of its pods", "disable the holder pods under Rook, drain each node, and delete it"})
+		}
+	}
+	return found, nil
+}
+
+// findPodNetworks finds the node plugins of CSI_ENABLE_HOST_NETWORK=false. The kernel's clients stay in the network
+// namespace in which they were mounted. It reads the pods, which the remedy replaces one by one.
+func (p Plugin) findPodNetworks(ctx context.Context, live client.Reader) ([]Blocker, error) {
+	pods, err := readPluginPods(ctx, live, kit.Key{Namespace: p.Namespace, Name: p.Name}, p.Type, nodeApp(p.Type))
+	if err != nil {
+		return nil, err
+	}
+	var found []Blocker
+	for i := range pods {
+		if pod := &pods[i]; !pod.Spec.HostNetwork && pod.DeletionTimestamp == nil {
+			found = append(found, Blocker{pod, "it is not on the host network, so its node's mounts would hang without it",
+				"give its DaemonSet the update strategy OnDelete, then the host network; drain each node before you delete its pod"})
 		}
 	}
 	return found, nil

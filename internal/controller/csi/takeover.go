@@ -77,12 +77,12 @@ func (converter) Teardown(*corev1.ConfigMap, []kit.Object) kit.Plan { return kit
 
 // observeTakeover reads live and last, because the deletion of Rook's pods follows at once.
 func (c *driverController) observeTakeover(ctx context.Context, d *csiv1.Driver, s *driverState) error {
-	finished := s.daemonSet != nil && s.registered()
-	if finished || d.Namespace != c.opt.OperatorNamespace {
+	if d.Namespace != c.opt.OperatorNamespace {
 		return nil
 	}
+	running := s.daemonSet != nil && s.registered()
 	var err error
-	s.takeover, err = former.ReadTakeover(ctx, c.live, client.ObjectKeyFromObject(d))
+	s.takeover, err = former.ReadTakeover(ctx, c.live, client.ObjectKeyFromObject(d), running)
 	if err != nil || s.takeover == nil {
 		return err
 	}
@@ -112,6 +112,9 @@ func (s driverState) planTakeover() ([]kit.Action, *kit.Wait) {
 		wait.Hint = "if this lasts, see the status of the ClientProfiles"
 		wait.For = prerequisitePoll
 		return nil, wait
+	case t.HasNodePlugin && s.daemonSet != nil:
+		// Rook's registrars remove the shared socket when they stop, so ours have to start after that.
+		return []kit.Action{kit.Delete{Object: s.daemonSet}}, step("stopping the node plugin, because Rook has started its own again")
 	case len(t.Objects) > 0:
 		for _, obj := range t.Objects {
 			actions = append(actions, kit.Delete{Object: obj})
