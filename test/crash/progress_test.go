@@ -234,11 +234,25 @@ func (v survey) canSpare(pods ...*corev1.Pod) bool {
 		}
 	}
 	if len(osds) > 0 {
+		if v.dataOffline() {
+			return false
+		}
 		if answer, err := cephosd.New(v.ceph).OkToStop(v.ctx, 0, osds...); err != nil || !answer.OK {
 			return false
 		}
 	}
 	return 2*mons > v.monCount
+}
+
+// dataOffline reports whether a PG has no running OSD. The fake's ok-to-stop passes over such a PG, but it needs its
+// OSDs back before any other stops.
+func (v survey) dataOffline() bool {
+	for state := range v.pgStates() {
+		if strings.Contains(state, "stale") {
+			return true
+		}
+	}
+	return false
 }
 
 func (v survey) drainTasks() (tasks []task) {
