@@ -239,7 +239,8 @@ func keysOpenVolumes(q question) *kit.Wait {
 // noDrainElsewhere also holds for a caller that ignores the PGs.
 func noDrainElsewhere(q question) *kit.Wait {
 	drained := where(q.elsewhere, func(d daemon) bool { return d.missing() && d.cordoned != "" })
-	if len(drained) == 0 {
+	madeUpFor := !q.IgnorePGs && q.unaffected()
+	if len(drained) == 0 || madeUpFor {
 		return nil
 	}
 	node := drained[0].cordoned

@@ -43,9 +43,10 @@ func (s *State) observeIsolated(context.Context, Group) error {
 		}
 	}
 	tolerated := 1 + working/workingPerFailure
+	proven := working > 0 || s.has(func(m *member) bool { return m.current() && m.templateProven })
 	for _, m := range lost {
 		switch {
-		case working == 0 && !m.templateProven: // one other canary stands in for one whose node has gone
+		case !proven: // one other canary stands in for one whose node has gone
 			m.isolated = m.away && len(lost) == 1 && s.failure.record == nil
 		case m.away:
 			m.isolated = len(failedNodes) <= tolerated

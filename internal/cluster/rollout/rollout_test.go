@@ -187,6 +187,20 @@ func TestSoakedCanaryIsDone(t *testing.T) {
 	}
 }
 
+func TestSoakedCanaryProvesTheTemplateForItsNode(t *testing.T) {
+	w := newWorld(t, names.OSD, "a0 a1 b0")
+	w.refused["a1"] = true
+	w.refused["b0"] = true
+	w.setImage("v2")
+	w.expect("a0", "1 of 3")
+	delete(w.refused, "a1")
+	w.expect("a1", "2 of 3")
+	w.MayStop = nil // Ceph has recovered
+	w.off["a"] = true
+	w.now = w.now.Add(time.Hour)
+	w.expect("b0", "")
+}
+
 func TestOneCanaryStandsInForALostNode(t *testing.T) {
 	w := newWorld(t, names.OSD, "a b c")
 	w.MayStop = nil
