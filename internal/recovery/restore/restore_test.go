@@ -183,7 +183,7 @@ const (
 
 func TestObjects(t *testing.T) {
 	for text, want := range map[string][]string{
-		volume + ", status: {phase: Bound}":    {"name:data", "Delete", "retention", "!old-uid", "!expires-at", "!Bound"},
+		volume + ", status: {phase: Bound}":    {"name:data", "Delete", "!retention", "!old-uid", "!expires-at", "!Bound"},
 		volume + ", status: {phase: Released}": {"old-uid", "Retain", "!retention", "!expires-at"},
 		claim:                                  {"volumeName:pv", "!ownerReferences"},
 		osdPVC:                                 {`"host":"new2"`, "host=new2 zone", `"template":"t"`},
