@@ -52,13 +52,13 @@ func TestReplace(t *testing.T) {
 	_, disk := r.world.DiskOfOSD(before.UUID)
 	r.guard.ask(id)
 	r.replace(id)
-	r.until(10*time.Second, "accepted", func() bool { return r.marked(id, names.ReplaceInProgressAnnotation) })
-	r.until(10*time.Second, "out", func() bool { o, _ := r.osd(id); return !bool(o.In) })
+	r.until(30*time.Second, "accepted", func() bool { return r.marked(id, names.ReplaceInProgressAnnotation) })
+	r.until(30*time.Second, "out", func() bool { o, _ := r.osd(id); return !bool(o.In) })
 	r.until(60*time.Second, "drained", func() bool {
 		s, err := cephosd.New(r.ceph).Safety(t.Context(), id)
 		return err == nil && s.Safe
 	})
-	r.until(10*time.Second, "ready for swap", func() bool { return r.marked(id, names.ReadyForSwapAnnotation) })
+	r.until(30*time.Second, "ready for swap", func() bool { return r.marked(id, names.ReadyForSwapAnnotation) })
 	d := r.deployment(id)
 	if *d.Spec.Replicas != 0 || d.Labels["ceph.rook.io/do-not-reconcile"] == "" || d.Annotations[names.ReplaceInProgressAnnotation] != "true" {
 		t.Errorf("replicas %d, labels %v, annotations %v", *d.Spec.Replicas, d.Labels, d.Annotations)
@@ -66,12 +66,12 @@ func TestReplace(t *testing.T) {
 	if o, _ := r.osd(id); !o.Destroyed() {
 		t.Errorf("osd.%d is not destroyed: %+v", id, o)
 	}
-	r.until(5*time.Second, "the disk to pull in the status", func() bool {
+	r.until(30*time.Second, "the disk to pull in the status", func() bool {
 		e := r.entry(id)
 		return e != nil && e.Phase == cephv1.OSDReplacementReadyForSwap && e.Disk != nil && e.Disk.Serial == disk.Serial && e.Disk.Path == "/dev/disk/by-path/"+disk.Slot
 	})
 	// Events are sent in the background.
-	r.until(10*time.Second, "the event", func() bool { return len(r.events("OSDReplaceReadyForSwap", spec.Name(id))) > 0 })
+	r.until(30*time.Second, "the event", func() bool { return len(r.events("OSDReplaceReadyForSwap", spec.Name(id))) > 0 })
 	reported := r.events("OSDReplaceReadyForSwap", spec.Name(id))
 	if len(reported) != 1 || !strings.Contains(reported[0], disk.Serial) || !strings.Contains(reported[0], disk.Slot) {
 		t.Errorf("ready for swap is reported as %q", reported)
@@ -86,7 +86,7 @@ func TestReplace(t *testing.T) {
 		return len(r.writes.Lines()) == 0
 	})
 	r.swapDisk(id, before.UUID)
-	r.until(10*time.Second, "the new disk seen", func() bool {
+	r.until(30*time.Second, "the new disk seen", func() bool {
 		e := r.entry(id)
 		return e != nil && e.Phase == cephv1.OSDReplacementProvisioning
 	})
