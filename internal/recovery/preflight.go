@@ -165,7 +165,7 @@ func (r *monRepair) confirm() error {
 			r.note("I/O needs the OSDs of both data zones, unless Ceph had already given one up. " +
 				"If one is lost, see docs/guides/stretch-cluster.md#when-the-mons-have-no-quorum.")
 		}
-		return r.Env.Confirm(what, ConfirmRestore, r.MonRepair.Confirm)
+		return r.Env.Confirm(what, ConfirmRestore, r.Confirm)
 	}
 	what += "; all daemons will restart, and volumes must be remounted"
 	r.note("Delete the CSI drivers' pods, whose connections Ceph now rejects. Then remount every volume, and restart other Ceph clients.")
@@ -184,7 +184,7 @@ func (r *monRepair) confirm() error {
 		word += "-and-lose-dmcrypt-keys" // --confirm hides the warning
 		r.note("%s. Keep all old mon stores until then.", warning)
 	}
-	return r.Env.Confirm(what, word, r.MonRepair.Confirm)
+	return r.Env.Confirm(what, word, r.Confirm)
 }
 
 // ConfirmRebuild confirms a rebuild that loses no dm-crypt key.

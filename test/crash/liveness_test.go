@@ -223,7 +223,7 @@ func TestSlowMgrDoesNotEndDrains(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := storyOf(t, shape{3, "raw", "size 3"})
 			slow := slowMgr{flakyCeph{s: s.simulation}, delay, map[time.Time]time.Duration{}}
-			slow.Cluster.Cluster, slow.Cluster.T = s.ceph, t
+			slow.Cluster.Cluster, slow.T = s.ceph, t
 			s.connect = func() ceph.Commander { return slow }
 			s.operator.Restart()
 			s.drains(s.node(1))

@@ -125,7 +125,6 @@ func intervals(spec *cephv1.ClusterSpec, add adder) {
 
 const onlyMonsTimeOut = "it has no effect; only the check of mons has a timeout"
 
-//nolint:staticcheck // reports the deprecated fields
 func deprecated(spec *cephv1.ClusterSpec, add adder) {
 	const at = "spec.disruptionManagement."
 	const instead = "it is deprecated and has no effect, as in Rook; remove it"
