@@ -169,17 +169,18 @@ func (s State) update(d Desired, have pool.Detail) (do []kit.Action) {
 		do = append(do, poolRecord.Of(d.Name).Save(applied{have.ID, before, place.settled}))
 	}
 	_, stored := s.Stored(have.ID)
+	// Data moves only for the live spec: after a restore, the cache may still hold that of the backup.
 	if place.move {
 		rule, creation := s.ensureRule(d)
-		do = append(append(do, creation...), kit.WithEvent{
+		do = append(append(do, creation...), kit.IfStillPlanned(kit.WithEvent{
 			Then: set(d.Name, setting{"crush_rule", rule, d.Field}),
 			Event: kit.Event{Reason: ReasonDataMovement,
 				Message: fmt.Sprintf("pool %s now uses CRUSH rule %s; its data (%s) is being moved", d.Name, rule, Size(stored))},
-		})
+		}))
 	}
 	if d.Spec.IsReplicated() && have.Size != d.size() && !s.Stretch {
 		// First, because Ceph resets min_size with it.
-		changes = slices.Insert(changes, 0, kit.Action(kit.WithEvent{
+		changes = slices.Insert(changes, 0, kit.IfStillPlanned(kit.WithEvent{
 			Then: set(d.Name, setting{"size", strconv.Itoa(d.size()), d.Field + ".replicated.size"}),
 			Event: kit.Event{Reason: ReasonDataMovement, Warning: d.size() < have.Size,
 				Message: fmt.Sprintf("pool %s changed from %d to %d replicas of its data (%s)", d.Name, have.Size, d.size(), Size(stored))},

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
@@ -16,5 +17,36 @@ func TestMultiStepRuleNeedsCeph19(t *testing.T) {
 		if p := s.Plan(d); err != nil || (len(p.Do) == 0) != refused || strings.Contains(p.String(), "needs Ceph 19") != refused {
 			t.Errorf("%s: %s, %v", version, p, err)
 		}
+	}
+}
+
+func TestDataMovesOnlyForTheLiveSpec(t *testing.T) {
+	fake := cephtest.Healthy(t, 3, 1)
+	d := Desired{Name: "vms", Field: "spec"}
+	d.Spec.Replicated.Size = 3
+	plan := func() kit.Each {
+		s, err := Observe(t.Context(), fake, &cephv1.ClusterSpec{}, d)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s.Plan(d).Do
+	}
+	if err := carryOut(t.Context(), fake, plan()); err != nil {
+		t.Fatal(err)
+	}
+	d.Spec.Replicated.Size = 2
+	d.Spec.FailureDomain = "osd"
+	d.Spec.EnableCrushUpdates = new(true)
+	checked := 0
+	for _, action := range plan() {
+		if each, ok := action.(kit.Each); ok {
+			action = each[0]
+		}
+		if _, ok := action.(kit.Confirmed); ok {
+			checked++
+		}
+	}
+	if checked != 2 {
+		t.Errorf("%d actions are checked live, want those for the size and the rule: %v", checked, plan())
 	}
 }
