@@ -234,7 +234,7 @@ func (v survey) canSpare(pods ...*corev1.Pod) bool {
 		}
 	}
 	if len(osds) > 0 {
-		if v.dataOffline() {
+		if v.dataOffline() || v.maintenanceHolds(pods[0].Spec.NodeName) {
 			return false
 		}
 		if answer, err := cephosd.New(v.ceph).OkToStop(v.ctx, 0, osds...); err != nil || !answer.OK {
@@ -246,13 +246,28 @@ func (v survey) canSpare(pods ...*corev1.Pod) bool {
 
 // dataOffline reports whether a PG has no running OSD. The fake's ok-to-stop passes over such a PG, but it needs its
 // OSDs back before any other stops.
-func (v survey) dataOffline() bool {
+func (v survey) dataOffline() bool { return v.anyPG("stale") }
+
+func (v survey) anyPG(part string) bool {
 	for state := range v.pgStates() {
-		if strings.Contains(state, "stale") {
+		if strings.Contains(state, part) {
 			return true
 		}
 	}
 	return false
+}
+
+// maintenanceHolds reports whether PGs lack copies because the user keeps the stopped OSDs of another node in. That
+// node is then the one failure domain that may be down.
+func (v survey) maintenanceHolds(node string) bool {
+	awaited := v.cluster.Annotations[names.NodeMaintenanceAnnotation]
+	if awaited == "" || awaited == node || !v.anyPG("undersized") {
+		return false
+	}
+	return slices.ContainsFunc(v.osdMap.OSDs, func(o cephosd.OSD) bool {
+		keptIn := !bool(o.Up) && bool(o.In) && o.Is("noout")
+		return keptIn && slices.ContainsFunc(v.osds(), func(d osd) bool { return d.id == o.ID && spec.HostOf(d.Deployment) == awaited })
+	})
 }
 
 func (v survey) drainTasks() (tasks []task) {
