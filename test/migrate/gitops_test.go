@@ -243,7 +243,13 @@ func (g gitOps) generated() map[string]*unstructured.Unstructured {
 	for _, o := range g.store.All() {
 		// Rook's record of drains and its hashed names are not created again.
 		rooks := o.GetName() == "rook-ceph-pdbstatemap" || strings.Contains(o.GetName(), "-0123456789abcdef")
-		if o.GetLabels()[names.OwnedLabel] != "" && !rooks && o.GetKind() != "Pod" && o.GetKind() != "Job" {
+		// The budget's record returns with the next grant.
+		onDemand := o.GetName() == "rook-ceph-disruption-budget"
+		if strings.HasSuffix(o.GetName(), "-admin-ops") {
+			// Only this Secret remembers Rook's address of a store. Its successor may have that of the Service.
+			unstructured.RemoveNestedField(o.Object, "data", "endpoint")
+		}
+		if o.GetLabels()[names.OwnedLabel] != "" && !rooks && !onDemand && o.GetKind() != "Pod" && o.GetKind() != "Job" {
 			all[kit.Name(o)] = o
 		}
 	}
