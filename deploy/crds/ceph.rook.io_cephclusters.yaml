@@ -1417,6 +1417,20 @@ spec:
                     exclusive: remove hostNetwork and set provider to host'
                   rule: '!has(self.hostNetwork) || self.hostNetwork == false || !has(self.provider)
                     || self.provider == ""'
+              nodeFencing:
+                description: NodeFencing moves the volumes of lost nodes automatically.
+                properties:
+                  timeout:
+                    description: |-
+                      Timeout is how long Kubernetes must have lost a node before it is fenced, for example 2m. Ceph must
+                      not hear from the node either. While it is set, a node that someone else taints out-of-service or
+                      deletes with volumes attached is fenced at once. Unset, nodes are fenced only on request.
+                    maxLength: 32
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a duration of at least 10s
+                      rule: duration(self) >= duration('10s')
+                type: object
               placement:
                 additionalProperties:
                   description: |-
@@ -4317,6 +4331,48 @@ spec:
                   DegradedBy maps the condition of each component that is blocked until someone intervenes to its
                   reason, for example MonReady to MonEndpointsLost.
                 type: object
+              lostNodes:
+                description: LostNodes lists the nodes that are lost, fenced or blocklisted,
+                  by name.
+                items:
+                  description: LostNode is a node that has volumes or daemons of the
+                    cluster and is lost, or one that Ceph blocklists.
+                  properties:
+                    addresses:
+                      description: Addresses are the node's IP addresses as Ceph sees
+                        them. Unless the state is Lost, they are the blocklisted ones.
+                      items:
+                        type: string
+                      type: array
+                    hint:
+                      description: Hint is what a person can do, if anything.
+                      type: string
+                    message:
+                      description: Message describes the reason.
+                      type: string
+                    name:
+                      description: Name is the name of the Node, which may have been
+                        deleted.
+                      type: string
+                    reason:
+                      description: Reason is one CamelCase word for what happens next,
+                        or what prevents it.
+                      type: string
+                    since:
+                      description: Since is when the node entered the state.
+                      format: date-time
+                      type: string
+                    state:
+                      description: State is Lost, Fenced or Blocklisted.
+                      type: string
+                  required:
+                  - name
+                  - state
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               message:
                 description: Message is a human-readable explanation of the phase.
                 type: string

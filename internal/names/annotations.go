@@ -35,6 +35,16 @@ const (
 	// +on=CephCluster +setBy=user, plugin +see=operations/stop-and-start.md#keep-a-node-down-for-longer
 	NodeMaintenanceAnnotation = "castellan.ceph.io/node-maintenance"
 
+	// FenceNodesAnnotation lists nodes, separated by commas, that are to be fenced. The operator removes a node once its
+	// fence has begun, or when the node is Ready.
+	// +on=CephCluster +setBy=user, plugin +see=operations/lost-node.md
+	FenceNodesAnnotation = "castellan.ceph.io/fence-nodes"
+
+	// UnfenceNodesAnnotation lists nodes, separated by commas, whose blocklist entries are to be removed because the
+	// machine is gone for good. The operator removes a node once that is done or refused.
+	// +on=CephCluster +setBy=user, plugin +see=operations/lost-node.md
+	UnfenceNodesAnnotation = "castellan.ceph.io/unfence-nodes"
+
 	// RescanAnnotation triggers a device scan on every node whenever its value changes.
 	// +on=CephCluster +setBy=user
 	RescanAnnotation = "castellan.ceph.io/rescan"

@@ -119,6 +119,10 @@ const (
 	// +on=CephCluster +polarity=problem +cluster=degrades +see=operations/troubleshooting.md#a-mgr-or-mds-hangs
 	ConditionMgrUnresponsive = "MgrUnresponsive"
 
+	// ConditionNodeLost is present while status.lostNodes names a node that is lost, fenced or blocklisted.
+	// +on=CephCluster +polarity=problem +cluster=degrades +see=operations/lost-node.md
+	ConditionNodeLost = "NodeLost"
+
 	// ConditionOperatorMemoryLow is present while the operator is close to its memory limit. It names the limit to set.
 	// +on=CephCluster +polarity=problem +cluster=degrades +see=guides/operator.md#set-the-memory-limit
 	ConditionOperatorMemoryLow = "OperatorMemoryLow"

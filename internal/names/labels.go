@@ -61,6 +61,10 @@ const (
 	// +on=CSI driver pod that serves liveness metrics +setBy=operator
 	CSIMetricsLabel = "castellan.ceph.io/csi-metrics"
 
+	// NodeRecordLabel is "clients" on the record of a node's Ceph clients, and "fence" on that of its fence.
+	// +on=ConfigMap +setBy=operator +see=operations/lost-node.md
+	NodeRecordLabel = "castellan.ceph.io/node-record"
+
 	// RetentionLabel is how long the volume is kept after its PVC is deleted. Remove it from the volume of a deleted PVC
 	// to keep that for good.
 	// +on=PersistentVolume +setBy=operator +see=guides/undelete.md

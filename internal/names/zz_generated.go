@@ -29,6 +29,7 @@ var conditions = []condition{
 	{"MgrModulesConfigured", "healthy", "degrades"},
 	{"MgrUnschedulable", "problem", "degrades"},
 	{"MgrUnresponsive", "problem", "degrades"},
+	{"NodeLost", "problem", "degrades"},
 	{"OperatorMemoryLow", "problem", "degrades"},
 	{"VolumeRetentionFailing", "problem", "degrades"},
 	{"VolumeRetentionLimited", "problem", ""},

@@ -44,6 +44,11 @@ type ClusterStatus struct {
 	// DegradedBy maps the condition of each component that is blocked until someone intervenes to its
 	// reason, for example MonReady to MonEndpointsLost.
 	DegradedBy map[string]string `json:"degradedBy,omitempty"`
+	// LostNodes lists the nodes that are lost, fenced or blocklisted, by name.
+	//
+	// +listType=map
+	// +listMapKey=name
+	LostNodes []LostNode `json:"lostNodes,omitempty"`
 	// Mon summarizes the state of the mons.
 	Mon *MonStatus `json:"mon,omitempty"`
 	// OSD summarizes the state of the OSDs.

@@ -186,6 +186,8 @@ type ClusterSpec struct {
 	//
 	// +nullable
 	DisruptionManagement DisruptionManagementSpec `json:"disruptionManagement,omitzero"`
+	// NodeFencing moves the volumes of lost nodes automatically.
+	NodeFencing NodeFencingSpec `json:"nodeFencing,omitzero"`
 	// CSI configures the CSI drivers that mount from this cluster.
 	CSI CSIDriverSpec `json:"csi,omitzero"`
 

@@ -1,0 +1,47 @@
+package v1
+
+import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+// NodeFencingSpec moves the volumes of a lost node without a request. Rook lacks it.
+type NodeFencingSpec struct {
+	// Timeout is how long Kubernetes must have lost a node before it is fenced, for example 2m. Ceph must
+	// not hear from the node either. While it is set, a node that someone else taints out-of-service or
+	// deletes with volumes attached is fenced at once. Unset, nodes are fenced only on request.
+	//
+	// +optional
+	// +kubebuilder:validation:Type=string
+	// +kubebuilder:validation:MaxLength=32
+	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('10s')",message="must be a duration of at least 10s"
+	Timeout *metav1.Duration `json:"timeout,omitempty"`
+}
+
+// LostNodeState says how far the fencing of a node has come.
+type LostNodeState string
+
+const (
+	// NodeLost is a node that is unreachable, out of service or deleted, and whose clients may still write.
+	NodeLost LostNodeState = "Lost"
+	// NodeFenced is a node whose addresses the operator has blocklisted in Ceph.
+	NodeFenced LostNodeState = "Fenced"
+	// NodeBlocklisted is a node with an address that is blocklisted for another reason: it has inherited
+	// the address of a fenced node, or the CSI driver or a person added the entry.
+	NodeBlocklisted LostNodeState = "Blocklisted"
+)
+
+// LostNode is a node that has volumes or daemons of the cluster and is lost, or one that Ceph blocklists.
+type LostNode struct {
+	// Name is the name of the Node, which may have been deleted.
+	Name string `json:"name"`
+	// State is Lost, Fenced or Blocklisted.
+	State LostNodeState `json:"state"`
+	// Since is when the node entered the state.
+	Since metav1.Time `json:"since,omitempty"`
+	// Reason is one CamelCase word for what happens next, or what prevents it.
+	Reason string `json:"reason,omitempty"`
+	// Message describes the reason.
+	Message string `json:"message,omitempty"`
+	// Hint is what a person can do, if anything.
+	Hint string `json:"hint,omitempty"`
+	// Addresses are the node's IP addresses as Ceph sees them. Unless the state is Lost, they are the blocklisted ones.
+	Addresses []string `json:"addresses,omitempty"`
+}
