@@ -239,6 +239,9 @@ func (p *process) manage(ctx context.Context) error {
 	if got.volumes, err = retainsVolumes(ctx, p.live); err != nil {
 		return err
 	}
+	if got.taints, err = taintsNodes(ctx, p.live); err != nil {
+		return err
+	}
 	p.log.Info("starting", "version", ownVersion(), "namespace", p.operator.Namespace, "image",
 		p.operator.Image, "scope", got.String(), "controllers", p.flags.controllers)
 	if narrowed {
@@ -369,6 +372,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 		Dial: p.dial,
 	}}
 	deps.MemoryWarning, deps.RetainsVolumes = p.memory.Warning, s.volumes
+	deps.TaintsNodes = s.taints
 	if s.volumes {
 		if deps.PVCs, err = cachePVCs(mgr); err != nil {
 			return err

@@ -44,6 +44,8 @@ type scope struct {
 	tenants bool
 	// volumes adds the PersistentVolumes of the Ceph CSI drivers.
 	volumes bool
+	// taints allows the out-of-service taint on Nodes.
+	taints bool
 }
 
 func (s scope) String() string {

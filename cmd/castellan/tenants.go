@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -45,13 +46,20 @@ func servesTenants(ctx context.Context, c client.Client) (bool, error) {
 	return true, nil
 }
 
-// awaitOptionalRoles calls changed once servesTenants or retainsVolumes differs from s.
+// taintsNodes reports whether the operator has the optional role in deploy/node-fencing.yaml.
+func taintsNodes(ctx context.Context, c client.Client) (bool, error) {
+	return mayAll(ctx, c, "", "", "nodes", "patch")
+}
+
+// awaitOptionalRoles calls changed once servesTenants, retainsVolumes or taintsNodes differs from s.
 func (p *process) awaitOptionalRoles(s scope, changed func()) manager.RunnableFunc {
 	return func(ctx context.Context) error {
 		err := wait.PollUntilContextCancel(ctx, tenantPollInterval, false, func(ctx context.Context) (bool, error) {
 			tenants, tenantErr := servesTenants(ctx, p.live)
 			volumes, volumeErr := retainsVolumes(ctx, p.live)
-			return tenantErr == nil && tenants != s.tenants || volumeErr == nil && volumes != s.volumes, nil // retry on API errors
+			taints, taintErr := taintsNodes(ctx, p.live)
+			differs := tenants != s.tenants || volumes != s.volumes || taints != s.taints
+			return differs && cmp.Or(tenantErr, volumeErr, taintErr) == nil, nil // retry on API errors
 		})
 		if err == nil {
 			changed()

@@ -46,4 +46,12 @@ type MountedClient struct {
 	Name string
 	// User is the ID of its cephx user, as the client reports it: "csi-cephfs-node".
 	User string
+	// ID is its global ID, and Address is in a form that IPOf accepts.
+	ID      uint64
+	Address string
+	// Hostname and Root, the mounted directory, are as the client reports them.
+	Hostname, Root string
+	// Stale means that it has not renewed its session for session_timeout. Unless mds_defer_session_stale is
+	// off, the MDS notices that only when another client needs its files.
+	Stale bool
 }

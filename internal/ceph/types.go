@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"net/netip"
 	"strconv"
 	"strings"
 )
@@ -81,6 +82,17 @@ func (a Addrs) String() string {
 		parts[i] = x.Type + ":" + x.Addr
 	}
 	return "[" + strings.Join(parts, ",") + "]"
+}
+
+// IPOf returns the IP address in one of Ceph's addresses, such as "10.0.0.1:6800", "v1:10.0.0.1:0/123" or
+// "[fd00::1]:0/123". It is invalid if there is none.
+func IPOf(addr string) netip.Addr {
+	addr, _, _ = strings.Cut(addr, "/")
+	for _, kind := range []string{"v1:", "v2:", "any:", "cidr:"} {
+		addr = strings.TrimPrefix(addr, kind)
+	}
+	parsed, _ := netip.ParseAddrPort(addr)
+	return parsed.Addr().Unmap()
 }
 
 // OSDName is how CRUSH and the auth database name an OSD.

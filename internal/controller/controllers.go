@@ -26,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/csi/users"
 	"github.com/castellan-storage/castellan/internal/controller/discover"
 	"github.com/castellan-storage/castellan/internal/controller/disruption"
+	"github.com/castellan-storage/castellan/internal/controller/fencing"
 	"github.com/castellan-storage/castellan/internal/controller/filesystem"
 	"github.com/castellan-storage/castellan/internal/controller/mgr"
 	"github.com/castellan-storage/castellan/internal/controller/mon"
@@ -72,6 +73,8 @@ type Deps struct {
 	// RetainsVolumes says that the operator may watch and patch PersistentVolumes and PVCs. PVCs is set only then.
 	RetainsVolumes bool
 	PVCs           retention.PVCs
+	// TaintsNodes says that the operator may patch Nodes.
+	TaintsNodes bool
 	// MemoryWarning is as in status.Controller.
 	MemoryWarning func() string
 }
@@ -102,6 +105,8 @@ func Ceph(d Deps) []kit.Definition {
 		kit.Define(&disruption.Controller{Reader: r}, disruption.Options()),
 		kit.Define(&shutdown.Controller{Reader: r}, shutdown.Options()),
 		kit.Define(&shutdown.Maintenance{Reader: r}, shutdown.MaintenanceOptions()),
+		kit.Define(&fencing.Recorder{Reader: r}, fencing.RecorderOptions()),
+		kit.Define(&fencing.Controller{Reader: r, MayTaint: d.TaintsNodes}, fencing.Options()),
 		kit.Define(&osdsettings.Controller{Reader: r}, osdsettings.Options()),
 		kit.Define(&discover.Controller{Reader: r}, discover.Options(r.Operator.Namespace)),
 		kit.Define(&status.Controller{Reader: r, Board: d.Env.Board, MemoryWarning: d.MemoryWarning}, status.Options()),

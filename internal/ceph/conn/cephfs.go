@@ -94,9 +94,11 @@ func (t tree) Clients() ([]ceph.MountedClient, error) {
 		return nil, fmt.Errorf("listing sessions: %w", err)
 	}
 	sessions, err := ceph.Decode[[]struct {
-		ID    int64  `json:"id"`
+		ID    uint64 `json:"id"`
 		State string `json:"state"`
-		Auth  struct {
+		// Inst is "client.4123 v1:10.0.0.1:0/123".
+		Inst string `json:"inst"`
+		Auth struct {
 			Type int `json:"type"`
 		} `json:"auth_name"`
 		Metadata map[string]any `json:"client_metadata"`
@@ -107,7 +109,13 @@ func (t tree) Clients() ([]ceph.MountedClient, error) {
 		// The mirror daemon mounts every mirrored filesystem, and only reads.
 		if s.Auth.Type != mgr && s.Metadata["entity_id"] != "fs-mirror" && s.Metadata[sessionTag] == nil && s.State != "closed" {
 			user, _ := s.Metadata["entity_id"].(string)
-			clients = append(clients, ceph.MountedClient{Name: fmt.Sprintf("client.%d on %v", s.ID, s.Metadata["hostname"]), User: user})
+			hostname, _ := s.Metadata["hostname"].(string)
+			root, _ := s.Metadata["root"].(string)
+			_, address, _ := strings.Cut(s.Inst, " ")
+			clients = append(clients, ceph.MountedClient{
+				Name: fmt.Sprintf("client.%d on %s", s.ID, hostname), User: user,
+				ID: s.ID, Address: address, Hostname: hostname, Root: root, Stale: s.State == "stale",
+			})
 		}
 	}
 	slices.SortFunc(clients, func(a, b ceph.MountedClient) int { return strings.Compare(a.Name, b.Name) })

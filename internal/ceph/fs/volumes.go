@@ -132,6 +132,11 @@ func (g Group) Subvolume(ctx context.Context, c ceph.Commander, name string) (Su
 	return ceph.MgrJSON[SubvolumeInfo](ctx, c, ceph.Query("fs subvolume info", g.args("sub_name", name)...))
 }
 
+// Metadata returns the custom metadata of a subvolume, with keys in lower case. ENOENT: it does not exist.
+func (g Group) Metadata(ctx context.Context, c ceph.Commander, subvolume string) (map[string]string, error) {
+	return ceph.MgrJSON[map[string]string](ctx, c, ceph.Query("fs subvolume metadata ls", g.args("sub_name", subvolume)...))
+}
+
 // Groups lists the subvolume groups of a filesystem.
 func Groups(ctx context.Context, c ceph.Commander, filesystem string) ([]string, error) {
 	return names(ctx, c, ceph.Query("fs subvolumegroup ls", "vol_name", filesystem))

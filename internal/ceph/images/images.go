@@ -60,6 +60,19 @@ func (r Reader) ID(ctx context.Context, at Location, image string) (string, erro
 	return id, nil
 }
 
+// Metadata returns the value of a key of rbd image-meta, or "". ENOENT: no such pool or image.
+func (r Reader) Metadata(ctx context.Context, at Location, image, key string) (string, error) {
+	id, err := r.ID(ctx, at, image)
+	if err != nil {
+		return "", err
+	}
+	header, err := r.objects.Omap(ctx, at.object("rbd_header."+id))
+	if err != nil {
+		return "", fmt.Errorf("reading the header of image %s/%s: %w", at.Pool, image, err)
+	}
+	return string(header["metadata_"+key]), nil
+}
+
 // Names returns the names of all images by id. A pool without images has none; ENOENT: no such
 // pool, or no image was ever created in it.
 func (r Reader) Names(ctx context.Context, at Location) (map[string]string, error) {

@@ -11,6 +11,8 @@ type Session struct {
 	// Entity is the cephx user, and Type is client, osd, mon and so on.
 	Entity string `json:"entity_name"`
 	Type   string `json:"con_type"`
+	// GlobalID identifies a client for as long as it runs, also towards OSDs and MDSs.
+	GlobalID uint64 `json:"global_id"`
 	// Addr is the peer's address. Its type is "v1" for a client that uses msgr1.
 	Addr ceph.Addr `json:"socket_addr"`
 }

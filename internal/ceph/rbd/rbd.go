@@ -5,6 +5,7 @@ package rbd
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"syscall"
 	"time"
@@ -87,19 +88,45 @@ func (c Client) RemoveGroup(ctx context.Context, at images.Location, name string
 	return ignore(err, syscall.ENOENT)
 }
 
-// Watchers returns the addresses of the clients that have an image open. The image must not be in
-// the trash.
-func (c Client) Watchers(ctx context.Context, image images.Image) ([]string, error) {
+// Watcher is a client that has an image open.
+type Watcher struct {
+	// Client is its global ID, and Address is in a form that ceph.IPOf accepts.
+	Client  uint64
+	Address string
+	Cookie  uint64
+}
+
+// Kernel reports whether the watcher is krbd, whose cookies start at CEPH_LINGER_ID_START. Those of librbd are
+// addresses in user space.
+func (w Watcher) Kernel() bool { return w.Cookie >= 0xffff000000000000 }
+
+// Watchers returns the clients that have an image open. One that is cut off is dropped after 30 s. The image must
+// not be in the trash.
+func (c Client) Watchers(ctx context.Context, image images.Image) ([]Watcher, error) {
 	out, err := c.run(ctx, image.Location, metadataTimeout, "status", "--image="+image.Name, "--format=json")
 	if err != nil {
 		return nil, ignore(err, syscall.ENOENT)
 	}
-	status, err := ceph.Decode[struct{ Watchers []struct{ Address string } }]("rbd status", out)
-	var addresses []string
-	for _, w := range status.Watchers {
-		addresses = append(addresses, w.Address)
+	status, err := ceph.Decode[struct{ Watchers []Watcher }]("rbd status", out)
+	return status.Watchers, err
+}
+
+// LockOwners returns the client that holds an image's exclusive lock, if any, even if it is dead.
+func (c Client) LockOwners(ctx context.Context, image images.Image) ([]Watcher, error) {
+	out, err := c.run(ctx, image.Location, metadataTimeout, "lock", "list", "--image="+image.Name, "--format=json")
+	if err != nil {
+		return nil, ignore(err, syscall.ENOENT)
 	}
-	return addresses, err
+	locks, err := ceph.Decode[[]struct{ ID, Locker, Address string }]("rbd lock list", out)
+	var owners []Watcher
+	for _, lock := range locks {
+		w := Watcher{Address: lock.Address}
+		// Locks with another ID were added with rbd lock add.
+		if _, err := fmt.Sscanf(lock.ID+" "+lock.Locker, "auto %d client.%d", &w.Cookie, &w.Client); err == nil {
+			owners = append(owners, w)
+		}
+	}
+	return owners, err
 }
 
 // Destroy removes an image with its snapshots, protected or not. Its clones must be removed first.

@@ -84,17 +84,32 @@ type Location struct {
 
 // EachVolume calls visit for each PersistentVolume of the cluster, reading one page at a time.
 func (r Resolver) EachVolume(ctx context.Context, visit func(*corev1.PersistentVolume, Location)) error {
-	all, err := r.routes(ctx)
+	locate, err := r.Locator(ctx)
 	if err != nil {
 		return err
 	}
 	_, err = volumes.Find(ctx, r.Live, func(pv *corev1.PersistentVolume) bool {
-		if v, ok := volumes.Of(pv); ok && len(all[v.ClusterID]) > 0 {
-			visit(pv, all[v.ClusterID][0].locate(v, pv.Spec.CSI.VolumeHandle))
+		if at, ok := locate(pv); ok {
+			visit(pv, at)
 		}
 		return false
 	})
 	return err
+}
+
+// Locator returns a function that finds where a PersistentVolume is stored, and false for one of another cluster or driver.
+func (r Resolver) Locator(ctx context.Context) (func(*corev1.PersistentVolume) (Location, bool), error) {
+	all, err := r.routes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return func(pv *corev1.PersistentVolume) (Location, bool) {
+		v, ok := volumes.Of(pv)
+		if !ok || len(all[v.ClusterID]) == 0 {
+			return Location{}, false
+		}
+		return all[v.ClusterID][0].locate(v, pv.Spec.CSI.VolumeHandle), true
+	}, nil
 }
 
 func (to route) locate(v volumes.Volume, handle string) Location {

@@ -54,9 +54,12 @@ func (a purge) Do(ctx context.Context, c ceph.Commander) error {
 	for _, image := range a.Images {
 		var watchers []string
 		if !image.Trashed {
-			var err error
-			if watchers, err = client.Watchers(ctx, image); err != nil {
+			found, err := client.Watchers(ctx, image)
+			if err != nil {
 				return err
+			}
+			for _, w := range found {
+				watchers = append(watchers, w.Address)
 			}
 		}
 		if len(watchers) > 0 {

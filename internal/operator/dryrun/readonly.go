@@ -67,7 +67,7 @@ func (r readOnlyCeph) Tell(ctx context.Context, daemon string, cmd ceph.Command)
 func (r readOnlyCeph) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
 	verb, _, _ := strings.Cut(call.String(), " -")
 	if !slices.Contains([]string{
-		"rbd status", "rbd snap list", "radosgw-admin realm get", "radosgw-admin period get",
+		"rbd status", "rbd lock list", "rbd snap list", "radosgw-admin realm get", "radosgw-admin period get",
 		"radosgw-admin zonegroup get", "radosgw-admin zone get", "radosgw-admin user info", "radosgw-admin metadata get",
 	}, verb) {
 		return tool.Output{}, fmt.Errorf("%s: %w", verb, errWrite)

@@ -97,6 +97,7 @@ type Cluster struct {
 	dashboard map[string]string
 	objects   map[ceph.Object]*object
 	exports   []ganesha.Export
+	mounts    []Mount
 
 	// imageLoads are those of images in busyPool.
 	imageLoads map[string][6]float64

@@ -20,7 +20,7 @@ type inode struct {
 	pool                  string
 	size, quota           int
 	uid, gid, mode, birth int
-	pins                  map[string]string
+	pins, metadata        map[string]string
 	// retained marks a deleted subvolume that remains for its snapshots.
 	retained bool
 }
@@ -31,7 +31,7 @@ func (f *filesystem) mkdirAll(p string) *inode {
 			f.mkdirAll(path.Dir(p))
 		}
 		f.inodes++
-		f.files[p] = &inode{dir: true, mode: 0o755, birth: f.inodes, pins: map[string]string{}}
+		f.files[p] = &inode{dir: true, mode: 0o755, birth: f.inodes, pins: map[string]string{}, metadata: map[string]string{}}
 	}
 	return f.files[p]
 }
@@ -121,7 +121,7 @@ func (c *Cluster) Mount(ctx context.Context, name string, read func(ceph.Tree) e
 	if ctx.Err() != nil || len(c.quorum()) == 0 || c.fault(cmd.Prefix) != nil || f == nil || !c.serving(f) {
 		return unreachable(cmd.Prefix, context.DeadlineExceeded)
 	}
-	return read(f)
+	return read(mountedTree{f, c})
 }
 
 func (f *filesystem) ReadDir(dir string, limit int) ([]ceph.DirEntry, error) {
@@ -241,6 +241,13 @@ func subvolumeCommands() map[string]*spec {
 				return jsonReply(obj{"state": "snapshot-retained"})
 			}
 			return jsonReply(obj{"state": "complete", "bytes_quota": "infinite", "bytes_used": 0})
+		}),
+		"fs subvolume metadata ls": existing(0, "group_name:str? sub_name:str", func(f *filesystem, p string, _ args) reply {
+			return jsonReply(f.files[p].metadata)
+		}),
+		"fs subvolume metadata set": existing(rw, "group_name:str? sub_name:str key_name:str value:str", func(f *filesystem, p string, a args) reply {
+			f.files[p].metadata[strings.ToLower(a.str("key_name"))] = a.str("value")
+			return reply{}
 		}),
 		"fs subvolume rm": existing(rw, "group_name:str? sub_name:str force:bool? retain_snapshots:bool?", func(f *filesystem, p string, a args) reply {
 			if len(f.children(path.Join(p, ceph.SnapDir))) > 0 {

@@ -47,12 +47,14 @@ type osdState struct {
 	oldestClient string
 	nodeFlags    map[string][]string
 	classFlags   map[string][]string
+	// blockedRanges maps prefixes to the end of their entries.
+	blockedRanges map[string]time.Time
 }
 
 func (s *osdState) init(c *Cluster) {
 	*s = osdState{epoch: 1, byID: map[int]*osdDaemon{}, flags: map[string]bool{}, full: 0.95, backfillfull: 0.9,
 		nearfull: 0.85, require: releaseName(c.version), oldestClient: "luminous",
-		nodeFlags: map[string][]string{}, classFlags: map[string][]string{}}
+		nodeFlags: map[string][]string{}, classFlags: map[string][]string{}, blockedRanges: map[string]time.Time{}}
 }
 
 // OSDSpec describes an OSD that a node starts.

@@ -58,6 +58,14 @@ func (c *Cluster) Watch(i Image, address string) {
 	l.set("rbd_header."+l.id(i.Name), "watcher", []byte(address))
 }
 
+// SetImageMetadata does what rbd image-meta set does.
+func (c *Cluster) SetImageMetadata(i Image, key, value string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l := rbdLocation{c, i.Pool, i.Namespace}
+	l.set("rbd_header."+l.id(i.Name), "metadata_"+key, []byte(value))
+}
+
 // rbdLocation is a namespace of a pool. Directories and the keys parent and data_pool_id of image
 // headers have librbd's format. Snapshots and watchers, which only rbd reads, are simplified.
 type rbdLocation struct {
@@ -153,11 +161,14 @@ func (l rbdLocation) runOnImage(command string, opt map[string]string) reply {
 	}
 	switch snapshot := "snapshot_" + opt["snap"]; command {
 	case "rbd status":
-		watchers := []obj{}
+		watchers, _ := l.c.watchersAndLocks(l.pool, l.namespace, opt["image"])
 		if address := header["watcher"]; len(address) > 0 {
 			watchers = append(watchers, obj{"address": string(address)})
 		}
 		return jsonReply(obj{"watchers": watchers})
+	case "rbd lock list":
+		_, locks := l.c.watchersAndLocks(l.pool, l.namespace, opt["image"])
+		return jsonReply(locks)
 	case "rbd snap list":
 		return jsonReply(snapshots)
 	case "rbd snap create":

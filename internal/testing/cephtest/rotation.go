@@ -91,7 +91,7 @@ func rotationCommands() map[string]*spec {
 					out = append(out, obj{"entity_name": name, "con_type": "client", "socket_addr": obj{"type": "any", "addr": "192.0.2.9:0"}})
 				}
 			}
-			return jsonReply(out)
+			return jsonReply(append(out, c.mountSessions(a.to)...))
 		}},
 		"rotate-stored-key": {tell: "osd.", mutates: true, run: func(c *Cluster, a args) reply {
 			if c.entities[a.to] == nil {

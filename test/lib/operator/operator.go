@@ -124,6 +124,7 @@ func (p Parts) Deps(env kit.Env) controller.Deps {
 	dial := func(cfg conn.Config) (ceph.Commander, func()) { return r.Dial("", cfg), func() {} }
 	deps := controller.Deps{Env: env, Access: r, Random: p.Random, Net: p.Net, Peers: dial, Gateways: p.Gateways, RetainsVolumes: p.RetainsVolumes}
 	deps.PVCs.Reader = r.Live
+	deps.TaintsNodes = true
 	return deps
 }
 

@@ -56,6 +56,10 @@ func base(cl *cephv1.CephCluster, mons endpoints.List) map[options.Option]option
 	if cl.Spec.LogCollector.Enabled {
 		opts[options.Option{Who: "global", Name: "log_to_file"}] = options.Value{Text: ceph.NewSecret("true"), From: "spec.logCollector.enabled"}
 	}
+	if cl.Spec.NodeFencing.Timeout != nil {
+		// Otherwise the session of a dead client looks alive for five minutes.
+		opts[options.Option{Who: "mds", Name: "mds_defer_session_stale"}] = options.Value{Text: ceph.NewSecret("false"), From: "spec.nodeFencing.timeout"}
+	}
 	networkOptions(cl, mons, opts)
 	return opts
 }

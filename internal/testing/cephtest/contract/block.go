@@ -152,6 +152,8 @@ func (s *suite) rbd(t *testing.T) {
 	if got, err := client.Watchers(ctx, list[0]); err != nil || len(got) > 0 {
 		t.Errorf("watchers: %v, %v", got, err)
 	}
+	prints(t, "[]")(client.LockOwners(ctx, list[0]))
+	prints(t, "")(reader.Metadata(ctx, at, "clone", ".rbd.csi.ceph.com/clientaddress/h/n"))
 	succeeds(t, client.RemoveGroup(ctx, at, "g"))
 	for i, want := range []images.Links{
 		{DataPool: -1, ParentPool: s.poolDetail(t, name).ID, ParentNamespace: "ns", ParentID: list[1].ID},

@@ -124,6 +124,9 @@ func (s *suite) contents(t *testing.T) {
 	s.mgrOK(t, ceph.Cmd("fs subvolume snapshot create", "vol_name", mdsFS, "group_name", "g", "sub_name", "v", "snap_name", "s"))
 	prints(t, "[v]")(g.Subvolumes(ctx, s.c))
 	prints(t, "[s]")(g.Snapshots(ctx, s.c, "v"))
+	prints(t, "map[]")(g.Metadata(ctx, s.c, "v"))
+	s.mgrOK(t, ceph.Cmd("fs subvolume metadata set", "vol_name", mdsFS, "group_name", "g", "sub_name", "v", "key_name", ".a.b/C", "value", "D"))
+	prints(t, "map[.a.b/c:D]")(g.Metadata(ctx, s.c, "v"))
 	prints(t, "{[/volumes/g/v] [/volumes/g/v/.snap/s] []}")(fs.Inspect(ctx, files, mdsFS))
 	prints(t, "")(fs.FindLayout(ctx, files, mdsFS, "contractfs-extra"))
 	if clients, err := fs.Clients(ctx, files, mdsFS); s.reef && s.o.Real {

@@ -1,10 +1,12 @@
 package contract
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -468,4 +470,28 @@ func (s *suite) strict(t *testing.T) {
 	s.refused(t, syscall.EINVAL, ceph.Cmd("osd reweight", "id", 0, "weight", 1))
 	s.refused(t, syscall.EINVAL, ceph.Cmd("osd out", "ids", []int{0}))
 	s.refused(t, syscall.EINVAL, ceph.Cmd("osd set"))
+}
+
+// blocklist uses addresses that are reserved for documentation. Nothing is sent to them.
+func (s *suite) blocklist(t *testing.T) {
+	const years = 365 * 24 * time.Hour
+	v4, v6 := netip.MustParseAddr("192.0.2.77"), netip.MustParseAddr("2001:db8::77")
+	read := func() map[string]time.Time {
+		ranges, err := osd.New(s.c).BlockedRanges(t.Context())
+		succeeds(t, err)
+		until := map[string]time.Time{}
+		for _, r := range ranges {
+			until[r.Prefix.String()] = r.Until
+		}
+		return until
+	}
+	s.apply(t, 0, osd.Blocklist(v4, 3*years), osd.Blocklist(v6, 3*years), osd.Blocklist(v4, 10*years))
+	until := read()
+	if longer := until["192.0.2.77/32"].Sub(until["2001:db8::77/128"]); len(until) != 2 || longer.Round(time.Hour) != 7*years {
+		t.Errorf("blocked ranges = %v, want two of which the first ends seven years later", until)
+	}
+	s.apply(t, 0, osd.Unblocklist(v4), osd.Unblocklist(v6), osd.Unblocklist(v4))
+	if until := read(); len(until) > 0 {
+		t.Errorf("blocked ranges = %v, want none", until)
+	}
 }

@@ -1,0 +1,281 @@
+package fencing
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+const (
+	// Nodes that are lost within togetherWindow of each other may have one cause, such as the network.
+	togetherWindow = 10 * time.Minute
+	// manyDomains is the number of failure domains whose loss together is left to a person.
+	manyDomains = 3
+	// detachTime bounds the waits for Kubernetes to detach a node's volumes, which a finalizer can prevent for good.
+	detachTime = 5 * time.Minute
+)
+
+// outlook is what happens next with a node, or what prevents it.
+type outlook struct{ Reason, Message, Hint string }
+
+// A check returns why a node may not be fenced and released now, or nil.
+type check func(s Observed, cl *cephv1.CephCluster, n *suspect) *outlook
+
+// refusal returns the first check that says no. A node that someone else has released is fenced as far as possible.
+func (s Observed) refusal(cl *cephv1.CephCluster, n *suspect, why cause) *outlook {
+	var checks []check
+	switch why {
+	case causeReleased:
+	case causeRequest:
+		checks = []check{clientsAreKnown, addressesAreItsOwn}
+	case causeTimeout:
+		checks = []check{
+			notInMaintenance, fewNodesAreLost, daemonsAreSilent, clientsAreKnown, addressesAreItsOwn,
+			noForeignVolumes, mayTaint, noOtherDomainIsMoving, clientsAreSilent,
+		}
+	}
+	for _, check := range checks {
+		if refused := check(s, cl, n); refused != nil {
+			return refused
+		}
+	}
+	return nil
+}
+
+func fenceHint(cl *cephv1.CephCluster, node string) string {
+	return fmt.Sprintf("to move its volumes now, run kubectl castellan -n %s node fence %s", cl.Namespace, node)
+}
+
+func unfenceCommand(cl *cephv1.CephCluster, node string) string {
+	return fmt.Sprintf("kubectl castellan -n %s node unfence %s", cl.Namespace, node)
+}
+
+func taintCommand(node string) string {
+	return fmt.Sprintf("kubectl taint node %s %s=nodeshutdown:NoExecute", node, corev1.TaintNodeOutOfService)
+}
+
+// powerOffHint is the way out when the blocklist cannot protect a volume.
+func (s Observed) powerOffHint(node string) string {
+	if s.Nodes[node] == nil || outOfService(s.Nodes[node]) {
+		return "make sure that the machine is off"
+	}
+	return "make sure that the machine is off, then run " + taintCommand(node)
+}
+
+func notInMaintenance(_ Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
+	if !slices.Contains(downtime.Nodes(cl), n.Name) {
+		return nil
+	}
+	return &outlook{"InMaintenance", "it is in maintenance", fenceHint(cl, n.Name)}
+}
+
+// domainOf returns a node's zone, or else its name.
+func domainOf(node *corev1.Node) string {
+	return cmp.Or(node.Labels[corev1.LabelTopologyZone], "node "+node.Name)
+}
+
+// fewNodesAreLost also counts fenced nodes, so that an outage that spreads slowly stops the fencing too.
+func fewNodesAreLost(s Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
+	_, lostAt := readiness(s.Nodes[n.Name])
+	var together []string
+	domains := sets.New[string]()
+	for name, node := range s.Nodes {
+		if _, since := readiness(node); isLost(node) && since.Sub(lostAt).Abs() <= togetherWindow {
+			together = append(together, name)
+			domains.Insert(domainOf(node))
+		}
+	}
+	reachable := len(slices.DeleteFunc(slices.Collect(maps.Values(s.Nodes)), isLost))
+	if domains.Len() < manyDomains && len(together) <= reachable {
+		return nil
+	}
+	slices.Sort(together)
+	message := fmt.Sprintf("%d nodes were lost together (%s), so the network or the API server may be at fault", len(together), kit.Few(together))
+	return &outlook{"ManyNodesLost", message, fenceHint(cl, n.Name)}
+}
+
+func daemonsAreSilent(s Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
+	var alive []string
+	for i := range s.Pods {
+		pod := &s.Pods[i]
+		if pod.Spec.NodeName != n.Name || s.isReplaced(pod) {
+			continue
+		}
+		if osd, up := s.Daemons.osdOf(pod); up {
+			alive = append(alive, ceph.OSDName(osd.ID))
+		} else if id := pod.Labels["mon"]; id != "" && s.Daemons.Quorum.In(id) {
+			alive = append(alive, "mon."+id)
+		}
+	}
+	if len(alive) == 0 {
+		return nil
+	}
+	message := "Ceph still hears from its " + kit.Few(sortedUnion(alive)) + ", so only its kubelet may have failed"
+	return &outlook{"StillConnected", message, "repair the kubelet, or " + fenceHint(cl, n.Name)}
+}
+
+// isReplaced reports whether a pod's daemon also has a pod on another node.
+func (s Observed) isReplaced(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(s.Pods, func(other corev1.Pod) bool {
+		same := other.Labels["app"] == pod.Labels["app"] && other.Labels["ceph_daemon_id"] == pod.Labels["ceph_daemon_id"]
+		return same && pod.DeletionTimestamp != nil && other.Spec.NodeName != pod.Spec.NodeName && other.Status.Phase == corev1.PodRunning
+	})
+}
+
+func clientsAreSilent(_ Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
+	if n.Heard == "" {
+		return nil
+	}
+	return &outlook{"StillConnected", n.Heard, fenceHint(cl, n.Name)}
+}
+
+func clientsAreKnown(s Observed, _ *cephv1.CephCluster, n *suspect) *outlook {
+	var problem string
+	switch {
+	case len(n.Unrecorded) > 0:
+		problem = "Ceph has not shown from which address it mounted volume " + kit.Few(n.Unrecorded)
+	case len(s.Unattached) > 0:
+		problem = "its mounts are not known, because CSIDriver " + kit.Few(s.Unattached) + " has attachRequired: false"
+	case len(s.addressesOf(n.Name)) == 0:
+		problem = "none of its addresses is known"
+	default:
+		return nil
+	}
+	return &outlook{"AddressUnknown", problem, s.powerOffHint(n.Name)}
+}
+
+func addressesAreItsOwn(s Observed, _ *cephv1.CephCluster, n *suspect) *outlook {
+	others := s.othersByAddress(n.Name)
+	for _, ip := range s.addressesOf(n.Name) {
+		if other, shared := others[ip]; shared {
+			message := fmt.Sprintf("its address %s is also that of node %s, which a fence would cut off", ip, other)
+			return &outlook{"AddressShared", message, s.powerOffHint(n.Name)}
+		}
+	}
+	return nil
+}
+
+// othersByAddress returns what is known of the addresses of all other Nodes, their Ceph pods and their OSDs.
+func (s Observed) othersByAddress(node string) map[netip.Addr]string {
+	others := map[netip.Addr]string{}
+	add := func(name string, ips ...netip.Addr) {
+		if name == node || s.Nodes[name] == nil {
+			return
+		}
+		for _, ip := range ips {
+			others[ip] = max(others[ip], name)
+		}
+	}
+	for name := range s.Nodes {
+		add(name, s.addressesOf(name)...)
+	}
+	for i := range s.Pods {
+		pod := &s.Pods[i]
+		if pod.Status.Phase != corev1.PodRunning {
+			continue
+		}
+		for _, podIP := range pod.Status.PodIPs {
+			ip, _ := netip.ParseAddr(podIP.IP)
+			add(pod.Spec.NodeName, ip)
+		}
+		if osd, up := s.Daemons.osdOf(pod); up {
+			add(pod.Spec.NodeName, union(ipsOf(osd.PublicAddrs), ipsOf(osd.ClusterAddrs))...)
+		}
+	}
+	return others
+}
+
+func noForeignVolumes(_ Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
+	if len(n.Foreign) == 0 {
+		return nil
+	}
+	message := "the taint would also release volume " + kit.Few(n.Foreign) + ", which this cluster cannot fence"
+	return &outlook{"OtherVolumesAttached", message, "make sure that the machine is off, then " + fenceHint(cl, n.Name)}
+}
+
+func mayTaint(s Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
+	if s.MayTaint {
+		return nil
+	}
+	hint := "set enableNodeFencing in the chart rook-ceph or apply deploy/node-fencing.yaml; " + fenceHint(cl, n.Name)
+	return &outlook{"PermissionMissing", "the operator may not taint Nodes", hint}
+}
+
+func noOtherDomainIsMoving(s Observed, _ *cephv1.CephCluster, n *suspect) *outlook {
+	for _, name := range slices.Sorted(maps.Keys(s.Fences)) {
+		f, node := s.Fences[name].Value, s.Nodes[name]
+		moving := s.Now.Sub(f.Since) < detachTime && len(s.oldAttachments(f)) > 0
+		if moving && node != nil && domainOf(node) != domainOf(s.Nodes[n.Name]) {
+			return &outlook{Reason: "WaitingForOtherNode", Message: "the volumes of node " + name + " move first"}
+		}
+	}
+	return nil
+}
+
+// oldAttachments names the volumes that have been attached to a node since before its fence.
+func (s snapshot) oldAttachments(f fence) (volumes []string) {
+	for _, a := range s.Attachments[f.Node] {
+		if slices.Contains(f.Attachments, a.UID) {
+			volumes = append(volumes, cmp.Or(volumeName(a), a.Name))
+		}
+	}
+	return volumes
+}
+
+// blocklisted is the guard of the taint: Ceph refuses the clients at these addresses, and will for years.
+type blocklisted struct {
+	Addresses []netip.Addr
+	Now       time.Time
+}
+
+// String implements kit.Check.
+func (b blocklisted) String() string {
+	return "Ceph blocklists " + strings.Join(texts(b.Addresses), ", ")
+}
+
+// Confirm implements access.Check.
+func (b blocklisted) Confirm(ctx context.Context, c ceph.Commander) (*kit.Wait, error) {
+	ranges, err := cephosd.New(c).BlockedRanges(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if missing := lacking(ranges, b.Addresses, b.Now); len(missing) > 0 || len(b.Addresses) == 0 {
+		return &kit.Wait{Reason: names.ConditionNodeLost, Message: "Ceph does not blocklist " + kit.Few(texts(missing)), For: pollActive}, nil
+	}
+	return nil, nil
+}
+
+// lacking returns the addresses without an entry of their own that lasts for minLifetime.
+func lacking(ranges []cephosd.BlockedRange, addresses []netip.Addr, now time.Time) (missing []netip.Addr) {
+	for _, ip := range addresses {
+		if until, ok := entryOf(ranges, ip); !ok || until.Sub(now) < minLifetime {
+			missing = append(missing, ip)
+		}
+	}
+	return missing
+}
+
+// entryOf returns the end of the entry for exactly one address.
+func entryOf(ranges []cephosd.BlockedRange, ip netip.Addr) (until time.Time, found bool) {
+	for _, r := range ranges {
+		if r.Prefix.IsSingleIP() && r.Prefix.Addr() == ip {
+			return r.Until, true
+		}
+	}
+	return time.Time{}, false
+}

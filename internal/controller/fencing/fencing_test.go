@@ -1,0 +1,411 @@
+package fencing
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/apptest"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/internal/testing/childtest"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+)
+
+const fenced = "a Fenced AwaitingReboot"
+
+func cutOff(nodes ...string) kittest.Act { return fault(apptest.CutOff, nodes...) }
+
+func fenceRequest(nodes string) kittest.Act { return annotate(names.FenceNodesAnnotation, nodes) }
+
+func unfenceRequest(nodes string) kittest.Act { return annotate(names.UnfenceNodesAnnotation, nodes) }
+
+func answered(refusal string) kittest.Act {
+	return verify("requests are answered", func(ctx context.Context, w *world) error {
+		annotations := w.cluster(ctx).Annotations
+		if pending := annotations[names.FenceNodesAnnotation] + annotations[names.UnfenceNodesAnnotation]; pending != "" {
+			return fmt.Errorf("the request for %s is pending, want it removed", pending)
+		}
+		if events := fmt.Sprint(w.Events.Take()); !strings.Contains(events, refusal) {
+			return fmt.Errorf("events = %s, want one with %q", events, refusal)
+		}
+		return nil
+	})
+}
+
+func untainted(name string) kittest.Act {
+	return verify("no taint", func(ctx context.Context, w *world) error {
+		var node corev1.Node
+		if err := w.Client.Get(ctx, kit.Key{Name: name}, &node); err != nil || len(node.Spec.Taints) > 0 {
+			return fmt.Errorf("taints = %v, %v; want none", node.Spec.Taints, err)
+		}
+		return nil
+	})
+}
+
+func create(objects ...kit.Object) kittest.Act {
+	return step("create", func(ctx context.Context, w *world) (err error) {
+		for _, obj := range objects {
+			err = errors.Join(err, w.Client.Create(ctx, obj.DeepCopyObject().(kit.Object)))
+		}
+		return err
+	})
+}
+
+func attachOther(driver, clusterID string, mode corev1.PersistentVolumeAccessMode) kittest.Act {
+	source := &corev1.CSIPersistentVolumeSource{Driver: driver, VolumeHandle: "disk", VolumeAttributes: map[string]string{"clusterID": clusterID}}
+	return create(
+		&corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "disk"}, Spec: corev1.PersistentVolumeSpec{
+			AccessModes: []corev1.PersistentVolumeAccessMode{mode}, PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: source},
+		}},
+		&storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "disk"}, Spec: storagev1.VolumeAttachmentSpec{
+			Attacher: driver, NodeName: "a", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: ptr.To("disk")},
+		}},
+	)
+}
+
+func runPod(node, podIP string, labels map[string]string) kittest.Act {
+	return step("run a pod", func(ctx context.Context, w *world) error {
+		pod := &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Name: "daemon", Namespace: childtest.Namespace, Labels: map[string]string{names.ClusterLabel: childtest.Namespace}},
+			Spec:       corev1.PodSpec{NodeName: node},
+		}
+		for key, value := range labels {
+			pod.Labels[key] = value
+		}
+		if err := w.Client.Create(ctx, pod); err != nil {
+			return err
+		}
+		pod.Status = corev1.PodStatus{Phase: corev1.PodRunning, PodIPs: []corev1.PodIP{{IP: podIP}}}
+		return w.Client.Status().Update(ctx, pod)
+	})
+}
+
+var osd0 = map[string]string{"app": names.OSD.App(), names.OSDIDLabel: "0"}
+
+func blocklistByHand(ip string) kittest.Act {
+	return step("blocklist "+ip, func(ctx context.Context, w *world) error {
+		return cephosd.Blocklist(netip.MustParseAddr(ip), 3*year).Do(ctx, w.Ceph)
+	})
+}
+
+// The model must be able to show the damage.
+func TestTaintWithoutFenceGivesTwoWriters(t *testing.T) {
+	_, err := kittest.Play(t, scenario(nil, cutOff("a"), taintByHand("a")), 0, kittest.Before)
+	if err == nil || !strings.Contains(err.Error(), "unfenced writers [a b]") {
+		t.Errorf("error = %v, want two writers", err)
+	}
+}
+
+func TestLifecycles(t *testing.T) {
+	withDriverFence := func(w *world) { w.apps.Machine("a").DriverIP = "10.4.0.1" }
+	for name, s := range map[string]kittest.Scenario{
+		"automatic": scenario(nil, automatic(),
+			cutOff("a"), expect(fenced, addressesOfA, "b"),
+			fault(apptest.None, "a"), expect(fenced, addressesOfA, "b", "it has returned", "reboot it"),
+			reboot("a"), expect("", "", "b"), untainted("a")),
+		"on request": scenario(nil,
+			cutOff("a"), expect("a Lost Unreachable", "", "a", "db, files, log", "node fence a"),
+			fenceRequest("a"), expect(fenced, addressesOfA, "b"),
+			change("scrap", func(w *world) { w.apps.Scrap("a") }),
+			unfenceRequest("a"), expect("", "", "b"), untainted("a")),
+		"tainted by someone else": scenario(withDriverFence, automatic(),
+			together(cutOff("a"), taintByHand("a")), expect(fenced, addressesOfA+" 10.4.0.1", "b"),
+			reboot("a"), expect("a Fenced TaintRemains", addressesOfA+" 10.4.0.1", "b"),
+			editNode("a", func(node *corev1.Node) { node.Spec.Taints = nil }), expect("", "", "b")),
+		"deleted": scenario(nil, automatic(),
+			together(cutOff("a"), deleteNode("a")), expect(fenced, addressesOfA, "b", "node unfence a"),
+			reboot("a"), expect("", "", "b")),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if name == "tainted by someone else" {
+				// Kubernetes does not wait for an operator that is down.
+				s.Modes = []kittest.Mode{kittest.After}
+			}
+			kittest.Run(t, s)
+		})
+	}
+}
+
+func TestSteadyState(t *testing.T) {
+	play(t, nil, slices.Concat([]kittest.Act{automatic()}, steady(), []kittest.Act{cutOff("a"), expect(fenced, addressesOfA, "b")}, steady())...)
+}
+
+// In each case one check alone says no.
+func TestRefusals(t *testing.T) {
+	const rwo = corev1.ReadWriteOnce
+	lost := func(reason string, words ...string) kittest.Act { return expect("a Lost "+reason, "", "a", words...) }
+	moves := expect(fenced, addressesOfA, "b")
+	unattached := &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: "x.cephfs.csi.ceph.com"}, Spec: storagev1.CSIDriverSpec{AttachRequired: ptr.To(false)}}
+	for name, c := range map[string]struct {
+		prepare func(*world)
+		acts    []kittest.Act
+	}{
+		"only the kubelet has died": {acts: []kittest.Act{
+			fault(apptest.KubeletDead, "a"), lost("StillConnected", "still uses volume db"), fenceRequest("a"), moves, answered("")}},
+		"only its CephFS client is alive": {
+			prepare: func(w *world) { w.apps.Volumes = []apptest.Volume{{Name: "db", Filesystem: "myfs", First: "a"}} },
+			acts:    []kittest.Act{fault(apptest.KubeletDead, "a"), lost("StillConnected", "still uses volume db")}},
+		"its clients cannot be checked": {acts: []kittest.Act{
+			change("fail rbd", func(w *world) { w.Ceph.Inject(cephtest.Fault{Prefix: "rbd status", Errno: syscall.EIO}) }),
+			cutOff("a"), lost("StillConnected", "cannot tell")}},
+		"its OSD is up": {acts: []kittest.Act{
+			runPod("a", "10.244.1.7", osd0), cutOff("a"), lost("StillConnected", "osd.0"),
+			change("stop the OSD", func(w *world) { w.Ceph.StopOSD(0) }), moves}},
+		"its mon is in quorum": {acts: []kittest.Act{
+			runPod("a", "10.244.1.7", map[string]string{"mon": "a"}), cutOff("a"), lost("StillConnected", "mon.a")}},
+		"maintenance": {acts: []kittest.Act{annotate(names.NodeMaintenanceAnnotation, "a"), cutOff("a"), lost("InMaintenance")}},
+		"three domains": {
+			prepare: func(w *world) {
+				w.apps.Machines = append(w.apps.Machines, apptest.Machine{Name: "f", NodeIP: "10.1.0.6"}, apptest.Machine{Name: "g", NodeIP: "10.1.0.7"})
+			},
+			acts: []kittest.Act{cutOff("a", "c", "d"), lost("ManyNodesLost", "a, c, d")}},
+		"most nodes": {
+			prepare: func(w *world) {
+				for _, name := range []string{"a", "c", "d"} {
+					w.apps.Machine(name).Zone = "one"
+				}
+			},
+			acts: []kittest.Act{cutOff("a", "c", "d"), lost("ManyNodesLost")}},
+		"nodes that have been off for long do not count": {acts: []kittest.Act{cutOff("c", "d"), pass(11 * time.Minute), cutOff("a"), moves}},
+		"an address of another node's client": {
+			prepare: func(w *world) { w.apps.Machine("b").ClientIPs = []string{"10.2.0.1"} },
+			acts:    []kittest.Act{cutOff("a"), lost("AddressShared", "10.2.0.1 is also that of node b", "kubectl taint"), fenceRequest("a"), lost("AddressShared")}},
+		"it claims another node's address": {
+			prepare: func(w *world) { w.apps.Machine("a").NodeIP = "10.1.0.5" },
+			acts:    []kittest.Act{cutOff("a"), lost("AddressShared", "node e")}},
+		"it claims a pod's address": {acts: []kittest.Act{runPod("c", "10.3.0.1", nil), cutOff("a"), lost("AddressShared", "node c")}},
+		"it claims an OSD's address": {
+			prepare: func(w *world) { w.apps.Machine("a").NodeIP = "10.0.1.1" },
+			acts:    []kittest.Act{runPod("c", "10.1.0.3", osd0), cutOff("a"), lost("AddressShared", "node c")}},
+		"its clients were never seen": {
+			prepare: func(w *world) { w.blind = true },
+			acts: []kittest.Act{cutOff("a"), change("start recording", func(w *world) { w.blind = false }),
+				lost("AddressUnknown", "db, log", "kubectl taint"), fenceRequest("a"), lost("AddressUnknown")}},
+		"but their locks remain": {
+			prepare: func(w *world) {
+				w.blind = true
+				w.apps.Volumes[0].ExclusiveLock = true
+				w.apps.Volumes[1].ExclusiveLock = true
+			},
+			acts: []kittest.Act{cutOff("a"), change("start recording", func(w *world) { w.blind = false }), moves}},
+		"a driver does not attach": {acts: []kittest.Act{create(unattached), cutOff("a"), lost("AddressUnknown", "attachRequired")}},
+		"another driver's volume": {acts: []kittest.Act{
+			attachOther("ebs.csi.aws.com", "", rwo), cutOff("a"), lost("OtherVolumesAttached", "disk (ebs.csi.aws.com)")}},
+		"another cluster's volume": {acts: []kittest.Act{attachOther("x.rbd.csi.ceph.com", "elsewhere", rwo), cutOff("a"), lost("OtherVolumesAttached")}},
+		"a volume behind a gateway": {acts: []kittest.Act{
+			attachOther("x.nvmeof.csi.ceph.com", childtest.Namespace, rwo), cutOff("a"), lost("OtherVolumesAttached")}},
+		"a shared filesystem is no obstacle": {acts: []kittest.Act{
+			attachOther("nfs.csi.k8s.io", "", corev1.ReadWriteMany), cutOff("a"), pass(detachTime), expect("a Fenced DetachStuck", addressesOfA, "b", "disk")}},
+		"a volume that was attached after the loss is no obstacle": {acts: []kittest.Act{
+			together(cutOff("a"), attachOther("x.rbd.csi.ceph.com", childtest.Namespace, rwo)), expect("a Fenced Detaching", addressesOfA, "b")}},
+		"no permission": {
+			prepare: func(w *world) { w.mayTaint = false },
+			acts: []kittest.Act{cutOff("a"), lost("PermissionMissing", "enableNodeFencing"),
+				fenceRequest("a"), expect("a Fenced TaintMissing", addressesOfA, "", "kubectl taint node a"), taintByHand("a"), moves}},
+		"no quorum": {acts: []kittest.Act{
+			change("stop the mons", func(w *world) {
+				w.Ceph.StopMon("a")
+				w.Ceph.StopMon("b")
+			}),
+			cutOff("a"), lost("CephUnreachable"), untainted("a")}},
+		"a request for a Ready node": {acts: []kittest.Act{fenceRequest("a,nobody"), expect("", "", "a"), answered("it is Ready")}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			play(t, c.prepare, append([]kittest.Act{automatic()}, c.acts...)...)
+		})
+	}
+}
+
+func TestOneDomainAtATime(t *testing.T) {
+	// A volume that does not detach delays the next node, but not for good.
+	play(t, nil, automatic(), attachOther("nfs.csi.k8s.io", "", corev1.ReadWriteMany), cutOff("a", "b"),
+		expect("a Fenced Detaching, b Lost WaitingForOtherNode", addressesOfA, "c"),
+		pass(detachTime), verify("b is fenced", func(_ context.Context, w *world) error {
+			if got := fmt.Sprint(w.apps.Writers("other")); got != "[c]" {
+				return fmt.Errorf("writers = %s, want [c]", got)
+			}
+			return nil
+		}))
+}
+
+func TestNodeReturnsHalfway(t *testing.T) {
+	var restore func()
+	failing := func(prefix string) kittest.Act {
+		return step("fail "+prefix, func(ctx context.Context, w *world) error {
+			restore = w.Ceph.Inject(cephtest.Fault{Prefix: prefix, Errno: syscall.EIO})
+			return nil
+		})
+	}
+	repaired := change("repair Ceph", func(*world) { restore() })
+	saved := step("save a fence", func(ctx context.Context, w *world) error {
+		f := fence{Node: "a", Boot: boot{"boot-0", "a"}, Cause: causeTimeout, Since: w.apps.Now(), Addresses: []netip.Addr{netip.MustParseAddr("10.1.0.1")}}
+		w.apps.SetFault("a", apptest.KubeletDead)
+		w.apps.SetFault("a", apptest.None)
+		return w.Client.Create(ctx, f.configMap(w.cluster(ctx)))
+	})
+	t.Run("before the first entry, it is left alone", func(t *testing.T) {
+		play(t, nil, automatic(), saved, expect("", "", "a"), untainted("a"))
+	})
+	t.Run("after it, its mounts are broken and must move", func(t *testing.T) {
+		play(t, nil, automatic(), together(saved, blocklistByHand("10.1.0.1")), expect(fenced, addressesOfA, "b"))
+	})
+	t.Run("a fence that cannot be confirmed releases nothing", func(t *testing.T) {
+		play(t, nil, automatic(), together(saved, blocklistByHand("10.1.0.1"), failing("osd blocklist ls")), untainted("a"),
+			repaired, expect(fenced, addressesOfA, "b"))
+	})
+}
+
+func TestFenceIsKept(t *testing.T) {
+	shortened := verify("entries outlast the driver's", func(ctx context.Context, w *world) error {
+		ranges, err := cephosd.New(w.Ceph).BlockedRanges(ctx)
+		if until, _ := entryOf(ranges, netip.MustParseAddr("10.2.0.1")); until.Sub(w.Ceph.Now()) < 9*year {
+			return fmt.Errorf("the entry ends at %v (%w), want ten years", until, err)
+		}
+		return nil
+	})
+	replaced := step("another machine takes the name", func(ctx context.Context, w *world) error {
+		var node corev1.Node
+		if err := w.Client.Get(ctx, kit.Key{Name: "a"}, &node); err != nil {
+			return err
+		}
+		node.Status.NodeInfo = corev1.NodeSystemInfo{SystemUUID: "new", BootID: "new"}
+		return w.Client.Status().Update(ctx, &node)
+	})
+	play(t, nil, automatic(), cutOff("a"), blocklistByHand("10.2.0.1"), shortened,
+		fault(apptest.None, "a"), unfenceRequest("a"), answered("has not rebooted"), expect(fenced, addressesOfA, "b"),
+		cutOff("a"), replaced, expect(fenced, addressesOfA, "b", "another machine"))
+}
+
+func TestBlocklistedNodeIsNamed(t *testing.T) {
+	t.Run("an inherited address", func(t *testing.T) {
+		heir := change("a new node", func(w *world) {
+			w.apps.Machines = append(w.apps.Machines, apptest.Machine{Name: "f", NodeIP: "10.1.0.6", PodCIDR: "10.244.1.0/24"})
+		})
+		play(t, nil, automatic(), together(cutOff("a"), deleteNode("a")), heir,
+			expect(fenced+", f Blocklisted Blocklisted", addressesOfA, "b", "10.244.1.1", "node unfence a"),
+			unfenceRequest("f"), answered("blocklisted for node a"),
+			change("scrap", func(w *world) { w.apps.Scrap("a") }), unfenceRequest("a"), expect("", "", "b"))
+	})
+	t.Run("an entry from before the operator", func(t *testing.T) {
+		play(t, nil, cutOff("c"), fault(apptest.None, "c"), blocklistByHand("10.1.0.3"), expect("c Blocklisted Blocklisted", "10.1.0.3", "a", "node unfence c"),
+			unfenceRequest("c"), expect("", "", "a"), answered(""))
+	})
+	t.Run("the driver's fence is completed and lifted", func(t *testing.T) {
+		play(t, func(w *world) { w.apps.Machine("a").DriverIP = "10.2.0.1" },
+			cutOff("a"), taintByHand("a"), expect(fenced, addressesOfA, "b"),
+			reboot("a"), editNode("a", func(node *corev1.Node) { node.Spec.Taints = nil }), expect("", "", "b"))
+	})
+}
+
+func TestReleaseWithoutFenceIsReported(t *testing.T) {
+	play(t, nil, cutOff("a"), change("scrap", func(w *world) { w.apps.Scrap("a") }), taintByHand("a"),
+		expect("a Lost ReleasedWithoutFence", "", "b", "db, files, log", "node fence a"), fenceRequest("a"), expect(fenced, addressesOfA, "b"), answered(""))
+}
+
+func TestSharedAddressIsLeftOutOfAForcedFence(t *testing.T) {
+	play(t, func(w *world) { w.apps.Machine("a").NodeIP = "10.1.0.5" }, automatic(), together(cutOff("a"), taintByHand("a")),
+		expect("a Lost AddressShared", "10.2.0.1 10.244.1.1 10.3.0.1", "b", "make sure that the machine is off"))
+}
+
+func TestDaemonsAtFencedAddressesFailOver(t *testing.T) {
+	// These are the addresses of the fake's active mgr and MDSs, as on the host network.
+	prepare := func(w *world) {
+		w.apps.Machine("a").NodeIP = "10.0.0.9"
+		w.Ceph.BootMgr("standby")
+	}
+	play(t, prepare, automatic(), cutOff("a"), verify("mgr fail", func(_ context.Context, w *world) error {
+		sent := slices.DeleteFunc(w.Ceph.Commands(), func(s cephtest.Sent) bool { return s.Prefix != "mgr fail" })
+		if len(sent) != 1 {
+			return fmt.Errorf("sent %v, want one mgr fail", sent)
+		}
+		return nil
+	}))
+}
+
+func TestGuardOfTheTaint(t *testing.T) {
+	c := cephtest.Healthy(t, 3, 1)
+	a, b := netip.MustParseAddr("10.1.0.1"), netip.MustParseAddr("10.1.0.2")
+	if err := errors.Join(cephosd.Blocklist(a, lifetime).Do(t.Context(), c), cephosd.Blocklist(b, time.Hour).Do(t.Context(), c)); err != nil {
+		t.Fatal(err)
+	}
+	for name, test := range map[string]struct {
+		addresses []netip.Addr
+		want      bool
+	}{
+		"confirmed": {[]netip.Addr{a}, true}, "too short": {[]netip.Addr{a, b}, false}, "missing": {[]netip.Addr{a, b.Next()}, false}, "none": {nil, false},
+	} {
+		if wait, err := (blocklisted{test.addresses, c.Now()}).Confirm(t.Context(), c); err != nil || (wait == nil) != test.want {
+			t.Errorf("%s: Confirm = %v, %v; want allowed = %t", name, wait, err, test.want)
+		}
+	}
+}
+
+// TestHistories overlaps faults, requests and restarts. Nothing in them tells a lie, such as unfencing a machine that runs.
+func TestHistories(t *testing.T) {
+	for _, seed := range kittest.Seeds(t, 10) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			random := rand.New(rand.NewPCG(uint64(seed), 0))
+			nodes := []string{"a", "b", "c", "d", "e"}
+			acts := []kittest.Act{automatic()}
+			var events []kittest.Act
+			for range 20 {
+				node := nodes[random.IntN(3)]
+				choices := []kittest.Act{
+					cutOff(node), cutOff(node), fault(apptest.KubeletDead, node), fault(apptest.None, node), reboot(node), fenceRequest(node),
+				}
+				events = append(events, choices[random.IntN(len(choices))])
+			}
+			// The events come every few rounds, whether or not the world has settled.
+			acts = append(acts, change("play", func(w *world) {
+				next, advance := 0, w.World.Step
+				w.World.Step = func(ctx context.Context) (bool, error) {
+					due := next < len(events) && random.IntN(6) == 0
+					if due {
+						if err := events[next].Do(ctx, w.World); err != nil {
+							return false, err
+						}
+						next++
+					}
+					busy, err := advance(ctx)
+					if next < len(events) {
+						w.busyUntil = w.apps.Now().Add(2 * time.Minute)
+					}
+					return busy || due, err
+				}
+			}))
+			for _, node := range nodes {
+				acts = append(acts, reboot(node))
+			}
+			acts = append(acts, pass(detachTime), verify("all is well", func(ctx context.Context, w *world) error {
+				for _, v := range w.apps.Volumes {
+					if writers := w.apps.Writers(v.Name); len(writers) != 1 {
+						return fmt.Errorf("writers of %s = %v, want one", v.Name, writers)
+					}
+				}
+				if left := w.lostNodes(ctx) + w.blocklist(ctx); left != "" {
+					return fmt.Errorf("%s is left, want nothing", left)
+				}
+				return nil
+			}))
+			play(t, nil, acts...)
+		})
+	}
+}

@@ -1,0 +1,279 @@
+package fencing
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// Controller fences lost nodes, lifts the fences, and reports both in status.lostNodes.
+type Controller struct {
+	access.Reader
+	// MayTaint says that the operator has the optional role for patching Nodes.
+	MayTaint bool
+}
+
+// Options returns the controller's options for kit.Register.
+func Options() kit.Options {
+	gate := func(obj kit.Object) *kit.Plan {
+		if !isRunning(obj) {
+			return &kit.Plan{Next: pollIdle, Conditions: []kit.Condition{{Type: names.ConditionNodeLost}}}
+		}
+		return nil
+	}
+	return kit.Options{Name: "node-fencing", Gate: gate, When: access.When(), Report: kit.Report{Shared: true}, Watches: []kit.Watch{watchNodes()}}
+}
+
+// Observed is the input to Plan.
+type Observed struct {
+	snapshot
+	Now      time.Time
+	MayTaint bool
+	Fences   map[string]stored[fence]
+	// Blocklist is valid unless CephErr is set.
+	Blocklist []cephosd.BlockedRange
+	CephErr   error
+
+	// The rest is read only if there are suspects. Their Nodes and all Fences are then read live.
+
+	Suspects []*suspect
+	// Pods are those of the cluster.
+	Pods []corev1.Pod
+	// Unattached names the CSI drivers that mount without VolumeAttachments.
+	Unattached []string
+	// Daemons is read only if a suspect may be fenced now.
+	Daemons daemons
+}
+
+// suspect is a node that is lost, out of service, deleted, fenced or named in a request.
+type suspect struct {
+	Name string
+	// Held names the attached volumes of this cluster that the node may have mounted.
+	Held []string
+	// Unrecorded are those of Held whose client is not known.
+	Unrecorded []string
+	// Foreign names the attached volumes that a second writer would harm, and that the blocklist does not protect.
+	Foreign []string
+	// Heard describes a client of the node that Ceph still hears from, or why that could not be checked. It is
+	// looked up only if nothing else prevents an automatic fence.
+	Heard string
+}
+
+type daemons struct {
+	OSDs   cephosd.Map
+	Quorum cephmon.Quorum
+	Mgrs   cephmgr.Map
+	MDSs   fs.Map
+}
+
+// New implements kit.Controller.
+func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
+
+// Observe implements kit.Controller. A lost node is reported even if Ceph does not answer.
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (s Observed, err error) {
+	s = Observed{Now: kit.Now(ctx), MayTaint: c.MayTaint}
+	if s.snapshot, err = readSnapshot(ctx, c.Cache, cl.Namespace); err != nil {
+		return s, err
+	}
+	if s.Fences, err = readRecords[fence](ctx, c.Cache, cl.Namespace, labelFence); err != nil {
+		return s, err
+	}
+	cluster, err := c.Open(ctx, cl)
+	if s.CephErr = err; err == nil {
+		s.Blocklist, s.CephErr = cephosd.New(cluster.Ceph).BlockedRanges(ctx)
+	}
+	f := newFinder(c.Reader, cl.Namespace, cluster)
+	if err := c.observeSuspects(ctx, cl, f, &s); err != nil {
+		return s, err
+	}
+	mayBeFenced := func(n *suspect) bool {
+		if existing, ok := s.Fences[n.Name]; ok {
+			return !existing.Value.Complete || existing.Value.lacks(s.addressesOf(n.Name))
+		}
+		return s.causeOf(cl, n) != ""
+	}
+	if s.CephErr == nil && slices.ContainsFunc(s.Suspects, mayBeFenced) {
+		s.Daemons, s.CephErr = readDaemons(ctx, cluster.Ceph)
+	}
+	for _, n := range s.Suspects {
+		if s.CephErr == nil && !s.hasBegun(n) && s.causeOf(cl, n) == causeTimeout && s.refusal(cl, n, causeTimeout) == nil {
+			n.Heard = s.listen(ctx, f, n)
+		}
+	}
+	return s, nil
+}
+
+func (c *Controller) observeSuspects(ctx context.Context, cl *cephv1.CephCluster, f *finder, s *Observed) error {
+	suspects := sortedUnion(slices.Collect(maps.Keys(s.Fences)), requested(cl, names.FenceNodesAnnotation), requested(cl, names.UnfenceNodesAnnotation))
+	for name, node := range s.Nodes {
+		if !inService(node) {
+			suspects = append(suspects, name)
+		}
+	}
+	for name := range s.Clients {
+		if s.Nodes[name] == nil {
+			suspects = append(suspects, name)
+		}
+	}
+	if len(suspects) == 0 {
+		return nil
+	}
+	var err error
+	if s.Fences, err = readRecords[fence](ctx, c.Live, cl.Namespace, labelFence); err != nil {
+		return err
+	}
+	pods, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.HasLabels{names.ClusterLabel})
+	if err != nil {
+		return fmt.Errorf("listing pods: %w", err)
+	}
+	s.Pods = pods.Items
+	drivers, err := kube.List(ctx, c.Live, &storagev1.CSIDriverList{})
+	if err != nil {
+		return fmt.Errorf("listing CSIDrivers: %w", err)
+	}
+	for _, d := range drivers.Items {
+		if mountsDirectly(d.Name) && !ptr.Deref(d.Spec.AttachRequired, true) {
+			s.Unattached = append(s.Unattached, d.Name)
+		}
+	}
+	for _, name := range sortedUnion(suspects, slices.Collect(maps.Keys(s.Fences))) {
+		n, err := c.observeSuspect(ctx, cl, f, s, name)
+		if err != nil {
+			return fmt.Errorf("reading node %s and its volumes: %w", name, err)
+		}
+		s.Suspects = append(s.Suspects, n)
+	}
+	return nil
+}
+
+func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster, f *finder, s *Observed, name string) (*suspect, error) {
+	n := &suspect{Name: name}
+	_, fenced := s.Fences[name]
+	_, recorded := s.Clients[name]
+	if !fenced && !recorded && len(s.Attachments[name]) == 0 && !slices.Contains(requested(cl, names.FenceNodesAnnotation), name) {
+		return n, nil // it has nothing to fence, as with most of the nodes that have been off for months
+	}
+	node, err := kube.Lookup[corev1.Node](ctx, c.Live, kit.Key{Name: name})
+	if err != nil {
+		return nil, err
+	}
+	if node == nil {
+		delete(s.Nodes, name)
+	} else {
+		s.Nodes[name] = node
+	}
+	for _, a := range s.Attachments[name] {
+		if _, ok := s.mountOf(a); ok && !s.rebooted(name) {
+			n.Held = append(n.Held, volumeName(a))
+			continue
+		}
+		pv, err := f.persistentVolume(ctx, a)
+		if err != nil {
+			return nil, err
+		}
+		v, err := f.volumeOf(ctx, pv)
+		switch {
+		case err != nil:
+			return nil, err
+		case !mayBeMounted(node, pv):
+		case v != nil:
+			n.Held = append(n.Held, pv.Name)
+			n.Unrecorded = append(n.Unrecorded, pv.Name)
+		case !isSharedFilesystem(pv):
+			n.Foreign = append(n.Foreign, fmt.Sprintf("%s (%s)", cmp.Or(volumeName(a), a.Name), a.Spec.Attacher))
+		}
+	}
+	return n, nil
+}
+
+func readDaemons(ctx context.Context, c ceph.Commander) (d daemons, err error) {
+	if d.OSDs, err = cephosd.New(c).Dump(ctx); err != nil {
+		return d, err
+	}
+	if d.Quorum, err = cephmon.New(c).QuorumStatus(ctx); err != nil {
+		return d, err
+	}
+	if d.Mgrs, err = cephmgr.New(c).Dump(ctx); err != nil {
+		return d, err
+	}
+	d.MDSs, err = fs.New(c).Dump(ctx)
+	return d, err
+}
+
+// listen returns suspect.Heard. The volumes of one client share its fate, so one of them is looked up.
+func (s Observed) listen(ctx context.Context, f *finder, n *suspect) string {
+	addresses, asked := s.addressesOf(n.Name), map[cephClient]bool{}
+	for _, a := range s.Attachments[n.Name] {
+		m, ok := s.mountOf(a)
+		if !ok || len(m.Clients) == 0 || asked[m.Clients[0]] {
+			continue
+		}
+		asked[m.Clients[0]] = true
+		clients, err := clientsOfAttachment(ctx, f, a)
+		if err != nil {
+			return fmt.Sprintf("cannot tell whether it still uses volume %s: %v", volumeName(a), err)
+		}
+		for _, c := range clients {
+			if c.Alive && slices.Contains(addresses, c.IP) {
+				return fmt.Sprintf("client.%d at %s still uses volume %s", c.ID, c.IP, volumeName(a))
+			}
+		}
+	}
+	return ""
+}
+
+func clientsOfAttachment(ctx context.Context, f *finder, a *storagev1.VolumeAttachment) ([]candidate, error) {
+	pv, err := f.persistentVolume(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	v, err := f.volumeOf(ctx, pv)
+	if v == nil {
+		return nil, err
+	}
+	return f.clientsOf(ctx, v, false)
+}
+
+// requested returns the sorted nodes of an annotation.
+func requested(cl *cephv1.CephCluster, annotation string) []string {
+	return sortedUnion(strings.Fields(strings.ReplaceAll(cl.Annotations[annotation], ",", " ")))
+}
+
+// osdOf returns the OSD that a pod runs, if it is up.
+func (d daemons) osdOf(pod *corev1.Pod) (cephosd.OSD, bool) {
+	id, err := strconv.Atoi(pod.Labels[names.OSDIDLabel])
+	if err != nil || pod.Labels["app"] != names.OSD.App() {
+		return cephosd.OSD{}, false
+	}
+	osd, found := d.OSDs.Find(id)
+	return osd, found && bool(osd.Up)
+}
+
+func ipsOf(addrs ceph.Addrs) (ips []netip.Addr) {
+	for _, a := range addrs.Vec {
+		ips = append(ips, ceph.IPOf(a.Addr))
+	}
+	return union(ips)
+}

@@ -1,0 +1,431 @@
+package fencing
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+const (
+	year = 365 * 24 * time.Hour
+	// An entry is added for lifetime, and again when less than minLifetime is left. The CSI driver replaces it with
+	// one of three years, and lifts those that are shorter, whether or not the node has rebooted.
+	lifetime    = 10 * year
+	minLifetime = 4 * year
+
+	// Ceph sends no event when its blocklist or its clients change.
+	pollActive  = 3 * time.Second
+	pollWaiting = 15 * time.Second
+	pollIdle    = time.Minute
+)
+
+// decision is the plan for one node.
+type decision struct {
+	// State is "" if the node is not listed.
+	State     cephv1.LostNodeState
+	Outlook   outlook
+	Addresses []netip.Addr
+	Steps     []kit.Action
+	// Begins is the fence that Steps begin, if any.
+	Begins *fence
+	// Answered is the annotation from which the node is removed, if any. Refusal says why it had no effect.
+	Answered, Refusal string
+	Next              time.Duration
+}
+
+// Plan implements kit.Controller.
+func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
+	p := kit.Plan{Next: pollIdle}
+	decisions := map[string]decision{}
+	s.Fences = maps.Clone(s.Fences)
+	var steps kit.Each
+	for _, n := range s.Suspects {
+		d := s.decide(cl, n)
+		decisions[n.Name] = d
+		p.Next = min(p.Next, cmp.Or(d.Next, pollIdle))
+		if len(d.Steps) > 0 {
+			steps = append(steps, kit.Sequence{What: "updating the fence of node " + n.Name, Steps: d.Steps})
+			p.Next = min(p.Next, pollActive)
+		}
+		if d.Begins == nil {
+			continue
+		}
+		s.Fences[n.Name] = stored[fence]{Value: *d.Begins} // for noOtherDomainIsMoving
+		if node := s.Nodes[n.Name]; node != nil {
+			p.IfUnchanged = append(p.IfUnchanged, node) // it may have returned during the lookups
+		}
+	}
+	steps = append(steps, answer(cl, decisions)...)
+	if len(steps) > 0 {
+		p.Do = []kit.Action{steps}
+	}
+	for name := range s.Nodes {
+		if decisions[name].State == "" {
+			decisions[name] = s.findBlocklisted(cl, name)
+		}
+	}
+	status := cl.DeepCopy()
+	status.Status.LostNodes = s.lostNodes(cl, decisions)
+	p.Status = status
+	p.Conditions = []kit.Condition{condition(status.Status.LostNodes)}
+	return p
+}
+
+// Teardown implements kit.Controller. The records are garbage collected, and the entries stay as long as the data.
+func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }
+
+func (s Observed) decide(cl *cephv1.CephCluster, n *suspect) decision {
+	switch {
+	case slices.Contains(requested(cl, names.UnfenceNodesAnnotation), n.Name) && s.CephErr == nil:
+		return s.unfence(cl, n)
+	case s.hasBegun(n):
+		return s.maintain(cl, n)
+	}
+	d := s.begin(cl, n)
+	if saved := s.Fences[n.Name].Object; saved != nil && d.Begins == nil {
+		d.Steps = []kit.Action{kit.Delete{Object: saved}}
+	}
+	return d
+}
+
+// hasBegun reports whether a fence may have cut a client off, after which it must be completed. One that has only been
+// saved is decided afresh.
+func (s Observed) hasBegun(n *suspect) bool {
+	saved, ok := s.Fences[n.Name]
+	return ok && (saved.Value.Complete || s.CephErr != nil || len(s.withEntries(saved.Value.Addresses)) > 0)
+}
+
+func (s Observed) withEntries(addresses []netip.Addr) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(addresses), func(ip netip.Addr) bool {
+		_, found := entryOf(s.Blocklist, ip)
+		return !found
+	})
+}
+
+// isReleased reports whether someone else has let Kubernetes move volumes that a node may still have mounted.
+func (s Observed) isReleased(n *suspect) bool {
+	node := s.Nodes[n.Name]
+	if _, recorded := s.Clients[n.Name]; !recorded || s.rebooted(n.Name) {
+		return false
+	}
+	return outOfService(node) || node == nil && len(n.Held) > 0
+}
+
+// causeOf returns why a node is due to be fenced, or "".
+func (s Observed) causeOf(cl *cephv1.CephCluster, n *suspect) cause {
+	node, timeout := s.Nodes[n.Name], cl.Spec.NodeFencing.Timeout
+	isRequested := slices.Contains(requested(cl, names.FenceNodesAnnotation), n.Name)
+	// Adopting the driver's fence completes it, and lifts it later.
+	_, recorded := s.Clients[n.Name]
+	fencedByDriver := recorded && outOfService(node) && len(s.withEntries(s.ownAddresses(n.Name))) > 0
+	_, lostAt := readiness(node)
+	switch {
+	case fencedByDriver || s.isReleased(n) && (timeout != nil || isRequested):
+		return causeReleased
+	case isRequested && s.refuseRequest(n) == "":
+		return causeRequest
+	case timeout != nil && isLost(node) && len(n.Held) > 0 && !outOfService(node) && s.Now.Sub(lostAt) >= timeout.Duration:
+		return causeTimeout
+	}
+	return ""
+}
+
+// refuseRequest returns why a request to fence a node is dropped, or "".
+func (s Observed) refuseRequest(n *suspect) string {
+	node := s.Nodes[n.Name]
+	switch _, recorded := s.Clients[n.Name]; {
+	case isReady(node):
+		return "it is Ready; drain it instead"
+	case node == nil && !recorded:
+		return "there is no such Node, and no record of its addresses"
+	}
+	return ""
+}
+
+// begin decides about a node without a fence.
+func (s Observed) begin(cl *cephv1.CephCluster, n *suspect) decision {
+	why := s.causeOf(cl, n)
+	if why == "" {
+		d := s.describeUnfenced(cl, n)
+		if slices.Contains(requested(cl, names.FenceNodesAnnotation), n.Name) {
+			d.Answered = names.FenceNodesAnnotation
+			d.Refusal = s.refuseRequest(n)
+		}
+		return d
+	}
+	d := decision{State: cephv1.NodeLost, Addresses: s.addressesOf(n.Name), Next: s.pollFor(cl, n)}
+	if s.CephErr != nil {
+		d.Outlook = s.cephUnreachable()
+		return d
+	}
+	addresses := s.ownAddresses(n.Name)
+	refused := s.refusal(cl, n, why)
+	if refused == nil && len(addresses) == 0 {
+		refused = cmp.Or(addressesAreItsOwn(s, cl, n), clientsAreKnown(s, cl, n))
+	}
+	if refused != nil {
+		d.Outlook = *refused
+		return d
+	}
+	f := fence{Node: n.Name, Addresses: addresses, Since: s.Now.UTC().Truncate(time.Second), Cause: why}
+	if why == causeReleased || s.Nodes[n.Name] == nil {
+		f.Boot = s.Clients[n.Name].Value.Boot
+	} else {
+		f.Boot = bootOf(s.Nodes[n.Name])
+	}
+	for _, a := range s.Attachments[n.Name] {
+		f.Attachments = append(f.Attachments, a.UID)
+	}
+	d.Begins = &f
+	d.Outlook = outlook{Reason: "Blocklisting", Message: "its addresses are being blocklisted"}
+	event := kit.Event{Warning: true, Reason: "FencingNode", Message: fmt.Sprintf("blocklisting %s of node %s (cause: %s)", kit.Few(texts(addresses)), n.Name, why)}
+	d.Steps = []kit.Action{kit.WithEvent{Event: event, Then: kit.Apply{Object: f.configMap(cl)}}}
+	if !f.Boot.ended(s.Nodes[n.Name]) {
+		d.Steps = append(d.Steps, s.blocklist(addresses)...)
+	}
+	return d
+}
+
+// ownAddresses leaves out those that are also another node's.
+func (s Observed) ownAddresses(node string) []netip.Addr {
+	others := s.othersByAddress(node)
+	return slices.DeleteFunc(s.addressesOf(node), func(ip netip.Addr) bool { return others[ip] != "" })
+}
+
+func (s Observed) blocklist(addresses []netip.Addr) (steps []kit.Action) {
+	for _, ip := range lacking(s.Blocklist, addresses, s.Now) {
+		steps = append(steps, cephosd.Blocklist(ip, lifetime))
+	}
+	return steps
+}
+
+// pollFor slows down once a node has been refused for long, since a reconcile may start processes.
+func (s Observed) pollFor(cl *cephv1.CephCluster, n *suspect) time.Duration {
+	_, lostAt := readiness(s.Nodes[n.Name])
+	if timeout := cl.Spec.NodeFencing.Timeout; timeout != nil && s.Now.Sub(lostAt) < timeout.Duration+detachTime {
+		return pollActive
+	}
+	return pollWaiting
+}
+
+func (s Observed) cephUnreachable() outlook {
+	message := "its fence cannot be set or confirmed: " + s.CephErr.Error()
+	return outlook{"CephUnreachable", message, "restore the mons' quorum first; no volume can be mounted elsewhere until then"}
+}
+
+// maintain completes a fence, keeps its entries in place, and lifts it after a reboot.
+func (s Observed) maintain(cl *cephv1.CephCluster, n *suspect) decision {
+	f, node := s.Fences[n.Name].Value, s.Nodes[n.Name]
+	d := decision{State: cephv1.NodeLost, Addresses: f.Addresses, Next: pollWaiting}
+	if f.Complete {
+		d.State = cephv1.NodeFenced
+	}
+	if s.CephErr != nil {
+		d.Outlook = s.cephUnreachable()
+		return d
+	}
+	if f.Boot.ended(node) {
+		return s.liftAfterReboot(cl, n)
+	}
+	sameBoot := node == nil || bootOf(node) == f.Boot
+	if own := s.ownAddresses(n.Name); sameBoot && f.lacks(own) {
+		f.Addresses = union(f.Addresses, own)
+		d.Steps = []kit.Action{kit.Apply{Object: f.configMap(cl)}}
+	}
+	if d.Steps = append(d.Steps, s.blocklist(f.Addresses)...); len(d.Steps) > 0 {
+		d.Outlook = outlook{Reason: "Blocklisting", Message: "its addresses are being blocklisted"}
+		return d
+	}
+	if !f.Complete {
+		return s.complete(cl, n, f)
+	}
+	d.Answered = names.FenceNodesAnnotation
+	d.Outlook = s.describeFenced(cl, n, f)
+	if d.Outlook.Reason == reasonAwaitingReboot {
+		d.Next = pollIdle
+	}
+	// An address that could not be blocklisted leaves the node unfenced.
+	if gap := addressesAreItsOwn(s, cl, n); gap != nil && sameBoot && f.lacks(s.addressesOf(n.Name)) {
+		d.State = cephv1.NodeLost
+		d.Outlook = *gap
+	} else if gap := clientsAreKnown(s, cl, n); gap != nil && sameBoot && len(n.Unrecorded) > 0 && !isReady(node) {
+		d.State = cephv1.NodeLost
+		d.Outlook = *gap
+	}
+	return d
+}
+
+// complete follows the confirmation of all entries.
+func (s Observed) complete(cl *cephv1.CephCluster, n *suspect, f fence) decision {
+	d := decision{State: cephv1.NodeLost, Addresses: f.Addresses, Next: pollActive}
+	node := s.Nodes[n.Name]
+	release := kit.Sequence{What: "releasing the volumes of node " + n.Name}
+	if f.Cause != causeReleased && s.MayTaint && node != nil && bootOf(node) == f.Boot && !outOfService(node) {
+		// The node may have mounted something since the fence began.
+		refused := s.refusal(cl, n, causeRequest)
+		if f.Cause == causeTimeout && !slices.Contains(requested(cl, names.FenceNodesAnnotation), n.Name) {
+			refused = cmp.Or(refused, noForeignVolumes(s, cl, n))
+		}
+		if refused != nil {
+			d.Outlook = *refused
+			d.Outlook.Message = "it is blocklisted but not released: " + refused.Message
+			return d
+		}
+		taint := kit.Edit("tainting node "+n.Name, node, func(node *corev1.Node) { node.Spec.Taints = append(node.Spec.Taints, ourTaint()) })
+		event := kit.Event{Warning: true, Reason: "NodeFenced", Message: "node " + n.Name + " is blocklisted and tainted, so its pods and volumes move"}
+		release.Steps = []kit.Action{kit.Confirmed{Check: blocklisted{f.Addresses, s.Now}, Then: kit.WithEvent{Event: event, Then: taint}}}
+	}
+	f.Complete = true
+	release.Steps = append(release.Steps, kit.Apply{Object: f.configMap(cl)})
+	// A failover that Ceph refuses must not hold the volumes back.
+	d.Steps = []kit.Action{append(s.failOver(f.Addresses), release)}
+	d.Outlook = outlook{Reason: "Releasing", Message: "Ceph has confirmed the fence, and its volumes are being released"}
+	return d
+}
+
+// failOver replaces the active mgr and MDSs that the entries have cut off from the OSDs, if there is a standby.
+func (s Observed) failOver(addresses []netip.Addr) (steps kit.Each) {
+	isCutOff := func(ips []netip.Addr) bool {
+		return slices.ContainsFunc(ips, func(ip netip.Addr) bool { return slices.Contains(addresses, ip) })
+	}
+	if mgrs := s.Daemons.Mgrs; isCutOff(ipsOf(mgrs.ActiveAddrs)) && len(mgrs.Standbys) > 0 {
+		steps = append(steps, cephmgr.Fail(mgrs.Active))
+	}
+	all := s.Daemons.MDSs.Daemons()
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		mds := all[name]
+		hasStandby := slices.ContainsFunc(slices.Collect(maps.Values(all)), func(other fs.MDS) bool {
+			return !other.HoldsRank() && (other.FS == "" || other.FS == mds.FS) && !isCutOff(ipsOf(other.Addrs))
+		})
+		if mds.HoldsRank() && isCutOff(ipsOf(mds.Addrs)) && hasStandby {
+			steps = append(steps, fs.FailMDS(mds, true))
+		}
+	}
+	return steps
+}
+
+// liftAfterReboot waits for the detaches, because on a tainted node each lets the CSI driver add an entry.
+func (s Observed) liftAfterReboot(cl *cephv1.CephCluster, n *suspect) decision {
+	f, node := s.Fences[n.Name].Value, s.Nodes[n.Name]
+	d := decision{State: cephv1.NodeFenced, Addresses: f.Addresses, Next: pollActive}
+	_, returnedAt := readiness(node)
+	switch old := s.oldAttachments(f); {
+	case taintedByOthers(node):
+		d.Next = pollIdle
+		d.Outlook = outlook{"TaintRemains", "it has rebooted, but someone else has tainted it out-of-service",
+			fmt.Sprintf("run kubectl taint node %s %s-", n.Name, corev1.TaintNodeOutOfService)}
+	case outOfService(node) && len(old) > 0 && s.Now.Sub(returnedAt) < detachTime:
+		d.Outlook = outlook{Reason: "Detaching", Message: "it has rebooted, and is unfenced when Kubernetes has detached volume " + kit.Few(old)}
+	default:
+		return s.lift(n, "it has rebooted")
+	}
+	return d
+}
+
+// lift removes a fence's entries, its taint and its record, in that order.
+func (s Observed) lift(n *suspect, why string) decision {
+	saved, node := s.Fences[n.Name], s.Nodes[n.Name]
+	d := decision{State: cephv1.NodeFenced, Addresses: saved.Value.Addresses, Outlook: outlook{Reason: "Unfencing", Message: why}}
+	for _, ip := range s.withEntries(saved.Value.Addresses) {
+		if s.otherFenceOf(ip, n.Name) == "" {
+			d.Steps = append(d.Steps, cephosd.Unblocklist(ip))
+		}
+	}
+	if hasTaint(node, isOurs) {
+		if !s.MayTaint {
+			d.Outlook = outlook{"PermissionMissing", why + ", but the operator may no longer remove its taint",
+				fmt.Sprintf("run kubectl taint node %s %s-", n.Name, corev1.TaintNodeOutOfService)}
+			return d
+		}
+		d.Steps = append(d.Steps, kit.Edit("removing the taint of node "+n.Name, node, func(node *corev1.Node) {
+			node.Spec.Taints = slices.DeleteFunc(node.Spec.Taints, isOurs)
+		}))
+	}
+	// With its old clients, the node would be fenced again.
+	if clients := s.Clients[n.Name]; clients.Object != nil && clients.Value.Boot == saved.Value.Boot {
+		d.Steps = append(d.Steps, kit.Delete{Object: clients.Object})
+	}
+	event := kit.Event{Reason: "NodeUnfenced", Message: "node " + n.Name + " is unfenced: " + why}
+	d.Steps = append(d.Steps, kit.WithEvent{Event: event, Then: kit.Delete{Object: saved.Object}})
+	return d
+}
+
+// otherFenceOf returns another node whose fence has an address, or "".
+func (s Observed) otherFenceOf(ip netip.Addr, node string) string {
+	for _, name := range slices.Sorted(maps.Keys(s.Fences)) {
+		if name != node && slices.Contains(s.Fences[name].Value.Addresses, ip) {
+			return name
+		}
+	}
+	return ""
+}
+
+// unfence handles a request, which stays until nothing is left to do.
+func (s Observed) unfence(cl *cephv1.CephCluster, n *suspect) decision {
+	saved, fenced := s.Fences[n.Name]
+	node := s.Nodes[n.Name]
+	if fenced && isReady(node) && bootOf(node) == saved.Value.Boot {
+		d := s.maintain(cl, n)
+		d.Answered = names.UnfenceNodesAnnotation
+		d.Refusal = "it runs and has not rebooted, so its old mounts would write again; reboot it"
+		return d
+	}
+	if fenced {
+		return s.lift(n, "it was requested")
+	}
+	d := s.findBlocklisted(cl, n.Name)
+	for _, ip := range s.withEntries(d.Addresses) {
+		if other := s.otherFenceOf(ip, n.Name); other != "" {
+			d.Refusal = fmt.Sprintf("%s is blocklisted for node %s; unfence that one", ip, other)
+		} else {
+			d.Steps = append(d.Steps, cephosd.Unblocklist(ip))
+		}
+	}
+	if len(d.Steps) == 0 {
+		d.Answered = names.UnfenceNodesAnnotation
+	}
+	return d
+}
+
+// answer removes the nodes whose requests are done or refused from the annotations.
+func answer(cl *cephv1.CephCluster, decisions map[string]decision) []kit.Action {
+	edited := cl.DeepCopy()
+	var refusals []string
+	for _, annotation := range []string{names.FenceNodesAnnotation, names.UnfenceNodesAnnotation} {
+		var pending []string
+		for _, name := range requested(cl, annotation) {
+			if d := decisions[name]; d.Answered != annotation {
+				pending = append(pending, name)
+			} else if d.Refusal != "" {
+				refusals = append(refusals, fmt.Sprintf("node %s in %s: %s", name, annotation, d.Refusal))
+			}
+		}
+		if len(pending) == 0 {
+			delete(edited.Annotations, annotation)
+		} else if len(pending) < len(requested(cl, annotation)) {
+			metav1.SetMetaDataAnnotation(&edited.ObjectMeta, annotation, strings.Join(pending, ","))
+		}
+	}
+	if maps.Equal(edited.Annotations, cl.Annotations) {
+		return nil
+	}
+	var patch kit.Action = kit.Patch{What: "removing the answered fence requests", From: cl, To: edited}
+	if len(refusals) > 0 {
+		patch = kit.WithEvent{Then: patch, Event: kit.Event{Warning: true, Reason: "FenceRequestRefused", Message: kit.FewOf(refusals, "; ")}}
+	}
+	return []kit.Action{patch}
+}

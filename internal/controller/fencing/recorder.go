@@ -1,0 +1,343 @@
+package fencing
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+const (
+	// recheckPeriod is how often the recorded clients are compared with the mons' sessions.
+	recheckPeriod = time.Minute
+	// A reconcile looks up at most maxLookups volumes, and starts none after lookupTime.
+	maxLookups = 20
+	lookupTime = 10 * time.Second
+	// The delay between the lookups of one attachment doubles from firstRetry to lastRetry.
+	firstRetry = 3 * time.Second
+	lastRetry  = 30 * time.Minute
+)
+
+// Recorder keeps the record of each node's Ceph clients. It looks a volume up when it has been attached, and again
+// when its client has left the mons, so it starts no process in steady state. It is apart from Controller, which
+// must not wait for the volumes of healthy nodes.
+type Recorder struct {
+	access.Reader
+
+	mu sync.Mutex
+	// retries is by namespace. It only spaces lookups out.
+	retries map[string]map[lookupKey]retry
+}
+
+// lookupKey starts the retries afresh when a node is lost, because its clients will soon be forgotten.
+type lookupKey struct {
+	attachment types.UID
+	inService  bool
+}
+
+type retry struct {
+	at    time.Time
+	delay time.Duration
+}
+
+// RecorderOptions returns the controller's options for kit.Register.
+func RecorderOptions() kit.Options {
+	ofCeph := predicate.NewPredicateFuncs(func(obj client.Object) bool {
+		return mountsDirectly(obj.(*storagev1.VolumeAttachment).Spec.Attacher)
+	})
+	gate := func(obj kit.Object) *kit.Plan {
+		if !isRunning(obj) {
+			return &kit.Plan{Next: recheckPeriod}
+		}
+		return nil
+	}
+	return kit.Options{
+		Name: "node-clients", Gate: gate, When: access.When(), Report: kit.Report{None: true},
+		Watches: []kit.Watch{watchNodes(), {Object: &storagev1.VolumeAttachment{}, Map: toClusters, When: ofCeph}},
+	}
+}
+
+// Survey is the input to Recorder.Plan.
+type Survey struct {
+	snapshot
+	// Found has the results of this reconcile's lookups, by attachment.
+	Found map[types.UID]mount
+	// Next is the time until the next lookup.
+	Next time.Duration
+}
+
+// New implements kit.Controller.
+func (*Recorder) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
+
+// Observe implements kit.Controller. Other conditions report a Ceph that does not answer, and Controller reports a
+// volume without a record once that matters.
+func (r *Recorder) Observe(ctx context.Context, cl *cephv1.CephCluster) (Survey, error) {
+	read, err := readSnapshot(ctx, r.Cache, cl.Namespace)
+	if err != nil {
+		return Survey{}, err
+	}
+	s := Survey{snapshot: read, Found: map[types.UID]mount{}, Next: recheckPeriod}
+	attachments := s.recordable()
+	if len(attachments) == 0 {
+		r.setRetries(cl.Namespace, nil)
+		return s, nil
+	}
+	cluster, err := r.Open(ctx, cl)
+	if err != nil || cluster.Objects == nil {
+		return s, nil
+	}
+	f := newFinder(r.Reader, cl.Namespace, cluster)
+	var complete bool
+	f.users, complete = readUsers(ctx, cluster.Recent())
+
+	now, before, after := kit.Now(ctx), r.getRetries(cl.Namespace), map[lookupKey]retry{}
+	budget, cancel := context.WithTimeout(ctx, lookupTime)
+	defer cancel()
+	lookups := 0
+	for _, a := range attachments {
+		key := lookupKey{a.UID, inService(s.Nodes[a.Spec.NodeName])}
+		m, recorded := s.mountOf(a)
+		recorded = recorded && !s.rebooted(a.Spec.NodeName)
+		left := slices.ContainsFunc(m.Clients, func(c cephClient) bool { return f.users[c.ID] == "" })
+		remounted := left && complete && key.inService
+		if recorded && !remounted {
+			continue
+		}
+		next := before[key]
+		if !now.Before(next.at) && lookups < maxLookups && budget.Err() == nil {
+			lookups++
+			next.delay = min(max(2*next.delay, firstRetry), lastRetry)
+			if foreign := s.lookUp(ctx, f, a); foreign {
+				next.delay = lastRetry
+			}
+			next.at = now.Add(next.delay)
+		}
+		after[key] = next
+		s.Next = min(s.Next, max(next.at.Sub(now), time.Second))
+	}
+	r.setRetries(cl.Namespace, after)
+	return s, nil
+}
+
+func (r *Recorder) getRetries(namespace string) map[lookupKey]retry {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.retries[namespace]
+}
+
+func (r *Recorder) setRetries(namespace string, retries map[lookupKey]retry) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.retries == nil {
+		r.retries = map[string]map[lookupKey]retry{}
+	}
+	r.retries[namespace] = retries
+}
+
+// readUsers maps the IDs of the mons' clients to cephx users. complete is false if a mon has not answered.
+func readUsers(ctx context.Context, recent ceph.Recent) (users map[uint64]string, complete bool) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	defer cancel()
+	users, err := ceph.Shared(ctx, recent, "the users of clients", func(ctx context.Context, c ceph.Commander) (map[uint64]string, error) {
+		quorum, err := cephmon.New(c).QuorumStatus(ctx)
+		if err != nil {
+			return nil, err
+		}
+		users := map[uint64]string{}
+		for _, mon := range quorum.Names {
+			sessions, err := cephmon.New(c).Sessions(ctx, mon)
+			if err != nil {
+				return nil, err
+			}
+			for _, s := range sessions {
+				users[s.GlobalID] = s.Entity
+			}
+		}
+		return users, nil
+	})
+	return users, err == nil
+}
+
+// rebooted reports whether a node's record describes an earlier boot.
+func (s snapshot) rebooted(name string) bool {
+	node, clients := s.Nodes[name], s.Clients[name]
+	return node != nil && clients.Object != nil && bootOf(node) != clients.Value.Boot
+}
+
+// recordable returns the attachments whose client belongs in a record, those of lost nodes first.
+func (s snapshot) recordable() []*storagev1.VolumeAttachment {
+	var lost, others []*storagev1.VolumeAttachment
+	for _, name := range slices.Sorted(maps.Keys(s.Attachments)) {
+		node := s.Nodes[name]
+		forgotten := node == nil && s.Clients[name].Object == nil
+		for _, a := range s.Attachments[name] {
+			switch {
+			case !mountsDirectly(a.Spec.Attacher) || !a.Status.Attached || forgotten:
+			case !inService(node):
+				lost = append(lost, a)
+			case a.DeletionTimestamp == nil:
+				others = append(others, a)
+			}
+		}
+	}
+	return append(lost, others...)
+}
+
+// lookUp adds an attachment's mount to Found if Ceph shows it. foreign means that the volume is another cluster's.
+func (s Survey) lookUp(ctx context.Context, f *finder, a *storagev1.VolumeAttachment) (foreign bool) {
+	report := func(err error) {
+		if err != nil {
+			log.FromContext(ctx).Info("cannot look up a volume's client", "volume", volumeName(a), "node", a.Spec.NodeName, "error", err.Error())
+		}
+	}
+	pv, err := f.persistentVolume(ctx, a)
+	if err != nil {
+		report(err)
+		return false
+	}
+	v, err := f.volumeOf(ctx, pv)
+	if v == nil {
+		report(err)
+		return err == nil
+	}
+	candidates, err := f.clientsOf(ctx, v, !inService(s.Nodes[a.Spec.NodeName]))
+	report(err)
+	if clients := s.attribute(a, candidates); len(clients) > 0 {
+		// A failure must not cost the record of the client. The driver's entry would be reported later.
+		driverIP, err := f.driverIP(ctx, v, a.Spec.NodeName)
+		report(err)
+		s.Found[a.UID] = mount{Attachment: a.UID, Clients: clients, DriverIP: driverIP}
+	}
+	return false
+}
+
+// attribute returns those of a volume's clients that are on the attachment's node, or none if it cannot tell.
+func (s snapshot) attribute(a *storagev1.VolumeAttachment, candidates []candidate) []cephClient {
+	name := a.Spec.NodeName
+	addresses := internalIPs(s.Nodes[name])
+	if !s.rebooted(name) {
+		addresses = s.addressesOf(name)
+	}
+	var own, unexplained []cephClient
+	for _, c := range candidates {
+		atOwnAddress := c.Mounts && slices.Contains(addresses, c.IP)
+		switch {
+		case !c.IP.IsValid() || s.isElsewhere(c, name):
+		case atOwnAddress || hasHostname(s.Nodes[name], c.Hostname):
+			own = append(own, c.cephClient)
+		case c.Mounts:
+			unexplained = append(unexplained, c.cephClient)
+		}
+	}
+	if len(own) == 0 && len(unexplained) == 1 && s.othersAreRecorded(a) {
+		return unexplained
+	}
+	slices.SortFunc(own, func(a, b cephClient) int { return cmp.Compare(a.ID, b.ID) })
+	return slices.Compact(own)
+}
+
+// isElsewhere reports whether a client is known to be on another node. Its address does not decide that, so that an
+// address which two nodes share is recorded for both.
+func (s snapshot) isElsewhere(c candidate, node string) bool {
+	for name, other := range s.Nodes {
+		if name != node && hasHostname(other, c.Hostname) && !hasHostname(s.Nodes[node], c.Hostname) {
+			return true
+		}
+	}
+	for name, clients := range s.Clients {
+		for _, m := range clients.Value.Mounts {
+			if name != node && slices.Contains(m.Clients, c.cephClient) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// othersAreRecorded reports whether the clients of the volume's other attachments are known. The detach from a deleted
+// Node never ends, so it does not count.
+func (s snapshot) othersAreRecorded(a *storagev1.VolumeAttachment) bool {
+	for name, list := range s.Attachments {
+		for _, other := range list {
+			abandoned := s.Nodes[name] == nil && other.DeletionTimestamp != nil
+			if other.UID == a.UID || volumeName(other) != volumeName(a) || abandoned {
+				continue
+			}
+			if _, recorded := s.mountOf(other); !recorded {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// Plan implements kit.Controller.
+func (*Recorder) Plan(cl *cephv1.CephCluster, s Survey) kit.Plan {
+	var steps kit.Each
+	for _, name := range sortedUnion(slices.Collect(maps.Keys(s.Attachments)), slices.Collect(maps.Keys(s.Clients))) {
+		have, want := s.Clients[name], s.desiredClients(name)
+		switch {
+		case len(want.Mounts) == 0 && have.Object != nil:
+			steps = append(steps, kit.Delete{Object: have.Object})
+		case len(want.Mounts) > 0:
+			cm, old := want.configMap(cl), cmp.Or(have.Object, &corev1.ConfigMap{})
+			if !maps.Equal(cm.Data, old.Data) {
+				cm.ResourceVersion = old.ResourceVersion
+				steps = append(steps, kit.Apply{Object: cm})
+			}
+		}
+	}
+	p := kit.Plan{Next: s.Next}
+	if len(steps) > 0 {
+		p.Do = []kit.Action{steps}
+	}
+	return p
+}
+
+// desiredClients forgets a mount only if the node has unmounted it or rebooted, or is deleted and has nothing attached.
+func (s Survey) desiredClients(name string) nodeClients {
+	node, have := s.Nodes[name], s.Clients[name].Value
+	want := nodeClients{Node: name, Boot: have.Boot, NodeIPs: have.NodeIPs, Mounts: map[string]mount{}}
+	switch {
+	case node == nil && len(s.Attachments[name]) == 0:
+		return want
+	case outOfService(node) && s.rebooted(name):
+		return have // for the entries that the driver has added
+	case node != nil:
+		want.Boot = bootOf(node)
+		want.NodeIPs = internalIPs(node)
+	}
+	if !s.rebooted(name) && !inService(node) {
+		maps.Copy(want.Mounts, have.Mounts)
+	}
+	for _, a := range s.Attachments[name] {
+		if m, ok := s.Found[a.UID]; ok {
+			want.Mounts[volumeName(a)] = m
+		} else if m, ok := s.mountOf(a); ok && !s.rebooted(name) {
+			want.Mounts[volumeName(a)] = m
+		}
+	}
+	return want
+}
+
+// Teardown implements kit.Controller. The records are garbage collected.
+func (*Recorder) Teardown(*cephv1.CephCluster, Survey) kit.Plan { return kit.Plan{} }
+
+func sortedUnion(lists ...[]string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
+}

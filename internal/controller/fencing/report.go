@@ -1,0 +1,177 @@
+package fencing
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+const reasonAwaitingReboot = "AwaitingReboot"
+
+// describeUnfenced reports a node that is not due to be fenced.
+func (s Observed) describeUnfenced(cl *cephv1.CephCluster, n *suspect) decision {
+	node := s.Nodes[n.Name]
+	d := decision{State: cephv1.NodeLost, Addresses: s.addressesOf(n.Name)}
+	hasDaemons := slices.ContainsFunc(s.Pods, func(pod corev1.Pod) bool {
+		return pod.Spec.NodeName == n.Name && pod.Status.Phase == corev1.PodRunning
+	})
+	switch timeout := cl.Spec.NodeFencing.Timeout; {
+	case s.isReleased(n):
+		d.Next = pollWaiting
+		d.Outlook = outlook{
+			Reason:  "ReleasedWithoutFence",
+			Message: "it was tainted out-of-service or deleted without a fence, and corrupts volume " + kit.Few(s.Clients[n.Name].Value.volumes()) + " if it still runs",
+			Hint:    fmt.Sprintf("keep the machine off, or run kubectl castellan -n %s node fence %s", cl.Namespace, n.Name),
+		}
+	case !isLost(node) || len(n.Held) == 0 && !hasDaemons:
+		return decision{}
+	case len(n.Held) == 0:
+		d.Outlook = outlook{Reason: "Unreachable", Message: "it is unreachable and has daemons, but no volume of this cluster", Hint: "start or replace it"}
+	case timeout == nil || outOfService(node):
+		d.Outlook = outlook{"Unreachable", "it is unreachable and holds volume " + kit.Few(n.Held), fenceHint(cl, n.Name)}
+	default:
+		_, lostAt := readiness(node)
+		due := lostAt.Add(timeout.Duration)
+		d.Next = due.Sub(s.Now)
+		message := fmt.Sprintf("it is unreachable and holds volume %s; spec.nodeFencing.timeout ends at %s", kit.Few(n.Held), due.UTC().Format(time.RFC3339))
+		d.Outlook = outlook{"WaitingForTimeout", message, fenceHint(cl, n.Name)}
+	}
+	return d
+}
+
+// describeFenced reports a complete fence of a machine that has not rebooted.
+func (s Observed) describeFenced(cl *cephv1.CephCluster, n *suspect, f fence) outlook {
+	node, old := s.Nodes[n.Name], s.oldAttachments(f)
+	ifGone := "if the machine is gone for good, run " + unfenceCommand(cl, n.Name)
+	switch {
+	case node == nil:
+		return outlook{reasonAwaitingReboot, "its Node is deleted, and Kubernetes moves its volumes six minutes later", ifGone}
+	case bootOf(node) != f.Boot:
+		return outlook{reasonAwaitingReboot, "another machine has taken its name, and the fenced one may still run", ifGone}
+	case len(old) > 0 && !outOfService(node):
+		return outlook{"TaintMissing", "it is blocklisted, but keeps volume " + kit.Few(old) + " until it is tainted", "run " + taintCommand(n.Name)}
+	case len(old) > 0 && s.Now.Sub(f.Since) < detachTime:
+		return outlook{Reason: "Detaching", Message: "Kubernetes is detaching volume " + kit.Few(old)}
+	case len(old) > 0:
+		hint := "check kubectl get volumeattachments for the error, and delete any pod that tolerates the taint"
+		return outlook{"DetachStuck", "Kubernetes has not detached volume " + kit.Few(old), hint}
+	case isReady(node):
+		return outlook{reasonAwaitingReboot, "it has returned, but cannot use Ceph until its old mounts are gone", "reboot it"}
+	}
+	return outlook{reasonAwaitingReboot, "its volumes are released, and it is unfenced when it has rebooted", "reboot it, or " + ifGone}
+}
+
+// findBlocklisted reports a Node without a fence that an entry affects. The address of a node's pod bridge is in no
+// record once it has no mounts, so an entry within its pod CIDR counts too, unless it is known to be another Node's.
+func (s Observed) findBlocklisted(cl *cephv1.CephCluster, name string) decision {
+	node := s.Nodes[name]
+	if node == nil || len(s.Blocklist) == 0 {
+		return decision{}
+	}
+	var blocked []netip.Addr
+	var hints []string
+	addresses := s.addressesOf(name)
+	for _, r := range s.Blocklist {
+		hit := slices.DeleteFunc(slices.Clone(addresses), func(ip netip.Addr) bool { return !r.Prefix.Contains(ip) })
+		if ip := r.Prefix.Addr(); r.Prefix.IsSingleIP() && inPodCIDR(node, ip) && !s.isOtherNodes(ip, name) {
+			hit = append(hit, ip)
+		}
+		if len(hit) == 0 {
+			continue
+		}
+		blocked = union(blocked, hit)
+		switch other := s.otherFenceOf(hit[0], name); {
+		case !r.Prefix.IsSingleIP():
+			hints = append(hints, fmt.Sprintf("if the range is no longer needed, remove its NetworkFence or run ceph osd blocklist range rm %s", r.Prefix))
+		case other != "":
+			hints = append(hints, fmt.Sprintf("if the machine of node %s is gone for good, run %s", other, unfenceCommand(cl, other)))
+		default:
+			hints = append(hints, "if it has rebooted since it was fenced, run "+unfenceCommand(cl, name))
+		}
+	}
+	if len(blocked) == 0 {
+		return decision{}
+	}
+	message := "Ceph blocklists " + kit.Few(texts(blocked)) + ", so its mounts fail"
+	return decision{State: cephv1.NodeBlocklisted, Addresses: blocked, Outlook: outlook{"Blocklisted", message, strings.Join(sortedUnion(hints), "; ")}}
+}
+
+func inPodCIDR(node *corev1.Node, ip netip.Addr) bool {
+	return slices.ContainsFunc(node.Spec.PodCIDRs, func(cidr string) bool {
+		prefix, err := netip.ParsePrefix(cidr)
+		return err == nil && prefix.Contains(ip)
+	})
+}
+
+// isOtherNodes reports whether an address is known for another existing Node. Some network plugins ignore pod CIDRs.
+func (s Observed) isOtherNodes(ip netip.Addr, node string) bool {
+	for name := range s.Nodes {
+		if name != node && slices.Contains(union(s.addressesOf(name), s.Fences[name].Value.Addresses), ip) {
+			return true
+		}
+	}
+	return false
+}
+
+// lostNodes returns status.lostNodes. While the blocklist cannot be read, a blocklisted node stays listed.
+func (s Observed) lostNodes(cl *cephv1.CephCluster, decisions map[string]decision) (list []cephv1.LostNode) {
+	before := map[string]cephv1.LostNode{}
+	for _, entry := range cl.Status.LostNodes {
+		before[entry.Name] = entry
+	}
+	for _, name := range slices.Sorted(maps.Keys(decisions)) {
+		d, old := decisions[name], before[name]
+		if d.State == "" {
+			if s.CephErr != nil && old.State == cephv1.NodeBlocklisted {
+				list = append(list, old)
+			}
+			continue
+		}
+		since := metav1.NewTime(s.Now.Truncate(time.Second))
+		if _, lostAt := readiness(s.Nodes[name]); old.State == d.State {
+			since = old.Since
+		} else if d.State == cephv1.NodeLost && isLost(s.Nodes[name]) {
+			since = metav1.NewTime(lostAt)
+		}
+		list = append(list, cephv1.LostNode{
+			Name: name, State: d.State, Since: since, Addresses: texts(d.Addresses),
+			Reason: d.Outlook.Reason, Message: d.Outlook.Message, Hint: d.Outlook.Hint,
+		})
+	}
+	return list
+}
+
+// condition describes the most urgent node, and names the others.
+func condition(list []cephv1.LostNode) kit.Condition {
+	if len(list) == 0 {
+		return kit.Condition{Type: names.ConditionNodeLost}
+	}
+	urgency := []cephv1.LostNodeState{cephv1.NodeLost, cephv1.NodeBlocklisted, cephv1.NodeFenced}
+	list = slices.SortedStableFunc(slices.Values(list), func(a, b cephv1.LostNode) int {
+		return cmp.Compare(slices.Index(urgency, a.State), slices.Index(urgency, b.State))
+	})
+	first := list[0]
+	message := fmt.Sprintf("node %s is %s: %s", first.Name, strings.ToLower(string(first.State)), first.Message)
+	var others []string
+	for _, entry := range list[1:] {
+		others = append(others, entry.Name)
+	}
+	if len(others) > 0 {
+		message += "; status.lostNodes also has " + kit.Few(others)
+	}
+	if first.Hint != "" {
+		message += " (" + first.Hint + ")"
+	}
+	return kit.Condition{Type: names.ConditionNodeLost, Status: metav1.ConditionTrue, Reason: "Node" + string(first.State), Message: message}
+}

@@ -1,0 +1,222 @@
+package fencing
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/rbd"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/consumers"
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
+	"github.com/castellan-storage/castellan/internal/csi/handle"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+// lookupTimeout bounds the search for the clients of one volume, which needs its PG or an active MDS.
+const lookupTimeout = 15 * time.Second
+
+// mountsDirectly reports whether the nodes of a CSI driver are clients of Ceph. Those of NFS and NVMe-oF use
+// gateways, so the blocklist does not reach them.
+func mountsDirectly(driver string) bool {
+	kind := volumes.DriverOf(driver)
+	return kind == volumes.RBD || kind == volumes.CephFS
+}
+
+// volume is an image or a directory of this cluster.
+type volume struct {
+	consumers.Location
+	Handle string
+	// Root is the mounted directory. It may be "" for a subvolume of an old driver.
+	Root string
+}
+
+func (v volume) image() images.Image {
+	return images.Image{Location: images.Location{Pool: v.Pool, Namespace: v.RadosNamespace}, Name: v.Image}
+}
+
+func (v volume) isMountedAt(root string) bool {
+	if v.Root != "" {
+		return path.Clean(root) == path.Clean(v.Root)
+	}
+	return v.Subvolume != "" && strings.Contains(root+"/", "/"+v.Subvolume+"/")
+}
+
+// candidate is a client of a volume, on whichever node.
+type candidate struct {
+	cephClient
+	// Hostname is known only for CephFS.
+	Hostname string
+	// Mounts is true for the kernel and the CSI node user, and false for a tool, a gateway or a mirror daemon.
+	Mounts bool
+	// Alive means that Ceph has heard from it within the last minute.
+	Alive bool
+}
+
+// finder looks up volumes and their clients during one reconcile. Each lookup of an image starts a process, and so
+// does the first one of each filesystem.
+type finder struct {
+	live     client.Reader
+	cluster  access.Cluster
+	resolver consumers.Resolver
+	// users maps the IDs of the mons' clients to cephx users. Without it, only the kernel counts as a mount of an image.
+	users map[uint64]string
+
+	locate   func(*corev1.PersistentVolume) (consumers.Location, bool)
+	sessions map[string]sessions
+}
+
+type sessions struct {
+	list []ceph.MountedClient
+	err  error
+}
+
+func newFinder(r access.Reader, namespace string, cluster access.Cluster) *finder {
+	return &finder{
+		live: r.Live, cluster: cluster, sessions: map[string]sessions{},
+		resolver: consumers.Resolver{Live: r.Live, Namespace: namespace, OperatorNamespace: r.Operator.Namespace},
+	}
+}
+
+// persistentVolume returns nil for an inline volume, and for one that has been deleted.
+func (f *finder) persistentVolume(ctx context.Context, a *storagev1.VolumeAttachment) (*corev1.PersistentVolume, error) {
+	if volumeName(a) == "" {
+		return nil, nil
+	}
+	return kube.Lookup[corev1.PersistentVolume](ctx, f.live, kit.Key{Name: volumeName(a)})
+}
+
+// volumeOf returns nil unless the blocklist of this cluster protects the volume. pv may be nil.
+func (f *finder) volumeOf(ctx context.Context, pv *corev1.PersistentVolume) (_ *volume, err error) {
+	if pv == nil || pv.Spec.CSI == nil || !mountsDirectly(pv.Spec.CSI.Driver) {
+		return nil, nil
+	}
+	if f.locate == nil {
+		if f.locate, err = f.resolver.Locator(ctx); err != nil {
+			return nil, err
+		}
+	}
+	at, ok := f.locate(pv)
+	if !ok {
+		return nil, nil
+	}
+	attributes := pv.Spec.CSI.VolumeAttributes
+	v := &volume{Location: at, Handle: pv.Spec.CSI.VolumeHandle, Root: cmp.Or(attributes["rootPath"], attributes["subvolumePath"])}
+	// Old drivers did not write the name into the PersistentVolume.
+	if parsed, err := handle.Parse(v.Handle); err == nil {
+		name := cmp.Or(attributes["volumeNamePrefix"], "csi-vol-") + parsed.UUID
+		if volumes.DriverOf(pv.Spec.CSI.Driver) == volumes.RBD {
+			v.Image = cmp.Or(v.Image, name)
+		} else if attributes["staticVolume"] != "true" {
+			v.Subvolume = cmp.Or(v.Subvolume, name)
+		}
+	}
+	return v, nil
+}
+
+// clientsOf returns the clients of a volume. With dead, it also looks for one that Ceph has dropped.
+func (f *finder) clientsOf(ctx context.Context, v *volume, dead bool) (found []candidate, err error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	if v.Image == "" {
+		return f.clientsOfDirectory(ctx, v)
+	}
+	watchers, err := rbd.New(f.cluster.Ceph).Watchers(ctx, v.image())
+	if err != nil {
+		return nil, err
+	}
+	alive := len(watchers) > 0
+	if !alive && dead {
+		if watchers, err = rbd.New(f.cluster.Ceph).LockOwners(ctx, v.image()); err != nil {
+			return nil, err
+		}
+	}
+	// The CSI controller opens an image with the node user to reclaim space.
+	mapped := slices.ContainsFunc(watchers, rbd.Watcher.Kernel)
+	for _, w := range watchers {
+		nodeUser := strings.HasPrefix(f.users[w.Client], "client.csi-rbd-node")
+		found = append(found, candidate{
+			cephClient: cephClient{ID: w.Client, IP: ceph.IPOf(w.Address)},
+			Mounts:     w.Kernel() || nodeUser && !mapped,
+			Alive:      alive,
+		})
+	}
+	return found, nil
+}
+
+func (f *finder) clientsOfDirectory(ctx context.Context, v *volume) (found []candidate, _ error) {
+	filesystems := ceph.FilesystemsOf(f.cluster.Ceph)
+	if filesystems == nil {
+		return nil, errors.New("this connection cannot mount a filesystem")
+	}
+	s, ok := f.sessions[v.Filesystem]
+	if !ok {
+		s.list, s.err = fs.Clients(ctx, filesystems, v.Filesystem)
+		f.sessions[v.Filesystem] = s
+	}
+	for _, c := range s.list {
+		if v.isMountedAt(c.Root) {
+			found = append(found, candidate{
+				cephClient: cephClient{ID: c.ID, IP: ceph.IPOf(c.Address)},
+				Hostname:   c.Hostname,
+				Mounts:     strings.HasPrefix(c.User, "csi-cephfs-node"),
+				Alive:      !c.Stale,
+			})
+		}
+	}
+	return found, s.err
+}
+
+// driverIP returns the address that the CSI driver stored when it staged a volume on a node. It is invalid unless
+// the driver has enableFencing.
+func (f *finder) driverIP(ctx context.Context, v *volume, node string) (ip netip.Addr, err error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	key := fmt.Sprintf("/clientaddress/%s/%s", v.Handle, node)
+	var value string
+	switch {
+	case v.Image != "":
+		value, err = images.New(f.cluster.Objects).Metadata(ctx, v.image().Location, v.Image, "."+volumes.RBD+key)
+	case v.Subvolume != "":
+		var metadata map[string]string
+		metadata, err = fs.Group{FS: v.Filesystem, Name: v.Group}.Metadata(ctx, f.cluster.Ceph, v.Subvolume)
+		value = metadata[strings.ToLower("."+volumes.CephFS+key)]
+	}
+	if ip, _ = netip.ParseAddr(value); !ip.IsValid() {
+		ip = ceph.IPOf(value)
+	}
+	return ip.Unmap(), err
+}
+
+// mayBeMounted reports whether the kubelet has announced that it uses a volume, which it does before it mounts.
+// node must not come from the cache, which omits that list. pv may be nil.
+func mayBeMounted(node *corev1.Node, pv *corev1.PersistentVolume) bool {
+	if node == nil || pv == nil || pv.Spec.CSI == nil {
+		return true
+	}
+	name := "kubernetes.io/csi/" + pv.Spec.CSI.Driver + "^" + pv.Spec.CSI.VolumeHandle
+	return slices.Contains(node.Status.VolumesInUse, corev1.UniqueVolumeName(name))
+}
+
+// isSharedFilesystem reports whether a volume is made for mounts on several nodes at once. pv may be nil.
+func isSharedFilesystem(pv *corev1.PersistentVolume) bool {
+	if pv == nil || ptr.Deref(pv.Spec.VolumeMode, corev1.PersistentVolumeFilesystem) == corev1.PersistentVolumeBlock {
+		return false
+	}
+	return slices.Contains(pv.Spec.AccessModes, corev1.ReadWriteMany) || slices.Equal(pv.Spec.AccessModes, []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany})
+}

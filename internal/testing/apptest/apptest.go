@@ -1,0 +1,363 @@
+// Package apptest simulates the nodes that mount a cluster's volumes: their kubelets and kernels, Kubernetes'
+// attachments and the CSI driver. It is as unkind as they are: a mount outlives its attachment and can write until
+// its machine reboots, and Ceph sees a node under addresses that its Node does not list.
+package apptest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+)
+
+// The defaults of Kubernetes and Ceph.
+const (
+	nodeGracePeriod  = 50 * time.Second
+	sessionTimeout   = time.Minute
+	forceDetachAfter = 6 * time.Minute
+)
+
+// Fault is what is wrong with a machine.
+type Fault string
+
+// Faults. With KubeletDead, the machine's mounts keep working.
+const (
+	None        Fault = ""
+	CutOff      Fault = "cut off"
+	KubeletDead Fault = "kubelet dead"
+)
+
+// Machine is a node.
+type Machine struct {
+	Name, Zone string
+	// NodeIP is in its Node. Its clients use ClientIPs in turn, and the CSI driver uses DriverIP if it fences.
+	NodeIP, DriverIP string
+	ClientIPs        []string
+	// PodCIDR may be "".
+	PodCIDR string
+
+	fault      Fault
+	faultSince time.Time
+	boots      int
+	// suspected means that it has had a fault or been released in this boot, so that a fence is fair.
+	suspected bool
+	deletedAt time.Time
+}
+
+// Volume is a ReadWriteOnce volume that a pod always wants: an image in Pool, or a directory of Filesystem.
+type Volume struct {
+	Name             string
+	Pool, Filesystem string
+	// First is the node of its first attachment. Later ones go to any node in service.
+	First string
+	// ExclusiveLock is a feature of the image.
+	ExclusiveLock bool
+}
+
+func (v Volume) driver() string {
+	if v.Pool != "" {
+		return "rook-ceph.rbd.csi.ceph.com"
+	}
+	return "rook-ceph.cephfs.csi.ceph.com"
+}
+
+func (v Volume) image() cephtest.Image { return cephtest.Image{Pool: v.Pool, Name: v.Name} }
+
+type mount struct {
+	cephtest.Mount
+	volume, machine string
+}
+
+// World holds machines and volumes. Add them before the first Step.
+type World struct {
+	Client client.Client
+	Ceph   *cephtest.Cluster
+	// ClusterID is the cluster's namespace.
+	ClusterID string
+	Now       func() time.Time
+
+	Machines []Machine
+	Volumes  []Volume
+
+	mounts  []mount
+	clients uint64
+}
+
+// Fork returns a copy for another API server and Ceph.
+func (w *World) Fork(c client.Client, cluster *cephtest.Cluster, now func() time.Time) *World {
+	f := *w
+	f.Client = c
+	f.Ceph = cluster
+	f.Now = now
+	f.Machines = slices.Clone(w.Machines)
+	f.Volumes = slices.Clone(w.Volumes)
+	f.mounts = slices.Clone(w.mounts)
+	return &f
+}
+
+// Machine returns the machine with a name, which must exist.
+func (w *World) Machine(name string) *Machine {
+	return &w.Machines[slices.IndexFunc(w.Machines, func(m Machine) bool { return m.Name == name })]
+}
+
+// SetFault begins or ends a fault. A power cut is CutOff, since nobody can tell them apart.
+func (w *World) SetFault(name string, fault Fault) {
+	m := w.Machine(name)
+	m.fault = fault
+	m.faultSince = w.Now()
+	m.suspected = m.suspected || fault != None
+}
+
+// Reboot ends a machine's fault and its mounts. It registers again if its Node was deleted.
+func (w *World) Reboot(name string) {
+	w.Scrap(name)
+	m := w.Machine(name)
+	m.fault = None
+	m.deletedAt = time.Time{}
+	m.boots++
+}
+
+// Scrap ends the mounts of a machine that is gone for good.
+func (w *World) Scrap(name string) {
+	w.mounts = slices.DeleteFunc(w.mounts, func(m mount) bool { return m.machine == name })
+}
+
+// DeleteNode deletes a machine's Node.
+func (w *World) DeleteNode(ctx context.Context, name string) error {
+	w.Machine(name).deletedAt = w.Now()
+	w.Machine(name).suspected = true
+	return client.IgnoreNotFound(w.Client.Delete(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+}
+
+// Writers returns the machines that can write to a volume, or could as soon as they are reconnected.
+func (w *World) Writers(volume string) (machines []string) {
+	for _, m := range w.mounts {
+		if m.volume == volume && !w.Ceph.Blocklisted(m.IP) {
+			machines = append(machines, m.machine)
+		}
+	}
+	return machines
+}
+
+// Check verifies that no volume has two unfenced writers, and that no machine is blocklisted that was never at fault.
+func (w *World) Check() error {
+	for _, v := range w.Volumes {
+		if writers := w.Writers(v.Name); len(writers) > 1 {
+			return fmt.Errorf("volume %s has the unfenced writers %v", v.Name, writers)
+		}
+	}
+	for _, m := range w.Machines {
+		for _, ip := range append([]string{m.NodeIP}, m.ClientIPs...) {
+			if !m.suspected && w.Ceph.Blocklisted(ip) {
+				return fmt.Errorf("%s of the healthy machine %s is blocklisted", ip, m.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// Waiting reports whether a timeout of Kubernetes or Ceph runs, at whose end Step will change something.
+func (w *World) Waiting() bool {
+	return slices.ContainsFunc(w.Machines, func(m Machine) bool {
+		timingOut := m.fault != None && w.Now().Sub(m.faultSince) <= sessionTimeout
+		detaching := !m.deletedAt.IsZero() && w.Now().Sub(m.deletedAt) <= forceDetachAfter
+		return timingOut || detaching
+	})
+}
+
+// Step moves each Node and each volume one step, and runs Check.
+func (w *World) Step(ctx context.Context) (busy bool, _ error) {
+	var attachments storagev1.VolumeAttachmentList
+	if err := w.Client.List(ctx, &attachments); err != nil {
+		return false, err
+	}
+	nodes := map[string]*corev1.Node{}
+	for i := range w.Machines {
+		m := &w.Machines[i]
+		node, changed, err := w.syncNode(ctx, m, attachments.Items)
+		if err != nil {
+			return false, err
+		}
+		nodes[m.Name] = node
+		m.suspected = m.suspected || isOutOfService(node)
+		busy = busy || changed
+	}
+	for i := range w.Volumes {
+		changed, err := w.moveVolume(ctx, &w.Volumes[i], nodes, attachments.Items)
+		if err != nil {
+			return false, err
+		}
+		busy = busy || changed
+	}
+	var mounts []cephtest.Mount
+	for _, m := range w.mounts {
+		machine := w.Machine(m.machine)
+		m.Silent = machine.fault == CutOff && w.Now().Sub(machine.faultSince) >= sessionTimeout
+		mounts = append(mounts, m.Mount)
+	}
+	w.Ceph.SetMounts(mounts...)
+	return busy, w.Check()
+}
+
+func isOutOfService(node *corev1.Node) bool {
+	return node != nil && slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key == corev1.TaintNodeOutOfService })
+}
+
+// syncNode is the kubelet and the node controller. It returns nil for a deleted Node.
+func (w *World) syncNode(ctx context.Context, m *Machine, attachments []storagev1.VolumeAttachment) (*corev1.Node, bool, error) {
+	if !m.deletedAt.IsZero() {
+		return nil, false, nil
+	}
+	node, err := kube.Lookup[corev1.Node](ctx, w.Client, client.ObjectKey{Name: m.Name})
+	if err != nil {
+		return nil, false, err
+	}
+	if node == nil {
+		node = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: m.Name, Labels: map[string]string{corev1.LabelHostname: m.Name}}}
+		if m.Zone != "" {
+			node.Labels[corev1.LabelTopologyZone] = m.Zone
+		}
+		if m.PodCIDR != "" {
+			node.Spec.PodCIDRs = []string{m.PodCIDR}
+		}
+		if err := w.Client.Create(ctx, node); err != nil {
+			return nil, false, err
+		}
+	}
+	before := node.DeepCopy()
+	ready := corev1.ConditionTrue
+	switch {
+	case m.fault == None:
+		node.Status.NodeInfo = corev1.NodeSystemInfo{SystemUUID: m.Name, BootID: fmt.Sprint("boot-", m.boots)}
+		node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: m.NodeIP}}
+		node.Status.VolumesInUse = nil
+		for _, a := range attachments {
+			if a.Spec.NodeName == m.Name {
+				node.Status.VolumesInUse = append(node.Status.VolumesInUse, inUseName(&a))
+			}
+		}
+	case w.Now().Sub(m.faultSince) >= nodeGracePeriod:
+		ready = corev1.ConditionUnknown
+	default:
+		return node, false, nil
+	}
+	if len(node.Status.Conditions) == 0 || node.Status.Conditions[0].Status != ready {
+		node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: ready, LastTransitionTime: metav1.NewTime(w.Now().Truncate(time.Second))}}
+	}
+	if equality.Semantic.DeepEqual(before, node) {
+		return node, false, nil
+	}
+	return node, true, w.Client.Status().Update(ctx, node)
+}
+
+// inUseName assumes that a volume's handle is its name.
+func inUseName(a *storagev1.VolumeAttachment) corev1.UniqueVolumeName {
+	return corev1.UniqueVolumeName("kubernetes.io/csi/" + a.Spec.Attacher + "^" + *a.Spec.Source.PersistentVolumeName)
+}
+
+// moveVolume attaches, mounts or detaches a volume.
+func (w *World) moveVolume(ctx context.Context, v *Volume, nodes map[string]*corev1.Node, attachments []storagev1.VolumeAttachment) (changed bool, _ error) {
+	i := slices.IndexFunc(attachments, func(a storagev1.VolumeAttachment) bool { return *a.Spec.Source.PersistentVolumeName == v.Name })
+	if i < 0 {
+		return w.attach(ctx, v, nodes)
+	}
+	a := &attachments[i]
+	m, node := w.Machine(a.Spec.NodeName), nodes[a.Spec.NodeName]
+	mounted := slices.ContainsFunc(w.mounts, func(x mount) bool { return x.volume == v.Name && x.machine == m.Name })
+	switch {
+	case isOutOfService(node) && m.DriverIP != "":
+		const threeYears = 3 * 365 * 24 * time.Hour
+		if err := osd.Blocklist(ceph.IPOf(m.DriverIP+":0"), threeYears).Do(ctx, w.Ceph); err != nil {
+			return false, nil // the detach is tried again
+		}
+		return true, w.Client.Delete(ctx, a)
+	case isOutOfService(node) || node == nil && w.Now().Sub(m.deletedAt) >= forceDetachAfter:
+		return true, w.Client.Delete(ctx, a)
+	case mounted || node == nil || m.fault != None || !slices.Contains(node.Status.VolumesInUse, inUseName(a)):
+		return false, nil
+	}
+	return w.mount(v, m), nil
+}
+
+func (w *World) attach(ctx context.Context, v *Volume, nodes map[string]*corev1.Node) (changed bool, _ error) {
+	target := v.First
+	if target != "" {
+		if err := w.provision(ctx, v); err != nil {
+			return false, err
+		}
+		v.First = ""
+	}
+	for _, m := range w.Machines {
+		node := nodes[m.Name]
+		if target == "" && node != nil && node.Status.Conditions[0].Status == corev1.ConditionTrue && !isOutOfService(node) {
+			target = m.Name
+		}
+	}
+	if target == "" {
+		return false, nil
+	}
+	a := &storagev1.VolumeAttachment{
+		ObjectMeta: metav1.ObjectMeta{Name: v.Name + "-" + target},
+		Spec:       storagev1.VolumeAttachmentSpec{Attacher: v.driver(), NodeName: target, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &v.Name}},
+	}
+	if err := w.Client.Create(ctx, a); err != nil {
+		return false, err
+	}
+	a.Status.Attached = true
+	return true, w.Client.Status().Update(ctx, a)
+}
+
+func (w *World) provision(ctx context.Context, v *Volume) error {
+	attributes := map[string]string{"clusterID": w.ClusterID, "fsName": v.Filesystem, "rootPath": "/" + v.Name, "staticVolume": "true"}
+	if v.Pool != "" {
+		attributes = map[string]string{"clusterID": w.ClusterID, "pool": v.Pool, "imageName": v.Name}
+		w.Ceph.PutImage(v.image())
+	}
+	if v.Pool == "" && v.Filesystem == "" {
+		return errors.New("volume " + v.Name + " has neither pool nor filesystem")
+	}
+	return w.Client.Create(ctx, &corev1.PersistentVolume{
+		ObjectMeta: metav1.ObjectMeta{Name: v.Name},
+		Spec: corev1.PersistentVolumeSpec{
+			AccessModes:            []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+			PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: v.driver(), VolumeHandle: v.Name, VolumeAttributes: attributes}},
+		},
+	})
+}
+
+// mount fails on a blocklisted address.
+func (w *World) mount(v *Volume, m *Machine) (mounted bool) {
+	others := len(slices.DeleteFunc(slices.Clone(w.mounts), func(x mount) bool { return x.machine != m.Name }))
+	ip := m.ClientIPs[others%len(m.ClientIPs)]
+	if w.Ceph.Blocklisted(ip) {
+		return false
+	}
+	w.clients++
+	added := cephtest.Mount{Client: 5000 + w.clients, IP: ip, Hostname: m.Name, Kernel: true}
+	if v.Pool == "" {
+		added.User = "csi-cephfs-node"
+		added.FS = v.Filesystem
+		added.Root = "/" + v.Name
+	} else {
+		added.User = "csi-rbd-node"
+		added.Image = v.image()
+		added.Locked = v.ExclusiveLock
+		if m.DriverIP != "" {
+			w.Ceph.SetImageMetadata(v.image(), ".rbd.csi.ceph.com/clientaddress/"+v.Name+"/"+m.Name, m.DriverIP)
+		}
+	}
+	w.mounts = append(w.mounts, mount{Mount: added, volume: v.Name, machine: m.Name})
+	return true
+}
