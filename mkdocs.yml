@@ -76,6 +76,7 @@ nav:
       - operations/osd-migration.md
       - operations/upgrading.md
       - operations/drains.md
+      - operations/lost-node.md
       - operations/stop-and-start.md
       - operations/mons.md
       - operations/backup.md

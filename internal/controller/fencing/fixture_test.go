@@ -50,6 +50,7 @@ func newWorld(t testing.TB, prepare ...func(*world)) *kittest.World {
 		t.Fatal(err)
 	}
 	w.Ceph.BootMDS("myfs-a", "myfs")
+	w.Ceph.SetOption("mds", "mds_defer_session_stale", "false") // as the config controller does
 	w.Ceph.Settle()
 
 	w.apps = &apptest.World{Client: w.Client, Ceph: w.Ceph, ClusterID: childtest.Namespace, Volumes: []apptest.Volume{

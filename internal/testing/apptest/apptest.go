@@ -203,8 +203,9 @@ func (w *World) Step(ctx context.Context) (busy bool, _ error) {
 	}
 	var mounts []cephtest.Mount
 	for _, m := range w.mounts {
-		machine := w.Machine(m.machine)
-		m.Silent = machine.fault == CutOff && w.Now().Sub(machine.faultSince) >= sessionTimeout
+		if machine := w.Machine(m.machine); machine.fault == CutOff {
+			m.Silence = w.Now().Sub(machine.faultSince)
+		}
 		mounts = append(mounts, m.Mount)
 	}
 	w.Ceph.SetMounts(mounts...)

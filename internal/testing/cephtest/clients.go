@@ -27,10 +27,17 @@ type Mount struct {
 	Locked   bool
 	FS, Root string
 
-	// Silent means that it has been cut off for a minute. It has lost its watch and its session with a mon, and
-	// that with the MDS is stale. It keeps its lock.
-	Silent bool
+	// Silence is how long it has been cut off. It keeps its lock for good.
+	Silence time.Duration
 }
+
+// How long Ceph keeps what a silent client has, as measured with 20.2.4.
+const (
+	watchTimeout = 30 * time.Second
+	// staleAfter applies only without mds_defer_session_stale.
+	staleAfter     = time.Minute
+	sessionTimeout = 5 * time.Minute
+)
 
 // SetMounts replaces the mounts of all nodes.
 func (c *Cluster) SetMounts(mounts ...Mount) {
@@ -70,7 +77,7 @@ func (c *Cluster) watchersAndLocks(pool, namespace, name string) (watchers, lock
 		if m.Kernel {
 			cookie = 0xffff000000000001
 		}
-		if !m.Silent && !c.blocklisted(m.IP) {
+		if m.Silence < watchTimeout && !c.blocklisted(m.IP) {
 			watchers = append(watchers, obj{"address": m.entityAddress(), "client": m.Client, "cookie": cookie})
 		}
 		if m.Locked {
@@ -88,11 +95,12 @@ type mountedTree struct {
 
 func (t mountedTree) Clients() ([]ceph.MountedClient, error) {
 	clients, err := t.filesystem.Clients()
+	noticesSilence := slices.ContainsFunc(t.c.config, func(o *option) bool { return o.name == "mds_defer_session_stale" && o.value == "false" })
 	for _, m := range t.c.mounts {
-		if m.FS == t.name && !t.c.blocklisted(m.IP) {
+		if m.FS == t.name && m.Silence < sessionTimeout && !t.c.blocklisted(m.IP) {
 			clients = append(clients, ceph.MountedClient{
 				Name: fmt.Sprintf("client.%d on %s", m.Client, m.Hostname), User: m.User,
-				ID: m.Client, Address: m.entityAddress(), Hostname: m.Hostname, Root: m.Root, Stale: m.Silent,
+				ID: m.Client, Address: m.entityAddress(), Hostname: m.Hostname, Root: m.Root, Stale: noticesSilence && m.Silence >= staleAfter,
 			})
 		}
 	}
@@ -105,7 +113,7 @@ func (c *Cluster) mountSessions(mon string) (sessions []obj) {
 		return nil
 	}
 	for _, m := range c.mounts {
-		if !m.Silent {
+		if m.Silence < sessionTimeout {
 			addr := obj{"type": "any", "addr": netip.AddrPortFrom(netip.MustParseAddr(m.IP), 0).String()}
 			sessions = append(sessions, obj{"entity_name": "client." + m.User, "con_type": "client", "global_id": m.Client, "socket_addr": addr})
 		}
