@@ -51,15 +51,15 @@ rules:
   # PersistentVolumes block the deletion of their cluster or pool, and their devices never become OSDs.
   - apiGroups: [""]
     resources: [persistentvolumes]
-    verbs: [list]
+    verbs: [get, list]
   # Scheduled backups hold the PVCs and their namespaces, with the labels that policies select.
   - apiGroups: [""]
     resources: [namespaces, persistentvolumeclaims]
     verbs: [list]
-  # Attached volumes block the removal of their cephx key.
+  # Attached volumes block the removal of their cephx key, and show what a lost node holds.
   - apiGroups: [storage.k8s.io]
     resources: [volumeattachments]
-    verbs: [list]
+    verbs: [get, list, watch]
   # Bound bucket claims block the deletion of their object store.
   - apiGroups: [objectbucket.io]
     resources: [objectbuckets]

@@ -53,6 +53,12 @@ spec:
     managePodBudgets: true
     osdMaintenanceTimeout: 30 # minutes
 
+  # A node that both Kubernetes and Ceph have lost for this long is blocklisted in
+  # Ceph, and its volumes move. Set enableNodeFencing in the chart rook-ceph, or
+  # apply deploy/node-fencing.yaml. See docs/operations/lost-node.md.
+  nodeFencing:
+    timeout: 2m
+
   healthCheck:
     # CSI gets aes keys by default, because aes256k keys need Linux 7.0. Ceph
     # warns about them; docs/operations/cephx-keys.md explains how to switch.

@@ -58,6 +58,7 @@ values:
   enableBucketClaims!: bool
   enableCOSI: bool
   enableFullBackups: bool
+  enableNodeFencing!: bool
   enableUndelete!: bool
   obcProvisionerNamePrefix: string
   enableOBCWatchOperatorNamespace: bool

@@ -46,6 +46,7 @@ func roleFiles(t *testing.T) []string {
 func TestRules(t *testing.T) {
 	// These must match exactly, so that no verb is added unnoticed.
 	exceptions := map[string]rbacv1.PolicyRule{
+		"castellan-node-fencing":         {APIGroups: []string{""}, Resources: []string{"nodes"}, Verbs: []string{"patch"}},
 		"objectstorage-provisioner-role": {APIGroups: []string{""}, Resources: []string{"secrets"}, Verbs: []string{"get", "create", "update", "delete"}},
 		"rook-ceph-global":               {APIGroups: []string{"apps"}, Resources: []string{"deployments"}, Verbs: []string{"list"}},
 		"rook-ceph-object-bucket":        {APIGroups: []string{""}, Resources: []string{"configmaps", "secrets"}, Verbs: []string{"get", "create", "patch", "delete"}},
@@ -290,6 +291,7 @@ func TestWritesAreConfined(t *testing.T) {
 		"rook-ceph-purge-osd deployments":        "patch",
 		"objectstorage-provisioner-role secrets": "create update delete",
 		"castellan-undelete persistentvolumes":   "patch",
+		"castellan-node-fencing nodes":           "patch",
 		"ctrlplugin-cr persistentvolumes":        "create update patch delete",
 	}
 	unused := maps.Clone(confined)
@@ -305,7 +307,7 @@ func TestWritesAreConfined(t *testing.T) {
 		for _, rule := range role.Rules {
 			writes := strings.Join(slices.DeleteFunc(rule.Verbs, func(v string) bool { return slices.Contains(reads, v) }), " ")
 			for _, kind := range rule.Resources {
-				leadsOn := kind == "persistentvolumes" || kind != "leases" && slices.Contains(deniedClusterWide, kind)
+				leadsOn := kind == "persistentvolumes" || kind == "nodes" || kind != "leases" && slices.Contains(deniedClusterWide, kind)
 				if key := role.Name + " " + kind; leadsOn && writes != "" {
 					if delete(unused, key); confined[key] != writes {
 						t.Errorf("%s may %s %s, and no admission policy confines that", u.GetName(), writes, kind)

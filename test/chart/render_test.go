@@ -93,6 +93,10 @@ var cases = map[string]renderCase{
 	"with undelete": {operator, "enableUndelete: true", noCRDs, `
 		ClusterRole/castellan-undelete .rules[0].verbs ["get","watch","patch"]
 		ValidatingAdmissionPolicy/castellan-volume-retention .spec.failurePolicy Fail`},
+	"without node fencing": {operator, "", noCRDs, `ClusterRole/castellan-node-fencing absent`},
+	"with node fencing": {operator, "enableNodeFencing: true", noCRDs, `
+		ClusterRole/castellan-node-fencing .rules[0].verbs ["patch"]
+		ValidatingAdmissionPolicy/castellan-node-fencing .spec.failurePolicy Fail`},
 	"without COSI": {operator, "", noCRDs, `ClusterRole/objectstorage-provisioner-role absent`},
 	"COSI is detected": {operator, "", noCRDs + " --api-versions=objectstorage.k8s.io/v1alpha1", `
 		ClusterRoleBinding/objectstorage-provisioner-role-binding .subjects[0].name objectstorage-provisioner`},

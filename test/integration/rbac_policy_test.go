@@ -233,3 +233,62 @@ func TestRetentionPolicies(t *testing.T) {
 	}
 	must(t, op.Patch(ctx, pvc, merge(`{"metadata":{"finalizers":["kubernetes.io/pvc-protection","castellan.ceph.io/undelete"]}}`)))
 }
+
+func TestNodeFencingPolicy(t *testing.T) {
+	admin, op, ctx := install(t, "common.yaml", "node-fencing.yaml"), client.NewDryRunClient(as(t, "rook-ceph-system")), t.Context()
+	defer func() { // other tests run without it
+		must(t, admin.Delete(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "castellan-node-fencing"}}))
+	}()
+	const (
+		outOfService = `{"key":"node.kubernetes.io/out-of-service",`
+		own          = outOfService + `"value":"castellan","effect":"NoExecute","timeAdded":"2026-01-01T00:00:00Z"}`
+		foreign      = outOfService + `"value":"nodeshutdown","effect":"NoExecute"}`
+		unreachable  = `{"key":"node.kubernetes.io/unreachable","effect":"NoExecute","timeAdded":"2026-01-01T00:00:00Z"}`
+	)
+	taints := func(list ...string) string { return `{"spec":{"taints":[` + strings.Join(list, ",") + `]}}` }
+	node := func(name string) *corev1.Node {
+		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "fencing-" + name}}
+	}
+	for name, state := range map[string]string{
+		"plain": taints(), "lost": taints(unreachable), "fenced": taints(unreachable, own), "only-fenced": taints(own), "foreign": taints(foreign),
+	} {
+		n := node(name)
+		n.Labels = map[string]string{"zone": "a"}
+		n.Spec.Unschedulable = name == "fenced"
+		must(t, admin.Create(ctx, n))
+		defer func() { must(t, admin.Delete(ctx, n)) }()
+		must(t, admin.Patch(ctx, n, merge(state)))
+	}
+	for _, c := range [][2]string{
+		{"plain", taints(foreign)},
+		{"plain", taints(outOfService + `"effect":"NoExecute"}`)},
+		{"plain", taints(outOfService + `"value":"castellan","effect":"NoSchedule"}`)},
+		{"plain", taints(`{"key":"other","value":"castellan","effect":"NoExecute"}`)},
+		{"plain", taints(own, unreachable)},
+		{"lost", taints(own)},
+		{"lost", taints(strings.Replace(unreachable, "2026", "2020", 1), own)},
+		{"fenced", `{"spec":{"taints":null}}`},
+		{"foreign", taints()},
+		{"foreign", taints(own)},
+		{"plain", `{"spec":{"unschedulable":true}}`},
+		{"fenced", `{"spec":{"unschedulable":null}}`},
+		{"plain", `{"spec":{"providerID":"a","taints":[` + own + `]}}`},
+		{"plain", `{"metadata":{"labels":{"zone":"b"}}}`},
+		{"plain", `{"metadata":{"labels":null}}`},
+		{"plain", `{"metadata":{"annotations":{"a":"b"}}}`},
+		{"plain", `{"metadata":{"finalizers":["a.b/c"]}}`},
+	} {
+		deniedBy(t, "castellan-node-fencing", c[0]+" "+c[1], func() error { return op.Patch(ctx, node(c[0]), merge(c[1])) })
+	}
+	for _, c := range [][2]string{
+		{"plain", taints(own)},
+		{"lost", taints(unreachable, own)},
+		{"lost", taints(own, unreachable)},
+		{"fenced", taints(unreachable)},
+		{"only-fenced", `{"spec":{"taints":null}}`},
+	} {
+		if err := op.Patch(ctx, node(c[0]), merge(c[1])); err != nil {
+			t.Errorf("patching the %s node with %s: %v, want it allowed", c[0], c[1], err)
+		}
+	}
+}

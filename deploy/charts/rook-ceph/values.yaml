@@ -126,6 +126,10 @@ enableCOSI:
 # Follow "Turn it off" in docs/guides/undelete.md before you unset it.
 enableUndelete: false
 
+# Move the volumes of a lost node once Ceph has blocklisted it. This lets the operator add and remove the taint
+# node.kubernetes.io/out-of-service=castellan:NoExecute on any Node. See docs/operations/lost-node.md.
+enableNodeFencing: false
+
 # Serve ObjectBucketClaims, and object users and topics, in all namespaces. This lets the operator
 # read and write Secrets there.
 enableBucketClaims: true
