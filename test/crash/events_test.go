@@ -130,6 +130,7 @@ var eventKinds = map[string]func(s *simulation, pick int) error{
 var livenessKinds = map[string]func(s *simulation, pick int) error{
 	"container statuses": func(s *simulation, _ int) error { s.sim.ReportContainers(); return nil },
 	"expect progress":    (*simulation).expectProgress,
+	"start applications": (*simulation).startApplications,
 	"part way":           (*simulation).partWay,
 	"drain in turn":      (*simulation).drainInTurn,
 	"weekend": func(s *simulation, _ int) error {
@@ -156,7 +157,7 @@ func (s *simulation) nodes() (names []string) {
 	for _, n := range list.Items {
 		names = append(names, n.Name)
 	}
-	return names
+	return withoutAppNodes(names)
 }
 
 // fault logs something that may cause an outage by itself.

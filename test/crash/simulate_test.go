@@ -172,8 +172,13 @@ var routines = rapid.Custom(func(t *rapid.T) history {
 	return h
 })
 
-// historyOf returns a routine for an even seed, and a storm for an odd one.
-func historyOf(seed int) history { return among(seed, routines, storms).Example(seed) }
+// historyOf returns a routine for an even seed, and a storm for an odd one. Every tenth is an outage instead.
+func historyOf(seed int) history {
+	if seed%10 == 9 {
+		return outages.Example(seed)
+	}
+	return among(seed, routines, storms).Example(seed)
+}
 
 // TestSimulate runs SEEDS random histories, beginning with the seed SEED, and shrinks those that fail.
 // It goes on to further seeds until SEARCH_SECONDS have passed or one has failed.

@@ -38,6 +38,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/apptest"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
@@ -58,6 +59,8 @@ const (
 //	D2, D3  no OSD is marked out, destroyed or purged without a standing request
 //	D7, Q2  no PG becomes inactive and the quorum is not lost, except right after a fault or a step of a requested stop
 //	D8      no pool is deleted, no host is wiped and no last copy is destroyed
+//	F1      no volume has two unfenced writers, and no healthy node is blocklisted
+//	F2, F3  the volumes of one lost node move, and no fence outlasts a reboot
 //	K1      a stored key opens every encrypted OSD
 //	U1      the volume of a deleted PVC can be undeleted during its retention time, or for good if its owner set Retain
 //	U2      and is removed afterwards
@@ -100,6 +103,8 @@ type simulation struct {
 	deadDisk  string
 	snapshots []snapshot
 	claims    claims
+	// apps is nil unless applications mount volumes.
+	apps *apptest.World
 	// outside has no files until backups are scheduled.
 	outside outsideS3
 	// osdCommands counts the commands that take an OSD out of the cluster.
@@ -162,7 +167,7 @@ func (h history) play(t testing.TB) (string, error) {
 	}
 	events, restore := s.splitRestore(h.Events)
 	err = s.play(events)
-	for _, next := range []func() error{s.converge, s.backupIsCurrent, s.endClaims, s.steady, s.sameAsFresh, restore, s.finishDeletion} {
+	for _, next := range []func() error{s.endApplications, s.converge, s.backupIsCurrent, s.endClaims, s.steady, s.sameAsFresh, restore, s.finishDeletion} {
 		if err == nil {
 			err = next()
 		}
@@ -190,6 +195,12 @@ func (s *simulation) happen(kind string, pick int) error {
 	do := eventKinds[kind]
 	if do == nil {
 		do = livenessKinds[kind]
+	}
+	if onMachine := applicationKinds[kind]; onMachine != nil {
+		if s.apps == nil {
+			return nil
+		}
+		do = func(s *simulation, pick int) error { return onMachine(s, among(pick, s.apps.Machines...).Name) }
 	}
 	if err := do(s, pick); err != nil {
 		return fmt.Errorf("%s: %w", kind, err)
@@ -247,6 +258,10 @@ func (s *simulation) step() (busy bool, err error) {
 	if err = errors.Join(err, s.inv.flush(), s.available(excused), s.moveVolumes()); err != nil {
 		return false, err
 	}
+	moved, err := s.moveApplications()
+	if err != nil {
+		return false, err
+	}
 	if state := fmt.Sprint("OSDs ", s.ceph.RunningOSDs(), " run; ", s.pgStates()); state != s.loggedState && os.Getenv("EFFECTS") != "" {
 		s.loggedState = state
 		s.logf("  %s", state)
@@ -254,7 +269,7 @@ func (s *simulation) step() (busy bool, err error) {
 	s.operating = true
 	acted, err := s.operator.Round(s.ctx)
 	s.operating = false
-	return busy || changed || acted, errors.Join(err, s.inv.flush())
+	return busy || changed || moved || acted, errors.Join(err, s.inv.flush())
 }
 
 // available checks that nothing but a fault has made data unavailable.

@@ -47,6 +47,8 @@ type Machine struct {
 	ClientIPs        []string
 	// PodCIDR may be "".
 	PodCIDR string
+	// Reserved keeps other pods away, with a taint.
+	Reserved bool
 
 	fault      Fault
 	faultSince time.Time
@@ -55,6 +57,9 @@ type Machine struct {
 	suspected bool
 	deletedAt time.Time
 }
+
+// Fault returns what is wrong with the machine now.
+func (m *Machine) Fault() Fault { return m.fault }
 
 // Volume is a ReadWriteOnce volume that a pod always wants: an image in Pool, or a directory of Filesystem.
 type Volume struct {
@@ -229,6 +234,9 @@ func (w *World) syncNode(ctx context.Context, m *Machine, attachments []storagev
 		node = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: m.Name, Labels: map[string]string{corev1.LabelHostname: m.Name}}}
 		if m.Zone != "" {
 			node.Labels[corev1.LabelTopologyZone] = m.Zone
+		}
+		if m.Reserved {
+			node.Spec.Taints = []corev1.Taint{{Key: "example.com/reserved", Effect: corev1.TaintEffectNoSchedule}}
 		}
 		if m.PodCIDR != "" {
 			node.Spec.PodCIDRs = []string{m.PodCIDR}
