@@ -9,8 +9,9 @@ import (
 )
 
 func nodeCmd(c *connection) *cobra.Command {
-	cmd := &cobra.Command{Use: "node", Short: "Manage storage nodes"}
+	cmd := &cobra.Command{Use: "node", Short: "Manage nodes"}
 	cmd.AddCommand(removeCmd(c, true), nodeMaintenanceCmd(c))
+	cmd.AddCommand(fencingCmds(c)...)
 	return cmd
 }
 

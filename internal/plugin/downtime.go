@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/util/retry"
@@ -66,12 +65,7 @@ func conditionOf(c *cephv1.CephCluster, condition cephv1.ConditionType) cephv1.C
 
 // awaitCondition prints a condition's message until done says so. It outlasts an outage of the API server.
 func (p *Plugin) awaitCondition(ctx context.Context, c *cephv1.CephCluster, condition cephv1.ConditionType, done func() (bool, error)) error {
-	return p.Await(ctx, func(ctx context.Context) (string, error) {
-		if err := p.refresh(ctx, c); apierrors.IsNotFound(err) {
-			return "", err
-		} else if err != nil {
-			return "the API server: " + err.Error(), nil //nolint:nilerr // it is shown as progress
-		}
+	return p.awaitCluster(ctx, c, func(context.Context) (string, error) {
 		if ok, err := done(); ok || err != nil {
 			return "", err
 		}
@@ -126,16 +120,7 @@ func (p *Plugin) podsWithVolumes(ctx context.Context, c *cephv1.CephCluster) (st
 	claims := sets.New(slices.Collect(maps.Values(byVolume))...)
 	var users []string
 	err = kube.Each(ctx, p.Client, &corev1.PodList{}, func(pod *corev1.Pod) {
-		uses := func(v corev1.Volume) bool {
-			key := kit.Key{Namespace: pod.Namespace}
-			if v.Ephemeral != nil {
-				key.Name = pod.Name + "-" + v.Name
-			} else if v.PersistentVolumeClaim != nil {
-				key.Name = v.PersistentVolumeClaim.ClaimName
-			}
-			return claims.Has(key)
-		}
-		if pod.Spec.NodeName != "" && !kube.PodEnded(pod) && slices.ContainsFunc(pod.Spec.Volumes, uses) {
+		if pod.Spec.NodeName != "" && !kube.PodEnded(pod) && claims.HasAny(pvcsOf(pod)...) {
 			users = append(users, pod.Namespace+"/"+pod.Name)
 		}
 	})

@@ -354,6 +354,20 @@ func TestRenderStatus(t *testing.T) {
 	golden(t, "status-new.txt", b.String())
 }
 
+func TestStatusNamesLostNodesFirst(t *testing.T) {
+	c := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: "ns"}}
+	c.Status.Phase = "Ready"
+	c.Status.LostNodes = []cephv1.LostNode{
+		{Name: "worker-1", State: cephv1.NodeLost, Since: metav1.NewTime(now.Add(-time.Minute)), Message: "it holds 2 volumes", Hint: "fence it"},
+		{Name: "worker-2", State: cephv1.NodeFenced, Since: metav1.NewTime(now.Add(-5 * time.Hour)), Message: "it has not rebooted"},
+	}
+	var b strings.Builder
+	if err := (View{Cluster: c, Now: now}).Render(&b); err != nil {
+		t.Fatal(err)
+	}
+	golden(t, "status-lost-nodes.txt", b.String())
+}
+
 func TestStatusOfALargeClusterFitsOneScreen(t *testing.T) {
 	v := view()
 	s := &v.Cluster.Status

@@ -98,6 +98,7 @@ func (v View) Render(out io.Writer) error {
 		pools = poolRows(v.Pools)
 	}
 	err := cmp.Or(
+		renderLostNodes(out, v.Cluster, v.Now),
 		Table(out, v.clusterRows()...),
 		section(out, "Pools", []string{"NAME", "STORED", "USABLE", "LARGEST FAILURE DOMAIN"}, pools),
 		section(out, "Upgrade", []string{"DAEMONS", "NEW IMAGE", "TIME LEFT"}, upgradeRows(v.Upgrade)),

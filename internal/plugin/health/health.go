@@ -142,6 +142,9 @@ func Run(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster) Report {
 	}
 	r.add("Kubernetes", "Pods", podsErr, podsReady(pods.Items))
 	r.add("Kubernetes", "Nodes", cmp.Or(nodesErr, podsErr), nodesReady(nodes.Items, pods.Items))
+	if len(cl.Status.LostNodes) > 0 {
+		r.add("Kubernetes", "Lost nodes", nil, lostNodes(cl.Status.LostNodes))
+	}
 
 	network := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "config.openshift.io/v1", "kind": "Network"}}
 	if err := p.Client.Get(ctx, client.ObjectKey{Name: "cluster"}, network); !meta.IsNoMatchError(err) && !apierrors.IsNotFound(err) {
@@ -233,6 +236,16 @@ func podsReady(pods []corev1.Pod) Check {
 		}
 	}
 	return result(false, len(problems) > 0, "%d of %d ready or completed", len(pods)-len(problems), len(pods)).with(problems, nil)
+}
+
+// lostNodes is critical unless all of them are fenced, because the others can neither use nor release their volumes.
+func lostNodes(nodes []cephv1.LostNode) Check {
+	var problems []string
+	for i := range nodes {
+		problems = append(problems, plugin.DescribeLostNode(&nodes[i]))
+	}
+	critical := slices.ContainsFunc(nodes, func(n cephv1.LostNode) bool { return n.State != cephv1.NodeFenced })
+	return result(critical, true, "%d lost, fenced or blocklisted", len(nodes)).with(problems, nil)
 }
 
 // nodesReady is critical only if a node with Ceph daemons is not ready.

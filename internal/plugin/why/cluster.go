@@ -39,6 +39,7 @@ func (q *inquiry) cluster(namespace string) *Finding {
 			}
 			return f.is(Problem, "unavailable").needs(stopped)
 		}
+		f.needs(q.lostNodes(cl)...)
 		var health *Finding
 		if s := cl.Status.CephStatus; s != nil && s.FSID != "" { // otherwise it has never had a quorum
 			if health = q.health(namespace, cl.Spec.IsExternal()); q.ceph(namespace).noQuorum {
@@ -49,6 +50,9 @@ func (q *inquiry) cluster(namespace string) *Finding {
 		for _, c := range kube.Conditions(cl) {
 			if !names.IsProblem(c.Type, c.Status) || awaitsCluster(c.Reason) {
 				continue
+			}
+			if c.Type == names.ConditionNodeLost && len(cl.Status.LostNodes) > 0 {
+				continue // they are listed above
 			}
 			finding := about("condition "+c.Type).is(Problem, "%s: %s", c.Reason, c.Message)
 			if c.Reason == kit.ReasonInvalidSpec {

@@ -72,7 +72,11 @@ func (q *inquiry) pv(name, node string) *Finding {
 	if csi == nil || !strings.HasSuffix(csi.Driver, driverSuffix) {
 		return f.is(f.State, "%s; not a Ceph volume", f.Message)
 	}
-	return q.volume(f, csi.Driver, csi.VolumeAttributes, ptr.Deref(csi.NodeStageSecretRef, corev1.SecretReference{}), node)
+	secret := ptr.Deref(csi.NodeStageSecretRef, corev1.SecretReference{})
+	if namespace := q.clusterOf(csi.VolumeAttributes["clusterID"], secret.Namespace); namespace != "" {
+		f.needs(q.attachments(q.cephCluster(namespace), &pv)...)
+	}
+	return q.volume(f, csi.Driver, csi.VolumeAttributes, secret, node)
 }
 
 func (q *inquiry) class(name string) *Finding {

@@ -28,6 +28,9 @@ import (
 
 // node explains a node. A cordon matters only to a pod that has yet to be scheduled.
 func (q *inquiry) node(name string, scheduling bool) *Finding {
+	if lost := q.lostNode(name); lost != nil {
+		return lost
+	}
 	var n corev1.Node
 	f, found := q.get("Node", "", name, &n)
 	if !found {
@@ -123,6 +126,8 @@ func (q *inquiry) pod(p *corev1.Pod) *Finding {
 	defer delete(q.memo, f.Subject)
 	if plugin.PodTroubled(p) {
 		q.podProblem(f, p)
+	} else if !kube.PodEnded(p) {
+		f.needs(q.lostNode(p.Spec.NodeName))
 	}
 	for _, v := range p.Spec.Volumes {
 		if v.PersistentVolumeClaim != nil {

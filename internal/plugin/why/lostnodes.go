@@ -1,0 +1,110 @@
+package why
+
+import (
+	"cmp"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/util/duration"
+	"k8s.io/utils/ptr"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+func fenceCommand(cl *cephv1.CephCluster, node string) string {
+	return "kubectl castellan -n " + cl.Namespace + " node fence " + node
+}
+
+// lostEntry explains an entry of status.lostNodes.
+func (q *inquiry) lostEntry(cl *cephv1.CephCluster, n *cephv1.LostNode) *Finding {
+	state := string(n.State)
+	if !n.Since.IsZero() {
+		state += " for " + duration.HumanDuration(q.Now().Sub(n.Since.Time))
+	}
+	f := &Finding{Subject: "Node " + n.Name, State: Problem, Message: strings.TrimSuffix(state+": "+n.Message, ": "), Remedy: n.Hint}
+	if n.State == cephv1.NodeLost {
+		f.do("start the machine, or move its volumes: %s", fenceCommand(cl, n.Name))
+	}
+	return f
+}
+
+// lostNodes explains the nodes in a cluster's status.lostNodes.
+func (q *inquiry) lostNodes(cl *cephv1.CephCluster) []*Finding {
+	return follow(cl.Status.LostNodes, func(n cephv1.LostNode) *Finding { return q.lostEntry(cl, &n) })
+}
+
+// lostNode explains a node that is in the status.lostNodes of a cluster, or returns nil. If the caller may not
+// list all clusters, it looks only at that of the selected namespace.
+func (q *inquiry) lostNode(name string) *Finding {
+	clusters := once(q, "cephclusters", func() []cephv1.CephCluster {
+		var all cephv1.CephClusterList
+		if q.Client.List(q.ctx, &all) == nil {
+			return all.Items
+		}
+		if cl := q.cephCluster(q.target.Namespace); cl != nil {
+			return []cephv1.CephCluster{*cl}
+		}
+		return nil
+	})
+	for i := range clusters {
+		if n := plugin.LostNode(&clusters[i], name); n != nil {
+			return q.lostEntry(&clusters[i], n)
+		}
+	}
+	return nil
+}
+
+// attachments explains the nodes that hold a volume of the cluster and cannot use it.
+func (q *inquiry) attachments(cl *cephv1.CephCluster, pv *corev1.PersistentVolume) []*Finding {
+	type index struct {
+		nodesByVolume map[string][]string
+		err           error
+	}
+	attached := once(q, "attachments", func() index {
+		nodes := map[string][]string{}
+		err := kube.Each(q.ctx, q.Client, &storagev1.VolumeAttachmentList{}, func(a *storagev1.VolumeAttachment) {
+			volume := ptr.Deref(a.Spec.Source.PersistentVolumeName, "")
+			nodes[volume] = append(nodes[volume], a.Spec.NodeName)
+		})
+		return index{nodes, err}
+	})
+	if attached.err != nil {
+		return []*Finding{about("VolumeAttachments").is(Unknown, "%v", attached.err)}
+	}
+	var found []*Finding
+	for _, node := range attached.nodesByVolume[pv.Name] {
+		if f := q.attachment(cl, pv, node); f != nil {
+			found = append(found, f)
+		}
+	}
+	return follow(found, func(f *Finding) *Finding { return f })
+}
+
+// attachment explains a volume's attachment to a node, or returns nil if that is Ready and not in status.lostNodes.
+func (q *inquiry) attachment(cl *cephv1.CephCluster, pv *corev1.PersistentVolume, name string) *Finding {
+	f := about("attachment to node " + name)
+	if n := plugin.LostNode(cl, name); n != nil {
+		entry := q.lostEntry(cl, n)
+		f.State, f.Message, f.Remedy = Problem, "the node is "+entry.Message, entry.Remedy
+	} else {
+		var node corev1.Node
+		read, found := q.get("Node", "", name, &node)
+		switch {
+		case read.absent:
+			f.is(Problem, "the node is deleted, and the machine may still write").do("%s", fenceCommand(cl, name))
+		case !found:
+			return read
+		case kube.NodeReady(&node):
+			return nil
+		default:
+			f.is(Problem, "the node is not ready").do("start the machine, or move its volumes: %s", fenceCommand(cl, name))
+		}
+	}
+	if !plugin.CanFence(pv) {
+		f.Remedy = cmp.Or(f.Remedy, "see docs/operations/lost-node.md") + "; Ceph cannot fence this volume, so switch the machine off before it moves"
+	}
+	return f
+}

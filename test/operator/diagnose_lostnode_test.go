@@ -1,0 +1,89 @@
+package operator_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+)
+
+// createWithStatus creates one object and sets its status, which is JSON.
+func (w *world) createWithStatus(manifest, status string) {
+	w.Helper()
+	obj := w.parse(manifest)[0]
+	w.must(client.IgnoreAlreadyExists(w.c.Create(w.Context(), obj)))
+	w.must(w.c.Status().Patch(w.Context(), obj, client.RawPatch(types.MergePatchType, []byte(`{"status":`+status+`}`))))
+}
+
+func TestWhyNamesTheLostNode(t *testing.T) {
+	const (
+		ready   = `{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}`
+		worker  = `{apiVersion: v1, kind: Node, metadata: {name: worker}}`
+		command = "kubectl castellan -n rook-ceph node fence worker"
+		held    = "problem|attachment to node worker: "
+	)
+	w := newWorld(t)
+	w.settle()
+	w.create(`{apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}`)
+	for _, driver := range []string{"rbd", "nvmeof"} {
+		w.create(fmt.Sprintf(`{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: %s.csi.ceph.com, namespace: csi}}
+---
+{apiVersion: v1, kind: PersistentVolume, metadata: {name: %[1]s},
+  spec: {csi: {driver: %[1]s.csi.ceph.com, volumeHandle: h, volumeAttributes: {clusterID: rook-ceph, pool: vms}}}}
+---
+{apiVersion: storage.k8s.io/v1, kind: VolumeAttachment, metadata: {name: %[1]s},
+  spec: {attacher: %[1]s.csi.ceph.com, nodeName: worker, source: {persistentVolumeName: %[1]s}}}`, driver))
+		w.createWithStatus(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: `+driver+`.csi.ceph.com-ctrlplugin, namespace: csi}}`, `{"readyReplicas":1}`)
+	}
+	w.createWithStatus(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: shop}, spec: {volumeName: rbd}}`, `{"phase":"Bound"}`)
+	w.createWithStatus(`{apiVersion: v1, kind: Pod, metadata: {name: rbd, namespace: csi, labels: {app: rbd.csi.ceph.com-nodeplugin}}, spec: {nodeName: n1}}`, ready)
+	w.createWithStatus(`{apiVersion: v1, kind: Pod, metadata: {name: old, namespace: shop}, spec: {nodeName: worker}}`, ready)
+	w.createWithStatus(`{apiVersion: v1, kind: Pod, metadata: {name: new, namespace: shop},
+  spec: {nodeName: n1, volumes: [{name: v, persistentVolumeClaim: {claimName: data}}]}}`, `{"phase":"Pending"}`)
+	report := func(state cephv1.LostNodeState, hint string) {
+		cl := w.cluster()
+		since := metav1.NewTime(w.plugin.Now().Add(-5 * time.Hour))
+		cl.Status.LostNodes = []cephv1.LostNode{{Name: "worker", State: state, Since: since, Message: "message", Hint: hint}}
+		if cephv1.FindCondition(cl.Status.Conditions, "NodeLost") == nil {
+			cl.Status.Conditions = append(cl.Status.Conditions, cephv1.Condition{Type: "NodeLost", Status: "True", Message: "summary"})
+		}
+		w.must(w.c.Status().Update(t.Context(), cl))
+	}
+
+	w.why("pvc/data", held+"the node is deleted* => "+command)
+
+	w.createWithStatus(worker, `{"conditions":[{"type":"Ready","status":"Unknown"}]}`)
+	w.why("pvc/data", held+"the node is not ready => *"+command)
+	w.why("pod/new", held+"the node is not ready => *"+command)
+	w.why("pv/nvmeof", held+"the node is not ready => *Ceph cannot fence this volume*")
+
+	w.createWithStatus(worker, `{"conditions":[{"type":"Ready","status":"True"}]}`)
+	w.why("pvc/data", "ok")
+	w.why("pod/old", "ok")
+
+	report(cephv1.NodeBlocklisted, "hint")
+	w.why("pvc/data", held+"the node is Blocklisted for 5h: message => hint")
+	for _, subject := range []string{"pod/old", "node/worker", "cluster"} {
+		w.why(subject, "problem|Node worker: Blocklisted for 5h: message => hint")
+	}
+	w.health("Lost nodes critical")
+
+	w.must(w.c.Delete(t.Context(), w.parse(worker)[0]))
+	report(cephv1.NodeLost, "")
+	w.why("pod/new", held+"the node is Lost for 5h: message => *"+command)
+	w.health("Lost nodes critical")
+
+	report(cephv1.NodeFenced, "")
+	w.why("node/worker", "problem|Node worker: Fenced for 5h: message => ")
+	w.health("Lost nodes warning")
+
+	w.sim.Kill("n2")
+	w.sim.Kill("n3")
+	w.react()
+	w.why("cluster", "problem|Node worker: Fenced*|Node n*: not ready*|Node n*: not ready*")
+}
