@@ -964,6 +964,30 @@ spec:
           namespace: rook-ceph
           severity: critical
           type: ceph_default
+      - alert: CastellanNodeBlocklisted
+        annotations:
+          description: 'Ceph blocklists node {{ $labels.node }}, so it cannot use volumes.
+            For details, run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellannodeblocklisted
+          summary: Ceph blocklists node {{ $labels.node }}, so it cannot use volumes
+        expr: max by (node, state) (last_over_time(max without (instance, pod) (castellan_lost_node{cluster_namespace="rook-ceph",state=~"Fenced|Blocklisted"})[2m:10s]))
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
+      - alert: CastellanNodeLost
+        annotations:
+          description: 'Node {{ $labels.node }} is lost and not fenced, so its volumes
+            cannot move safely. For details, run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellannodelost
+          summary: Node {{ $labels.node }} is lost and not fenced, so its volumes cannot
+            move safely
+        expr: max by (node) (last_over_time(max without (instance, pod) (castellan_lost_node{cluster_namespace="rook-ceph",state="Lost"})[2m:10s]))
+        for: 5m
+        labels:
+          namespace: rook-ceph
+          severity: warning
+          type: ceph_default
       - alert: CastellanOperatorMemoryLow
         annotations:
           description: 'The operator is close to its memory limit; set it to {{ $value

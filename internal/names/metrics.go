@@ -35,6 +35,8 @@ var (
 		"When an unfinished rollout last advanced or, while it waits, when it began.", "kind", "name", "reason")
 	MetricDrainBlocked = statusMetric("drain_blocked",
 		"1 for each PodDisruptionBudget of the operator that refuses to evict a pod from a cordoned node.", "hostname", "budget", "reason")
+	MetricLostNode = statusMetric("lost_node",
+		"1 for each node in a CephCluster's status.lostNodes, by state: Lost, Fenced or Blocklisted.", "name", "node", "state")
 	MetricOSDOperation = statusMetric("osd_operation",
 		"1 for each OSD that is being replaced, removed or migrated.", "name", "ceph_daemon", "operation", "phase", "hostname", "serial")
 	MetricBackupStale = statusMetric("backup_stale",

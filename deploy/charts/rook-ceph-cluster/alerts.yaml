@@ -235,6 +235,13 @@ operator:
       max by (hostname, budget, reason) (last_over_time(castellan_drain_blocked{}[2m]))
       and on (hostname) count_over_time((max by (hostname) (last_over_time(castellan_drain_blocked{}[2m])))[30m:1m]) >= 30
     summary: "The drain of {{ $labels.hostname }} has waited for 30 minutes, now for PodDisruptionBudget {{ $labels.budget }}: {{ $labels.reason }}"
+  CastellanNodeLost:
+    expr: max by (node) (castellan_lost_node{state="Lost"})
+    for: 5m
+    summary: "Node {{ $labels.node }} is lost and not fenced, so its volumes cannot move safely"
+  CastellanNodeBlocklisted:
+    expr: max by (node, state) (castellan_lost_node{state=~"Fenced|Blocklisted"})
+    summary: "Ceph blocklists node {{ $labels.node }}, so it cannot use volumes"
   CastellanDiskReadyForSwap:
     expr: max by (ceph_daemon, hostname, serial) (castellan_osd_operation{operation="Replace",phase="ReadyForSwap"})
     summary: "The disk of {{ $labels.ceph_daemon }} on {{ $labels.hostname }} can be swapped{{ with $labels.serial }} (serial {{ . }}){{ end }}"

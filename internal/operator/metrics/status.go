@@ -37,6 +37,7 @@ var (
 	stoppedMetric   = describe(names.MetricClusterStopped)
 	rolloutMetric   = describe(names.MetricRolloutProgress)
 	operationMetric = describe(names.MetricOSDOperation)
+	lostNodeMetric  = describe(names.MetricLostNode)
 	backupMetric    = describe(names.MetricBackupStale)
 	memoryMetric    = describe(names.MetricMemoryWanted)
 )
@@ -70,6 +71,7 @@ func NewStatus(cache client.Client, kinds []kit.Object, memoryWanted func() int6
 func (*Status) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		resourcesMetric, blockedMetric, degradedMetric, stoppedMetric, rolloutMetric, drainMetric, operationMetric, backupMetric, memoryMetric,
+		lostNodeMetric,
 	} {
 		out <- d
 	}
@@ -138,6 +140,9 @@ func (s *Status) collectCluster(out chan<- prometheus.Metric, cluster *cephv1.Ce
 	}
 	if downtime.Paused(cluster) != nil {
 		out <- gauge(stoppedMetric, 1, cluster.Namespace, cluster.Name)
+	}
+	for _, n := range cluster.Status.LostNodes {
+		out <- gauge(lostNodeMetric, 1, cluster.Namespace, cluster.Name, n.Name, string(n.State))
 	}
 	if cluster.Status.CephStorage == nil {
 		return

@@ -93,6 +93,7 @@ func TestCollect(t *testing.T) {
 		{ID: 1, Node: "n", Phase: cephv1.OSDReplacementReadyForSwap, Disk: &cephv1.OSDDisk{Serial: "S"}},
 		{ID: 2, Node: "n", Phase: "Draining", Operation: "Remove"},
 	}}
+	cluster.Status.LostNodes = []cephv1.LostNode{{Name: "a", State: cephv1.NodeLost}, {Name: "b", State: cephv1.NodeFenced}}
 	must(t, store.Client().Status().Update(t.Context(), cluster))
 
 	status, err := NewStatus(store.Client(), []kit.Object{cluster, cluster, other}, func() int64 { return 1024 })
@@ -114,6 +115,8 @@ func TestCollect(t *testing.T) {
 	const want = `
 castellan_backup_stale cluster_namespace=ns name=c 1
 castellan_cluster_degraded cluster_namespace=ns name=c reason=PodNotRunning 1
+castellan_lost_node cluster_namespace=ns name=c node=a state=Lost 1
+castellan_lost_node cluster_namespace=ns name=c node=b state=Fenced 1
 castellan_operator_memory_wanted_bytes cluster_namespace=ns name=c 1024
 castellan_osd_operation ceph_daemon=osd.1 cluster_namespace=ns hostname=n name=c operation=Replace phase=ReadyForSwap serial=S 1
 castellan_osd_operation ceph_daemon=osd.2 cluster_namespace=ns hostname=n name=c operation=Remove phase=Draining serial= 1

@@ -197,6 +197,24 @@ tests:
         exp_samples: [{labels: '{hostname="n1",reason="CheckFailed"}', value: 1}]
       - {expr: 'count(ALERTS{alertname=~"CastellanDrainStalled"})', eval_time: 45m, exp_samples: []}
 
+  - name: n1 is fenced after two minutes and returns, n2 stays lost, and n3 has inherited an address
+    interval: 1m
+    input_series:
+      - {series: 'castellan_lost_node{cluster_namespace="rook-ceph",node="n1",state="Lost"}', values: 1 1 stale}
+      - {series: 'castellan_lost_node{cluster_namespace="rook-ceph",node="n1",state="Fenced"}', values: _x2 1+0x7 stale}
+      - {series: 'castellan_lost_node{cluster_namespace="rook-ceph",node="n2",state="Lost"}', values: 1+0x15}
+      - {series: 'castellan_lost_node{cluster_namespace="rook-ceph",node="n3",state="Blocklisted"}', values: 1+0x15}
+      - {series: 'castellan_lost_node{cluster_namespace="other",node="n4",state="Fenced"}', values: 1+0x15}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="CastellanNodeLost",alertstate="firing"})', eval_time: 4m, exp_samples: []}
+      - expr: count by (alertname, node) (ALERTS{alertname=~"CastellanNode.*",alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="CastellanNodeBlocklisted",node="n1"}', value: 1}
+          - {labels: '{alertname="CastellanNodeLost",node="n2"}', value: 1}
+          - {labels: '{alertname="CastellanNodeBlocklisted",node="n3"}', value: 1}
+      - {expr: 'count(ALERTS{node="n1"})', eval_time: 14m, exp_samples: []}
+
   - name: unfound objects and stale PGs after a dead OSD was marked out
     interval: 1m
     input_series:
