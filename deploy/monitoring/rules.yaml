@@ -977,11 +977,10 @@ spec:
           type: ceph_default
       - alert: CastellanNodeLost
         annotations:
-          description: 'Node {{ $labels.node }} is lost and not fenced, so its volumes
-            cannot move safely. For details, run: kubectl -n rook-ceph describe cephcluster'
+          description: 'Node {{ $labels.node }} is lost and not fenced. For details, run:
+            kubectl -n rook-ceph describe cephcluster'
           runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellannodelost
-          summary: Node {{ $labels.node }} is lost and not fenced, so its volumes cannot
-            move safely
+          summary: Node {{ $labels.node }} is lost and not fenced
         expr: max by (node) (last_over_time(max without (instance, pod) (castellan_lost_node{cluster_namespace="rook-ceph",state="Lost"})[2m:10s]))
         for: 5m
         labels:

@@ -129,30 +129,37 @@ func (p *Plugin) FenceNode(ctx context.Context, w Target, name string, yes bool)
 	return Done("%s", DescribeLostNode(LostNode(c, name))), nil
 }
 
+// statusLagPolls is for how many polls the status may lag behind the removal of a request. They are two writes.
+const statusLagPolls = 10
+
 func (p *Plugin) awaitFence(ctx context.Context, c *cephv1.CephCluster, name string) error {
+	polls := 0
 	return p.awaitCluster(ctx, c, func(ctx context.Context) (string, error) {
 		node, err := kube.Lookup[corev1.Node](ctx, p.Client, client.ObjectKey{Name: name})
 		if err != nil {
 			return "the API server: " + err.Error(), nil //nolint:nilerr // it is shown as progress
 		}
 		entry := LostNode(c, name)
-		refused := node != nil && kube.NodeReady(node) && !isRequested(c, names.FenceNodesAnnotation, name)
+		state := name + " is not in status.lostNodes"
+		if entry != nil {
+			state = DescribeLostNode(entry)
+		}
 		switch {
 		case isReleased(entry, node):
 			return "", nil
-		case refused && entry == nil:
-			return "", fmt.Errorf("node %s is Ready again, so the operator has dropped the request", name)
-		case refused:
-			return "", fmt.Errorf("node %s is Ready again, so the operator has dropped the request; %s", name, DescribeLostNode(entry))
-		case entry == nil:
-			return "the operator to notice the request", nil
+		case isRequested(c, names.FenceNodesAnnotation, name):
+			return "the operator: " + state, nil
+		case node != nil && kube.NodeReady(node):
+			return "", fmt.Errorf("the node is Ready again, so its volumes stay; %s", state)
+		case entry != nil && entry.State == cephv1.NodeFenced:
+			return "the taint " + corev1.TaintNodeOutOfService + ": " + state, nil
+		case polls < statusLagPolls:
+			polls++
+			return "the status: " + state, nil
 		}
-		return "the operator: " + DescribeLostNode(entry), nil
+		return "", fmt.Errorf("the request has ended without a fence: %s; see kubectl -n %s events --for cephcluster/%s", state, c.Namespace, c.Name)
 	})
 }
-
-// statusLagPolls is for how many polls the status may lag behind the removal of a request. They are two writes.
-const statusLagPolls = 10
 
 // UnfenceNode requests the removal of a node's blocklist entries, and waits for the answer. yes skips the prompt.
 func (p *Plugin) UnfenceNode(ctx context.Context, w Target, name string, yes bool) (none Outcome, _ error) {

@@ -238,7 +238,7 @@ operator:
   CastellanNodeLost:
     expr: max by (node) (castellan_lost_node{state="Lost"})
     for: 5m
-    summary: "Node {{ $labels.node }} is lost and not fenced, so its volumes cannot move safely"
+    summary: "Node {{ $labels.node }} is lost and not fenced"
   CastellanNodeBlocklisted:
     expr: max by (node, state) (castellan_lost_node{state=~"Fenced|Blocklisted"})
     summary: "Ceph blocklists node {{ $labels.node }}, so it cannot use volumes"
