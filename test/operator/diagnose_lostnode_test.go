@@ -2,6 +2,7 @@ package operator_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -10,6 +11,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
 
 // createWithStatus creates one object and sets its status, which is JSON.
@@ -61,6 +64,19 @@ func TestWhyNamesTheLostNode(t *testing.T) {
 	w.why("pvc/data", held+"the node is not ready => *"+command)
 	w.why("pod/new", held+"the node is not ready => *"+command)
 	w.why("pv/nvmeof", held+"the node is not ready => *Ceph cannot fence this volume*")
+	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephCluster, metadata: {name: external, namespace: external}, spec: {external: {enable: true}}}
+---
+{apiVersion: v1, kind: PersistentVolume, metadata: {name: external},
+  spec: {csi: {driver: rbd.csi.ceph.com, volumeHandle: h, volumeAttributes: {clusterID: external}}}}
+---
+{apiVersion: storage.k8s.io/v1, kind: VolumeAttachment, metadata: {name: external},
+  spec: {attacher: rbd.csi.ceph.com, nodeName: worker, source: {persistentVolumeName: external}}}`)
+	a, err := why.Ask(t.Context(), w.plugin, plugin.Target{Namespace: "shop"}, "pv/external")
+	w.must(err)
+	if len(a.RootCauses) == 0 || !strings.Contains(a.RootCauses[0].Remedy, "cannot fence for an external cluster") {
+		t.Errorf("causes = %+v, want the first to say that an external cluster is not fenced", a.RootCauses)
+	}
+	w.must(w.c.Delete(t.Context(), &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "external", Name: "external"}}))
 
 	w.createWithStatus(worker, `{"conditions":[{"type":"Ready","status":"True"}]}`)
 	w.why("pvc/data", "ok")

@@ -103,7 +103,9 @@ func (q *inquiry) attachment(cl *cephv1.CephCluster, pv *corev1.PersistentVolume
 			f.is(Problem, "the node is not ready").do("start the machine, or move its volumes: %s", fenceCommand(cl, name))
 		}
 	}
-	if !plugin.CanFence(pv) {
+	if cl.Spec.IsExternal() {
+		f.Remedy = "the operator cannot fence for an external cluster: start the machine, or switch it off and then taint it " + corev1.TaintNodeOutOfService
+	} else if !plugin.CanFence(pv) {
 		f.Remedy = cmp.Or(f.Remedy, "see docs/operations/lost-node.md") + "; Ceph cannot fence this volume, so switch the machine off before it moves"
 	}
 	return f
