@@ -83,8 +83,8 @@ func renderLostNodes(out io.Writer, c *cephv1.CephCluster, now time.Time) error 
 }
 
 // FenceNode shows what would move off a node that is not Ready, requests its fence, and waits until its volumes
-// are released. yes skips the prompt.
-func (p *Plugin) FenceNode(ctx context.Context, w Target, name string, yes bool) (none Outcome, _ error) {
+// are released. The node's name confirms it.
+func (p *Plugin) FenceNode(ctx context.Context, w Target, name, confirmation string) (none Outcome, _ error) {
 	c, err := p.managedCluster(ctx, w)
 	if err != nil {
 		return none, err
@@ -117,7 +117,7 @@ func (p *Plugin) FenceNode(ctx context.Context, w Target, name string, yes bool)
 		p.Progress("WARNING: this cluster cannot fence these volumes, but the taint frees them too. "+
 			"They can be corrupted unless %s is switched off:\n  %s", name, strings.Join(others, "\n  "))
 	}
-	if err := p.confirmNode("This cuts "+name+" off from Ceph until it has rebooted, and evicts its pods", name, yes); err != nil {
+	if err := p.Confirm("This cuts "+name+" off from Ceph until it has rebooted, and evicts its pods", name, confirmation); err != nil {
 		return none, err
 	}
 	if err := p.addRequest(ctx, c, names.FenceNodesAnnotation, name); err != nil {
@@ -161,8 +161,8 @@ func (p *Plugin) awaitFence(ctx context.Context, c *cephv1.CephCluster, name str
 	})
 }
 
-// UnfenceNode requests the removal of a node's blocklist entries, and waits for the answer. yes skips the prompt.
-func (p *Plugin) UnfenceNode(ctx context.Context, w Target, name string, yes bool) (none Outcome, _ error) {
+// UnfenceNode requests the removal of a node's blocklist entries, and waits for the answer. The node's name confirms it.
+func (p *Plugin) UnfenceNode(ctx context.Context, w Target, name, confirmation string) (none Outcome, _ error) {
 	c, err := p.managedCluster(ctx, w)
 	if err != nil {
 		return none, err
@@ -174,7 +174,7 @@ func (p *Plugin) UnfenceNode(ctx context.Context, w Target, name string, yes boo
 	p.Progress("%s", OneLine(DescribeLostNode(entry)))
 	p.Progress("WARNING: a machine that still runs with its old mounts will write to volumes that have moved, and corrupt them.\n"+
 		"Continue only if every machine that had these addresses has since been switched off or rebooted: %s", strings.Join(entry.Addresses, ", "))
-	if err := p.confirmNode("This lets the addresses of "+name+" write to Ceph again", name, yes); err != nil {
+	if err := p.Confirm("This lets the addresses of "+name+" write to Ceph again", name, confirmation); err != nil {
 		return none, err
 	}
 	if err := p.addRequest(ctx, c, names.UnfenceNodesAnnotation, name); err != nil {
@@ -200,17 +200,6 @@ func (p *Plugin) UnfenceNode(ctx context.Context, w Target, name string, yes boo
 		return none, stillRequested(err, c, names.UnfenceNodesAnnotation, name)
 	}
 	return Done("%s is no longer blocklisted", name), nil
-}
-
-// confirmNode asks for the node's name, unless yes is true.
-func (p *Plugin) confirmNode(what, node string, yes bool) error {
-	if yes {
-		return nil
-	}
-	if !p.Interactive {
-		return fmt.Errorf("%s: confirm it with --yes", what)
-	}
-	return p.Confirm(what+".", node, "")
 }
 
 func requestedNodes(c *cephv1.CephCluster, key string) []string {

@@ -121,7 +121,7 @@ func TestFenceNode(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t)
 			w.play(c.before, c.during)
-			w.expectRequest(key, c.annotation, c.want)(w.plugin.FenceNode(t.Context(), w.where(), "n1", true))
+			w.expectRequest(key, c.annotation, c.want)(w.plugin.FenceNode(t.Context(), w.where(), "n1", "n1"))
 		})
 	}
 }
@@ -145,30 +145,30 @@ func TestUnfenceNode(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t)
 			w.play(c.before, c.during)
-			w.expectRequest(key, c.annotation, c.want)(w.plugin.UnfenceNode(t.Context(), w.where(), "n1", true))
+			w.expectRequest(key, c.annotation, c.want)(w.plugin.UnfenceNode(t.Context(), w.where(), "n1", "n1"))
 		})
 	}
 }
 
 func TestFencingNeedsAConfirmation(t *testing.T) {
 	for _, c := range []struct{ typed, annotation, want string }{
-		{"", "", "confirm it with --yes"},
+		{"", "", "confirm it with --confirm n1"},
 		{"yes\n", "", "not confirmed"},
 		{"n1\n", "n1", "context canceled"},
 	} {
 		w := newWorld(t)
 		w.play(reported(cephv1.NodeFenced), nil)
 		w.plugin.Interactive, w.plugin.In = c.typed != "", strings.NewReader(c.typed)
-		w.expectRequest(names.FenceNodesAnnotation, c.annotation, c.want)(w.plugin.FenceNode(w.untilWaiting(), w.where(), "n1", false))
+		w.expectRequest(names.FenceNodesAnnotation, c.annotation, c.want)(w.plugin.FenceNode(w.untilWaiting(), w.where(), "n1", ""))
 		w.plugin.In = strings.NewReader(c.typed)
-		w.expectRequest(names.UnfenceNodesAnnotation, c.annotation, c.want)(w.plugin.UnfenceNode(w.untilWaiting(), w.where(), "n1", false))
+		w.expectRequest(names.UnfenceNodesAnnotation, c.annotation, c.want)(w.plugin.UnfenceNode(w.untilWaiting(), w.where(), "n1", ""))
 	}
 }
 
 func TestUnfenceWarnsOfCorruption(t *testing.T) {
 	w := newWorld(t)
 	w.play(reported(cephv1.NodeFenced), nil)
-	w.expectRequest(names.UnfenceNodesAnnotation, "", "--yes")(w.plugin.UnfenceNode(t.Context(), w.where(), "n1", false))
+	w.expectRequest(names.UnfenceNodesAnnotation, "", "--confirm n1")(w.plugin.UnfenceNode(t.Context(), w.where(), "n1", ""))
 	if got := w.out.String(); !strings.Contains(got, "corrupt them") || !strings.Contains(got, "10.0.0.1") {
 		t.Errorf("output = %q, want a warning of corruption that names the address", got)
 	}
@@ -231,7 +231,7 @@ func TestFenceShowsWhatMoves(t *testing.T) {
 			NodeName: use[1], Containers: []corev1.Container{{Name: "c", Image: "x"}}, Volumes: []corev1.Volume{{Name: "v", VolumeSource: pvc}},
 		}})
 	}
-	w.expectRequest(names.FenceNodesAnnotation, "", "--yes")(w.plugin.FenceNode(t.Context(), w.where(), "n1", false))
+	w.expectRequest(names.FenceNodesAnnotation, "", "--confirm n1")(w.plugin.FenceNode(t.Context(), w.where(), "n1", ""))
 	const want = `These volumes can move once Ceph has blocklisted n1:
   PVC shop/block (pod db-0)
   PVC shop/files
@@ -248,8 +248,8 @@ WARNING: this cluster cannot fence these volumes, but the taint frees them too. 
 	}
 
 	nodeDeleted(w) // its attachments show that the name is right
-	w.expectRequest(names.FenceNodesAnnotation, "", "--yes")(w.plugin.FenceNode(t.Context(), w.where(), "n1", false))
+	w.expectRequest(names.FenceNodesAnnotation, "", "--confirm n1")(w.plugin.FenceNode(t.Context(), w.where(), "n1", ""))
 
 	w.plugin.Client = withoutAttachments{w.plugin.Client}
-	w.expectRequest(names.FenceNodesAnnotation, "", "listing VolumeAttachments")(w.plugin.FenceNode(t.Context(), w.where(), "n1", true))
+	w.expectRequest(names.FenceNodesAnnotation, "", "listing VolumeAttachments")(w.plugin.FenceNode(t.Context(), w.where(), "n1", "n1"))
 }

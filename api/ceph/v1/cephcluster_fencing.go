@@ -6,12 +6,11 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 type NodeFencingSpec struct {
 	// Timeout is how long Kubernetes must have lost a node before it is fenced, for example 2m. Ceph must
 	// not hear from the node either. While it is set, a node that someone else taints out-of-service or
-	// deletes with volumes attached is fenced at once. Unset, nodes are fenced only on request.
+	// deletes with volumes attached is fenced at once. Unset, nodes are fenced only on request. Zero is refused.
 	//
 	// +optional
 	// +kubebuilder:validation:Type=string
-	// +kubebuilder:validation:MaxLength=32
-	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('10s')",message="must be a duration of at least 10s"
+	// +kubebuilder:validation:Pattern=`^[1-9][0-9]{0,4}[hms]([0-9]{1,4}[ms]){0,2}$`
 	Timeout *metav1.Duration `json:"timeout,omitempty"`
 }
 
