@@ -60,8 +60,8 @@ func decodeRanges(out []byte) ([]BlockedRange, error) {
 	return ranges, nil
 }
 
-// Blocklist makes OSDs and MDSs refuse every client at an address, including mgrs and MDSs. It replaces the lifetime
-// of an existing entry. EAGAIN or EPERM: an OSD is older than Ceph 16.2.10.
+// Blocklist makes OSDs and MDSs refuse every client at an address, including mgrs and MDSs. An existing entry
+// keeps its end. EAGAIN or EPERM: an OSD is older than Ceph 16.2.10.
 func Blocklist(ip netip.Addr, lifetime time.Duration) ceph.Change {
 	command := rangeCommand("add", ip)
 	command.Args["expire"] = ceph.Float(lifetime.Seconds())

@@ -32,11 +32,13 @@ const (
 // Fault is what is wrong with a machine.
 type Fault string
 
-// Faults. With KubeletDead, the machine's mounts keep working.
+// Faults. With KubeletDead, the machine's mounts keep working. With NotReady, the kubelet also answers, as it does
+// just after a boot.
 const (
 	None        Fault = ""
 	CutOff      Fault = "cut off"
 	KubeletDead Fault = "kubelet dead"
+	NotReady    Fault = "not ready"
 )
 
 // Machine is a node.
@@ -95,6 +97,10 @@ type World struct {
 
 	Machines []Machine
 	Volumes  []Volume
+	// Bystanders are clients that Ceph lists but that do not write, such as the CSI driver's own.
+	Bystanders []cephtest.Mount
+	// Staging keeps attached volumes from being mounted, and SlowDetach keeps them attached.
+	Staging, SlowDetach bool
 
 	mounts  []mount
 	clients uint64
@@ -206,7 +212,7 @@ func (w *World) Step(ctx context.Context) (busy bool, _ error) {
 		}
 		busy = busy || changed
 	}
-	var mounts []cephtest.Mount
+	mounts := slices.Clone(w.Bystanders)
 	for _, m := range w.mounts {
 		if machine := w.Machine(m.machine); machine.fault == CutOff {
 			m.Silence = w.Now().Sub(machine.faultSince)
@@ -247,8 +253,11 @@ func (w *World) syncNode(ctx context.Context, m *Machine, attachments []storagev
 	}
 	before := node.DeepCopy()
 	ready := corev1.ConditionTrue
+	if m.fault == NotReady {
+		ready = corev1.ConditionFalse
+	}
 	switch {
-	case m.fault == None:
+	case m.fault == None || m.fault == NotReady:
 		node.Status.NodeInfo = corev1.NodeSystemInfo{SystemUUID: m.Name, BootID: fmt.Sprint("boot-", m.boots)}
 		node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: m.NodeIP}}
 		node.Status.VolumesInUse = nil
@@ -286,6 +295,8 @@ func (w *World) moveVolume(ctx context.Context, v *Volume, nodes map[string]*cor
 	m, node := w.Machine(a.Spec.NodeName), nodes[a.Spec.NodeName]
 	mounted := slices.ContainsFunc(w.mounts, func(x mount) bool { return x.volume == v.Name && x.machine == m.Name })
 	switch {
+	case isOutOfService(node) && w.SlowDetach:
+		return false, nil
 	case isOutOfService(node) && m.DriverIP != "":
 		const threeYears = 3 * 365 * 24 * time.Hour
 		if err := osd.Blocklist(ceph.IPOf(m.DriverIP+":0"), threeYears).Do(ctx, w.Ceph); err != nil {
@@ -294,7 +305,7 @@ func (w *World) moveVolume(ctx context.Context, v *Volume, nodes map[string]*cor
 		return true, w.Client.Delete(ctx, a)
 	case isOutOfService(node) || node == nil && w.Now().Sub(m.deletedAt) >= forceDetachAfter:
 		return true, w.Client.Delete(ctx, a)
-	case mounted || node == nil || m.fault != None || !slices.Contains(node.Status.VolumesInUse, inUseName(a)):
+	case mounted || w.Staging || node == nil || m.fault != None || !slices.Contains(node.Status.VolumesInUse, inUseName(a)):
 		return false, nil
 	}
 	return w.mount(v, m), nil

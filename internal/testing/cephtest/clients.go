@@ -137,6 +137,9 @@ func blocklistCommands() map[string]*spec {
 				delete(c.osd.blockedRanges, prefix.String())
 				return reply{}
 			}
+			if c.osd.blockedRanges[prefix.String()].After(c.now) {
+				return reply{} // an existing entry keeps its end
+			}
 			lifetime := time.Duration(a.real("expire")) * time.Second
 			c.osd.blockedRanges[prefix.String()] = c.now.Add(cmp.Or(lifetime, time.Hour))
 			return reply{}

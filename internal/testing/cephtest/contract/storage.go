@@ -485,7 +485,7 @@ func (s *suite) blocklist(t *testing.T) {
 		}
 		return until
 	}
-	s.apply(t, 0, osd.Blocklist(v4, 3*years), osd.Blocklist(v6, 3*years), osd.Blocklist(v4, 10*years))
+	s.apply(t, 0, osd.Blocklist(v4, 10*years), osd.Blocklist(v6, 3*years), osd.Blocklist(v6, 5*years)) // an existing entry keeps its end
 	until := read()
 	if longer := until["192.0.2.77/32"].Sub(until["2001:db8::77/128"]); len(until) != 2 || longer.Round(time.Hour) != 7*years {
 		t.Errorf("blocked ranges = %v, want two of which the first ends seven years later", until)
