@@ -237,7 +237,7 @@ func (s snapshot) oldAttachments(f fence) (volumes []string) {
 	return volumes
 }
 
-// blocklisted is the guard of the taint: Ceph refuses the clients at these addresses, and will for years.
+// blocklisted is the guard of the taint: Ceph refuses the clients at these addresses, and will for at least minLifetime.
 type blocklisted struct {
 	Addresses []netip.Addr
 	Now       time.Time

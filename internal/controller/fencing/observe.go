@@ -70,8 +70,11 @@ type Observed struct {
 // suspect is a node that is lost, out of service, deleted, fenced or named in a request.
 type suspect struct {
 	Name string
-	// Held names the attached volumes of this cluster that the node may have mounted.
+	// Held names the volumes of this cluster that the node may have mounted. They are attached, or Detached.
 	Held []string
+	// Detached are those of Held that Kubernetes has taken from a lost node without a taint, as it does six minutes
+	// after a pod was deleted by force.
+	Detached []string
 	// Unrecorded are those of Held whose client is not known.
 	Unrecorded []string
 	// Foreign names the attached volumes that a second writer would harm, and that the blocklist does not protect.
@@ -183,13 +186,14 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 		delete(s.Nodes, name)
 	} else {
 		s.Nodes[name] = node
+		n.Foreign = inTreeVolumes(node)
 	}
 	for _, a := range s.Attachments[name] {
 		if _, ok := s.mountOf(a); ok && !s.rebooted(name) {
 			n.Held = append(n.Held, volumeName(a))
 			continue
 		}
-		pv, err := f.persistentVolume(ctx, a)
+		pv, err := f.persistentVolume(ctx, volumeName(a))
 		if err != nil {
 			return nil, err
 		}
@@ -205,7 +209,30 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 			n.Foreign = append(n.Foreign, fmt.Sprintf("%s (%s)", cmp.Or(volumeName(a), a.Name), a.Spec.Attacher))
 		}
 	}
+	if isLost(node) && !outOfService(node) && !s.rebooted(name) {
+		if n.Detached, err = s.findDetached(ctx, f, node, n.Held); err != nil {
+			return nil, err
+		}
+		n.Held = append(n.Held, n.Detached...)
+	}
 	return n, nil
+}
+
+// findDetached returns the recorded volumes that are no longer attached, although the kubelet has not unmounted them.
+func (s snapshot) findDetached(ctx context.Context, f *finder, node *corev1.Node, attached []string) (detached []string, _ error) {
+	for _, name := range s.Clients[node.Name].Value.volumes() {
+		if slices.Contains(attached, name) {
+			continue
+		}
+		pv, err := f.persistentVolume(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		if pv != nil && mayBeMounted(node, pv) {
+			detached = append(detached, name)
+		}
+	}
+	return detached, nil
 }
 
 func readDaemons(ctx context.Context, c ceph.Commander) (d daemons, err error) {
@@ -225,27 +252,27 @@ func readDaemons(ctx context.Context, c ceph.Commander) (d daemons, err error) {
 // listen returns suspect.Heard. The volumes of one client share its fate, so one of them is looked up.
 func (s Observed) listen(ctx context.Context, f *finder, n *suspect) string {
 	addresses, asked := s.addressesOf(n.Name), map[cephClient]bool{}
-	for _, a := range s.Attachments[n.Name] {
-		m, ok := s.mountOf(a)
-		if !ok || len(m.Clients) == 0 || asked[m.Clients[0]] {
+	for _, name := range n.Held {
+		m := s.Clients[n.Name].Value.Mounts[name]
+		if len(m.Clients) == 0 || asked[m.Clients[0]] {
 			continue
 		}
 		asked[m.Clients[0]] = true
-		clients, err := clientsOfAttachment(ctx, f, a)
+		clients, err := clientsOfVolume(ctx, f, name)
 		if err != nil {
-			return fmt.Sprintf("cannot tell whether it still uses volume %s: %v", volumeName(a), err)
+			return fmt.Sprintf("cannot tell whether it still uses volume %s: %v", name, err)
 		}
 		for _, c := range clients {
 			if c.Alive && slices.Contains(addresses, c.IP) {
-				return fmt.Sprintf("client.%d at %s still uses volume %s", c.ID, c.IP, volumeName(a))
+				return fmt.Sprintf("client.%d at %s still uses volume %s", c.ID, c.IP, name)
 			}
 		}
 	}
 	return ""
 }
 
-func clientsOfAttachment(ctx context.Context, f *finder, a *storagev1.VolumeAttachment) ([]candidate, error) {
-	pv, err := f.persistentVolume(ctx, a)
+func clientsOfVolume(ctx context.Context, f *finder, name string) ([]candidate, error) {
+	pv, err := f.persistentVolume(ctx, name)
 	if err != nil {
 		return nil, err
 	}

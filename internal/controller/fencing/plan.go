@@ -22,10 +22,11 @@ import (
 
 const (
 	year = 365 * 24 * time.Hour
-	// An entry is added for lifetime, and again when less than minLifetime is left. The CSI driver replaces it with
-	// one of three years, and lifts those that are shorter, whether or not the node has rebooted.
+	// An entry is added for lifetime, because the CSI driver lifts those of less than three years, whether or not the
+	// node has rebooted. Ceph does not extend an entry, and replacing one lets its clients write for a moment. So one
+	// that lasts for minLifetime is kept, such as the driver's own.
 	lifetime    = 10 * year
-	minLifetime = 4 * year
+	minLifetime = year
 
 	// Ceph sends no event when its blocklist or its clients change.
 	pollActive  = 3 * time.Second
@@ -120,7 +121,7 @@ func (s Observed) withEntries(addresses []netip.Addr) []netip.Addr {
 func (s Observed) isReleased(n *suspect) bool {
 	node := s.Nodes[n.Name]
 	if _, recorded := s.Clients[n.Name]; !recorded || s.rebooted(n.Name) {
-		return false
+		return outOfService(node) && isLost(node) && len(n.Held) > 0
 	}
 	return outOfService(node) || node == nil && len(n.Held) > 0
 }
@@ -144,12 +145,15 @@ func (s Observed) causeOf(cl *cephv1.CephCluster, n *suspect) cause {
 	return ""
 }
 
-// refuseRequest returns why a request to fence a node is dropped, or "".
+// refuseRequest returns why a request to fence a node is dropped, or "". A node that has just rebooted is not Ready
+// either, and a request that has waited must not hit it.
 func (s Observed) refuseRequest(n *suspect) string {
 	node := s.Nodes[n.Name]
 	switch _, recorded := s.Clients[n.Name]; {
 	case isReady(node):
 		return "it is Ready; drain it instead"
+	case node != nil && !isLost(node):
+		return "its kubelet answers; drain it, or switch it off first"
 	case node == nil && !recorded:
 		return "there is no such Node, and no record of its addresses"
 	}
@@ -181,8 +185,9 @@ func (s Observed) begin(cl *cephv1.CephCluster, n *suspect) decision {
 		d.Outlook = *refused
 		return d
 	}
-	f := fence{Node: n.Name, Addresses: addresses, Since: s.Now.UTC().Truncate(time.Second), Cause: why}
-	if why == causeReleased || s.Nodes[n.Name] == nil {
+	f := fence{Node: n.Name, Addresses: addresses, Since: s.Now.UTC().Truncate(time.Second), Cause: why, Unrecorded: n.Unrecorded}
+	fromEarlierBoot := why == causeReleased && !s.isReleased(n)
+	if fromEarlierBoot || s.Nodes[n.Name] == nil {
 		f.Boot = s.Clients[n.Name].Value.Boot
 	} else {
 		f.Boot = bootOf(s.Nodes[n.Name])
@@ -208,6 +213,9 @@ func (s Observed) ownAddresses(node string) []netip.Addr {
 
 func (s Observed) blocklist(addresses []netip.Addr) (steps []kit.Action) {
 	for _, ip := range lacking(s.Blocklist, addresses, s.Now) {
+		if _, tooShort := entryOf(s.Blocklist, ip); tooShort {
+			steps = append(steps, cephosd.Unblocklist(ip))
+		}
 		steps = append(steps, cephosd.Blocklist(ip, lifetime))
 	}
 	return steps
@@ -246,11 +254,24 @@ func (s Observed) maintain(cl *cephv1.CephCluster, n *suspect) decision {
 		f.Addresses = union(f.Addresses, own)
 		d.Steps = []kit.Action{kit.Apply{Object: f.configMap(cl)}}
 	}
-	if d.Steps = append(d.Steps, s.blocklist(f.Addresses)...); len(d.Steps) > 0 {
+	missing, inherited := s.missingEntries(cl, f)
+	d.Steps = append(d.Steps, s.blocklist(missing)...)
+	successorIsLost := !sameBoot && !inService(node) && (len(n.Held) > 0 || s.isReleased(n))
+	switch {
+	case len(d.Steps) > 0:
+		d.State = cephv1.NodeLost
 		d.Outlook = outlook{Reason: "Blocklisting", Message: "its addresses are being blocklisted"}
 		return d
-	}
-	if !f.Complete {
+	case inherited != nil:
+		d.State = cephv1.NodeLost
+		d.Outlook = *inherited
+		return d
+	case successorIsLost:
+		d.State = cephv1.NodeLost
+		d.Outlook = outlook{"NameReused", "it cannot be fenced while an earlier machine with its name is",
+			"if the earlier machine is gone for good, run " + unfenceCommand(cl, n.Name)}
+		return d
+	case !f.Complete:
 		return s.complete(cl, n, f)
 	}
 	d.Answered = names.FenceNodesAnnotation
@@ -262,11 +283,45 @@ func (s Observed) maintain(cl *cephv1.CephCluster, n *suspect) decision {
 	if gap := addressesAreItsOwn(s, cl, n); gap != nil && sameBoot && f.lacks(s.addressesOf(n.Name)) {
 		d.State = cephv1.NodeLost
 		d.Outlook = *gap
-	} else if gap := clientsAreKnown(s, cl, n); gap != nil && sameBoot && len(n.Unrecorded) > 0 && !isReady(node) {
+	} else if gap := s.unknownClients(cl, n, f); gap != nil && sameBoot {
 		d.State = cephv1.NodeLost
 		d.Outlook = *gap
 	}
 	return d
+}
+
+// missingEntries returns the addresses of a fence that need an entry. It leaves out those that have passed to another
+// machine, as after the restore of a backup, and describes one of them.
+func (s Observed) missingEntries(cl *cephv1.CephCluster, f fence) (missing []netip.Addr, inherited *outlook) {
+	for _, ip := range lacking(s.Blocklist, f.Addresses, s.Now) {
+		heir := s.othersByAddress(f.Node)[ip]
+		if node := s.Nodes[f.Node]; node != nil && bootOf(node) != f.Boot && slices.Contains(s.addressesOf(f.Node), ip) {
+			heir = f.Node
+		}
+		if heir == "" {
+			missing = append(missing, ip)
+			continue
+		}
+		message := fmt.Sprintf("its address %s is not blocklisted, because it is now that of node %s", ip, heir)
+		inherited = &outlook{"AddressShared", message, "make sure that the fenced machine is off, then run " + unfenceCommand(cl, f.Node)}
+	}
+	return missing, inherited
+}
+
+// unknownClients describes the mounts that a fence may have missed, also after their attachments are gone.
+func (s Observed) unknownClients(cl *cephv1.CephCluster, n *suspect, f fence) *outlook {
+	unknown := slices.DeleteFunc(slices.Clone(f.Unrecorded), func(volume string) bool {
+		_, found := s.Clients[n.Name].Value.Mounts[volume]
+		return found
+	})
+	// A node that has returned is given volumes that it cannot mount.
+	if !isReady(s.Nodes[n.Name]) {
+		unknown = sortedUnion(unknown, n.Unrecorded)
+	}
+	if len(unknown) == 0 && len(s.Unattached) == 0 {
+		return nil
+	}
+	return clientsAreKnown(s, cl, &suspect{Name: n.Name, Unrecorded: unknown})
 }
 
 // complete follows the confirmation of all entries.
@@ -378,7 +433,7 @@ func (s Observed) otherFenceOf(ip netip.Addr, node string) string {
 func (s Observed) unfence(cl *cephv1.CephCluster, n *suspect) decision {
 	saved, fenced := s.Fences[n.Name]
 	node := s.Nodes[n.Name]
-	if fenced && isReady(node) && bootOf(node) == saved.Value.Boot {
+	if fenced && node != nil && !isLost(node) && bootOf(node) == saved.Value.Boot {
 		d := s.maintain(cl, n)
 		d.Answered = names.UnfenceNodesAnnotation
 		d.Refusal = "it runs and has not rebooted, so its old mounts would write again; reboot it"

@@ -31,11 +31,14 @@ const (
 	// The delay between the lookups of one attachment doubles from firstRetry to lastRetry.
 	firstRetry = 3 * time.Second
 	lastRetry  = 30 * time.Minute
+	// confirmAfter is the delay of the second lookup. The first may find the client of the node's last boot, or that
+	// with which the CSI driver stages the volume.
+	confirmAfter = time.Minute
 )
 
-// Recorder keeps the record of each node's Ceph clients. It looks a volume up when it has been attached, and again
-// when its client has left the mons, so it starts no process in steady state. It is apart from Controller, which
-// must not wait for the volumes of healthy nodes.
+// Recorder keeps the record of each node's Ceph clients. It looks a volume up when it has been attached, once more
+// to confirm, and again when its client has left the mons, so it starts no process in steady state. It is apart from
+// Controller, which must not wait for the volumes of healthy nodes.
 type Recorder struct {
 	access.Reader
 
@@ -44,9 +47,10 @@ type Recorder struct {
 	retries map[string]map[lookupKey]retry
 }
 
-// lookupKey starts the retries afresh when a node is lost, because its clients will soon be forgotten.
+// lookupKey starts the retries afresh when a node reboots, and when it is lost, because its clients will soon be forgotten.
 type lookupKey struct {
 	attachment types.UID
+	boot       boot
 	inService  bool
 }
 
@@ -110,12 +114,16 @@ func (r *Recorder) Observe(ctx context.Context, cl *cephv1.CephCluster) (Survey,
 	defer cancel()
 	lookups := 0
 	for _, a := range attachments {
-		key := lookupKey{a.UID, inService(s.Nodes[a.Spec.NodeName])}
+		key := lookupKey{attachment: a.UID}
+		if node := s.Nodes[a.Spec.NodeName]; inService(node) {
+			key = lookupKey{a.UID, bootOf(node), true}
+		}
 		m, recorded := s.mountOf(a)
 		recorded = recorded && !s.rebooted(a.Spec.NodeName)
 		left := slices.ContainsFunc(m.Clients, func(c cephClient) bool { return f.users[c.ID] == "" })
-		remounted := left && complete && key.inService
-		if recorded && !remounted {
+		inDoubt := left && complete || !m.Confirmed
+		recheck := inDoubt && key.inService
+		if recorded && !recheck {
 			continue
 		}
 		next := before[key]
@@ -124,6 +132,9 @@ func (r *Recorder) Observe(ctx context.Context, cl *cephv1.CephCluster) (Survey,
 			next.delay = min(max(2*next.delay, firstRetry), lastRetry)
 			if foreign := s.lookUp(ctx, f, a); foreign {
 				next.delay = lastRetry
+			}
+			if found, ok := s.Found[a.UID]; ok && !found.Confirmed {
+				next.delay = confirmAfter
 			}
 			next.at = now.Add(next.delay)
 		}
@@ -205,7 +216,7 @@ func (s Survey) lookUp(ctx context.Context, f *finder, a *storagev1.VolumeAttach
 			log.FromContext(ctx).Info("cannot look up a volume's client", "volume", volumeName(a), "node", a.Spec.NodeName, "error", err.Error())
 		}
 	}
-	pv, err := f.persistentVolume(ctx, a)
+	pv, err := f.persistentVolume(ctx, volumeName(a))
 	if err != nil {
 		report(err)
 		return false
@@ -221,7 +232,9 @@ func (s Survey) lookUp(ctx context.Context, f *finder, a *storagev1.VolumeAttach
 		// A failure must not cost the record of the client. The driver's entry would be reported later.
 		driverIP, err := f.driverIP(ctx, v, a.Spec.NodeName)
 		report(err)
-		s.Found[a.UID] = mount{Attachment: a.UID, Clients: clients, DriverIP: driverIP}
+		before, _ := s.mountOf(a)
+		confirmed := !s.rebooted(a.Spec.NodeName) && slices.Equal(before.Clients, clients)
+		s.Found[a.UID] = mount{Attachment: a.UID, Clients: clients, DriverIP: driverIP, Confirmed: confirmed}
 	}
 	return false
 }

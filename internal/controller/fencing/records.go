@@ -68,6 +68,8 @@ type mount struct {
 	Clients    []cephClient `json:"clients"`
 	// DriverIP is what the CSI driver blocklists when it detaches the volume from a tainted node, if it does.
 	DriverIP netip.Addr `json:"driverIP,omitzero"`
+	// Confirmed means that a second lookup has found the same clients.
+	Confirmed bool `json:"confirmed,omitempty"`
 }
 
 // cephClient is a kernel or a process that is connected to Ceph.
@@ -98,6 +100,8 @@ type fence struct {
 	// Attachments are those that the node had then.
 	Attachments []types.UID `json:"attachments"`
 	Cause       cause       `json:"cause"`
+	// Unrecorded are the volumes whose client was not known then, so that the fence may have missed it.
+	Unrecorded []string `json:"unrecorded,omitempty"`
 	// Complete means that the entries were confirmed, and the node was tainted if that was due.
 	Complete bool `json:"complete"`
 }

@@ -27,11 +27,12 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, n *suspect) decision 
 		return pod.Spec.NodeName == n.Name && pod.Status.Phase == corev1.PodRunning
 	})
 	switch timeout := cl.Spec.NodeFencing.Timeout; {
-	case s.isReleased(n):
+	case s.isReleased(n) || len(n.Detached) > 0:
+		volumes := sortedUnion(s.Clients[n.Name].Value.volumes(), n.Held)
 		d.Next = pollWaiting
 		d.Outlook = outlook{
 			Reason:  "ReleasedWithoutFence",
-			Message: "it was tainted out-of-service or deleted without a fence, and corrupts volume " + kit.Few(s.Clients[n.Name].Value.volumes()) + " if it still runs",
+			Message: "it was tainted out-of-service, or it or its pods were deleted, without a fence; it corrupts volume " + kit.Few(volumes) + " if it still runs",
 			Hint:    fmt.Sprintf("keep the machine off, or run kubectl castellan -n %s node fence %s", cl.Namespace, n.Name),
 		}
 	case !isLost(node) || len(n.Held) == 0 && !hasDaemons:

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -44,6 +43,8 @@ type volume struct {
 	Handle string
 	// Root is the mounted directory. It may be "" for a subvolume of an old driver.
 	Root string
+	// NBD means that librbd may map the image instead of the kernel.
+	NBD bool
 }
 
 func (v volume) image() images.Image {
@@ -94,11 +95,11 @@ func newFinder(r access.Reader, namespace string, cluster access.Cluster) *finde
 }
 
 // persistentVolume returns nil for an inline volume, and for one that has been deleted.
-func (f *finder) persistentVolume(ctx context.Context, a *storagev1.VolumeAttachment) (*corev1.PersistentVolume, error) {
-	if volumeName(a) == "" {
+func (f *finder) persistentVolume(ctx context.Context, name string) (*corev1.PersistentVolume, error) {
+	if name == "" {
 		return nil, nil
 	}
-	return kube.Lookup[corev1.PersistentVolume](ctx, f.live, kit.Key{Name: volumeName(a)})
+	return kube.Lookup[corev1.PersistentVolume](ctx, f.live, kit.Key{Name: name})
 }
 
 // volumeOf returns nil unless the blocklist of this cluster protects the volume. pv may be nil.
@@ -117,6 +118,7 @@ func (f *finder) volumeOf(ctx context.Context, pv *corev1.PersistentVolume) (_ *
 	}
 	attributes := pv.Spec.CSI.VolumeAttributes
 	v := &volume{Location: at, Handle: pv.Spec.CSI.VolumeHandle, Root: cmp.Or(attributes["rootPath"], attributes["subvolumePath"])}
+	v.NBD = attributes["mounter"] == "rbd-nbd" || attributes["tryOtherMounters"] == "true"
 	// Old drivers did not write the name into the PersistentVolume.
 	if parsed, err := handle.Parse(v.Handle); err == nil {
 		name := cmp.Or(attributes["volumeNamePrefix"], "csi-vol-") + parsed.UUID
@@ -146,13 +148,13 @@ func (f *finder) clientsOf(ctx context.Context, v *volume, dead bool) (found []c
 			return nil, err
 		}
 	}
-	// The CSI controller opens an image with the node user to reclaim space.
+	// The CSI driver also opens an image with the node user to stage it and to reclaim space, from another address.
 	mapped := slices.ContainsFunc(watchers, rbd.Watcher.Kernel)
 	for _, w := range watchers {
 		nodeUser := strings.HasPrefix(f.users[w.Client], "client.csi-rbd-node")
 		found = append(found, candidate{
 			cephClient: cephClient{ID: w.Client, IP: ceph.IPOf(w.Address)},
-			Mounts:     w.Kernel() || nodeUser && !mapped,
+			Mounts:     w.Kernel() || v.NBD && nodeUser && !mapped,
 			Alive:      alive,
 		})
 	}
@@ -203,13 +205,27 @@ func (f *finder) driverIP(ctx context.Context, v *volume, node string) (ip netip
 	return ip.Unmap(), err
 }
 
+// csiVolumePrefix begins the names of CSI volumes in a Node's status.
+const csiVolumePrefix = "kubernetes.io/csi/"
+
+// inTreeVolumes names a node's volumes that Kubernetes attaches without a VolumeAttachment, such as iSCSI. node must
+// not come from the cache.
+func inTreeVolumes(node *corev1.Node) (names []string) {
+	for _, name := range node.Status.VolumesInUse {
+		if !strings.HasPrefix(string(name), csiVolumePrefix) {
+			names = append(names, string(name))
+		}
+	}
+	return names
+}
+
 // mayBeMounted reports whether the kubelet has announced that it uses a volume, which it does before it mounts.
 // node must not come from the cache, which omits that list. pv may be nil.
 func mayBeMounted(node *corev1.Node, pv *corev1.PersistentVolume) bool {
 	if node == nil || pv == nil || pv.Spec.CSI == nil {
 		return true
 	}
-	name := "kubernetes.io/csi/" + pv.Spec.CSI.Driver + "^" + pv.Spec.CSI.VolumeHandle
+	name := csiVolumePrefix + pv.Spec.CSI.Driver + "^" + pv.Spec.CSI.VolumeHandle
 	return slices.Contains(node.Status.VolumesInUse, corev1.UniqueVolumeName(name))
 }
 

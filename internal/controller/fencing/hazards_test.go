@@ -1,0 +1,211 @@
+package fencing
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/testing/apptest"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
+)
+
+const addressesOfDB = "10.1.0.1 10.2.0.1"
+
+func onlyDB(w *world) { w.apps.Volumes = w.apps.Volumes[:1] }
+
+func scrap(node string) kittest.Act {
+	return change("scrap "+node, func(w *world) { w.apps.Scrap(node) })
+}
+
+func editNodeStatus(name string, edit func(*corev1.NodeStatus)) kittest.Act {
+	return step("edit the status of node "+name, func(ctx context.Context, w *world) error {
+		var node corev1.Node
+		if err := w.Client.Get(ctx, kit.Key{Name: name}, &node); err != nil {
+			return err
+		}
+		edit(&node.Status)
+		return w.Client.Status().Update(ctx, &node)
+	})
+}
+
+// restoreFence creates the complete fence of a machine that is gone, as the restore of a backup does.
+func restoreFence(node string, addresses ...string) kittest.Act {
+	return step("restore a fence", func(ctx context.Context, w *world) error {
+		f := fence{Node: node, Boot: boot{"old", "old"}, Cause: causeRequest, Since: w.apps.Now(), Complete: true}
+		for _, ip := range addresses {
+			f.Addresses = append(f.Addresses, netip.MustParseAddr(ip))
+		}
+		return w.Client.Create(ctx, f.configMap(w.cluster(ctx)))
+	})
+}
+
+// Ceph does not extend an entry that is added again.
+func TestExistingEntries(t *testing.T) {
+	ip := netip.MustParseAddr("10.2.0.1")
+	lasts := func(want time.Duration) kittest.Act {
+		return verify("lifetime", func(ctx context.Context, w *world) error {
+			ranges, err := cephosd.New(w.Ceph).BlockedRanges(ctx)
+			if until, _ := entryOf(ranges, ip); until.Sub(w.Ceph.Now()).Round(year) != want {
+				return fmt.Errorf("the entry ends at %v (%w), want in %v", until, err, want)
+			}
+			return nil
+		})
+	}
+	t.Run("the driver's is never removed, since the volume has moved", func(t *testing.T) {
+		prepare := func(w *world) { w.apps.Machine("a").DriverIP = ip.String() }
+		acts := []kittest.Act{cutOff("a"), taintByHand("a"), expect(fenced, addressesOfA, "b"), lasts(3 * year)}
+		play(t, prepare, append(acts, steady()...)...)
+	})
+	t.Run("a short one is replaced", func(t *testing.T) {
+		short := step("blocklist for a month", func(ctx context.Context, w *world) error { return cephosd.Blocklist(ip, year/12).Do(ctx, w.Ceph) })
+		play(t, nil, cutOff("a"), short, fenceRequest("a"), expect(fenced, addressesOfA, "b"), lasts(lifetime))
+	})
+}
+
+// Between the attachment and the mount, Ceph may show another client, at another address.
+func TestBystanderIsNotTakenForTheMount(t *testing.T) {
+	image := cephtest.Image{Pool: "rbd", Name: "db"}
+	for name, c := range map[string]struct {
+		bystander cephtest.Mount
+		settle    time.Duration
+	}{
+		"the driver opens the image to stage it": {bystander: cephtest.Mount{}},
+		"the watch of the last boot remains":     {bystander: cephtest.Mount{Kernel: true}, settle: 2 * time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			bystander := c.bystander
+			bystander.Client = 77
+			bystander.User = "csi-rbd-node"
+			bystander.IP = "10.244.1.1"
+			bystander.Image = image
+			// Its session with the mons outlasts its watch.
+			mount := change("mount", func(w *world) {
+				w.apps.Staging = false
+				w.apps.Bystanders[0].Image = cephtest.Image{}
+			})
+			var rounds int
+			stage := change("stage", func(w *world) {
+				w.apps.Staging = true
+				w.apps.Bystanders = []cephtest.Mount{bystander}
+				advance := w.World.Step
+				w.World.Step = func(ctx context.Context) (bool, error) {
+					switch rounds++; {
+					case rounds == 4:
+						_ = mount.Do(ctx, w.World) // a change cannot fail
+					case rounds == 6 && c.settle == 0:
+						w.apps.SetFault("a", apptest.CutOff)
+					}
+					busy, err := advance(ctx)
+					return busy || rounds < 6, err
+				}
+			})
+			acts := []kittest.Act{automatic(), together(fault(apptest.KubeletDead, "a"), reboot("a"), stage)}
+			if c.settle > 0 {
+				acts = append(acts, pass(c.settle), cutOff("a"))
+			}
+			// The model fails if the volume moves while its mount can write.
+			play(t, onlyDB, append(acts, verify("the bystander is not fenced", func(ctx context.Context, w *world) error {
+				if got := w.blocklist(ctx); got != "" && got != addressesOfDB {
+					return fmt.Errorf("blocklist = %q, want none or %q", got, addressesOfDB)
+				}
+				return nil
+			}))...)
+		})
+	}
+}
+
+func TestRequestDoesNotOutliveAReboot(t *testing.T) {
+	shared := func(w *world) { w.apps.Machine("b").ClientIPs = []string{"10.2.0.1"} }
+	play(t, shared, cutOff("a"), fenceRequest("a"), expect("a Lost AddressShared", "", "a"),
+		together(reboot("a"), fault(apptest.NotReady, "a")), answered("its kubelet answers"), expect("", "", ""), untainted("a"))
+}
+
+func TestUnfenceIsRefusedWhileTheKubeletAnswers(t *testing.T) {
+	play(t, nil, automatic(), cutOff("a"), fault(apptest.NotReady, "a"), unfenceRequest("a"), answered("has not rebooted"), expect(fenced, addressesOfA, "b"))
+}
+
+func TestRestoredFenceSparesItsHeirs(t *testing.T) {
+	t.Run("another node", func(t *testing.T) {
+		play(t, nil, restoreFence("gone", "10.1.0.3", "10.1.0.9"), expect("gone Lost AddressShared", "10.1.0.9", "a", "node c", "node unfence gone"),
+			unfenceRequest("gone"), expect("", "", "a"))
+	})
+	t.Run("another machine with its name", func(t *testing.T) {
+		play(t, nil, restoreFence("a", "10.1.0.1"), expect("a Lost AddressShared", "", "a", "node unfence a"), unfenceRequest("a"), expect("", "", "a"))
+	})
+}
+
+func TestFenceOfAnEarlierMachineDoesNotCoverItsSuccessor(t *testing.T) {
+	play(t, nil, restoreFence("a", "10.1.0.9"), expect(fenced, "10.1.0.9", "a", "another machine"),
+		cutOff("a"), fenceRequest("a"), expect("a Lost NameReused", "10.1.0.9", "a", "node unfence a"),
+		unfenceRequest("a"), expect(fenced, addressesOfA, "b"))
+}
+
+func TestUnknownClientIsNeverReportedAsFenced(t *testing.T) {
+	blind := change("stop recording", func(w *world) { w.blind = true })
+	added := change("mount another volume", func(w *world) {
+		w.apps.Volumes = append(w.apps.Volumes, apptest.Volume{Name: "new", Pool: "rbd", First: "a"})
+	})
+	// The machine is off, or the model would fail. The operator cannot know that.
+	released := together(scrap("a"), taintByHand("a"), change("delay the detach", func(w *world) { w.apps.SlowDetach = true }))
+	detached := change("detach", func(w *world) { w.apps.SlowDetach = false })
+	t.Run("one volume", func(t *testing.T) {
+		play(t, nil, automatic(), blind, added, cutOff("a"), released, detached, expect("a Lost AddressUnknown", addressesOfA, "b", "volume new"))
+	})
+	t.Run("all volumes", func(t *testing.T) {
+		play(t, func(w *world) { w.blind = true }, automatic(), cutOff("a"), released, detached, expect("a Lost AddressUnknown", "10.1.0.1", "b", "volume db"),
+			reboot("a"), editNode("a", func(node *corev1.Node) { node.Spec.Taints = nil }), expect("", "", "b"))
+	})
+}
+
+func TestFenceWithoutItsEntriesIsNotReportedAsFenced(t *testing.T) {
+	removed := step("remove an entry for good", func(ctx context.Context, w *world) error {
+		err := cephosd.Unblocklist(netip.MustParseAddr("10.1.0.1")).Do(ctx, w.Ceph)
+		w.Ceph.Inject(cephtest.Fault{Prefix: "osd blocklist", Errno: syscall.EIO})
+		return err
+	})
+	var states []string
+	watch := change("watch the status", func(w *world) {
+		advance := w.World.Step
+		w.World.Step = func(ctx context.Context) (bool, error) {
+			states = append(states, w.lostNodes(ctx))
+			if len(states) > 20 {
+				return false, errors.New("seen enough")
+			}
+			return advance(ctx)
+		}
+	})
+	_, _ = kittest.Play(t, scenario(nil, automatic(), cutOff("a"), together(removed, watch)), 0, kittest.Before) // it never settles
+	if !slices.Contains(states, "a Lost Blocklisting") {
+		t.Errorf("lost nodes = %q, want a Lost Blocklisting", slices.Compact(states))
+	}
+}
+
+// Six minutes after a pod was deleted by force, Kubernetes detaches its volume from a lost node without a taint.
+func TestVolumeThatWasDetachedByForceStillCounts(t *testing.T) {
+	detach := step("detach by force", func(ctx context.Context, w *world) error {
+		w.apps.Scrap("a")
+		return w.Client.Delete(ctx, &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "db-a"}})
+	})
+	play(t, onlyDB, cutOff("a"), detach, expect("a Lost ReleasedWithoutFence", "", "b", "volume db"), automatic(), expect(fenced, addressesOfDB, "b"))
+}
+
+// In-tree plugins have no VolumeAttachments.
+func TestInTreeVolumeIsForeign(t *testing.T) {
+	inUse := editNodeStatus("a", func(status *corev1.NodeStatus) {
+		status.VolumesInUse = append(status.VolumesInUse, "kubernetes.io/iscsi/10.9.0.1:iqn.2001-04.com.example:0")
+	})
+	play(t, nil, automatic(), together(cutOff("a"), inUse), expect("a Lost OtherVolumesAttached", "", "a", "iscsi"))
+}
