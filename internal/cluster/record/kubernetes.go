@@ -54,14 +54,14 @@ func (r InConfigMap[T]) Name() string { return string(r) }
 // Read returns the record and its ConfigMap, or the zero value and nil if there is no such ConfigMap.
 func (r InConfigMap[T]) Read(ctx context.Context, from client.Reader, namespace string) (value T, cm *corev1.ConfigMap, err error) {
 	if cm, err = kube.Lookup[corev1.ConfigMap](ctx, from, client.ObjectKey{Namespace: namespace, Name: r.Name()}); cm != nil {
-		value, err = r.In(cm)
+		value, err = Decode[T](cm)
 	}
 	return value, cm, err
 }
 
-// In returns the record in a ConfigMap that has been read.
-func (r InConfigMap[T]) In(cm *corev1.ConfigMap) (T, error) {
-	return decode[T]("ConfigMap "+r.Name(), unpack(cm.Data[DataKey]))
+// Decode returns the InConfigMap record in a ConfigMap that has been listed.
+func Decode[T any](cm *corev1.ConfigMap) (T, error) {
+	return decode[T]("ConfigMap "+cm.Name, unpack(cm.Data[DataKey]))
 }
 
 // Data returns the data of the ConfigMap.

@@ -38,10 +38,12 @@ type Controller struct {
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	gate := func(obj kit.Object) *kit.Plan {
-		if !isRunning(obj) {
-			return &kit.Plan{Next: pollIdle, Conditions: []kit.Condition{{Type: names.ConditionNodeLost}}}
+		if isRunning(obj) {
+			return nil
 		}
-		return nil
+		status := obj.(*cephv1.CephCluster).DeepCopy()
+		status.Status.LostNodes = nil
+		return &kit.Plan{Next: pollIdle, Status: status, Conditions: []kit.Condition{{Type: names.ConditionNodeLost}}}
 	}
 	return kit.Options{Name: "node-fencing", Gate: gate, When: access.When(), Report: kit.Report{Shared: true}, Watches: []kit.Watch{watchNodes()}}
 }

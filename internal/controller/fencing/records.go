@@ -161,7 +161,7 @@ func readRecords[T interface{ nodeName() string }](ctx context.Context, from cli
 	records := map[string]stored[T]{}
 	for i := range list.Items {
 		cm := &list.Items[i]
-		value, err := record.InConfigMap[T](cm.Name).In(cm)
+		value, err := record.Decode[T](cm)
 		if err == nil && value.nodeName() != "" {
 			records[value.nodeName()] = stored[T]{Value: value, Object: cm}
 		}
