@@ -198,8 +198,6 @@ func exceptions() map[string][]string {
 	return map[string][]string{
 		// For StorageClasses with Secrets in any namespace.
 		"csi/rbac/secrets-cluster-wide.yaml": {"secrets outside of a namespace", "configmaps outside of a namespace"},
-		// The generator reads Secrets through a cache.
-		"csi/rbac/omap-generator.yaml": {"secrets outside of a namespace"},
 		// For encryption by Vault with the tenants' own accounts, in their namespaces.
 		"csi/rbac/kms-tenants.yaml": {"serviceaccounts/token"},
 	}

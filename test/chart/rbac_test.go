@@ -111,7 +111,7 @@ func TestLeastPrivilege(t *testing.T) {
 		slices.SortFunc(out, func(a, b finding) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
 		return out
 	}
-	all := `{drivers: {nfs: {enabled: true}, nvmeof: {enabled: true}}, operatorConfig: {driverSpecDefaults: {deployCsiAddons: true}}, rbac: {secretNamespaces: [other]}}`
+	all := `{drivers: {nfs: {enabled: true}, nvmeof: {enabled: true}}, operatorConfig: {driverSpecDefaults: {deployCsiAddons: true, generateOMapInfo: true}}, rbac: {secretNamespaces: [other]}}`
 	if f := risky(render(t, drivers, all, snapshots)); len(f) > 0 {
 		t.Errorf("by default the chart gives %v", f)
 	}
@@ -123,7 +123,6 @@ func TestLeastPrivilege(t *testing.T) {
 		`{rbac: {secretsClusterWide: true}}`:           "{cluster  secrets get}",
 		`{rbac: {kmsTenants: {clusterWide: true}}}`:    "{cluster  serviceaccounts/token create}",
 		`{rbac: {kmsTenants: {namespaces: [tenant]}}}`: "{tenant  serviceaccounts/token create}",
-		`{drivers: {rbd: {generateOMapInfo: true}}}`:   "{cluster  secrets watch}",
 	} {
 		found := risky(render(t, drivers, values))
 		if !slices.ContainsFunc(found, func(f finding) bool { return f.what == want }) {
@@ -132,12 +131,12 @@ func TestLeastPrivilege(t *testing.T) {
 	}
 }
 
-// A disabled feature grants no permissions.
+// A feature that the values turn off, or that a driver lacks, grants no permissions.
 func TestRBACFollowsFeatures(t *testing.T) {
 	has := func(values, account, resource string, apis ...string) bool {
 		return slices.ContainsFunc(permissions(t, render(t, drivers, values, apis...))[account], func(r permission) bool { return r.Resource == resource })
 	}
-	const ctrl, node = "rbd-csi-ceph-com-ctrlplugin-sa", "rbd-csi-ceph-com-nodeplugin-sa"
+	const ctrl = "rbd-csi-ceph-com-ctrlplugin-sa"
 	for _, c := range []struct {
 		values, account, resource string
 		apis                      []string
@@ -147,14 +146,41 @@ func TestRBACFollowsFeatures(t *testing.T) {
 		{``, ctrl, "volumesnapshotcontents", []string{snapshots}, true},
 		{`drivers: {rbd: {snapshotPolicy: none}}`, ctrl, "volumesnapshotcontents", []string{snapshots}, false},
 		{`operatorConfig: {driverSpecDefaults: {snapshotPolicy: volumeSnapshot}}`, ctrl, "volumesnapshotcontents", nil, true},
-		{``, node, "csiaddonsnodes", nil, false},
-		{`drivers: {rbd: {deployCsiAddons: true}}`, node, "csiaddonsnodes", nil, true},
-		{`{operatorConfig: {driverSpecDefaults: {deployCsiAddons: true}}, drivers: {rbd: {deployCsiAddons: false}}}`, node, "csiaddonsnodes", nil, false},
-		{`drivers: {rbd: {deployCsiAddons: true}}`, "cephfs-csi-ceph-com-nodeplugin-sa", "csiaddonsnodes", nil, false},
 		{`drivers: {nfs: {enabled: true, deployCsiAddons: true}}`, "nfs-csi-ceph-com-nodeplugin-sa", "csiaddonsnodes", nil, false},
 	} {
 		if got := has(c.values, c.account, c.resource, c.apis...); got != c.want {
 			t.Errorf("%q %v: %s may use %s: %t", c.values, c.apis, c.account, c.resource, got)
+		}
+	}
+}
+
+// Users turn csi-addons on by editing the Driver, as Rook's guide says, so the chart cannot know that they will.
+func TestRBACAllowsCSIAddonsWithDefaultValues(t *testing.T) {
+	granted := permissions(t, render(t, drivers, ""))
+	for _, driver := range []string{"rbd", "cephfs"} {
+		for _, plugin := range []string{"ctrlplugin", "nodeplugin"} {
+			account := driver + "-csi-ceph-com-" + plugin + "-sa"
+			for _, want := range []permission{
+				{"rook-ceph", "", "pods", "get"},
+				{"rook-ceph", "apps", "replicasets", "get"},
+				{"rook-ceph", "csiaddons.openshift.io", "csiaddonsnodes", "create"},
+				{"cluster", "authentication.k8s.io", "tokenreviews", "create"},
+			} {
+				if !slices.Contains(granted[account], want) {
+					t.Errorf("%s lacks %v", account, want)
+				}
+			}
+		}
+	}
+}
+
+// The provisioner keeps a snapshot from being deleted during a restore by adding a finalizer to it.
+func TestProvisionerMayProtectASnapshot(t *testing.T) {
+	granted := permissions(t, render(t, drivers, ""))
+	want := permission{"cluster", "snapshot.storage.k8s.io", "volumesnapshots", "update"}
+	for _, account := range []string{"rbd-csi-ceph-com-ctrlplugin-sa", "cephfs-csi-ceph-com-ctrlplugin-sa"} {
+		if !slices.Contains(granted[account], want) {
+			t.Errorf("%s lacks %v", account, want)
 		}
 	}
 }

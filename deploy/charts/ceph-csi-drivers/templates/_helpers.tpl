@@ -44,8 +44,8 @@ It does not descend into maps whose entries may be empty.
 
 {{/*
 The enabled drivers in a fixed order, as a YAML list of
-{type, name, base, controllerAccount, nodeAccount, controllerOurs, nodeOurs, addons,
-snapshots, metadata, omap, encryption, spec, labels, annotations}.
+{type, name, base, controllerAccount, nodeAccount, controllerOurs, nodeOurs,
+snapshots, metadata, encryption, spec, labels, annotations}.
 */}}
 {{- define "ceph-csi-drivers.list" -}}
 {{- $root := . -}}
@@ -83,10 +83,6 @@ snapshots, metadata, omap, encryption, spec, labels, annotations}.
 {{- $nodeAccount := $node.serviceAccountName | default (printf "%s-nodeplugin-sa" $base) -}}
 {{- $_ := set $spec "controllerPlugin" (merge (dict "serviceAccountName" $controllerAccount) $controller) -}}
 {{- $_ := set $spec "nodePlugin" (merge (dict "serviceAccountName" $nodeAccount) $node) -}}
-{{- $addons := $defaults.deployCsiAddons -}}
-{{- if hasKey $spec "deployCsiAddons" }}{{ $addons = $spec.deployCsiAddons }}{{ end -}}
-{{- $omap := $defaults.generateOMapInfo -}}
-{{- if hasKey $spec "generateOMapInfo" }}{{ $omap = $spec.generateOMapInfo }}{{ end -}}
 {{- $volumes := $controller.volumes | default (get ($defaults.controllerPlugin | default dict) "volumes") | default list -}}
 {{- $metadata := false -}}
 {{- range $volumes }}{{ if eq (get (.volume | default dict) "name" | default "") "tls-key" }}{{ $metadata = true }}{{ end }}{{ end -}}
@@ -95,11 +91,9 @@ snapshots, metadata, omap, encryption, spec, labels, annotations}.
   "labels" ($d.labels | default dict) "annotations" ($d.annotations | default dict)
   "controllerAccount" $controllerAccount "controllerOurs" (not $controller.serviceAccountName)
   "nodeAccount" $nodeAccount "nodeOurs" (not $node.serviceAccountName)
-  "addons" (not (not (and $addons (ne $type "nfs"))))
   "snapshots" (ne ($spec.snapshotPolicy | default $defaults.snapshotPolicy | default "volumeSnapshot") "none")
   "metadata" (and $metadata (eq $type "rbd"))
   "encryption" (not (not (or $spec.encryption $defaults.encryption)))
-  "omap" (not (not (and $omap (has $type (list "rbd" "cephfs")))))
 ) -}}
 {{- end -}}
 {{- end -}}

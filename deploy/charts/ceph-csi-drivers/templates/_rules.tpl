@@ -1,6 +1,9 @@
 {{/*
 What the containers of the drivers ask of the API server. Each takes a driver of
 "ceph-csi-drivers.list" and gives a YAML list of rules.
+
+The rules for csi-addons and generateOMapInfo do not depend on the values, because users turn
+these on by editing the Driver.
 */}}
 
 {{/* Everywhere: PersistentVolumes, nodes and the like belong to no namespace. */}}
@@ -31,8 +34,12 @@ What the containers of the drivers ask of the API server. Each takes a driver of
   verbs: [patch]
 {{- if .snapshots }}
 - apiGroups: [snapshot.storage.k8s.io]
-  resources: [volumesnapshots, volumesnapshotclasses]
+  resources: [volumesnapshotclasses]
   verbs: [get, list, watch]
+{{- /* The provisioner adds a finalizer to a snapshot while it restores it. */}}
+- apiGroups: [snapshot.storage.k8s.io]
+  resources: [volumesnapshots]
+  verbs: [get, list, watch, update]
 - apiGroups: [snapshot.storage.k8s.io]
   resources: [volumesnapshotcontents]
   verbs: [get, list, watch, update, patch]
@@ -49,12 +56,12 @@ What the containers of the drivers ask of the API server. Each takes a driver of
   resources: [volumegroupsnapshotcontents/status]
   verbs: [update, patch]
 {{- end }}
-{{- if and (or .omap .addons) (has .type (list "rbd" "cephfs")) }}
+{{- if has .type (list "rbd" "cephfs") }}
 - apiGroups: [replication.storage.openshift.io]
   resources: [volumegroupreplicationcontents, volumegroupreplicationclasses]
   verbs: [get, list, watch]
 {{- end }}
-{{- if or .addons .metadata }}
+{{- if ne .type "nfs" }}
 - apiGroups: [authentication.k8s.io]
   resources: [tokenreviews]
   verbs: [create]
@@ -81,8 +88,6 @@ What the containers of the drivers ask of the API server. Each takes a driver of
 - apiGroups: [""]
   resources: [configmaps]
   verbs: [get]
-{{- end }}
-{{- if .addons }}
 {{ include "ceph-csi-drivers.rules.addons" . }}
 {{- end }}
 {{- end }}
@@ -124,7 +129,7 @@ What the containers of the drivers ask of the API server. Each takes a driver of
   resources: [volumeattachments]
   verbs: [get, list]
 {{- end }}
-{{- if .addons }}
+{{- if ne .type "nfs" }}
 - apiGroups: [authentication.k8s.io]
   resources: [tokenreviews]
   verbs: [create]
@@ -164,9 +169,7 @@ granted by name, because the namespace also holds Ceph's admin key and every nod
 {{- define "ceph-csi-drivers.rules.node.own" -}}
 {{- if ne .type "nfs" -}}
 {{ include "ceph-csi-drivers.rules.node.secrets" . }}
-{{- if .addons }}
 {{ include "ceph-csi-drivers.rules.addons" . }}
-{{- end }}
 {{- end }}
 {{- end }}
 
