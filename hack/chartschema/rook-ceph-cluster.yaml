@@ -41,6 +41,7 @@ values:
   cephClusterMetadata: $metadata
   csiDriverNamePrefix: string
   rookDefaults: string
+  blockImageFeatures: string
   configOverride: string
   imagePullSecrets: [{name: string}]
   revisionHistoryLimit: number

@@ -109,10 +109,19 @@ var cases = map[string]renderCase{
 		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-stage-secret-namespace rook-ceph
 		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/node-publish-secret-name
 		StorageClass/ceph-block .parameters.csi\.storage\.k8s\.io/controller-modify-secret-name
+		StorageClass/ceph-block .parameters.imageFeatures layering
 		StorageClass/ceph-filesystem .parameters.pool ceph-filesystem-data0
 		StorageClass/ceph-bucket .provisioner rook-ceph.ceph.rook.io/bucket
 		NetworkPolicy/castellan-daemons absent
 		ServiceAccount/rook-ceph-osd absent`},
+	"image features": {cluster, `
+blockImageFeatures: layering,exclusive-lock
+cephECBlockPools:
+  - {name: ec, spec: &pools {metadataPool: {replicated: {size: 3}}, dataPool: {erasureCoded: {dataChunks: 2, codingChunks: 1}}}, storageClass: {name: ec}}
+  - {name: own, spec: *pools, parameters: {imageFeatures: layering}, storageClass: {name: own}}`, "", `
+		StorageClass/ceph-block .parameters.imageFeatures layering,exclusive-lock
+		StorageClass/ec .parameters.imageFeatures layering,exclusive-lock
+		StorageClass/own .parameters.imageFeatures layering`},
 	"network policy": {cluster, `
 operatorNamespace: operators
 cephClusterSpec: {network: {provider: host, addressRanges: {public: [10.2.0.0/16]}}}

@@ -59,6 +59,7 @@ func TestWithAPIServer(t *testing.T) {
 	t.Run("accepts all objects", a.acceptsAll)
 	t.Run("users' values", a.in(t, "users").installsUserValues)
 	t.Run("template equals install", a.in(t, "same").templateEqualsInstall)
+	t.Run("image features", a.in(t, "features").choosesImageFeatures)
 	t.Run("cluster from Rook", a.in(t, "former").clusterFromRook)
 	t.Run("drivers from Rook", a.in(t, "drivers").driversFromRook)
 	t.Run("no outage", a.in(t, "outage").refusesOutages)
@@ -192,8 +193,10 @@ func (a api) installsUserValues(t *testing.T) {
 }
 
 // templateEqualsInstall renders the charts beside an operator with its own image and bucket provisioner.
+// The default of blockImageFeatures is the one thing that differs; see choosesImageFeatures.
 func (a api) templateEqualsInstall(t *testing.T) {
-	for chart, values := range map[string]string{operator: "", drivers: "", cluster: "{operatorNamespace: castellan, toolbox: {enabled: true}}"} {
+	const clusterValues = `{operatorNamespace: castellan, toolbox: {enabled: true}, blockImageFeatures: "layering,exclusive-lock"}`
+	for chart, values := range map[string]string{operator: "", drivers: "", cluster: clusterValues} {
 		args := []string{"template", "test", chart, "--values=-", "--namespace", a.namespace}
 		offline, err := helm(t, values, args...)
 		must(t, err)
@@ -203,6 +206,47 @@ func (a api) templateEqualsInstall(t *testing.T) {
 			t.Errorf("%s (-template +install):\n%s", chart, diff)
 		}
 	}
+}
+
+// choosesImageFeatures checks that only new block classes get exclusive-lock.
+func (a api) choosesImageFeatures(t *testing.T) {
+	const values = `
+operatorNamespace: castellan
+cephFileSystems: []
+cephObjectStores: []
+cephECBlockPools:
+  - name: ec
+    spec: {metadataPool: {replicated: {size: 3}}, dataPool: {erasureCoded: {dataChunks: 2, codingChunks: 1}}}
+    storageClass: {name: block-ec}
+`
+	classes := func() []*unstructured.Unstructured { return a.list(t, "storage.k8s.io/v1", "StorageClass") }
+	a.install(t, cluster, values+"blockImageFeatures: layering") // as Rook's chart creates them
+	existing := classes()
+
+	notes := warnings(a.install(t, cluster, values))
+	if strings.Contains(notes, "imageFeatures") {
+		t.Errorf("an upgrade with default values warns about imageFeatures:\n%s", notes)
+	}
+	a.warns(t, cluster, values+"blockImageFeatures: layering,exclusive-lock", "cannot change parameters.imageFeatures of the existing StorageClass ceph-block")
+
+	// Argo CD applies what the chart renders without the cluster.
+	for _, u := range render(t, cluster, values, "--namespace="+a.namespace, "--show-only=templates/storageclasses.yaml") {
+		must(t, a.Apply(t.Context(), client.ApplyConfigurationFromUnstructured(u), client.FieldOwner("argocd"), client.ForceOwnership, client.DryRunAll))
+	}
+	expect(t, a.survivors(t, existing), `
+		StorageClass/ceph-block .parameters.imageFeatures layering
+		StorageClass/block-ec .parameters.imageFeatures layering`)
+
+	for _, class := range existing {
+		must(t, a.Delete(t.Context(), class))
+	}
+	a.install(t, cluster, values)
+	expect(t, classes(), `
+		StorageClass/ceph-block .parameters.imageFeatures layering,exclusive-lock
+		StorageClass/block-ec .parameters.imageFeatures layering,exclusive-lock`)
+
+	_, err := helm(t, "", "uninstall", filepath.Base(cluster), "--kubeconfig", a.kubeconfig, "--namespace", a.namespace)
+	must(t, err)
 }
 
 // migrateCheck checks values against the releases of a Rook operator in the namespace.

@@ -143,6 +143,11 @@ route:
   # A Gateway API HTTPRoute. Keys: host {name, path, pathType}, parentRefs, labels, annotations.
   dashboard: {}
 
+# The imageFeatures of the class ceph-block below and of those of cephECBlockPools.
+# Empty: an existing class keeps its own, and a new one gets "layering,exclusive-lock".
+# Argo CD and "helm template" cannot tell which it is, and write "layering": set this for a new cluster.
+blockImageFeatures: ""
+
 # Every storageClass below also takes labels, annotations, provisioner, reclaimPolicy (Delete),
 # allowVolumeExpansion (true), volumeBindingMode (Immediate), mountOptions and allowedTopologies.
 # The chart adds the parameters that name the cluster and the pool, filesystem or store.
@@ -155,11 +160,11 @@ cephBlockPools:
       enabled: true
       name: ceph-block
       isDefault: true
-      # Adjust the Secret parameters, which are those of Rook 1.18 to 1.20, to the release in rookDefaults.
+      # Adjust the Secret parameters, which are those of Rook 1.18 to 1.20, to the release in rookDefaults,
+      # and take imageFeatures from blockImageFeatures.
       useRookDefaults: true
       parameters:
         imageFormat: "2"
-        imageFeatures: layering
         csi.storage.k8s.io/provisioner-secret-name: rook-csi-rbd-provisioner
         csi.storage.k8s.io/provisioner-secret-namespace: "{{ .Release.Namespace }}"
         csi.storage.k8s.io/controller-expand-secret-name: rook-csi-rbd-provisioner
@@ -181,7 +186,7 @@ cephECBlockPools: []
 #   spec:
 #     metadataPool: {replicated: {size: 3}}
 #     dataPool: {erasureCoded: {dataChunks: 2, codingChunks: 1}}
-#   parameters: {imageFeatures: layering}
+#   parameters: {imageFeatures: "layering,exclusive-lock"}
 #   storageClass: {enabled: true, name: ceph-block-ec}
 
 cephFileSystems:

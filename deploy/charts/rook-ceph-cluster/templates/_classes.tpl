@@ -111,10 +111,33 @@ allowVolumeExpansion: {{ ne (toString $v.allowVolumeExpansion) "false" }}
 {{- end -}}
 {{- end }}
 
+{{/*
+The imageFeatures of a block class whose parameters set none. Takes (list root name).
+
+Parameters are immutable, so only a class that is known to be new gets exclusive-lock. A chart that
+cannot read the cluster must assume that the class exists, with the features that Rook gave it.
+*/}}
+{{- define "rook-ceph-cluster.imageFeatures" -}}
+{{- $chosen := (first .).Values.blockImageFeatures -}}
+{{- $live := lookup "storage.k8s.io/v1" "StorageClass" "" (last .) -}}
+{{- if $chosen -}}
+{{ $chosen }}
+{{- else if $live -}}
+{{ dig "parameters" "imageFeatures" "" $live }}
+{{- else if include "castellan.online" . -}}
+layering,exclusive-lock
+{{- else -}}
+layering
+{{- end -}}
+{{- end }}
+
 {{/* All StorageClasses. */}}
 {{- define "rook-ceph-cluster.storageClasses" -}}
 {{- range $i, $pool := .Values.cephBlockPools }}
 {{- $parameters := dict "clusterID" $.Release.Namespace "pool" .name }}
+{{- if (.storageClass).useRookDefaults }}
+{{- $_ := set $parameters "imageFeatures" (include "rook-ceph-cluster.imageFeatures" (list $ (.storageClass.name | default .name | toString))) }}
+{{- end }}
 {{- if and (.storageClass).useRookDefaults (include "rook-ceph-cluster.fromRook" (list $ ">=1.21")) }}
 {{- range $operation, $user := dict "controller-modify" "provisioner" "node-publish" "node" }}
 {{- $_ := set $parameters (printf "csi.storage.k8s.io/%s-secret-name" $operation) (print "rook-csi-rbd-" $user) }}
@@ -126,7 +149,8 @@ allowVolumeExpansion: {{ ne (toString $v.allowVolumeExpansion) "false" }}
 {{- end }}
 
 {{- range $i, $pool := .Values.cephECBlockPools }}
-{{- $parameters := dict "clusterID" $.Release.Namespace "pool" (print .name "-metadata") "dataPool" .name "imageFormat" "2" "imageFeatures" "layering" "csi.storage.k8s.io/fstype" "ext4" }}
+{{- $features := include "rook-ceph-cluster.imageFeatures" (list $ ((.storageClass).name | default .name | toString)) }}
+{{- $parameters := dict "clusterID" $.Release.Namespace "pool" (print .name "-metadata") "dataPool" .name "imageFormat" "2" "imageFeatures" $features "csi.storage.k8s.io/fstype" "ext4" }}
 {{- range $operation, $user := dict "provisioner" "provisioner" "controller-expand" "provisioner" "controller-publish" "provisioner" "node-stage" "node" }}
 {{- $_ := set $parameters (printf "csi.storage.k8s.io/%s-secret-name" $operation) (print "rook-csi-rbd-" $user) }}
 {{- $_ := set $parameters (printf "csi.storage.k8s.io/%s-secret-namespace" $operation) $.Release.Namespace }}
