@@ -291,10 +291,21 @@ func (d *drill) restore(t *testing.T, name, handle string) ceph.PVC {
 }
 
 // awaitDetached waits until no node uses a copy of the volume. Kubernetes cannot know that two
-// PersistentVolumes are one image.
+// PersistentVolumes are one image. As the guide says, a demotion must also wait for the VolumeAttachments.
 func (d *drill) awaitDetached(t *testing.T) {
 	t.Helper()
 	testlab.Until(t, stepTimeout, "the volume is detached", func(ctx context.Context) error {
+		attachments, err := d.lab.Kube().StorageV1().VolumeAttachments().List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return err
+		}
+		for _, a := range attachments.Items {
+			pv := *a.Spec.Source.PersistentVolumeName
+			restored := strings.HasPrefix(pv, d.pvc.Namespace+"-")
+			if pv == d.pv.Name || restored {
+				return fmt.Errorf("%s is attached to %s", pv, a.Spec.NodeName)
+			}
+		}
 		nodes, err := d.lab.Kube().CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 		for _, n := range nodes.Items {
 			if strings.Contains(fmt.Sprint(n.Status.VolumesInUse, n.Status.VolumesAttached), uuidOf(d.image)) {
