@@ -34,7 +34,7 @@ type Key struct {
 	// Provisioner is the value of a key that mounts nothing, unless a volume names its Secret or a copy. The drivers
 	// keep idle connections, so these prove no use.
 	Provisioner ceph.Secret
-	// Plugins, if set, is the namespace of the node plugins that log in with the key.
+	// Plugins, if set, is the namespace of the CSI pods that log in with the key.
 	Plugins string
 }
 
@@ -72,7 +72,8 @@ func KeysInUse(ctx context.Context, live client.Reader, commander ceph.Commander
 	return uses
 }
 
-// pluginAt returns " (pod NAME on NODE)" for the node plugins with an address, or "" if none is found.
+// pluginAt returns " (pod NAME on NODE)" for the CSI pods with an address, or "" if none is found.
+// A controller also logs in with a node's key, to reclaim space.
 func pluginAt(ctx context.Context, live client.Reader, namespace, addr string) string {
 	if namespace == "" {
 		return ""
@@ -81,8 +82,12 @@ func pluginAt(ctx context.Context, live client.Reader, namespace, addr string) s
 	list, _ := kube.List(ctx, live, &corev1.PodList{}, client.InNamespace(namespace), at) // it is only a hint
 	var names []string
 	for i := range list.Items {
-		if p := &list.Items[i]; strings.HasSuffix(p.Labels["app"], ".csi.ceph.com-nodeplugin") {
+		p := &list.Items[i]
+		switch app := p.Labels["app"]; {
+		case strings.HasSuffix(app, ".csi.ceph.com-nodeplugin"):
 			names = append(names, "pod "+p.Name+" on "+p.Spec.NodeName)
+		case strings.HasSuffix(app, ".csi.ceph.com-ctrlplugin"):
+			names = append(names, "controller pod "+p.Name+" on "+p.Spec.NodeName)
 		}
 	}
 	if len(names) == 0 {

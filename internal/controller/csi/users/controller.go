@@ -224,7 +224,8 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if len(observed.Mounted) > 0 {
 		inUse.Status, inUse.Reason, p.Next = metav1.ConditionTrue, "VolumesMounted", 30*time.Second
 		inUse.Message = "old keys are kept: " + kit.FewOf(slices.Sorted(maps.Values(observed.Mounted)), "; ") +
-			". Drain those nodes to remount their volumes, then delete their node plugin pods, which keep idle connections"
+			". Drain those nodes to remount their volumes, then delete their node plugin pods, which keep idle connections. " +
+			"Delete a controller pod without a drain"
 	}
 	p.Conditions = append(p.Conditions, inUse)
 	switch {

@@ -479,6 +479,8 @@ func TestMountedKeysAreKept(t *testing.T) {
 	if b.ceph.Key("client.csi-rbd-provisioner.1") != "" || b.ceph.Key("client.csi-cephfs-provisioner.1") == "" {
 		t.Error("a provisioner's connection must hold its key only if a volume is mounted with its Secret")
 	}
+	plugin.Labels["app"] = "x.rbd.csi.ceph.com-ctrlplugin"
+	after(old+" is connected from 192.0.2.9 (controller pod plugin on n1)", c.Update(ctx, plugin))
 	b.ceph.Connect(old, "")
 	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{NodeStageSecretRef: &corev1.SecretReference{Namespace: clusterNS, Name: "rook-csi-rbd-node"}}
