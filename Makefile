@@ -88,7 +88,7 @@ demo-dr: packages lab binaries csi-standin kubectl-plugin ## mirror a volume to 
 csi-standin: ## bin/csi-standin, the lab's stand-in for ceph-csi
 	cd test/csidriver && CGO_ENABLED=1 go build -tags pacific -ldflags '-s -w' -o $(ROOT)/bin/csi-standin .
 
-e2e-csi: lab binaries csi-standin ## CSI driver deployment tests in a lab without Ceph (5 minutes)
+e2e-csi: lab binaries csi-standin kubectl-plugin ## CSI driver deployment tests in a lab without Ceph (5 minutes)
 	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 20m -v ./csi/...
 
 ## --- an existing cluster
@@ -189,7 +189,7 @@ mutate: ## disable each guard in the code that stops, deletes or wipes; the test
 	GOGC=$(or $(GOGC),300) go run ./hack/mutate $(PACKAGES)
 
 # Packages that start goroutines or share state between reconciles.
-RACE := ./cmd/castellan $(addprefix ./internal/,kit kube ceph ceph/conn ceph/tool csi/destinationserver controller/mgr) \
+RACE := ./cmd/castellan $(addprefix ./internal/,kit kube ceph ceph/conn ceph/tool controller/mgr) \
 	$(addprefix ./internal/node/,pod/discover disk/inspect disk/watch osd/provision osd/rawosd run sanitize)
 RACE_LAB := ./guest/agent ./command ./progress ./load ./node/proc
 RACE_FLAGS := -race -count=1 -short -vet=off -timeout 20m

@@ -10,14 +10,11 @@ import (
 	"os"
 	"os/signal"
 	"runtime/debug"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
-	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
-	"github.com/castellan-storage/castellan/internal/csi/destinationserver"
 )
 
 func main() {
@@ -39,12 +36,7 @@ func root() *cobra.Command {
 		Args: cobra.NoArgs, RunE: operator.RunE, SilenceUsage: true, SilenceErrors: true,
 	}
 	cmd.Flags().AddFlagSet(operator.Flags())
-	pool := conn.New()
-	dial := func(profile string, monitors []string, user string, key ceph.Secret) destinationserver.Cluster {
-		return pool.Cluster(profile, conn.Config{MonHost: strings.Join(monitors, ","), User: user, Key: key})
-	}
-	cmd.AddCommand(operator, versionCmd(), rookCmd(), fetchKeyCmd(), externalCmd(), pluginCmd(),
-		destinationserver.Command(ownVersion(), dial), destinationserver.ExplainCommand(dial))
+	cmd.AddCommand(operator, versionCmd(), rookCmd(), fetchKeyCmd(), externalCmd(), pluginCmd())
 	return cmd
 }
 

@@ -143,6 +143,7 @@
       readme: RBD mirroring; never with csi-addons
     - name: "[ClientProfileReplication](guides/csi-replication.md)"
       tests: lab/csi/TestCSI
+      limits: Only a stand-in has read the destination. ceph-csi v3.17, the default, [ignores it](guides/csi-replication.md#driver-versions).
     - name: "[NVMe-oF gateways](guides/nvmeof.md)"
       tests: TestNetworkPolicies internal/controller/nvmeof/TestLifecycle
       unproven: true

@@ -14,7 +14,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/csi/destination"
-	"github.com/castellan-storage/castellan/internal/csi/destinationserver"
 )
 
 // Destination prints where a replicated volume is located in the peer cluster, and why.
@@ -31,7 +30,9 @@ func (p *Plugin) Destination(ctx context.Context, w Target, handle string) error
 	if err != nil {
 		return fmt.Errorf("reading the ConfigMap %s/%s: %w", cm.Namespace, cm.Name, err)
 	}
-	text, err := destinationserver.Explain(ctx, cfg, handle, pools{p}, nil)
+	text, err := destination.Explain(cfg, handle, func(at destination.Location) (string, error) {
+		return p.poolName(ctx, at.Profile, at.Pool)
+	})
 	if err != nil {
 		return err
 	}
@@ -77,19 +78,16 @@ func (p *Plugin) files(ctx context.Context, w Target, profile string) (*corev1.C
 	return nil, fmt.Errorf("drivers have configurations in several namespaces: name one with -n: %s", strings.Join(names, ", "))
 }
 
-// pools resolves pool names from CephBlockPools. A pool without one may still exist.
-type pools struct{ plugin *Plugin }
-
-// PoolName implements destinationserver.Pools.
-func (p pools) PoolName(ctx context.Context, profile string, pool int64) (string, error) {
+// poolName finds a pool's name by its CephBlockPool. A pool without one may still exist.
+func (p *Plugin) poolName(ctx context.Context, profile string, pool int64) (string, error) {
 	// The default profile of a CephCluster has the name of its namespace.
 	var list cephv1.CephBlockPoolList
-	if err := p.plugin.Client.List(ctx, &list, client.InNamespace(profile)); err != nil && !meta.IsNoMatchError(err) {
+	if err := p.Client.List(ctx, &list, client.InNamespace(profile)); err != nil && !meta.IsNoMatchError(err) {
 		return "", Explain(err, "listing CephBlockPools in namespace "+profile)
 	}
 	if len(list.Items) == 0 {
 		// The profile of a RADOS namespace. Without the permission to follow it, the pool stays unknown.
-		s, _ := p.plugin.storage(ctx)
+		s, _ := p.storage(ctx)
 		list.Items = slices.DeleteFunc(s.pools.Items, func(bp cephv1.CephBlockPool) bool { return bp.Namespace != s.clusterOf(profile) })
 	}
 	for i := range list.Items {
@@ -97,5 +95,5 @@ func (p pools) PoolName(ctx context.Context, profile string, pool int64) (string
 			return blocknames.Pool(bp), nil
 		}
 	}
-	return destinationserver.NoPools{}.PoolName(ctx, profile, pool)
+	return "", fmt.Errorf("found no CephBlockPool with id %d for client profile %q", pool, profile)
 }

@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -223,17 +225,16 @@ const (
 	remote    = "0001-0009-cluster-b-0000000000000005-" + uuid
 )
 
-// server is a pod that runs the operator's destination gRPC server, with the stand-in as its
-// client.
+// server is a pod that runs the stand-in's destination server, without Ceph, and its client.
 const server = `apiVersion: v1
 kind: Pod
 metadata: {name: destination, namespace: rook-ceph}
 spec:
   terminationGracePeriodSeconds: 1
   containers:
-    - name: castellan
-      image: localhost/castellan:dev
-      command: [castellan, replication-destination, --listen=unix:///csi/csi-addons.sock, "--pool=cluster-d:3=rbd", --driver-name=rook-ceph.rbd.csi.ceph.com]
+    - name: server
+      image: ` + ceph.DriverImage + `
+      command: [` + standin + `, serve-destination, "--endpoint=unix:///csi/csi-addons.sock", --pool=rbd]
       volumeMounts: [{name: socket, mountPath: /csi}, {name: config, mountPath: /etc/ceph-csi-config}]
     - name: asks
       image: ` + ceph.DriverImage + `
@@ -273,14 +274,15 @@ func (w *world) queryDestination(t *testing.T, handle string) response {
 	return a
 }
 
-// explain runs "castellan destination" in the pod.
+// explain runs "kubectl castellan csi destination".
 func (w *world) explain(t *testing.T, handle string) string {
 	t.Helper()
-	r, err := w.PodExec(t.Context(), first, "destination", "castellan", "castellan", "destination", "--pool=cluster-d:3=rbd", handle)
+	plugin := filepath.Join(binDir(), "kubectl-castellan")
+	out, err := exec.CommandContext(t.Context(), plugin, "--kubeconfig", w.Kubeconfig, "-n", first, "csi", "destination", handle).CombinedOutput()
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("%s: %v\n%s", plugin, err, out)
 	}
-	return r.Stdout + r.Stderr
+	return string(out)
 }
 
 // untilMounted waits until the pod sees what the ConfigMap holds.
@@ -322,7 +324,7 @@ func testMigration(t *testing.T, w *world) {
 		text := w.explain(t, handle)
 		for _, s := range want {
 			if !strings.Contains(text, s) {
-				t.Errorf("%s: castellan destination %s is without %q:\n%s", when, handle, s, text)
+				t.Errorf("%s: csi destination %s is without %q:\n%s", when, handle, s, text)
 			}
 		}
 	}

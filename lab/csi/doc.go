@@ -4,6 +4,6 @@
 //
 // The package contains only tests. Drivers and sidecars use the stand-in from test/csidriver; the
 // real operator runs with --controllers=csi. The tests need root, the output of castellan-lab
-// build, and the binaries (make binaries csi-standin). Measurements are printed as "MEASURED name
-// value".
+// build, and the binaries (make binaries csi-standin kubectl-plugin). Measurements are printed as
+// "MEASURED name value".
 package csi

@@ -60,6 +60,13 @@ func start(t *testing.T) *world {
 	return w
 }
 
+func binDir() string {
+	if dir := os.Getenv(envBin); dir != "" {
+		return dir
+	}
+	return filepath.Join(repository, "bin")
+}
+
 func loadImages(t *testing.T) {
 	t.Helper()
 	unavailable := func(why error) {
@@ -74,10 +81,7 @@ func loadImages(t *testing.T) {
 	if _, err := build.Lookup("bin", "cni", "golden", "images"); err != nil {
 		unavailable(err)
 	}
-	dir := os.Getenv(envBin)
-	if dir == "" {
-		dir = filepath.Join(repository, "bin")
-	}
+	dir := binDir()
 	load := func(name, base string, cfg image.Config, programs ...string) {
 		var adds []image.Add
 		for _, p := range programs {

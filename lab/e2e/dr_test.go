@@ -61,7 +61,7 @@ roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: csi-secrets}
 subjects: [{kind: Group, name: "system:serviceaccounts:rook-ceph"}]
 `
 
-// drServer runs the destination server with the keys of both clusters, and a csi-addons client.
+// drServer runs the stand-in's destination server, and a client with the keys of both clusters in place of csi-addons.
 const drServer = `apiVersion: v1
 kind: Pod
 metadata: {name: destination, namespace: rook-ceph}
@@ -71,15 +71,16 @@ spec:
     - name: client
       image: ` + ceph.DriverImage + `
       command: [sleep, infinity]
-      volumeMounts: [{name: socket, mountPath: /csi}]
+      volumeMounts:
+        - {name: socket, mountPath: /csi}
+        - {name: primary, mountPath: /keys/` + ceph.SiteNamespace + `}
+        - {name: secondary, mountPath: /keys/` + ceph.Namespace + `}
     - name: server
-      image: ` + ceph.OperatorImage + `
-      command: [castellan, replication-destination, --ceph-credentials=rook-ceph=/secondary, --ceph-credentials=/primary]
+      image: ` + ceph.DriverImage + `
+      command: [csi-standin, serve-destination, "--endpoint=unix:///csi/csi-addons.sock"]
       volumeMounts:
         - {name: socket, mountPath: /csi}
         - {name: config, mountPath: /etc/ceph-csi-config}
-        - {name: primary, mountPath: /primary}
-        - {name: secondary, mountPath: /secondary}
   volumes:
     - {name: socket, emptyDir: {}}
     - {name: config, configMap: {name: ceph-csi-config}}
@@ -99,6 +100,8 @@ type drill struct {
 	pvc   ceph.PVC
 	pv    *corev1.PersistentVolume
 	image string
+	// remoteHandle is the volume's handle in the secondary cluster, which is stored before the disaster.
+	remoteHandle string
 	// written are the records that must survive.
 	written []writerReport
 }
@@ -177,7 +180,7 @@ func (d *drill) handle(t *testing.T, site *ceph.Lab, prefix, uuid string) string
 
 func uuidOf(name string) string { return name[len(name)-36:] }
 
-// journal writes the entry by which ceph-csi, unlike the stand-in, finds an image.
+// journal writes the entry by which a driver finds an image that it did not create.
 func (d *drill) journal(t *testing.T, site *ceph.Lab, flags, uuid string) {
 	t.Helper()
 	d.run(t, site, "rados -p %s %s setomapval csi.volume.%[3]s csi.imagename csi-vol-%[3]s", drPool, flags, uuid)
@@ -188,10 +191,11 @@ type destinationReply struct {
 	Members                      map[string]string
 }
 
-// destination calls GetReplicationDestinationInfo. verb is "destination" or "group".
-func (d *drill) destination(t *testing.T, verb, source, want string) (r destinationReply) {
+// destination calls GetReplicationDestinationInfo for a handle of site. verb is "destination" or "group".
+func (d *drill) destination(t *testing.T, site *ceph.Lab, verb, source, want string) (r destinationReply) {
 	t.Helper()
-	out := d.lab.MustKubectl(t, "-n", ceph.Namespace, "exec", "destination", "-c", "client", "--", "csi-standin", verb, "/csi/csi-addons.sock", source)
+	out := d.lab.MustKubectl(t, "-n", ceph.Namespace, "exec", "destination", "-c", "client", "--",
+		"csi-standin", verb, "/csi/csi-addons.sock", source, "/keys/"+site.ClusterNamespace())
 	noError(t, json.Unmarshal([]byte(out), &r))
 	if r.Volume+r.Group != want {
 		t.Fatalf("the destination of %s is %+v, want %s", source, r, want)
@@ -273,6 +277,10 @@ func (d *drill) protect(t *testing.T) {
 	noError(t, err)
 	d.image = drPool + "/" + d.pv.Spec.CSI.VolumeAttributes["imageName"]
 	d.run(t, d.primary, "rbd mirror image enable %s snapshot", d.image)
+
+	d.step("Store the volume's handle in the secondary cluster, which a driver can tell only while the primary runs")
+	d.lab.MustKubectl(t, "-n", ceph.Namespace, "wait", "--for=condition=Ready", "--timeout="+stepTimeout.String(), "pod/destination")
+	d.remoteHandle = d.destination(t, d.primary, "destination", d.pv.Spec.CSI.VolumeHandle, d.handle(t, d.secondary, "", uuidOf(d.image))).Volume
 }
 
 // restore binds a PVC to a copy of the volume's PersistentVolume that uses the secondary cluster.
@@ -347,10 +355,9 @@ func (d *drill) failOver(t *testing.T) {
 	d.step("Disaster: stop the primary cluster")
 	restart := d.stopPrimary(t)
 	begun := time.Now()
-	d.step("Look up the volume's handle in the secondary cluster, promote the copy and bind a PVC to it")
-	handle := d.destination(t, "destination", d.pv.Spec.CSI.VolumeHandle, d.handle(t, d.secondary, "", uuidOf(d.image))).Volume
+	d.step("Promote the copy, and bind a PVC to it by the stored handle")
 	d.run(t, d.secondary, "rbd mirror image promote --force %s", d.image)
-	pvc := d.restore(t, "restored", handle)
+	pvc := d.restore(t, "restored", d.remoteHandle)
 	size, err := strconv.Atoi(d.runOnVolume(t, pvc, "node2", "stat", "-c", "%s", synced.File))
 	noError(t, err)
 	measured(t, "dr/failover-until-a-pod-has-read", time.Since(begun))
@@ -413,7 +420,7 @@ func (d *drill) failBack(t *testing.T) {
 	d.step("Fail back, without losing a write")
 	begun = time.Now()
 	d.journal(t, d.secondary, "", uuidOf(d.image))
-	d.destination(t, "destination", there, d.pv.Spec.CSI.VolumeHandle)
+	d.destination(t, d.secondary, "destination", there, d.pv.Spec.CSI.VolumeHandle)
 	d.run(t, d.secondary, "rados -p %s rm csi.volume.%s", drPool, uuidOf(d.image))
 	d.run(t, d.secondary, "rbd mirror image demote %s", d.image)
 	d.eventually(t, d.primary, "rbd mirror image promote "+d.image, "promoted")
@@ -459,7 +466,7 @@ func (d *drill) testGroup(t *testing.T) {
 		d.eventually(t, d.secondary, "rbd ls "+drPool, uuid)
 		want[d.handle(t, d.primary, "", uuid)] = d.handle(t, d.secondary, "", uuid)
 	}
-	if r := d.destination(t, "group", d.handle(t, d.primary, "", group), d.handle(t, d.secondary, "", group)); !maps.Equal(r.Members, want) {
+	if r := d.destination(t, d.primary, "group", d.handle(t, d.primary, "", group), d.handle(t, d.secondary, "", group)); !maps.Equal(r.Members, want) {
 		t.Errorf("the members are %v, want %v", r.Members, want)
 	}
 }
@@ -467,7 +474,7 @@ func (d *drill) testGroup(t *testing.T) {
 func (d *drill) testNamespace(t *testing.T) {
 	d.addImage(t, "--namespace in-"+ceph.SiteNamespace, drUUID(3))
 	d.eventually(t, d.secondary, "rbd ls "+drPool+"/in-"+ceph.Namespace, drUUID(3))
-	d.destination(t, "destination", d.handle(t, d.primary, "tenant-", drUUID(3)), d.handle(t, d.secondary, "tenant-", drUUID(3)))
+	d.destination(t, d.primary, "destination", d.handle(t, d.primary, "tenant-", drUUID(3)), d.handle(t, d.secondary, "tenant-", drUUID(3)))
 }
 
 // testDisable turns mirroring off in the primary cluster, and deletes the secondary's pool while it is on.

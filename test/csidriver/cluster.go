@@ -18,8 +18,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// configDir is where the operator mounts the ceph-csi-config ConfigMap.
-const configDir = "/etc/ceph-csi-config"
+// configDir is where the operator mounts the ceph-csi-config ConfigMap. Tests change it.
+var configDir = "/etc/ceph-csi-config"
 
 // Prefixes of the names that ceph-csi gives to objects in Ceph.
 const (

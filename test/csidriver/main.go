@@ -4,8 +4,9 @@
 //	csi-standin plugin [cephcsi arguments]   serve RBD images or CephFS subvolumes
 //	csi-standin write FILE [INTERVAL]        write checksummed records until SIGTERM
 //	csi-standin verify FILE COUNT...         check the records of each file
-//	csi-standin destination SOCKET HANDLE    query a volume's replication destination
-//	csi-standin group SOCKET HANDLE          the same for a volume group
+//	csi-standin serve-destination FLAG...    answer GetReplicationDestinationInfo
+//	csi-standin destination SOCKET HANDLE [SECRET]   ask that for a volume, with a mounted Secret
+//	csi-standin group SOCKET HANDLE [SECRET]         the same for a volume group
 //
 // Like ceph-csi, it learns about Ceph only from config.json and from the Secret
 // in each request. See docs/development/lab-csi.md for the differences.
@@ -32,7 +33,8 @@ func main() {
 	}
 }
 
-var errUsage = errors.New("usage: csi-standin plugin --FLAG... | write FILE [INTERVAL] | verify FILE COUNT... | destination SOCKET HANDLE | group SOCKET HANDLE")
+var errUsage = errors.New("usage: csi-standin plugin --FLAG... | write FILE [INTERVAL] | verify FILE COUNT... | " +
+	"serve-destination --FLAG... | destination SOCKET HANDLE [SECRET] | group SOCKET HANDLE [SECRET]")
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
@@ -57,8 +59,10 @@ func run(ctx context.Context, args []string) error {
 		return runWriter(ctx, args[0], interval)
 	case command == "verify" && len(args) > 0 && len(args)%2 == 0:
 		return runVerifier(args)
-	case (command == "destination" || command == "group") && len(args) == 2:
-		return printDestination(ctx, args[0], args[1], command == "group")
+	case command == "serve-destination":
+		return serveDestination(ctx, args)
+	case command == "destination" || command == "group":
+		return printDestination(ctx, os.Stdout, args, command == "group")
 	}
 	return errUsage
 }

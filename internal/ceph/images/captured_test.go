@@ -34,7 +34,6 @@ func TestCaptured(t *testing.T) {
 			"id_10ffdfccaf1d":                    "320000006373692d766f6c2d67726f75702d39393939393939392d613063652d313165622d386336362d303234326163313130303032",
 			"name_csi-vol-group-99999999" + uuid: "0c000000313066666466636361663164",
 		},
-		"rbd_group_header.10ffdfccaf1d": {"image_0000000000000003_10b49ec2b12a": "00", "image_0000000000000003_10c3876a1b10": "00"},
 	} {
 		raw := map[string][]byte{}
 		for key, text := range kv {
@@ -70,9 +69,5 @@ func TestCaptured(t *testing.T) {
 	groups, err := r.Groups(ctx, at)
 	if d := cmp.Diff(map[string]string{"10ffdfccaf1d": "csi-vol-group-99999999" + uuid}, groups); d != "" || err != nil {
 		t.Errorf("Groups: %v\n%s", err, d)
-	}
-	members, err := r.Members(ctx, at, "10ffdfccaf1d")
-	if d := cmp.Diff([]images.Member{{Pool: 3, ID: "10b49ec2b12a"}, {Pool: 3, ID: "10c3876a1b10"}}, members); d != "" || err != nil {
-		t.Errorf("Members: %v\n%s", err, d)
 	}
 }

@@ -1,5 +1,5 @@
-// Package images reads the RBD metadata of a pool: image and group IDs and names, group
-// membership, and mirroring state.
+// Package images reads the RBD metadata of a pool: image and group IDs and names, and
+// mirroring state.
 //
 // It reads the omaps of librbd's metadata objects instead of linking librbd, so it takes no lock,
 // opens no image and leaves no watcher. The format is defined in Ceph's src/cls/rbd and has only
@@ -11,8 +11,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -23,7 +21,6 @@ const (
 	idObject        = "rbd_id."
 	directory       = "rbd_directory"
 	groupDirectory  = "rbd_group_directory"
-	groupHeader     = "rbd_group_header."
 	mirroring       = "rbd_mirroring"
 	keyID           = "id_"
 	keyName         = "name_"
@@ -103,43 +100,6 @@ func (r Reader) list(ctx context.Context, at Location, object string) (map[strin
 		names[id] = name
 	}
 	return names, nil
-}
-
-// Member is an image in a group.
-type Member struct {
-	// Pool is the id of the image's pool, which need not be that of the group.
-	Pool int64
-	// ID is the image's id.
-	ID string
-}
-
-// Members lists the images of a group by the group's id, ordered by pool and id.
-// ENOENT: no such pool or group.
-func (r Reader) Members(ctx context.Context, at Location, group string) ([]Member, error) {
-	kv, err := r.objects.Omap(ctx, at.object(groupHeader+group))
-	if err != nil {
-		return nil, fmt.Errorf("reading group %s of pool %s: %w", group, at.Pool, err)
-	}
-	members := []Member{}
-	for key := range kv {
-		rest, ok := strings.CutPrefix(key, keyImage)
-		if !ok {
-			continue
-		}
-		pool, id, ok := strings.Cut(rest, "_")
-		n, err := strconv.ParseInt(pool, 16, 64)
-		if !ok || id == "" || err != nil {
-			return nil, fmt.Errorf("reading group %s of pool %s: key %q: %w", group, at.Pool, key, errFormat)
-		}
-		members = append(members, Member{Pool: n, ID: id})
-	}
-	slices.SortFunc(members, func(a, b Member) int {
-		if a.Pool != b.Pool {
-			return int(a.Pool - b.Pool)
-		}
-		return strings.Compare(a.ID, b.ID)
-	})
-	return members, nil
 }
 
 // Mirrored maps image IDs to true if mirroring is enabled, and to false while it is being enabled

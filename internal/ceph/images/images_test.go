@@ -50,14 +50,9 @@ func TestReader(t *testing.T) {
 	if err != nil || len(groups) != 1 {
 		t.Fatalf("Groups = %v, %v", groups, err)
 	}
-	for id, name := range groups {
-		members, err := r.Members(ctx, at, id)
-		want := []images.Member{{Pool: int64(pool), ID: a}, {Pool: int64(pool), ID: b}}
-		if b < a {
-			want[0], want[1] = want[1], want[0]
-		}
-		if d := cmp.Diff(want, members); d != "" || err != nil || name != "g" {
-			t.Errorf("Members of %s: %v\n%s", name, err, d)
+	for _, name := range groups {
+		if name != "g" {
+			t.Errorf("the group is %q, want g", name)
 		}
 	}
 }
@@ -74,9 +69,6 @@ func TestAbsent(t *testing.T) {
 		}
 		if _, err := r.Groups(ctx, at); !ceph.NotFound(err) {
 			t.Errorf("%v: Groups: %v", at, err)
-		}
-		if _, err := r.Members(ctx, at, "x"); !ceph.NotFound(err) {
-			t.Errorf("%v: Members: %v", at, err)
 		}
 		if state, err := r.Mirrored(ctx, at); err != nil || len(state) != 0 {
 			t.Errorf("%v: Mirrored = %v, %v", at, state, err)
@@ -114,7 +106,7 @@ func TestBroken(t *testing.T) {
 		if err := c.WriteObject(ctx, ceph.Object{Pool: "rbd", Name: "rbd_id.a"}, raw); err != nil {
 			t.Fatal(err)
 		}
-		for object, key := range map[string]string{"rbd_directory": "id_1", "rbd_mirroring": "image_1", "rbd_group_header.g": "image_zz_1"} {
+		for object, key := range map[string]string{"rbd_directory": "id_1", "rbd_mirroring": "image_1"} {
 			if err := c.SetOmap(ctx, ceph.Object{Pool: "rbd", Name: object}, map[string][]byte{key: raw}); err != nil {
 				t.Fatal(err)
 			}
@@ -124,7 +116,6 @@ func TestBroken(t *testing.T) {
 			"ID":       func() error { _, err := r.ID(ctx, at, "a"); return err },
 			"Names":    func() error { _, err := r.Names(ctx, at); return err },
 			"Mirrored": func() error { _, err := r.Mirrored(ctx, at); return err },
-			"Members":  func() error { _, err := r.Members(ctx, at, "g"); return err },
 		} {
 			if err := read(); err == nil || ceph.Errno(err) != syscall.Errno(0) {
 				t.Errorf("%s: %s: %v, want an error that is no errno", name, what, err)

@@ -1,4 +1,4 @@
-// Package destination finds the handle under which a replicated volume, or a group of them, is
+// Package destination finds the handle under which a replicated volume is
 // known in the cluster that it is replicated to. It translates by the files of package
 // clusterconfig in the way Ceph CSI drivers do:
 //
@@ -66,8 +66,6 @@ type Location struct {
 
 // Source is a handle and the location where its volume was found.
 type Source struct {
-	// ID is the handle as it was given.
-	ID       string
 	Handle   handle.Handle
 	Location Location
 	// PoolName is the name of pool Location.Pool. It may be empty if the profile's destination
@@ -143,16 +141,6 @@ func (c Config) Destination(profile string) (clusterconfig.ReplicationDestinatio
 	return *record.ReplicationDestination, nil
 }
 
-// NeedsPoolName reports whether the destination of a profile depends on the name of the pool, so
-// that only Ceph can complete it.
-func (c Config) NeedsPoolName(profile string) (bool, error) {
-	d, err := c.Destination(profile)
-	if err != nil {
-		return false, err
-	}
-	return d.RBD != nil && len(d.RBD.RemotePoolMapping) > 0, nil
-}
-
 // Volume returns the handle of a volume in the cluster that it is replicated to. The handle of a
 // volume whose profile has no destination is ErrNotReplicated; drivers answer such a request with
 // the handle that they were given.
@@ -162,25 +150,6 @@ func (c Config) Volume(s Source) (string, error) {
 		return "", err
 	}
 	return translate(d, s)
-}
-
-// Group returns the handles of a volume group and its members in the destination cluster. Each
-// member is translated by its own pool and profile. If any member fails, Group fails, because a
-// partial result would look complete.
-func (c Config) Group(group Source, members []Source) (string, map[string]string, error) {
-	to, err := c.Volume(group)
-	if err != nil {
-		return "", nil, err
-	}
-	ids := make(map[string]string, len(members))
-	for _, m := range members {
-		id, err := c.Volume(m)
-		if err != nil {
-			return "", nil, fmt.Errorf("member %s of volume group %s: %w", m.ID, group.ID, err)
-		}
-		ids[m.ID] = id
-	}
-	return to, ids, nil
 }
 
 // translate composes the handle at the destination.
@@ -212,15 +181,4 @@ func Read(id string) (handle.Handle, error) {
 		return handle.Handle{}, fmt.Errorf("%w: %w", err, ErrHandle)
 	}
 	return h, nil
-}
-
-// Profiles returns the profiles that have a destination, sorted.
-func (c Config) Profiles() []string {
-	found := map[string]bool{}
-	for _, id := range c.Clusters.IDs() {
-		if _, err := c.Destination(id); err == nil {
-			found[id] = true
-		}
-	}
-	return slices.Sorted(maps.Keys(found))
 }

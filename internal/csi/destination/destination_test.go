@@ -12,7 +12,6 @@ import (
 
 const (
 	u  = "b0285c97-a0ce-11eb-8c66-0242ac110002"
-	g  = "c1396da8-b1df-22fc-9d77-1353bd221113"
 	c1 = `[{"clusterID":"primary-cluster","monitors":["m"],"replicationDestination":{"remoteClusterID":"secondary-cluster","rbd":{"remotePoolMapping":{"rbd":{"poolID":"5"},"replicapool":{"poolID":"6"}}}}}]`
 
 	primary   = "0001-000f-primary-cluster-0000000000000001-" + u
@@ -57,7 +56,7 @@ func find(config, mappings, id string, known pools) (destination.Config, destina
 	}
 	for _, p := range places {
 		if name, ok := known[p.Profile][p.Pool]; ok {
-			return cfg, destination.Source{ID: id, Handle: h, Location: p, PoolName: name}, nil
+			return cfg, destination.Source{Handle: h, Location: p, PoolName: name}, nil
 		}
 	}
 	return cfg, destination.Source{}, destination.ErrNotFound
@@ -133,46 +132,6 @@ func TestWorkedExamples(t *testing.T) {
 			}
 		})
 	}
-
-	group := "0001-000f-primary-cluster-0000000000000001-" + g
-	member := func(t *testing.T, id string) destination.Source {
-		t.Helper()
-		_, s, err := find(c1, "", id, local)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return s
-	}
-	other := "0001-000f-primary-cluster-0000000000000003-" + u
-	t.Run("24 group", func(t *testing.T) {
-		cfg, s, err := find(c1, "", group, local)
-		if err != nil {
-			t.Fatal(err)
-		}
-		id, ids, err := cfg.Group(s, []destination.Source{member(t, primary), member(t, other)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if want := "0001-0011-secondary-cluster-0000000000000005-" + g; id != want {
-			t.Errorf("group: got %q, want %q", id, want)
-		}
-		want := map[string]string{primary: secondary, other: "0001-0011-secondary-cluster-0000000000000003-" + u}
-		if d := cmp.Diff(want, ids); d != "" {
-			t.Errorf("members (-want +got):\n%s", d)
-		}
-	})
-	t.Run("25 group with a member that cannot be resolved", func(t *testing.T) {
-		cfg, s, err := find(c1, "", group, local)
-		if err != nil {
-			t.Fatal(err)
-		}
-		lost := member(t, other)
-		lost.Location.Profile = "unknown"
-		id, ids, err := cfg.Group(s, []destination.Source{member(t, primary), lost})
-		if !errors.Is(err, destination.ErrNotFound) || id != "" || ids != nil {
-			t.Errorf("got %q %v %v, want only an error", id, ids, err)
-		}
-	})
 }
 
 // TestPlaces: a handle is tried as it is, then along every mapping, both ways.

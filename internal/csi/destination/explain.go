@@ -1,20 +1,23 @@
-package destinationserver
+package destination
 
 import (
-	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
-	"github.com/castellan-storage/castellan/internal/csi/destination"
 )
 
+// PoolNamer returns the name of a location's pool, or why it is not known.
+type PoolNamer func(Location) (string, error)
+
 // Explain returns a human-readable description of a handle, its candidate locations and its
-// destination. If the pool name is unknown, it shows the result for each mapped pool. If volumes
-// is nil, Ceph state is omitted. It fails only for an unparsable handle.
-func Explain(ctx context.Context, cfg destination.Config, id string, pools Pools, volumes Volumes) (string, error) {
-	h, err := destination.Read(id)
+// destination. If the pool name is unknown, it shows the result for each mapped pool. It fails only
+// for an unparsable handle.
+func Explain(cfg Config, id string, poolName PoolNamer) (string, error) {
+	h, err := Read(id)
 	if err != nil {
 		return "", err
 	}
@@ -32,7 +35,7 @@ func Explain(ctx context.Context, cfg destination.Config, id string, pools Pools
 			why = "by " + clusterconfig.MappingKey + ", from a profile or pool that no longer exists"
 		}
 		fmt.Fprintf(&b, "place %d   client profile %q, pool id %d: %s\n", i+1, p.Profile, p.Pool, why)
-		explainPlace(ctx, &b, cfg, destination.Source{ID: id, Handle: h, Location: p}, pools, volumes)
+		explainPlace(&b, cfg, Source{Handle: h, Location: p}, poolName)
 	}
 	if len(places) > 1 {
 		fmt.Fprintln(&b, "note      the first place that contains the volume is used")
@@ -40,18 +43,16 @@ func Explain(ctx context.Context, cfg destination.Config, id string, pools Pools
 	return b.String(), nil
 }
 
-func explainPlace(ctx context.Context, b *strings.Builder, cfg destination.Config, s destination.Source, pools Pools, volumes Volumes) {
+func explainPlace(b *strings.Builder, cfg Config, s Source, poolName PoolNamer) {
 	var unknown error
-	if s.PoolName, unknown = pools.PoolName(ctx, s.Location.Profile, s.Location.Pool); unknown == nil {
+	s.PoolName, unknown = poolName(s.Location)
+	if unknown == nil {
 		fmt.Fprintf(b, "pool      %d is %q\n", s.Location.Pool, s.PoolName)
-	}
-	for _, line := range explainCeph(ctx, volumes, s) {
-		fmt.Fprintln(b, line)
 	}
 	d, err := cfg.Destination(s.Location.Profile)
 	if err != nil {
 		hint := ""
-		if errors.Is(err, destination.ErrNotReplicated) {
+		if errors.Is(err, ErrNotReplicated) {
 			hint = "; create a ClientProfileReplication with localClientProfile " + s.Location.Profile
 		}
 		fmt.Fprintf(b, "result    none: %v%s\n", err, hint)
@@ -64,7 +65,7 @@ func explainPlace(ctx context.Context, b *strings.Builder, cfg destination.Confi
 	}
 	if unknown != nil {
 		fmt.Fprintf(b, "pool      %v\n", unknown)
-		for _, name := range sortedPools(d) {
+		for _, name := range slices.Sorted(maps.Keys(d.RBD.RemotePoolMapping)) {
 			s.PoolName = name
 			result(b, cfg, s, fmt.Sprintf("if pool %d is %q: mapped to remote pool id %s", s.Location.Pool, name, d.RBD.RemotePoolMapping[name].PoolID))
 		}
@@ -79,7 +80,7 @@ func explainPlace(ctx context.Context, b *strings.Builder, cfg destination.Confi
 	result(b, cfg, s, why)
 }
 
-func result(b *strings.Builder, cfg destination.Config, s destination.Source, why string) {
+func result(b *strings.Builder, cfg Config, s Source, why string) {
 	to, err := cfg.Volume(s)
 	if err != nil {
 		fmt.Fprintf(b, "result    none: %v\n", err)
