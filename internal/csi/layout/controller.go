@@ -257,7 +257,7 @@ func addonsEnv() []corev1.EnvVar {
 
 func (d driver) controllerAddons() corev1.Container {
 	c := d.sidecar("csi-addons", ImageAddons, d.Spec.ControllerPlugin.Resources.Addons, append(d.election(),
-		d.verbosity(), "--node-id=$(NODE_ID)", "--pod=$(POD_NAME)", "--pod-uid=$(POD_UID)", "--csi-addons-address="+addonsSocket,
+		d.addonsVerbosity(), "--node-id=$(NODE_ID)", "--pod=$(POD_NAME)", "--pod-uid=$(POD_UID)", "--csi-addons-address="+addonsSocket,
 		fmt.Sprintf("--controller-port=%d", d.addonsPort()), "--namespace=$(POD_NAMESPACE)",
 		when(d.rotates(), "--log_file=csi-logs/csi-addons.log"))...)
 	c.Env = addonsEnv()

@@ -30,11 +30,19 @@ func Difference(want, live corev1.PodTemplateSpec) string {
 		case !same(c.Resources, l.Containers[i].Resources):
 			return "the resources of container " + c.Name + " change"
 		}
-		if flag := changedFlag(c.Args, l.Containers[i].Args); flag != "" {
+		if flag := changedFlag(explicitArgs(c), explicitArgs(l.Containers[i])); flag != "" {
 			return "flag " + flag + " of container " + c.Name + " changes"
 		}
 	}
 	return ""
+}
+
+// explicitArgs returns a container's arguments with the default that addonsVerbosity omits. A later flag overrides it.
+func explicitArgs(c corev1.Container) []string {
+	if c.Name == "csi-addons" {
+		return append([]string{"--v=0"}, c.Args...)
+	}
+	return c.Args
 }
 
 // changedFlag returns the first flag that both lists have, with different values.

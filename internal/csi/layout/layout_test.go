@@ -460,6 +460,17 @@ func TestDifference(t *testing.T) {
 	}
 }
 
+func TestDifferenceOfOmittedVerbosity(t *testing.T) {
+	sidecar := func(args string) corev1.PodTemplateSpec {
+		return corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "csi-addons", Args: strings.Fields(args)}}}}
+	}
+	for live, kept := range map[string]bool{"--v=0": true, "--v=4": false} {
+		if got := layout.Difference(sidecar(""), sidecar(live)); (got == "") != kept {
+			t.Errorf("a sidecar with %s: the difference is %q, want it kept: %t", live, got, kept)
+		}
+	}
+}
+
 // TestAbsent: what an option made is named for deletion when the option is gone.
 func TestAbsent(t *testing.T) {
 	in := input(csiv1.RBDDriver, option{})

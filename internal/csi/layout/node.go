@@ -160,7 +160,7 @@ func (d driver) addonsDaemonSet() *appsv1.DaemonSet {
 	const container = "csi-addons"
 	sidecar := corev1.Container{
 		Name: container, Image: d.Images[ImageAddons], ImagePullPolicy: n.ImagePullPolicy,
-		Args: args(container, n.ContainerExtraArgs, "--node-id=$(NODE_ID)", d.verbosity(), "--csi-addons-address="+addonsSocket,
+		Args: args(container, n.ContainerExtraArgs, "--node-id=$(NODE_ID)", d.addonsVerbosity(), "--csi-addons-address="+addonsSocket,
 			fmt.Sprintf("--controller-port=%d", addonsPortNode), "--pod=$(POD_NAME)", "--namespace=$(POD_NAMESPACE)", "--pod-uid=$(POD_UID)",
 			d.stagingPath(), when(d.rotates(), "--log_file=csi-logs/csi-addons.log"), when(d.VolumeCondition, "--enable-volume-condition=true")),
 		Env: addonsEnv(), Ports: []corev1.ContainerPort{{ContainerPort: addonsPortNode, Protocol: corev1.ProtocolTCP}},

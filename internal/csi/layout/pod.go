@@ -29,6 +29,9 @@ const (
 
 func (d driver) verbosity() string { return "--v=" + strconv.Itoa(d.Spec.Log.Verbosity) }
 
+// addonsVerbosity omits the default, because csi-addons sidecars after v0.14 exit on --v=0.
+func (d driver) addonsVerbosity() string { return when(d.Spec.Log.Verbosity > 0, d.verbosity()) }
+
 // pluginName is the name of the driver's own container.
 func (d driver) pluginName() string { return "csi-" + string(d.kind) + "plugin" }
 

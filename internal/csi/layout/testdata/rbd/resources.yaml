@@ -23,7 +23,6 @@ spec:
       containers:
       - args:
         - --node-id=$(NODE_ID)
-        - --v=0
         - --csi-addons-address=unix:///csi/csi-addons.sock
         - --controller-port=9071
         - --pod=$(POD_NAME)
@@ -641,7 +640,6 @@ spec:
         - --leader-election-lease-duration=137s
         - --leader-election-renew-deadline=107s
         - --leader-election-retry-period=26s
-        - --v=0
         - --node-id=$(NODE_ID)
         - --pod=$(POD_NAME)
         - --pod-uid=$(POD_UID)
