@@ -101,7 +101,7 @@ func (d diagnosis) testBackingSnapshot(t *testing.T, f testFS) {
 	d.toolboxScript(t, journal, "rt-backingsnapshot-")
 	name := regexp.MustCompile(`csi-snap-\S+`).FindString(d.expect(t, "", "cephfs-snap ls --filesystem "+f.name, 0, `csi-snap-\S+ +bound`))
 	d.expect(t, "", "cephfs-snap delete --confirm yes-really-delete --filesystem "+f.name+" "+subvolume+" "+name, 1, "is used by PersistentVolume")
-	t.Log(d.expect(t, "", "volume ls -n "+view.Namespace, 0, view.Name+" +bound"))
+	t.Log(d.expect(t, "", "volume ls -n "+view.Namespace, 0, view.Name+" +bound .*/"+subvolume+"@"+name))
 	d.runOnVolume(t, view, "node2", "sh", "-ec", checkData+"; if touch new; then exit 1; fi")
 
 	d.lab.MustKubectl(t, "-n", view.Namespace, "delete", "pods,pvc", "--all")

@@ -1,16 +1,12 @@
-// Package journal reads the omap journal that Ceph CSI drivers keep in each pool, which maps the
-// UUID of a handle to the name of its image or group.
+// Package journal reads the omap journal that Ceph CSI drivers keep in RADOS, which has an entry
+// for the UUID of each volume and snapshot.
 //
-// It is read-only and never lists a pool, since the UUID determines the object name. It does not
-// parse handles or RBD metadata.
+// It is read-only and never lists a pool, since the UUID determines the object name.
 package journal
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
@@ -18,18 +14,17 @@ import (
 // Names of objects and keys. They are the drivers' format on disk, the same in every
 // release so far.
 const (
-	volumePrefix = "csi.volume."
-	groupPrefix  = "csi.volume.group."
+	volumePrefix   = "csi.volume."
+	snapshotPrefix = "csi.snap."
 
-	keyImage     = "csi.imagename"
-	keyImageID   = "csi.imageid"
-	keyGroup     = "csi.groupname"
-	ownKeyPrefix = "csi."
+	keyName            = "csi.imagename"
+	keySource          = "csi.source"
+	keyBackingSnapshot = "csi.volume.backingsnapshotid"
 )
 
-// ErrUnfinished indicates that a volume or group is reserved but not yet created: its journal
-// entry has no name.
-var ErrUnfinished = errors.New("journal entry is reserved but has no name yet")
+// DefaultCephFSNamespace is the RADOS namespace of the journal in a filesystem's metadata pool, unless
+// the client profile names another.
+const DefaultCephFSNamespace = "csi"
 
 // Location is a journal's pool and the client profile's optional RADOS namespace.
 type Location struct {
@@ -39,66 +34,47 @@ type Location struct {
 // VolumeEntry returns the journal object of an image or subvolume, whose name ends in the volume's
 // UUID. It returns false for a name that is too short.
 func VolumeEntry(at Location, name string) (ceph.Object, bool) {
+	return entry(at, volumePrefix, name)
+}
+
+// entry returns the journal object for a name or handle, which ends in a UUID.
+func entry(at Location, prefix, name string) (ceph.Object, bool) {
 	const uuidLength = 36
 	if len(name) < uuidLength {
 		return ceph.Object{}, false
 	}
-	return ceph.Object{Pool: at.Pool, Namespace: at.Namespace, Name: volumePrefix + name[len(name)-uuidLength:]}, true
+	return ceph.Object{Pool: at.Pool, Namespace: at.Namespace, Name: prefix + name[len(name)-uuidLength:]}, true
 }
 
-// Reader reads journals of one cluster.
-type Reader struct{ objects ceph.Objects }
-
-// New creates a Reader. It keeps no state.
-func New(objects ceph.Objects) Reader { return Reader{objects} }
-
-// Volume is the journal entry of a volume.
-type Volume struct {
-	// Image is the name of the RBD image, csi-vol-<uuid> unless a prefix was chosen.
-	Image string
-	// ImageID is RBD's id of the image; empty for volumes of old drivers.
-	ImageID string
+// Snapshot is a snapshot of a CephFS subvolume.
+type Snapshot struct {
+	Subvolume, Name string
 }
 
-// Volume reads the entry of a volume. ENOENT: the pool or the entry does not exist.
-func (r Reader) Volume(ctx context.Context, at Location, uuid string) (Volume, error) {
-	kv, err := r.objects.Omap(ctx, ceph.Object{Pool: at.Pool, Namespace: at.Namespace, Name: volumePrefix + uuid})
+// BackingSnapshot returns the snapshot that a read-only CephFS volume is served from. subvolume is the
+// name in its PersistentVolume, which does not exist in Ceph for such a volume. The result is zero
+// for any other volume, and if the journal lacks an entry.
+func BackingSnapshot(ctx context.Context, objects ceph.Objects, at Location, subvolume string) (Snapshot, error) {
+	volume, err := read(ctx, objects, at, volumePrefix, subvolume)
 	if err != nil {
-		return Volume{}, fmt.Errorf("reading the journal of volume %s: %w", uuid, err)
+		return Snapshot{}, err
 	}
-	v := Volume{Image: string(kv[keyImage]), ImageID: string(kv[keyImageID])}
-	if v.Image == "" {
-		return Volume{}, fmt.Errorf("reading the journal of volume %s in pool %s: %w", uuid, at.Pool, ErrUnfinished)
-	}
-	return v, nil
-}
-
-// Group is the journal entry of a volume group.
-type Group struct {
-	// Name is the name of the RBD group, csi-vol-group-<uuid> unless a prefix was
-	// chosen.
-	Name string
-	// Volumes are the sorted member handles as passed to the driver. The RBD group is
-	// authoritative: entries can be stale or missing if a driver was interrupted.
-	Volumes []string
-}
-
-// Group reads the entry of a volume group. ENOENT: the pool or the entry does not
-// exist.
-func (r Reader) Group(ctx context.Context, at Location, uuid string) (Group, error) {
-	kv, err := r.objects.Omap(ctx, ceph.Object{Pool: at.Pool, Namespace: at.Namespace, Name: groupPrefix + uuid})
+	snapshot, err := read(ctx, objects, at, snapshotPrefix, string(volume[keyBackingSnapshot]))
 	if err != nil {
-		return Group{}, fmt.Errorf("reading the journal of volume group %s: %w", uuid, err)
+		return Snapshot{}, err
 	}
-	g := Group{Name: string(kv[keyGroup])}
-	if g.Name == "" {
-		return Group{}, fmt.Errorf("reading the journal of volume group %s in pool %s: %w", uuid, at.Pool, ErrUnfinished)
+	return Snapshot{Subvolume: string(snapshot[keySource]), Name: string(snapshot[keyName])}, nil
+}
+
+// read returns the keys of an entry, and none if it does not exist.
+func read(ctx context.Context, objects ceph.Objects, at Location, prefix, name string) (map[string][]byte, error) {
+	object, ok := entry(at, prefix, name)
+	if !ok {
+		return map[string][]byte{}, nil
 	}
-	for key := range kv {
-		if !strings.HasPrefix(key, ownKeyPrefix) {
-			g.Volumes = append(g.Volumes, key)
-		}
+	keys, err := objects.Omap(ctx, object)
+	if err != nil && !ceph.NotFound(err) {
+		return nil, fmt.Errorf("reading journal entry %s in pool %s: %w", object.Name, at.Pool, err)
 	}
-	slices.Sort(g.Volumes)
-	return g, nil
+	return keys, nil
 }

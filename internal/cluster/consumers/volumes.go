@@ -15,6 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/journal"
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 )
@@ -23,7 +24,7 @@ import (
 const DefaultGroup = "csi"
 
 // route is a ClientProfile of the cluster, and where it puts volumes.
-type route struct{ profile, radosNamespace, group string }
+type route struct{ profile, radosNamespace, group, journalNamespace string }
 
 // routes holds the profiles that each clusterID leads to.
 type routes map[string][]route
@@ -50,13 +51,13 @@ func (r Resolver) routes(ctx context.Context) (routes, error) {
 	}
 	for _, g := range groups {
 		id := g.ClusterID()
-		own[id] = append(own[id], route{profile: id, group: g.GroupName()})
+		own[id] = append(own[id], route{profile: id, group: g.GroupName(), journalNamespace: g.Spec.CSIMetadataRadosNamespace})
 	}
 	own[r.Namespace] = []route{{profile: r.Namespace}}
 	for _, p := range profiles {
 		if p.Spec.CephConnectionRef.Name == r.Namespace {
 			rbd, cephFS := ptr.Deref(p.Spec.Rbd, csiv1.RbdConfigSpec{}), ptr.Deref(p.Spec.CephFs, csiv1.CephFsConfigSpec{})
-			own[p.Name] = []route{{p.Name, ptr.Deref(rbd.RadosNamespace, ""), cephFS.SubVolumeGroup}}
+			own[p.Name] = []route{{p.Name, ptr.Deref(rbd.RadosNamespace, ""), cephFS.SubVolumeGroup, ptr.Deref(cephFS.RadosNamespace, "")}}
 		} else if p.Name != r.Namespace {
 			delete(own, p.Name)
 		}
@@ -80,6 +81,8 @@ func (r Resolver) routes(ctx context.Context) (routes, error) {
 type Location struct {
 	Pool, RadosNamespace, Image  string
 	Filesystem, Group, Subvolume string
+	// JournalNamespace is the RADOS namespace of a subvolume's CSI journal, in the filesystem's metadata pool.
+	JournalNamespace string
 }
 
 // EachVolume calls visit for each PersistentVolume of the cluster, reading one page at a time.
@@ -115,7 +118,10 @@ func (r Resolver) Locator(ctx context.Context) (func(*corev1.PersistentVolume) (
 func (to route) locate(v volumes.Volume, handle string) Location {
 	a := v.Attributes
 	if v.Driver == volumes.CephFS || v.Driver == volumes.NFS {
-		return Location{Filesystem: a["fsName"], Group: cmp.Or(to.group, DefaultGroup), Subvolume: a["subvolumeName"]}
+		return Location{
+			Filesystem: a["fsName"], Group: cmp.Or(to.group, DefaultGroup), Subvolume: a["subvolumeName"],
+			JournalNamespace: cmp.Or(to.journalNamespace, journal.DefaultCephFSNamespace),
+		}
 	}
 	at := Location{Pool: a["pool"], RadosNamespace: cmp.Or(a["radosNamespace"], to.radosNamespace), Image: a["imageName"]}
 	if a["staticVolume"] == "true" {

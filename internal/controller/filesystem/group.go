@@ -17,6 +17,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/journal"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/cluster/pools"
@@ -214,7 +215,9 @@ func (s *groupState) foreignProfile(g *group) bool {
 		p != nil && (p.Spec.CephConnectionRef.Name != g.Namespace || p.Spec.CephFs == nil || p.Spec.CephFs.SubVolumeGroup != g.GroupName())
 }
 
-func journalNamespace(g *group) string { return cmp.Or(g.Spec.CSIMetadataRadosNamespace, "csi") }
+func journalNamespace(g *group) string {
+	return cmp.Or(g.Spec.CSIMetadataRadosNamespace, journal.DefaultCephFSNamespace)
+}
 
 func (s *groupState) validate(g *group) error {
 	switch t := s.twin; {

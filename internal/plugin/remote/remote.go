@@ -22,6 +22,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/journal"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 )
 
@@ -174,6 +175,32 @@ func (s session) Images(namespace string, result *[]images.Usage) error {
 // Images returns the usage of all RBD images of the cluster in a namespace.
 func (c *Client) Images(ctx context.Context, namespace string) ([]images.Usage, error) {
 	return call[[]images.Usage](ctx, c, "Images", namespace)
+}
+
+// JournalCall names a CephFS volume of the cluster in Namespace, and its CSI journal.
+type JournalCall struct {
+	Namespace string
+	Journal   journal.Location
+	Subvolume string
+}
+
+// BackingSnapshot reads the CSI journal.
+func (s session) BackingSnapshot(call JournalCall, result *journal.Snapshot) error {
+	c, err := s.server.Ceph(s.ctx, call.Namespace)
+	if err != nil {
+		return err
+	}
+	objects := ceph.ObjectsOf(c)
+	if objects == nil {
+		return errors.New("the operator's connection to this cluster cannot read objects")
+	}
+	*result, err = journal.BackingSnapshot(s.ctx, objects, call.Journal, call.Subvolume)
+	return err
+}
+
+// BackingSnapshot is journal.BackingSnapshot, run by the operator.
+func (c *Client) BackingSnapshot(ctx context.Context, volume JournalCall) (journal.Snapshot, error) {
+	return call[journal.Snapshot](ctx, c, "BackingSnapshot", volume)
 }
 
 // Relay copies between a socket and the given streams until either side ends.

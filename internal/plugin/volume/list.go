@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/images"
+	"github.com/castellan-storage/castellan/internal/ceph/journal"
 	"github.com/castellan-storage/castellan/internal/cluster/consumers"
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -49,7 +50,7 @@ type Row struct {
 	Size      uint64       `json:"size"`
 	Used      *uint64      `json:"used,omitempty"`
 	Load      *images.Load `json:"load,omitempty"`
-	// StoredAs is pool[/namespace]/image or filesystem:group/subvolume.
+	// StoredAs is pool[/namespace]/image or filesystem:group/subvolume[@snapshot].
 	StoredAs string `json:"storedAs,omitempty"`
 }
 
@@ -88,6 +89,10 @@ type lister struct {
 	ceph    ceph.Commander
 	// stored is by Row.StoredAs.
 	stored map[string]stored
+	// metadataPools is by filesystem.
+	metadataPools map[string]string
+	// maybeBacked holds the read-only CephFS volumes without a subvolume, by PersistentVolume.
+	maybeBacked map[string]consumers.Location
 }
 
 // List returns the volumes of a cluster, and its images and subvolumes without one. If Ceph cannot be read, it
@@ -100,7 +105,11 @@ func List(ctx context.Context, p *plugin.Plugin, q Query) (Listing, error) {
 	if !q.Explicit || q.Namespace == cluster.Namespace {
 		q.Namespace = ""
 	}
-	l, out := &lister{Query: q, p: p, cluster: cluster, stored: map[string]stored{}}, Listing{query: q, now: p.Now()}
+	l := &lister{
+		Query: q, p: p, cluster: cluster,
+		stored: map[string]stored{}, metadataPools: map[string]string{}, maybeBacked: map[string]consumers.Location{},
+	}
+	out := Listing{query: q, now: p.Now()}
 	var loads map[string]images.Load
 	operator, err := p.Connect(ctx, cluster.Namespace)
 	if err == nil {
@@ -126,6 +135,10 @@ func List(ctx context.Context, p *plugin.Plugin, q Query) (Listing, error) {
 	}
 	if q.Top {
 		rows = withLoads(rows, loads)
+	}
+	err = l.nameBackingSnapshots(ctx, operator, rows)
+	if err != nil {
+		out.Notes = append(out.Notes, "a volume that is served from a snapshot may be shown as a subvolume: "+err.Error())
 	}
 	out.setRows(l.addSubvolumeUse(ctx, rows))
 	return out, nil
@@ -170,6 +183,7 @@ func (l *lister) readCeph(ctx context.Context, operator *remote.Client) error {
 func (l *lister) readSubvolumes(ctx context.Context) error {
 	filesystems, err := fs.New(l.ceph).List(ctx)
 	for _, f := range filesystems {
+		l.metadataPools[f.Name] = f.MetadataPool
 		groups, err := fs.Groups(ctx, l.ceph, f.Name)
 		if err != nil {
 			return err
@@ -199,6 +213,9 @@ func (l *lister) rows(ctx context.Context) (rows []Row, _ error) {
 		r := rowOf(pv, at)
 		if delete(unclaimed, r.StoredAs); l.stored[r.StoredAs].image != nil {
 			r.Used = l.stored[r.StoredAs].image.Used
+		}
+		if l.mayBeBacked(pv, at) {
+			l.maybeBacked[pv.Name] = at
 		}
 		if cmp.Or(l.Namespace, r.Namespace) == r.Namespace && (!l.OnlyDeleted || r.State == Deleted || r.State == Undeleting) {
 			rows = append(rows, r)
@@ -269,6 +286,43 @@ func (s stored) state(refs *references, complete bool) string {
 		return Unknown
 	}
 	return Orphaned
+}
+
+// mayBeBacked reports whether a volume looks like a read-only restore of a CephFS snapshot, for which the driver
+// creates no subvolume.
+func (l *lister) mayBeBacked(pv *corev1.PersistentVolume, at consumers.Location) bool {
+	_, filesystemRead := l.metadataPools[at.Filesystem]
+	_, exists := l.stored[subvolumePath(fs.Group{FS: at.Filesystem, Name: at.Group}, at.Subvolume)]
+	return filesystemRead && !exists && slices.Contains(pv.Spec.AccessModes, corev1.ReadOnlyMany)
+}
+
+// nameBackingSnapshots shows the snapshot of each row that is served from one. Such a volume stores nothing itself.
+func (l *lister) nameBackingSnapshots(ctx context.Context, operator *remote.Client, rows []Row) error {
+	ctx, cancel := context.WithTimeout(ctx, subvolumeTime)
+	defer cancel()
+	var group errgroup.Group
+	group.SetLimit(8)
+	for i := range rows {
+		r := &rows[i]
+		at, ok := l.maybeBacked[r.Volume]
+		if !ok {
+			continue
+		}
+		group.Go(func() error {
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			where := journal.Location{Pool: l.metadataPools[at.Filesystem], Namespace: at.JournalNamespace}
+			snapshot, err := operator.BackingSnapshot(ctx, remote.JournalCall{Namespace: l.cluster.Namespace, Journal: where, Subvolume: at.Subvolume})
+			if err != nil || snapshot.Name == "" {
+				return err
+			}
+			r.StoredAs = subvolumePath(fs.Group{FS: at.Filesystem, Name: at.Group}, snapshot.Subvolume) + "@" + snapshot.Name
+			r.Used = new(uint64(0))
+			return nil
+		})
+	}
+	return group.Wait()
 }
 
 // addSubvolumeUse also drops the subvolumes that are deleted and remain only for their snapshots.

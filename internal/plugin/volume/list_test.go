@@ -11,7 +11,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
@@ -82,4 +84,58 @@ func TestList(t *testing.T) {
 	}
 	down = errors.New("no quorum")
 	expect(Query{OnlyDeleted: true}, strings.Replace(old, "0 B", "?", 1), "note: use and orphans may be missing: no quorum")
+}
+
+func TestListNamesBackingSnapshot(t *testing.T) {
+	ctx := t.Context()
+	c := cephtest.Healthy(t, 3, 1)
+	for _, name := range []string{"meta", "data"} {
+		must(t, pool.Create(pool.Spec{Name: name, Type: "replicated", PGNum: 1}).Do(ctx, c))
+	}
+	must(t, fs.Create("myfs", "meta", "data").Do(ctx, c))
+	c.BootMDS("myfs-a", "myfs")
+	for _, namespace := range []string{"csi", "own"} {
+		snapshot := map[string][]byte{"csi.imagename": []byte("snap-in-" + namespace), "csi.source": []byte("source")}
+		must(t, c.SetOmap(ctx, ceph.Object{Pool: "meta", Namespace: namespace, Name: "csi.snap." + uuid + "2"}, snapshot))
+		volume := map[string][]byte{"csi.volume.backingsnapshotid": []byte("0001-0009-rook-ceph-0000000000000001-" + uuid + "2")}
+		must(t, c.SetOmap(ctx, ceph.Object{Pool: "meta", Namespace: namespace, Name: "csi.volume." + uuid + "1"}, volume))
+	}
+	readOnly := func(name, clusterID, subvolume string) *corev1.PersistentVolume {
+		return kept(name, bound, func(pv *corev1.PersistentVolume) {
+			pv.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany}
+			pv.Spec.CSI.Driver = "x.cephfs.csi.ceph.com"
+			pv.Spec.CSI.VolumeAttributes = map[string]string{"clusterID": clusterID, "fsName": "myfs", "subvolumeName": subvolume}
+		})
+	}
+	profile := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "tenant"}}
+	profile.Spec.CephConnectionRef.Name = "rook-ceph"
+	profile.Spec.CephFs = &csiv1.CephFsConfigSpec{SubVolumeGroup: "tenant", RadosNamespace: new("own")}
+	operator := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "o", Labels: map[string]string{"app": plugin.OperatorName}}}
+	operator.Status.Phase = corev1.PodRunning
+	cluster := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "c"}}
+	p, _ := newPlugin(t, cluster, operator, profile, readOnly("backed", "rook-ceph", "csi-vol-"+uuid+"1"),
+		readOnly("tenant", "tenant", "csi-vol-"+uuid+"1"), readOnly("lost", "rook-ceph", "csi-vol-"+uuid+"3"))
+	p.Exec = func(ctx context.Context, _ *corev1.Pod, _ string, _ []string, s plugin.Streams) error {
+		remote.Server{Ceph: func(context.Context, string) (ceph.Commander, error) { return c, nil }}.Serve(ctx, s.In, s.Out)
+		return nil
+	}
+
+	listing, err := List(ctx, p, Query{})
+	must(t, err)
+	type shown struct {
+		StoredAs string
+		Used     *uint64
+	}
+	got := map[string]shown{}
+	for _, r := range listing.Volumes {
+		got[r.Volume] = shown{r.StoredAs, r.Used}
+	}
+	want := map[string]shown{
+		"backed": {"myfs:csi/source@snap-in-csi", new(uint64(0))},
+		"tenant": {"myfs:tenant/source@snap-in-own", new(uint64(0))},
+		"lost":   {"myfs:csi/csi-vol-" + uuid + "3", nil},
+	}
+	if d := cmp.Diff(want, got); d != "" {
+		t.Errorf("volumes (-want +got):\n%s\nnotes: %q", d, listing.Notes)
+	}
 }
