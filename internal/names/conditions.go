@@ -323,6 +323,11 @@ const (
 	// +on=ClientProfileMapping +polarity=healthy
 	ConditionConsistent = "Consistent"
 
+	// ConditionDriverSupported is False if an RBD driver of the namespace is too old to use the destination, and
+	// Unknown if there is none or its image tags do not tell.
+	// +on=ClientProfileReplication +polarity=info +see=guides/csi-replication.md#driver-versions
+	ConditionDriverSupported = "DriverSupported"
+
 	// ConditionWarning is True if the spec is valid but probably does not do what the user expects.
 	// +on=Driver, ClientProfileReplication +polarity=problem
 	ConditionWarning = "Warning"

@@ -70,6 +70,29 @@ func (w *csiWorld) runPods(d *csiv1.Driver) {
 	}
 }
 
+// The condition follows the driver's image, without a change of the replication or the Driver.
+func TestReplicationReportsAnOldDriver(t *testing.T) {
+	w := newCSIWorld(t)
+	w.start("p")
+	r := w.replication("r", "p", "remote")
+	w.create(r)
+	w.condition(r, names.ConditionDriverSupported, metav1.ConditionUnknown, "NoDriver")
+
+	images := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "images"}, Data: map[string]string{layout.ImagePlugin: "cephcsi:v3.17.0"}}
+	d := w.driver("rbd")
+	d.Spec.ImageSet = &corev1.LocalObjectReference{Name: images.Name}
+	w.accounts("rbd")
+	w.create(images, d)
+	w.condition(r, names.ConditionDriverSupported, metav1.ConditionFalse, "DriverTooOld")
+	w.waitForPhases("r", accepted)
+
+	change(w, images, func(cm *corev1.ConfigMap) { cm.Data[layout.ImagePlugin] = "cephcsi:v3.18.0" })
+	w.condition(r, names.ConditionDriverSupported, metav1.ConditionTrue, "DriverRecent")
+
+	w.delete(d)
+	w.condition(r, names.ConditionDriverSupported, metav1.ConditionUnknown, "NoDriver")
+}
+
 func TestDriverLifecycle(t *testing.T) {
 	w := newCSIWorld(t)
 	d := w.driver("rbd")

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -68,6 +69,8 @@ type State struct {
 	// pools, nil if it is unreachable.
 	Ours  bool
 	Pools sets.Set[string]
+	// Drivers are the controller Deployments of the namespace's RBD drivers, sorted by name.
+	Drivers []*appsv1.Deployment
 	// Now is the time of the reconcile.
 	Now time.Time
 }
@@ -88,6 +91,8 @@ func Parts(env kit.Env, files *store.Store, pools PoolLister) (kit.Controller[*c
 			// both the old and the new one are mapped.
 			{Object: &csiv1.ClientProfileReplication{}, Map: peers, When: kube.SpecChanged()},
 			{Object: &csiv1.ClientProfile{}, Map: ofProfile, When: kube.SpecChanged()},
+			{Object: &csiv1.Driver{}, Map: kube.ToAll(&csiv1.ClientProfileReplicationList{}), When: kube.SpecChanged()},
+			{Object: &appsv1.Deployment{}, Map: ofRBDController, When: kube.SpecChanged()},
 		},
 		Sources: []source.Source{files.RecordSource(func(ctx context.Context, namespace string, ids []string, all bool) []types.NamespacedName {
 			if all {
@@ -158,6 +163,10 @@ func (c *Controller) Observe(ctx context.Context, r *csiv1.ClientProfileReplicat
 	if err == nil && found {
 		s.Published = record.ReplicationDestination
 	}
+	s.Drivers, err = rbdControllers(ctx, c.client, r.Namespace)
+	if err != nil {
+		return s, err
+	}
 	return s, c.observePools(ctx, r, &s)
 }
 
@@ -185,7 +194,7 @@ func (*Controller) Plan(r *csiv1.ClientProfileReplication, s State) kit.Plan {
 	status := r.DeepCopy()
 	status.Status.Message = v.Message
 	status.Status.Published = nil
-	p := kit.Plan{Status: status, Phase: v.Phase, Conditions: []kit.Condition{warning(r, s)}}
+	p := kit.Plan{Status: status, Phase: v.Phase, Conditions: []kit.Condition{warning(r, s), driverSupport(s.Drivers)}}
 	if s.Ours {
 		p.Next = resyncInterval
 	}
