@@ -778,6 +778,13 @@ func (c *storeClient) Delete(_ context.Context, obj client.Object, opts ...clien
 		}
 	}
 	c.s.remove(id, u, ptr.Deref(do.PropagationPolicy, ""))
+	// A pod that a finalizer holds shows that it was deleted by force.
+	held := c.s.objects.get(id)
+	if held != nil && held.GetKind() == "Pod" && ptr.Deref(do.GracePeriodSeconds, 1) == 0 && held.GetDeletionGracePeriodSeconds() == nil {
+		held = held.DeepCopy()
+		held.SetDeletionGracePeriodSeconds(new(int64(0)))
+		c.s.store(id, held)
+	}
 	c.s.collect()
 	return nil
 }

@@ -37,26 +37,6 @@ func (w *World) Evict(ctx context.Context, node string) (evicted []string, err e
 	return evicted, nil
 }
 
-// EvictFromDeadNodes removes the pods of mgrs, MDSs and object gateways from dead nodes, so that they start elsewhere, as
-// they do once their toleration of an unreachable node has expired. Kubernetes would keep the old pods as terminating.
-func (w *World) EvictFromDeadNodes(ctx context.Context) error {
-	var pods corev1.PodList
-	if err := w.c.List(ctx, &pods, client.InNamespace(w.ns), client.UnsafeDisableDeepCopy); err != nil {
-		return err
-	}
-	for i := range pods.Items {
-		p := &pods.Items[i]
-		stateless := slices.Contains([]string{"mgr", "mds", "rgw"}, p.Labels["ceph_daemon_type"])
-		if !stateless || p.Spec.NodeName == "" || w.alive(p) {
-			continue
-		}
-		if err := w.end(ctx, p); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // evictable follows the eviction API and the disruption controller, for budgets that are given as numbers.
 func evictable(p *corev1.Pod, budgets []policyv1.PodDisruptionBudget, deployments []appsv1.Deployment, pods []corev1.Pod) bool {
 	budgets = slices.DeleteFunc(slices.Clone(budgets), func(b policyv1.PodDisruptionBudget) bool { return !covers(&b, p.Labels) })

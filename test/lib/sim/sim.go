@@ -85,6 +85,8 @@ type World struct {
 	needsStep atomic.Bool
 	// pvs are the block volumes by the name of their PVC.
 	pvs map[string]*Disk
+	// unattached are the pods that wait for a volume, by name.
+	unattached map[string]bool
 	// hold keeps prepare Jobs of a node from ending.
 	hold map[string]bool
 	// dirty holds the injected cleanup error per node, and cleaned the completed requests.
@@ -408,6 +410,7 @@ func (w *World) step(ctx context.Context) error {
 			return err
 		}
 	}
+	w.awaitAttach(podList.Items)
 	for i := range deps.Items {
 		if err := w.deployment(ctx, &deps.Items[i], podList.Items); err != nil {
 			return err
@@ -438,10 +441,13 @@ func (w *World) collect(ctx context.Context, deps []appsv1.Deployment, jobs []ba
 		for _, r := range p.OwnerReferences {
 			orphan = orphan || (r.Kind == "Deployment" || r.Kind == "Job") && !alive[string(r.UID)]
 		}
-		if !orphan && p.DeletionTimestamp == nil {
+		if w.onDeadNode(p) {
+			if err := w.collectFromDeadNode(ctx, p, orphan); client.IgnoreNotFound(err) != nil {
+				return err
+			}
 			continue
 		}
-		if n := w.node(p.Spec.NodeName); n != nil && !n.Alive {
+		if !orphan && p.DeletionTimestamp == nil {
 			continue
 		}
 		if err := w.end(ctx, p); client.IgnoreNotFound(err) != nil {
@@ -468,8 +474,8 @@ func (w *World) node(name string) *Node {
 	return w.nodes[name]
 }
 
-// deployment keeps a Deployment's one pod and its status. Recreate: an old pod
-// goes before a new one comes.
+// deployment keeps a Deployment's one pod and its status. An old pod goes before a new one comes.
+// One that is terminating on a dead node holds up only a new template, and only with the strategy Recreate.
 func (w *World) deployment(ctx context.Context, d *appsv1.Deployment, pods []corev1.Pod) error {
 	want := int32(1)
 	if d.Spec.Replicas != nil {
@@ -480,11 +486,15 @@ func (w *World) deployment(ctx context.Context, d *appsv1.Deployment, pods []cor
 	}
 	hash := w.templates[d.UID].hash
 	var mine []*corev1.Pod
+	var heldUp bool
 	for i := range pods {
-		for _, r := range pods[i].OwnerReferences {
-			if r.UID == d.UID {
-				mine = append(mine, &pods[i])
-			}
+		p := &pods[i]
+		switch {
+		case !slices.ContainsFunc(p.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == d.UID }):
+		case p.DeletionTimestamp == nil || !w.onDeadNode(p):
+			mine = append(mine, p)
+		case p.Annotations["sim/template"] != hash && d.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType:
+			heldUp = true
 		}
 	}
 	ready := int32(0)
@@ -504,6 +514,9 @@ func (w *World) deployment(ctx context.Context, d *appsv1.Deployment, pods []cor
 		}
 		current = true
 		if p.Spec.NodeName == "" {
+			continue
+		}
+		if w.unattached[p.Name] {
 			continue
 		}
 		if _, err := w.bind(ctx, p); err != nil {
@@ -530,7 +543,7 @@ func (w *World) deployment(ctx context.Context, d *appsv1.Deployment, pods []cor
 			ready++
 		}
 	}
-	if want > 0 && len(mine) == 0 {
+	if want > 0 && len(mine) == 0 && !heldUp {
 		return w.c.Create(ctx, w.podFor(d, hash))
 	}
 	st := appsv1.DeploymentStatus{ObservedGeneration: d.Generation, Replicas: int32(len(mine)), ReadyReplicas: ready, AvailableReplicas: ready}
@@ -604,7 +617,7 @@ func (w *World) CanRun(p *corev1.Pod) bool {
 	n := w.nodes[p.Spec.NodeName]
 	uuid := uuidOf(p)
 	broken := w.broken[daemonOf(p)] || w.broken[uuid] || w.broken[p.Spec.Containers[0].Image] || p.Annotations[BrokenAnnotation] != ""
-	broken = broken || lacksImage(p) || w.broken["address "+arg(p, "--public-addr=")]
+	broken = broken || w.unattached[p.Name] || lacksImage(p) || w.broken["address "+arg(p, "--public-addr=")]
 	return n != nil && n.Alive && p.DeletionTimestamp == nil && !broken && n.hasVolumes(uuid)
 }
 

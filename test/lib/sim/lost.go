@@ -1,0 +1,103 @@
+package sim
+
+import (
+	"context"
+	"slices"
+
+	"github.com/go-logr/logr"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+// EvictFromDeadNodes evicts the pods that tolerate an unreachable node for less than Kubernetes' default of five
+// minutes, as if that time had passed. They stay terminating: see collectFromDeadNode.
+func (w *World) EvictFromDeadNodes(ctx context.Context) error {
+	var pods corev1.PodList
+	if err := w.c.List(ctx, &pods, client.InNamespace(w.ns), client.UnsafeDisableDeepCopy); err != nil {
+		return err
+	}
+	unreachable := corev1.Taint{Key: corev1.TaintNodeUnreachable, Effect: corev1.TaintEffectNoExecute}
+	for i := range pods.Items {
+		p := &pods.Items[i]
+		t := tolerationOf(p, unreachable)
+		brief := t != nil && t.TolerationSeconds != nil && *t.TolerationSeconds < 300
+		if !brief || !w.onDeadNode(p) || p.DeletionTimestamp != nil {
+			continue
+		}
+		if err := w.c.Delete(ctx, p); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// collectFromDeadNode does what Kubernetes does without a kubelet. The taint out-of-service evicts the pod, and only
+// that taint or a forced deletion ends a terminating one.
+func (w *World) collectFromDeadNode(ctx context.Context, p *corev1.Pod, orphan bool) error {
+	var node corev1.Node
+	if err := w.c.Get(ctx, client.ObjectKey{Name: p.Spec.NodeName}, &node); err != nil {
+		return err
+	}
+	i := slices.IndexFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key == corev1.TaintNodeOutOfService })
+	tainted := i >= 0
+	if p.DeletionTimestamp != nil {
+		forced := ptr.Deref(p.DeletionGracePeriodSeconds, 1) == 0
+		if tainted || forced {
+			return w.end(ctx, p)
+		}
+		return nil
+	}
+	evicted := tainted && node.Spec.Taints[i].Effect == corev1.TaintEffectNoExecute && tolerationOf(p, node.Spec.Taints[i]) == nil
+	if orphan || evicted {
+		return w.c.Delete(ctx, p)
+	}
+	return nil
+}
+
+func (w *World) onDeadNode(p *corev1.Pod) bool {
+	n := w.node(p.Spec.NodeName)
+	return n != nil && !n.Alive
+}
+
+// tolerationOf returns the pod's first toleration of a taint, or nil.
+func tolerationOf(p *corev1.Pod, taint corev1.Taint) *corev1.Toleration {
+	for i := range p.Spec.Tolerations {
+		if t := &p.Spec.Tolerations[i]; t.ToleratesTaint(logr.Discard(), &taint, true) {
+			return t
+		}
+	}
+	return nil
+}
+
+// sharesPVC reports whether two pods mount the same PVC. All simulated volumes attach to one node at a time.
+func sharesPVC(a, b *corev1.Pod) bool {
+	for _, v := range a.Spec.Volumes {
+		same := func(o corev1.Volume) bool {
+			return o.PersistentVolumeClaim != nil && o.PersistentVolumeClaim.ClaimName == v.PersistentVolumeClaim.ClaimName
+		}
+		if v.PersistentVolumeClaim != nil && slices.ContainsFunc(b.Spec.Volumes, same) {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitAttach marks the new pods whose volume a terminating pod keeps on a dead node. They cannot run.
+func (w *World) awaitAttach(pods []corev1.Pod) {
+	unattached := map[string]bool{}
+	for i := range pods {
+		old := &pods[i]
+		if old.DeletionTimestamp == nil || !w.onDeadNode(old) {
+			continue
+		}
+		for j := range pods {
+			if pods[j].Spec.NodeName != old.Spec.NodeName && sharesPVC(old, &pods[j]) {
+				unattached[pods[j].Name] = true
+			}
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.unattached = unattached
+}
