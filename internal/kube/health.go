@@ -16,6 +16,16 @@ func NodeReady(n *corev1.Node) bool {
 	return false
 }
 
+// NodeUnreachable reports whether a node's kubelet has stopped reporting. Its pods may still run.
+func NodeUnreachable(n *corev1.Node) bool {
+	for _, c := range n.Status.Conditions {
+		if c.Type == corev1.NodeReady {
+			return c.Status == corev1.ConditionUnknown
+		}
+	}
+	return false
+}
+
 // Unschedulable returns the scheduler's reason for not scheduling a pod, or "" if the pod is
 // scheduled or not yet considered.
 func Unschedulable(p *corev1.Pod) string {

@@ -12,6 +12,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -59,6 +60,8 @@ type Set struct {
 	Registered []string
 	// Remove removes all daemons. Set it once nothing blocks the deletion of Owner.
 	Remove bool
+	// DeleteLostPods makes ObserveRollout set State.Lost. See ObserveLostPods for when that is safe.
+	DeleteLostPods bool
 
 	// User returns the daemon's own Ceph user. Its Secret has the name of the Deployment and "-keyring".
 	User func(id string) cephx.User
@@ -90,6 +93,8 @@ type State struct {
 	Pods        map[string][]corev1.Pod
 	// Rollout tells which daemons are outdated.
 	Rollout rollout.State
+	// Lost are the pods on lost nodes, which Plan deletes.
+	Lost LostPods
 
 	set     Set
 	cluster podspec.Cluster
@@ -155,8 +160,14 @@ func (s *State) Read(ctx context.Context, r access.Reader) error {
 	return nil
 }
 
-// ObserveRollout sets Rollout. Call it last, as rollout.Observe.
+// ObserveRollout sets Rollout and Lost. Call it last, as rollout.Observe.
 func (s *State) ObserveRollout(ctx context.Context, r access.Reader, cluster access.Cluster) (err error) {
+	if s.set.DeleteLostPods {
+		s.Lost, err = ObserveLostPods(ctx, r, s.AllPods(), ForceDeleteAfter)
+		if err != nil {
+			return err
+		}
+	}
 	group := rollout.Group{
 		Type: s.set.Type, Cluster: cluster.Object, NodeImage: cluster.Pods.NodeImage, Cache: r.Cache, Live: r.Live, Ceph: cluster.Ceph,
 		Up: s.set.Up, MayStop: s.set.MayStop, Note: s.Note,
@@ -212,6 +223,14 @@ func (s *State) ReadFrom(ctx context.Context, from client.Reader) error {
 	return nil
 }
 
+// AllPods returns the pods of all daemons, in the order of their IDs.
+func (s State) AllPods() (all []corev1.Pod) {
+	for _, id := range slices.Sorted(maps.Keys(s.Pods)) {
+		all = append(all, s.Pods[id]...)
+	}
+	return all
+}
+
 // Excess returns the daemons that are not in IDs and of which something may be left.
 func (s State) Excess() []string {
 	return sets.List(sets.KeySet(s.Deployments).Union(s.secrets).Insert(s.set.IDs...).Insert(s.set.Registered...).Delete(s.IDs...))
@@ -245,7 +264,7 @@ func (s State) own(id string, obj kit.Object) kit.Object {
 func (s State) Plan() kit.Plan {
 	p := s.PlanUpdate()
 	p.Await(s.notReady())
-	return kit.Join(p, s.PlanRemoval(s.Excess()))
+	return kit.Join(s.Lost.PlanInBackground(), p, s.PlanRemoval(s.Excess()))
 }
 
 // PlanKeys plans the Ceph users and Secrets of the desired daemons.

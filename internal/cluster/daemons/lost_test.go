@@ -2,18 +2,22 @@ package daemons
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube/cached"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
+	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
 // observer is a controller that executes the plan for the pods that it returns.
@@ -83,5 +87,32 @@ func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestPodWithAnExclusiveVolumeStays(t *testing.T) {
+	for mode, stays := range map[corev1.PersistentVolumeAccessMode]bool{
+		corev1.ReadWriteOnce: true, corev1.ReadWriteOncePod: true, corev1.ReadWriteMany: false, corev1.ReadOnlyMany: false,
+	} {
+		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+		node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
+		pvc := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "data"}}
+		pvc.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{mode}
+		pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p"}}
+		pod.Spec.NodeName = node.Name
+		pod.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: pvc.Name}}}}
+		store, err := kittest.NewStore(scheme.Scheme, node, pvc, pod.DeepCopy())
+		check(t, err)
+		cached.Strip(&pod)
+		pod.DeletionTimestamp = &metav1.Time{Time: kittest.Epoch()}
+
+		ctx := kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch().Add(time.Hour)})
+		lost, err := ObserveLostPods(ctx, access.Reader{Cache: store.Client(), Live: store.Client()}, []corev1.Pod{pod}, 0)
+		check(t, err)
+		p := lost.PlanInBackground()
+		namesStep := p.Wait != nil && strings.Contains(p.Wait.Hint, "kubectl taint node n1 ")
+		if deleted := len(p.Do) > 0; deleted == stays || namesStep != stays {
+			t.Errorf("%s: deleted: %t, wait: %+v; want it to stay with a hint: %t", mode, deleted, p.Wait, stays)
+		}
 	}
 }

@@ -65,6 +65,7 @@ func (s *state) set(f *cephv1.CephFilesystem, cluster access.Cluster) daemons.Se
 		Deployment: func(id, keyVersion string) *appsv1.Deployment {
 			return MDSDeployment(cluster.Pods, f, id, keyVersion)
 		},
+		DeleteLostPods: true, // the mons blocklist an MDS before another takes its rank
 		// A pod may linger on a lost node.
 		Running: func(id string) bool { return s.mds[id].Up() },
 		Unregister: func(id string) []kit.Action {
@@ -148,7 +149,7 @@ func (s *state) planDaemons(f *cephv1.CephFilesystem, cluster access.Cluster) ki
 	} else if s.hasBudget {
 		p.Delete = append(p.Delete, pdb)
 	}
-	return kit.Join(p, s.planUpdate(f, cluster), s.planHung())
+	return kit.Join(p, s.planUpdate(f, cluster), s.planHung(), s.Lost.PlanInBackground())
 }
 
 // surplus returns the next daemon to remove, or "". It never holds a rank.

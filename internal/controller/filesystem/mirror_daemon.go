@@ -45,7 +45,7 @@ func (c *mirrorDaemon) Observe(ctx context.Context, m *cephv1.CephFilesystemMirr
 		return s, err
 	}
 	s.daemon, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
-		Type: names.CephFSMirror, Owner: m, IDs: []string{mirrorID}, Remove: deleting(m),
+		Type: names.CephFSMirror, Owner: m, IDs: []string{mirrorID}, Remove: deleting(m), DeleteLostPods: true,
 		User:       mirrorUser,
 		Deployment: func(id, keyVersion string) *appsv1.Deployment { return mirrorDeployment(m, cluster, id, keyVersion) },
 	})

@@ -160,7 +160,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 
 // roles labels each mgr pod as active or standby.
 func roles(observed Observed, p *kit.Plan) {
-	for _, pod := range allPods(observed) {
+	for _, pod := range observed.Mgrs.AllPods() {
 		if pod.DeletionTimestamp != nil {
 			continue
 		}

@@ -27,10 +27,6 @@ import (
 
 const namePrefix = "mgr."
 
-// forceDeleteAfter is how long past its grace period a pod on a lost node is deleted by force. This is
-// safe: mgrs keep no local state, and Ceph uses the newer of two mgrs with the same name.
-const forceDeleteAfter = time.Minute
-
 // restartOrder lists the standbys first, so that the active mgr fails over once, to an updated one.
 func restartOrder(count int, active string) []string {
 	ids := daemons.Letters(count)
@@ -61,7 +57,8 @@ func (c *Controller) observeMgrs(ctx context.Context, cl *cephv1.CephCluster, cl
 	if err := observed.Mgrs.Read(ctx, c.Reader); err != nil {
 		return err
 	}
-	observed.Lost, err = daemons.ObserveLostPods(ctx, c.Reader, allPods(*observed), forceDeleteAfter)
+	// Mgrs keep no local state, and Ceph uses the newer of two with the same name.
+	observed.Lost, err = daemons.ObserveLostPods(ctx, c.Reader, observed.Mgrs.AllPods(), daemons.ForceDeleteAfter)
 	return err
 }
 
@@ -87,15 +84,7 @@ func mustHandOver(observed Observed) bool {
 	runs := func(p corev1.Pod) bool { return p.DeletionTimestamp == nil && p.Status.Phase == corev1.PodRunning }
 	active := observed.Mgrs.Pods[observed.Stat.Active]
 	stopped := len(active) > 0 && !slices.ContainsFunc(active, runs) // a mgr without pods may not be the operator's
-	return stopped && observed.Stat.NumStandby > 0 && slices.ContainsFunc(allPods(observed), runs)
-}
-
-// allPods returns the pods of all mgrs, in the order of their IDs.
-func allPods(observed Observed) (all []corev1.Pod) {
-	for _, id := range slices.Sorted(maps.Keys(observed.Mgrs.Pods)) {
-		all = append(all, observed.Mgrs.Pods[id]...)
-	}
-	return all
+	return stopped && observed.Stat.NumStandby > 0 && slices.ContainsFunc(observed.Mgrs.AllPods(), runs)
 }
 
 // standbyAfter is the longest a standby waits for a new cluster to become ready: enough for a

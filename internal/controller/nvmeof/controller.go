@@ -193,7 +193,7 @@ func (c controller) observeDaemons(ctx context.Context, s *state, cluster access
 		return err
 	}
 	s.daemons, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
-		Type: names.NVMeOF, Owner: s.gw, Labels: s.labels(), IDs: ids, Remove: s.remove,
+		Type: names.NVMeOF, Owner: s.gw, Labels: s.labels(), IDs: ids, Remove: s.remove, DeleteLostPods: true,
 		User: s.user, Deployment: s.deployment, Objects: s.objects, Register: s.register, Unregister: s.deregister,
 		Up: func(ctx context.Context) (map[string]bool, error) { return c.up(ctx, s, ids) },
 		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {
@@ -260,7 +260,7 @@ func (controller) Plan(gw *cephv1.CephNVMeOFGateway, _ access.Cluster, s *state)
 		return child.Record(status, "registering the gateways")
 	}
 	p := s.planGateways()
-	p.Status, p.Next = status, resync
+	p = kit.Join(p, kit.Plan{Status: status, Next: resync})
 	status.Status.Gateways, status.Status.Cephx.Daemon = nil, s.daemons.KeyStatus(gw.Status.Cephx.Daemon)
 	var down []string
 	for _, id := range slices.Concat(s.ids, s.held) {

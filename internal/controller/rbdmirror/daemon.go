@@ -41,7 +41,7 @@ func (c daemonController) Observe(ctx context.Context, obj *cephv1.CephRBDMirror
 		return s, err
 	}
 	s.State, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
-		Type: names.RBDMirror, Owner: obj, IDs: daemons.Letters(1), Remove: obj.DeletionTimestamp != nil,
+		Type: names.RBDMirror, Owner: obj, IDs: daemons.Letters(1), Remove: obj.DeletionTimestamp != nil, DeleteLostPods: true,
 		User: daemonUser, Deployment: func(id, keyVersion string) *appsv1.Deployment { return deployment(obj, cluster, id, keyVersion) },
 	})
 	return s, err

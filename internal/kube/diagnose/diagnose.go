@@ -147,6 +147,11 @@ func Inspect(p *corev1.Pod) Diagnosis {
 	return Diagnosis{}
 }
 
+// ReleaseVolumes returns the step that makes Kubernetes detach the volumes of an unreachable node.
+func ReleaseVolumes(node string) string {
+	return "make sure that the machine is off, then run kubectl taint node " + node + " " + corev1.TaintNodeOutOfService + "=nodeshutdown:NoExecute"
+}
+
 // LostSandbox reports whether a pod with restartPolicy Never lost its sandbox between two containers. The kubelet
 // creates no other, and since no container has failed, it leaves the pod pending.
 func LostSandbox(p *corev1.Pod) bool {

@@ -26,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/cluster/daemons"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/cluster/options"
 	"github.com/castellan-storage/castellan/internal/cluster/record"
@@ -92,6 +93,7 @@ type state struct {
 	service    *corev1.Service
 	budget     *policyv1.PodDisruptionBudget
 	pods       []corev1.Pod
+	lost       daemons.LostPods
 	// probe is why the gateways do not answer, or nil.
 	probe *kit.Wait
 	// keysRejected means that they answer, but do not accept the connection's keys.
@@ -205,6 +207,10 @@ func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
 		return err
 	}
 	s.pods = pods.Items
+	s.lost, err = daemons.ObserveLostPods(ctx, c.reader, s.pods, daemons.ForceDeleteAfter)
+	if err != nil {
+		return err
+	}
 	s.secrets = slices.SortedFunc(slices.Values(secrets.Items), func(a, b corev1.Secret) int { return cmp.Compare(a.Name, b.Name) })
 	var connection corev1.Secret
 	if _, err := kube.Get(ctx, from, s.key(objectstore.SecretName(s.Store.Name)), &connection); err != nil {
@@ -320,7 +326,7 @@ func (s state) plan(cluster access.Cluster) kit.Plan {
 		r.Realm, r.DomainRoot = s.realmVersion(), rgw.Location(s.realm.Zone.Text("domain_root"))
 	}
 	// Options precede pools: if Ceph rejects one, no pool is created.
-	p := kit.Join(first, s.planOptions(r), s.planKey(), storage, realm, users, s.planGateways(cluster), s.planMasterAdmin())
+	p := kit.Join(first, s.planOptions(r), s.planKey(), storage, realm, users, s.planGateways(cluster), s.planMasterAdmin(), s.lost.PlanInBackground())
 	if s.rollout == nil && p.Wait == nil && s.deployment == nil {
 		p.Await(&kit.Wait{Reason: ReasonProvisioning, Message: "creating the pools, the realm and the gateways' key", For: time.Second})
 	}

@@ -222,6 +222,7 @@ func (*controller) Teardown(store *cephv1.CephObjectStore, _ access.Cluster, s s
 	}
 	if !s.stopped() {
 		p := kit.Plan{Wait: &kit.Wait{Reason: ReasonStopping, Message: "waiting for the pods of Deployment " + spec.DeploymentName(store) + " to stop"}}
+		p.Wait.Hint = s.lost.Hint()
 		if s.deployment != nil {
 			p.Delete = []kit.Object{s.deployment}
 		}
