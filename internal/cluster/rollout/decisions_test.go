@@ -132,6 +132,8 @@ func TestObserveDecisions(t *testing.T) {
 		AskCeph, Forecast bool
 		Pod               *corev1.Pod
 		Node              *corev1.Node
+		// Successor is a second pod.
+		Successor *corev1.Pod
 		// Other is a Deployment of another group.
 		Other        *appsv1.Deployment
 		Mons, Health string
@@ -149,7 +151,7 @@ func TestObserveDecisions(t *testing.T) {
 			},
 		},
 		Decide: func(f *facts) string {
-			objects, up := []client.Object{f.Pod, f.Node, f.Other}, map[string]bool{}
+			objects, up := []client.Object{f.Pod, f.Successor, f.Node, f.Other}, map[string]bool{}
 			for _, d := range f.Daemons {
 				objects, up[d.Name] = append(objects, d.Live), !slices.Contains(f.Down, d.Name)
 			}

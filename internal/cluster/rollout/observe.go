@@ -231,8 +231,8 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 			m.away, m.problem = true, "node "+host+" is cordoned or not ready"
 		}
 		portable := host == "" && s.kind == names.OSD
-		if portable && len(podsOf[m]) == 1 && podsOf[m][0].Spec.NodeName != "" {
-			host = podsOf[m][0].Spec.NodeName
+		if holder := volumeNode(podsOf[m]); portable && holder != "" {
+			host = holder
 			node, err := kube.Lookup[corev1.Node](ctx, cache, client.ObjectKey{Name: host})
 			if err != nil {
 				return err
@@ -250,6 +250,19 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 		}
 	}
 	return nil
+}
+
+// volumeNode returns the node that has the volume of a portable OSD, or "". An evicted pod keeps it until it is gone.
+func volumeNode(pods []corev1.Pod) string {
+	if len(pods) == 1 {
+		return pods[0].Spec.NodeName
+	}
+	for i := range pods {
+		if pods[i].DeletionTimestamp != nil {
+			return pods[i].Spec.NodeName
+		}
+	}
+	return ""
 }
 
 // observeCompletion prepares the removal of the restart records once no daemon is outdated. A
