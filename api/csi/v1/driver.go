@@ -213,18 +213,18 @@ type LivenessSpec struct {
 // LeaderElectionSpec is the timing of leader election between controller pods. A value that is 0
 // or absent is the operator's default.
 type LeaderElectionSpec struct {
-	// How long the leader's lease is valid without renewal, in seconds. Default 137.
+	// How long the leader's lease is valid without renewal, in seconds. Default 137 if another field is set, else 40.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	LeaseDuration int `json:"leaseDuration,omitempty"`
 
 	// How long a leader tries to renew before it gives up, in seconds; less than
-	// leaseDuration. Default 107.
+	// leaseDuration. Default 107 if another field is set, else 30.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	RenewDeadline int `json:"renewDeadline,omitempty"`
 
-	// The interval between retries, in seconds. Default 26.
+	// The interval between retries, in seconds. Default 26 if another field is set, else 5.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	RetryPeriod int `json:"retryPeriod,omitempty"`

@@ -32,3 +32,40 @@ func TestDriverPodIsDiagnosed(t *testing.T) {
 		}
 	}
 }
+
+// With the strategy Recreate, the pod would keep an update from starting any controller.
+func TestControllerPodOfALostNodeIsDeleted(t *testing.T) {
+	for ready, wantForced := range map[corev1.ConditionStatus]bool{corev1.ConditionUnknown: true, corev1.ConditionTrue: false} {
+		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
+		node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: ready}}
+		d := rotatingDriver()
+		d.Status.ControllerPlugin = &csiv1.PodCount{Desired: 1}
+		pod := &corev1.Pod{ObjectMeta: named("evicted"), Spec: corev1.PodSpec{NodeName: node.Name}}
+		pod.Labels = map[string]string{"app": d.Name + "-ctrlplugin"}
+		pod.Finalizers = []string{"example.com/kubelet"}
+		api, err := kittest.NewStore(clientgoscheme.Scheme, pod, node)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := api.Client().Delete(t.Context(), pod); err != nil {
+			t.Fatal(err)
+		}
+		s := driverState{deployment: &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{MatchLabels: pod.Labels}}}}
+		c := &driverController{live: api.Client()}
+		ctx := kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch().AddDate(10, 0, 0)})
+		if err := c.observePods(ctx, d, &s); err != nil {
+			t.Fatal(err)
+		}
+		for _, action := range c.Plan(d, s).Do {
+			if err := kittest.Execute(ctx, api.Client(), action, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := api.Client().Get(ctx, kit.Key{Namespace: pod.Namespace, Name: pod.Name}, pod); err != nil {
+			t.Fatal(err)
+		}
+		if forced := pod.DeletionGracePeriodSeconds != nil; forced != wantForced {
+			t.Errorf("on a node with Ready=%s: deleted by force: %t, want %t", ready, forced, wantForced)
+		}
+	}
+}

@@ -23,6 +23,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/daemons"
 	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 	"github.com/castellan-storage/castellan/internal/csi/layout"
@@ -75,6 +77,8 @@ type driverState struct {
 	addons     *appsv1.DaemonSet
 	// diagnosis explains the first pod that does not run.
 	diagnosis string
+	// lost are the controller's pods on lost nodes. They are looked for only while it is stuck.
+	lost daemons.LostPods
 	// oldPod names a pod of a deleted node plugin DaemonSet that may still run.
 	oldPod string
 	// policies are the NetworkPolicies of the workloads.
@@ -193,8 +197,9 @@ func (c *driverController) observePods(ctx context.Context, d *csiv1.Driver, s *
 		return now != nil && was != nil && *now == *was && !now.Complete()
 	}
 	var selector *metav1.LabelSelector
+	controllerStuck := stuck(countDeployment(s.deployment), d.Status.ControllerPlugin)
 	switch {
-	case stuck(countDeployment(s.deployment), d.Status.ControllerPlugin):
+	case controllerStuck:
 		selector, s.diagnosis = s.deployment.Spec.Selector, diagnose.Deployment(s.deployment, nil)
 	case stuck(countDaemonSet(s.daemonSet), d.Status.NodePlugin):
 		selector = s.daemonSet.Spec.Selector
@@ -210,7 +215,11 @@ func (c *driverController) observePods(ctx context.Context, d *csiv1.Driver, s *
 	for i := 0; i < len(list.Items) && s.diagnosis == ""; i++ {
 		s.diagnosis = diagnose.Pod(&list.Items[i])
 	}
-	return nil
+	if controllerStuck {
+		// Its sidecars act only while they hold their leases. The cache has only the metadata of nodes.
+		s.lost, err = daemons.ObserveLostPods(ctx, access.Reader{Cache: c.live, Live: c.live}, list.Items, 0)
+	}
+	return err
 }
 
 // observeOldPods looks for the pods of a deleted DaemonSet. A registrar that stops removes its socket, even if
@@ -388,7 +397,7 @@ func (*driverController) Plan(d *csiv1.Driver, s driverState) kit.Plan {
 	}
 	p.Conditions = []kit.Condition{warning(objects.Warnings)}
 	s.report(&p, status)
-	return p
+	return kit.Join(p, s.lost.Plan())
 }
 
 // build returns the objects; errors name the invalid field.

@@ -59,7 +59,7 @@ func (d driver) deployment() *appsv1.Deployment {
 		HostNetwork:        *c.HostNetwork,
 		DNSPolicy:          corev1.DNSClusterFirst,
 		Affinity:           d.controllerAffinity(),
-		Tolerations:        c.Tolerations,
+		Tolerations:        withUnreachable(c.Tolerations),
 		InitContainers:     d.copyBin(c.ImagePullPolicy),
 		Containers:         d.controllerContainers(mounts),
 		Volumes:            volumes,
@@ -76,6 +76,22 @@ func (d driver) deployment() *appsv1.Deployment {
 			Template: corev1.PodTemplateSpec{ObjectMeta: podMeta(name, c.PodCommonSpec, more), Spec: pod},
 		},
 	}
+}
+
+// withUnreachable adds the toleration that evicts a controller pod from an unreachable node after five seconds
+// instead of five minutes, unless the user's tolerations cover that taint.
+func withUnreachable(user []corev1.Toleration) []corev1.Toleration {
+	covers := func(t corev1.Toleration) bool {
+		key := t.Key == corev1.TaintNodeUnreachable || t.Key == ""
+		effect := t.Effect == corev1.TaintEffectNoExecute || t.Effect == ""
+		return key && effect
+	}
+	if slices.ContainsFunc(user, covers) {
+		return user
+	}
+	return append(slices.Clone(user), corev1.Toleration{
+		Key: corev1.TaintNodeUnreachable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: new(int64(5)),
+	})
 }
 
 // replicas returns the controller replica count: by default two for availability, or one on a
@@ -181,9 +197,11 @@ func (d driver) controllerPlugin(mounts []corev1.VolumeMount) corev1.Container {
 func (d driver) fencing() string { return when(*d.Spec.EnableFencing, "--enable-fencing=true") }
 
 func (d driver) election() []string {
-	e := d.Spec.LeaderElection
+	return append([]string{"--leader-election-namespace=" + d.Namespace}, electionFlags(*d.Spec.LeaderElection)...)
+}
+
+func electionFlags(e csiv1.LeaderElectionSpec) []string {
 	return []string{
-		"--leader-election-namespace=" + d.Namespace,
 		fmt.Sprintf("--leader-election-lease-duration=%ds", e.LeaseDuration),
 		fmt.Sprintf("--leader-election-renew-deadline=%ds", e.RenewDeadline),
 		fmt.Sprintf("--leader-election-retry-period=%ds", e.RetryPeriod),

@@ -6,18 +6,23 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 )
 
 // Difference returns why the pods of a former operator cannot be kept, or "" if they can. It compares
 // what users configure, and ignores what operators and their versions merely render differently.
+// That includes the defaults for leaving a lost node, which are not worth a restart.
 func Difference(want, live corev1.PodTemplateSpec) string {
 	w, l, same := want.Spec, live.Spec, equality.Semantic.DeepEqual
+	sameTolerations := same(w.Tolerations, l.Tolerations) || same(w.Tolerations, withUnreachable(l.Tolerations))
 	switch {
 	case w.ServiceAccountName != l.ServiceAccountName:
 		return "the ServiceAccount changes to " + w.ServiceAccountName
 	case w.PriorityClassName != l.PriorityClassName:
 		return "the priority class changes"
-	case !same(w.Tolerations, l.Tolerations), !same(orEmpty(orEmpty(w.Affinity).NodeAffinity), orEmpty(orEmpty(l.Affinity).NodeAffinity)):
+	case !sameTolerations, !same(orEmpty(orEmpty(w.Affinity).NodeAffinity), orEmpty(orEmpty(l.Affinity).NodeAffinity)):
 		return "the placement changes"
 	}
 	for _, c := range w.Containers {
@@ -30,7 +35,11 @@ func Difference(want, live corev1.PodTemplateSpec) string {
 		case !same(c.Resources, l.Containers[i].Resources):
 			return "the resources of container " + c.Name + " change"
 		}
-		if flag := changedFlag(explicitArgs(c), explicitArgs(l.Containers[i])); flag != "" {
+		observed := explicitArgs(l.Containers[i])
+		if hasElection(c.Args, defaultElection) && hasElection(observed, formerElection) {
+			observed = slices.Concat(observed, electionFlags(defaultElection))
+		}
+		if flag := changedFlag(explicitArgs(c), observed); flag != "" {
 			return "flag " + flag + " of container " + c.Name + " changes"
 		}
 	}
@@ -43,6 +52,10 @@ func explicitArgs(c corev1.Container) []string {
 		return append([]string{"--v=0"}, c.Args...)
 	}
 	return c.Args
+}
+
+func hasElection(args []string, e csiv1.LeaderElectionSpec) bool {
+	return sets.New(args...).HasAll(electionFlags(e)...)
 }
 
 // changedFlag returns the first flag that both lists have, with different values.

@@ -397,7 +397,9 @@ func TestRefused(t *testing.T) {
 		}, field: "metadata.name", text: "leaves 44 with liveness"},
 		{name: "no image", in: func(in *layout.Input) { delete(in.Images, "resizer") }, field: "spec.imageSet", text: `"resizer"`},
 		{name: "rotation without a limit", in: func(in *layout.Input) { in.Spec.Log.Rotation = &csiv1.LogRotationSpec{LogHostPath: "/x"} }, field: "spec.log.rotation", text: "never be rotated"},
-		{name: "election", in: func(in *layout.Input) { in.Spec.LeaderElection.RenewDeadline = 200 }, field: "spec.leaderElection", text: "137"},
+		{name: "election", in: func(in *layout.Input) {
+			in.Spec = layout.Merge(csiv1.DriverSpec{LeaderElection: &csiv1.LeaderElectionSpec{RenewDeadline: 200}}, nil)
+		}, field: "spec.leaderElection", text: "137"},
 		{name: "kubelet path", in: func(in *layout.Input) { in.Spec.NodePlugin.KubeletDirPath = "var/lib" }, field: "spec.nodePlugin.kubeletDirPath", text: "absolute"},
 		{name: "log path", in: func(in *layout.Input) {
 			in.Spec.Log.Rotation = &csiv1.LogRotationSpec{Periodicity: "daily", LogHostPath: "/var/../etc"}
@@ -468,6 +470,55 @@ func TestDifferenceOfOmittedVerbosity(t *testing.T) {
 		if got := layout.Difference(sidecar(""), sidecar(live)); (got == "") != kept {
 			t.Errorf("a sidecar with %s: the difference is %q, want it kept: %t", live, got, kept)
 		}
+	}
+}
+
+func TestControllerLeavesALostNode(t *testing.T) {
+	build := func(spec csiv1.DriverSpec) corev1.PodTemplateSpec {
+		in := input(csiv1.RBDDriver, option{})
+		in.Spec = layout.Merge(spec, nil)
+		o, err := layout.Build(in)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return o.Deployment.Spec.Template
+	}
+	tolerating := func(list ...corev1.Toleration) csiv1.DriverSpec {
+		return csiv1.DriverSpec{ControllerPlugin: &csiv1.ControllerPluginSpec{PodCommonSpec: csiv1.PodCommonSpec{Tolerations: list}}}
+	}
+	timed := func(e csiv1.LeaderElectionSpec) csiv1.DriverSpec { return csiv1.DriverSpec{LeaderElection: &e} }
+	brief := corev1.Toleration{Key: corev1.TaintNodeUnreachable, Operator: "Exists", Effect: "NoExecute", TolerationSeconds: new(int64(5))}
+	all := corev1.Toleration{Operator: "Exists"}
+	other := corev1.Toleration{Key: "storage"}
+	type list = []corev1.Toleration
+
+	former := build(timed(csiv1.LeaderElectionSpec{LeaseDuration: 137, RenewDeadline: 107, RetryPeriod: 26}))
+	former.Spec.Tolerations = nil
+	for name, c := range map[string]struct {
+		spec        csiv1.DriverSpec
+		tolerations list
+		lease       string
+		keepsFormer bool
+	}{
+		"defaults":          {csiv1.DriverSpec{}, list{brief}, "40s", true},
+		"empty timing":      {timed(csiv1.LeaderElectionSpec{}), list{brief}, "40s", true},
+		"partial timing":    {timed(csiv1.LeaderElectionSpec{RenewDeadline: 100}), list{brief}, "137s", false},
+		"another taint":     {tolerating(other), list{other, brief}, "40s", false},
+		"all are tolerated": {tolerating(all), list{all}, "40s", false},
+	} {
+		got := build(c.spec)
+		if d := cmp.Diff(c.tolerations, got.Spec.Tolerations); d != "" {
+			t.Errorf("%s: tolerations (-want +got):\n%s", name, d)
+		}
+		if !strings.Contains(got.String(), "--leader-election-lease-duration="+c.lease) {
+			t.Errorf("%s: want a lease of %s", name, c.lease)
+		}
+		if d := layout.Difference(got, former); (d == "") != c.keepsFormer {
+			t.Errorf("%s: the difference to ceph-csi-operator's pods is %q, want them kept: %t", name, d, c.keepsFormer)
+		}
+	}
+	if layout.Difference(build(csiv1.DriverSpec{}), build(timed(csiv1.LeaderElectionSpec{LeaseDuration: 200}))) == "" {
+		t.Error("pods with a timing that the user has removed are kept, want them replaced")
 	}
 }
 

@@ -10,13 +10,18 @@ import (
 
 // Built-in defaults for fields that neither the Driver nor the OperatorConfig sets.
 const (
-	defaultGRPCTimeout   = 150 // seconds
-	defaultLeaseDuration = 137 // seconds
-	defaultRenewDeadline = 107 // seconds
-	defaultRetryPeriod   = 26  // seconds
-	defaultMaxFiles      = 7
-	defaultLogHostPath   = "/var/lib/cephcsi"
-	defaultKubeletDir    = "/var/lib/kubelet"
+	defaultGRPCTimeout = 150 // seconds
+	defaultMaxFiles    = 7
+	defaultLogHostPath = "/var/lib/cephcsi"
+	defaultKubeletDir  = "/var/lib/kubelet"
+)
+
+// Timings of leader election, in seconds.
+var (
+	// defaultElection lets a standby attach volumes about a minute after the leader's node was lost.
+	defaultElection = csiv1.LeaderElectionSpec{LeaseDuration: 40, RenewDeadline: 30, RetryPeriod: 5}
+	// formerElection is ceph-csi-operator's default. It completes a user's partial timing, which was chosen to fit it.
+	formerElection = csiv1.LeaderElectionSpec{LeaseDuration: 137, RenewDeadline: 107, RetryPeriod: 26}
 )
 
 // Merge returns a driver's effective settings. Each field comes from the Driver, else the
@@ -67,10 +72,13 @@ func mergeLog(s, d *csiv1.LogSpec) *csiv1.LogSpec {
 
 func mergeElection(s, d *csiv1.LeaderElectionSpec) *csiv1.LeaderElectionSpec {
 	s, d = orEmpty(s), orEmpty(d)
+	if unset := (csiv1.LeaderElectionSpec{}); *s == unset && *d == unset {
+		return new(defaultElection)
+	}
 	return &csiv1.LeaderElectionSpec{
-		LeaseDuration: nonZero(s.LeaseDuration, d.LeaseDuration, defaultLeaseDuration),
-		RenewDeadline: nonZero(s.RenewDeadline, d.RenewDeadline, defaultRenewDeadline),
-		RetryPeriod:   nonZero(s.RetryPeriod, d.RetryPeriod, defaultRetryPeriod),
+		LeaseDuration: nonZero(s.LeaseDuration, d.LeaseDuration, formerElection.LeaseDuration),
+		RenewDeadline: nonZero(s.RenewDeadline, d.RenewDeadline, formerElection.RenewDeadline),
+		RetryPeriod:   nonZero(s.RetryPeriod, d.RetryPeriod, formerElection.RetryPeriod),
 	}
 }
 

@@ -272,9 +272,9 @@ spec:
           name: ceph-csi-config
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=0
         - --csi-address=unix:///csi/csi.sock
@@ -292,9 +292,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=0
         - --csi-address=unix:///csi/csi.sock
@@ -309,9 +309,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=0
         - --csi-address=unix:///csi/csi.sock
@@ -325,9 +325,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=0
         - --csi-address=unix:///csi/csi.sock
@@ -361,6 +361,11 @@ spec:
           name: socket-dir
       dnsPolicy: ClusterFirst
       serviceAccountName: ceph-csi-operator-nfs-ctrlplugin-sa
+      tolerations:
+      - effect: NoExecute
+        key: node.kubernetes.io/unreachable
+        operator: Exists
+        tolerationSeconds: 5
       volumes:
       - emptyDir:
           medium: Memory

@@ -495,9 +495,9 @@ spec:
           name: logs-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=4
         - --csi-address=unix:///csi/csi.sock
@@ -516,9 +516,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=4
         - --csi-address=unix:///csi/csi.sock
@@ -533,9 +533,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=4
         - --csi-address=unix:///csi/csi.sock
@@ -550,9 +550,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=4
         - --csi-address=unix:///csi/csi.sock
@@ -567,9 +567,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --v=4
         - --node-id=$(NODE_ID)
         - --pod=$(POD_NAME)
@@ -662,6 +662,11 @@ spec:
         - mountPath: /castellan
           name: castellan-bin
       serviceAccountName: ceph-csi-operator-nvmeof-ctrlplugin-sa
+      tolerations:
+      - effect: NoExecute
+        key: node.kubernetes.io/unreachable
+        operator: Exists
+        tolerationSeconds: 5
       volumes:
       - emptyDir:
           medium: Memory

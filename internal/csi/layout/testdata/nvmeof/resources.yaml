@@ -546,9 +546,9 @@ spec:
           name: logs-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=0
         - --csi-address=unix:///csi/csi.sock
@@ -571,9 +571,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=0
         - --csi-address=unix:///csi/csi.sock
@@ -592,9 +592,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=0
         - --csi-address=unix:///csi/csi.sock
@@ -613,9 +613,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=0
         - --csi-address=unix:///csi/csi.sock
@@ -634,9 +634,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --node-id=$(NODE_ID)
         - --pod=$(POD_NAME)
         - --pod-uid=$(POD_UID)
@@ -749,6 +749,11 @@ spec:
         - mountPath: /castellan
           name: castellan-bin
       serviceAccountName: ceph-csi-operator-nvmeof-ctrlplugin-sa
+      tolerations:
+      - effect: NoExecute
+        key: node.kubernetes.io/unreachable
+        operator: Exists
+        tolerationSeconds: 5
       volumes:
       - emptyDir:
           medium: Memory

@@ -391,9 +391,9 @@ spec:
           name: ceph-csi-config
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=0
         - --csi-address=unix:///csi/csi.sock
@@ -412,9 +412,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=0
         - --csi-address=unix:///csi/csi.sock
@@ -429,9 +429,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=0
         - --csi-address=unix:///csi/csi.sock
@@ -446,9 +446,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=0
         - --csi-address=unix:///csi/csi.sock
@@ -463,9 +463,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --node-id=$(NODE_ID)
         - --pod=$(POD_NAME)
         - --pod-uid=$(POD_UID)
@@ -505,6 +505,11 @@ spec:
           name: socket-dir
       dnsPolicy: ClusterFirst
       serviceAccountName: ceph-csi-operator-nvmeof-ctrlplugin-sa
+      tolerations:
+      - effect: NoExecute
+        key: node.kubernetes.io/unreachable
+        operator: Exists
+        tolerationSeconds: 5
       volumes:
       - emptyDir:
           medium: Memory

@@ -248,9 +248,9 @@ spec:
           readOnly: true
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=0
         - --csi-address=unix:///csi/csi.sock
@@ -269,9 +269,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=0
         - --csi-address=unix:///csi/csi.sock
@@ -286,9 +286,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=0
         - --csi-address=unix:///csi/csi.sock
@@ -303,9 +303,9 @@ spec:
           name: socket-dir
       - args:
         - --leader-election-namespace=rook-ceph
-        - --leader-election-lease-duration=137s
-        - --leader-election-renew-deadline=107s
-        - --leader-election-retry-period=26s
+        - --leader-election-lease-duration=40s
+        - --leader-election-renew-deadline=30s
+        - --leader-election-retry-period=5s
         - --leader-election=true
         - --v=0
         - --csi-address=unix:///csi/csi.sock
@@ -320,6 +320,11 @@ spec:
           name: socket-dir
       dnsPolicy: ClusterFirst
       serviceAccountName: ceph-csi-operator-rbd-ctrlplugin-sa
+      tolerations:
+      - effect: NoExecute
+        key: node.kubernetes.io/unreachable
+        operator: Exists
+        tolerationSeconds: 5
       volumes:
       - emptyDir:
           medium: Memory
