@@ -23,6 +23,7 @@ import (
 	mgrspec "github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
 	"github.com/castellan-storage/castellan/test/lib/operator"
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
@@ -36,6 +37,8 @@ type Rig struct {
 	Sim       *sim.World
 	// Settings may be changed while no reconcile runs.
 	Settings settings.Settings
+	// ObjectStores gives Ceph radosgw-admin. Set it before the cluster is created.
+	ObjectStores bool
 	// Eventually lets the operator run until check succeeds, and fails the test after limit.
 	Eventually func(limit time.Duration, what string, check func() error)
 	// Restart replaces the operator by a new process.
@@ -63,12 +66,29 @@ func (r *Rig) Node(i int) string { return fmt.Sprintf("%s-n%d", r.Namespace, i) 
 
 // Parts returns the operator's dependencies. Its randomness is real, so a second bootstrap would change the fsid.
 func (r *Rig) Parts(live client.Reader) operator.Parts {
-	dial := func(_ string, cfg conn.Config) ceph.Commander { return sim.Bootstrapped{Cluster: r.Ceph, As: cfg.FSID} }
+	dial := func(_ string, cfg conn.Config) ceph.Commander {
+		c := sim.Bootstrapped{Cluster: r.Ceph, As: cfg.FSID}
+		if r.ObjectStores {
+			return withRGW{Cluster: rgwtest.Cluster{Cluster: r.Ceph, T: r.T}, mons: c}
+		}
+		return c
+	}
 	return operator.Parts{
 		Access:   access.Reader{Live: live, Dial: dial},
+		Gateways: r.Sim,
 		Operator: pods.Operator{Image: "castellan:test", Namespace: r.Namespace, Version: "test"},
 		Settings: func(context.Context) (settings.Settings, error) { return r.Settings, nil },
 	}
+}
+
+// withRGW is a bootstrapped Ceph that also runs radosgw-admin.
+type withRGW struct {
+	rgwtest.Cluster
+	mons sim.Bootstrapped
+}
+
+func (c withRGW) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+	return c.mons.Mon(ctx, cmd)
 }
 
 // OSDDisks counts the disks that hold an OSD.

@@ -86,7 +86,12 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 			found.Insert(diagnose.Job(j, ofJob[j.Name]).String())
 		}
 	}
-	observed.Pods = sets.List(found.Insert(c.fromEvents(ctx, unexplained, observed.Now)...).Delete(""))
+	stuck, err := c.stuckOnLostNodes(ctx, deployments.Items, pods.Items)
+	if err != nil {
+		return err
+	}
+	found.Insert(c.fromEvents(ctx, unexplained, observed.Now)...)
+	observed.Pods = slices.Concat(stuck, sets.List(found.Delete("")))
 	slices.Sort(observed.Paused)
 	return nil
 }

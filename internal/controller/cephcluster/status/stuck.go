@@ -1,0 +1,89 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/go-logr/logr"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/utils/ptr"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// stuckOnLostNodes returns a message for each unreachable node that keeps the volumes of portable OSDs or mons.
+// The operator never releases those: it cannot stop the node from writing to another driver's volume.
+func (c *Controller) stuckOnLostNodes(ctx context.Context, deployments []appsv1.Deployment, pods []corev1.Pod) ([]string, error) {
+	down := sets.New[string]()
+	for i := range deployments {
+		d := &deployments[i]
+		if portable(&d.Spec.Template) && ptr.Deref(d.Spec.Replicas, 1) > 0 && d.Status.ReadyReplicas == 0 {
+			down.Insert(daemonName(d.Spec.Template.Labels))
+		}
+	}
+	byNode := map[string][]*corev1.Pod{}
+	for i := range pods {
+		p := &pods[i]
+		if down.Has(daemonName(p.Labels)) && p.Spec.NodeName != "" && !kube.PodEnded(p) {
+			byNode[p.Spec.NodeName] = append(byNode[p.Spec.NodeName], p)
+		}
+	}
+	var messages []string
+	for _, name := range slices.Sorted(maps.Keys(byNode)) {
+		node, err := kube.Lookup[corev1.Node](ctx, c.Cache, kit.Key{Name: name})
+		if err != nil {
+			return nil, fmt.Errorf("checking whether node %s is reachable: %w", name, err)
+		}
+		if node != nil && kube.NodeUnreachable(node) {
+			messages = append(messages, stuckMessage(node, byNode[name]))
+		}
+	}
+	return slices.DeleteFunc(messages, func(m string) bool { return m == "" }), nil
+}
+
+// daemonName returns Ceph's name of the daemon that has these labels, such as osd.3.
+func daemonName(labels map[string]string) string {
+	return labels["ceph_daemon_type"] + "." + labels["ceph_daemon_id"]
+}
+
+// portable reports whether a template is that of an OSD or mon on a PVC that is not tied to a node.
+func portable(p *corev1.PodTemplateSpec) bool {
+	storesData := p.Labels["app"] == names.OSD.App() || p.Labels["app"] == names.Mon.App()
+	onPVC := slices.ContainsFunc(p.Spec.Volumes, func(v corev1.Volume) bool { return v.PersistentVolumeClaim != nil })
+	pinned := p.Spec.NodeSelector[corev1.LabelHostname] != ""
+	return storesData && onPVC && !pinned
+}
+
+// stuckMessage names the steps that release the pods of an unreachable node. It returns "" once they have been taken.
+func stuckMessage(node *corev1.Node, pods []*corev1.Pod) string {
+	taint := corev1.Taint{Key: corev1.TaintNodeOutOfService, Value: "nodeshutdown", Effect: corev1.TaintEffectNoExecute}
+	tolerates := func(t corev1.Toleration) bool { return t.ToleratesTaint(logr.Discard(), &taint, false) }
+	daemons := sets.New[string]()
+	tolerating := sets.New[string]()
+	for _, p := range pods {
+		daemons.Insert(daemonName(p.Labels))
+		if p.DeletionTimestamp == nil && slices.ContainsFunc(p.Spec.Tolerations, tolerates) {
+			tolerating.Insert(p.Name)
+		}
+	}
+	var steps []string
+	if !slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.MatchTaint(&taint) }) {
+		steps = append(steps, diagnose.ReleaseVolumes(node.Name))
+	}
+	if len(tolerating) > 0 {
+		steps = append(steps, "run kubectl -n "+pods[0].Namespace+" delete pod "+strings.Join(sets.List(tolerating), " "))
+	}
+	if len(steps) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s cannot leave unreachable node %s, which may still write to the volumes (%s)",
+		kit.Few(sets.List(daemons)), node.Name, strings.Join(steps, ", and "))
+}
