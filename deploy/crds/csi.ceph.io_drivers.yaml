@@ -2579,18 +2579,18 @@ spec:
                 properties:
                   leaseDuration:
                     description: How long the leader's lease is valid without renewal,
-                      in seconds. Default 137.
+                      in seconds. Default 137 if another field is set, else 40.
                     minimum: 0
                     type: integer
                   renewDeadline:
                     description: |-
                       How long a leader tries to renew before it gives up, in seconds; less than
-                      leaseDuration. Default 107.
+                      leaseDuration. Default 107 if another field is set, else 30.
                     minimum: 0
                     type: integer
                   retryPeriod:
                     description: The interval between retries, in seconds. Default
-                      26.
+                      26 if another field is set, else 5.
                     minimum: 0
                     type: integer
                 type: object

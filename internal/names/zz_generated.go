@@ -72,5 +72,6 @@ var conditions = []condition{
 	{"Readable", "healthy", ""},
 	{"Available", "healthy", ""},
 	{"Consistent", "healthy", ""},
+	{"DriverSupported", "info", ""},
 	{"Warning", "problem", ""},
 }
