@@ -469,7 +469,7 @@ func (w *csiWorld) translated(id, pool string) string {
 	if err != nil {
 		return err.Error()
 	}
-	to, err := cfg.Volume(destination.Source{ID: id, Handle: h, Location: places[0], PoolName: pool})
+	to, err := cfg.Volume(destination.Source{Handle: h, Location: places[0], PoolName: pool})
 	if err != nil {
 		return err.Error()
 	}
