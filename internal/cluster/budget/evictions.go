@@ -217,14 +217,19 @@ func (d daemon) absent() bool {
 }
 
 // drainedNode returns the OSDs of one cordoned node in a failure domain that lacks an OSD, if there is any. It
-// prefers a node with OSDs left to evict, and then one that has lost an OSD itself.
+// prefers a node with OSDs left to evict, and then one that has lost an OSD itself. A node whose OSDs have all
+// stopped and are out no longer counts, because it may stay cordoned for good.
 func (s *State) drainedNode(down sets.Set[string]) []daemon {
 	candidates := sets.New[string]()
+	unfinished := sets.New[string]()
 	running := map[string]int{}
 	begun := map[string]int{}
 	for _, d := range where(s.daemons, func(d daemon) bool { return d.cordoned != "" }) {
 		if down.Has(d.domain) {
 			candidates.Insert(d.cordoned)
+		}
+		if !d.idle() || !d.out {
+			unfinished.Insert(d.cordoned)
 		}
 		if !d.unready {
 			running[d.cordoned] = 1
@@ -233,6 +238,7 @@ func (s *State) drainedNode(down sets.Set[string]) []daemon {
 			begun[d.cordoned] = 1
 		}
 	}
+	candidates = candidates.Intersection(unfinished)
 	if len(candidates) == 0 {
 		return nil
 	}
