@@ -71,6 +71,9 @@ var pastFailures = map[string]history{
 		{"part way", 5, 0}, {"API errors", 0, 0}, {"expect progress", 46, 0}, {"boot", 0, 0}, {"drain", 51, 0},
 		{"part way", 11, 0}, {"drain", 2, 0}, {"expect progress", 45, 0},
 	}},
+	"an upgrade while a crashing mon is given up": {shape{3, "encrypted, no budgets, host network", "filesystem"}, 0, 77, []event{
+		{"container statuses", 0, 0}, {"prune", 12, 2}, {"speed up", 21, 2}, {"upgrade", 56, 0}, {"dead mon", 20, 0},
+	}},
 	"a disk dies during an upgrade": {shape{6, "PVCs, no budgets", "size 3"}, 0, 140, []event{
 		{"container statuses", 0, 0}, {"power off", 20, 0}, {"maintenance", 54, 0}, {"weekend", 28, 0}, {"drain", 6, 0},
 		{"part way", 6, 0}, {"drain", 36, 0}, {"expect progress", 52, 0}, {"uncordon", 51, 0}, {"drain in turn", 20, 0},

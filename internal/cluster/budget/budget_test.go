@@ -500,6 +500,7 @@ func TestMonEvictions(t *testing.T) {
 		want      string
 	}{
 		"three":                     {quorum: "abc", want: "1"},
+		"two of three":              {quorum: "ab", want: "0"},
 		"five":                      {quorum: "abcde", want: "2"},
 		"five, stretched":           {quorum: "abcde", stretched: true, want: "1"},
 		"five, one is out":          {quorum: "abcdE", want: "1"},

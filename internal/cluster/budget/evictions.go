@@ -335,12 +335,16 @@ func (s *State) noOut() map[string]bool {
 // quorum. In steady state it reads only the cache.
 func (b Budget) MonEvictions(ctx context.Context, inQuorum map[string]bool, stretched bool) (kit.Plan, error) {
 	noneToSpare := len(inQuorum) < 3
-	if noneToSpare || !b.Cluster.Spec.DisruptionManagement.ManagePodBudgets {
+	waitingCannotHelp := noneToSpare && b.Cluster.Spec.Mon.EffectiveCount() < 3
+	if waitingCannotHelp || !b.Cluster.Spec.DisruptionManagement.ManagePodBudgets {
 		return kit.Plan{Delete: []kit.Object{&policyv1.PodDisruptionBudget{ObjectMeta: b.meta(MonPDB, "")}}}, nil
 	}
 	tolerated := 1
 	if len(inQuorum) >= 5 && !stretched { // two could be all the mons of a zone
 		tolerated = 2
+	}
+	if noneToSpare {
+		tolerated = 0
 	}
 	cached := b
 	cached.Live = b.Cache

@@ -266,12 +266,16 @@ func (s *Observed) neighbours(id string) []string {
 
 // repelsMons reports whether a mon's pod needs a node without other mons. d may be nil.
 func repelsMons(d *appsv1.Deployment) bool {
+	return slices.ContainsFunc(antiAffinity(d), func(term corev1.PodAffinityTerm) bool { return selects(term, d) })
+}
+
+// antiAffinity returns the required terms of a mon's pod. d may be nil.
+func antiAffinity(d *appsv1.Deployment) []corev1.PodAffinityTerm {
 	if d == nil {
-		return false
+		return nil
 	}
 	affinity := ptr.Deref(d.Spec.Template.Spec.Affinity, corev1.Affinity{})
-	terms := ptr.Deref(affinity.PodAntiAffinity, corev1.PodAntiAffinity{}).RequiredDuringSchedulingIgnoredDuringExecution
-	return slices.ContainsFunc(terms, func(term corev1.PodAffinityTerm) bool { return selects(term, d) })
+	return ptr.Deref(affinity.PodAntiAffinity, corev1.PodAntiAffinity{}).RequiredDuringSchedulingIgnoredDuringExecution
 }
 
 // selects reports whether a term is certain to match the pods of a Deployment in the same namespace.

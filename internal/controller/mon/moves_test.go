@@ -182,6 +182,26 @@ func TestCanaryNeverTakesAMonsPlace(t *testing.T) {
 	}
 }
 
+func TestOutageOnlyIfWaitingCannotHelp(t *testing.T) {
+	for name, c := range map[string]struct {
+		fields, refused string
+		want            bool
+	}{
+		"two mons are wanted":            {"mon: {count: 2}", "", true},
+		"the third has no node":          {"", "no node", false},
+		"the restart frees a node":       {sharing, "no node", true},
+		"the third may yet find its own": {sharing, "", false},
+	} {
+		f := placeMons(t, "", "123")
+		observed := f.observe(c.fields)
+		observed.State.List.Placing = "d"
+		observed.set("d", func(m *plan.Mon) { m.Canary.Refused = c.refused })
+		if got := observed.outageUnavoidable(f.cl, "a"); got != c.want {
+			t.Errorf("%s: an outage is accepted: %t, want %t", name, got, c.want)
+		}
+	}
+}
+
 func TestResumedMonIsRememberedUntilAnEdit(t *testing.T) {
 	f := placeMons(t, "", "123")
 	observed := f.observe(onPVCs)

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -35,6 +37,7 @@ func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster,
 			if w := observed.pastNoReturn(); w != nil {
 				return budget.Answer{Refusal: w}, nil
 			}
+			r.AcceptOutage = observed.outageUnavoidable(cl, strings.TrimPrefix(r.Daemons[0], namePrefix))
 			return c.Budget(ctx, cl, observed.Stored.Ceph).AskMons(ctx, r)
 		},
 		Up: func(context.Context) (map[string]bool, error) { return up, nil },
@@ -50,6 +53,16 @@ func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster,
 		observed.State.Restarting = observed.State.Restarting || observed.State.Mons[id].InQuorum
 	}
 	return err
+}
+
+// outageUnavoidable reports whether waiting cannot bring the third mon that a restart of mon id needs: the spec
+// asks for none, or the anti-affinity that the restart changes may be what keeps it from a node.
+func (s *Observed) outageUnavoidable(cl *cephv1.CephCluster, id string) bool {
+	if s.State.Spec.Count < 3 {
+		return true
+	}
+	noNode := s.State.Mons[s.State.List.Placing].Canary.Refused != ""
+	return noNode && !equality.Semantic.DeepEqual(antiAffinity(s.Live[id]), antiAffinity(s.desired(cl, id)))
 }
 
 // pastNoReturn refuses an accepted version that cannot open the mons' stores. The last old mon may have been
