@@ -132,13 +132,30 @@ func (t Tree) OSD(id int) (Node, bool) {
 
 // Location returns the buckets above an OSD as type to name, e.g. host, rack, root; empty for a
 // stray one.
-func (t Tree) Location(id int) map[string]string {
-	parent := map[int]Node{}
+func (t Tree) Location(id int) map[string]string { return location(t.parents(), id) }
+
+// Locations returns the Location of every OSD in the tree, by ID.
+func (t Tree) Locations() map[int]map[string]string {
+	parents, all := t.parents(), map[int]map[string]string{}
 	for _, n := range t.Nodes {
-		for _, ch := range n.Children {
-			parent[ch] = n
+		if n.Type == "osd" {
+			all[n.ID] = location(parents, n.ID)
 		}
 	}
+	return all
+}
+
+func (t Tree) parents() map[int]*Node {
+	parent := map[int]*Node{}
+	for i, n := range t.Nodes {
+		for _, child := range n.Children {
+			parent[child] = &t.Nodes[i]
+		}
+	}
+	return parent
+}
+
+func location(parent map[int]*Node, id int) map[string]string {
 	loc := map[string]string{}
 	for p, ok := parent[id]; ok; p, ok = parent[p.ID] {
 		if _, observed := loc[p.Type]; observed {

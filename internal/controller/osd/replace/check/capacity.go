@@ -26,6 +26,40 @@ type Capacity struct {
 	Returning map[int]bool
 	// eventual counts Returning OSDs as in.
 	eventual bool
+	// osds indexes Map, Tree and Usage by ID. The exported methods set it.
+	osds map[int]indexedOSD
+}
+
+type indexedOSD struct {
+	// node and usage are zero if Ceph does not list the OSD there.
+	node     cephosd.Node
+	usage    cephosd.NodeUsage
+	location map[string]string
+	out      bool
+}
+
+func (c Capacity) indexed() Capacity {
+	if c.osds != nil {
+		return c
+	}
+	c.osds = map[int]indexedOSD{}
+	locations := c.Tree.Locations()
+	for _, n := range slices.Concat(c.Tree.Stray, c.Tree.Nodes) {
+		if n.Type == "osd" {
+			c.osds[n.ID] = indexedOSD{node: n, location: locations[n.ID]}
+		}
+	}
+	for _, n := range c.Usage.Nodes {
+		o := c.osds[n.ID]
+		o.usage = n
+		c.osds[n.ID] = o
+	}
+	for _, n := range c.Map.OSDs {
+		o := c.osds[n.ID]
+		o.out = !bool(n.In)
+		c.osds[n.ID] = o
+	}
+	return c
 }
 
 // Eventual returns the capacity after all current replacements finish. An OSD whose data does not
@@ -42,6 +76,7 @@ func (c Capacity) takes(o cephosd.OSD) bool { return bool(o.In) || c.eventual &&
 // found. OSDs that are out offer no capacity. With a rule that spreads does not understand, an
 // impossible drain stalls and the OSD keeps its data.
 func (c Capacity) Fits(set []int) (why, hint string) {
+	c = c.indexed()
 	for _, p := range c.Map.Pools {
 		for _, s := range c.spreads(p) {
 			if why, hint := c.pool(s, set); why != "" {
@@ -94,19 +129,22 @@ func (c Capacity) pool(s spread, set []int) (why, hint string) {
 // domainOf returns an OSD's failure domain under a rule, or "" if the rule puts no data on it. An
 // OSD that is drained for removal has weight 0, but its data still needs room.
 func (c Capacity) domainOf(id int, root, class, domain string) string {
-	node, ok := c.Tree.OSD(id)
+	o := c.osds[id]
+	otherClass := class != "" && o.node.DeviceClass != class
+	holdsNothing := o.node.CrushWeight == 0 && (c.Held[id] == 0 || c.Returning[id])
 	switch {
-	case !ok || !under(c.Tree, id, root) || class != "" && node.DeviceClass != class || node.CrushWeight == 0 && (c.Held[id] == 0 || c.Returning[id]):
+	case !o.isUnder(root) || otherClass || holdsNothing:
 		return ""
 	case domain == "osd":
-		return node.Name
+		return o.node.Name
 	}
-	return c.Tree.Location(id)[domain]
+	return o.location[domain]
 }
 
 // Shrink is Fits for OSDs that will not return, with a forecast for one of them. The rest must stay
 // below the nearfull ratio, because the estimate is an average and single OSDs exceed it.
 func (c Capacity) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast, why, hint string) {
+	c = c.indexed()
 	usage := c.usageWithout(leaving, 0, func(int) string { return "cluster" })
 	for _, p := range c.Map.Pools {
 		for _, s := range c.spreads(p) {
@@ -156,9 +194,9 @@ func (c Capacity) usageWithout(leaving []int, copies int, domainOf func(id int) 
 	return usage
 }
 
-// under reports whether an OSD is below a bucket of any type.
-func under(t cephosd.Tree, id int, bucket string) bool {
-	for _, name := range t.Location(id) {
+// isUnder reports whether an OSD is below a bucket of any type.
+func (o indexedOSD) isUnder(bucket string) bool {
+	for _, name := range o.location {
 		if name == bucket {
 			return true
 		}
@@ -186,10 +224,8 @@ func gib(kb int64) int64 { return (kb + 1<<20 - 1) >> 20 }
 
 // used returns the amount of data on an OSD, in KiB.
 func (c Capacity) used(id int) int64 {
-	for _, n := range c.Usage.Nodes {
-		if n.ID == id && n.KB > 0 {
-			return n.KBUsedData
-		}
+	if n := c.osds[id].usage; n.KB > 0 {
+		return n.KBUsedData
 	}
 	return c.Held[id]
 }
@@ -200,14 +236,12 @@ func (c Capacity) free(id int) int64 {
 	if ratio <= 0 {
 		ratio = 0.9 // Ceph's default of mon_osd_backfillfull_ratio
 	}
-	for _, n := range c.Usage.Nodes {
-		if n.ID == id && n.KB > 0 {
-			return max(int64(float64(n.KB)*ratio)-n.KBUsed, 0)
-		}
+	if n := c.osds[id].usage; n.KB > 0 {
+		return max(int64(float64(n.KB)*ratio)-n.KBUsed, 0)
 	}
 	// Ceph reports no size for a missing disk. Use the weight, which is the size in TiB.
-	if node, ok := c.Tree.OSD(id); ok && c.eventual && c.Returning[id] {
-		return int64(node.CrushWeight * (1 << 30) * ratio)
+	if c.eventual && c.Returning[id] {
+		return int64(c.osds[id].node.CrushWeight * (1 << 30) * ratio)
 	}
 	return 0
 }
@@ -257,6 +291,7 @@ func (c Capacity) spreads(p cephosd.Pool) (all []spread) {
 // Turn returns why the OSDs in mine must wait for capacity before they are marked out, or "".
 // ahead lists the unfinished replacements that precede them, in request order.
 func (c Capacity) Turn(mine, ahead []int) string {
+	c = c.indexed()
 	set := []int{}
 	for _, a := range ahead {
 		if why, _ := c.Fits(append(slices.Clone(set), a)); why == "" || c.out(a) {
@@ -274,6 +309,5 @@ func (c Capacity) Turn(mine, ahead []int) string {
 }
 
 func (c Capacity) out(id int) bool {
-	o, ok := c.Map.Find(id)
-	return ok && !bool(o.In)
+	return c.osds[id].out
 }
