@@ -198,9 +198,15 @@ func Do(ctx context.Context, c Commander, to Target, cmd Command) (Reply, error)
 
 // WithTimeout returns a Commander that gives every command the timeout d.
 func WithTimeout(c Commander, d time.Duration) Commander {
-	return Func(func(ctx context.Context, to Target, cmd Command) (Reply, error) {
+	send := func(ctx context.Context, to Target, cmd Command) (Reply, error) {
 		return Do(ctx, c, to, cmd.WithTimeout(d))
-	})
+	}
+	return withTimeout{Func: send, next: c}
+}
+
+type withTimeout struct {
+	Func
+	next Commander
 }
 
 // MonJSON sends cmd to the mons and decodes the reply. A reply that is not one whole JSON value of

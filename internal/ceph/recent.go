@@ -24,6 +24,7 @@ func Recently(c Commander) Recent { return Recent{c} }
 func (r Recent) Invalidate() {
 	if s, ok := r.c.(*Sharing); ok {
 		s.invalidate()
+		s.osdMap.count(&s.osdMap.changes)
 	}
 }
 
@@ -85,6 +86,7 @@ type Sharing struct {
 	Now func() time.Time
 
 	c       Commander
+	osdMap  osdMapViews
 	mu      sync.Mutex
 	answers map[sharedKey]*shared
 	swept   time.Time
@@ -108,7 +110,7 @@ func (a *shared) expired(now time.Time) bool { return !a.expires.IsZero() && now
 
 // NewSharing wraps c with a cache.
 func NewSharing(c Commander) *Sharing {
-	return &Sharing{c: c, Now: time.Now, answers: map[sharedKey]*shared{}}
+	return &Sharing{c: c, Now: time.Now, answers: map[sharedKey]*shared{}, osdMap: osdMapViews{views: map[string]*osdMapView{}}}
 }
 
 // Mon implements Commander.
@@ -128,7 +130,14 @@ func (s *Sharing) do(ctx context.Context, to Target, cmd Command) (Reply, error)
 		s.invalidate()
 		defer s.invalidate()
 	}
-	return Do(ctx, s.c, to, cmd)
+	reply, err := Do(ctx, s.c, to, cmd)
+	if !cmd.ReadOnly && changesOSDMap(cmd) {
+		s.osdMap.count(&s.osdMap.changes)
+	}
+	if to == ToMon && Unreachable(err) {
+		s.osdMap.count(&s.osdMap.outages)
+	}
+	return reply, err
 }
 
 // invalidate clears the cache. Callers already waiting for an in-flight reply still receive it.

@@ -20,9 +20,31 @@ type Client struct{ c ceph.Commander }
 // New returns a stateless Client.
 func New(c ceph.Commander) Client { return Client{c} }
 
-// Dump reads the OSD map.
+// Dump reads the current OSD map, for guards. Plans use Recent, because it can take a mon seconds.
 func (c Client) Dump(ctx context.Context) (Map, error) {
-	return ceph.MonJSON[Map](ctx, c.c, ceph.Query("osd dump"))
+	m, err := ceph.ReadOSDMap[Map](ctx, c.c, ceph.Query("osd dump"))
+	return m.withOSDs(m.OSDs), err
+}
+
+// Recent reads the OSD map for a plan. Its OSDs are always current. In a large cluster, what others have changed of the
+// rest, such as flags and pools, may show only after ten times the duration of a dump.
+func Recent(ctx context.Context, r ceph.Recent) (Map, error) {
+	m, current, err := ceph.RecentOSDMap[Map](ctx, r, ceph.Query("osd dump"))
+	if err != nil || current {
+		return m.withOSDs(m.OSDs), err
+	}
+	osds, _, err := ceph.RecentOSDMap[[]OSD](ceph.Unshared(ctx), r, ceph.Query("osd info"))
+	if err != nil {
+		return Map{}, err
+	}
+	return m.withOSDs(osds), nil
+}
+
+// withOSDs returns a Map whose lists of OSDs and pools are its own. All else is shared and must not be modified.
+func (m Map) withOSDs(osds []OSD) Map {
+	m.OSDs = slices.Clone(osds)
+	m.Pools = slices.Clone(m.Pools)
+	return m
 }
 
 // Tree reads the CRUSH tree with the state of each OSD. States limit it to OSDs

@@ -24,15 +24,18 @@ type Map struct {
 	Release string
 }
 
-// Dump reads the Map.
+// Dump reads the current Map. It is shared and must not be modified.
 func (c Client) Dump(ctx context.Context) (Map, error) {
-	return ceph.MonJSON[Map](ctx, c.c, ceph.Query("osd dump"))
+	return ceph.ReadOSDMap[Map](ctx, c.c, ceph.Query("osd dump"))
 }
 
-// Recent reads the Map, which may be up to ceph.RecentAge old. It is shared and must not be
-// modified.
+// Recent reads the Map, which may be up to ceph.RecentAge old, or as old as that of osd.Recent. It is shared and must
+// not be modified.
 func Recent(ctx context.Context, r ceph.Recent) (Map, error) {
-	return ceph.RecentMonJSON[Map](ctx, r, ceph.Query("osd dump"))
+	return ceph.Shared(ctx, r, "pools", func(ctx context.Context, c ceph.Commander) (Map, error) {
+		m, _, err := ceph.RecentOSDMap[Map](ctx, ceph.Recently(c), ceph.Query("osd dump"))
+		return m, err
+	})
 }
 
 // UnmarshalJSON decodes the output of `osd dump`.

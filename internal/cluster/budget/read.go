@@ -217,7 +217,7 @@ func (s *State) readOSDs(ctx context.Context) error {
 
 // readOSDMap adds the daemons in the order of osdMap.OSDs.
 func (s *State) readOSDMap(ctx context.Context) (err error) {
-	if s.osdMap, err = cephosd.New(s.budget.Ceph).Dump(ctx); err != nil {
+	if s.osdMap, err = cephosd.Recent(ctx, ceph.Recently(s.budget.Ceph)); err != nil {
 		return fmt.Errorf("reading the OSD map: %w", err)
 	}
 	if s.tree, err = cephosd.New(s.budget.Ceph).Tree(ctx); err != nil {

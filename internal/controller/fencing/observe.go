@@ -238,7 +238,7 @@ func (s snapshot) findDetached(ctx context.Context, f *finder, node *corev1.Node
 }
 
 func readDaemons(ctx context.Context, c ceph.Commander) (d daemons, err error) {
-	if d.OSDs, err = cephosd.New(c).Dump(ctx); err != nil {
+	if d.OSDs, err = cephosd.Recent(ctx, ceph.Recently(c)); err != nil {
 		return d, err
 	}
 	if d.Quorum, err = cephmon.New(c).QuorumStatus(ctx); err != nil {

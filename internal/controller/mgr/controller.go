@@ -109,7 +109,7 @@ func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, cluster a
 		return fmt.Errorf("reading Ceph's settings: %w", err)
 	}
 	if balancesReads(cl) {
-		osds, err := cephosd.New(cluster.Ceph).Dump(ctx)
+		osds, err := cephosd.Recent(ctx, cluster.Recent())
 		if err != nil {
 			return fmt.Errorf("reading the OSD map: %w", err)
 		}

@@ -126,7 +126,7 @@ func unknownSlots(ctx context.Context, stored access.Cluster, deps []appsv1.Depl
 func osdMap(ctx context.Context, stored access.Cluster) (m cephosd.Map, why string) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	m, err := cephosd.New(stored.Ceph).Dump(ctx)
+	m, err := cephosd.Recent(ctx, stored.Recent())
 	if err != nil {
 		return m, err.Error()
 	}

@@ -62,7 +62,7 @@ func readCeph(ctx context.Context, cluster access.Cluster, key record.InCeph[cha
 		return s, err
 	}
 	if s.Changes, err = key.Read(s.Keys); err == nil && (needed || !s.Changes.empty()) {
-		s.OSDs, err = cephosd.New(cluster.Ceph).Dump(ctx)
+		s.OSDs, err = cephosd.Recent(ctx, cluster.Recent())
 	}
 	return s, err
 }

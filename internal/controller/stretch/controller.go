@@ -73,7 +73,7 @@ func (s *Observed) read(ctx context.Context, c ceph.Commander) (err error) {
 	if s.Quorum, err = cephmon.New(c).QuorumStatus(ctx); err != nil {
 		return err
 	}
-	if s.Map, err = cephosd.New(c).Dump(ctx); err != nil {
+	if s.Map, err = cephosd.Recent(ctx, ceph.Recently(c)); err != nil {
 		return err
 	}
 	if s.Tree, err = cephosd.New(c).Tree(ctx); err != nil {

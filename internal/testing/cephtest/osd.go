@@ -1,6 +1,7 @@
 package cephtest
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"slices"
@@ -47,6 +48,9 @@ type osdState struct {
 	oldestClient string
 	nodeFlags    map[string][]string
 	classFlags   map[string][]string
+	// published is the hash of the map as it was last read, at the epoch publishedAt.
+	published   [sha256.Size]byte
+	publishedAt int
 	// blockedRanges maps prefixes to the end of their entries.
 	blockedRanges map[string]time.Time
 }
@@ -304,6 +308,8 @@ func osdCommands() map[string]*spec {
 	}
 	return map[string]*spec{
 		"osd dump":     entry(0, "epoch:int?", (*Cluster).osdDump),
+		"osd stat":     entry(0, "", (*Cluster).osdStat),
+		"osd info":     entry(0, "", func(c *Cluster, _ args) reply { return jsonReply(c.osdMap()["osds"]) }),
 		"osd tree":     entry(0, "epoch:int? states:strs?", (*Cluster).osdTree),
 		"osd metadata": entry(0, "id:int?", (*Cluster).osdMetadata),
 		"osd df":       entry(onMgr|pgs, "output_method:str? filter_by:str? filter:str?", (*Cluster).osdDF),

@@ -1,6 +1,7 @@
 package cephtest
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -36,7 +37,24 @@ func bit(b bool) int {
 	return 0
 }
 
-func (c *Cluster) osdDump(args) reply {
+// osdStat starts an epoch if the map has changed without one, so that no command of the fake can forget to.
+func (c *Cluster) osdStat(args) reply {
+	content := c.osdMap()
+	for _, key := range []string{"epoch", "created", "modified"} {
+		delete(content, key)
+	}
+	hash := sha256.Sum256(jsonReply(content).out)
+	if hash != c.osd.published && c.osd.epoch == c.osd.publishedAt {
+		c.osd.epoch++
+	}
+	c.osd.published = hash
+	c.osd.publishedAt = c.osd.epoch
+	return jsonReply(obj{"epoch": c.osd.epoch, "num_osds": len(c.osd.byID)})
+}
+
+func (c *Cluster) osdDump(args) reply { return jsonReply(c.osdMap()) }
+
+func (c *Cluster) osdMap() obj {
 	osds, pools := []obj{}, []obj{}
 	for _, id := range sortedIDs(c.osd.byID) {
 		o := c.osd.byID[id]
@@ -57,14 +75,14 @@ func (c *Cluster) osdDump(args) reply {
 		flags = append(flags, f)
 	}
 	sort.Strings(flags)
-	return jsonReply(obj{"epoch": c.osd.epoch, "fsid": c.fsid, "created": stamp(c.now), "modified": stamp(c.now),
+	return obj{"epoch": c.osd.epoch, "fsid": c.fsid, "created": stamp(c.now), "modified": stamp(c.now),
 		"flags_set": flags, "crush_version": c.crush.version, "full_ratio": c.osd.full,
 		"backfillfull_ratio": c.osd.backfillfull, "nearfull_ratio": c.osd.nearfull, "pool_max": c.poolMax,
 		"max_osd": c.osd.maxOSD, "require_min_compat_client": c.osd.oldestClient, "min_compat_client": "jewel",
 		"require_osd_release": c.osd.require, "pools": pools, "osds": osds, "osd_xinfo": []obj{}, "pg_upmap": []obj{},
 		"pg_upmap_items": []obj{}, "pg_temp": []obj{}, "blocklist": obj{}, "range_blocklist": obj{},
 		"erasure_code_profiles": c.profiles, "crush_node_flags": c.osd.nodeFlags, "device_class_flags": c.osd.classFlags,
-		"stretch_mode": c.stretchJSON()})
+		"stretch_mode": c.stretchJSON()}
 }
 
 func (c *Cluster) osdInState(o *osdDaemon, states []string) bool {

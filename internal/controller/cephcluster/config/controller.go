@@ -200,7 +200,7 @@ func (c *Controller) overrides(ctx context.Context, cl *cephv1.CephCluster, comm
 // only while the required release differs from the accepted one.
 func (c *Controller) osds(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
 	var err error
-	if observed.Map, err = cephosd.New(commander).Dump(ctx); err != nil {
+	if observed.Map, err = cephosd.Recent(ctx, ceph.Recently(commander)); err != nil {
 		return fmt.Errorf("reading the OSD map: %w", err)
 	}
 	observed.HasMap = true

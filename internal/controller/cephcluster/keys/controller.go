@@ -150,7 +150,7 @@ func (s *Observed) readCeph(ctx context.Context) error {
 	if s.quorum, err = cephmon.New(s.cluster.Ceph).QuorumStatus(ctx); err != nil {
 		return err
 	}
-	osdmap, err := cephosd.New(s.cluster.Ceph).Dump(ctx)
+	osdmap, err := cephosd.Recent(ctx, s.cluster.Recent())
 	s.osds = osdmap.OSDs
 	return err
 }

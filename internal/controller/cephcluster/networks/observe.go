@@ -237,7 +237,7 @@ func runningOSDs(ctx context.Context, commander ceph.Commander, nodes map[string
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	m, err := cephosd.New(commander).Dump(ctx)
+	m, err := cephosd.Recent(ctx, ceph.Recently(commander))
 	byNode := map[string]endpoint{}
 	for _, o := range slices.Backward(m.OSDs) {
 		if node, public := nodes[strconv.Itoa(o.ID)], host(o.PublicAddrs.Of("v2")); node != "" && bool(o.Up) && public.IsValid() {

@@ -2,6 +2,7 @@ package contract
 
 import (
 	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 	"syscall"
@@ -494,4 +495,24 @@ func (s *suite) blocklist(t *testing.T) {
 	if until := read(); len(until) > 0 {
 		t.Errorf("blocked ranges = %v, want none", until)
 	}
+}
+
+// epochs covers what the shared OSD map relies on.
+func (s *suite) epochs(t *testing.T) {
+	ctx, shared := t.Context(), osd.New(ceph.NewSharing(s.c))
+	for _, verb := range []string{"osd set", "osd unset"} {
+		s.monOK(t, ceph.Cmd(verb, "key", "noscrub"))
+		m, err := shared.Dump(ctx)
+		succeeds(t, err)
+		if slices.Contains(m.FlagsSet, "noscrub") != (verb == "osd set") {
+			t.Errorf("flags after %s noscrub = %v", verb, m.FlagsSet)
+		}
+	}
+	s.eventually(t, "osd info lists the OSDs as osd dump does", func() bool {
+		m, dumpErr := shared.Dump(ctx)
+		osds, infoErr := ceph.MonJSON[[]osd.OSD](ctx, s.c, ceph.Query("osd info"))
+		succeeds(t, dumpErr)
+		succeeds(t, infoErr)
+		return len(osds) > 0 && reflect.DeepEqual(osds, m.OSDs)
+	})
 }

@@ -222,7 +222,7 @@ func (v *View) collectRecords(ctx context.Context) {
 func (v *View) ceph(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, CephTimeout)
 	defer cancel()
-	m, err := cephosd.New(v.Stored.Ceph).Dump(ctx)
+	m, err := cephosd.Recent(ctx, v.Stored.Recent())
 	switch {
 	case err != nil:
 		v.Unreachable = err.Error()
