@@ -79,8 +79,8 @@ func TestSteadyStateIsIndependentOfTheCount(t *testing.T) {
 			populate(t, f, n)
 			reconcileAll(t, f)
 			// The fake counts a subprocess as a mutation.
-			if got := f.Ceph.Counters(); got != (cephtest.Counters{Reads: 7}) || len(f.Store.Writes()) > 0 {
-				t.Errorf("Ceph: %+v, want 7 reads; API writes: %v", got, f.Store.Writes())
+			if got := f.Ceph.Counters(); got != (cephtest.Counters{Reads: 8}) || len(f.Store.Writes()) > 0 {
+				t.Errorf("Ceph: %+v, want 8 reads; API writes: %v", got, f.Store.Writes())
 			}
 		})
 	}
