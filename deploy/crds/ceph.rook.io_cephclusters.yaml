@@ -1424,12 +1424,9 @@ spec:
                     description: |-
                       Timeout is how long Kubernetes must have lost a node before it is fenced, for example 2m. Ceph must
                       not hear from the node either. While it is set, a node that someone else taints out-of-service or
-                      deletes with volumes attached is fenced at once. Unset, nodes are fenced only on request.
-                    maxLength: 32
+                      deletes with volumes attached is fenced at once. Unset, nodes are fenced only on request. Zero is refused.
+                    pattern: ^[1-9][0-9]{0,4}[hms]([0-9]{1,4}[ms]){0,2}$
                     type: string
-                    x-kubernetes-validations:
-                    - message: must be a duration of at least 10s
-                      rule: duration(self) >= duration('10s')
                 type: object
               placement:
                 additionalProperties:
