@@ -91,8 +91,8 @@ func startKernelCluster(t *testing.T, slots ...int) *kernelCluster {
 		"bluestore_slow_ops_warn_threshold = 1000000", "bdev_stalled_read_warn_threshold = 1000000",
 	}
 	var err error
-	if k.g, err = kernelnode.Open(k.lab.Name); errors.Is(err, guest.ErrNotUp) {
-		k.g, err = kernelnode.Join(t.Context(), k.lab.Name)
+	if k.g, err = kernelnode.Open(k.lab.Name, kernelnode.Name); errors.Is(err, guest.ErrNotUp) {
+		k.g, err = kernelnode.Join(t.Context(), k.lab.Name, kernelnode.Name)
 	} else if err == nil && os.Getenv(envAttach) == "" {
 		config := ceph.OperatorConfig()
 		_, _, err = load.Image(t.Context(), ceph.OperatorImage, "ceph", config, binaries(t), build.Options{NoInstall: true})
@@ -298,8 +298,8 @@ func (k *kernelCluster) cutPower(t *testing.T, b kernelnode.Boot) {
 func (k *kernelCluster) reboot(t *testing.T, b kernelnode.Boot) {
 	t.Helper()
 	name := k.diskIn(t, plainA).Name
-	noError(t, kernelnode.PowerOff(t.Context(), k.lab.Name))
-	g, err := kernelnode.PowerOn(t.Context(), k.lab.Name, b)
+	noError(t, kernelnode.PowerOff(t.Context(), k.lab.Name, kernelnode.Name))
+	g, err := kernelnode.PowerOn(t.Context(), k.lab.Name, kernelnode.Name, b)
 	noError(t, err)
 	if k.g = g; b.RenameDisks && k.diskIn(t, plainA).Name == name {
 		t.Errorf("%s has kept its name", name)

@@ -54,7 +54,7 @@ func TestRestoreOnNewKubernetes(t *testing.T) {
 }
 
 func (l *lostKubernetes) create(t *testing.T) {
-	g, err := kernelnode.Join(t.Context(), l.lab.Name)
+	g, err := kernelnode.Join(t.Context(), l.lab.Name, kernelnode.Name)
 	noError(t, err)
 	(&kernelCluster{g: g}).plugBlank(t, plainA)
 	l.lab.AddBlockVolume(t, "fast", "10Gi", "node3")
@@ -146,7 +146,7 @@ func (l *lostKubernetes) backUp(t *testing.T, name string) {
 // lose erases etcd. The kernel node stays off.
 func (l *lostKubernetes) lose(t *testing.T) {
 	t.Helper()
-	noError(t, kernelnode.PowerOff(t.Context(), l.lab.Name))
+	noError(t, kernelnode.PowerOff(t.Context(), l.lab.Name, kernelnode.Name))
 	noError(t, l.lab.Control.Reset(t.Context()))
 	if l.suffix == "" {
 		l.suffix = labcluster.RenamedSuffix
@@ -158,7 +158,7 @@ func (l *lostKubernetes) lose(t *testing.T) {
 
 func (l *lostKubernetes) bootKernelNode(t *testing.T) {
 	t.Helper()
-	_, err := kernelnode.PowerOn(t.Context(), l.lab.Name, kernelnode.Boot{RenameDisks: true})
+	_, err := kernelnode.PowerOn(t.Context(), l.lab.Name, kernelnode.Name, kernelnode.Boot{RenameDisks: true})
 	noError(t, err)
 }
 

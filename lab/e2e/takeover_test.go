@@ -35,7 +35,7 @@ func TestCSITakeover(t *testing.T) {
 	c := takeover{start(t, "takeover", 3)}
 	c.up(t)
 	noError(t, c.ceph.ApplyExamples(stepContext(t), "pool.yaml", "storageclass-rbd.yaml"))
-	g, err := kernelnode.Join(t.Context(), c.lab.Name)
+	g, err := kernelnode.Join(t.Context(), c.lab.Name, kernelnode.Name)
 	noError(t, err)
 	noError(t, ceph.LoadDriver(t.Context(), binDir()))
 	noError(t, c.ceph.WaitReady(stepContext(t), "cephblockpools.ceph.rook.io", "replicapool"))

@@ -65,6 +65,26 @@ func leaveLab(dir string) error {
 	return inNetNS(netNSOf(rec.LabProcess.Pid), func() error { return removeTap(tapName(rec)) })
 }
 
+// Partition takes a guest off its lab's bridge. The tap device stays up, because a guest does not recover
+// from its loss.
+func Partition(name string) error { return changePort(name, network.Partition) }
+
+// Heal undoes Partition.
+func Heal(name string) error { return changePort(name, network.Heal) }
+
+func changePort(name string, change func(network.Node) error) error {
+	return withRecord(name, func(_ string, rec *record) error {
+		if rec.Lab == "" {
+			return fmt.Errorf("the guest %s is not in a lab", name)
+		}
+		l, err := state.Running(rec.Lab)
+		if err != nil {
+			return err
+		}
+		return inNetNS(netNSOf(l.Pid), func() error { return change(network.Node{Name: name, Veth: tapName(rec)}) })
+	})
+}
+
 // joinCgroup moves the guest's kernel into its lab's cgroup. Outside it, a busy lab leaves it almost no CPU.
 func joinCgroup(rec *record) error {
 	hierarchies, err := cgroup.Detect()

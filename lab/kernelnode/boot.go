@@ -85,7 +85,7 @@ func startMultipath(ctx context.Context, g *guest.Guest, serials []string) error
 }
 
 // startNode turns a freshly booted guest into the node.
-func startNode(ctx context.Context, lab string, g *guest.Guest) error {
+func startNode(ctx context.Context, lab, name string, g *guest.Guest) error {
 	l, err := state.Running(lab)
 	if err != nil {
 		return err
@@ -94,11 +94,11 @@ func startNode(ctx context.Context, lab string, g *guest.Guest) error {
 	if err != nil {
 		return err
 	}
-	spec, err := cluster.NodeCredentials(l, Name, g.Address())
+	spec, err := cluster.NodeCredentials(l, name, g.Address())
 	if err != nil {
 		return err
 	}
-	id := sha256.Sum256([]byte(l.ID + Name))
+	id := sha256.Sum256([]byte(l.ID + name))
 	spec.MachineID, spec.Pause = hex.EncodeToString(id[:16]), build.ImagePause
 	spec.PodCIDR = netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 244, spec.Addr.Addr().As4()[3], 0}), 24)
 	if err := connect(ctx, l, dir, g, spec.PodCIDR); err != nil {
@@ -108,12 +108,12 @@ func startNode(ctx context.Context, lab string, g *guest.Guest) error {
 		return err
 	}
 	files, containerd, kubelet := node.ForGuest(spec)
-	for name, data := range files {
-		if err := put(ctx, g, name, data); err != nil {
+	for file, data := range files {
+		if err := put(ctx, g, file, data); err != nil {
 			return err
 		}
 	}
-	if err := runAll(ctx, g, []string{"hostname", Name}, daemon(containerd)); err != nil {
+	if err := runAll(ctx, g, []string{"hostname", name}, daemon(containerd)); err != nil {
 		return err
 	}
 	if err := poll(ctx, "containerd", func() error { return runAll(ctx, g, []string{"test", "-S", socket}) }); err != nil {
@@ -122,11 +122,12 @@ func startNode(ctx context.Context, lab string, g *guest.Guest) error {
 	if err := runAll(ctx, g, daemon(append(kubelet, "--register-with-taints="+Taint+"=:NoSchedule"))); err != nil {
 		return err
 	}
-	return awaitReady(ctx, dir, g)
+	return awaitReady(ctx, dir, name, g)
 }
 
-// connect routes all traffic of the node's pods through the first node, in both directions, so that its
-// kube-proxy also sees the replies. A node that is restarted loses its route until the next boot.
+// connect routes the traffic between the node and the ordinary nodes through the first of them, in both
+// directions, so that its kube-proxy also sees the replies and need not masquerade. Ceph thus sees the node
+// under its own address. An ordinary node that is restarted loses its routes until the guest's next boot.
 func connect(ctx context.Context, l state.Lab, dir string, g *guest.Guest, pods netip.Prefix) error {
 	status, err := control.NewClient(dir).Status(ctx)
 	if err != nil {
@@ -136,15 +137,24 @@ func connect(ctx context.Context, l state.Lab, dir string, g *guest.Guest, pods 
 	if relay.Pid == 0 {
 		return fmt.Errorf("%s is stopped, and the kernel node reaches Services through it: start it first", relay.Name)
 	}
-	viaRelay := network.Route{To: pods, Via: netip.MustParseAddr(relay.Addr)}
-	errs := []error{network.AddRouteIn(relay.Pid, network.Route{To: pods, Via: g.Address().Addr()}), network.AddRouteIn(l.Pid, viaRelay)}
+	own, via := g.Address().Addr(), netip.MustParseAddr(relay.Addr)
+	errs := []error{
+		network.AddRouteIn(relay.Pid, network.Route{To: pods, Via: own}),
+		network.KeepSourceIn(relay.Pid, own),
+		network.AddRouteIn(l.Pid, network.Route{To: pods, Via: via}),
+	}
+	commands := [][]string{{"ip", "route", "replace", "default", "via", relay.Addr}}
 	for _, n := range status.Nodes[1:] {
-		if n.Pid != 0 {
-			errs = append(errs, network.AddRouteIn(n.Pid, viaRelay))
+		commands = append(commands, []string{"ip", "route", "replace", n.Addr, "via", relay.Addr})
+		if n.Pid == 0 {
+			continue
+		}
+		for _, to := range []netip.Prefix{pods, netip.PrefixFrom(own, own.BitLen())} {
+			errs = append(errs, network.AddRouteIn(n.Pid, network.Route{To: to, Via: via}))
 		}
 	}
 	// The CNI plugin turns on forwarding.
-	return errors.Join(append(errs, runAll(ctx, g, []string{"ip", "route", "replace", "default", "via", relay.Addr}))...)
+	return errors.Join(append(errs, runAll(ctx, g, commands...))...)
 }
 
 // mount mounts the lab's programs and the state disk.
@@ -180,7 +190,7 @@ func daemon(args []string) []string {
 }
 
 // awaitReady waits until the node has reported Ready since this boot.
-func awaitReady(ctx context.Context, dir string, g *guest.Guest) error {
+func awaitReady(ctx context.Context, dir, name string, g *guest.Guest) error {
 	bootID, err := g.Output(ctx, "cat", "/proc/sys/kernel/random/boot_id")
 	if err != nil {
 		return err
@@ -193,8 +203,8 @@ func awaitReady(ctx context.Context, dir string, g *guest.Guest) error {
 	if err != nil {
 		return err
 	}
-	err = poll(ctx, "the kernel node to be Ready", func() error {
-		n, err := api.Nodes().Get(ctx, Name, metav1.GetOptions{})
+	err = poll(ctx, "the node "+name+" to be Ready", func() error {
+		n, err := api.Nodes().Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return err
 		}

@@ -21,8 +21,9 @@ import (
 )
 
 const (
-	// Name is the node's name in Kubernetes.
-	Name = "kernel"
+	// Name and SecondName are the names that a lab's kernel nodes can have in Kubernetes.
+	Name       = "kernel"
+	SecondName = "kernel2"
 	// Taint is the key of the node's NoSchedule taint. The guest has one slow CPU, so only pods that ask for it run there.
 	Taint = "lab.castellan.ceph.io/kernel"
 
@@ -34,20 +35,23 @@ const (
 // stateDisk holds the node's images and persistent directories.
 var stateDisk = guest.DiskOptions{Serial: "STATE", Slot: guest.MaxDisks, Size: 12 << 30}
 
-// GuestName returns the name of the guest that is a lab's kernel node.
-func GuestName(lab string) string { return fmt.Sprintf("%.13s-%s", lab, Name) }
+// Names returns the names of all possible kernel nodes.
+func Names() []string { return []string{Name, SecondName} }
 
-// Open returns a lab's running kernel node, or guest.ErrNotUp if the lab has none.
-func Open(lab string) (*guest.Guest, error) { return guest.Open(GuestName(lab)) }
+// GuestName returns the name of the guest that is a lab's kernel node. It has at most 20 characters.
+func GuestName(lab, name string) string { return fmt.Sprintf("%.*s-%s", 19-len(name), lab, name) }
 
-// Join adds the kernel node to a running lab and returns when it is Ready. It has the images that new
+// Open returns a lab's running kernel node, or guest.ErrNotUp if the lab lacks it.
+func Open(lab, name string) (*guest.Guest, error) { return guest.Open(GuestName(lab, name)) }
+
+// Join adds a kernel node to a running lab and returns when it is Ready. It has the images that new
 // nodes start with. The lab's removal removes it.
-func Join(ctx context.Context, lab string, disks ...guest.DiskOptions) (*guest.Guest, error) {
+func Join(ctx context.Context, lab, name string, disks ...guest.DiskOptions) (*guest.Guest, error) {
 	join, err := guest.JoinLab(lab)
 	if err != nil {
 		return nil, err
 	}
-	o, err := guest.Built(ctx, guest.Options{Name: GuestName(lab), Memory: memory, Join: join})
+	o, err := guest.Built(ctx, guest.Options{Name: GuestName(lab, name), Memory: memory, Join: join})
 	if err != nil {
 		return nil, err
 	}
@@ -56,19 +60,19 @@ func Join(ctx context.Context, lab string, disks ...guest.DiskOptions) (*guest.G
 	if err != nil {
 		return nil, err
 	}
-	if err := provision(ctx, lab, g, o.Agent, disks); err != nil {
-		return nil, errors.Join(fmt.Errorf("joining the kernel node: %w", err), g.Close())
+	if err := provision(ctx, lab, name, g, o.Agent, disks); err != nil {
+		return nil, errors.Join(fmt.Errorf("joining the node %s: %w", name, err), g.Close())
 	}
 	return g, nil
 }
 
-func provision(ctx context.Context, lab string, g *guest.Guest, agent string, disks []guest.DiskOptions) error {
+func provision(ctx context.Context, lab, name string, g *guest.Guest, agent string, disks []guest.DiskOptions) error {
 	dir, err := state.Dir(lab)
 	if err != nil {
 		return err
 	}
 	filled := stateDisk
-	filled.Files = filepath.Join(dir, "kernel-state")
+	filled.Files = filepath.Join(dir, name+"-state")
 	defer func() { _ = os.RemoveAll(filled.Files) }() // otherwise it goes with the lab
 	if err := seed(filled.Files, agent); err != nil {
 		return err
@@ -81,7 +85,7 @@ func provision(ctx context.Context, lab string, g *guest.Guest, agent string, di
 			return err
 		}
 	}
-	return startNode(ctx, lab, g)
+	return startNode(ctx, lab, name, g)
 }
 
 // seed writes the first content of the state disk to dir. In its images the agent wraps cryptsetup, because
@@ -124,11 +128,13 @@ type Boot struct {
 }
 
 // PowerOff cuts the node's power.
-func PowerOff(ctx context.Context, lab string) error { return guest.PowerOff(ctx, GuestName(lab)) }
+func PowerOff(ctx context.Context, lab, name string) error {
+	return guest.PowerOff(ctx, GuestName(lab, name))
+}
 
 // PowerOn boots the node after PowerOff and returns when it is Ready.
-func PowerOn(ctx context.Context, lab string, b Boot) (*guest.Guest, error) {
-	g, err := guest.PowerOn(ctx, GuestName(lab), guest.Boot{
+func PowerOn(ctx context.Context, lab, name string, b Boot) (*guest.Guest, error) {
+	g, err := guest.PowerOn(ctx, GuestName(lab, name), guest.Boot{
 		RenameDisks: b.RenameDisks,
 		BeforeDisks: func(ctx context.Context, g *guest.Guest) error {
 			return errors.Join(startMultipath(ctx, g, b.Multipath), maskRules(ctx, g, b))
@@ -137,8 +143,14 @@ func PowerOn(ctx context.Context, lab string, b Boot) (*guest.Guest, error) {
 	if err != nil {
 		return nil, err
 	}
-	return g, startNode(ctx, lab, g)
+	return g, startNode(ctx, lab, name, g)
 }
+
+// Partition disconnects the running node from the network, and so from its agent, until Heal or the next boot.
+func Partition(lab, name string) error { return guest.Partition(GuestName(lab, name)) }
+
+// Heal undoes Partition.
+func Heal(lab, name string) error { return guest.Heal(GuestName(lab, name)) }
 
 // Import loads an image into the running node, which must have the layers of its base.
 func Import(ctx context.Context, g *guest.Guest, l *image.Layout) error {

@@ -29,7 +29,7 @@ func socketOf(pid int) string {
 type Node struct {
 	Lab, Node string
 	pid       int
-	guest     *guest.Guest // set for the kernel node
+	guest     *guest.Guest // set for a kernel node
 }
 
 func (n Node) load(ctx context.Context, bin string, l *image.Layout) error {
@@ -82,8 +82,10 @@ func nodesOf(ctx context.Context, name string) ([]Node, error) {
 			out = append(out, Node{Lab: name, Node: n.Name, pid: n.Pid})
 		}
 	}
-	if g, err := kernelnode.Open(name); err == nil { // otherwise there is none, or it is not running
-		out = append(out, Node{Lab: name, Node: kernelnode.Name, guest: g})
+	for _, kernel := range kernelnode.Names() {
+		if g, err := kernelnode.Open(name, kernel); err == nil { // otherwise there is none, or it is not running
+			out = append(out, Node{Lab: name, Node: kernel, guest: g})
+		}
 	}
 	return out, nil
 }

@@ -21,6 +21,8 @@ func SetupBridge() error {
 	}
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name = Bridge
+	// A bridge otherwise has the lowest address of its ports, which changes when one leaves.
+	attrs.HardwareAddr = append(net.HardwareAddr{2, 0}, netip.MustParseAddr(ControlIP).AsSlice()...)
 	if err := netlink.LinkAdd(&netlink.Bridge{LinkAttrs: attrs}); err != nil {
 		return fmt.Errorf("adding the bridge %s: %w", Bridge, err)
 	}

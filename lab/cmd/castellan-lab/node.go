@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -29,8 +30,8 @@ func newNodeCmd() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if args[0] == kernelnode.Name {
-					err = kernelNodeVerb(cmd.Context(), *name, v.verb, boot)
+				if slices.Contains(kernelnode.Names(), args[0]) {
+					err = kernelNodeVerb(cmd.Context(), *name, args[0], v.verb, boot)
 				} else {
 					err = client.Node(cmd.Context(), args[0], v.verb)
 				}
@@ -63,14 +64,18 @@ func newResetCmd() *cobra.Command {
 	return c
 }
 
-func kernelNodeVerb(ctx context.Context, lab, verb string, boot kernelnode.Boot) error {
+func kernelNodeVerb(ctx context.Context, lab, node, verb string, boot kernelnode.Boot) error {
 	switch verb {
 	case control.Stop:
-		return kernelnode.PowerOff(ctx, lab)
+		return kernelnode.PowerOff(ctx, lab, node)
 	case control.Start:
-		_, err := kernelnode.PowerOn(ctx, lab, boot)
+		_, err := kernelnode.PowerOn(ctx, lab, node, boot)
 		return err
+	case control.Partition:
+		return kernelnode.Partition(lab, node)
+	case control.Heal:
+		return kernelnode.Heal(lab, node)
 	default:
-		return errors.New("the kernel node can only be stopped and started")
+		return errors.New("a kernel node cannot change its address")
 	}
 }

@@ -24,7 +24,7 @@ import (
 func newUpCmd() *cobra.Command {
 	var o cluster.Options
 	var size, bin, deploy string
-	var quiet, kernel bool
+	var quiet, kernel, secondKernel bool
 	c := &cobra.Command{
 		Use:   "up",
 		Short: "Start a lab: a Kubernetes cluster with disks",
@@ -40,6 +40,7 @@ With --deploy, the operator is installed while the nodes start.`,
 	c.Flags().IntVar(&o.Disks, "disks", 1, "number of disks per node")
 	c.Flags().BoolVar(&o.DualStack, "dual-stack", false, "give nodes, pods and Services IPv6 addresses too")
 	c.Flags().BoolVar(&kernel, "kernel-node", false, "add the node \"kernel\", a storage guest with LVM, dm-crypt and krbd")
+	c.Flags().BoolVar(&secondKernel, "second-kernel-node", false, "add the node \"kernel2\", another one")
 	c.Flags().StringVar(&size, "disk-size", "10Gi", "size of each disk (sparse)")
 	c.Flags().StringVar(&deploy, "deploy", "", "install the operator from the charts in this directory")
 	c.Flags().StringVar(&bin, "bin", "bin", "the directory with the operator's binaries, for --deploy")
@@ -70,11 +71,15 @@ With --deploy, the operator is installed while the nodes start.`,
 			return err
 		}
 		fmt.Fprintf(os.Stderr, "%6.1fs  %d nodes Ready\n", time.Since(begun).Seconds(), o.Nodes)
-		if kernel {
-			if _, err := kernelnode.Join(cmd.Context(), o.Name, slices.Repeat([]guest.DiskOptions{{Size: bytes}}, o.Disks)...); err != nil {
+		wanted := map[string]bool{kernelnode.Name: kernel, kernelnode.SecondName: secondKernel}
+		for _, node := range kernelnode.Names() {
+			if !wanted[node] {
+				continue
+			}
+			if _, err := kernelnode.Join(cmd.Context(), o.Name, node, slices.Repeat([]guest.DiskOptions{{Size: bytes}}, o.Disks)...); err != nil {
 				return errors.Join(err, cluster.Down(context.WithoutCancel(cmd.Context()), o.Name))
 			}
-			fmt.Fprintf(os.Stderr, "%6.1fs  the kernel node is Ready, as the guest %s\n", time.Since(begun).Seconds(), kernelnode.GuestName(o.Name))
+			fmt.Fprintf(os.Stderr, "%6.1fs  the node %s is Ready, as the guest %s\n", time.Since(begun).Seconds(), node, kernelnode.GuestName(o.Name, node))
 		}
 		if quiet {
 			return nil
