@@ -22,11 +22,13 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// cephfsBackend stores each volume in a subvolume and mounts it with ceph-fuse.
+// cephfsBackend stores each volume in a subvolume and mounts it with ceph-fuse or the kernel.
 // Like ceph-csi, it expects the subvolume group to exist.
 //
 // A read-only volume that is restored from a snapshot has no subvolume: the snapshot itself is mounted.
 type cephfsBackend struct {
+	// kernel selects Linux's client.
+	kernel   bool
 	trackers sync.Mutex // held while a snapshot's users change
 }
 
@@ -238,7 +240,7 @@ func (b *cephfsBackend) release(g group, j journal, snapshot, user handle) error
 	})
 }
 
-func (*cephfsBackend) mount(ctx context.Context, r *csi.NodeStageVolumeRequest) error {
+func (b *cephfsBackend) mount(ctx context.Context, r *csi.NodeStageVolumeRequest) error {
 	return withHandle(volumePrefix, r.GetVolumeId(), r.GetSecrets(), func(c *cluster, h handle) error {
 		// Resolve the handle instead of trusting the attributes, as ceph-csi does:
 		// a volume must fail if its filesystem's ID has changed.
@@ -248,19 +250,36 @@ func (*cephfsBackend) mount(ctx context.Context, r *csi.NodeStageVolumeRequest) 
 			if err = cmp.Or(err, snapshotErr); err != nil {
 				return err
 			}
-			keyFile := "/tmp/csi/keys/" + h.uuid // a tmpfs in the plugin's pod
-			if err := os.WriteFile(keyFile, []byte(r.GetSecrets()["userKey"]), 0o600); err != nil {
-				return err
+			if b.kernel {
+				err = g.mountWithKernel(r, root)
+			} else {
+				err = g.mountWithFUSE(ctx, r, h, root)
 			}
-			defer func() { _ = os.Remove(keyFile) }()
-			err = startFUSE(ctx, r.GetStagingTargetPath(), "-c", os.DevNull, "-m", strings.Join(c.Monitors, ","),
-				"--id", r.GetSecrets()["userID"], "--keyfile", keyFile, "--keyring", os.DevNull, "--client_fs", g.fsName, "-r", root)
 			if err != nil || snapshot == nil {
 				return err
 			}
 			return showSnapshot(r.GetStagingTargetPath(), snapshot.name())
 		})
 	})
+}
+
+// mountWithKernel mounts a directory as ceph-csi does by default. The mount outlives the node plugin.
+func (g group) mountWithKernel(r *csi.NodeStageVolumeRequest, root string) error {
+	options := fmt.Sprintf("name=%s,secret=%s,mds_namespace=%s", r.GetSecrets()["userID"], r.GetSecrets()["userKey"], g.fsName)
+	if more := g.CephFS.KernelMountOptions; more != "" {
+		options += "," + more
+	}
+	return os.NewSyscallError("mount", syscall.Mount(strings.Join(g.Monitors, ",")+":"+root, r.GetStagingTargetPath(), "ceph", 0, options))
+}
+
+func (g group) mountWithFUSE(ctx context.Context, r *csi.NodeStageVolumeRequest, volume handle, root string) error {
+	keyFile := "/tmp/csi/keys/" + volume.uuid // a tmpfs in the plugin's pod
+	if err := os.WriteFile(keyFile, []byte(r.GetSecrets()["userKey"]), 0o600); err != nil {
+		return err
+	}
+	defer func() { _ = os.Remove(keyFile) }()
+	return startFUSE(ctx, r.GetStagingTargetPath(), "-c", os.DevNull, "-m", strings.Join(g.Monitors, ","),
+		"--id", r.GetSecrets()["userID"], "--keyfile", keyFile, "--keyring", os.DevNull, "--client_fs", g.fsName, "-r", root)
 }
 
 // showSnapshot covers the mount of a subvolume's base directory with the data of one of its snapshots.

@@ -65,8 +65,14 @@ func (h handle) name() string { return h.prefix + h.uuid }
 type clusterConfig struct {
 	ClusterID string
 	Monitors  []string
-	RBD       struct{ RadosNamespace string }
-	CephFS    struct{ SubvolumeGroup, RadosNamespace string }
+	RBD       struct {
+		RadosNamespace             string
+		ControllerPublishSecretRef secretRef
+	}
+	CephFS struct {
+		SubvolumeGroup, RadosNamespace, KernelMountOptions string
+		ControllerPublishSecretRef                         secretRef
+	}
 }
 
 func readConfig(clusterID string) (clusterConfig, error) {

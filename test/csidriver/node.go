@@ -31,15 +31,18 @@ func (d *driver) NodeGetCapabilities(context.Context, *csi.NodeGetCapabilitiesRe
 
 func (d *driver) NodeStageVolume(ctx context.Context, r *csi.NodeStageVolumeRequest) (*csi.NodeStageVolumeResponse, error) {
 	mounted, err := isMounted(r.GetStagingTargetPath())
-	if err == nil && !mounted {
-		err = d.backend.mount(ctx, r)
+	if err != nil || mounted {
+		return &csi.NodeStageVolumeResponse{}, err
 	}
-	return &csi.NodeStageVolumeResponse{}, err
+	if err := d.recordClient(r); err != nil {
+		return nil, err
+	}
+	return &csi.NodeStageVolumeResponse{}, d.backend.mount(ctx, r)
 }
 
 func (d *driver) NodeUnstageVolume(ctx context.Context, r *csi.NodeUnstageVolumeRequest) (*csi.NodeUnstageVolumeResponse, error) {
 	err := d.backend.unmount(ctx, r.GetStagingTargetPath())
-	if err == nil && d.node == kernelNode {
+	if err == nil && hasOwnKernel(d.node) {
 		err = unmapImage(r.GetVolumeId())
 	}
 	return &csi.NodeUnstageVolumeResponse{}, err

@@ -30,6 +30,10 @@ type backend interface {
 	resize(c *cluster, volume handle, size int64) error
 	// remove deletes a volume or a snapshot.
 	remove(c *cluster, h handle) error
+	// withMetadata opens a volume. It does not call f for one that cannot have metadata.
+	withMetadata(c *cluster, volume handle, f func(metadata) error) error
+	// publishSecret returns the Secret for attaching and detaching a volume that names none.
+	publishSecret(clusterConfig) secretRef
 	mount(ctx context.Context, r *csi.NodeStageVolumeRequest) error
 	unmount(ctx context.Context, path string) error
 }
@@ -53,6 +57,7 @@ type driver struct {
 	csi.UnimplementedControllerServer
 	name, node string
 	backend    backend
+	fencing    bool
 	busy       sync.Map // names and IDs with a request in progress
 }
 
@@ -100,12 +105,12 @@ func runPlugin(ctx context.Context, flags map[string]string) error {
 		<-ctx.Done()
 		return nil
 	}
-	d := &driver{name: flags["drivername"], node: flags["nodeid"]}
+	d := &driver{name: flags["drivername"], node: flags["nodeid"], fencing: flags["enable-fencing"] == "true"}
 	switch flags["type"] {
 	case "rbd":
-		d.backend = &rbdBackend{kernel: d.node == kernelNode}
+		d.backend = &rbdBackend{kernel: hasOwnKernel(d.node)}
 	case "cephfs":
-		d.backend = &cephfsBackend{}
+		d.backend = &cephfsBackend{kernel: hasOwnKernel(d.node)}
 	default:
 		return fmt.Errorf("--type=%s is not supported", flags["type"])
 	}

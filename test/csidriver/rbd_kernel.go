@@ -10,12 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const (
-	// kernelNode is the only node of a lab with a kernel of its own, and so the only one that uses krbd.
-	kernelNode = "kernel"
-	// rbdBus is described in Linux's Documentation/ABI/testing/sysfs-bus-rbd.
-	rbdBus = "/sys/bus/rbd"
-)
+// rbdBus is described in Linux's Documentation/ABI/testing/sysfs-bus-rbd.
+const rbdBus = "/sys/bus/rbd"
+
+// hasOwnKernel reports whether a node is one of the lab's kernel nodes. Only they use Linux's Ceph clients.
+func hasOwnKernel(node string) bool { return strings.HasPrefix(node, "kernel") }
 
 // mountWithKernel mounts an image as ceph-csi does by default. The mount outlives the node plugin.
 func mountWithKernel(r *csi.NodeStageVolumeRequest) error {

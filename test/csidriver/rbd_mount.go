@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 
-	"github.com/ceph/go-ceph/rbd"
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"golang.org/x/sys/unix"
 )
@@ -17,12 +16,6 @@ import (
 func (b *rbdBackend) mount(ctx context.Context, r *csi.NodeStageVolumeRequest) error {
 	if b.kernel {
 		return mountWithKernel(r)
-	}
-	// ceph-csi inspects the image first, which leaves a connection in the node plugin.
-	if err := withHandle(volumePrefix, r.GetVolumeId(), r.GetSecrets(), func(c *cluster, h handle) error {
-		return c.withImage(h, func(*rbd.Image) error { return nil })
-	}); err != nil {
-		return err
 	}
 	image, exited, err := startExport(ctx, exportRequest{r.GetVolumeId(), r.GetSecrets()})
 	if err != nil {
