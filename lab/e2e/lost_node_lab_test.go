@@ -103,7 +103,7 @@ spec:
   imageSet: {name: standin}
   enableFencing: %t
   snapshotPolicy: none
-  leaderElection: {leaseDuration: 40, renewDeadline: 30, retryPeriod: 5}
+  leaderElection: {leaseDuration: 20, renewDeadline: 15, retryPeriod: 3}
   controllerPlugin: {replicas: 1}
   nodePlugin: {tolerations: [{operator: Exists}]}
 `
