@@ -82,7 +82,7 @@ func TestLostNode(t *testing.T) {
 }
 
 // mdsOnVictim runs one MDS on the victim and one on an ordinary node.
-const mdsOnVictim = `{activeCount: 1, livenessProbe: {disabled: true}, startupProbe: {disabled: true}, placement: {
+const mdsOnVictim = `{activeCount: 1, activeStandby: true, livenessProbe: {disabled: true}, startupProbe: {disabled: true}, placement: {
     tolerations: [{key: ` + kernelnode.Taint + `, operator: Exists}],
     nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [
       {matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [node2, ` + victim + `]}]}]}},
@@ -108,19 +108,17 @@ func (a *application) awaitStandbyMDS(t *testing.T) (active string) {
 	testlab.Until(t, stepTimeout, "an MDS is active and one stands by", func(ctx context.Context) error {
 		type mds struct{ State, Addr string }
 		var dump struct {
-			Standbys    []mds
 			Filesystems []struct{ MDSMap struct{ Info map[string]mds } }
 		}
 		if err := a.cephJSON(ctx, &dump, "fs", "dump"); err != nil {
 			return err
 		}
+		addresses := map[string]string{}
 		for _, m := range dump.Filesystems[0].MDSMap.Info {
-			if m.State == "up:active" && len(dump.Standbys) > 0 {
-				active = m.Addr
-				return nil
-			}
+			addresses[m.State] = m.Addr
 		}
-		return fmt.Errorf("they are %+v", dump)
+		active = addresses["up:active"]
+		return unless(active != "" && addresses["up:standby-replay"] != "", "they are %v", addresses)
 	})
 	return active
 }
