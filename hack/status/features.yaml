@@ -29,6 +29,10 @@
       limits: Ceph 19.2 is accepted, but has never run
     - name: "[Deletion](operations/deletion.md), with data destroyed or retained"
       tests: TestDeletion
+    - name: "[A lost node](operations/lost-node.md): fencing, moving its kernel RBD and CephFS volumes, and its return"
+      tests: TestLostNode
+      limits: With a stand-in for ceph-csi. Shared addresses, several lost nodes and a dead kubelet only in simulation.
+      readme: Fencing a lost node
     - name: "[External clusters](guides/external-cluster.md)"
       tests: TestExternalCluster
       limits: The provider is Castellan's. Never with Rook's import scripts.

@@ -124,10 +124,10 @@ func (b *budgetLab) podUIDs(t *testing.T, selector string) map[string]types.UID 
 }
 
 // pluginShows waits until the output of a plugin command has all the words.
-func (b *budgetLab) pluginShows(t *testing.T, args []string, words ...string) {
+func (c *cluster) pluginShows(t *testing.T, args []string, words ...string) {
 	t.Helper()
 	testlab.Until(t, time.Minute, fmt.Sprintf("%v shows %q", args, words), func(context.Context) error {
-		cmd, out := b.plugin(t, args...)
+		cmd, out := c.plugin(t, args...)
 		_ = cmd.Wait() // why exits with an error if it finds a problem
 		if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(out.String(), w) }) {
 			return errors.New(out.String())

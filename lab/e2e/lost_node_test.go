@@ -71,6 +71,8 @@ func TestLostNode(t *testing.T) {
 		{"partition", false, a.loseNetwork},
 		{"deleted node", false, a.loseNodeObject},
 		{"operator killed", true, a.loseOperatorHalfway},
+		{"on request", false, a.fenceOnRequest},
+		{"with the operator", false, a.loseOperatorsNode},
 	} {
 		if !t.Run(c.name, func(t *testing.T) {
 			a.runDrivers(t, c.driverFences, rbdDriver, cephfsDriver)
@@ -220,6 +222,63 @@ func (a *application) loseOperatorHalfway(t *testing.T) {
 	allowTaint()
 	a.awaitRelease(t, "operator-killed")
 	moved := a.awaitMove(t, "operator-killed", cut, stepTimeout)
+	a.finish(t, moved)
+}
+
+// fenceOnRequest follows the guide for a machine that is gone for good.
+func (a *application) fenceOnRequest(t *testing.T) {
+	a.patch(t, `{"spec":{"nodeFencing":null}}`)
+	defer a.patch(t, fmt.Sprintf(`{"spec":{"nodeFencing":{"timeout":%q}}}`, fencingTimeout))
+	a.startRecorded(t)
+	noError(t, kernelnode.PowerOff(t.Context(), a.lab.Name, victim))
+	a.awaitUnknown(t, victim)
+	a.pluginShows(t, []string{"status"}, "Lost nodes", "node fence "+victim)
+	a.pluginShows(t, []string{"why", "pod/writer-0", "-n", a.namespace}, "node fence "+victim)
+
+	requested := time.Now()
+	a.pluginShows(t, []string{"node", "fence", victim, "--confirm", victim}, "writer-0")
+	a.expectOnlyVictimFenced(t)
+	moved := a.awaitMove(t, "on-request", requested, stepTimeout)
+
+	a.pluginShows(t, []string{"node", "unfence", victim, "--confirm", victim}, "no longer blocklisted")
+	if ranges, err := a.blocklistedRanges(t.Context()); err != nil || len(ranges) > 0 {
+		t.Errorf("blocklisted ranges = %v, %v, want none", ranges, err)
+	}
+	a.finish(t, moved)
+}
+
+// loseOperatorsNode cuts the power of the node that also has the operator and the only CSI controllers, whose
+// lease is the default.
+func (a *application) loseOperatorsNode(t *testing.T) {
+	const toleration = `{"key":"` + kernelnode.Taint + `","operator":"Exists"}`
+	const prefersVictim = `{"nodeAffinity":{"preferredDuringSchedulingIgnoredDuringExecution":[{"weight":100,"preference":{
+		"matchExpressions":[{"key":"kubernetes.io/hostname","operator":"In","values":["` + victim + `"]}]}}]}}`
+	a.lab.MustKubectl(t, "cordon", survivor)
+	a.kubectl(t, "patch", "deployment/rook-ceph-operator", "--type=json", "-p",
+		`[{"op":"add","path":"/spec/template/spec/tolerations/-","value":`+toleration+`},
+		  {"op":"add","path":"/spec/template/spec/affinity","value":`+prefersVictim+`}]`)
+	apps := []string{"rook-ceph-operator"}
+	for driver := range a.volumes {
+		name := ceph.Namespace + "." + driver + ".csi.ceph.com"
+		a.kubectl(t, "patch", "drivers.csi.ceph.io/"+name, "--type=merge", "-p",
+			`{"spec":{"leaderElection":null,"controllerPlugin":{"tolerations":[`+toleration+`],"affinity":`+prefersVictim+`}}}`)
+		apps = append(apps, name+"-ctrlplugin")
+	}
+	for _, app := range apps {
+		testlab.Until(t, stepTimeout, app+" runs on "+victim, func(context.Context) error {
+			time.Sleep(time.Second) // the node is slow
+			const template = `jsonpath={range .items[*]}{.spec.nodeName} {.status.conditions[?(@.type=="Ready")].status};{end}`
+			pods := a.kubectl(t, "get", "pods", "-l", "app="+app, "-o", template)
+			return unless(pods == victim+" True;", "its pods are %s", pods)
+		})
+	}
+	a.startRecorded(t)
+	cut := time.Now()
+	noError(t, kernelnode.PowerOff(t.Context(), a.lab.Name, victim))
+	a.lab.MustKubectl(t, "cordon", survivor) // the slow node is for the application alone
+	a.awaitRelease(t, "with-the-operator")
+	a.lab.MustKubectl(t, "uncordon", survivor)
+	moved := a.awaitMove(t, "with-the-operator", cut, stepTimeout)
 	a.finish(t, moved)
 }
 

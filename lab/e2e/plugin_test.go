@@ -37,7 +37,7 @@ func (o *output) String() string {
 }
 
 // plugin starts kubectl-castellan without waiting for it to exit.
-func (r *replacements) plugin(t *testing.T, args ...string) (*exec.Cmd, *output) {
+func (c *cluster) plugin(t *testing.T, args ...string) (*exec.Cmd, *output) {
 	t.Helper()
 	dir := os.Getenv(envBin)
 	if dir == "" {
@@ -47,7 +47,7 @@ func (r *replacements) plugin(t *testing.T, args ...string) (*exec.Cmd, *output)
 	if _, err := os.Stat(path); err != nil {
 		t.Skipf("no plugin: %v (make kubectl-plugin builds it)", err)
 	}
-	cmd := exec.CommandContext(t.Context(), path, append([]string{"--kubeconfig", r.lab.Kubeconfig}, args...)...)
+	cmd := exec.CommandContext(t.Context(), path, append([]string{"--kubeconfig", c.lab.Kubeconfig}, args...)...)
 	out := &output{}
 	cmd.Stdout, cmd.Stderr = out, out
 	if err := cmd.Start(); err != nil {

@@ -54,7 +54,7 @@ func TestDestinationOverGRPC(t *testing.T) {
 	for id, want := range map[string]answer{
 		at("east", 1).String():  {"OK", at("west", 26).String()},
 		at("gone", 9).String():  {"OK", at("west", 26).String()},
-		at("gone", 1).String():  {Code: "NotFound"},
+		at("gone", 5).String():  {Code: "NotFound"},
 		at("alone", 1).String(): {Code: "Unavailable"},
 		"static":                {Code: "InvalidArgument"},
 	} {
