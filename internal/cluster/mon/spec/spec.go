@@ -183,8 +183,9 @@ const (
 	// startupSeconds allows for a store of gigabytes that replays its log or is compacted.
 	startupSeconds = 30 * 60
 	// stopDelaySeconds keeps a mon serving while the OSDs and the MDS of a drained node hand over. An election
-	// would lose their messages, and clients would wait for a timeout.
-	stopDelaySeconds = 5
+	// would lose their messages, and clients would wait for a timeout. The MDS's successor takes about 4 s to start,
+	// and 3 s more to become active.
+	stopDelaySeconds = 10
 )
 
 func container(c podspec.Cluster, d podspec.Daemon, m Mon, u podspec.User) corev1.Container {
