@@ -286,7 +286,7 @@ func (i *invariants) checkDisks() {
 	i.disks = now
 }
 
-// osdPods checks that no OSD has two pods.
+// osdPods checks that no OSD has two pods with its disk. Kubernetes replaces a pod that it evicts from a dead node at once.
 func (i *invariants) osdPods(ctx context.Context) error {
 	var list corev1.PodList
 	if err := i.b.c.List(ctx, &list, client.InNamespace(i.b.ns), client.HasLabels{"ceph-osd-id"}, client.UnsafeDisableDeepCopy); err != nil {
@@ -294,7 +294,7 @@ func (i *invariants) osdPods(ctx context.Context) error {
 	}
 	seen := map[string]string{}
 	for _, p := range list.Items {
-		if p.Spec.NodeName == "" {
+		if p.Spec.NodeName == "" || i.b.sim.AwaitsVolume(&p) {
 			continue
 		}
 		id := p.Labels["ceph-osd-id"]

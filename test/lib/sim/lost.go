@@ -101,3 +101,10 @@ func (w *World) awaitAttach(pods []corev1.Pod) {
 	defer w.mu.Unlock()
 	w.unattached = unattached
 }
+
+// AwaitsVolume reports whether a pod cannot start because its volume is still attached to a dead node.
+func (w *World) AwaitsVolume(p *corev1.Pod) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.unattached[p.Name]
+}
