@@ -51,7 +51,7 @@ func untainted(name string) kittest.Act {
 	return verify("no taint", func(ctx context.Context, w *world) error {
 		var node corev1.Node
 		if err := w.Client.Get(ctx, kit.Key{Name: name}, &node); err != nil || len(node.Spec.Taints) > 0 {
-			return fmt.Errorf("taints = %v, %v; want none", node.Spec.Taints, err)
+			return errors.Join(err, fmt.Errorf("taints = %v, want none", node.Spec.Taints))
 		}
 		return nil
 	})

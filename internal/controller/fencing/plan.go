@@ -197,7 +197,8 @@ func (s Observed) begin(cl *cephv1.CephCluster, n *suspect) decision {
 	}
 	d.Begins = &f
 	d.Outlook = outlook{Reason: "Blocklisting", Message: "its addresses are being blocklisted"}
-	event := kit.Event{Warning: true, Reason: "FencingNode", Message: fmt.Sprintf("blocklisting %s of node %s (cause: %s)", kit.Few(texts(addresses)), n.Name, why)}
+	message := fmt.Sprintf("blocklisting %s of node %s (cause: %s)", kit.Few(texts(addresses)), n.Name, why)
+	event := kit.Event{Warning: true, Reason: "FencingNode", Message: message}
 	d.Steps = []kit.Action{kit.WithEvent{Event: event, Then: kit.Apply{Object: f.configMap(cl)}}}
 	if !f.Boot.ended(s.Nodes[n.Name]) {
 		d.Steps = append(d.Steps, s.blocklist(addresses)...)

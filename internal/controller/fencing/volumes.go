@@ -234,5 +234,6 @@ func isSharedFilesystem(pv *corev1.PersistentVolume) bool {
 	if pv == nil || ptr.Deref(pv.Spec.VolumeMode, corev1.PersistentVolumeFilesystem) == corev1.PersistentVolumeBlock {
 		return false
 	}
-	return slices.Contains(pv.Spec.AccessModes, corev1.ReadWriteMany) || slices.Equal(pv.Spec.AccessModes, []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany})
+	readOnly := slices.Equal(pv.Spec.AccessModes, []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany})
+	return readOnly || slices.Contains(pv.Spec.AccessModes, corev1.ReadWriteMany)
 }

@@ -348,11 +348,12 @@ func (w *World) provision(ctx context.Context, v *Volume) error {
 	if v.Pool == "" && v.Filesystem == "" {
 		return errors.New("volume " + v.Name + " has neither pool nor filesystem")
 	}
+	source := &corev1.CSIPersistentVolumeSource{Driver: v.driver(), VolumeHandle: v.Name, VolumeAttributes: attributes}
 	return w.Client.Create(ctx, &corev1.PersistentVolume{
 		ObjectMeta: metav1.ObjectMeta{Name: v.Name},
 		Spec: corev1.PersistentVolumeSpec{
 			AccessModes:            []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
-			PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: v.driver(), VolumeHandle: v.Name, VolumeAttributes: attributes}},
+			PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: source},
 		},
 	})
 }

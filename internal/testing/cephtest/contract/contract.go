@@ -77,7 +77,8 @@ func Run(t *testing.T, c ceph.Commander, o Options) {
 	}{
 		{"status", s.status}, {"mon", s.mon}, {"mgr", s.mgr}, {"config", s.config}, {"auth", s.auth}, {"ciphers", s.ciphers},
 		{"pending keys", s.pendingKeys}, {"tell", s.tell}, {"nvmeof", s.nvmeof},
-		{"osd", s.osd}, {"blocklist", s.blocklist}, {"epochs", s.epochs}, {"crush", s.crush}, {"pool", s.pool}, {"pg", s.pg}, {"objects", s.objects}, {"fs", s.fs}, {"mds", s.mds}, {"strict", s.strict},
+		{"osd", s.osd}, {"blocklist", s.blocklist}, {"epochs", s.epochs},
+		{"crush", s.crush}, {"pool", s.pool}, {"pg", s.pg}, {"objects", s.objects}, {"fs", s.fs}, {"mds", s.mds}, {"strict", s.strict},
 		{"custom rules", s.customRules}, {"pool settings", s.poolSettings}, {"rbd", s.rbd}, {"rbd mirror", s.rbdMirror},
 		{"radosgw-admin", s.radosgwAdmin}, {"mgr fail", s.mgrFail}, {"dashboard", s.dashboard},
 		{"new", s.newOSD}, {"replace", s.replace}, {"stretch", s.stretch}, {"remove mon", s.monRemove},
