@@ -327,10 +327,20 @@ func (v survey) updateTasks() (tasks []task) {
 			comesFirst := kind == podType(p) || oldImage(p) && rank < upgradeRank[podType(p)]
 			notItsTurn = notItsTurn || comesFirst && v.deadCanary[kind]
 		}
+		needsMons := oldImage(p) || podType(p) == "mon"
+		notItsTurn = notItsTurn || needsMons && v.awaitsMon()
 		possible := !notItsTurn && v.takesPods(p.Spec.NodeName) && v.canSpare(p)
 		tasks = append(tasks, task{fmt.Sprintf("P2: an update does not reach each %s: %s is outdated", podType(p), podDaemon(p)), possible, stallLimit})
 	}
 	return tasks
+}
+
+// awaitsMon reports whether a mon is out of quorum on the node in maintenance, and so is neither updated nor replaced.
+func (v survey) awaitsMon() bool {
+	awaited := v.cluster.Annotations[names.NodeMaintenanceAnnotation]
+	return awaited != "" && slices.ContainsFunc(v.pods, func(p *corev1.Pod) bool {
+		return podType(p) == "mon" && p.Spec.NodeName == awaited && !v.isMonInQuorum(p)
+	})
 }
 
 func (v survey) monTasks() []task {

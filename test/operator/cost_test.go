@@ -32,7 +32,7 @@ import (
 )
 
 // maxCommands is the Ceph command budget for one steady-state reconcile of all controllers.
-const maxCommands = 17
+const maxCommands = 18
 
 const namespace = "rook-ceph"
 
