@@ -21,8 +21,9 @@ import (
 )
 
 const (
-	// Name and SecondName are the names that a lab's kernel nodes can have in Kubernetes.
-	Name       = "kernel"
+	// Name is that of a lab's first kernel node in Kubernetes.
+	Name = "kernel"
+	// SecondName is that of the second.
 	SecondName = "kernel2"
 	// Taint is the key of the node's NoSchedule taint. The guest has one slow CPU, so only pods that ask for it run there.
 	Taint = "lab.castellan.ceph.io/kernel"

@@ -327,8 +327,11 @@ func (v survey) updateTasks() (tasks []task) {
 			comesFirst := kind == podType(p) || oldImage(p) && rank < upgradeRank[podType(p)]
 			notItsTurn = notItsTurn || comesFirst && v.deadCanary[kind]
 		}
-		needsMons := oldImage(p) || podType(p) == "mon"
-		notItsTurn = notItsTurn || needsMons && v.awaitsMon()
+		if podType(p) == "mon" {
+			notItsTurn = notItsTurn || v.awaitsMon()
+		} else if oldImage(p) && len(v.inQuorum) < v.monCount {
+			notItsTurn = true // Ceph needs every mon upgraded first, and P3 demands the missing one
+		}
 		possible := !notItsTurn && v.takesPods(p.Spec.NodeName) && v.canSpare(p)
 		tasks = append(tasks, task{fmt.Sprintf("P2: an update does not reach each %s: %s is outdated", podType(p), podDaemon(p)), possible, stallLimit})
 	}
