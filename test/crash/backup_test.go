@@ -75,7 +75,14 @@ func (s *simulation) backupIsCurrent() error {
 		return err
 	}
 	if cl.Annotations[names.BackupAnnotation] != "" {
-		if err := errors.Join(s.wait(settle), s.idle(), s.compareBackup()); err != nil {
+		// A key rotation may still be under way, and backups are 30 s apart. So wait for a minute without effects.
+		for attempt, effects := 0, -1; attempt < 10 && effects != len(s.operator.Effects()); attempt++ {
+			effects = len(s.operator.Effects())
+			if err := errors.Join(s.wait(settle), s.idle()); err != nil {
+				return fmt.Errorf("B1: %w", err)
+			}
+		}
+		if err := s.compareBackup(); err != nil {
 			return fmt.Errorf("B1: %w", err)
 		}
 	}
