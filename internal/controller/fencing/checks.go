@@ -18,6 +18,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -74,7 +75,7 @@ func (s Observed) powerOffHint(node string) string {
 	if s.Nodes[node] == nil || outOfService(s.Nodes[node]) {
 		return "make sure that the machine is off"
 	}
-	return "make sure that the machine is off, then run " + taintCommand(node)
+	return diagnose.ReleaseVolumes(node)
 }
 
 func notInMaintenance(_ Observed, cl *cephv1.CephCluster, n *suspect) *outlook {

@@ -58,16 +58,10 @@ func readiness(node *corev1.Node) (status corev1.ConditionStatus, since time.Tim
 	return "", time.Time{}
 }
 
-func isReady(node *corev1.Node) bool {
-	status, _ := readiness(node)
-	return status == corev1.ConditionTrue
-}
+func isReady(node *corev1.Node) bool { return node != nil && kube.NodeReady(node) }
 
 // isLost reports whether the kubelet is unreachable. One that reports a problem still stops its pods.
-func isLost(node *corev1.Node) bool {
-	status, _ := readiness(node)
-	return status == corev1.ConditionUnknown
-}
+func isLost(node *corev1.Node) bool { return node != nil && kube.NodeUnreachable(node) }
 
 // inService reports whether a volume that is no longer attached to the node has also been unmounted there.
 func inService(node *corev1.Node) bool { return node != nil && !isLost(node) && !outOfService(node) }
@@ -140,10 +134,6 @@ func volumeName(a *storagev1.VolumeAttachment) string {
 	return ptr.Deref(a.Spec.Source.PersistentVolumeName, "")
 }
 
-func toClusters(ctx context.Context, cache client.Reader, _ kit.Object) []kit.Key {
-	return kube.KeysIn(ctx, cache, &cephv1.CephClusterList{}, "")
-}
-
 // watchNodes ignores heartbeats.
 func watchNodes() kit.Watch {
 	summary := func(obj client.Object) string {
@@ -152,7 +142,7 @@ func watchNodes() kit.Watch {
 		return fmt.Sprint(status, outOfService(node), taintedByOthers(node), bootOf(node), internalIPs(node))
 	}
 	changed := func(e event.UpdateEvent) bool { return summary(e.ObjectOld) != summary(e.ObjectNew) }
-	return kit.Watch{Object: &corev1.Node{}, Map: toClusters, When: predicate.Funcs{UpdateFunc: changed}}
+	return kit.Watch{Object: &corev1.Node{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: predicate.Funcs{UpdateFunc: changed}}
 }
 
 // isRunning reports whether a cluster can have mounted volumes.

@@ -20,6 +20,7 @@ import (
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 )
 
 const (
@@ -72,7 +73,7 @@ func RecorderOptions() kit.Options {
 	}
 	return kit.Options{
 		Name: "node-clients", Gate: gate, When: access.When(), Report: kit.Report{None: true},
-		Watches: []kit.Watch{watchNodes(), {Object: &storagev1.VolumeAttachment{}, Map: toClusters, When: ofCeph}},
+		Watches: []kit.Watch{watchNodes(), {Object: &storagev1.VolumeAttachment{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: ofCeph}},
 	}
 }
 

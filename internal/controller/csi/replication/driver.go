@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -91,7 +92,7 @@ func driverSupport(controllers []*appsv1.Deployment) kit.Condition {
 		"VolumeReplications also need deployCsiAddons and a recent csi-addons controller, which are not checked")
 }
 
-func isRBD(driver string) bool { return strings.HasSuffix("."+driver, ".rbd.csi.ceph.com") }
+func isRBD(driver string) bool { return volumes.DriverOf(driver) == volumes.RBD }
 
 // rbdControllers returns the controller Deployments of a namespace's RBD drivers, sorted by name.
 func rbdControllers(ctx context.Context, cache client.Reader, namespace string) ([]*appsv1.Deployment, error) {
