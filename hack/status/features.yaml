@@ -31,8 +31,8 @@
       tests: TestDeletion
     - name: "[A lost node](operations/lost-node.md): fencing, moving its kernel RBD and CephFS volumes, and its return"
       tests: TestLostNode
-      limits: With a stand-in for ceph-csi. Shared addresses, several lost nodes and a dead kubelet only in simulation.
-      readme: Fencing a lost node
+      limits: With a stand-in for ceph-csi. Shared addresses, several lost nodes and a dead kubelet only in simulation. A malicious node can get addresses fenced that the operator does not know.
+      readme: Fencing a lost node; with a stand-in for ceph-csi
     - name: "[External clusters](guides/external-cluster.md)"
       tests: TestExternalCluster
       limits: The provider is Castellan's. Never with Rook's import scripts.
