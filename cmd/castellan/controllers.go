@@ -10,6 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	ctrl "sigs.k8s.io/controller-runtime"
 
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephwatch"
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/controller/csi"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
@@ -62,6 +64,20 @@ func register(ctx context.Context, m ctrl.Manager, env kit.Env, set *operatorSet
 		}
 	}
 	return nil
+}
+
+// watchCeph adds a watcher of Ceph to the manager, and as a source to the controllers in list.
+func watchCeph(m ctrl.Manager, reader access.Reader, list []entry) error {
+	if !slices.Contains(controllerNames(list), "status") {
+		return nil
+	}
+	watcher := cephwatch.New(reader)
+	for i, e := range list {
+		if changes := controller.WokenBy(e.Definition); changes != 0 {
+			list[i].Options.Sources = append(slices.Clone(e.Options.Sources), watcher.Source(changes))
+		}
+	}
+	return watcher.Register(m)
 }
 
 func isCSI(e entry) bool { return e.group == groupCSI }

@@ -404,7 +404,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 		return err
 	}
 	p.planner.Store(newPlanner(deps, controllerNames(list)))
-	if err := watchStartups(mgr, deps.Access, list); err != nil {
+	if err := watchCeph(mgr, deps.Access, list); err != nil {
 		return err
 	}
 	if err := register(ctx, mgr, env, set, list, missing); err != nil {

@@ -219,5 +219,8 @@ func conditions(ctx context.Context, c client.Client, cl *cephv1.CephCluster) []
 	for _, cond := range cl.Status.Conditions {
 		out = append(out, fmt.Sprintf("%s=%s %s: %s", cond.Type, cond.Status, cond.Reason, cond.Message))
 	}
+	for name, c := range cl.Status.Components {
+		out = append(out, fmt.Sprintf("%s=%s %s: %s", name, c.State, c.Reason, c.Text()))
+	}
 	return out
 }

@@ -1,7 +1,6 @@
 # A user from another namespace, who may read the usage of the store and
 # whose keys are chosen by the administrator. The store allows the namespace by
-# allowUsersInNamespaces, and the capabilities by the annotation
-# castellan.ceph.io/allow-capabilities-in-namespaces.
+# allowUsersInNamespaces, and the capabilities by allowCapabilitiesInNamespaces.
 apiVersion: ceph.rook.io/v1
 kind: CephObjectStoreUser
 metadata:

@@ -28,6 +28,13 @@ func (r Recent) Invalidate() {
 	}
 }
 
+// Expire drops the values that Shared holds. Call it on learning that the cluster has changed by itself.
+func (r Recent) Expire() {
+	if s, ok := r.c.(*Sharing); ok {
+		s.invalidate()
+	}
+}
+
 // RecentMonJSON is MonJSON through Shared. cmd must be read-only.
 func RecentMonJSON[T any](ctx context.Context, r Recent, cmd Command) (T, error) {
 	return recentJSON[T](ctx, r, ToMon, cmd)

@@ -10,6 +10,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephwatch"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/controller/block"
 	"github.com/castellan-storage/castellan/internal/controller/cephclient"
@@ -109,7 +110,7 @@ func Ceph(d Deps) []kit.Definition {
 		kit.Define(&fencing.Controller{Reader: r, MayTaint: d.TaintsNodes}, fencing.Options()),
 		kit.Define(&osdsettings.Controller{Reader: r}, osdsettings.Options()),
 		kit.Define(&discover.Controller{Reader: r}, discover.Options(r.Operator.Namespace)),
-		kit.Define(&status.Controller{Reader: r, Board: d.Env.Board, MemoryWarning: d.MemoryWarning}, status.Options()),
+		kit.Define(&status.Controller{Reader: r, MemoryWarning: d.MemoryWarning}, status.Options()),
 		kit.Define(&users.Controller{Reader: r}, users.Options()),
 		poolmapping.Define(r),
 		block.DefinePool(r),
@@ -142,6 +143,20 @@ func Ceph(d Deps) []kit.Definition {
 		all = append(all, retention.Define(r), retention.DefineProtection(r, d.PVCs))
 	}
 	return keepServing(fenceProviders(all))
+}
+
+// WokenBy returns the changes in Ceph that concern a controller.
+func WokenBy(d kit.Definition) cephwatch.Change {
+	if kit.KindOf(d.Primary) != "CephCluster" || d.Keyed {
+		return 0
+	}
+	switch d.Options.Name {
+	case "status":
+		return cephwatch.Mons | cephwatch.Mgr | cephwatch.OSDs | cephwatch.Health
+	case "osd", "osd-settings", "disruption", "stretch", "config", "mgr":
+		return cephwatch.Mons | cephwatch.Mgr | cephwatch.OSDs
+	}
+	return cephwatch.Mons | cephwatch.Mgr
 }
 
 // JudgeImage returns how the controllers would judge a cluster's desired image if it had version v. It is for dry runs.

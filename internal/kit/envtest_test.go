@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -23,7 +24,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/config"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
-	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -258,7 +258,7 @@ func TestManagerLifecycle(t *testing.T) {
 }
 
 // TestManagerDrivesAKeyedController has one controller keyed on rooms (ConfigMaps of a
-// Keep), and one of the Keep that puts the rooms' waits into its status.
+// Keep), which is reconciled for each room that changes.
 func TestManagerDrivesAKeyedController(t *testing.T) {
 	testlevel.Integration(t)
 	scheme := keepScheme(t)
@@ -276,27 +276,17 @@ func TestManagerDrivesAKeyedController(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	var seen sync.Map
 	rooms := &roomKeeper{keeper: keeper{client: env.Client}, busy: func(ctx context.Context, k kit.Key) (bool, error) {
 		cm, err := kube.Lookup[corev1.ConfigMap](ctx, env.Client, k)
-		return cm != nil && cm.Data["busy"] == "yes", err
+		busy := cm != nil && cm.Data["busy"] == "yes"
+		seen.Store(k.Name, busy)
+		return busy, err
 	}}
 	err = kit.Register(mgr, env, kit.Controller[*Keep, keepState](rooms), kit.Options{
 		Name: "room", Report: kit.Report{None: true},
 		Watches: []kit.Watch{{Object: &corev1.ConfigMap{}, Map: kube.ToSelf()}},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	whole := &keeper{client: env.Client, depot: newDepot()}
-	whole.plan = func(k *Keep, _ keepState) kit.Plan {
-		want := k.DeepCopyObject().(*Keep)
-		want.Status.Note = ""
-		for _, line := range env.Board.Of(client.ObjectKeyFromObject(k)) {
-			want.Status.Note += line.Key.Name + ": " + line.Wait.Message + ";"
-		}
-		return kit.Plan{Status: want}
-	}
-	err = kit.Register(mgr, env, kit.Controller[*Keep, keepState](whole), kit.Options{Name: "whole", Sources: []source.Source{env.Board.Source()}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -320,24 +310,22 @@ func TestManagerDrivesAKeyedController(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	note := func(want string) {
+	observed := func(name string, want bool) {
 		t.Helper()
-		k := &Keep{}
 		for deadline := time.Now().Add(60 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-			if err := c.Get(t.Context(), key(ns, "a"), k); err != nil {
-				t.Fatal(err)
-			}
-			if k.Status.Note == want {
+			if busy, _ := seen.Load(name); busy == want {
 				return
 			}
 		}
-		t.Fatalf("the note is %q, not %q", k.Status.Note, want)
+		t.Fatalf("%s was never observed with busy=%v", name, want)
 	}
-	note("a-room-1: somebody sleeps here;a-room-3: somebody sleeps here;")
+	observed("a-room-1", true)
+	observed("a-room-2", false)
+	observed("a-room-3", true)
 	if err := c.Update(t.Context(), room("a-room-1", "no")); err != nil {
 		t.Fatal(err)
 	}
-	note("a-room-3: somebody sleeps here;")
+	observed("a-room-1", false)
 }
 
 func TestManagerOutcomes(t *testing.T) {

@@ -1107,12 +1107,9 @@ func (c *roomKeeper) Plan(_ *Keep, s keepState) kit.Plan {
 	return kit.Plan{}
 }
 
-func TestKeyedControllersShowTheirWaitsOnTheBoard(t *testing.T) {
+func TestKeyedControllersShowTheirWaitsInEvents(t *testing.T) {
 	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	env := b.env()
-	env.Board = kit.NewBoard()
-	var changed []kit.Key
-	env.Board.OnChange(func(owner kit.Key) { changed = append(changed, owner) })
 	busy := map[string]bool{"a-room-1": true}
 	c := &roomKeeper{keeper: keeper{client: b.c}, busy: func(_ context.Context, k kit.Key) (bool, error) { return busy[k.Name], nil }}
 	r := kit.NewReconciler(kit.Controller[*Keep, keepState](c), env, kit.Options{Name: "room", Report: kit.Report{None: true}})
@@ -1121,25 +1118,11 @@ func TestKeyedControllersShowTheirWaitsOnTheBoard(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want := []kit.BoardEntry{{
-		Controller: "room", Key: key("ns", "a-room-1"), Owner: key("ns", "a"), Since: kittest.Epoch(),
-		Wait: kit.Wait{Reason: "RoomBusy", Message: "somebody sleeps here", Blocked: true},
-	}}
-	if d := cmp.Diff(want, env.Board.Of(key("ns", "a"))); d != "" {
-		t.Errorf("board (-want +got):\n%s", d)
-	}
 	if len(b.store.Writes()) > 0 {
 		t.Errorf("a controller with Report.None wrote a status: %v", b.store.Writes())
 	}
 	if d := cmp.Diff([]string{"Keep a Warning RoomBusy: a-room-1: somebody sleeps here"}, b.events.Take()); d != "" {
 		t.Errorf("events (-want +got):\n%s", d)
-	}
-	clear(busy)
-	if _, err := r.Reconcile(t.Context(), request("ns", "a-room-1")); err != nil {
-		t.Fatal(err)
-	}
-	if lines := env.Board.Of(key("ns", "a")); len(lines) > 0 || len(changed) != 2 {
-		t.Errorf("lines %v, changes %v", lines, changed)
 	}
 }
 

@@ -64,7 +64,13 @@ type (
 
 // Memos holds what the controllers of one process remember with Memo. The zero value is usable.
 type Memos struct {
-	all sync.Map // boardKey to *memo
+	all sync.Map // memoOwner to *memo
+}
+
+// memoOwner is one key of one controller.
+type memoOwner struct {
+	controller string
+	key        Key
 }
 
 // memo holds the remembered values of one key.
@@ -95,7 +101,7 @@ type memoEntry struct {
 
 // workWithMemo is work with the key's memo. Afterwards it drops the values that were not used.
 func (p *run) workWithMemo(ctx context.Context) runResult {
-	key := boardKey{p.opt.Name, p.key}
+	key := memoOwner{p.opt.Name, p.key}
 	stored, _ := p.env.Memos.all.Load(key)
 	m, ok := stored.(*memo)
 	if !ok || m.uid != p.obj.GetUID() {

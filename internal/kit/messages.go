@@ -6,13 +6,6 @@ import (
 	"time"
 )
 
-const (
-	// alsoSeparator precedes the other waits of a reconcile in a message.
-	alsoSeparator = "; also: "
-	// maxCause bounds the part of a message that a summary repeats.
-	maxCause = 400
-)
-
 // SeeCondition is the message of a condition whose cause and remedy are in other conditions.
 func SeeCondition(types ...string) string {
 	if len(types) > 1 {
@@ -30,28 +23,6 @@ func NeedsCeph(field, release string) *Wait {
 		Reason: ReasonCephTooOld, Message: field + " needs Ceph " + release + " or later", Hint: "upgrade Ceph, or change the spec",
 		Blocked: true, For: time.Minute,
 	}
-}
-
-// Cause shortens a message for a summary. It omits the other waits, and the remedy in parentheses at the end.
-func Cause(message string) string {
-	message, _, _ = strings.Cut(message, alsoSeparator)
-	if strings.HasSuffix(message, ")") {
-		for i, depth := len(message)-1, 0; i > 0; i-- {
-			switch message[i] {
-			case ')':
-				depth++
-			case '(':
-				depth--
-			}
-			if depth == 0 {
-				if message[i-1] == ' ' {
-					message = message[:i-1]
-				}
-				break
-			}
-		}
-	}
-	return Clip(message, maxCause)
 }
 
 // Bytes formats a size in binary units: "1.65 MiB", "1010 KiB".

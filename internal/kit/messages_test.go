@@ -9,19 +9,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-func TestCause(t *testing.T) {
-	for want, w := range map[string]Wait{
-		"osd.1 is down":          {Message: "osd.1 is down", Hint: "start it (or replace it)", Also: "mon a is down (start it)"},
-		"osd.1 (node a) is down": {Message: "osd.1 (node a) is down"},
-		"tainted node(s)":        {Message: "tainted node(s)"},
-		"unbalanced)":            {Message: "unbalanced)"},
-	} {
-		if got := Cause(w.text()); got != want {
-			t.Errorf("the cause of %q is %q, want %q", w.text(), got, want)
-		}
-	}
-}
-
 func TestBytes(t *testing.T) {
 	for n, want := range map[float64]string{
 		0.00001: "0 B", 1023: "1023 B", 999.7 * 1024: "1000 KiB", 1010 << 10: "1010 KiB", 1.65 * (1 << 20): "1.65 MiB", 6 << 40: "6 TiB", 1 << 61: "2048 PiB",

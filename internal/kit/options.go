@@ -40,8 +40,6 @@ type Env struct {
 	BeforeWrite func(ctx context.Context, want *unstructured.Unstructured, live Object) error
 	// Metrics may be nil.
 	Metrics *Metrics
-	// Board may be nil.
-	Board *Board
 	// Memos lets dry runs reuse the work of the running controllers. If nil, a reconciler has its own.
 	Memos *Memos
 	// Writers serializes status writes per object. If nil, they run concurrently.
@@ -160,11 +158,13 @@ func (o Options) unownedMapper(scheme *runtime.Scheme, primary Object) (kube.Map
 type Report struct {
 	Ready       string
 	Progressing string
+	// Component is the key of the outcome in status.components of a CephCluster, or "".
+	Component string
 	// Shared is set when another controller of the same object owns status.phase and
 	// status.observedGeneration.
 	Shared bool
 	// None disables these conditions and implies Shared. Controllers with many keys per object use
-	// it and report through Env.Board, events and metrics.
+	// it and report through events and metrics.
 	None bool
 	// Teardown reports every wait and error of Teardown in DeletionIsBlocked, not only dependents.
 	Teardown bool
@@ -175,8 +175,11 @@ func DefaultReport() Report {
 	return Report{Ready: names.ConditionReady, Progressing: names.ConditionProgressing}
 }
 
-// SharedReport reports a single condition, such as MonReady, for one of several controllers of an object.
+// SharedReport reports a single condition, such as MirroringReady, for one of several controllers of an object.
 func SharedReport(condition string) Report { return Report{Ready: condition, Shared: true} }
+
+// ComponentReport reports in status.components, for one of the controllers of a CephCluster.
+func ComponentReport(name string) Report { return Report{Component: name, Shared: true} }
 
 // Phases maps reconcile outcomes to values of status.phase.
 type Phases struct {

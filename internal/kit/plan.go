@@ -49,6 +49,8 @@ type Plan struct {
 	// Conditions to set on the primary resource. An empty Status removes the
 	// condition of that type.
 	Conditions []Condition
+	// NotApplicable says that the controller has no part in this object. It removes what Options.Report names.
+	NotApplicable bool
 	// Phase overrides the phase derived from the outcome. It requires Options.Phases.
 	Phase string
 	// Events are emitted only if all effects succeeded and the reconcile changed something (an

@@ -193,13 +193,12 @@ func (p *run) lacksOwnStatus() bool {
 	return false
 }
 
-// forget drops the backoff state and board entry of a key.
+// forget drops the backoff state and the memo of a key.
 func (r *Reconciler) forget(key Key) reconcile.Result {
 	r.again.Forget(key)
 	r.attempts.Forget(key)
 	r.written.Delete(key)
-	r.env.Memos.all.Delete(boardKey{r.opt.Name, key})
-	r.env.Board.drop(r.opt.Name, key)
+	r.env.Memos.all.Delete(memoOwner{r.opt.Name, key})
 	return reconcile.Result{}
 }
 
@@ -412,7 +411,6 @@ func (p *run) finish(ctx context.Context, e runResult) (reconcile.Result, error)
 		p.again.Forget(p.key)
 		p.attempts.Forget(p.key)
 	}
-	p.updateBoard(e)
 	transitioned, err := p.report(ctx, e)
 	p.env.Metrics.took(p.opt.Name, "report", time.Since(started))
 	if crash, ok := errors.AsType[*CrashError](err); ok {
@@ -498,26 +496,6 @@ func (p *run) log(ctx context.Context, e runResult) {
 	}
 }
 
-// updateBoard updates this key's board entry.
-func (p *run) updateBoard(e runResult) {
-	if p.env.Board == nil {
-		return
-	}
-	line := BoardEntry{Controller: p.opt.Name, Ready: p.opt.Report.Ready, Key: p.key, Owner: client.ObjectKeyFromObject(p.obj), Since: p.now}
-	switch e.outcome {
-	case waiting:
-		line.Wait = e.wait
-	case terminal, failed, panicked:
-		line.Err, line.Terminal = e.err.Error(), e.outcome == terminal
-	case again:
-		return
-	default:
-		p.env.Board.drop(p.opt.Name, p.key)
-		return
-	}
-	p.env.Board.put(line)
-}
-
 // Explain is a dry run: it returns the effects that a reconcile would have now, without executing
 // them. Later reconciles may have more. The outcome is in the plan's Wait and Err.
 func (r *Reconciler) Explain(ctx context.Context, key types.NamespacedName) ([]Effect, Plan, error) {
@@ -532,7 +510,7 @@ func (r *Reconciler) Explain(ctx context.Context, key types.NamespacedName) ([]E
 	if !found || kube.Skipped(p.obj) {
 		return nil, Plan{}, nil
 	}
-	if m, ok := r.env.Memos.all.Load(boardKey{r.opt.Name, key}); ok && m.(*memo).uid == p.obj.GetUID() {
+	if m, ok := r.env.Memos.all.Load(memoOwner{r.opt.Name, key}); ok && m.(*memo).uid == p.obj.GetUID() {
 		ctx = context.WithValue(ctx, borrowedKey{}, m)
 	}
 	e := p.work(ctx)

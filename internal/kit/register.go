@@ -30,7 +30,7 @@ const (
 )
 
 // EnvOf creates the Env of a manager: cached client, uncached reader, events as
-// "castellan", metrics in controller-runtime's registry, and a board.
+// "castellan", and metrics in controller-runtime's registry.
 func EnvOf(mgr ctrl.Manager) (Env, error) {
 	m, err := NewMetrics(metrics.Registry)
 	if err != nil {
@@ -42,7 +42,6 @@ func EnvOf(mgr ctrl.Manager) (Env, error) {
 		Recorder: mgr.GetEventRecorder(kube.FieldOwner),
 		Served:   kube.Served(mgr.GetConfig()),
 		Metrics:  m,
-		Board:    NewBoard(),
 		Writers:  NewWriters(),
 		Memos:    &Memos{},
 	}, nil

@@ -20,6 +20,7 @@ import (
 	utiljson "k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
@@ -52,6 +53,9 @@ func (p *run) conditions(e runResult, old []any) []Condition {
 	var out []Condition
 	if !p.opt.Report.None && e.outcome != again {
 		ready, progressing := outcomeConditions(e)
+		if e.plan.NotApplicable {
+			ready, progressing = Condition{}, Condition{}
+		}
 		if ready.Type = p.opt.Report.Ready; ready.Type != "" {
 			out = append(out, ready)
 		}
@@ -129,17 +133,7 @@ func outcomeConditions(e runResult) (ready, progressing Condition) {
 
 // text formats the wait as a condition message.
 func (w Wait) text() string {
-	msg := w.Message
-	if w.Object != "" && !strings.Contains(msg, w.Object) {
-		msg = w.Object + ": " + msg
-	}
-	if w.Hint != "" {
-		msg += " (" + w.Hint + ")"
-	}
-	if w.Also != "" {
-		msg += alsoSeparator + w.Also
-	}
-	return msg
+	return cephv1.ComponentStatus{Object: w.Object, Message: w.Message, Hint: w.Hint, Also: w.Also}.Text()
 }
 
 // report writes the status if it changed, and reports whether a condition transitioned.
@@ -199,7 +193,7 @@ func (p *run) statusPatch(base Object, e runResult) (body []byte, transitioned b
 	if err != nil {
 		return nil, false, err
 	}
-	transitioned = p.setConditions(want, e)
+	transitioned = p.setOutcome(want, e)
 	if reflect.DeepEqual(was, want) {
 		return nil, false, nil
 	}
@@ -234,12 +228,12 @@ func (p *run) statusIsCurrent(base Object, e runResult) bool {
 	if err != nil {
 		return false
 	}
-	p.setConditions(want, e)
+	p.setOutcome(want, e)
 	return reflect.DeepEqual(was, want)
 }
 
-// reportedFields is like statusOf, but converts only the phase, observedGeneration and the conditions
-// of the reported types. It returns false unless obj has a typed status with conditions.
+// reportedFields is like statusOf, but converts only the phase, observedGeneration, the components and the
+// conditions of the reported types. It returns false unless obj has a typed status with conditions.
 func reportedFields(obj Object, reported []Condition) (map[string]any, bool) {
 	status := reflect.Indirect(reflect.ValueOf(obj).Elem().FieldByName("Status"))
 	if status.Kind() != reflect.Struct {
@@ -250,7 +244,7 @@ func reportedFields(obj Object, reported []Condition) (map[string]any, bool) {
 		return nil, false
 	}
 	part := reflect.New(status.Type()).Elem()
-	for _, name := range []string{"Phase", "ObservedGeneration"} {
+	for _, name := range []string{"Phase", "ObservedGeneration", "Components"} {
 		if field := status.FieldByName(name); field.IsValid() {
 			part.FieldByName(name).Set(field)
 		}
@@ -323,6 +317,14 @@ func (p *run) phase(e runResult) string {
 		return p.opt.Phases.Failed
 	}
 	return ""
+}
+
+// setOutcome merges the conditions and the component of this reconcile into status, and reports whether any of them
+// changed its state or reason.
+func (p *run) setOutcome(status map[string]any, e runResult) bool {
+	conditions := p.setConditions(status, e)
+	component := p.setComponent(status, e)
+	return conditions || component
 }
 
 // setConditions merges this reconcile's conditions into status and reports whether any changed

@@ -2,15 +2,6 @@ package names
 
 // Annotations that users set to request something.
 const (
-	// AllowCapabilitiesAnnotation lists the other namespaces, separated by commas, whose users may have capabilities,
-	// or is "*". Capabilities apply to all tenants: users=read reveals every key.
-	// +on=CephObjectStore +setBy=user
-	AllowCapabilitiesAnnotation = "castellan.ceph.io/allow-capabilities-in-namespaces"
-
-	// BackupAnnotation turns on scheduled backups. It names the Secret, in the same namespace, with their settings.
-	// +on=CephCluster +setBy=user +see=operations/backup.md#back-up-on-a-schedule
-	BackupAnnotation = "castellan.ceph.io/backup"
-
 	// CheckNetworkAnnotation repeats all network checks whenever its value changes.
 	// +on=CephCluster +setBy=user
 	CheckNetworkAnnotation = "castellan.ceph.io/check-network"
@@ -63,28 +54,9 @@ const (
 	// +on=Secret of an OSD's encryption key +setBy=user, operator
 	DiscardKeyAnnotation = "castellan.ceph.io/discard-key"
 
-	// PeerClientProfileAnnotation overrides the name of the mirroring peer's client profile.
-	// +on=CephBlockPool, CephBlockPoolRadosNamespace +setBy=user
-	PeerClientProfileAnnotation = "castellan.ceph.io/peer-client-profile"
-
-	// KernelMountOptionsAnnotation lists the CephFS kernel mount options, separated by commas, for every profile of
-	// the connection that sets none.
-	// +on=CephConnection +setBy=user, operator
-	KernelMountOptionsAnnotation = "castellan.ceph.io/kernel-mount-options"
-
-	// FuseMountOptionsAnnotation lists the CephFS FUSE mount options, separated by commas, for every profile of the
-	// connection that sets none.
-	// +on=CephConnection +setBy=user, operator
-	FuseMountOptionsAnnotation = "castellan.ceph.io/fuse-mount-options"
-
 	// RotateKeyAnnotation replaces the generated S3 key whenever its value changes.
 	// +on=CephObjectStoreUser, CephObjectStoreAccount, ObjectBucketClaim +setBy=user
 	RotateKeyAnnotation = "castellan.ceph.io/rotate-key"
-
-	// KeyOverlapAnnotation is how long the previous S3 keys stay valid after a rotation, such as "10m". The default is
-	// one hour.
-	// +on=CephObjectStoreUser, CephObjectStoreAccount, ObjectBucketClaim +setBy=user
-	KeyOverlapAnnotation = "castellan.ceph.io/key-overlap"
 )
 
 // Annotations that hold the state of a cluster and its mons.

@@ -32,71 +32,6 @@ const (
 	ConditionOperatorConflict = "OperatorConflict"
 )
 
-// Components that a CephCluster needs to be Ready. Their types end in "Ready".
-const (
-	// ConditionLifecycleReady covers the identity, the Ceph version and the deletion.
-	// +on=CephCluster +polarity=healthy +cluster=required
-	ConditionLifecycleReady = "LifecycleReady"
-
-	// ConditionMonReady covers the mons.
-	// +on=CephCluster +polarity=healthy +cluster=required
-	ConditionMonReady = "MonReady"
-
-	// ConditionNetworkReady covers network changes, routes and exports. The cluster stays Ready with the reasons
-	// PublicNetworkUnreachable, NetworkAttachmentNotFound and PodDenied.
-	// +on=CephCluster +polarity=healthy +cluster=required +see=guides/networking.md#what-can-go-wrong
-	ConditionNetworkReady = "NetworkReady"
-
-	// ConditionMgrReady covers the mgrs. The cluster stays Ready with the reason MgrModuleFailed.
-	// +on=CephCluster +polarity=healthy +cluster=required
-	ConditionMgrReady = "MgrReady"
-
-	// ConditionProvisioningReady covers device scans and new OSDs. The cluster stays Ready with the reasons
-	// DeviceMissing and StorageNodeUnavailable.
-	// +on=CephCluster +polarity=healthy +cluster=required
-	ConditionProvisioningReady = "ProvisioningReady"
-
-	// ConditionOSDReady covers starting and updating OSDs.
-	// +on=CephCluster +polarity=healthy +cluster=required
-	ConditionOSDReady = "OSDReady"
-
-	// ConditionStretchReady is True once stretch mode is on. Only a stretch cluster has it.
-	// +on=CephCluster +polarity=healthy +cluster=required +see=guides/stretch-cluster.md
-	ConditionStretchReady = "StretchReady"
-
-	// ConditionConfigReady covers Ceph options, ratios and ciphers.
-	// +on=CephCluster +polarity=healthy +cluster=required +see=operations/cephx-keys.md
-	ConditionConfigReady = "ConfigReady"
-
-	// ConditionCSIReady covers the CSI users and their Secrets.
-	// +on=CephCluster +polarity=healthy +cluster=required
-	ConditionCSIReady = "CSIReady"
-)
-
-// Components that a CephCluster can serve data without.
-const (
-	// ConditionNodeDaemonsRunning covers crash collectors, exporters and ServiceMonitors.
-	// +on=CephCluster +polarity=healthy +cluster=optional
-	ConditionNodeDaemonsRunning = "NodeDaemonsRunning"
-
-	// ConditionDisruptionBudgetIdle is False while the disruption budget is in use, and names who holds it and who
-	// waits for it.
-	// +on=CephCluster +polarity=healthy +cluster=optional +see=reference/disruption-budget.md
-	ConditionDisruptionBudgetIdle = "DisruptionBudgetIdle"
-
-	// ConditionOSDSettingsApplied covers device classes, weights and primary affinity.
-	// +on=CephCluster +polarity=healthy +cluster=optional
-	ConditionOSDSettingsApplied = "OSDSettingsApplied"
-
-	// ConditionEncryptionKeysAvailable covers the keys of encrypted OSDs on PVCs.
-	// +on=CephCluster +polarity=healthy +cluster=optional +see=guides/osd-encryption.md#what-can-go-wrong
-	ConditionEncryptionKeysAvailable = "EncryptionKeysAvailable"
-
-	// ConditionCephxKeysRotated covers the rotation of cephx keys.
-	// +on=CephCluster +polarity=healthy +cluster=optional +see=operations/key-rotation.md
-	ConditionCephxKeysRotated = "CephxKeysRotated"
-)
-
 // Conditions of a CephCluster that exist only when they apply, and can make it Degraded.
 const (
 	// ConditionOSDsUp is False while an OSD is down, scaled to 0, or was destroyed or purged manually.
@@ -183,20 +118,25 @@ const (
 	// +on=CephCluster +polarity=healthy +cluster=degrades +see=operations/osd-removal.md
 	ConditionOSDRemoval = "OSDRemoval"
 
-	// ConditionOSDMigration is False if a confirmed spec.storage.migration cannot proceed. Otherwise its reason shows
-	// the progress.
+	// ConditionOSDMigration is present while spec.storage.migration is confirmed, and False if that cannot proceed.
+	// Otherwise its reason shows the progress.
 	// +on=CephCluster +polarity=healthy +cluster=degrades +see=operations/osd-migration.md
 	ConditionOSDMigration = "OSDMigration"
 )
 
 // Conditions of a CephCluster that exist only when they apply, and never make it Degraded.
 const (
+	// ConditionCephxKeysRotated is False while cephx keys are being rotated. Every managed cluster has it, so that
+	// kubectl can wait for it.
+	// +on=CephCluster +polarity=healthy +see=operations/key-rotation.md
+	ConditionCephxKeysRotated = "CephxKeysRotated"
+
 	// ConditionBackupCurrent is present while scheduled backups are on, and False if the latest is missing or stale.
 	// +on=CephCluster +polarity=healthy +see=operations/backup.md#back-up-on-a-schedule
 	ConditionBackupCurrent = "BackupCurrent"
 
-	// ConditionOSDAutoRemoval is False while an OSD that is down and out is not removed although
-	// spec.removeOSDsIfOutAndSafeToRemove is set.
+	// ConditionOSDAutoRemoval is present while spec.removeOSDsIfOutAndSafeToRemove is set, and False while an OSD that is
+	// down and out is not removed.
 	// +on=CephCluster +polarity=healthy +see=operations/osd-removal.md#remove-failed-osds-automatically
 	ConditionOSDAutoRemoval = "OSDAutoRemoval"
 
@@ -246,8 +186,7 @@ const (
 	// +on=CephCluster +polarity=info +see=reference/charts.md#the-ceph-version
 	ConditionCephImagePinned = "CephImagePinned"
 
-	// ConditionConnected is True while an external cluster is reachable. Its only components are LifecycleReady and
-	// CSIReady.
+	// ConditionConnected is True while an external cluster is reachable. Its only components are lifecycle and csi.
 	// +on=CephCluster +polarity=healthy +see=guides/external-cluster.md
 	ConditionConnected = "Connected"
 

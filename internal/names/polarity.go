@@ -1,6 +1,10 @@
 package names
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
 
 // polarity says which status of a condition is a problem.
 type polarity string
@@ -10,23 +14,12 @@ const (
 	polarityInfo    polarity = "info"
 )
 
-// Role is how a condition of a CephCluster affects the cluster's Ready and Degraded conditions.
-type Role string
-
-const (
-	// RoleRequired is a component that the cluster needs to be Ready.
-	RoleRequired Role = "required"
-	// RoleOptional is a component that the cluster can serve data without.
-	RoleOptional Role = "optional"
-	// RoleDegrades is a condition that makes the cluster Degraded while it is a problem.
-	RoleDegrades Role = "degrades"
-)
-
 // condition holds the markers of a condition type.
 type condition struct {
 	name     string
 	polarity polarity
-	role     Role
+	// degrades means that a CephCluster is Degraded while the condition is a problem.
+	degrades bool
 }
 
 // IsProblem reports whether a condition with this status needs attention or is unfinished. A type that
@@ -46,13 +39,14 @@ func IsProblem(conditionType string, status metav1.ConditionStatus) bool {
 	return status == metav1.ConditionFalse
 }
 
-// ClusterConditions returns the condition types with a role, in the order of their declaration.
-func ClusterConditions(role Role) []string {
+// Degrading returns the types of the conditions that make a CephCluster Degraded while they are a problem, sorted.
+func Degrading() []string {
 	var types []string
 	for _, c := range conditions {
-		if c.role == role {
+		if c.degrades {
 			types = append(types, c.name)
 		}
 	}
+	slices.Sort(types)
 	return types
 }

@@ -63,14 +63,30 @@ func conditionOf(c *cephv1.CephCluster, condition cephv1.ConditionType) cephv1.C
 	return *cmp.Or(cephv1.FindCondition(c.Status.Conditions, condition), &cephv1.Condition{})
 }
 
-// awaitCondition prints a condition's message until done says so. It outlasts an outage of the API server.
-func (p *Plugin) awaitCondition(ctx context.Context, c *cephv1.CephCluster, condition cephv1.ConditionType, done func() (bool, error)) error {
+// progressFunc returns what the operator says about unfinished work, or "".
+type progressFunc func(*cephv1.CephCluster) string
+
+func conditionProgress(condition cephv1.ConditionType) progressFunc {
+	return func(c *cephv1.CephCluster) string {
+		if state := conditionOf(c, condition); state.Status == corev1.ConditionFalse {
+			return state.Message
+		}
+		return ""
+	}
+}
+
+func componentProgress(name string) progressFunc {
+	return func(c *cephv1.CephCluster) string { return c.Status.Components[name].Text() }
+}
+
+// awaitOperator prints the operator's progress until done says so. It outlasts an outage of the API server.
+func (p *Plugin) awaitOperator(ctx context.Context, c *cephv1.CephCluster, progress progressFunc, done func() (bool, error)) error {
 	return p.awaitCluster(ctx, c, func(context.Context) (string, error) {
 		if ok, err := done(); ok || err != nil {
 			return "", err
 		}
-		if progress := conditionOf(c, condition); progress.Status == corev1.ConditionFalse {
-			return "the operator: " + progress.Message, nil
+		if message := progress(c); message != "" {
+			return "the operator: " + message, nil
 		}
 		return "the operator to notice the request", nil
 	})
@@ -95,7 +111,7 @@ func (p *Plugin) StopCluster(ctx context.Context, w Target, force bool) (none Ou
 	if err := p.annotate(ctx, c, names.StopAnnotation, func() string { return value }); err != nil {
 		return none, err
 	}
-	err = p.awaitCondition(ctx, c, names.ConditionStopped, func() (bool, error) {
+	err = p.awaitOperator(ctx, c, conditionProgress(names.ConditionStopped), func() (bool, error) {
 		if !downtime.Requested(c) {
 			return false, fmt.Errorf("the annotation %s has been removed, perhaps by a GitOps tool, so the cluster starts again", names.StopAnnotation)
 		}
@@ -145,7 +161,7 @@ func (p *Plugin) StartCluster(ctx context.Context, w Target) (none Outcome, _ er
 	if downtime.StateOf(c).Phase == downtime.Running {
 		return Done("the cluster is not stopped"), nil
 	}
-	err = p.awaitCondition(ctx, c, names.ConditionStopped, func() (bool, error) {
+	err = p.awaitOperator(ctx, c, conditionProgress(names.ConditionStopped), func() (bool, error) {
 		if downtime.Requested(c) {
 			return false, fmt.Errorf("the annotation %s has been set again, perhaps by a GitOps tool, so the cluster stops", names.StopAnnotation)
 		}
@@ -177,7 +193,7 @@ func (p *Plugin) StartNodeMaintenance(ctx context.Context, w Target, node string
 	if err != nil {
 		return none, err
 	}
-	err = p.awaitCondition(ctx, c, names.ConditionNodeMaintenance, func() (bool, error) {
+	err = p.awaitOperator(ctx, c, conditionProgress(names.ConditionNodeMaintenance), func() (bool, error) {
 		condition := conditionOf(c, names.ConditionNodeMaintenance)
 		return condition.Status == corev1.ConditionTrue && condition.Message != outdated, nil
 	})

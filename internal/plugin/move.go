@@ -5,10 +5,10 @@ import (
 	"fmt"
 
 	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	monspec "github.com/castellan-storage/castellan/internal/cluster/mon/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -41,7 +41,7 @@ func (p *Plugin) MoveMon(ctx context.Context, w Target, id string, cancel bool) 
 		return none, err
 	}
 	p.Progress("The request stays until the mon has moved. To withdraw it, run kubectl castellan -n %s mons move %s --cancel", c.Namespace, id)
-	err = p.awaitCondition(ctx, c, names.ConditionMonReady, func() (bool, error) {
+	err = p.awaitOperator(ctx, c, componentProgress(names.ComponentMon), func() (bool, error) {
 		d, err := kube.Lookup[appsv1.Deployment](ctx, p.Client, key)
 		if err != nil {
 			return false, Explain(err, "reading the Deployment of mon "+id)
@@ -49,7 +49,7 @@ func (p *Plugin) MoveMon(ctx context.Context, w Target, id string, cancel bool) 
 		if d != nil && d.Annotations[names.MoveMonAnnotation] == "" {
 			return false, fmt.Errorf("the request to move mon %s has been withdrawn", id)
 		}
-		return d == nil && conditionOf(c, names.ConditionMonReady).Status == corev1.ConditionTrue, nil
+		return d == nil && c.Status.Components[names.ComponentMon].State == cephv1.ComponentReady, nil
 	})
 	notes := []string{"Update the clients outside Kubernetes that have the mons' addresses in their configuration"}
 	return Outcome{Message: "mon " + id + " has been replaced", Notes: notes}, err

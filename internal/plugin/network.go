@@ -42,10 +42,10 @@ func (p *Plugin) CheckNetwork(ctx context.Context, w Target) (report NetworkRepo
 		results = network.ResultsOf(cm)
 		return results.Completed == request, cmp.Or(err, p.Client.Get(ctx, client.ObjectKeyFromObject(cl), cl))
 	})
-	switch c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionNetworkReady); {
+	switch c := cl.Status.Components[names.ComponentNetwork]; {
 	case err == nil && len(results.Checks) > 0:
-	case c != nil && c.Status != corev1.ConditionTrue:
-		return nil, errors.New(c.Message)
+	case c.Unfinished():
+		return nil, errors.New(c.Text())
 	case err != nil:
 		return nil, Explain(err, "waiting for the results, which need a running operator and an OSD that is up")
 	default:

@@ -11,7 +11,6 @@ import (
 	"text/tabwriter"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
 
@@ -150,8 +149,8 @@ func (v View) clusterRows() (rows [][]string) {
 		row("Devices", fmt.Sprintf("%d of %d used, on %d nodes (--devices lists all)", len(deviceRows(v.Nodes, used)), all, len(v.Nodes)))
 	}
 	running := downtime.Paused(v.Cluster) == nil
-	if c := cephv1.FindCondition(s.Conditions, names.ConditionDisruptionBudgetIdle); running && c != nil && c.Status == corev1.ConditionFalse {
-		row("Disruptions", c.Message)
+	if c := s.Components[names.ComponentDisruption]; running && c.Unfinished() {
+		row("Disruptions", c.Text())
 	}
 	for _, r := range [][2]string{{"Stop", names.ConditionStopped}, {"Maintenance", names.ConditionNodeMaintenance}} {
 		if c := cephv1.FindCondition(s.Conditions, cephv1.ConditionType(r[1])); c != nil && c.Message != s.Message {

@@ -57,9 +57,8 @@ func (o cephObject) expect(condition string, words ...string) {
 		if err != nil {
 			return err
 		}
-		conditions, _, _ := unstructured.NestedSlice(u.Object, "status", "conditions")
-		for _, item := range conditions {
-			c, _ := item.(map[string]any)
+		conditions := testlab.Reports(u)
+		for _, c := range conditions {
 			if c["type"] == condition && c["observedGeneration"] == u.GetGeneration() &&
 				!slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(fmt.Sprint(c), w) }) {
 				return nil

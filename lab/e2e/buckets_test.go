@@ -169,7 +169,8 @@ rclone copy --s3-upload-cutoff=5M data :s3:$BUCKET_NAME; s3 -X POST "$url/$BUCKE
 	t.Log("a key rotation while the gateway is killed")
 	pod := e.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "pod", "-l", "rgw="+tenant, "-o", "jsonpath={.items[0].metadata.name}")
 	_, _ = e.lab.PodExec(t.Context(), ceph.Namespace, pod, "rgw", "setpriv", "--reuid=ceph", "pkill", "-9", "-x", "radosgw") // may die with its container
-	e.kubectl("annotate", "obc", "app-1", "castellan.ceph.io/rotate-key=1", "castellan.ceph.io/key-overlap=2s")
+	e.kubectl("patch", "obc", "app-1", "--type=merge", "-p", `{"spec":{"keyOverlap":"2s"}}`)
+	e.kubectl("annotate", "obc", "app-1", "castellan.ceph.io/rotate-key=1")
 	e.lab.MustKubectl(t, "-n", ceph.Namespace, "wait", "pod", pod, "--for=jsonpath={.status.containerStatuses[0].restartCount}=1", "--timeout=3m")
 	e.toolboxScript(t, app+`for i in $(seq 120); do s3 $url | grep InvalidAccessKeyId && break; sleep 2; done`, "InvalidAccessKeyId")
 	e.toolboxScript(t, e.env(tenant, "app-1")+`rclone check --download --one-way data :s3:$BUCKET_NAME`)

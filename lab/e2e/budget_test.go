@@ -91,7 +91,7 @@ func (b *budgetLab) untilClean(t *testing.T) {
 	t.Helper()
 	testlab.Until(t, rolloutTimeout, "Ceph is healthy and the budget at rest", func(ctx context.Context) error {
 		s, err := b.state(ctx)
-		if status, message := s.condition("DisruptionBudgetIdle"); err == nil && status != "True" {
+		if status, message := s.condition("disruption"); err == nil && status != "True" {
 			err = errors.New(message)
 		}
 		return errors.Join(err, b.healthy(ctx, b.ceph.OSDs))
@@ -149,7 +149,7 @@ func (c *cluster) updateOSDs(t testing.TB) func(context.Context) error {
 			}
 		}
 		s, errState := c.state(ctx)
-		if status, message := s.condition("OSDReady"); status != "True" {
+		if status, message := s.condition("osd"); status != "True" {
 			return errors.Join(errState, errors.New(message))
 		}
 		return err

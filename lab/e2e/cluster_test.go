@@ -236,12 +236,28 @@ type state struct {
 		Ceph               struct{ Health string }
 		OSD                struct{ Up, In, Total int }
 		Mon                struct{ InQuorum int }
-		Conditions         []struct{ Type, Status, Reason, Message string }
+		Conditions         []condition
+		Components         map[string]struct{ State, Reason, Message, Hint, Also string }
 	}
 }
 
+type condition struct{ Type, Status, Reason, Message string }
+
+// reports returns the conditions, and the components in the same form.
+func (s *state) reports() []condition {
+	all := slices.Clone(s.Status.Conditions)
+	for name, c := range s.Status.Components {
+		if c.State == "Ready" {
+			all = append(all, condition{Type: name, Status: "True", Reason: "ReconcileSucceeded"})
+		} else {
+			all = append(all, condition{Type: name, Status: "False", Reason: c.Reason, Message: strings.TrimSpace(c.Message + " " + c.Hint + " " + c.Also)})
+		}
+	}
+	return all
+}
+
 func (s *state) condition(kind string) (status, message string) {
-	for _, c := range s.Status.Conditions {
+	for _, c := range s.reports() {
 		if c.Type == kind {
 			return c.Status, c.Message
 		}

@@ -71,12 +71,12 @@ func (d dayTwo) settled(t *testing.T) {
 	})
 }
 
-// monsSay waits for a message of MonReady that matches the pattern, and returns the submatches.
+// monsSay waits for a message of status.components.mon that matches the pattern, and returns the submatches.
 func (d dayTwo) monsSay(t *testing.T, pattern string) (match []string) {
 	t.Helper()
-	testlab.Until(t, dayTwoTimeout, "MonReady says "+pattern, func(ctx context.Context) error {
+	testlab.Until(t, dayTwoTimeout, "status.components.mon says "+pattern, func(ctx context.Context) error {
 		s, err := d.state(ctx)
-		_, message := s.condition("MonReady")
+		_, message := s.condition("mon")
 		if match = regexp.MustCompile(pattern).FindStringSubmatch(message); match != nil {
 			t.Log(message)
 		}

@@ -222,7 +222,7 @@ func (d *drill) pair(t *testing.T) {
 	for site, peer := range map[string]string{ceph.SiteNamespace: ceph.Namespace, ceph.Namespace: ceph.SiteNamespace} {
 		for object, profile := range map[string]string{"cephblockpool/" + drPool: peer, "cephblockpoolradosnamespace/in-" + site: "tenant-" + peer} {
 			d.waitForField(t, site, object, ".status.mirroringInfo.remote.clusterID", profile)
-			d.lab.MustKubectl(t, "-n", site, "annotate", "--overwrite", object, "castellan.ceph.io/peer-client-profile="+profile)
+			d.lab.MustKubectl(t, "-n", site, "patch", object, "--type=merge", "-p", `{"spec":{"peerClientProfile":"`+profile+`"}}`)
 		}
 	}
 	testlab.Until(t, stepTimeout, "the drivers' configuration has four destinations and mappings", func(ctx context.Context) error {

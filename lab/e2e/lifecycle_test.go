@@ -136,7 +136,7 @@ func (c *cluster) reportsProblem(ctx context.Context, name, what string) error {
 	if err != nil {
 		return err
 	}
-	for _, cond := range s.Status.Conditions {
+	for _, cond := range s.reports() {
 		if cond.Status == "False" && strings.Contains(cond.Message, what) {
 			return nil
 		}

@@ -271,9 +271,9 @@ func (u *majorUpgrade) untilReady(t *testing.T) {
 func (u *majorUpgrade) badImages(t *testing.T) {
 	defer u.untouched(t, allDaemons...)()
 	u.useImage(t, "localhost/ceph:no-such-tag")
-	u.untilReported(t, "LifecycleReady", "ImagePull")
+	u.untilReported(t, "lifecycle", "ImagePull")
 	u.useImage(t, foreignImage)
-	u.untilReported(t, "LifecycleReady", "CPU architecture")
+	u.untilReported(t, "lifecycle", "CPU architecture")
 	u.useImage(t, ceph.ReefImage)
 	u.untilReady(t)
 }
@@ -282,7 +282,7 @@ func (u *majorUpgrade) badImages(t *testing.T) {
 func (u *majorUpgrade) failedCanary(t *testing.T) {
 	defer u.untouched(t, allDaemons[1:]...)()
 	u.useImage(t, crashingImage)
-	u.untilReported(t, "MonReady", "after the update")
+	u.untilReported(t, "mon", "after the update")
 	if versions := u.sh.run(t, guide.Upgrade.Command(t, "ceph versions")); !strings.Contains(versions, "tentacle") {
 		t.Errorf("the canary has not been in the quorum: %s", versions)
 	}
@@ -316,7 +316,7 @@ func (u *majorUpgrade) upgradeMons(t *testing.T) {
 		monmap := u.sh.run(t, guide.Upgrade.Command(t, "ceph mon dump"))
 		return unless(strings.Contains(monmap, "min_mon_release 20"), "%s", monmap)
 	})
-	u.untilReported(t, "OSDReady", "the rollout is paused")
+	u.untilReported(t, "osd", "the rollout is paused")
 	fmt.Print(u.sh.run(t, guide.Upgrade.Command(t, "castellan status")))
 	u.sh.expect(t, guide.Upgrade.Command(t, "status.blockedBy"), 0, "the rollout is paused")
 }
@@ -326,7 +326,7 @@ func (u *majorUpgrade) refusedDowngrade(t *testing.T) {
 	defer u.untouched(t, allDaemons...)()
 	u.killOperator(t)
 	u.useImage(t, ceph.ReefImage)
-	u.untilReported(t, "LifecycleReady", "cannot be downgraded from 20.2.4 to 18.2.7")
+	u.untilReported(t, "lifecycle", "cannot be downgraded from 20.2.4 to 18.2.7")
 	u.useImage(t, build.ImageCeph)
 }
 
@@ -336,7 +336,7 @@ func (u *majorUpgrade) deadNode(t *testing.T) {
 	u.dead = readerNode
 	u.lab.Node(t, u.dead, control.Stop)
 	u.sh.run(t, guide.Upgrade.Command(t, "pause-rollout-"))
-	u.untilReported(t, "OSDReady", "cannot stop osd")
+	u.untilReported(t, "osd", "cannot stop osd")
 	fmt.Print(diagnosis{u.cluster}.expect(t, "", "status", 0, "."))
 }
 

@@ -49,7 +49,7 @@ func (h healingMons) awaitMons(t *testing.T, limit time.Duration, want ...string
 	last := ""
 	testlab.Until(t, limit, fmt.Sprint("the mons are ", want), func(ctx context.Context) error {
 		s, err := h.state(ctx)
-		if _, message := s.condition("MonReady"); message != last {
+		if _, message := s.condition("mon"); message != last {
 			last = message
 			t.Log(time.Now().Format(time.TimeOnly), message)
 		}

@@ -50,10 +50,10 @@ ip link set ceph-public up`, publicNet+".0.1"+strings.TrimPrefix(node, "node"))
 func (c *cluster) networkCondition(t *testing.T, words ...string) {
 	t.Helper()
 	begun := time.Now()
-	cephObject{c, t, "cephcluster", "rook-ceph"}.expect("NetworkReady", words...)
+	cephObject{c, t, "cephcluster", "rook-ceph"}.expect("network", words...)
 	s, err := c.state(t.Context())
 	noError(t, err)
-	_, message := s.condition("NetworkReady")
+	_, message := s.condition("network")
 	t.Logf("after %.0f s: %s", time.Since(begun).Seconds(), message)
 }
 

@@ -72,9 +72,9 @@ func (r onPVCs) untilPVCs(t *testing.T, set, size string, n int) (pvcs []corev1.
 
 func (r onPVCs) untilProvisioning(t *testing.T, text string) {
 	t.Helper()
-	testlab.Until(t, stepTimeout, "ProvisioningReady has "+text, func(ctx context.Context) error {
+	testlab.Until(t, stepTimeout, "status.components.provisioning has "+text, func(ctx context.Context) error {
 		s, err := r.state(ctx)
-		_, message := s.condition("ProvisioningReady")
+		_, message := s.condition("provisioning")
 		return errors.Join(err, unless(strings.Contains(message, text), "%s", message))
 	})
 }

@@ -38,7 +38,7 @@ func TestStretch(t *testing.T) {
 	c.up(t)
 	noError(t, c.ceph.ApplyExamples(stepContext(t), "pool-stretch.yaml"))
 	noError(t, c.ceph.WaitReady(stepContext(t), "cephblockpools.ceph.rook.io", "replicapool"))
-	c.untilReason(t, "StretchReady", "ReconcileSucceeded")
+	c.untilReason(t, "stretch", "ReconcileSucceeded")
 
 	outage := func(t *testing.T, name string, begin func() (end func())) {
 		_, before, err := c.quorum(t.Context())
@@ -47,7 +47,7 @@ func TestStretch(t *testing.T) {
 		end := begin()
 		measured(t, "stretch/"+name+"/pause", w.pause(t))
 		c.untilReason(t, "StretchDegraded", "ZoneLost")
-		c.untilReason(t, "MonReady", "MonZoneDown")
+		c.untilReason(t, "mon", "MonZoneDown")
 		measured(t, "stretch/"+name+"/pause-while-degraded", w.pause(t))
 		begun := time.Now()
 		end()
@@ -241,7 +241,7 @@ func (c *cluster) untilReason(t *testing.T, condition, reason string) {
 	testlab.Until(t, stepTimeout, fmt.Sprintf("%s has the reason %q", condition, reason), func(ctx context.Context) error {
 		s, err := c.state(ctx)
 		have, message := "", ""
-		for _, x := range s.Status.Conditions {
+		for _, x := range s.reports() {
 			if x.Type == condition {
 				have, message = x.Reason, x.Message
 			}

@@ -168,7 +168,7 @@ func breakAndRevertImage(t *testing.T, c *cluster) {
 			if broken := slices.Concat(states[0].updated, states[1].updated, states[2].updated); len(broken) > 1 {
 				t.Fatalf("%v have the broken image", broken)
 			}
-			_, message := s.condition("MonReady")
+			_, message := s.condition("mon")
 			if !ok(message) {
 				return errors.New(message)
 			}

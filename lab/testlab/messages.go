@@ -115,10 +115,37 @@ func (m *messageLog) isNew(condition string) bool {
 	return !seen
 }
 
-func (m *messageLog) add(obj *unstructured.Unstructured) {
+// Reports returns the conditions of an object, and the components of a CephCluster in the same form.
+func Reports(obj *unstructured.Unstructured) []map[string]any {
+	var all []map[string]any
 	conditions, _, _ := unstructured.NestedSlice(obj.Object, "status", "conditions")
 	for _, item := range conditions {
-		c, _ := item.(map[string]any)
+		if c, ok := item.(map[string]any); ok {
+			all = append(all, c)
+		}
+	}
+	components, _, _ := unstructured.NestedMap(obj.Object, "status", "components")
+	for name, item := range components {
+		c, ok := item.(map[string]any)
+		if !ok {
+			continue
+		}
+		c["type"] = name
+		c["status"] = "False"
+		if c["state"] == "Ready" {
+			c["status"] = "True"
+			c["reason"] = "ReconcileSucceeded"
+		}
+		if hint, ok := c["hint"].(string); ok {
+			c["message"] = fmt.Sprintf("%v (%s)", c["message"], hint)
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+func (m *messageLog) add(obj *unstructured.Unstructured) {
+	for _, c := range Reports(obj) {
 		message, _ := c["message"].(string)
 		condition := fmt.Sprintf("%s\t%v=%v\t%v\t%s", obj.GetKind(), c["type"], c["status"], c["reason"], strings.Join(strings.Fields(message), " "))
 		if !m.isNew(condition) {

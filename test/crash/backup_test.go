@@ -61,7 +61,7 @@ func (s *simulation) scheduleBackups(int) error {
 		s.outside.files = map[string][]byte{}
 	}
 	return errors.Join(client.IgnoreAlreadyExists(s.c.Create(s.ctx, settings)), s.edit(s.ctx, func(cl *cephv1.CephCluster) {
-		cl.Annotations = with(cl.Annotations, names.BackupAnnotation, settings.Name)
+		cl.Spec.Backup = &cephv1.BackupSpec{SecretName: settings.Name}
 	}))
 }
 
@@ -74,7 +74,7 @@ func (s *simulation) backupIsCurrent() error {
 	if err != nil || s.outside.files == nil {
 		return err
 	}
-	if cl.Annotations[names.BackupAnnotation] != "" {
+	if cl.Spec.Backup != nil {
 		// A key rotation may still be under way, and backups are 30 s apart. So wait for a minute without effects.
 		for attempt, effects := 0, -1; attempt < 10 && effects != len(s.operator.Effects()); attempt++ {
 			effects = len(s.operator.Effects())
@@ -87,7 +87,7 @@ func (s *simulation) backupIsCurrent() error {
 		}
 	}
 	return errors.Join(
-		s.edit(s.ctx, func(cl *cephv1.CephCluster) { delete(cl.Annotations, names.BackupAnnotation) }),
+		s.edit(s.ctx, func(cl *cephv1.CephCluster) { cl.Spec.Backup = nil }),
 		client.IgnoreNotFound(s.c.Delete(s.ctx, s.backupSettings())),
 		client.IgnoreNotFound(s.c.Delete(s.ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: s.ns, Name: backup.RecordName}})))
 }

@@ -16,6 +16,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/endpoints"
+	"github.com/castellan-storage/castellan/internal/testing/statustest"
 )
 
 func must(t *testing.T, errs ...error) {
@@ -25,10 +26,10 @@ func must(t *testing.T, errs ...error) {
 	}
 }
 
-// monsSay expects parts of the reason and message of MonReady.
+// monsSay expects parts of the reason and message of status.components.mon.
 func (s *simulation) monsSay(parts ...string) error {
 	cl, err := s.get(s.ctx)
-	c := cephv1.FindCondition(cl.Status.Conditions, "MonReady")
+	c := statustest.Find(cl, "mon")
 	if slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(string(c.Reason)+": "+c.Message, part) }) {
 		return fmt.Errorf("want %q in %+v", parts, c)
 	}

@@ -161,6 +161,11 @@ func normalizeStatus(st *cephv1.ClusterStatus) {
 		c.LastChanged, c.LastChecked, c.PreviousHealth = "", "", ""
 		c.Capacity = cephv1.Capacity{TotalBytes: c.Capacity.TotalBytes} // small changes of usage are not written
 	}
+	for name, c := range st.Components {
+		c.Since.Reset()
+		c.Updated.Reset()
+		st.Components[name] = c
+	}
 	for i := range st.BlockedBy {
 		st.BlockedBy[i].Since.Reset()
 	}

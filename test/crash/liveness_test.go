@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/statustest"
 )
 
 // drainLimit is generous: a drain that Ceph can spare takes a few rounds.
@@ -76,10 +77,10 @@ func (s story) osdsOn(node string) []osd {
 	return slices.DeleteFunc(s.osds(), func(o osd) bool { return !slices.Contains(daemons, ceph.OSDName(o.id)) })
 }
 
-func (s story) message(condition cephv1.ConditionType) string {
+func (s story) message(condition string) string {
 	cl, err := s.get(s.ctx)
 	s.must(err)
-	if c := cephv1.FindCondition(cl.Status.Conditions, condition); c != nil {
+	if c := statustest.Find(cl, condition); c != nil {
 		return fmt.Sprintf("%s=%s %s: %s", c.Type, c.Status, c.Reason, c.Message)
 	}
 	return ""
@@ -111,7 +112,7 @@ func (s story) drains(node string) {
 		s.t.Logf("%s is drained after %v", node, s.operator.Now().Sub(began))
 		return
 	}
-	s.t.Errorf("after %v, the drain of %s still waits for %v; PGs %v\n%s", drainLimit, node, s.daemonsOn(node), s.pgStates(), s.message(names.ConditionDisruptionBudgetIdle))
+	s.t.Errorf("after %v, the drain of %s still waits for %v; PGs %v\n%s", drainLimit, node, s.daemonsOn(node), s.pgStates(), s.message(names.ComponentDisruption))
 	ended := until(2*time.Hour, 10*time.Minute) || until(24*time.Hour, 6*time.Hour)
 	s.t.Logf("after %v: ended %v, with %d of %d OSDs in; PGs %v", s.operator.Now().Sub(began).Round(time.Minute), ended, s.osdsIn(), len(s.osds()), s.pgStates())
 }
@@ -187,7 +188,7 @@ func TestUncheckedKeyBlocksNoDrain(t *testing.T) {
 			}
 			s.waitWithAffinity(60)
 			s.cephCanSpare(s.node(c.drained))
-			t.Log(s.message(names.ConditionEncryptionKeysAvailable))
+			t.Log(s.message(names.ComponentEncryption))
 			s.drains(s.node(c.drained))
 		})
 	}
@@ -282,7 +283,7 @@ func TestRolloutOutlivesAnUnrelatedFailure(t *testing.T) {
 			}
 			s.must(s.idle(), s.annotate(s.ctx, names.PauseRolloutAnnotation, ""), s.wait(time.Hour), s.idle(), s.wait(23*time.Hour), s.idle())
 			if old := running(oldImage); len(old) > 0 {
-				t.Errorf("a day later, %d OSDs run the new version and %d the old; PGs %v\n%s", len(running(newImage)), len(old), s.pgStates(), s.message(names.ConditionOSDReady))
+				t.Errorf("a day later, %d OSDs run the new version and %d the old; PGs %v\n%s", len(running(newImage)), len(old), s.pgStates(), s.message(names.ComponentOSD))
 			}
 		})
 	}

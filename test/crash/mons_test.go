@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/statustest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
@@ -115,9 +116,9 @@ func TestMostMonsStoresAreLost(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			c := cephv1.FindCondition(cl.Status.Conditions, "MonReady")
+			c := statustest.Find(cl, "mon")
 			if c == nil || c.Status != "False" || string(c.Reason) != "MonStoreMissing" || !strings.Contains(c.Message, "the store of mon c on node "+node+" is gone") {
-				return fmt.Errorf("MonReady %+v", c)
+				return fmt.Errorf("status.components.mon %+v", c)
 			}
 			if !slices.ContainsFunc(cl.Status.BlockedBy, func(e cephv1.BlockedBy) bool { return strings.Contains(e.Message, "the store of mon b") }) {
 				return fmt.Errorf("blocked by %+v", cl.Status.BlockedBy)

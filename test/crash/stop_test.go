@@ -21,6 +21,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/statustest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
@@ -105,10 +106,10 @@ func (s story) expect(what string, got, want any) {
 	}
 }
 
-func (s story) says(condition cephv1.ConditionType, text string) {
+func (s story) says(condition string, text string) {
 	s.t.Helper()
 	cl, err := s.get(s.ctx)
-	if c := cephv1.FindCondition(cl.Status.Conditions, condition); c == nil || !strings.Contains(c.Message, text) {
+	if c := statustest.Find(cl, condition); c == nil || !strings.Contains(c.Message, text) {
 		s.must(err, fmt.Errorf("condition %s is %+v, want %q", condition, c, text))
 	}
 }
@@ -174,7 +175,7 @@ func TestStopWaitsForVolumesAndKeepsTheOrder(t *testing.T) {
 	from := len(s.operator.Effects())
 	s.must(s.c.Delete(s.ctx, attachment), s.wait(time.Minute), s.idle(), s.isStopped(s.ctx), s.wait(50*time.Hour), s.operator.Steady(s.ctx))
 	s.expect("the stop", s.steps(from), "[setting noout setting down of filesystem fs to true mds osd mgr mon]")
-	s.says(names.ConditionOSDReady, "cluster start")
+	s.says(names.ComponentOSD, "cluster start")
 
 	from = len(s.operator.Effects())
 	s.ask("")
@@ -293,7 +294,7 @@ func TestNodeMaintenance(t *testing.T) {
 	s.must(err, cephosd.SetGroup("noout", theirs).Do(s.ctx, s.ceph), s.annotate(s.ctx, names.NodeMaintenanceAnnotation, node), s.idle())
 	s.must(s.cordon(node, true), s.wait(100*time.Minute))
 	s.says(names.ConditionNodeMaintenance, ours)
-	s.says(names.ConditionMonReady, "not replaced during the node maintenance")
+	s.says(names.ComponentMon, "not replaced during the node maintenance")
 	s.expect("OSDs that run and are in, and the last mon", []int{len(s.ceph.RunningOSDs()), s.osdsIn(), s.inv.maxID}, []int{6, 8, 2})
 
 	// The timeouts begin now.

@@ -18,6 +18,7 @@ import (
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	cephpool "github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/statustest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 	"github.com/castellan-storage/castellan/test/lib/rook"
 )
@@ -65,10 +66,10 @@ func monmapIs(want string) func(context.Context, *fixture) error {
 const initialMonmap = "a=west b=east c=arbiter* d=west e=east"
 
 // reasonIs checks the reason of a condition; "" means that it is absent.
-func reasonIs(condition cephv1.ConditionType, want string) func(context.Context, *fixture) error {
+func reasonIs(condition string, want string) func(context.Context, *fixture) error {
 	return func(ctx context.Context, b *fixture) error {
 		cl, err := b.get(ctx)
-		if c := ptr.Deref(cephv1.FindCondition(cl.Status.Conditions, condition), cephv1.Condition{}); err == nil && string(c.Reason) != want {
+		if c := ptr.Deref(statustest.Find(cl, condition), cephv1.Condition{}); err == nil && string(c.Reason) != want {
 			err = fmt.Errorf("%s has the reason %q, want %q: %s", condition, c.Reason, want, c.Message)
 		}
 		return err
@@ -127,7 +128,7 @@ func TestStretchZoneLost(t *testing.T) {
 		})
 	}
 	run(t, bs, stretchNodes("stretch"), setup(stretchCluster(bs)),
-		cut(true), expectAll(bs, monmapIs(initialMonmap), reasonIs("MonReady", "MonZoneDown"), reasonIs("StretchDegraded", "ZoneLost")),
+		cut(true), expectAll(bs, monmapIs(initialMonmap), reasonIs("mon", "MonZoneDown"), reasonIs("StretchDegraded", "ZoneLost")),
 		cut(false), expectReady(bs, 4, 5, monmapIs(initialMonmap), reasonIs("StretchDegraded", "")))
 }
 
@@ -136,7 +137,7 @@ func TestStretchMonCount(t *testing.T) {
 	bs := fixtures{}
 	run(t, bs, stretchNodes(""), setup(stretchCluster(bs, func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 3 })),
 		count(bs, 5), expectReady(bs, 4, 5, monmapIs(initialMonmap)),
-		count(bs, 3), expectAll(bs, monmapIs(initialMonmap), reasonIs("MonReady", "InvalidSpec")),
+		count(bs, 3), expectAll(bs, monmapIs(initialMonmap), reasonIs("mon", "InvalidSpec")),
 		count(bs, 5), expectReady(bs, 4, 5, monmapIs(initialMonmap)))
 }
 

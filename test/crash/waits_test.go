@@ -57,7 +57,7 @@ func TestLockedOSDHoldsOnlyItsNode(t *testing.T) {
 	key.Annotations[names.KeyCheckedAnnotation] = "2020-01-01T00:00:00Z"
 	s.must(s.c.Update(s.ctx, &key), s.idle(), s.cordon(s.node(1), true), s.idle())
 	s.expect("OSDs on the locked OSD's node", len(s.osdsOn(s.node(1))), 2)
-	s.says(names.ConditionDisruptionBudgetIdle, "could not start again")
+	s.says(names.ComponentDisruption, "could not start again")
 	s.must(s.cordon(s.node(1), false), s.idle())
 	s.drains(s.node(2))
 
@@ -78,7 +78,7 @@ func TestSlowStartGetsNoOut(t *testing.T) {
 		cl.Spec.Annotations = cephv1.AnnotationsSpec{"osd": {editAnnotation: "slow"}}
 	}), s.idle())
 	s.passMinutes(15)
-	s.says(names.ConditionOSDReady, "still starting: osd.0")
+	s.says(names.ComponentOSD, "still starting: osd.0")
 	s.expect("OSDs that are in", s.osdsIn(), 6)
 	s.expect("the condition NodeMaintenance", s.message(names.ConditionNodeMaintenance), "")
 	s.passMinutes(8)

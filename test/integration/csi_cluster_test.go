@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/internal/testing/statustest"
 )
 
 // cephs are the in-memory clusters of tests, by namespace.
@@ -74,19 +75,19 @@ func TestCephCluster(t *testing.T) {
 	if err := w.Status().Patch(t.Context(), cl, client.MergeFrom(created)); err != nil {
 		t.Fatal(err)
 	}
-	condition := func(typ cephv1.ConditionType) string {
+	condition := func(typ string) string {
 		if err := w.Get(t.Context(), client.ObjectKeyFromObject(cl), cl); err != nil {
 			return err.Error()
 		}
-		cond := cephv1.FindCondition(cl.Status.Conditions, typ)
+		cond := statustest.Find(cl, typ)
 		if cond == nil || cond.Status != "True" {
 			return fmt.Sprintf("%s is %+v", typ, cond)
 		}
 		return ""
 	}
-	w.eventually("CSIReady", func() string { return condition("CSIReady") })
+	w.eventually("csi", func() string { return condition("csi") })
 	w.eventually("no connection problem", func() string {
-		notReady := condition("CSIReady")
+		notReady := condition("csi")
 		if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected); c != nil {
 			return c.Message
 		}

@@ -252,7 +252,7 @@ func (c *planCounter) Planning(_ string, obj kit.Object, _ any) func() {
 
 func (s settled) controllers(t *testing.T) (kit.Env, []kit.Definition) {
 	c := kube.GuardedClient(unindexed{s.store.Client()})
-	env, parts := kit.Env{Client: c, Live: c, Board: kit.NewBoard(), Hook: s.hook}, s.parts
+	env, parts := kit.Env{Client: c, Live: c, Hook: s.hook}, s.parts
 	parts.Net, parts.Access.Live = offline{}, c
 	parts.Access.Dial = func(_ string, cfg conn.Config) ceph.Commander {
 		return withTools{rgwtest.Cluster{Cluster: s.cluster, T: tolerant{t}}, cfg.FSID}

@@ -11,13 +11,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	"github.com/castellan-storage/castellan/internal/cluster/child"
 	nodespec "github.com/castellan-storage/castellan/internal/controller/nodedaemon/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/statustest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 	"github.com/castellan-storage/castellan/test/lib/rook"
 )
@@ -143,7 +143,7 @@ func TestMixedVersionsAtAdoption(t *testing.T) {
 	before := f.workloads()
 	f.reconcile()
 	f.equal("restarts", "", f.restarted(before))
-	if c := cephv1.FindCondition(get(f, cluster()).Status.Conditions, names.ConditionMonReady); !strings.Contains(c.Message, "mixed Ceph versions, 20.2.4 and 20.2.5") {
+	if c := statustest.Find(get(f, cluster()), names.ComponentMon); !strings.Contains(c.Message, "mixed Ceph versions, 20.2.4 and 20.2.5") {
 		t.Errorf("%+v", c)
 	}
 	f.patch(cluster(), `metadata: {annotations: {`+names.PauseRolloutAnnotation+`: "false"}}`)

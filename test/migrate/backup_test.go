@@ -282,7 +282,7 @@ func TestScheduledBackups(t *testing.T) {
 	// The claim of the fixture belongs to no device set.
 	b.check(b.Client.Delete(t.Context(), &corev1.PersistentVolumeClaim{ObjectMeta: meta("set-data-0")}))
 	after(0, 0, "")
-	b.patch(cluster(), `metadata: {annotations: {castellan.ceph.io/backup: backup}}`)
+	b.patch(cluster(), `spec: {backup: {secretName: backup}}`)
 	after(0, 0, "False InvalidBackupSettings: no backup is written: Secret backup does not exist")
 	b.check(b.Client.Create(t.Context(), settings))
 	after(0, 0, "lacks the key endpoint")
@@ -341,6 +341,6 @@ func TestScheduledBackups(t *testing.T) {
 	})
 	after(time.Hour, count+2, written)
 	b.fails(errors.New(before), "False BackupFailed: cannot collect a backup: listing objects of kind VolumeSnapshot: etcd is slow")
-	b.patch(cluster(), `metadata: {annotations: {castellan.ceph.io/backup: null}}`)
+	b.patch(cluster(), `spec: {backup: null}`)
 	after(time.Hour, count+2, "")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
+	"github.com/castellan-storage/castellan/internal/testing/statustest"
 )
 
 func TestOverrideThatCephCannotParse(t *testing.T) {
@@ -27,7 +28,7 @@ func TestOverrideThatCephCannotParse(t *testing.T) {
 	f.patch(cluster(), `spec: {annotations: {mgr: {a: b}}}`)
 	f.reconcile()
 	f.equal("restarted", "", f.restarted(workloads))
-	f.equal("reason", "InvalidConfigOverride", string(cephv1.FindCondition(get(f, cluster()).Status.Conditions, names.ConditionConfigReady).Reason))
+	f.equal("reason", "InvalidConfigOverride", string(statustest.Find(get(f, cluster()), names.ComponentConfig).Reason))
 
 	f.patch(configMap(podspec.ConfigOverride), `data: {config: ""}`)
 	f.reconcile()

@@ -121,7 +121,7 @@ func TestLVMModeOSDOnPVCsIsLeftRunning(t *testing.T) {
 	f.reconcile()
 	f.equal("Deployment", d.Spec, get(f, daemon("osd-3")).Spec)
 	f.equal("PVCs", 2, len(list(f, &corev1.PersistentVolumeClaim{})))
-	if got := fmt.Sprint(get(f, cluster()).Status.Conditions); !strings.Contains(got, "rook-ceph-osd-3 does not describe an OSD in raw mode") {
+	if got := fmt.Sprint(get(f, cluster()).Status.Components); !strings.Contains(got, "rook-ceph-osd-3 does not describe an OSD in raw mode") {
 		t.Error(got)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/statustest"
 )
 
 func nodeNamed(name string) *corev1.Node {
@@ -77,8 +77,8 @@ func TestTopologyIsRefusedBeforeADiskIsWritten(t *testing.T) {
 	f.patch(cluster(), "metadata: {annotations: {"+names.RescanAnnotation+": again}}")
 	f.reconcile()
 	f.equal("OSD on the refused node", "", f.Sim.OSDsByDisk()["node4/sdb"])
-	if c := cephv1.FindCondition(get(f, cluster()).Status.Conditions, names.ConditionProvisioningReady); !strings.Contains(c.Message, corev1.LabelTopologyRegion) {
-		t.Errorf("ProvisioningReady says %q, want it to name the label", c.Message)
+	if c := statustest.Find(get(f, cluster()), names.ComponentProvisioning); !strings.Contains(c.Message, corev1.LabelTopologyRegion) {
+		t.Errorf("status.components.provisioning says %q, want it to name the label", c.Message)
 	}
 
 	f.patch(nodeNamed("node4"), "metadata: {labels: {"+corev1.LabelTopologyZone+": node4}}")

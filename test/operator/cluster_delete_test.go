@@ -137,7 +137,7 @@ func TestDependentsBlockDeletion(t *testing.T) {
 	})
 	r.Edit(confirm)
 	r.Delete()
-	r.Condition("LifecycleReady", "False", "listing PersistentVolumes")
+	r.Condition("lifecycle", "False", "listing PersistentVolumes")
 	r.Store.Fail(nil)
 	words := []string{"PersistentVolume " + r.Namespace + "-rbd", "PersistentVolume " + r.Namespace + "-nfs"}
 	for kind := range children {

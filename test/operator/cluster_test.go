@@ -15,6 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/statustest"
 	"github.com/castellan-storage/castellan/test/lib/rig"
 )
 
@@ -83,7 +84,7 @@ func TestLostIdentityIsNotRecreated(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Restart()
-	r.Condition("LifecycleReady", "False", "refusing to bootstrap a new cluster")
+	r.Condition("lifecycle", "False", "refusing to bootstrap a new cluster")
 	if err := r.Client.Get(t.Context(), client.ObjectKeyFromObject(saved), &s); err == nil {
 		t.Fatal("a new identity was made")
 	}
@@ -104,7 +105,7 @@ func TestANodeThatHangsDelaysNoOther(t *testing.T) {
 		}
 		return nil
 	})
-	r.Condition("ProvisioningReady", "False", r.Node(2))
+	r.Condition("provisioning", "False", r.Node(2))
 	if r.Get().Status.Phase == cephv1.ConditionReady {
 		t.Error("Ready while a node's OSDs are missing")
 	}
@@ -159,23 +160,23 @@ func TestBadSpecsNameTheField(t *testing.T) {
 		change                    func(*cephv1.CephCluster)
 		absent                    string
 	}{
-		{"forbidden directory", "LifecycleReady", "spec.dataDirHostPath", func(cl *cephv1.CephCluster) { cl.Spec.DataDirHostPath = "/etc/ceph" }, nothing},
-		{"no such node", "ProvisioningReady", "spec.storage.nodes[1].name", func(cl *cephv1.CephCluster) {
+		{"forbidden directory", "lifecycle", "spec.dataDirHostPath", func(cl *cephv1.CephCluster) { cl.Spec.DataDirHostPath = "/etc/ceph" }, nothing},
+		{"no such node", "provisioning", "spec.storage.nodes[1].name", func(cl *cephv1.CephCluster) {
 			cl.Spec.Storage.Nodes = append(cl.Spec.Storage.Nodes, cephv1.Node{Name: "nowhere"})
 		}, ""},
-		{"invalid setting", "ProvisioningReady", "spec.storage.config[osdsPerDevice]", func(cl *cephv1.CephCluster) {
+		{"invalid setting", "provisioning", "spec.storage.config[osdsPerDevice]", func(cl *cephv1.CephCluster) {
 			cl.Spec.Storage.Config = map[string]string{"osdsPerDevice": "two"}
 		}, noOSDs},
-		{"invalid setting of a node", "ProvisioningReady", "spec.storage.nodes[0].config[encryptedDevice]", func(cl *cephv1.CephCluster) {
+		{"invalid setting of a node", "provisioning", "spec.storage.nodes[0].config[encryptedDevice]", func(cl *cephv1.CephCluster) {
 			cl.Spec.Storage.Nodes[0].Config = map[string]string{"encryptedDevice": "yes"}
 		}, noOSDs},
-		{"filter that is no regexp", "ProvisioningReady", "deviceFilter", func(cl *cephv1.CephCluster) {
+		{"filter that is no regexp", "provisioning", "deviceFilter", func(cl *cephv1.CephCluster) {
 			cl.Spec.Storage.UseAllDevices, cl.Spec.Storage.DeviceFilter = nil, "sd["
 		}, noOSDs},
-		{"path filter that is no regexp", "ProvisioningReady", "devicePathFilter", func(cl *cephv1.CephCluster) {
+		{"path filter that is no regexp", "provisioning", "devicePathFilter", func(cl *cephv1.CephCluster) {
 			cl.Spec.Storage.UseAllDevices, cl.Spec.Storage.DevicePathFilter = nil, "(/dev"
 		}, noOSDs},
-		{"no such device", "ProvisioningReady", "/dev/nowhere", func(cl *cephv1.CephCluster) {
+		{"no such device", "provisioning", "/dev/nowhere", func(cl *cephv1.CephCluster) {
 			cl.Spec.Storage.UseAllDevices, cl.Spec.Storage.Devices = nil, []cephv1.Device{{Name: "/dev/nowhere"}}
 		}, "rook-ceph-osd"},
 	}
@@ -210,7 +211,7 @@ func TestASecondClusterInANamespaceIsRefused(t *testing.T) {
 		if err := r.Client.Get(t.Context(), client.ObjectKeyFromObject(second), &cl); err != nil {
 			return err
 		}
-		c := cephv1.FindCondition(cl.Status.Conditions, "LifecycleReady")
+		c := statustest.Find(cl, "lifecycle")
 		if c == nil || c.Status != "False" || !strings.Contains(c.Message, "rook-ceph already exists") {
 			return fmt.Errorf("%+v", c)
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/health"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
+	"github.com/castellan-storage/castellan/internal/testing/statustest"
 )
 
 // why checks the verdict and the root causes, "state|subject: message => remedy|...", or the error.
@@ -182,12 +183,12 @@ func TestWhyPutsTheBlockerBeforeWarnings(t *testing.T) {
 	w.why("cluster", "warning|MON_DISK_LOW: *|AUTH_INSECURE_*: the cluster allows aes keys* => mute*")
 
 	cl := w.cluster()
-	c := cephv1.FindCondition(cl.Status.Conditions, "MgrReady")
+	c := statustest.Find(cl, "mgr")
 	c.Status, c.Reason, c.Message = "False", "InvalidSpec", "spec.mgr.modules: no such module"
 	w.must(w.c.Status().Update(t.Context(), cl))
 	a, err := why.Ask(t.Context(), w.plugin, plugin.Target{Namespace: ns}, "cluster")
 	w.must(err)
-	if len(a.RootCauses) != 1 || a.RootCauses[0].Subject != "condition MgrReady" || a.Chain.DependsOn[0].Subject != "condition MgrReady" {
+	if len(a.RootCauses) != 1 || a.RootCauses[0].Subject != "component mgr" || a.Chain.DependsOn[0].Subject != "component mgr" {
 		t.Errorf("the causes are %+v, and the chain starts with %+v", a.RootCauses, a.Chain.DependsOn[0])
 	}
 }

@@ -112,7 +112,7 @@ func TestProviderIsNeverManaged(t *testing.T) {
   cephConfig: {global: {a: b}}, disruptionManagement: {managePodBudgets: true}, security: {cephx: {daemon: {keyRotationPolicy: KeyGeneration, keyGeneration: 5}}}`)
 	manage, destroy := respec(`external: {enable: false}, cephVersion: {image: ceph}`), respec(`cleanupPolicy: {confirmation: yes-really-destroy-data}`)
 	refused := childtest.Together(childtest.Expect(cluster(), "Ready", access.ReasonExternal, "describes an external cluster"),
-		childtest.Expect(cluster(), "LifecycleReady", access.ReasonExternal, "spec.external.enable"))
+		childtest.Expect(cluster(), "lifecycle", access.ReasonExternal, "spec.external.enable"))
 	t.Run("the field is removed", func(t *testing.T) {
 		f := imported(t)
 		f.play(childtest.Together(f.importAdmin(), setSecret("mon-secret", "a copy of the real one"), childtest.Create(cluster()), everything), connected(),
@@ -232,7 +232,7 @@ func TestHungProviderDelaysNoOther(t *testing.T) {
 	close(answer)
 	waiting.Wait()
 	for cl, reason := range map[kit.Object]string{cluster(): kit.ReasonSucceeded, hung.Cluster: access.ReasonNoProvider} {
-		if err := childtest.Expect(cl, "LifecycleReady", reason).Do(t.Context(), f.World); err != nil {
+		if err := childtest.Expect(cl, "lifecycle", reason).Do(t.Context(), f.World); err != nil {
 			t.Error(err)
 		}
 	}

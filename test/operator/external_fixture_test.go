@@ -121,7 +121,7 @@ func contains(obj kit.Object, words ...string) kittest.Act {
 }
 
 func connected() kittest.Act {
-	return contains(cluster(), "phase:Connected", "state:Connected", "ClusterConnected", "!Connecting", "!MonReady")
+	return contains(cluster(), "phase:Connected", "state:Connected", "ClusterConnected", "!Connecting", "!mon:map[observedGeneration")
 }
 
 func csiMons(list string) kittest.Act {

@@ -113,7 +113,7 @@ func TestWiring(t *testing.T) {
 			[]string{"cluster", "config", "csi-pool-mapping", "csi-users", "disruption", "mgr", "mon", "nodedaemon", "osd", "osd-provision", "osd-replacements", "osd-settings", "status"}, []string{"discover"}},
 		{"the status", cl, func(o client.Object) { o.(*cephv1.CephCluster).Status.Message = "x" }, nil, []string{"osd-provision", "osd-replacements", "config", "disruption", "osd-settings"}},
 		{"OSDs begin to restart", cl, func(o client.Object) {
-			o.(*cephv1.CephCluster).Status.Conditions = []cephv1.Condition{{Type: "OSDReady", Reason: "RollingOut"}}
+			o.(*cephv1.CephCluster).Status.Components = map[string]cephv1.ComponentStatus{"osd": {Reason: "RollingOut"}}
 		}, []string{"config"}, []string{"osd-provision", "osd-settings"}},
 		{"an OSD is asked to be replaced", osd, func(o client.Object) {
 			o.SetAnnotations(map[string]string{"osd.rook.io/replace": "yes-really-replace-osd-3"})

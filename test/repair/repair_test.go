@@ -275,7 +275,7 @@ func TestRestoreDeleted(t *testing.T) {
 		w := newWorld(t)
 		c, mon := get[cephv1.CephCluster](w, "c"), get[appsv1.Deployment](w, "rook-ceph-mon-a")
 		w.patch(c, `{"metadata":{"finalizers":["a/b"]},"spec":{"cleanupPolicy":{"confirmation":"yes-really-destroy-data"}}}`)
-		w.patch(c, `{"status":{"ceph":{"fsid":"kept"},"conditions":[{"type":"DeletionIsBlocked"},{"type":"MonReady","observedGeneration":7}]}}`)
+		w.patch(c, `{"status":{"ceph":{"fsid":"kept"},"conditions":[{"type":"DeletionIsBlocked"},{"type":"Ready","observedGeneration":7}]}}`)
 		mon.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(c, cephv1.SchemeGroupVersion.WithKind("CephCluster"))}
 		w.must(w.Update(t.Context(), mon))
 		w.refuses("no CephCluster is being deleted", restore)

@@ -161,6 +161,9 @@ func (b *fixture) conditions(ctx context.Context) string {
 	for _, c := range cl.Status.Conditions {
 		out += fmt.Sprintf("%s=%s %s: %s\n", c.Type, c.Status, c.Reason, c.Message)
 	}
+	for name, c := range cl.Status.Components {
+		out += fmt.Sprintf("%s=%s %s: %s\n", name, c.State, c.Reason, c.Text())
+	}
 	return out
 }
 

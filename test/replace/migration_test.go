@@ -61,6 +61,7 @@ func TestMigrationCases(t *testing.T) {
 			return err
 		}
 		cl.Status.Conditions = nil
+		cl.Status.SeenUnset = cephv1.SeenUnset{}
 		return b.c.Status().Update(ctx, cl)
 	})
 	pending := bs.expect("two are pending", func(ctx context.Context, b *fixture) error {

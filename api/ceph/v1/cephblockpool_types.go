@@ -50,6 +50,11 @@ type NamedBlockPoolSpec struct {
 	// +kubebuilder:validation:Enum=.rgw.root;.nfs;.mgr;.nvmeof
 	// +optional
 	Name string `json:"name,omitempty"`
+	// PeerClientProfile is the clusterID of the mirrored counterpart at the peer. Default: what the peer reports.
+	// +optional
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-zA-Z0-9._-]+$`
+	PeerClientProfile string `json:"peerClientProfile,omitempty"`
 
 	PoolSpec `json:",inline"`
 }

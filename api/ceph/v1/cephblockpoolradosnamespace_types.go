@@ -72,6 +72,11 @@ type CephBlockPoolRadosNamespaceSpec struct {
 	// +kubebuilder:validation:Pattern=`^[a-zA-Z0-9_-]+$`
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="clusterID cannot change after creation: volumes hold it in their handles"
 	ClusterID string `json:"clusterID,omitempty"`
+	// PeerClientProfile is the clusterID of the mirrored counterpart at the peer. Default: what the peer reports.
+	// +optional
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-zA-Z0-9._-]+$`
+	PeerClientProfile string `json:"peerClientProfile,omitempty"`
 }
 
 // RadosNamespaceMirroring specifies how the images of a RADOS namespace are mirrored.

@@ -41,9 +41,13 @@ type ClusterStatus struct {
 	// +listType=map
 	// +listMapKey=subject
 	BlockedBy []BlockedBy `json:"blockedBy,omitempty"`
-	// DegradedBy maps the condition of each component that is blocked until someone intervenes to its
-	// reason, for example MonReady to MonEndpointsLost.
-	DegradedBy map[string]string `json:"degradedBy,omitempty"`
+	// Components holds the latest result of each part of the cluster, such as mon, mgr, provisioning and osd. The
+	// conditions Ready, Progressing and Degraded, the phase and blockedBy summarize them.
+	Components map[string]ComponentStatus `json:"components,omitempty"`
+	// SeenUnset records which destructive settings count if they are set.
+	SeenUnset SeenUnset `json:"seenUnset,omitzero"`
+	// MgrUnresponsiveSince is when the active mgr stopped answering the operator, while that lasts.
+	MgrUnresponsiveSince *metav1.Time `json:"mgrUnresponsiveSince,omitempty"`
 	// LostNodes lists the nodes that are lost, fenced or blocklisted, by name.
 	//
 	// +listType=map

@@ -188,6 +188,8 @@ type ClusterSpec struct {
 	DisruptionManagement DisruptionManagementSpec `json:"disruptionManagement,omitzero"`
 	// NodeFencing moves the volumes of lost nodes automatically.
 	NodeFencing NodeFencingSpec `json:"nodeFencing,omitzero"`
+	// Backup turns on scheduled backups of what is needed to restore the cluster on another Kubernetes.
+	Backup *BackupSpec `json:"backup,omitempty"`
 	// CSI configures the CSI drivers that mount from this cluster.
 	CSI CSIDriverSpec `json:"csi,omitzero"`
 
@@ -347,4 +349,14 @@ func (c *CephCluster) GetConditions() []Condition { return c.Status.Conditions }
 
 func init() {
 	SchemeBuilder.Register(&CephCluster{}, &CephClusterList{})
+}
+
+// BackupSpec says where scheduled backups go. They hold Kubernetes objects and keys, not the data.
+type BackupSpec struct {
+	// SecretName is the Secret, in the cluster's namespace, with the S3 endpoint, bucket, credentials and encryption key.
+	//
+	// +required
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
+	SecretName string `json:"secretName"`
 }

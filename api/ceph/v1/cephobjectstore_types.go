@@ -104,6 +104,11 @@ type ObjectStoreSpec struct {
 	// AllowUsersInNamespaces are namespaces, besides that of the store, whose CephObjectStoreUsers
 	// and CephBucketTopics may be created in it. "*" allows all of them.
 	AllowUsersInNamespaces []string `json:"allowUsersInNamespaces,omitempty"`
+	// AllowCapabilitiesInNamespaces are namespaces, besides that of the store, whose users may have capabilities.
+	// "*" allows all of them. Capabilities apply to all tenants: users=read reveals every key.
+	//
+	// +kubebuilder:validation:items:Pattern=`^(\*|[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)$`
+	AllowCapabilitiesInNamespaces []string `json:"allowCapabilitiesInNamespaces,omitempty"`
 	// Security configures encryption of objects and of connections.
 	//
 	// +nullable

@@ -60,6 +60,11 @@ type ObjectStoreAccountSpec struct {
 	AccountID string `json:"accountID,omitempty"`
 	// RootUser is the user with full access to the account.
 	RootUser *AccountRootUserSpec `json:"rootUser,omitempty"`
+	// KeyOverlap is how long the root user's previous S3 keys stay valid after a rotation, such as "10m". Default: one hour.
+	//
+	// +optional
+	// +kubebuilder:validation:Pattern=`^([0-9]{1,5}(s|m|h)){1,3}$`
+	KeyOverlap string `json:"keyOverlap,omitempty"`
 	// Quotas limit what all users of the account may own together. maxSize is rounded up to whole KiB,
 	// and maxBuckets cannot be negative. If this was never set, limits that were set by hand stay.
 	Quotas *ObjectUserQuotaSpec `json:"quotas,omitempty"`

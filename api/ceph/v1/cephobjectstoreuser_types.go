@@ -66,6 +66,11 @@ type ObjectStoreUserSpec struct {
 	// Keys are user-supplied access keys, read from Secrets. They replace all other keys of the
 	// user. Default: one generated key pair.
 	Keys []ObjectUserKey `json:"keys,omitempty"`
+	// KeyOverlap is how long the previous S3 keys stay valid after a rotation, such as "10m". Default: one hour.
+	//
+	// +optional
+	// +kubebuilder:validation:Pattern=`^([0-9]{1,5}(s|m|h)){1,3}$`
+	KeyOverlap string `json:"keyOverlap,omitempty"`
 	// AccountRef puts the user into an account of the store. It cannot change.
 	//
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="accountRef is immutable: create a new user in the other account"

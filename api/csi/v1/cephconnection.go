@@ -22,6 +22,15 @@ type CephConnectionSpec struct {
 	// +kubebuilder:validation:Minimum=1
 	// +optional
 	RbdMirrorDaemonCount int `json:"rbdMirrorDaemonCount,omitempty"`
+
+	// CephFS kernel mount options for every ClientProfile of this connection that sets none.
+	// An empty value is an option without one, such as "noatime".
+	// +optional
+	KernelMountOptions map[string]string `json:"kernelMountOptions,omitempty"`
+
+	// Mount options for ceph-fuse, with the same format and behavior as kernelMountOptions.
+	// +optional
+	FuseMountOptions map[string]string `json:"fuseMountOptions,omitempty"`
 }
 
 // ReadAffinitySpec specifies where in the CRUSH map a node is.

@@ -44,6 +44,11 @@ type ObjectBucketClaimSpec struct {
 	// +optional
 	AdditionalConfig map[string]string `json:"additionalConfig,omitempty"`
 
+	// How long the previous S3 keys stay valid after a rotation, such as "10m". Default: one hour.
+	// +optional
+	// +kubebuilder:validation:Pattern=`^([0-9]{1,5}(s|m|h)){1,3}$`
+	KeyOverlap string `json:"keyOverlap,omitempty"`
+
 	// The ObjectBucket bound to the claim. Set by the operator.
 	// +optional
 	ObjectBucketName string `json:"objectBucketName,omitempty"`

@@ -48,13 +48,13 @@ func (m Map) withOSDs(osds []OSD) Map {
 }
 
 // Tree reads the CRUSH tree with the state of each OSD. States limit it to OSDs
-// in one of them and the buckets above: up, down, in, out, destroyed.
+// in one of them and the buckets above: up, down, in, out, destroyed. The result is shared, and must not be modified.
 func (c Client) Tree(ctx context.Context, states ...string) (Tree, error) {
 	cmd := ceph.Query("osd tree")
 	if len(states) > 0 {
 		cmd.Args = ceph.Args{"states": states}
 	}
-	return ceph.MonJSON[Tree](ctx, c.c, cmd)
+	return ceph.ReadOSDMap[Tree](ctx, c.c, cmd)
 }
 
 // Metadata reads what every OSD reported about itself at its last boot.

@@ -65,10 +65,10 @@ func (r Reader) ChangingProviders() Reader {
 
 // ManagedOnly makes a controller skip external CephClusters, and report no condition on them.
 func ManagedOnly(d kit.Definition) kit.Definition {
-	next, condition := d.Options.Gate, d.Options.Report.Ready
+	next := d.Options.Gate
 	d.Options.Gate = func(obj kit.Object) *kit.Plan {
 		if cl, ok := obj.(*cephv1.CephCluster); ok && cl.Spec.IsExternal() {
-			return &kit.Plan{Conditions: []kit.Condition{{Type: condition}}}
+			return &kit.Plan{NotApplicable: true}
 		}
 		if next == nil {
 			return nil

@@ -92,14 +92,14 @@ func Dedicated(n *cephv1.NetworkSpec) bool { return n.IsMultus() || n.AddressRan
 
 // AwaitFirst returns why a cluster that has not started must wait for its network, or nil.
 func AwaitFirst(cl *cephv1.CephCluster) *kit.Wait {
-	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionNetworkReady)
-	reported := c != nil && c.Status != "True"
+	result := cl.Status.Components[names.ComponentNetwork]
+	reported := result.Unfinished()
 	if cl.Status.Network != nil || cl.Spec.External.Enable || !reported && !Pending(cl) {
 		return nil
 	}
 	w := &kit.Wait{Reason: "NetworkNotAccepted", Message: "spec.network is being checked", For: time.Second}
 	if reported {
-		w.Message = c.Message
+		w.Message = result.Text()
 	}
 	return w
 }
@@ -147,9 +147,9 @@ func Exported(cl *cephv1.CephCluster, service string) (addr netip.Addr) {
 // Detached returns a wait if a network in use has lost its definition, or nil. A daemon that stopped
 // then could not start again.
 func Detached(cl *cephv1.CephCluster) *kit.Wait {
-	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionNetworkReady)
-	if c == nil || c.Reason != ReasonNoAttachment || Pending(cl) {
+	result := cl.Status.Components[names.ComponentNetwork]
+	if result.Reason != ReasonNoAttachment || Pending(cl) {
 		return nil
 	}
-	return &kit.Wait{Reason: ReasonNoAttachment, Message: c.Message, Blocked: true, For: 15 * time.Second}
+	return &kit.Wait{Reason: ReasonNoAttachment, Message: result.Text(), Blocked: true, For: 15 * time.Second}
 }

@@ -78,7 +78,7 @@ func Bootstrapped(cl *cephv1.CephCluster) bool {
 // trigger a reconcile (see access.When), so the delay is only a fallback.
 func NotBootstrapped() *kit.Wait {
 	return &kit.Wait{Reason: "NotBootstrapped", Message: "the cluster is not bootstrapped yet",
-		Hint: "see condition LifecycleReady of the CephCluster", For: time.Minute}
+		Hint: "see status.components.lifecycle of the CephCluster", For: time.Minute}
 }
 
 // Owner returns the owner reference for objects that are garbage-collected with the cluster.

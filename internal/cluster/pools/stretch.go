@@ -17,7 +17,7 @@ func (s State) awaitStretch(d Desired) *kit.Wait {
 		return &kit.Wait{
 			Reason:  ReasonNoOSDs,
 			Message: "pool " + d.Name + " needs OSDs in both zones",
-			Hint:    "see the CephCluster's condition StretchReady",
+			Hint:    "see status.components.stretch of the CephCluster",
 			For:     3 * time.Second,
 		}
 	case s.StretchMode.Degraded > 0:

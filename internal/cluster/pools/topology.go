@@ -91,7 +91,7 @@ func (s State) checkTopology(d Desired) *kit.Wait {
 	}
 	if len(s.Crush.Devices) == 0 {
 		return &kit.Wait{Reason: ReasonNoOSDs, Message: "pool " + d.Name + " needs OSDs, and the cluster has none yet",
-			Hint: "see condition ProvisioningReady of the CephCluster", For: 2 * time.Second}
+			Hint: "see status.components.provisioning of the CephCluster", For: 2 * time.Second}
 	}
 	refuse := func(field, problem string) *kit.Wait {
 		return &kit.Wait{Reason: kit.ReasonInvalidSpec, Message: d.Field + "." + field + ": " + problem, For: 5 * time.Second, Blocked: true}

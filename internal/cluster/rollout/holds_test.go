@@ -104,7 +104,7 @@ func TestFloatingTagDoesNotBlockNewDaemons(t *testing.T) {
 
 func TestNothingRestartsWithoutItsNetwork(t *testing.T) {
 	w := newWorld(t, names.OSD, "a b c")
-	w.Cluster.Status.Conditions = []cephv1.Condition{{Type: names.ConditionNetworkReady, Reason: network.ReasonNoAttachment}}
+	w.Cluster.Status.Components = map[string]cephv1.ComponentStatus{names.ComponentNetwork: {Reason: network.ReasonNoAttachment}}
 	w.setImage("v2")
 	w.expect("", network.ReasonNoAttachment)
 	w.Cluster.Status.Conditions = nil

@@ -51,7 +51,7 @@ func Options() kit.Options {
 	isKey := predicate.NewPredicateFuncs(func(o client.Object) bool { return o.GetLabels()[names.KeyStateLabel] != "" })
 	return kit.Options{
 		Name: "disruption", Gate: gate, AdoptFrom: pods.FormerOperators(),
-		Report: kit.Report{Ready: names.ConditionDisruptionBudgetIdle, Shared: true},
+		Report: kit.ComponentReport(names.ComponentDisruption),
 		Owns:   []kit.Object{&policyv1.PodDisruptionBudget{}, &corev1.ConfigMap{}},
 		Watches: []kit.Watch{
 			{Object: &appsv1.Deployment{}, When: readyChanged(), Map: kube.OnlyApp(App, toAll)},

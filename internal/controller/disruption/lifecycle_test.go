@@ -451,7 +451,7 @@ func TestExpiredDrainYieldsToTheNext(t *testing.T) {
 
 func TestReportNamesHoldersAndWaiters(t *testing.T) {
 	cl := &cephv1.CephCluster{}
-	cl.Status.Conditions = []cephv1.Condition{{Type: "OSDReady", Reason: budget.ReasonHeld}, {Type: "MonReady", Reason: "RollingOut"}}
+	cl.Status.Components = map[string]cephv1.ComponentStatus{"osd": {Reason: budget.ReasonHeld}, "mon": {Reason: "RollingOut"}}
 	cl.Status.CephStorage = &cephv1.CephStorage{Replacements: []cephv1.OSDReplacement{{ID: 4, Reason: budget.ReasonNotClean}, {ID: 5, Reason: "Draining"}}}
 	e := budget.Evictions{Closed: &kit.Wait{Message: "PGs lack copies"}, Draining: []string{"a"}, Waiting: []string{"c"}}
 	const want = "the disruption budget is held by the maintenance of mon.a (mon.a), the drain of a; " +

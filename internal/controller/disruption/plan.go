@@ -153,8 +153,7 @@ func report(cl *cephv1.CephCluster, holders []string, e budget.Evictions) *kit.W
 		holders = append(slices.Clip(holders), "the drain of "+kit.Few(e.Draining))
 		w.Reason = "Draining"
 	}
-	osdReady := cephv1.FindCondition(cl.Status.Conditions, names.ConditionOSDReady)
-	restarting := osdReady != nil && osdReady.Reason == rollout.ReasonRestarting
+	restarting := cl.Status.Components[names.ComponentOSD].Reason == rollout.ReasonRestarting
 	// The rollout's grant ends with the ready pod, which is before Ceph has recovered.
 	if len(holders) == 0 && e.Closed != nil && restarting {
 		holders = []string{rollout.Holder}
@@ -198,9 +197,9 @@ func waiters(cl *cephv1.CephCluster, e budget.Evictions) (list []string) {
 	for _, node := range e.Waiting {
 		list = append(list, "the drain of node "+node)
 	}
-	for _, subject := range []string{"Mon", "Mgr", "OSD"} {
-		if c := cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(subject+"Ready")); c != nil && budget.Refused(string(c.Reason)) {
-			list = append(list, "the update of the "+strings.ToLower(subject)+" daemons")
+	for _, daemons := range []string{names.ComponentMon, names.ComponentMgr, names.ComponentOSD} {
+		if budget.Refused(cl.Status.Components[daemons].Reason) {
+			list = append(list, "the update of the "+daemons+" daemons")
 		}
 	}
 	if s := cl.Status.CephStorage; s != nil {

@@ -43,7 +43,7 @@ type Controller struct {
 func Options() kit.Options {
 	return kit.Options{
 		Name: "mgr", Gate: access.AwaitBootstrap,
-		Report: kit.SharedReport(names.ConditionMgrReady), When: access.When(), AdoptFrom: pods.FormerOperators(),
+		Report: kit.ComponentReport(names.ComponentMgr), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns:      []kit.Object{&appsv1.Deployment{}, &corev1.Service{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}},
 		OwnsNamed: access.Named(spec.App, spec.App+"-", PasswordSecret),
 		// Only pod labels matter here; readiness comes from the Deployment and Ceph.
@@ -91,8 +91,6 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 // ceph reads the active mgr, modules and settings, and then the mgrs. Unreachable mons are not a
 // reconcile error.
 func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed *Observed) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
 	keys, err := c.DaemonKeys(ctx, cl, cluster.Recent())
 	if err != nil {
 		observed.Unreachable = err.Error()

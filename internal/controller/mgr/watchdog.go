@@ -39,8 +39,8 @@ type Watchdog struct{ access.Reader }
 // WatchdogOptions returns the controller's options for kit.Register.
 func WatchdogOptions() kit.Options {
 	gate := func(obj kit.Object) *kit.Plan {
-		if access.IfBootstrapped(obj) != nil {
-			return &kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionMgrUnresponsive}}}
+		if cl, ok := obj.(*cephv1.CephCluster); ok && access.IfBootstrapped(obj) != nil {
+			return new(noHang(cl))
 		}
 		return nil
 	}
@@ -81,8 +81,8 @@ func (w *Watchdog) Observe(ctx context.Context, cl *cephv1.CephCluster) (Probe, 
 	}
 	probe.Unresponsive = mgrs.Active
 	probe.HasStandby = len(mgrs.Standbys) > 0
-	since := cephv1.FindCondition(cl.Status.Conditions, names.ConditionMgrUnresponsive)
-	if !probe.HasStandby || since == nil || probe.Now.Sub(since.LastTransitionTime.Time).Abs() < failOverAfter {
+	since := cl.Status.MgrUnresponsiveSince
+	if !probe.HasStandby || since == nil || probe.Now.Sub(since.Time).Abs() < failOverAfter {
 		return probe, nil
 	}
 	pod, err := w.podToFailOver(ctx, cl.Namespace, mgrs.Active)
@@ -128,7 +128,8 @@ func (w *Watchdog) podToFailOver(ctx context.Context, namespace, id string) (pod
 
 // Plan implements kit.Controller.
 func (*Watchdog) Plan(cl *cephv1.CephCluster, probe Probe) kit.Plan {
-	p := kit.Plan{Next: probePeriod, Conditions: []kit.Condition{{Type: names.ConditionMgrUnresponsive}}}
+	p := noHang(cl)
+	p.Next = probePeriod
 	if probe.Unresponsive == "" {
 		return p
 	}
@@ -146,9 +147,25 @@ func (*Watchdog) Plan(cl *cephv1.CephCluster, probe Probe) kit.Plan {
 	if probe.HasStandby {
 		outlook = fmt.Sprintf("a failover is due after %v, at most every %v, and once a day for each mgr", failOverAfter, failOverInterval)
 	}
+	next := cl.DeepCopy()
+	if next.Status.MgrUnresponsiveSince == nil {
+		next.Status.MgrUnresponsiveSince = new(metav1.NewTime(probe.Now))
+	}
+	p.Status = next
 	p.Conditions[0] = kit.Condition{
 		Type: names.ConditionMgrUnresponsive, Status: metav1.ConditionTrue, Reason: "MgrUnresponsive",
 		Message: fmt.Sprintf("%s; %s (check the network to it, or run kubectl castellan -n %s ceph mgr fail)", problem, outlook, cl.Namespace),
+	}
+	return p
+}
+
+// noHang returns the plan that withdraws the report of an unresponsive mgr.
+func noHang(cl *cephv1.CephCluster) kit.Plan {
+	p := kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionMgrUnresponsive}}}
+	if cl.Status.MgrUnresponsiveSince != nil {
+		next := cl.DeepCopy()
+		next.Status.MgrUnresponsiveSince = nil
+		p.Status = next
 	}
 	return p
 }

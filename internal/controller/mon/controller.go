@@ -54,7 +54,7 @@ func Options() kit.Options {
 	}
 	return kit.Options{
 		Name: "mon", Gate: access.WhileRunning,
-		Report: kit.SharedReport(names.ConditionMonReady), When: access.When(), AdoptFrom: pods.FormerOperators(),
+		Report: kit.ComponentReport(names.ComponentMon), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns: []kit.Object{
 			&appsv1.Deployment{}, &corev1.Service{}, &corev1.ConfigMap{}, &corev1.Secret{},
 			&policyv1.PodDisruptionBudget{}, &discoveryv1.EndpointSlice{},
@@ -514,8 +514,6 @@ func (c *Controller) quorum(ctx context.Context, _ *cephv1.CephCluster, observed
 	if !observed.Stored.HasMons() || len(observed.Live) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
 	q, err := cephmon.New(observed.Stored.Ceph).QuorumStatus(ctx)
 	if err != nil {
 		observed.State.Unreachable = err.Error()

@@ -307,7 +307,7 @@ func step(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan)
 		}
 		if exporting(cl) {
 			p.Await(&kit.Wait{Reason: "PlacingMon", Message: "mon " + join(a.IDs) + " has no exported address yet", For: waitFor(observed),
-				Hint: "check spec.network.multiClusterService.clusterID and the condition NetworkReady"})
+				Hint: "check spec.network.multiClusterService.clusterID and status.components.network"})
 		}
 	case plan.Record, plan.RecordJoined, plan.Reserve, plan.RebuildStore:
 		return store(observed, a, p)

@@ -45,7 +45,7 @@ func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
 		Name: "nodedaemon", Gate: access.AwaitBootstrap, AdoptFrom: pods.FormerOperators(),
-		Report:    kit.Report{Ready: names.ConditionNodeDaemonsRunning, Shared: true},
+		Report:    kit.ComponentReport(names.ComponentNodeDaemons),
 		Owns:      []kit.Object{&appsv1.Deployment{}, &corev1.Secret{}, &corev1.ConfigMap{}, &batchv1.Job{}, &batchv1.CronJob{}, &corev1.Service{}},
 		OwnsNamed: access.Named(spec.CrashApp+"-", spec.ExporterApp, spec.ExporterApp+"-", spec.CrashSecret, spec.FactsApp),
 		Watches: []kit.Watch{
@@ -288,8 +288,6 @@ func (c *Controller) monitors(ctx context.Context, cl *cephv1.CephCluster, obser
 
 // users asks Ceph for the users that are needed and have no Secret yet.
 func (c *Controller) users(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
 	for _, u := range needed(cl, *observed) {
 		e, err := auth.New(commander).Get(ctx, u.Entity)
 		switch {

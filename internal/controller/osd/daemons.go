@@ -42,7 +42,7 @@ func DaemonOptions() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
 		Name: "osd", Gate: access.AwaitBootstrap,
-		Report: kit.SharedReport(names.ConditionOSDReady), When: access.When(), AdoptFrom: pods.FormerOperators(),
+		Report: kit.ComponentReport(names.ComponentOSD), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns: []kit.Object{&appsv1.Deployment{}, &corev1.Secret{}}, OwnsNamed: access.Named(spec.App + "-"),
 		Watches: []kit.Watch{
 			{Object: &corev1.ConfigMap{}, Map: kube.OnlyApp("rook-ceph-osd", toAll), When: kube.Changed()},

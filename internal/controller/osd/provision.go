@@ -14,7 +14,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
@@ -52,7 +51,7 @@ func ProvisionOptions() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
 		Name: "osd-provision", Gate: access.AwaitBootstrap,
-		Report: kit.SharedReport(names.ConditionProvisioningReady), When: access.When(), AdoptFrom: pods.FormerOperators(),
+		Report: kit.ComponentReport(names.ComponentProvisioning), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns: []kit.Object{&batchv1.Job{}, &corev1.Secret{}}, OwnsNamed: access.Named(spec.App+"-", spec.BootstrapSecret),
 		Watches: []kit.Watch{
 			{Object: &corev1.Node{}, Map: toAll, When: NodeChanged()},
@@ -151,8 +150,6 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 	if observed.HasKey {
 		return observed, nil // no need to query Ceph
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
 	if e, err := auth.New(cluster.Ceph).Get(ctx, spec.Bootstrap().Entity); err == nil {
 		observed.Users = []auth.Entity{e}
 	} else if !ceph.NotFound(err) {

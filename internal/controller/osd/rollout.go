@@ -64,8 +64,6 @@ func (s *DaemonObserved) daemons(ctx context.Context, commander ceph.Commander) 
 	}
 	unmanaged := func(id int) bool { return s.State.Known[id].Up && s.Desired[id] == nil && !s.State.Live[id].Replacing }
 	if slices.ContainsFunc(s.Map.OSDs, func(o cephosd.OSD) bool { return unmanaged(o.ID) }) {
-		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-		defer cancel()
 		all, err := cephosd.New(commander).Metadata(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("querying the versions of unmanaged OSDs: %w", err)
@@ -108,11 +106,11 @@ func (s *DaemonObserved) mayStop(ctx context.Context, cl *cephv1.CephCluster, st
 }
 
 // continueAfterTimeout reports whether ok-to-stop has failed for the configured timeout and the
-// spec allows the update to continue anyway. The elapsed time comes from the OSDReady condition.
+// spec allows the update to continue anyway.
 func continueAfterTimeout(cl *cephv1.CephCluster, now time.Time) bool {
-	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionOSDReady)
-	return cl.Spec.ContinueUpgradeAfterChecksEvenIfNotHealthy && c != nil && string(c.Reason) == budget.ReasonOSD &&
-		!c.LastTransitionTime.IsZero() && now.Sub(c.LastTransitionTime.Time) >= cl.Spec.EffectiveOSDWait()
+	last := cl.Status.Components[names.ComponentOSD]
+	timedOut := last.Reason == budget.ReasonOSD && !last.Since.IsZero() && now.Sub(last.Since.Time) >= cl.Spec.EffectiveOSDWait()
+	return timedOut && cl.Spec.ContinueUpgradeAfterChecksEvenIfNotHealthy
 }
 
 // roll adds the rollout to p. Its wait comes before all others, because continueAfterTimeout

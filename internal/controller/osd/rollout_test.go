@@ -71,7 +71,7 @@ func TestChecksBeforeARestart(t *testing.T) {
 	for name, c := range map[string]struct {
 		spec           cephv1.ClusterSpec
 		healthy, event bool
-		reason         cephv1.ConditionReason
+		reason         string
 		since          time.Duration
 		want           string
 	}{
@@ -89,7 +89,7 @@ func TestChecksBeforeARestart(t *testing.T) {
 			cl, observed := clusterAt("20.2.4-0"), runningOSD(nil)
 			c.spec.CephVersion = cl.Spec.CephVersion
 			cl.Spec = c.spec
-			cl.Status.Conditions = []cephv1.Condition{{Type: "OSDReady", Reason: c.reason, LastTransitionTime: metav1.NewTime(observed.Now.Add(-c.since))}}
+			cl.Status.Components = map[string]cephv1.ComponentStatus{"osd": {Reason: c.reason, Since: metav1.NewTime(observed.Now.Add(-c.since))}}
 			observed.build(cl)
 			observed.Problems = []string{"osd.9 is reported twice"}
 			var commander ceph.Commander = cephtest.Healthy(t, 3, 1)

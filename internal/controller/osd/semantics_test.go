@@ -82,7 +82,7 @@ func TestRookSemantics(t *testing.T) {
 	continuesAfter := func(wait time.Duration) func(*cephv1.CephCluster) any {
 		return func(o *cephv1.CephCluster) any {
 			since := metav1.Unix(1, 0)
-			o.Status.Conditions = []cephv1.Condition{{Type: names.ConditionOSDReady, Reason: budget.ReasonOSD, LastTransitionTime: since}}
+			o.Status.Components = map[string]cephv1.ComponentStatus{names.ComponentOSD: {Reason: budget.ReasonOSD, Since: since}}
 			return continueAfterTimeout(o, since.Add(wait))
 		}
 	}

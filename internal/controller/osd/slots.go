@@ -124,8 +124,6 @@ func unknownSlots(ctx context.Context, stored access.Cluster, deps []appsv1.Depl
 
 // osdMap returns the OSD map, or why it could not be read.
 func osdMap(ctx context.Context, stored access.Cluster) (m cephosd.Map, why string) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
 	m, err := cephosd.Recent(ctx, stored.Recent())
 	if err != nil {
 		return m, err.Error()

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -20,8 +19,6 @@ import (
 
 // readTree reads the CRUSH tree.
 func readTree(ctx context.Context, commander ceph.Commander) (cephosd.Tree, error) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
 	tree, err := cephosd.New(commander).Tree(ctx)
 	if err != nil {
 		return cephosd.Tree{}, fmt.Errorf("reading the CRUSH tree: %w", err)

@@ -57,7 +57,7 @@ func TestNamespaceLifecycle(t *testing.T) {
 	withCrashes(t, ct.Together(addSecret(), ct.Create(pool("")), ct.Create(n)), expect(n, kit.ReasonInvalidSpec, "spec.mirroring.enabled"),
 		setPool("enabled: true, mode: init-only, peers: {secretNames: [west]}"), expect(n, ReasonPeerDisabled, "p/copy"), has("p: init-only", `p/ns: image to "copy" [{1h }]`),
 		atPeer(rbd.SetMirroring(there, images.ModeImage, "ns")), expect(n, succeeded),
-		ct.Expect(ct.Cluster(), names.ConditionCSIPoolsMapped, poolmapping.ReasonProfile, names.PeerClientProfileAnnotation),
+		ct.Expect(ct.Cluster(), names.ConditionCSIPoolsMapped, poolmapping.ReasonProfile, "spec.peerClientProfile"),
 		atPeer(recordOf("p", rbd.Level{Namespace: "copy"}).Save(managed{Profile: "custom"})), replicates("tenant", "custom"),
 		ct.Gone(parse[csiv1.ClientProfileReplication]("rook-ceph-mirrored-pools", "")),
 		setNamespace("mirroring: {mode: pool, remoteNamespace: <implicit>}"), has(`p/ns: pool to "" []`), expect(n, ReasonPeerDisabled),

@@ -169,8 +169,6 @@ func (c *Controller) readCeph(ctx context.Context, cl *cephv1.CephCluster, pause
 	}
 	state, err := readCeph(ctx, cluster, stopRecord, paused)
 	if err == nil && (paused || withClients || len(state.Changes.Filesystems) > 0) {
-		ctx, cancel := context.WithTimeout(ctx, cephTimeout)
-		defer cancel()
 		observed.Filesystems, err = fs.New(cluster.Ceph).Dump(ctx)
 	}
 	if err != nil {

@@ -20,8 +20,6 @@ const (
 	noOut = "noout"
 	// wholeCluster stands for the flag of the OSD map where others name an OSD.
 	wholeCluster = "cluster"
-	// cephTimeout covers one mon election.
-	cephTimeout = 5 * time.Second
 	// pollIdle is how soon a record is read again if Ceph has not answered, and a flag is set again.
 	pollIdle = 30 * time.Second
 	// pollBusy is how often daemons are checked while they stop or start.
@@ -56,8 +54,6 @@ type cephState struct {
 
 // readCeph leaves out the OSD map unless it is needed or there are changes.
 func readCeph(ctx context.Context, cluster access.Cluster, key record.InCeph[changes], needed bool) (s cephState, err error) {
-	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
-	defer cancel()
 	if s.Keys, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
 		return s, err
 	}

@@ -7,7 +7,6 @@ package stretch
 
 import (
 	"context"
-	"time"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
@@ -26,13 +25,13 @@ type Controller struct{ access.Reader }
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
-	return kit.Options{Name: "stretch", Gate: gate, When: access.When(), Report: kit.SharedReport(names.ConditionStretchReady)}
+	return kit.Options{Name: "stretch", Gate: gate, When: access.When(), Report: kit.ComponentReport(names.ComponentStretch)}
 }
 
 func gate(obj kit.Object) *kit.Plan {
 	cl, ok := obj.(*cephv1.CephCluster)
 	if !ok || !cl.Spec.IsStretchCluster() || cl.Spec.External.Enable {
-		return &kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionStretchReady}, {Type: names.ConditionStretchDegraded}}}
+		return &kit.Plan{NotApplicable: true, Conditions: []kit.Condition{{Type: names.ConditionStretchDegraded}}}
 	}
 	if err := zones.Validate(&cl.Spec); err != nil {
 		return &kit.Plan{Err: err}
@@ -68,8 +67,6 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 }
 
 func (s *Observed) read(ctx context.Context, c ceph.Commander) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
 	if s.Quorum, err = cephmon.New(c).QuorumStatus(ctx); err != nil {
 		return err
 	}

@@ -18,7 +18,6 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/release"
@@ -170,7 +169,7 @@ func (c Cluster) meta(name string) metav1.ObjectMeta {
 }
 
 // Connection builds the CephConnection. mirrors is the number of rbd-mirror daemons, 0
-// for none. The mount options go along as annotations, for profiles of the cluster that
+// for none. The mount options are for profiles of the cluster that
 // have none of their own.
 func (c Cluster) Connection(monitors []string, affinity *csiv1.ReadAffinitySpec, mirrors int) *csiv1.CephConnection {
 	obj := &csiv1.CephConnection{
@@ -179,13 +178,8 @@ func (c Cluster) Connection(monitors []string, affinity *csiv1.ReadAffinitySpec,
 		Spec:       csiv1.CephConnectionSpec{Monitors: monitors, ReadAffinity: affinity, RbdMirrorDaemonCount: mirrors},
 	}
 	obj.Annotations = map[string]string{names.CephClusterAnnotation: fmt.Sprintf("%s/%s", c.Namespace, c.Name)}
-	for key, options := range map[string]map[string]string{
-		names.KernelMountOptionsAnnotation: c.Kernel, names.FuseMountOptionsAnnotation: c.Fuse,
-	} {
-		if len(options) > 0 {
-			obj.Annotations[key] = clusterconfig.MountOptions(options)
-		}
-	}
+	obj.Spec.KernelMountOptions = c.Kernel
+	obj.Spec.FuseMountOptions = c.Fuse
 	return obj
 }
 

@@ -1,6 +1,7 @@
 package clusterconfig
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -8,7 +9,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
-	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Record is one client profile as the drivers read it. Field order is the order
@@ -93,8 +93,8 @@ func Build(profile *csiv1.ClientProfile, connection *csiv1.CephConnection, repli
 	if fs := profile.Spec.CephFs; fs != nil {
 		r.CephFS = CephFS{
 			SubvolumeGroup:             fs.SubVolumeGroup,
-			KernelMountOptions:         orElse(MountOptions(fs.KernelMountOptions), connection.Annotations[names.KernelMountOptionsAnnotation]),
-			FuseMountOptions:           orElse(MountOptions(fs.FuseMountOptions), connection.Annotations[names.FuseMountOptionsAnnotation]),
+			KernelMountOptions:         cmp.Or(MountOptions(fs.KernelMountOptions), MountOptions(connection.Spec.KernelMountOptions)),
+			FuseMountOptions:           cmp.Or(MountOptions(fs.FuseMountOptions), MountOptions(connection.Spec.FuseMountOptions)),
 			RadosNamespace:             deref(fs.RadosNamespace),
 			ControllerPublishSecretRef: controllerSecret(fs.CephCsiSecrets),
 		}
@@ -160,13 +160,6 @@ func controllerSecret(s *csiv1.CephCsiSecretsSpec) SecretRef {
 
 func secretRef(s corev1.SecretReference) SecretRef {
 	return SecretRef{Name: s.Name, Namespace: s.Namespace}
-}
-
-func orElse(a, b string) string {
-	if a != "" {
-		return a
-	}
-	return b
 }
 
 func deref(s *string) string {

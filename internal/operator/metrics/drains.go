@@ -68,9 +68,8 @@ func (s *Status) refusalOf(ctx context.Context, pdb *policyv1.PodDisruptionBudge
 		_ = s.cache.List(ctx, &clusters, client.InNamespace(pdb.Namespace), client.UnsafeDisableDeepCopy) // the general reason will do
 	}
 	for i := range clusters.Items {
-		c := cephv1.FindCondition(clusters.Items[i].Status.Conditions, names.ConditionDisruptionBudgetIdle)
-		if c != nil && c.Status == corev1.ConditionFalse {
-			return string(c.Reason)
+		if c := clusters.Items[i].Status.Components[names.ComponentDisruption]; c.Unfinished() {
+			return c.Reason
 		}
 	}
 	return "AnotherDaemonDown"

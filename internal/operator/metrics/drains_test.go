@@ -25,7 +25,7 @@ func TestBlockedDrains(t *testing.T) {
 	api := store.Client()
 	cluster := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	must(t, api.Create(t.Context(), cluster))
-	cluster.Status.Conditions = conditions("DisruptionBudgetIdle/False/CheckFailed")
+	cluster.Status.Components = components("disruption/CheckFailed")
 	must(t, api.Status().Update(t.Context(), cluster))
 	for name, allowed := range map[string]int32{budget.OSDPDB: 0, budget.MonPDB: 0, "open": 1} {
 		pdb := &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}}

@@ -8,7 +8,6 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -115,7 +114,7 @@ func (s *Status) collect(out chan<- prometheus.Metric, kind string, obj kit.Obje
 	if state == blocked {
 		out <- gauge(blockedMetric, 1, obj.GetNamespace(), kind, obj.GetName(), reason)
 	}
-	if at, reason := rolloutProgress(conditions); !at.IsZero() {
+	if at, reason := rolloutProgress(resultsOf(obj, conditions)); !at.IsZero() {
 		out <- gauge(rolloutMetric, at.Unix(), obj.GetNamespace(), kind, obj.GetName(), reason)
 	}
 	if cluster, ok := obj.(*cephv1.CephCluster); ok {
@@ -131,7 +130,7 @@ func (s *Status) collectCluster(out chan<- prometheus.Metric, cluster *cephv1.Ce
 	if c := cephv1.FindCondition(cluster.Status.Conditions, names.ConditionDegraded); c != nil && c.Status == corev1.ConditionTrue {
 		out <- gauge(degradedMetric, 1, cluster.Namespace, cluster.Name, string(c.Reason))
 	}
-	if cluster.Annotations[names.BackupAnnotation] != "" {
+	if cluster.Spec.Backup != nil {
 		stale := int64(1)
 		if cephv1.IsConditionTrue(cluster.Status.Conditions, names.ConditionBackupCurrent) {
 			stale = 0
@@ -205,19 +204,32 @@ func inRollout(reason string) bool {
 	return slices.Contains(rolloutReasons, reason) || budget.Refused(reason)
 }
 
-// rolloutProgress returns when any rollout of the resource last advanced, or zero if none is under way.
-func rolloutProgress(conditions []cephv1.Condition) (last time.Time, reason string) {
-	for _, c := range conditions {
-		if c.Status != corev1.ConditionFalse || !strings.HasSuffix(string(c.Type), "Ready") || !inRollout(string(c.Reason)) {
+// resultsOf returns the outcomes of a resource's controllers: the components of a CephCluster, or else the condition Ready.
+func resultsOf(obj kit.Object, conditions []cephv1.Condition) []cephv1.ComponentStatus {
+	var results []cephv1.ComponentStatus
+	if cluster, ok := obj.(*cephv1.CephCluster); ok {
+		for _, name := range []string{names.ComponentMon, names.ComponentMgr, names.ComponentOSD} {
+			results = append(results, cluster.Status.Components[name])
+		}
+	} else if c := cephv1.FindCondition(conditions, names.ConditionReady); c != nil && c.Status == corev1.ConditionFalse {
+		results = append(results, cephv1.ComponentStatus{Reason: string(c.Reason), Since: c.LastTransitionTime, Updated: c.LastHeartbeatTime})
+	}
+	return results
+}
+
+// rolloutProgress returns when any rollout of a resource last advanced, or zero if none is under way.
+func rolloutProgress(results []cephv1.ComponentStatus) (last time.Time, reason string) {
+	for _, c := range results {
+		if !inRollout(c.Reason) {
 			continue
 		}
 		// While daemons restart, a new message is progress. A blocker's message also changes without any.
-		at := c.LastTransitionTime.Time
+		at := c.Since.Time
 		if c.Reason == rollout.ReasonRestarting {
-			at = c.LastHeartbeatTime.Time
+			at = c.Updated.Time
 		}
 		if at.After(last) {
-			last, reason = at, string(c.Reason)
+			last, reason = at, c.Reason
 		}
 	}
 	return last, reason

@@ -42,7 +42,7 @@ func TestStates(t *testing.T) {
 		progress          int64
 	}{
 		{"", progressing, 0},
-		{"Ready/True/x DisruptionBudgetIdle/False/PGsNotClean", ready, 0},
+		{"Ready/True/x", ready, 0},
 		{"Ready/True/x DeletionIsBlocked/True/x", blocked, 0},
 		{"Ready/True/x MirroringReady/True/x", ready, 0},
 		{"Ready/True/x MirroringReady/False/SyncFailed", blocked, 0},
@@ -51,13 +51,30 @@ func TestStates(t *testing.T) {
 		{"Ready/False/ReconcileFailed Progressing/True/x", blocked, 0},
 		{"Ready/False/UpgradeOrder Progressing/False/Stalled", progressing, 0},
 		{"Ready/False/DaemonNotRecovered Progressing/False/x", progressing, 100},
-		{"Ready/True/x OSDReady/False/OSDNotOkToStop", ready, 100},
-		{"MgrReady/False/RollingOut OSDReady/False/PGsNotClean", progressing, 200},
 	} {
 		state, _ := stateOf(conditions(c.conditions))
-		at, _ := rolloutProgress(conditions(c.conditions))
+		at, _ := rolloutProgress(resultsOf(&cephv1.CephFilesystem{}, conditions(c.conditions)))
 		if state != c.state || max(at.Unix(), 0) != c.progress {
 			t.Errorf("%+v: got %s, %v", c, state, at)
+		}
+	}
+}
+
+// components parses "name/reason ...". Each began to wait at second 100 and last changed at 200.
+func components(text string) map[string]cephv1.ComponentStatus {
+	all := map[string]cephv1.ComponentStatus{}
+	for c := range strings.FieldsSeq(text) {
+		name, reason, _ := strings.Cut(c, "/")
+		all[name] = cephv1.ComponentStatus{State: cephv1.ComponentWaiting, Reason: reason, Since: metav1.Unix(100, 0), Updated: metav1.Unix(200, 0)}
+	}
+	return all
+}
+
+func TestRolloutProgressOfACluster(t *testing.T) {
+	for text, want := range map[string]int64{"disruption/PGsNotClean": 0, "osd/OSDNotOkToStop": 100, "mgr/RollingOut osd/PGsNotClean": 200} {
+		cluster := &cephv1.CephCluster{Status: cephv1.ClusterStatus{Components: components(text)}}
+		if at, _ := rolloutProgress(resultsOf(cluster, nil)); max(at.Unix(), 0) != want {
+			t.Errorf("%s: the last progress was at %v, want second %d", text, at, want)
 		}
 	}
 }
@@ -84,11 +101,13 @@ func TestCollect(t *testing.T) {
 	must(t, corev1.AddToScheme(scheme))
 	store, err := kittest.NewStore(scheme)
 	must(t, err)
-	cluster := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c", Annotations: map[string]string{"castellan.ceph.io/backup": "s3"}}}
+	cluster := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
+	cluster.Spec.Backup = &cephv1.BackupSpec{SecretName: "s3"}
 	other := &corev1.ConfigMap{ObjectMeta: cluster.ObjectMeta}
 	must(t, store.Client().Create(t.Context(), other))
 	must(t, store.Client().Create(t.Context(), cluster))
-	cluster.Status.Conditions = conditions("Ready/False/InvalidSpec Degraded/True/PodNotRunning OSDReady/False/DaemonNotRecovered")
+	cluster.Status.Conditions = conditions("Ready/False/InvalidSpec Degraded/True/PodNotRunning")
+	cluster.Status.Components = components("osd/DaemonNotRecovered")
 	cluster.Status.CephStorage = &cephv1.CephStorage{Replacements: []cephv1.OSDReplacement{
 		{ID: 1, Node: "n", Phase: cephv1.OSDReplacementReadyForSwap, Disk: &cephv1.OSDDisk{Serial: "S"}},
 		{ID: 2, Node: "n", Phase: "Draining", Operation: "Remove"},

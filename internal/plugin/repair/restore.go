@@ -246,6 +246,7 @@ func (r *restoration) successor() *unstructured.Unstructured {
 	unstructured.RemoveNestedField(o.Object, "spec", "cleanupPolicy", "confirmation")
 	unstructured.RemoveNestedField(o.Object, "metadata", "annotations", names.ForceDeletionAnnotation)
 	unstructured.RemoveNestedField(o.Object, "status", "observedGeneration")
+	unstructured.RemoveNestedField(o.Object, "status", "components") // they are about generations of the deleted object
 	if conditions, ok, _ := unstructured.NestedSlice(o.Object, "status", "conditions"); ok {
 		_ = unstructured.SetNestedSlice(o.Object, slices.DeleteFunc(conditions, func(c any) bool { // the path exists
 			fields, _ := c.(map[string]any)

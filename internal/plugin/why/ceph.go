@@ -241,8 +241,8 @@ func (q *inquiry) daemon(namespace, kind, id string) *Finding {
 func (q *inquiry) movedMons(namespace string) *Finding {
 	return once(q, "moved mons "+namespace, func() *Finding {
 		if cl := q.cephCluster(namespace); cl != nil {
-			if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionMonReady); c != nil && c.Reason == "MonAddressChanged" {
-				return about("condition "+names.ConditionMonReady).is(Problem, "%s: %s", c.Reason, c.Message)
+			if c := cl.Status.Components[names.ComponentMon]; c.Reason == "MonAddressChanged" {
+				return about("component "+names.ComponentMon).is(Problem, "%s: %s", c.Reason, c.Text())
 			}
 		}
 		return nil

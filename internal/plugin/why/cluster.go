@@ -47,6 +47,13 @@ func (q *inquiry) cluster(namespace string) *Finding {
 			}
 		}
 		var summaries, blockers, others []*Finding
+		for _, name := range slices.Sorted(maps.Keys(cl.Status.Components)) {
+			c := cl.Status.Components[name]
+			if c.Unfinished() && !awaitsCluster(c.Reason) && name != names.ComponentCephx { // that one is also a condition
+				finding := about("component "+name).is(Problem, "%s: %s", c.Reason, c.Text())
+				blockers = append(blockers, q.explainReport(finding, cl, name, c.Reason, c.Since.Time))
+			}
+		}
 		for _, c := range kube.Conditions(cl) {
 			if !names.IsProblem(c.Type, c.Status) || awaitsCluster(c.Reason) {
 				continue
@@ -55,22 +62,13 @@ func (q *inquiry) cluster(namespace string) *Finding {
 				continue // they are listed above
 			}
 			finding := about("condition "+c.Type).is(Problem, "%s: %s", c.Reason, c.Message)
-			if c.Reason == kit.ReasonInvalidSpec {
-				finding.do("kubectl -n %s edit cephcluster %s", namespace, cl.Name)
-			} else {
-				q.conditionCauses(finding, cl, c.Type, c.Reason)
-				finding.do("the operator keeps trying, as it has since %s; if the message stays the same, remove the obstacle that it names",
-					c.LastTransitionTime.UTC().Format(time.RFC3339))
-			}
+			q.explainReport(finding, cl, c.Type, c.Reason, c.LastTransitionTime.Time)
 			if c.Type == names.ConditionReady {
 				f.State = Problem
 			}
-			switch {
-			case c.Type == names.ConditionReady || c.Type == names.ConditionDegraded:
+			if c.Type == names.ConditionReady || c.Type == names.ConditionDegraded {
 				summaries = append(summaries, finding)
-			case strings.HasSuffix(c.Type, names.ConditionReady):
-				blockers = append(blockers, finding)
-			default:
+			} else {
 				others = append(others, finding)
 			}
 		}
@@ -80,6 +78,16 @@ func (q *inquiry) cluster(namespace string) *Finding {
 		}
 		return f.problemsFirst()
 	})
+}
+
+// explainReport adds the causes and the remedy to the finding of a component or condition.
+func (q *inquiry) explainReport(f *Finding, cl *cephv1.CephCluster, name, reason string, since time.Time) *Finding {
+	if reason == kit.ReasonInvalidSpec {
+		return f.do("kubectl -n %s edit cephcluster %s", cl.Namespace, cl.Name)
+	}
+	q.conditionCauses(f, cl, name, reason)
+	return f.do("the operator keeps trying, as it has since %s; if the message stays the same, remove the obstacle that it names",
+		since.UTC().Format(time.RFC3339))
 }
 
 // stoppedCluster explains a cluster that is stopping, stopped or starting.
@@ -99,14 +107,14 @@ func (q *inquiry) conditionCauses(f *Finding, cl *cephv1.CephCluster, condition,
 	case reason == "NoOSDs":
 		q.unusedDisks(f, namespace)
 	case reason == "DaemonNotRecovered", reason == "MonAddressChanged", strings.HasPrefix(reason, "MonStore"): // the message says more than the pod
-	case condition == names.ConditionMonReady:
+	case condition == names.ComponentMon:
 		f.needs(q.down(namespace, "mon")...)
-	case condition == names.ConditionMgrReady, condition == names.ConditionMgrUnschedulable:
+	case condition == names.ComponentMgr, condition == names.ConditionMgrUnschedulable:
 		f.needs(q.down(namespace, "mgr")...)
 	case reason == "OSDDestroyed", reason == "OSDPurged":
-	case condition == names.ConditionOSDReady, condition == names.ConditionOSDsUp, condition == names.ConditionDisruptionBudgetIdle:
+	case condition == names.ComponentOSD, condition == names.ConditionOSDsUp, condition == names.ComponentDisruption:
 		f.needs(q.down(namespace, "osd")...)
-	case condition == names.ConditionNodeDaemonsRunning:
+	case condition == names.ComponentNodeDaemons:
 		f.State = Warning
 	case reason == "PodNotRunning":
 		f.needs(q.troubledDaemons(f, namespace)...)

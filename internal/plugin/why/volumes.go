@@ -121,7 +121,7 @@ func (q *inquiry) volume(f *Finding, driver string, parameters map[string]string
 		return f.needs(about("Ceph").is(Unknown, "found no CephCluster for clusterID %s", id))
 	}
 	cluster := q.cephCluster(namespace)
-	if c := cephv1.FindCondition(cluster.Status.Conditions, names.ConditionCSIReady); c == nil || c.Status != corev1.ConditionTrue {
+	if cluster.Status.Components[names.ComponentCSI].State != cephv1.ComponentReady {
 		for _, s := range setup {
 			if s.absent { // the operator has yet to create it
 				s.needs(q.cluster(namespace))

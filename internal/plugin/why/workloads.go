@@ -16,7 +16,6 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
@@ -81,8 +80,8 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 // budgetUse returns who holds a cluster's disruption budget and who waits for it, after a colon, or "".
 func (q *inquiry) budgetUse(namespace string) string {
 	if cl := q.cephCluster(namespace); cl != nil {
-		if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDisruptionBudgetIdle); c != nil && c.Status == corev1.ConditionFalse {
-			return ": " + c.Message
+		if c := cl.Status.Components[names.ComponentDisruption]; c.Unfinished() {
+			return ": " + c.Text()
 		}
 	}
 	return ""
@@ -214,7 +213,7 @@ func (q *inquiry) stopped(f *Finding, d *appsv1.Deployment) *Finding {
 	case osdspec.Replacing(d.Annotations):
 		return f.is(Problem, "stopped for a replacement or removal").do("kubectl castellan -n %s osd replace status", d.Namespace)
 	case d.Annotations[names.MonRemovingAnnotation] != "":
-		return f.is(Problem, "stopped for a mon failover").do("see the condition MonReady of the CephCluster")
+		return f.is(Problem, "stopped for a mon failover").do("see status.components.mon of the CephCluster")
 	case kube.Skipped(d) || !maintenance.absent:
 		return f.is(Problem, "scaled to 0, possibly for a repair").do("finish the repair before you start it")
 	}

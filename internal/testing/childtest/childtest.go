@@ -36,6 +36,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/statustest"
 )
 
 // Namespace holds the cluster and the operator. Acts use it for objects that have no namespace.
@@ -217,6 +218,10 @@ func Expect(obj kit.Object, condition, reason string, words ...string) kittest.A
 		raw, err := json.Marshal(obj)
 		if err = cmp.Or(err, json.Unmarshal(raw, &stored)); err != nil {
 			return err
+		}
+		if cl, ok := obj.(*cephv1.CephCluster); ok && cl.Status.Components[condition].State != "" {
+			c := statustest.Find(cl, condition)
+			stored.Status.Conditions = []kit.Condition{{Type: condition, Reason: string(c.Reason), Message: c.Message}}
 		}
 		for _, c := range stored.Status.Conditions {
 			if c.Type == condition && c.Reason == reason && !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(c.Message, w) }) {

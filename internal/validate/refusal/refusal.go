@@ -21,7 +21,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/validate/poolparams"
 )
 
@@ -210,10 +209,9 @@ func Namespace(store *cephv1.CephObjectStore, namespace, field string) error {
 
 // Capabilities checks that the users of namespace may be granted capabilities in a store.
 func Capabilities(store *cephv1.CephObjectStore, namespace string) error {
-	trusted := strings.Fields(strings.ReplaceAll(store.Annotations[names.AllowCapabilitiesAnnotation], ",", " "))
-	if allows(trusted, store.Namespace, namespace) {
+	if allows(store.Spec.AllowCapabilitiesInNamespaces, store.Namespace, namespace) {
 		return nil
 	}
-	return New("Capabilities", "spec.capabilities", "they apply to all tenants, so CephObjectStore %s/%s must list %s in its annotation %s",
-		store.Namespace, store.Name, namespace, names.AllowCapabilitiesAnnotation)
+	return New("Capabilities", "spec.capabilities", "they apply to all tenants, so CephObjectStore %s/%s must list %s in spec.allowCapabilitiesInNamespaces",
+		store.Namespace, store.Name, namespace)
 }

@@ -95,7 +95,7 @@ func Start(t testing.TB, m ctrl.Manager) (stop func()) {
 
 // EnvOf returns the kit.Env of a manager.
 func EnvOf(m ctrl.Manager) kit.Env {
-	return kit.Env{Client: m.GetClient(), Live: m.GetAPIReader(), Recorder: m.GetEventRecorder("castellan"), Board: kit.NewBoard(), Writers: kit.NewWriters()}
+	return kit.Env{Client: m.GetClient(), Live: m.GetAPIReader(), Recorder: m.GetEventRecorder("castellan"), Writers: kit.NewWriters()}
 }
 
 // Parts holds the controllers' dependencies other than kit.Env.

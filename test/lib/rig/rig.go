@@ -24,6 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
+	"github.com/castellan-storage/castellan/internal/testing/statustest"
 	"github.com/castellan-storage/castellan/test/lib/operator"
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
@@ -162,7 +163,7 @@ func (r *Rig) Ready(osds int) {
 func (r *Rig) Condition(kind, want, wantText string) {
 	r.T.Helper()
 	r.Eventually(60*time.Second, kind+" "+want, func() error {
-		c := cephv1.FindCondition(r.Get().Status.Conditions, cephv1.ConditionType(kind))
+		c := statustest.Find(r.Get(), kind)
 		if c == nil || string(c.Status) != want || !strings.Contains(c.Message, wantText) {
 			return fmt.Errorf("%+v", c)
 		}

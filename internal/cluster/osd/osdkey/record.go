@@ -117,17 +117,17 @@ func (inline) Validity(context.Context) kms.Validity { return kms.Validity{} }
 
 func (inline) Close(context.Context) {}
 
-// ReasonKMSUnavailable is a reason of names.ConditionEncryptionKeysAvailable.
+// ReasonKMSUnavailable is a reason of names.ComponentEncryption.
 const ReasonKMSUnavailable = "KMSUnavailable"
 
 // KMSFailing reports whether the latest check found a KMS unusable, or its settings invalid.
 func KMSFailing(cl *cephv1.CephCluster) bool {
-	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionEncryptionKeysAvailable)
-	return c != nil && (c.Reason == ReasonKMSUnavailable || c.Reason == kit.ReasonInvalidSpec)
+	reason := cl.Status.Components[names.ComponentEncryption].Reason
+	return reason == ReasonKMSUnavailable || reason == kit.ReasonInvalidSpec
 }
 
 // Unavailable is the message for an OSD that waits for its key.
-const Unavailable = "its encryption key is not available (see the condition " + names.ConditionEncryptionKeysAvailable + ")"
+const Unavailable = "its encryption key is not available (see status.components.encryption)"
 
 // Available returns the data PVCs whose keys could be read at the latest check, and were not rejected
 // by their volumes. No other may be formatted, or have its OSD restarted.

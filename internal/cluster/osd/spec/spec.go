@@ -52,14 +52,14 @@ const EncryptedLabel = "encrypted"
 // FailedTemplateMap is the ConfigMap that exists while the OSDs' new pod template is known to fail.
 const FailedTemplateMap = App + "-failed-template"
 
-// ReasonPreparing is the ProvisioningReady reason while devices are being scanned or prepared.
+// ReasonPreparing is the reason of the component provisioning while devices are being scanned or prepared.
 const ReasonPreparing = "PreparingDisks"
 
-// ReasonDeviceMissing is the ProvisioningReady reason when provisioning is complete except for
+// ReasonDeviceMissing is the reason of the component provisioning when provisioning is complete except for
 // devices in spec.storage that do not exist, or PVCs without a volume. It blocks nothing else.
 const ReasonDeviceMissing = "DeviceMissing"
 
-// ReasonNodeUnavailable is the ProvisioningReady reason when provisioning is complete except for nodes
+// ReasonNodeUnavailable is the reason of the component provisioning when provisioning is complete except for nodes
 // that need a device scan but cannot accept pods. It blocks nothing else.
 const ReasonNodeUnavailable = "StorageNodeUnavailable"
 

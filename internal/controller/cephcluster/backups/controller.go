@@ -67,7 +67,7 @@ func Options() kit.Options {
 }
 
 func gate(obj kit.Object) *kit.Plan {
-	if obj.GetAnnotations()[names.BackupAnnotation] == "" || access.WhileRunning(obj) != nil {
+	if cl, ok := obj.(*cephv1.CephCluster); !ok || cl.Spec.Backup == nil || access.WhileRunning(obj) != nil {
 		return &kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionBackupCurrent}}}
 	}
 	return nil
@@ -97,7 +97,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, kit.Waiting(*w)
 	}
 	s := Observed{Now: kit.Now(ctx), FSID: cluster.Identity.FSID}
-	name := cl.Annotations[names.BackupAnnotation]
+	name := cl.Spec.Backup.SecretName
 	secret, err := kube.Lookup[corev1.Secret](ctx, c.Live, client.ObjectKey{Namespace: cl.Namespace, Name: name})
 	if err != nil {
 		return Observed{}, err
@@ -123,7 +123,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 
 func invalid(secret string, err error) kit.Wait {
 	return kit.Wait{Reason: ReasonInvalidSettings, Message: fmt.Sprintf("no backup is written: Secret %s %v", secret, err), Blocked: true, For: poll,
-		Hint: "correct it, or remove the annotation " + names.BackupAnnotation}
+		Hint: "correct it, or remove spec.backup"}
 }
 
 // ownStore returns the name of the cluster's object store that the target points to, or "".

@@ -19,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 )
 
-// target holds the settings in the Secret that names.BackupAnnotation names.
+// target holds the settings in the Secret that spec.backup.secretName names.
 type target struct {
 	Endpoint, Host, Region, Bucket, Prefix string
 	Key                                    rgw.Key

@@ -21,7 +21,6 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/objectstore"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
 )
 
@@ -52,7 +51,7 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 	}
 	if err := c.put(ctx, u, file); err != nil {
 		return u.failed("cannot write to bucket "+u.Target.Bucket+" at "+u.Target.Host, cause(err),
-			"check the endpoint and the keys in Secret "+cl.Annotations[names.BackupAnnotation])
+			"check the endpoint and the keys in Secret "+cl.Spec.Backup.SecretName)
 	}
 	return nil
 }

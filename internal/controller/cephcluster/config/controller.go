@@ -40,7 +40,7 @@ type Controller struct{ access.Reader }
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	return kit.Options{
-		Name: "config", Gate: access.AwaitBootstrap, Report: kit.SharedReport(names.ConditionConfigReady),
+		Name: "config", Gate: access.AwaitBootstrap, Report: kit.ComponentReport(names.ComponentConfig),
 		When: predicate.Or(access.When(), restartingChanged()),
 		Owns: []kit.Object{&corev1.Secret{}}, OwnsNamed: access.Named(OptionsRecord.Name()),
 		Watches: []kit.Watch{
@@ -121,8 +121,6 @@ func (c *Controller) observeSettings(ctx context.Context, cl *cephv1.CephCluster
 	if stored != nil {
 		observed.Sources = []kit.Object{&corev1.Secret{ObjectMeta: stored.ObjectMeta}}
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
 	if observed.Have, err = cephconfig.Recent(ctx, cluster.Recent()); err != nil {
 		observed.Unreachable = err.Error()
 		return observed, nil

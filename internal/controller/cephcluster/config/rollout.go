@@ -28,22 +28,21 @@ const (
 // fastPeeringLeft returns how much longer fastPeering is needed, which may be negative. The rollout does not
 // wait for it.
 func fastPeeringLeft(cl *cephv1.CephCluster, record options.Record, now time.Time) time.Duration {
-	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionOSDReady)
-	if c == nil {
+	osds, reported := cl.Status.Components[names.ComponentOSD]
+	if !reported {
 		return 0
 	}
 	switch { // an earlier operator's clock may have been ahead
 	case restartingOSDs(cl):
-		return fastPeeringTimeout - now.Sub(c.LastHeartbeatTime.Time).Abs() // the message changes with each batch
+		return fastPeeringTimeout - now.Sub(osds.Updated.Time).Abs() // the message changes with each batch
 	case fastPeering().begun(record):
-		return fastPeeringDelay - now.Sub(c.LastTransitionTime.Time).Abs()
+		return fastPeeringDelay - now.Sub(osds.Since.Time).Abs()
 	}
 	return 0
 }
 
 func restartingOSDs(cl *cephv1.CephCluster) bool {
-	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionOSDReady)
-	return c != nil && c.Reason == rollout.ReasonRestarting
+	return cl.Status.Components[names.ComponentOSD].Reason == rollout.ReasonRestarting
 }
 
 func restartingChanged() predicate.Predicate {

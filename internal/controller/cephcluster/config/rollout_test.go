@@ -49,10 +49,9 @@ func TestFastPeeringFollowsTheRollout(t *testing.T) {
 					d[o] = v
 				}
 				cl := &cephv1.CephCluster{}
-				cl.Status.Conditions = []cephv1.Condition{
-					{Type: names.ConditionOSDReady, Reason: cephv1.ConditionReason(s.reason), LastTransitionTime: metav1.NewTime(now.Add(-s.age))},
+				cl.Status.Components = map[string]cephv1.ComponentStatus{
+					names.ComponentOSD: {Reason: s.reason, Since: metav1.NewTime(now.Add(-s.age)), Updated: metav1.NewTime(now.Add(-s.idle))},
 				}
-				cl.Status.Conditions[0].LastHeartbeatTime = metav1.NewTime(now.Add(-s.idle))
 				var p kit.Plan
 				for range 3 {
 					p = (&Controller{}).Plan(cl, Observed{Now: now, Ready: true, Bootstrapping: cleaned, Have: d.dump(), Record: record})
@@ -117,9 +116,9 @@ func carryOut(t *testing.T, p kit.Plan, d database, record options.Record) (_ op
 }
 
 func TestLastBatchIsNotReportedAsLeftBehind(t *testing.T) {
-	for reason, reported := range map[cephv1.ConditionReason]bool{rollout.ReasonRestarting: false, rollout.ReasonNotRecovered: true} {
+	for reason, reported := range map[string]bool{rollout.ReasonRestarting: false, rollout.ReasonNotRecovered: true} {
 		cl := &cephv1.CephCluster{}
-		cl.Status.Conditions = []cephv1.Condition{{Type: names.ConditionOSDReady, Reason: reason}}
+		cl.Status.Components = map[string]cephv1.ComponentStatus{names.ComponentOSD: {Reason: reason}}
 		if p := (&Controller{}).Plan(cl, Observed{Ready: true, Bootstrapping: cleaned, Behind: []string{"osd.2"}}); (p.Wait != nil) != reported {
 			t.Errorf("%s: %s", reason, p)
 		}

@@ -63,8 +63,9 @@ type Controller struct {
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	return kit.Options{
-		Name: "cephx", Gate: access.IfBootstrapped, When: access.When(), Report: kit.Report{Ready: names.ConditionCephxKeysRotated, Shared: true},
-		Owns: []kit.Object{&corev1.Secret{}, &corev1.ConfigMap{}},
+		Name: "cephx", Gate: access.IfBootstrapped, When: access.When(),
+		Report: kit.Report{Ready: names.ConditionCephxKeysRotated, Component: names.ComponentCephx, Shared: true},
+		Owns:   []kit.Object{&corev1.Secret{}, &corev1.ConfigMap{}},
 		OwnsNamed: func(name string) bool {
 			return name == identity.Secret || name == cephx.RotationRecord.Name() || isKeyring(name)
 		},

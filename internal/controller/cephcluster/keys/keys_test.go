@@ -293,7 +293,7 @@ func TestRejectedKey(t *testing.T) {
 		}
 		return w.step(ctx)
 	}
-	w.Play(t, rotate(2), reports(ReasonRotating, "ConfigReady"),
+	w.Play(t, rotate(2), reports(ReasonRotating, "config"),
 		do(func() {
 			w.expect("admin=0/1 mon=0/1 mgr=0/1")
 			w.ok(cephmon.SetCiphers(cephmon.PreferredCipher, "aes").Do(t.Context(), w.Ceph))

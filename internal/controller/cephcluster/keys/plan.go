@@ -133,7 +133,7 @@ func (p *planner) holdDaemons() *kit.Wait {
 	}
 	have := p.defaultType()
 	if want := cmp.Or(cephx.DaemonKeyType(p.spec()), have); have != "" && (want != have || !p.allowed(want)) {
-		return rotating("waiting for the mons to create and accept %s keys; see the condition ConfigReady", want)
+		return rotating("waiting for the mons to create and accept %s keys; see status.components.config", want)
 	}
 	return nil
 }
@@ -296,7 +296,7 @@ func (p *planner) planPeers() {
 // replace rotates a key without a pending one, whose type cannot be chosen.
 func (p *planner) replace(entity string, t cephv1.CephxKeyType) *kit.Wait {
 	if t != "" && !p.allowed(t) {
-		return rotating("waiting for the mons to accept %s keys for %s; see the condition ConfigReady", t, entity)
+		return rotating("waiting for the mons to accept %s keys for %s; see status.components.config", t, entity)
 	}
 	return p.change(auth.Rotate(entity, string(t)))
 }

@@ -66,7 +66,7 @@ type Controller struct {
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
-	report := kit.SharedReport(names.ConditionLifecycleReady)
+	report := kit.ComponentReport(names.ComponentLifecycle)
 	report.Teardown = true
 	return kit.Options{
 		Name:             "cluster",
@@ -345,8 +345,6 @@ func (c *Controller) ceph(ctx context.Context, cl *cephv1.CephCluster, observed 
 	for i := range mons.Items {
 		observed.MonVersions = append(observed.MonVersions, rollout.VersionOf(&mons.Items[i]))
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
 	st := status.New(observed.Stored.Ceph)
 	versions, err := st.Versions(ctx)
 	if _, undecodable := errors.AsType[*ceph.DecodeError](err); undecodable {

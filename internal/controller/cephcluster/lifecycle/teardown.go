@@ -543,7 +543,7 @@ func clean(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.P
 		end, pvcs := finishDeletion(cl, observed), disposableVolumes(l.Sets, hosts)
 		if keys := keysToDelete(l, pvcs); len(keys) > 0 {
 			end, done = blocked("DeletingKeys", "the encryption keys are being deleted: "+kit.Few(keys),
-				"see the condition EncryptionKeysAvailable; to leave a key behind, remove the annotation "+
+				"see status.components.encryption; to leave a key behind, remove the annotation "+
 					names.DiscardKeyAnnotation+" from its Secret", 2*time.Second, false), nil
 		}
 		var deletions []kit.Action

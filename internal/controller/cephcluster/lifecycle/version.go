@@ -241,9 +241,7 @@ func (c *Controller) version(ctx context.Context, cl *cephv1.CephCluster, observ
 // rookVersionJobs finds the version Jobs that Rook's controllers were running when it stopped. Without
 // their Role they would restart forever. The cache omits them, so the search ends once the cluster is adopted.
 func (c *Controller) rookVersionJobs(ctx context.Context, cl *cephv1.CephCluster) (found []kit.Object, err error) {
-	if slices.ContainsFunc(cl.Status.Conditions, func(c cephv1.Condition) bool {
-		return string(c.Type) == names.ConditionLifecycleReady && c.Status == corev1.ConditionTrue
-	}) {
+	if cl.Status.Components[names.ComponentLifecycle].State == cephv1.ComponentReady {
 		return nil, nil
 	}
 	foreign, err := labels.Parse("!" + names.OwnedLabel)

@@ -40,7 +40,7 @@ const (
 	pollRunning = 3 * time.Second
 	// handoverTime keeps the cluster from being Ready between accepting a change and the first restart.
 	handoverTime = 5 * time.Second
-	// queryTimeout limits a query to Ceph or DNS.
+	// queryTimeout limits a query to DNS, or those to each mon for its sessions.
 	queryTimeout = 5 * time.Second
 )
 
@@ -68,7 +68,7 @@ type controller struct {
 // Define returns the controller. A nil n means the real network.
 func Define(r access.Reader, n Net) kit.Definition {
 	return kit.Define(&controller{r, cmp.Or[Net](n, system{net.DefaultResolver})}, kit.Options{
-		Name: "network", Gate: access.IfManaged, Report: kit.SharedReport(names.ConditionNetworkReady), When: access.When(), AdoptFrom: pods.FormerOperators(),
+		Name: "network", Gate: access.IfManaged, Report: kit.ComponentReport(names.ComponentNetwork), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns: []kit.Object{&corev1.Pod{}, &corev1.ConfigMap{}}, OwnsNamed: kube.Named(network.CheckApp, network.CheckApp+"-"),
 		Watches: []kit.Watch{
 			{Object: &corev1.Node{}, Map: concerned, When: nodeChanged()},
@@ -172,9 +172,8 @@ func (*controller) Plan(cl *cephv1.CephCluster, s *state) kit.Plan {
 	switch {
 	case !s.changing:
 		status.Accepted = cephv1.AcceptedNetwork(*desired)
-		c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionNetworkReady)
-		handingOver := c != nil && string(c.Reason) == handover.Reason
-		if handingOver && s.checks.now.Sub(c.LastTransitionTime.Time).Abs() < handoverTime {
+		last := cl.Status.Components[names.ComponentNetwork]
+		if last.Reason == handover.Reason && s.checks.now.Sub(last.Since.Time).Abs() < handoverTime {
 			p.Wait = handover
 		}
 	case p.Err == nil && (p.Wait == nil || s.skip):

@@ -109,7 +109,7 @@ func set(spec string) kittest.Act {
 }
 
 func reports(reason string, words ...string) kittest.Act {
-	return ct.Expect(ct.Cluster(), names.ConditionNetworkReady, reason, words...)
+	return ct.Expect(ct.Cluster(), names.ComponentNetwork, reason, words...)
 }
 
 // has expects words in the effective network, status.network and the number of check pods.

@@ -235,8 +235,6 @@ func runningOSDs(ctx context.Context, commander ceph.Commander, nodes map[string
 	if len(nodes) == 0 {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
 	m, err := cephosd.Recent(ctx, ceph.Recently(commander))
 	byNode := map[string]endpoint{}
 	for _, o := range slices.Backward(m.OSDs) {

@@ -6,26 +6,17 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
-	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
-
-// optional lists the conditions of the components that a cluster can serve data without. Every
-// other component has a condition named <Name>Ready.
-var optional = names.ClusterConditions(names.RoleOptional)
-
-// degrading lists the conditions that exist only in a special situation, and can make the cluster Degraded.
-var degrading = slices.Sorted(slices.Values(names.ClusterConditions(names.RoleDegrades)))
 
 // obsolete reports whether only Rook writes a condition, or reportConnection, which overrides the removal.
 func obsolete(t cephv1.ConditionType) bool {
@@ -53,88 +44,54 @@ func memoryLow(warning string) kit.Condition {
 	return c
 }
 
-// finding is one difference between the cluster and its spec. condition is the type of the condition
-// that has the message, or "" if there is none.
-type finding struct{ reason, message, condition string }
-
-// text joins the first few findings.
-func text(list []finding) string {
-	var messages []string
-	for _, f := range list {
-		messages = append(messages, f.message)
-	}
-	return kit.FewOf(messages, "; ")
+// finding is one difference between the cluster and its spec.
+type finding struct {
+	reason string
+	// message has the cause and the remedy.
+	message string
+	// brief, if set, replaces the message in a list of findings. It says where the rest is.
+	brief string
 }
 
-// maxSpelledOut limits the findings whose messages a summary has in full.
-const maxSpelledOut = 3
+// maxListed limits the findings in one condition.
+const maxListed = 3
 
-// index spells out the findings that have no condition of their own, and refers to the others.
+// index lists the first few findings.
 func index(list []finding) string {
-	var types []string
-	var own []finding
-	for _, f := range list {
-		if f.condition == "" {
-			own = append(own, f)
-		} else {
-			types = append(types, f.condition)
-		}
+	var parts []string
+	for _, f := range list[:min(len(list), maxListed)] {
+		parts = append(parts, cmp.Or(f.brief, f.message))
 	}
-	parts := []string{text(own[:min(len(own), maxSpelledOut)])}
-	if len(own) > maxSpelledOut {
-		parts = append(parts, fmt.Sprintf("%d more (run kubectl castellan why cluster)", len(own)-maxSpelledOut))
+	if len(list) > maxListed {
+		parts = append(parts, fmt.Sprintf("%d more (run kubectl castellan why cluster)", len(list)-maxListed))
 	}
-	if len(types) > 0 {
-		parts = append(parts, kit.SeeCondition(types...))
-	}
-	return strings.TrimPrefix(strings.Join(parts, "; "), "; ")
+	return strings.Join(parts, "; ")
 }
 
-// headline returns the first finding, and only its cause with a reference to the condition that has
-// the remedy. summary is the condition that lists all of them.
-func headline(list []finding, summary string) (full, short string) {
-	first, more := list[0], ""
-	if len(list) > 1 {
-		more = fmt.Sprintf("; %d more in condition %s", len(list)-1, summary)
+// headline returns the message of the first finding. summary is the condition that lists the others.
+func headline(list []finding, summary string) string {
+	if len(list) == 1 {
+		return list[0].message
 	}
-	return first.message + more, kit.Cause(first.message) + " (" + kit.SeeCondition(cmp.Or(first.condition, summary)) + more + ")"
-}
-
-func (s Subject) finding() finding {
-	if s.Reason == notReported {
-		return finding{reason: s.Reason, message: s.Message}
-	}
-	return finding{s.Reason, s.Message, s.condition()}
-}
-
-// problem returns the finding of a subject that needs a person.
-func (s Subject) problem(now time.Time) (finding, bool) {
-	switch {
-	case s.Ready, s.Reason == downtime.ReasonStopped: // it has yet to notice the start
-	case s.Blocked, s.Reason == "RolloutPaused", s.tolerated(), s.Reason == kit.ReasonInvalidSpec:
-		return s.finding(), true
-	case kit.Stalled(s.Changed.Time, now):
-		return finding{kit.ReasonStalled, s.Message, s.condition()}, true
-	}
-	return finding{}, false
+	return fmt.Sprintf("%s; %d more in condition %s", list[0].message, len(list)-1, summary)
 }
 
 // assess sorts the differences into work in progress and problems that need a person.
-func assess(cl *cephv1.CephCluster, observed Observed) (work, problems []finding) {
-	for _, s := range observed.Subjects {
-		problem, isProblem := s.problem(observed.Now)
-		switch {
-		case s.Ready:
-		case s.Reason == access.ReasonMonRepair && slices.ContainsFunc(problems, func(f finding) bool { return f.reason == s.Reason }):
-		case isProblem:
+func assess(cl *cephv1.CephCluster, all []component, observed Observed) (work, problems []finding) {
+	for _, c := range all {
+		repeated := c.Reason == access.ReasonMonRepair && slices.ContainsFunc(problems, func(f finding) bool { return f.reason == c.Reason })
+		if c.ready() || repeated {
+			continue
+		}
+		if problem, isProblem := c.problem(observed.Now); isProblem {
 			problems = append(problems, problem)
-		default:
-			work = append(work, s.finding())
+		} else {
+			work = append(work, c.finding())
 		}
 	}
 	problems = append(problems, conditionProblems(cl)...)
 	for _, why := range observed.Pods {
-		if !strings.Contains(text(problems), why) {
+		if !slices.ContainsFunc(problems, func(f finding) bool { return strings.Contains(f.message, why) }) {
 			problems = append(problems, finding{reason: "PodNotRunning", message: why})
 		}
 	}
@@ -166,18 +123,18 @@ func assess(cl *cephv1.CephCluster, observed Observed) (work, problems []finding
 
 func conditionProblems(cl *cephv1.CephCluster) []finding {
 	var out []finding
-	for _, t := range degrading {
+	for _, t := range names.Degrading() {
 		if c := cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(t)); c != nil && names.IsProblem(t, metav1.ConditionStatus(c.Status)) {
-			out = append(out, finding{string(c.Reason), c.Message, t})
+			out = append(out, finding{reason: string(c.Reason), message: c.Message, brief: kit.SeeCondition(t)})
 		}
 	}
 	return out
 }
 
 // summarize returns status.message and the conditions that describe the whole cluster. wait is the
-// reason it is not ready, or nil. Each message is in one condition; Ready repeats only the first cause.
-func summarize(cl *cephv1.CephCluster, observed Observed, wait *kit.Wait) (string, []kit.Condition) {
-	work, problems := assess(cl, observed)
+// reason it is not ready, or nil. Only Ready repeats a remedy, that of the first finding.
+func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait *kit.Wait) (string, []kit.Condition) {
+	work, problems := assess(cl, all, observed)
 	ready := kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: kit.ReasonSucceeded, Message: "the cluster matches the spec"}
 	progressing := kit.Condition{Type: names.ConditionProgressing, Status: metav1.ConditionFalse, Reason: kit.ReasonSucceeded, Message: "nothing is in progress"}
 	degraded := kit.Condition{Type: names.ConditionDegraded, Status: metav1.ConditionFalse, Reason: "NoProblems", Message: "no problems found"}
@@ -185,12 +142,14 @@ func summarize(cl *cephv1.CephCluster, observed Observed, wait *kit.Wait) (strin
 	if len(work) > 0 {
 		progressing.Status, progressing.Reason, progressing.Message = metav1.ConditionTrue, work[0].reason, index(work)
 		ready.Reason = "Progressing"
-		message, ready.Message = headline(work, names.ConditionProgressing)
+		message = headline(work, names.ConditionProgressing)
+		ready.Message = message
 	}
 	if len(problems) > 0 {
 		degraded.Status, degraded.Reason, degraded.Message = metav1.ConditionTrue, problems[0].reason, index(problems)
 		ready.Reason = "Degraded"
-		message, ready.Message = headline(problems, names.ConditionDegraded)
+		message = headline(problems, names.ConditionDegraded)
+		ready.Message = message
 	}
 	var conditions []kit.Condition
 	for _, c := range []kit.Condition{fieldsIgnored(cl), memoryLow(observed.MemoryWarning)} {
@@ -213,19 +172,17 @@ func summarize(cl *cephv1.CephCluster, observed Observed, wait *kit.Wait) (strin
 	if wait.Blocked {
 		progressing.Status = metav1.ConditionFalse
 	}
-	if s, found := awaitedSubject(observed); found && !s.Ready && s.Reason != notReported {
-		progressing.Message = kit.SeeCondition(s.condition())
-		ready.Message = kit.Cause(s.Message) + " (" + progressing.Message + ")"
-		if problem, isProblem := s.problem(observed.Now); isProblem {
+	if c, found := awaited(all); found && observed.LockedOut == nil {
+		if problem, isProblem := c.problem(observed.Now); isProblem {
 			progressing.Status, progressing.Reason = metav1.ConditionFalse, problem.reason
 		}
 		if progressing.Reason == kit.ReasonStalled {
-			progressing.Message = kit.StalledMessage(s.Changed.Time, progressing.Message)
+			progressing.Message = kit.StalledMessage(c.Updated.Time, progressing.Message)
 		}
 	}
 	if len(observed.Pods) > 0 && !strings.Contains(wait.Message, observed.Pods[0]) {
 		message += "; " + observed.Pods[0]
-		ready.Message += "; " + kit.Cause(observed.Pods[0]) + " (" + kit.SeeCondition(names.ConditionDegraded) + ")"
+		ready.Message = message
 	}
 	return message, append(conditions, ready, progressing, degraded)
 }

@@ -19,11 +19,26 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// report sets a component or, if the name is not that of one, a condition.
+func report(cl *cephv1.CephCluster, name string, result cephv1.ComponentStatus) {
+	if slices.ContainsFunc(rolesOf(cl), func(c component) bool { return c.name == name }) {
+		cl.Status.Components[name] = result
+		return
+	}
+	cl.Status.Conditions = append(cl.Status.Conditions, cephv1.Condition{
+		Type: cephv1.ConditionType(name), Status: "False", Reason: cephv1.ConditionReason(result.Reason), Message: result.Text(),
+	})
+}
+
 func TestSummaryConditions(t *testing.T) {
 	set := func(kind, reason string, age time.Duration) func(*cephv1.CephCluster, *Observed) {
 		return func(cl *cephv1.CephCluster, o *Observed) {
-			c := cephv1.Condition{Type: cephv1.ConditionType(kind), Status: "False", Reason: cephv1.ConditionReason(reason), Message: "why", ObservedGeneration: 2, LastHeartbeatTime: metav1.NewTime(o.Now.Add(-age))}
-			cl.Status.Conditions = slices.Insert(cl.Status.Conditions, 0, c)
+			c := waiting(reason, "why")
+			c.Updated = metav1.NewTime(o.Now.Add(-age))
+			if reason == "Blocked" {
+				c.State = cephv1.ComponentBlocked
+			}
+			report(cl, kind, c)
 		}
 	}
 	for name, c := range map[string]struct {
@@ -31,22 +46,22 @@ func TestSummaryConditions(t *testing.T) {
 		want   string
 	}{
 		"healthy":                    {func(*cephv1.CephCluster, *Observed) {}, "Ready=True Progressing=False Degraded=False NoProblems"},
-		"waiting":                    {set("MonReady", "R", time.Minute), "Ready=False Progressing=True Degraded=False NoProblems"},
-		"stalled":                    {set("MonReady", "R", time.Hour), "Ready=False Progressing=False Degraded=True Stalled"},
-		"blocked":                    {set("MonReady", "Blocked", 0), "Ready=False Progressing=False Degraded=True Blocked"},
-		"optional component starts":  {set("NodeDaemonsRunning", "R", 0), "Ready=True Progressing=True Degraded=False NoProblems"},
-		"optional component fails":   {set("NodeDaemonsRunning", "Blocked", 0), "Ready=True Progressing=False Degraded=True Blocked"},
-		"optional component refuses": {set("EncryptionKeysAvailable", "InvalidSpec", 0), "Ready=False Progressing=False Degraded=True InvalidSpec"},
-		"scan for a new spec":        {set("ProvisioningReady", "PreparingDisks", 0), "Ready=False Progressing=True Degraded=False NoProblems"},
+		"waiting":                    {set("mon", "R", time.Minute), "Ready=False Progressing=True Degraded=False NoProblems"},
+		"stalled":                    {set("mon", "R", time.Hour), "Ready=False Progressing=False Degraded=True Stalled"},
+		"blocked":                    {set("mon", "Blocked", 0), "Ready=False Progressing=False Degraded=True Blocked"},
+		"optional component starts":  {set("nodeDaemons", "R", 0), "Ready=True Progressing=True Degraded=False NoProblems"},
+		"optional component fails":   {set("nodeDaemons", "Blocked", 0), "Ready=True Progressing=False Degraded=True Blocked"},
+		"optional component refuses": {set("encryption", "InvalidSpec", 0), "Ready=False Progressing=False Degraded=True InvalidSpec"},
+		"scan for a new spec":        {set("provisioning", "PreparingDisks", 0), "Ready=False Progressing=True Degraded=False NoProblems"},
 		"routine scan": {func(cl *cephv1.CephCluster, o *Observed) {
-			set("ProvisioningReady", "PreparingDisks", 0)(cl, o)
+			set("provisioning", "PreparingDisks", 0)(cl, o)
 			cl.Status.ObservedGeneration = cl.Generation
 		}, "Ready=True Progressing=True Degraded=False NoProblems"},
 		"optional component lags": {func(cl *cephv1.CephCluster, o *Observed) {
-			set("EncryptionKeysAvailable", "R", 0)(cl, o)
-			cl.Status.Conditions[0].ObservedGeneration--
+			set("encryption", "R", 0)(cl, o)
+			outdate(cl, "encryption")
 		}, "Ready=False Progressing=True Degraded=False NoProblems"},
-		"module fails":          {set("MgrReady", "MgrModuleFailed", 0), "Ready=True Progressing=False Degraded=True MgrModuleFailed"},
+		"module fails":          {set("mgr", "MgrModuleFailed", 0), "Ready=True Progressing=False Degraded=True MgrModuleFailed"},
 		"OSD destroyed":         {set("OSDsUp", "OSDDestroyed", 0), "Ready=True Progressing=False Degraded=True OSDDestroyed"},
 		"pod crashes":           {func(_ *cephv1.CephCluster, o *Observed) { o.Pods = []string{"why"} }, "Ready=True Progressing=False Degraded=True PodNotRunning"},
 		"left by Rook":          {set("Failure", "R", 0), "Failure= Ready=True Progressing=False Degraded=False NoProblems"},
@@ -54,8 +69,6 @@ func TestSummaryConditions(t *testing.T) {
 	} {
 		cl, observed := all(t)
 		c.change(cl, &observed)
-		blocked := kit.Wait{Reason: "Blocked", Blocked: true}
-		observed.Subjects = withObjects(subjects(cl), []kit.BoardEntry{{Ready: "MonReady", Wait: blocked}, {Ready: "NodeDaemonsRunning", Wait: blocked}})
 		conditions, got := (&Controller{}).Plan(cl, observed).Conditions, ""
 		for _, x := range conditions {
 			got += fmt.Sprintf("%s=%s ", x.Type, x.Status)
@@ -66,22 +79,6 @@ func TestSummaryConditions(t *testing.T) {
 		message := planned(t, cl, observed).Status.Message
 		if clean := strings.Contains(c.want, "Progressing=False Degraded=False"); clean != strings.Contains(message, "matches the spec") || clean == strings.Contains(message, "why") {
 			t.Errorf("%s: message %q", name, message)
-		}
-	}
-}
-
-// The board is empty after a restart of the operator.
-func TestBlockedSubjectStaysDegradedAfterRestart(t *testing.T) {
-	cl, observed := all(t)
-	mon := cephv1.FindCondition(cl.Status.Conditions, "MonReady")
-	mon.Status, mon.Reason, mon.LastHeartbeatTime = "False", "Blocked", metav1.NewTime(observed.Now)
-	observed.Subjects = withObjects(subjects(cl), []kit.BoardEntry{{Ready: "MonReady", Wait: kit.Wait{Reason: "Blocked", Blocked: true}}})
-	cl.Status.DegradedBy = planned(t, cl, observed).Status.DegradedBy
-	for reason, want := range map[cephv1.ConditionReason]int{"Blocked": 1, "Other": 0} {
-		mon.Reason = reason
-		observed.Subjects = subjects(cl)
-		if _, problems := assess(cl, observed); len(problems) != want {
-			t.Errorf("with the reason %s: problems %v, want %d", reason, problems, want)
 		}
 	}
 }
@@ -120,18 +117,19 @@ func TestDeniedJobIsDiagnosed(t *testing.T) {
 	}
 }
 
-func TestMessageIsInOneCondition(t *testing.T) {
+func TestOnlyReadyRepeatsTheRemedy(t *testing.T) {
 	const cause, remedy = "three mons need three nodes", "lower spec.mon.count"
-	for _, kind := range []string{"MonReady", "NodeDaemonsRunning", "OSDsUp"} {
+	for kind, reference := range map[string]string{"mon": "status.components.mon", "nodeDaemons": "status.components.nodeDaemons", "OSDsUp": "condition OSDsUp"} {
 		cl, observed := all(t)
-		cl.Status.Conditions = slices.Insert(cl.Status.Conditions, 0, cephv1.Condition{
-			Type: cephv1.ConditionType(kind), Status: "False", Reason: kit.ReasonInvalidSpec, Message: cause + " (" + remedy + ")", ObservedGeneration: 2,
-		})
-		observed.Subjects = subjects(cl)
+		result := waiting(kit.ReasonInvalidSpec, cause)
+		result.Hint = remedy
+		report(cl, kind, result)
 		for _, c := range (&Controller{}).Plan(cl, observed).Conditions {
-			refers := strings.Contains(c.Message, "see condition "+kind) || c.Reason == kit.ReasonSucceeded || c.Status == ""
-			if strings.HasPrefix(c.Message, cause) != (c.Type == "Ready") || strings.Contains(c.Message, remedy) || !refers {
-				t.Errorf("with %s False, %s says %q", kind, c.Type, c.Message)
+			if strings.Contains(c.Message, remedy) != (c.Type == "Ready") {
+				t.Errorf("with a problem of %s, %s says %q; want the remedy only in Ready", kind, c.Type, c.Message)
+			}
+			if c.Type == "Degraded" && !strings.Contains(c.Message, "see "+reference) {
+				t.Errorf("Degraded says %q, want it to refer to %s", c.Message, reference)
 			}
 		}
 		if got := planned(t, cl, observed).Status.Message; got != cause+" ("+remedy+")" {
@@ -162,12 +160,12 @@ func TestUnreadableHealthIsUnknown(t *testing.T) {
 func TestDegradedStaysShort(t *testing.T) {
 	cl, observed := all(t)
 	observed.Pods, observed.Paused = []string{"p1", "p2"}, []string{"d1", "d2", "d3"}
-	_, problems := assess(cl, observed)
+	_, problems := assess(cl, components(cl), observed)
 	if got := index(problems); !strings.HasSuffix(got, "Deployment d1, d2, d3 (remove it to resume)") {
 		t.Error(got)
 	}
 	observed.Pods = append(observed.Pods, "p3", "p4")
-	_, problems = assess(cl, observed)
+	_, problems = assess(cl, components(cl), observed)
 	if got := index(problems); !strings.HasPrefix(got, "p1; p2; p3; 2 more") {
 		t.Error(got)
 	}

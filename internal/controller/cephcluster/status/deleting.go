@@ -9,14 +9,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// lifecycleSubject is the subject of the controller that deletes the cluster.
-const lifecycleSubject = "Lifecycle"
-
 // Teardown implements kit.Controller. It copies deletion progress from the lifecycle controller's
-// conditions. The Ceph status keeps its last known values because the daemons are being stopped.
+// reports. The Ceph status keeps its last known values because the daemons are being stopped.
 func (*Controller) Teardown(cl *cephv1.CephCluster, _ Observed) kit.Plan {
 	next := cl.DeepCopy()
-	next.Status.BlockedBy, next.Status.DegradedBy = nil, nil
+	next.Status.BlockedBy = nil
 	reportDeletion(cl, &next.Status)
 	return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: names.ConditionDegraded}}}
 }
@@ -24,24 +21,23 @@ func (*Controller) Teardown(cl *cephv1.CephCluster, _ Observed) kit.Plan {
 // planBlocked reports on a cluster whose teardown has not started as on any other, but puts the
 // deletion first. A blocked deletion does not make the cluster unready.
 func planBlocked(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	observed.Subjects = slices.DeleteFunc(slices.Clone(observed.Subjects), func(s Subject) bool { return s.Name == lifecycleSubject })
-	p := planRunning(cl, observed)
+	serving := slices.DeleteFunc(components(cl), func(c component) bool { return c.name == names.ComponentLifecycle })
+	p := planRunning(cl, serving, observed)
 	reportDeletion(cl, &p.Status.(*cephv1.CephCluster).Status)
 	return p
 }
 
 func reportDeletion(cl *cephv1.CephCluster, st *cephv1.ClusterStatus) {
 	st.Message = "the cluster is being deleted"
-	for _, s := range subjects(cl) {
-		if s.Name != lifecycleSubject || s.Ready || s.Reason == notReported {
-			continue
-		}
-		st.Message = s.Message
-		blocked := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDeletionIsBlocked)
-		if blocked != nil && blocked.Status == "True" {
-			st.Message = cmp.Or(blocked.Message, s.Message)
-			st.BlockedBy = slices.Insert(st.BlockedBy, 0,
-				cephv1.BlockedBy{Subject: "deletion", Reason: string(blocked.Reason), Message: st.Message, Since: blocked.LastTransitionTime})
-		}
+	lifecycle := cl.Status.Components[names.ComponentLifecycle]
+	if !lifecycle.Unfinished() {
+		return
+	}
+	st.Message = lifecycle.Text()
+	blocked := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDeletionIsBlocked)
+	if blocked != nil && blocked.Status == "True" {
+		st.Message = cmp.Or(blocked.Message, st.Message)
+		st.BlockedBy = slices.Insert(st.BlockedBy, 0,
+			cephv1.BlockedBy{Subject: "deletion", Reason: string(blocked.Reason), Message: st.Message, Since: blocked.LastTransitionTime})
 	}
 }

@@ -14,33 +14,30 @@ import (
 func TestDeletionReportsBlockers(t *testing.T) {
 	since := metav1.NewTime(time.Unix(1790000000, 0))
 	const cleaning = "2 of 3 hosts are being cleaned: node1, node2"
-	condition := func(kind, reason, message string) cephv1.Condition {
-		return cephv1.Condition{Type: cephv1.ConditionType(kind), Status: "False", Reason: cephv1.ConditionReason(reason), Message: message, LastTransitionTime: since}
-	}
-	held := condition("DeletionIsBlocked", "CleaningHosts", cleaning)
-	held.Status = "True"
+	held := cephv1.Condition{Type: "DeletionIsBlocked", Status: "True", Reason: "CleaningHosts", Message: cleaning, LastTransitionTime: since}
+	free := cephv1.Condition{Type: "DeletionIsBlocked", Status: "False", Reason: "NoDependents", Message: "nothing holds it back"}
+	type results = map[string]cephv1.ComponentStatus
 	for _, tc := range []struct {
 		name       string
+		components results
 		conditions []cephv1.Condition
 		message    string
 		blocked    []cephv1.BlockedBy
 	}{
-		{"nothing reported", nil, "the cluster is being deleted", nil},
+		{"nothing reported", nil, nil, "the cluster is being deleted", nil},
 		{
-			"a host is cleaned", []cephv1.Condition{condition("LifecycleReady", "CleaningHosts", cleaning), held}, cleaning,
+			"a host is cleaned", results{"lifecycle": waiting("CleaningHosts", cleaning)}, []cephv1.Condition{held}, cleaning,
 			[]cephv1.BlockedBy{{Subject: "deletion", Reason: "CleaningHosts", Message: cleaning, Since: since}},
 		},
+		{"all are cleaned", results{"lifecycle": waiting("Deleting", "letting go")}, []cephv1.Condition{free}, "letting go", nil},
 		{
-			"all are cleaned", []cephv1.Condition{
-				condition("LifecycleReady", "Deleting", "letting go"), condition("DeletionIsBlocked", "NoDependents", "nothing holds it back"),
-			}, "letting go", nil,
+			"other components do not count", results{"lifecycle": {State: cephv1.ComponentReady}, "osd": waiting("OSDsNotUp", "osd.1 is not up yet")},
+			nil, "the cluster is being deleted", nil,
 		},
-		{"other subjects do not count", []cephv1.Condition{
-			{Type: "LifecycleReady", Status: "True", Message: "bootstrapped"}, condition("OSDReady", "OSDsNotUp", "osd.1 is not up yet"),
-		}, "the cluster is being deleted", nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			cl := &cephv1.CephCluster{}
+			cl.Status.Components = tc.components
 			cl.Status.Conditions = tc.conditions
 			cl.Status.Message = "spec.cleanupPolicy.confirmation is set: reconciliation is paused, and deleting the CephCluster wipes its data"
 			cl.Status.BlockedBy = []cephv1.BlockedBy{{Subject: "lifecycle", Message: "old"}}

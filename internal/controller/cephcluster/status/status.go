@@ -1,5 +1,5 @@
 // Package status maintains the CephCluster status: phase, health, capacity, versions, mon and OSD
-// summaries, and blockers. It combines the other controllers' conditions with Ceph's status.
+// summaries, and blockers. It combines the other controllers' results in status.components with Ceph's status.
 //
 // It writes only the status, and only when that changes.
 package status
@@ -24,9 +24,6 @@ import (
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
-	"github.com/castellan-storage/castellan/internal/cluster/network"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	mgrspec "github.com/castellan-storage/castellan/internal/controller/mgr/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -38,8 +35,6 @@ const fastRequeue = 2 * time.Second
 // Controller reports on CephClusters.
 type Controller struct {
 	access.Reader
-	// Board holds the objects that the other controllers are waiting for.
-	Board *kit.Board
 	// MemoryWarning, if set, returns the message of names.ConditionOperatorMemoryLow, or "".
 	MemoryWarning func() string
 }
@@ -48,8 +43,8 @@ type Controller struct {
 func Options() kit.Options {
 	return kit.Options{
 		Name: "status", Report: kit.DefaultReport(), Phases: kit.RookPhases(&cephv1.CephCluster{}),
-		// The other controllers report through conditions, so those must trigger a reconcile.
-		When: predicate.Or(kube.SpecChanged(), conditionsChanged()),
+		// The other controllers report in the status, so their changes must trigger a reconcile.
+		When: predicate.Or(kube.SpecChanged(), resultsChanged()),
 		Watches: []kit.Watch{
 			{Object: &corev1.Pod{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: diagnosisChanged()},
 			{Object: &appsv1.Deployment{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: diagnosisChanged()},
@@ -57,116 +52,24 @@ func Options() kit.Options {
 	}
 }
 
-// conditionsChanged matches changes to other controllers' conditions. It ignores this controller's
-// own to avoid a reconcile loop.
-func conditionsChanged() predicate.Predicate {
+// resultsChanged matches changes to what other controllers report. It ignores this controller's own fields, to
+// avoid a reconcile loop.
+func resultsChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		a, okA := e.ObjectOld.(*cephv1.CephCluster)
 		b, okB := e.ObjectNew.(*cephv1.CephCluster)
-		return okA && okB && fmt.Sprint(subjects(a), conditionProblems(a), stopMessage(a)) != fmt.Sprint(subjects(b), conditionProblems(b), stopMessage(b))
+		if !okA || !okB {
+			return false
+		}
+		sameComponents := slices.Equal(components(a), components(b))
+		sameConditions := slices.Equal(conditionProblems(a), conditionProblems(b)) && stopMessage(a) == stopMessage(b)
+		return !sameComponents || !sameConditions
 	}}
-}
-
-// Subject is the readiness of another controller, from its <Name>Ready condition.
-type Subject struct {
-	Name string
-	// Object is the blocking component, such as osd.5 or mon.c, or "".
-	Object  string
-	Ready   bool
-	Reason  string
-	Message string
-	Since   metav1.Time
-	// Current reports whether the condition reflects the latest generation.
-	Current bool
-	// Changed is when the message last changed.
-	Changed metav1.Time
-	// Blocked means that it needs intervention; Optional, that the cluster is ready without it.
-	Blocked, Optional bool
-	// Routine is work that no edit has caused and that leaves the cluster ready, such as the device scan after a restart.
-	Routine bool
-}
-
-// notReported is the reason of a subject that has no condition yet.
-const notReported = "NotReported"
-
-// expected lists the subjects that every cluster must report.
-var expected = [...]string{"Lifecycle", "Mon", "Mgr", "Provisioning", "OSD"}
-
-// subjects parses the components' conditions: expected ones first, optional ones last.
-func subjects(cl *cephv1.CephCluster) []Subject {
-	var others []string
-	for _, c := range cl.Status.Conditions {
-		name, ok := strings.CutSuffix(string(c.Type), "Ready")
-		if ok && name != "" && !slices.Contains(expected[:], name) {
-			others = append(others, name)
-		}
-	}
-	if cl.Spec.IsStretchCluster() && !slices.Contains(others, "Stretch") {
-		others = append(others, "Stretch")
-	}
-	slices.Sort(others)
-	required, optional := slices.Concat(expected[:], others), optional
-	if cl.Spec.IsExternal() {
-		required, optional = []string{lifecycleSubject, "CSI"}, nil
-	}
-	var out []Subject
-	for _, name := range slices.Concat(required, optional) {
-		s := Subject{Name: name, Reason: notReported, Optional: slices.Contains(optional, name)}
-		s.Message = "the operator has not reported " + s.condition() + " yet"
-		if c := cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(s.condition())); c != nil {
-			s.Ready, s.Reason, s.Message = c.Status == "True", string(c.Reason), c.Message
-			s.Since, s.Changed, s.Current = c.LastTransitionTime, c.LastHeartbeatTime, c.ObservedGeneration >= cl.Generation
-			s.Routine = s.Reason == spec.ReasonPreparing && cl.Status.ObservedGeneration == cl.Generation
-			reason, listed := cl.Status.DegradedBy[s.condition()]
-			s.Blocked = !s.Ready && listed && reason == s.Reason
-		} else if s.Optional {
-			continue
-		}
-		out = append(out, s)
-	}
-	return out
-}
-
-func (s Subject) condition() string {
-	if s.Optional {
-		return s.Name
-	}
-	return s.Name + "Ready"
-}
-
-// degradedBy returns status.degradedBy. It stands in for the board after a restart, so that Degraded does not flap.
-func degradedBy(subjects []Subject) map[string]string {
-	reasons := map[string]string{}
-	for _, s := range subjects {
-		if s.Blocked {
-			reasons[s.condition()] = s.Reason
-		}
-	}
-	if len(reasons) == 0 {
-		return nil
-	}
-	return reasons
-}
-
-// withObjects sets Object and Blocked from the board, because conditions lack them. The board
-// is empty after a restart; the subject's own name is then reported instead.
-func withObjects(subjects []Subject, lines []kit.BoardEntry) []Subject {
-	for i := range subjects {
-		s := &subjects[i]
-		for _, l := range lines {
-			if l.Ready == s.condition() && (l.Wait.Reason == s.Reason || l.Terminal) && !s.Ready {
-				s.Blocked = l.Wait.Blocked || l.Terminal
-				s.Object, _, _ = strings.Cut(l.Wait.Object, ", ")
-			}
-		}
-	}
-	return subjects
 }
 
 // Observed is the input to Plan.
 type Observed struct {
-	Now      time.Time
-	Subjects []Subject
+	Now time.Time
 	// Pods explains each pod that does not run. Paused names the Deployments with the skip label.
 	Pods, Paused []string
 	// Reachable reports whether Ceph responded; otherwise Unreachable holds the reason.
@@ -195,7 +98,6 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	observed := Observed{
 		Now:      kit.Now(ctx),
-		Subjects: withObjects(subjects(cl), c.Board.Of(kit.Key{Namespace: cl.Namespace, Name: cl.Name})),
 		Interval: cephv1.DefaultStatusInterval,
 	}
 	if c.MemoryWarning != nil {
@@ -215,8 +117,6 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if every := cluster.Settings.StatusInterval; every != nil && *every > 0 {
 		observed.Interval = *every
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
 	ask := cephstatus.New(cluster.Ceph)
 	if observed.Ceph, err = ask.Status(ctx); err == nil {
 		observed.Health, err = ask.HealthDetail(ctx)
@@ -248,7 +148,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if cl.DeletionTimestamp != nil {
 		return planBlocked(cl, observed)
 	}
-	return planRunning(cl, observed)
+	return planRunning(cl, components(cl), observed)
 }
 
 // stopMessage returns the progress of a stop or start, or "".
@@ -261,7 +161,8 @@ func planStopped(cl *cephv1.CephCluster, observed Observed, w kit.Wait) kit.Plan
 	next := cl.DeepCopy()
 	health(cl, observed, &next.Status)
 	w.Message, w.Hint, w.Blocked = cmp.Or(stopMessage(cl), w.Message), "", cephv1.IsConditionTrue(cl.Status.Conditions, names.ConditionStopped)
-	next.Status.Message, next.Status.BlockedBy, next.Status.DegradedBy = w.Message, nil, nil
+	next.Status.Message = w.Message
+	next.Status.BlockedBy = nil
 	p := kit.Plan{Status: next, Wait: &w, Conditions: []kit.Condition{
 		{Type: names.ConditionDegraded, Status: metav1.ConditionFalse, Reason: w.Reason, Message: kit.SeeCondition(names.ConditionStopped)},
 	}}
@@ -271,13 +172,13 @@ func planStopped(cl *cephv1.CephCluster, observed Observed, w kit.Wait) kit.Plan
 	return p
 }
 
-func planRunning(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+func planRunning(cl *cephv1.CephCluster, all []component, observed Observed) kit.Plan {
 	if w := downtime.Paused(cl); w != nil {
 		return planStopped(cl, observed, *w)
 	}
 	next := cl.DeepCopy()
 	st := &next.Status
-	st.BlockedBy, st.DegradedBy = blockers(cl, observed), degradedBy(observed.Subjects)
+	st.BlockedBy = blockers(cl, all)
 	st.State = cephv1.ClusterStateCreated
 	health(cl, observed, st)
 	p := kit.Plan{Status: next, Next: pollInterval(observed, st.CephStatus, cl.Spec.HealthCheck.DaemonHealth.Status.EffectiveInterval(observed.Interval))}
@@ -287,7 +188,7 @@ func planRunning(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			Message: fmt.Sprintf("Ceph went from %s to %s: %s", old.Health, st.CephStatus.Health, summary(st.CephStatus.Details)),
 		})
 	}
-	p.Wait = waitFor(observed)
+	p.Wait = waitFor(all, observed)
 	switch {
 	case p.Wait != nil && cl.Status.ObservedGeneration == 0 && cl.Status.Phase != cephv1.ConditionReady:
 		st.State = cephv1.ClusterStateCreating
@@ -297,7 +198,7 @@ func planRunning(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if p.Wait != nil && p.Wait.Blocked {
 		st.State = cephv1.ClusterStateError
 	}
-	st.Message, p.Conditions = summarize(cl, observed, p.Wait)
+	st.Message, p.Conditions = summarize(cl, all, observed, p.Wait)
 	if cl.Spec.IsExternal() {
 		reportConnection(cl, st, &p)
 	}
@@ -321,33 +222,19 @@ func pollInterval(observed Observed, ceph *cephv1.CephStatus, interval time.Dura
 	return min(interval, max(fastRequeue, observed.Now.Sub(since)/backoffDivisor))
 }
 
-// awaitedSubject returns the first subject that keeps the cluster from being ready. An optional one does so until
-// it has seen the spec, and if it refuses that. A rejected admin key comes before all.
-func awaitedSubject(observed Observed) (Subject, bool) {
-	if observed.LockedOut != nil {
-		return Subject{}, false
-	}
-	for _, s := range observed.Subjects {
-		needed := !s.Optional && !s.Routine && !s.tolerated() || s.Reason == kit.ReasonInvalidSpec
-		if needed && !s.Ready || !s.Current {
-			return s, true
-		}
-	}
-	return Subject{}, false
-}
-
-// waitFor returns why the cluster is not ready (a rejected key, the first unready subject, unreachable
+// waitFor returns why the cluster is not ready (a rejected key, the first unready component, unreachable
 // mons or no OSD up), or nil.
-func waitFor(observed Observed) *kit.Wait {
+func waitFor(all []component, observed Observed) *kit.Wait {
 	if observed.LockedOut != nil {
-		return observed.LockedOut // the subjects take it for a lost quorum
+		return observed.LockedOut // the components take it for a lost quorum
 	}
-	if s, found := awaitedSubject(observed); found {
-		msg := s.Message
-		if s.Ready {
-			msg = "the spec has changed, and the operator has not updated condition " + s.condition() + " yet"
+	if c, found := awaited(all); found {
+		w := &kit.Wait{Reason: c.Reason, Message: c.Text(), Object: c.name, For: fastRequeue, Blocked: c.Reason == kit.ReasonInvalidSpec}
+		if c.ready() {
+			w.Reason = "SpecChanged"
+			w.Message = "the spec has changed, and the component " + c.name + " has not seen it yet"
 		}
-		return &kit.Wait{Reason: reason(s), Message: msg, Object: strings.ToLower(s.Name), For: fastRequeue, Blocked: s.Reason == kit.ReasonInvalidSpec}
+		return w
 	}
 	switch m := observed.Ceph.OSDMap; {
 	case !observed.Reachable:
@@ -359,48 +246,6 @@ func waitFor(observed Observed) *kit.Wait {
 		return &kit.Wait{Reason: "OSDsNotUp", Message: fmt.Sprintf("none of %d OSDs is up (run kubectl castellan why cluster)", m.NumOSDs), For: fastRequeue}
 	}
 	return nil
-}
-
-// tolerated reports whether the subject's problem leaves the cluster ready, though degraded: a
-// dead disk, a cordoned node or a broken dashboard must not make it look as if it never came up.
-func (s Subject) tolerated() bool {
-	if s.condition() == names.ConditionNetworkReady {
-		return s.Reason == network.ReasonUnreachable || s.Reason == network.ReasonNoAttachment || s.Reason == "PodDenied"
-	}
-	return s.Name == "Provisioning" && (s.Reason == spec.ReasonDeviceMissing || s.Reason == spec.ReasonNodeUnavailable) || s.Reason == mgrspec.ReasonModuleFailed
-}
-
-func reason(s Subject) string {
-	if s.Ready || s.Reason == "" {
-		return "SpecChanged"
-	}
-	return s.Reason
-}
-
-// blockers lists each unready subject under the name of its blocking component, or under its own
-// name if that is already taken.
-func blockers(cl *cephv1.CephCluster, observed Observed) []cephv1.BlockedBy {
-	var out []cephv1.BlockedBy
-	taken := map[string]bool{}
-	for _, s := range observed.Subjects {
-		taken[strings.ToLower(s.Name)] = true
-	}
-	for _, s := range observed.Subjects {
-		if s.Ready || s.Optional || s.Routine {
-			continue
-		}
-		name := s.Object
-		if name == "" || taken[name] {
-			name = strings.ToLower(s.Name)
-		}
-		taken[name] = true
-		b := cephv1.BlockedBy{Subject: name, Reason: s.Reason, Message: s.Message, Since: s.Since}
-		if b.Since.IsZero() {
-			b.Since = cl.CreationTimestamp
-		}
-		out = append(out, b)
-	}
-	return out
 }
 
 // health fills in the Ceph status. While Ceph is unreachable, the health is unknown, and the numbers

@@ -20,21 +20,34 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// all returns a cluster whose subjects are all ready, and its observed state.
+var expected = []string{"lifecycle", "mon", "mgr", "provisioning", "osd"}
+
+// all returns a cluster whose components are all ready, and its observed state.
 func all(t *testing.T) (*cephv1.CephCluster, Observed) {
 	t.Helper()
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Generation: 2}}
+	cl.Status.Components = map[string]cephv1.ComponentStatus{}
 	for _, name := range expected {
-		cl.Status.Conditions = append(cl.Status.Conditions, cephv1.Condition{
-			Type: cephv1.ConditionType(name + "Ready"), Status: "True", ObservedGeneration: 2,
-		})
+		cl.Status.Components[name] = cephv1.ComponentStatus{State: cephv1.ComponentReady, ObservedGeneration: 2}
 	}
-	observed := Observed{Now: time.Unix(1790000000, 0), Subjects: subjects(cl), Reachable: true, Interval: time.Minute}
+	observed := Observed{Now: time.Unix(1790000000, 0), Reachable: true, Interval: time.Minute}
 	observed.Health.Status = cephstatus.HealthOK
 	observed.Versions = cephstatus.Versions{"mon": {"ceph version 20.2.4": 3}, "overall": {"ceph version 20.2.4": 3}}
 	observed.Ceph.OSDMap.NumOSDs, observed.Ceph.OSDMap.NumUp, observed.Ceph.OSDMap.NumIn = 3, 3, 3
 	observed.Ceph.PGMap.BytesTotal, observed.Ceph.PGMap.BytesUsed, observed.Ceph.PGMap.BytesAvail = 1000, 100, 900
 	return cl, observed
+}
+
+// waiting returns the result of a component that waits at the generation of all.
+func waiting(reason, message string) cephv1.ComponentStatus {
+	return cephv1.ComponentStatus{State: cephv1.ComponentWaiting, ObservedGeneration: 2, Reason: reason, Message: message}
+}
+
+// outdate makes a component's result one of an earlier generation.
+func outdate(cl *cephv1.CephCluster, name string) {
+	c := cl.Status.Components[name]
+	c.ObservedGeneration--
+	cl.Status.Components[name] = c
 }
 
 // planned returns the object after a reconcile.
@@ -49,8 +62,8 @@ func planned(t *testing.T, cl *cephv1.CephCluster, observed Observed) *cephv1.Ce
 
 func TestRejectedKeyNamesTheRemedy(t *testing.T) {
 	cl, observed := all(t)
-	cl.Status.Conditions[1].Status, cl.Status.Conditions[1].Reason = "False", "NoQuorum"
-	observed.Subjects, observed.Reachable = subjects(cl), false
+	cl.Status.Components["mon"] = waiting("NoQuorum", "")
+	observed.Reachable = false
 	for cause, want := range map[error]bool{conn.ErrKeyRejected: true, context.DeadlineExceeded: false} {
 		observed.LockedOut = access.Cluster{Object: cl}.LockedOut(&ceph.UnreachableError{Err: cause})
 		if message := planned(t, cl, observed).Status.Message; strings.Contains(message, "mons recover-keys") != want {
@@ -127,16 +140,19 @@ func TestReadyRequiresAllSubjects(t *testing.T) {
 	if p := (&Controller{}).Plan(cl, observed); p.Wait != nil {
 		t.Errorf("all is well: %+v", p.Wait)
 	}
-	for i, name := range expected {
-		late := observed
-		late.Subjects = append([]Subject(nil), observed.Subjects...)
-		late.Subjects[i].Current = false
-		if p := (&Controller{}).Plan(cl, late); p.Wait == nil {
+	for _, name := range expected {
+		late := cl.DeepCopy()
+		outdate(late, name)
+		if p := (&Controller{}).Plan(late, observed); p.Wait == nil {
 			t.Errorf("%s speaks of an older spec, and the cluster is ready", name)
 		}
-		late.Subjects[i] = Subject{Name: name, Reason: "R", Message: "osd.3 is in the way"}
-		p := (&Controller{}).Plan(cl, late)
-		next := planned(t, cl, late)
+		delete(late.Status.Components, name)
+		if p := (&Controller{}).Plan(late, observed); p.Wait == nil {
+			t.Errorf("%s has not reported, and the cluster is ready", name)
+		}
+		late.Status.Components[name] = waiting("R", "osd.3 is in the way")
+		p := (&Controller{}).Plan(late, observed)
+		next := planned(t, late, observed)
 		if p.Wait == nil || p.Wait.Message != "osd.3 is in the way" || len(next.Status.BlockedBy) != 1 {
 			t.Errorf("%s is not ready: %+v %+v", name, p.Wait, next.Status.BlockedBy)
 		}
@@ -207,20 +223,18 @@ func TestStorage(t *testing.T) {
 
 // kubectl shows the first entry, so it should name the blocking component.
 func TestBlockedByNamesComponent(t *testing.T) {
-	line := func(subject, reason, object string) kit.BoardEntry {
-		return kit.BoardEntry{Ready: subject + "Ready", Wait: kit.Wait{Reason: reason, Object: object}}
+	cl, _ := all(t)
+	for name, object := range map[string]string{"mon": "", "osd": "osd.5, osd.7", "csi": "osd", "config": "osd.5"} {
+		c := waiting("R", "")
+		c.Object = object
+		cl.Status.Components[name] = c
 	}
-	lines := []kit.BoardEntry{line("OSD", "OSDsNotUp", "osd.5, osd.7"), line("Mon", "Old", "mon.b"), line("Mgr", "", "mgr.a"), line("Config", "R", "osd.5"), line("CSI", "R", "osd")}
-	cl := &cephv1.CephCluster{}
-	subjects := withObjects([]Subject{
-		{Name: "Mon", Reason: "MonDown"}, {Name: "Mgr", Ready: true}, {Name: "OSD", Reason: "OSDsNotUp"}, {Name: "Config", Reason: "R"}, {Name: "CSI", Reason: "R"},
-	}, lines)
 	var got []string
-	for _, b := range blockers(cl, Observed{Subjects: subjects}) {
+	for _, b := range blockers(cl, components(cl)) {
 		got = append(got, b.Subject)
 	}
 	// The list is keyed by subject, so entries must be unique.
-	if diff := cmp.Diff([]string{"mon", "osd.5", "config", "csi"}, got); diff != "" {
+	if diff := cmp.Diff([]string{"mon", "osd.5", "csi", "config"}, got); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -228,29 +242,26 @@ func TestBlockedByNamesComponent(t *testing.T) {
 // A missing device is reported but does not block readiness; pending OSDs do.
 func TestAMissingDeviceIsNamedAndTheClusterReady(t *testing.T) {
 	cl, observed := all(t)
-	i := slices.IndexFunc(observed.Subjects, func(s Subject) bool { return s.Name == "Provisioning" })
 	const wantText = "n1: spec.storage.nodes[0].devices: the node has no device /dev/nowhere"
 	for _, reason := range []string{spec.ReasonNodeUnavailable, spec.ReasonDeviceMissing} {
-		observed.Subjects[i] = Subject{Name: "Provisioning", Reason: reason, Message: wantText, Current: true}
+		cl.Status.Components["provisioning"] = waiting(reason, wantText)
 		p := (&Controller{}).Plan(cl, observed)
 		next := planned(t, cl, observed)
 		if p.Wait != nil || !strings.Contains(next.Status.Message, wantText) || len(next.Status.BlockedBy) != 1 || next.Status.BlockedBy[0].Message != wantText {
 			t.Errorf("%s: %+v %q %+v", reason, p.Wait, next.Status.Message, next.Status.BlockedBy)
 		}
 	}
-	for what, change := range map[string]func(*Observed){
-		"no OSD exists":    func(s *Observed) { s.Ceph.OSDMap.NumOSDs = 0 },
-		"of an older spec": func(s *Observed) { s.Subjects[i].Current = false },
-		"more than that":   func(s *Observed) { s.Subjects[i].Reason = "StorageProblem" },
-		"another is not up": func(s *Observed) {
-			s.Subjects[len(expected)-1] = Subject{Name: "OSD", Reason: "OSDsNotUp", Current: true}
-		},
-		"not of provisioning": func(s *Observed) { s.Subjects[i].Name = "OSD" },
+	type cluster = cephv1.CephCluster
+	for what, change := range map[string]func(*cluster, *Observed){
+		"no OSD exists":       func(_ *cluster, s *Observed) { s.Ceph.OSDMap.NumOSDs = 0 },
+		"of an older spec":    func(cl *cluster, _ *Observed) { outdate(cl, "provisioning") },
+		"more than that":      func(cl *cluster, _ *Observed) { cl.Status.Components["provisioning"] = waiting("StorageProblem", "") },
+		"another is not up":   func(cl *cluster, _ *Observed) { cl.Status.Components["osd"] = waiting("OSDsNotUp", "") },
+		"not of provisioning": func(cl *cluster, _ *Observed) { cl.Status.Components["osd"] = waiting(spec.ReasonDeviceMissing, "") },
 	} {
-		bad := observed
-		bad.Subjects = slices.Clone(observed.Subjects)
-		change(&bad)
-		if p := (&Controller{}).Plan(cl, bad); p.Wait == nil {
+		changed, bad := cl.DeepCopy(), observed
+		change(changed, &bad)
+		if p := (&Controller{}).Plan(changed, bad); p.Wait == nil {
 			t.Errorf("%s: ready", what)
 		}
 	}

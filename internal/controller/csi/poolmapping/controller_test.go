@@ -83,8 +83,8 @@ func TestCases(t *testing.T) {
 			{LocalClientProfile: ct.Namespace, RemoteClientProfile: "west", BlockPoolIdMapping: []csiv1.BlockPoolIDPair{{local, remote}}},
 		}}})
 	}
-	annotate := ct.Edit(pool("a"), func(p *cephv1.CephBlockPool) {
-		p.Annotations = map[string]string{names.PeerClientProfileAnnotation: "x"}
+	setProfile := ct.Edit(pool("a"), func(p *cephv1.CephBlockPool) {
+		p.Spec.PeerClientProfile = "x"
 	})
 	noCRDs := ct.Step("no CRDs", func(_ context.Context, f *ct.Fixture) error {
 		f.Store.Fail(func(_, kind string, _ types.NamespacedName) error {
@@ -99,7 +99,7 @@ func TestCases(t *testing.T) {
 		"equal IDs":            {reports("a", 2, "west", 2), published("west[{a 2}]", "west[[2 2]]")},
 		"equal names":          {reports("a", 2, "rook-ceph", 3), published("rook-ceph[{a 3}]", "rook-ceph[[2 3]]")},
 		"equal IDs and names":  {reports("a", 2, "rook-ceph", 2), published("rook-ceph[{a 2}]", "")},
-		"unknown profile":      {reports("a", 2, "", 5), published("", ""), condition(ReasonProfile), annotate, published("x[{a 5}]", "x[[2 5]]")},
+		"unknown profile":      {reports("a", 2, "", 5), published("", ""), condition(ReasonProfile), setProfile, published("x[{a 5}]", "x[[2 5]]")},
 		"two peers":            {ct.Together(a, reports("b", 3, "south", 6)), published("", "west[[2 5]]south[[3 6]]"), condition(ReasonDestinations)},
 		"the user's pair wins": {a, users("older", "2", "4"), published("west[{a 5}]", "west[[2 5]]"), users("other", "7", "5"), published("west[{a 5}]", "west[]")},
 		"the name is taken":    {users(nameFor(ct.Namespace), "7", "8"), a, condition(ReasonNameTaken), published("west[{a 5}]", "west[[7 8]]")},
@@ -110,9 +110,9 @@ func TestCases(t *testing.T) {
 }
 
 func TestPeerIsNotTrusted(t *testing.T) {
-	annotate := func(profile string) kittest.Act {
+	setProfile := func(profile string) kittest.Act {
 		return ct.Edit(pool("a"), func(p *cephv1.CephBlockPool) {
-			p.Annotations = map[string]string{names.PeerClientProfileAnnotation: profile}
+			p.Spec.PeerClientProfile = profile
 		})
 	}
 	var recreated []kittest.Act
@@ -128,11 +128,11 @@ func TestPeerIsNotTrusted(t *testing.T) {
 		"invalid ID":   {reports("a", 2, "west", -1), published("", ""), condition(ReasonPeerUnknown)},
 		"another local profile": {
 			ct.Create(&csiv1.ClientProfile{ObjectMeta: named("other")}), reports("a", 2, "other", 5),
-			published("", ""), condition(ReasonRefused, names.PeerClientProfileAnnotation), annotate("other"), published("other[{a 5}]", "other[[2 5]]"),
+			published("", ""), condition(ReasonRefused, "spec.peerClientProfile"), setProfile("other"), published("other[{a 5}]", "other[[2 5]]"),
 		},
 		"changed name": {
 			reports("a", 2, "west", 5), reports("a", 2, "south", 5), published("west[{a 5}]", "west[[2 5]]"),
-			condition(ReasonRefused, "from west to south"), annotate("south"), published("south[{a 5}]", "west[[2 5]]south[[2 5]]"),
+			condition(ReasonRefused, "from west to south"), setProfile("south"), published("south[{a 5}]", "west[[2 5]]south[[2 5]]"),
 		},
 		"ever new IDs": append(recreated,
 			published("west[{a 18}]", kept), condition(ReasonRefused, "remove the pairs"), prune, published("west[{a 19}]", "west[[2 11] [2 19]]")),

@@ -42,8 +42,8 @@ type link struct {
 	Pool                       string
 	Profile, RemoteProfile     string
 	ID, RemoteID               int
-	// Annotated means that the user chose RemoteProfile, and not the peer.
-	Annotated bool
+	// ChosenByUser means that the user chose RemoteProfile, and not the peer.
+	ChosenByUser bool
 	// Refusal is why the peer's values are not used, or "".
 	Refusal string
 }
@@ -52,19 +52,22 @@ type link struct {
 func linkOf(obj kit.Object) link {
 	l := link{Object: kit.Name(obj), Deleting: obj.GetDeletionTimestamp() != nil}
 	var info cephv1.MirroringInfoSpec
+	var chosenProfile string
 	switch o := obj.(type) {
 	case *cephv1.CephBlockPool:
+		chosenProfile = o.Spec.PeerClientProfile
 		m := o.Spec.Mirroring
 		info, l.Profile, l.Pool, l.ID = ptr.Deref(o.Status.MirroringInfo, info), o.Namespace, blocknames.Pool(o), o.Status.PoolID
 		l.Mirrored = m.Enabled && m.Mode != images.ModeInitOnly && !o.Spec.IsErasureCoded()
 		l.Paired = len(info.Peers) > 0 || m.Enabled && m.Peers != nil && len(m.Peers.SecretNames) > 0
 	case *cephv1.CephBlockPoolRadosNamespace:
+		chosenProfile = o.Spec.PeerClientProfile
 		info, l.Profile, l.Mirrored = ptr.Deref(o.Status.MirroringInfo, info), blocknames.ClusterID(o), o.Spec.Mirroring != nil
 	}
 	// Mirroring outlasts the spec while images use it.
 	if info.Remote != nil && info.Mode != images.ModeDisabled {
-		l.Mirrored, l.RemoteID, l.RemoteProfile = true, info.Remote.PoolID, cmp.Or(obj.GetAnnotations()[names.PeerClientProfileAnnotation], info.Remote.ClusterID)
-		l.Annotated = obj.GetAnnotations()[names.PeerClientProfileAnnotation] != ""
+		l.Mirrored, l.RemoteID, l.RemoteProfile = true, info.Remote.PoolID, cmp.Or(chosenProfile, info.Remote.ClusterID)
+		l.ChosenByUser = chosenProfile != ""
 	}
 	return l
 }
@@ -93,14 +96,14 @@ func (l link) problem() *kit.Wait {
 		return &kit.Wait{Reason: ReasonPeerUnknown, Message: l.Object + ": the peer has not been read; it needs the peer's token and the condition " +
 			names.ConditionMirroringReady}
 	case !handle.ValidClusterID(l.RemoteProfile):
-		return &kit.Wait{Reason: ReasonProfile, Message: l.Object + ": " + annotateHint}
+		return &kit.Wait{Reason: ReasonProfile, Message: l.Object + ": " + profileHint}
 	case l.Refusal != "":
 		return &kit.Wait{Reason: ReasonRefused, Message: l.Object + ": " + l.Refusal}
 	}
 	return nil
 }
 
-const annotateHint = "set the annotation " + names.PeerClientProfileAnnotation + " to the clusterID of its counterpart"
+const profileHint = "set spec.peerClientProfile to the clusterID of its counterpart"
 
 // refusal returns why the values that a link has from its peer are not added to the mapping, or "".
 // Drivers follow a mapping in both directions, and nothing is ever removed from it.
@@ -126,12 +129,12 @@ func (s state) refusal(l link) string {
 	case pairs >= maxPairs:
 		return fmt.Sprintf("the pool is already mapped to %d pools of its peer; remove the pairs that no volume needs from ClientProfileMapping %s",
 			pairs, nameFor(s.Cluster))
-	case l.Annotated || known:
+	case l.ChosenByUser || known:
 		return ""
 	case local:
-		return fmt.Sprintf("the peer names the profile %s, which is another one in this Kubernetes cluster; %s", l.RemoteProfile, annotateHint)
+		return fmt.Sprintf("the peer names the profile %s, which is another one in this Kubernetes cluster; %s", l.RemoteProfile, profileHint)
 	case former != "":
-		return fmt.Sprintf("the peer's profile has changed from %s to %s; %s", former, l.RemoteProfile, annotateHint)
+		return fmt.Sprintf("the peer's profile has changed from %s to %s; %s", former, l.RemoteProfile, profileHint)
 	}
 	return ""
 }

@@ -1,7 +1,7 @@
 // Package users provisions CSI access to a CephCluster: cephx users and their Secrets, the
 // CephConnection, and the default ClientProfile.
 //
-// Users and Secrets are reported in the CSIReady condition. The connection and profile CRDs are
+// Users and Secrets are reported in status.components.csi. The connection and profile CRDs are
 // optional, so they are reported in CSIConnected, which never blocks the cluster. This package
 // must not write the driver configuration or change a user's key.
 package users
@@ -60,7 +60,7 @@ type Controller struct{ access.Reader }
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	o := kit.Options{
-		Name: "csi-users", Report: kit.SharedReport(names.ConditionCSIReady), When: access.When(), AdoptFrom: sets.New("rook"),
+		Name: "csi-users", Report: kit.ComponentReport(names.ComponentCSI), When: access.When(), AdoptFrom: sets.New("rook"),
 		Owns: []kit.Object{&corev1.Secret{}}, OwnsNamed: access.Named("rook-csi-"),
 		Watches: []kit.Watch{
 			{Object: &corev1.ConfigMap{}, Map: onlyMons},
@@ -149,10 +149,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			observed.Secrets = append(observed.Secrets, *s)
 		}
 	}
-	brief, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	if observed.Entities, err = auth.Recent(brief, cluster.Recent()); err == nil {
-		observed.Monmap, err = cephmon.Recent(brief, cluster.Recent())
+	if observed.Entities, err = auth.Recent(ctx, cluster.Recent()); err == nil {
+		observed.Monmap, err = cephmon.Recent(ctx, cluster.Recent())
 	}
 	if err != nil {
 		observed.Unreachable = err.Error()
@@ -305,7 +303,7 @@ func (o Observed) allows(t cephv1.CephxKeyType) bool {
 // cipherWait waits for the config controller, which owns the allowed ciphers.
 func cipherWait(keyType string) *kit.Wait {
 	return &kit.Wait{Reason: ReasonCipherNotAllowed, For: time.Second,
-		Message: "the mons do not allow " + keyType + " keys yet, which CSI needs; the operator changes that setting (see condition ConfigReady if this lasts)"}
+		Message: "the mons do not allow " + keyType + " keys yet, which CSI needs; the operator changes that setting (see status.components.config if this lasts)"}
 }
 
 // connect adds the connection and profile to the plan and returns their condition.
@@ -319,7 +317,7 @@ func (c *Controller) connect(cl *cephv1.CephCluster, observed Observed, version 
 		p.Next = time.Minute
 		return cond
 	case len(observed.Mons.Mons) == 0:
-		return kit.Condition{Type: names.ConditionCSIConnected} // MonReady reports it
+		return kit.Condition{Type: names.ConditionCSIConnected} // status.components.mon reports it
 	}
 	ref := clientprofile.Of(clientprofile.WithDefaults(cl, observed.KernelMountOptions), observed.Mons, c.Operator.Namespace)
 	if cl.Spec.IsExternal() {

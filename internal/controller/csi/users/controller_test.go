@@ -33,6 +33,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/statustest"
 )
 
 const (
@@ -307,7 +308,7 @@ func compact(t *testing.T, v any) string {
 	return string(raw)
 }
 
-// Missing csi.ceph.io CRDs do not block: users and Secrets are created and CSIReady is True. The
+// Missing csi.ceph.io CRDs do not block: users and Secrets are created and status.components.csi is True. The
 // connection and profile follow once the CRDs are installed.
 func TestMissingCRDs(t *testing.T) {
 	for _, kind := range []string{"CephConnection", "ClientProfile"} {
@@ -318,8 +319,8 @@ func TestMissingCRDs(t *testing.T) {
 			if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected); c == nil || c.Status != "False" || c.Reason != ReasonCRDsMissing || !strings.Contains(c.Message, kind) {
 				t.Errorf("condition %v", c)
 			}
-			if c := cephv1.FindCondition(cl.Status.Conditions, "CSIReady"); c == nil || c.Status != "True" {
-				t.Errorf("CSIReady is %v", c)
+			if c := statustest.Find(cl, "csi"); c == nil || c.Status != "True" {
+				t.Errorf("status.components.csi is %v", c)
 			}
 			if strings.Count(b.users(), "\n") != 4 {
 				t.Errorf("users:\n%s", b.users())
@@ -380,8 +381,8 @@ func TestUnreachable(t *testing.T) {
 		b.ceph.StopMon(m)
 	}
 	cl := b.settle(operatorNS)
-	if c := cephv1.FindCondition(cl.Status.Conditions, "CSIReady"); c == nil || c.Reason != ReasonMonsNotReady {
-		t.Errorf("CSIReady is %v", c)
+	if c := statustest.Find(cl, "csi"); c == nil || c.Reason != ReasonMonsNotReady {
+		t.Errorf("status.components.csi is %v", c)
 	}
 	if cl.Status.Cephx == nil || cl.Status.Cephx.CSI == nil {
 		t.Error("what was known of the keys is gone")

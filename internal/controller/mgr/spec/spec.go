@@ -214,6 +214,6 @@ func Budget(c podspec.Cluster, count int) *policyv1.PodDisruptionBudget {
 	}
 }
 
-// ReasonModuleFailed is the MgrReady reason when the mgrs run but Ceph refuses a change to a
+// ReasonModuleFailed is the reason of the component mgr when the mgrs run but Ceph refuses a change to a
 // module. It blocks nothing else.
 const ReasonModuleFailed = "MgrModuleFailed"

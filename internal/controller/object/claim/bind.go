@@ -283,6 +283,7 @@ func (s state) publish() kit.Plan {
 	}
 	if s.generated() {
 		c.Annotations = s.claim.Annotations
+		c.Overlap = s.claim.Spec.KeyOverlap
 	}
 	keys, _ := c.Plan(&corev1.Secret{ObjectMeta: metadata, Data: map[string][]byte{}})
 	return kit.Join(kit.Plan{Do: []kit.Action{kit.ApplyOver(address, s.configMap)}}, keys)

@@ -131,7 +131,7 @@ func TestLifecycle(t *testing.T) {
 		callAs(keysOf(obc), "PUT /photos/cat data"), callAs(keysOf(obc), "PUT /second", "TooManyBuckets"),
 		configure(obc), ownerShows(`!"enabled":true`), shows(obc, "!"+names.ConditionSettingsIgnored),
 		change(objectstoretest.Store(), `spec: {hosting: {advertiseEndpoint: {dnsName: s3.example.net, port: 443, useTls: true}}}`), shows(addressOf(obc), "s3.example.net", "443"),
-		objectstoretest.Copy(keysOf(obc), old), change(obc, `metadata: {annotations: {`+names.RotateKeyAnnotation+`: a, `+names.KeyOverlapAnnotation+`: 0s}}`),
+		objectstoretest.Copy(keysOf(obc), old), change(obc, `{metadata: {annotations: {`+names.RotateKeyAnnotation+`: a}}, spec: {keyOverlap: 0s}}`),
 		callAs(old, "GET /photos/cat", "InvalidAccessKeyId"), callAs(keysOf(obc), "GET /photos/cat", "data"),
 
 		remove(newClass("delete")), bound(obc),
@@ -186,7 +186,8 @@ func TestSharedBucket(t *testing.T) {
 
 func TestBucketOwner(t *testing.T) {
 	obc := newClaim("app", "delete", "photos", "bucketOwner", "ann", "bucketLifecycle", expire("tmp", 1))
-	obc.Annotations = map[string]string{names.RotateKeyAnnotation: "a", names.KeyOverlapAnnotation: "0s"}
+	obc.Annotations = map[string]string{names.RotateKeyAnnotation: "a"}
+	obc.Spec.KeyOverlap = "0s"
 	objectstoretest.Lifecycle(t, fixture,
 		call("", addAnn+"&access-key=ANN&secret-key=s"), call("", "PUT /admin/user?uid=bo&display-name=bo"),
 		create(obc), bound(obc), shows(keysOf(obc), "AWS_ACCESS_KEY_ID:ANN"), call("", listUsers, "!obc-"), call("ann", "GET /photos?lifecycle", "tmp"),
@@ -500,8 +501,8 @@ func TestClaimFollowsRotationOfItsOwner(t *testing.T) {
 	ann := &cephv1.CephObjectStoreUser{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: "ann"}}
 	ann.Spec.Store = objectstoretest.StoreName
 	fixtureWith(t, objectuser.Define).Play(t, create(ann), create(obc), bound(obc),
-		change(ann, `metadata: {annotations: {`+names.RotateKeyAnnotation+`: a, `+names.KeyOverlapAnnotation+`: 24h}}`), objectstoretest.Copy(keysOf(obc), pod),
-		change(ann, `metadata: {annotations: {`+names.KeyOverlapAnnotation+`: 0s}}`), callAs(pod, "PUT /photos/cat data"))
+		change(ann, `{metadata: {annotations: {`+names.RotateKeyAnnotation+`: a}}, spec: {keyOverlap: 24h}}`), objectstoretest.Copy(keysOf(obc), pod),
+		change(ann, `spec: {keyOverlap: 0s}`), callAs(pod, "PUT /photos/cat data"))
 }
 
 func TestDeletedSecretAndConfigMapReturn(t *testing.T) {

@@ -32,15 +32,17 @@ type Credentials struct {
 	Exclusive bool
 	// Annotations may request a rotation.
 	Annotations map[string]string
-	Now         time.Time
+	// Overlap is spec.keyOverlap.
+	Overlap string
+	Now     time.Time
 }
 
 // Plan adds missing keys or, if none is missing, adds a key to secret, applies it and then removes
 // surplus keys. A key that is already published stays. settled means that no key changes.
 func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
-	overlap, err := time.ParseDuration(cmp.Or(c.Annotations[names.KeyOverlapAnnotation], "1h"))
+	overlap, err := time.ParseDuration(cmp.Or(c.Overlap, "1h"))
 	if err != nil || overlap < 0 {
-		return kit.Plan{Err: kit.Terminal("metadata.annotations", "%s must be a duration such as 10m or 24h", names.KeyOverlapAnnotation)}, false
+		return kit.Plan{Err: kit.Terminal("spec.keyOverlap", "must be a duration such as 10m or 24h")}, false
 	}
 	have, old := objectstore.Keys(c.User), ptr.Deref(c.Published, corev1.Secret{})
 	// The key of Revoke would outlast the next revocation.

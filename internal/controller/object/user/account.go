@@ -86,7 +86,7 @@ func (c accounts) Observe(ctx context.Context, a *cephv1.CephObjectStoreAccount,
 	if store == nil || err != nil {
 		return s, err
 	}
-	if s.login, err = c.observeLogin(ctx, a, store, string(a.UID), a.RootUserSecretName()); err != nil {
+	if s.login, err = c.observeLogin(ctx, a, store, string(a.UID), a.RootUserSecretName(), a.Spec.KeyOverlap); err != nil {
 		return s, err
 	}
 	if account, err := store.Admin.GetAccount(ctx, accountID(a)); err == nil {

@@ -101,9 +101,9 @@ type login struct {
 	buckets []string
 }
 
-func (b base[T]) observeLogin(ctx context.Context, obj T, store *objectstore.Store, id, secret string) (l login, err error) {
+func (b base[T]) observeLogin(ctx context.Context, obj T, store *objectstore.Store, id, secret, keyOverlap string) (l login, err error) {
 	l = login{store: store.Object, secretName: secret, Credentials: rgwuser.Credentials{
-		AccessField: "AccessKey", SecretField: "SecretKey", Annotations: obj.GetAnnotations(), Now: kit.Now(ctx),
+		AccessField: "AccessKey", SecretField: "SecretKey", Annotations: obj.GetAnnotations(), Overlap: keyOverlap, Now: kit.Now(ctx),
 	}}
 	if l.User, err = store.User(ctx, id); err != nil {
 		return l, err

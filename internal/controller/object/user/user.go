@@ -98,7 +98,7 @@ func (c users) Observe(ctx context.Context, u *cephv1.CephObjectStoreUser, clust
 	if err := child.AwaitAllowed(store.Object, u.Namespace, "spec.clusterNamespace"); err != nil && !deleting {
 		return s, err
 	}
-	if s.login, err = c.observeLogin(ctx, u, store, u.Name, u.SecretName()); err != nil {
+	if s.login, err = c.observeLogin(ctx, u, store, u.Name, u.SecretName(), u.Spec.KeyOverlap); err != nil {
 		return s, err
 	}
 	if err := c.observeOwner(ctx, u, store, &s); err != nil || s.conflict != "" {

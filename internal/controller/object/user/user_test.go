@@ -98,8 +98,8 @@ func TestRotation(t *testing.T) {
 	objectstoretest.Lifecycle(t, fixture,
 		create(u), objectstoretest.Copy(secretOf(u), old),
 		patch(u, `metadata: {annotations: {`+names.RotateKeyAnnotation+`: first}}`), ready(u), callAs(old, "GET /"), callAs(secretOf(u), "GET /"),
-		patch(u, `metadata: {annotations: {`+names.KeyOverlapAnnotation+`: soon}}`), expect(u, "Ready", kit.ReasonInvalidSpec, names.KeyOverlapAnnotation),
-		patch(u, `metadata: {annotations: {`+names.KeyOverlapAnnotation+`: 1m}}`), callAs(old, "GET /", "InvalidAccessKeyId"), callAs(secretOf(u), "GET /"),
+		patch(u, `spec: {keyOverlap: soon}`), expect(u, "Ready", kit.ReasonInvalidSpec, "spec.keyOverlap"),
+		patch(u, `spec: {keyOverlap: 1m}`), callAs(old, "GET /", "InvalidAccessKeyId"), callAs(secretOf(u), "GET /"),
 		call("", "PUT /admin/user?key&uid=ann&access-key=BYHAND&secret-key=s"), call("", getAnn, "BYHAND"),
 	)
 }
@@ -112,7 +112,7 @@ func TestNamespaces(t *testing.T) {
 		create(b), create(admins), expect(b, "Ready", child.ReasonConflict), expect(admins, "Ready", child.ReasonConflict), gone(secretOf(b)),
 		objectstoretest.Copy(secretOf(a), newSecret(ns, "old")), remove(b), remove(admins), gone(b), callAs(newSecret(ns, "old"), "GET /"),
 		patch(a, `spec: {capabilities: {users: read}}`), expect(a, "Ready", kit.ReasonInvalidSpec, "spec.capabilities"), call("", getAnn, `!"perm"`),
-		patch(store, `metadata: {annotations: {`+names.AllowCapabilitiesAnnotation+`: "team-c, team-a"}}`), call("", getAnn, `"perm"`),
+		patch(store, `spec: {allowCapabilitiesInNamespaces: [team-c, team-a]}`), call("", getAnn, `"perm"`),
 	)
 }
 

@@ -56,7 +56,7 @@ func Options() kit.Options {
 		return toAll(ctx, cache, obj)
 	}
 	return kit.Options{
-		Name: "osd-encryption", When: access.When(), Report: kit.Report{Ready: names.ConditionEncryptionKeysAvailable, Shared: true},
+		Name: "osd-encryption", When: access.When(), Report: kit.ComponentReport(names.ComponentEncryption),
 		Gate: func(obj kit.Object) *kit.Plan {
 			if !access.Serving(obj) {
 				return nil // the deletion waits for discarded keys

@@ -31,7 +31,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// Reasons of EncryptionKeysAvailable.
+// Reasons of status.components.encryption.
 const (
 	reasonUnavailable = osdkey.ReasonKMSUnavailable
 	reasonNotFound    = "KeyNotFound"

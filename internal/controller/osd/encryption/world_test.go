@@ -35,6 +35,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
+	"github.com/castellan-storage/castellan/internal/testing/statustest"
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
@@ -225,7 +226,7 @@ func (w *world) cluster() *cephv1.CephCluster {
 
 func (w *world) expect(reason, part string) {
 	w.t.Helper()
-	c := cephv1.FindCondition(w.cluster().Status.Conditions, "EncryptionKeysAvailable")
+	c := statustest.Find(w.cluster(), "encryption")
 	w.want(c != nil && string(c.Reason) == reason && strings.Contains(c.Message, part), "condition %+v, want %s with %q", c, reason, part)
 }
 

@@ -41,7 +41,7 @@ func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
 		Name: "osd-settings", Gate: access.IfBootstrapped,
-		Report: kit.Report{Ready: names.ConditionOSDSettingsApplied, Shared: true},
+		Report: kit.ComponentReport(names.ComponentOSDSettings),
 		Watches: []kit.Watch{
 			{Object: &appsv1.Deployment{}, When: firstUp(), Map: kube.OnlyApp(spec.App, toAll)},
 			{Object: &corev1.Node{}, When: classChanged(), Map: toAll},
@@ -187,8 +187,6 @@ func describesOSDs(s *cephv1.StorageScopeSpec) bool {
 
 // readActual reads the current OSD settings from Ceph.
 func readActual(ctx context.Context, commander ceph.Commander, observed *Observed) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
 	osds := cephosd.New(commander)
 	tree, err := osds.Tree(ctx)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -103,16 +104,8 @@ func migrating(cl *cephv1.CephCluster) bool {
 	return cl.Spec.Storage.Migration.Confirmation == cephv1.MigrationConfirmation
 }
 
-// inherited reports whether the operator has never observed the cluster without the setting that a
-// condition reports. Rook neither encrypts host OSDs nor purges any with these settings, so one left from
-// Rook was given for something else.
-func inherited(cl *cephv1.CephCluster, condition cephv1.ConditionType) bool {
-	c := cephv1.FindCondition(cl.Status.Conditions, condition)
-	return c == nil || c.Reason == reasonInherited
-}
-
 func removing(cl *cephv1.CephCluster) bool {
-	return cl.Spec.RemoveOSDsIfOutAndSafeToRemove && !inherited(cl, names.ConditionOSDAutoRemoval)
+	return cl.Spec.RemoveOSDsIfOutAndSafeToRemove && cl.Status.SeenUnset.RemoveOSDsIfOutAndSafeToRemove
 }
 
 // Observe implements kit.Controller. It queries Ceph only if a policy is on or has left annotations.
@@ -148,7 +141,7 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 		return PolicyState{}, err
 	}
 	if failure != nil {
-		observed.Hold = "the OSDs' new pod template has failed (see the condition OSDReady)"
+		observed.Hold = "the OSDs' new pod template has failed (see status.components.osd)"
 	} else if rollout.Paused(cl) {
 		observed.Hold = "updates are paused by the annotation " + names.PauseRolloutAnnotation
 	}
@@ -156,20 +149,20 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 	if err != nil {
 		return PolicyState{}, err
 	}
-	osdReady := cephv1.FindCondition(cl.Status.Conditions, names.ConditionOSDReady)
+	osdsUnfinished := cl.Status.Components[names.ComponentOSD].Unfinished()
 	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
 		o := read(cl, v, id)
 		if !bool(o.Up) && ptr.Deref(o.Deployment.Spec.Replicas, 1) > 0 {
 			o.Excuse = excuse(o.Deployment, v.Pods, unlockable)
 		}
 		// An update that is blocked from its start has marked no Deployment, yet a recreated one has its untried template.
-		if osdReady != nil && osdReady.Status != corev1.ConditionTrue && o.idle() {
-			o.Excuse = cmp.Or(o.Excuse, "the condition OSDReady is not True (resolve that, or request the removal yourself)")
+		if osdsUnfinished && o.idle() {
+			o.Excuse = cmp.Or(o.Excuse, "status.components.osd is not Ready (resolve that, or request the removal yourself)")
 		}
 		// Until an update is complete, an OSD may be down only because of the template that it still has.
 		if o.idle() && rollout.Stopped(o.Deployment) {
 			observed.Hold = cmp.Or(observed.Hold, "the update of "+ceph.OSDName(id)+" and the others is not complete "+
-				"(see the condition OSDReady; if no update is left, remove its annotation "+names.RolloutStoppedAnnotation+")")
+				"(see status.components.osd; if no update is left, remove its annotation "+names.RolloutStoppedAnnotation+")")
 		}
 		o.Shrink = shrink[o.Deployment.Name]
 		if since, ok := o.outSince(); ok && o.idle() && o.failed() && observed.Now.Sub(since) >= outFor {
@@ -347,8 +340,7 @@ func removal(cl *cephv1.CephCluster, observed PolicyState) kit.Condition {
 	}
 	switch {
 	case !cl.Spec.RemoveOSDsIfOutAndSafeToRemove:
-		c.Reason, c.Message = "NotRequested", field+" is not set"
-		return c
+		return kit.Condition{Type: c.Type}
 	case !removing(cl):
 		c.Reason = reasonInherited
 		c.Message = field + " is ignored because it was set before Castellan managed the cluster, and unlike in Rook it purges OSDs; " +
@@ -396,8 +388,8 @@ func migration(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 	}
 	switch {
 	case !migrating(cl):
-		c.Reason, c.Message = "NotRequested", "spec.storage.migration.confirmation is not set"
-	case inherited(cl, names.ConditionOSDMigration):
+		c = kit.Condition{Type: c.Type}
+	case !cl.Status.SeenUnset.Migration:
 		c.Reason = reasonInherited
 		c.Message += "spec.storage.migration.confirmation is ignored because it was set before Castellan managed the cluster; " +
 			"remove it, and set it again to recreate them"
@@ -419,9 +411,17 @@ func migration(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 		p.Do = []kit.Action{ready[0].annotate("requesting its migration", names.MigrateAnnotation, new(spec.AutoMigrate))}
 	}
 	p.Conditions = []kit.Condition{c}
-	if st := cl.Status.CephStorage; st != nil && st.OSD.MigrationStatus.Pending != pending {
-		next := cl.DeepCopy()
-		next.Status.CephStorage.OSD.MigrationStatus.Pending = pending
+	next := cl.DeepCopy()
+	if st := next.Status.CephStorage; st != nil {
+		st.OSD.MigrationStatus.Pending = pending
+	}
+	if !migrating(cl) {
+		next.Status.SeenUnset.Migration = true
+	}
+	if !cl.Spec.RemoveOSDsIfOutAndSafeToRemove {
+		next.Status.SeenUnset.RemoveOSDsIfOutAndSafeToRemove = true
+	}
+	if !reflect.DeepEqual(next.Status, cl.Status) {
 		p.Status = next
 	}
 	return p

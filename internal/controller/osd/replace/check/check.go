@@ -127,7 +127,7 @@ func adopted(r Request) *plan.Refusal {
 	if r.PVC == "" || r.Record != nil && r.Record.Volumes != nil {
 		return nil
 	}
-	return refuse("OnPVC", "osd.%d is on the PersistentVolumeClaim %s, which the operator has not adopted; see the condition ProvisioningReady", r.ID, r.PVC)
+	return refuse("OnPVC", "osd.%d is on the PersistentVolumeClaim %s, which the operator has not adopted; see status.components.provisioning", r.ID, r.PVC)
 }
 
 // deviceSet requires the templates for the new PVCs.

@@ -36,6 +36,8 @@ type race struct {
 	planned plan.Kind
 	// listed holds the live lists that are not limited to one OSD or node.
 	listed []string
+	// waits holds the events, which are how a keyed controller reports a wait.
+	waits []string
 }
 
 var errEffect = errors.New("the step would run")
@@ -45,6 +47,10 @@ func (r *race) Planning(_ string, _ kit.Object, observed any) func() {
 		r.planned = plan.Next(observed.(observe.Observed).State).Kind
 	}
 	return func() {}
+}
+
+func (r *race) Eventf(_, _ runtime.Object, _, reason, _, note string, args ...any) {
+	r.waits = append(r.waits, reason+": "+strings.TrimPrefix(fmt.Sprintf(note, args...), spec.Name(0)+": "))
 }
 
 func (*race) Before(context.Context, kit.Effect) error       { return errEffect }
@@ -95,7 +101,7 @@ func (r *race) run(t *testing.T) string {
 		}
 		return cephNow
 	}
-	env := kit.Env{Client: live, Hook: r, Board: kit.NewBoard(), Clock: clocktesting.NewFakePassiveClock(decisiontest.Now)}
+	env := kit.Env{Client: live, Hook: r, Recorder: r, Clock: clocktesting.NewFakePassiveClock(decisiontest.Now)}
 	key := kit.Key{Namespace: "ns", Name: spec.Name(0)}
 	_, err := kit.NewReconciler(&replace.Controller{Reader: reader}, env, replace.Options()).Reconcile(t.Context(), reconcile.Request{NamespacedName: key})
 	switch {
@@ -104,11 +110,7 @@ func (r *race) run(t *testing.T) string {
 	case err != nil:
 		return fmt.Sprintf("%s fails | %v", r.planned, err)
 	}
-	var waits []string
-	for _, entry := range env.Board.Of(kit.Key{Namespace: "ns"}) {
-		waits = append(waits, entry.Wait.String())
-	}
-	return fmt.Sprintf("%s waits | %s", r.planned, strings.Join(waits, "; "))
+	return fmt.Sprintf("%s waits | %s", r.planned, strings.Join(r.waits, "; "))
 }
 
 func TestStepsArePlannedAgain(t *testing.T) {

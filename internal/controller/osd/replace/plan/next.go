@@ -473,7 +473,7 @@ func (s State) awaitSwap() Action {
 		a.Message = "node " + s.Saved.Node + " no longer has the new disk " + attempted(last) + ": insert a blank one"
 	}
 	if s.ScanPending && a.Hint == "" {
-		a.Hint = "if this lasts, see the condition ProvisioningReady"
+		a.Hint = "if this lasts, see status.components.provisioning"
 	}
 	if !s.Requested {
 		a.Hint = fmt.Sprintf("the OSD is destroyed, so it is too late to cancel; to give it up, set %s=%s",

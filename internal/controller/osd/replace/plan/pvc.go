@@ -71,6 +71,6 @@ func (s State) newPVCs() Action {
 			fmt.Sprintf("if its PVC was deleted while it was being prepared, run ceph osd destroy %d to continue", s.ID))
 	}
 	a := s.wait(phase, "Preparing", "waiting for the new OSD on PVC "+s.PVCs.New).poll(PollNode)
-	a.Hint = "the condition ProvisioningReady shows its progress"
+	a.Hint = "status.components.provisioning shows its progress"
 	return a
 }

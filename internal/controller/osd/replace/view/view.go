@@ -36,7 +36,7 @@ import (
 )
 
 // CephTimeout limits the Ceph queries of one reconcile. The disruption budget sends a mgr, which may be slow, up to eight.
-const CephTimeout = 40 * time.Second
+const CephTimeout = time.Minute
 
 // operationAnnotations request an operation or record its outcome.
 var operationAnnotations = []string{
@@ -220,8 +220,6 @@ func (v *View) collectRecords(ctx context.Context) {
 
 // ceph reads the OSD map, or sets v.Unreachable.
 func (v *View) ceph(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, CephTimeout)
-	defer cancel()
 	m, err := cephosd.Recent(ctx, v.Stored.Recent())
 	switch {
 	case err != nil:

@@ -1,0 +1,159 @@
+package status
+
+import (
+	"strings"
+	"time"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/cluster/network"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	mgrspec "github.com/castellan-storage/castellan/internal/controller/mgr/spec"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// role is how a component affects the readiness of its cluster.
+type role int
+
+const (
+	// essential components keep the cluster from being Ready until they have reported that they are.
+	essential role = iota
+	// required components do so only once they have reported.
+	required
+	// optional components are those that a cluster can serve data without.
+	optional
+)
+
+// component is an entry of status.components.
+type component struct {
+	cephv1.ComponentStatus
+	name string
+	role role
+	// current means that the result is about the latest generation.
+	current bool
+	// routine is work that no edit has caused and that leaves the cluster ready, such as the device scan after a restart.
+	routine bool
+}
+
+// notReported is the reason of an essential component without an entry.
+const notReported = "NotReported"
+
+// rolesOf lists the components of a cluster. Later ones usually wait for earlier ones.
+func rolesOf(cl *cephv1.CephCluster) []component {
+	if cl.Spec.IsExternal() {
+		return []component{{name: names.ComponentLifecycle, role: essential}, {name: names.ComponentCSI, role: essential}}
+	}
+	stretch := required
+	if cl.Spec.IsStretchCluster() {
+		stretch = essential
+	}
+	return []component{
+		{name: names.ComponentLifecycle, role: essential},
+		{name: names.ComponentMon, role: essential},
+		{name: names.ComponentMgr, role: essential},
+		{name: names.ComponentProvisioning, role: essential},
+		{name: names.ComponentOSD, role: essential},
+		{name: names.ComponentCSI, role: required},
+		{name: names.ComponentConfig, role: required},
+		{name: names.ComponentNetwork, role: required},
+		{name: names.ComponentStretch, role: stretch},
+		{name: names.ComponentNodeDaemons, role: optional},
+		{name: names.ComponentDisruption, role: optional},
+		{name: names.ComponentOSDSettings, role: optional},
+		{name: names.ComponentEncryption, role: optional},
+		{name: names.ComponentCephx, role: optional},
+	}
+}
+
+// components returns the results of the other controllers, in the order of rolesOf.
+func components(cl *cephv1.CephCluster) []component {
+	var all []component
+	for _, c := range rolesOf(cl) {
+		result, reported := cl.Status.Components[c.name]
+		if !reported && c.role != essential {
+			continue
+		}
+		if !reported {
+			result = cephv1.ComponentStatus{State: cephv1.ComponentWaiting, Reason: notReported, Message: "the component " + c.name + " has not reported yet"}
+		}
+		c.ComponentStatus = result
+		c.current = reported && result.ObservedGeneration >= cl.Generation
+		c.routine = result.Reason == spec.ReasonPreparing && cl.Status.ObservedGeneration == cl.Generation
+		all = append(all, c)
+	}
+	return all
+}
+
+func (c component) ready() bool { return c.State == cephv1.ComponentReady }
+
+// tolerated reports whether the component's problem leaves the cluster ready, though degraded: a
+// dead disk, a cordoned node or a broken dashboard must not make it look as if it never came up.
+func (c component) tolerated() bool {
+	switch c.name {
+	case names.ComponentNetwork:
+		return c.Reason == network.ReasonUnreachable || c.Reason == network.ReasonNoAttachment || c.Reason == "PodDenied"
+	case names.ComponentProvisioning:
+		return c.Reason == spec.ReasonDeviceMissing || c.Reason == spec.ReasonNodeUnavailable
+	}
+	return c.Reason == mgrspec.ReasonModuleFailed
+}
+
+func (c component) finding() finding {
+	return finding{reason: c.Reason, message: c.Text(), brief: c.Problem() + " (see status.components." + c.name + ")"}
+}
+
+// problem returns the finding of a component that needs a person.
+func (c component) problem(now time.Time) (finding, bool) {
+	if c.ready() || c.Reason == downtime.ReasonStopped { // it has yet to notice the start
+		return finding{}, false
+	}
+	f := c.finding()
+	if c.State == cephv1.ComponentBlocked || c.Reason == "RolloutPaused" || c.Reason == kit.ReasonInvalidSpec || c.tolerated() {
+		return f, true
+	}
+	if kit.Stalled(c.Updated.Time, now) {
+		f.reason = kit.ReasonStalled
+		return f, true
+	}
+	return finding{}, false
+}
+
+// awaited returns the first component that keeps the cluster from being ready. An optional one does so until
+// it has seen the spec, and if it refuses that.
+func awaited(all []component) (component, bool) {
+	for _, c := range all {
+		needed := c.role != optional && !c.routine && !c.tolerated()
+		refuses := c.Reason == kit.ReasonInvalidSpec
+		if !c.current || refuses || (needed && !c.ready()) {
+			return c, true
+		}
+	}
+	return component{}, false
+}
+
+// blockers lists each unready component under the name of what it waits for, or under its own name if that
+// is already taken.
+func blockers(cl *cephv1.CephCluster, all []component) []cephv1.BlockedBy {
+	var out []cephv1.BlockedBy
+	taken := map[string]bool{}
+	for _, c := range all {
+		taken[c.name] = true
+	}
+	for _, c := range all {
+		if c.ready() || c.role == optional || c.routine {
+			continue
+		}
+		subject, _, _ := strings.Cut(c.Object, ", ")
+		if subject == "" || taken[subject] {
+			subject = c.name
+		}
+		taken[subject] = true
+		b := cephv1.BlockedBy{Subject: subject, Reason: c.Reason, Message: c.Text(), Since: c.Since}
+		if b.Since.IsZero() {
+			b.Since = cl.CreationTimestamp
+		}
+		out = append(out, b)
+	}
+	return out
+}
