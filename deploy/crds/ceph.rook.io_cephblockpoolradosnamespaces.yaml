@@ -144,6 +144,12 @@ spec:
                 - message: 'name cannot change after creation: create another CephBlockPoolRadosNamespace
                     instead'
                   rule: self == oldSelf
+              peerClientProfile:
+                description: 'PeerClientProfile is the clusterID of the mirrored counterpart
+                  at the peer. Default: what the peer reports.'
+                maxLength: 253
+                pattern: ^[a-zA-Z0-9._-]+$
+                type: string
             required:
             - blockPoolName
             type: object

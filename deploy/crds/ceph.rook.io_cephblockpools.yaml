@@ -264,6 +264,12 @@ spec:
                 nullable: true
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
+              peerClientProfile:
+                description: 'PeerClientProfile is the clusterID of the mirrored counterpart
+                  at the peer. Default: what the peer reports.'
+                maxLength: 253
+                pattern: ^[a-zA-Z0-9._-]+$
+                type: string
               quotas:
                 description: |-
                   Quotas limit what the pool may hold. Writes beyond a quota are rejected by Ceph. Removing a

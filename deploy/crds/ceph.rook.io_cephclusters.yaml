@@ -96,6 +96,19 @@ spec:
                 nullable: true
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
+              backup:
+                description: Backup turns on scheduled backups of what is needed to
+                  restore the cluster on another Kubernetes.
+                properties:
+                  secretName:
+                    description: SecretName is the Secret, in the cluster's namespace,
+                      with the S3 endpoint, bucket, credentials and encryption key.
+                    maxLength: 253
+                    pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                    type: string
+                required:
+                - secretName
+                type: object
               cephConfig:
                 additionalProperties:
                   additionalProperties:
@@ -4284,6 +4297,52 @@ spec:
                         type: string
                     type: object
                 type: object
+              components:
+                additionalProperties:
+                  description: ComponentStatus is the result of the latest reconcile
+                    of one part of a cluster, such as its mons.
+                  properties:
+                    also:
+                      description: Also describes the component's other waits.
+                      type: string
+                    hint:
+                      description: Hint is what a user can do about it.
+                      type: string
+                    message:
+                      description: Message describes the problem.
+                      type: string
+                    object:
+                      description: Object names what the component waits for, for
+                        example osd.5.
+                      type: string
+                    observedGeneration:
+                      description: ObservedGeneration is the metadata.generation that
+                        the result is about.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: Reason is one CamelCase word, for example OSDNotOkToStop.
+                        It and the fields below are empty while the component is Ready.
+                      type: string
+                    since:
+                      description: Since is when the state or the reason last changed.
+                      format: date-time
+                      nullable: true
+                      type: string
+                    state:
+                      description: State is Ready, Waiting or Blocked.
+                      type: string
+                    updated:
+                      description: Updated is when any of these fields last changed.
+                        A long time without a change means that there is no progress.
+                      format: date-time
+                      nullable: true
+                      type: string
+                  type: object
+                description: |-
+                  Components holds the latest result of each part of the cluster, such as mon, mgr, provisioning and osd. The
+                  conditions Ready, Progressing and Degraded, the phase and blockedBy summarize them.
+                type: object
               conditions:
                 description: Conditions provide details about the phase.
                 items:
@@ -4321,13 +4380,6 @@ spec:
                       type: string
                   type: object
                 type: array
-              degradedBy:
-                additionalProperties:
-                  type: string
-                description: |-
-                  DegradedBy maps the condition of each component that is blocked until someone intervenes to its
-                  reason, for example MonReady to MonEndpointsLost.
-                type: object
               lostNodes:
                 description: LostNodes lists the nodes that are lost, fenced or blocklisted,
                   by name.
@@ -4372,6 +4424,11 @@ spec:
                 x-kubernetes-list-type: map
               message:
                 description: Message is a human-readable explanation of the phase.
+                type: string
+              mgrUnresponsiveSince:
+                description: MgrUnresponsiveSince is when the active mgr stopped answering
+                  the operator, while that lasts.
+                format: date-time
                 type: string
               mon:
                 description: Mon summarizes the state of the mons.
@@ -4518,6 +4575,18 @@ spec:
                   Phase is the type of the condition that describes the cluster best:
                   Progressing, Ready, Failure, Connecting, Connected, Deleting, ...
                 type: string
+              seenUnset:
+                description: SeenUnset records which destructive settings count if
+                  they are set.
+                properties:
+                  migration:
+                    description: Migration is about spec.storage.migration.confirmation.
+                    type: boolean
+                  removeOSDsIfOutAndSafeToRemove:
+                    description: RemoveOSDsIfOutAndSafeToRemove is about the spec
+                      field of that name.
+                    type: boolean
+                type: object
               state:
                 description: 'State summarizes the state: Creating, Created, Updating,
                   Connecting, Connected or Error.'

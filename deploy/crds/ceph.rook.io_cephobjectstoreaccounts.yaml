@@ -69,6 +69,11 @@ spec:
                 x-kubernetes-validations:
                 - message: 'accountID is immutable: create a new account'
                   rule: self == oldSelf
+              keyOverlap:
+                description: 'KeyOverlap is how long the root user''s previous S3
+                  keys stay valid after a rotation, such as "10m". Default: one hour.'
+                pattern: ^([0-9]{1,5}(s|m|h)){1,3}$
+                type: string
               name:
                 description: |-
                   Name of the account in Ceph. Default: the name of this object. It can

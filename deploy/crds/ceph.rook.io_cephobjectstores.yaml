@@ -61,6 +61,14 @@ spec:
           spec:
             description: Spec is the desired state of the store.
             properties:
+              allowCapabilitiesInNamespaces:
+                description: |-
+                  AllowCapabilitiesInNamespaces are namespaces, besides that of the store, whose users may have capabilities.
+                  "*" allows all of them. Capabilities apply to all tenants: users=read reveals every key.
+                items:
+                  pattern: ^(\*|[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)$
+                  type: string
+                type: array
               allowUsersInNamespaces:
                 description: |-
                   AllowUsersInNamespaces are namespaces, besides that of the store, whose CephObjectStoreUsers

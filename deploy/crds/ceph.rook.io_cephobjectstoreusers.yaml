@@ -242,6 +242,12 @@ spec:
                 description: 'DisplayName is the user''s display name. Default: metadata.name.'
                 maxLength: 8192
                 type: string
+              keyOverlap:
+                description: 'KeyOverlap is how long the previous S3 keys stay valid
+                  after a rotation, such as "10m". Default: one hour.'
+                maxLength: 8192
+                pattern: ^([0-9]{1,5}(s|m|h)){1,3}$
+                type: string
               keys:
                 description: |-
                   Keys are user-supplied access keys, read from Secrets. They replace all other keys of the

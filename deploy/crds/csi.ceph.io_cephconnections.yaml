@@ -55,6 +55,19 @@ spec:
           spec:
             description: How to reach the Ceph cluster.
             properties:
+              fuseMountOptions:
+                additionalProperties:
+                  type: string
+                description: Mount options for ceph-fuse, with the same format and
+                  behavior as kernelMountOptions.
+                type: object
+              kernelMountOptions:
+                additionalProperties:
+                  type: string
+                description: |-
+                  CephFS kernel mount options for every ClientProfile of this connection that sets none.
+                  An empty value is an option without one, such as "noatime".
+                type: object
               monitors:
                 description: |-
                   Addresses of the monitors, "host:port" or a msgr2 address, in the order in which drivers

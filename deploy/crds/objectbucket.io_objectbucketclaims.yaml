@@ -78,6 +78,12 @@ spec:
                   Changing it later has no effect.
                 maxLength: 8192
                 type: string
+              keyOverlap:
+                description: 'How long the previous S3 keys stay valid after a rotation,
+                  such as "10m". Default: one hour.'
+                maxLength: 8192
+                pattern: ^([0-9]{1,5}(s|m|h)){1,3}$
+                type: string
               objectBucketName:
                 description: The ObjectBucket bound to the claim. Set by the operator.
                 maxLength: 8192

@@ -11,11 +11,14 @@ import (
 // `osd dump` runs CRUSH for every PG on the thread that handles a mon's messages, which takes seconds with thousands
 // of OSDs. So a view of the OSD map is fetched once per epoch, and less often if that is slow.
 const (
-	// idleFactor is how many times its cost a view is not fetched again, which leaves a mon 90 % of its time.
-	idleFactor = 9
+	// idleFactor is how many times its cost a view is not fetched again, which leaves a mon 95 % of its time.
+	idleFactor = 19
 	// A fetch below negligibleCost starts no pause, and no pause exceeds longestPause.
 	negligibleCost = 100 * time.Millisecond
-	longestPause   = 5 * time.Minute
+	longestPause   = 10 * time.Minute
+	// fetchTimeout is the longest that librados waits. Giving up sooner would not spare the mon the work: a dump of
+	// 3,000 OSDs on 300 hosts without racks took a real mon 22 s.
+	fetchTimeout = time.Minute
 )
 
 // ReadOSDMap returns the reply to a query that depends only on the OSD map, such as `osd dump`. Through a Sharing it
@@ -53,8 +56,9 @@ type osdMapView struct {
 	epoch, fetch int
 	counts       viewCounts
 	pausedUntil  time.Time
-	// failure is the error of the fetch that started the pause, if any.
-	failure error
+	// failure is the error of the fetch that started the pause, if any, and failures counts those in a row.
+	failure  error
+	failures int
 }
 
 type viewCounts struct{ outages, changes, fetches int }
@@ -133,7 +137,7 @@ func readOSDMap[T any](ctx context.Context, c Commander, cmd Command, mayLag boo
 	default:
 		// The mon finishes the work even if the caller gives up, so the reply is awaited for the next one.
 		started := s.Now()
-		reply, err := s.Mon(context.WithoutCancel(ctx), cmd)
+		reply, err := s.Mon(context.WithoutCancel(ctx), cmd.WithTimeout(fetchTimeout))
 		value, err = decoded[T](cmd.Prefix, reply, err)
 		v.pause(s.Now(), s.Now().Sub(started)-roundTrip, err)
 		if err != nil {
@@ -156,16 +160,19 @@ func readOSDMap[T any](ctx context.Context, c Commander, cmd Command, mayLag boo
 	return value, current, nil
 }
 
-// pause follows a fetch. One that has failed is paused for as long as it took: it may have met an election, and
-// nothing can be decided without it.
+// pause follows a fetch. One that has failed is at first paused only for as long as it took: it may have met an
+// election, and nothing can be decided without it.
 func (v *osdMapView) pause(now time.Time, cost time.Duration, err error) {
 	v.failure = err
-	switch {
-	case cost < negligibleCost:
-		v.pausedUntil = time.Time{}
-	case err != nil:
-		v.pausedUntil = now.Add(cost)
-	default:
-		v.pausedUntil = now.Add(min(idleFactor*cost, longestPause))
+	factor := time.Duration(idleFactor)
+	if err == nil {
+		v.failures = 0
+	} else {
+		v.failures++
+		factor = min(factor, time.Duration(v.failures*v.failures))
+	}
+	v.pausedUntil = time.Time{}
+	if cost >= negligibleCost {
+		v.pausedUntil = now.Add(min(factor*cost, longestPause))
 	}
 }

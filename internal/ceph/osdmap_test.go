@@ -1,6 +1,7 @@
 package ceph_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -16,7 +17,7 @@ import (
 type costlyMon struct {
 	mu  sync.Mutex
 	now time.Time
-	// A dump takes cost. It is not answered if that exceeds the default timeout, and nothing is while down.
+	// A dump takes cost. It is not answered if that exceeds its timeout, and nothing is while down.
 	cost time.Duration
 	down bool
 	// The map has one OSD, whose up_from is the epoch, and one pool.
@@ -51,8 +52,8 @@ func (m *costlyMon) do(ctx context.Context, _ ceph.Target, cmd ceph.Command) (ce
 	case "osd dump":
 		m.dumps++
 		m.busy += m.cost
-		m.now = m.now.Add(min(m.cost, ceph.DefaultTimeout))
-		if m.cost > ceph.DefaultTimeout {
+		m.now = m.now.Add(min(m.cost, cmp.Or(cmd.Timeout, ceph.DefaultTimeout)))
+		if m.cost > cmp.Or(cmd.Timeout, ceph.DefaultTimeout) {
 			return ceph.Reply{}, unanswered
 		}
 		out = fmt.Sprintf(`{"epoch":%d,"osds":%s,"pools":[{"pool_name":%q}]}`, m.epoch, out, m.pool)
@@ -85,7 +86,7 @@ func TestOneDumpPerEpoch(t *testing.T) {
 
 // The costs are those of osdmaptool for 1,000 and 3,000 OSDs.
 func TestSlowDumpIsPaused(t *testing.T) {
-	for _, cost := range []time.Duration{time.Second, 8 * time.Second} {
+	for _, cost := range []time.Duration{time.Second, 8 * time.Second, 22 * time.Second} {
 		m, c := newCostlyMon(cost)
 		for start := m.now; m.now.Sub(start) < time.Hour; m.now = m.now.Add(2 * time.Second) {
 			m.epoch++
@@ -94,8 +95,8 @@ func TestSlowDumpIsPaused(t *testing.T) {
 				t.Fatalf("Recent = %v, %v; want the OSDs of epoch %d", got, err, m.epoch)
 			}
 		}
-		if m.busy > 6*time.Minute+cost || m.busy < 4*time.Minute {
-			t.Errorf("dumps of %v took %v of an hour, want a little under a tenth", cost, m.busy)
+		if m.busy > 3*time.Minute+cost || m.busy < 2*time.Minute {
+			t.Errorf("dumps of %v took %v of an hour, want a little under a twentieth", cost, m.busy)
 		}
 	}
 }
@@ -146,7 +147,7 @@ func TestPauseEndsForThoseWhoNeedTheMap(t *testing.T) {
 }
 
 func TestDumpThatTimesOutIsNotRepeatedAtOnce(t *testing.T) {
-	m, c := newCostlyMon(20 * time.Second)
+	m, c := newCostlyMon(90 * time.Second)
 	for range 10 {
 		if _, err := osd.New(c).Dump(t.Context()); !ceph.Unreachable(err) {
 			t.Fatalf("error = %v, want a timeout", err)
@@ -156,7 +157,7 @@ func TestDumpThatTimesOutIsNotRepeatedAtOnce(t *testing.T) {
 		t.Errorf("%d dumps, want 1", m.dumps)
 	}
 	m.cost = 0
-	m.now = m.now.Add(ceph.DefaultTimeout)
+	m.now = m.now.Add(time.Minute)
 	if _, err := osd.New(c).Dump(t.Context()); err != nil {
 		t.Errorf("error after the pause = %v, want none", err)
 	}
@@ -168,5 +169,15 @@ func TestCallersCannotChangeTheSharedMap(t *testing.T) {
 	first.OSDs[0].ID = 7
 	if second, err := osd.New(c).Dump(t.Context()); err != nil || second.OSDs[0].ID != 0 {
 		t.Errorf("Dump = %v, %v; want osd.0", second, err)
+	}
+}
+
+func TestDumpThatAlwaysTimesOutIsAskedForLessOften(t *testing.T) {
+	m, c := newCostlyMon(90 * time.Second)
+	for start := m.now; m.now.Sub(start) < time.Hour; m.now = m.now.Add(2 * time.Second) {
+		_, _ = osd.Recent(t.Context(), ceph.Recently(c))
+	}
+	if m.dumps > 8 {
+		t.Errorf("%d dumps in an hour, want at most 8", m.dumps)
 	}
 }

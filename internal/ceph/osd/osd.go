@@ -27,7 +27,7 @@ func (c Client) Dump(ctx context.Context) (Map, error) {
 }
 
 // Recent reads the OSD map for a plan. Its OSDs are always current. In a large cluster, what others have changed of the
-// rest, such as flags and pools, may show only after ten times the duration of a dump.
+// rest, such as flags and pools, may show only after twenty times the duration of a dump.
 func Recent(ctx context.Context, r ceph.Recent) (Map, error) {
 	m, current, err := ceph.RecentOSDMap[Map](ctx, r, ceph.Query("osd dump"))
 	if err != nil || current {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"sort"
 	"strings"
 
@@ -57,9 +58,10 @@ type Detail struct {
 	} `json:"pool_snaps"`
 }
 
-// List reads all pools.
+// List reads all pools. It costs a mon as much as a dump of the OSD map.
 func (c Client) List(ctx context.Context) ([]Detail, error) {
-	return ceph.MonJSON[[]Detail](ctx, c.c, ceph.Query("osd pool ls", "detail", "detail"))
+	pools, err := ceph.ReadOSDMap[[]Detail](ctx, c.c, ceph.Query("osd pool ls", "detail", "detail"))
+	return slices.Clone(pools), err
 }
 
 // Names lists all pools.
