@@ -103,7 +103,7 @@ func TestCheckFindsEveryDocumentedRefusal(t *testing.T) {
 			{change: create(user, ns, "rgw-admin-ops-user", inStore), want: "reserved"},
 			{change: create(user, ns, "obc-mine", inStore), want: "reserved", spared: true},
 		},
-		"Capabilities": {{change: create(user, "billing", "reporter", inStore+", capabilities: {usage: read}"), want: "allow-capabilities-in-namespaces", spared: true}},
+		"Capabilities": {{change: create(user, "billing", "reporter", inStore+", capabilities: {usage: read}"), want: "spec.allowCapabilitiesInNamespaces", spared: true}},
 		"TopicNamespace": {{
 			change: create("CephBucketTopic", "team", "t", "objectStoreName: my-store, objectStoreNamespace: "+ns), want: "allowUsersInNamespaces", spared: true,
 		}},

@@ -211,7 +211,7 @@ func TestASecondClusterInANamespaceIsRefused(t *testing.T) {
 		if err := r.Client.Get(t.Context(), client.ObjectKeyFromObject(second), &cl); err != nil {
 			return err
 		}
-		c := statustest.Find(cl, "lifecycle")
+		c := statustest.Find(&cl, "lifecycle")
 		if c == nil || c.Status != "False" || !strings.Contains(c.Message, "rook-ceph already exists") {
 			return fmt.Errorf("%+v", c)
 		}
