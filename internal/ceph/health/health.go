@@ -1,0 +1,117 @@
+// Package health interprets Ceph's health checks: what each concerns, and whether it stops that from working.
+// The plugin and the operator's metrics both use it. It does no I/O.
+package health
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/ceph/status"
+)
+
+// Check is a raised health check with its interpretation.
+type Check struct {
+	Code, Message string
+	// Problem means that something does not work or that data is damaged. Otherwise the check is a warning.
+	Problem bool
+	// Muted means that the check is muted and stops nothing, so it does not count.
+	Muted bool
+	// Down is the type of the daemons whose failure usually causes the check, such as "osd", or "".
+	Down string
+	// Remedy may be "".
+	Remedy string
+
+	rule rule
+	// named holds what Ceph's messages name, in the forms of Subject.Names. partial means that Ceph may have left out some.
+	named   []string
+	partial bool
+}
+
+// Checks interprets the raised checks, in the order of their codes. Without the details of `health detail`,
+// a check concerns all subjects of its kinds.
+func Checks(h status.Health) []Check {
+	var checks []Check
+	for _, code := range slices.Sorted(maps.Keys(h.Checks)) {
+		checks = append(checks, interpret(code, h.Checks[code]))
+	}
+	return checks
+}
+
+func interpret(code string, raised status.Check) Check {
+	r := ruleOf(code, raised.Summary.Message)
+	c := Check{Code: code, Message: raised.Summary.Message, Down: r.down, Remedy: r.remedy, rule: r}
+	c.Muted = raised.Muted && !r.stops
+	c.Problem = r.stops || (raised.Severity == status.HealthErr && !c.Muted)
+
+	lines := []string{raised.Summary.Message}
+	for _, d := range raised.Detail {
+		lines = append(lines, d.Message)
+	}
+	c.partial = len(raised.Detail) >= shortestLimit
+	for _, line := range lines {
+		c.named = append(c.named, namesIn(line)...)
+		if strings.Contains(line, "...") || strings.HasPrefix(line, "Truncated") {
+			c.partial = true
+		}
+	}
+	return c
+}
+
+// shortestLimit is the number of details from which Ceph may omit more without saying so. It lists 30 crashes and 50 PGs.
+const shortestLimit = 30
+
+// Ceph says only in text what a check is about. A text that matches none of these concerns all subjects.
+var mentions = []struct {
+	pattern *regexp.Regexp
+	prefix  string
+}{
+	{regexp.MustCompile(`\b((?:mon|mgr|osd|mds|client)\.[\w.-]*\w)`), ""},
+	{regexp.MustCompile(`(\w+ \S+) has flags`), ""}, // a CRUSH bucket or a device class
+	{regexp.MustCompile(`\bpool '([^']+)'`), "pool "},
+	{regexp.MustCompile(`^[Pp]ool ([^' ]+) (?:has|objects) `), "pool "},
+	{regexp.MustCompile(`^pg (\d+)\.[0-9a-f]+ `), "pg "},
+	{regexp.MustCompile(`^fs (\S+) `), "fs "},
+	{regexp.MustCompile(`^Module '(\w+)'`), "module "},
+}
+
+func namesIn(line string) (names []string) {
+	for _, m := range mentions {
+		for _, match := range m.pattern.FindAllStringSubmatch(line, -1) {
+			names = append(names, m.prefix+match[1])
+		}
+	}
+	return names
+}
+
+// Subject is one daemon, pool, filesystem or set of gateways.
+type Subject struct {
+	Kind Kind
+	// Names holds the names of the subject and of what it runs on. They have the forms "osd.3", "host node1",
+	// "class 'hdd'", "pool NAME", "pg POOL-ID", "fs NAME" and "module NAME".
+	Names map[string]bool
+	// Prefix, unless it is "", starts further names.
+	Prefix string
+}
+
+func (s Subject) has(name string) bool {
+	return s.Names[name] || (s.Prefix != "" && strings.HasPrefix(name, s.Prefix))
+}
+
+// About returns the checks that concern a subject. If Ceph does not say whether one does, it is a warning.
+func About(checks []Check, s Subject) (found []Check) {
+	for _, c := range checks {
+		switch {
+		case c.Muted || c.rule.concerns&s.Kind == 0:
+			continue
+		case c.rule.everywhere || slices.ContainsFunc(c.named, s.has):
+			found = append(found, c)
+		case len(c.named) == 0 || c.partial:
+			c.Problem = false
+			c.Message += " (in the cluster; Ceph does not list all that it affects)"
+			found = append(found, c)
+		}
+	}
+	return found
+}
