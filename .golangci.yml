@@ -51,6 +51,7 @@ linters:
             - "**/internal/**/plan/*.go"
             - "**/internal/**/layout/*.go"
             - "**/internal/controller/osd/replace/check/*.go"
+            - "**/internal/cluster/capacity/*.go"
             - "**/internal/controller/{discover,filesystem,nfs}/spec.go"
             - "**/internal/**/choice/*.go"
             - "**/internal/**/selection/*.go"

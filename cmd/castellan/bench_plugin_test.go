@@ -14,7 +14,6 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/health"
 	"github.com/castellan-storage/castellan/internal/plugin/preview"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
@@ -45,12 +44,11 @@ func (r *scaleRig) plugin() {
 		fmt.Printf("  %s: %.2f s, median of 3 (%v)\n", name, took[1].Seconds(), result)
 	}
 	timed("status", func() any {
-		view, err := p.Status(ctx, w)
+		view, err := why.Status(ctx, p, w)
 		r.must(err)
 		r.must(view.Render(p.Out))
 		return "ok"
 	})
-	timed("health", func() any { return health.Run(ctx, p, benchCluster()).Summary })
 	c, err := p.Connect(ctx, benchNamespace)
 	r.must(err)
 	defer c.Close()

@@ -14,7 +14,6 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/bundle"
-	"github.com/castellan-storage/castellan/internal/plugin/health"
 	"github.com/castellan-storage/castellan/internal/plugin/preview"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
@@ -46,17 +45,12 @@ func whyCmd(c *connection) *cobra.Command {
 
 func healthCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "health", Short: "Check Ceph, its pods and its nodes; exit with 2 if a check is critical or cannot be made", Args: cobra.NoArgs,
+		Use: "health", Short: "Run \"why cluster\"; exit with 2 if there is a problem or something cannot be checked", Args: cobra.NoArgs,
 	}
-	verbose := cmd.Flags().Bool("verbose", false, "also list what was checked")
-	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (r health.Report, _ error) {
+	cmd.Flags().Bool("verbose", false, "has no effect; for scripts written for Rook's plugin")
+	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (why.Health, error) {
 		defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
-		cluster, err := p.Cluster(ctx, w)
-		if err == nil {
-			r = health.Run(ctx, p, cluster)
-			r.Verbose = *verbose
-		}
-		return r, err
+		return why.CheckHealth(ctx, p, w)
 	})
 }
 

@@ -32,6 +32,7 @@ import (
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
 )
 
@@ -174,10 +175,10 @@ func statusCmd(c *connection) *cobra.Command {
 				return plugin.View{}, err
 			}
 		}
-		v, err := p.Status(ctx, w)
-		if v.AllDevices, v.AllPools = *devices, *pools; err == nil {
-			p.AddCapacity(ctx, &v)
-		}
+		defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
+		v, err := why.Status(ctx, p, w)
+		v.AllDevices = *devices
+		v.AllPools = *pools
 		return v, err
 	})
 	cmd.MarkFlagsMutuallyExclusive("watch", "output")

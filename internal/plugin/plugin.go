@@ -270,7 +270,7 @@ func (p *Plugin) Replacements(ctx context.Context, w Target) (Replacements, erro
 	return Replacements{c, p.Now()}, err
 }
 
-// Status reads a cluster's health, its blockers, and why disks are unused.
+// Status reads what Kubernetes knows of a cluster: its status, and why disks are unused. why.Status adds Ceph's view.
 func (p *Plugin) Status(ctx context.Context, w Target) (View, error) {
 	c, err := p.Cluster(ctx, w)
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/capacity"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -375,7 +376,8 @@ func TestStatusOfALargeClusterFitsOneScreen(t *testing.T) {
 	s.CephStatus.Details = map[string]cephv1.CephHealthMessage{
 		"AUTH_INSECURE_CLIENT_KEY_TYPE": {}, "AUTH_INSECURE_KEYS_ALLOWED": {}, "AUTH_INSECURE_KEYS_CREATABLE": {},
 	}
-	v.Drivers, v.Pools = slices.Repeat(v.Drivers, 3), manyPools()
+	v.Drivers = slices.Repeat(v.Drivers, 3)
+	v.Pools = slices.Repeat([]capacity.Pool{{Name: "p", Recovery: capacity.Recovery{Possible: true, Domains: 4, Needed: 3}}}, 200)
 	for range 100 {
 		v.Nodes = append(v.Nodes, NodeDevices{Node: "n", Devices: []wire.Device{
 			{Path: "/dev/loop0", Reason: wire.NotSelected}, {Path: "/dev/sda", Size: 1 << 40, Reason: wire.Mounted},
@@ -399,7 +401,8 @@ func TestStatusHidesWhatIsUnknown(t *testing.T) {
 	down.OperatorDown, unreachable.Cluster.Status.CephStatus.Health = true, "HEALTH_UNKNOWN"
 	for _, v := range []View{down, unreachable} {
 		var b strings.Builder
-		if err := v.Render(&b); err != nil || strings.Contains(b.String(), "HEALTH_WARN") || strings.Contains(b.String(), "in quorum") {
+		shown := func(text string) bool { return strings.Contains(b.String(), text) }
+		if err := v.Render(&b); err != nil || shown("HEALTH_WARN") || shown("in quorum") || shown("Capacity") {
 			t.Errorf("%v:\n%s", err, &b)
 		}
 	}

@@ -11,13 +11,13 @@ import (
 	"text/tabwriter"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/cluster/capacity"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -33,8 +33,13 @@ type View struct {
 	Drivers []csiv1.Driver      `json:"drivers"`
 	// Upgrade is set while daemons are yet to get the accepted Ceph image.
 	Upgrade []rollout.Stage `json:"upgrade,omitempty"`
-	// Pools is set by AddCapacity.
-	Pools []PoolCapacity `json:"pools,omitempty"`
+	// Diagnosis sums up "why cluster". It is "" if that finds nothing but Ceph's warnings.
+	Diagnosis string `json:"diagnosis,omitempty"`
+	// Unknown says why Ceph could not be asked.
+	Unknown string `json:"unknown,omitempty"`
+	// Pools and Unreported, a number of OSDs, are set by SetCapacity.
+	Pools      []capacity.Pool `json:"pools,omitempty"`
+	Unreported int             `json:"unreportedOSDs,omitempty"`
 	// Problems are read errors.
 	Problems []string `json:"problems,omitempty"`
 	// OperatorDown means that nothing keeps the status current.
@@ -45,6 +50,46 @@ type View struct {
 	AllPools bool `json:"-"`
 	// Now is the time that ages refer to.
 	Now time.Time `json:"-"`
+}
+
+// SetUnknown records that Ceph could not be asked. Of what the operator last reported, the health checks remain.
+// Like SetCeph and SetCapacity, it needs a cluster that has status.ceph.
+func (v *View) SetUnknown(reason string) {
+	v.Unknown = reason
+	s := &v.Cluster.Status
+	s.CephStatus.Health = status.HealthUnknown
+	s.CephStatus.Capacity = cephv1.Capacity{}
+	s.Mon = nil
+	s.OSD = nil
+}
+
+// SetCeph replaces what the operator last reported with Ceph's status. The capacity is empty until SetCapacity.
+func (v *View) SetCeph(live status.Status) {
+	s := &v.Cluster.Status
+	if s.CephStatus.Health != live.Health.Status {
+		s.CephStatus.Health = live.Health.Status
+		s.CephStatus.LastChanged = ""
+	}
+	s.CephStatus.Capacity = cephv1.Capacity{}
+	s.CephStatus.Details = map[string]cephv1.CephHealthMessage{}
+	for code, c := range live.Health.Checks {
+		if !c.Muted {
+			s.CephStatus.Details[code] = cephv1.CephHealthMessage{Severity: c.Severity, Message: c.Summary.Message}
+		}
+	}
+	if s.Mon != nil {
+		s.Mon = &cephv1.MonStatus{InQuorum: len(live.QuorumNames), Desired: s.Mon.Desired}
+	}
+	s.OSD = &cephv1.OSDSummary{Up: live.OSDMap.NumUp, In: live.OSDMap.NumIn, Total: live.OSDMap.NumOSDs}
+}
+
+// SetCapacity sets the capacity of the OSDs and of the pools.
+func (v *View) SetCapacity(raw capacity.Raw, pools []capacity.Pool) {
+	v.Cluster.Status.CephStatus.Capacity = cephv1.Capacity{
+		TotalBytes: uint64(max(raw.Total, 0)), UsedBytes: uint64(max(raw.Used, 0)), AvailableBytes: uint64(max(raw.Free, 0)),
+	}
+	v.Unreported = raw.Unreported
+	v.Pools = pools
 }
 
 // NodeDevices lists the disks that a node has reported.
@@ -128,9 +173,16 @@ func (v View) clusterRows() (rows [][]string) {
 	known := !v.OperatorDown && (s.CephStatus == nil || s.CephStatus.Health != status.HealthUnknown)
 	if h := s.CephStatus; h != nil {
 		rows = append(rows, v.healthRows(h)...)
-		if cap := h.Capacity; cap.TotalBytes > 0 {
-			row("Capacity", fmt.Sprintf("%s of %s used, %s free", Size(cap.UsedBytes), Size(cap.TotalBytes), Size(cap.AvailableBytes)))
+	}
+	if v.Diagnosis != "" {
+		row("Diagnosis", v.Diagnosis)
+	}
+	if h := s.CephStatus; h != nil && known && h.Capacity.TotalBytes > 0 {
+		text := fmt.Sprintf("%s of %s used, %s free", Size(h.Capacity.UsedBytes), Size(h.Capacity.TotalBytes), Size(h.Capacity.AvailableBytes))
+		if v.Unreported > 0 {
+			text += fmt.Sprintf(", without %d OSDs that have not reported their size yet", v.Unreported)
 		}
+		row("Capacity", text)
 	}
 	rows = append(rows, capacityRows(v.Pools)...)
 	if s.CephVersion != nil {
@@ -150,8 +202,8 @@ func (v View) clusterRows() (rows [][]string) {
 		row("Devices", fmt.Sprintf("%d of %d used, on %d nodes (--devices lists all)", len(deviceRows(v.Nodes, used)), all, len(v.Nodes)))
 	}
 	running := downtime.Paused(v.Cluster) == nil
-	if c := cephv1.FindCondition(s.Conditions, names.ConditionDisruptionBudgetIdle); running && c != nil && c.Status == corev1.ConditionFalse {
-		row("Disruptions", c.Message)
+	if r := FindReport(c, SourceBudget); running && r != nil {
+		row("Disruptions", r.Message)
 	}
 	for _, r := range [][2]string{{"Stop", names.ConditionStopped}, {"Maintenance", names.ConditionNodeMaintenance}} {
 		if c := cephv1.FindCondition(s.Conditions, cephv1.ConditionType(r[1])); c != nil && c.Message != s.Message {
@@ -170,13 +222,17 @@ func (v View) healthRows(h *cephv1.CephStatus) [][]string {
 		return [][]string{{"Health", "unknown: the operator is not running, so this status may be out of date"}}
 	}
 	health := h.Health
-	if at, err := time.Parse(time.RFC3339, h.LastChanged); err == nil {
+	note := ""
+	if v.Unknown != "" {
+		health = "unknown: " + v.Unknown
+		note = " (as last reported by the operator)"
+	} else if at, err := time.Parse(time.RFC3339, h.LastChanged); err == nil {
 		health += " for " + age(v.Now, at)
 	}
 	rows, codes := [][]string{{"Health", health}}, slices.Sorted(maps.Keys(h.Details))
 	for _, code := range codes {
 		if !diagnose.AESKeyCheck(code) {
-			rows = append(rows, []string{"", code + ": " + h.Details[code].Message})
+			rows = append(rows, []string{"", code + ": " + h.Details[code].Message + note})
 		}
 	}
 	if slices.ContainsFunc(codes, diagnose.AESKeyCheck) {

@@ -112,7 +112,7 @@ func TestDiagnose(t *testing.T) {
 		answer := d.why(t, "pvc/data", "(?s)serve no I/O.*Cause: [^\n]*osd-0: scaled to 0.*Cause: Node "+node+": cordoned")
 		d.why(t, "cluster", "Cause: Node "+node)
 		d.why(t, "node/"+node, "cordoned")
-		fmt.Print(d.expect(t, "", "health", 2, "critical +Placement groups"))
+		fmt.Print(d.expect(t, "", "health", 2, "Cause: Node "+node))
 		d.obey(t, answer)
 		bound(t, "data")
 	})

@@ -87,16 +87,16 @@ func TestWhyNamesTheLostNode(t *testing.T) {
 	for _, subject := range []string{"pod/old", "node/worker", "cluster"} {
 		w.why(subject, "problem|Node worker: Blocklisted for 5h: message => hint")
 	}
-	w.health("Lost nodes critical")
+	w.health(why.Problem)
 
 	w.must(w.c.Delete(t.Context(), w.parse(worker)[0]))
 	report(cephv1.NodeLost, "")
 	w.why("pod/new", held+"the node is Lost for 5h: message => *"+command)
-	w.health("Lost nodes critical")
+	w.health(why.Problem)
 
 	report(cephv1.NodeFenced, "")
 	w.why("node/worker", "problem|Node worker: Fenced for 5h: message => ")
-	w.health("Lost nodes warning")
+	w.health(why.Problem)
 
 	w.sim.Kill("n2")
 	w.sim.Kill("n3")

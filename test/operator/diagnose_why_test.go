@@ -17,7 +17,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/health"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
 
@@ -41,19 +40,35 @@ func (w *world) why(subject, want string) {
 	}
 }
 
-// health checks the results that are not ok.
-func (w *world) health(want string) {
+// health checks the verdict and the exit code, and that the status has the same verdict.
+func (w *world) health(want why.State) {
 	w.Helper()
-	var got []string
-	var r health.Report
-	w.readOnly(func() { r = health.Run(w.Context(), w.plugin, w.cluster()) })
-	for _, c := range r.Checks {
-		if c.Status != health.OK {
-			got = append(got, c.Name+" "+c.Status)
-		}
+	var h why.Health
+	var err error
+	w.readOnly(func() { h, err = why.CheckHealth(w.Context(), w.plugin, plugin.Target{Namespace: ns}) })
+	w.must(err)
+	var text strings.Builder
+	w.must(h.Render(&text))
+	fails := want == why.Problem || want == why.Unknown
+	if h.State != want || h.Chain.State != want || errors.Is(h.Err(), plugin.ExitCode(2)) != fails {
+		w.Errorf("health is %s with %v, want %s:\n%s", h.State, h.Err(), want, &text)
 	}
-	if !regexp.MustCompile(want).MatchString(strings.Join(got, ", ")) {
-		w.Errorf("health: %q does not match %q: %+v", got, want, r)
+	if fails {
+		w.status("Diagnosis +"+string(want), "")
+	}
+}
+
+// status checks that the status matches one pattern and not the other, unless that is "".
+func (w *world) status(want, unwanted string) {
+	w.Helper()
+	var v plugin.View
+	var err error
+	w.readOnly(func() { v, err = why.Status(w.Context(), w.plugin, plugin.Target{Namespace: ns}) })
+	w.must(err)
+	var b strings.Builder
+	w.must(v.Render(&b))
+	if !regexp.MustCompile(want).MatchString(b.String()) || (unwanted != "" && regexp.MustCompile(unwanted).MatchString(b.String())) {
+		w.Errorf("the status must match %q and not %q:\n%s", want, unwanted, &b)
 	}
 }
 
@@ -89,9 +104,7 @@ func TestWhyAndHealth(t *testing.T) {
 	w.must(w.c.Status().Patch(t.Context(), controller, client.RawPatch(types.MergePatchType, []byte(`{"status":{"readyReplicas":1}}`))))
 	w.why("cephblockpool/fast", "problem|CephBlockPool rook-ceph/fast: the operator has not reconciled it*")
 	w.settle()
-	w.health("^Pods warning$") // the simulation leaves the pods of finished Jobs without a phase
-	w.must(w.c.DeleteAllOf(t.Context(), &corev1.Pod{}, client.InNamespace(ns), client.MatchingLabels{"app": "rook-ceph-osd-prepare"}))
-	w.health("^$")
+	w.health(why.OK)
 	w.pvc("data", "rbd", ns, "vms")
 	w.pvc("driver", "typo", ns, "vms")
 	w.pvc("profile", "rbd", "typo", "vms")
@@ -121,18 +134,18 @@ func TestWhyAndHealth(t *testing.T) {
 	scale(0, 0)
 	w.why("sc/data", "warning|Deployment rook-ceph/rook-ceph-osd-0: scaled to 0 => *--replicas=1")
 	w.why("pvc/data", "problem|PersistentVolumeClaim shop/data*") // a degraded pool is not to blame
-	w.health("^Health warning, OSDs warning, Placement groups warning$")
+	w.health(why.Warning)
 
 	w.sim.Kill("n3")
 	w.react()
 	const both = "problem|Deployment rook-ceph/rook-ceph-osd-0: *|Node n3: not ready*"
 	w.why("pvc/data", both)
-	w.health("Mon quorum warning.*Placement groups critical.*Nodes critical")
+	w.health(why.Problem)
 
 	w.sim.Kill("n2")
 	w.react()
 	w.why("pvc/data", "problem|Node n*: not ready*|Node n*: not ready*")
-	w.health("^Mon quorum critical, Health error")
+	w.health(why.Problem)
 	cl := w.cluster()
 	cl.APIVersion, cl.Kind = "ceph.rook.io/v1", "CephCluster"
 	raw, err := json.Marshal(cl)
@@ -169,8 +182,11 @@ func TestUnresponsiveMgrIsNamed(t *testing.T) {
 	cl := w.cluster()
 	cl.Status.Conditions = append(cl.Status.Conditions, cephv1.Condition{Type: "MgrUnresponsive", Status: "True", Message: "mgr.a does not answer"})
 	w.must(w.c.Status().Update(t.Context(), cl))
-	w.health("Mgr critical, Placement groups error")
-	w.why("mgr.a", "problem|mgr: mgr.a does not answer*")
+	w.health(why.Problem)
+	w.status("not shown: the capacity", "Capacity")
+	w.why("osd.0", "unknown")
+	w.why("cluster", "problem|condition MgrUnresponsive: *mgr.a does not answer*")
+	w.why("mgr.a", "problem|condition MgrUnresponsive: mgr.a does not answer*")
 }
 
 func TestWhyPutsTheBlockerBeforeWarnings(t *testing.T) {

@@ -39,6 +39,13 @@ func Checks(h status.Health) []Check {
 	return checks
 }
 
+// Reported interprets one check of which only the summary is known, as in the status of a CephCluster.
+func Reported(code, severity, message string) Check {
+	raised := status.Check{Severity: severity}
+	raised.Summary.Message = message
+	return interpret(code, raised)
+}
+
 func interpret(code string, raised status.Check) Check {
 	r := ruleOf(code, raised.Summary.Message)
 	c := Check{Code: code, Message: raised.Summary.Message, Down: r.down, Remedy: r.remedy, rule: r}
@@ -95,7 +102,8 @@ type Subject struct {
 	Prefix string
 }
 
-func (s Subject) has(name string) bool {
+// Has reports whether a name belongs to the subject.
+func (s Subject) Has(name string) bool {
 	return s.Names[name] || (s.Prefix != "" && strings.HasPrefix(name, s.Prefix))
 }
 
@@ -105,7 +113,7 @@ func About(checks []Check, s Subject) (found []Check) {
 		switch {
 		case c.Muted || c.rule.concerns&s.Kind == 0:
 			continue
-		case c.rule.everywhere || slices.ContainsFunc(c.named, s.has):
+		case c.rule.everywhere || slices.ContainsFunc(c.named, s.Has):
 			found = append(found, c)
 		case len(c.named) == 0 || c.partial:
 			c.Problem = false

@@ -31,7 +31,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/plugin"
-	"github.com/castellan-storage/castellan/internal/plugin/health"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
@@ -96,7 +95,6 @@ func Write(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster, out io
 	c.objects(ctx, namespaces)
 	p.Progress("Collecting Ceph's state")
 	c.ceph(ctx, cl.Namespace)
-	c.document("health.json", health.Run(ctx, p, cl), nil)
 	answer, err := why.Ask(ctx, p, plugin.Target{Namespace: cl.Namespace, Explicit: true, Name: cl.Name}, "cluster")
 	c.document("why.json", answer, err)
 	c.replacer = c.literals()

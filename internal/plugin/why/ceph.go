@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/health"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/ceph/pool"
@@ -26,10 +27,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
-
-const fullRemedy = "add disks or delete data; kubectl castellan -n %s ceph osd df shows the full OSDs"
 
 // tags is the application metadata of a pool.
 type tags = map[string]map[string]string
@@ -40,13 +40,18 @@ type cephState struct {
 	failure  *Finding
 	noQuorum bool
 
-	status status.Status
-	pools  []pool.Detail
-	rules  []crush.Rule
-	tree   map[string]osd.Node
-	byID   map[int]osd.Node
-	pgs    func() ([]pg.PG, error)
-	fsmap  func() (fs.Map, error)
+	// commander has no timeout.
+	commander ceph.Commander
+	status    status.Status
+	checks    []health.Check
+	crushTree osd.Tree
+	locations func() map[int]map[string]string
+	pools     []pool.Detail
+	rules     []crush.Rule
+	tree      map[string]osd.Node
+	byID      map[int]osd.Node
+	pgs       func() ([]pg.PG, error)
+	fsmap     func() (fs.Map, error)
 }
 
 func (q *inquiry) ceph(namespace string) *cephState {
@@ -88,6 +93,7 @@ func (q *inquiry) ceph(namespace string) *cephState {
 		}
 		return s
 	}
+	s.commander = operator.Ceph(namespace)
 	if err == nil {
 		err = s.read(q.ctx, c)
 	}
@@ -98,11 +104,17 @@ func (q *inquiry) ceph(namespace string) *cephState {
 }
 
 func lockedOut(cl *cephv1.CephCluster) bool {
-	c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionReady)
-	return c != nil && c.Reason == "AdminKeyRejected"
+	r := plugin.FindReport(cl, names.ConditionReady)
+	return r != nil && r.Reason == "AdminKeyRejected"
 }
 
 func (s *cephState) read(ctx context.Context, c ceph.Commander) (err error) {
+	if len(s.status.Health.Checks) > 0 { // only their details say what they are about
+		if s.status.Health, err = status.New(c).HealthDetail(ctx); err != nil {
+			return err
+		}
+	}
+	s.checks = health.Checks(s.status.Health)
 	if s.pools, err = pool.New(c).List(ctx); err != nil {
 		return err
 	}
@@ -110,6 +122,8 @@ func (s *cephState) read(ctx context.Context, c ceph.Commander) (err error) {
 		return err
 	}
 	tree, err := osd.New(c).Tree(ctx)
+	s.crushTree = tree
+	s.locations = sync.OnceValue(tree.Locations)
 	s.tree, s.byID = map[string]osd.Node{}, map[int]osd.Node{}
 	for _, n := range slices.Concat(tree.Nodes, tree.Stray) {
 		s.tree[n.Name], s.byID[n.ID] = n, n
@@ -196,7 +210,50 @@ func (q *inquiry) downInCeph(namespace, kind, id string) string {
 	return ""
 }
 
+// daemon explains a daemon. If it runs, that includes what Ceph and the operator report about it.
 func (q *inquiry) daemon(namespace, kind, id string) *Finding {
+	f, c := q.daemonState(namespace, kind, id), q.ceph(namespace)
+	if f.State == Problem {
+		return f
+	}
+	if cl := q.cephCluster(namespace); cl != nil {
+		for _, r := range plugin.Reports(cl) {
+			if r.Object == f.Subject {
+				f.needs(reportFinding(cl, r))
+			}
+		}
+	}
+	if c.failure != nil {
+		return f
+	}
+	if kind == "osd" && q.mgr(namespace) != nil {
+		f.needs(about("health checks of OSDs").is(Unknown, "only a mgr knows them, and none answers"))
+	}
+	return q.withChecks(f, namespace, c.daemonSubject(kind, id))
+}
+
+// withDaemon adds what else is wrong with the daemon of a pod or Deployment that is OK.
+func (q *inquiry) withDaemon(f *Finding, workload client.Object) *Finding {
+	if f.State != OK {
+		return f
+	}
+	c := *f // the daemon depends on f
+	c.DependsOn = slices.Clone(f.DependsOn)
+	return c.needs(q.troubledDaemon(workload))
+}
+
+// troubledDaemon explains the daemon of a pod or Deployment. It returns nil if there is none, or nothing to report.
+func (q *inquiry) troubledDaemon(workload client.Object) *Finding {
+	kind, ok := strings.CutPrefix(workload.GetLabels()["app"], "rook-ceph-")
+	id := workload.GetLabels()["ceph_daemon_id"]
+	if !ok || id == "" || !slices.Contains(daemonTypes(), kind) {
+		return nil
+	}
+	return q.daemon(workload.GetNamespace(), kind, id).unlessOK()
+}
+
+// daemonState explains whether a daemon runs and is in service.
+func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 	name := "rook-ceph-" + kind + "-" + id
 	f, deployment, c := about(kind+"."+id), q.deployment(namespace, name), q.ceph(namespace)
 	if cl := q.cephCluster(namespace); kind == "osd" && cl != nil && cl.Status.CephStorage != nil {
@@ -240,10 +297,8 @@ func (q *inquiry) daemon(namespace, kind, id string) *Finding {
 // movedMons returns the operator's report of mons whose nodes have new addresses, or nil.
 func (q *inquiry) movedMons(namespace string) *Finding {
 	return once(q, "moved mons "+namespace, func() *Finding {
-		if cl := q.cephCluster(namespace); cl != nil {
-			if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionMonReady); c != nil && c.Reason == "MonAddressChanged" {
-				return about("condition "+names.ConditionMonReady).is(Problem, "%s: %s", c.Reason, c.Message)
-			}
+		if r := plugin.FindReport(q.cephCluster(namespace), plugin.SourceMon); r != nil && r.Reason == "MonAddressChanged" {
+			return about(r.Title).is(Problem, "%s: %s", r.Reason, r.Message).do("%s", r.Hint)
 		}
 		return nil
 	})
@@ -251,10 +306,8 @@ func (q *inquiry) movedMons(namespace string) *Finding {
 
 // unresponsiveMgr returns the operator's report of an active mgr that does not answer, or nil.
 func (q *inquiry) unresponsiveMgr(namespace string) *Finding {
-	if cl := q.cephCluster(namespace); cl != nil {
-		if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionMgrUnresponsive); c != nil {
-			return about("mgr").is(Problem, "%s", c.Message)
-		}
+	if r := plugin.FindReport(q.cephCluster(namespace), names.ConditionMgrUnresponsive); r != nil {
+		return about(r.Title).is(Problem, "%s", r.Message).do("%s", r.Hint)
 	}
 	return nil
 }
@@ -334,11 +387,9 @@ func (q *inquiry) pool(namespace, name string) *Finding {
 	case slices.Contains(flags, "full_quota"):
 		return f.is(Problem, "has reached its quota, so writes block").do("raise the quotas in the pool's spec")
 	case slices.Contains(flags, "full"):
-		return f.is(Problem, "has a full OSD, so writes block").do(fullRemedy, namespace)
-	case strings.Contains(c.status.Health.Checks["OSDMAP_FLAGS"].Summary.Message, "pause"):
-		return f.is(Problem, "all I/O is paused").do("kubectl castellan -n %s ceph osd unpause", namespace)
+		return f.is(Problem, "has a full OSD, so writes block").do("%s", inNamespace(health.FullRemedy, namespace))
 	}
-	return q.placementGroups(f, namespace, c.pools[i])
+	return q.withChecks(q.placementGroups(f, namespace, c.pools[i]), namespace, c.poolSubject(c.pools[i]))
 }
 
 // blockPool explains the CephBlockPool of a pool, or returns nil if there is none.

@@ -11,17 +11,15 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
-// cluster explains the CephCluster of a namespace: its conditions and Ceph's health checks.
+// cluster explains the CephCluster of a namespace: the operator's reports and Ceph's health checks.
 func (q *inquiry) cluster(namespace string) *Finding {
 	return once(q, "cluster "+namespace, func() *Finding {
 		cl := q.cephCluster(namespace)
@@ -40,46 +38,78 @@ func (q *inquiry) cluster(namespace string) *Finding {
 			return f.is(Problem, "unavailable").needs(stopped)
 		}
 		f.needs(q.lostNodes(cl)...)
-		var health *Finding
-		if s := cl.Status.CephStatus; s != nil && s.FSID != "" { // otherwise it has never had a quorum
-			if health = q.health(namespace, cl.Spec.IsExternal()); q.ceph(namespace).noQuorum {
-				return f.is(Problem, "unavailable").needs(health) // the conditions follow from that
+		health := about("Ceph").is(Unknown, "the operator has not reached it yet")
+		if s := cl.Status.CephStatus; s != nil && s.FSID != "" {
+			health = q.health(cl)
+			if q.ceph(namespace).noQuorum {
+				return f.is(Problem, "unavailable").needs(health) // the reports follow from that
 			}
 		}
-		var summaries, blockers, others []*Finding
-		for _, c := range kube.Conditions(cl) {
-			if !names.IsProblem(c.Type, c.Status) || awaitsCluster(c.Reason) {
-				continue
-			}
-			if c.Type == names.ConditionNodeLost && len(cl.Status.LostNodes) > 0 {
-				continue // they are listed above
-			}
-			finding := about("condition "+c.Type).is(Problem, "%s: %s", c.Reason, c.Message)
-			if c.Reason == kit.ReasonInvalidSpec {
-				finding.do("kubectl -n %s edit cephcluster %s", namespace, cl.Name)
-			} else {
-				q.conditionCauses(finding, cl, c.Type, c.Reason)
-				finding.do("the operator keeps trying, as it has since %s; if the message stays the same, remove the obstacle that it names",
-					c.LastTransitionTime.UTC().Format(time.RFC3339))
-			}
-			if c.Type == names.ConditionReady {
-				f.State = Problem
-			}
+		var summaries, components, others []*Finding
+		for _, r := range plugin.Reports(cl) {
 			switch {
-			case c.Type == names.ConditionReady || c.Type == names.ConditionDegraded:
-				summaries = append(summaries, finding)
-			case strings.HasSuffix(c.Type, names.ConditionReady):
-				blockers = append(blockers, finding)
+			case r.Source == names.ConditionReady, r.Source == names.ConditionDegraded:
+				summaries = append(summaries, q.report(cl, r))
+			case awaitsCluster(r.Reason), r.Source == names.ConditionNodeLost && len(cl.Status.LostNodes) > 0:
+				continue // the cause is listed
+			case r.Component:
+				components = append(components, q.report(cl, r))
 			default:
-				others = append(others, finding)
+				others = append(others, q.report(cl, r))
 			}
 		}
-		f.needs(blockers...).needs(health).needs(others...)
-		if len(summaries) > 0 && len(about("").needs(f.DependsOn...).roots(false)) == 0 {
+		f.needs(components...).needs(health).needs(others...)
+		inProgress := routine(cl) && len(components) > 0
+		if len(summaries) > 0 && !inProgress && len(about("").needs(f.DependsOn...).roots(false)) == 0 {
 			f.needs(summaries[0])
 		}
 		return f.problemsFirst()
 	})
+}
+
+// routine reports whether unfinished work is only a warning: the cluster has been ready, and needs nobody's help.
+func routine(cl *cephv1.CephCluster) bool {
+	return cl.Status.ObservedGeneration > 0 && plugin.FindReport(cl, names.ConditionDegraded) == nil
+}
+
+// reportFinding states one of the operator's reports, without its causes.
+func reportFinding(cl *cephv1.CephCluster, r plugin.Report) *Finding {
+	f := about(r.Title).is(Problem, "%s: %s", r.Reason, r.Message).do("%s", r.Hint)
+	waiting := r.Waiting || r.Reason == "SpecChanged"
+	if (waiting && routine(cl)) || r.Source == plugin.SourceNodeDaemons {
+		f.State = Warning
+	}
+	if r.Reason == kit.ReasonInvalidSpec {
+		f.State = Problem
+		return f.do("kubectl -n %s edit cephcluster %s", cl.Namespace, cl.Name)
+	}
+	return f.do("the operator keeps trying, as it has since %s; if the message stays the same, remove the obstacle that it names",
+		r.Since.UTC().Format(time.RFC3339))
+}
+
+// report explains one of the operator's reports.
+func (q *inquiry) report(cl *cephv1.CephCluster, r plugin.Report) *Finding {
+	f, namespace := reportFinding(cl, r), cl.Namespace
+	switch {
+	case r.Reason == "NoOSDs":
+		q.unusedDisks(f, namespace)
+	case saysMoreThanThePod(r.Reason):
+		return f
+	case r.Source == plugin.SourceMon:
+		f.needs(q.down(namespace, "mon")...)
+	case r.Source == plugin.SourceMgr, r.Source == names.ConditionMgrUnschedulable:
+		f.needs(q.down(namespace, "mgr")...)
+	case r.Source == plugin.SourceOSD, r.Source == names.ConditionOSDsUp, r.Source == plugin.SourceBudget:
+		f.needs(q.down(namespace, "osd")...)
+	case r.Reason == "PodNotRunning" && r.Source != plugin.SourceNodeDaemons:
+		f.needs(q.troubledDaemons(f, namespace)...)
+	}
+	return f
+}
+
+func saysMoreThanThePod(reason string) bool {
+	return strings.HasPrefix(reason, "MonStore") ||
+		slices.Contains([]string{kit.ReasonInvalidSpec, "DaemonNotRecovered", "MonAddressChanged", "OSDDestroyed", "OSDPurged"}, reason)
 }
 
 // stoppedCluster explains a cluster that is stopping, stopped or starting.
@@ -92,25 +122,6 @@ func stoppedCluster(cl *cephv1.CephCluster) *Finding {
 		return f.do("%s", downtime.StartHint(cl))
 	}
 	return f.do("wait until the cluster has started")
-}
-
-func (q *inquiry) conditionCauses(f *Finding, cl *cephv1.CephCluster, condition, reason string) {
-	switch namespace := cl.Namespace; {
-	case reason == "NoOSDs":
-		q.unusedDisks(f, namespace)
-	case reason == "DaemonNotRecovered", reason == "MonAddressChanged", strings.HasPrefix(reason, "MonStore"): // the message says more than the pod
-	case condition == names.ConditionMonReady:
-		f.needs(q.down(namespace, "mon")...)
-	case condition == names.ConditionMgrReady, condition == names.ConditionMgrUnschedulable:
-		f.needs(q.down(namespace, "mgr")...)
-	case reason == "OSDDestroyed", reason == "OSDPurged":
-	case condition == names.ConditionOSDReady, condition == names.ConditionOSDsUp, condition == names.ConditionDisruptionBudgetIdle:
-		f.needs(q.down(namespace, "osd")...)
-	case condition == names.ConditionNodeDaemonsRunning:
-		f.State = Warning
-	case reason == "PodNotRunning":
-		f.needs(q.troubledDaemons(f, namespace)...)
-	}
 }
 
 // troubledDaemons explains the daemons' pods that do not run. Among many OSDs, Ceph knows which to look at.
@@ -146,49 +157,4 @@ func (q *inquiry) unusedDisks(f *Finding, namespace string) {
 		}
 		return node.is(Problem, "%s", kit.FewOf(reasons, "; ")).do("attach a blank disk, or select one in spec.storage")
 	})...)
-}
-
-// health explains Ceph's health checks.
-func (q *inquiry) health(namespace string, external bool) *Finding {
-	c := q.ceph(namespace)
-	if c.failure != nil {
-		return c.failure
-	}
-	f := about("Ceph").is(OK, "%s", c.status.Health.Status)
-	var aesKeys *Finding
-	for _, code := range slices.Sorted(maps.Keys(c.status.Health.Checks)) {
-		check := c.status.Health.Checks[code]
-		if check.Muted {
-			continue
-		}
-		if diagnose.AESKeyCheck(code) && !external {
-			aesKeys = about(diagnose.AESKeysCode).is(Warning, diagnose.AESKeys).do(diagnose.AESKeysRemedy)
-			continue
-		}
-		finding := about(code).is(Warning, "%s", check.Summary.Message)
-		if check.Severity == status.HealthErr || slices.Contains([]string{"PG_AVAILABILITY", "POOL_FULL", "MGR_DOWN"}, code) {
-			finding.State = Problem
-		}
-		switch kind, _, _ := strings.Cut(code, "_"); {
-		case code == "PG_AVAILABILITY", code == "PG_DEGRADED", kind == "OSD" && strings.HasSuffix(code, "_DOWN"):
-			finding.needs(q.down(namespace, "osd")...)
-		case strings.HasSuffix(code, "_DOWN"), code == "MDS_INSUFFICIENT_STANDBY", code == "MDS_UP_LESS_THAN_MAX":
-			finding.needs(q.down(namespace, strings.ToLower(kind))...)
-		case code == "POOL_FULL":
-			finding.needs(q.pools(namespace, func(string, tags) bool { return true })...)
-		case kind == "OSD" && strings.HasSuffix(code, "FULL"):
-			finding.do(fullRemedy, namespace)
-		case code == "POOL_NO_REDUNDANCY":
-			finding.do("raise replicated.size of the pools, or mute the check in spec.healthCheck.muteHealthWarning")
-		}
-		if f.needs(finding); f.State != Problem {
-			f.State = finding.State
-		}
-		anchor := strings.ReplaceAll(strings.ToLower(code), "_", "-")
-		finding.do("kubectl castellan -n %s ceph health detail; see https://docs.ceph.com/en/latest/rados/operations/health-checks/#%s", namespace, anchor)
-	}
-	if aesKeys != nil && f.State == OK {
-		f.State = Warning
-	}
-	return f.needs(aesKeys).problemsFirst()
 }

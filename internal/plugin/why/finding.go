@@ -34,6 +34,10 @@ type Finding struct {
 	absent bool
 	// cordoned means that the subject is a node whose only problem is that it is cordoned.
 	cordoned bool
+	// healthCheck means that the subject is one of Ceph's health checks.
+	healthCheck bool
+	// skipped means that the subject was left out for brevity, and not because a read failed.
+	skipped bool
 }
 
 func about(subject string) *Finding { return &Finding{Subject: subject, State: OK} }
@@ -63,10 +67,15 @@ func (f *Finding) needs(others ...*Finding) *Finding {
 	return f
 }
 
+// worseFirst orders states, the worst first.
+func worseFirst(a, b State) int {
+	order := []State{Problem, Unknown, Warning, OK}
+	return slices.Index(order, a) - slices.Index(order, b)
+}
+
 // problemsFirst moves the dependencies that block before the others.
 func (f *Finding) problemsFirst() *Finding {
-	order := []State{Problem, Unknown, Warning, OK}
-	slices.SortStableFunc(f.DependsOn, func(a, b *Finding) int { return slices.Index(order, a.State) - slices.Index(order, b.State) })
+	slices.SortStableFunc(f.DependsOn, func(a, b *Finding) int { return worseFirst(a.State, b.State) })
 	return f
 }
 
@@ -100,33 +109,53 @@ func (f *Finding) roots(warnings bool) (roots []Finding) {
 		}
 	}
 	if len(roots) == 0 && (f.State == Problem || f.State == Warning) {
-		return []Finding{{Subject: f.Subject, State: f.State, Message: f.Message, Remedy: f.Remedy}}
+		return []Finding{{Subject: f.Subject, State: f.State, Message: f.Message, Remedy: f.Remedy, healthCheck: f.healthCheck}}
 	}
 	return roots
 }
 
 func (f *Finding) complete() bool {
-	return f.State != Unknown && !slices.ContainsFunc(f.DependsOn, func(d *Finding) bool { return !d.complete() })
+	checked := f.State != Unknown || f.skipped
+	return checked && !slices.ContainsFunc(f.DependsOn, func(d *Finding) bool { return !d.complete() })
+}
+
+// inherited returns a copy in which a subject that is OK by itself has the worst state of what it depends on.
+func (f *Finding) inherited() *Finding {
+	c := *f
+	c.DependsOn = nil
+	for _, d := range f.DependsOn {
+		d = d.inherited()
+		c.DependsOn = append(c.DependsOn, d)
+		if f.State == OK && !d.skipped && worseFirst(d.State, c.State) < 0 {
+			c.State = d.State
+		}
+	}
+	return &c
 }
 
 // Answer is the output of the command.
 type Answer struct {
 	Chain *Finding `json:"chain"`
-	// State is Problem or Warning if there are RootCauses, and otherwise OK or Unknown.
+	// State is the first that applies of Problem, Unknown, Warning and OK. RootCauses has the problems, or else the warnings.
 	State      State     `json:"state"`
 	RootCauses []Finding `json:"rootCauses"`
 }
 
 func answer(f *Finding) Answer {
-	for _, state := range []State{Problem, Warning} {
-		if roots := f.roots(state == Warning); len(roots) > 0 {
-			return Answer{f, state, roots}
-		}
+	a := Answer{Chain: f.inherited(), State: Problem, RootCauses: f.roots(false)}
+	if len(a.RootCauses) > 0 {
+		return a
 	}
-	if !f.complete() {
-		return Answer{f, Unknown, []Finding{}}
+	a.RootCauses = append([]Finding{}, f.roots(true)...)
+	switch {
+	case !f.complete():
+		a.State = Unknown
+	case len(a.RootCauses) > 0:
+		a.State = Warning
+	default:
+		a.State = OK
 	}
-	return Answer{f, OK, []Finding{}}
+	return a
 }
 
 // Render writes the chain as an indented list, then the root causes with their remedies.

@@ -118,7 +118,8 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		pool := cmp.Or(field("status.info.poolName"), field("spec.name"), name)
 		f.needs(q.pools(home, func(p string, _ tags) bool { return p == pool })...)
 	case "CephFilesystem":
-		q.workloads(f, obj).needs(q.pools(home, func(_ string, t tags) bool { return t["cephfs"]["data"] == name || t["cephfs"]["metadata"] == name })...)
+		q.workloads(f, obj).needs(q.filesystemPools(home, name)...)
+		q.withFilesystemChecks(f, home, name)
 	case "CephObjectStore", "CephObjectZone":
 		q.workloads(f, obj).needs(q.pools(home, func(p string, _ tags) bool {
 			return strings.HasPrefix(p, name+".rgw.") || p == field("spec.sharedPools.metadataPoolName") || p == field("spec.sharedPools.dataPoolName")
@@ -131,7 +132,17 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 			q.workloads(f, obj)
 		}
 	}
+	if subject, ok := clientSubject(kind, name); ok && q.cephCluster(home) != nil {
+		q.withChecks(f, home, subject)
+		if failure := q.ceph(home).failure; !slices.Contains(f.DependsOn, failure) {
+			f.needs(failure)
+		}
+	}
 	return f
+}
+
+func (q *inquiry) filesystemPools(namespace, name string) []*Finding {
+	return q.pools(namespace, func(_ string, t tags) bool { return t["cephfs"]["data"] == name || t["cephfs"]["metadata"] == name })
 }
 
 // workloads adds the Deployments of a resource.

@@ -11,11 +11,11 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 const (
@@ -121,14 +121,17 @@ func (q *inquiry) volume(f *Finding, driver string, parameters map[string]string
 		return f.needs(about("Ceph").is(Unknown, "found no CephCluster for clusterID %s", id))
 	}
 	cluster := q.cephCluster(namespace)
-	if c := cephv1.FindCondition(cluster.Status.Conditions, names.ConditionCSIReady); c == nil || c.Status != corev1.ConditionTrue {
+	if cluster.Status.ObservedGeneration == 0 || plugin.FindReport(cluster, plugin.SourceCSI) != nil {
 		for _, s := range setup {
 			if s.absent { // the operator has yet to create it
 				s.needs(q.cluster(namespace))
 			}
 		}
 	}
-	if name := parameters["fsName"]; name != "" && !cluster.Spec.External.Enable {
+	if name := parameters["fsName"]; name != "" && cluster.Spec.IsExternal() {
+		filesystem := about("filesystem " + name).needs(q.filesystemPools(namespace, name)...)
+		f.needs(q.withFilesystemChecks(filesystem, namespace, name).unlessOK(), q.mgr(namespace))
+	} else if name != "" {
 		f.needs(q.resource("CephFilesystem", namespace, name), q.mgr(namespace))
 		for _, other := range q.offlineFilesystems(namespace, name) {
 			f.needs(other.tolerated()) // mounted volumes keep working

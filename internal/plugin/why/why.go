@@ -1,5 +1,6 @@
-// Package why implements "kubectl castellan why". It follows an object's dependencies through Kubernetes
-// and Ceph to the deepest problems. It only reads, and goes on without what the caller may not read.
+// Package why implements "kubectl castellan why", and the same diagnosis for "health" and "status". It follows an
+// object's dependencies through Kubernetes and Ceph to the deepest problems. It only reads, and goes on without what
+// the caller may not read.
 package why
 
 import (
@@ -37,6 +38,17 @@ type inquiry struct {
 	target plugin.Target
 	memo   map[string]any
 	close  []func()
+}
+
+func newInquiry(ctx context.Context, p *plugin.Plugin, w plugin.Target) *inquiry {
+	return &inquiry{ctx: ctx, Plugin: p, target: w, memo: map[string]any{}}
+}
+
+// end closes the connections to the operator.
+func (q *inquiry) end() {
+	for _, done := range q.close {
+		done()
+	}
 }
 
 // once returns compute's result from the first call with this key.
@@ -81,11 +93,9 @@ func namespaceFor(ctx context.Context, p *plugin.Plugin, w plugin.Target, gvk sc
 // Ask explains a subject: KIND/NAME, pool/NAME, a daemon such as osd.3, or "cluster". It fails if the
 // subject itself is absent or unreadable.
 func Ask(ctx context.Context, p *plugin.Plugin, w plugin.Target, subject string) (Answer, error) {
-	q := &inquiry{ctx: ctx, Plugin: p, target: w, memo: map[string]any{}}
+	q := newInquiry(ctx, p, w)
+	defer q.end()
 	f, err := q.start(subject)
-	for _, done := range q.close {
-		done()
-	}
 	switch {
 	case cmp.Or(err, ctx.Err()) != nil:
 		return Answer{}, cmp.Or(err, ctx.Err())
@@ -132,15 +142,23 @@ func (q *inquiry) start(subject string) (*Finding, error) {
 	case "Node":
 		return q.nodeAndPods(name), nil
 	case "Deployment":
-		return q.deployment(namespace, name), nil
+		var d appsv1.Deployment
+		if f, found := q.get("Deployment", namespace, name, &d); !found {
+			return f, nil
+		}
+		return q.withDaemon(q.deployment(namespace, name), &d), nil
 	case "Pod":
 		var pod corev1.Pod
 		if f, found := q.get("Pod", namespace, name, &pod); !found {
 			return f, nil
 		}
-		return q.pod(&pod), nil
+		return q.withDaemon(q.pod(&pod), &pod), nil
 	}
-	return q.resource(gvk.Kind, namespace, name), nil
+	f := q.resource(gvk.Kind, namespace, name)
+	if f.State == OK { // which is only what the operator last reported
+		f.needs(q.operator(q.home(namespace)).tolerated().unlessOK())
+	}
+	return f, nil
 }
 
 // get reads an object and starts its finding, which is final unless the object was found.
@@ -175,7 +193,7 @@ func follow[T any](items []T, explain func(T) *Finding) (findings []*Finding) {
 		findings = append(findings, explain(item))
 	}
 	if more := len(items) - len(followed); more > 0 {
-		findings = append(findings, about(fmt.Sprintf("%d more", more)).is(Unknown, "not followed"))
+		findings = append(findings, &Finding{Subject: fmt.Sprintf("%d more", more), State: Unknown, Message: "not followed", skipped: true})
 	}
 	return findings
 }

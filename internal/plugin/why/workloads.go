@@ -16,7 +16,6 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	osdspec "github.com/castellan-storage/castellan/internal/cluster/osd/spec"
@@ -57,7 +56,7 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 		return f
 	}
 	if f.State == OK {
-		return f.needs(follow(unready(pods.Items), q.pod)...)
+		return f.needs(follow(unready(pods.Items), q.pod)...).needs(q.runningDaemons(pods.Items)...)
 	}
 	for _, pod := range pods.Items {
 		budgets := once(q, "budgets "+pod.Namespace, func() (list policyv1.PodDisruptionBudgetList) {
@@ -78,12 +77,21 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 	return f
 }
 
+// runningDaemons explains the daemons whose pods are ready, and of which there is something to report.
+func (q *inquiry) runningDaemons(pods []corev1.Pod) []*Finding {
+	troubled := about("")
+	for i := range pods {
+		if plugin.PodReady(&pods[i]) {
+			troubled.needs(q.troubledDaemon(&pods[i]))
+		}
+	}
+	return follow(troubled.inherited().problemsFirst().DependsOn, func(f *Finding) *Finding { return f })
+}
+
 // budgetUse returns who holds a cluster's disruption budget and who waits for it, after a colon, or "".
 func (q *inquiry) budgetUse(namespace string) string {
-	if cl := q.cephCluster(namespace); cl != nil {
-		if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDisruptionBudgetIdle); c != nil && c.Status == corev1.ConditionFalse {
-			return ": " + c.Message
-		}
+	if r := plugin.FindReport(q.cephCluster(namespace), plugin.SourceBudget); r != nil {
+		return ": " + r.Message
 	}
 	return ""
 }
@@ -223,13 +231,15 @@ func (q *inquiry) stopped(f *Finding, d *appsv1.Deployment) *Finding {
 
 // operator explains the operator of the cluster in namespace.
 func (q *inquiry) operator(namespace string) *Finding {
-	_, err := q.OperatorPod(q.ctx, namespace)
+	pod, err := q.OperatorPod(q.ctx, namespace)
 	none, ok := errors.AsType[*plugin.NoPodError](err)
 	switch f := about("operator"); {
 	case ok && !q.deployment(none.Namespace, plugin.OperatorName).absent:
 		return f.is(Problem, "not running, so every status may be out of date").do("%s", none.Hint).needs(q.deployment(none.Namespace, plugin.OperatorName))
 	case err != nil:
 		return f.is(Unknown, "%v", err)
+	case !plugin.PodReady(pod) && len(q.deployment(pod.Namespace, plugin.OperatorName).DependsOn) > 0:
+		return f.is(Problem, "not ready, so every status may be out of date").needs(q.deployment(pod.Namespace, plugin.OperatorName))
 	default:
 		return f.is(OK, "running")
 	}

@@ -1,5 +1,4 @@
-// Package check validates a replacement request before anything is changed, including whether
-// there is capacity to drain the OSD.
+// Package check validates a replacement request before anything is changed.
 //
 // It is pure. Each refusal gives the problem and the remedy, in text that is stable while the
 // cause is unchanged. The controller calls it only when all inputs could be read.
@@ -52,7 +51,7 @@ type Request struct {
 	// set. Busy explains why an OSD cannot join a set.
 	Requested map[int]bool
 	Busy      map[int]string
-	// Room and Hint are the result of Capacity.Fits for the whole set.
+	// Room and Hint are the result of capacity.Model.Fits for the whole set.
 	Room string
 	Hint string
 	// Dead is true if no OSD on the metadata device is running although the node is ready.

@@ -42,33 +42,3 @@ func TestRequestDecisions(t *testing.T) {
 		},
 	})
 }
-
-func TestCapacityDecisions(t *testing.T) {
-	type facts struct {
-		check.Capacity
-		Ask            string
-		Leaving, Ahead []int
-	}
-	names := map[string]any{}
-	for gib := range int64(101) {
-		names[fmt.Sprint(gib, "G")] = gib << 20
-	}
-	decisiontest.Run(t, "testdata/capacity.txt", decisiontest.Table[facts]{
-		New: func() *facts {
-			return &facts{Capacity: capacity(3, []int64{30, 30}, []int64{30, 30}, []int64{30, 30}, []int64{30})}
-		},
-		Names: names,
-		Decide: func(f *facts) string {
-			verdict := func(why string) string { return map[bool]string{true: "fits | ", false: "refused | "}[why == ""] + why }
-			switch f.Ask {
-			case "Turn":
-				return verdict(f.Turn(f.Leaving, f.Ahead))
-			case "Shrink":
-				forecast, why, _ := f.Shrink(f.Leaving[0], f.Leaving)
-				return fmt.Sprintf("%d%% ", forecast.UsedPercentAfter) + verdict(why)
-			}
-			why, _ := f.Fits(f.Leaving)
-			return verdict(why)
-		},
-	})
-}

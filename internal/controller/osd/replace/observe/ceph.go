@@ -17,8 +17,8 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
+	"github.com/castellan-storage/castellan/internal/cluster/capacity"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 )
@@ -197,7 +197,7 @@ func (s *facts) bootSize(ctx context.Context, osds cephosd.Client) int64 {
 }
 
 // usage reads the OSD's usage. Ceph reports none for an out OSD, so its PGs are counted instead.
-func (s *facts) usage(ctx context.Context, v *view.View, c check.Capacity) {
+func (s *facts) usage(ctx context.Context, v *view.View, c capacity.Model) {
 	s.Usage = true
 	for _, n := range c.Usage.Nodes {
 		if n.ID == s.ID {

@@ -13,6 +13,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/capacity"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
@@ -66,7 +67,7 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 }
 
 // inputs adds what a removal or migration needs to s.Fresh, and returns its part of the request.
-func (s *facts) inputs(cl *cephv1.CephCluster, v *view.View, c check.Capacity, rec reports.Record) check.Request {
+func (s *facts) inputs(cl *cephv1.CephCluster, v *view.View, c capacity.Model, rec reports.Record) check.Request {
 	req := check.Request{Operation: s.Operation}
 	switch s.Fresh.Operation = s.Operation; s.Operation {
 	case spec.Remove:
@@ -80,7 +81,7 @@ func (s *facts) inputs(cl *cephv1.CephCluster, v *view.View, c check.Capacity, r
 
 // validate completes the request and checks it.
 func (s *facts) validate(
-	ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, c check.Capacity,
+	ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, c capacity.Model,
 	d *appsv1.Deployment, req check.Request,
 ) error {
 	copies, err := copies(ctx, live, d)
@@ -136,7 +137,7 @@ func tooOld(annotations map[string]string, now time.Time) *plan.Refusal {
 }
 
 // newSavedState builds the saved state from the OSD's current state.
-func newSavedState(v *view.View, id int, rec reports.Record, c check.Capacity) plan.SavedState {
+func newSavedState(v *view.View, id int, rec reports.Record, c capacity.Model) plan.SavedState {
 	o, _ := v.OSDMap.Find(id)
 	node, _ := c.Tree.OSD(id)
 	n := plan.SavedState{

@@ -11,9 +11,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/capacity"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -77,7 +77,7 @@ func TestTheRecord(t *testing.T) {
 	rec := reports.Record{Node: "n1", Host: "h1", OSD: wire.OSD{ID: 5, UUID: "u5", Mode: "lvm", Encrypted: true,
 		Data: wire.Part{Path: "/dev/sdb", ByID: "/dev/disk/by-id/x", ByPath: "/dev/disk/by-path/p", Serial: "S", WWN: "0x5", Slot: "3", Size: 1 << 40, VG: "vg", LV: "block", LVUUID: "lvu"},
 		DB:   &wire.Part{VG: "fast", LV: "db", LVUUID: "dbu", Size: 1 << 30}, WAL: &wire.Part{VG: "fast", LV: "wal", LVUUID: "walu", Size: 1 << 20}}}
-	c := check.Capacity{}
+	c := capacity.Model{}
 	c.Tree.Nodes = []cephosd.Node{
 		{ID: -1, Name: "default", Type: "root", Children: []int{-2}}, {ID: -2, Name: "h1", Type: "host", Children: []int{5}},
 		{ID: 5, Name: "osd.5", Type: "osd", CrushWeight: 0.75, DeviceClass: "hdd"},

@@ -13,15 +13,15 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/capacity"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Capacity reads the CRUSH tree, rules and usage from Ceph. why is the read error, or "".
-func (v *View) Capacity(ctx context.Context) (c check.Capacity, why string) {
+func (v *View) Capacity(ctx context.Context) (c capacity.Model, why string) {
 	c.Map, c.Held, c.Returning = v.OSDMap, map[int]int64{}, map[int]bool{}
 	osds := cephosd.New(v.Stored.Ceph)
 	var err error
@@ -46,7 +46,7 @@ func (v *View) Capacity(ctx context.Context) (c check.Capacity, why string) {
 }
 
 // Turn returns why the OSDs with the given ids, which mine covers, must not be marked out yet, or "".
-func (v *View) Turn(c check.Capacity, mine *plan.SavedState, ids []int) string {
+func (v *View) Turn(c capacity.Model, mine *plan.SavedState, ids []int) string {
 	ahead := v.Ahead(mine.Record.ID, mine)
 	if mine.Operation != spec.Migrate {
 		return c.Turn(ids, ahead)

@@ -1,4 +1,4 @@
-package check_test
+package capacity
 
 import (
 	"strings"
@@ -15,7 +15,7 @@ func TestRemovalInStretchMode(t *testing.T) {
 		used int64
 		want string
 	}{{0, 10, ""}, {0, 60, "90% full"}, {3, 10, "pool data in east keeps 2 copies"}, {5, 10, ""}} {
-		room := capacity(4, []int64{c.used}, []int64{c.used}, []int64{c.used}, []int64{1}, []int64{1}, []int64{1})
+		room := hostsOf(4, []int64{c.used}, []int64{c.used}, []int64{c.used}, []int64{1}, []int64{1}, []int64{1})
 		room.Map.StretchMode.Enabled = true
 		room.Rules[0].Steps = []crush.Step{{Op: "take", ItemName: "default"}, {Op: "choose_firstn", Type: "zone"}, {Op: "chooseleaf_firstn", Num: 2, Type: "host"}}
 		room.Tree.Nodes[len(room.Tree.Nodes)-1].Children = []int{-10, -11, -12}

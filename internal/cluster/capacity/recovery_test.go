@@ -1,8 +1,7 @@
-package plugin
+package capacity
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,31 +13,31 @@ import (
 
 // spaceOf returns a cluster with one pool. Each OSD is "ZONE/HOST/CLASS/SIZE/USED[/down]", and the rule has the steps
 // "take:ROOT" and "TYPE:NUM".
-func spaceOf(osds, rule string, size int) space {
-	s := space{osds: osd.Map{FullRatio: .95, BackfillfullRatio: .9, Pools: []osd.Pool{{Size: size}}}, rules: []crush.Rule{{}}}
-	s.df.Pools = []status.PoolDF{{Name: "p"}}
-	s.tree.Nodes = []osd.Node{{ID: -1, Name: "default", Type: "root"}}
+func spaceOf(osds, rule string, size int) Model {
+	s := Model{Map: osd.Map{FullRatio: .95, BackfillfullRatio: .9, Pools: []osd.Pool{{Size: size}}}, Rules: []crush.Rule{{}}}
+	s.Tree.Nodes = []osd.Node{{ID: -1, Name: "default", Type: "root"}}
 	index := map[string]int{}
 	below := func(parent int, n osd.Node) int {
 		if _, ok := index[n.Name]; !ok {
-			index[n.Name], s.tree.Nodes = len(s.tree.Nodes), append(s.tree.Nodes, n)
-			s.tree.Nodes[parent].Children = append(s.tree.Nodes[parent].Children, n.ID)
+			index[n.Name], s.Tree.Nodes = len(s.Tree.Nodes), append(s.Tree.Nodes, n)
+			s.Tree.Nodes[parent].Children = append(s.Tree.Nodes[parent].Children, n.ID)
 		}
 		return index[n.Name]
 	}
 	for id, text := range strings.Fields(osds) {
 		f, name := append(strings.Split(text, "/"), "up"), fmt.Sprint("osd.", id)
 		zone := below(0, osd.Node{ID: -2 - 2*id, Name: f[0], Type: "zone"})
-		below(below(zone, osd.Node{ID: -3 - 2*id, Name: f[1], Type: "host"}), osd.Node{ID: id, Name: name, Type: "osd"})
+		below(below(zone, osd.Node{ID: -3 - 2*id, Name: f[1], Type: "host"}), osd.Node{ID: id, Name: name, Type: "osd", DeviceClass: f[2], CrushWeight: 1})
 		kb, _ := strconv.ParseInt(f[3], 10, 64)
 		used, _ := strconv.ParseInt(f[4], 10, 64)
-		s.usage.Nodes = append(s.usage.Nodes, osd.NodeUsage{Name: name, DeviceClass: f[2], KB: kb, KBUsed: used, Status: f[5], Reweight: 1, CrushWeight: 1})
+		s.Usage.Nodes = append(s.Usage.Nodes, osd.NodeUsage{ID: id, KB: kb, KBUsed: used, KBUsedData: used})
+		s.Map.OSDs = append(s.Map.OSDs, osd.OSD{ID: id, In: true, Up: f[5] == "up"})
 	}
 	for step := range strings.FieldsSeq(rule) {
 		kind, value, _ := strings.Cut(step, ":")
 		num, _ := strconv.Atoi(value)
 		op := map[bool]string{true: "take", false: "chooseleaf_firstn"}[kind == "take"]
-		s.rules[0].Steps = append(s.rules[0].Steps, crush.Step{Op: op, ItemName: value, Type: kind, Num: num})
+		s.Rules[0].Steps = append(s.Rules[0].Steps, crush.Step{Op: op, ItemName: value, Type: kind, Num: num})
 	}
 	return s
 }
@@ -73,11 +72,12 @@ func TestRecovery(t *testing.T) {
 		"a class on few hosts":       {four + hosts("s", 3, "ssd/100/1"), "take:default~ssd host:0", 3, "it needs 3 and has 3"},
 		"a full class beside it":     {four + hosts("s", 4, "ssd/100/80"), "take:default~hdd host:0", 3, "then 40% full"},
 		"a hybrid rule":              {four + hosts("s", 2, "ssd/100/80"), "take:default~ssd host:1 take:default~hdd host:0", 3, "160% full"},
+		"a down OSD takes nothing":   {four + "za/a1/hdd/100/30/down", byHost, 3, "then 50% full"},
 		"by OSD":                     {"z/a/hdd/100/30 z/a/hdd/100/30 z/a/hdd/100/30", "take:default osd:0", 2, "recovers if osd osd.0 is lost"},
 		"one replica":                {four, byHost, 1, "loses data if one host is lost"},
 		"no OSDs":                    {"", byHost, 3, "it needs 3 and has 0"},
 	} {
-		got := spaceOf(c.osds, c.rule, c.size).capacities()[0].Recovery
+		got := spaceOf(c.osds, c.rule, c.size).Pools(status.DF{Pools: []status.PoolDF{{}}})[0].Recovery
 		if !strings.Contains(got.String(), c.want) || got.Possible != strings.HasPrefix(got.String(), "recovers") {
 			t.Errorf("%s: got %+v: %v; want %q", name, got.Possible, got, c.want)
 		}
@@ -87,16 +87,11 @@ func TestRecovery(t *testing.T) {
 func TestQuotaLimitsUsableCapacity(t *testing.T) {
 	for quota, want := range map[int64]int64{0: 100, 50: 30, 10: 0, 500: 100} {
 		s := spaceOf("", "", 3)
-		s.osds.Pools[0].QuotaBytes, s.df.Pools[0].Stats.Stored, s.df.Pools[0].Stats.MaxAvail = quota, 20, 100
-		if got := s.capacities()[0].Free; got != want {
+		s.Map.Pools[0].QuotaBytes = quota
+		df := status.DF{Pools: []status.PoolDF{{}}}
+		df.Pools[0].Stats.Stored, df.Pools[0].Stats.MaxAvail = 20, 100
+		if got := s.Pools(df)[0].Free; got != want {
 			t.Errorf("quota %d: %d are usable, want %d", quota, got, want)
 		}
 	}
-}
-
-// manyPools returns 200 pools on 10,000 OSDs.
-func manyPools() []PoolCapacity {
-	s := spaceOf(strings.Repeat(hosts("a", 1000, "hdd/100/30"), 10), "take:default host:0", 3)
-	s.df.Pools = slices.Repeat(s.df.Pools, 200)
-	return s.capacities()
 }

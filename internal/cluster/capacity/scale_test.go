@@ -1,4 +1,4 @@
-package check_test
+package capacity
 
 import (
 	"fmt"
@@ -6,11 +6,10 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/check"
 )
 
 // largeCluster has ten OSDs per host, and ten pools.
-func largeCluster(osds int) (c check.Capacity) {
+func largeCluster(osds int) (c Model) {
 	root := cephosd.Node{ID: -1, Name: "default", Type: "root"}
 	for first := 0; first < osds; first += 10 {
 		host := cephosd.Node{ID: -2 - first, Name: fmt.Sprint("host", first), Type: "host"}

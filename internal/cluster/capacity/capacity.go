@@ -1,0 +1,218 @@
+// Package capacity estimates where data goes when OSDs leave, and whether it fits. OSD replacement asks it whether
+// a drain can finish, and the plugin whether pools could recover from losing a failure domain. It does no I/O.
+package capacity
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+)
+
+// Model holds the OSDs, pools and CRUSH rules of a cluster.
+type Model struct {
+	Map   cephosd.Map
+	Tree  cephosd.Tree
+	Usage cephosd.Usage
+	Rules []crush.Rule
+	// Held is the saved usage of draining OSDs in KiB, by id. `osd df` reports 0 once an OSD is
+	// out.
+	Held map[int]int64
+	// Returning are OSDs that are out for replacement and will take data again.
+	Returning map[int]bool
+	// eventual counts Returning OSDs as in.
+	eventual bool
+	// osds indexes Map, Tree and Usage by ID. The exported methods set it.
+	osds map[int]indexedOSD
+}
+
+type indexedOSD struct {
+	// node and usage are zero if Ceph does not list the OSD there.
+	node      cephosd.Node
+	usage     cephosd.NodeUsage
+	location  map[string]string
+	out, down bool
+}
+
+func (c Model) indexed() Model {
+	if c.osds != nil {
+		return c
+	}
+	c.osds = map[int]indexedOSD{}
+	locations := c.Tree.Locations()
+	for _, n := range slices.Concat(c.Tree.Stray, c.Tree.Nodes) {
+		if n.Type == "osd" {
+			c.osds[n.ID] = indexedOSD{node: n, location: locations[n.ID]}
+		}
+	}
+	for _, n := range c.Usage.Nodes {
+		o := c.osds[n.ID]
+		o.usage = n
+		c.osds[n.ID] = o
+	}
+	for _, n := range c.Map.OSDs {
+		o := c.osds[n.ID]
+		o.out = !bool(n.In)
+		o.down = !bool(n.Up)
+		c.osds[n.ID] = o
+	}
+	return c
+}
+
+// domainOf returns an OSD's failure domain under a rule, or "" if the rule puts no data on it. An
+// OSD that is drained for removal has weight 0, but its data still needs room.
+func (c Model) domainOf(id int, root, class, domain string) string {
+	o := c.osds[id]
+	otherClass := class != "" && o.node.DeviceClass != class
+	holdsNothing := o.node.CrushWeight == 0 && (c.Held[id] == 0 || c.Returning[id])
+	switch {
+	case !o.isUnder(root) || otherClass || holdsNothing:
+		return ""
+	case domain == "osd":
+		return o.node.Name
+	}
+	return o.location[domain]
+}
+
+// isUnder reports whether an OSD is below a bucket of any type.
+func (o indexedOSD) isUnder(bucket string) bool {
+	for _, name := range o.location {
+		if name == bucket {
+			return true
+		}
+	}
+	return false
+}
+
+// used returns the amount of data on an OSD, in KiB.
+func (c Model) used(id int) int64 {
+	if n := c.osds[id].usage; n.KB > 0 {
+		return n.KBUsedData
+	}
+	return c.Held[id]
+}
+
+// backfillLimit returns the usage, 0 to 1, at which an OSD takes no more data from others. The numbers are Ceph's defaults.
+func (c Model) backfillLimit() float64 {
+	return min(cmp.Or(c.Map.BackfillfullRatio, 0.9), cmp.Or(c.Map.FullRatio, 0.95))
+}
+
+// spread is a number of copies that a pool keeps in different failure domains under one bucket.
+type spread struct {
+	name, root, class, domain string
+	copies                    int
+}
+
+// spreads returns a spread for each take step of a pool's rule. In stretch mode, it adds one within each zone.
+func (c Model) spreads(p cephosd.Pool) (all []spread) {
+	i := slices.IndexFunc(c.Rules, func(r crush.Rule) bool { return r.ID == p.CrushRule })
+	if i < 0 {
+		return nil
+	}
+	unplaced := p.Size
+	for _, t := range takesOf(c.Rules[i]) {
+		if len(t.chooses) == 0 || unplaced <= 0 {
+			continue
+		}
+		perDomain := 1
+		for _, inner := range t.chooses[1:] {
+			perDomain *= max(inner.Num, 1)
+		}
+		outer := t.chooses[0]
+		domains := outer.Num
+		if domains <= 0 {
+			domains += p.Size // CRUSH counts back from the pool's size
+		}
+		domains = min(domains, (unplaced+perDomain-1)/perDomain)
+		unplaced -= domains * perDomain
+		all = append(all, spread{p.Name, t.root, t.class, outer.Type, domains})
+		if c.Map.StretchMode.Enabled && len(t.chooses) == 2 {
+			for _, zone := range c.dataZones(outer.Type) {
+				all = append(all, spread{p.Name + " in " + zone, zone, t.class, t.chooses[1].Type, t.chooses[1].Num})
+			}
+		}
+	}
+	return all
+}
+
+// take is a take step of a CRUSH rule with the choose steps that follow it.
+type take struct {
+	root, class string
+	chooses     []crush.Step
+}
+
+func takesOf(rule crush.Rule) (takes []take) {
+	for _, step := range rule.Steps {
+		if step.Op == "take" {
+			root, class, _ := strings.Cut(step.ItemName, "~")
+			takes = append(takes, take{root: root, class: class})
+		} else if strings.HasPrefix(step.Op, "choose") && len(takes) > 0 {
+			last := &takes[len(takes)-1]
+			last.chooses = append(last.chooses, step)
+		}
+	}
+	return takes
+}
+
+// dataZones returns the two zones with the most OSDs. An OSD outside them must remain removable.
+func (c Model) dataZones(bucketType string) []string {
+	osds := map[string]float64{}
+	for _, zone := range c.Tree.Buckets(bucketType) {
+		osds[zone]++
+	}
+	zones := largestFirst(osds)
+	return zones[:min(len(zones), 2)]
+}
+
+func largestFirst(sizes map[string]float64) []string {
+	return slices.SortedFunc(maps.Keys(sizes), func(a, b string) int { return cmp.Or(cmp.Compare(sizes[b], sizes[a]), cmp.Compare(a, b)) })
+}
+
+// usageWithout estimates the usage, 0 to 1 or more, of the fullest failure domain once the OSDs that leave are gone.
+// It is 0 if none of those has a failure domain.
+func (c Model) usageWithout(leaves func(id int) bool, copies int, domainOf func(id int) string) float64 {
+	used, size := map[string]float64{}, map[string]float64{}
+	var allUsed, allSize float64
+	touched := false
+	for _, n := range c.Usage.Nodes {
+		where := domainOf(n.ID)
+		switch {
+		case where == "":
+			continue
+		case leaves(n.ID):
+			touched = true
+			used[where] += float64(c.used(n.ID))
+			allUsed += float64(c.used(n.ID))
+		case !c.out(n.ID) && n.KB > 0:
+			used[where] += float64(n.KBUsed)
+			size[where] += float64(n.KB)
+			allUsed += float64(n.KBUsed)
+			allSize += float64(n.KB)
+		}
+	}
+	switch {
+	case allSize == 0 || !touched:
+		return 0
+	case copies == 0 || len(size) < copies:
+		return allUsed / allSize
+	case len(used) == copies: // each domain has a full copy, so no data moves between them
+		fullest := 0.0
+		for where := range size {
+			fullest = max(fullest, used[where]/size[where])
+		}
+		return fullest
+	}
+	// Data is spread by size, except that no domain gets more than one copy.
+	oneCopy := allUsed / float64(copies)
+	domains := largestFirst(size)
+	for _, where := range domains[:len(domains)-1] {
+		if allUsed*size[where]/allSize > oneCopy {
+			allUsed -= oneCopy
+			allSize -= size[where]
+		}
+	}
+	return allUsed / allSize
+}

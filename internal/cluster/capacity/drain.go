@@ -1,0 +1,157 @@
+package capacity
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+)
+
+// Eventual returns the capacity after all current replacements finish. An OSD whose data does not
+// fit then can never be drained; any other only has to wait.
+func (c Model) Eventual() Model {
+	c.eventual = true
+	return c
+}
+
+// takes reports whether an OSD takes data.
+func (c Model) takes(o cephosd.OSD) bool { return bool(o.In) || c.eventual && c.Returning[o.ID] }
+
+// Fits returns why the OSDs in set cannot be drained, and a remedy; both are "" if no obstacle is
+// found. OSDs that are out offer no capacity. A drain that is impossible for
+// another reason stalls, and the OSD keeps its data.
+func (c Model) Fits(set []int) (why, hint string) {
+	c = c.indexed()
+	for _, p := range c.Map.Pools {
+		for _, s := range c.spreads(p) {
+			if why, hint := c.pool(s, set); why != "" {
+				return why, hint
+			}
+		}
+	}
+	return c.space(set)
+}
+
+// pool checks that a pool has as many failure domains as copies without the set.
+func (c Model) pool(s spread, set []int) (why, hint string) {
+	root, class, domain := s.root, s.class, s.domain
+	left, touched := map[string]int64{}, false
+	need := map[string]int64{}
+	for _, o := range c.Map.OSDs {
+		where := c.domainOf(o.ID, root, class, domain)
+		if where == "" {
+			continue
+		}
+		if slices.Contains(set, o.ID) {
+			touched = true
+			need[where] += c.used(o.ID)
+			continue
+		}
+		if c.takes(o) {
+			left[where] += c.free(o.ID)
+		}
+	}
+	if !touched {
+		return "", ""
+	}
+	if len(left) < s.copies {
+		return fmt.Sprintf("pool %s keeps %d copies in different failure domains of type %s, and without it only %d are left", s.name, s.copies, domain, len(left)),
+			fmt.Sprintf("add a %s with OSDs, or another OSD to the same %s", domain, domain)
+	}
+	if len(left) > s.copies || domain == "osd" {
+		return "", ""
+	}
+	// With exactly as many failure domains as copies, data must stay within its domain.
+	for where, kb := range need {
+		if free, ok := left[where]; ok && free < kb {
+			return fmt.Sprintf("the %d GiB on it must stay in %s %s, where %d GiB are free below the backfillfull ratio", gib(kb), domain, where, gib(free)),
+				fmt.Sprintf("add an OSD to that %s, or another %s", domain, domain)
+		}
+	}
+	return "", ""
+}
+
+// Shrink is Fits for OSDs that will not return, with a forecast for one of them. The rest must stay
+// below the nearfull ratio, because the estimate is an average and single OSDs exceed it.
+func (c Model) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast, why, hint string) {
+	c = c.indexed()
+	leaves := func(id int) bool { return slices.Contains(leaving, id) }
+	usage := c.usageWithout(leaves, 0, func(int) string { return "cluster" })
+	for _, p := range c.Map.Pools {
+		for _, s := range c.spreads(p) {
+			usage = max(usage, c.usageWithout(leaves, s.copies, func(id int) string { return c.domainOf(id, s.root, s.class, s.domain) }))
+		}
+	}
+	forecast = cephv1.OSDRemovalForecast{BytesToMove: c.used(id) * 1024, UsedPercentAfter: int(math.Round(100 * usage))}
+	limit := cmp.Or(c.Map.NearfullRatio, 0.85) // Ceph's default of mon_osd_nearfull_ratio
+	moves := slices.ContainsFunc(leaving, func(id int) bool { return !c.out(id) })
+	if why, hint = c.Fits(leaving); why == "" && moves && usage > limit {
+		why, hint = fmt.Sprintf("the OSDs that take the data would be %d%% full, above the nearfull ratio of %.0f%%",
+			forecast.UsedPercentAfter, 100*limit), "add OSDs, or delete data"
+	}
+	return forecast, why, hint
+}
+
+// space checks that the set's data fits into the total free space of the other OSDs.
+func (c Model) space(set []int) (why, hint string) {
+	var need, free int64
+	for _, o := range c.Map.OSDs {
+		if slices.Contains(set, o.ID) {
+			need += c.used(o.ID)
+		} else if c.takes(o) {
+			free += c.free(o.ID)
+		}
+	}
+	if need <= free {
+		return "", ""
+	}
+	return fmt.Sprintf("%d GiB must go elsewhere, and the other OSDs have %d GiB below the backfillfull ratio", gib(need), gib(free)), "add OSDs, or delete data"
+}
+
+func gib(kb int64) int64 { return (kb + 1<<20 - 1) >> 20 }
+
+// free returns an OSD's free space below the backfillfull ratio, in KiB.
+func (c Model) free(id int) int64 {
+	ratio := c.backfillLimit()
+	if n := c.osds[id].usage; n.KB > 0 {
+		return max(int64(float64(n.KB)*ratio)-n.KBUsed, 0)
+	}
+	// Ceph reports no size for a missing disk. Use the weight, which is the size in TiB.
+	if c.eventual && c.Returning[id] {
+		return int64(c.osds[id].node.CrushWeight * (1 << 30) * ratio)
+	}
+	return 0
+}
+
+// Turn returns why the OSDs in mine must wait for capacity before they are marked out, or "".
+// ahead lists the unfinished replacements that precede them, in request order.
+func (c Model) Turn(mine, ahead []int) string {
+	c = c.indexed()
+	set := []int{}
+	for _, a := range ahead {
+		if why, _ := c.Fits(append(slices.Clone(set), a)); why == "" || c.out(a) {
+			set = append(set, a)
+		}
+	}
+	why, _ := c.Fits(append(slices.Clone(set), mine...))
+	if why == "" {
+		return ""
+	}
+	if len(set) == 0 {
+		return "it has to wait: " + why
+	}
+	var names []string
+	for _, id := range set {
+		names = append(names, ceph.OSDName(id))
+	}
+	return fmt.Sprintf("it waits for %s: together, %s", strings.Join(names, ", "), why)
+}
+
+func (c Model) out(id int) bool {
+	return c.osds[id].out
+}

@@ -1,0 +1,141 @@
+package capacity
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
+)
+
+// Raw is the size of all OSDs, in bytes.
+type Raw struct {
+	Total, Used, Free int64
+	// Unreported counts the OSDs that are up and in, and are left out because the mgr has no statistics of them yet.
+	Unreported int
+}
+
+// Raw sums up the OSDs.
+func (c Model) Raw() (r Raw) {
+	c = c.indexed()
+	for _, o := range c.Map.OSDs {
+		n := c.osds[o.ID].usage
+		r.Total += n.KB * 1024
+		r.Used += n.KBUsed * 1024
+		r.Free += n.KBAvail * 1024
+		if c.running(o.ID) && n.KB == 0 {
+			r.Unreported++
+		}
+	}
+	return r
+}
+
+func (c Model) running(id int) bool { return !c.osds[id].out && !c.osds[id].down }
+
+// Pool says what a pool can hold, in bytes as clients see them. Pools on the same OSDs share Free.
+type Pool struct {
+	Name     string   `json:"name"`
+	Stored   int64    `json:"stored"`
+	Free     int64    `json:"free"`
+	Recovery Recovery `json:"recovery"`
+}
+
+// Recovery says whether Ceph could restore a pool's redundancy without its largest failure domain.
+type Recovery struct {
+	Possible bool `json:"possible"`
+	// Single is true for a pool with one replica.
+	Single bool `json:"single,omitempty"`
+	// Domain is the largest, such as "host node1". Of the Domains that have a running OSD, the pool needs Needed.
+	Domain  string `json:"domain"`
+	Domains int    `json:"domains"`
+	Needed  int    `json:"needed"`
+	// Fill is how full the fullest remaining domain would be, if there are enough. Backfill stops at Limit.
+	Fill  float64 `json:"fill,omitempty"`
+	Limit float64 `json:"limit"`
+}
+
+// String describes the state after the loss.
+func (r Recovery) String() string {
+	kind, _, _ := strings.Cut(r.Domain, " ")
+	switch {
+	case r.Single:
+		return fmt.Sprintf("loses data if one %s is lost: it has no redundancy", cmp.Or(kind, "OSD"))
+	case r.Domains <= r.Needed:
+		return fmt.Sprintf("stays degraded if one %s is lost: it needs %d and has %d", cmp.Or(kind, "OSD"), r.Needed, r.Domains)
+	case !r.Possible:
+		return fmt.Sprintf("stays degraded if %s is lost: it would be %.0f%% full, and recovery stops at %.0f%%", r.Domain, 100*r.Fill, 100*r.Limit)
+	}
+	return fmt.Sprintf("recovers if %s is lost, and is then %.0f%% full", r.Domain, 100*r.Fill)
+}
+
+// Worse orders recoveries, the worst first.
+func Worse(a, b Recovery) int {
+	rank := func(r Recovery) int { return slices.Index([]bool{r.Single, !r.Possible, true}, true) }
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(b.Fill, a.Fill))
+}
+
+// Pools returns the pools, the largest first. Ceph's max_avail already allows for replicas, erasure coding, device
+// classes, the full ratio and the fullest OSD.
+func (c Model) Pools(df status.DF) (pools []Pool) {
+	c = c.indexed()
+	recoveries := map[[2]int]Recovery{}
+	for _, d := range df.Pools {
+		i := slices.IndexFunc(c.Map.Pools, func(p cephosd.Pool) bool { return p.ID == d.ID })
+		if i < 0 {
+			continue // just deleted
+		}
+		pool := c.Map.Pools[i]
+		key := [2]int{pool.CrushRule, pool.Size}
+		if _, ok := recoveries[key]; !ok {
+			recoveries[key] = c.recovery(pool)
+		}
+		p := Pool{Name: d.Name, Stored: d.Stats.Stored, Free: d.Stats.MaxAvail, Recovery: recoveries[key]}
+		if pool.QuotaBytes > 0 {
+			p.Free = min(p.Free, max(pool.QuotaBytes-p.Stored, 0))
+		}
+		pools = append(pools, p)
+	}
+	slices.SortFunc(pools, func(a, b Pool) int {
+		return cmp.Or(cmp.Compare(b.Stored, a.Stored), cmp.Compare(a.Name, b.Name))
+	})
+	return pools
+}
+
+// recovery returns the worst of the parts of a pool's rule.
+func (c Model) recovery(pool cephosd.Pool) Recovery {
+	var parts []Recovery
+	for _, s := range c.spreads(pool) {
+		parts = append(parts, c.recoveryOf(s))
+	}
+	if len(parts) == 0 {
+		return Recovery{Needed: pool.Size}
+	}
+	r := slices.MinFunc(parts, Worse)
+	if pool.Size == 1 {
+		r.Single = true
+		r.Possible = false
+	}
+	return r
+}
+
+// recoveryOf estimates the usage without the largest failure domain and the OSDs that are down already.
+func (c Model) recoveryOf(s spread) Recovery {
+	domainOf := func(id int) string { return c.domainOf(id, s.root, s.class, s.domain) }
+	sizes := map[string]float64{}
+	for _, n := range c.Usage.Nodes {
+		if where := domainOf(n.ID); where != "" && c.running(n.ID) && n.KB > 0 {
+			sizes[where] += float64(n.KB)
+		}
+	}
+	r := Recovery{Domain: s.domain, Domains: len(sizes), Needed: s.copies, Limit: c.backfillLimit()}
+	if r.Domains <= max(r.Needed, 1) {
+		return r
+	}
+	largest := largestFirst(sizes)[0]
+	r.Domain += " " + largest
+	r.Fill = c.usageWithout(func(id int) bool { return domainOf(id) == largest || !c.running(id) }, s.copies, domainOf)
+	r.Possible = r.Fill < r.Limit
+	return r
+}

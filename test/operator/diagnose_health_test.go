@@ -1,0 +1,150 @@
+package operator_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
+)
+
+// byNode adds the field selector spec.nodeName, which the in-memory API server lacks.
+type byNode struct{ client.Client }
+
+func (c byNode) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+	opt := (&client.ListOptions{}).ApplyOptions(opts)
+	pods, ok := list.(*corev1.PodList)
+	if !ok || opt.FieldSelector == nil {
+		return c.Client.List(ctx, list, opts...)
+	}
+	node, _ := opt.FieldSelector.RequiresExactMatch("spec.nodeName")
+	opt.FieldSelector = nil
+	err := c.Client.List(ctx, pods, opt)
+	pods.Items = slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return p.Spec.NodeName != node || p.Status.Phase == "" })
+	return err
+}
+
+func (w *world) editStatus(edit func(*cephv1.ClusterStatus)) {
+	cl := w.cluster()
+	edit(&cl.Status)
+	w.must(w.c.Status().Update(w.Context(), cl))
+}
+
+func TestNoTargetIsOKWhileACheckConcernsIt(t *testing.T) {
+	w := newWorld(t)
+	w.plugin.Client = byNode{w.c}
+	w.create(`{apiVersion: ceph.rook.io/v1, kind: CephFilesystem, metadata: {name: myfs, namespace: rook-ceph},
+  spec: {metadataServer: {activeCount: 1}, metadataPool: {replicated: {size: 3}}, dataPools: [{replicated: {size: 3}}]}}
+---
+{apiVersion: ceph.rook.io/v1, kind: CephObjectStore, metadata: {name: s3, namespace: rook-ceph},
+  spec: {gateway: {port: 80, instances: 1}, metadataPool: {replicated: {size: 3}}, dataPool: {replicated: {size: 3}}}}
+---
+{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: rbd.csi.ceph.com, namespace: csi}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: ceph-csi-config, namespace: csi}, data: {config.json: '[{"clusterID":"rook-ceph"}]'}}
+---
+{apiVersion: v1, kind: PersistentVolume, metadata: {name: rbd},
+  spec: {csi: {driver: rbd.csi.ceph.com, volumeHandle: h, volumeAttributes: {clusterID: rook-ceph, pool: vms}}}}`)
+	w.createWithStatus(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: rbd.csi.ceph.com-ctrlplugin, namespace: csi}}`, `{"readyReplicas":1}`)
+	w.createWithStatus(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: rook-ceph}, spec: {volumeName: rbd}}`,
+		`{"phase":"Bound"}`)
+	w.settle()
+	var pods corev1.PodList
+	w.must(w.c.List(t.Context(), &pods, client.MatchingLabels{"app": "rook-ceph-osd", "ceph_daemon_id": "0"}))
+	targets := map[string]string{
+		"cluster": "cluster", "mon": "mon.a", "mgr": "mgr.a", "osd0": "osd.0", "osd1": "osd.1", "mds": "mds.myfs-a", "pool": "pool/vms",
+		"blockpool": "cephbp/vms", "pvc": "pvc/data", "fs": "cephfs/myfs", "store": "cephos/s3",
+		"node": "node/" + pods.Items[0].Spec.NodeName, "pod": "pod/" + pods.Items[0].Name, "deployment": "deployment/rook-ceph-osd-0",
+	}
+	for _, c := range []struct {
+		code, severity, detail string
+		state                  why.State
+		// Whether it concerns the node depends on where a mon, mgr or MDS runs, unless the node is listed.
+		concerns string
+	}{
+		{"TELEMETRY_CHANGED", "HEALTH_WARN", "telemetry has changed", why.Warning, ""},
+		{"BLUESTORE_SLOW_OP_ALERT", "HEALTH_WARN", "osd.0 observed slow operation indications in BlueStore", why.Warning, "osd0 node pod deployment"},
+		{"MON_DISK_CRIT", "HEALTH_ERR", "mon.a has 1% avail", why.Problem, "mon"},
+		{"MGR_MODULE_ERROR", "HEALTH_ERR", "Module 'volumes' has failed: x", why.Problem, "mgr fs"},
+		{"POOL_NEAR_FULL", "HEALTH_WARN", "pool 'vms' has 9 objects (max 10)", why.Warning, "pool blockpool pvc"},
+		{"LARGE_OMAP_OBJECTS", "HEALTH_WARN", "1 large objects found in pool 's3.rgw.buckets.index'", why.Warning, "store"},
+		{"RECENT_CRASH", "HEALTH_WARN", "client.rgw.s3.a crashed on host n1 at 2026-01-01", why.Warning, "store"},
+		{"MDS_READ_ONLY", "HEALTH_WARN", "mds.myfs-a(mds.0): MDS in read-only mode", why.Problem, "mds fs"},
+		{"FS_DEGRADED", "HEALTH_WARN", "fs myfs is degraded", why.Problem, "fs"},
+		{"NEW_IN_CEPH_99", "HEALTH_WARN", "something", why.Warning, "mon mgr osd0 osd1 mds pool blockpool pvc fs store node pod deployment"},
+	} {
+		w.ceph.SetHealth(c.code, c.severity, "summary", c.detail)
+		for name, target := range targets {
+			concerned := name == "cluster" || slices.Contains(strings.Fields(c.concerns), name)
+			if name == "node" && !concerned && c.state == why.Problem {
+				continue
+			}
+			a, err := why.Ask(t.Context(), w.plugin, plugin.Target{Namespace: ns}, target)
+			w.must(err)
+			var text strings.Builder
+			w.must(a.Render(&text))
+			want := why.OK
+			if concerned {
+				want = c.state
+			}
+			if a.State != want || a.Chain.State != want || strings.Contains(text.String(), "Cause: "+c.code) != concerned {
+				t.Errorf("with %s, %s is %s, want %s:\n%s", c.code, target, a.State, want, &text)
+			}
+		}
+		w.status(c.code, "HEALTH_OK")
+		w.ceph.ClearHealth(c.code)
+	}
+}
+
+func TestStatusDoesNotTrustTheStoredStatus(t *testing.T) {
+	w := newWorld(t)
+	w.editStatus(func(s *cephv1.ClusterStatus) { s.CephStatus.Capacity.TotalBytes /= 2 }) // from before all OSDs had reported
+	w.status("(?s)HEALTH_OK for .* of 60 GiB used.*Can recover.*6 up", "Diagnosis")
+
+	w.plugin.Exec = func(context.Context, *corev1.Pod, string, []string, plugin.Streams) error {
+		return errors.New("forbidden")
+	}
+	w.status("Health +unknown: connecting to the operator: forbidden", "HEALTH_OK|Capacity|in quorum|6 up")
+	w.health(why.Unknown)
+
+	w.editStatus(func(s *cephv1.ClusterStatus) {
+		s.CephStatus.Details = map[string]cephv1.CephHealthMessage{"MON_DISK_LOW": {Severity: "HEALTH_WARN", Message: "low"}}
+	})
+	w.status(`MON_DISK_LOW: low \(as last reported`, "")
+	w.why("cluster", "unknown|MON_DISK_LOW: low (as last reported*")
+}
+
+func TestClusterIsNotOKWithAnOSDOut(t *testing.T) {
+	w := newWorld(t)
+	w.must(ceph.Discard(w.ceph.Mon(t.Context(), ceph.Cmd("osd out", "ids", []string{"0"}))))
+	w.ceph.Tick(100)
+	w.why("cluster", "warning|OSDs: 6 up, 5 in, of 6*")
+	w.status("(?s)HEALTH_OK.*Diagnosis +warning: OSDs", "")
+}
+
+func TestWorkInProgressIsAWarningUnlessTheClusterIsDegraded(t *testing.T) {
+	w := newWorld(t)
+	set := func(s *cephv1.ClusterStatus, conditionType cephv1.ConditionType, status corev1.ConditionStatus) {
+		c := cephv1.FindCondition(s.Conditions, conditionType)
+		c.Status, c.Reason, c.Message = status, "RollingOut", "restarting"
+	}
+	w.editStatus(func(s *cephv1.ClusterStatus) {
+		set(s, "Ready", "False")
+		set(s, "OSDReady", "False")
+		s.BlockedBy = []cephv1.BlockedBy{{Subject: "osd.1", Reason: "RollingOut", Message: "restarting"}}
+	})
+	w.health(why.Warning)
+	w.why("osd.0", "ok")
+	w.why("osd.1", "warning|*: RollingOut: restarting*")
+
+	w.editStatus(func(s *cephv1.ClusterStatus) { set(s, "Degraded", "True") })
+	w.health(why.Problem)
+}
