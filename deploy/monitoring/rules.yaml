@@ -883,6 +883,34 @@ spec:
           namespace: rook-ceph
           severity: warning
           type: ceph_default
+      - alert: CastellanCephHealthUnknown
+        annotations:
+          description: 'The operator cannot tell the health of CephCluster {{ $labels.name
+            }}. For details, run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellancephhealthunknown
+          summary: The operator cannot tell the health of CephCluster {{ $labels.name
+            }}
+        expr: max by (name) (last_over_time(max without (instance, pod) (castellan_ceph_health{cluster_namespace="rook-ceph",state="unknown"})[2m:10s]))
+        for: 10m
+        labels:
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
+      - alert: CastellanCephProblem
+        annotations:
+          description: 'A part of CephCluster {{ $labels.name }} does not work. For details,
+            run: kubectl -n rook-ceph describe cephcluster'
+          runbook_url: https://github.com/castellan-storage/castellan/blob/main/docs/operations/alerts.md#castellancephproblem
+          summary: A part of CephCluster {{ $labels.name }} does not work
+        expr: (max by (name) (last_over_time(max without (instance, pod) (castellan_ceph_health{cluster_namespace="rook-ceph",state="problem"})[2m:10s]))
+          unless on () max(last_over_time(max without (instance, pod) (ceph_health_status{namespace="rook-ceph"})[2m:10s]))
+          == 2) unless on () last_over_time(castellan_cluster_stopped{cluster_namespace="rook-ceph"}[5m])
+        for: 10m
+        labels:
+          cluster: rook-ceph
+          namespace: rook-ceph
+          severity: critical
+          type: ceph_default
       - alert: CastellanClusterDegraded
         annotations:
           description: 'CephCluster {{ $labels.name }} needs attention. For details, run:

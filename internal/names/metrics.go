@@ -33,6 +33,8 @@ var (
 	MetricClusterStopped  = statusMetric("cluster_stopped", "1 for each CephCluster that is stopping, stopped or starting on request.", "name")
 	MetricRolloutProgress = statusMetric("rollout_last_progress_timestamp_seconds",
 		"When an unfinished rollout last advanced or, while it waits, when it began.", "kind", "name", "reason")
+	MetricCephHealth = statusMetric("ceph_health",
+		"1 for each CephCluster that is not stopped, by the diagnosis of Ceph's health checks: ok, warning, problem or unknown.", "name", "state")
 	MetricDrainBlocked = statusMetric("drain_blocked",
 		"1 for each PodDisruptionBudget of the operator that refuses to evict a pod from a cordoned node.", "hostname", "budget", "reason")
 	MetricLostNode = statusMetric("lost_node",

@@ -216,6 +216,17 @@ operator:
     describe: &resource "{{ $labels.kind }} {{ $labels.name }}"
     summary: "{{ $labels.kind }} {{ $labels.name }} is blocked"
   CastellanClusterDegraded: {expr: "max by (name) (castellan_cluster_degraded{})", for: 1h, summary: "CephCluster {{ $labels.name }} needs attention"}
+  CastellanCephHealthUnknown:
+    expr: max by (name) (castellan_ceph_health{state="unknown"})
+    for: 10m
+    critical: true
+    summary: "The operator cannot tell the health of CephCluster {{ $labels.name }}"
+  CastellanCephProblem:
+    # Ceph only warns of some outages, such as paused I/O. CephHealthError covers the others.
+    expr: max by (name) (castellan_ceph_health{state="problem"}) unless on () max(ceph_health_status{}) == 2
+    for: 10m
+    critical: true
+    summary: "A part of CephCluster {{ $labels.name }} does not work"
   CastellanBackupStale:
     expr: max by (name) (castellan_backup_stale{}) == 1
     for: 30m

@@ -18,6 +18,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/health"
+	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
@@ -34,6 +36,7 @@ var (
 	resourcesMetric = describe(names.MetricResources)
 	blockedMetric   = describe(names.MetricResourceBlocked)
 	degradedMetric  = describe(names.MetricClusterDegraded)
+	healthMetric    = describe(names.MetricCephHealth)
 	stoppedMetric   = describe(names.MetricClusterStopped)
 	rolloutMetric   = describe(names.MetricRolloutProgress)
 	operationMetric = describe(names.MetricOSDOperation)
@@ -71,7 +74,7 @@ func NewStatus(cache client.Client, kinds []kit.Object, memoryWanted func() int6
 func (*Status) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		resourcesMetric, blockedMetric, degradedMetric, stoppedMetric, rolloutMetric, drainMetric, operationMetric, backupMetric, memoryMetric,
-		lostNodeMetric,
+		lostNodeMetric, healthMetric,
 	} {
 		out <- d
 	}
@@ -140,6 +143,8 @@ func (s *Status) collectCluster(out chan<- prometheus.Metric, cluster *cephv1.Ce
 	}
 	if downtime.Paused(cluster) != nil {
 		out <- gauge(stoppedMetric, 1, cluster.Namespace, cluster.Name)
+	} else {
+		out <- gauge(healthMetric, 1, cluster.Namespace, cluster.Name, cephHealth(cluster))
 	}
 	for _, n := range cluster.Status.LostNodes {
 		out <- gauge(lostNodeMetric, 1, cluster.Namespace, cluster.Name, n.Name, string(n.State))
@@ -151,6 +156,26 @@ func (s *Status) collectCluster(out chan<- prometheus.Metric, cluster *cephv1.Ce
 		out <- gauge(operationMetric, 1, cluster.Namespace, cluster.Name, "osd."+strconv.Itoa(r.ID),
 			cmp.Or(r.Operation, "Replace"), string(r.Phase), r.Node, cmp.Or(r.Disk, &cephv1.OSDDisk{}).Serial)
 	}
+}
+
+// cephHealth returns the verdict of "kubectl castellan why" on the health checks in a cluster's status.
+func cephHealth(cluster *cephv1.CephCluster) string {
+	s := cluster.Status.CephStatus
+	if s == nil || !slices.Contains([]string{status.HealthOK, status.HealthWarn, status.HealthErr}, s.Health) {
+		return "unknown"
+	}
+	for code, d := range s.Details {
+		if health.Reported(code, d.Severity, d.Message).Problem {
+			return "problem"
+		}
+	}
+	switch {
+	case cephv1.IsConditionTrue(cluster.Status.Conditions, names.ConditionMgrUnresponsive):
+		return "unknown" // the checks of PGs and OSDs are stale
+	case s.Health != status.HealthOK:
+		return "warning"
+	}
+	return "ok"
 }
 
 // conditionsOf returns status.conditions. The kinds' status types differ, and most are pointers.

@@ -62,6 +62,29 @@ func TestStates(t *testing.T) {
 	}
 }
 
+func TestCephHealth(t *testing.T) {
+	for _, c := range []struct{ health, code, message, conditions, want string }{
+		{"HEALTH_OK", "", "", "", "ok"},
+		{"HEALTH_OK", "", "", "MgrUnresponsive/True/x", "unknown"},
+		{"HEALTH_UNKNOWN", "", "", "", "unknown"},
+		{"", "", "", "", "unknown"},
+		{"HEALTH_WARN", "OSDMAP_FLAGS", "noout flag(s) set", "", "warning"},
+		{"HEALTH_WARN", "OSDMAP_FLAGS", "pauserd,pausewr flag(s) set", "", "problem"},
+		{"HEALTH_WARN", "PG_AVAILABILITY", "", "", "problem"},
+		{"HEALTH_ERR", "NEW_IN_CEPH_99", "", "", "problem"},
+	} {
+		cluster := &cephv1.CephCluster{}
+		cluster.Status.Conditions = conditions(c.conditions)
+		cluster.Status.CephStatus = &cephv1.CephStatus{Health: c.health}
+		if c.code != "" {
+			cluster.Status.CephStatus.Details = map[string]cephv1.CephHealthMessage{c.code: {Severity: c.health, Message: c.message}}
+		}
+		if got := cephHealth(cluster); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
 func TestConditionsOfEveryKind(t *testing.T) {
 	scheme := runtime.NewScheme()
 	must(t, cephv1.AddToScheme(scheme))
@@ -114,6 +137,7 @@ func TestCollect(t *testing.T) {
 	}
 	const want = `
 castellan_backup_stale cluster_namespace=ns name=c 1
+castellan_ceph_health cluster_namespace=ns name=c state=unknown 1
 castellan_cluster_degraded cluster_namespace=ns name=c reason=PodNotRunning 1
 castellan_lost_node cluster_namespace=ns name=c node=a state=Lost 1
 castellan_lost_node cluster_namespace=ns name=c node=b state=Fenced 1

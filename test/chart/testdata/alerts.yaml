@@ -287,3 +287,22 @@ tests:
           - {labels: '{alertname="CephOSDFlapping",hostname="node2"}', value: 1}
           - {labels: '{alertname="CephPGImbalance",hostname="node2"}', value: 1}
           - {labels: '{alertname="CephNodeDiskspaceWarning",nodename="node0"}', value: 1}
+
+  - name: unknown health, and a problem that Ceph first only warns of
+    interval: 1m
+    input_series:
+      - {series: 'castellan_ceph_health{cluster_namespace="rook-ceph",name="a",state="unknown"}', values: 1+0x20}
+      - {series: 'castellan_ceph_health{cluster_namespace="rook-ceph",name="b",state="problem"}', values: 1+0x20}
+      - {series: 'castellan_ceph_health{cluster_namespace="rook-ceph",name="c",state="warning"}', values: 1+0x20}
+      - {series: 'ceph_health_status{namespace="rook-ceph"}', values: 1+0x12 2+0x7}
+    promql_expr_test:
+      - expr: count by (alertname, name) (ALERTS{alertname=~"CastellanCeph(HealthUnknown|Problem)",alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="CastellanCephHealthUnknown",name="a"}', value: 1}
+          - {labels: '{alertname="CastellanCephProblem",name="b"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertname=~"CastellanCeph(HealthUnknown|Problem)|CephHealthError",alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="CastellanCephHealthUnknown"}', value: 1}
+          - {labels: '{alertname="CephHealthError"}', value: 1}
