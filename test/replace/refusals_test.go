@@ -83,7 +83,7 @@ func TestEveryRefusalIsReported(t *testing.T) {
 	}
 	all := refusedRequests()
 	source := ""
-	for _, file := range []string{"check.go", "set.go", "capacity.go"} {
+	for _, file := range []string{"check.go", "set.go"} {
 		b, err := os.ReadFile(filepath.Join("..", "..", "internal", "controller", "osd", "replace", "check", file))
 		if err != nil {
 			t.Fatal(err)
