@@ -17,3 +17,11 @@ const (
 	ComponentEncryption   = "encryption"
 	ComponentCephx        = "cephx"
 )
+
+// Components returns all components. Later ones usually wait for earlier ones.
+func Components() []string {
+	return []string{
+		ComponentLifecycle, ComponentMon, ComponentMgr, ComponentProvisioning, ComponentOSD, ComponentCSI, ComponentConfig, ComponentNetwork,
+		ComponentStretch, ComponentNodeDaemons, ComponentDisruption, ComponentOSDSettings, ComponentEncryption, ComponentCephx,
+	}
+}

@@ -39,37 +39,31 @@ type component struct {
 // notReported is the reason of an essential component without an entry.
 const notReported = "NotReported"
 
-// rolesOf lists the components of a cluster. Later ones usually wait for earlier ones.
-func rolesOf(cl *cephv1.CephCluster) []component {
+// roleOf returns the role of a component, and false if the cluster has no such component.
+func roleOf(cl *cephv1.CephCluster, name string) (role, bool) {
 	if cl.Spec.IsExternal() {
-		return []component{{name: names.ComponentLifecycle, role: essential}, {name: names.ComponentCSI, role: essential}}
+		return essential, name == names.ComponentLifecycle || name == names.ComponentCSI
 	}
-	stretch := required
-	if cl.Spec.IsStretchCluster() {
-		stretch = essential
+	switch name {
+	case names.ComponentLifecycle, names.ComponentMon, names.ComponentMgr, names.ComponentProvisioning, names.ComponentOSD:
+		return essential, true
+	case names.ComponentCSI, names.ComponentConfig, names.ComponentNetwork:
+		return required, true
+	case names.ComponentStretch:
+		return essential, cl.Spec.IsStretchCluster()
 	}
-	return []component{
-		{name: names.ComponentLifecycle, role: essential},
-		{name: names.ComponentMon, role: essential},
-		{name: names.ComponentMgr, role: essential},
-		{name: names.ComponentProvisioning, role: essential},
-		{name: names.ComponentOSD, role: essential},
-		{name: names.ComponentCSI, role: required},
-		{name: names.ComponentConfig, role: required},
-		{name: names.ComponentNetwork, role: required},
-		{name: names.ComponentStretch, role: stretch},
-		{name: names.ComponentNodeDaemons, role: optional},
-		{name: names.ComponentDisruption, role: optional},
-		{name: names.ComponentOSDSettings, role: optional},
-		{name: names.ComponentEncryption, role: optional},
-		{name: names.ComponentCephx, role: optional},
-	}
+	return optional, true
 }
 
-// components returns the results of the other controllers, in the order of rolesOf.
+// components returns the results of the other controllers, in the order of names.Components.
 func components(cl *cephv1.CephCluster) []component {
 	var all []component
-	for _, c := range rolesOf(cl) {
+	for _, name := range names.Components() {
+		role, applies := roleOf(cl, name)
+		if !applies {
+			continue
+		}
+		c := component{name: name, role: role}
 		result, reported := cl.Status.Components[c.name]
 		if !reported && c.role != essential {
 			continue

@@ -16,12 +16,13 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
 // report sets a component or, if the name is not that of one, a condition.
 func report(cl *cephv1.CephCluster, name string, result cephv1.ComponentStatus) {
-	if slices.ContainsFunc(rolesOf(cl), func(c component) bool { return c.name == name }) {
+	if slices.Contains(names.Components(), name) {
 		cl.Status.Components[name] = result
 		return
 	}

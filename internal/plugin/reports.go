@@ -1,0 +1,68 @@
+package plugin
+
+import (
+	"strings"
+	"time"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// Report is something that the operator reports as unfinished or wrong in a cluster.
+type Report struct {
+	// Source is a component or the type of a condition. Title names it for people.
+	Source, Title string
+	// Component is false for a condition that sums up the others or describes a special situation.
+	Component bool
+	// Object is what it is about, such as osd.5, or "".
+	Object string
+	// Hint is "" if the message includes it.
+	Reason, Message, Hint string
+	Since                 time.Time
+	// Waiting means that the operator expects to finish without help.
+	Waiting bool
+}
+
+// Reports returns the components that are not done and the conditions that are problems.
+func Reports(c *cephv1.CephCluster) (reports []Report) {
+	for _, name := range names.Components() {
+		result := c.Status.Components[name]
+		if !result.Unfinished() {
+			continue
+		}
+		object, _, _ := strings.Cut(result.Object, ", ")
+		hint := result.Hint
+		result.Hint = ""
+		reports = append(reports, Report{
+			Source: name, Title: "component " + name, Component: true, Object: object,
+			Reason: result.Reason, Message: result.Text(), Hint: hint, Since: result.Since.Time,
+			Waiting: result.State == cephv1.ComponentWaiting && result.Reason != kit.ReasonInvalidSpec,
+		})
+	}
+	for _, condition := range kube.Conditions(c) {
+		repeatsComponent := condition.Type == names.ConditionCephxKeysRotated
+		if repeatsComponent || !names.IsProblem(condition.Type, condition.Status) {
+			continue
+		}
+		reports = append(reports, Report{
+			Source: condition.Type, Title: "condition " + condition.Type,
+			Reason: condition.Reason, Message: condition.Message, Since: condition.LastTransitionTime.Time,
+		})
+	}
+	return reports
+}
+
+// FindReport returns the report of a source, or nil. The cluster may be nil.
+func FindReport(c *cephv1.CephCluster, source string) *Report {
+	if c == nil {
+		return nil
+	}
+	for _, r := range Reports(c) {
+		if r.Source == source {
+			return &r
+		}
+	}
+	return nil
+}
