@@ -35,6 +35,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
@@ -369,7 +370,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, s
 	}
 	deps := controller.Deps{Env: env, Namespaces: s.namespaces, Peers: rbdmirror.DialRados, KMS: provider.Dial, Access: access.Reader{
 		Cache: env.Client, Live: env.Live, Operator: p.operator, Settings: set.Get,
-		Dial: p.dial,
+		Dial: p.dial, Inventory: &inventory.Parser{},
 	}}
 	deps.MemoryWarning, deps.RetainsVolumes = p.memory.Warning, s.volumes
 	deps.TaintsNodes = s.taints

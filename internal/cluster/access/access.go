@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -66,6 +67,8 @@ type Reader struct {
 	Operator    pods.Operator
 	// Settings returns the current operator settings.
 	Settings func(ctx context.Context) (settings.Settings, error)
+	// Inventory joins the rows of OSDs. With nil, every reconcile parses all records again.
+	Inventory *inventory.Parser
 
 	providers   providerAccess
 	ignorePause bool

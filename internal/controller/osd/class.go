@@ -30,7 +30,7 @@ func deviceClasses(tree cephosd.Tree) map[int]string {
 // labelledClass returns the class on an OSD's Deployment, unless that is for an earlier disk. It counts
 // only while Ceph has none, as between the two commands that change a class.
 func (s *DaemonObserved) labelledClass(d plan.Decision) string {
-	if live := s.Live[d.ID]; live != nil && d.Action != plan.Rebuild {
+	if live := s.Deployments[d.ID]; live != nil && d.Action != plan.Rebuild {
 		return live.Labels[names.DeviceClassLabel]
 	}
 	return ""

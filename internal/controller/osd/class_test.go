@@ -10,6 +10,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
@@ -36,17 +37,34 @@ func singleOSD(booted bool, live *appsv1.Deployment) DaemonObserved {
 	record := reports.Record{OSD: wire.OSD{ID: 0, UUID: "u", Mode: "raw", Data: wire.Part{Path: "/dev/sdb", Rotational: true}}, Node: "n1", Host: "n1"}
 	observed := DaemonObserved{
 		Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i", NodeImage: "n"},
-		Live:    deployments(), Desired: map[int]*rollout.Recipe{},
-		State:     plan.State{MapRead: true, Known: map[int]plan.Known{0: {UUID: "u", Booted: booted}}, Live: map[int]plan.Live{}},
+		Desired: map[int]*rollout.Recipe{}, MapRead: true,
 		Decisions: []plan.Decision{{ID: 0, Action: plan.Create, Record: record}},
 	}
+	observed.OSDs = inventory.Rows{0: {Ceph: inventory.State{Exists: true, UUID: "u", Booted: booted}}}
 	if booted {
 		observed.Tree = treeWith("n1", 0)
 	}
 	if live != nil {
-		observed.Live[0], observed.State.Live[0], observed.Decisions[0].Action = live, liveOf(live), plan.Keep
+		observed.setDeployment(0, live)
+		observed.Decisions[0].Action = plan.Keep
 	}
 	return observed
+}
+
+// setDeployment makes d the only Deployment.
+func (s *DaemonObserved) setDeployment(id int, d *appsv1.Deployment) {
+	s.Deployments = map[int]*appsv1.Deployment{id: d}
+	o := s.OSDs[id]
+	o.Workload = new(inventory.Parser).Workloads(s.Deployments)[id].Workload
+	s.OSDs[id] = o
+}
+
+// setCeph gives an OSD an entry in the OSD map.
+func (s *DaemonObserved) setCeph(id int, state inventory.State) {
+	o := s.OSDs[id]
+	o.Ceph = state
+	o.Ceph.Exists = true
+	s.OSDs[id] = o
 }
 
 // build returns the OSD's desired Deployment and whether it requires a restart.
@@ -57,7 +75,7 @@ func build(t *testing.T, cl *cephv1.CephCluster, observed DaemonObserved) (*apps
 		t.Fatal(observed.Problems)
 	}
 	want := stamped(observed)
-	return want, observed.Live[0] != nil && !pods.UpToDate(observed.Live[0], want)
+	return want, observed.Deployments[0] != nil && !pods.UpToDate(observed.Deployments[0], want)
 }
 
 // A raw-mode OSD's class comes from Ceph. It is stored on the Deployment, selects the resources,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,6 +22,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/deviceset"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
@@ -58,13 +60,12 @@ type DaemonObserved struct {
 	Now         time.Time
 	Cluster     podspec.Cluster
 	Unreachable string
-	State       plan.State
-	Map         cephosd.Map
-	Tree        cephosd.Tree
-	// Live holds the existing Deployments by OSD ID.
-	Live map[int]*appsv1.Deployment
-	// Sets holds the PVCs of OSDs.
-	Sets deviceset.Inventory
+	inventory.Objects
+	// OSDs has Ceph's state if MapRead is true.
+	OSDs    inventory.Rows
+	MapRead bool
+	Map     cephosd.Map
+	Tree    cephosd.Tree
 	// Lingering names the pods of OSDs that have no Deployment, by OSD ID.
 	Lingering map[int]string
 	// Keys holds the rotated keys by OSD ID, and Keyrings the changes to their Secrets.
@@ -74,9 +75,7 @@ type DaemonObserved struct {
 	KeyRejected map[int]bool
 	// Stranded are OSDs that need a new pod to start again.
 	Stranded []Stranded
-	// Nodes is keyed by name. HostLabel is the label that spec.storage.nodes refers to; "" means
-	// kubernetes.io/hostname.
-	Nodes     map[string]*corev1.Node
+	// HostLabel is the label that spec.storage.nodes refers to; "" means kubernetes.io/hostname.
 	HostLabel string
 	// Warnings name the topology labels that new Deployments leave out.
 	Warnings []string
@@ -92,8 +91,6 @@ type DaemonObserved struct {
 	Unchecked string
 	// Unlockable is the result of osdkey.Available.
 	Unlockable sets.Set[string]
-	// Expected is the number of OSDs in the node reports.
-	Expected int
 }
 
 // New implements kit.Controller.
@@ -101,7 +98,7 @@ func (*Daemons) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonObserved, error) {
-	observed := DaemonObserved{Now: kit.Now(ctx), Live: map[int]*appsv1.Deployment{}, Nodes: map[string]*corev1.Node{}, Desired: map[int]*rollout.Recipe{}}
+	observed := DaemonObserved{Now: kit.Now(ctx), Desired: map[int]*rollout.Recipe{}}
 	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return DaemonObserved{}, err
@@ -111,23 +108,21 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	}
 	observed.Cluster = cluster.Pods
 	observed.HostLabel = cluster.Settings.HostnameLabel
-	observed.State = plan.State{Known: map[int]plan.Known{}, Live: map[int]plan.Live{}}
-	if err := c.objects(ctx, cl, &observed); err != nil {
+	if observed.Objects, err = inventory.Read(ctx, c.Cache, cl.Namespace); err != nil {
 		return DaemonObserved{}, err
 	}
-	if len(observed.State.Records) == 0 && len(observed.Live) == 0 && !hadOSDs(cl) {
+	c.join(&observed)
+	if len(observed.OSDs) == 0 && !hadOSDs(cl) {
 		return observed, nil // no need to query Ceph
 	}
 	if observed.Map, observed.Unreachable = osdMap(ctx, cluster); observed.Unreachable == "" {
-		observed.State.MapRead = true
-		for _, o := range observed.Map.OSDs {
-			observed.State.Known[o.ID] = plan.Known{UUID: o.UUID, Up: bool(o.Up), In: bool(o.In), Destroyed: o.Destroyed(), Booted: o.UpFrom > 0}
-		}
+		observed.MapRead = true
+		observed.OSDs.AddCeph(observed.Map)
 	}
 	if err := c.uncached(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
-	observed.Decisions = plan.Decide(observed.State)
+	observed.Decisions = plan.Decide(observed.OSDs, observed.MapRead)
 	if observed.starts() {
 		if err := c.lingering(ctx, cl, &observed); err != nil {
 			return DaemonObserved{}, err
@@ -136,7 +131,7 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	if err := c.stranded(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
-	if !observed.State.MapRead {
+	if !observed.MapRead {
 		return observed, nil
 	}
 	observed.Tree, err = readTree(ctx, cluster.Ceph)
@@ -161,60 +156,41 @@ func hadOSDs(cl *cephv1.CephCluster) bool {
 	return s.OSD != nil && s.OSD.Total > 0 || s.CephStorage != nil && len(s.CephStorage.OSD.StoreType) > 0
 }
 
-// objects reads reports, Deployments and nodes.
-func (c *Daemons) objects(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
-	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
-	if err != nil {
-		return fmt.Errorf("listing nodes: %w", err)
+// join sets the rows from the objects and the OSD map, and starts the list of problems.
+func (c *Daemons) join(observed *DaemonObserved) {
+	rows, unreadable := c.Inventory.Join(observed.Objects, observed.Cluster.FSID)
+	if observed.MapRead {
+		rows.AddCeph(observed.Map)
 	}
-	for i := range nodes.Items {
-		observed.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
+	observed.OSDs = rows
+	observed.Problems = nil
+	for _, err := range unreadable {
+		observed.Problems = append(observed.Problems, err.Error())
 	}
-	maps, err := reports.StatusMaps(ctx, c.Cache, cl.Namespace)
-	if err != nil {
-		return err
-	}
-	for _, name := range sortedKeys(maps) {
-		records, err := reports.SharedRecords(ctx, maps[name])
-		if err != nil {
-			observed.Problems = append(observed.Problems, err.Error())
-			continue
-		}
-		for _, r := range records {
-			n := observed.Nodes[r.Node]
-			if r.NodeGone = n == nil; !r.NodeGone {
-				r.Host = n.Labels[corev1.LabelHostname]
-			}
-			if r.FSID == observed.Cluster.FSID {
-				observed.State.Records = append(observed.State.Records, r)
-				observed.Expected++
-			}
-		}
-	}
-	if observed.Sets, err = deviceset.Read(ctx, c.Cache, cl.Namespace); err != nil {
-		return err
-	}
-	observed.State.Records = observed.Sets.Records(observed.Cluster.FSID, observed.State.Records)
-	return readDeployments(ctx, c.Cache, observed, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 }
 
 // uncached looks live for the Deployments of OSDs that have run or would be started: the cache may be
 // stale, and it omits those created by another operator.
 func (c *Daemons) uncached(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	var ids []string
-	for id, k := range observed.State.Known {
-		if observed.Live[id] == nil && k.Booted {
+	for _, id := range observed.OSDs.IDs() {
+		o := observed.OSDs[id]
+		hasDisk := slices.ContainsFunc(o.Disks, func(r reports.Record) bool { return r.UUID == o.Ceph.UUID })
+		mayRun := o.Ceph.Booted || hasDisk
+		if mayRun && !o.Workload.Exists() {
 			ids = append(ids, strconv.Itoa(id))
 		}
 	}
-	for _, r := range observed.State.Records {
-		if k := observed.State.Known[r.ID]; observed.Live[r.ID] == nil && k.UUID == r.UUID && !k.Booted {
-			ids = append(ids, strconv.Itoa(r.ID))
-		}
-	}
-	return selectOSDs(ids, func(selected client.ListOption) error {
-		return readDeployments(ctx, c.Live, observed, client.InNamespace(cl.Namespace), selected)
+	cached := len(observed.Deployments)
+	err := selectOSDs(ids, func(selected client.ListOption) error {
+		found, err := inventory.Deployments(ctx, c.Live, cl.Namespace, selected)
+		maps.Copy(observed.Deployments, found)
+		return err
 	})
+	if len(observed.Deployments) > cached {
+		c.join(observed)
+	}
+	return err
 }
 
 // idsPerList limits the length of a label selector.
@@ -239,7 +215,7 @@ func selectOSDs(ids []string, list func(client.ListOption) error) error {
 func (c *Daemons) lingering(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	var ids []string
 	for _, d := range observed.Decisions {
-		if d.Action == plan.Create && observed.Live[d.ID] == nil {
+		if d.Action == plan.Create && observed.Deployments[d.ID] == nil {
 			ids = append(ids, strconv.Itoa(d.ID))
 		}
 	}
@@ -253,39 +229,6 @@ func (c *Daemons) lingering(ctx context.Context, cl *cephv1.CephCluster, observe
 		}
 		return err
 	})
-}
-
-// readDeployments adds the selected OSD Deployments to observed.
-func readDeployments(ctx context.Context, from client.Reader, observed *DaemonObserved, opts ...client.ListOption) error {
-	deps, err := kube.List(ctx, from, &appsv1.DeploymentList{}, opts...)
-	if err != nil {
-		return fmt.Errorf("listing the OSDs' Deployments: %w", err)
-	}
-	for i := range deps.Items {
-		d := &deps.Items[i]
-		id, err := strconv.Atoi(d.Labels[names.OSDIDLabel])
-		if err != nil || d.Name != spec.Name(id) {
-			continue // a copy, such as a maintenance Deployment
-		}
-		observed.Live[id] = d
-		observed.State.Live[id], _ = kit.Memo(ctx, d.Name, d.ResourceVersion, func() (plan.Live, error) { return liveOf(d), nil })
-	}
-	return nil
-}
-
-// liveOf extracts the planner's input from a Deployment.
-func liveOf(d *appsv1.Deployment) plan.Live {
-	l := plan.Live{
-		Replacing: spec.Replacing(d.Annotations), Skipped: kube.Skipped(d), Stopped: d.Spec.Replicas != nil && *d.Spec.Replicas == 0,
-		Host: spec.HostOf(d), OnPVC: d.Labels[names.PVCLabel] != "",
-	}
-	if r, ok := reports.OnDeployment(d); ok {
-		l.UUID, l.Record = r.UUID, r
-	} else if r, ok := spec.RookRecord(d); ok && (l.Host != "" || r.Volumes != nil) {
-		// Its node may be cordoned or no longer in spec.storage, so adoption cannot wait for a scan.
-		l.UUID, l.Record = r.UUID, reports.Record{OSD: r, Node: l.Host, Host: l.Host, Unscanned: true}
-	}
-	return l
 }
 
 // build computes the desired Deployments.
@@ -302,7 +245,7 @@ func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
 		if d.Action != plan.Create && d.Action != plan.Keep && d.Action != plan.Rebuild || d.Record.UUID == "" {
 			continue
 		}
-		if live := s.State.Live[d.ID]; d.Record.NodeGone && live.Host != "" {
+		if live := s.OSDs[d.ID].Workload; d.Record.NodeGone && live.Host != "" {
 			// Only the Deployment still has the hostname label of a deleted node.
 			d.Record.Host = live.Host
 		}
@@ -321,7 +264,7 @@ func (s *DaemonObserved) build(cl *cephv1.CephCluster) {
 				s.Warnings = append(s.Warnings, warning)
 			}
 		}
-		live := s.Live[d.ID]
+		live := s.Deployments[d.ID]
 		if d.Action == plan.Rebuild {
 			live = nil
 		}
@@ -378,8 +321,8 @@ func (in *daemonInputs) render(user podspec.User, live *appsv1.Deployment) *apps
 // inputs resolves an OSD's settings. class is the one that Ceph has for it, or "". The location is
 // left empty for a host OSD without a Deployment.
 func (s *DaemonObserved) inputs(cl *cephv1.CephCluster, resolver *selection.Resolver, d plan.Decision, class string) (*daemonInputs, error) {
-	live := s.Live[d.ID]
-	o := selection.OSD{Record: d.Record.OSD, Host: d.Record.Host, Class: cmp.Or(class, s.labelledClass(d)), New: !s.State.Known[d.ID].Booted, Live: live}
+	live := s.Deployments[d.ID]
+	o := selection.OSD{Record: d.Record.OSD, Host: d.Record.Host, Class: cmp.Or(class, s.labelledClass(d)), New: !s.OSDs[d.ID].Ceph.Booted, Live: live}
 	settings := resolver.Settings(o)
 	in := &daemonInputs{user: settings.Pod, unscanned: d.Record.Unscanned, osd: spec.OSD{
 		Record: d.Record.OSD, Host: d.Record.Host, DeviceClass: settings.Class,
@@ -461,13 +404,13 @@ func starting(observed DaemonObserved) *kit.Wait {
 // Replacements set this label too; if their annotations were removed manually, nothing else would
 // report the blocker.
 func (s *DaemonObserved) fenced(id int) string {
-	live, known := s.State.Live[id], s.State.Known[id]
+	live, known := s.OSDs[id].Workload, s.OSDs[id].Ceph
 	if !live.Skipped {
 		return ""
 	}
 	why := fmt.Sprintf("%s is not reconciled because its Deployment has the label %s", ceph.OSDName(id), names.DoNotReconcileLabel)
-	if live.UUID != "" && live.UUID != known.UUID {
-		why += fmt.Sprintf(", and is for uuid %s, which is %s now: remove the label to rebuild the Deployment for the new disk", live.UUID, known.UUID)
+	if live.Record.UUID != "" && live.Record.UUID != known.UUID {
+		why += fmt.Sprintf(", and is for uuid %s, which is %s now: remove the label to rebuild the Deployment for the new disk", live.Record.UUID, known.UUID)
 	}
 	return why
 }
@@ -476,9 +419,9 @@ func (s *DaemonObserved) fenced(id int) string {
 // those that went down.
 func notUp(observed DaemonObserved) (never, down []int) {
 	for _, d := range observed.Decisions {
-		k, ok := observed.State.Known[d.ID]
-		live := observed.State.Live[d.ID]
-		exists := ok && !k.Destroyed
+		k := observed.OSDs[d.ID].Ceph
+		live := observed.OSDs[d.ID].Workload
+		exists := k.Exists && !k.Destroyed
 		excused := d.Action == plan.Ignore || d.Action == plan.Conflict || live.Replacing || live.Stopped
 		if excused || !exists || k.Up {
 			continue

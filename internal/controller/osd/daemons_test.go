@@ -12,10 +12,13 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
@@ -38,8 +41,9 @@ func TestLingeringPodBlocksStart(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "new", Version: "20.2.4-0"}
 	observed := DaemonObserved{
-		Live:      map[int]*appsv1.Deployment{0: deployment(0, "new")},
-		State:     plan.State{MapRead: true, Known: map[int]plan.Known{1: {UUID: "v"}, 2: {UUID: "w"}}},
+		Objects:   inventory.Objects{Deployments: map[int]*appsv1.Deployment{0: deployment(0, "new")}},
+		OSDs:      inventory.Rows{1: {Ceph: inventory.State{Exists: true, UUID: "v"}}, 2: {Ceph: inventory.State{Exists: true, UUID: "w"}}},
+		MapRead:   true,
 		Desired:   map[int]*rollout.Recipe{1: {Build: deployment(1, "new").DeepCopy}, 2: {Build: deployment(2, "new").DeepCopy}},
 		Decisions: []plan.Decision{{ID: 1, Action: plan.Create}, {ID: 2, Action: plan.Create}},
 	}
@@ -67,20 +71,21 @@ func TestLingeringPodBlocksStart(t *testing.T) {
 // If only the do-not-reconcile label remains of a replacement, the wait for the unbooted OSD must
 // name that label.
 func TestSkipLabelReportedAsBlocker(t *testing.T) {
-	live := plan.Live{UUID: "old", Skipped: true}
+	madeFor := func(uuid string) reports.Record { return reports.Record{OSD: wire.OSD{UUID: uuid}} }
+	live := inventory.Workload{Record: madeFor("old"), Skipped: true}
 	for _, tc := range []struct {
 		name  string
-		live  plan.Live
-		known plan.Known
+		live  inventory.Workload
+		known inventory.State
 		want  string
 	}{
-		{"left over", live, plan.Known{UUID: "new"}, "waiting for osd.0 to come up; osd.0 is not reconciled because its Deployment has the label ceph.rook.io/do-not-reconcile, and is for uuid old, which is new now: remove the label to rebuild the Deployment for the new disk"},
-		{"of the same disk", live, plan.Known{UUID: "old"}, "waiting for osd.0 to come up; osd.0 is not reconciled because its Deployment has the label ceph.rook.io/do-not-reconcile"},
-		{"none", plan.Live{UUID: "new"}, plan.Known{UUID: "new"}, "waiting for osd.0 to come up"},
-		{"has run", live, plan.Known{UUID: "new", Booted: true}, ""},
+		{"left over", live, inventory.State{Exists: true, UUID: "new"}, "waiting for osd.0 to come up; osd.0 is not reconciled because its Deployment has the label ceph.rook.io/do-not-reconcile, and is for uuid old, which is new now: remove the label to rebuild the Deployment for the new disk"},
+		{"of the same disk", live, inventory.State{Exists: true, UUID: "old"}, "waiting for osd.0 to come up; osd.0 is not reconciled because its Deployment has the label ceph.rook.io/do-not-reconcile"},
+		{"none", inventory.Workload{Record: madeFor("new")}, inventory.State{Exists: true, UUID: "new"}, "waiting for osd.0 to come up"},
+		{"has run", live, inventory.State{Exists: true, UUID: "new", Booted: true}, ""},
 	} {
 		observed := DaemonObserved{
-			State:     plan.State{MapRead: true, Known: map[int]plan.Known{0: tc.known}, Live: map[int]plan.Live{0: tc.live}},
+			OSDs:      inventory.Rows{0: {Ceph: tc.known, Workload: tc.live}},
 			Decisions: []plan.Decision{{ID: 0, Action: plan.Leave}},
 		}
 		got := ""

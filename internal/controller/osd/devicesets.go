@@ -128,7 +128,7 @@ func (s *DaemonObserved) onPVCs(cl *cephv1.CephCluster, in *daemonInputs) (err e
 	if r.Encrypted && !s.Unlockable.Has(r.Volumes.Data) {
 		return errors.New("it is not started or updated while " + osdkey.Unavailable)
 	}
-	in.osd.Set = spec.SetPodOf(&cl.Spec, r.Volumes.Set, s.Live[r.ID])
+	in.osd.Set = spec.SetPodOf(&cl.Spec, r.Volumes.Set, s.Deployments[r.ID])
 	in.osd.Location = r.Volumes.Location
 	in.osd.Set.Sizes, err = s.Sets.Sizes(r.Volumes.PVCs)
 	return err

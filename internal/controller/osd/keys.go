@@ -38,12 +38,12 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 	versions := s.keyrings(list.Items)
 	everRotated := cl.Spec.Security.CephX.Daemon.KeyGeneration > 0
 	hasKeyring := func(d plan.Decision) bool {
-		name, live := spec.KeyringName(d.Record.UUID), s.Live[d.ID]
+		name, live := spec.KeyringName(d.Record.UUID), s.Deployments[d.ID]
 		switch {
 		case versions[name] != "", s.KeyRejected[d.ID]:
 			return true
 		case live == nil:
-			return everRotated && s.State.Known[d.ID].Booted
+			return everRotated && s.OSDs[d.ID].Ceph.Booted
 		case rollout.Foreign(live): // Rook may rotate a key without updating the disk
 			return everRotated || spec.KeyGeneration(live) > 1
 		}
@@ -64,7 +64,7 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 	for _, d := range s.Decisions {
 		uuid, verified := d.Record.UUID, keys.Rotation.Verified
 		osd, lockbox := users[ceph.OSDName(d.ID)], users[cephconf.Lockbox(uuid)]
-		if known := s.State.Known[d.ID]; known.UUID != uuid || known.Destroyed || !hasKeyring(d) && !verified.Has(osd.Key) && !verified.Has(lockbox.Key) {
+		if known := s.OSDs[d.ID].Ceph; known.UUID != uuid || known.Destroyed || !hasKeyring(d) && !verified.Has(osd.Key) && !verified.Has(lockbox.Key) {
 			continue
 		}
 		if osd.Key.IsZero() && s.KeyRejected[d.ID] {
@@ -108,7 +108,7 @@ func (s *DaemonObserved) keyrings(secrets []corev1.Secret) map[string]string {
 	for i := range secrets {
 		secret := &secrets[i]
 		id, err := strconv.Atoi(secret.Labels["osd"])
-		if known := s.State.Known[id]; err == nil && (known.Destroyed || spec.KeyringName(known.UUID) != secret.Name) {
+		if known := s.OSDs[id].Ceph; err == nil && (known.Destroyed || spec.KeyringName(known.UUID) != secret.Name) {
 			s.Keyrings.Delete = append(s.Keyrings.Delete, secret)
 		} else {
 			versions[secret.Name] = cephx.Version(secret)

@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
@@ -30,8 +30,8 @@ func TestCustomHostLabelAndDeletedNodes(t *testing.T) {
 	record := reports.Record{Node: "n1.example.com", Host: "n1"}
 	record.ID, record.UUID, record.Mode = 0, "u", "raw"
 	observed := DaemonObserved{
-		HostLabel: "example.com/slot", Nodes: nodesOf(node), Live: deployments(), Desired: map[int]*rollout.Recipe{},
-		State:     plan.State{MapRead: true, Known: map[int]plan.Known{0: {UUID: "u"}}, Live: map[int]plan.Live{}, Records: []reports.Record{record}},
+		HostLabel: "example.com/slot", Objects: inventory.Objects{Nodes: nodesOf(node)}, Desired: map[int]*rollout.Recipe{},
+		OSDs:      inventory.Rows{0: {Ceph: inventory.State{Exists: true, UUID: "u"}}},
 		Decisions: []plan.Decision{{ID: 0, Action: plan.Create, Record: record}},
 	}
 	observed.build(cl)
@@ -41,9 +41,8 @@ func TestCustomHostLabelAndDeletedNodes(t *testing.T) {
 	// Deleting the Node does not change the pod template.
 	made := stamped(observed)
 	record.Host, record.NodeGone = "n1.example.com", true
-	observed.Nodes, observed.Live = nodesOf(), deployments()
-	observed.Live[0] = made
-	observed.State.Live[0] = liveOf(made)
+	observed.Nodes = nodesOf()
+	observed.setDeployment(0, made)
 	observed.Decisions = []plan.Decision{{ID: 0, Action: plan.Keep, Record: record}}
 	observed.build(cl)
 	if host := observed.Desired[0].Build().Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; host != "n1" || !pods.UpToDate(made, stamped(observed)) {
@@ -58,8 +57,6 @@ func nodesOf(nodes ...*corev1.Node) map[string]*corev1.Node {
 	}
 	return out
 }
-
-func deployments() map[int]*appsv1.Deployment { return map[int]*appsv1.Deployment{} }
 
 // Discovery results in the operator namespace trigger reconciles of clusters in all namespaces.
 func TestDiscoveredDevicesReachClustersOfAllNamespaces(t *testing.T) {

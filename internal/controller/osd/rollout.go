@@ -28,7 +28,7 @@ func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, co
 	}
 	up := map[string]bool{}
 	for _, d := range observed.Decisions {
-		up[ceph.OSDName(d.ID)] = observed.State.Known[d.ID].Up
+		up[ceph.OSDName(d.ID)] = observed.OSDs[d.ID].Ceph.Up
 	}
 	var state *budget.State // read once for all batches
 	observed.Rollout, err = rollout.Observe(ctx, rollout.Group{
@@ -54,7 +54,7 @@ func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, co
 func (s *DaemonObserved) daemons(ctx context.Context, commander ceph.Commander) ([]rollout.Daemon, error) {
 	byID := map[int]rollout.Daemon{}
 	for _, d := range s.Decisions {
-		daemon := rollout.Daemon{Name: ceph.OSDName(d.ID), Live: s.Live[d.ID], Recipe: s.Desired[d.ID], Retiring: s.State.Live[d.ID].Replacing}
+		daemon := rollout.Daemon{Name: ceph.OSDName(d.ID), Live: s.Deployments[d.ID], Recipe: s.Desired[d.ID], Retiring: s.OSDs[d.ID].Workload.Replacing}
 		if d.Action == plan.Rebuild {
 			daemon.Live = nil // it is for the old disk, so nothing runs
 		}
@@ -62,7 +62,7 @@ func (s *DaemonObserved) daemons(ctx context.Context, commander ceph.Commander) 
 			byID[d.ID] = daemon
 		}
 	}
-	unmanaged := func(id int) bool { return s.State.Known[id].Up && s.Desired[id] == nil && !s.State.Live[id].Replacing }
+	unmanaged := func(id int) bool { return s.OSDs[id].Ceph.Up && s.Desired[id] == nil && !s.OSDs[id].Workload.Replacing }
 	if slices.ContainsFunc(s.Map.OSDs, func(o cephosd.OSD) bool { return unmanaged(o.ID) }) {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
@@ -72,7 +72,7 @@ func (s *DaemonObserved) daemons(ctx context.Context, commander ceph.Commander) 
 		}
 		for _, m := range all {
 			if v, err := release.Parse(m.Version); err == nil && unmanaged(m.ID) {
-				byID[m.ID] = rollout.Daemon{Name: ceph.OSDName(m.ID), Live: s.Live[m.ID], Version: v}
+				byID[m.ID] = rollout.Daemon{Name: ceph.OSDName(m.ID), Live: s.Deployments[m.ID], Version: v}
 			}
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -59,7 +59,8 @@ func runningOSD(labels map[string]string) DaemonObserved {
 	live.Labels, live.Status = labels, appsv1.DeploymentStatus{ReadyReplicas: 1}
 	observed := singleOSD(true, live)
 	observed.Now, observed.Map.OSDs = kittest.Epoch(), []cephosd.OSD{{ID: 0}}
-	observed.State.Known[0], observed.State.Records = plan.Known{UUID: "u", Up: true, Booted: true}, []reports.Record{observed.Decisions[0].Record}
+	observed.setCeph(0, inventory.State{UUID: "u", Up: true, Booted: true})
+	observed.OSDs.AddDisks(observed.Decisions[0].Record)
 	return observed
 }
 
@@ -107,11 +108,12 @@ func TestChecksBeforeARestart(t *testing.T) {
 
 func TestUnmanagedOSDsAreLeftAloneAndListed(t *testing.T) {
 	onPVC, unreported, uncached := runningOSD(map[string]string{names.PVCLabel: "data-0"}), runningOSD(nil), runningOSD(nil)
-	unreported.State.Records = nil
-	uncached.State.Records, uncached.State.Live, uncached.Live = nil, nil, nil
+	unreported.OSDs[0] = inventory.OSD{Ceph: unreported.OSDs[0].Ceph, Workload: unreported.OSDs[0].Workload}
+	uncached.OSDs[0] = inventory.OSD{Ceph: uncached.OSDs[0].Ceph}
+	uncached.Deployments = nil
 	for name, observed := range map[string]DaemonObserved{"on a PVC": onPVC, "unreported": unreported, "not in the cache": uncached} {
 		cl := clusterAt("20.2.5-0")
-		observed.Decisions = plan.Decide(observed.State)
+		observed.Decisions = plan.Decide(observed.OSDs, observed.MapRead)
 		observed.build(cl)
 		if p := planRollout(t, cl, cephtest.Healthy(t, 3, 1), observed); len(p.Apply) > 0 || !strings.Contains(fmt.Sprint(p.Wait), "not on Ceph 20.2.5: osd.0 (20.2.4)") {
 			t.Errorf("%s: %s", name, p)

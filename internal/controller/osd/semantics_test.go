@@ -12,6 +12,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
@@ -46,7 +47,7 @@ func TestRookSemantics(t *testing.T) {
 			s.HostLabel = corev1.LabelTopologyZone
 			s.Nodes = nodesOf(nodeAt("n1", "h1", ""))
 			s.Tree = treeWith("n1", 1)
-			s.State.Known = map[int]plan.Known{1: {Booted: true}}
+			s.OSDs = inventory.Rows{1: {Ceph: inventory.State{Exists: true, Booted: true}}}
 			s.Decisions = append(s.Decisions, plan.Decision{ID: 1, Action: plan.Keep, Record: reports.Record{Host: "n1"}})
 		}},
 		{id: "a disk from another node", deleted: true, want: asCreated, change: func(_ *cephv1.ClusterSpec, s *DaemonObserved) {

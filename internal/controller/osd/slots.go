@@ -16,6 +16,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	replaceplan "github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -31,20 +32,20 @@ const rescanAfterPrepare = 15 * time.Second
 
 // slots reads the OSDs waiting for a replacement disk and their nodes' rescan triggers.
 func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored access.Cluster, observed *scan.Observed) error {
-	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
+	deps, err := inventory.Deployments(ctx, c.Cache, cl.Namespace)
 	if err != nil {
-		return fmt.Errorf("listing the OSDs' Deployments: %w", err)
+		return err
 	}
-	observed.Slots = replaceplan.PendingByNode(deps.Items)
+	observed.Slots = replaceplan.PendingByNode(deps)
 	observed.Hosts, observed.Unlabelled = map[string]bool{}, map[string]bool{}
-	for i := range deps.Items {
-		host := spec.HostOf(&deps.Items[i])
+	for _, d := range deps {
+		host := spec.HostOf(d)
 		observed.Hosts[host] = true
-		if deps.Items[i].Labels[names.FailureDomainLabel] != host {
+		if d.Labels[names.FailureDomainLabel] != host {
 			observed.Unlabelled[host] = true
 		}
 	}
-	observed.UnknownSlots = unknownSlots(ctx, stored, deps.Items, scan.IDs(slices.Concat(slices.Collect(maps.Values(observed.Slots))...)))
+	observed.UnknownSlots = unknownSlots(ctx, stored, deps, scan.IDs(slices.Concat(slices.Collect(maps.Values(observed.Slots))...)))
 	observed.Triggers, observed.Preparing = map[string]scan.Triggers{}, map[string]bool{}
 	jobs, err := kube.List(ctx, c.Cache, &batchv1.JobList{}, client.InNamespace(cl.Namespace))
 	if err != nil {
@@ -88,13 +89,12 @@ func (c *Provisioner) slots(ctx context.Context, cl *cephv1.CephCluster, stored 
 // have a disk but whose Deployment records no slot because annotations were removed manually.
 // Scanning such a node could turn the replacement disk into a new OSD. known lists the OSDs whose
 // slots are in the node's request.
-func unknownSlots(ctx context.Context, stored access.Cluster, deps []appsv1.Deployment, known []int) map[string]string {
+func unknownSlots(ctx context.Context, stored access.Cluster, deps map[int]*appsv1.Deployment, known []int) map[string]string {
 	out := map[string]string{}
 	var m *cephosd.Map
-	for i := range deps {
-		d := &deps[i]
-		id, err := spec.IDOf(d)
-		if err != nil || slices.Contains(known, id) || !hasReplacement(d.Annotations) || d.Labels[names.PVCLabel] != "" {
+	for _, id := range slices.Sorted(maps.Keys(deps)) {
+		d := deps[id]
+		if slices.Contains(known, id) || !hasReplacement(d.Annotations) || d.Labels[names.PVCLabel] != "" {
 			continue
 		}
 		if m == nil {
@@ -151,15 +151,15 @@ func (c *Provisioner) Confirm(ctx context.Context, cl *cephv1.CephCluster, check
 	if err != nil {
 		return nil, err
 	}
-	selector := client.MatchingLabels{"app": spec.App}
+	selector := client.MatchingLabels{}
 	if !a.Unlabelled {
 		selector[names.FailureDomainLabel] = a.Host
 	}
-	deps, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), selector)
+	mine, err := inventory.Deployments(ctx, c.Live, cl.Namespace, selector)
 	if err != nil {
-		return nil, fmt.Errorf("listing the OSDs' Deployments: %w", err)
+		return nil, err
 	}
-	mine := slices.DeleteFunc(deps.Items, func(d appsv1.Deployment) bool { return spec.HostOf(&d) != a.Host })
+	maps.DeleteFunc(mine, func(_ int, d *appsv1.Deployment) bool { return spec.HostOf(d) != a.Host })
 	if w := unknownSlots(ctx, stored, mine, a.Known)[a.Host]; w != "" {
 		return &kit.Wait{Reason: "ReplacingDisks", Message: w, For: time.Second}, nil
 	}

@@ -47,7 +47,7 @@ func TestUnknownSlots(t *testing.T) {
 		for _, a := range c.annotations {
 			d.Annotations[a] = "x"
 		}
-		if got := unknownSlots(t.Context(), access.Cluster{Ceph: mem}, []appsv1.Deployment{d}, nil)["n1"]; (got != "") != c.holds {
+		if got := unknownSlots(t.Context(), access.Cluster{Ceph: mem}, map[int]*appsv1.Deployment{c.id: &d}, nil)["n1"]; (got != "") != c.holds {
 			t.Errorf("%s: %q", c.name, got)
 		}
 	}

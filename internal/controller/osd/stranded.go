@@ -31,7 +31,7 @@ func (c *Daemons) stranded(ctx context.Context, cl *cephv1.CephCluster, observed
 				continue // a new pod could not use a deleted PVC
 			}
 		}
-		if k, known := observed.State.Known[d.ID]; d.Action == plan.Keep && known && !k.Up && !k.Destroyed {
+		if k := observed.OSDs[d.ID].Ceph; d.Action == plan.Keep && k.Exists && !k.Up && !k.Destroyed {
 			down[strconv.Itoa(d.ID)] = d.ID
 		}
 	}

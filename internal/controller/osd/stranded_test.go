@@ -11,6 +11,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -57,7 +58,7 @@ func TestStrandedOSDGetsNewPod(t *testing.T) {
 		{"starts each time, and dies then", pod(corev1.ConditionFalse, 60, 59, backoff), nil, false},
 		{"is starting", pod(corev1.ConditionFalse, 60, 61, ""), nil, false},
 		{"runs", pod(corev1.ConditionTrue, 62, 61, ""), nil, false},
-		{"is up after all", pod(corev1.ConditionFalse, 60, 61, backoff), func(s *DaemonObserved) { s.State.Known[0] = plan.Known{UUID: "u", Up: true} }, false},
+		{"is up after all", pod(corev1.ConditionFalse, 60, 61, backoff), func(s *DaemonObserved) { s.setCeph(0, inventory.State{UUID: "u", Up: true}) }, false},
 		{"is being replaced", pod(corev1.ConditionFalse, 60, 61, backoff), func(s *DaemonObserved) { s.Decisions[0].Action = plan.Leave }, false},
 		{"is on a PVC", pod(corev1.ConditionFalse, 60, 61, backoff), onPVC(nil), true},
 		{"keeps a deleted PVC", pod(corev1.ConditionFalse, 60, 61, backoff), onPVC(new(at(30))), false},
@@ -75,8 +76,8 @@ func TestStrandedOSDGetsNewPod(t *testing.T) {
 			node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
 			node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 			observed := DaemonObserved{
-				Nodes: nodesOf(node), Decisions: []plan.Decision{{ID: 0, Action: plan.Keep}},
-				State: plan.State{MapRead: true, Known: map[int]plan.Known{0: {UUID: "u", Booted: true}}},
+				Objects: inventory.Objects{Nodes: nodesOf(node)}, Decisions: []plan.Decision{{ID: 0, Action: plan.Keep}},
+				OSDs: inventory.Rows{0: {Ceph: inventory.State{Exists: true, UUID: "u", Booted: true}}},
 			}
 			if c.change != nil {
 				c.change(&observed)

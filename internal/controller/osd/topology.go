@@ -87,7 +87,7 @@ func (s *DaemonObserved) newLocator(resolver *selection.Resolver) locator {
 	buckets := s.Tree.Buckets("host")
 	for _, d := range s.Decisions {
 		bucket := buckets[ceph.OSDName(d.ID)]
-		if bucket == "" || !s.State.Known[d.ID].Booted {
+		if bucket == "" || !s.OSDs[d.ID].Ceph.Booted {
 			continue
 		}
 		l.bucketOf[d.ID] = bucket

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/sets"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
@@ -30,27 +29,29 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 		}
 		parts[0] += " (" + hint + ")"
 	}
-	s, kubectl := observed.State, "kubectl -n "+observed.Cluster.Namespace
-	for _, id := range sets.List(sets.KeySet(s.Known).Union(sets.KeySet(s.Live))) {
-		known, exists := s.Known[id]
-		live, deployed := s.Live[id]
+	kubectl := "kubectl -n " + observed.Cluster.Namespace
+	for _, id := range observed.OSDs.IDs() {
+		known := observed.OSDs[id].Ceph
+		live := observed.OSDs[id].Workload
+		if live.Replacing || known.Up {
+			continue
+		}
 		switch {
-		case live.Replacing, known.Up:
 		case known.Destroyed:
 			add("OSDDestroyed",
 				"osd.%[1]d was destroyed outside a replacement. To reprovision its wiped or new disk, run `ceph osd purge %[1]d --yes-i-really-mean-it`, "+
 					"`%[2]s delete deployment %[3]s` and `%[2]s annotate --overwrite cephcluster %[4]s %[5]s=$(date +%%s)`",
 				id, kubectl, spec.Name(id), observed.Cluster.Name, names.RescanAnnotation)
-		case !exists:
+		case !known.Exists && live.Exists():
 			add("OSDPurged", "osd.%d no longer exists in Ceph: run `%s delete deployment %s`", id, kubectl, spec.Name(id))
 		case live.Stopped:
 			add("OSDStopped", "osd.%d is scaled to 0: start it with `%s scale deployment %s --replicas=1`", id, kubectl, spec.Name(id))
-		case !deployed && known.Booted && observed.Desired[id] == nil:
+		case !live.Exists() && known.Booted && observed.Desired[id] == nil:
 			add("OSDDown", "osd.%d is down and no node reports its disk: attach the disk or purge the OSD", id)
 		}
 	}
 	for _, m := range observed.Sets.Members {
-		if m.UUID != "" && m.FSID == observed.Cluster.FSID && m.Deployment == nil && s.MapRead && s.Known[m.ID].UUID != m.UUID {
+		if m.UUID != "" && m.FSID == observed.Cluster.FSID && m.Deployment == nil && observed.MapRead && observed.OSDs[m.ID].Ceph.UUID != m.UUID {
 			add("OSDPurged", "PVC %s holds an osd.%d that Ceph no longer has: once all PGs are active+clean, delete the OSD's PVCs to get a new OSD",
 				m.Volumes.Data, m.ID)
 		}

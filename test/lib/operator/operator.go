@@ -4,6 +4,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"maps"
@@ -25,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/controller/cephcluster/networks"
@@ -121,6 +123,7 @@ func (p Parts) Controllers(env kit.Env) []kit.Definition { return controller.Cep
 func (p Parts) Deps(env kit.Env) controller.Deps {
 	r := p.Access
 	r.Cache, r.Operator, r.Settings = env.Client, p.Operator, p.Settings
+	r.Inventory = cmp.Or(r.Inventory, &inventory.Parser{})
 	dial := func(cfg conn.Config) (ceph.Commander, func()) { return r.Dial("", cfg), func() {} }
 	deps := controller.Deps{Env: env, Access: r, Random: p.Random, Net: p.Net, Peers: dial, Gateways: p.Gateways, RetainsVolumes: p.RetainsVolumes}
 	deps.PVCs.Reader = r.Live

@@ -19,7 +19,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -119,10 +118,13 @@ func OnHost(o wire.OSD, host string) Record {
 	return Record{OSD: o, Node: host, Host: host}
 }
 
+// OSDsKey is the key of a status ConfigMap that lists the node's OSDs.
+const OSDsKey = "osds"
+
 // Records returns the OSDs in a node's status ConfigMap. There are none while its first scan runs.
 func Records(cm *corev1.ConfigMap) ([]Record, error) {
 	node := Node(cm)
-	records, err := decodeList(cm, "osds", func(text []byte) (Record, error) {
+	records, err := decodeList(cm, OSDsKey, func(text []byte) (Record, error) {
 		o, err := OSD(text)
 		return Record{OSD: o, Node: node, Host: node}, err
 	})
@@ -130,11 +132,6 @@ func Records(cm *corev1.ConfigMap) ([]Record, error) {
 		return nil, fmt.Errorf("ConfigMap %s: its list of OSDs cannot be read: %w", cm.Name, err)
 	}
 	return records, nil
-}
-
-// SharedRecords is Records through kit.Memo. The result must not be modified.
-func SharedRecords(ctx context.Context, cm *corev1.ConfigMap) ([]Record, error) {
-	return kit.Memo(ctx, cm.Name, cm.Data, func() ([]Record, error) { return Records(cm) })
 }
 
 // OnDeployment returns the record on an OSD's Deployment, or false if it is missing or unreadable.

@@ -8,7 +8,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
@@ -17,7 +16,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/deviceset"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -132,30 +131,26 @@ func (c *Controller) readDesired(ctx context.Context, cl *cephv1.CephCluster, ob
 	for _, n := range resolver.Nodes().Nodes {
 		selected[n.Host] = true
 	}
-	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
+	deployments, err := inventory.Deployments(ctx, c.Cache, cl.Namespace)
 	if err != nil {
-		return fmt.Errorf("listing the OSDs' Deployments: %w", err)
+		return err
 	}
-	for _, d := range deps.Items {
-		if kube.Skipped(&d) || d.Labels[names.PVCLabel] != "" {
+	osds := c.Inventory.Workloads(deployments)
+	for _, id := range osds.IDs() {
+		w := osds[id].Workload
+		if w.Skipped || w.OnPVC || !w.Scanned() {
 			continue
 		}
-		record, ok := reports.OnDeployment(&d)
-		if !ok {
-			continue
-		}
-		o := selection.OSD{Record: record.OSD, Host: record.Host, Class: d.Labels[names.DeviceClassLabel]}
+		o := selection.OSD{Record: w.Record.OSD, Host: w.Record.Host, Class: w.Deployment.Labels[names.DeviceClassLabel]}
 		want, known := desiredOf(resolver, o)
 		if !known {
 			continue
 		}
 		observed.Existing = append(observed.Existing, Existing{OSD: o, Spec: resolver.Settings(o), NodeUnlisted: !resolver.ListsNode(o.Host)})
-		if selected[spec.HostOf(&d)] {
+		if selected[w.Host] {
 			observed.Desired = append(observed.Desired, want)
 		}
 	}
-	slices.SortFunc(observed.Existing, func(a, b Existing) int { return a.Record.ID - b.Record.ID })
-	slices.SortFunc(observed.Desired, func(a, b Desired) int { return a.ID - b.ID })
 	return nil
 }
 

@@ -82,7 +82,7 @@ func world(t testing.TB) (*kittest.World, *cephtest.Cluster) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-" + strconv.Itoa(osd), Namespace: ns, Labels: map[string]string{"app": spec.App}, Annotations: map[string]string{names.OSDRecordAnnotation: string(record)}}}
+		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-" + strconv.Itoa(osd), Namespace: ns, Labels: map[string]string{"app": spec.App, names.OSDIDLabel: strconv.Itoa(osd)}, Annotations: map[string]string{names.OSDRecordAnnotation: string(record)}}}
 		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: host}
 		objs = append(objs, d, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: host, Labels: map[string]string{corev1.LabelHostname: host}}})
 	}

@@ -10,40 +10,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/names"
 )
-
-// Known is an OSD's entry in Ceph's OSD map.
-type Known struct {
-	UUID      string
-	Up, In    bool
-	Destroyed bool
-	// Booted is true if the OSD has been up at least once.
-	Booted bool
-}
-
-// Live is the observed state of an OSD's Deployment.
-type Live struct {
-	// UUID and Host are those the Deployment was created for. UUID is empty if the record
-	// annotation is unreadable.
-	UUID, Host string
-	Record     reports.Record
-	// Replacing is true while internal/controller/osd/replace owns the Deployment for a disk
-	// replacement.
-	Replacing bool
-	// Skipped: labelled ceph.rook.io/do-not-reconcile. Stopped: scaled to 0. OnPVC: it runs on a PVC.
-	Skipped, Stopped, OnPVC bool
-}
-
-// State is the input to Decide.
-type State struct {
-	// MapRead is true if the OSD map was read successfully.
-	MapRead bool
-	Known   map[int]Known
-	Records []reports.Record
-	Live    map[int]Live
-}
 
 // Action is what to do with an OSD.
 type Action string
@@ -67,30 +37,22 @@ type Decision struct {
 	Why string
 }
 
-// Decide returns one decision for each id that has a record or a Deployment, in
-// the order of ids.
-func Decide(s State) []Decision {
-	byID := map[int][]reports.Record{}
-	for _, r := range s.Records {
-		byID[r.ID] = append(byID[r.ID], r)
-	}
-	ids := map[int]bool{}
-	for id := range byID {
-		ids[id] = true
-	}
-	for id := range s.Live {
-		ids[id] = true
-	}
+// Decide returns one decision for each ID that has a disk or a Deployment, in the order of IDs.
+// mapRead is true if the rows have Ceph's state.
+func Decide(osds inventory.Rows, mapRead bool) []Decision {
 	var out []Decision
-	for id := range ids {
-		out = append(out, s.decide(id, byID[id]))
+	for _, id := range osds.IDs() {
+		if o := osds[id]; len(o.Disks) > 0 || o.Workload.Exists() {
+			out = append(out, decide(id, o, mapRead))
+		}
 	}
-	slices.SortFunc(out, func(a, b Decision) int { return a.ID - b.ID })
 	return out
 }
 
-func (s State) decide(id int, records []reports.Record) Decision {
-	live, has := s.Live[id]
+func decide(id int, o inventory.OSD, mapRead bool) Decision {
+	live := o.Workload
+	has := live.Exists()
+	records := o.Disks
 	d := Decision{ID: id}
 	if has && live.Replacing {
 		d.Action, d.Why = Leave, "its disk is being replaced"
@@ -102,7 +64,7 @@ func (s State) decide(id int, records []reports.Record) Decision {
 	}
 	if has && live.OnPVC {
 		// A node also finds the volumes that are attached to it.
-		records = slices.DeleteFunc(slices.Clone(records), func(r reports.Record) bool { return r.Volumes == nil && r.UUID == live.UUID })
+		records = slices.DeleteFunc(slices.Clone(records), func(r reports.Record) bool { return r.Volumes == nil && r.UUID == live.Record.UUID })
 		adopted := live.Record.Volumes != nil && !live.Record.Unscanned
 		reportedOnPVCs := slices.ContainsFunc(records, func(r reports.Record) bool { return r.Volumes != nil })
 		if !adopted && !reportedOnPVCs {
@@ -110,14 +72,14 @@ func (s State) decide(id int, records []reports.Record) Decision {
 			return d
 		}
 	}
-	if !s.MapRead {
+	if !mapRead {
 		d.Action, d.Record, d.Why = Keep, live.Record, "Ceph is unreachable"
 		if !has {
 			d.Action = Ignore
 		}
 		return d
 	}
-	current, why := s.current(id, records)
+	current, why := currentDisks(id, o.Ceph, records)
 	switch {
 	case len(current) > 1:
 		d.Action, d.Why = Conflict, fmt.Sprintf("osd.%d (%s) is reported by %s; it will not be started on a new node; "+
@@ -134,44 +96,28 @@ func (s State) decide(id int, records []reports.Record) Decision {
 		d.Action, d.Why = Ignore, fmt.Sprintf("osd.%d was on node %s, which does not exist any more", id, current[0].Node)
 	case !has:
 		d.Action, d.Record = Create, current[0]
-	case s.Known[id].Up && live.elsewhere(current[0]):
+	case o.Ceph.Up && elsewhere(live, current[0]):
 		// Any node can learn the UUID, and would get the OSD's keys with its pod.
 		d.Action, d.Record = Conflict, live.Record
 		d.Why = fmt.Sprintf("osd.%d is reported by node %s but is up on host %s; it moves only when it is down", id, current[0].Node, live.Host)
-	case live.UUID == current[0].UUID || live.UUID == "":
-		d.Action, d.Record = Keep, KeepParts(current[0], live.Record)
+	case live.Record.UUID == current[0].UUID || live.Record.UUID == "":
+		d.Action, d.Record = Keep, current[0]
 	default:
 		d.Action, d.Record = Rebuild, current[0]
-		d.Why = fmt.Sprintf("osd.%d has a new disk: uuid %s instead of %s", id, current[0].UUID, live.UUID)
+		d.Why = fmt.Sprintf("osd.%d has a new disk: uuid %s instead of %s", id, current[0].UUID, live.Record.UUID)
 	}
 	return d
 }
 
 // elsewhere reports whether r places the Deployment's OSD on another host.
-func (l Live) elsewhere(r reports.Record) bool {
-	return l.UUID == r.UUID && l.Host != "" && !r.NodeGone && r.Host != l.Host
+func elsewhere(l inventory.Workload, r reports.Record) bool {
+	return l.Record.UUID == r.UUID && l.Host != "" && !r.NodeGone && r.Host != l.Host
 }
 
-// KeepParts returns r with a missing DB or WAL filled in from the same OSD's previous record. The
-// node stops reporting them when their device fails, and nothing else records what was on it.
-func KeepParts(r, before reports.Record) reports.Record {
-	if r.UUID == "" || r.UUID != before.UUID {
-		return r
-	}
-	if r.DB == nil {
-		r.DB = before.DB
-	}
-	if r.WAL == nil {
-		r.WAL = before.WAL
-	}
-	return r
-}
-
-// current returns the records whose UUID matches the OSD map, and why the others were rejected.
-func (s State) current(id int, records []reports.Record) (current []reports.Record, why string) {
-	known, exists := s.Known[id]
+// currentDisks returns the records whose UUID matches the OSD map, and why the others were rejected.
+func currentDisks(id int, known inventory.State, records []reports.Record) (current []reports.Record, why string) {
 	switch {
-	case !exists:
+	case !known.Exists:
 		return nil, fmt.Sprintf("Ceph has no osd.%d", id)
 	case known.Destroyed:
 		return nil, fmt.Sprintf("osd.%d is destroyed and waits for a new disk", id)

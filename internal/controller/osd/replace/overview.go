@@ -108,7 +108,7 @@ func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (Overvie
 	if err != nil {
 		return OverviewState{}, err
 	}
-	observed.Cluster, observed.Maps, observed.Pending = v.Cluster, v.Maps, plan.PendingByNode(v.All)
+	observed.Cluster, observed.Maps, observed.Pending = v.Cluster, v.Reports, plan.PendingByNode(v.Deployments)
 	for name, n := range v.Nodes {
 		observed.Hosts[name] = n.Labels[corev1.LabelHostname]
 	}

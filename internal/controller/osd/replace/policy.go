@@ -25,7 +25,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
@@ -190,7 +189,7 @@ func read(cl *cephv1.CephCluster, v *view.View, id int) PolicyOSD {
 	o.OSD, _ = v.OSDMap.Find(id)
 	o.ID = id
 	record, known := v.AnyRecord(id, o.Deployment, o.UUID, false)
-	if built, ok := reports.OnDeployment(o.Deployment); ok && built.UUID != o.UUID {
+	if w := v.OSDs[id].Workload; w.Scanned() && w.Record.UUID != o.UUID {
 		return o
 	}
 	if record.Volumes != nil && record.Volumes.Portable {

@@ -180,7 +180,6 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (obser
 	if err != nil {
 		return observe.Observed{}, err
 	}
-	v.Deployments[id] = d // keep the first read, so that its resourceVersion guards later reads
 	// The disruption budget lists the whole cluster, and has its own live reads.
 	return observe.Collect(kube.BypassCache(ctx, false), c.Live, cl, v, id, d)
 }

@@ -159,7 +159,7 @@ func newSavedState(v *view.View, id int, rec reports.Record, c check.Capacity) p
 
 // diskSize returns the reported size in bytes of the disk to pull, or 0 if unknown.
 func diskSize(v *view.View, n plan.SavedState) uint64 {
-	cm, pull := v.Maps[spec.StatusMap(n.Node)], n.Pull()
+	cm, pull := v.Reports[spec.StatusMap(n.Node)], n.Pull()
 	if cm == nil {
 		return 0
 	}
@@ -189,14 +189,12 @@ func othersOn(v *view.View, node string) []wire.OSD {
 			out = append(out, r)
 		}
 	}
-	for _, r := range v.Records {
-		if r.Node == node {
-			add(r.OSD)
-		}
+	for _, r := range v.OSDs.DisksOn(node) {
+		add(r.OSD)
 	}
-	for _, d := range v.Deployments {
-		if r, ok := reports.OnDeployment(d); ok && v.Nodes[node] != nil && r.Host == v.Nodes[node].Labels[corev1.LabelHostname] {
-			add(r.OSD)
+	for _, o := range v.OSDs {
+		if w := o.Workload; w.Scanned() && v.Nodes[node] != nil && w.Record.Host == v.Nodes[node].Labels[corev1.LabelHostname] {
+			add(w.Record.OSD)
 		}
 	}
 	slices.SortFunc(out, func(a, b wire.OSD) int { return a.ID - b.ID })

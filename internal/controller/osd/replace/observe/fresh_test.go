@@ -110,8 +110,9 @@ func TestTheRecord(t *testing.T) {
 func TestTheSizeOfTheDiskToPull(t *testing.T) {
 	set := &plan.Set{Kind: plan.OnMetadata, Members: []plan.Member{{ID: 5, UUID: "u5"}}}
 	n := plan.SavedState{UUID: "u5", Node: "n1", Record: withDatabase(5, "u5", "OLD"), Set: set}
-	v := &view.View{Maps: map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"devices": `[
-		{"path":"/dev/nvme0n1p1","type":"part","size":1,"serial":"OLD"},{"path":"/dev/nvme0n1","type":"disk","size":4096,"serial":"OLD"},{"path":"/dev/sdf","type":"disk","size":9,"serial":"HDD5"}]`}}}}
+	v := &view.View{}
+	v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"devices": `[
+		{"path":"/dev/nvme0n1p1","type":"part","size":1,"serial":"OLD"},{"path":"/dev/nvme0n1","type":"disk","size":4096,"serial":"OLD"},{"path":"/dev/sdf","type":"disk","size":9,"serial":"HDD5"}]`}}}
 	n.DiskSize = diskSize(v, n)
 	if n.DiskSize != 4096 || n.Old().Size != 4096 {
 		t.Errorf("%d, %+v", n.DiskSize, n.Old())

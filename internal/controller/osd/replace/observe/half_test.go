@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
@@ -38,7 +39,8 @@ func withDatabase(id int, uuid, serial string) wire.OSD {
 func newHalf(t *testing.T) *half {
 	t.Helper()
 	set := &plan.Set{Kind: plan.OnMetadata, Members: []plan.Member{{ID: 4, UUID: "u4"}, {ID: 5, UUID: "u5"}, {ID: 6, UUID: "u6"}}}
-	h := &half{v: &view.View{Now: begun, Deployments: map[int]*appsv1.Deployment{}, Jobs: map[string]*batchv1.Job{}, Nodes: map[string]*corev1.Node{}}, notes: map[int]*plan.SavedState{}}
+	h := &half{v: &view.View{Now: begun, Jobs: map[string]*batchv1.Job{}}, notes: map[int]*plan.SavedState{}}
+	h.v.Objects = inventory.Objects{Deployments: map[int]*appsv1.Deployment{}, Nodes: map[string]*corev1.Node{}}
 	h.v.Nodes["n1"] = &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}},
 		Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}}
 	for _, id := range []int{5, 6} {
@@ -56,6 +58,7 @@ func newHalf(t *testing.T) *half {
 	h.v.Deployments[4].Annotations[names.OSDRecordAnnotation] = string(record)
 	h.deployment(t, 5)
 	h.deployment(t, 6)
+	h.v.OSDs, _ = new(inventory.Parser).Join(h.v.Objects, "")
 	return h
 }
 

@@ -62,7 +62,7 @@ func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed)
 	}
 	s.JobObstacle = cmp.Or(closing.Obstacle, zap.Obstacle, prepare.Obstacle)
 	s.Hung = jobs.Hung(v.Pods, v.Now, saved.Host)
-	switch cm := v.Maps[spec.StatusMap(saved.Node)]; {
+	switch cm := v.Reports[spec.StatusMap(saved.Node)]; {
 	case observed.Jobs.Busy && cm != nil:
 		s.Lingering = scan.ReadReport(cm).Lingering(v.Jobs[spec.JobName(saved.Node)])
 	case s.Prepare == plan.Running && report != nil && report.Result != wire.Done:
@@ -81,17 +81,17 @@ func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed)
 // findNewOSD reads what is known of an OSD that has the id with another uuid.
 func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observed) {
 	saved := s.Saved
-	for _, r := range v.Records {
-		if r.ID == s.ID && r.UUID == s.UUID && r.UUID != saved.UUID {
+	for _, r := range v.OSDs[s.ID].Disks {
+		if r.UUID == s.UUID && r.UUID != saved.UUID {
 			if r.Node == saved.Node {
 				s.Found = true
 			} else {
 				s.Elsewhere = r.Node
 			}
 		}
-		if r.Node == saved.Node {
-			observed.New.Others = append(observed.New.Others, r.OSD)
-		}
+	}
+	for _, r := range v.OSDs.DisksOn(saved.Node) {
+		observed.New.Others = append(observed.New.Others, r.OSD)
 	}
 	if s.Found {
 		s.Elsewhere = "" // the disk was moved, and the other node's report is stale
@@ -104,7 +104,7 @@ func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observ
 	if s.Prepare == plan.Succeeded && s.Found && !s.Verified && s.prepareAge > jobs.ReportWait {
 		s.Prepare = plan.Retry // its report was written over
 	}
-	observed.New.Report, observed.New.Pending = v.Maps[spec.StatusMap(saved.Node)], plan.PendingByNode(v.All)[saved.Node]
+	observed.New.Report, observed.New.Pending = v.Reports[spec.StatusMap(saved.Node)], plan.PendingByNode(v.Deployments)[saved.Node]
 	if r := report; r != nil && r.Result != wire.Done {
 		observed.Replaced = r
 		s.Volumes = volumes(r, saved.Record.DB)
@@ -155,7 +155,7 @@ func reportOf(v *view.View, id int, saved plan.SavedState) (r *wire.Replaced, wh
 	if a == nil {
 		return nil, cut
 	}
-	for _, r := range reports.Replaced(v.Maps[spec.StatusMap(saved.Node)], id) {
+	for _, r := range reports.Replaced(v.Reports[spec.StatusMap(saved.Node)], id) {
 		instead := ""
 		switch {
 		case r.OSD != id || r.OldUUID != saved.UUID:

@@ -49,8 +49,8 @@ func TestReportInterpretation(t *testing.T) {
 			t.Fatal(err)
 		}
 		h := newHalf(t)
-		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{wire.ReplacedKey: string(b)}}}
-		h.v.Records = []reports.Record{{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}}}
+		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{wire.ReplacedKey: string(b)}}}
+		h.v.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Verified: c.noted}}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
 		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
@@ -74,9 +74,9 @@ func TestOverwrittenReport(t *testing.T) {
 		h := newHalf(t)
 		h.v.Now = begun.Add(c.after)
 		id := map[string]string{"v5": "5", "v6": "6"}[c.uuid]
-		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{
+		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{
 			wire.ReplacedKey: `{"osd":` + id + `,"oldUUID":"u` + id + `","device":"/dev/sdx","result":"done","uuid":"` + c.uuid + `"}`}}}
-		h.v.Records = []reports.Record{{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}}}
+		h.v.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
 		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, true)}})
@@ -103,7 +103,7 @@ func TestReportsOfOtherRuns(t *testing.T) {
 	} {
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx"}}
 		h := newHalf(t)
-		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
+		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, Destroyed: true, Saved: saved}}
 		j := Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}}
 		j.Jobs.Prepare.Name = spec.MakeName(5)
@@ -134,8 +134,8 @@ func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 	} {
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Incomplete: c.noted}}
 		h := newHalf(t)
-		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
-		h.v.Records = []reports.Record{{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}}}
+		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
+		h.v.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
 		j := Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}}
 		s.node(h.v, h.v.Deployments[5], &j)
@@ -190,7 +190,7 @@ func TestAReportIsKeptForItsOSD(t *testing.T) {
 	} {
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Final: c.noted}}
 		h := newHalf(t)
-		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: c.data}}
+		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: c.data}}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
 		s.node(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
 		if s.Final != c.reported || retryDelay(s) != c.retry {
@@ -238,9 +238,9 @@ func TestClaimedIDOwner(t *testing.T) {
 			claimed.UpFrom = 7
 		}
 		h.v.OSDMap = cephosd.Map{OSDs: []cephosd.OSD{claimed}}
-		h.v.Maps = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace-5": c.report}}}
+		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace-5": c.report}}}
 		for _, n := range c.nodes {
-			h.v.Records = append(h.v.Records, reports.Record{Node: n, OSD: wire.OSD{ID: 5, UUID: c.uuid}})
+			h.v.OSDs.AddDisks(reports.Record{Node: n, OSD: wire.OSD{ID: 5, UUID: c.uuid}})
 		}
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5", Mode: c.mode}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx", Claimed: c.claimed}}
 		s := facts{State: plan.State{ID: 5, Answered: true, Exists: true, New: true, UUID: c.uuid, Saved: saved}}

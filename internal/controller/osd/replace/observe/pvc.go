@@ -26,8 +26,8 @@ func (s *facts) pvcs(v *view.View, d *appsv1.Deployment, observed *Observed) {
 			s.PVCs.New, s.Found = m.Volumes.Data, m.ID == s.ID && m.UUID != "" && m.UUID == s.UUID
 		}
 	}
-	for _, r := range v.Records {
-		if !s.Found && r.ID == s.ID && r.UUID == s.UUID && r.UUID != old.UUID {
+	for _, r := range v.OSDs[s.ID].Disks {
+		if !s.Found && r.UUID == s.UUID && r.UUID != old.UUID {
 			s.Elsewhere = r.Node
 		}
 	}

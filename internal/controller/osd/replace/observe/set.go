@@ -31,7 +31,7 @@ func (s *facts) set(v *view.View) {
 		s.Siblings = append(s.Siblings, v.Sibling(m, saved))
 	}
 	if a := saved.Attempt; a != nil && saved.Set.Kind == plan.OnMetadata {
-		s.Begun = slices.ContainsFunc(v.Records, func(r reports.Record) bool { return r.Node == saved.Node && inOSDMap(v, r) && on(r.OSD, *a) })
+		s.Begun = slices.ContainsFunc(v.OSDs.DisksOn(saved.Node), func(r reports.Record) bool { return inOSDMap(v, r) && on(r.OSD, *a) })
 	}
 }
 

@@ -18,7 +18,7 @@ func TestMetadataDeviceInUse(t *testing.T) {
 		t.Error("the blank device counts as used")
 	}
 	h.v.OSDMap.OSDs[0] = cephosd.OSD{ID: 5, UUID: "v5", State: []string{"exists"}}
-	h.v.Records = append(h.v.Records, reports.Record{OSD: withDatabase(5, "v5", "Y"), Node: "n1"})
+	h.v.OSDs.AddDisks(reports.Record{OSD: withDatabase(5, "v5", "Y"), Node: "n1"})
 	if !h.state(6).Begun {
 		t.Error("the device of osd.5 counts as blank")
 	}

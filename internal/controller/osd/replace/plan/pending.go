@@ -5,20 +5,14 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 
-	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// PendingByNode returns the ready-for-swap replacements among the OSD Deployments deps, by node.
-func PendingByNode(deps []appsv1.Deployment) map[string][]wire.Pending {
+// PendingByNode returns the ready-for-swap replacements by node. deployments is keyed by OSD ID.
+func PendingByNode(deployments map[int]*appsv1.Deployment) map[string][]wire.Pending {
 	out := map[string][]wire.Pending{}
-	for i := range deps {
-		d := &deps[i]
-		id, err := spec.IDOf(d)
-		if err != nil {
-			continue
-		}
+	for id, d := range deployments {
 		saved, err := ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], id)
 		if _, ready := d.Annotations[names.ReadyForSwapAnnotation]; err != nil || saved == nil || !ready {
 			continue

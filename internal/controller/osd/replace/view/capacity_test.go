@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -39,7 +40,7 @@ func TestTheOrderOfRequests(t *testing.T) {
 		{"a higher id that is out", map[int]*plan.SavedState{7: saved(7, second, nil)}, 7, saved(5, second, nil), []int{7}},
 		{"one of the same set", map[int]*plan.SavedState{3: saved(3, second, pair)}, 3, saved(5, second, pair), []int{}},
 	} {
-		v := &View{Now: now, Deployments: map[int]*appsv1.Deployment{}}
+		v := &View{Now: now, Objects: inventory.Objects{Deployments: map[int]*appsv1.Deployment{}}}
 		for id, n := range c.notes {
 			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{names.ReplaceAnnotation: spec.Confirmation(id)}}}
 			if n != nil {

@@ -6,6 +6,8 @@ import (
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -16,11 +18,12 @@ func TestDecisions(t *testing.T) {
 	// facts is a View with osd.0, which is in Set and has the state Saved.
 	type facts struct {
 		View
-		Ask    string
-		Set    plan.Set
-		Saved  *plan.SavedState
-		Safety cephosd.Safety
-		PGs    pg.Stat
+		Records []reports.Record
+		Ask     string
+		Set     plan.Set
+		Saved   *plan.SavedState
+		Safety  cephosd.Safety
+		PGs     pg.Stat
 	}
 	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
 		Names: map[string]any{"acceptLoss": spec.LossConfirmation(0), "prepareJob": spec.MakeName(0)},
@@ -29,6 +32,8 @@ func TestDecisions(t *testing.T) {
 				f.Saved.Record.UUID = f.Saved.UUID
 				d.Annotations[names.ReplacementStateAnnotation] = f.Saved.Encode()
 			}
+			f.OSDs = inventory.Rows{}
+			f.OSDs.AddDisks(f.Records...)
 			switch o, _ := f.OSDMap.Find(0); f.Ask {
 			case "NoData":
 				return fmt.Sprint(NoData(o, f.Safety))

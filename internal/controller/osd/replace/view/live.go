@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -39,8 +40,8 @@ func (v *View) readNode(ctx context.Context, live client.Reader, saved *plan.Sav
 			return err
 		}
 	}
-	if report := spec.StatusMap(saved.Node); v.Maps[report] != nil {
-		if err := refresh(ctx, live, in(report), v.Maps, report); err != nil {
+	if report := spec.StatusMap(saved.Node); v.Reports[report] != nil {
+		if err := refresh(ctx, live, in(report), v.Reports, report); err != nil {
 			return err
 		}
 	}
@@ -66,5 +67,7 @@ func (v *View) readQueue(ctx context.Context, live client.Reader, d *appsv1.Depl
 	if !intact || !bool(o.In) || len(spec.Requests(d.Annotations)) == 0 {
 		return nil
 	}
-	return v.readDeployments(ctx, live)
+	var err error
+	v.Deployments, err = inventory.Deployments(ctx, live, v.Namespace)
+	return err
 }

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -62,12 +63,14 @@ func TestOnlyTheReplacementsNodeIsReadLive(t *testing.T) {
 	).Build()
 	cached := func() *View {
 		return &View{
-			Namespace:   "ns",
-			Deployments: map[int]*appsv1.Deployment{0: {}, 1: {}, 2: {}},
-			Pods:        []corev1.Pod{*osdPod("old-1", 1), *osdPod("old-2", 2)},
-			Jobs:        map[string]*batchv1.Job{spec.CloseName(0): {}},
-			Maps:        map[string]*corev1.ConfigMap{report: {}},
-			Nodes:       map[string]*corev1.Node{"n1": {}, "n2": {}},
+			Namespace: "ns",
+			Pods:      []corev1.Pod{*osdPod("old-1", 1), *osdPod("old-2", 2)},
+			Jobs:      map[string]*batchv1.Job{spec.CloseName(0): {}},
+			Objects: inventory.Objects{
+				Deployments: map[int]*appsv1.Deployment{0: {}, 1: {}, 2: {}},
+				Reports:     map[string]*corev1.ConfigMap{report: {}},
+				Nodes:       map[string]*corev1.Node{"n1": {}, "n2": {}},
+			},
 		}
 	}
 	v, reader := cached(), &countingReader{Reader: live}
@@ -80,8 +83,8 @@ func TestOnlyTheReplacementsNodeIsReadLive(t *testing.T) {
 	if len(v.Pods) != 2 || v.Pods[0].Name != "old-2" || v.Pods[1].Name != "new-1" {
 		t.Errorf("pods: %v", v.Pods)
 	}
-	if len(v.Jobs) != 1 || v.Jobs[spec.ZapName(0)] == nil || v.Maps[report].Name != report || len(v.Nodes) != 1 || v.Nodes["n2"] == nil {
-		t.Errorf("Jobs %v, reports %v, nodes %v", v.Jobs, v.Maps, v.Nodes)
+	if len(v.Jobs) != 1 || v.Jobs[spec.ZapName(0)] == nil || v.Reports[report].Name != report || len(v.Nodes) != 1 || v.Nodes["n2"] == nil {
+		t.Errorf("Jobs %v, reports %v, nodes %v", v.Jobs, v.Reports, v.Nodes)
 	}
 	for n := 1; n <= reader.reads; n++ {
 		if err := cached().readNode(t.Context(), &countingReader{Reader: live, failAt: n}, saved); !errors.Is(err, errRead) {
@@ -90,9 +93,9 @@ func TestOnlyTheReplacementsNodeIsReadLive(t *testing.T) {
 	}
 
 	v = cached()
-	v.Maps, saved.Set = nil, nil
-	if err := v.readNode(t.Context(), live, saved); err != nil || v.Deployments[1] == nil || len(v.Maps) > 0 {
-		t.Errorf("without a set or an accepted report: Deployments %v, reports %v: %v", v.Deployments, v.Maps, err)
+	v.Reports, saved.Set = nil, nil
+	if err := v.readNode(t.Context(), live, saved); err != nil || v.Deployments[1] == nil || len(v.Reports) > 0 {
+		t.Errorf("without a set or an accepted report: Deployments %v, reports %v: %v", v.Deployments, v.Reports, err)
 	}
 }
 

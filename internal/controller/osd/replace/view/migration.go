@@ -47,7 +47,7 @@ func (v *View) MigrationBlocker(r reports.Record) string {
 		return "" // it gets new PVCs
 	}
 	var devices []wire.Device
-	if cm := v.Maps[spec.StatusMap(r.Node)]; cm != nil {
+	if cm := v.Reports[spec.StatusMap(r.Node)]; cm != nil {
 		devices, _ = reports.Devices(cm) // an unreadable list has no whole disk
 	}
 	whole := slices.ContainsFunc(devices, func(d wire.Device) bool {
@@ -56,8 +56,8 @@ func (v *View) MigrationBlocker(r reports.Record) string {
 		return sameDevice && allowedType
 	})
 	// The node refuses to run ceph-volume then, whose rollback destroys every volume with the id.
-	exposed := slices.ContainsFunc(v.Records, func(o reports.Record) bool {
-		return o.Node == r.Node && o.ID == r.ID && o.UUID != r.UUID && o.Data.LV != ""
+	exposed := slices.ContainsFunc(v.OSDs[r.ID].Disks, func(o reports.Record) bool {
+		return o.Node == r.Node && o.UUID != r.UUID && o.Data.LV != ""
 	})
 	switch {
 	case exposed:

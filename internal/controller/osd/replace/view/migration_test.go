@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -13,8 +14,9 @@ func TestVolumeOfRemovedOSDBlocksMigration(t *testing.T) {
 		return reports.Record{Node: node, OSD: wire.OSD{ID: 3, UUID: uuid, Data: wire.Part{LV: "osd-block-" + uuid}}}
 	}
 	for node, want := range map[string]bool{"n1": true, "n2": false} {
-		v := View{Records: []reports.Record{record("n1", "new"), record(node, "removed")}}
-		if got := v.MigrationBlocker(v.Records[0]); strings.Contains(got, "earlier OSD") != want {
+		v := View{OSDs: inventory.Rows{}}
+		v.OSDs.AddDisks(record("n1", "new"), record(node, "removed"))
+		if got := v.MigrationBlocker(record("n1", "new")); strings.Contains(got, "earlier OSD") != want {
 			t.Errorf("old volume on %s: %q", node, got)
 		}
 	}

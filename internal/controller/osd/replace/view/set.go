@@ -39,7 +39,7 @@ func (v *View) Sibling(m plan.Member, mine *plan.SavedState) plan.Sibling {
 	saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], m.ID)
 	out.Claimed = err == nil && saved != nil && saved.UUID == m.UUID && mine.Set.Same(saved.Set)
 	out.Requested = mine.Set.Kind.Requested(d.Annotations, m.ID)
-	found := recreated && slices.ContainsFunc(v.Records, func(r reports.Record) bool { return r.ID == m.ID && r.UUID == o.UUID })
+	found := recreated && slices.ContainsFunc(v.OSDs[m.ID].Disks, func(r reports.Record) bool { return r.UUID == o.UUID })
 	if !out.Claimed {
 		out.Prepared = out.Gone && recreated
 		out.Why = d.Annotations[names.ReplaceRefusedAnnotation]

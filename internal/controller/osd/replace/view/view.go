@@ -9,7 +9,6 @@ package view
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -21,12 +20,11 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/budget"
-	"github.com/castellan-storage/castellan/internal/cluster/osd/deviceset"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/selection"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/rollout"
-	osdplan "github.com/castellan-storage/castellan/internal/controller/osd/plan"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -72,21 +70,14 @@ type View struct {
 	Recheck bool
 	// Budget decides whether a running OSD may stop.
 	Budget budget.Budget
-	// Deployments maps OSD ids to their Deployments. All also includes any others with the OSD app
-	// label.
-	Deployments map[int]*appsv1.Deployment
-	All         []appsv1.Deployment
-	Pods        []corev1.Pod
-	// Jobs of the namespace, the nodes' reports (status ConfigMaps) and all nodes, by name.
-	Jobs  map[string]*batchv1.Job
-	Maps  map[string]*corev1.ConfigMap
-	Nodes map[string]*corev1.Node
+	inventory.Objects
+	// OSDs is joined from the Objects and OSDMap.
+	OSDs inventory.Rows
+	// Pods and Jobs are those of the namespace. Jobs is keyed by name.
+	Pods []corev1.Pod
+	Jobs map[string]*batchv1.Job
 	// Writers names the Job or pod that is using a host's disks, by hostname label.
 	Writers map[string]string
-	// Records of the OSDs of this cluster that the nodes have reported, by id.
-	Records []reports.Record
-	// Sets holds the PVCs of OSDs. Their records are in Records too.
-	Sets deviceset.Inventory
 	// Unreachable explains why the OSD map could not be read; "" if OSDMap is valid.
 	Unreachable string
 	OSDMap      cephosd.Map
@@ -98,31 +89,44 @@ type View struct {
 // Read builds a View. It returns Kubernetes and settings errors; a Ceph failure is stored in
 // View.Unreachable.
 func Read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster) (*View, error) {
-	return read(ctx, r, cl, nil)
+	v, err := read(ctx, r, cl, nil)
+	if err != nil {
+		return nil, err
+	}
+	v.join(r.Inventory)
+	return v, nil
 }
 
 // ReadFor is Read for the replacement of OSD id, whose Deployment is d. While kit plans again, what
 // concerns that OSD and its node is read live. The rest grows with the cluster, and comes from the cache.
 func ReadFor(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, id int, d *appsv1.Deployment) (*View, error) {
-	if !kube.BypassesCache(ctx) {
-		return Read(ctx, r, cl)
+	var liveFor *plan.SavedState
+	var err error
+	if kube.BypassesCache(ctx) {
+		liveFor, err = plan.ParseSavedState(cmp.Or(d.Annotations[names.ReplacementStateAnnotation], d.Annotations[names.ReplacedAnnotation]), id)
+		if err != nil {
+			return nil, err
+		}
 	}
-	saved, err := plan.ParseSavedState(cmp.Or(d.Annotations[names.ReplacementStateAnnotation], d.Annotations[names.ReplacedAnnotation]), id)
+	v, err := read(ctx, r, cl, liveFor)
 	if err != nil {
 		return nil, err
 	}
-	v, err := read(ctx, r, cl, saved)
-	if err != nil || saved == nil {
-		return v, err
+	if liveFor != nil {
+		if err := v.readQueue(ctx, r.Live, d, liveFor); err != nil {
+			return nil, err
+		}
 	}
-	return v, v.readQueue(ctx, r.Live, d, saved)
+	v.Deployments[id] = d // keep the first read, so that its resourceVersion guards later reads
+	v.join(r.Inventory)
+	return v, nil
 }
 
-// read builds a View, in which the node of the replacement liveFor is read live unless that is nil.
+// read builds a View without rows, in which the node of the replacement liveFor is read live unless that is nil.
 func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor *plan.SavedState) (*View, error) {
 	v := &View{
 		Now: kit.Now(ctx), Namespace: cl.Namespace, Recheck: kube.BypassesCache(ctx), JobSettings: spec.PrepareUser(&cl.Spec),
-		Jobs: map[string]*batchv1.Job{}, Nodes: map[string]*corev1.Node{},
+		Jobs: map[string]*batchv1.Job{},
 	}
 	var err error
 	if v.Stored, err = r.Open(ctx, cl); err != nil {
@@ -140,30 +144,11 @@ func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor 
 			return nil, err
 		}
 	}
-	v.collectRecords(ctx)
 	v.ceph(ctx)
 	return v, nil
 }
 
-func (v *View) readDeployments(ctx context.Context, c client.Reader) error {
-	deps, err := kube.List(ctx, c, &appsv1.DeploymentList{}, client.InNamespace(v.Namespace), client.MatchingLabels{"app": spec.App})
-	if err != nil {
-		return err
-	}
-	v.All, v.Deployments = deps.Items, map[int]*appsv1.Deployment{}
-	for i := range deps.Items {
-		d := &deps.Items[i]
-		if id, err := spec.IDOf(d); err == nil {
-			v.Deployments[id] = d
-		}
-	}
-	return nil
-}
-
 func (v *View) kubernetes(ctx context.Context, c client.Reader) error {
-	if err := v.readDeployments(ctx, c); err != nil {
-		return err
-	}
 	podList, err := kube.List(ctx, c, &corev1.PodList{}, client.InNamespace(v.Namespace))
 	if err != nil {
 		return err
@@ -177,45 +162,14 @@ func (v *View) kubernetes(ctx context.Context, c client.Reader) error {
 	for i := range jobList.Items {
 		v.Jobs[jobList.Items[i].Name] = &jobList.Items[i]
 	}
-	if v.Maps, err = reports.StatusMaps(ctx, c, v.Namespace); err != nil {
-		return err
-	}
-	nodes, err := kube.List(ctx, c, &corev1.NodeList{})
-	if err != nil {
-		return err
-	}
-	for i := range nodes.Items {
-		v.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
-	}
-	v.Sets, err = deviceset.Read(ctx, c, v.Namespace)
+	v.Objects, err = inventory.Read(ctx, c, v.Namespace)
 	return err
 }
 
-// collectRecords sets v.Records from the reports and the PVCs.
-func (v *View) collectRecords(ctx context.Context) {
-	for _, cm := range v.Maps {
-		records, err := reports.SharedRecords(ctx, cm)
-		if err != nil {
-			continue // the osd controller reports this; treat the record as unknown
-		}
-		for _, r := range records {
-			if n := v.Nodes[r.Node]; n != nil {
-				r.Host = n.Labels[corev1.LabelHostname]
-			}
-			if d := v.Deployments[r.ID]; d != nil {
-				if before, ok := reports.OnDeployment(d); ok {
-					r = osdplan.KeepParts(r, before)
-				}
-			}
-			if r.FSID == v.Cluster.FSID {
-				v.Records = append(v.Records, r)
-			}
-		}
-	}
-	v.Records = v.Sets.Records(v.Cluster.FSID, v.Records)
-	slices.SortFunc(v.Records, func(a, b reports.Record) int {
-		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.UUID, b.UUID), cmp.Compare(a.Node, b.Node))
-	})
+// join sets v.OSDs. The OSD controller reports an unreadable report; here its records are just unknown.
+func (v *View) join(parser *inventory.Parser) {
+	v.OSDs, _ = parser.Join(v.Objects, v.Cluster.FSID)
+	v.OSDs.AddCeph(v.OSDMap)
 }
 
 // ceph reads the OSD map, or sets v.Unreachable.
@@ -235,8 +189,8 @@ func (v *View) ceph(ctx context.Context) {
 
 // Record looks up an OSD's disk record by uuid, in the node reports or on its Deployment.
 func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool) (reports.Record, bool) {
-	for _, r := range v.Records {
-		if r.ID == id && r.UUID == uuid && !v.fromOtherNode(r, d) {
+	for _, r := range v.OSDs[id].Disks {
+		if r.UUID == uuid && !v.fromOtherNode(r, d) {
 			if r.Volumes != nil {
 				r = v.withNode(r)
 			}

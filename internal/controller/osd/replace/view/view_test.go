@@ -6,6 +6,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -13,10 +14,9 @@ import (
 func TestAnotherNodeCannotClaimAReplacement(t *testing.T) {
 	osd, d := wire.OSD{ID: 1, UUID: "u"}, &appsv1.Deployment{}
 	d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "good"}
-	v := View{
-		Nodes:   map[string]*corev1.Node{"bad": {}, "good": {}},
-		Records: []reports.Record{reports.OnHost(osd, "bad"), reports.OnHost(osd, "good")},
-	}
+	v := View{OSDs: inventory.Rows{}}
+	v.Nodes = map[string]*corev1.Node{"bad": {}, "good": {}}
+	v.OSDs.AddDisks(reports.OnHost(osd, "bad"), reports.OnHost(osd, "good"))
 	if r, _ := v.Record(1, d, "u", false); r.Node != "good" {
 		t.Errorf("the disk of osd.1 is on node %q", r.Node)
 	}
