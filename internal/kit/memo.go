@@ -4,6 +4,7 @@ import (
 	"context"
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -29,6 +30,7 @@ func Memo[T any](ctx context.Context, name string, inputs any, compute func() (T
 	}
 	e := m.entries[id]
 	if e == nil || !reflect.DeepEqual(e.inputs, inputs) {
+		m.computed.Add(1)
 		value, err := compute()
 		if err != nil {
 			return value, err
@@ -64,8 +66,12 @@ type (
 
 // Memos holds what the controllers of one process remember with Memo. The zero value is usable.
 type Memos struct {
-	all sync.Map // boardKey to *memo
+	all      sync.Map // boardKey to *memo
+	computed atomic.Int64
 }
+
+// Computed returns how often a reconcile has found no value to reuse. Tests of cost compare it.
+func (m *Memos) Computed() int { return int(m.computed.Load()) }
 
 // memo holds the remembered values of one key.
 type memo struct {
@@ -75,6 +81,8 @@ type memo struct {
 	// generation is that of the primary resource; changes counts the reconciles with effects.
 	generation, changes int64
 	entries             map[memoID]*memoEntry
+	// computed is that of the process.
+	computed *atomic.Int64
 }
 
 func (m *memo) peek(id memoID) memoEntry {
@@ -99,7 +107,7 @@ func (p *run) workWithMemo(ctx context.Context) runResult {
 	stored, _ := p.env.Memos.all.Load(key)
 	m, ok := stored.(*memo)
 	if !ok || m.uid != p.obj.GetUID() {
-		m = &memo{uid: p.obj.GetUID(), entries: map[memoID]*memoEntry{}}
+		m = &memo{uid: p.obj.GetUID(), entries: map[memoID]*memoEntry{}, computed: &p.env.Memos.computed}
 	}
 	m.generation = p.obj.GetGeneration()
 	result := p.work(context.WithValue(ctx, memoKey{}, m))

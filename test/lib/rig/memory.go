@@ -21,7 +21,8 @@ type Memory struct {
 }
 
 // InMemory returns a rig in the namespace rook-ceph, with that many blank disks on each node.
-func InMemory(t *testing.T, nodes, disks int) *Memory {
+// Each function in change may replace dependencies of the operator.
+func InMemory(t *testing.T, nodes, disks int, change ...func(*kit.Env, *operator.Parts)) *Memory {
 	t.Helper()
 	const namespace = "rook-ceph"
 	store, err := kittest.NewStore(operator.Scheme(t))
@@ -32,9 +33,14 @@ func InMemory(t *testing.T, nodes, disks int) *Memory {
 	m := &Memory{Store: store}
 	m.Rig = New(t, c, namespace, sim.InMemory(t, c, namespace, cephtest.New(t)), nodes, disks)
 	cache := operator.Cache(t, namespace)
+	env := kit.Env{Client: operator.AsCached(c, cache), Live: c}
+	parts := m.Parts(c)
+	for _, apply := range change {
+		apply(&env, &parts)
+	}
 	world := &kittest.World{
-		Env:     kit.Env{Client: operator.AsCached(c, cache), Live: c},
-		Drivers: m.Parts(c).Drivers(),
+		Env:     env,
+		Drivers: parts.Drivers(),
 		Time: func(now func() time.Time) {
 			store.Clock(now)
 			m.Sim.Clock = now
