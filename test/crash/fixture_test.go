@@ -30,6 +30,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
@@ -66,6 +67,8 @@ type fixture struct {
 	connect func() ceph.Commander
 	// s3, if set, is in front of the simulated gateways.
 	s3 http.RoundTripper
+	// parser, if set, outlives the operator's processes.
+	parser *inventory.Parser
 	// savedPods is a snapshot of daemon pod UIDs taken by an earlier step.
 	savedPods map[string]string
 }
@@ -176,7 +179,7 @@ func (b *fixture) parts() operator.Parts {
 	}
 	dial := func(string, conn.Config) ceph.Commander { return commander }
 	return operator.Parts{
-		Access:   access.Reader{Live: b.c, Dial: dial},
+		Access:   access.Reader{Live: b.c, Dial: dial, Inventory: b.parser},
 		Operator: b.op, Settings: operator.DefaultSettings, Random: cmp.Or[io.Reader](b.random, operator.FixedRandom{}), Net: b.sim,
 		Gateways:       cmp.Or[http.RoundTripper](b.s3, b.sim),
 		RetainsVolumes: true,

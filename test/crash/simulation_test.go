@@ -33,6 +33,7 @@ import (
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
@@ -61,6 +62,7 @@ const (
 //	D8      no pool is deleted, no host is wiped and no last copy is destroyed
 //	F1      no volume has two unfenced writers, and no healthy node is blocklisted
 //	F2, F3  the volumes of one lost node move, and no fence outlasts a reboot
+//	I1      the inventory of OSDs equals one from a fresh list
 //	K1      a stored key opens every encrypted OSD
 //	U1      the volume of a deleted PVC can be undeleted during its retention time, or for good if its owner set Retain
 //	U2      and is removed afterwards
@@ -124,6 +126,7 @@ func newSimulation(t testing.TB, shape shape, b *fixture, o options, now time.Ti
 		return shared
 	}
 	s.outside.next, b.s3 = b.sim, &s.outside
+	b.parser = &inventory.Parser{}
 	w := b.attach(&kittest.World{}, o)
 	w.Check = func(ctx context.Context, e kit.Effect) error {
 		defer s.asSimulation()()
@@ -269,7 +272,7 @@ func (s *simulation) step() (busy bool, err error) {
 	s.operating = true
 	acted, err := s.operator.Round(s.ctx)
 	s.operating = false
-	return busy || changed || moved || acted, errors.Join(err, s.inv.flush())
+	return busy || changed || moved || acted, errors.Join(err, s.inv.flush(), s.inventoryIsFresh())
 }
 
 // available checks that nothing but a fault has made data unavailable.
