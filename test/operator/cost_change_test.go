@@ -78,6 +78,7 @@ func newMeter(t *testing.T, nodes int) *meter {
 		parts.Access.Inventory = &m.parser
 	})
 	m.Create(func(cl *cephv1.CephCluster) {
+		cl.Spec.CrashCollector.Disable = false
 		cl.Spec.DisruptionManagement.ManagePodBudgets = true
 		cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true
 		cl.Spec.Storage.AllowOsdCrushWeightUpdate = true

@@ -2,7 +2,8 @@
 // their device class and CRUSH weight. It reports the settings that only new OSDs get.
 //
 // It never changes an OSD the spec does not cover and never lowers a weight. The OSD daemons are
-// managed by internal/controller/osd.
+// managed by internal/controller/osd. This is a controller of its own because it waits for the mgr, and for one OSD map
+// per change, and neither may delay the start of an OSD.
 package osdsettings
 
 import (

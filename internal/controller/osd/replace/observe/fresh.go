@@ -182,7 +182,7 @@ func diskSize(v *view.View, n plan.SavedState) uint64 {
 func othersOn(v *view.View, node string) []wire.OSD {
 	var out []wire.OSD
 	add := func(r wire.OSD) {
-		if o, ok := v.OSDMap.Find(r.ID); !ok || o.UUID != r.UUID {
+		if o := v.OSDs[r.ID].Ceph; !o.Exists || o.UUID != r.UUID {
 			return // an old disk, whose OSD has another one now
 		}
 		if !slices.ContainsFunc(out, func(o wire.OSD) bool { return o.UUID == r.UUID }) {
@@ -215,7 +215,7 @@ func requestOf(v *view.View, id int, rec reports.Record, d *appsv1.Deployment) c
 			continue
 		}
 		known := slices.ContainsFunc(r.Others, func(x wire.OSD) bool { return x.ID == o })
-		if osd, ok := v.OSDMap.Find(o); ok && !osd.Destroyed() && !known && host != "" && spec.HostOf(other) == host {
+		if osd := v.OSDs[o]; osd.Ceph.Exists && !osd.Ceph.Destroyed && !known && host != "" && osd.Workload.Host == host {
 			r.Unrecorded = append(r.Unrecorded, o)
 		}
 		if set == nil || !slices.Contains(set.IDs(), o) {

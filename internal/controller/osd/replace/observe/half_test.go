@@ -78,6 +78,7 @@ func (h *half) deployment(t *testing.T, id int) {
 // state returns the observed state of an OSD.
 func (h *half) state(id int) facts {
 	s := facts{State: plan.State{ID: id, Answered: true, Saved: h.notes[id]}}
+	h.v.OSDs.AddCeph(h.v.OSDMap)
 	s.set(h.v)
 	return s
 }
