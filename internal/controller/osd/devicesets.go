@@ -22,9 +22,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -128,7 +128,7 @@ func (s *DaemonObserved) onPVCs(cl *cephv1.CephCluster, in *daemonInputs) (err e
 	if r.Encrypted && !s.Unlockable.Has(r.Volumes.Data) {
 		return errors.New("it is not started or updated while " + osdkey.Unavailable)
 	}
-	in.osd.Set = spec.SetPodOf(&cl.Spec, r.Volumes.Set, s.Live[r.ID])
+	in.osd.Set = spec.SetPodOf(&cl.Spec, r.Volumes.Set, s.Deployments[r.ID])
 	in.osd.Location = r.Volumes.Location
 	in.osd.Set.Sizes, err = s.Sets.Sizes(r.Volumes.PVCs)
 	return err

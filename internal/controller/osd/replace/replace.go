@@ -32,9 +32,9 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
-	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/guard"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/observe"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
@@ -180,7 +180,6 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (obser
 	if err != nil {
 		return observe.Observed{}, err
 	}
-	v.Deployments[id] = d // keep the first read, so that its resourceVersion guards later reads
 	// The disruption budget lists the whole cluster, and has its own live reads.
 	return observe.Collect(kube.BypassCache(ctx, false), c.Live, cl, v, id, d)
 }

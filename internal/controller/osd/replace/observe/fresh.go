@@ -160,7 +160,7 @@ func newSavedState(v *view.View, id int, rec reports.Record, c capacity.Model) p
 
 // diskSize returns the reported size in bytes of the disk to pull, or 0 if unknown.
 func diskSize(v *view.View, n plan.SavedState) uint64 {
-	cm, pull := v.Maps[spec.StatusMap(n.Node)], n.Pull()
+	cm, pull := v.Reports[spec.StatusMap(n.Node)], n.Pull()
 	if cm == nil {
 		return 0
 	}
@@ -183,21 +183,19 @@ func diskSize(v *view.View, n plan.SavedState) uint64 {
 func othersOn(v *view.View, node string) []wire.OSD {
 	var out []wire.OSD
 	add := func(r wire.OSD) {
-		if o, ok := v.OSDMap.Find(r.ID); !ok || o.UUID != r.UUID {
+		if o := v.OSDs[r.ID].Ceph; !o.Exists || o.UUID != r.UUID {
 			return // an old disk, whose OSD has another one now
 		}
 		if !slices.ContainsFunc(out, func(o wire.OSD) bool { return o.UUID == r.UUID }) {
 			out = append(out, r)
 		}
 	}
-	for _, r := range v.Records {
-		if r.Node == node {
-			add(r.OSD)
-		}
+	for _, r := range v.OSDs.DisksOn(node) {
+		add(r.OSD)
 	}
-	for _, d := range v.Deployments {
-		if r, ok := reports.OnDeployment(d); ok && v.Nodes[node] != nil && r.Host == v.Nodes[node].Labels[corev1.LabelHostname] {
-			add(r.OSD)
+	for _, o := range v.OSDs {
+		if w := o.Workload; w.Scanned() && v.Nodes[node] != nil && w.Record.Host == v.Nodes[node].Labels[corev1.LabelHostname] {
+			add(w.Record.OSD)
 		}
 	}
 	slices.SortFunc(out, func(a, b wire.OSD) int { return a.ID - b.ID })
@@ -218,7 +216,7 @@ func requestOf(v *view.View, id int, rec reports.Record, d *appsv1.Deployment) c
 			continue
 		}
 		known := slices.ContainsFunc(r.Others, func(x wire.OSD) bool { return x.ID == o })
-		if osd, ok := v.OSDMap.Find(o); ok && !osd.Destroyed() && !known && host != "" && spec.HostOf(other) == host {
+		if osd := v.OSDs[o]; osd.Ceph.Exists && !osd.Ceph.Destroyed && !known && host != "" && osd.Workload.Host == host {
 			r.Unrecorded = append(r.Unrecorded, o)
 		}
 		if set == nil || !slices.Contains(set.IDs(), o) {

@@ -3,9 +3,9 @@ package observe
 import (
 	appsv1 "k8s.io/api/apps/v1"
 
+	"github.com/castellan-storage/castellan/internal/cluster/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
-	"github.com/castellan-storage/castellan/internal/controller/osd/deviceset"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
@@ -26,8 +26,8 @@ func (s *facts) pvcs(v *view.View, d *appsv1.Deployment, observed *Observed) {
 			s.PVCs.New, s.Found = m.Volumes.Data, m.ID == s.ID && m.UUID != "" && m.UUID == s.UUID
 		}
 	}
-	for _, r := range v.Records {
-		if !s.Found && r.ID == s.ID && r.UUID == s.UUID && r.UUID != old.UUID {
+	for _, r := range v.OSDs[s.ID].Disks {
+		if !s.Found && r.UUID == s.UUID && r.UUID != old.UUID {
 			s.Elsewhere = r.Node
 		}
 	}
