@@ -2,6 +2,7 @@ package cephtest
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"sort"
@@ -266,14 +267,52 @@ func (c *Cluster) crushDump(args) reply {
 		for pos, ch := range b.children {
 			items = append(items, obj{"id": ch, "weight": c.weightOf(ch), "pos": pos})
 		}
-		buckets = append(buckets, obj{"id": b.id, "name": b.name, "type_id": kindID(b.kind), "type_name": b.kind,
-			"weight": c.weightOf(b.id), "alg": "straw2", "hash": "rjenkins1", "items": items})
+		buckets = append(buckets, bucketJSON(b, b.id, b.name, c.weightOf(b.id), items))
 	}
+	buckets = append(buckets, c.shadowBuckets()...)
 	for _, r := range c.crush.rules {
 		rules = append(rules, c.ruleJSON(r))
 	}
 	return jsonReply(obj{"devices": devices, "types": types, "buckets": buckets, "rules": rules,
 		"tunables": obj{"profile": "jewel"}, "choose_args": obj{}})
+}
+
+func bucketJSON(b *bucket, id int, name string, weight int64, items []obj) obj {
+	return obj{"id": id, "name": name, "type_id": kindID(b.kind), "type_name": b.kind, "weight": weight, "alg": "straw2", "hash": "rjenkins1", "items": items}
+}
+
+// shadowBuckets returns a copy of every bucket for each device class, with only the OSDs of that class.
+func (c *Cluster) shadowBuckets() (shadows []obj) {
+	classes := map[string]bool{}
+	for _, it := range c.crush.items {
+		classes[it.class] = true
+	}
+	delete(classes, "")
+	for n, class := range slices.Sorted(maps.Keys(classes)) {
+		var shadow func(b *bucket) (id int, weight int64)
+		shadow = func(b *bucket) (id int, weight int64) {
+			items := []obj{}
+			for _, ch := range b.children {
+				w := c.weightOf(ch)
+				if ch < 0 {
+					ch, w = shadow(c.crush.byID[ch])
+				} else if it := c.crush.items[ch]; it == nil || it.class != class {
+					continue
+				}
+				items = append(items, obj{"id": ch, "weight": w, "pos": len(items)})
+				weight += w
+			}
+			id = b.id - 1 + n*(c.crush.nextID+1) // even, so that no other bucket has it
+			shadows = append(shadows, bucketJSON(b, id, b.name+"~"+class, weight, items))
+			return id, weight
+		}
+		for _, id := range sortedBuckets(c.crush.byID) {
+			if b := c.crush.byID[id]; b.parent == nil {
+				shadow(b)
+			}
+		}
+	}
+	return shadows
 }
 
 func (c *Cluster) weightOf(id int) int64 {

@@ -309,7 +309,7 @@ func osdCommands() map[string]*spec {
 	return map[string]*spec{
 		"osd dump":     entry(0, "epoch:int?", (*Cluster).osdDump),
 		"osd stat":     entry(0, "", (*Cluster).osdStat),
-		"osd info":     entry(0, "", func(c *Cluster, _ args) reply { return jsonReply(c.osdMap()["osds"]) }),
+		"osd info":     entry(0, "", func(c *Cluster, _ args) reply { return jsonReply(c.osdInfos()) }),
 		"osd tree":     entry(0, "epoch:int? states:strs?", (*Cluster).osdTree),
 		"osd metadata": entry(0, "id:int?", (*Cluster).osdMetadata),
 		"osd df":       entry(onMgr|pgs, "output_method:str? filter_by:str? filter:str?", (*Cluster).osdDF),

@@ -39,11 +39,11 @@ func bit(b bool) int {
 
 // osdStat starts an epoch if the map has changed without one, so that no command of the fake can forget to.
 func (c *Cluster) osdStat(args) reply {
-	content := c.osdMap()
-	for _, key := range []string{"epoch", "created", "modified"} {
-		delete(content, key)
+	content := jsonReply(c.osdMapSettings()).out
+	for _, id := range sortedIDs(c.osd.byID) {
+		content = fmt.Append(content, c.osd.byID[id].mapEntry())
 	}
-	hash := sha256.Sum256(jsonReply(content).out)
+	hash := sha256.Sum256(content)
 	if hash != c.osd.published && c.osd.epoch == c.osd.publishedAt {
 		c.osd.epoch++
 	}
@@ -52,21 +52,82 @@ func (c *Cluster) osdStat(args) reply {
 	return jsonReply(obj{"epoch": c.osd.epoch, "num_osds": len(c.osd.byID)})
 }
 
-func (c *Cluster) osdDump(args) reply { return jsonReply(c.osdMap()) }
+// osdEntry is what differs between the OSDs of the map.
+type osdEntry struct {
+	OSD      int      `json:"osd"`
+	UUID     string   `json:"uuid"`
+	Up       int      `json:"up"`
+	In       int      `json:"in"`
+	Weight   float64  `json:"weight"`
+	Affinity float64  `json:"primary_affinity"`
+	UpFrom   int      `json:"up_from"`
+	State    []string `json:"state"`
+	booted   bool
+}
 
-func (c *Cluster) osdMap() obj {
-	osds, pools := []obj{}, []obj{}
-	for _, id := range sortedIDs(c.osd.byID) {
-		o := c.osd.byID[id]
-		addrs := ceph.Addrs{Vec: []ceph.Addr{}}
-		if o.booted {
-			addrs.Vec = []ceph.Addr{{Type: "v2", Addr: fmt.Sprintf("10.0.1.%d:6800", id+1), Nonce: uint32(o.upFrom)},
-				{Type: "v1", Addr: fmt.Sprintf("10.0.1.%d:6801", id+1), Nonce: uint32(o.upFrom)}}
-		}
-		osds = append(osds, obj{"osd": id, "uuid": o.uuid, "up": bit(o.up), "in": bit(o.weight > 0), "weight": o.weight,
-			"primary_affinity": o.affinity, "last_clean_begin": 0, "last_clean_end": 0, "up_from": o.upFrom, "up_thru": o.upFrom,
-			"down_at": 0, "lost_at": 0, "public_addrs": addrs, "cluster_addrs": addrs, "state": o.words()})
+func (o *osdDaemon) mapEntry() osdEntry {
+	return osdEntry{o.id, o.uuid, bit(o.up), bit(o.weight > 0), o.weight, o.affinity, o.upFrom, o.words(), o.booted}
+}
+
+// osdInfo is an OSD as Ceph prints it. The operator reads few of the fields, but has to parse them all.
+type osdInfo struct {
+	osdEntry
+	LastCleanBegin int        `json:"last_clean_begin"`
+	LastCleanEnd   int        `json:"last_clean_end"`
+	UpThru         int        `json:"up_thru"`
+	DownAt         int        `json:"down_at"`
+	LostAt         int        `json:"lost_at"`
+	PublicAddrs    ceph.Addrs `json:"public_addrs"`
+	ClusterAddrs   ceph.Addrs `json:"cluster_addrs"`
+	BackAddrs      ceph.Addrs `json:"heartbeat_back_addrs"`
+	FrontAddrs     ceph.Addrs `json:"heartbeat_front_addrs"`
+	PublicAddr     string     `json:"public_addr"`
+	ClusterAddr    string     `json:"cluster_addr"`
+	BackAddr       string     `json:"heartbeat_back_addr"`
+	FrontAddr      string     `json:"heartbeat_front_addr"`
+}
+
+// addrs returns the addresses of an OSD's messengers, and the legacy one as text. Here they all have the same.
+func (e osdEntry) addrs() (all ceph.Addrs, legacy string) {
+	if !e.booted {
+		return ceph.Addrs{Vec: []ceph.Addr{}}, "(unrecognized address family 0)/0"
 	}
+	ip := fmt.Sprintf("10.0.%d.%d", e.OSD/250+1, e.OSD%250+1)
+	nonce := uint32(1e9 + e.UpFrom) // real ones are random
+	all.Vec = []ceph.Addr{{Type: "v2", Addr: ip + ":6800", Nonce: nonce}, {Type: "v1", Addr: ip + ":6801", Nonce: nonce}}
+	return all, fmt.Sprintf("%s:6801/%d", ip, nonce)
+}
+
+func (c *Cluster) osdInfos() []osdInfo {
+	infos := []osdInfo{}
+	for _, id := range sortedIDs(c.osd.byID) {
+		e := c.osd.byID[id].mapEntry()
+		all, legacy := e.addrs()
+		infos = append(infos, osdInfo{
+			osdEntry: e, UpThru: e.UpFrom,
+			PublicAddrs: all, ClusterAddrs: all, BackAddrs: all, FrontAddrs: all,
+			PublicAddr: legacy, ClusterAddr: legacy, BackAddr: legacy, FrontAddr: legacy,
+		})
+	}
+	return infos
+}
+
+const xinfoFormat = `{"osd":%d,"down_stamp":"0.000000","laggy_probability":0,"laggy_interval":0,"features":4541880224203014143,` +
+	`"old_weight":0,"last_purged_snaps_scrub":"2026-11-30T00:00:00.000000+0000","dead_epoch":0}`
+
+func (c *Cluster) osdDump(args) reply {
+	xinfo := []json.RawMessage{}
+	for _, id := range sortedIDs(c.osd.byID) {
+		xinfo = append(xinfo, fmt.Appendf(nil, xinfoFormat, id))
+	}
+	dump := c.osdMapSettings()
+	maps.Copy(dump, obj{"epoch": c.osd.epoch, "created": stamp(c.now), "modified": stamp(c.now), "osds": c.osdInfos(), "osd_xinfo": xinfo})
+	return jsonReply(dump)
+}
+
+// osdMapSettings is the OSD map without its OSDs, epoch and times.
+func (c *Cluster) osdMapSettings() obj {
+	pools := []obj{}
 	for _, p := range c.pools {
 		pools = append(pools, c.poolJSON(p, "pool"))
 	}
@@ -75,11 +136,10 @@ func (c *Cluster) osdMap() obj {
 		flags = append(flags, f)
 	}
 	sort.Strings(flags)
-	return obj{"epoch": c.osd.epoch, "fsid": c.fsid, "created": stamp(c.now), "modified": stamp(c.now),
-		"flags_set": flags, "crush_version": c.crush.version, "full_ratio": c.osd.full,
+	return obj{"fsid": c.fsid, "flags_set": flags, "crush_version": c.crush.version, "full_ratio": c.osd.full,
 		"backfillfull_ratio": c.osd.backfillfull, "nearfull_ratio": c.osd.nearfull, "pool_max": c.poolMax,
 		"max_osd": c.osd.maxOSD, "require_min_compat_client": c.osd.oldestClient, "min_compat_client": "jewel",
-		"require_osd_release": c.osd.require, "pools": pools, "osds": osds, "osd_xinfo": []obj{}, "pg_upmap": []obj{},
+		"require_osd_release": c.osd.require, "pools": pools, "pg_upmap": []obj{},
 		"pg_upmap_items": []obj{}, "pg_temp": []obj{}, "blocklist": obj{}, "range_blocklist": obj{},
 		"erasure_code_profiles": c.profiles, "crush_node_flags": c.osd.nodeFlags, "device_class_flags": c.osd.classFlags,
 		"stretch_mode": c.stretchJSON()}
@@ -187,10 +247,29 @@ func (c *Cluster) osdTree(a args) reply {
 	return jsonReply(obj{"nodes": nodes, "stray": stray})
 }
 
+// commonMetadata is the rest of what a real OSD has reported. It gives the reply its size.
+var commonMetadata = obj{
+	"arch": "x86_64", "back_iface": "", "bluefs": "1", "bluefs_single_shared_device": "1", "bluestore_allocation_from_file": "0",
+	"bluestore_allocator": "hybrid", "bluestore_bdev_access_mode": "blk", "bluestore_bdev_block_size": "4096",
+	"bluestore_bdev_dev_node": "/dev/loop0", "bluestore_bdev_devices": "loop0", "bluestore_bdev_driver": "KernelDevice",
+	"bluestore_bdev_optimal_io_size": "0", "bluestore_bdev_rotational": "1", "bluestore_bdev_support_discard": "1",
+	"bluestore_bdev_type": "hdd", "bluestore_min_alloc_size": "4096", "bluestore_onode_segmentation": "inactive",
+	"bluestore_write_mode": "classic", "ceph_version_when_created": versionLine("20.2.4"), "cpu": "Intel(R) Xeon(R) Processor",
+	"created_at": "2026-11-30T00:00:00.000000Z", "distro": "debian", "distro_description": "Debian GNU/Linux forky/sid", "front_iface": "",
+	"journal_rotational": "1", "kernel_description": "#1 SMP PREEMPT_DYNAMIC", "kernel_version": "6.18.0", "mem_swap_kb": "0",
+	"mem_total_kb": "25165824", "network_numa_unknown_ifaces": "back_iface,front_iface", "objectstore_numa_unknown_devices": "loop0",
+	"os": "Linux", "osdspec_affinity": "",
+}
+
 func (c *Cluster) metadataJSON(o *osdDaemon) obj {
 	d := obj{"id": o.id}
 	if !o.booted {
 		return d
+	}
+	maps.Copy(d, commonMetadata)
+	all, _ := o.mapEntry().addrs()
+	for _, key := range []string{"front_addr", "back_addr", "hb_front_addr", "hb_back_addr"} {
+		d[key] = fmt.Sprintf("[v2:%s/%[3]d,v1:%[2]s/%[3]d]", all.Vec[0].Addr, all.Vec[1].Addr, all.Vec[0].Nonce)
 	}
 	maps.Copy(d, obj{"hostname": o.osdHost, "ceph_version": versionLine(o.version), "ceph_version_short": o.version,
 		"ceph_release": releaseName(o.version), "osd_data": fmt.Sprintf("/var/lib/ceph/osd/ceph-%d", o.id),
