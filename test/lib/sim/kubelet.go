@@ -55,7 +55,13 @@ func (w *World) up(p *corev1.Pod) bool {
 
 // Starting reports whether a pod's daemon is in a slow start.
 func (w *World) Starting(p *corev1.Pod) bool {
-	return w.processes != nil && w.now().Before(w.processes[p.UID].ready)
+	return w.processes != nil && w.now().Before(w.processOf(p).ready)
+}
+
+func (w *World) processOf(p *corev1.Pod) process {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.processes[p.UID]
 }
 
 // podStatus starts or ends the process of a pod that has its node and images, and writes the pod's status.
@@ -79,12 +85,17 @@ func (w *World) podStatus(ctx context.Context, p *corev1.Pod, runs bool) error {
 	}
 	p.Status.Phase = corev1.PodRunning
 	p.Status.Conditions = conditions
+	if w.fullStatuses {
+		w.completeStatus(p)
+	}
 	return w.c.Status().Update(ctx, p)
 }
 
 // moveProcess reports whether a pod's process has started or ended.
 func (w *World) moveProcess(p *corev1.Pod, runs bool) bool {
+	w.mu.Lock()
 	before, known := w.processes[p.UID]
+	w.mu.Unlock()
 	next := before
 	now := metav1.NewTime(w.now())
 	ran := !before.started.IsZero()
@@ -106,13 +117,15 @@ func (w *World) moveProcess(p *corev1.Pod, runs bool) bool {
 		exit := &corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", StartedAt: now, FinishedAt: now}
 		next = process{restarts: before.restarts + 3, lastExit: exit}
 	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	w.processes[p.UID] = next
 	return next != before
 }
 
 // containerStatuses has the status of the main container.
 func (w *World) containerStatuses(p *corev1.Pod) []corev1.ContainerStatus {
-	process := w.processes[p.UID]
+	process := w.processOf(p)
 	status := corev1.ContainerStatus{Name: p.Spec.Containers[0].Name, Image: p.Spec.Containers[0].Image, RestartCount: process.restarts}
 	status.LastTerminationState.Terminated = process.lastExit
 	switch {

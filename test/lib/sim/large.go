@@ -29,6 +29,7 @@ import (
 const byOwner = "owner"
 
 // LargeWorld reacts to watch events, where World lists every object in each step.
+// Its pods have statuses as a kubelet writes them, so rollouts wait for their soak.
 type LargeWorld struct {
 	*World
 	cache cache.Cache
@@ -81,6 +82,8 @@ func Watching(t testing.TB, cfg *rest.Config, c client.Client, w *World, pace ti
 	f := &LargeWorld{World: w, cache: store, live: c, dirty: make(chan struct{}, 1), pace: pace,
 		queue: workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[string](10*time.Millisecond, time.Second))}
 	w.writes.Client = cached
+	w.ReportContainers()
+	w.fullStatuses = true
 	f.index(ctx, t)
 	var group sync.WaitGroup
 	group.Go(func() { _ = store.Start(ctx) })

@@ -113,6 +113,8 @@ type World struct {
 	// processes is nil without ReportContainers, and startTimes without SlowStart.
 	processes  map[types.UID]process
 	startTimes map[string]time.Duration
+	// fullStatuses gives pod statuses their real size.
+	fullStatuses bool
 	// ips are the addresses given out, to Services and to nodes.
 	ips     map[string]string
 	nodeIPs int
