@@ -224,12 +224,13 @@ OSDS  ?= 300
 RACKS ?= 0
 PER_NODE ?= 3
 FOREIGN ?= 0
-STEPS ?= noop,idle,restart,down,roll
+PGS_PER_OSD ?= 32
+STEPS ?= noop,idle,restart,down,roll,replace
 .PHONY: bench
 bench: assets ## operator CPU, memory and requests with OSDS (300) simulated OSDs; PROFILES=dir keeps profiles
 	KUBEBUILDER_ASSETS="$(ASSETS)" go test -vet=off -timeout 0 -run '^$$' -bench '^BenchmarkScale$$' -benchtime 1x ./cmd/castellan \
 		-osds $(OSDS) -racks $(RACKS) -steps '$(STEPS)' -profiles '$(abspath $(PROFILES))' \
-		-per-node $(PER_NODE) -foreign $(FOREIGN) -results '$(abspath $(RESULTS))'
+		-per-node $(PER_NODE) -pgs-per-osd $(PGS_PER_OSD) -foreign $(FOREIGN) -results '$(abspath $(RESULTS))'
 
 SIZES ?= 300 1000 3000 10000
 .PHONY: bench-sizes

@@ -58,7 +58,9 @@ func (r *scaleRig) batch(world *sim.LargeWorld, osds int) {
 	first := world.Batches() + 3
 	r.startRollout(world, osds)
 	before := cpuAt(first)
+	monBefore := r.monUsage()
 	each := (cpuAt(first+measuredBatches) - before) / measuredBatches
+	r.reportMon("batches", monBefore)
 	r.pause(true)
 	fmt.Printf("  one batch: operator %.2f CPU s, mean of %d\n", each, measuredBatches)
 	r.ReportMetric(each, "one-batch-cpu-s")

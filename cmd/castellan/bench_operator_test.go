@@ -49,9 +49,9 @@ func runBenchOperator(dir string) error {
 	p.cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return countingTransport{next, probe} })
 	var clusters sync.Map
 	p.dial = func(namespace string, cfg conn.Config) ceph.Commander {
-		c, _ := clusters.LoadOrStore(cfg.FSID, ceph.NewSharing(ceph.Func(func(_ context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+		c, _ := clusters.LoadOrStore(cfg.FSID, ceph.NewSharing(ceph.Func(func(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
 			probe.count("ceph " + cmd.Prefix)
-			return callCeph(remote, namespace, cfg.FSID, to, cmd)
+			return callCeph(ctx, remote, namespace, cfg.FSID, to, cmd)
 		})))
 		return c.(ceph.Commander)
 	}
@@ -76,6 +76,7 @@ type CephCall struct {
 	Namespace, FSID, Prefix string
 	To                      ceph.Target
 	Wire, In                []byte
+	Timeout                 time.Duration
 }
 
 // CephResult is the reply to a CephCall.
@@ -84,13 +85,16 @@ type CephResult struct {
 	Errno syscall.Errno
 }
 
-func callCeph(remote *rpc.Client, namespace, fsid string, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+func callCeph(ctx context.Context, remote *rpc.Client, namespace, fsid string, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
 	wire, err := cmd.Wire()
 	if err != nil {
 		return ceph.Reply{}, err
 	}
+	ctx, cancel := cmd.Bound(ctx)
+	defer cancel()
+	deadline, _ := ctx.Deadline()
 	var r CephResult
-	if err := remote.Call("FakeCeph.Do", CephCall{namespace, fsid, cmd.Prefix, to, wire, cmd.In}, &r); err != nil {
+	if err := remote.Call("FakeCeph.Do", CephCall{namespace, fsid, cmd.Prefix, to, wire, cmd.In, max(time.Until(deadline), 1)}, &r); err != nil {
 		return ceph.Reply{}, &ceph.UnreachableError{Prefix: cmd.Prefix, Err: err}
 	}
 	if r.Errno != 0 {
@@ -106,6 +110,8 @@ type FakeCeph struct {
 	byNamespace map[string]*cephtest.Cluster
 	// before, if set, may delay or fail a call.
 	before func(CephCall) error
+	// mon, if set, makes commands take their time.
+	mon *cephtest.MonQueue
 }
 
 func (f FakeCeph) Do(call CephCall, r *CephResult) (err error) {
@@ -121,7 +127,12 @@ func (f FakeCeph) Do(call CephCall, r *CephResult) (err error) {
 		return err
 	}
 	cmd.Plain = cmd.Args["format"] == nil
-	r.Reply, err = ceph.Do(context.Background(), sim.Bootstrapped{Cluster: cmp.Or(f.cluster, f.byNamespace[call.Namespace]), As: call.FSID}, call.To, cmd)
+	cmd.Timeout = call.Timeout
+	var fake ceph.Commander = sim.Bootstrapped{Cluster: cmp.Or(f.cluster, f.byNamespace[call.Namespace]), As: call.FSID}
+	if f.mon != nil {
+		fake = f.mon.Before(fake)
+	}
+	r.Reply, err = ceph.Do(context.Background(), fake, call.To, cmd)
 	if r.Errno = ceph.Errno(err); r.Errno != 0 {
 		return nil
 	}

@@ -33,7 +33,7 @@ import (
 
 var (
 	benchOSDs     = flag.Int("osds", 300, "number of OSDs in BenchmarkScale")
-	benchSteps    = flag.String("steps", "noop,idle,restart,down,roll", "steps of BenchmarkScale after the creation")
+	benchSteps    = flag.String("steps", "noop,idle,restart,down,roll,replace", "steps of BenchmarkScale after the creation")
 	benchProfiles = flag.String("profiles", "", "directory for the operator's log and its profiles of each step")
 )
 
@@ -55,6 +55,8 @@ type scaleRig struct {
 	watched []string
 	// whileDown, if set, runs in the step restart before the operator starts again.
 	whileDown func()
+	// mon, if set, accounts for the time that the operator's commands take a mon.
+	mon *cephtest.MonQueue
 }
 
 // BenchmarkScale measures the operator, in a process of its own, against a real API server, simulated
@@ -65,7 +67,8 @@ func BenchmarkScale(b *testing.B) {
 	osdsPerNode := *benchPerNode
 	fake, nodes := cephtest.New(b), *benchOSDs/osdsPerNode
 	r.must(os.Rename(envtestx.Kubeconfig(b, server.Config(b)), filepath.Join(r.dir, "kubeconfig")))
-	r.must(serveRPC(filepath.Join(r.dir, "ceph"), FakeCeph{cluster: fake}))
+	r.mon = cephtest.NewMonQueue(fake, *benchPGs)
+	r.must(serveRPC(filepath.Join(r.dir, "ceph"), FakeCeph{cluster: fake, mon: r.mon}))
 	r.must(r.c.Create(b.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: benchNamespace}}))
 	world := sim.Large(b, server.Config(b), r.c, benchNamespace, fake, nodes, osdsPerNode, *benchRacks)
 	if *benchForeign > 0 {
@@ -84,6 +87,7 @@ func BenchmarkScale(b *testing.B) {
 		"plugin":  r.plugin,
 		"down":    func() { r.down(world) },
 		"batch":   func() { r.batch(world, nodes*osdsPerNode) },
+		"replace": func() { r.replace(world, nodes*osdsPerNode) },
 		"roll":    func() { r.roll(world, nodes*osdsPerNode) },
 	}
 	fmt.Printf("%d OSDs on %d nodes\n", nodes*osdsPerNode, nodes)
@@ -221,6 +225,7 @@ func (r *scaleRig) measure(name string, step func()) {
 	r.requests(true)
 	r.resetPeak()
 	began := time.Now()
+	monBefore := r.monUsage()
 	operatorBefore, serversBefore := r.cpu()
 	if name == "restart" {
 		r.stop()
@@ -240,6 +245,7 @@ func (r *scaleRig) measure(name string, step func()) {
 	fmt.Printf("%s: %.0f s, operator %.2f CPU s, API server and etcd %.1f CPU s, peak RSS %d MB, %d live reads, %d writes, %d Ceph commands\n  %v\n",
 		name, time.Since(began).Seconds(), operator-operatorBefore, servers-serversBefore, r.peakMB(), total["read"], total["write"], total["ceph"], each)
 	r.ReportMetric(operator-operatorBefore, name+"-cpu-s")
+	r.reportMon(name, monBefore)
 	r.reportMemory(name, operator-operatorBefore)
 	if *benchProfiles != "" {
 		r.must(r.probe.Call("Probe.WriteProfiles", filepath.Join(*benchProfiles, name), nil))
