@@ -87,3 +87,12 @@ func TestAbandonedCommandDelaysTheNext(t *testing.T) {
 		}
 	})
 }
+
+func TestIdleClusterKeepsItsEpoch(t *testing.T) {
+	c := Healthy(t, 3, 1)
+	before := string(c.osdStat(args{}).out)
+	c.Tick(1)
+	if after := string(c.osdStat(args{}).out); after != before {
+		t.Errorf("osd stat after a tick = %s, want it to stay %s", after, before)
+	}
+}

@@ -17,6 +17,7 @@ import (
 type poolInfo struct {
 	id, pgNum     int
 	name          string
+	created       string
 	size, minSize int
 	erasure       bool
 	fastRead      bool
@@ -76,7 +77,7 @@ func (c *Cluster) poolByID(id int) *poolInfo {
 
 func (c *Cluster) newPool(name string, pgNum, size int, rule string) *poolInfo {
 	c.poolMax++
-	p := &poolInfo{id: c.poolMax, name: name, pgNum: pgNum, size: size, minSize: size - size/2, rule: rule,
+	p := &poolInfo{id: c.poolMax, name: name, created: stamp(c.now), pgNum: pgNum, size: size, minSize: size - size/2, rule: rule,
 		autoscale: "on", flags: map[string]bool{"hashpspool": true}, options: map[string]any{},
 		apps: map[string]map[string]string{}}
 	if m := c.optionFor("global", "osd_pool_default_pg_autoscale_mode"); m != "" {
@@ -109,7 +110,7 @@ func (c *Cluster) poolJSON(p *poolInfo, idKey string) obj {
 		"quota_max_bytes": p.quotaBytes, "quota_max_objects": p.quotaObjects, "erasure_code_profile": p.profile,
 		"options": p.options, "application_metadata": p.apps,
 		"peering_crush_bucket_count": 2*bit(c.mon.stretch) - bit(c.stretchDegraded()), "object_hash": 2,
-		"create_time": stamp(c.now), "stripe_width": p.k * p.stripeUnit, "fast_read": p.fastRead}
+		"create_time": p.created, "stripe_width": p.k * p.stripeUnit, "fast_read": p.fastRead}
 }
 
 func poolCommands() map[string]*spec {
