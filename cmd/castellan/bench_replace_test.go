@@ -39,8 +39,7 @@ func (r *scaleRig) replace(world *sim.LargeWorld, osds int) {
 
 	r.awaitAnnotation(d, names.ReadyForSwapAnnotation, true, time.Second)
 	fmt.Printf("  ready for the swap: %.0f s\n", time.Since(began).Seconds())
-	world.Pull(node, disk.Name)
-	world.AddDisk(node, disk.Name)
+	world.SwapDisk(node, disk.Name)
 	r.awaitAnnotation(d, names.ReplaceInProgressAnnotation, false, time.Second)
 	sim.Eventually(r, 10*time.Minute, "starting the new OSD", func() error {
 		if running := len(world.Ceph.RunningOSDs()); running != osds {

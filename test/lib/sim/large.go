@@ -58,7 +58,7 @@ func Large(t testing.TB, cfg *rest.Config, c client.Client, ns string, ceph *cep
 		}
 		w.AddNode(name, labels...)
 		for d := range disks {
-			w.AddDisk(name, "sd"+string(rune('b'+d)))
+			w.addLinkedDisk(name, "sd"+string(rune('b'+d)))
 		}
 	}
 	if nodes*disks > 1000 {
@@ -100,6 +100,22 @@ func Watching(t testing.TB, cfg *rest.Config, c client.Client, w *World, pace ti
 func (f *LargeWorld) BreakOSD(id int, broken bool) {
 	f.Break("osd."+strconv.Itoa(id), broken)
 	f.queue.Add("d/rook-ceph-osd-" + strconv.Itoa(id))
+}
+
+// SwapDisk puts a blank disk into the slot of another.
+func (f *LargeWorld) SwapDisk(node, name string) {
+	f.Pull(node, name)
+	f.addLinkedDisk(node, name)
+	f.queue.Add("j/rook-ceph-osd-watch-" + node)
+}
+
+// addLinkedDisk adds a disk with udev's links, by which a replacement recognizes its slot.
+func (w *World) addLinkedDisk(node, name string) {
+	d := w.AddDisk(node, name)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	d.Slot = fmt.Sprintf("pci-0000:00:1f.2-ata-%d", name[2]-'a')
+	d.Links = []string{"/dev/disk/by-id/ata-SIM_" + d.Serial, "/dev/disk/by-path/" + d.Slot}
 }
 
 // Batches returns the number of batches of OSDs that the rollout has begun.
