@@ -29,6 +29,7 @@ import (
 const byOwner = "owner"
 
 // LargeWorld reacts to watch events, where World lists every object in each step.
+// Its pods have statuses as a kubelet writes them, so rollouts wait for their soak.
 type LargeWorld struct {
 	*World
 	cache cache.Cache
@@ -57,7 +58,7 @@ func Large(t testing.TB, cfg *rest.Config, c client.Client, ns string, ceph *cep
 		}
 		w.AddNode(name, labels...)
 		for d := range disks {
-			w.AddDisk(name, "sd"+string(rune('b'+d)))
+			w.addLinkedDisk(name, "sd"+string(rune('b'+d)))
 		}
 	}
 	if nodes*disks > 1000 {
@@ -81,6 +82,8 @@ func Watching(t testing.TB, cfg *rest.Config, c client.Client, w *World, pace ti
 	f := &LargeWorld{World: w, cache: store, live: c, dirty: make(chan struct{}, 1), pace: pace,
 		queue: workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[string](10*time.Millisecond, time.Second))}
 	w.writes.Client = cached
+	w.ReportContainers()
+	w.fullStatuses = true
 	f.index(ctx, t)
 	var group sync.WaitGroup
 	group.Go(func() { _ = store.Start(ctx) })
@@ -97,6 +100,22 @@ func Watching(t testing.TB, cfg *rest.Config, c client.Client, w *World, pace ti
 func (f *LargeWorld) BreakOSD(id int, broken bool) {
 	f.Break("osd."+strconv.Itoa(id), broken)
 	f.queue.Add("d/rook-ceph-osd-" + strconv.Itoa(id))
+}
+
+// SwapDisk puts a blank disk into the slot of another.
+func (f *LargeWorld) SwapDisk(node, name string) {
+	f.Pull(node, name)
+	f.addLinkedDisk(node, name)
+	f.queue.Add("j/rook-ceph-osd-watch-" + node)
+}
+
+// addLinkedDisk adds a disk with udev's links, by which a replacement recognizes its slot.
+func (w *World) addLinkedDisk(node, name string) {
+	d := w.AddDisk(node, name)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	d.Slot = fmt.Sprintf("pci-0000:00:1f.2-ata-%d", name[2]-'a')
+	d.Links = []string{"/dev/disk/by-id/ata-SIM_" + d.Serial, "/dev/disk/by-path/" + d.Slot}
 }
 
 // Batches returns the number of batches of OSDs that the rollout has begun.
