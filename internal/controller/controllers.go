@@ -86,6 +86,7 @@ func Ceph(d Deps) []kit.Definition {
 	r.Cache = kube.Bypassable(r.Cache, r.Live) // for kit.IfStillPlanned
 	peers := &rbdmirror.Peers{Dial: d.Peers}
 	stores := &objectstore.Opener{Cache: r.Cache, Live: r.Live, Transport: d.Gateways, Wrap: d.WrapGateways}
+	retained := retention.Report{Reader: r, Permitted: d.RetainsVolumes}
 	all := []kit.Definition{
 		kit.Define(&lifecycle.Controller{Reader: r, Random: d.Random}, lifecycle.Options()),
 		networks.Define(r, d.Net),
@@ -110,7 +111,7 @@ func Ceph(d Deps) []kit.Definition {
 		kit.Define(&fencing.Controller{Reader: r, MayTaint: d.TaintsNodes}, fencing.Options()),
 		kit.Define(&osdsettings.Controller{Reader: r}, osdsettings.Options()),
 		kit.Define(&discover.Controller{Reader: r}, discover.Options(r.Operator.Namespace)),
-		kit.Define(&status.Controller{Reader: r, MemoryWarning: d.MemoryWarning}, status.Options()),
+		kit.Define(&status.Controller{Reader: r, MemoryWarning: d.MemoryWarning, Retention: retained.Conditions}, status.Options()),
 		kit.Define(&users.Controller{Reader: r}, users.Options()),
 		poolmapping.Define(r),
 		block.DefinePool(r),
@@ -137,7 +138,6 @@ func Ceph(d Deps) []kit.Definition {
 		rgwstore.DefineZoneGroup(r),
 		rgwstore.DefineZone(r, stores),
 		rgwstore.Define(r, stores),
-		retention.DefineReport(r, d.RetainsVolumes),
 	}
 	if d.RetainsVolumes {
 		all = append(all, retention.Define(r), retention.DefineProtection(r, d.PVCs))
@@ -179,7 +179,7 @@ func keepServing(all []kit.Definition) []kit.Definition {
 // here. These can only query a provider: see access.Reader.ReadingProviders.
 func fenceProviders(all []kit.Definition) []kit.Definition {
 	for i, d := range all {
-		if !slices.Contains([]string{"cluster", "status", "csi-users", "csi-pool-mapping", "retention-report"}, d.Options.Name) {
+		if !slices.Contains([]string{"cluster", "status", "csi-users", "csi-pool-mapping"}, d.Options.Name) {
 			all[i] = access.ManagedOnly(d)
 		}
 	}

@@ -41,6 +41,10 @@ type Stretch struct {
 
 // Find returns the OSD of that id; false when the id does not exist.
 func (m Map) Find(id int) (OSD, bool) {
+	// Ceph sorts by ID, and callers look up every OSD.
+	if i, found := slices.BinarySearchFunc(m.OSDs, id, func(o OSD, id int) int { return o.ID - id }); found {
+		return m.OSDs[i], true
+	}
 	for _, o := range m.OSDs {
 		if o.ID == id {
 			return o, true

@@ -4,15 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
-	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/volumes"
 	"github.com/castellan-storage/castellan/internal/kit"
@@ -31,27 +28,21 @@ const reasonLimit = "RetentionLimitReached"
 
 const grant = "set enableUndelete in the chart rook-ceph or apply deploy/undelete.yaml"
 
-// DefineReport returns the controller that sets names.ConditionVolumeRetentionFailing and
-// names.ConditionVolumeRetentionLimited. permitted says whether the other controllers run.
-func DefineReport(r access.Reader, permitted bool) kit.Definition {
-	toClusters := func(ctx context.Context, cache client.Reader, _ kit.Object) []kit.Key {
-		return kube.KeysIn(ctx, cache, &cephv1.CephClusterList{}, "")
-	}
-	watches := []kit.Watch{{Object: &storagev1.StorageClass{}, Map: toClusters, When: predicate.AnnotationChangedPredicate{}}}
-	if permitted {
-		watches = append(watches, kit.Watch{Object: &volume{}, Map: func(ctx context.Context, cache client.Reader, obj kit.Object) []kit.Key {
-			if !volumes.Temporary(obj.(*volume)) {
-				return nil
-			}
-			return toClusters(ctx, cache, obj)
-		}})
-	}
-	return kit.Define(reporter{r, permitted}, kit.Options{Name: "retention-report", Report: kit.Report{None: true}, Watches: watches})
+// Report finds what keeps the other controllers from retaining volumes, for the status of every CephCluster.
+type Report struct {
+	access.Reader
+	// Permitted says whether those controllers run.
+	Permitted bool
 }
 
-type reporter struct {
-	access.Reader
-	permitted bool
+// Conditions returns names.ConditionVolumeRetentionFailing and names.ConditionVolumeRetentionLimited. Those that
+// do not apply have no status.
+func (r Report) Conditions(ctx context.Context) ([]kit.Condition, error) {
+	p, err := r.findProblems(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return r.describe(p), nil
 }
 
 type problems struct {
@@ -63,11 +54,7 @@ type problems struct {
 	stranded int
 }
 
-// New implements kit.Controller.
-func (reporter) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
-
-// Observe implements kit.Controller.
-func (r reporter) Observe(ctx context.Context, _ *cephv1.CephCluster) (p problems, err error) {
+func (r Report) findProblems(ctx context.Context) (p problems, err error) {
 	var classes storagev1.StorageClassList
 	if err := r.Cache.List(ctx, &classes); err != nil {
 		return p, fmt.Errorf("listing StorageClasses: %w", err)
@@ -78,7 +65,7 @@ func (r reporter) Observe(ctx context.Context, _ *cephv1.CephCluster) (p problem
 		}
 		p.asking = append(p.asking, class.Name)
 		p.invalid = append(p.invalid, checkClass(&class)...)
-		if !r.permitted {
+		if !r.Permitted {
 			continue
 		}
 		full, err := namespacesAtLimit(ctx, r.Cache, &class)
@@ -92,7 +79,7 @@ func (r reporter) Observe(ctx context.Context, _ *cephv1.CephCluster) (p problem
 	slices.Sort(p.limited)
 	slices.Sort(p.asking)
 	slices.Sort(p.invalid)
-	if r.permitted || len(p.asking) > 0 {
+	if r.Permitted || len(p.asking) > 0 {
 		return p, nil
 	}
 	p.stranded, err = kit.Unwatched(ctx, "protected volumes", func() (count int, err error) {
@@ -116,17 +103,15 @@ func checkClass(class *storagev1.StorageClass) (problems []string) {
 	return problems
 }
 
-// Plan implements kit.Controller.
-func (r reporter) Plan(_ *cephv1.CephCluster, p problems) (plan kit.Plan) {
+func (r Report) describe(p problems) []kit.Condition {
 	c := kit.Condition{Type: names.ConditionVolumeRetentionFailing, Status: metav1.ConditionTrue, Reason: reasonPermission}
 	switch {
-	case !r.permitted && len(p.asking) > 0:
+	case !r.Permitted && len(p.asking) > 0:
 		c.Message = fmt.Sprintf("StorageClass %s has %s, but the operator may not change PersistentVolumes and PVCs, so new volumes are not protected, "+
 			"protected PVCs cannot be deleted and deleted ones do not expire (%s)", kit.Few(p.asking), names.KeepDeletedAnnotation, grant)
 	case p.stranded > 0:
 		c.Message = fmt.Sprintf("the operator may no longer change the %d PersistentVolume(s) with the label %s, so their PVCs cannot be deleted "+
 			"and their data is never removed (%s, or run kubectl castellan volume purge --all)", p.stranded, names.RetentionLabel, grant)
-		plan.Next = time.Minute // there is no watch
 	case len(p.invalid) > 0:
 		c.Reason = reasonInvalid
 		c.Message = kit.FewOf(p.invalid, "; ") + " (correct or remove the annotation)"
@@ -139,9 +124,5 @@ func (r reporter) Plan(_ *cephv1.CephCluster, p problems) (plan kit.Plan) {
 		limited.Reason = reasonLimit
 		limited.Message = fmt.Sprintf("deleted volumes have reached their limit, so new ones are not protected, in namespace %s (%s)", kit.Few(p.limited), limitHint)
 	}
-	plan.Conditions = []kit.Condition{c, limited}
-	return plan
+	return []kit.Condition{c, limited}
 }
-
-// Teardown implements kit.Controller.
-func (reporter) Teardown(*cephv1.CephCluster, problems) kit.Plan { return kit.Plan{} }

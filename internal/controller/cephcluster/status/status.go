@@ -15,9 +15,12 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -37,6 +40,8 @@ type Controller struct {
 	access.Reader
 	// MemoryWarning, if set, returns the message of names.ConditionOperatorMemoryLow, or "".
 	MemoryWarning func() string
+	// Retention, if set, returns the conditions about the retention of deleted volumes. It reads only Kubernetes.
+	Retention func(context.Context) ([]kit.Condition, error)
 }
 
 // Options returns the controller's options for kit.Register.
@@ -48,8 +53,13 @@ func Options() kit.Options {
 		Watches: []kit.Watch{
 			{Object: &corev1.Pod{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: diagnosisChanged()},
 			{Object: &appsv1.Deployment{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: diagnosisChanged()},
+			{Object: &storagev1.StorageClass{}, Map: toEveryCluster, When: predicate.AnnotationChangedPredicate{}},
 		},
 	}
+}
+
+func toEveryCluster(ctx context.Context, cache client.Reader, _ kit.Object) []kit.Key {
+	return kube.KeysIn(ctx, cache, &cephv1.CephClusterList{}, "")
 }
 
 // resultsChanged matches changes to what other controllers report. It ignores this controller's own fields, to
@@ -89,6 +99,8 @@ type Observed struct {
 	Interval time.Duration
 	// MemoryWarning is the result of Controller.MemoryWarning.
 	MemoryWarning string
+	// Retention is the result of Controller.Retention, and nil if that has failed.
+	Retention []kit.Condition
 }
 
 // New implements kit.Controller.
@@ -102,6 +114,12 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 	if c.MemoryWarning != nil {
 		observed.MemoryWarning = c.MemoryWarning()
+	}
+	if c.Retention != nil {
+		var err error
+		if observed.Retention, err = c.Retention(ctx); err != nil {
+			log.FromContext(ctx).Error(err, "checking the retention of volumes") // its conditions stay until the next poll
+		}
 	}
 	if access.Stopping(cl) || downtime.Paused(cl) != nil {
 		return observed, nil
@@ -145,10 +163,11 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		health(cl, observed, &next.Status)
 		return kit.Plan{Status: next, Err: observed.Failure}
 	}
+	retention := kit.Plan{Conditions: observed.Retention}
 	if cl.DeletionTimestamp != nil {
-		return planBlocked(cl, observed)
+		return kit.Join(retention, planBlocked(cl, observed))
 	}
-	return planRunning(cl, components(cl), observed)
+	return kit.Join(retention, planRunning(cl, components(cl), observed))
 }
 
 // stopMessage returns the progress of a stop or start, or "".
