@@ -22,12 +22,12 @@ func TestGeneratedNamesAreCurrent(t *testing.T) {
 
 func TestIncompleteConditionIsRefused(t *testing.T) {
 	for markers, want := range map[string]string{
-		"+on=CephCluster +polarity=healthy +cluster=required": "",
-		"no markers":                        "ends with markers",
-		"+polarity=healthy":                 "lacks the marker +on",
-		"+on=CephNFS":                       "+polarity must be",
-		"+on=CephNFS +polarty=info":         "unknown marker",
-		"+on=CephCluster +polarity=healthy": "+cluster=required goes with",
+		"+on=CephCluster +polarity=healthy +cluster=degrades": "",
+		"no markers":                "ends with markers",
+		"+polarity=healthy":         "lacks the marker +on",
+		"+on=CephNFS":               "+polarity must be",
+		"+on=CephNFS +polarty=info": "unknown marker",
+		"+on=CephCluster +polarity=healthy +cluster=required": "+cluster must be",
 	} {
 		dir := t.TempDir()
 		source := "package names\nconst (\n// C is new.\n// " + markers + "\nC = \"NewReady\"\n)\n"

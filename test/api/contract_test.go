@@ -41,7 +41,7 @@ func documented(page, path string) bool {
 		if strings.Contains(page, "`"+path+"`") || strings.Contains(page, "`"+path+"[]`") {
 			return true
 		}
-		cut := strings.LastIndexAny(path, ".[")
+		cut := strings.LastIndexAny(path, ".[{")
 		if cut < 0 {
 			return false
 		}

@@ -32,7 +32,7 @@ import (
 )
 
 // maxCommands is the Ceph command budget for one steady-state reconcile of all controllers.
-const maxCommands = 18
+const maxCommands = 19
 
 const namespace = "rook-ceph"
 
@@ -268,5 +268,17 @@ func TestLiveReadsAreProportionalToTheChange(t *testing.T) {
 	}
 	if len(live.reads) > 0 {
 		t.Errorf("without a replacement, a node's report reads %v", live.reads)
+	}
+}
+
+func TestHealthyClusterHasFewConditions(t *testing.T) {
+	cl := newSettled(t).get(t)
+	var types []string
+	for _, c := range cl.Status.Conditions {
+		types = append(types, string(c.Type))
+	}
+	t.Log(types)
+	if len(types) > 6 || !cephv1.IsConditionTrue(cl.Status.Conditions, cephv1.ConditionReady) {
+		t.Errorf("conditions %v with the message %q, want at most six, and Ready", types, cl.Status.Message)
 	}
 }

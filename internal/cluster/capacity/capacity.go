@@ -104,6 +104,8 @@ func (c Model) backfillLimit() float64 {
 type spread struct {
 	name, root, class, domain string
 	copies                    int
+	// movable means that a later step of the rule places the copies that this one cannot, as in a hybrid pool.
+	movable bool
 }
 
 // spreads returns a spread for each take step of a pool's rule. In stretch mode, it adds one within each zone.
@@ -128,10 +130,15 @@ func (c Model) spreads(p cephosd.Pool) (all []spread) {
 		}
 		domains = min(domains, (unplaced+perDomain-1)/perDomain)
 		unplaced -= domains * perDomain
-		all = append(all, spread{p.Name, t.root, t.class, outer.Type, domains})
+		if outer.Num == 0 {
+			for i := range all {
+				all[i].movable = true
+			}
+		}
+		all = append(all, spread{name: p.Name, root: t.root, class: t.class, domain: outer.Type, copies: domains})
 		if c.Map.StretchMode.Enabled && len(t.chooses) == 2 {
 			for _, zone := range c.dataZones(outer.Type) {
-				all = append(all, spread{p.Name + " in " + zone, zone, t.class, t.chooses[1].Type, t.chooses[1].Num})
+				all = append(all, spread{name: p.Name + " in " + zone, root: zone, class: t.class, domain: t.chooses[1].Type, copies: t.chooses[1].Num})
 			}
 		}
 	}

@@ -59,6 +59,9 @@ func (c Model) pool(s spread, set []int) (why, hint string) {
 	if !touched {
 		return "", ""
 	}
+	if len(left) < s.copies && s.movable {
+		return "", ""
+	}
 	if len(left) < s.copies {
 		return fmt.Sprintf("pool %s keeps %d copies in different failure domains of type %s, and without it only %d are left", s.name, s.copies, domain, len(left)),
 			fmt.Sprintf("add a %s with OSDs, or another OSD to the same %s", domain, domain)

@@ -190,3 +190,21 @@ func TestRawCountsOSDsWithoutStatistics(t *testing.T) {
 		t.Errorf("Raw = %+v, want %+v", got, want)
 	}
 }
+
+// CRUSH puts all copies of a hybrid pool on the second class when the first has no OSD left.
+func TestLastOSDOfAHybridPoolsFirstClassMayLeave(t *testing.T) {
+	c := hostsOf(3, []int64{10}, []int64{10}, []int64{10}, []int64{10})
+	for i := range c.Tree.Nodes {
+		c.Tree.Nodes[i].DeviceClass = "hdd"
+	}
+	c.Tree.Nodes[0].DeviceClass = "ssd"
+	for others, refused := range map[int]bool{0: false, 2: true} {
+		c.Rules[0].Steps = []crush.Step{
+			{Op: "take", ItemName: "default~ssd"}, {Op: "chooseleaf_firstn", Num: 1, Type: "host"},
+			{Op: "take", ItemName: "default~hdd"}, {Op: "chooseleaf_firstn", Num: others, Type: "host"},
+		}
+		if why, _ := c.Fits([]int{0}); (why != "") != refused {
+			t.Errorf("with firstn %d for the second class: %q, want refused = %v", others, why, refused)
+		}
+	}
+}

@@ -107,6 +107,6 @@ func TestNothingRestartsWithoutItsNetwork(t *testing.T) {
 	w.Cluster.Status.Components = map[string]cephv1.ComponentStatus{names.ComponentNetwork: {Reason: network.ReasonNoAttachment}}
 	w.setImage("v2")
 	w.expect("", network.ReasonNoAttachment)
-	w.Cluster.Status.Conditions = nil
+	w.Cluster.Status.Components = nil
 	w.expect("a b c", "")
 }

@@ -305,10 +305,9 @@ func TestLimitAffectsOnlyNewVolumesOfItsNamespace(t *testing.T) {
 			}
 			store := storeWithPVC(t, c.pvc, objects...)
 			expectProtection(t, store, store.Client(), c.want, c.want == protected)
-			r := reporter{access.Reader{Cache: store.Client()}, true}
-			found, err := r.Observe(t.Context(), nil)
+			r := Report{access.Reader{Cache: store.Client()}, true}
+			got, err := r.Conditions(t.Context())
 			must(t, err)
-			got := r.Plan(nil, found).Conditions
 			if got[0].Status != "" || strings.Contains(got[1].Message, "namespace "+c.namespace) != c.reported {
 				t.Errorf("got %+v, want no failure, and the namespace named: %t", got, c.reported)
 			}
@@ -335,10 +334,10 @@ func TestReport(t *testing.T) {
 		{false, parse("Bound Delete label=1h"), "volume purge --all"},
 	} {
 		reader := newStore(t, c.object).Client()
-		r := reporter{access.Reader{Cache: reader, Live: reader}, c.permitted}
-		found, err := r.Observe(t.Context(), nil)
+		r := Report{access.Reader{Cache: reader, Live: reader}, c.permitted}
+		found, err := r.Conditions(t.Context())
 		must(t, err)
-		if got := r.Plan(nil, found).Conditions[0]; !strings.Contains(got.Message, c.want) || (got.Status == "") != (c.want == "") {
+		if got := found[0]; !strings.Contains(got.Message, c.want) || (got.Status == "") != (c.want == "") {
 			t.Errorf("permitted: %t, %s: got %+v, want %q", c.permitted, kit.Name(c.object), got, c.want)
 		}
 	}

@@ -133,7 +133,7 @@ func (s *Status) collectCluster(out chan<- prometheus.Metric, cluster *cephv1.Ce
 	if c := cephv1.FindCondition(cluster.Status.Conditions, names.ConditionDegraded); c != nil && c.Status == corev1.ConditionTrue {
 		out <- gauge(degradedMetric, 1, cluster.Namespace, cluster.Name, string(c.Reason))
 	}
-	if cluster.Spec.Backup != nil {
+	if cluster.Spec.Backup != nil && !cluster.Spec.IsExternal() {
 		stale := int64(1)
 		if cephv1.IsConditionTrue(cluster.Status.Conditions, names.ConditionBackupCurrent) {
 			stale = 0

@@ -12,6 +12,7 @@ func External(spec *cephv1.ClusterSpec) (paths []string) {
 	for path, value := range map[string]any{
 		"mon": spec.Mon, "mgr": spec.Mgr, "storage": spec.Storage, "dashboard": spec.Dashboard.Enabled,
 		"cephConfig": len(spec.CephConfig), "cephConfigFromSecret": len(spec.CephConfigFromSecret),
+		"backup":                          spec.Backup != nil,
 		"cleanupPolicy.confirmation":      spec.CleanupPolicy.Confirmation,
 		"crashCollector.daysToRetain":     spec.CrashCollector.DaysToRetain,
 		"healthCheck.muteHealthWarning":   len(spec.HealthCheck.MuteHealthWarning),

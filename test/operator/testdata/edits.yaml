@@ -7,10 +7,13 @@ exceptions:
     - cleanupPolicy.allowUninstallWithVolumes
     - cleanupPolicy.sanitizeDisks.*
     - preserve*OnDelete
+  It matters once the pool has a peer, as the tests of package poolmapping show:
+    - peerClientProfile
   It permits something that has not been asked for or found:
     - allowUnsupported
     - allowOsdCrushWeightUpdate
     - allowUsersInNamespaces.0
+    - allowCapabilitiesInNamespaces.0
     - externalMonIDs.0
     - requireSafeReplicaSize
     - wipeDevicesFromOtherClusters

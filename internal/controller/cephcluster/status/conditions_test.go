@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -169,5 +170,26 @@ func TestDegradedStaysShort(t *testing.T) {
 	_, problems = assess(cl, components(cl), observed)
 	if got := index(problems); !strings.HasPrefix(got, "p1; p2; p3; 2 more") {
 		t.Error(got)
+	}
+}
+
+func TestMutedCheckIsListedIfSomethingHasStopped(t *testing.T) {
+	cl, observed := all(t)
+	const muted = `{"status":"HEALTH_OK","checks":{"PG_AVAILABILITY":{"muted":true},"MON_DISK_LOW":{"muted":true}}}`
+	if err := json.Unmarshal([]byte(muted), &observed.Health); err != nil {
+		t.Fatal(err)
+	}
+	got := slices.Collect(maps.Keys(planned(t, cl, observed).Status.CephStatus.Details))
+	if !slices.Equal(got, []string{"PG_AVAILABILITY"}) {
+		t.Errorf("the details have %v, want only PG_AVAILABILITY", got)
+	}
+}
+
+func TestRetentionConditionsAreWritten(t *testing.T) {
+	cl, observed := all(t)
+	failing := kit.Condition{Type: names.ConditionVolumeRetentionFailing, Status: "True"}
+	observed.Retention = []kit.Condition{failing}
+	if got := (&Controller{}).Plan(cl, observed).Conditions; !slices.Contains(got, failing) {
+		t.Errorf("conditions = %+v, want %+v among them", got, failing)
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	cephhealth "github.com/castellan-storage/castellan/internal/ceph/health"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/access"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
@@ -345,10 +346,12 @@ func storage(observed Observed, st *cephv1.ClusterStatus) {
 	st.CephStorage = s
 }
 
+// details returns the checks that count: those that are not muted, and those that mean that something has stopped.
 func details(h cephstatus.Health) map[string]cephv1.CephHealthMessage {
 	out := map[string]cephv1.CephHealthMessage{}
 	for code, c := range h.Checks {
-		if !c.Muted {
+		stopsIO := cephhealth.Reported(code, cephstatus.HealthWarn, c.Summary.Message).Problem
+		if !c.Muted || stopsIO {
 			out[code] = cephv1.CephHealthMessage{Severity: c.Severity, Message: c.Summary.Message}
 		}
 	}

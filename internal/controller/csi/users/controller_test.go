@@ -257,7 +257,7 @@ func TestObjects(t *testing.T) {
 		"msgr2, another namespace": {clusterNS, func(cl *cephv1.CephCluster) {
 			cl.Spec.Network.Connections = &cephv1.ConnectionsSpec{RequireMsgr2: true}
 		},
-			`{"monitors":["10.0.0.1:3300","10.0.0.2:3300","10.0.0.3:3300"]}`,
+			`{"monitors":["10.0.0.1:3300","10.0.0.2:3300","10.0.0.3:3300"],"kernelMountOptions":{"ms_mode":"prefer-crc"}}`,
 			`{"cephConnectionRef":{"name":"storage"},"cephFs":{"kernelMountOptions":{"ms_mode":"prefer-crc"},"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-cephfs-provisioner","namespace":"storage"},"nodePublishSecret":{}}},"rbd":{"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-rbd-provisioner","namespace":"storage"},"nodePublishSecret":{"name":"rook-csi-rbd-node","namespace":"storage"}}}}`},
 		"defaults": {operatorNS, func(*cephv1.CephCluster) {},
 			`{"monitors":["10.0.0.1:6789","10.0.0.2:6789","10.0.0.3:6789"]}`,
@@ -267,7 +267,8 @@ func TestObjects(t *testing.T) {
 			cl.Spec.CSI.ReadAffinity = cephv1.ReadAffinitySpec{Enabled: true, CrushLocationLabels: []string{"topology.kubernetes.io/zone"}}
 			cl.Spec.CSI.CephFS = cephv1.CSICephFSSpec{KernelMountOptions: "ms_mode=crc, noatime", FuseMountOptions: "debug"}
 		},
-			`{"monitors":["10.0.0.1:3300","10.0.0.2:3300","10.0.0.3:3300"],"readAffinity":{"crushLocationLabels":["topology.kubernetes.io/zone"]}}`,
+			`{"monitors":["10.0.0.1:3300","10.0.0.2:3300","10.0.0.3:3300"],"readAffinity":{"crushLocationLabels":["topology.kubernetes.io/zone"]},` +
+				`"kernelMountOptions":{"ms_mode":"secure","noatime":""},"fuseMountOptions":{"debug":""}}`,
 			`{"cephConnectionRef":{"name":"operators"},"cephFs":{"kernelMountOptions":{"ms_mode":"secure","noatime":""},"fuseMountOptions":{"debug":""},"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-cephfs-provisioner","namespace":"operators"},"nodePublishSecret":{}}},"rbd":{"cephCsiSecrets":{"controllerPublishSecret":{"name":"rook-csi-rbd-provisioner","namespace":"operators"},"nodePublishSecret":{"name":"rook-csi-rbd-node","namespace":"operators"}}}}`},
 	} {
 		t.Run(name, func(t *testing.T) {

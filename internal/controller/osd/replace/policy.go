@@ -148,7 +148,7 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 	if err != nil {
 		return PolicyState{}, err
 	}
-	osdsUnfinished := cl.Status.Components[names.ComponentOSD].Unfinished()
+	osdsUnfinished := cl.Status.Components[names.ComponentOSD].State != cephv1.ComponentReady
 	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
 		o := read(cl, v, id)
 		if !bool(o.Up) && ptr.Deref(o.Deployment.Spec.Replicas, 1) > 0 {
