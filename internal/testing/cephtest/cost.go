@@ -104,9 +104,9 @@ func (q *MonQueue) Before(next ceph.Commander) ceph.Commander {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			time.Sleep(time.Until(start))
+			<-time.After(time.Until(start))
 			reply, err = next.Mon(context.WithoutCancel(ctx), cmd)
-			time.Sleep(time.Until(end))
+			<-time.After(time.Until(end))
 		}()
 		bound, cancel := cmd.Bound(ctx)
 		defer cancel()
