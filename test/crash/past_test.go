@@ -80,6 +80,12 @@ var pastFailures = map[string]history{
 		{"mon count", 3, 0}, {"part way", 54, 0}, {"crash", 0, 0}, {"expect progress", 41, 0}, {"boot", 3, 0},
 		{"upgrade", 26, 0}, {"part way", 24, 0}, {"dead disk", 18, 0}, {"expect progress", 36, 0},
 	}},
+	"a node is deleted just after its volumes were detached": {
+		shape{4, "PVCs, zones, portable, mixed domains, host network", "filesystem"}, 20, 222, []event{
+			{"start applications", 36, 8}, {"cut off", 3, 4}, {"second operator", 11, 2}, {"crash", 56, 4}, {"crash", 49, 0},
+			{"dead kubelet", 50, 1}, {"dead mon", 44, 16}, {"reboot", 21, 0}, {"reconnect", 48, 2}, {"reconnect", 26, 2},
+		},
+	},
 }
 
 func TestPastFailures(t *testing.T) {

@@ -68,6 +68,11 @@ func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 		s.Fences[n.Name] = stored[fence]{Value: *d.Begins} // for noOtherDomainIsMoving
 		if node := s.Nodes[n.Name]; node != nil {
 			p.IfUnchanged = append(p.IfUnchanged, node) // it may have returned during the lookups
+			continue
+		}
+		// The Node was read live. The cache may still have attachments that were removed before it.
+		for _, a := range s.Attachments[n.Name] {
+			p.IfUnchanged = append(p.IfUnchanged, a)
 		}
 	}
 	steps = append(steps, answer(cl, decisions)...)
