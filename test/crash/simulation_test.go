@@ -37,6 +37,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osd/osdkey"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/reports"
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/cluster/rollout"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/apptest"
@@ -602,6 +603,13 @@ func (s *simulation) conditions() string {
 			}
 		}
 	}
+	if cl, err := s.get(s.ctx); err == nil {
+		for _, name := range names.Components() {
+			if c := cl.Status.Components[name]; c.Unfinished() {
+				fmt.Fprintf(&b, "component %s: %s: %s\n", name, c.Reason, c.Text())
+			}
+		}
+	}
 	return b.String()
 }
 
@@ -638,6 +646,12 @@ func (s *simulation) healthy() error {
 		}
 	}
 	expect(cl.Status.Phase == cephv1.ConditionReady || cl.DeletionTimestamp != nil, "the phase is %s", cl.Status.Phase)
+	if cl.DeletionTimestamp != nil { // its phase says nothing about the daemons
+		for _, name := range []string{names.ComponentMon, names.ComponentMgr, names.ComponentOSD} {
+			c := cl.Status.Components[name]
+			expect(c.Reason != rollout.ReasonRestarting, "%s: %s", name, c.Text())
+		}
+	}
 	mons := s.ceph.RunningMons()
 	expect(len(mons) == cl.Spec.Mon.Count && len(quorum.Monmap.Mons) == len(mons), "mons %v run, of %d in the map", mons, len(quorum.Monmap.Mons))
 	for _, o := range osds.OSDs {
