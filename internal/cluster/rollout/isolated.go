@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/castellan-storage/castellan/internal/names"
@@ -37,17 +38,21 @@ func (s *State) observeIsolated(context.Context, Group) error {
 	failed := filter(lost, func(m *member) bool { return !m.away && (m.failing() || m.crashed || m.overdue) })
 	// A template can also take down nodes, for example by exhausting their memory.
 	failedNodes := sets.New[string]()
+	hosts := sets.New[string]()
 	for _, m := range lost {
+		hosts.Insert(m.Live.Spec.Template.Spec.NodeSelector[corev1.LabelHostname])
 		if m.failedNode != "" {
 			failedNodes.Insert(m.failedNode)
 		}
 	}
 	tolerated := 1 + working/workingPerFailure
 	proven := working > 0 || s.has(func(m *member) bool { return m.current() && m.templateProven })
+	// The batch after the canary is often on the canary's node, so one drain can take all updated OSDs.
+	oneNodeDrained := hosts.Len() == 1 && !hosts.Has("") && failedNodes.Len() == 0
 	for _, m := range lost {
 		switch {
 		case !proven: // one other canary stands in for one whose node has gone
-			m.isolated = m.away && len(lost) == 1 && s.failure.record == nil
+			m.isolated = m.away && (len(lost) == 1 || oneNodeDrained) && s.failure.record == nil
 		case m.away:
 			m.isolated = len(failedNodes) <= tolerated
 		default:
