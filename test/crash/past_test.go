@@ -86,12 +86,6 @@ var pastFailures = map[string]history{
 			{"dead kubelet", 50, 1}, {"dead mon", 44, 16}, {"reboot", 21, 0}, {"reconnect", 48, 2}, {"reconnect", 26, 2},
 		},
 	},
-	"a drain takes all updated OSDs": {shape{5, "encrypted, mixed domains, host network", "object store"}, 20, 115, []event{
-		{"container statuses", 0, 0}, {"restore etcd", 21, 4}, {"cancel", 45, 4}, {"dead disk", 35, 0}, {"maintenance", 22, 0}, {"weekend", 41, 0},
-		{"drain", 54, 0}, {"part way", 53, 0}, {"drain", 37, 0}, {"expect progress", 16, 0}, {"boot", 19, 0}, {"drain in turn", 46, 0},
-		{"mon placement", 36, 0}, {"part way", 8, 0}, {"crash", 1, 0}, {"expect progress", 30, 0}, {"uncordon", 5, 0},
-		{"upgrade", 39, 0}, {"part way", 4, 0}, {"drain", 30, 0}, {"expect progress", 58, 0},
-	}},
 }
 
 func TestPastFailures(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
@@ -214,6 +215,25 @@ func TestOneCanaryStandsInForALostNode(t *testing.T) {
 	clear(w.starting)
 	w.off["b"] = false
 	w.expect("c", "")
+}
+
+// A node that fails after its OSDs were updated may have been taken down by the template. A drained one was not.
+func TestRolloutGoesOnIfOneDrainTakesAllUpdatedOSDs(t *testing.T) {
+	for _, drained := range []bool{true, false} {
+		w := newWorld(t, names.OSD, "a0 a1 b0")
+		w.refused["b0"] = true
+		w.setImage("v2")
+		w.expect("a0 a1", "2 of 3")
+		w.MayStop = nil
+		w.off["a"] = true
+		w.now = w.now.Add(time.Hour)
+		if !drained {
+			w.expect("", ReasonNotRecovered)
+			continue
+		}
+		w.nodes = []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{corev1.LabelHostname: "a"}}, Spec: corev1.NodeSpec{Unschedulable: true}}}
+		w.expect("b0", "")
+	}
 }
 
 func TestBackMeansReadyAndUp(t *testing.T) {

@@ -142,6 +142,8 @@ func (c modelCache) List(ctx context.Context, list client.ObjectList, opts ...cl
 			l.Items = c.w.nodes
 		} else if host, _ := selector.RequiresExactMatch(corev1.LabelHostname); !c.w.off[host] {
 			l.Items = []corev1.Node{{Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}}}
+		} else {
+			l.Items = slices.DeleteFunc(slices.Clone(c.w.nodes), func(n corev1.Node) bool { return n.Labels[corev1.LabelHostname] != host })
 		}
 	case *corev1.PodList:
 		c.w.podLists++
