@@ -78,12 +78,18 @@ func Starting(d *appsv1.Deployment, pods []corev1.Pod, now time.Time) time.Durat
 	return 0
 }
 
-// soaking reports whether a pod's daemon became ready within soakTime, and whether it did so after a
-// crash within crashSoakTime.
+// soaking reports whether a pod's daemon became ready within soakTime or has just exited, and whether it became
+// ready after a crash within crashSoakTime.
 func (s State) soaking(p *corev1.Pod, container string) (young, crashed bool) {
 	for _, c := range p.Status.ContainerStatuses {
-		if c.Name != container || c.State.Running == nil {
+		if c.Name != container {
 			continue
+		}
+		if c.State.Running == nil {
+			// The Deployment and Ceph count a daemon for a few seconds after it has exited.
+			exited := c.State.Terminated != nil || c.LastTerminationState.Terminated != nil
+			superseded := p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodFailed || p.Status.Phase == corev1.PodSucceeded
+			return exited && !superseded, false
 		}
 		since := c.State.Running.StartedAt.Time
 		for _, condition := range p.Status.Conditions {

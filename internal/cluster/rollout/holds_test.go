@@ -110,3 +110,21 @@ func TestNothingRestartsWithoutItsNetwork(t *testing.T) {
 	w.Cluster.Status.Components = nil
 	w.expect("a b c", "")
 }
+
+// The Deployment and Ceph notice a crash later than the kubelet does.
+func TestCanaryThatHasJustCrashedHasNotSoaked(t *testing.T) {
+	crash := &corev1.ContainerStateTerminated{Reason: "Error"}
+	for _, status := range []corev1.ContainerStatus{
+		{Name: "daemon", State: corev1.ContainerState{Terminated: crash}},
+		{Name: "daemon", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{}}, LastTerminationState: corev1.ContainerState{Terminated: crash}},
+	} {
+		w := newWorld(t, names.Mon, "a b c")
+		w.setImage("v2")
+		w.justStarted(nil, "a")
+		w.expect("a", "a must stay up")
+		w.pods[0].Status.ContainerStatuses[0] = status
+		w.expect("", "a must stay up")
+		w.pods[0].Status.Phase = corev1.PodFailed // an evicted pod stays beside its successor
+		w.expect("b c", "")
+	}
+}
