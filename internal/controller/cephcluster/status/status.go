@@ -18,7 +18,6 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
@@ -54,13 +53,9 @@ func Options() kit.Options {
 		Watches: []kit.Watch{
 			{Object: &corev1.Pod{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: diagnosisChanged()},
 			{Object: &appsv1.Deployment{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: diagnosisChanged()},
-			{Object: &storagev1.StorageClass{}, Map: toEveryCluster, When: predicate.AnnotationChangedPredicate{}},
+			{Object: &storagev1.StorageClass{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: predicate.AnnotationChangedPredicate{}},
 		},
 	}
-}
-
-func toEveryCluster(ctx context.Context, cache client.Reader, _ kit.Object) []kit.Key {
-	return kube.KeysIn(ctx, cache, &cephv1.CephClusterList{}, "")
 }
 
 // resultsChanged matches changes to what other controllers report. It ignores this controller's own fields, to
