@@ -38,14 +38,14 @@ packages: ## install missing build dependencies from Debian
 # GOGC trades memory for CPU in the compiler. The stand-in is compiled while the new API server discovers
 # the CRDs: for up to 30 seconds, it refuses the operator's owner references.
 up: export GOGC ?= 300
-up: ## start three Kubernetes nodes, Ceph and a first volume on this machine
+up: ## start three Kubernetes nodes and Ceph on this machine, and verify that volumes work
 	@hack/preflight
 	@hack/progress "checking Debian packages" $(MAKE) -s packages
 	@hack/progress "compiling castellan-lab; downloading Helm and Go modules" $(MAKE) -s -j2 $(LAB) downloads
 	$(LAB) build
 	@hack/progress "compiling the operator" $(MAKE) -s binaries
 	$(LAB) up --quiet --nodes 3 --disks 2 --disk-size 10Gi --bin bin --deploy deploy
-	@hack/progress "compiling the CSI stand-in" $(MAKE) -s csi-standin
+	@hack/progress "compiling the CSI stand-in and the kubectl plugin" $(MAKE) -s csi-standin kubectl-plugin
 	$(LAB) ceph up --volume --bin bin --deploy deploy
 
 .PHONY: downloads
@@ -206,13 +206,13 @@ race: assets ## concurrent packages, the operator's process and a few lifecycles
 smoke: lab ## test the lab itself: nodes, pods, disks, storage guest, teardown
 	cd lab && CASTELLAN_LAB_REQUIRE=1 go test -tags lab -count=1 -timeout 25m -v ./smoke/... ./guest
 
-smoke-ceph: packages lab binaries csi-standin ## real Ceph: from blank disks to data on a PVC, and the contract suites of the fakes
+smoke-ceph: packages lab binaries csi-standin kubectl-plugin ## real Ceph: from blank disks to data on a PVC, and the contract suites of the fakes
 	cd lab && CASTELLAN_LAB_REQUIRE=1 ../hack/test-named ./e2e 'TestSmoke TestContract' -tags lab -vet=off -count=1 -parallel 3 -timeout 25m
 
 # The oldest version that README.md and the operator chart allow.
 .PHONY: test-oldest
 test-oldest: export CASTELLAN_LAB_KUBERNETES = 1.32.3
-test-oldest: packages lab binaries csi-standin ## the API tests and TestSmoke on the oldest supported Kubernetes (needs micromamba)
+test-oldest: packages lab binaries csi-standin kubectl-plugin ## the API tests and TestSmoke on the oldest supported Kubernetes (needs micromamba)
 	"$$($(LAB) assets)/kube-apiserver" --version | grep -F "v$$CASTELLAN_LAB_KUBERNETES"
 	KUBEBUILDER_ASSETS="$$($(LAB) assets)" go test -vet=off -count=1 -timeout 20m ./test/api ./test/integration
 	cd lab && CASTELLAN_LAB_REQUIRE=1 ../hack/test-named ./e2e TestSmoke -tags lab -vet=off -count=1 -timeout 25m

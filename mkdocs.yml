@@ -67,6 +67,7 @@ nav:
       - guides/operator.md
       - guides/gitops.md
   - Operations:
+      - operations/verify.md
       - operations/troubleshooting.md
       - operations/alerts.md
       - operations/kubectl-plugin.md

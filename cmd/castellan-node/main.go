@@ -55,6 +55,6 @@ func root() *cobra.Command {
 	cmd.AddCommand(pauseCmd(), rotateLogsCmd(), toolboxCmd(), rotate.Command(), substituteCmd(), socketCmd())
 	cmd.AddCommand(holdFlappingCmd(), networkCmd(), closeCmd(), watchCmd(), replaceCmd(), zapCmd())
 	cmd.AddCommand(collectCrashesCmd(), imageFactsCmd(), discoverCmd(), makeMonCmd(), monStoreCmd(), surveyCmd())
-	cmd.AddCommand(gatewayCmd(), mdsCmd(), exporterCmd(), mirrorProgressCmd(), luksCmd())
+	cmd.AddCommand(gatewayCmd(), mdsCmd(), exporterCmd(), mirrorProgressCmd(), luksCmd(), verifyCmd())
 	return cmd
 }

@@ -88,7 +88,7 @@ func root() *cobra.Command {
 	cmd.AddCommand(volumeCmd(c), subvolumeCmd(c), snapshotCmd(c), flattenCmd(c))
 	cmd.AddCommand(toolCmds(c)...)
 	cmd.AddCommand(backupCmd(c), clusterCmd(c))
-	cmd.AddCommand(whyCmd(c), planCmd(c), healthCmd(c), bundleCmd(c))
+	cmd.AddCommand(whyCmd(c), planCmd(c), healthCmd(c), verifyCmd(c), bundleCmd(c))
 	cmd.AddCommand(statusCmd(c), osdCmd(c), nodeCmd(c), csiCmd(c), migrateCmd(c), drCmd(c), multisiteCmd(c), multusCmd(c))
 	rejectUnknown(cmd)
 	return cmd

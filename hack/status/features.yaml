@@ -232,6 +232,9 @@
       tests: TestDiagnose
       limits: The progress of upgrades in `status` only in simulation
       readme: kubectl plugin
+    - name: "[`verify`](operations/verify.md) for block, file and bucket classes"
+      tests: TestVerify
+      limits: Never with ceph-csi, or for NFS and NVMe-oF classes
     - name: "[`mons restore-quorum`, `mons rebuild`](operations/mons.md) with several MDS ranks, [other repairs](operations/repairs.md)"
       tests: TestRepairs
       since: 2026-12-26T21:23:55Z

@@ -22,8 +22,8 @@ func Recently(c Commander) Recent { return Recent{c} }
 
 // Invalidate drops all shared values. Call it after a change that did not go through the Commander.
 func (r Recent) Invalidate() {
+	r.Expire()
 	if s, ok := r.c.(*Sharing); ok {
-		s.invalidate()
 		s.osdMap.count(&s.osdMap.changes)
 	}
 }

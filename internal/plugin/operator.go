@@ -82,22 +82,30 @@ func (p *Plugin) SetOperator(ctx context.Context, w Target, key, value string) (
 	return Done("%s is %q in ConfigMap %s/%s", key, value, cm.Namespace, cm.Name), err
 }
 
-// OperatorLogs copies the log of the operator's newest pod, which need not be running.
-func (p *Plugin) OperatorLogs(ctx context.Context, w Target, opt corev1.PodLogOptions, out io.Writer) error {
+// NewestOperatorPod returns the operator's newest pod, which need not be running, or a *NoPodError.
+func (p *Plugin) NewestOperatorPod(ctx context.Context, w Target) (*corev1.Pod, error) {
 	d, err := p.operator(ctx, w)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	pods, err := p.Pods(ctx, d.Namespace, client.MatchingLabels{"app": OperatorName})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if len(pods) == 0 {
-		return &NoPodError{"the operator", d.Namespace, "check Deployment " + d.Name}
+		return nil, &NoPodError{"the operator", d.Namespace, "check Deployment " + d.Name}
 	}
-	pod := slices.MaxFunc(pods, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
+	return new(slices.MaxFunc(pods, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })), nil
+}
+
+// OperatorLogs copies the log of the operator's newest pod.
+func (p *Plugin) OperatorLogs(ctx context.Context, w Target, opt corev1.PodLogOptions, out io.Writer) error {
+	pod, err := p.NewestOperatorPod(ctx, w)
+	if err != nil {
+		return err
+	}
 	opt.Container = OperatorName
-	log, err := p.Logs(ctx, &pod, &opt)
+	log, err := p.Logs(ctx, pod, &opt)
 	if err != nil {
 		return Explain(err, "reading the log of pod "+pod.Name)
 	}

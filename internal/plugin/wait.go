@@ -8,6 +8,8 @@ import (
 	"time"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
 // Await polls until pending returns "" or an error, or p.Timeout has passed. Otherwise pending says
@@ -59,4 +61,19 @@ func (p *Plugin) Require(ctx context.Context, namespace string, permissions ...s
 		}
 	}
 	return nil
+}
+
+// LastWarning returns the message of an object's latest warning event, or "".
+func (p *Plugin) LastWarning(ctx context.Context, obj client.Object) (string, error) {
+	var events corev1.EventList
+	err := p.Client.List(ctx, &events, client.InNamespace(obj.GetNamespace()), client.MatchingFields{"involvedObject.uid": string(obj.GetUID())})
+	var latest time.Time
+	message := ""
+	for _, e := range events.Items {
+		if at := cmp.Or(e.LastTimestamp.Time, e.CreationTimestamp.Time); e.Type == corev1.EventTypeWarning && !at.Before(latest) {
+			latest = at
+			message = e.Message
+		}
+	}
+	return message, err
 }

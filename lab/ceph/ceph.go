@@ -1,6 +1,6 @@
 // Package ceph deploys Ceph in a running lab. It installs the operator from deploy/, creates a
 // CephCluster on all disks, waits for HEALTH_OK and active+clean PGs, then writes and reads back
-// an object. It also installs the CSI drivers and provisions a first volume.
+// an object. It also installs the CSI drivers and verifies that volumes work.
 //
 // Like a user, it relies only on the manifests, the Kubernetes API and the toolbox.
 package ceph

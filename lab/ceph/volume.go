@@ -2,10 +2,10 @@ package ceph
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -79,8 +79,8 @@ func (l *Lab) installDriver(ctx context.Context, driver, storageExample string) 
 	return l.WaitReady(ctx, "drivers.csi.ceph.io", Namespace+"."+driver+".csi.ceph.com")
 }
 
-// PrepareDriver installs what a driver needs and no backup has: the snapshot controller, RBAC and the images' names.
-func (l *Lab) PrepareDriver(ctx context.Context, driver string) error {
+// InstallSnapshotController installs Kubernetes' snapshot controller with its CRDs.
+func (l *Lab) InstallSnapshotController(ctx context.Context) error {
 	p, err := build.Lookup(build.PartsCSI()...)
 	if err != nil {
 		return err
@@ -95,7 +95,12 @@ func (l *Lab) PrepareDriver(ctx context.Context, driver string) error {
 	if err != nil {
 		return err
 	}
-	if err := l.apply(ctx, controller); err != nil || l.Helm {
+	return l.apply(ctx, controller)
+}
+
+// PrepareDriver installs what a driver needs and no backup has: the snapshot controller, RBAC and the images' names.
+func (l *Lab) PrepareDriver(ctx context.Context, driver string) error {
+	if err := l.InstallSnapshotController(ctx); err != nil || l.Helm {
 		return err
 	}
 	if err := l.applyFiles(ctx, l.Deploy, "csi/rbac/"+driver+".yaml"); err != nil {
@@ -161,33 +166,15 @@ func (l *Lab) WaitReady(ctx context.Context, resource, name string) error {
 	})
 }
 
-// FirstVolume sets up BlockStorage and the example PVC in the default
-// namespace, writes to it on node1 and reads the data back on node2. The
-// completed pods, "writer" and "reader", are kept for inspection.
-func (l *Lab) FirstVolume(ctx context.Context) error {
-	if err := l.BlockStorage(ctx); err != nil {
-		return err
+// Verify runs "kubectl castellan verify" with the plugin in the directory bin, and writes its output to l.Out.
+func (l *Lab) Verify(ctx context.Context, bin string) error {
+	plugin := exec.CommandContext(ctx, filepath.Join(bin, "kubectl-castellan"), "--kubeconfig", l.Kubeconfig, "verify") //nolint:gosec // the lab's own build
+	plugin.Stdout = l.Out
+	plugin.Stderr = l.Out
+	plugin.Cancel = func() error { return plugin.Process.Signal(os.Interrupt) }
+	if err := plugin.Run(); err != nil {
+		return fmt.Errorf("kubectl castellan verify: %w", err)
 	}
-	if err := l.ApplyExamples(ctx, "pvc-rbd.yaml"); err != nil {
-		return err
-	}
-	pvc := PVC{metav1.NamespaceDefault, "rbd-pvc"}
-	if _, err := l.WaitBound(ctx, pvc); err != nil {
-		return err
-	}
-	text := "hello from node1 " + rand.Text()[:8]
-	if _, err := l.RunPod(ctx, pvc.Pod("writer", "node1", "sh", "-c", "echo "+text+" >hello")); err != nil {
-		return err
-	}
-	l.logf("pod writer wrote %q", text)
-	got, err := l.RunPod(ctx, pvc.Pod("reader", "node2", "cat", "hello"))
-	if err != nil {
-		return err
-	}
-	if got != text {
-		return fmt.Errorf("pod reader read %q instead of %q", got, text)
-	}
-	l.logf("pod reader read it back on node2")
 	return nil
 }
 

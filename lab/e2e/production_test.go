@@ -69,7 +69,8 @@ func (c *cluster) installProductionExample(t *testing.T) {
 	}
 
 	noError(t, ceph.LoadDriver(t.Context(), binDir()))
-	noError(t, c.ceph.FirstVolume(stepContext(t)))
+	noError(t, c.ceph.BlockStorage(stepContext(t)))
+	noError(t, c.ceph.Verify(stepContext(t), binDir()))
 	c.untilHealthy(t, stepTimeout, c.ceph.OSDs)
 	c.searchSecrets(t)
 }

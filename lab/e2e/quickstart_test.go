@@ -33,13 +33,13 @@ func TestQuickstart(t *testing.T) {
 	noError(t, err)
 	measured(t, "quickstart/make-up", time.Since(begun))
 	sh.expect(t, guide.Quickstart.Command(t, "make up"), 2, "make down")
-	sh.run(t, guide.Quickstart.Command(t, "make kubectl-plugin"))
+	noError(t, unless(strings.Contains(string(up), "6 passed, 0 failed"), "make up did not verify the storage"))
 	sh.prelude = []string{
 		"shopt -s expand_aliases", regexp.MustCompile("export KUBECONFIG=.*").FindString(string(up)),
 		guide.Quickstart.Command(t, "export PATH"), guide.Quickstart.Command(t, "alias kubectl"),
 	}
 	t.Log(sh.expect(t, strings.Join(guide.Quickstart.Section(t, "Inspect it"), "\n"), 0, `(?s)Ready.*mon: 3 daemons.*6 osds: 6 up`))
-	sh.expect(t, strings.Join(guide.Quickstart.Section(t, "Use a volume"), "\n"), 0, `hello from node1 \w+\s*$`)
+	sh.expect(t, strings.Join(guide.Quickstart.Section(t, "Use a volume"), "\n"), 0, `(?s)rbd-pvc +Bound.*/data\s*$`)
 
 	watch, out := sh.start(t, guide.Quickstart.Command(t, "osd replace"))
 	out.waitFor(t, "ReadyForSwap", "and insert a new one")

@@ -60,10 +60,7 @@ func TestRelease(t *testing.T) {
 		r.run(t, guide.Install.Section(t, "Install the operator and the CSI drivers", "-f operator-values.yaml", "-f operator-values.yaml -f lab-operator.yaml")...)
 		r.run(t, guide.Install.Section(t, "Install the cluster chart", "^sd[b-d]$", "^loop", "-f cluster-values.yaml", "-f cluster-values.yaml -f lab-cluster.yaml")...)
 		r.checkInstallation(t)
-		r.run(t, guide.Install.Section(t, "Write to a volume")...)
-		if got := r.runOnVolume(t, ceph.PVC{Namespace: "default", Name: "rbd-pvc"}, "node2", "cat", "greeting"); got != "hello" {
-			t.Errorf("the volume has %q", got)
-		}
+		t.Log(r.run(t, guide.Install.Section(t, "Verify the storage")...))
 	})
 
 	t.Run("manifests", func(t *testing.T) {

@@ -26,7 +26,8 @@ func TestSmoke(t *testing.T) {
 	c := start(t, "e2esmoke", 3)
 	c.up(t)
 	noError(t, ceph.LoadDriver(t.Context(), binDir()))
-	noError(t, c.ceph.FirstVolume(stepContext(t)))
+	noError(t, c.ceph.BlockStorage(stepContext(t)))
+	noError(t, c.ceph.Verify(stepContext(t), binDir()))
 
 	c.lab.Apply(t, fmt.Sprintf(toolboxJob, ceph.Namespace, ceph.OperatorImage))
 	defer c.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "job/toolbox-job")

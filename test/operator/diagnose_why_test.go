@@ -88,6 +88,30 @@ func (w *world) react() {
 	w.ceph.Tick(2)
 }
 
+// whyOfSecrets checks classes whose Secrets have the right and a wrong login.
+func (w *world) whyOfSecrets() {
+	var admin corev1.Secret
+	w.must(w.c.Get(w.Context(), client.ObjectKey{Namespace: ns, Name: "rook-ceph-mon"}, &admin))
+	key := admin.Data["ceph-secret"]
+	for name, c := range map[string]struct {
+		user, want string
+		key        []byte
+	}{
+		"right":   {"admin", "ok", key},
+		"stale":   {"admin", "problem|Secret csi/stale: does not have the key of client.admin*", []byte("AQAA")},
+		"removed": {"gone", "problem|Secret csi/removed: names the user client.gone, which does not exist*", key},
+		"empty":   {"", "problem|Secret csi/empty: has no userID*", nil},
+	} {
+		secret := &corev1.Secret{Data: map[string][]byte{"userID": []byte(c.user), "userKey": c.key}}
+		secret.Namespace = "csi"
+		secret.Name = name
+		w.must(w.c.Create(w.Context(), secret))
+		w.create(fmt.Sprintf(`{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: %s}, provisioner: rbd.csi.ceph.com, parameters: {
+  clusterID: rook-ceph, csi.storage.k8s.io/provisioner-secret-name: %[1]s, csi.storage.k8s.io/provisioner-secret-namespace: csi}}`, name))
+		w.why("sc/"+name, c.want)
+	}
+}
+
 func TestWhyAndHealth(t *testing.T) {
 	w := newWorld(t)
 	w.create(`{apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: rbd.csi.ceph.com, namespace: csi}}
@@ -123,6 +147,8 @@ func TestWhyAndHealth(t *testing.T) {
 	} {
 		w.why(subject, want)
 	}
+
+	w.whyOfSecrets()
 
 	scale := func(replicas int, ids ...int) {
 		for _, id := range ids {

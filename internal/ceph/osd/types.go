@@ -53,7 +53,7 @@ func (m Map) Find(id int) (OSD, bool) {
 	return OSD{}, false
 }
 
-// Pool is the part of a pool that placement needs; pool.Detail has the rest.
+// Pool is the part of a pool that placement and diagnosis need; pool.Detail has the rest.
 type Pool struct {
 	ID        int    `json:"pool"`
 	Name      string `json:"pool_name"`
@@ -63,6 +63,10 @@ type Pool struct {
 	PGNum     int    `json:"pg_num"`
 	// Type is 1 for replicated and 3 for erasure-coded.
 	Type int `json:"type"`
+	// FlagsNames is a list of flags joined by commas: full, full_quota, ...
+	FlagsNames string `json:"flags_names"`
+	// Applications maps rbd, rgw, cephfs, ... to their metadata.
+	Applications map[string]map[string]string `json:"application_metadata"`
 	// QuotaBytes is 0 without a quota.
 	QuotaBytes int64 `json:"quota_max_bytes"`
 	// PeeringBuckets is the number of zones in which a PG needs a replica to be active, or 0 outside

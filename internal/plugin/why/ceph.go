@@ -21,7 +21,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/health"
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
-	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/cluster/blocknames"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
@@ -46,7 +45,7 @@ type cephState struct {
 	checks    []health.Check
 	crushTree osd.Tree
 	locations func() map[int]map[string]string
-	pools     []pool.Detail
+	osdMap    osd.Map
 	rules     []crush.Rule
 	tree      map[string]osd.Node
 	byID      map[int]osd.Node
@@ -115,7 +114,8 @@ func (s *cephState) read(ctx context.Context, c ceph.Commander) (err error) {
 		}
 	}
 	s.checks = health.Checks(s.status.Health)
-	if s.pools, err = pool.New(c).List(ctx); err != nil {
+	// A mon takes many seconds to dump a large map, so this has no timeout of its own.
+	if s.osdMap, err = osd.New(s.commander).Dump(ctx); err != nil {
 		return err
 	}
 	if s.rules, err = crush.New(c).Rules(ctx); err != nil {
@@ -139,7 +139,7 @@ func (s *cephState) read(ctx context.Context, c ceph.Commander) (err error) {
 }
 
 // osdsOf returns the IDs of the OSDs that a pool's rule can choose.
-func (s *cephState) osdsOf(p pool.Detail) map[string]bool {
+func (s *cephState) osdsOf(p osd.Pool) map[string]bool {
 	ids := map[string]bool{}
 	var walk func(n osd.Node, class string)
 	walk = func(n osd.Node, class string) {
@@ -357,7 +357,7 @@ func (q *inquiry) pools(namespace string, match func(name string, t tags) bool) 
 	if c.failure != nil {
 		return []*Finding{c.failure}
 	}
-	for _, p := range c.pools {
+	for _, p := range c.osdMap.Pools {
 		if match(p.Name, p.Applications) {
 			findings = append(findings, q.pool(namespace, p.Name).unlessOK())
 		}
@@ -367,7 +367,7 @@ func (q *inquiry) pools(namespace string, match func(name string, t tags) bool) 
 
 func (q *inquiry) pool(namespace, name string) *Finding {
 	f, c := about("pool "+name), q.ceph(namespace)
-	i := slices.IndexFunc(c.pools, func(p pool.Detail) bool { return p.Name == name })
+	i := slices.IndexFunc(c.osdMap.Pools, func(p osd.Pool) bool { return p.Name == name })
 	switch {
 	case c.noQuorum:
 		return f.is(Problem, "unavailable").needs(q.cluster(namespace))
@@ -375,7 +375,7 @@ func (q *inquiry) pool(namespace, name string) *Finding {
 		return f.is(Unknown, "not checked").needs(cmp.Or(q.blockPool(f, namespace, name), c.failure))
 	case i < 0:
 		var names []string
-		for _, p := range c.pools {
+		for _, p := range c.osdMap.Pools {
 			names = append(names, p.Name)
 		}
 		f.absent = true
@@ -383,13 +383,13 @@ func (q *inquiry) pool(namespace, name string) *Finding {
 			do("create the pool, for example as a CephBlockPool in namespace %s, or recreate the StorageClass with another pool", namespace).
 			needs(q.blockPool(f, namespace, name))
 	}
-	switch flags := strings.Split(c.pools[i].FlagsNames, ","); {
+	switch flags := strings.Split(c.osdMap.Pools[i].FlagsNames, ","); {
 	case slices.Contains(flags, "full_quota"):
 		return f.is(Problem, "has reached its quota, so writes block").do("raise the quotas in the pool's spec")
 	case slices.Contains(flags, "full"):
 		return f.is(Problem, "has a full OSD, so writes block").do("%s", inNamespace(health.FullRemedy, namespace))
 	}
-	return q.withChecks(q.placementGroups(f, namespace, c.pools[i]), namespace, c.poolSubject(c.pools[i]))
+	return q.withChecks(q.placementGroups(f, namespace, c.osdMap.Pools[i]), namespace, c.poolSubject(c.osdMap.Pools[i]))
 }
 
 // blockPool explains the CephBlockPool of a pool, or returns nil if there is none.
@@ -404,7 +404,7 @@ func (q *inquiry) blockPool(f *Finding, namespace, name string) *Finding {
 	return nil
 }
 
-func (q *inquiry) placementGroups(f *Finding, namespace string, p pool.Detail) *Finding {
+func (q *inquiry) placementGroups(f *Finding, namespace string, p osd.Pool) *Finding {
 	c, o := q.ceph(namespace), q.outage(namespace, "osd")
 	osds := c.osdsOf(p)
 	down := slices.DeleteFunc(slices.Clone(o.ids), func(id string) bool { return !osds[id] })

@@ -9,8 +9,8 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph/health"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
-	"github.com/castellan-storage/castellan/internal/ceph/pool"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 )
@@ -166,7 +166,7 @@ func (s *cephState) daemonSubject(kind, id string) health.Subject {
 	return subject
 }
 
-func (s *cephState) poolSubject(p pool.Detail) health.Subject {
+func (s *cephState) poolSubject(p osd.Pool) health.Subject {
 	names := map[string]bool{"pool " + p.Name: true, fmt.Sprint("pg ", p.ID): true}
 	for id := range s.osdsOf(p) {
 		names["osd."+id] = true

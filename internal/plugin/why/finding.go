@@ -158,6 +158,15 @@ func answer(f *Finding) Answer {
 	return a
 }
 
+// CauseAndRemedy returns a line with the subject and its message, and another with the remedy if there is one.
+func (f *Finding) CauseAndRemedy() string {
+	text := "Cause: " + plugin.OneLine(f.Subject+": "+f.Message) + "\n"
+	if f.Remedy != "" {
+		text += "Do:    " + plugin.OneLine(f.Remedy) + "\n"
+	}
+	return text
+}
+
 // Render writes the chain as an indented list, then the root causes with their remedies.
 func (a Answer) Render(out io.Writer) error {
 	var b strings.Builder
@@ -179,10 +188,7 @@ func (a Answer) Render(out io.Writer) error {
 	write(a.Chain, "")
 	b.WriteString(map[State]string{OK: "\nNo problem found.\n", Warning: "\nIt works, but there are warnings.\n"}[a.State])
 	for _, r := range a.RootCauses {
-		fmt.Fprintf(&b, "\nCause: %s\n", plugin.OneLine(r.Subject+": "+r.Message))
-		if r.Remedy != "" {
-			fmt.Fprintf(&b, "Do:    %s\n", plugin.OneLine(r.Remedy))
-		}
+		b.WriteString("\n" + r.CauseAndRemedy())
 	}
 	if !a.Chain.complete() {
 		b.WriteString("\nThe lines marked unknown could not be checked, and may hide a cause.\n")

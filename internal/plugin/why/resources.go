@@ -54,7 +54,7 @@ func (q *inquiry) unattended(f *Finding, obj client.Object) bool {
 	}
 	remedy := "check that the operator watches namespace " + obj.GetNamespace() + ": see ROOK_CURRENT_NAMESPACE_ONLY in docs/guides/operator.md"
 	if kit.KindOf(obj) == "ObjectBucketClaim" {
-		remedy = "apply deploy/bucket-claims.yaml, and check that the StorageClass's provisioner is <cluster namespace>." + bucketProvisioner
+		remedy = "apply deploy/bucket-claims.yaml, and check that the StorageClass's provisioner is <cluster namespace>." + BucketProvisioner
 	}
 	f.is(Problem, "the operator has not reconciled it").do("%s", remedy).needs(q.operator(q.home(obj.GetNamespace())))
 	return true

@@ -86,10 +86,9 @@ func summary(a Answer, namespace string) string {
 func (s *cephState) capacity(ctx context.Context) (capacity.Model, status.DF, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*remote.QuorumTimeout)
 	defer cancel()
-	model := capacity.Model{Tree: s.crushTree, Rules: s.rules}
+	model := capacity.Model{Map: s.osdMap, Tree: s.crushTree, Rules: s.rules}
 	var df status.DF
 	var g errgroup.Group
-	g.Go(func() (err error) { model.Map, err = osd.New(s.commander).Dump(ctx); return err })
 	g.Go(func() (err error) { model.Usage, err = osd.New(s.commander).DF(ctx); return err })
 	g.Go(func() (err error) { df, err = status.New(s.commander).DF(ctx); return err })
 	err := g.Wait()

@@ -7,21 +7,23 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/auth"
+	"github.com/castellan-storage/castellan/internal/cluster/former"
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
-const (
-	driverSuffix      = "csi.ceph.com"
-	bucketProvisioner = "ceph.rook.io/bucket"
-)
+const driverSuffix = "csi.ceph.com"
+
+// BucketProvisioner ends the provisioner of a StorageClass for buckets.
+const BucketProvisioner = "ceph.rook.io/bucket"
 
 // pvc explains a PVC that is mounted on node, or nowhere if that is "".
 func (q *inquiry) pvc(namespace, name, node string) *Finding {
@@ -87,7 +89,7 @@ func (q *inquiry) class(name string) *Finding {
 			return f
 		}
 		f.is(OK, "provisioner %s", sc.Provisioner)
-		switch prefix, buckets := strings.CutSuffix(sc.Provisioner, bucketProvisioner); {
+		switch prefix, buckets := strings.CutSuffix(sc.Provisioner, BucketProvisioner); {
 		case buckets && sc.Parameters["objectStoreName"] == "":
 			return f.is(Problem, "has no parameter objectStoreName").do("recreate it with that parameter")
 		case buckets:
@@ -114,8 +116,7 @@ func (q *inquiry) volume(f *Finding, driver string, parameters map[string]string
 		setup = append(setup, q.profile(driverNamespace, id))
 	}
 	if secret.Name != "" && !strings.Contains(secret.Name+secret.Namespace, "${") {
-		s, _ := q.get("Secret", secret.Namespace, secret.Name, &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"}})
-		setup = append(setup, s)
+		setup = append(setup, q.secret(secret, namespace))
 	}
 	if f.needs(setup...); namespace == "" {
 		return f.needs(about("Ceph").is(Unknown, "found no CephCluster for clusterID %s", id))
@@ -146,6 +147,35 @@ func (q *inquiry) volume(f *Finding, driver string, parameters map[string]string
 		}
 	}
 	return f
+}
+
+// secret explains the Secret with which a driver logs in to the cluster in a namespace, which may be "".
+func (q *inquiry) secret(ref corev1.SecretReference, namespace string) *Finding {
+	var secret corev1.Secret
+	f, found := q.get("Secret", ref.Namespace, ref.Name, &secret)
+	if !found || namespace == "" || q.cephCluster(namespace).Spec.IsExternal() {
+		return f // a provider does not let its consumers read keys
+	}
+	c := q.ceph(namespace)
+	if c.failure != nil {
+		return f // the pools report that
+	}
+	const remedy = "restore it, or let the StorageClass name the operator's own Secrets, which begin with rook-csi-"
+	user := "client." + former.UserID(&secret)
+	key := strings.TrimSpace(cmp.Or(string(secret.Data["userKey"]), string(secret.Data["adminKey"])))
+	if user == "client." || key == "" {
+		return f.is(Problem, "has no userID or no userKey").do(remedy)
+	}
+	entity, err := auth.New(c.commander).Get(q.ctx, user)
+	switch {
+	case ceph.NotFound(err):
+		return f.is(Problem, "names the user %s, which does not exist in Ceph", user).do(remedy)
+	case err != nil:
+		return f.is(Unknown, "its key was not checked: %v", err)
+	case key != entity.Key.Reveal() && key != entity.PendingKey.Reveal():
+		return f.is(Problem, "does not have the key of %s", user).do(remedy)
+	}
+	return f.is(OK, "has the key of %s", user)
 }
 
 // clusterOf returns the first of the namespaces that has a CephCluster, or "".

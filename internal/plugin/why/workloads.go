@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -113,14 +112,10 @@ func unready(pods []corev1.Pod) (found []*corev1.Pod) {
 }
 
 // lastWarning returns the message of an object's latest warning event, or "".
-func (q *inquiry) lastWarning(f *Finding, obj client.Object) (message string) {
-	var events corev1.EventList
-	q.list(f, &events, client.InNamespace(obj.GetNamespace()), client.MatchingFields{"involvedObject.uid": string(obj.GetUID())})
-	var latest time.Time
-	for _, e := range events.Items {
-		if at := cmp.Or(e.LastTimestamp.Time, e.CreationTimestamp.Time); e.Type == corev1.EventTypeWarning && !at.Before(latest) {
-			latest, message = at, e.Message
-		}
+func (q *inquiry) lastWarning(f *Finding, obj client.Object) string {
+	message, err := q.LastWarning(q.ctx, obj)
+	if err != nil {
+		f.needs(about("Kubernetes").is(Unknown, "%v", err))
 	}
 	return message
 }

@@ -36,7 +36,7 @@ func newCephUpCmd() *cobra.Command {
 	c.Flags().StringVar(&deploy, "deploy", "deploy", "the directory with the charts and examples")
 	c.Flags().DurationVar(&limit, "timeout", 10*time.Minute, "how long to wait for a healthy cluster")
 	c.Flags().BoolVar(&verbose, "verbose", false, "also print Ceph's status and a startup timeline")
-	c.Flags().BoolVar(&volume, "volume", false, "also create a pool, a StorageClass and a PVC, and test it (needs csi-standin in --bin)")
+	c.Flags().BoolVar(&volume, "volume", false, "also create a pool and a StorageClass, and verify them (needs csi-standin and the plugin in --bin)")
 	c.Flags().BoolVar(&reef, "reef", false, "run Ceph 18.2, whose image is built on first use")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
 		begun := time.Now()
@@ -69,7 +69,10 @@ func newCephUpCmd() *cobra.Command {
 			if err := ceph.LoadDriver(ctx, bin); err != nil {
 				return err
 			}
-			if err := lab.FirstVolume(ctx); err != nil {
+			if err := lab.BlockStorage(ctx); err != nil {
+				return err
+			}
+			if err := lab.Verify(ctx, bin); err != nil {
 				return err
 			}
 		}
@@ -81,7 +84,7 @@ func newCephUpCmd() *cobra.Command {
 		program, flag := invocation(l.Name)
 		volumeHelp := ""
 		if volume {
-			volumeHelp = fmt.Sprintf("  %[1]s kubectl%[2]s get storageclass,pvc,pods -o wide\n  %[1]s kubectl%[2]s logs reader\n", program, flag)
+			volumeHelp = fmt.Sprintf("  %s kubectl%s get storageclass\n", program, flag)
 		}
 		fmt.Printf(`
 Ceph is HEALTH_OK with %[1]d OSDs on %[2]d nodes. Try, as root:

@@ -20,6 +20,7 @@ const (
 	Migration   Page = "getting-started/migrate-from-rook.md"
 	Adoption    Page = "reference/migration.md"
 	Quickstart  Page = "getting-started/quickstart.md"
+	Verify      Page = "operations/verify.md"
 	Install     Page = "getting-started/install.md"
 	Replacement Page = "operations/osd-replacement.md"
 	Upgrade     Page = "operations/upgrading.md"

@@ -1,0 +1,187 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+// The namespace of a run and its copies of classes have the label appLabel=app.
+const (
+	appLabel = "app"
+	app      = "castellan-verify"
+)
+
+// image is how a pod gets castellan-node.
+type image struct {
+	name        string
+	pullPolicy  corev1.PullPolicy
+	pullSecrets []*corev1.Secret
+}
+
+// readImage returns the image that the operator gives its own pods. The operator need not be running.
+func readImage(ctx context.Context, p *plugin.Plugin, w plugin.Target) (image, error) {
+	// The pod has the pull secrets of its ServiceAccount, which the Deployment lacks.
+	pod, err := p.NewestOperatorPod(ctx, w)
+	if err != nil {
+		return image{}, err
+	}
+	var found image
+	for _, c := range pod.Spec.Containers {
+		if c.Name != plugin.OperatorName {
+			continue
+		}
+		found = image{name: c.Image, pullPolicy: c.ImagePullPolicy}
+		for _, variable := range c.Env {
+			if variable.Name == "CASTELLAN_NODE_IMAGE" {
+				found.name = cmp.Or(variable.Value, c.Image)
+			}
+		}
+	}
+	if found.name == "" {
+		return image{}, fmt.Errorf("pod %s/%s has no container %s, whose image the checks use", pod.Namespace, pod.Name, plugin.OperatorName)
+	}
+	for _, ref := range pod.Spec.ImagePullSecrets {
+		secret, err := kube.Lookup[corev1.Secret](ctx, p.Client, client.ObjectKey{Namespace: pod.Namespace, Name: ref.Name})
+		if err != nil {
+			return image{}, plugin.Explain(err, "reading the operator's pull secret "+ref.Name)
+		}
+		if secret != nil { // the kubelet ignores a missing one too
+			found.pullSecrets = append(found.pullSecrets, secret)
+		}
+	}
+	return found, nil
+}
+
+func newNamespace(id string) *corev1.Namespace {
+	return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: app + "-" + id, Labels: map[string]string{appLabel: app}}}
+}
+
+func (r *run) inNamespace(name string) metav1.ObjectMeta {
+	return metav1.ObjectMeta{Namespace: r.namespace.Name, Name: name}
+}
+
+// copyName returns the name of the run's copy of a class.
+func (r *run) copyName(original string) string { return r.namespace.Name + "-" + original }
+
+// own makes a copy of a class go with the namespace.
+func (r *run) own(class client.Object) {
+	class.SetLabels(map[string]string{appLabel: app})
+	class.SetOwnerReferences([]metav1.OwnerReference{{APIVersion: "v1", Kind: "Namespace", Name: r.namespace.Name, UID: r.namespace.UID}})
+}
+
+// fillNamespace creates what every pod needs.
+func (r *run) fillNamespace(ctx context.Context) error {
+	// Kubernetes creates this too, but refuses pods until then.
+	objects := []client.Object{&corev1.ServiceAccount{ObjectMeta: r.inNamespace("default")}}
+	for _, secret := range r.image.pullSecrets {
+		objects = append(objects, &corev1.Secret{ObjectMeta: r.inNamespace(pullSecretName(secret)), Type: secret.Type, Data: secret.Data})
+	}
+	for _, obj := range objects {
+		if err := r.create(ctx, obj); client.IgnoreAlreadyExists(err) != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func pullSecretName(original *corev1.Secret) string { return "pull-" + original.Name }
+
+func (r *run) create(ctx context.Context, obj client.Object) error {
+	if err := r.Client.Create(ctx, obj); err != nil {
+		return fmt.Errorf("creating %s %s: %w", kit.KindOf(obj), obj.GetName(), err)
+	}
+	return nil
+}
+
+// cleanUp deletes the namespace, and waits until Kubernetes and the provisioners have removed the rest.
+func (r *run) cleanUp(ctx context.Context) Check {
+	r.Progress("Deleting namespace %s", r.namespace.Name)
+	return r.measure(ctx, Check{Name: "clean up"}, func() error {
+		deleted := false
+		err := r.Await(ctx, func(ctx context.Context) (string, error) {
+			if !deleted {
+				err := r.Client.Delete(ctx, r.namespace, client.Preconditions{UID: &r.namespace.UID})
+				if client.IgnoreNotFound(err) != nil {
+					return "the API server: " + err.Error(), nil
+				}
+				deleted = true
+			}
+			left, err := r.leftovers(ctx)
+			if err != nil {
+				return "the API server: " + err.Error(), nil
+			}
+			if len(left) > 0 {
+				return "the deletion of " + kit.Few(left), nil
+			}
+			return "", nil
+		})
+		switch {
+		case err == nil:
+			return nil
+		case deleted:
+			return fmt.Errorf("%w. Kubernetes deletes them once their provisioner and node work", err)
+		}
+		return fmt.Errorf("%w. Run kubectl delete namespace %s", err, r.namespace.Name)
+	})
+}
+
+// leftovers names what still exists of the run. The namespace outlasts its buckets and snapshots, but not its volumes.
+func (r *run) leftovers(ctx context.Context) ([]string, error) {
+	namespace, err := kube.Lookup[corev1.Namespace](ctx, r.Client, client.ObjectKeyFromObject(r.namespace))
+	if err != nil {
+		return nil, err
+	}
+	if namespace != nil {
+		return []string{"namespace " + namespace.Name + namespaceBlocker(namespace)}, nil
+	}
+
+	var left []string
+	volumesErr := kube.Each(ctx, r.Client, &corev1.PersistentVolumeList{}, func(pv *corev1.PersistentVolume) {
+		if pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.Namespace == r.namespace.Name {
+			left = append(left, "PersistentVolume "+pv.Name)
+		}
+	})
+	addCopies := func(list client.ObjectList) error {
+		err := r.Client.List(ctx, list, client.MatchingLabels{appLabel: app})
+		if meta.IsNoMatchError(err) {
+			return nil
+		}
+		items, _ := meta.ExtractList(list) // it is a list
+		for _, item := range items {
+			if class := item.(client.Object); r.owns(class) {
+				left = append(left, kit.KindOf(class)+" "+class.GetName())
+			}
+		}
+		return err
+	}
+	err = errors.Join(volumesErr, addCopies(&storagev1.StorageClassList{}), addCopies(snapshotClassList()))
+	return left, err
+}
+
+func (r *run) owns(obj client.Object) bool {
+	owners := obj.GetOwnerReferences()
+	return len(owners) > 0 && owners[0].UID == r.namespace.UID
+}
+
+// namespaceBlocker returns an error that keeps a namespace from being deleted, in parentheses, or "".
+func namespaceBlocker(namespace *corev1.Namespace) string {
+	for _, c := range namespace.Status.Conditions {
+		failure := c.Type == corev1.NamespaceDeletionDiscoveryFailure || c.Type == corev1.NamespaceDeletionContentFailure
+		if failure && c.Status == corev1.ConditionTrue {
+			return " (" + c.Message + ")"
+		}
+	}
+	return ""
+}

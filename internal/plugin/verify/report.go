@@ -1,0 +1,104 @@
+package verify
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/castellan-storage/castellan/internal/plugin"
+	"github.com/castellan-storage/castellan/internal/plugin/why"
+)
+
+// Result is the outcome of a check.
+type Result string
+
+// A check is Skipped if it does not apply, or was interrupted.
+const (
+	Passed  Result = "passed"
+	Failed  Result = "failed"
+	Skipped Result = "skipped"
+)
+
+// Check is one row of the report.
+type Check struct {
+	// Class is "" for the setup and the cleanup.
+	Class   string  `json:"storageClass,omitempty"`
+	Name    string  `json:"check"`
+	Node    string  `json:"node,omitempty"`
+	Result  Result  `json:"result"`
+	Seconds float64 `json:"seconds"`
+	// Message says why the check failed or was skipped.
+	Message string `json:"message,omitempty"`
+	// Causes are what "why" found behind a failure.
+	Causes []why.Finding `json:"causes,omitempty"`
+}
+
+// Report is the output of the command.
+type Report struct {
+	Checks      []Check `json:"checks"`
+	Interrupted bool    `json:"interrupted,omitempty"`
+	Seconds     float64 `json:"seconds"`
+}
+
+func (r Report) count(result Result) int {
+	n := 0
+	for _, c := range r.Checks {
+		if c.Result == result {
+			n++
+		}
+	}
+	return n
+}
+
+// checkedNothing reports whether every class was skipped.
+func (r Report) checkedNothing() bool {
+	return !slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Class != "" && c.Result != Skipped })
+}
+
+// Err returns the exit code 2 if a check has failed, the run was interrupted, or nothing could be checked.
+func (r Report) Err() error {
+	if r.count(Failed) > 0 || r.Interrupted || r.checkedNothing() {
+		return plugin.ExitCode(2)
+	}
+	return nil
+}
+
+// Render writes a table, the causes of each failure, and a summary.
+func (r Report) Render(out io.Writer) error {
+	var b strings.Builder
+	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	_, _ = fmt.Fprintln(table, "STORAGECLASS\tCHECK\tNODE\tTIME\tRESULT")
+	for _, c := range r.Checks {
+		result := string(c.Result)
+		if c.Result == Skipped {
+			result += ": " + plugin.OneLine(c.Message)
+		}
+		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%.1fs\t%s\n", cmp.Or(c.Class, "-"), c.Name, cmp.Or(c.Node, "-"), c.Seconds, result)
+	}
+	_ = table.Flush() // a strings.Builder does not fail
+
+	for _, c := range r.Checks {
+		if c.Result == Failed {
+			c.renderFailure(&b)
+		}
+	}
+	fmt.Fprintf(&b, "\n%d passed, %d failed, %d skipped in %.0fs.\n", r.count(Passed), r.count(Failed), r.count(Skipped), r.Seconds)
+	if r.Interrupted {
+		b.WriteString("The run was interrupted.\n")
+	} else if r.checkedNothing() {
+		b.WriteString("No StorageClass could be checked.\n")
+	}
+	_, err := io.WriteString(out, b.String())
+	return err
+}
+
+func (c Check) renderFailure(b *strings.Builder) {
+	title := slices.DeleteFunc([]string{c.Class, c.Name, c.Node}, func(part string) bool { return part == "" })
+	fmt.Fprintf(b, "\nFailed: %s\nError: %s\n", strings.Join(title, ", "), plugin.OneLine(c.Message))
+	for _, cause := range c.Causes {
+		b.WriteString(cause.CauseAndRemedy())
+	}
+}

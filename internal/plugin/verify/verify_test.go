@@ -1,0 +1,306 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	authorizationv1 "k8s.io/api/authorization/v1"
+	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/yaml"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+const (
+	installation = `
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: rook-ceph-operator, namespace: rook-ceph}}
+{apiVersion: v1, kind: Pod, metadata: {name: operator, namespace: rook-ceph, labels: {app: rook-ceph-operator}}, spec: {` +
+		`imagePullSecrets: [{name: registry}], containers: [{name: rook-ceph-operator, image: large, env: [{name: CASTELLAN_NODE_IMAGE, value: small}]}]}}
+{apiVersion: v1, kind: Secret, metadata: {name: registry, namespace: rook-ceph}}
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: local}, provisioner: example.com/local}`
+	blockClass = `
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: rbd.csi.ceph.com, reclaimPolicy: Retain, allowVolumeExpansion: true, ` +
+		`parameters: {clusterID: a}, metadata: {name: block, annotations: {castellan.ceph.io/keep-deleted-for: 7d}}}`
+	bucketClass = `
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: s3}, provisioner: ceph.rook.io/bucket, reclaimPolicy: Retain}`
+	snapshotClass = `
+{apiVersion: snapshot.storage.k8s.io/v1, kind: VolumeSnapshotClass, metadata: {name: s}, driver: rbd.csi.ceph.com, deletionPolicy: Retain, ` +
+		`parameters: {clusterID: a}}`
+	twoNodes = `
+{apiVersion: v1, kind: Node, metadata: {name: n1}, status: {conditions: [{type: Ready, status: "True"}]}}
+{apiVersion: v1, kind: Node, metadata: {name: n2}, status: {conditions: [{type: Ready, status: "True"}]}}
+{apiVersion: storage.k8s.io/v1, kind: CSINode, metadata: {name: n1}, spec: {drivers: [{name: rbd.csi.ceph.com}]}}
+{apiVersion: storage.k8s.io/v1, kind: CSINode, metadata: {name: n2}, spec: {drivers: [{name: rbd.csi.ceph.com}]}}`
+	otherNodes = `
+{apiVersion: v1, kind: Node, metadata: {name: a-down}}
+{apiVersion: v1, kind: Node, metadata: {name: a-no-driver}, status: {conditions: [{type: Ready, status: "True"}]}}
+{apiVersion: v1, kind: Node, metadata: {name: a-tainted}, spec: {taints: [{effect: NoSchedule}]}, status: {conditions: [{type: Ready, status: "True"}]}}`
+)
+
+// cluster stands in for Kubernetes with its provisioners and kubelets. TestVerify in the lab has the real ones.
+type cluster struct {
+	client.Client
+	// stuck reports whether a new object never gets a status, and broken whether a pod fails.
+	stuck, broken func(name string) bool
+	// provisionerDown keeps PersistentVolumes from being deleted.
+	provisionerDown bool
+
+	mu      sync.Mutex
+	created []client.Object
+	// foreign lists the changes to objects that the run did not create.
+	foreign []string
+}
+
+func newCluster(t *testing.T, manifests string) *cluster {
+	t.Helper()
+	scheme := runtime.NewScheme()
+	if err := errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme), csiv1.AddToScheme(scheme), bucketv1alpha1.AddToScheme(scheme)); err != nil {
+		t.Fatal(err)
+	}
+	builder := fake.NewClientBuilder().WithScheme(scheme).WithIndex(&corev1.Event{}, "involvedObject.uid", func(client.Object) []string { return nil })
+	for line := range strings.Lines(strings.TrimSpace(installation + manifests)) {
+		obj := &unstructured.Unstructured{}
+		if err := yaml.Unmarshal([]byte(line), obj); err != nil {
+			t.Fatalf("%s: %v", line, err)
+		}
+		builder.WithObjects(obj)
+	}
+	never := func(string) bool { return false }
+	return &cluster{Client: builder.Build(), stuck: never, broken: never}
+}
+
+func (c *cluster) Create(ctx context.Context, obj client.Object, _ ...client.CreateOption) error {
+	if review, ok := obj.(*authorizationv1.SelfSubjectAccessReview); ok {
+		review.Status.Allowed = true
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	obj.SetUID(types.UID(obj.GetName()))
+	c.created = append(c.created, obj.DeepCopyObject().(client.Object))
+	if c.stuck(obj.GetName()) {
+		return c.Client.Create(ctx, obj)
+	}
+	switch obj := obj.(type) {
+	case *corev1.PersistentVolumeClaim:
+		pv := &corev1.PersistentVolume{Spec: corev1.PersistentVolumeSpec{ClaimRef: &corev1.ObjectReference{Namespace: obj.Namespace}}}
+		pv.Name = "pv-" + obj.Name
+		obj.Spec.VolumeName = pv.Name
+		obj.Status.Phase = corev1.ClaimBound
+		obj.Status.Conditions = []corev1.PersistentVolumeClaimCondition{{Type: corev1.PersistentVolumeClaimFileSystemResizePending}}
+		return errors.Join(c.Client.Create(ctx, pv), c.Client.Create(ctx, obj))
+	case *bucketv1alpha1.ObjectBucketClaim:
+		obj.Status.Phase = bucketv1alpha1.ObjectBucketClaimBound
+	case *corev1.Pod:
+		obj.Status.Phase = corev1.PodSucceeded
+		if c.broken(obj.Name) {
+			obj.Status.Phase = corev1.PodFailed
+			obj.Status.ContainerStatuses = []corev1.ContainerStatus{{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: "data differs"}}}}
+		}
+	case *unstructured.Unstructured:
+		obj.Object["status"] = map[string]any{"readyToUse": true}
+	}
+	return c.Client.Create(ctx, obj)
+}
+
+func (c *cluster) noteForeign(obj client.Object) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !strings.HasPrefix(obj.GetNamespace()+obj.GetName(), app) {
+		c.foreign = append(c.foreign, kit.Name(obj))
+	}
+}
+
+func (c *cluster) Patch(ctx context.Context, obj client.Object, patch client.Patch, _ ...client.PatchOption) error {
+	c.noteForeign(obj)
+	return c.Client.Patch(ctx, obj, patch)
+}
+
+// Delete removes, with a namespace, its volumes and what it owns.
+func (c *cluster) Delete(ctx context.Context, obj client.Object, _ ...client.DeleteOption) error {
+	c.noteForeign(obj)
+	if _, isNamespace := obj.(*corev1.Namespace); !isNamespace || ctx.Err() != nil {
+		return errors.Join(ctx.Err(), c.Client.Delete(ctx, obj))
+	}
+	for _, list := range []client.ObjectList{&storagev1.StorageClassList{}, snapshotClassList(), &corev1.PersistentVolumeList{}} {
+		if err := c.List(ctx, list); err != nil {
+			return err
+		}
+		items, _ := meta.ExtractList(list)
+		for _, item := range items {
+			dependent := item.(client.Object)
+			_, isVolume := item.(*corev1.PersistentVolume)
+			if len(dependent.GetOwnerReferences()) > 0 || (isVolume && !c.provisionerDown) {
+				_ = c.Client.Delete(ctx, dependent)
+			}
+		}
+	}
+	return c.Client.Delete(ctx, obj)
+}
+
+func (c *cluster) run(ctx context.Context, opt Options) (Report, error) {
+	p := &plugin.Plugin{Client: c, Now: time.Now, PollInterval: time.Millisecond, Timeout: time.Second}
+	return Run(ctx, p, plugin.Target{Namespace: "rook-ceph", Explicit: true}, opt)
+}
+
+func rows(r Report) []string {
+	var all []string
+	for _, c := range r.Checks {
+		all = append(all, strings.Join(strings.Fields(fmt.Sprint(c.Class, " ", c.Name, " ", c.Node, " ", c.Result)), " "))
+	}
+	return all
+}
+
+func TestRun(t *testing.T) {
+	named := func(suffix string) func(string) bool {
+		return func(name string) bool { return strings.HasSuffix(name, suffix) }
+	}
+	const cleaned = "clean up passed"
+	working := []string{"block create passed", "block write n1 passed", "block read n2 passed", "block expand n1 passed"}
+	for name, tc := range map[string]struct {
+		manifests string
+		options   Options
+		prepare   func(*cluster)
+		want      []string
+		// output must match the text. failure is whether the exit code is 2.
+		output  string
+		failure bool
+	}{
+		"all works": {
+			manifests: blockClass + bucketClass + snapshotClass + twoNodes + otherNodes,
+			want: append(slices.Clone(working), "block restore snapshot n2 passed",
+				"s3 create passed", "s3 write a-no-driver passed", "s3 read n1 passed", cleaned),
+			output: "9 passed, 0 failed, 0 skipped",
+		},
+		"a snapshot class of another cluster": {
+			manifests: blockClass + strings.Replace(snapshotClass, "clusterID: a", "clusterID: b", 1) + twoNodes,
+			want:      append(slices.Clone(working), "block restore snapshot n2 skipped", cleaned),
+			output:    "skipped: no VolumeSnapshotClass",
+		},
+		"a class of an existing bucket": {
+			manifests: strings.Replace(bucketClass, "reclaimPolicy: Retain", "parameters: {bucketName: photos}", 1) + twoNodes,
+			want:      []string{"s3 create skipped", cleaned},
+			output:    "No StorageClass could be checked", failure: true,
+		},
+		"no volume": {
+			manifests: blockClass + bucketClass + twoNodes, options: Options{Classes: []string{"block"}, AllNodes: true},
+			prepare: func(c *cluster) { c.stuck = named("block-0") },
+			want:    []string{"block create failed", cleaned},
+			output:  "(?s)Failed: block, create\nError: .*timed out.*Cause: CSI driver rbd.csi.ceph.com: is not installed", failure: true,
+		},
+		"wrong data": {
+			manifests: blockClass + twoNodes,
+			prepare:   func(c *cluster) { c.broken = named("-read") },
+			want:      []string{"block create passed", "block write n1 passed", "block read n2 failed", cleaned},
+			output:    "failed on node n2: data differs", failure: true,
+		},
+		"all nodes": {
+			manifests: blockClass + twoNodes + otherNodes, options: Options{AllNodes: true},
+			prepare: func(c *cluster) { c.broken = named("-node-1") },
+			want: append(slices.Clone(working), "block restore snapshot n2 skipped", "block use on node a-down skipped", "block use on node a-no-driver failed",
+				"block use on node a-tainted skipped", "block use on node n1 passed", "block use on node n2 passed", cleaned),
+			output: "Failed: block, use on node, a-no-driver", failure: true,
+		},
+		"a volume remains": {
+			manifests: blockClass + twoNodes,
+			prepare:   func(c *cluster) { c.provisionerDown = true },
+			want:      append(slices.Clone(working), "block restore snapshot n2 skipped", "clean up failed"),
+			output:    "the deletion of PersistentVolume pv-block-0", failure: true,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, tc.manifests)
+			if tc.prepare != nil {
+				tc.prepare(c)
+			}
+			report, err := c.run(t.Context(), tc.options)
+			var text strings.Builder
+			if err := errors.Join(err, report.Render(&text)); err != nil {
+				t.Fatal(err)
+			}
+			if diff := cmp.Diff(tc.want, rows(report)); diff != "" {
+				t.Errorf("checks (-want +got):\n%s\n%s", diff, &text)
+			}
+			if !regexp.MustCompile(tc.output).MatchString(text.String()) || (report.Err() != nil) != tc.failure {
+				t.Errorf("got the error %v, want failure=%v and %q in:\n%s", report.Err(), tc.failure, tc.output, &text)
+			}
+			c.checkIsolation(t)
+		})
+	}
+}
+
+// checkIsolation fails if the run changed another's object, or created one that could outlive its namespace.
+func (c *cluster) checkIsolation(t *testing.T) {
+	t.Helper()
+	if len(c.foreign) > 0 {
+		t.Errorf("changed %v, which it did not create", c.foreign)
+	}
+	namespace := c.created[0].GetName()
+	for _, obj := range c.created[1:] {
+		safe := obj.GetNamespace() == namespace
+		owned := len(obj.GetOwnerReferences()) == 1 && obj.GetOwnerReferences()[0].Name == namespace
+		switch obj := obj.(type) {
+		case *storagev1.StorageClass:
+			safe = owned && *obj.ReclaimPolicy == corev1.PersistentVolumeReclaimDelete && len(obj.Annotations) == 0
+		case *unstructured.Unstructured:
+			safe = safe || (owned && obj.Object["deletionPolicy"] == "Delete")
+		case *corev1.PersistentVolumeClaim:
+			safe = safe && strings.HasPrefix(*obj.Spec.StorageClassName, namespace)
+		case *bucketv1alpha1.ObjectBucketClaim:
+			safe = safe && strings.HasPrefix(obj.Spec.StorageClassName, namespace)
+		case *corev1.Pod:
+			safe = safe && obj.Spec.Containers[0].Image == "small" && len(obj.Spec.ImagePullSecrets) == 1
+		}
+		if !safe {
+			t.Errorf("%s is not confined to the run, or lacks its image: %+v", kit.Name(obj), obj)
+		}
+	}
+}
+
+func TestInterruptedRunCleansUp(t *testing.T) {
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	c := newCluster(t, blockClass+twoNodes)
+	c.stuck = func(name string) bool {
+		if strings.HasSuffix(name, "-write") {
+			interrupt()
+		}
+		return ctx.Err() != nil
+	}
+	report, err := c.run(ctx, Options{})
+	want := []string{"block create passed", "block write n1 skipped", "clean up passed"}
+	if err != nil || report.Err() == nil || !slices.Equal(rows(report), want) {
+		t.Errorf("got %v with the errors %v and %v, want %v and an exit code", rows(report), err, report.Err(), want)
+	}
+}
+
+func TestUnknownClassChangesNothing(t *testing.T) {
+	for _, classes := range [][]string{nil, {"local"}, {"typo"}} {
+		c := newCluster(t, twoNodes)
+		_, err := c.run(t.Context(), Options{Classes: classes})
+		if err == nil || !strings.Contains(err.Error(), "there is no StorageClass") || len(c.created) > 0 {
+			t.Errorf("classes %v: got the error %v and %d objects, want a refusal and none", classes, err, len(c.created))
+		}
+	}
+}
