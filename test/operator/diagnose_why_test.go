@@ -90,15 +90,16 @@ func (w *world) react() {
 
 // whyOfSecrets checks classes whose Secrets have the right and a wrong login.
 func (w *world) whyOfSecrets() {
-	var admin corev1.Secret
-	w.must(w.c.Get(w.Context(), client.ObjectKey{Namespace: ns, Name: "rook-ceph-mon"}, &admin))
-	key := admin.Data["ceph-secret"]
+	var own corev1.Secret
+	w.must(w.c.Get(w.Context(), client.ObjectKey{Namespace: ns, Name: "rook-csi-rbd-node"}, &own))
+	user := string(own.Data["userID"])
+	key := own.Data["userKey"]
 	for name, c := range map[string]struct {
 		user, want string
 		key        []byte
 	}{
-		"right":   {"admin", "ok", key},
-		"stale":   {"admin", "problem|Secret csi/stale: does not have the key of client.admin*", []byte("AQAA")},
+		"right":   {user, "ok", key},
+		"stale":   {user, "problem|Secret csi/stale: does not have the key of client.csi-rbd-node*", []byte("AQAA")},
 		"removed": {"gone", "problem|Secret csi/removed: names the user client.gone, which does not exist*", key},
 		"empty":   {"", "problem|Secret csi/empty: has no userID*", nil},
 	} {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -66,7 +67,7 @@ func (r *run) blocker(ctx context.Context, obj client.Object) string {
 
 func (c *classRun) createBucket(ctx context.Context) error {
 	claim := &bucketv1alpha1.ObjectBucketClaim{ObjectMeta: c.inNamespace(c.claim)}
-	claim.Spec.StorageClassName = c.copyName(c.class.Name)
+	claim.Spec.StorageClassName = c.temporary.Name
 	claim.Spec.GenerateBucketName = app
 	if err := c.create(ctx, claim); err != nil {
 		return err
@@ -75,13 +76,13 @@ func (c *classRun) createBucket(ctx context.Context) error {
 }
 
 // createPVC creates a PVC and waits until it is bound, unless that takes a pod. snapshot may be nil.
-func (c *classRun) createPVC(ctx context.Context, name string, snapshot *unstructured.Unstructured) error {
+func (c *classRun) createPVC(ctx context.Context, name string, class *storagev1.StorageClass, snapshot *unstructured.Unstructured) error {
 	mode := corev1.ReadWriteOnce
 	if driver := volumes.DriverOf(c.class.Provisioner); driver == volumes.CephFS || driver == volumes.NFS {
 		mode = corev1.ReadWriteMany
 	}
 	pvc := &corev1.PersistentVolumeClaim{ObjectMeta: c.inNamespace(name), Spec: corev1.PersistentVolumeClaimSpec{
-		StorageClassName: new(c.copyName(c.class.Name)),
+		StorageClassName: &class.Name,
 		AccessModes:      []corev1.PersistentVolumeAccessMode{mode},
 	}}
 	size := int64(initialSize)
@@ -90,50 +91,17 @@ func (c *classRun) createPVC(ctx context.Context, name string, snapshot *unstruc
 		pvc.Spec.DataSource = &corev1.TypedLocalObjectReference{APIGroup: new(snapshotGroup), Kind: snapshot.GetKind(), Name: snapshot.GetName()}
 	}
 	pvc.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: *resource.NewQuantity(size, resource.BinarySI)}
-	if err := c.create(ctx, pvc); err != nil || c.waitsForPod() {
+	if err := c.create(ctx, pvc); err != nil {
 		return err
+	}
+	if ptr.Deref(class.VolumeBindingMode, "") == storagev1.VolumeBindingWaitForFirstConsumer {
+		return nil
 	}
 	return c.await(ctx, pvc, "to be bound", "pvc/"+name, func() bool { return pvc.Status.Phase == corev1.ClaimBound })
 }
 
-// volumeOf returns the volume of a bound PVC.
-func (r *run) volumeOf(ctx context.Context, claim string) (*corev1.PersistentVolume, error) {
-	var pvc corev1.PersistentVolumeClaim
-	if err := r.Client.Get(ctx, client.ObjectKey{Namespace: r.namespace.Name, Name: claim}, &pvc); err != nil {
-		return nil, plugin.Explain(err, "reading PVC "+claim)
-	}
-	var pv corev1.PersistentVolume
-	if err := r.Client.Get(ctx, client.ObjectKey{Name: pvc.Spec.VolumeName}, &pv); err != nil {
-		return nil, plugin.Explain(err, "reading the volume of PVC "+claim)
-	}
-	return &pv, nil
-}
-
-// useOwnVolume writes and reads a new volume on a node.
-func (c *classRun) useOwnVolume(ctx context.Context, name string, n node) error {
-	claim := c.claim + "-" + name
-	if err := c.createPVC(ctx, claim, nil); err != nil {
-		return err
-	}
-	if !c.waitsForPod() {
-		pv, err := c.volumeOf(ctx, claim)
-		if err != nil {
-			return err
-		}
-		if !n.reaches(pv) {
-			return skip("the class placed the volume in another topology")
-		}
-	}
-	if err := c.runPod(ctx, name, n.Name, claim, "--write"); err != nil {
-		return err
-	}
-	// With hundreds of nodes, the volumes would add up. If this fails, the cleanup deletes it.
-	_ = c.Client.Delete(ctx, &corev1.PersistentVolumeClaim{ObjectMeta: c.inNamespace(claim)})
-	return nil
-}
-
-// expand grows the first volume while no pod uses it, and checks its size and its data on a node.
-func (c *classRun) expand(ctx context.Context, node string) error {
+// expand grows the first volume while no pod uses it. Its file system may grow only with the next mount.
+func (c *classRun) expand(ctx context.Context) error {
 	if !ptr.Deref(c.class.AllowVolumeExpansion, false) {
 		return skip("the class does not allow expansion")
 	}
@@ -142,16 +110,12 @@ func (c *classRun) expand(ctx context.Context, node string) error {
 	if err := c.Client.Patch(ctx, pvc, client.RawPatch(types.MergePatchType, patch)); err != nil {
 		return plugin.Explain(err, "expanding PVC "+pvc.Name)
 	}
-	err := c.await(ctx, pvc, "to be expanded", "pvc/"+pvc.Name, func() bool {
+	return c.await(ctx, pvc, "to be expanded", "pvc/"+pvc.Name, func() bool {
 		awaitsMount := slices.ContainsFunc(pvc.Status.Conditions, func(c corev1.PersistentVolumeClaimCondition) bool {
 			return c.Type == corev1.PersistentVolumeClaimFileSystemResizePending
 		})
 		return awaitsMount || pvc.Status.Capacity.Storage().Value() >= expandedSize
 	})
-	if err != nil {
-		return err
-	}
-	return c.runPod(ctx, "expand", node, c.claim, fmt.Sprint("--larger-than=", initialSize))
 }
 
 const snapshotGroup = "snapshot.storage.k8s.io"
@@ -183,8 +147,8 @@ func (c *classRun) findSnapshotClass(ctx context.Context) (*unstructured.Unstruc
 	return nil, skip("no VolumeSnapshotClass has the driver and clusterID of the class")
 }
 
-// restoreSnapshot takes a snapshot of the first volume, restores it, and reads the copy on a node.
-func (c *classRun) restoreSnapshot(ctx context.Context, node string) error {
+// restoreSnapshot takes a snapshot of the first volume, and restores it as a new PVC.
+func (c *classRun) restoreSnapshot(ctx context.Context, claim string) error {
 	original, err := c.findSnapshotClass(ctx)
 	if err != nil {
 		return err
@@ -221,10 +185,5 @@ func (c *classRun) restoreSnapshot(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-
-	restored := c.claim + "-restored"
-	if err := c.createPVC(ctx, restored, snapshot); err != nil {
-		return err
-	}
-	return c.runPod(ctx, "restore", node, restored)
+	return c.createPVC(ctx, claim, c.temporary, snapshot)
 }

@@ -1,16 +1,16 @@
 package verify
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	"k8s.io/utils/ptr"
 
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
@@ -19,10 +19,19 @@ func isBucketClass(class *storagev1.StorageClass) bool {
 	return strings.HasSuffix(class.Provisioner, why.BucketProvisioner)
 }
 
+const (
+	// perNodeSuffix ends the name of the copy of a class that is used for --all-nodes.
+	perNodeSuffix = "-per-node"
+	// maxFailedNodes is the number of nodes after which --all-nodes gives up on a class that works on none.
+	maxFailedNodes = 10
+)
+
 // classRun checks one StorageClass.
 type classRun struct {
 	*run
 	class *storagev1.StorageClass
+	// temporary is the copy of class, once it exists.
+	temporary *storagev1.StorageClass
 	// claim is the name of its first PVC or bucket claim, and begins the names of its other objects.
 	claim string
 }
@@ -33,119 +42,154 @@ func (r *run) newClassRun(index int, class *storagev1.StorageClass) *classRun {
 	return &classRun{run: r, class: class, claim: fmt.Sprintf("%s-%d", short, index)}
 }
 
-// step runs one check. node is "" if it uses none.
-func (c *classRun) step(ctx context.Context, name, node string, do func() error) Check {
-	return c.measure(ctx, Check{Class: c.class.Name, Name: name, Node: node}, do)
+func (c *classRun) step(ctx context.Context, name string, do func(*Check) error) Check {
+	return c.measure(ctx, Check{Class: c.class.Name, Name: name}, do)
 }
 
 // check returns the checks of the class. It leaves out those that need an earlier one that has failed.
 func (c *classRun) check(ctx context.Context) []Check {
-	var pv *corev1.PersistentVolume
-	created := c.step(ctx, "create", "", func() (err error) {
-		pv, err = c.createFirstClaim(ctx)
-		return err
-	})
+	created := c.step(ctx, "create", func(*Check) error { return c.createFirstClaim(ctx) })
 	if created.Result != Passed {
 		return []Check{created}
 	}
-	checks := append([]Check{created}, c.checkData(ctx, chooseNodes(c.nodes, c.class, pv))...)
+	checks := append([]Check{created}, c.checkData(ctx)...)
 	if c.AllNodes {
-		checks = append(checks, each(c.nodes, func(i int) []Check { return []Check{c.checkNode(ctx, i)} })...)
+		checks = append(checks, c.checkAllNodes(ctx)...)
 	}
 	return checks
 }
 
-// untestable returns why the class cannot be checked in a namespace of its own, or "".
-func untestable(class *storagev1.StorageClass) skip {
-	if isBucketClass(class) && class.Parameters["bucketName"] != "" {
+// reasonToSkip returns why the class is not checked, or "".
+func (c *classRun) reasonToSkip() skip {
+	parameters := c.class.Parameters
+	if isBucketClass(c.class) && parameters["bucketName"] != "" {
 		return "the class names an existing bucket, which is not touched"
 	}
-	for _, key := range slices.Sorted(maps.Keys(class.Parameters)) {
-		if strings.Contains(key, "-secret-name") && strings.Contains(class.Parameters[key], "${") {
+	for _, key := range slices.Sorted(maps.Keys(parameters)) {
+		if strings.Contains(key, "-secret-name") && strings.Contains(parameters[key], "${") {
 			return skip("its parameter " + key + " depends on the PVC")
 		}
+	}
+	switch {
+	case slices.Contains(c.Classes, c.class.Name):
+		return ""
+	case !refersTo(c.class, c.clusterNamespace):
+		return skip("the class does not refer to the cluster in namespace " + c.clusterNamespace + "; name it to check it")
+	case parameters["encryptionKMSID"] != "":
+		return "its KMS may need credentials in the PVC's namespace; name the class to check it"
 	}
 	return ""
 }
 
-// createFirstClaim copies the class and creates a claim of the copy. It returns the volume, or nil for a bucket and
-// for a class that waits for a pod.
-func (c *classRun) createFirstClaim(ctx context.Context) (*corev1.PersistentVolume, error) {
-	if reason := untestable(c.class); reason != "" {
-		return nil, reason
+// refersTo reports whether a class is one of the CephCluster in a namespace.
+func refersTo(class *storagev1.StorageClass, namespace string) bool {
+	if isBucketClass(class) {
+		prefix := strings.TrimSuffix(strings.TrimSuffix(class.Provisioner, why.BucketProvisioner), ".")
+		return cmp.Or(class.Parameters["objectStoreNamespace"], prefix, namespace) == namespace
 	}
+	return class.Parameters["clusterID"] == namespace || class.Parameters["csi.storage.k8s.io/provisioner-secret-namespace"] == namespace
+}
+
+func (c *classRun) copyClass(ctx context.Context, suffix string, mode *storagev1.VolumeBindingMode) (*storagev1.StorageClass, error) {
 	temporary := &storagev1.StorageClass{
 		Provisioner:          c.class.Provisioner,
 		Parameters:           c.class.Parameters,
 		ReclaimPolicy:        new(corev1.PersistentVolumeReclaimDelete),
 		MountOptions:         c.class.MountOptions,
 		AllowVolumeExpansion: c.class.AllowVolumeExpansion,
-		VolumeBindingMode:    c.class.VolumeBindingMode,
+		VolumeBindingMode:    mode,
 		AllowedTopologies:    c.class.AllowedTopologies,
 	}
-	temporary.Name = c.copyName(c.class.Name)
+	temporary.Name = c.copyName(c.class.Name + suffix)
 	c.own(temporary)
-	if err := c.create(ctx, temporary); err != nil {
-		return nil, err
+	return temporary, c.create(ctx, temporary)
+}
+
+func (c *classRun) createFirstClaim(ctx context.Context) (err error) {
+	if reason := c.reasonToSkip(); reason != "" {
+		return reason
+	}
+	if c.temporary, err = c.copyClass(ctx, "", c.class.VolumeBindingMode); err != nil {
+		return err
 	}
 	if isBucketClass(c.class) {
-		return nil, c.createBucket(ctx)
+		return c.createBucket(ctx)
 	}
-	if err := c.createPVC(ctx, c.claim, nil); err != nil || c.waitsForPod() {
-		return nil, err
-	}
-	return c.volumeOf(ctx, c.claim)
+	return c.createPVC(ctx, c.claim, c.temporary, nil)
 }
 
-func (c *classRun) waitsForPod() bool {
-	return ptr.Deref(c.class.VolumeBindingMode, "") == storagev1.VolumeBindingWaitForFirstConsumer
-}
-
-// checkData writes to the first claim on the first of the nodes, and reads the data back in each way.
-func (c *classRun) checkData(ctx context.Context, nodes []string) []Check {
-	if len(nodes) == 0 {
-		return []Check{c.step(ctx, "write", "", func() error { return errors.New("no node is ready and allowed to use the class") })}
-	}
-	writer := nodes[0]
-	written := c.step(ctx, "write", writer, func() error {
-		if err := c.runPod(ctx, "write", writer, c.claim, "--write"); err != nil || isBucketClass(c.class) {
-			return err
-		}
-		pv, err := c.volumeOf(ctx, c.claim) // its topology may be known only now
-		nodes = chooseNodes(c.nodes, c.class, pv)
-		return err
+// checkData writes to the first claim, and reads the data back in each way.
+func (c *classRun) checkData(ctx context.Context) []Check {
+	written := c.step(ctx, "write", func(check *Check) error {
+		return c.runPod(ctx, check, job{name: "write", claim: c.claim, flag: "--write"})
 	})
 	if written.Result != Passed {
 		return []Check{written}
 	}
-
-	reader := writer
-	if i := slices.IndexFunc(nodes, func(name string) bool { return name != writer }); i >= 0 {
-		reader = nodes[i]
-	}
-	read := c.step(ctx, "read", reader, func() error { return c.runPod(ctx, "read", reader, c.claim) })
+	read := c.step(ctx, "read", func(check *Check) error {
+		return c.runPod(ctx, check, job{name: "read", claim: c.claim, avoid: written.Node})
+	})
 	if read.Result != Passed || isBucketClass(c.class) {
 		return []Check{written, read}
 	}
-	return []Check{
-		written,
-		read,
-		c.step(ctx, "expand", writer, func() error { return c.expand(ctx, writer) }),
-		c.step(ctx, "restore snapshot", reader, func() error { return c.restoreSnapshot(ctx, reader) }),
-	}
+	expanded := c.step(ctx, "expand", func(check *Check) error {
+		if err := c.expand(ctx); err != nil {
+			return err
+		}
+		return c.runPod(ctx, check, job{name: "expand", claim: c.claim, avoid: read.Node, flag: fmt.Sprint("--larger-than=", initialSize)})
+	})
+	restored := c.step(ctx, "restore snapshot", func(check *Check) error {
+		claim := c.claim + "-restored"
+		if err := c.restoreSnapshot(ctx, claim); err != nil {
+			return err
+		}
+		return c.runPod(ctx, check, job{name: "restore", claim: claim})
+	})
+	return []Check{written, read, expanded, restored}
 }
 
-// checkNode uses the class on one node. Each node gets its own volume, which a broken node cannot keep from the others.
-func (c *classRun) checkNode(ctx context.Context, index int) Check {
-	n := c.nodes[index]
-	name := fmt.Sprintf("node-%d", index)
-	return c.step(ctx, "use on node", n.Name, func() error {
-		if reason := n.unsuitable(c.class); reason != "" {
-			return reason
+// checkAllNodes uses the class on each node. Each gets its own volume, which a broken node cannot keep from the others.
+func (c *classRun) checkAllNodes(ctx context.Context) []Check {
+	// This mode places each volume in the topology of its node.
+	class, classErr := c.copyClass(ctx, perNodeSuffix, new(storagev1.VolumeBindingWaitForFirstConsumer))
+	var passed, failed atomic.Int32
+	return each(c.nodes, func(i int) []Check {
+		n := c.nodes[i]
+		check := c.measure(ctx, Check{Class: c.class.Name, Name: "use on node", Node: n.Name}, func(check *Check) error {
+			switch reason := n.unsuitable(c.class); {
+			case reason != "":
+				return reason
+			case passed.Load() == 0 && failed.Load() >= maxFailedNodes:
+				return skip("the class has failed on all nodes so far")
+			case classErr != nil:
+				return classErr
+			}
+			return c.useOnNode(ctx, check, class, job{name: fmt.Sprint("node-", i), node: n.Name, flag: "--write"})
+		})
+		switch check.Result {
+		case Passed:
+			passed.Add(1)
+		case Failed:
+			failed.Add(1)
+		default:
 		}
-		if isBucketClass(c.class) {
-			return c.runPod(ctx, name, n.Name, c.claim, "--write")
-		}
-		return c.useOwnVolume(ctx, name, n)
+		return []Check{check}
 	})
+}
+
+func (c *classRun) useOnNode(ctx context.Context, check *Check, class *storagev1.StorageClass, j job) error {
+	if isBucketClass(class) {
+		j.claim = c.claim
+		return c.runPod(ctx, check, j)
+	}
+	j.claim = c.claim + "-" + j.name
+	if err := c.createPVC(ctx, j.claim, class, nil); err != nil {
+		return err
+	}
+	if err := c.runPod(ctx, check, j); err != nil {
+		return err
+	}
+	// With hundreds of nodes, the volumes would add up. If this fails, the cleanup deletes it.
+	_ = c.Client.Delete(ctx, &corev1.PersistentVolumeClaim{ObjectMeta: c.inNamespace(j.claim)})
+	return nil
 }

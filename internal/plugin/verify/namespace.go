@@ -3,12 +3,9 @@ package verify
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
-	storagev1 "k8s.io/api/storage/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -103,85 +100,4 @@ func (r *run) create(ctx context.Context, obj client.Object) error {
 		return fmt.Errorf("creating %s %s: %w", kit.KindOf(obj), obj.GetName(), err)
 	}
 	return nil
-}
-
-// cleanUp deletes the namespace, and waits until Kubernetes and the provisioners have removed the rest.
-func (r *run) cleanUp(ctx context.Context) Check {
-	r.Progress("Deleting namespace %s", r.namespace.Name)
-	return r.measure(ctx, Check{Name: "clean up"}, func() error {
-		deleted := false
-		err := r.Await(ctx, func(ctx context.Context) (string, error) {
-			if !deleted {
-				err := r.Client.Delete(ctx, r.namespace, client.Preconditions{UID: &r.namespace.UID})
-				if client.IgnoreNotFound(err) != nil {
-					return "the API server: " + err.Error(), nil
-				}
-				deleted = true
-			}
-			left, err := r.leftovers(ctx)
-			if err != nil {
-				return "the API server: " + err.Error(), nil
-			}
-			if len(left) > 0 {
-				return "the deletion of " + kit.Few(left), nil
-			}
-			return "", nil
-		})
-		switch {
-		case err == nil:
-			return nil
-		case deleted:
-			return fmt.Errorf("%w. Kubernetes deletes them once their provisioner and node work", err)
-		}
-		return fmt.Errorf("%w. Run kubectl delete namespace %s", err, r.namespace.Name)
-	})
-}
-
-// leftovers names what still exists of the run. The namespace outlasts its buckets and snapshots, but not its volumes.
-func (r *run) leftovers(ctx context.Context) ([]string, error) {
-	namespace, err := kube.Lookup[corev1.Namespace](ctx, r.Client, client.ObjectKeyFromObject(r.namespace))
-	if err != nil {
-		return nil, err
-	}
-	if namespace != nil {
-		return []string{"namespace " + namespace.Name + namespaceBlocker(namespace)}, nil
-	}
-
-	var left []string
-	volumesErr := kube.Each(ctx, r.Client, &corev1.PersistentVolumeList{}, func(pv *corev1.PersistentVolume) {
-		if pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.Namespace == r.namespace.Name {
-			left = append(left, "PersistentVolume "+pv.Name)
-		}
-	})
-	addCopies := func(list client.ObjectList) error {
-		err := r.Client.List(ctx, list, client.MatchingLabels{appLabel: app})
-		if meta.IsNoMatchError(err) {
-			return nil
-		}
-		items, _ := meta.ExtractList(list) // it is a list
-		for _, item := range items {
-			if class := item.(client.Object); r.owns(class) {
-				left = append(left, kit.KindOf(class)+" "+class.GetName())
-			}
-		}
-		return err
-	}
-	err = errors.Join(volumesErr, addCopies(&storagev1.StorageClassList{}), addCopies(snapshotClassList()))
-	return left, err
-}
-
-func (r *run) owns(obj client.Object) bool {
-	owners := obj.GetOwnerReferences()
-	return len(owners) > 0 && owners[0].UID == r.namespace.UID
-}
-
-// namespaceBlocker returns an error that keeps a namespace from being deleted, in parentheses, or "".
-func namespaceBlocker(namespace *corev1.Namespace) string {
-	for _, c := range namespace.Status.Conditions {
-		failure := c.Type == corev1.NamespaceDeletionDiscoveryFailure || c.Type == corev1.NamespaceDeletionContentFailure
-		if failure && c.Status == corev1.ConditionTrue {
-			return " (" + c.Message + ")"
-		}
-	}
-	return ""
 }

@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	corehelper "k8s.io/component-helpers/scheduling/corev1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/kube"
@@ -80,22 +79,13 @@ func (n node) inTopologies(terms []corev1.TopologySelectorTerm) bool {
 	return len(terms) == 0 || slices.ContainsFunc(terms, matches)
 }
 
-// reaches reports whether the node affinity of a volume includes the node. pv may be nil.
-func (n node) reaches(pv *corev1.PersistentVolume) bool {
-	if pv == nil || pv.Spec.NodeAffinity == nil || pv.Spec.NodeAffinity.Required == nil {
-		return true
-	}
-	matches, _ := corehelper.MatchNodeSelectorTerms(n.Node, pv.Spec.NodeAffinity.Required) // an invalid term matches nothing
-	return matches
-}
-
-// chooseNodes returns the names of the nodes on which to use a volume, best first. Nodes without the driver are returned only
-// if there are no others, so that the failure can be explained. pv is nil for a bucket, and before the volume exists.
-func chooseNodes(nodes []node, class *storagev1.StorageClass, pv *corev1.PersistentVolume) []string {
+// usableNodes returns the names of the nodes on which an application would use a class. It returns tainted nodes only if
+// there are no others, and nodes without the driver only as a last resort, so that the failure can be explained.
+func usableNodes(nodes []node, class *storagev1.StorageClass) []string {
 	var untainted, tainted, withoutDriver []string
 	for _, n := range nodes {
 		switch {
-		case n.unsuitable(class) != "" || !n.reaches(pv):
+		case n.unsuitable(class) != "":
 			continue
 		case !n.hasDriver(class):
 			withoutDriver = append(withoutDriver, n.Name)
@@ -105,8 +95,11 @@ func chooseNodes(nodes []node, class *storagev1.StorageClass, pv *corev1.Persist
 			untainted = append(untainted, n.Name)
 		}
 	}
-	if chosen := slices.Concat(untainted, tainted); len(chosen) > 0 {
-		return chosen
+	switch {
+	case len(untainted) > 0:
+		return untainted
+	case len(tainted) > 0:
+		return tainted
 	}
 	return withoutDriver
 }

@@ -3,6 +3,7 @@ package verify
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -19,13 +20,33 @@ const (
 	user int64 = 167
 )
 
-// runPod runs "castellan-node verify" with a PVC or bucket claim on a node, and returns its error.
-func (c *classRun) runPod(ctx context.Context, name, node, claim string, flags ...string) error {
-	pod := c.pod(c.claim+"-"+name, node, claim, flags)
+// job is one run of "castellan-node verify".
+type job struct {
+	name string
+	// claim is a PVC or a bucket claim.
+	claim string
+	// flag may be "".
+	flag string
+	// node is the only node to use. If it is "", the scheduler chooses one, if possible other than avoid.
+	node, avoid string
+}
+
+// runPod runs a job, records its node in check, and returns its error.
+func (c *classRun) runPod(ctx context.Context, check *Check, j job) error {
+	nodes := []string{j.node}
+	if j.node == "" {
+		nodes = usableNodes(c.nodes, c.class)
+	}
+	if len(nodes) == 0 {
+		return errors.New("no node is ready and allowed to use the class")
+	}
+	pod := c.pod(j, nodes)
 	if err := c.create(ctx, pod); err != nil {
 		return err
 	}
-	if err := c.await(ctx, pod, "to finish on node "+node, "pod/"+pod.Name, func() bool { return kube.PodEnded(pod) }); err != nil {
+	err := c.await(ctx, pod, "to finish", "pod/"+pod.Name, func() bool { return kube.PodEnded(pod) })
+	check.Node = cmp.Or(pod.Spec.NodeName, j.node)
+	if err != nil {
 		return err
 	}
 	if pod.Status.Phase == corev1.PodSucceeded {
@@ -33,11 +54,11 @@ func (c *classRun) runPod(ctx context.Context, name, node, claim string, flags .
 		_ = c.Client.Delete(ctx, pod)
 		return nil
 	}
-	subject := "pvc/" + claim
+	subject := "pvc/" + j.claim
 	if isBucketClass(c.class) {
-		subject = "obc/" + claim
+		subject = "obc/" + j.claim
 	}
-	return failure{fmt.Errorf("pod %s failed on node %s: %s", pod.Name, node, exitMessage(pod)), subject}
+	return failure{fmt.Errorf("pod %s failed: %s", pod.Name, exitMessage(pod)), subject}
 }
 
 func exitMessage(pod *corev1.Pod) string {
@@ -50,26 +71,25 @@ func exitMessage(pod *corev1.Pod) string {
 }
 
 // pod returns a pod that the restricted Pod Security Standard admits. It is not a Ceph pod, and has none of their settings.
-func (c *classRun) pod(name, node, claim string, flags []string) *corev1.Pod {
-	command := append([]string{"castellan-node", "verify", mountPath, c.copyName(c.claim)}, flags...)
+func (c *classRun) pod(j job, nodes []string) *corev1.Pod {
+	command := []string{"castellan-node", "verify", mountPath, c.copyName(c.claim)}
+	if j.flag != "" {
+		command = append(command, j.flag)
+	}
 	volume := corev1.Volume{Name: "data"}
 	if isBucketClass(c.class) {
 		command = append(command, "--bucket")
-		ref := corev1.LocalObjectReference{Name: claim}
+		ref := corev1.LocalObjectReference{Name: j.claim}
 		volume.Projected = &corev1.ProjectedVolumeSource{Sources: []corev1.VolumeProjection{
 			{ConfigMap: &corev1.ConfigMapProjection{LocalObjectReference: ref}},
 			{Secret: &corev1.SecretProjection{LocalObjectReference: ref}},
 		}}
 	} else {
-		volume.PersistentVolumeClaim = &corev1.PersistentVolumeClaimVolumeSource{ClaimName: claim}
+		volume.PersistentVolumeClaim = &corev1.PersistentVolumeClaimVolumeSource{ClaimName: j.claim}
 	}
 
-	// Unlike spec.nodeName this involves the scheduler, without which WaitForFirstConsumer binds nothing.
-	onNode := &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{
-		MatchFields: []corev1.NodeSelectorRequirement{{Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpIn, Values: []string{node}}},
-	}}}
-	pod := &corev1.Pod{ObjectMeta: c.inNamespace(name), Spec: corev1.PodSpec{
-		Affinity:                      &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: onNode}},
+	pod := &corev1.Pod{ObjectMeta: c.inNamespace(c.claim + "-" + j.name), Spec: corev1.PodSpec{
+		Affinity:                      &corev1.Affinity{NodeAffinity: affinity(nodes, j.avoid)},
 		Tolerations:                   []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
 		RestartPolicy:                 corev1.RestartPolicyNever,
 		TerminationGracePeriodSeconds: new(int64(1)),
@@ -104,4 +124,20 @@ func (c *classRun) pod(name, node, claim string, flags []string) *corev1.Pod {
 		pod.Spec.ImagePullSecrets = append(pod.Spec.ImagePullSecrets, corev1.LocalObjectReference{Name: pullSecretName(secret)})
 	}
 	return pod
+}
+
+// affinity leaves the choice among nodes to the scheduler, which knows their free capacity and the volume's topology.
+func affinity(nodes []string, avoid string) *corev1.NodeAffinity {
+	term := func(operator corev1.NodeSelectorOperator, name string) corev1.NodeSelectorTerm {
+		return corev1.NodeSelectorTerm{MatchFields: []corev1.NodeSelectorRequirement{{Key: metav1.ObjectNameField, Operator: operator, Values: []string{name}}}}
+	}
+	required := &corev1.NodeSelector{}
+	for _, name := range nodes { // a term can have only one name
+		required.NodeSelectorTerms = append(required.NodeSelectorTerms, term(corev1.NodeSelectorOpIn, name))
+	}
+	a := &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: required}
+	if avoid != "" {
+		a.PreferredDuringSchedulingIgnoredDuringExecution = []corev1.PreferredSchedulingTerm{{Weight: 100, Preference: term(corev1.NodeSelectorOpNotIn, avoid)}}
+	}
+	return a
 }

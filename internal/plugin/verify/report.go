@@ -30,7 +30,7 @@ type Check struct {
 	Node    string  `json:"node,omitempty"`
 	Result  Result  `json:"result"`
 	Seconds float64 `json:"seconds"`
-	// Message says why the check failed or was skipped.
+	// Message says why the check failed or was skipped. One that passed can have a remark.
 	Message string `json:"message,omitempty"`
 	// Causes are what "why" found behind a failure.
 	Causes []why.Finding `json:"causes,omitempty"`
@@ -73,7 +73,7 @@ func (r Report) Render(out io.Writer) error {
 	_, _ = fmt.Fprintln(table, "STORAGECLASS\tCHECK\tNODE\tTIME\tRESULT")
 	for _, c := range r.Checks {
 		result := string(c.Result)
-		if c.Result == Skipped {
+		if c.Result != Failed && c.Message != "" {
 			result += ": " + plugin.OneLine(c.Message)
 		}
 		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t%.1fs\t%s\n", cmp.Or(c.Class, "-"), c.Name, cmp.Or(c.Node, "-"), c.Seconds, result)

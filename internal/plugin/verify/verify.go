@@ -30,7 +30,7 @@ const parallel = 5
 
 // Options select what Run checks.
 type Options struct {
-	// Classes are names of StorageClasses. Without any, all of Ceph's are checked.
+	// Classes are names of StorageClasses. Without any, all of the cluster's are checked.
 	Classes []string
 	// AllNodes adds a check of each class on each node.
 	AllNodes bool
@@ -41,6 +41,8 @@ type run struct {
 	*plugin.Plugin
 	Options
 	target plugin.Target
+	// clusterNamespace is that of the CephCluster.
+	clusterNamespace string
 
 	// namespace holds all namespaced objects of the run, and owns the others.
 	namespace *corev1.Namespace
@@ -74,7 +76,7 @@ func Run(ctx context.Context, p *plugin.Plugin, w plugin.Target, opt Options) (R
 		report.Checks = each(classes, func(i int) []Check { return r.newClassRun(i, &classes[i]).check(ctx) })
 	}
 	report.Interrupted = ctx.Err() != nil
-	report.Checks = append(report.Checks, r.cleanUp(context.WithoutCancel(ctx)))
+	report.Checks = append(report.Checks, r.cleanUp(context.WithoutCancel(ctx), report.Interrupted))
 	report.Seconds = seconds(p.Now().Sub(begun))
 	return report, nil
 }
@@ -82,7 +84,7 @@ func Run(ctx context.Context, p *plugin.Plugin, w plugin.Target, opt Options) (R
 // prepare reads what the run needs, and changes nothing.
 func (r *run) prepare(ctx context.Context) ([]storagev1.StorageClass, error) {
 	err := r.Require(ctx, "", "create,list,delete namespaces", "create,list,delete storageclasses.storage.k8s.io",
-		"create,get,delete pods", "create,get,patch,delete persistentvolumeclaims", "get,list persistentvolumes")
+		"create,get,delete pods", "create,get,list,patch,delete persistentvolumeclaims", "get,list persistentvolumes")
 	if err != nil {
 		return nil, err
 	}
@@ -92,6 +94,9 @@ func (r *run) prepare(ctx context.Context) ([]storagev1.StorageClass, error) {
 	}
 	classes, err := selectClasses(all.Items, r.Classes)
 	if err != nil {
+		return nil, err
+	}
+	if r.clusterNamespace, err = r.Namespace(ctx, r.target); err != nil {
 		return nil, err
 	}
 	if r.image, err = readImage(ctx, r.Plugin, r.target); err != nil {
@@ -165,15 +170,15 @@ type skip string
 // Error implements error.
 func (s skip) Error() string { return string(s) }
 
-// measure runs one check and adds its result.
-func (r *run) measure(ctx context.Context, c Check, do func() error) Check {
+// measure runs one check and adds its result. do may set its Node and, if it passes, a Message.
+func (r *run) measure(ctx context.Context, c Check, do func(*Check) error) Check {
 	if ctx.Err() != nil {
 		c.Result = Skipped
 		c.Message = "interrupted"
 		return c
 	}
 	begun := r.Now()
-	err := do()
+	err := do(&c)
 	c.Seconds = seconds(r.Now().Sub(begun))
 	_, skipped := errors.AsType[skip](err)
 	switch {
@@ -208,7 +213,7 @@ func (r *run) explain(ctx context.Context, subject string) []why.Finding {
 		if strings.Contains(cause.Subject, r.namespace.Name+"/") {
 			continue
 		}
-		cause.Subject = strings.Replace(cause.Subject, r.copyName(""), "", 1)
+		cause.Subject = strings.TrimSuffix(strings.Replace(cause.Subject, r.copyName(""), "", 1), perNodeSuffix)
 		causes = append(causes, cause)
 	}
 	return causes

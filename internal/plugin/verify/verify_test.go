@@ -15,7 +15,6 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
@@ -40,12 +39,12 @@ const (
 {apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: local}, provisioner: example.com/local}`
 	blockClass = `
 {apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: rbd.csi.ceph.com, reclaimPolicy: Retain, allowVolumeExpansion: true, ` +
-		`parameters: {clusterID: a}, metadata: {name: block, annotations: {castellan.ceph.io/keep-deleted-for: 7d}}}`
+		`parameters: {clusterID: rook-ceph}, metadata: {name: block, annotations: {castellan.ceph.io/keep-deleted-for: 7d}}}`
 	bucketClass = `
 {apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: s3}, provisioner: ceph.rook.io/bucket, reclaimPolicy: Retain}`
 	snapshotClass = `
 {apiVersion: snapshot.storage.k8s.io/v1, kind: VolumeSnapshotClass, metadata: {name: s}, driver: rbd.csi.ceph.com, deletionPolicy: Retain, ` +
-		`parameters: {clusterID: a}}`
+		`parameters: {clusterID: rook-ceph}}`
 	twoNodes = `
 {apiVersion: v1, kind: Node, metadata: {name: n1}, status: {conditions: [{type: Ready, status: "True"}]}}
 {apiVersion: v1, kind: Node, metadata: {name: n2}, status: {conditions: [{type: Ready, status: "True"}]}}
@@ -64,6 +63,8 @@ type cluster struct {
 	stuck, broken func(name string) bool
 	// provisionerDown keeps PersistentVolumes from being deleted.
 	provisionerDown bool
+	// apiServiceDown keeps namespaces from being deleted.
+	apiServiceDown bool
 
 	mu      sync.Mutex
 	created []client.Object
@@ -112,6 +113,7 @@ func (c *cluster) Create(ctx context.Context, obj client.Object, _ ...client.Cre
 	case *bucketv1alpha1.ObjectBucketClaim:
 		obj.Status.Phase = bucketv1alpha1.ObjectBucketClaimBound
 	case *corev1.Pod:
+		obj.Spec.NodeName = schedule(obj.Spec.Affinity.NodeAffinity)
 		obj.Status.Phase = corev1.PodSucceeded
 		if c.broken(obj.Name) {
 			obj.Status.Phase = corev1.PodFailed
@@ -121,6 +123,17 @@ func (c *cluster) Create(ctx context.Context, obj client.Object, _ ...client.Cre
 		obj.Object["status"] = map[string]any{"readyToUse": true}
 	}
 	return c.Client.Create(ctx, obj)
+}
+
+// schedule returns the first node that is allowed and not avoided.
+func schedule(a *corev1.NodeAffinity) string {
+	allowed := a.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
+	name := func(term corev1.NodeSelectorTerm) string { return term.MatchFields[0].Values[0] }
+	avoided := a.PreferredDuringSchedulingIgnoredDuringExecution
+	if len(allowed) > 1 && len(avoided) > 0 && name(avoided[0].Preference) == name(allowed[0]) {
+		return name(allowed[1])
+	}
+	return name(allowed[0])
 }
 
 func (c *cluster) noteForeign(obj client.Object) {
@@ -136,24 +149,22 @@ func (c *cluster) Patch(ctx context.Context, obj client.Object, patch client.Pat
 	return c.Client.Patch(ctx, obj, patch)
 }
 
-// Delete removes, with a namespace, its volumes and what it owns.
+// Delete removes the volumes with a namespace.
 func (c *cluster) Delete(ctx context.Context, obj client.Object, _ ...client.DeleteOption) error {
 	c.noteForeign(obj)
-	if _, isNamespace := obj.(*corev1.Namespace); !isNamespace || ctx.Err() != nil {
-		return errors.Join(ctx.Err(), c.Client.Delete(ctx, obj))
+	namespace, isNamespace := obj.(*corev1.Namespace)
+	if ctx.Err() != nil {
+		return ctx.Err()
 	}
-	for _, list := range []client.ObjectList{&storagev1.StorageClassList{}, snapshotClassList(), &corev1.PersistentVolumeList{}} {
-		if err := c.List(ctx, list); err != nil {
+	if isNamespace && !c.provisionerDown {
+		if err := c.DeleteAllOf(ctx, &corev1.PersistentVolume{}); err != nil {
 			return err
 		}
-		items, _ := meta.ExtractList(list)
-		for _, item := range items {
-			dependent := item.(client.Object)
-			_, isVolume := item.(*corev1.PersistentVolume)
-			if len(dependent.GetOwnerReferences()) > 0 || (isVolume && !c.provisionerDown) {
-				_ = c.Client.Delete(ctx, dependent)
-			}
-		}
+	}
+	if isNamespace && c.apiServiceDown {
+		namespace = namespace.DeepCopy()
+		namespace.Status.Conditions = []corev1.NamespaceCondition{{Type: corev1.NamespaceDeletionDiscoveryFailure, Status: "True", Message: "metrics"}}
+		return c.Status().Update(ctx, namespace)
 	}
 	return c.Client.Delete(ctx, obj)
 }
@@ -188,13 +199,13 @@ func TestRun(t *testing.T) {
 	}{
 		"all works": {
 			manifests: blockClass + bucketClass + snapshotClass + twoNodes + otherNodes,
-			want: append(slices.Clone(working), "block restore snapshot n2 passed",
+			want: append(slices.Clone(working), "block restore snapshot n1 passed",
 				"s3 create passed", "s3 write a-no-driver passed", "s3 read n1 passed", cleaned),
 			output: "9 passed, 0 failed, 0 skipped",
 		},
 		"a snapshot class of another cluster": {
-			manifests: blockClass + strings.Replace(snapshotClass, "clusterID: a", "clusterID: b", 1) + twoNodes,
-			want:      append(slices.Clone(working), "block restore snapshot n2 skipped", cleaned),
+			manifests: blockClass + strings.Replace(snapshotClass, "clusterID: rook-ceph", "clusterID: b", 1) + twoNodes,
+			want:      append(slices.Clone(working), "block restore snapshot skipped", cleaned),
 			output:    "skipped: no VolumeSnapshotClass",
 		},
 		"a class of an existing bucket": {
@@ -212,19 +223,30 @@ func TestRun(t *testing.T) {
 			manifests: blockClass + twoNodes,
 			prepare:   func(c *cluster) { c.broken = named("-read") },
 			want:      []string{"block create passed", "block write n1 passed", "block read n2 failed", cleaned},
-			output:    "failed on node n2: data differs", failure: true,
+			output:    "failed: data differs", failure: true,
 		},
 		"all nodes": {
 			manifests: blockClass + twoNodes + otherNodes, options: Options{AllNodes: true},
 			prepare: func(c *cluster) { c.broken = named("-node-1") },
-			want: append(slices.Clone(working), "block restore snapshot n2 skipped", "block use on node a-down skipped", "block use on node a-no-driver failed",
+			want: append(slices.Clone(working), "block restore snapshot skipped", "block use on node a-down skipped", "block use on node a-no-driver failed",
 				"block use on node a-tainted skipped", "block use on node n1 passed", "block use on node n2 passed", cleaned),
 			output: "Failed: block, use on node, a-no-driver", failure: true,
+		},
+		"a class of another cluster": {
+			manifests: strings.Replace(blockClass, "clusterID: rook-ceph", "clusterID: other", 1) + twoNodes,
+			want:      []string{"block create skipped", cleaned},
+			output:    "does not refer to the cluster", failure: true,
+		},
+		"the namespace remains": {
+			manifests: blockClass + twoNodes,
+			prepare:   func(c *cluster) { c.apiServiceDown = true },
+			want:      append(slices.Clone(working), "block restore snapshot skipped", cleaned),
+			output:    "passed: the empty namespace remains Terminating: metrics",
 		},
 		"a volume remains": {
 			manifests: blockClass + twoNodes,
 			prepare:   func(c *cluster) { c.provisionerDown = true },
-			want:      append(slices.Clone(working), "block restore snapshot n2 skipped", "clean up failed"),
+			want:      append(slices.Clone(working), "block restore snapshot skipped", "clean up failed"),
 			output:    "the deletion of PersistentVolume pv-block-0", failure: true,
 		},
 	} {
@@ -246,6 +268,10 @@ func TestRun(t *testing.T) {
 				t.Errorf("got the error %v, want failure=%v and %q in:\n%s", report.Err(), tc.failure, tc.output, &text)
 			}
 			c.checkIsolation(t)
+			var copies storagev1.StorageClassList
+			if err := c.List(t.Context(), &copies, client.MatchingLabels{appLabel: app}); err != nil || (len(copies.Items) > 0 && !c.provisionerDown) {
+				t.Errorf("%d copies of classes remain, with the error %v", len(copies.Items), err)
+			}
 		})
 	}
 }
@@ -289,9 +315,22 @@ func TestInterruptedRunCleansUp(t *testing.T) {
 		return ctx.Err() != nil
 	}
 	report, err := c.run(ctx, Options{})
-	want := []string{"block create passed", "block write n1 skipped", "clean up passed"}
+	want := []string{"block create passed", "block write skipped", "clean up passed"}
 	if err != nil || report.Err() == nil || !slices.Equal(rows(report), want) {
 		t.Errorf("got %v with the errors %v and %v, want %v and an exit code", rows(report), err, report.Err(), want)
+	}
+}
+
+func TestAllNodesGivesUp(t *testing.T) {
+	var nodes strings.Builder
+	for i := range 50 {
+		fmt.Fprintf(&nodes, "\n{apiVersion: v1, kind: Node, metadata: {name: n%d}, status: {conditions: [{type: Ready, status: 'True'}]}}", i)
+	}
+	c := newCluster(t, blockClass+nodes.String())
+	c.broken = func(string) bool { return true }
+	report, err := c.run(t.Context(), Options{AllNodes: true})
+	if failed := report.count(Failed); err != nil || failed < maxFailedNodes || failed > maxFailedNodes+parallel {
+		t.Errorf("%d checks failed with the error %v, want about %d", failed, err, maxFailedNodes)
 	}
 }
 
