@@ -173,6 +173,5 @@ func (v verifier) breakNodePlugin(t *testing.T) {
 	if code := cmd.ProcessState.ExitCode(); code != 2 || !slices.Equal(perNode, want) {
 		t.Errorf("got the exit code %d, want 2 and %q:\n%s", code, want, out)
 	}
-	t.Logf("%s", out)
 	v.checkNothingLeft(t)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -31,12 +32,17 @@ const (
 // await reads obj until done returns true. goal completes "waiting for KIND NAME". subject is what "why" explains on a timeout.
 func (r *run) await(ctx context.Context, obj client.Object, goal, subject string, done func() bool) error {
 	what := kit.KindOf(obj) + " " + obj.GetName() + " " + goal
+	// Warnings are normal at first, as while a volume is detached from its previous node.
+	warnFrom := r.Now().Add(min(10*time.Second, r.Timeout/2))
 	err := r.Await(ctx, func(ctx context.Context) (string, error) {
 		if err := r.Client.Get(ctx, client.ObjectKeyFromObject(obj), obj); err != nil {
 			return what + ": " + err.Error(), nil
 		}
 		if done() {
 			return "", nil
+		}
+		if r.Now().Before(warnFrom) {
+			return what, nil
 		}
 		if blocker := r.blocker(ctx, obj); blocker != "" {
 			return what + ": " + blocker, nil
@@ -110,12 +116,17 @@ func (c *classRun) expand(ctx context.Context) error {
 	if err := c.Client.Patch(ctx, pvc, client.RawPatch(types.MergePatchType, patch)); err != nil {
 		return plugin.Explain(err, "expanding PVC "+pvc.Name)
 	}
-	return c.await(ctx, pvc, "to be expanded", "pvc/"+pvc.Name, func() bool {
+	err := c.await(ctx, pvc, "to be expanded", "pvc/"+pvc.Name, func() bool {
 		awaitsMount := slices.ContainsFunc(pvc.Status.Conditions, func(c corev1.PersistentVolumeClaimCondition) bool {
 			return c.Type == corev1.PersistentVolumeClaimFileSystemResizePending
 		})
 		return awaitsMount || pvc.Status.Capacity.Storage().Value() >= expandedSize
 	})
+	const secret = "csi.storage.k8s.io/controller-expand-secret-name"
+	if err != nil && c.class.Parameters[secret] == "" {
+		return fmt.Errorf("%w; the class lacks the parameter %s", err, secret)
+	}
+	return err
 }
 
 const snapshotGroup = "snapshot.storage.k8s.io"
