@@ -15,6 +15,7 @@ theme:
   font: false # no requests to other hosts
   features:
     - content.code.copy
+    - navigation.tabs
     - navigation.sections
     - navigation.footer
   palette:
@@ -23,90 +24,138 @@ theme:
     - media: "(prefers-color-scheme: dark)"
       scheme: slate
 
+extra_css:
+  - style.css
+
+hooks:
+  - hack/docs/examples.py
+
+watch:
+  - deploy/examples
+
 markdown_extensions:
+  - pymdownx.snippets: # includes the files of deploy/examples
+      check_paths: true
   - pymdownx.superfences
   - toc:
       permalink: true
 
 nav:
-  - Home: index.md
-  - status.md
+  - Home:
+      - index.md
+      - status.md
+      - Concepts:
+          - concepts/what-runs-where.md
+          - concepts/osd-lifecycle.md
+          - concepts/disruption-budget.md
+          - concepts/scope.md
   - Getting started:
       - getting-started/quickstart.md
+      - concepts/planning.md
       - getting-started/install.md
       - getting-started/migrate-from-rook.md
-  - Guides:
-      - guides/block-storage.md
-      - guides/file-storage.md
-      - guides/undelete.md
-      - guides/volume-usage.md
-      - guides/disaster-recovery.md
-      - guides/file-mirroring.md
-      - guides/nfs.md
-      - guides/object-storage.md
-      - guides/object-users.md
-      - guides/bucket-claims.md
-      - guides/bucket-notifications.md
-      - guides/object-encryption.md
-      - guides/object-keystone.md
-      - guides/object-multisite.md
-      - guides/cosi.md
-      - guides/nvmeof.md
-      - guides/external-cluster.md
-      - guides/osd-provisioning.md
-      - guides/osds-on-pvcs.md
-      - guides/osd-encryption.md
-      - guides/discovery.md
-      - guides/networking.md
-      - guides/stretch-cluster.md
-      - guides/csi-drivers.md
-      - guides/csi-replication.md
-      - guides/dashboard.md
-      - guides/monitoring.md
-      - guides/ceph-settings.md
-      - guides/operator.md
-      - guides/gitops.md
-  - Operations:
       - operations/verify.md
+  - Storage:
+      - Volumes:
+          - guides/block-storage.md
+          - guides/file-storage.md
+          - guides/undelete.md
+          - guides/volume-usage.md
+          - guides/csi-drivers.md
+      - Buckets:
+          - guides/object-storage.md
+          - guides/bucket-claims.md
+          - guides/object-users.md
+          - guides/bucket-notifications.md
+          - guides/object-encryption.md
+          - guides/object-keystone.md
+          - guides/cosi.md
+      - NFS and NVMe-oF:
+          - guides/nfs.md
+          - guides/nvmeof.md
+  - Cluster:
+      - Disks and OSDs:
+          - guides/osd-provisioning.md
+          - guides/discovery.md
+          - guides/osds-on-pvcs.md
+          - operations/osd-replacement.md
+          - operations/osd-removal.md
+      - Configuration:
+          - guides/ceph-settings.md
+          - guides/networking.md
+          - guides/external-cluster.md
+          - guides/operator.md
+          - guides/gitops.md
+      - Maintenance:
+          - operations/upgrading.md
+          - operations/plan.md
+          - operations/drains.md
+          - operations/stop-and-start.md
+      - Keys and encryption:
+          - operations/key-rotation.md
+          - operations/cephx-keys.md
+          - guides/osd-encryption.md
+          - operations/osd-migration.md
+      - Removal:
+          - operations/deletion.md
+          - operations/uninstall.md
+  - Recovery:
+      - In one cluster:
+          - operations/backup.md
+          - operations/lost-node.md
+          - operations/mons.md
+          - operations/repairs.md
+      - Across sites:
+          - guides/stretch-cluster.md
+          - guides/disaster-recovery.md
+          - guides/csi-replication.md
+          - guides/file-mirroring.md
+          - guides/object-multisite.md
+  - Diagnosis:
       - operations/troubleshooting.md
-      - operations/alerts.md
       - operations/kubectl-plugin.md
-      - operations/plan.md
-      - operations/osd-replacement.md
-      - operations/osd-removal.md
-      - operations/osd-migration.md
-      - operations/upgrading.md
-      - operations/drains.md
-      - operations/lost-node.md
-      - operations/stop-and-start.md
-      - operations/mons.md
-      - operations/backup.md
-      - operations/repairs.md
-      - operations/key-rotation.md
-      - operations/cephx-keys.md
-      - operations/deletion.md
-      - operations/uninstall.md
+      - guides/monitoring.md
+      - operations/alerts.md
+      - guides/dashboard.md
   - Reference:
       - reference/glossary.md
       - reference/ceph-versions.md
-      - reference/conditions.md
-      - reference/annotations.md
-      - reference/metrics.md
-      - reference/state.md
-      - reference/disruption-budget.md
       - reference/charts.md
       - reference/benchmarks.md
-      - reference/csi-behavior.md
-      - reference/csi-takeover.md
-      - reference/differences.md
-      - reference/rook-manifests.md
-      - reference/migration.md
-      - reference/invalid-objects.md
+      - Storage:
+          - reference/pools.md
+          - reference/filesystems.md
+          - reference/object-stores.md
+          - reference/object-tenants.md
+          - reference/mirroring.md
+          - reference/csi-behavior.md
+      - Cluster:
+          - reference/osd-provisioning.md
+          - reference/osd-replacement.md
+          - reference/osd-encryption.md
+          - reference/mons.md
+          - reference/networking.md
+          - reference/rollouts.md
+          - reference/disruption-budget.md
+          - reference/key-rotation.md
+          - reference/fencing.md
+          - reference/backup.md
+          - reference/deletion.md
+          - reference/state.md
+      - Rook:
+          - reference/differences.md
+          - reference/migration.md
+          - reference/csi-takeover.md
+          - reference/rook-manifests.md
       - API:
           - ceph.rook.io: reference/ceph.md
           - csi.ceph.io: reference/csi.md
           - objectbucket.io: reference/objectbucket.md
           - Validation rules: reference/rules.md
+          - reference/invalid-objects.md
+          - reference/conditions.md
+          - reference/annotations.md
+          - reference/metrics.md
   - Development:
       - development/kit.md
       - development/osd-operations.md
