@@ -84,12 +84,14 @@ func root() *cobra.Command {
 	f.StringVar(&c.cluster, "ceph-cluster", "", "name of the CephCluster, if the namespace has several")
 	f.StringVar(&c.operatorNamespace, "operator-namespace", "", "namespace of the operator (default: detect it)")
 	f.StringSliceVar(&c.consumers, "consumer-context", nil, "for volume, subvolume and cephfs-snap: kubeconfig contexts of other clusters that use the storage")
-	cmd.AddCommand(monsCmd(c), maintenanceCmd(c), restoreCmd(c), restoreDeletedCmd(c), destroyCmd(c), operatorCmd(c), rookCmd(c))
-	cmd.AddCommand(volumeCmd(c), subvolumeCmd(c), snapshotCmd(c), flattenCmd(c))
-	cmd.AddCommand(toolCmds(c)...)
-	cmd.AddCommand(backupCmd(c), clusterCmd(c))
-	cmd.AddCommand(whyCmd(c), planCmd(c), healthCmd(c), verifyCmd(c), bundleCmd(c))
-	cmd.AddCommand(statusCmd(c), osdCmd(c), nodeCmd(c), csiCmd(c), migrateCmd(c), drCmd(c), multisiteCmd(c), multusCmd(c))
+	cobra.EnableCommandSorting = false
+	addGroup(cmd, "Check and diagnose", statusCmd(c), healthCmd(c), whyCmd(c), verifyCmd(c), planCmd(c), multusCmd(c), bundleCmd(c))
+	addGroup(cmd, "Disks, nodes and daemons", osdCmd(c), nodeCmd(c), monsCmd(c), maintenanceCmd(c), clusterCmd(c), operatorCmd(c))
+	addGroup(cmd, "Volumes", volumeCmd(c), flattenCmd(c), subvolumeCmd(c), snapshotCmd(c), csiCmd(c))
+	addGroup(cmd, "Backup and disaster recovery", backupCmd(c), restoreCmd(c), restoreDeletedCmd(c), drCmd(c), multisiteCmd(c))
+	addGroup(cmd, "Ceph's tools", toolCmds(c)...)
+	addGroup(cmd, "Migration and removal", migrateCmd(c), rookCmd(c), destroyCmd(c))
+	addExamples(cmd, examples())
 	rejectUnknown(cmd)
 	return cmd
 }
@@ -198,8 +200,9 @@ func csiCmd(c *connection) *cobra.Command {
 }
 
 func osdCmd(c *connection) *cobra.Command {
-	cmd := &cobra.Command{Use: "osd", Short: "Manage OSDs"}
-	cmd.AddCommand(replaceCmd(c), removeCmd(c, false))
+	cmd := &cobra.Command{Use: "osd", Short: "List, replace and remove OSDs"}
+	list := &cobra.Command{Use: "ls", Short: "List the OSDs with their nodes, disks, use and state", Args: cobra.NoArgs}
+	cmd.AddCommand(verb(c, list, noArgs((*plugin.Plugin).ListOSDs)), replaceCmd(c), removeCmd(c, false))
 	return cmd
 }
 

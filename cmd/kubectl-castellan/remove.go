@@ -9,7 +9,7 @@ import (
 )
 
 func nodeCmd(c *connection) *cobra.Command {
-	cmd := &cobra.Command{Use: "node", Short: "Manage nodes"}
+	cmd := &cobra.Command{Use: "node", Short: "Remove or fence a node, or take it down for maintenance"}
 	cmd.AddCommand(removeCmd(c, true), nodeMaintenanceCmd(c))
 	cmd.AddCommand(fencingCmds(c)...)
 	return cmd

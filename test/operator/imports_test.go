@@ -130,7 +130,7 @@ func TestNoCyclesBetweenFolders(t *testing.T) {
 }
 
 // The plugin is also built for Windows. Compiling it would take minutes, so this checks that its files take
-// only error numbers and SIGTERM from the system's packages.
+// only error numbers and signals that Windows has from the system's packages.
 func TestPluginIsPortable(t *testing.T) {
 	list := exec.CommandContext(t.Context(), "go", "list", "-e", "-deps", "-f",
 		`{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}{{end}}`, "../../cmd/kubectl-castellan")
@@ -139,7 +139,7 @@ func TestPluginIsPortable(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("listing the plugin's files: %v", err)
 	}
-	system, portable := regexp.MustCompile(`\b(syscall|unix)\.[A-Z]\w*`), regexp.MustCompile(`^syscall\.(E[A-Z]+|Errno|SIGTERM)$`)
+	system, portable := regexp.MustCompile(`\b(syscall|unix)\.[A-Z]\w*`), regexp.MustCompile(`^syscall\.(E[A-Z]+|Errno|SIG(TERM|HUP|PIPE))$`)
 	for file := range strings.Lines(string(files)) {
 		source, err := os.ReadFile(strings.TrimSpace(file))
 		if err != nil {

@@ -1,0 +1,45 @@
+package operator_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/plugin"
+)
+
+func TestListOSDs(t *testing.T) {
+	w := newWorld(t)
+	w.settle()
+	expect := func(want string) {
+		t.Helper()
+		var list plugin.OSDList
+		var err error
+		w.readOnly(func() { list, err = w.plugin.ListOSDs(t.Context(), plugin.Target{Namespace: ns}) })
+		w.must(err)
+		var text strings.Builder
+		w.must(list.Render(&text))
+		if !regexp.MustCompile(want).MatchString(text.String()) {
+			t.Errorf("want %q in:\n%s", want, &text)
+		}
+	}
+	expect(`ID +NODE +DISK +SERIAL +CLASS +USE +STATE\n0 +n\d +/dev/\w+ +\w\S* +\w+ +\d+% of \S+ [GT]iB +up, in\n`)
+
+	_, err := w.ceph.Mon(t.Context(), ceph.Cmd("osd out", "ids", []string{"1"}))
+	w.must(err)
+	expect(`\n1 .* up, out\n`)
+
+	second := &appsv1.Deployment{}
+	second.Namespace = ns
+	second.Name = "rook-ceph-osd-2"
+	w.must(w.c.Delete(t.Context(), second))
+	expect(`\n2 +- +- +- +\w+ .*, in\n`)
+
+	w.must(w.c.DeleteAllOf(t.Context(), &corev1.Pod{}, client.InNamespace(ns), client.MatchingLabels{"app": plugin.OperatorName}))
+	expect(`(?s)\n0 +n\d +/dev/\w+ [^\n]* - +unknown\n.*Not read: the operator has no running pod`)
+}
