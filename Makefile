@@ -189,7 +189,7 @@ mutate: ## disable each guard in the code that stops, deletes or wipes; the test
 	GOGC=$(or $(GOGC),300) go run ./hack/mutate $(PACKAGES)
 
 # Packages that start goroutines or share state between reconciles.
-RACE := ./cmd/castellan $(addprefix ./internal/,kit kube ceph ceph/conn ceph/tool controller/mgr) \
+RACE := $(addprefix ./internal/,operator kit kube ceph ceph/conn ceph/tool controller/mgr) \
 	$(addprefix ./internal/node/,pod/discover disk/inspect disk/watch osd/provision osd/rawosd run sanitize)
 RACE_LAB := ./guest/agent ./command ./progress ./load ./node/proc
 RACE_FLAGS := -race -count=1 -short -vet=off -timeout 20m
@@ -198,7 +198,7 @@ RACE_NAMED = $(SERVER_ENV) hack/test-named
 race: assets ## concurrent packages, the operator's process and a few lifecycles under the race detector
 	$(TEST_ENV) go test $(RACE_FLAGS) $(RACE)
 	$(RACE_NAMED) ./internal/kit 'TestManagerLifecycle TestManagerDrivesAKeyedController TestManagerOutcomes' $(RACE_FLAGS)
-	$(RACE_NAMED) ./cmd/castellan 'TestOperator TestScopeChanges TestWiderScopeIsFollowedWithoutARestart' $(RACE_FLAGS)
+	$(RACE_NAMED) ./internal/operator 'TestOperator TestScopeChanges TestWiderScopeIsFollowedWithoutARestart' $(RACE_FLAGS)
 	$(RACE_NAMED) ./test/integration 'TestClusterLifecycle TestHandlersShareAListener TestDriverLifecycle TestTrap15Races' $(RACE_FLAGS)
 	$(RACE_NAMED) ./test/replace TestKilledAgainAndAgain $(RACE_FLAGS)
 	cd lab && go test $(RACE_FLAGS) $(RACE_LAB)
@@ -228,7 +228,7 @@ PGS_PER_OSD ?= 32
 STEPS ?= noop,idle,restart,down,roll,replace
 .PHONY: bench
 bench: assets ## operator CPU, memory and requests with OSDS (300) simulated OSDs; PROFILES=dir keeps profiles
-	KUBEBUILDER_ASSETS="$(ASSETS)" go test -vet=off -timeout 0 -run '^$$' -bench '^BenchmarkScale$$' -benchtime 1x ./cmd/castellan \
+	KUBEBUILDER_ASSETS="$(ASSETS)" go test -vet=off -timeout 0 -run '^$$' -bench '^BenchmarkScale$$' -benchtime 1x ./internal/operator \
 		-osds $(OSDS) -racks $(RACKS) -steps '$(STEPS)' -profiles '$(abspath $(PROFILES))' \
 		-per-node $(PER_NODE) -pgs-per-osd $(PGS_PER_OSD) -foreign $(FOREIGN) -results '$(abspath $(RESULTS))'
 
@@ -247,15 +247,15 @@ CLUSTERS ?= 4
 FLOOD ?= 0
 .PHONY: bench-tenants bench-clusters bench-flood
 bench-tenants: assets ## USERS (200) users and CLAIMS (100) claims against a baseline, IDLE (0) minutes, a restart and a slow API server
-	KUBEBUILDER_ASSETS="$(ASSETS)" go test -vet=off -timeout 0 -run '^$$' -bench '^BenchmarkManyTenants$$' -benchtime 1x ./cmd/castellan \
+	KUBEBUILDER_ASSETS="$(ASSETS)" go test -vet=off -timeout 0 -run '^$$' -bench '^BenchmarkManyTenants$$' -benchtime 1x ./internal/operator \
 		-users $(USERS) -claims $(CLAIMS) -idle $(IDLE) -all-namespaces=$(ALL_NAMESPACES) -profiles '$(abspath $(PROFILES))'
 
 bench-clusters: assets ## time to edit one of CLUSTERS (4) small clusters, before and while another hangs
-	KUBEBUILDER_ASSETS="$(ASSETS)" go test -vet=off -timeout 0 -run '^$$' -bench '^BenchmarkClusters$$' -benchtime 1x ./cmd/castellan \
+	KUBEBUILDER_ASSETS="$(ASSETS)" go test -vet=off -timeout 0 -run '^$$' -bench '^BenchmarkClusters$$' -benchtime 1x ./internal/operator \
 		-clusters $(CLUSTERS) -profiles '$(abspath $(PROFILES))'
 
 bench-flood: assets ## time to bind a claim beside broken and hanging objects, and then beside FLOOD (0) failing claims
-	KUBEBUILDER_ASSETS="$(ASSETS)" go test -vet=off -timeout 0 -run '^$$' -bench '^BenchmarkTenants$$' -benchtime 1x ./cmd/castellan -flood $(FLOOD)
+	KUBEBUILDER_ASSETS="$(ASSETS)" go test -vet=off -timeout 0 -run '^$$' -bench '^BenchmarkTenants$$' -benchtime 1x ./internal/operator -flood $(FLOOD)
 
 .PHONY: bench-csi
 bench-csi: assets ## time to publish a change of a CSI replication, and 1,000 profiles

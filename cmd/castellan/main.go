@@ -1,7 +1,6 @@
 // Command castellan is the operator: it runs Ceph clusters and their CSI drivers on Kubernetes.
 //
-// This package contains only wiring: flags, logging, operator settings, leader election and the
-// list of controllers (controllers.go).
+// This package has only the command lines. The operator's process is in internal/operator.
 package main
 
 import (
@@ -15,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/operator"
 )
 
 func main() {
@@ -30,13 +30,13 @@ func main() {
 
 // root returns the root command, which runs the operator when given no arguments.
 func root() *cobra.Command {
-	operator := operatorCmd()
+	run := operator.Command(ownVersion())
 	cmd := &cobra.Command{
 		Use: "castellan", Short: "Run Ceph on Kubernetes",
-		Args: cobra.NoArgs, RunE: operator.RunE, SilenceUsage: true, SilenceErrors: true,
+		Args: cobra.NoArgs, RunE: run.RunE, SilenceUsage: true, SilenceErrors: true,
 	}
-	cmd.Flags().AddFlagSet(operator.Flags())
-	cmd.AddCommand(operator, versionCmd(), rookCmd(), fetchKeyCmd(), externalCmd(), pluginCmd())
+	cmd.Flags().AddFlagSet(run.Flags())
+	cmd.AddCommand(run, versionCmd(), rookCmd(), fetchKeyCmd(), externalCmd(), pluginCmd())
 	return cmd
 }
 

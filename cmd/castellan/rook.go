@@ -16,6 +16,7 @@ import (
 
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 	"github.com/castellan-storage/castellan/internal/node/wire"
+	"github.com/castellan-storage/castellan/internal/operator"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
@@ -26,7 +27,7 @@ func rookCmd() *cobra.Command {
 		Use: "ceph", Short: "Commands for Rook's manifests", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(operatorCmd(), purgeCmd(), cleanCmd())
+	cmd.AddCommand(operator.Command(ownVersion()), purgeCmd(), cleanCmd())
 	return cmd
 }
 

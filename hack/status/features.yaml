@@ -214,7 +214,7 @@
       tests: TestLeastPrivilege test/integration/TestNoAccountEscalates
       limits: See `SECURITY.md`. Never on OpenShift.
     - name: "[Invalid objects](reference/invalid-objects.md) and hung clusters affect only themselves"
-      tests: cmd/castellan/TestUnreadableObjectsAffectOnlyThemselves cmd/castellan/TestOneClusterCannotHoldAllWorkers
+      tests: internal/operator/TestUnreadableObjectsAffectOnlyThemselves internal/operator/TestOneClusterCannotHoldAllWorkers
 
 - title: Monitoring and tools
   rows:

@@ -22,7 +22,7 @@ import (
 )
 
 // The API server accepts again whatever a scheduled backup holds. The operator reads through the lenient decoder,
-// as in cmd/castellan/operator.go. No store allows the tenant.
+// as in internal/operator/operator.go. No store allows the tenant.
 func TestTenantCannotSpoilScheduledBackups(t *testing.T) {
 	const fsid = "07070707-0707-4707-8707-070707070707"
 	for name, padding := range map[string]int{"control": 1, "oversized topic": lenient.MaxSize} {

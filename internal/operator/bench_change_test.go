@@ -1,0 +1,74 @@
+package operator
+
+import (
+	"flag"
+	"fmt"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/test/lib/sim"
+)
+
+var benchRacks = flag.Int("racks", 0, "number of racks in BenchmarkScale, which are then the failure domains of a rollout")
+
+// measuredBatches is how many batches the step "batch" averages.
+const measuredBatches = 5
+
+// down keeps one OSD down. The step is as long as "idle", so that the difference is the cost of the failure.
+func (r *scaleRig) down(world *sim.LargeWorld) {
+	const outage = 30 * time.Second
+	world.BreakOSD(1, true)
+	time.Sleep(outage)
+	world.BreakOSD(1, false)
+	time.Sleep(time.Minute - outage - quietPeriod)
+}
+
+// startRollout changes every OSD's pod template, and allows a whole failure domain to restart at once.
+func (r *scaleRig) startRollout(world *sim.LargeWorld, osds int) {
+	if *benchRacks > 0 {
+		for _, change := range []ceph.Change{
+			crush.CreateReplicatedRule("racks", "default", "rack", ""), pool.Set(".mgr", "crush_rule", "racks"),
+			pool.Create(pool.Spec{Name: "data", Rule: "racks", PGNum: 64}), pool.EnableApplication("data", "rbd", false),
+		} {
+			r.must(change.Do(r.Context(), world.Ceph))
+		}
+	}
+	r.pause(false)
+	r.patch(`{"spec":{"resources":{"osd":{"requests":{"cpu":"123m"}}},"storage":{"osdMaxUpdatesInParallel":%d}}}`, osds)
+}
+
+func (r *scaleRig) pause(paused bool) {
+	r.patch(`{"metadata":{"annotations":{%q:"%t"}}}`, names.PauseRolloutAnnotation, paused)
+}
+
+// batch measures a few batches after the canary's failure domain, and leaves the rollout paused.
+func (r *scaleRig) batch(world *sim.LargeWorld, osds int) {
+	cpuAt := func(batch int) float64 {
+		for deadline := time.Now().Add(10 * time.Minute); world.Batches() < batch; time.Sleep(20 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				r.Fatalf("batch %d has not begun", batch)
+			}
+		}
+		used, _ := r.cpu()
+		return used
+	}
+	first := world.Batches() + 3
+	r.startRollout(world, osds)
+	before := cpuAt(first)
+	monBefore := r.monUsage()
+	each := (cpuAt(first+measuredBatches) - before) / measuredBatches
+	r.reportMon("batches", monBefore)
+	r.pause(true)
+	fmt.Printf("  one batch: operator %.2f CPU s, mean of %d\n", each, measuredBatches)
+	r.ReportMetric(each, "one-batch-cpu-s")
+}
+
+// roll runs the rollout to its end.
+func (r *scaleRig) roll(world *sim.LargeWorld, osds int) {
+	r.startRollout(world, osds)
+	r.awaitReady(osds)
+	fmt.Printf("  %d batches, including the canary\n", world.Batches())
+}

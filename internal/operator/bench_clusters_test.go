@@ -1,0 +1,146 @@
+package operator
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/go-logr/logr"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/testing/cephtest"
+	"github.com/castellan-storage/castellan/internal/testing/envtestx"
+	"github.com/castellan-storage/castellan/test/lib/sim"
+)
+
+var benchClusters = flag.Int("clusters", 4, "number of CephClusters in BenchmarkClusters, each with one node and three OSDs")
+
+// BenchmarkClusters measures how long an edit of a small cluster takes, before and while the Ceph of another
+// never answers. Run it with make bench-clusters.
+func BenchmarkClusters(b *testing.B) {
+	ctrl.SetLogger(logr.Discard())
+	r := &scaleRig{B: b, c: server.Client(b, scheme()), dir: b.TempDir(), allNamespaces: true}
+	r.must(r.c.Create(b.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: benchNamespace}}))
+	fakes, clusters := map[string]*cephtest.Cluster{}, make([]*cephv1.CephCluster, max(2, *benchClusters))
+	for i := range clusters {
+		name := fmt.Sprint("ceph-", i)
+		fakes[name], clusters[i] = cephtest.New(b), smallCluster(name)
+		r.watched = append(r.watched, name)
+		r.must(r.c.Create(b.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+		world := sim.Stepped(b, r.c, name, fakes[name], name)
+		for _, disk := range []string{"sdb", "sdc", "sdd"} {
+			world.AddDisk(name, disk)
+		}
+		sim.Watching(b, server.Config(b), r.c, world, 100*time.Millisecond)
+	}
+	hung, others := clusters[0], clusters[1:]
+	var hanging atomic.Bool
+	calls := &hangs{released: make(chan struct{})}
+	defer close(calls.released)
+	r.must(os.Rename(envtestx.Kubeconfig(b, server.Config(b)), filepath.Join(r.dir, "kubeconfig")))
+	r.must(serveRPC(filepath.Join(r.dir, "ceph"), FakeCeph{byNamespace: fakes, before: func(call CephCall) error {
+		if !hanging.Load() || call.Namespace != hung.Namespace {
+			return nil
+		}
+		calls.wait()
+		return &ceph.UnreachableError{Err: errors.New("the benchmark has ended")}
+	}}))
+	r.start()
+	b.Cleanup(r.stop)
+	r.awaitQuiet()
+
+	r.measure("first", func() {
+		began := time.Now()
+		r.must(r.c.Create(b.Context(), hung))
+		r.awaitObserved(hung)
+		fmt.Printf("the first cluster, whose pods start at once, is Ready after %.1f s\n", time.Since(began).Seconds())
+	})
+	r.measure("others", func() {
+		for _, cl := range others {
+			r.must(r.c.Create(b.Context(), cl))
+		}
+		for _, cl := range others {
+			r.awaitObserved(cl)
+		}
+	})
+	var usual, beside time.Duration
+	r.measure("edit", func() { usual = r.editTime(others) })
+
+	// More pools hang than their controller has workers.
+	hanging.Store(true)
+	r.edit(hung)
+	for i := range 64 {
+		pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: hung.Namespace, Name: fmt.Sprint("pool-", i)}}
+		pool.Spec.Replicated.Size = 3
+		r.must(r.c.Create(b.Context(), pool))
+	}
+	r.awaitQuiet()
+	r.measure("edit-beside-hung", func() {
+		beside = r.editTime(others)
+		pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: others[0].Namespace, Name: "pool"}}
+		pool.Spec.Replicated.Size, pool.Spec.FailureDomain = 3, "osd"
+		r.must(r.c.Create(b.Context(), pool))
+		// It does not become Ready, because the fake in another process cannot run rbd.
+		sim.Eventually(b, time.Minute, "creating a pool", func() error {
+			if err := r.c.Get(b.Context(), client.ObjectKeyFromObject(pool), pool); err != nil || pool.Status.PoolID != 0 {
+				return err
+			}
+			return fmt.Errorf("its status is %v", pool.Status)
+		})
+	})
+	fmt.Printf("%d clusters: an edit takes %d ms, and %d ms while %d calls hang\n", len(clusters), usual.Milliseconds(), beside.Milliseconds(), calls.calls.Load())
+	b.ReportMetric(beside.Seconds()/usual.Seconds(), "slowdown")
+	if calls.calls.Load() == 0 || beside > 2*usual || r.peakMB() > memoryLimitMB {
+		b.Error("no call hangs, the other clusters are slowed, or the operator exceeds its memory limit")
+	}
+}
+
+// smallCluster returns a cluster whose namespace and only node have the same name.
+func smallCluster(name string) *cephv1.CephCluster {
+	return &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: name, Name: name}, Spec: cephv1.ClusterSpec{
+		CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/" + name,
+		Mon: cephv1.MonSpec{Count: 1}, Mgr: cephv1.MgrSpec{Count: 1},
+		Storage: cephv1.StorageScopeSpec{Nodes: []cephv1.Node{{Name: name}}, Selection: cephv1.Selection{UseAllDevices: new(true)}},
+	}}
+}
+
+func (r *scaleRig) edit(cl *cephv1.CephCluster) {
+	r.must(r.c.Patch(r.Context(), cl, merge(`{"spec":{"cephConfig":{"osd":{"osd_max_backfills":"%d"}}}}`, cl.Generation+1)))
+}
+
+// awaitObserved waits until every controller of the cluster has reconciled its spec.
+func (r *scaleRig) awaitObserved(cl *cephv1.CephCluster) {
+	sim.Eventually(r, 30*time.Minute, "reconciling "+cl.Name, func() error {
+		if err := r.c.Get(r.Context(), client.ObjectKeyFromObject(cl), cl); err != nil {
+			return err
+		}
+		if cl.Status.Phase != cephv1.ConditionReady || cl.Status.ObservedGeneration != cl.Generation {
+			return errors.New(cl.Status.Message)
+		}
+		return nil
+	})
+}
+
+// editTime edits every cluster, and at least nine times, and returns the median time until one is reconciled.
+func (r *scaleRig) editTime(clusters []*cephv1.CephCluster) time.Duration {
+	times := make([]time.Duration, max(9, len(clusters)))
+	for i := range times {
+		cl, began := clusters[i%len(clusters)], time.Now()
+		r.edit(cl)
+		r.awaitObserved(cl)
+		times[i] = time.Since(began)
+	}
+	slices.Sort(times)
+	return times[len(times)/2]
+}

@@ -1,0 +1,87 @@
+package operator
+
+import (
+	"fmt"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
+	"github.com/castellan-storage/castellan/internal/ceph/osd"
+	"github.com/castellan-storage/castellan/internal/ceph/pool"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/test/lib/sim"
+)
+
+// replace replaces the disk of osd.0, which ten pools may use. The pools are empty, so the drain takes no time.
+func (r *scaleRig) replace(world *sim.LargeWorld, osds int) {
+	r.addPools(world, 10)
+	r.awaitQuiet()
+	osdMap, err := osd.New(world.Ceph).Dump(r.Context())
+	r.must(err)
+	node, disk := world.DiskOfOSD(osdMap.OSDs[0].UUID)
+	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: benchNamespace, Name: "rook-ceph-osd-0"}}
+
+	monBefore := r.monUsage()
+	cpuBefore, _ := r.cpu()
+	began := time.Now()
+	r.must(r.c.Patch(r.Context(), d, merge(`{"metadata":{"annotations":{%q:%q}}}`, names.ReplaceAnnotation, spec.Confirmation(0))))
+	r.awaitAnnotation(d, names.ReplaceInProgressAnnotation, true, 20*time.Millisecond)
+	took := time.Since(began).Seconds()
+	cpu, _ := r.cpu()
+	fmt.Printf("  validated and accepted: %.2f s, operator %.2f CPU s\n", took, cpu-cpuBefore)
+	r.ReportMetric(took, "accept-s")
+	r.reportMon("validation", monBefore)
+
+	r.awaitAnnotation(d, names.ReadyForSwapAnnotation, true, time.Second)
+	fmt.Printf("  ready for the swap: %.0f s\n", time.Since(began).Seconds())
+	world.SwapDisk(node, disk.Name)
+	r.awaitAnnotation(d, names.ReplaceInProgressAnnotation, false, time.Second)
+	sim.Eventually(r, 10*time.Minute, "starting the new OSD", func() error {
+		if running := len(world.Ceph.RunningOSDs()); running != osds {
+			return fmt.Errorf("%d OSDs run, want %d", running, osds)
+		}
+		return nil
+	})
+}
+
+// addPools creates pools with a rule each. They have few PGs, because the fake places them all for each change.
+func (r *scaleRig) addPools(world *sim.LargeWorld, n int) {
+	domain := "host"
+	if *benchRacks > 0 {
+		domain = "rack"
+	}
+	for i := range n {
+		name := fmt.Sprint("pool-", i)
+		for _, change := range []ceph.Change{
+			crush.CreateReplicatedRule(name, "default", domain, ""),
+			pool.Create(pool.Spec{Name: name, Rule: name, PGNum: 8}),
+			pool.EnableApplication(name, "rbd", false),
+		} {
+			r.must(change.Do(r.Context(), world.Ceph))
+		}
+	}
+	world.Ceph.Settle()
+}
+
+// awaitAnnotation waits until the Deployment of an OSD that is being replaced has an annotation, or has lost it.
+func (r *scaleRig) awaitAnnotation(d *appsv1.Deployment, key string, present bool, interval time.Duration) {
+	for deadline := time.Now().Add(10 * time.Minute); ; time.Sleep(interval) {
+		var live appsv1.Deployment
+		r.must(r.c.Get(r.Context(), client.ObjectKeyFromObject(d), &live))
+		_, has := live.Annotations[key]
+		refusal := live.Annotations[names.ReplaceRefusedAnnotation]
+		switch {
+		case has == present:
+			return
+		case refusal != "":
+			r.Fatalf("the replacement was refused: %s", refusal)
+		case time.Now().After(deadline):
+			r.Fatalf("%s has the annotation %s: %t, want %t", d.Name, key, has, present)
+		}
+	}
+}

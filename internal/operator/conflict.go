@@ -1,0 +1,178 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/cluster/former"
+	"github.com/castellan-storage/castellan/internal/controller/conflict"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// errConflict restarts the manager, with or without its controllers.
+var errConflict = errors.New("a former operator has started or stopped")
+
+// conflictPollInterval is how often to look for former operators.
+const conflictPollInterval = 5 * time.Second
+
+// conflict returns a message that names the running operators which manage the same objects as the
+// listed controllers, or "" if there is none.
+func (p *process) conflict(ctx context.Context, s scope, list []entry) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	found, err := former.FindIf(ctx, p.live, p.operator.Namespace, func(o former.Operator) (bool, error) { return p.hasRights(ctx, s, o) })
+	// This operator has Rook's arguments if it runs from Rook's manifest.
+	found = slices.DeleteFunc(found, func(o former.Operator) bool { return o.Image == cmp.Or(p.operator.FullImage, p.operator.Image) })
+	var running []string
+	for _, product := range []former.Product{former.Rook, former.CSI} {
+		namespaces := s.namespaces
+		if product == former.CSI {
+			namespaces = s.withCSI()
+		}
+		i := slices.IndexFunc(found, func(o former.Operator) bool { return o.Product == product && o.Running && o.Watches(namespaces) })
+		if i >= 0 && slices.ContainsFunc(list, func(e entry) bool { return isCSI(e) == (product == former.CSI) }) {
+			running = append(running, found[i].String())
+		}
+	}
+	if len(running) == 0 {
+		return "", err
+	}
+	return "Castellan changes nothing while another operator runs: " +
+		strings.Join(running, ", ") + ". Scale its Deployment to 0 and wait until its pod is gone", nil
+}
+
+// refusals are the clusters that cannot be adopted.
+type refusals struct {
+	// byNamespace holds the reason for each.
+	byNamespace map[string]string
+	// standBy is set while Castellan runs nothing yet. It then adopts no other cluster either, nor the
+	// CSI drivers that they share, so that Rook can come back for all of them.
+	standBy string
+}
+
+// unadoptable finds the managed clusters that only Rook can run.
+func (p *process) unadoptable(ctx context.Context, s scope) (r refusals, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	if len(s.namespaces) == 0 {
+		if s, err = inUse(ctx, p.live); err != nil {
+			return r, err
+		}
+	}
+	r.byNamespace = map[string]string{}
+	for _, namespace := range s.namespaces {
+		why, err := former.Unadoptable(ctx, p.live, namespace)
+		if err != nil && !apierrors.IsForbidden(err) { // then it cannot be adopted either
+			return r, err
+		}
+		if why != "" {
+			r.byNamespace[namespace] = fmt.Sprintf("Castellan cannot adopt the mon Deployments in namespace %s. Go back to Rook: %s", namespace, why)
+			r.standBy = r.byNamespace[namespace]
+		}
+	}
+	if r.standBy == "" {
+		return r, nil
+	}
+	for _, namespace := range s.namespaces {
+		own, err := kube.List(ctx, p.live, &appsv1.DeploymentList{}, client.InNamespace(namespace), client.HasLabels{names.OwnedLabel}, client.Limit(1))
+		if err != nil && !apierrors.IsForbidden(err) {
+			return r, fmt.Errorf("listing the Deployments in namespace %s: %w", namespace, err)
+		}
+		if len(own.Items) > 0 {
+			r.standBy = ""
+			break
+		}
+	}
+	return r, nil
+}
+
+// gate returns a kit.Options.Gate that blocks the objects in refused namespaces. next, which may be nil, gets the others.
+func (r refusals) gate(next func(kit.Object) *kit.Plan) func(kit.Object) *kit.Plan {
+	return func(obj kit.Object) *kit.Plan {
+		if why := r.byNamespace[obj.GetNamespace()]; why != "" {
+			return &kit.Plan{Wait: &kit.Wait{Reason: conflict.ReasonUnadoptable, Message: why, Blocked: true}}
+		}
+		if next == nil {
+			return nil
+		}
+		return next(obj)
+	}
+}
+
+// hasRights reports whether o can act in a managed namespace. Anyone can name a Deployment like a
+// former operator's.
+func (p *process) hasRights(ctx context.Context, s scope, o former.Operator) (_ bool, err error) {
+	if len(s.namespaces) == 0 {
+		if s, err = inUse(ctx, p.live, p.operator.Namespace); err != nil {
+			return false, err
+		}
+	}
+	return o.HasRights(ctx, p.live, s.withCSI())
+}
+
+// unlessConflict returns the controllers to run: those that report a conflict, and list if there is
+// none. Until ctx is done, it calls changed when that decision is out of date.
+func (p *process) unlessConflict(ctx context.Context, s scope, list []entry, changed func()) ([]entry, error) {
+	message, err := p.conflict(ctx, s, list)
+	if err != nil {
+		return nil, err
+	}
+	var refused refusals
+	if slices.ContainsFunc(list, func(e entry) bool { return !isCSI(e) }) {
+		if refused, err = p.unadoptable(ctx, s); err != nil {
+			return nil, err
+		}
+	}
+	standBy := cmp.Or(refused.standBy, message)
+	// Not a runnable of the manager, which would start only after the caches have synced.
+	go func() {
+		err := wait.PollUntilContextCancel(ctx, conflictPollInterval, false, func(ctx context.Context) (bool, error) {
+			// A new refusal takes a run of Rook, which restarts the manager.
+			if len(refused.byNamespace) > 0 {
+				if now, err := p.unadoptable(ctx, s); err == nil && !maps.Equal(now.byNamespace, refused.byNamespace) {
+					return true, nil
+				}
+			}
+			now, err := p.conflict(ctx, s, list)
+			if err != nil && ctx.Err() == nil {
+				p.log.Error(err, "looking for former operators")
+			}
+			return err == nil && now != message, nil
+		})
+		if err == nil {
+			changed()
+		}
+	}()
+
+	var run []entry
+	for _, kind := range []string{"CephCluster", "Driver"} {
+		if i := slices.IndexFunc(list, func(e entry) bool { return kit.KindOf(e.Primary) == kind }); i >= 0 {
+			def := conflict.Define(list[i].Primary, standBy)
+			run = append(run, entry{def.Options.Name, list[i].group, def})
+		}
+	}
+	if standBy != "" {
+		p.log.Error(errors.New(standBy), "standing by")
+		return run, nil
+	}
+	for _, e := range list {
+		if !isCSI(e) {
+			e.Options.Gate = refused.gate(e.Options.Gate)
+		}
+		run = append(run, e)
+	}
+	return run, nil
+}

@@ -1,0 +1,122 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	ctrl "sigs.k8s.io/controller-runtime"
+
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/cephwatch"
+	"github.com/castellan-storage/castellan/internal/controller"
+	"github.com/castellan-storage/castellan/internal/controller/csi"
+	"github.com/castellan-storage/castellan/internal/controller/csi/store"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// entry describes one controller.
+type entry struct {
+	name string
+	// group is the --controllers value that selects this controller and related ones.
+	group string
+	kit.Definition
+}
+
+// Groups of controllers.
+const (
+	groupCeph = "ceph"
+	groupCSI  = "csi"
+)
+
+// controllers returns all controllers of the operator.
+func controllers(d controller.Deps, files *store.Store) []entry {
+	var list []entry
+	for _, def := range controller.Ceph(d) {
+		list = append(list, entry{def.Options.Name, groupCeph, def})
+	}
+	for _, def := range controller.CSI(d, files, csi.Options{
+		OperatorNamespace: d.Access.Operator.Namespace, OperatorConfigName: os.Getenv("OPERATOR_CONFIG_NAME"),
+		ServiceAccountPrefix: os.Getenv("CSI_SERVICE_ACCOUNT_PREFIX"),
+		OperatorImage:        d.Access.Operator.Image, OperatorPullPolicy: d.Access.Operator.PullPolicy,
+	}) {
+		list = append(list, entry{def.Options.Name, groupCSI, def})
+	}
+	return list
+}
+
+// register adds controllers to a manager, without the watches of missing kinds.
+func register(ctx context.Context, m ctrl.Manager, env kit.Env, set *operatorSettings, list []entry, missing []schema.GroupVersionKind) error {
+	if slices.ContainsFunc(list, isCSI) {
+		if err := store.AddIndexes(ctx, m.GetFieldIndexer()); err != nil {
+			return err
+		}
+	}
+	for _, e := range list {
+		if !isCSI(e) {
+			e.Options.Sources = append(slices.Clone(e.Options.Sources), set.Source(env.Client, e.Definition))
+		}
+		if err := e.Register(m, env, missing...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// watchCeph adds a watcher of Ceph to the manager, and as a source to the controllers in list.
+func watchCeph(m ctrl.Manager, reader access.Reader, list []entry) error {
+	if !slices.Contains(controllerNames(list), "status") {
+		return nil
+	}
+	watcher := cephwatch.New(reader)
+	for i, e := range list {
+		if changes := controller.WokenBy(e.Definition); changes != 0 {
+			list[i].Options.Sources = append(slices.Clone(e.Options.Sources), watcher.Source(changes))
+		}
+	}
+	return watcher.Register(m)
+}
+
+func isCSI(e entry) bool { return e.group == groupCSI }
+
+// selectControllers returns the entries that --controllers names: "all", a group, or
+// names, separated by commas.
+func selectControllers(list []entry, words string) ([]entry, error) {
+	known := map[string]bool{"all": true}
+	for _, e := range list {
+		known[e.name], known[e.group] = true, true
+	}
+	want := map[string]bool{}
+	for _, w := range strings.Split(words, ",") {
+		w = strings.TrimSpace(w)
+		if w == "" {
+			continue
+		}
+		if !known[w] {
+			return nil, fmt.Errorf("--controllers: unknown controller %q; valid values are all, %s, %s and %s",
+				w, groupCeph, groupCSI, strings.Join(controllerNames(list), ", "))
+		}
+		want[w] = true
+	}
+	var got []entry
+	for _, e := range list {
+		if want["all"] || want[e.group] || want[e.name] {
+			got = append(got, e)
+		}
+	}
+	if len(got) == 0 {
+		return nil, fmt.Errorf("--controllers: none is selected")
+	}
+	return got, nil
+}
+
+func controllerNames(list []entry) []string {
+	out := make([]string, len(list))
+	for i, e := range list {
+		out[i] = e.name
+	}
+	return out
+}

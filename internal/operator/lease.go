@@ -1,0 +1,114 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	coordinationv1 "k8s.io/client-go/kubernetes/typed/coordination/v1"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/leaderelection/resourcelock"
+)
+
+// Leader election settings. Another replica takes the lease leaseDuration after the last renewal it
+// saw, and a leader that has not renewed it for renewDeadline has no effects until it does.
+const (
+	leaseName     = "castellan.ceph.io"
+	leaseDuration = 15 * time.Second
+	renewDeadline = 10 * time.Second
+	retryPeriod   = 2 * time.Second
+	// electorDeadline is the deadline that the manager is given. It would end the process, which only adds
+	// load to a slow API server, so it is out of reach: Fence keeps two replicas from acting at once.
+	electorDeadline = 365 * 24 * time.Hour
+)
+
+// errLease restarts the manager as a standby.
+var errLease = errors.New("another replica has taken the lease")
+
+// lease is a leader election lock that tracks its last renewal for fencing.
+type lease struct {
+	resourcelock.Interface
+	identity string
+	started  time.Time
+	now      func() time.Time
+	// lost is called when another replica has held the lease since this process did.
+	lost func()
+	// renewed is the offset from started, plus one, at which the last successful renewal began; 0
+	// means none.
+	renewed atomic.Int64
+}
+
+// newLease creates the lock. identity names the pod rather than the process, so a restarted
+// container reacquires its lease without waiting for expiry. This is safe because the kubelet
+// starts a container only after the previous one has exited.
+func newLease(cfg *rest.Config, namespace, identity string) (*lease, error) {
+	c, err := coordinationv1.NewForConfig(cfg)
+	if err != nil {
+		return nil, fmt.Errorf("creating a client for the lease: %w", err)
+	}
+	return &lease{
+		Interface: &resourcelock.LeaseLock{
+			LeaseMeta: metav1.ObjectMeta{Namespace: namespace, Name: leaseName},
+			Client:    c, LockConfig: resourcelock.ResourceLockConfig{Identity: identity},
+		},
+		identity: identity, started: time.Now(), now: time.Now,
+	}, nil
+}
+
+// Get implements resourcelock.Interface.
+func (l *lease) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, renewDeadline)
+	defer cancel()
+	r, raw, err := l.Interface.Get(ctx)
+	if err == nil && r.HolderIdentity != l.identity && l.renewed.Swap(0) != 0 {
+		l.lost()
+	}
+	return r, raw, err
+}
+
+// Create implements resourcelock.Interface.
+func (l *lease) Create(ctx context.Context, r resourcelock.LeaderElectionRecord) error {
+	return l.write(ctx, r, l.Interface.Create)
+}
+
+// Update implements resourcelock.Interface.
+func (l *lease) Update(ctx context.Context, r resourcelock.LeaderElectionRecord) error {
+	return l.write(ctx, r, l.Interface.Update)
+}
+
+func (l *lease) write(ctx context.Context, r resourcelock.LeaderElectionRecord, send func(context.Context, resourcelock.LeaderElectionRecord) error) error {
+	// The elector releases by what it saw before a pause, and would take the lease from a replica that is acting.
+	if r.HolderIdentity != l.identity && l.renewed.Load() == 0 {
+		return errLease
+	}
+	ctx, cancel := context.WithTimeout(ctx, renewDeadline)
+	defer cancel()
+	// Other replicas go by the duration in the record, not by their own.
+	r.LeaseDurationSeconds = min(r.LeaseDurationSeconds, int(leaseDuration.Seconds()))
+	began := l.now().Sub(l.started) + 1
+	err := send(ctx, r)
+	switch {
+	case err != nil:
+	case r.HolderIdentity == l.identity:
+		l.renewed.Store(int64(began))
+	default:
+		l.renewed.Store(0) // released
+	}
+	return err
+}
+
+// Fence is called before and during every effect. It fails if the lease was not renewed within renewDeadline,
+// because another replica may now be the leader.
+func (l *lease) Fence(context.Context) error {
+	renewed := time.Duration(l.renewed.Load())
+	if renewed == 0 {
+		return fmt.Errorf("this process does not hold the lease %s", leaseName)
+	}
+	if ago := l.now().Sub(l.started) - renewed; ago > renewDeadline {
+		return fmt.Errorf("the lease %s was last renewed %s ago", leaseName, ago.Round(time.Second))
+	}
+	return nil
+}

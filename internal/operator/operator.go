@@ -1,0 +1,447 @@
+// Package operator is the operator's process: its flags, logging, settings, scope, leader election and probes,
+// and the manager that runs the controllers.
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/go-logr/logr"
+	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
+	toolscache "k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/klog/v2"
+	"k8s.io/utils/ptr"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	ctrlconfig "sigs.k8s.io/controller-runtime/pkg/client/config"
+	"sigs.k8s.io/controller-runtime/pkg/config"
+	ctrllog "sigs.k8s.io/controller-runtime/pkg/log"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph"
+	"github.com/castellan-storage/castellan/internal/ceph/conn"
+	"github.com/castellan-storage/castellan/internal/cluster/access"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/inventory"
+	"github.com/castellan-storage/castellan/internal/cluster/pods"
+	"github.com/castellan-storage/castellan/internal/controller"
+	"github.com/castellan-storage/castellan/internal/controller/csi/store"
+	"github.com/castellan-storage/castellan/internal/controller/rbdmirror"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kms/provider"
+	"github.com/castellan-storage/castellan/internal/kube"
+	"github.com/castellan-storage/castellan/internal/kube/cached"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/operator/dryrun"
+	"github.com/castellan-storage/castellan/internal/operator/memory"
+	"github.com/castellan-storage/castellan/internal/plugin/remote"
+	"github.com/castellan-storage/castellan/internal/settings"
+)
+
+// flags of the operator.
+type flags struct {
+	kubeconfig, namespace, controllers, health string
+	metrics                                    metricsOptions
+	leaderElection                             bool
+	// version is that of the program.
+	version string
+	// pluginSocket is where kubectl castellan connects, or "" for nowhere.
+	pluginSocket string
+	// log is the log destination: standard error, except in tests.
+	log io.Writer
+}
+
+// Command returns the command that runs the operator, which reports the given version.
+func Command(version string) *cobra.Command {
+	f := flags{version: version, log: os.Stderr, pluginSocket: remote.Socket}
+	cmd := &cobra.Command{
+		Use: "operator", Short: "Run the operator (the default)", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			// klog's logger may be set only before any client runs. ctrl.Log forwards to
+			// the logger of startLogging.
+			klog.SetLogger(ctrl.Log)
+			return run(cmd.Context(), f)
+		},
+	}
+	fs := cmd.Flags()
+	fs.StringVar(&f.kubeconfig, "kubeconfig", "", "path to a kubeconfig; defaults to the in-cluster configuration or KUBECONFIG")
+	fs.StringVar(&f.namespace, "namespace", "", "namespace of the operator; defaults to POD_NAMESPACE")
+	fs.StringVar(&f.controllers, "controllers", "all", "which controllers run: all, "+groupCeph+", "+groupCSI+", or names separated by commas")
+	fs.StringVar(&f.health, "health-bind-address", ":8081", "address of /healthz and /readyz; 0 disables it")
+	fs.StringVar(&f.metrics.address, "metrics-bind-address", ":8443", "address of /metrics; 0 disables it")
+	fs.BoolVar(&f.metrics.secure, "metrics-secure", true, "serve metrics over TLS to clients authorized to get /metrics; if false, use unauthenticated HTTP")
+	fs.StringVar(&f.metrics.certDir, "metrics-cert-dir", "", "directory with tls.crt and tls.key for metrics; defaults to a self-signed certificate")
+	fs.BoolVar(&f.leaderElection, "leader-election", true, "enable leader election")
+	return cmd
+}
+
+// errScope restarts the manager when the watched namespaces change.
+var errScope = errors.New("the watched namespaces have changed")
+
+// run runs the manager until ctx is done. A running cache cannot change its namespaces, so such a
+// change starts a new manager in the same process, keeping the Ceph connections.
+func run(ctx context.Context, f flags) error {
+	health := &probes{}
+	stop, err := health.serve(f.health)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = stop() }()
+	p, err := newProcess(ctx, f, health)
+	if err != nil {
+		return err
+	}
+	defer p.pool.Close()
+	p.servePlugin(ctx)
+	for {
+		err := awaitAPIServer(ctx, p.log, func() error { return p.manage(ctx) })
+		if !errors.Is(err, errScope) && !errors.Is(err, errInstalled) && !errors.Is(err, errConflict) && !errors.Is(err, errLease) {
+			return err
+		}
+		p.log.Info("restarting the manager: " + err.Error())
+	}
+}
+
+// process holds the state that survives manager restarts.
+type process struct {
+	flags    flags
+	scheme   *runtime.Scheme
+	log      logr.Logger
+	level    *slog.LevelVar
+	cfg      *rest.Config
+	mapper   meta.RESTMapper
+	live     client.Client
+	operator pods.Operator
+	pool     *conn.Pool
+	dial     access.Dial
+	lease    *lease
+	probes   *probes
+	memory   *memory.Monitor
+	// planner belongs to the current manager.
+	planner atomic.Pointer[dryrun.Planner]
+}
+
+func newProcess(ctx context.Context, f flags, health *probes) (*process, error) {
+	p := &process{flags: f, probes: health, scheme: scheme(), level: new(slog.LevelVar), pool: conn.New(), memory: memory.Start()}
+	p.dial = func(name string, cfg conn.Config) ceph.Commander { return p.pool.Cluster(name, cfg).Shared() }
+	setLevel(p.level, settings.Default().LogLevel)
+	p.log = startLogging(f.log, p.level)
+	var err error
+	if p.cfg, err = kubeConfig(f.kubeconfig, f.version); err != nil {
+		return nil, err
+	}
+	if p.mapper, err = kube.NewMapper(p.cfg); err != nil {
+		return nil, err
+	}
+	if p.live, err = client.New(p.cfg, client.Options{Scheme: p.scheme, Mapper: p.mapper}); err != nil {
+		return nil, fmt.Errorf("creating a client: %w", err)
+	}
+	if err := awaitAPIServer(ctx, p.log, func() (err error) {
+		p.operator, err = self(ctx, p.live, f.namespace, f.version)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	host, err := os.Hostname()
+	if err != nil {
+		return nil, fmt.Errorf("reading the hostname: %w", err)
+	}
+	identity := fmt.Sprintf("%s_%d", host, os.Getpid())
+	if uid := os.Getenv("POD_UID"); uid != "" {
+		identity = cmp.Or(os.Getenv("POD_NAME"), host) + "_" + uid
+	}
+	p.lease, err = newLease(p.cfg, p.operator.Namespace, identity)
+	return p, err
+}
+
+// kubeConfig loads the client configuration. Client-side rate limiting is off: the API server has
+// its own flow control, and a second limit would only slow reconciles.
+func kubeConfig(file, version string) (*rest.Config, error) {
+	var cfg *rest.Config
+	var err error
+	if file != "" {
+		cfg, err = clientcmd.BuildConfigFromFlags("", file)
+	} else {
+		cfg, err = ctrlconfig.GetConfig()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("loading the Kubernetes client configuration: %w", err)
+	}
+	cfg.QPS, cfg.Burst = -1, -1
+	// Compression costs about 80 KiB per watch here and more in the API server, and the responses
+	// are small.
+	cfg.DisableCompression = true
+	cfg.UserAgent = "castellan/" + version
+	// The API server warns about Rook's finalizer names, once for every object.
+	cfg.WarningHandlerWithContext = ctrllog.NewKubeAPIWarningLogger(ctrllog.KubeAPIWarningLoggerOptions{Deduplicate: true})
+	cfg.Wrap(decoder().Wrap)
+	return cfg, nil
+}
+
+// self determines the operator's namespace, images and how to pull them from the environment or its own pod.
+func self(ctx context.Context, live client.Reader, namespace, version string) (pods.Operator, error) {
+	op := pods.Operator{
+		Namespace: cmp.Or(namespace, os.Getenv("POD_NAMESPACE"), os.Getenv("OPERATOR_NAMESPACE")),
+		Image:     os.Getenv("CASTELLAN_IMAGE"), PullPolicy: corev1.PullIfNotPresent, Version: names.LabelValue(version),
+	}
+	if op.Namespace == "" {
+		return op, fmt.Errorf("the operator's namespace is not known: set POD_NAMESPACE or --namespace")
+	}
+	if op.Image != "" {
+		return op, nil
+	}
+	name := os.Getenv("POD_NAME")
+	if name == "" {
+		return op, fmt.Errorf("the operator's image is not known: set CASTELLAN_IMAGE, or POD_NAME")
+	}
+	pod, err := kube.Lookup[corev1.Pod](ctx, live, types.NamespacedName{Namespace: op.Namespace, Name: name})
+	switch {
+	case err != nil:
+		return op, fmt.Errorf("finding the operator's image: %w", err)
+	case pod == nil || len(pod.Spec.Containers) == 0:
+		return op, fmt.Errorf("finding the operator's image: there is no pod %s in namespace %s; set CASTELLAN_IMAGE", name, op.Namespace)
+	}
+	own := pod.Spec.Containers[0]
+	for _, c := range pod.Spec.Containers {
+		if strings.HasPrefix(c.Name, "rook-ceph-operator") || strings.HasPrefix(c.Name, "castellan") {
+			own = c
+		}
+	}
+	op.Image, op.FullImage = cmp.Or(os.Getenv("CASTELLAN_NODE_IMAGE"), own.Image), own.Image
+	op.PullPolicy, op.PullSecrets = own.ImagePullPolicy, pod.Spec.ImagePullSecrets
+	op.Created = pod.CreationTimestamp.Unix()
+	return op, nil
+}
+
+// manage runs one manager. It returns nil when ctx is done, and errScope, errInstalled,
+// errConflict or errLease to request a restart.
+func (p *process) manage(ctx context.Context) error {
+	wanted, err := p.scope(ctx)
+	if err != nil {
+		return err
+	}
+	got, narrowed, err := permitted(ctx, p.live, p.operator.Namespace, wanted)
+	if err != nil {
+		return err
+	}
+	if got.tenants, err = servesTenants(ctx, p.live); err != nil {
+		return err
+	}
+	if got.volumes, err = retainsVolumes(ctx, p.live); err != nil {
+		return err
+	}
+	if got.taints, err = taintsNodes(ctx, p.live); err != nil {
+		return err
+	}
+	p.log.Info("starting", "version", p.flags.version, "namespace", p.operator.Namespace, "image",
+		p.operator.Image, "scope", got.String(), "controllers", p.flags.controllers)
+	if narrowed {
+		p.log.Info("configured to watch all namespaces, but Secrets cannot be read cluster-wide: watching the operator's namespace, "+
+			"and those with a CephCluster or Driver in which it has its Role", "hint", "see docs/guides/operator.md")
+	}
+	mgr, err := p.manager(got)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer p.planner.Store(nil)
+	p.lease.lost = func() { cancel(errLease) }
+	// A new setting may resolve to other namespaces only later.
+	var latest atomic.Pointer[scope]
+	latest.Store(&wanted)
+	if err := p.setupManager(ctx, mgr, got, func(data map[string]string) {
+		next := scopeOf(p.operator.Namespace, data, os.Getenv)
+		if latest.Store(&next); p.scopeChanged(ctx, got, next) {
+			cancel(errScope)
+		}
+	}, cancel); err != nil {
+		return err
+	}
+	if len(got.namespaces) > 0 {
+		if err := errors.Join(mgr.Add(p.awaitScope(got, latest.Load, func() { cancel(errScope) })), mgr.Add(p.reportUnserved(got, latest.Load))); err != nil {
+			return err
+		}
+	}
+	p.probes.cache.Store(new(mgr.GetCache()))
+	defer p.probes.cache.Store(nil)
+	if err := mgr.Start(ctx); err != nil {
+		return fmt.Errorf("%w: %w", errRunning, err)
+	}
+	for _, again := range []error{errScope, errInstalled, errConflict, errLease} {
+		if errors.Is(context.Cause(ctx), again) {
+			return again
+		}
+	}
+	p.log.Info("stopped")
+	return nil
+}
+
+// scopeChanged reports whether the desired scope resolves to other namespaces than the current
+// one. On error it leaves the decision to the next manager.
+func (p *process) scopeChanged(ctx context.Context, now, wanted scope) bool {
+	if wanted.String() == now.String() {
+		return false
+	}
+	next, _, err := permitted(ctx, p.live, p.operator.Namespace, wanted)
+	return err != nil || next.String() != now.String()
+}
+
+// scope reads the desired scope from the API server.
+func (p *process) scope(ctx context.Context) (scope, error) {
+	cm, err := kube.Lookup[corev1.ConfigMap](ctx, p.live, types.NamespacedName{Namespace: p.operator.Namespace, Name: settings.ConfigMap})
+	if err != nil {
+		return scope{}, fmt.Errorf("reading the operator's settings: %w", err)
+	}
+	if cm == nil {
+		cm = &corev1.ConfigMap{}
+	}
+	return scopeOf(p.operator.Namespace, cm.Data, os.Getenv), nil
+}
+
+// manager creates a manager without controllers.
+func (p *process) manager(s scope) (ctrl.Manager, error) {
+	opts := ctrl.Options{
+		Scheme: p.scheme, Logger: p.log, Cache: cached.Options(s.namespaces...),
+		MapperProvider: func(*rest.Config, *http.Client) (meta.RESTMapper, error) { return p.mapper, nil },
+		Metrics:        p.flags.metrics.server(),
+		LeaderElection: p.flags.leaderElection, LeaderElectionResourceLockInterface: p.lease,
+		LeaderElectionReleaseOnCancel: true,
+		LeaseDuration:                 ptr.To(2 * electorDeadline), RenewDeadline: ptr.To(electorDeadline), RetryPeriod: ptr.To(retryPeriod),
+		// Let running reconciles finish their current effect.
+		GracefulShutdownTimeout: ptr.To(20 * time.Second),
+		Controller: config.Controller{
+			// Sync caches while waiting for the lease, for fast failover.
+			EnableWarmup: ptr.To(true),
+			// Exceeding this ends the process, and the next one would list everything again.
+			CacheSyncTimeout: 15 * time.Minute,
+			// Names are unique in the controller list, but a restarted manager reuses them.
+			SkipNameValidation: ptr.To(true),
+		},
+	}
+	if err := cmp.Or(cacheCSIOnly(&opts.Cache, s, p.mapper), p.cacheTenants(&opts.Cache, s)); err != nil {
+		return nil, err
+	}
+	cacheOwnVolumes(&opts.Cache)
+	mgr, err := ctrl.NewManager(p.cfg, opts)
+	if err != nil {
+		return nil, fmt.Errorf("creating the manager: %w", err)
+	}
+	return mgr, nil
+}
+
+// setupManager adds the controllers and other runnables to mgr.
+func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, s scope, settingsChanged func(map[string]string), restart func(cause error)) error {
+	env, err := kit.EnvOf(mgr)
+	if err != nil {
+		return err
+	}
+	env.BeforeWrite = pods.AddPullSecrets(p.operator, env.Live)
+	if s.tenants && len(s.namespaces) > 0 {
+		env.Client = tenantClient{env.Client, env.Live, s}
+	}
+	if p.flags.leaderElection {
+		env.Fence = p.lease.Fence
+	}
+	set, err := newOperatorSettings(mgr, p.operator.Namespace)
+	if err != nil {
+		return err
+	}
+	follow := func(value settings.Settings, data map[string]string) {
+		p.pool.SetTimeout(value.CommandTimeout)
+		settingsChanged(data)
+	}
+	if err := set.OnChange(ctx, p.level, follow); err != nil {
+		return err
+	}
+	files, err := store.New(mgr, s.withCSI()...)
+	if err != nil {
+		return err
+	}
+	deps := controller.Deps{Env: env, Namespaces: s.namespaces, Peers: rbdmirror.DialRados, KMS: provider.Dial, Access: access.Reader{
+		Cache: env.Client, Live: env.Live, Operator: p.operator, Settings: set.Get,
+		Dial: p.dial, Inventory: &inventory.Parser{},
+	}}
+	deps.MemoryWarning, deps.RetainsVolumes = p.memory.Warning, s.volumes
+	deps.TaintsNodes = s.taints
+	if s.volumes {
+		if deps.PVCs, err = cachePVCs(mgr); err != nil {
+			return err
+		}
+	}
+	selected, err := selectControllers(controllers(deps, files), p.flags.controllers)
+	if err != nil {
+		return err
+	}
+	list, missing, err := runnable(p.mapper, p.scheme, selected)
+	if err != nil {
+		return err
+	}
+	if len(missing) > 0 {
+		disabled := slices.DeleteFunc(controllerNames(selected), func(name string) bool { return slices.Contains(controllerNames(list), name) })
+		p.log.Info("some CRDs are not installed", "kinds", fmt.Sprint(missing), "disabledControllers", disabled, "hint", "apply deploy/crds")
+		if err := mgr.Add(awaitKinds(p.mapper, missing, func() { restart(errInstalled) })); err != nil {
+			return err
+		}
+	}
+	if !s.tenants {
+		p.log.Info("bucket claims are off: the operator may not watch them in all namespaces", "hint", "apply deploy/bucket-claims.yaml")
+		list, missing = withoutClaims(list, missing)
+	}
+	if err := mgr.Add(p.awaitOptionalRoles(s, func() { restart(errScope) })); err != nil {
+		return err
+	}
+	if list, err = p.unlessConflict(ctx, s, list, func() { restart(errConflict) }); err != nil {
+		return err
+	}
+	p.planner.Store(newPlanner(deps, controllerNames(list)))
+	if err := watchCeph(mgr, deps.Access, list); err != nil {
+		return err
+	}
+	if err := register(ctx, mgr, env, set, list, missing); err != nil {
+		return err
+	}
+	if err := exportStatus(mgr, env, p.operator.Namespace, list, p.memory.Wanted); err != nil {
+		return err
+	}
+	// Without a controller of CephClusters, their CRD may not be installed.
+	if !slices.ContainsFunc(list, func(e entry) bool { return kit.KindOf(e.Primary) == "CephCluster" }) {
+		return nil
+	}
+	return forgetClusters(ctx, mgr, p.pool)
+}
+
+// forgetClusters closes a cluster's Ceph connection when its CephCluster is deleted.
+func forgetClusters(ctx context.Context, mgr ctrl.Manager, pool interface{ Forget(name string) }) error {
+	informer, err := mgr.GetCache().GetInformer(ctx, &cephv1.CephCluster{})
+	if err != nil {
+		return fmt.Errorf("watching CephClusters: %w", err)
+	}
+	_, err = informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{DeleteFunc: func(obj any) {
+		if last, ok := obj.(toolscache.DeletedFinalStateUnknown); ok {
+			obj = last.Obj
+		}
+		if cl, ok := obj.(*cephv1.CephCluster); ok {
+			pool.Forget(cl.Namespace)
+		}
+	}})
+	if err != nil {
+		return fmt.Errorf("watching CephClusters: %w", err)
+	}
+	return nil
+}

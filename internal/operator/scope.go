@@ -1,0 +1,215 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	authorizationv1 "k8s.io/api/authorization/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/settings"
+)
+
+// Environment variables that select the watched namespaces.
+const (
+	envCurrentOnly = "ROOK_CURRENT_NAMESPACE_ONLY"
+	envWatch       = "WATCH_NAMESPACE"
+)
+
+// scope lists the watched namespaces. Empty means all.
+type scope struct {
+	namespaces []string
+	// csiOnly are further namespaces in which only CSI drivers may be managed. denied are those that
+	// are configured but not watched, for lack of permissions.
+	csiOnly, denied []string
+	// tenants adds the tenantKinds of all other namespaces.
+	tenants bool
+	// volumes adds the PersistentVolumes of the Ceph CSI drivers.
+	volumes bool
+	// taints allows the out-of-service taint on Nodes.
+	taints bool
+}
+
+func (s scope) String() string {
+	if len(s.namespaces) == 0 {
+		return "all namespaces"
+	}
+	list := slices.Clone(s.namespaces)
+	for _, ns := range s.csiOnly {
+		list = append(list, ns+" (CSI only)")
+	}
+	return strings.Join(list, ", ")
+}
+
+// withCSI returns the namespaces of the CSI controllers. Empty means all.
+func (s scope) withCSI() []string { return slices.Concat(s.namespaces, s.csiOnly) }
+
+// scopeOf returns the desired scope, which always includes the operator's namespace, own.
+// ROOK_CURRENT_NAMESPACE_ONLY in data, the settings ConfigMap, takes precedence over env.
+func scopeOf(own string, data map[string]string, env func(string) string) scope {
+	set, _ := settings.Parse(data) // operatorSettings logs the problems
+	only := set.CurrentNamespaceOnly
+	if only == nil {
+		if b, err := strconv.ParseBool(env(envCurrentOnly)); err == nil {
+			only = &b
+		}
+	}
+	if only != nil && *only {
+		return scope{namespaces: []string{own}}
+	}
+	list := []string{own}
+	for _, ns := range strings.Split(env(envWatch), ",") {
+		if ns = strings.TrimSpace(ns); ns != "" {
+			list = append(list, ns)
+		}
+	}
+	if len(list) == 1 {
+		return scope{}
+	}
+	slices.Sort(list)
+	return scope{namespaces: slices.Compact(list)}
+}
+
+// permitted reduces a scope to what the operator may watch, because a cache that cannot list would
+// never sync. An all-namespaces scope is narrowed to the namespaces in use unless the operator can
+// read Secrets cluster-wide.
+func permitted(ctx context.Context, c client.Client, own string, want scope) (got scope, narrowed bool, err error) {
+	may := func(namespace, group, resource string) bool {
+		ok, failure := mayWatch(ctx, c, namespace, group, resource)
+		if failure != nil {
+			err = failure
+		}
+		return ok
+	}
+	if narrowed = len(want.namespaces) == 0 && !may("", "", "secrets"); narrowed && err == nil {
+		want, err = inUse(ctx, c, own)
+	}
+	for _, ns := range want.namespaces {
+		switch {
+		case ns == own:
+			got.namespaces = append(got.namespaces, ns)
+		case !may(ns, csiv1.SchemeGroupVersion.Group, "clientprofiles") || !may(ns, "apps", "daemonsets"):
+			// Drivers and CephClusters prove nothing: they may be listed cluster-wide.
+			got.denied = append(got.denied, ns)
+		case may(ns, "", "secrets") && may(ns, cephv1.SchemeGroupVersion.Group, "cephblockpools"):
+			got.namespaces = append(got.namespaces, ns)
+		default:
+			got.csiOnly = append(got.csiOnly, ns)
+		}
+	}
+	return got, narrowed, err
+}
+
+// mayWatch reports whether the operator may list and watch a resource in a namespace, or in all for "".
+func mayWatch(ctx context.Context, c client.Client, namespace, group, resource string) (bool, error) {
+	return mayAll(ctx, c, namespace, group, resource, "list", "watch")
+}
+
+func mayAll(ctx context.Context, c client.Client, namespace, group, resource string, verbs ...string) (bool, error) {
+	for _, verb := range verbs {
+		review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{
+			ResourceAttributes: &authorizationv1.ResourceAttributes{Namespace: namespace, Verb: verb, Group: group, Resource: resource},
+		}}
+		if err := c.Create(ctx, review); err != nil {
+			return false, fmt.Errorf("checking the operator's permissions: %w", err)
+		}
+		if !review.Status.Allowed {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// inUse returns the given namespaces and those with a CephCluster or a Driver, as far as the operator
+// may list them.
+func inUse(ctx context.Context, c client.Reader, namespaces ...string) (scope, error) {
+	found := sets.New(namespaces...)
+	for _, gvk := range []schema.GroupVersionKind{cephv1.SchemeGroupVersion.WithKind("CephClusterList"), csiv1.SchemeGroupVersion.WithKind("DriverList")} {
+		list := &metav1.PartialObjectMetadataList{}
+		list.SetGroupVersionKind(gvk)
+		if err := c.List(ctx, list); client.IgnoreNotFound(err) != nil && !apierrors.IsForbidden(err) && !meta.IsNoMatchError(err) {
+			return scope{}, fmt.Errorf("finding the namespaces in use: %w", err)
+		}
+		for i := range list.Items {
+			found.Insert(list.Items[i].Namespace)
+		}
+	}
+	return scope{namespaces: sets.List(found)}, nil
+}
+
+// scopePollInterval is how often to check for new namespaces and permissions.
+const scopePollInterval = 5 * time.Second
+
+// awaitScope calls changed once the wanted scope resolves to other namespaces than got. A namespace
+// stays watched after its last cluster or driver is gone, since other objects may still have finalizers.
+func (p *process) awaitScope(got scope, wanted func() *scope, changed func()) manager.RunnableFunc {
+	return func(ctx context.Context) error {
+		var logged []string
+		var checked time.Time
+		err := wait.PollUntilContextCancel(ctx, scopePollInterval, true, func(ctx context.Context) (bool, error) {
+			next, err := *wanted(), error(nil)
+			if len(next.namespaces) == 0 {
+				next, err = inUse(ctx, p.live, got.withCSI()...)
+			}
+			// Permissions that are in use rarely change.
+			if err != nil || len(next.namespaces) == len(got.withCSI()) && time.Since(checked) < time.Minute {
+				return false, nil //nolint:nilerr // retry on API errors
+			}
+			next, _, err = permitted(ctx, p.live, p.operator.Namespace, next)
+			if checked = time.Now(); err == nil && len(next.denied) > 0 && !slices.Equal(next.denied, logged) {
+				logged = next.denied
+				p.log.Info("not watching namespaces in which the operator has no Role", "namespaces", logged, "hint", "see docs/guides/operator.md")
+			}
+			return err == nil && next.String() != got.String(), nil
+		})
+		if err == nil {
+			changed()
+		}
+		return nil
+	}
+}
+
+// cacheCSIOnly extends a cache to s.csiOnly, for the kinds that the CSI controllers read.
+func cacheCSIOnly(opts *cache.Options, s scope, m mapper) error {
+	if len(s.csiOnly) == 0 {
+		return nil
+	}
+	kinds := []client.Object{&appsv1.Deployment{}, &appsv1.DaemonSet{}, &corev1.Service{}, &corev1.ConfigMap{}, &networkingv1.NetworkPolicy{}}
+	for _, obj := range []client.Object{
+		&csiv1.Driver{}, &csiv1.OperatorConfig{}, &csiv1.CephConnection{}, &csiv1.ClientProfile{}, &csiv1.ClientProfileMapping{}, &csiv1.ClientProfileReplication{},
+	} {
+		if _, err := m.RESTMapping(csiv1.SchemeGroupVersion.WithKind(kit.KindOf(obj)).GroupKind()); err == nil {
+			kinds, opts.ByObject[obj] = append(kinds, obj), cache.ByObject{}
+		} else if !meta.IsNoMatchError(err) {
+			return fmt.Errorf("looking for the kind %s: %w", kit.KindOf(obj), err)
+		}
+	}
+	for obj, by := range opts.ByObject {
+		if slices.ContainsFunc(kinds, func(k client.Object) bool { return kit.KindOf(k) == kit.KindOf(obj) }) {
+			by.Namespaces = map[string]cache.Config{}
+			for _, ns := range s.withCSI() {
+				by.Namespaces[ns] = cache.Config{}
+			}
+			opts.ByObject[obj] = by
+		}
+	}
+	return nil
+}

@@ -1,0 +1,122 @@
+package operator
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
+	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
+	"github.com/castellan-storage/castellan/internal/settings"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+	"github.com/castellan-storage/castellan/test/lib/sim"
+)
+
+// The new setting resolves to the same namespaces at first, so the manager keeps running.
+func TestWiderScopeIsFollowedWithoutARestart(t *testing.T) {
+	testlevel.Integration(t)
+	const own, later = "rook-ceph", "added-later"
+	c, ctx := server.Client(t, scheme()), t.Context()
+	applyFile(t, c, "common.yaml")
+	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: own, Name: settings.ConfigMap}, Data: map[string]string{envCurrentOnly: "true"}}
+	if err := cmp.Or(client.IgnoreNotFound(c.Delete(ctx, cm)), c.Create(ctx, cm)); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
+	f, log := testFlags(t, own), logOf(t)
+	f.kubeconfig, f.log = accountConfig(t, c, own, "rook-ceph-system"), log
+	stop := start(t, f)
+	waitReady(t, f)
+	driver := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: later, Name: "later.rbd.csi.ceph.com"}}
+	unserved := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: later, Name: "unserved"}}
+	cm.Data[envCurrentOnly] = "false"
+	if err := cmp.Or(c.Update(ctx, cm), c.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: later}}), c.Create(ctx, driver), c.Create(ctx, unserved)); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the new namespace", func() error {
+		if !strings.Contains(log.String(), later) {
+			return errors.New("the log does not say that it has no Role")
+		}
+		return nil
+	})
+	sim.Eventually(t, 2*time.Minute, "the status says why", func() error {
+		err := c.Get(ctx, client.ObjectKeyFromObject(unserved), unserved)
+		if ready := cephv1.FindCondition(unserved.Status.Conditions, cephv1.ConditionReady); ready == nil || !strings.Contains(ready.Message, "no permissions in namespace "+later) {
+			return errors.Join(err, errors.New("its message is "+unserved.Status.Message))
+		}
+		return err
+	})
+	stop()
+	if err := cmp.Or(c.Delete(ctx, unserved), c.Delete(ctx, driver), c.Delete(ctx, cm)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestOnlyUnclaimedClustersAreToldWhy(t *testing.T) {
+	for name, change := range map[string]func(*cephv1.CephCluster){
+		"":          func(*cephv1.CephCluster) {},
+		"new":       func(cl *cephv1.CephCluster) { cl.CreationTimestamp = metav1.Now() },
+		"phase":     func(cl *cephv1.CephCluster) { cl.Status.Phase = cephv1.ConditionReady },
+		"finalizer": func(cl *cephv1.CephCluster) { cl.Finalizers = []string{"cephcluster.ceph.rook.io"} },
+		"paused":    func(cl *cephv1.CephCluster) { cl.Labels = map[string]string{"ceph.rook.io/do-not-reconcile": "true"} },
+		"condition": func(cl *cephv1.CephCluster) { cl.Status.Conditions[0].Reason = "ClusterCreated" },
+	} {
+		cl := &cephv1.CephCluster{Status: cephv1.ClusterStatus{Conditions: []cephv1.Condition{{Reason: reasonNotServed}}}}
+		if change(cl); unclaimed(cl) != (name == "") {
+			t.Errorf("%q: unclaimed is %v", name, unclaimed(cl))
+		}
+	}
+	for want, namespaces := range map[string][]string{"no permissions": {"own", "other"}, envCurrentOnly: {"own"}, envWatch: {"own", "third"}} {
+		if got := whyUnserved("own", "other", scope{namespaces: namespaces}); !strings.Contains(got, want) {
+			t.Errorf("%v: %s", namespaces, got)
+		}
+	}
+}
+
+// The operator starts although it has no Role in a namespace with a Driver, and runs that once it
+// gets the one in deploy/.
+func TestDriversInSecondNamespace(t *testing.T) {
+	testlevel.Integration(t)
+	const own, second = "rook-ceph", "storage"
+	c, ctx := server.Client(t, scheme()), t.Context()
+	applyFile(t, c, "common.yaml")
+	if err := c.Delete(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: own, Name: settings.ConfigMap}}); client.IgnoreNotFound(err) != nil {
+		t.Fatal(err)
+	}
+	named := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: second, Name: name} }
+	connection := &csiv1.CephConnection{ObjectMeta: named("former"), Spec: csiv1.CephConnectionSpec{Monitors: []string{"127.0.0.1:1"}}}
+	connection.OwnerReferences = []metav1.OwnerReference{{APIVersion: "csi.ceph.io/v1", Kind: "ClientProfile", Name: "former", UID: "1"}}
+	for _, obj := range []client.Object{
+		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: second}}, connection, &csiv1.Driver{ObjectMeta: named("second.rbd.csi.ceph.com")},
+		&corev1.ServiceAccount{ObjectMeta: named("rbd-ctrlplugin-sa")}, &corev1.ServiceAccount{ObjectMeta: named("rbd-nodeplugin-sa")},
+	} {
+		if err := c.Create(ctx, obj); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
+	f, log := testFlags(t, own), logOf(t)
+	f.kubeconfig, f.log = accountConfig(t, c, own, "rook-ceph-system"), log
+	stop := start(t, f)
+	waitReady(t, f)
+	applyFile(t, c, "csi/rbac/operator.yaml")
+	eventually(t, "the driver", func() error {
+		return cmp.Or(c.Get(ctx, client.ObjectKey{Namespace: second, Name: "second.rbd.csi.ceph.com-nodeplugin"}, &appsv1.DaemonSet{}),
+			c.Get(ctx, client.ObjectKey{Namespace: second, Name: clusterconfig.ConfigMapName}, &corev1.ConfigMap{}))
+	})
+	waitReady(t, f)
+	stop()
+	for line := range strings.Lines(log.String()) {
+		if strings.Contains(line, "forbidden") || strings.Contains(line, "unknown namespace") {
+			t.Error(line)
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
+	"github.com/castellan-storage/castellan/internal/cluster/child"
+	"github.com/castellan-storage/castellan/internal/kit"
+)
+
+// tenantKinds returns the kinds that applications create in their own namespaces. With the optional
+// role in deploy/bucket-claims.yaml, they are watched in all namespaces, whatever the scope.
+func tenantKinds() []client.Object {
+	return []client.Object{&bucketv1alpha1.ObjectBucketClaim{}, &cephv1.CephObjectStoreUser{}, &cephv1.CephBucketTopic{}, &cephv1.CephBucketNotification{}}
+}
+
+// tenantPollInterval is how often to check whether that role has been granted or revoked.
+const tenantPollInterval = 30 * time.Second
+
+// servesTenants reports whether the operator may watch tenantKinds in all namespaces.
+func servesTenants(ctx context.Context, c client.Client) (bool, error) {
+	for _, obj := range append(tenantKinds(), &bucketv1alpha1.ObjectBucket{}) {
+		gvk, err := c.GroupVersionKindFor(obj)
+		if err != nil {
+			return false, err
+		}
+		if ok, err := mayWatch(ctx, c, "", gvk.Group, strings.ToLower(gvk.Kind)+"s"); !ok {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// taintsNodes reports whether the operator has the optional role in deploy/node-fencing.yaml.
+func taintsNodes(ctx context.Context, c client.Client) (bool, error) {
+	return mayAll(ctx, c, "", "", "nodes", "patch")
+}
+
+// awaitOptionalRoles calls changed once servesTenants, retainsVolumes or taintsNodes differs from s.
+func (p *process) awaitOptionalRoles(s scope, changed func()) manager.RunnableFunc {
+	return func(ctx context.Context) error {
+		err := wait.PollUntilContextCancel(ctx, tenantPollInterval, false, func(ctx context.Context) (bool, error) {
+			tenants, tenantErr := servesTenants(ctx, p.live)
+			volumes, volumeErr := retainsVolumes(ctx, p.live)
+			taints, taintErr := taintsNodes(ctx, p.live)
+			differs := tenants != s.tenants || volumes != s.volumes || taints != s.taints
+			return differs && cmp.Or(tenantErr, volumeErr, taintErr) == nil, nil // retry on API errors
+		})
+		if err == nil {
+			changed()
+		}
+		return nil
+	}
+}
+
+// cacheTenants extends a cache to the tenantKinds of all namespaces.
+func (p *process) cacheTenants(opts *cache.Options, s scope) error {
+	if !s.tenants {
+		return nil
+	}
+	for _, obj := range tenantKinds() {
+		if _, err := p.live.IsObjectNamespaced(obj); err == nil {
+			opts.ByObject[obj] = cache.ByObject{Namespaces: map[string]cache.Config{cache.AllNamespaces: {}}}
+		} else if !meta.IsNoMatchError(err) {
+			return fmt.Errorf("looking for the kind %s: %w", kit.KindOf(obj), err)
+		}
+	}
+	return nil
+}
+
+// withoutClaims treats the kinds of objectbucket.io as missing, because their caches would never sync.
+func withoutClaims(list []entry, missing []schema.GroupVersionKind) ([]entry, []schema.GroupVersionKind) {
+	for _, kind := range []string{"ObjectBucketClaim", "ObjectBucket"} {
+		missing = append(slices.Clip(missing), bucketv1alpha1.SchemeGroupVersion.WithKind(kind))
+		list = slices.DeleteFunc(list, func(e entry) bool {
+			required, _ := e.Kinds()
+			return slices.ContainsFunc(required, func(obj kit.Object) bool { return kit.KindOf(obj) == kind })
+		})
+	}
+	return list, missing
+}
+
+// tenantClient is the cached client of an operator that serves tenants outside its scope.
+type tenantClient struct {
+	client.Client
+	live  client.Reader
+	scope scope
+}
+
+// Get reads the Secrets and ConfigMaps of tenants live, since they cannot be watched. It hides users
+// and topics of clusters outside the scope, which may belong to another operator.
+func (c tenantClient) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
+	if slices.Contains(c.scope.namespaces, key.Namespace) {
+		return c.Client.Get(ctx, key, obj, opts...)
+	}
+	switch obj.(type) {
+	case *corev1.Secret:
+		return c.live.Get(ctx, key, obj, opts...)
+	case *corev1.ConfigMap:
+		if !slices.Contains(c.scope.csiOnly, key.Namespace) {
+			return c.live.Get(ctx, key, obj, opts...)
+		}
+	case *cephv1.CephObjectStoreUser, *cephv1.CephBucketTopic:
+		err := c.Client.Get(ctx, key, obj, opts...)
+		if err == nil && !slices.Contains(c.scope.namespaces, child.ClusterNamespace(obj)) {
+			return apierrors.NewNotFound(schema.GroupResource{Resource: kit.KindOf(obj)}, key.Name)
+		}
+		return err
+	}
+	return c.Client.Get(ctx, key, obj, opts...)
+}

@@ -1,0 +1,150 @@
+package operator
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube/lenient"
+	"github.com/castellan-storage/castellan/internal/testing/envtestx"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+)
+
+// manifests decodes the documents of the files in deploy/ that match pattern.
+func manifests[T any](t testing.TB, pattern string) (all []*T) {
+	files, _ := filepath.Glob(filepath.Join("..", "..", "deploy", pattern))
+	for _, file := range files {
+		raw, err := os.ReadFile(file)
+		for d := utilyaml.NewYAMLOrJSONDecoder(bytes.NewReader(raw), 4096); err == nil; {
+			var doc *T
+			if err = d.Decode(&doc); doc != nil {
+				all = append(all, doc)
+			}
+		}
+		if !errors.Is(err, io.EOF) {
+			t.Fatalf("%s: %v", file, err)
+		}
+	}
+	return all
+}
+
+// looseServer returns an API server whose CRDs accept anything, and for each kind an object that does not
+// decode, because the only field of its spec is a list of lists.
+func looseServer(t testing.TB, namespace string) (s *envtestx.Server, broken []*unstructured.Unstructured) {
+	s = &envtestx.Server{NoRepositoryCRDs: true, CRDs: manifests[apiextensionsv1.CustomResourceDefinition](t, "crds/*.yaml")}
+	t.Cleanup(s.Stop)
+	for _, crd := range s.CRDs {
+		version := &crd.Spec.Versions[0]
+		field := slices.Min(slices.Collect(maps.Keys(version.Schema.OpenAPIV3Schema.Properties["spec"].Properties)))
+		version.Schema.OpenAPIV3Schema = &apiextensionsv1.JSONSchemaProps{Type: "object", XPreserveUnknownFields: new(true)}
+		obj := tenantObject(namespace, crd.Spec.Group+"/"+version.Name, crd.Spec.Names.Kind, map[string]any{field: []any{[]any{}}})
+		if crd.Spec.Scope == apiextensionsv1.ClusterScoped {
+			obj.SetNamespace("")
+		}
+		broken = append(broken, obj)
+	}
+	return s, broken
+}
+
+func brokenField(obj *unstructured.Unstructured) string {
+	return slices.Collect(maps.Keys(obj.Object["spec"].(map[string]any)))[0]
+}
+
+// conditionsOf reads obj, and returns its conditions as text.
+func conditionsOf(t testing.TB, c client.Client, obj *unstructured.Unstructured) (*unstructured.Unstructured, string) {
+	now := obj.DeepCopy()
+	if err := c.Get(t.Context(), client.ObjectKeyFromObject(obj), now); err != nil {
+		t.Fatal(err)
+	}
+	conditions, _, _ := unstructured.NestedSlice(now.Object, "status", "conditions")
+	return now, fmt.Sprint(conditions)
+}
+
+// Objects of every kind that were stored under a looser CRD, before the operator started or while it runs.
+func TestUnreadableObjectsAffectOnlyThemselves(t *testing.T) {
+	testlevel.Integration(t)
+	const ns = "rook-ceph"
+	loose, broken := looseServer(t, ns)
+	c, ctx := loose.Client(t, scheme()), t.Context()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	shows := func(obj *unstructured.Unstructured, text string, want bool) {
+		t.Helper()
+		eventually(t, kit.Name(obj), func() error {
+			if _, got := conditionsOf(t, c, obj); strings.Contains(got, text) != want {
+				return fmt.Errorf("%q should be there: %v, in %s", text, want, got)
+			}
+			return nil
+		})
+	}
+	setField := func(obj *unstructured.Unstructured, value string) {
+		t.Helper()
+		check(c.Patch(ctx, obj.DeepCopy(), client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{%q:%s}}`, brokenField(obj), value))))
+	}
+	for _, name := range []string{ns, "tenant"} {
+		check(c.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+	}
+	for _, obj := range broken {
+		check(c.Create(ctx, obj.DeepCopy()))
+	}
+	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
+	start(t, flags{
+		kubeconfig: envtestx.Kubeconfig(t, loose.Config(t)), namespace: ns, controllers: "all", log: logOf(t), health: "0", metrics: metricsOptions{address: "0"},
+	})
+	for _, obj := range broken {
+		shows(obj, "spec."+brokenField(obj), true)
+		if now, _ := conditionsOf(t, c, obj); now.GetGeneration() != 1 || len(now.GetFinalizers())+len(now.GetAnnotations()) > 0 {
+			t.Errorf("more than the status was written: %v", now)
+		}
+	}
+
+	unquoted, huge, child := claimWith("tenant", int64(1000)), claimWith("tenant", strings.Repeat("1", lenient.MaxSize)), userWith(ns, "1G")
+	huge.SetName("huge")
+	child.SetName("child")
+	check(errors.Join(c.Create(ctx, huge), c.Create(ctx, unquoted), c.Create(ctx, child)))
+	shows(huge, "spec.additionalConfig: must be smaller", true)
+	shows(unquoted, "StorageClassNotFound", true)
+	shows(child, "CephCluster rook-ceph/x is invalid: spec.", true) // not ClusterNotFound, which would release it
+	check(c.Delete(ctx, huge))
+
+	for _, obj := range broken {
+		setField(obj, "null")
+	}
+	for _, obj := range broken {
+		shows(obj, "until this is corrected", false)
+	}
+
+	// The pool has a finalizer by now.
+	pool := broken[slices.IndexFunc(broken, func(obj *unstructured.Unstructured) bool { return obj.GetKind() == "CephBlockPool" })]
+	setField(pool, "[[]]")
+	check(c.Delete(ctx, pool))
+	shows(pool, "the deletion waits until this is corrected", true)
+	setField(pool, "null")
+	eventually(t, "the deletion", func() error {
+		if err := c.Get(ctx, client.ObjectKeyFromObject(pool), pool); !apierrors.IsNotFound(err) {
+			return fmt.Errorf("%v: %w", pool, err)
+		}
+		return nil
+	})
+}

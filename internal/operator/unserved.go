@@ -1,0 +1,89 @@
+package operator
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/kube"
+)
+
+const (
+	// reasonNotServed is the reason of the Ready condition of a CephCluster outside the scope.
+	reasonNotServed = "NamespaceNotWatched"
+	// unservedAfter gives a new CephCluster's Role, or another operator, time to arrive.
+	unservedAfter = 2 * scopePollInterval
+)
+
+// reportUnserved says in the status of the CephClusters outside got why nothing happens to them. They may
+// belong to another operator, so it never overwrites a status that one has written, and writes each
+// message only once.
+func (p *process) reportUnserved(got scope, wanted func() *scope) manager.RunnableFunc {
+	return func(ctx context.Context) error {
+		reported := map[types.UID]string{}
+		wait.UntilWithContext(ctx, func(ctx context.Context) {
+			var list cephv1.CephClusterList
+			if p.live.List(ctx, &list) != nil {
+				return // the operator may be limited to its own namespace
+			}
+			for i := range list.Items {
+				cl := &list.Items[i]
+				message := whyUnserved(p.operator.Namespace, cl.Namespace, *wanted())
+				if slices.Contains(got.namespaces, cl.Namespace) || !unclaimed(cl) || reported[cl.UID] == message {
+					continue
+				}
+				if err := setUnserved(ctx, p.live, cl, message); err == nil || apierrors.IsForbidden(err) {
+					reported[cl.UID] = message
+					p.log.Info(message, "cephcluster", cl.Namespace+"/"+cl.Name)
+				}
+			}
+		}, unservedAfter)
+		return nil
+	}
+}
+
+// unclaimed reports whether no operator has taken up a CephCluster, although it had the time.
+func unclaimed(cl *cephv1.CephCluster) bool {
+	return time.Since(cl.CreationTimestamp.Time) >= unservedAfter && cl.Status.Phase == "" && len(cl.Finalizers) == 0 && !kube.Skipped(cl) &&
+		!slices.ContainsFunc(cl.Status.Conditions, func(c cephv1.Condition) bool { return c.Reason != reasonNotServed })
+}
+
+func whyUnserved(own, namespace string, wanted scope) string {
+	switch {
+	case len(wanted.namespaces) == 0 || slices.Contains(wanted.namespaces, namespace):
+		return fmt.Sprintf("the operator in namespace %s has no permissions in namespace %s "+
+			"(install the chart rook-ceph-cluster there, or apply deploy/common-second-cluster.yaml for it)", own, namespace)
+	case len(wanted.namespaces) == 1:
+		return fmt.Sprintf("the operator in namespace %s watches only its own namespace "+
+			"(set %s or the chart value currentNamespaceOnly to false, or install an operator in namespace %s)", own, envCurrentOnly, namespace)
+	}
+	return fmt.Sprintf("the operator in namespace %s does not watch namespace %s (add it to %s or the chart value watchNamespaces)", own, namespace, envWatch)
+}
+
+func setUnserved(ctx context.Context, c client.Client, cl *cephv1.CephCluster, message string) error {
+	if cl.Status.Message == message {
+		return nil
+	}
+	patch, err := json.Marshal(map[string]any{
+		"metadata": map[string]any{"resourceVersion": cl.ResourceVersion},
+		"status": map[string]any{"message": message, "conditions": []cephv1.Condition{{
+			Type: cephv1.ConditionReady, Status: corev1.ConditionFalse, Reason: reasonNotServed, Message: message,
+			LastHeartbeatTime: metav1.Now(), LastTransitionTime: metav1.Now(),
+		}}},
+	})
+	if err != nil {
+		return err
+	}
+	return c.Status().Patch(ctx, cl, client.RawPatch(types.MergePatchType, patch))
+}

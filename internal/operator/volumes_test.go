@@ -1,0 +1,128 @@
+package operator
+
+import (
+	"cmp"
+	"fmt"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/castellan-storage/castellan/internal/kube/cached"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/testing/testlevel"
+)
+
+func createVolume(t *testing.T, c client.Client, name, driver string) *corev1.PersistentVolume {
+	t.Helper()
+	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{"other": "kept"}}, Spec: corev1.PersistentVolumeSpec{
+		Capacity:    corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")},
+		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}, StorageClassName: "undelete",
+		PersistentVolumeSource:        corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: driver, VolumeHandle: name}},
+		PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete, ClaimRef: &corev1.ObjectReference{Namespace: "a", Name: "b", UID: "c"},
+	}}
+	if err := c.Create(t.Context(), pv); err != nil {
+		t.Fatal(err)
+	}
+	return pv
+}
+
+func TestOnlyOwnVolumesAreCached(t *testing.T) {
+	testlevel.Integration(t)
+	c, opts := server.Client(t, scheme()), cached.Options()
+	cacheOwnVolumes(&opts)
+	opts.Scheme = scheme()
+	informers, err := cache.New(server.Config(t), opts)
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() { _ = informers.Start(t.Context()) }() // a failure shows below
+	for _, when := range []string{"listed", "watched"} {
+		foreign, own := createVolume(t, c, when+"-foreign", "ebs.csi.aws.com"), createVolume(t, c, when+"-own", "x.rbd.csi.ceph.com")
+		eventually(t, "the cache", func() error { return informers.Get(t.Context(), client.ObjectKeyFromObject(own), own) })
+		if informers.Get(t.Context(), client.ObjectKeyFromObject(foreign), foreign) == nil || len(own.Spec.Capacity) > 0 {
+			t.Errorf("%s: the cache has %s, or all of %s", when, foreign.Name, own.Name)
+		}
+	}
+}
+
+// With the RBAC and the admission policies in deploy/, a volume is protected and expires, unless a user retains it.
+func TestRetention(t *testing.T) {
+	testlevel.Integration(t)
+	c, ctx := server.Client(t, scheme()), t.Context()
+	applyFile(t, c, "common.yaml")
+	applyFile(t, c, "undelete.yaml")
+	class := &storagev1.StorageClass{Provisioner: "x.rbd.csi.ceph.com", ObjectMeta: metav1.ObjectMeta{
+		Name: "undelete", Annotations: map[string]string{names.KeepDeletedAnnotation: "1s"},
+	}}
+	if err := c.Create(ctx, class); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { // other tests run without them
+		_ = c.Delete(ctx, class)
+		_ = c.Delete(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "castellan-undelete"}})
+	}()
+	expiring, applied := createVolume(t, c, "expiring", class.Provisioner), createVolume(t, c, "applied", class.Provisioner)
+	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
+	f := testFlags(t, "rook-ceph")
+	f.kubeconfig, f.log, f.controllers = accountConfig(t, c, "rook-ceph", "rook-ceph-system"), logOf(t), "ceph"
+	defer start(t, f)()
+	enter := func(pv *corev1.PersistentVolume, phase corev1.PersistentVolumePhase) func() error {
+		return func() error { pv.Status.Phase = phase; return c.Status().Update(ctx, pv) }
+	}
+	retain := func() error {
+		spec := applycorev1.PersistentVolumeSpec().WithPersistentVolumeReclaimPolicy(corev1.PersistentVolumeReclaimRetain)
+		return c.Apply(ctx, applycorev1.PersistentVolume(applied.Name).WithSpec(spec), client.FieldOwner("user"), client.ForceOwnership)
+	}
+	pvcs := map[string]*corev1.PersistentVolumeClaim{}
+	for _, pv := range []*corev1.PersistentVolume{expiring, applied} {
+		pvc := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: pv.Name}, Spec: corev1.PersistentVolumeClaimSpec{
+			VolumeName: pv.Name, AccessModes: pv.Spec.AccessModes, Resources: corev1.VolumeResourceRequirements{Requests: pv.Spec.Capacity},
+		}}
+		if err := c.Create(ctx, pvc); err != nil {
+			t.Fatal(err)
+		}
+		pvcs[pv.Name] = pvc
+	}
+	bind := func(pv *corev1.PersistentVolume) func() error {
+		return func() error {
+			pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "default", Name: pv.Name, UID: pvcs[pv.Name].UID}
+			return c.Update(ctx, pv)
+		}
+	}
+	deletePVC := func() error {
+		pvc := pvcs[expiring.Name]
+		unused := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":["`+names.UndeleteFinalizer+`"]}}`))
+		return cmp.Or(c.Delete(ctx, pvc), c.Patch(ctx, pvc, unused))
+	}
+	const protected = "Delete map[castellan.ceph.io/retention:1s] map[other:kept]"
+	retained := fmt.Sprintf("Retain map[%s:%s castellan.ceph.io/retention:1s] map[other:kept]", names.DeletedPVCLabel, pvcs[expiring.Name].UID)
+	for _, step := range []struct {
+		pv   *corev1.PersistentVolume
+		do   func() error
+		want string
+	}{
+		{expiring, bind(expiring), protected}, {expiring, deletePVC, retained},
+		{expiring, enter(expiring, corev1.VolumeReleased), "Delete map[] map[other:kept]"},
+		{applied, bind(applied), protected}, {applied, retain, "Retain map[] map[other:kept]"},
+	} {
+		pv := step.pv
+		if err := step.do(); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, step.want, func() error {
+			err := c.Get(ctx, client.ObjectKeyFromObject(pv), pv)
+			if got := fmt.Sprint(pv.Spec.PersistentVolumeReclaimPolicy, " ", pv.Labels, pv.Annotations); got != step.want {
+				return cmp.Or(err, fmt.Errorf("it has %s", got))
+			}
+			return err
+		})
+	}
+}
