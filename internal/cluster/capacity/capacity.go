@@ -181,7 +181,8 @@ func largestFirst(sizes map[string]float64) []string {
 // usageWithout estimates the usage, 0 to 1 or more, of the fullest failure domain once the OSDs that leave are gone.
 // It is 0 if none of those has a failure domain.
 func (c Model) usageWithout(leaves func(id int) bool, copies int, domainOf func(id int) string) float64 {
-	used, size := map[string]float64{}, map[string]float64{}
+	used := map[string]float64{}
+	size := map[string]float64{}
 	var allUsed, allSize float64
 	touched := false
 	for _, n := range c.Usage.Nodes {

@@ -20,7 +20,7 @@ func (c Model) Eventual() Model {
 }
 
 // takes reports whether an OSD takes data.
-func (c Model) takes(o cephosd.OSD) bool { return bool(o.In) || c.eventual && c.Returning[o.ID] }
+func (c Model) takes(o cephosd.OSD) bool { return bool(o.In) || (c.eventual && c.Returning[o.ID]) }
 
 // Fits returns why the OSDs in set cannot be drained, and a remedy; both are "" if no obstacle is
 // found. OSDs that are out offer no capacity. A drain that is impossible for
@@ -39,8 +39,11 @@ func (c Model) Fits(set []int) (why, hint string) {
 
 // pool checks that a pool has as many failure domains as copies without the set.
 func (c Model) pool(s spread, set []int) (why, hint string) {
-	root, class, domain := s.root, s.class, s.domain
-	left, touched := map[string]int64{}, false
+	root := s.root
+	class := s.class
+	domain := s.domain
+	left := map[string]int64{}
+	touched := false
 	need := map[string]int64{}
 	for _, o := range c.Map.OSDs {
 		where := c.domainOf(o.ID, root, class, domain)
@@ -93,9 +96,11 @@ func (c Model) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast
 	forecast = cephv1.OSDRemovalForecast{BytesToMove: c.used(id) * 1024, UsedPercentAfter: int(math.Round(100 * usage))}
 	limit := cmp.Or(c.Map.NearfullRatio, 0.85) // Ceph's default of mon_osd_nearfull_ratio
 	moves := slices.ContainsFunc(leaving, func(id int) bool { return !c.out(id) })
-	if why, hint = c.Fits(leaving); why == "" && moves && usage > limit {
-		why, hint = fmt.Sprintf("the OSDs that take the data would be %d%% full, above the nearfull ratio of %.0f%%",
-			forecast.UsedPercentAfter, 100*limit), "add OSDs, or delete data"
+	why, hint = c.Fits(leaving)
+	if why == "" && moves && usage > limit {
+		why = fmt.Sprintf("the OSDs that take the data would be %d%% full, above the nearfull ratio of %.0f%%",
+			forecast.UsedPercentAfter, 100*limit)
+		hint = "add OSDs, or delete data"
 	}
 	return forecast, why, hint
 }

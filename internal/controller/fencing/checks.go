@@ -219,7 +219,8 @@ func mayTaint(s Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
 
 func noOtherDomainIsMoving(s Observed, _ *cephv1.CephCluster, n *suspect) *outlook {
 	for _, name := range slices.Sorted(maps.Keys(s.Fences)) {
-		f, node := s.Fences[name].Value, s.Nodes[name]
+		f := s.Fences[name].Value
+		node := s.Nodes[name]
 		moving := s.Now.Sub(f.Since) < detachTime && len(s.oldAttachments(f)) > 0
 		if moving && node != nil && domainOf(node) != domainOf(s.Nodes[n.Name]) {
 			return &outlook{Reason: "WaitingForOtherNode", Message: "the volumes of node " + name + " move first"}

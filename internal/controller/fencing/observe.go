@@ -106,7 +106,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (s Obs
 		return s, err
 	}
 	cluster, err := c.Open(ctx, cl)
-	if s.CephErr = err; err == nil {
+	s.CephErr = err
+	if err == nil {
 		s.Blocklist, s.CephErr = cephosd.New(cluster.Ceph).BlockedRanges(ctx)
 	}
 	f := newFinder(c.Reader, cl.Namespace, cluster)
@@ -253,7 +254,8 @@ func readDaemons(ctx context.Context, c ceph.Commander) (d daemons, err error) {
 
 // listen returns suspect.Heard. The volumes of one client share its fate, so one of them is looked up.
 func (s Observed) listen(ctx context.Context, f *finder, n *suspect) string {
-	addresses, asked := s.addressesOf(n.Name), map[cephClient]bool{}
+	addresses := s.addressesOf(n.Name)
+	asked := map[cephClient]bool{}
 	for _, name := range n.Held {
 		m := s.Clients[n.Name].Value.Mounts[name]
 		if len(m.Clients) == 0 || asked[m.Clients[0]] {

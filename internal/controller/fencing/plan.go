@@ -128,19 +128,20 @@ func (s Observed) isReleased(n *suspect) bool {
 	if _, recorded := s.Clients[n.Name]; !recorded || s.rebooted(n.Name) {
 		return outOfService(node) && isLost(node) && len(n.Held) > 0
 	}
-	return outOfService(node) || node == nil && len(n.Held) > 0
+	return outOfService(node) || (node == nil && len(n.Held) > 0)
 }
 
 // causeOf returns why a node is due to be fenced, or "".
 func (s Observed) causeOf(cl *cephv1.CephCluster, n *suspect) cause {
-	node, timeout := s.Nodes[n.Name], cl.Spec.NodeFencing.Timeout
+	node := s.Nodes[n.Name]
+	timeout := cl.Spec.NodeFencing.Timeout
 	isRequested := slices.Contains(requested(cl, names.FenceNodesAnnotation), n.Name)
 	// Adopting the driver's fence completes it, and lifts it later.
 	_, recorded := s.Clients[n.Name]
 	fencedByDriver := recorded && outOfService(node) && len(s.withEntries(s.ownAddresses(n.Name))) > 0
 	_, lostAt := readiness(node)
 	switch {
-	case fencedByDriver || s.isReleased(n) && (timeout != nil || isRequested):
+	case fencedByDriver || (s.isReleased(n) && (timeout != nil || isRequested)):
 		return causeReleased
 	case isRequested && s.refuseRequest(n) == "":
 		return causeRequest
@@ -243,7 +244,8 @@ func (s Observed) cephUnreachable() outlook {
 
 // maintain completes a fence, keeps its entries in place, and lifts it after a reboot.
 func (s Observed) maintain(cl *cephv1.CephCluster, n *suspect) decision {
-	f, node := s.Fences[n.Name].Value, s.Nodes[n.Name]
+	f := s.Fences[n.Name].Value
+	node := s.Nodes[n.Name]
 	d := decision{State: cephv1.NodeLost, Addresses: f.Addresses, Next: pollWaiting}
 	if f.Complete {
 		d.State = cephv1.NodeFenced
@@ -381,7 +383,8 @@ func (s Observed) failOver(addresses []netip.Addr) (steps kit.Each) {
 
 // liftAfterReboot waits for the detaches, because on a tainted node each lets the CSI driver add an entry.
 func (s Observed) liftAfterReboot(cl *cephv1.CephCluster, n *suspect) decision {
-	f, node := s.Fences[n.Name].Value, s.Nodes[n.Name]
+	f := s.Fences[n.Name].Value
+	node := s.Nodes[n.Name]
 	d := decision{State: cephv1.NodeFenced, Addresses: f.Addresses, Next: pollActive}
 	_, returnedAt := readiness(node)
 	switch old := s.oldAttachments(f); {
@@ -399,7 +402,8 @@ func (s Observed) liftAfterReboot(cl *cephv1.CephCluster, n *suspect) decision {
 
 // lift removes a fence's entries, its taint and its record, in that order.
 func (s Observed) lift(n *suspect, why string) decision {
-	saved, node := s.Fences[n.Name], s.Nodes[n.Name]
+	saved := s.Fences[n.Name]
+	node := s.Nodes[n.Name]
 	d := decision{State: cephv1.NodeFenced, Addresses: saved.Value.Addresses, Outlook: outlook{Reason: "Unfencing", Message: why}}
 	for _, ip := range s.withEntries(saved.Value.Addresses) {
 		if s.otherFenceOf(ip, n.Name) == "" {

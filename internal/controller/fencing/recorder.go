@@ -110,7 +110,9 @@ func (r *Recorder) Observe(ctx context.Context, cl *cephv1.CephCluster) (Survey,
 	var complete bool
 	f.users, complete = readUsers(ctx, cluster.Recent())
 
-	now, before, after := kit.Now(ctx), r.getRetries(cl.Namespace), map[lookupKey]retry{}
+	now := kit.Now(ctx)
+	before := r.getRetries(cl.Namespace)
+	after := map[lookupKey]retry{}
 	budget, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
 	lookups := 0
@@ -122,7 +124,7 @@ func (r *Recorder) Observe(ctx context.Context, cl *cephv1.CephCluster) (Survey,
 		m, recorded := s.mountOf(a)
 		recorded = recorded && !s.rebooted(a.Spec.NodeName)
 		left := slices.ContainsFunc(m.Clients, func(c cephClient) bool { return f.users[c.ID] == "" })
-		inDoubt := left && complete || !m.Confirmed
+		inDoubt := (left && complete) || !m.Confirmed
 		recheck := inDoubt && key.inService
 		if recorded && !recheck {
 			continue
@@ -187,7 +189,8 @@ func readUsers(ctx context.Context, recent ceph.Recent) (users map[uint64]string
 
 // rebooted reports whether a node's record describes an earlier boot.
 func (s snapshot) rebooted(name string) bool {
-	node, clients := s.Nodes[name], s.Clients[name]
+	node := s.Nodes[name]
+	clients := s.Clients[name]
 	return node != nil && clients.Object != nil && bootOf(node) != clients.Value.Boot
 }
 
@@ -304,12 +307,14 @@ func (s snapshot) othersAreRecorded(a *storagev1.VolumeAttachment) bool {
 func (*Recorder) Plan(cl *cephv1.CephCluster, s Survey) kit.Plan {
 	var steps kit.Each
 	for _, name := range sortedUnion(slices.Collect(maps.Keys(s.Attachments)), slices.Collect(maps.Keys(s.Clients))) {
-		have, want := s.Clients[name], s.desiredClients(name)
+		have := s.Clients[name]
+		want := s.desiredClients(name)
 		switch {
 		case len(want.Mounts) == 0 && have.Object != nil:
 			steps = append(steps, kit.Delete{Object: have.Object})
 		case len(want.Mounts) > 0:
-			cm, old := want.configMap(cl), cmp.Or(have.Object, &corev1.ConfigMap{})
+			cm := want.configMap(cl)
+			old := cmp.Or(have.Object, &corev1.ConfigMap{})
 			if !maps.Equal(cm.Data, old.Data) {
 				cm.ResourceVersion = old.ResourceVersion
 				steps = append(steps, kit.Apply{Object: cm})
@@ -325,7 +330,8 @@ func (*Recorder) Plan(cl *cephv1.CephCluster, s Survey) kit.Plan {
 
 // desiredClients forgets a mount only if the node has unmounted it or rebooted, or is deleted and has nothing attached.
 func (s Survey) desiredClients(name string) nodeClients {
-	node, have := s.Nodes[name], s.Clients[name].Value
+	node := s.Nodes[name]
+	have := s.Clients[name].Value
 	want := nodeClients{Node: name, Boot: have.Boot, NodeIPs: have.NodeIPs, Mounts: map[string]mount{}}
 	switch {
 	case node == nil && len(s.Attachments[name]) == 0:

@@ -35,7 +35,7 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, n *suspect) decision 
 			Message: "it was tainted out-of-service, or it or its pods were deleted, without a fence; it corrupts volume " + kit.Few(volumes) + " if it still runs",
 			Hint:    fmt.Sprintf("keep the machine off, or run kubectl castellan -n %s node fence %s", cl.Namespace, n.Name),
 		}
-	case !isLost(node) || len(n.Held) == 0 && !hasDaemons:
+	case !isLost(node) || (len(n.Held) == 0 && !hasDaemons):
 		return decision{}
 	case len(n.Held) == 0:
 		d.Outlook = outlook{Reason: "Unreachable", Message: "it is unreachable and has daemons, but no volume of this cluster", Hint: "start or replace it"}
@@ -53,7 +53,8 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, n *suspect) decision 
 
 // describeFenced reports a complete fence of a machine that has not rebooted.
 func (s Observed) describeFenced(cl *cephv1.CephCluster, n *suspect, f fence) outlook {
-	node, old := s.Nodes[n.Name], s.oldAttachments(f)
+	node := s.Nodes[n.Name]
+	old := s.oldAttachments(f)
 	ifGone := "if the machine is gone for good, run " + unfenceCommand(cl, n.Name)
 	switch {
 	case node == nil:
@@ -132,7 +133,8 @@ func (s Observed) lostNodes(cl *cephv1.CephCluster, decisions map[string]decisio
 		before[entry.Name] = entry
 	}
 	for _, name := range slices.Sorted(maps.Keys(decisions)) {
-		d, old := decisions[name], before[name]
+		d := decisions[name]
+		old := before[name]
 		if d.State == "" {
 			if s.CephErr != nil && old.State == cephv1.NodeBlocklisted {
 				list = append(list, old)

@@ -154,7 +154,7 @@ func (f *finder) clientsOf(ctx context.Context, v *volume, dead bool) (found []c
 		nodeUser := strings.HasPrefix(f.users[w.Client], "client.csi-rbd-node")
 		found = append(found, candidate{
 			cephClient: cephClient{ID: w.Client, IP: ceph.IPOf(w.Address)},
-			Mounts:     w.Kernel() || v.NBD && nodeUser && !mapped,
+			Mounts:     w.Kernel() || (v.NBD && nodeUser && !mapped),
 			Alive:      alive,
 		})
 	}
@@ -199,7 +199,8 @@ func (f *finder) driverIP(ctx context.Context, v *volume, node string) (ip netip
 		metadata, err = fs.Group{FS: v.Filesystem, Name: v.Group}.Metadata(ctx, f.cluster.Ceph, v.Subvolume)
 		value = metadata[strings.ToLower("."+volumes.CephFS+key)]
 	}
-	if ip, _ = netip.ParseAddr(value); !ip.IsValid() {
+	ip, _ = netip.ParseAddr(value)
+	if !ip.IsValid() {
 		ip = ceph.IPOf(value)
 	}
 	return ip.Unmap(), err

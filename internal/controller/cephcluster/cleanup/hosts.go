@@ -70,7 +70,8 @@ func index(list []corev1.Node) nodes {
 	n := nodes{byName: map[string]string{}, byHost: map[string]string{}}
 	for _, node := range list {
 		host := cmp.Or(node.Labels[corev1.LabelHostname], node.Name)
-		n.byName[node.Name], n.byHost[host] = host, node.Name
+		n.byName[node.Name] = host
+		n.byHost[host] = node.Name
 	}
 	return n
 }
@@ -178,7 +179,9 @@ func reported(cm *corev1.ConfigMap, fsid string, n nodes) (Host, bool, error) {
 // add merges a host into the list.
 func (hs Hosts) add(h Host) {
 	was := hs[h.Name]
-	was.Name, was.Node, was.Volumes = h.Name, cmp.Or(was.Node, h.Node), cmp.Or(was.Volumes, h.Volumes)
+	was.Name = h.Name
+	was.Node = cmp.Or(was.Node, h.Node)
+	was.Volumes = cmp.Or(was.Volumes, h.Volumes)
 	was.Mons = slices.Compact(slices.Sorted(slices.Values(slices.Concat(was.Mons, h.Mons))))
 	was.OSDs = slices.Concat(was.OSDs, h.OSDs)
 	slices.SortFunc(was.OSDs, func(a, b task.OSD) int {

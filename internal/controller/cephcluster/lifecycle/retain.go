@@ -116,10 +116,10 @@ func isRetained(obj client.Object) bool {
 	case *corev1.Secret:
 		return obj.GetName() == identity.Secret || isOSDKey(obj)
 	case *corev1.ConfigMap:
-		return obj.GetName() == endpoints.ConfigMap || obj.GetLabels()["app"] == osdspec.App && obj.GetLabels()["status"] == "provisioning"
+		return obj.GetName() == endpoints.ConfigMap || (obj.GetLabels()["app"] == osdspec.App && obj.GetLabels()["status"] == "provisioning")
 	case *corev1.Service, *corev1.PersistentVolumeClaim:
 		id := obj.GetLabels()["mon"]
-		return isOSDVolume(obj) || id != "" && obj.GetLabels()["app"] == monspec.App && obj.GetName() == monspec.Name(id)
+		return isOSDVolume(obj) || (id != "" && obj.GetLabels()["app"] == monspec.App && obj.GetName() == monspec.Name(id))
 	}
 	return false
 }
@@ -285,7 +285,7 @@ func releaseRetained(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 	guarded := slices.ContainsFunc(observed.Deletion.Retained, func(o kit.Object) bool { return isOSDVolume(o) && guardsData(o) })
 	for _, o := range observed.Deletion.Retained {
 		retained = append(retained, kit.Name(o))
-		h := Retain{Object: o, Protected: guardsData(o) || guarded && slices.Contains(o.GetFinalizers(), names.DisasterProtectionFinalizer)}
+		h := Retain{Object: o, Protected: guardsData(o) || (guarded && slices.Contains(o.GetFinalizers(), names.DisasterProtectionFinalizer))}
 		if _, _, ok := h.desiredMetadata(o); ok {
 			continue
 		}

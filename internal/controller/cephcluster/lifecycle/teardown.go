@@ -78,7 +78,8 @@ func (c *Controller) observeDeletion(ctx context.Context, cl *cephv1.CephCluster
 	if err != nil {
 		return Observed{}, err
 	}
-	if l.Other, err = olderCluster(ctx, c.Live, cl); err != nil || l.Other != "" {
+	l.Other, err = olderCluster(ctx, c.Live, cl)
+	if err != nil || l.Other != "" {
 		return observed, err
 	}
 	fsid := ""
@@ -204,7 +205,7 @@ func (c *Controller) daemons(ctx context.Context, cl *cephv1.CephCluster, l *Del
 				l.Daemons = append(l.Daemons, *pod)
 			}
 			// Only canary pods are owned directly; other pods are deleted with their workload.
-			if ownedBy(obj, cl) || !isPod && isDaemon(obj, cl) {
+			if ownedBy(obj, cl) || (!isPod && isDaemon(obj, cl)) {
 				obj.SetResourceVersion("") // its status changes all the time
 				l.Workloads = append(l.Workloads, obj)
 			}
@@ -358,7 +359,8 @@ func destroy(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	l := observed.Deletion
 	all := l.Stored.With(l.Found)
 	left := all.Without(cl.Annotations[names.SkipCleanupAnnotation])
-	data, stored := all.Data(observed.Cluster.FSID), l.Stored.Data(l.StoredFSID)
+	data := all.Data(observed.Cluster.FSID)
+	stored := l.Stored.Data(l.StoredFSID)
 	running := remainingPods(l, all, left)
 	switch {
 	case len(all) > 0 && observed.Cluster.FSID == "":
@@ -421,7 +423,7 @@ func remainingPods(l *Deletion, all, left cleanup.Hosts) []remainingPod {
 		_, wanted := left[host]
 		off[n.Name] = known && !wanted
 		for _, c := range n.Status.Conditions {
-			ready[n.Name] = ready[n.Name] || c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+			ready[n.Name] = ready[n.Name] || (c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue)
 		}
 	}
 	var found []remainingPod
@@ -466,7 +468,8 @@ func stop(l *Deletion, running []remainingPod) kit.Plan {
 	for _, pod := range running {
 		remaining = append(remaining, pod.String())
 	}
-	if remaining = append(remaining, fenced...); len(remaining) > 0 {
+	remaining = append(remaining, fenced...)
+	if len(remaining) > 0 {
 		message += "; remaining: " + kit.Few(remaining)
 	}
 	p := blocked("StoppingDaemons", message, strings.Join(hints, "; "), 2*time.Second, stuck)
@@ -540,11 +543,13 @@ func clean(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.P
 		}
 	}
 	if len(busy)+len(failing) == 0 {
-		end, pvcs := finishDeletion(cl, observed), disposableVolumes(l.Sets, hosts)
+		end := finishDeletion(cl, observed)
+		pvcs := disposableVolumes(l.Sets, hosts)
 		if keys := keysToDelete(l, pvcs); len(keys) > 0 {
-			end, done = blocked("DeletingKeys", "the encryption keys are being deleted: "+kit.Few(keys),
+			end = blocked("DeletingKeys", "the encryption keys are being deleted: "+kit.Few(keys),
 				"see status.components.encryption; to leave a key behind, remove the annotation "+
-					names.DiscardKeyAnnotation+" from its Secret", 2*time.Second, false), nil
+					names.DiscardKeyAnnotation+" from its Secret", 2*time.Second, false)
+			done = nil
 		}
 		var deletions []kit.Action
 		for _, pvc := range pvcs {
@@ -558,7 +563,8 @@ func clean(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.P
 		return end
 	}
 	w := waiting(busy, failing, len(hosts))
-	w.Delete, w.Do = p.Delete, p.Do
+	w.Delete = p.Delete
+	w.Do = p.Do
 	return w
 }
 

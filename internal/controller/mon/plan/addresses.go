@@ -39,7 +39,8 @@ func (s State) Moves() string {
 // movedMajority reports that the mons which still have their addresses are too few for a quorum. The
 // repair discards mons, so it is left to the user.
 func movedMajority(s State) (Action, bool) {
-	moved, all := len(s.moved()), len(s.List.Mons)+len(s.External)
+	moved := len(s.moved())
+	all := len(s.List.Mons) + len(s.External)
 	if moved == 0 || 2*(all-moved) > all {
 		return Action{}, false
 	}

@@ -264,7 +264,8 @@ func bootstrap(s State) Action {
 	}
 	ids := make([]string, s.Spec.Count)
 	for i := range ids {
-		if ids[i] = endpoints.ID(i); slices.Contains(s.External, ids[i]) {
+		ids[i] = endpoints.ID(i)
+		if slices.Contains(s.External, ids[i]) {
 			return await("InvalidSpec", true, "spec.mon.externalMonIDs: %s is the name of one of the operator's own mons; use a name such as ext-1", ids[i])
 		}
 	}
@@ -356,7 +357,7 @@ func (s State) leftoverCanaries() []string {
 	var ids []string
 	for _, id := range s.ids() {
 		m := s.Mons[id]
-		abandoned := !m.InMap && !m.Deployed && (s.Quorum && id != s.List.Placing || !s.Quorum && m.Canary.Place != nil)
+		abandoned := !m.InMap && !m.Deployed && ((s.Quorum && id != s.List.Placing) || (!s.Quorum && m.Canary.Place != nil))
 		if m.Canary.Exists && (m.Listed || abandoned) {
 			ids = append(ids, id)
 		}
@@ -375,7 +376,7 @@ func (s State) idle() []string {
 		}
 		failedOver := s.overdue(id) && s.superseded(id)
 		staysStopped := s.vacated(id) || s.justStopped(m) || failedOver
-		if !m.Deployed || m.Stopped && !staysStopped {
+		if !m.Deployed || (m.Stopped && !staysStopped) {
 			ids = append(ids, id)
 		}
 	}
@@ -625,7 +626,8 @@ func replace(s State) (Action, bool) {
 	if !given {
 		return s.reserve(id), true
 	}
-	m, room := s.Mons[id], s.Mons[old]
+	m := s.Mons[id]
+	room := s.Mons[old]
 	noRoom := m.Canary.Refused != "" && m.Canary.Place == nil && !m.Canary.Stale
 	if noRoom && room.MoveRequested && s.mayGiveUp(old) {
 		return Action{Kind: MarkLeave, IDs: []string{old}}, true
@@ -706,7 +708,7 @@ func abandon(s State) (Action, bool) {
 func (s State) prepared() []string {
 	return slices.DeleteFunc(s.ids(), func(id string) bool {
 		m := s.Mons[id]
-		return m.Listed || m.InMap || m.Deployed || slices.Contains(s.External, id) || !m.Canary.Exists && !m.Address.IsValid()
+		return m.Listed || m.InMap || m.Deployed || slices.Contains(s.External, id) || (!m.Canary.Exists && !m.Address.IsValid())
 	})
 }
 
@@ -718,7 +720,7 @@ func dropUnneeded(s State) (Action, bool) {
 	for _, id := range slices.Backward(s.ownIDs()) {
 		m := s.Mons[id]
 		// A running mon may enter the monmap just before it is stopped.
-		if m.InMap || m.Skipped || !m.Deployed || s.List.HasJoined(id) || m.Scheduled && !HasMajorityWithout(enlarged, id) {
+		if m.InMap || m.Skipped || !m.Deployed || s.List.HasJoined(id) || (m.Scheduled && !HasMajorityWithout(enlarged, id)) {
 			continue
 		}
 		staying := slices.DeleteFunc(s.Siblings(id), func(other string) bool {
@@ -749,15 +751,18 @@ func awaitFullQuorum(s State) (Action, bool) {
 		return Action{}, false
 	}
 	m := s.Mons[id]
-	reason, msg := "MonOutOfQuorum", fmt.Sprintf("mon %s is not in quorum", id)
+	reason := "MonOutOfQuorum"
+	msg := fmt.Sprintf("mon %s is not in quorum", id)
 	switch {
 	case m.StoreGone:
 		reason = ReasonStoreMissing
-		if msg += ": " + s.lostStore(id); !s.List.HasJoined(id) {
+		msg += ": " + s.lostStore(id)
+		if !s.List.HasJoined(id) {
 			msg += " and is being rebuilt from the quorum"
 		}
 	case m.StoreForeign != "":
-		reason, msg = ReasonStoreForeign, m.StoreForeign+"; it is not in quorum"
+		reason = ReasonStoreForeign
+		msg = m.StoreForeign + "; it is not in quorum"
 	case m.Stopped:
 		msg += ": it is stopped"
 	case !m.Scheduled:

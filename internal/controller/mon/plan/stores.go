@@ -23,7 +23,7 @@ const remount = 30 * time.Second
 // is known to have run, all mons are recorded as joined. A mon that had not actually joined cannot
 // start until rebuildStore allows it.
 func initJoined(s State) (Action, bool) {
-	if s.List.Joined != nil || !s.Quorum && s.Ran == "" {
+	if s.List.Joined != nil || (!s.Quorum && s.Ran == "") {
 		return Action{}, false
 	}
 	list := s.List.RecordJoined(s.ownIDs(), nil)
@@ -102,7 +102,7 @@ func HasMajorityWithout(members map[string]bool, id string) bool {
 // or there has never been a quorum. Otherwise the PVC name is left free for restoring the original
 // volume.
 func (s State) MayStartEmpty(id string) bool {
-	return s.Quorum && HasMajorityWithout(s.members(), id) || s.List.Joined != nil && len(s.List.Joined) == 0
+	return (s.Quorum && HasMajorityWithout(s.members(), id)) || (s.List.Joined != nil && len(s.List.Joined) == 0)
 }
 
 // lostStore describes a mon's lost store.

@@ -95,7 +95,7 @@ func (s State) sibling(id string) string {
 // hasRoom reports whether the zone of mon id may have a node for its replacement. Only the scheduler
 // knows for certain.
 func (s State) hasRoom(id string) bool {
-	if s.Spec.Stretch == nil || s.Spec.AllowMultiplePerNode && !s.Spec.HostNetwork {
+	if s.Spec.Stretch == nil || (s.Spec.AllowMultiplePerNode && !s.Spec.HostNetwork) {
 		return true
 	}
 	free := s.UsableNodes[s.Mons[id].Zone]
@@ -126,7 +126,7 @@ func (s State) failoverHold(id string) string {
 	enlarged[""] = false
 	// One deleted Node says nothing about the rest of the zone.
 	retired := !slices.ContainsFunc(s.inZone(m.Zone), func(other string) bool { return !s.Mons[other].NodeGone })
-	if retired || s.sibling(id) != "" || HasMajorityWithout(enlarged, id) || !m.Ready && s.quota(m.Zone) == 1 {
+	if retired || s.sibling(id) != "" || HasMajorityWithout(enlarged, id) || (!m.Ready && s.quota(m.Zone) == 1) {
 		return ""
 	}
 	return "the zone may be cut off, and a new mon there could break the quorum; restore the zone, or delete the Nodes of all its mons if they will not return"
@@ -136,7 +136,7 @@ func (s State) failoverHold(id string) string {
 func awaitZone(s State) (Action, bool) {
 	for _, id := range s.List.IDs() {
 		m := s.Mons[id]
-		lasting := s.overdue(id) || !m.OutSince.IsZero() && s.Now.Sub(m.OutSince) >= s.Spec.CheckInterval
+		lasting := s.overdue(id) || (!m.OutSince.IsZero() && s.Now.Sub(m.OutSince) >= s.Spec.CheckInterval)
 		if why := s.failoverHold(id); why != "" && lasting {
 			return await("MonZoneDown", true, "mon %s in zone %s is out of quorum and is not replaced: %s", id, m.Zone, why), true
 		}
@@ -150,7 +150,7 @@ func (s State) removalBlocker(id string) string {
 	switch m := s.Mons[id]; {
 	case !s.quorumWithout(id):
 		return "the other mons would have no quorum"
-	case (id == s.Tiebreaker || m.Zone != "" && m.Listed && m.InQuorum) && (m.Zone == "" || s.sibling(id) == ""):
+	case (id == s.Tiebreaker || (m.Zone != "" && m.Listed && m.InQuorum)) && (m.Zone == "" || s.sibling(id) == ""):
 		return fmt.Sprintf("no other mon of zone %s is in quorum", m.Zone)
 	}
 	return ""
