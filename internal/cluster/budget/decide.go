@@ -155,7 +155,8 @@ func (s *State) decide(r Request, okToStop *cephosd.StopAnswer) *kit.Wait {
 	}
 	for _, check := range checksOf(s.kind, r) {
 		if w := check(q); w != nil {
-			if w.For = Poll; len(r.Daemons) > 0 {
+			w.For = Poll
+			if len(r.Daemons) > 0 {
 				w.Message = "cannot stop " + kit.Few(r.Daemons) + ": " + w.Message
 			}
 			return w
@@ -190,7 +191,7 @@ func (q question) servesNothing() bool {
 	if q.kind == names.NVMeOF {
 		return !slices.ContainsFunc(q.asked, isUp)
 	}
-	harmless := func(d daemon) bool { return d.idle() || q.Permanent && !d.up && d.unready }
+	harmless := func(d daemon) bool { return d.idle() || (q.Permanent && !d.up && d.unready) }
 	return len(q.asked) > 0 && len(where(q.asked, harmless)) == len(q.asked)
 }
 
@@ -213,7 +214,9 @@ func noEvictionElsewhere(q question) *kit.Wait {
 	w := &kit.Wait{Reason: ReasonHeld, Object: "PodDisruptionBudget " + q.pdb.Name}
 	switch exempt := where(q.elsewhere, func(d daemon) bool { return d.exempt && d.up }); {
 	case edited(q.pdb) != "":
-		w.Message, w.Hint, w.Blocked = w.Object+" has "+edited(q.pdb)+", so the operator cannot hold back evictions", "remove it", true
+		w.Message = w.Object + " has " + edited(q.pdb) + ", so the operator cannot hold back evictions"
+		w.Hint = "remove it"
+		w.Blocked = true
 	case len(exempt) > 0:
 		w.Message = w.Object + " allows the eviction of " + describe(exempt)
 	case q.evicting && !q.eviction:
@@ -262,7 +265,7 @@ func bothZonesServe(q question) *kit.Wait {
 // it, which is before the PGs have copied their objects if they recover from their logs.
 func cleanIfRequired(q question) *kit.Wait {
 	unclean := q.pgs.Except(pg.Clean)
-	if unclean == "" || !q.Permanent && !q.RequireClean {
+	if unclean == "" || (!q.Permanent && !q.RequireClean) {
 		return nil
 	}
 	w := &kit.Wait{Reason: ReasonNotClean, Message: "not all PGs are active and clean (" + unclean + ")"}
@@ -296,7 +299,8 @@ func redundancyRestored(q question) *kit.Wait {
 	states := cmp.Or(q.pgs.Except(pg.Redundant), q.pgs.Except(q.isHealthy))
 	w := &kit.Wait{Reason: ReasonOSD, Message: "PGs are not healthy (" + states + ")"}
 	if len(down) > 0 {
-		w.Object, w.Message = down[0].name, w.Message+" while Ceph has "+describe(down)+" down"
+		w.Object = down[0].name
+		w.Message = w.Message + " while Ceph has " + describe(down) + " down"
 		w.Hint = "if " + down[0].name + " does not start, repair or replace it, or wait until Ceph has marked it out and recovered its data"
 	} else {
 		w.Hint = "wait for the recovery; if `ceph status` shows none, add OSDs until every pool has enough failure domains"
@@ -377,7 +381,7 @@ func (q question) isHealthy(state string) bool {
 	if q.healthy == nil {
 		return pg.Redundant(state)
 	}
-	return q.healthy.MatchString(state) || !q.eviction && pg.Redundant(state)
+	return q.healthy.MatchString(state) || (!q.eviction && pg.Redundant(state))
 }
 
 // lastInZone returns the PGs that would have no running replica left in a zone without the OSDs. In
@@ -416,12 +420,13 @@ func otherMonsInQuorum(q question) *kit.Wait {
 }
 
 func majorityRemains(q question) *kit.Wait {
-	members, left := len(q.daemons), len(where(q.elsewhere, isUp))
+	members := len(q.daemons)
+	left := len(where(q.elsewhere, isUp))
 	if q.Permanent {
 		members -= len(q.asked)
 	}
 	tinyCluster := len(q.daemons) < 3
-	if 2*left > members || q.AcceptOutage && tinyCluster {
+	if 2*left > members || (q.AcceptOutage && tinyCluster) {
 		return nil
 	}
 	return &kit.Wait{Reason: ReasonMon, Message: fmt.Sprintf("only %d of %d mons would be left, which is no quorum", left, members)}

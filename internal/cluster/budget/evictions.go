@@ -76,7 +76,8 @@ func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDis
 	} else {
 		// A canary has no scalable controller, so Kubernetes could not count the expected pods and
 		// would deny every eviction.
-		ids.Key, selector.MatchExpressions = monLabel, []metav1.LabelSelectorRequirement{{Key: names.MonCanaryLabel, Operator: metav1.LabelSelectorOpDoesNotExist}}
+		ids.Key = monLabel
+		selector.MatchExpressions = []metav1.LabelSelectorRequirement{{Key: names.MonCanaryLabel, Operator: metav1.LabelSelectorOpDoesNotExist}}
 	}
 	for _, d := range exempt {
 		ids.Values = append(ids.Values, idOf(d.name))

@@ -72,7 +72,8 @@ func (b Budget) readLedger(ctx context.Context, from client.Reader) (Grants, err
 		return g, nil
 	}
 	// Damaged content counts as none, and is overwritten: a grant matters for seconds only.
-	if g.version = cm.ResourceVersion; json.Unmarshal([]byte(cm.Data[ledgerKey]), &g.byDaemon) != nil || g.byDaemon == nil {
+	g.version = cm.ResourceVersion
+	if json.Unmarshal([]byte(cm.Data[ledgerKey]), &g.byDaemon) != nil || g.byDaemon == nil {
 		g.byDaemon = map[string]grant{}
 	}
 	return g, nil
@@ -141,7 +142,7 @@ func (s *State) claim(r Request) []kit.Object {
 		return claim
 	}
 	// The annotation forces a write, and so a conflict, even if the PDB is closed already.
-	pdb := s.desiredPDB(0, where(s.daemons, func(d daemon) bool { return d.released() || r.ScaleDown && slices.Contains(r.Daemons, d.name) }))
+	pdb := s.desiredPDB(0, where(s.daemons, func(d daemon) bool { return d.released() || (r.ScaleDown && slices.Contains(r.Daemons, d.name)) }))
 	metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, names.DisruptionGrantAnnotation,
 		fmt.Sprintf("%s (%s) at %s", r.Holder, kit.Few(r.Daemons), now.Format(time.RFC3339Nano)))
 	return append(claim, pdb)

@@ -84,8 +84,9 @@ func (s *State) readPDB() {
 		}
 	}
 	status := s.pdb.Status
-	counted, outdated := status.ObservedGeneration > 0, status.ObservedGeneration < s.pdb.Generation
-	s.evicting = len(status.DisruptedPods) > 0 || counted && (outdated || status.CurrentHealthy < ready)
+	counted := status.ObservedGeneration > 0
+	outdated := status.ObservedGeneration < s.pdb.Generation
+	s.evicting = len(status.DisruptedPods) > 0 || (counted && (outdated || status.CurrentHealthy < ready))
 }
 
 // exempts reports whether no PDB covers the pod of a Deployment.
@@ -97,22 +98,24 @@ func (s *State) exempts(d *appsv1.Deployment) bool {
 // add completes Ceph's view of a daemon with that of Kubernetes.
 func (s *State) add(d daemon) {
 	deployment := s.deployments[deploymentOf(d.name)]
-	d.domain, d.skipped = cmp.Or(d.domain, d.name), deployment == nil || kube.Skipped(deployment)
+	d.domain = cmp.Or(d.domain, d.name)
+	d.skipped = deployment == nil || kube.Skipped(deployment)
 	if deployment != nil {
 		runsAnyway := d.up && former.HasMgrSidecar(deployment)
 		d.unready = !kube.RolledOut(deployment) && !runsAnyway
 		d.leaving = ptr.Deref(deployment.Spec.Replicas, 1) == 0 && deployment.Status.ReadyReplicas > 0
-		d.locked = s.locked.Has(deployment.Name) && !d.recovered || s.untested.Has(deployment.Name) && d.up
+		d.locked = (s.locked.Has(deployment.Name) && !d.recovered) || (s.untested.Has(deployment.Name) && d.up)
 		d.exempt = s.exempts(deployment)
 		if since, err := time.Parse(time.RFC3339, deployment.Annotations[names.MonOutSinceAnnotation]); err == nil {
 			d.longGone = d.unready && s.budget.Now.Sub(since) >= monReturnLimit
 		}
 	}
 	if g, ok := s.ledger.byDaemon[d.name]; ok {
-		if d.granted = g.pending(instanceOf(deployment), s.budget.Now); d.granted || d.unready {
+		d.granted = g.pending(instanceOf(deployment), s.budget.Now)
+		if d.granted || d.unready {
 			d.holder = g.Holder
 		}
-		d.leaving = d.leaving || d.granted && g.ScaleDown
+		d.leaving = d.leaving || (d.granted && g.ScaleDown)
 	}
 	s.daemons = append(s.daemons, d)
 }
@@ -163,7 +166,7 @@ func (b Budget) AskGateways(ctx context.Context, group nvmegw.Group, deployments
 		if g.Switching() {
 			s.switching = g.Name
 		}
-		if slices.Contains(deployments, g.Name) || deployments == nil && m.Registered(g.Name) {
+		if slices.Contains(deployments, g.Name) || (deployments == nil && m.Registered(g.Name)) {
 			s.add(daemon{name: Gateway(g.Name), up: g.State == nvmegw.Available})
 		}
 	}
@@ -269,7 +272,8 @@ func (s *State) readNodes(ctx context.Context, podsOf map[string][]*corev1.Pod) 
 		if deployment == nil {
 			continue
 		}
-		if d.node = deployment.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; d.node != "" {
+		d.node = deployment.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
+		if d.node != "" {
 			d.cordoned = byHostname[d.node]
 			continue
 		}
@@ -313,7 +317,8 @@ func (s *State) readKeys(ctx context.Context) error {
 		}
 		if b := s.budget; available == nil {
 			var err error
-			if available, err = osdkey.Available(ctx, b.Cache, b.Cluster.Namespace); err == nil {
+			available, err = osdkey.Available(ctx, b.Cache, b.Cluster.Namespace)
+			if err == nil {
 				untested, err = osdkey.Untested(ctx, b.Cache, b.Cluster.Namespace, b.Now)
 			}
 			if err != nil {
@@ -342,7 +347,8 @@ func (s *State) readPGs(ctx context.Context) error {
 	stat, err := pgs.Stat(ctx)
 	verified := err == nil && stat.Except(s.question(Request{}).isHealthy) == ""
 	if verified {
-		if err = cmp.Or(s.findUnreportedStops(ctx), s.findUnreportedStarts(ctx)); err == nil {
+		err = cmp.Or(s.findUnreportedStops(ctx), s.findUnreportedStarts(ctx))
+		if err == nil {
 			stat, err = pgs.Stat(ctx) // the first reply may be older than what was verified
 		}
 	}
@@ -358,7 +364,7 @@ func (s *State) readPGs(ctx context.Context) error {
 	s.pgs = &stat
 	if verified && stat.Except(pg.Redundant) == "" {
 		for i, d := range s.daemons {
-			s.daemons[i].recovered = d.recovered || !d.up && !d.unreported
+			s.daemons[i].recovered = d.recovered || (!d.up && !d.unreported)
 		}
 	}
 	return nil

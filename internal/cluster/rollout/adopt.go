@@ -59,7 +59,8 @@ func containerNamed(d *appsv1.Deployment, name string) corev1.Container {
 // hasSettings reports whether live has the user's pod settings of want. Operators derive them in
 // slightly different ways, so it is asked only after an edit that the former operator has missed.
 func hasSettings(want, live *appsv1.Deployment) bool {
-	w, l := &want.Spec.Template, &live.Spec.Template
+	w := &want.Spec.Template
+	l := &live.Spec.Template
 	for _, t := range w.Spec.Tolerations {
 		if !slices.ContainsFunc(l.Spec.Tolerations, func(have corev1.Toleration) bool { return have.MatchToleration(&t) }) {
 			return false

@@ -77,7 +77,9 @@ func (m *member) keepingPods() *appsv1.Deployment {
 // withoutRestart changes want to how it is applied without a restart. It returns nil, and leaves want as
 // it is, if its template has changed.
 func (m *member) withoutRestart(want *appsv1.Deployment) *appsv1.Deployment {
-	live, nodeImage, adopt := m.Live, m.nodeImage, m.adoptable(want)
+	live := m.Live
+	nodeImage := m.nodeImage
+	adopt := m.adoptable(want)
 	if !adopt && !pods.UpToDate(live, want) {
 		return nil
 	}
@@ -110,7 +112,8 @@ func carry(to *map[string]string, from map[string]string, keys ...string) {
 	out := map[string]string{}
 	maps.Copy(out, *to)
 	for _, k := range keys {
-		if out[k] = from[k]; from[k] == "" {
+		out[k] = from[k]
+		if from[k] == "" {
 			delete(out, k)
 		}
 	}
@@ -153,7 +156,8 @@ func (m *member) restart(step int, now time.Time, running bool) *appsv1.Deployme
 	if running || brokenByRollout {
 		key = names.RolloutStoppedAnnotation
 	}
-	d.Annotations[key], d.Annotations[names.AdmittedGenerationAnnotation] = now.UTC().Format(time.RFC3339), nextGeneration(m.Live)
+	d.Annotations[key] = now.UTC().Format(time.RFC3339)
+	d.Annotations[names.AdmittedGenerationAnnotation] = nextGeneration(m.Live)
 	metav1.SetMetaDataLabel(&d.ObjectMeta, names.RolloutStepLabel, strconv.Itoa(step))
 	return d
 }

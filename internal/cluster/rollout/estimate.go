@@ -66,7 +66,8 @@ func TimeLeft(stages []Stage) (total time.Duration) {
 	for _, s := range slices.SortedFunc(slices.Values(stages), Stage.Compare) {
 		end := s.Time
 		if s.NewImage {
-			if end += turn; s.Type.Row().Core {
+			end += turn
+			if s.Type.Row().Core {
 				turn = end
 			}
 		}
@@ -116,7 +117,8 @@ func (h history) pace() (each time.Duration, size int) {
 	var gaps []time.Duration
 	var sizes []int
 	for i := 2; i < len(steps); i++ {
-		gaps, sizes = append(gaps, max(h[steps[i]].began.Sub(h[steps[i-1]].began), time.Second)), append(sizes, h[steps[i]].size)
+		gaps = append(gaps, max(h[steps[i]].began.Sub(h[steps[i-1]].began), time.Second))
+		sizes = append(sizes, h[steps[i]].size)
 	}
 	return median(gaps), median(sizes)
 }
@@ -138,7 +140,8 @@ func (s State) timeLeft() string {
 func batchesOf(daemons, size int) int { return (daemons + size - 1) / size }
 
 func median[T cmp.Ordered](values []T) (m T) {
-	if slices.Sort(values); len(values) > 0 {
+	slices.Sort(values)
+	if len(values) > 0 {
 		m = values[(len(values)-1)/2]
 	}
 	return m
@@ -200,7 +203,10 @@ func Upgrade(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, de
 	}
 	starts := map[names.DaemonType]time.Duration{}
 	for _, s := range slices.SortedFunc(maps.Keys(groups), Stage.Compare) {
-		h, hosts, latest, list := history{}, map[string]bool{}, time.Time{}, groups[s]
+		h := history{}
+		hosts := map[string]bool{}
+		latest := time.Time{}
+		list := groups[s]
 		for _, d := range list {
 			if old(d) {
 				s.Left, hosts[cmp.Or(d.Labels[osdHostLabel], d.Name)] = s.Left+1, true
@@ -222,7 +228,8 @@ func Upgrade(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, de
 			if starts[s.Type] == 0 {
 				starts[s.Type] = startTime(ctx, from, cl, s.Type)
 			}
-			if s.Time = unpaced(s.Type, starts[s.Type], settings.DefaultRolloutSoak, len(hosts), len(h) == 0); len(h) > 0 {
+			s.Time = unpaced(s.Type, starts[s.Type], settings.DefaultRolloutSoak, len(hosts), len(h) == 0)
+			if len(h) > 0 {
 				s.Time = max(s.Time, unpaced(s.Type, starts[s.Type], settings.DefaultRolloutSoak, len(hosts)+1, len(h) == 1)-now.Sub(latest))
 			}
 		}

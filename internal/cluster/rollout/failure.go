@@ -60,7 +60,7 @@ func (s State) failedBefore() *kit.Wait {
 	})
 	resolved := s.has(func(m *member) bool {
 		excluded := m.Live != nil && kube.Skipped(m.Live) && !m.Retiring
-		return m.Name == failed && (m.current() && m.back() || excluded || m.isolated)
+		return m.Name == failed && ((m.current() && m.back()) || excluded || m.isolated)
 	})
 	if !unchanged || resolved {
 		return nil

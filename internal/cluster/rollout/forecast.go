@@ -50,18 +50,21 @@ func (s State) forecast(ctx context.Context, g Group) error {
 	if err := s.observeDomains(ctx, g); err != nil {
 		return err
 	}
-	f.Left, f.NewImage = len(left), s.has(func(m *member) bool { return m.newImage })
+	f.Left = len(left)
+	f.NewImage = s.has(func(m *member) bool { return m.newImage })
 	running := filter(left, (*member).running)
 	turns := 0
 	for _, batch := range s.allBatches(left) {
-		f.Batches, turns = append(f.Batches, namesOf(batch)), turns+int(replicas(batch[0].Live))
+		f.Batches = append(f.Batches, namesOf(batch))
+		turns = turns + int(replicas(batch[0].Live))
 	}
 	if g.Note != nil {
 		f.Note = g.Note()
 	}
 	f.Obstacle = cmp.Or(s.cordon(), firstRefusal(ctx, g, running), s.unmanaged())
 	each, _ := s.history().pace()
-	if f.Time = each * time.Duration(turns); each == 0 {
+	f.Time = each * time.Duration(turns)
+	if each == 0 {
 		f.Time = unpaced(g.Type, startTime(ctx, g.Cache, g.Cluster, g.Type), g.soakTime(), turns, !s.proven())
 	}
 	notify(f)
@@ -97,7 +100,8 @@ func (s State) allBatches(left []*member) (all [][]*member) {
 			if ok && len(all[i]) < limit {
 				all[i] = append(all[i], m)
 			} else {
-				latest[m.domain], all = len(all), append(all, []*member{m})
+				latest[m.domain] = len(all)
+				all = append(all, []*member{m})
 			}
 		}
 	}

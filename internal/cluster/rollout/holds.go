@@ -32,7 +32,7 @@ func (s State) crashSoakTime() time.Duration { return crashSoakFactor * s.soakTi
 // observeSoak finds the updated mons and OSDs that are back but have not run for long enough.
 func (s *State) observeSoak(ctx context.Context, g Group) error {
 	updated := s.where((*member).updated)
-	if g.Type != names.Mon && g.Type != names.OSD || len(updated) == 0 {
+	if (g.Type != names.Mon && g.Type != names.OSD) || len(updated) == 0 {
 		return nil
 	}
 	list, err := kube.List(ctx, g.Cache, &corev1.PodList{}, client.InNamespace(g.Cluster.Namespace), client.MatchingLabels{"app": "rook-ceph-" + string(g.Type)})
@@ -113,7 +113,7 @@ func (s State) soak() *kit.Wait {
 		}
 	}
 	young := s.where(func(m *member) bool { return m.young })
-	if len(young) == 0 || s.kind != names.Mon && len(young) < len(s.where((*member).updated)) {
+	if len(young) == 0 || (s.kind != names.Mon && len(young) < len(s.where((*member).updated))) {
 		return nil
 	}
 	return &kit.Wait{Reason: ReasonRestarting, Message: fmt.Sprintf("%s must stay up for %v before the next restart", describe(young), s.soakTime),
@@ -152,7 +152,8 @@ func (s *State) observeCordons(ctx context.Context, g Group) error {
 	for _, m := range outdated {
 		pod := &m.Live.Spec.Template.Spec
 		if host := pod.NodeSelector[corev1.LabelHostname]; cordoned[host] && !slices.ContainsFunc(pod.Tolerations, toleratesCordon) {
-			m.cordoned, m.problem = true, "node "+host+" is cordoned"
+			m.cordoned = true
+			m.problem = "node " + host + " is cordoned"
 		}
 		if len(cordoned) > 0 && s.portable(m) {
 			if node := onlyCordonedFit(m, nodes.Items); node != "" {

@@ -81,7 +81,8 @@ func (s *State) newMember(d Daemon, nodeImage string) *member {
 	}
 	m.step, _ = strconv.Atoi(d.Live.Labels[names.RolloutStepLabel])
 	s.step = max(s.step, m.step)
-	m.ready, m.scaledDown = kube.RolledOut(d.Live), replicas(d.Live) == 0
+	m.ready = kube.RolledOut(d.Live)
+	m.scaledDown = replicas(d.Live) == 0
 	m.up = m.ready
 	if !m.managed {
 		if m.ready {
@@ -89,8 +90,10 @@ func (s *State) newMember(d Daemon, nodeImage string) *member {
 		}
 		return m
 	}
-	stopped, repaired := d.Live.Annotations[names.RolloutStoppedAnnotation], d.Live.Annotations[names.RolloutRepairedAnnotation]
-	m.stopped, m.repaired = stopped != "", repaired != ""
+	stopped := d.Live.Annotations[names.RolloutStoppedAnnotation]
+	repaired := d.Live.Annotations[names.RolloutRepairedAnnotation]
+	m.stopped = stopped != ""
+	m.repaired = repaired != ""
 	m.templateProven = d.Live.Annotations[names.RolloutProvenAnnotation] != ""
 	// A time that is malformed or from a clock that was ahead must not prolong a wait.
 	at, _ := time.Parse(time.RFC3339, cmp.Or(stopped, repaired))
@@ -109,16 +112,19 @@ func (s *State) compare(ctx context.Context, m *member) error {
 	if err != nil {
 		return err
 	}
-	m.outdated, m.newImage, m.rescale = diff.template, diff.image, diff.replicas
+	m.outdated = diff.template
+	m.newImage = diff.image
+	m.rescale = diff.replicas
 	m.newer = m.newImage && s.version.Compare(VersionOf(m.Live)) > 0
-	if diff.template || !diff.desired && !diff.drifted {
+	if diff.template || (!diff.desired && !diff.drifted) {
 		return nil
 	}
 	m.steady = m.keepingPods()
 	if diff.drifted || m.restarted() {
 		m.steady.Annotations[names.AdmittedGenerationAnnotation] = nextGeneration(m.Live)
 	}
-	if m.unchecked = m.ready && s.dryRuns >= maxDryRuns; m.unchecked {
+	m.unchecked = m.ready && s.dryRuns >= maxDryRuns
+	if m.unchecked {
 		return nil
 	}
 	m.outdated, err = s.restarts(ctx, m.steady, m.Live)
@@ -150,7 +156,8 @@ func (m *member) difference() (difference, error) {
 	diff := difference{replicas: replicas(want) != replicas(m.Live)}
 	kept := m.withoutRestart(want)
 	if kept == nil {
-		diff.template, diff.image = true, imageOf(want) != imageOf(m.Live)
+		diff.template = true
+		diff.image = imageOf(want) != imageOf(m.Live)
 		return diff, nil
 	}
 	u, err := kube.ToApply(scheme.Scheme, kept)
@@ -206,7 +213,9 @@ func (s *State) observeDaemons(ctx context.Context, g Group) error {
 
 // diagnoseAll distinguishes failing pods from starting ones and from unavailable nodes.
 func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []*member) error {
-	index, podsOf, available := selectorsOf(unready), map[*member][]corev1.Pod{}, map[string]bool{"": true}
+	index := selectorsOf(unready)
+	podsOf := map[*member][]corev1.Pod{}
+	available := map[string]bool{"": true}
 	list, err := kube.List(ctx, cache, &corev1.PodList{}, client.InNamespace(unready[0].Live.Namespace), client.MatchingLabels(index.common))
 	if err != nil {
 		return err
@@ -227,8 +236,10 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 			available[host] = slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool { return kube.NodeReady(&n) && !n.Spec.Unschedulable })
 			cordoned[host] = slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool { return n.Spec.Unschedulable })
 		}
-		if m.problem = diagnose.Deployment(m.Live, podsOf[m]); !available[host] {
-			m.away, m.problem = true, "node "+host+" is cordoned or not ready"
+		m.problem = diagnose.Deployment(m.Live, podsOf[m])
+		if !available[host] {
+			m.away = true
+			m.problem = "node " + host + " is cordoned or not ready"
 		}
 		portable := host == "" && s.kind == names.OSD
 		if holder := volumeNode(podsOf[m]); portable && holder != "" {
@@ -330,7 +341,8 @@ func (s *State) observeBatch(ctx context.Context, g Group) error {
 			}
 		}
 		if answer.Refusal == nil {
-			s.approved, s.claim = batch, answer.Claim
+			s.approved = batch
+			s.claim = answer.Claim
 			break
 		}
 		s.refusal = cmp.Or(s.refusal, answer.Refusal)

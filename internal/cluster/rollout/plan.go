@@ -140,7 +140,8 @@ func (s State) Plan() Result {
 	r.Upgrading = !s.paused && s.cannotStart == nil && s.has(func(m *member) bool { return m.newImage && s.gate(m) == nil })
 	r.InFlight = len(next.batch) > 0 || s.stale || s.has((*member).awaited) || s.has((*member).unsettled)
 	r.CanaryFailed = s.has(func(m *member) bool { return m.awaited() && m.casualty() }) && !s.inService()
-	if wait = cmp.Or(wait, s.unmanaged()); wait != nil {
+	wait = cmp.Or(wait, s.unmanaged())
+	if wait != nil {
 		w := *wait
 		if progress := fmt.Sprintf("%d of %d %s daemons updated", r.Done, r.Total, s.kind); w.Reason == ReasonRestarting {
 			w.Message = progress + "; " + w.Message + s.timeLeft()
@@ -186,7 +187,8 @@ func (s State) next() decision {
 	case s.stale:
 		return decision{wait: &kit.Wait{Reason: ReasonRestarting, Message: "a restart has just begun", For: time.Second}}
 	}
-	awaited, proven := s.where((*member).awaited), s.proven()
+	awaited := s.where((*member).awaited)
+	proven := s.proven()
 	free := filter(outdated, func(m *member) bool {
 		return s.gate(m) == nil && !slices.ContainsFunc(awaited, func(a *member) bool { return s.holds(a, m, proven) })
 	})
@@ -203,8 +205,9 @@ func (s State) next() decision {
 	if len(d.batch)+len(d.ask) > 0 {
 		return d
 	}
-	last, tested := !slices.ContainsFunc(outdated, (*member).running), s.inService()
-	if down := filter(free, func(m *member) bool { return m.failing() || last && (tested || m.scaledDown) }); len(down) > 0 {
+	last := !slices.ContainsFunc(outdated, (*member).running)
+	tested := s.inService()
+	if down := filter(free, func(m *member) bool { return m.failing() || (last && (tested || m.scaledDown)) }); len(down) > 0 {
 		return restart(s.batches(down)[0])
 	}
 	for _, m := range outdated {
@@ -248,7 +251,7 @@ func (s State) nextRunning(running []*member) decision {
 	}
 	if unsettled := s.where((*member).unsettled); len(unsettled) > 0 {
 		// Restarting such a daemon itself adds no downtime, and a bad probe needs it.
-		if slices.ContainsFunc(unsettled, func(m *member) bool { return !slices.Contains(running, m) || len(unsettled) > 1 && !m.stopped }) {
+		if slices.ContainsFunc(unsettled, func(m *member) bool { return !slices.Contains(running, m) || (len(unsettled) > 1 && !m.stopped) }) {
 			return decision{
 				wait: &kit.Wait{
 					Reason:  ReasonRestarting,
@@ -323,7 +326,8 @@ func perDomain(list []*member, limit int) [][]*member {
 	index := map[string]int{}
 	for _, m := range list {
 		if i, ok := index[m.domain]; !ok {
-			index[m.domain], out = len(out), append(out, []*member{m})
+			index[m.domain] = len(out)
+			out = append(out, []*member{m})
 		} else if len(out[i]) < limit {
 			out[i] = append(out[i], m)
 		}

@@ -60,7 +60,8 @@ func (s *State) observeGates(ctx context.Context, g Group) error {
 	}
 	if upgrade && s.order == nil {
 		health, err := status.New(g.Ceph).Health(ctx)
-		if s.health = HealthGate(g.Type, health); err != nil {
+		s.health = HealthGate(g.Type, health)
+		if err != nil {
 			s.health = unanswered("Ceph's health", err)
 		}
 	}
@@ -104,7 +105,7 @@ func (s *State) observeOrder(ctx context.Context, g Group) error {
 			d := &list.Items[i]
 			// An OSD may be down for good. Mons and mgrs are replaced or updated in the end.
 			old := imageOf(d) != s.image && (t != names.OSD || d.Status.ReadyReplicas > 0)
-			if !kube.Skipped(d) && replicas(d) > 0 && (old || d.Annotations[names.RolloutStoppedAnnotation] != "" && !kube.RolledOut(d)) {
+			if !kube.Skipped(d) && replicas(d) > 0 && (old || (d.Annotations[names.RolloutStoppedAnnotation] != "" && !kube.RolledOut(d))) {
 				pending = append(pending, d.Name)
 			}
 		}
@@ -130,7 +131,9 @@ func ForNewOSDs(ctx context.Context, cache client.Reader, c podspec.Cluster) (po
 		for i := range list.Items {
 			d := &list.Items[i]
 			if v := VersionOf(d); !v.IsZero() && !v.CanFollow(version) && (t == names.Mon || !kube.Skipped(d)) {
-				version, c.CephImage, c.CephVersion = v, imageOf(d), v.Label()
+				version = v
+				c.CephImage = imageOf(d)
+				c.CephVersion = v.Label()
 			}
 		}
 	}

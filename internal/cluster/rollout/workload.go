@@ -21,9 +21,11 @@ func KeepPods[W *appsv1.Deployment | *appsv1.DaemonSet](want, live W, nodeImage 
 	}
 	have, running := partsOf(live)
 	meta.ResourceVersion = have.ResourceVersion
-	unchanged, foreign := have.Annotations[names.TemplateHashAnnotation] == hash, have.Annotations[names.AppliedHashAnnotation] == ""
-	if unchanged && have.Annotations[names.AdoptedAnnotation] != "" || foreign && compatible(*template, *running) {
-		*template, meta.Annotations[names.AdoptedAnnotation] = *running.DeepCopy(), "true"
+	unchanged := have.Annotations[names.TemplateHashAnnotation] == hash
+	foreign := have.Annotations[names.AppliedHashAnnotation] == ""
+	if (unchanged && have.Annotations[names.AdoptedAnnotation] != "") || (foreign && compatible(*template, *running)) {
+		*template = *running.DeepCopy()
+		meta.Annotations[names.AdoptedAnnotation] = "true"
 	} else if unchanged {
 		pods.KeepNodeImage(&template.Spec, &running.Spec, nodeImage)
 	}
