@@ -36,19 +36,20 @@ func (s State) Moves() string {
 	return kit.FewOf(parts, ", ")
 }
 
-// movedMajority reports that the mons which still have their addresses are too few for a quorum. The
+// reportMovedMajority reports that the mons which still have their addresses are too few for a quorum. The
 // repair discards mons, so it is left to the user.
-func movedMajority(s State) (Action, bool) {
+func reportMovedMajority(s State) (Action, bool) {
 	moved := len(s.moved())
 	all := len(s.List.Mons) + len(s.External)
-	if moved == 0 || 2*(all-moved) > all {
+	restIsMajority := 2*(all-moved) > all
+	if moved == 0 || restIsMajority {
 		return Action{}, false
 	}
 	remedy := "restore the old addresses"
 	if id := s.survivor(); id != "" && s.Spec.Stretch == nil {
 		remedy += ", or run kubectl castellan mons restore-quorum " + id
 	}
-	return await(ReasonAddressChanged, true, "%s, so the mons have no quorum (%s)", s.Moves(), remedy), true
+	return blocked(ReasonAddressChanged, "%s, so the mons have no quorum (%s)", s.Moves(), remedy), true
 }
 
 // survivor returns the mon to restore the quorum from, or "". It must have been in quorum until the end.
@@ -56,10 +57,12 @@ func movedMajority(s State) (Action, bool) {
 func (s State) survivor() string {
 	ids := slices.DeleteFunc(s.ownIDs(), func(id string) bool {
 		m := s.Mons[id]
-		return !m.NodeFit || !m.OutSince.IsZero() || s.List.Mons[id].OutOfQuorum || !s.List.HasJoined(id)
+		leftQuorum := !m.OutSince.IsZero() || s.List.Mons[id].OutOfQuorum
+		return !m.NodeFit || leftQuorum || !s.List.HasJoined(id)
 	})
 	if len(ids) == 0 {
 		return ""
 	}
-	return ids[max(slices.IndexFunc(ids, func(id string) bool { return !s.Mons[id].MovedTo.IsValid() }), 0)]
+	keptAddress := func(id string) bool { return !s.Mons[id].MovedTo.IsValid() }
+	return prefer(ids, keptAddress)[0]
 }

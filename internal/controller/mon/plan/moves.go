@@ -19,7 +19,10 @@ func (m Mon) mustMove() bool {
 }
 
 // movesInPlace reports whether the spec asks for a successor that may have the mon's node.
-func (m Mon) movesInPlace() bool { return (m.WrongNetwork || m.WrongVolume) && !m.WrongNode }
+func (m Mon) movesInPlace() bool {
+	specChanged := m.WrongNetwork || m.WrongVolume
+	return specChanged && !m.WrongNode
+}
 
 // ToMove returns the mons that need a successor although they may be healthy.
 func (s State) ToMove() []string {
@@ -34,7 +37,8 @@ func (s State) nextToMove() string {
 	}
 	paused := s.Paused && len(s.List.Mons) == s.Spec.Count
 	someOut := slices.ContainsFunc(s.List.IDs(), func(id string) bool { return !s.Mons[id].InQuorum })
-	if len(ids) == 0 || s.Restarting || len(s.List.Mons) < s.Spec.Count || paused || someOut {
+	settled := !s.Restarting && len(s.List.Mons) >= s.Spec.Count && !someOut
+	if len(ids) == 0 || paused || !settled {
 		return ""
 	}
 	requested := func(id string) bool { return s.Mons[id].MoveRequested }
@@ -61,15 +65,15 @@ func (s State) predecessor(id string) string {
 	return ""
 }
 
-// newestBeside returns the newest mon in the zone of the listed mon id.
-func (s State) newestBeside(id string) string {
+// newestInZoneOf returns the newest mon in the zone of the listed mon id.
+func (s State) newestInZoneOf(id string) string {
 	ids := s.inZone(s.Mons[id].Zone)
 	return ids[len(ids)-1]
 }
 
 // successorScheduled reports whether the replacement of mon id has a node. One that waits for its volume has none.
 func (s State) successorScheduled(id string) bool {
-	return s.surplus(id) && s.Mons[s.newestBeside(id)].Scheduled
+	return s.surplus(id) && s.Mons[s.newestInZoneOf(id)].Scheduled
 }
 
 // soaking reports whether mon id has yet to prove its template, which must not reach all mons if it crashes them.
@@ -93,11 +97,12 @@ func (s State) mayVacate(id string) bool {
 	if !m.InQuorum {
 		return true
 	}
-	return m.movesInPlace() && HasMajorityWithout(s.members(), id) && s.Now.Sub(m.ResumedAt).Abs() >= vacateAgainAfter
+	recentlyResumed := s.Now.Sub(m.ResumedAt).Abs() < vacateAgainAfter
+	return m.movesInPlace() && HasMajorityWithout(s.members(), id) && !recentlyResumed
 }
 
 // mayGiveUp reports whether only the removal of a crashing mon makes room for its replacement. The user decides,
-// because the mon could be repairable. See replace for why a stretch cluster cannot do this.
+// because the mon could be repairable. See replaceMon for why a stretch cluster cannot do this.
 func (s State) mayGiveUp(id string) bool {
 	m := s.Mons[id]
 	broken := m.Crashed && !m.InQuorum

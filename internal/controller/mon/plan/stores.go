@@ -15,15 +15,16 @@ const ReasonStoreMissing = "MonStoreMissing"
 // ReasonStoreForeign is the wait reason for a new mon that found another cluster's store.
 const ReasonStoreForeign = "MonStoreForeign"
 
-// remount is the minimum age of a pod that is deleted to refresh its joined list. A younger pod
+// minPodAgeForRetry is the minimum age of a pod that is deleted to refresh its joined list. A younger pod
 // may already have the current list.
-const remount = 30 * time.Second
+const minPodAgeForRetry = 30 * time.Second
 
 // initJoined handles endpoints from another operator, which have no joined list: once the cluster
 // is known to have run, all mons are recorded as joined. A mon that had not actually joined cannot
 // start until rebuildStore allows it.
 func initJoined(s State) (Action, bool) {
-	if s.List.Joined != nil || (!s.Quorum && s.Ran == "") {
+	hasRun := s.Quorum || s.Ran != ""
+	if s.List.Joined != nil || !hasRun {
 		return Action{}, false
 	}
 	list := s.List.RecordJoined(s.ownIDs(), nil)
@@ -53,7 +54,7 @@ func recordJoined(s State) (Action, bool) {
 
 // ownIDs returns the listed mons that the operator manages.
 func (s State) ownIDs() []string {
-	return slices.DeleteFunc(s.List.IDs(), func(id string) bool { return slices.Contains(s.External, id) })
+	return slices.DeleteFunc(s.List.IDs(), func(id string) bool { return s.isExternal(id) })
 }
 
 // rebuildStore lets a mon that has lost its store create a new one and sync from the others, which
@@ -67,14 +68,14 @@ func rebuildStore(s State) (Action, bool) {
 		}
 		if !s.List.HasJoined(id) {
 			// The kubelet takes a minute or more to refresh a ConfigMap volume.
-			if s.Now.Sub(m.PodCreated) >= remount {
+			if s.Now.Sub(m.PodCreated) >= minPodAgeForRetry {
 				return Action{Kind: Retry, IDs: []string{id}}, true
 			}
 			continue
 		}
 		if s.allJoined() && HasMajorityWithout(s.members(), id) {
 			list := s.List.RecordJoined(nil, []string{id})
-			return Action{Kind: RebuildStore, IDs: []string{id}, List: &list, Message: s.lostStore(id)}, true
+			return Action{Kind: RebuildStore, IDs: []string{id}, List: &list, Message: s.describeLostStore(id)}, true
 		}
 	}
 	return Action{}, false
@@ -89,43 +90,39 @@ func (s State) allJoined() bool {
 // They then hold every commit, so mon id may start with an empty store. members maps each mon in
 // the monmap to whether it is in quorum. The live check before a rebuild uses it too.
 func HasMajorityWithout(members map[string]bool, id string) bool {
-	in := 0
-	for name, ok := range members {
-		if ok && name != id {
-			in++
-		}
-	}
-	return 2*in > len(members)
+	return 2*othersInQuorum(members, id) > len(members)
 }
 
 // MayStartEmpty reports whether mon id can safely get an empty volume: the others have a majority,
 // or there has never been a quorum. Otherwise the PVC name is left free for restoring the original
 // volume.
 func (s State) MayStartEmpty(id string) bool {
-	return (s.Quorum && HasMajorityWithout(s.members(), id)) || (s.List.Joined != nil && len(s.List.Joined) == 0)
+	othersHaveMajority := s.Quorum && HasMajorityWithout(s.members(), id)
+	neverHadQuorum := s.List.Joined != nil && len(s.List.Joined) == 0
+	return othersHaveMajority || neverHadQuorum
 }
 
-// lostStore describes a mon's lost store.
-func (s State) lostStore(id string) string {
+// describeLostStore describes a mon's lost store.
+func (s State) describeLostStore(id string) string {
 	if s.Mons[id].StoreCorrupt {
 		return fmt.Sprintf("the store of mon %s on node %s is corrupt", id, s.Mons[id].Node)
 	}
 	return fmt.Sprintf("the store of mon %s on node %s is gone", id, s.Mons[id].Node)
 }
 
-// lost describes all lost stores, or returns "".
-func (s State) lost() string {
+// describeLostStores describes all lost stores, or returns "".
+func (s State) describeLostStores() string {
 	var parts []string
 	for _, id := range s.ownIDs() {
 		if s.Mons[id].StoreGone {
-			parts = append(parts, s.lostStore(id))
+			parts = append(parts, s.describeLostStore(id))
 		}
 	}
 	return strings.Join(parts, ", ")
 }
 
-// foreign joins the messages of mons that found another cluster's store.
-func (s State) foreign() string {
+// describeForeignStores joins the messages of mons that found another cluster's store.
+func (s State) describeForeignStores() string {
 	var parts []string
 	for _, id := range s.ownIDs() {
 		if problem := s.Mons[id].StoreForeign; problem != "" {
@@ -137,20 +134,25 @@ func (s State) foreign() string {
 
 // newID returns the next mon's ID and whether it is already reserved. It exceeds every observed
 // ID, because the endpoints may have been restored from an older backup.
-func (s State) newID() (id string, given bool) {
+func (s State) newID() (id string, reserved bool) {
 	if id := s.List.Placing; id != "" {
 		if m := s.Mons[id]; !m.Listed && !m.Deployed && !m.InMap {
 			return id, true
 		}
 	}
 	top := s.List.MaxID
+	// Longer IDs are implausible, and come from objects created by others.
+	maxLength := len(endpoints.ID(max(s.List.MaxID, 0))) + 1
 	for id := range s.Mons {
-		// Ignore implausibly long IDs, which come from objects created by others.
-		if i, err := endpoints.Index(id); err == nil && !slices.Contains(s.External, id) && len(id) <= len(endpoints.ID(max(s.List.MaxID, 0)))+1 {
+		i, err := endpoints.Index(id)
+		if err != nil {
+			continue // not one of the operator's IDs
+		}
+		if !s.isExternal(id) && len(id) <= maxLength {
 			top = max(top, i)
 		}
 	}
-	for slices.Contains(s.External, endpoints.ID(top+1)) {
+	for s.isExternal(endpoints.ID(top + 1)) {
 		top++
 	}
 	return endpoints.ID(top + 1), false
@@ -160,7 +162,7 @@ func (s State) newID() (id string, given bool) {
 func (s State) reserve(id string) Action {
 	list, err := s.List.Allocate(id)
 	if err != nil {
-		return await("MonIDsExhausted", true, "%v", err)
+		return blocked("MonIDsExhausted", "%v", err)
 	}
 	return Action{Kind: Reserve, IDs: []string{id}, List: &list}
 }

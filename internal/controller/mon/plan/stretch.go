@@ -40,7 +40,9 @@ func (s State) shortZone() (string, bool) {
 	if s.Spec.Stretch != nil {
 		all = append([]string{s.Spec.Stretch.Arbiter}, s.Spec.Stretch.Data...)
 		slices.SortStableFunc(all, func(a, b string) int {
-			return cmp.Or(min(s.UsableNodes[b], 1)-min(s.UsableNodes[a], 1), len(s.inZone(a))-len(s.inZone(b)))
+			withNodesFirst := min(s.UsableNodes[b], 1) - min(s.UsableNodes[a], 1)
+			fewerMonsFirst := len(s.inZone(a)) - len(s.inZone(b))
+			return cmp.Or(withNodesFirst, fewerMonsFirst)
 		})
 	}
 	for _, zone := range all {
@@ -70,7 +72,7 @@ func (s State) ZoneFor(id string) string {
 		all := s.Spec.Stretch.All()
 		return all[i%len(all)]
 	}
-	if old, ok := s.failed(); ok {
+	if old, ok := s.nextToReplace(); ok {
 		return s.Mons[old].Zone
 	}
 	zone, _ := s.shortZone()
@@ -82,8 +84,8 @@ func (s State) Siblings(id string) []string {
 	return slices.DeleteFunc(s.inZone(s.Mons[id].Zone), func(other string) bool { return other == id })
 }
 
-// sibling returns another mon of the same zone that is in quorum and stays, or "".
-func (s State) sibling(id string) string {
+// siblingInQuorum returns another mon of the same zone that is in quorum and stays, or "".
+func (s State) siblingInQuorum(id string) string {
 	for _, other := range s.Siblings(id) {
 		if m := s.Mons[other]; m.InQuorum && !m.Leaving && !m.Stopped {
 			return other
@@ -95,7 +97,8 @@ func (s State) sibling(id string) string {
 // hasRoom reports whether the zone of mon id may have a node for its replacement. Only the scheduler
 // knows for certain.
 func (s State) hasRoom(id string) bool {
-	if s.Spec.Stretch == nil || (s.Spec.AllowMultiplePerNode && !s.Spec.HostNetwork) {
+	monsShareNodes := s.Spec.AllowMultiplePerNode && !s.Spec.HostNetwork
+	if s.Spec.Stretch == nil || monsShareNodes {
 		return true
 	}
 	free := s.UsableNodes[s.Mons[id].Zone]
@@ -122,11 +125,11 @@ func (s State) failoverHold(id string) string {
 	if s.UsableNodes[m.Zone] == 0 {
 		return "the zone has no ready, schedulable node, and mons never move to another zone"
 	}
-	enlarged := s.members()
-	enlarged[""] = false
 	// One deleted Node says nothing about the rest of the zone.
 	retired := !slices.ContainsFunc(s.inZone(m.Zone), func(other string) bool { return !s.Mons[other].NodeGone })
-	if retired || s.sibling(id) != "" || HasMajorityWithout(enlarged, id) || (!m.Ready && s.quota(m.Zone) == 1) {
+	zoneIsReachable := s.siblingInQuorum(id) != ""
+	onlyMonIsDown := !m.Ready && s.quota(m.Zone) == 1
+	if retired || zoneIsReachable || onlyMonIsDown || s.majorityAfterGrowthWithout(id) {
 		return ""
 	}
 	return "the zone may be cut off, and a new mon there could break the quorum; restore the zone, or delete the Nodes of all its mons if they will not return"
@@ -136,9 +139,9 @@ func (s State) failoverHold(id string) string {
 func awaitZone(s State) (Action, bool) {
 	for _, id := range s.List.IDs() {
 		m := s.Mons[id]
-		lasting := s.overdue(id) || (!m.OutSince.IsZero() && s.Now.Sub(m.OutSince) >= s.Spec.CheckInterval)
+		lasting := s.overdue(id) || s.outForCheckInterval(m)
 		if why := s.failoverHold(id); why != "" && lasting {
-			return await("MonZoneDown", true, "mon %s in zone %s is out of quorum and is not replaced: %s", id, m.Zone, why), true
+			return blocked("MonZoneDown", "mon %s in zone %s is out of quorum and is not replaced: %s", id, m.Zone, why), true
 		}
 	}
 	return Action{}, false
@@ -147,10 +150,14 @@ func awaitZone(s State) (Action, bool) {
 // removalBlocker returns why mon id must stay in the monmap, or "". OSDs use only the mons of their
 // own zone.
 func (s State) removalBlocker(id string) string {
-	switch m := s.Mons[id]; {
-	case !s.quorumWithout(id):
+	if !s.quorumWithout(id) {
 		return "the other mons would have no quorum"
-	case (id == s.Tiebreaker || (m.Zone != "" && m.Listed && m.InQuorum)) && (m.Zone == "" || s.sibling(id) == ""):
+	}
+	m := s.Mons[id]
+	servesZone := m.Zone != "" && m.Listed && m.InQuorum
+	needsSuccessor := id == s.Tiebreaker || servesZone
+	hasSuccessor := m.Zone != "" && s.siblingInQuorum(id) != ""
+	if needsSuccessor && !hasSuccessor {
 		return fmt.Sprintf("no other mon of zone %s is in quorum", m.Zone)
 	}
 	return ""

@@ -1,0 +1,161 @@
+package plan
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/castellan-storage/castellan/internal/endpoints"
+)
+
+// bootstrap creates the initial mons together. All addresses are known before any starts, so they
+// share one monmap and form quorum immediately.
+//
+// It refuses if there is evidence of earlier mons, because new mons would form a second, empty
+// cluster with the same fsid.
+func bootstrap(s State) Action {
+	if evidence := s.evidenceOfEarlierMons(); evidence != "" {
+		return blocked("MonEndpointsLost", "ConfigMap %s lists no mons, but %s; refusing to bootstrap new mons: restore the ConfigMap", endpoints.ConfigMap, evidence)
+	}
+	ids := make([]string, s.Spec.Count)
+	for i := range ids {
+		ids[i] = endpoints.ID(i)
+		if s.isExternal(ids[i]) {
+			return blocked("InvalidSpec", "spec.mon.externalMonIDs: %s is the name of one of the operator's own mons; use a name such as ext-1", ids[i])
+		}
+	}
+	// The canaries of a higher count would keep the mons off their nodes.
+	surplus := slices.DeleteFunc(s.prepared(), func(id string) bool { return slices.Contains(ids, id) })
+	if len(surplus) > 0 {
+		return Action{Kind: Abandon, IDs: surplus}
+	}
+	return addMons(s, ids)
+}
+
+// evidenceOfEarlierMons returns evidence that the cluster has had mons, or "".
+func (s State) evidenceOfEarlierMons() string {
+	for _, id := range s.ids() {
+		if s.Mons[id].Deployed {
+			return "mon " + id + " has a Deployment"
+		}
+	}
+	if s.List.MaxID >= 0 {
+		return "it has allocated IDs up to " + endpoints.ID(s.List.MaxID)
+	}
+	return s.Ran
+}
+
+// grow adds one mon.
+func grow(s State) (Action, bool) {
+	if _, short := s.shortZone(); !short {
+		return Action{}, false
+	}
+	id, reserved := s.newID()
+	if !reserved {
+		return s.reserve(id), true
+	}
+	return addMons(s, []string{id}), true
+}
+
+// addMons gives unlisted mons a node and an address, then lists them. Ceph is unaffected until the
+// endpoints are stored.
+func addMons(s State, ids []string) Action {
+	var place, expose, stale []string
+	for _, id := range ids {
+		if s.Mons[id].Canary.Stale {
+			stale = append(stale, id)
+		}
+	}
+	if len(stale) > 0 {
+		return Action{Kind: Abandon, IDs: stale}
+	}
+	for _, id := range ids {
+		m := s.Mons[id]
+		switch {
+		case !m.Canary.Exists:
+			place = append(place, id)
+		case m.Canary.Place == nil && m.Canary.Refused != "":
+			return Action{Kind: Await, IDs: []string{id}, Reason: "MonUnschedulable", Blocked: true,
+				Message: fmt.Sprintf("cannot schedule mon %s: %s", id, m.Canary.Refused)}
+		case m.Canary.Place == nil:
+			continue // the scheduler has not decided yet
+		case !s.Spec.HostNetwork && !m.Address.IsValid():
+			expose = append(expose, id)
+		}
+	}
+	switch {
+	case len(place) > 0:
+		return Action{Kind: Place, IDs: place}
+	case len(expose) > 0:
+		return Action{Kind: Expose, IDs: expose}
+	}
+	return recordMons(s, ids)
+}
+
+// recordMons lists the mons ids once each has a node and an address.
+func recordMons(s State, ids []string) Action {
+	list := s.List
+	for _, id := range ids {
+		m := s.Mons[id]
+		if m.Canary.Place == nil || !m.Address.IsValid() {
+			return await("PlacingMon", "waiting for a node and an address for mon %s", id)
+		}
+		var err error
+		list, err = list.With(endpoints.Mon{ID: id, Addr: netip.AddrPortFrom(m.Address, s.Spec.Port), Place: m.Canary.Place})
+		if err != nil {
+			return blocked("MonAddressTaken", "%v", err)
+		}
+	}
+	return Action{Kind: Record, IDs: ids, List: &list}
+}
+
+// abandonPrepared deletes objects prepared for a mon that is no longer needed because the failed mon
+// recovered or the count was lowered. Growth starts over while a mon is away, because the canary may
+// have taken its node.
+func abandonPrepared(s State) (Action, bool) {
+	next, _ := s.newID()
+	_, short := s.shortZone()
+	_, away := s.joining("")
+	growing := short && !away && !s.Restarting
+	ids := slices.DeleteFunc(s.prepared(), func(id string) bool { return growing && id == next })
+	return Action{Kind: Abandon, IDs: ids}, len(ids) > 0
+}
+
+// prepared returns the mons that have a canary or a Service and nothing else.
+func (s State) prepared() []string {
+	return slices.DeleteFunc(s.ids(), func(id string) bool {
+		m := s.Mons[id]
+		inUse := m.Listed || m.InMap || m.Deployed || s.isExternal(id)
+		hasCanaryOrService := m.Canary.Exists || m.Address.IsValid()
+		return inUse || !hasCanaryOrService
+	})
+}
+
+// leftoverCanaries returns listed or abandoned mons whose canary still exists. Anti-affinity keeps
+// mons off its node until the canary is deleted. Without quorum, that may be the node of a mon that was
+// restarting.
+func (s State) leftoverCanaries() []string {
+	var ids []string
+	for _, id := range s.ids() {
+		m := s.Mons[id]
+		if !m.Canary.Exists {
+			continue
+		}
+		if m.Listed || s.canaryAbandoned(id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// canaryAbandoned reports whether the unlisted mon id will not be started on the node that its canary selects.
+func (s State) canaryAbandoned(id string) bool {
+	m := s.Mons[id]
+	if m.InMap || m.Deployed {
+		return false
+	}
+	if s.Quorum {
+		return id != s.List.Placing
+	}
+	return m.Canary.Place != nil
+}

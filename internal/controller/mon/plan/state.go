@@ -1,0 +1,147 @@
+package plan
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/castellan-storage/castellan/internal/cluster/zones"
+	"github.com/castellan-storage/castellan/internal/endpoints"
+)
+
+// Spec is the desired mon configuration.
+type Spec struct {
+	// Count of mons, at least 1.
+	Count                int
+	AllowMultiplePerNode bool
+	HostNetwork          bool
+	// OutTimeout is how long a mon may be out of quorum before it is replaced; 0
+	// never replaces one.
+	OutTimeout time.Duration
+	// CheckInterval is how long a new mon may take before it counts as out of
+	// quorum.
+	CheckInterval time.Duration
+	// Soak is how long a successor must have run before a healthy mon is removed for it.
+	Soak time.Duration
+	// Port is the endpoint port: 3300 with msgr2 only, else 6789.
+	Port uint16
+	// Stretch is nil unless the cluster is stretched.
+	Stretch *zones.Layout
+}
+
+// Mon is the observed state of one mon.
+type Mon struct {
+	// Listed mons are in the endpoints ConfigMap, with this address and place.
+	Listed bool
+	Addr   netip.AddrPort
+	Place  *endpoints.Place
+	// Zone is set only in a stretch cluster.
+	Zone string
+	// InMap and InQuorum come from Ceph; both are false without State.Quorum.
+	InMap, InQuorum bool
+	// MapAddr is the address in the monmap.
+	MapAddr netip.AddrPort
+	// Address is the address a new mon would have: its Service's, or the node's on
+	// the host network. Invalid while unknown.
+	Address netip.Addr
+	// Deployed means that the Deployment exists; Stopped, that it is scaled to zero.
+	Deployed, Stopped bool
+	// WrongNetwork means that the mon is on the pod network and the spec asks for the host's, or
+	// the reverse. Its address cannot change, so it must be replaced.
+	WrongNetwork bool
+	// WrongVolume means that the spec asks for another kind of storage, and WrongNode that it excludes the mon's node.
+	WrongVolume, WrongNode bool
+	// MoveRequested is set by the user's annotation.
+	MoveRequested bool
+	// ResumedAt is when the mon was started again after it had freed its node in vain, if the spec is still the same.
+	ResumedAt time.Time
+	// MovedTo is the new address of the mon's node if the mon is on the host network and the node no
+	// longer has Addr. The mon cannot start then.
+	MovedTo netip.Addr
+	// Created is the Deployment's creation time.
+	Created time.Time
+	// Skipped is set by the label ceph.rook.io/do-not-reconcile on the Deployment or a copy of it.
+	Skipped bool
+	// Leaving means that the Deployment is annotated for removal.
+	Leaving bool
+	// Scheduled and Ready describe the mon's pod.
+	Scheduled, Ready bool
+	// Crashed means that a container of that pod keeps exiting with an error.
+	Crashed bool
+	// Started is when the running mon container started, if known.
+	Started time.Time
+	// StoreGone means that the mon's store is missing, so that its pod refuses to create a new one, or that
+	// it is corrupt. StoreCorrupt tells which. Node and PodCreated describe that pod.
+	StoreGone, StoreCorrupt bool
+	Node                    string
+	PodCreated              time.Time
+	// StoreForeign is the pod's message if it found another cluster's store, or "".
+	StoreForeign string
+	// OutdatedPVC means that the mon has never joined, and waits for a volume of an earlier template.
+	OutdatedPVC bool
+	// NodeGone means that the node the mon is pinned to no longer exists.
+	NodeGone bool
+	// NodeFit means that the node the mon is pinned to is ready and schedulable.
+	NodeFit bool
+	// Maintenance means that the mon's node is, or may be, in maintenance.
+	Maintenance bool
+	// OutSince is when the mon was annotated as out of quorum.
+	OutSince time.Time
+	// VacatedAt is when the mon was stopped to free its node for the replacement, from an
+	// annotation.
+	VacatedAt time.Time
+	// Canary is the pod that finds a node for a mon that is not listed yet.
+	Canary Canary
+}
+
+// Canary is the state of the pod that selects a node for a new mon.
+type Canary struct {
+	Exists bool
+	// Place is set once the canary is scheduled.
+	Place *endpoints.Place
+	// Refused is the scheduler's reason when it has found no node.
+	Refused string
+	// Stale means that the canary or its PVC was made for an earlier spec.
+	Stale bool
+}
+
+// State is the input to Next.
+type State struct {
+	Now  time.Time
+	Spec Spec
+	// Quorum reports whether the mons responded; otherwise Unreachable holds the reason.
+	Quorum      bool
+	Unreachable string
+	// List holds the stored mon endpoints. Mons covers every mon that is listed, is in the monmap
+	// or has Kubernetes objects.
+	List endpoints.List
+	Mons map[string]Mon
+	// External lists the IDs of externally managed mons, which are never touched.
+	External []string
+	// Ran describes other evidence that the cluster has had mons, or is "".
+	Ran string
+	// Inherited means that the identity is an earlier CephCluster's, and that its mons have never answered this one.
+	Inherited bool
+	// Restarting and TemplateFailed are InFlight and CanaryFailed of rollout.Result.
+	Restarting, TemplateFailed bool
+	// Paused keeps further mons from moving.
+	Paused bool
+	// Tiebreaker is the mon that has this role in the monmap, or "".
+	Tiebreaker string
+	// UsableNodes counts the ready, schedulable nodes of each zone.
+	UsableNodes map[string]int
+	// Frozen means that the spec contradicts the mons' zones, so that none may be added or removed.
+	Frozen bool
+}
+
+// ids returns all mon IDs in creation order.
+func (s State) ids() []string {
+	l := endpoints.List{Mons: map[string]endpoints.Mon{}}
+	for id := range s.Mons {
+		l.Mons[id] = endpoints.Mon{ID: id}
+	}
+	return l.IDs()
+}
+
+// isExternal reports whether mon id is managed by someone else.
+func (s State) isExternal(id string) bool { return slices.Contains(s.External, id) }
