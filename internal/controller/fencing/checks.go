@@ -42,12 +42,13 @@ func (s Observed) refusal(cl *cephv1.CephCluster, n *suspect, why cause) *outloo
 	var checks []check
 	switch why {
 	case causeReleased:
+		return nil // its volumes move anyway
 	case causeRequest:
 		checks = []check{clientsAreKnown, addressesAreItsOwn}
 	case causeTimeout:
 		checks = []check{
-			notInMaintenance, fewNodesAreLost, daemonsAreSilent, clientsAreKnown, addressesAreItsOwn,
-			noForeignVolumes, mayTaint, noOtherDomainIsMoving, clientsAreSilent,
+			notInMaintenance, fewNodesAreLost, daemonsAreDown, clientsAreKnown, addressesAreItsOwn,
+			noForeignVolumes, mayTaint, noOtherDomainIsMoving, clientsAreDisconnected,
 		}
 	}
 	for _, check := range checks {
@@ -96,7 +97,8 @@ func fewNodesAreLost(s Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
 	var together []string
 	domains := sets.New[string]()
 	for name, node := range s.Nodes {
-		if _, since := readiness(node); isLost(node) && since.Sub(lostAt).Abs() <= togetherWindow {
+		_, since := readiness(node)
+		if isLost(node) && since.Sub(lostAt).Abs() <= togetherWindow {
 			together = append(together, name)
 			domains.Insert(domainOf(node))
 		}
@@ -110,7 +112,7 @@ func fewNodesAreLost(s Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
 	return &outlook{"ManyNodesLost", message, fenceHint(cl, n.Name)}
 }
 
-func daemonsAreSilent(s Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
+func daemonsAreDown(s Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
 	var alive []string
 	for i := range s.Pods {
 		pod := &s.Pods[i]
@@ -133,12 +135,13 @@ func daemonsAreSilent(s Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
 // isReplaced reports whether a pod's daemon also has a pod on another node.
 func (s Observed) isReplaced(pod *corev1.Pod) bool {
 	return slices.ContainsFunc(s.Pods, func(other corev1.Pod) bool {
-		same := other.Labels["app"] == pod.Labels["app"] && other.Labels["ceph_daemon_id"] == pod.Labels["ceph_daemon_id"]
-		return same && pod.DeletionTimestamp != nil && other.Spec.NodeName != pod.Spec.NodeName && other.Status.Phase == corev1.PodRunning
+		sameDaemon := other.Labels["app"] == pod.Labels["app"] && other.Labels["ceph_daemon_id"] == pod.Labels["ceph_daemon_id"]
+		runsElsewhere := other.Spec.NodeName != pod.Spec.NodeName && other.Status.Phase == corev1.PodRunning
+		return sameDaemon && pod.DeletionTimestamp != nil && runsElsewhere
 	})
 }
 
-func clientsAreSilent(_ Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
+func clientsAreDisconnected(_ Observed, cl *cephv1.CephCluster, n *suspect) *outlook {
 	if n.Heard == "" {
 		return nil
 	}
@@ -230,7 +233,8 @@ func noOtherDomainIsMoving(s Observed, _ *cephv1.CephCluster, n *suspect) *outlo
 }
 
 // oldAttachments names the volumes that have been attached to a node since before its fence.
-func (s snapshot) oldAttachments(f fence) (volumes []string) {
+func (s snapshot) oldAttachments(f fence) []string {
+	var volumes []string
 	for _, a := range s.Attachments[f.Node] {
 		if slices.Contains(f.Attachments, a.UID) {
 			volumes = append(volumes, cmp.Or(volumeName(a), a.Name))
@@ -247,7 +251,7 @@ type blocklisted struct {
 
 // String implements kit.Check.
 func (b blocklisted) String() string {
-	return "Ceph blocklists " + strings.Join(texts(b.Addresses), ", ")
+	return "Ceph blocklists " + strings.Join(addressStrings(b.Addresses), ", ")
 }
 
 // Confirm implements access.Check.
@@ -256,14 +260,16 @@ func (b blocklisted) Confirm(ctx context.Context, c ceph.Commander) (*kit.Wait, 
 	if err != nil {
 		return nil, err
 	}
-	if missing := lacking(ranges, b.Addresses, b.Now); len(missing) > 0 || len(b.Addresses) == 0 {
-		return &kit.Wait{Reason: names.ConditionNodeLost, Message: "Ceph does not blocklist " + kit.Few(texts(missing)), For: pollActive}, nil
+	missing := withoutLastingEntry(ranges, b.Addresses, b.Now)
+	if len(missing) > 0 || len(b.Addresses) == 0 {
+		return &kit.Wait{Reason: names.ConditionNodeLost, Message: "Ceph does not blocklist " + kit.Few(addressStrings(missing)), For: pollActive}, nil
 	}
 	return nil, nil
 }
 
-// lacking returns the addresses without an entry of their own that lasts for minLifetime.
-func lacking(ranges []cephosd.BlockedRange, addresses []netip.Addr, now time.Time) (missing []netip.Addr) {
+// withoutLastingEntry returns the addresses without an entry of their own that lasts for minLifetime.
+func withoutLastingEntry(ranges []cephosd.BlockedRange, addresses []netip.Addr, now time.Time) []netip.Addr {
+	var missing []netip.Addr
 	for _, ip := range addresses {
 		if until, ok := entryOf(ranges, ip); !ok || until.Sub(now) < minLifetime {
 			missing = append(missing, ip)

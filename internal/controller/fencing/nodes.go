@@ -67,10 +67,11 @@ func isLost(node *corev1.Node) bool { return node != nil && kube.NodeUnreachable
 func inService(node *corev1.Node) bool { return node != nil && !isLost(node) && !outOfService(node) }
 
 // internalIPs leaves out external addresses, which nodes behind one gateway share.
-func internalIPs(node *corev1.Node) (ips []netip.Addr) {
+func internalIPs(node *corev1.Node) []netip.Addr {
 	if node == nil {
 		return nil
 	}
+	var ips []netip.Addr
 	for _, a := range node.Status.Addresses {
 		if ip, err := netip.ParseAddr(a.Address); err == nil && a.Type == corev1.NodeInternalIP {
 			ips = append(ips, ip.Unmap())

@@ -97,12 +97,15 @@ type daemons struct {
 func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller. A lost node is reported even if Ceph does not answer.
-func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (s Observed, err error) {
-	s = Observed{Now: kit.Now(ctx), MayTaint: c.MayTaint}
-	if s.snapshot, err = readSnapshot(ctx, c.Cache, cl.Namespace); err != nil {
+func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
+	s := Observed{Now: kit.Now(ctx), MayTaint: c.MayTaint}
+	var err error
+	s.snapshot, err = readSnapshot(ctx, c.Cache, cl.Namespace)
+	if err != nil {
 		return s, err
 	}
-	if s.Fences, err = readRecords[fence](ctx, c.Cache, cl.Namespace, labelFence); err != nil {
+	s.Fences, err = readRecords[fence](ctx, c.Cache, cl.Namespace, labelFence)
+	if err != nil {
 		return s, err
 	}
 	cluster, err := c.Open(ctx, cl)
@@ -111,7 +114,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (s Obs
 		s.Blocklist, s.CephErr = cephosd.New(cluster.Ceph).BlockedRanges(ctx)
 	}
 	f := newFinder(c.Reader, cl.Namespace, cluster)
-	if err := c.observeSuspects(ctx, cl, f, &s); err != nil {
+	s, err = c.withSuspects(ctx, cl, f, s)
+	if err != nil {
 		return s, err
 	}
 	mayBeFenced := func(n *suspect) bool {
@@ -123,15 +127,20 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (s Obs
 	if s.CephErr == nil && slices.ContainsFunc(s.Suspects, mayBeFenced) {
 		s.Daemons, s.CephErr = readDaemons(ctx, cluster.Ceph)
 	}
+	if s.CephErr != nil {
+		return s, nil
+	}
 	for _, n := range s.Suspects {
-		if s.CephErr == nil && !s.hasBegun(n) && s.causeOf(cl, n) == causeTimeout && s.refusal(cl, n, causeTimeout) == nil {
-			n.Heard = s.listen(ctx, f, n)
+		timedOut := !s.hasBegun(n) && s.causeOf(cl, n) == causeTimeout
+		if timedOut && s.refusal(cl, n, causeTimeout) == nil {
+			n.Heard = s.findLiveClient(ctx, f, n)
 		}
 	}
 	return s, nil
 }
 
-func (c *Controller) observeSuspects(ctx context.Context, cl *cephv1.CephCluster, f *finder, s *Observed) error {
+// suspectNames returns the nodes that are lost, out of service, deleted, fenced or named in a request.
+func (s Observed) suspectNames(cl *cephv1.CephCluster) []string {
 	suspects := sortedUnion(slices.Collect(maps.Keys(s.Fences)), requested(cl, names.FenceNodesAnnotation), requested(cl, names.UnfenceNodesAnnotation))
 	for name, node := range s.Nodes {
 		if !inService(node) {
@@ -143,21 +152,28 @@ func (c *Controller) observeSuspects(ctx context.Context, cl *cephv1.CephCluster
 			suspects = append(suspects, name)
 		}
 	}
+	return suspects
+}
+
+// withSuspects returns s with its suspects, and with the fields that are read only if there are any.
+func (c *Controller) withSuspects(ctx context.Context, cl *cephv1.CephCluster, f *finder, s Observed) (Observed, error) {
+	suspects := s.suspectNames(cl)
 	if len(suspects) == 0 {
-		return nil
+		return s, nil
 	}
 	var err error
-	if s.Fences, err = readRecords[fence](ctx, c.Live, cl.Namespace, labelFence); err != nil {
-		return err
+	s.Fences, err = readRecords[fence](ctx, c.Live, cl.Namespace, labelFence)
+	if err != nil {
+		return s, err
 	}
 	pods, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.HasLabels{names.ClusterLabel})
 	if err != nil {
-		return fmt.Errorf("listing pods: %w", err)
+		return s, fmt.Errorf("listing pods: %w", err)
 	}
 	s.Pods = pods.Items
 	drivers, err := kube.List(ctx, c.Live, &storagev1.CSIDriverList{})
 	if err != nil {
-		return fmt.Errorf("listing CSIDrivers: %w", err)
+		return s, fmt.Errorf("listing CSIDrivers: %w", err)
 	}
 	for _, d := range drivers.Items {
 		if mountsDirectly(d.Name) && !ptr.Deref(d.Spec.AttachRequired, true) {
@@ -167,18 +183,20 @@ func (c *Controller) observeSuspects(ctx context.Context, cl *cephv1.CephCluster
 	for _, name := range sortedUnion(suspects, slices.Collect(maps.Keys(s.Fences))) {
 		n, err := c.observeSuspect(ctx, cl, f, s, name)
 		if err != nil {
-			return fmt.Errorf("reading node %s and its volumes: %w", name, err)
+			return s, fmt.Errorf("reading node %s and its volumes: %w", name, err)
 		}
 		s.Suspects = append(s.Suspects, n)
 	}
-	return nil
+	return s, nil
 }
 
-func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster, f *finder, s *Observed, name string) (*suspect, error) {
+// observeSuspect reads the volumes of a suspect. It also replaces the cached Node in s.Nodes with the live one.
+func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster, f *finder, s Observed, name string) (*suspect, error) {
 	n := &suspect{Name: name}
 	_, fenced := s.Fences[name]
 	_, recorded := s.Clients[name]
-	if !fenced && !recorded && len(s.Attachments[name]) == 0 && !slices.Contains(requested(cl, names.FenceNodesAnnotation), name) {
+	mayHaveMounts := recorded || len(s.Attachments[name]) > 0
+	if !fenced && !mayHaveMounts && !fenceRequested(cl, name) {
 		return n, nil // it has nothing to fence, as with most of the nodes that have been off for months
 	}
 	node, err := kube.Lookup[corev1.Node](ctx, c.Live, kit.Key{Name: name})
@@ -201,10 +219,12 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 			return nil, err
 		}
 		v, err := f.volumeOf(ctx, pv)
-		switch {
-		case err != nil:
+		if err != nil {
 			return nil, err
+		}
+		switch {
 		case !mayBeMounted(node, pv):
+			continue // attached, but the kubelet does not use it
 		case v != nil:
 			n.Held = append(n.Held, pv.Name)
 			n.Unrecorded = append(n.Unrecorded, pv.Name)
@@ -213,7 +233,8 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 		}
 	}
 	if isLost(node) && !outOfService(node) && !s.rebooted(name) {
-		if n.Detached, err = s.findDetached(ctx, f, node, n.Held); err != nil {
+		n.Detached, err = s.findDetached(ctx, f, node, n.Held)
+		if err != nil {
 			return nil, err
 		}
 		n.Held = append(n.Held, n.Detached...)
@@ -222,7 +243,8 @@ func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster,
 }
 
 // findDetached returns the recorded volumes that are no longer attached, although the kubelet has not unmounted them.
-func (s snapshot) findDetached(ctx context.Context, f *finder, node *corev1.Node, attached []string) (detached []string, _ error) {
+func (s snapshot) findDetached(ctx context.Context, f *finder, node *corev1.Node, attached []string) ([]string, error) {
+	var detached []string
 	for _, name := range s.Clients[node.Name].Value.volumes() {
 		if slices.Contains(attached, name) {
 			continue
@@ -238,22 +260,27 @@ func (s snapshot) findDetached(ctx context.Context, f *finder, node *corev1.Node
 	return detached, nil
 }
 
-func readDaemons(ctx context.Context, c ceph.Commander) (d daemons, err error) {
-	if d.OSDs, err = cephosd.Recent(ctx, ceph.Recently(c)); err != nil {
+func readDaemons(ctx context.Context, c ceph.Commander) (daemons, error) {
+	var d daemons
+	var err error
+	d.OSDs, err = cephosd.Recent(ctx, ceph.Recently(c))
+	if err != nil {
 		return d, err
 	}
-	if d.Quorum, err = cephmon.New(c).QuorumStatus(ctx); err != nil {
+	d.Quorum, err = cephmon.New(c).QuorumStatus(ctx)
+	if err != nil {
 		return d, err
 	}
-	if d.Mgrs, err = cephmgr.New(c).Dump(ctx); err != nil {
+	d.Mgrs, err = cephmgr.New(c).Dump(ctx)
+	if err != nil {
 		return d, err
 	}
 	d.MDSs, err = fs.New(c).Dump(ctx)
 	return d, err
 }
 
-// listen returns suspect.Heard. The volumes of one client share its fate, so one of them is looked up.
-func (s Observed) listen(ctx context.Context, f *finder, n *suspect) string {
+// findLiveClient returns suspect.Heard. The volumes of one client share its fate, so one of them is looked up.
+func (s Observed) findLiveClient(ctx context.Context, f *finder, n *suspect) string {
 	addresses := s.addressesOf(n.Name)
 	asked := map[cephClient]bool{}
 	for _, name := range n.Held {
@@ -281,8 +308,11 @@ func clientsOfVolume(ctx context.Context, f *finder, name string) ([]candidate, 
 		return nil, err
 	}
 	v, err := f.volumeOf(ctx, pv)
-	if v == nil {
+	if err != nil {
 		return nil, err
+	}
+	if v == nil {
+		return nil, nil
 	}
 	return f.clientsOf(ctx, v, false)
 }
@@ -292,17 +322,27 @@ func requested(cl *cephv1.CephCluster, annotation string) []string {
 	return sortedUnion(strings.Fields(strings.ReplaceAll(cl.Annotations[annotation], ",", " ")))
 }
 
+func fenceRequested(cl *cephv1.CephCluster, node string) bool {
+	return slices.Contains(requested(cl, names.FenceNodesAnnotation), node)
+}
+
+func unfenceRequested(cl *cephv1.CephCluster, node string) bool {
+	return slices.Contains(requested(cl, names.UnfenceNodesAnnotation), node)
+}
+
 // osdOf returns the OSD that a pod runs, if it is up.
 func (d daemons) osdOf(pod *corev1.Pod) (cephosd.OSD, bool) {
 	id, err := strconv.Atoi(pod.Labels[names.OSDIDLabel])
-	if err != nil || pod.Labels["app"] != names.OSD.App() {
+	isOSDPod := err == nil && pod.Labels["app"] == names.OSD.App()
+	if !isOSDPod {
 		return cephosd.OSD{}, false
 	}
 	osd, found := d.OSDs.Find(id)
 	return osd, found && bool(osd.Up)
 }
 
-func ipsOf(addrs ceph.Addrs) (ips []netip.Addr) {
+func ipsOf(addrs ceph.Addrs) []netip.Addr {
+	var ips []netip.Addr
 	for _, a := range addrs.Vec {
 		ips = append(ips, ceph.IPOf(a.Addr))
 	}

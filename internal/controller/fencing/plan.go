@@ -62,20 +62,12 @@ func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 			steps = append(steps, kit.Sequence{What: "updating the fence of node " + n.Name, Steps: d.Steps})
 			p.Next = min(p.Next, pollActive)
 		}
-		if d.Begins == nil {
-			continue
-		}
-		s.Fences[n.Name] = stored[fence]{Value: *d.Begins} // for noOtherDomainIsMoving
-		if node := s.Nodes[n.Name]; node != nil {
-			p.IfUnchanged = append(p.IfUnchanged, node) // it may have returned during the lookups
-			continue
-		}
-		// The Node was read live. The cache may still have attachments that were removed before it.
-		for _, a := range s.Attachments[n.Name] {
-			p.IfUnchanged = append(p.IfUnchanged, a)
+		if d.Begins != nil {
+			s.Fences[n.Name] = stored[fence]{Value: *d.Begins} // for noOtherDomainIsMoving
+			p.IfUnchanged = append(p.IfUnchanged, s.fencePreconditions(n.Name)...)
 		}
 	}
-	steps = append(steps, answer(cl, decisions)...)
+	steps = append(steps, removeAnsweredRequests(cl, decisions)...)
 	if len(steps) > 0 {
 		p.Do = []kit.Action{steps}
 	}
@@ -91,17 +83,30 @@ func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
 	return p
 }
 
+// fencePreconditions returns the objects that must be unchanged when the fence of a node begins.
+func (s Observed) fencePreconditions(name string) []kit.Object {
+	if node := s.Nodes[name]; node != nil {
+		return []kit.Object{node} // it may have returned during the lookups
+	}
+	// The Node was read live. The cache may still have attachments that were removed before it.
+	var attachments []kit.Object
+	for _, a := range s.Attachments[name] {
+		attachments = append(attachments, a)
+	}
+	return attachments
+}
+
 // Teardown implements kit.Controller. The records are garbage collected, and the entries stay as long as the data.
 func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }
 
 func (s Observed) decide(cl *cephv1.CephCluster, n *suspect) decision {
 	switch {
-	case slices.Contains(requested(cl, names.UnfenceNodesAnnotation), n.Name) && s.CephErr == nil:
+	case unfenceRequested(cl, n.Name) && s.CephErr == nil:
 		return s.unfence(cl, n)
 	case s.hasBegun(n):
-		return s.maintain(cl, n)
+		return s.maintainFence(cl, n)
 	}
-	d := s.begin(cl, n)
+	d := s.beginFence(cl, n)
 	if saved := s.Fences[n.Name].Object; saved != nil && d.Begins == nil {
 		d.Steps = []kit.Action{kit.Delete{Object: saved}}
 	}
@@ -112,8 +117,14 @@ func (s Observed) decide(cl *cephv1.CephCluster, n *suspect) decision {
 // saved is decided afresh.
 func (s Observed) hasBegun(n *suspect) bool {
 	saved, ok := s.Fences[n.Name]
-	return ok && (saved.Value.Complete || s.CephErr != nil || len(s.withEntries(saved.Value.Addresses)) > 0)
+	if !ok {
+		return false
+	}
+	mayHaveEntries := s.CephErr != nil || len(s.withEntries(saved.Value.Addresses)) > 0
+	return saved.Value.Complete || mayHaveEntries
 }
+
+// withEntries returns those addresses that have a blocklist entry of their own.
 
 func (s Observed) withEntries(addresses []netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(addresses), func(ip netip.Addr) bool {
@@ -125,27 +136,38 @@ func (s Observed) withEntries(addresses []netip.Addr) []netip.Addr {
 // isReleased reports whether someone else has let Kubernetes move volumes that a node may still have mounted.
 func (s Observed) isReleased(n *suspect) bool {
 	node := s.Nodes[n.Name]
-	if _, recorded := s.Clients[n.Name]; !recorded || s.rebooted(n.Name) {
-		return outOfService(node) && isLost(node) && len(n.Held) > 0
+	holdsVolumes := len(n.Held) > 0
+	_, recorded := s.Clients[n.Name]
+	if !recorded || s.rebooted(n.Name) {
+		return outOfService(node) && isLost(node) && holdsVolumes
 	}
-	return outOfService(node) || (node == nil && len(n.Held) > 0)
+	deletedWithVolumes := node == nil && holdsVolumes
+	return outOfService(node) || deletedWithVolumes
 }
 
 // causeOf returns why a node is due to be fenced, or "".
 func (s Observed) causeOf(cl *cephv1.CephCluster, n *suspect) cause {
 	node := s.Nodes[n.Name]
 	timeout := cl.Spec.NodeFencing.Timeout
-	isRequested := slices.Contains(requested(cl, names.FenceNodesAnnotation), n.Name)
+	isRequested := fenceRequested(cl, n.Name)
+
 	// Adopting the driver's fence completes it, and lifts it later.
 	_, recorded := s.Clients[n.Name]
 	fencedByDriver := recorded && outOfService(node) && len(s.withEntries(s.ownAddresses(n.Name))) > 0
-	_, lostAt := readiness(node)
-	switch {
-	case fencedByDriver || (s.isReleased(n) && (timeout != nil || isRequested)):
+	if fencedByDriver {
 		return causeReleased
-	case isRequested && s.refuseRequest(n) == "":
+	}
+	fencingAllowed := timeout != nil || isRequested
+	if fencingAllowed && s.isReleased(n) {
+		return causeReleased
+	}
+	if isRequested && s.refuseRequest(n) == "" {
 		return causeRequest
-	case timeout != nil && isLost(node) && len(n.Held) > 0 && !outOfService(node) && s.Now.Sub(lostAt) >= timeout.Duration:
+	}
+	_, lostAt := readiness(node)
+	blocksVolumes := isLost(node) && len(n.Held) > 0 && !outOfService(node)
+	timedOut := timeout != nil && s.Now.Sub(lostAt) >= timeout.Duration
+	if blocksVolumes && timedOut {
 		return causeTimeout
 	}
 	return ""
@@ -155,7 +177,8 @@ func (s Observed) causeOf(cl *cephv1.CephCluster, n *suspect) cause {
 // either, and a request that has waited must not hit it.
 func (s Observed) refuseRequest(n *suspect) string {
 	node := s.Nodes[n.Name]
-	switch _, recorded := s.Clients[n.Name]; {
+	_, recorded := s.Clients[n.Name]
+	switch {
 	case isReady(node):
 		return "it is Ready; drain it instead"
 	case node != nil && !isLost(node):
@@ -166,18 +189,18 @@ func (s Observed) refuseRequest(n *suspect) string {
 	return ""
 }
 
-// begin decides about a node without a fence.
-func (s Observed) begin(cl *cephv1.CephCluster, n *suspect) decision {
+// beginFence decides about a node without a fence.
+func (s Observed) beginFence(cl *cephv1.CephCluster, n *suspect) decision {
 	why := s.causeOf(cl, n)
 	if why == "" {
 		d := s.describeUnfenced(cl, n)
-		if slices.Contains(requested(cl, names.FenceNodesAnnotation), n.Name) {
+		if fenceRequested(cl, n.Name) {
 			d.Answered = names.FenceNodesAnnotation
 			d.Refusal = s.refuseRequest(n)
 		}
 		return d
 	}
-	d := decision{State: cephv1.NodeLost, Addresses: s.addressesOf(n.Name), Next: s.pollFor(cl, n)}
+	d := decision{State: cephv1.NodeLost, Addresses: s.addressesOf(n.Name), Next: s.pollInterval(cl, n)}
 	if s.CephErr != nil {
 		d.Outlook = s.cephUnreachable()
 		return d
@@ -191,6 +214,20 @@ func (s Observed) begin(cl *cephv1.CephCluster, n *suspect) decision {
 		d.Outlook = *refused
 		return d
 	}
+	f := s.newFence(n, addresses, why)
+	d.Begins = &f
+	d.Outlook = outlook{Reason: "Blocklisting", Message: "its addresses are being blocklisted"}
+	message := fmt.Sprintf("blocklisting %s of node %s (cause: %s)", kit.Few(addressStrings(addresses)), n.Name, why)
+	event := kit.Event{Warning: true, Reason: "FencingNode", Message: message}
+	d.Steps = []kit.Action{kit.WithEvent{Event: event, Then: kit.Apply{Object: f.configMap(cl)}}}
+	if !f.Boot.ended(s.Nodes[n.Name]) {
+		d.Steps = append(d.Steps, s.blocklistSteps(addresses)...)
+	}
+	return d
+}
+
+// newFence returns the record of a fence that begins now.
+func (s Observed) newFence(n *suspect, addresses []netip.Addr, why cause) fence {
 	f := fence{Node: n.Name, Addresses: addresses, Since: s.Now.UTC().Truncate(time.Second), Cause: why, Unrecorded: n.Unrecorded}
 	fromEarlierBoot := why == causeReleased && !s.isReleased(n)
 	if fromEarlierBoot || s.Nodes[n.Name] == nil {
@@ -201,25 +238,19 @@ func (s Observed) begin(cl *cephv1.CephCluster, n *suspect) decision {
 	for _, a := range s.Attachments[n.Name] {
 		f.Attachments = append(f.Attachments, a.UID)
 	}
-	d.Begins = &f
-	d.Outlook = outlook{Reason: "Blocklisting", Message: "its addresses are being blocklisted"}
-	message := fmt.Sprintf("blocklisting %s of node %s (cause: %s)", kit.Few(texts(addresses)), n.Name, why)
-	event := kit.Event{Warning: true, Reason: "FencingNode", Message: message}
-	d.Steps = []kit.Action{kit.WithEvent{Event: event, Then: kit.Apply{Object: f.configMap(cl)}}}
-	if !f.Boot.ended(s.Nodes[n.Name]) {
-		d.Steps = append(d.Steps, s.blocklist(addresses)...)
-	}
-	return d
+	return f
 }
 
-// ownAddresses leaves out those that are also another node's.
+// ownAddresses returns a node's addresses, without those that are also another node's.
 func (s Observed) ownAddresses(node string) []netip.Addr {
 	others := s.othersByAddress(node)
 	return slices.DeleteFunc(s.addressesOf(node), func(ip netip.Addr) bool { return others[ip] != "" })
 }
 
-func (s Observed) blocklist(addresses []netip.Addr) (steps []kit.Action) {
-	for _, ip := range lacking(s.Blocklist, addresses, s.Now) {
+// blocklistSteps adds the missing entries, and replaces those that end too soon.
+func (s Observed) blocklistSteps(addresses []netip.Addr) []kit.Action {
+	var steps []kit.Action
+	for _, ip := range withoutLastingEntry(s.Blocklist, addresses, s.Now) {
 		if _, tooShort := entryOf(s.Blocklist, ip); tooShort {
 			steps = append(steps, cephosd.Unblocklist(ip))
 		}
@@ -228,8 +259,8 @@ func (s Observed) blocklist(addresses []netip.Addr) (steps []kit.Action) {
 	return steps
 }
 
-// pollFor slows down once a node has been refused for long, since a reconcile may start processes.
-func (s Observed) pollFor(cl *cephv1.CephCluster, n *suspect) time.Duration {
+// pollInterval slows down once a node has been refused for long, since a reconcile may start processes.
+func (s Observed) pollInterval(cl *cephv1.CephCluster, n *suspect) time.Duration {
 	_, lostAt := readiness(s.Nodes[n.Name])
 	if timeout := cl.Spec.NodeFencing.Timeout; timeout != nil && s.Now.Sub(lostAt) < timeout.Duration+detachTime {
 		return pollActive
@@ -242,8 +273,8 @@ func (s Observed) cephUnreachable() outlook {
 	return outlook{"CephUnreachable", message, "restore the mons' quorum first; no volume can be mounted elsewhere until then"}
 }
 
-// maintain completes a fence, keeps its entries in place, and lifts it after a reboot.
-func (s Observed) maintain(cl *cephv1.CephCluster, n *suspect) decision {
+// maintainFence completes a fence, keeps its entries in place, and lifts it after a reboot.
+func (s Observed) maintainFence(cl *cephv1.CephCluster, n *suspect) decision {
 	f := s.Fences[n.Name].Value
 	node := s.Nodes[n.Name]
 	d := decision{State: cephv1.NodeLost, Addresses: f.Addresses, Next: pollWaiting}
@@ -263,8 +294,9 @@ func (s Observed) maintain(cl *cephv1.CephCluster, n *suspect) decision {
 		d.Steps = []kit.Action{kit.Apply{Object: f.configMap(cl)}}
 	}
 	missing, inherited := s.missingEntries(cl, f)
-	d.Steps = append(d.Steps, s.blocklist(missing)...)
-	successorIsLost := !sameBoot && !inService(node) && (len(n.Held) > 0 || s.isReleased(n))
+	d.Steps = append(d.Steps, s.blocklistSteps(missing)...)
+	mayHaveMounts := len(n.Held) > 0 || s.isReleased(n)
+	successorIsLost := !sameBoot && !inService(node) && mayHaveMounts
 	switch {
 	case len(d.Steps) > 0:
 		d.State = cephv1.NodeLost
@@ -280,30 +312,37 @@ func (s Observed) maintain(cl *cephv1.CephCluster, n *suspect) decision {
 			"if the earlier machine is gone for good, run " + unfenceCommand(cl, n.Name)}
 		return d
 	case !f.Complete:
-		return s.complete(cl, n, f)
+		return s.completeFence(cl, n, f)
 	}
 	d.Answered = names.FenceNodesAnnotation
 	d.Outlook = s.describeFenced(cl, n, f)
 	if d.Outlook.Reason == reasonAwaitingReboot {
 		d.Next = pollIdle
 	}
-	// An address that could not be blocklisted leaves the node unfenced.
-	if gap := addressesAreItsOwn(s, cl, n); gap != nil && sameBoot && f.lacks(s.addressesOf(n.Name)) {
-		d.State = cephv1.NodeLost
-		d.Outlook = *gap
-	} else if gap := s.unknownClients(cl, n, f); gap != nil && sameBoot {
+	if gap := s.findGap(cl, n, f); gap != nil && sameBoot {
 		d.State = cephv1.NodeLost
 		d.Outlook = *gap
 	}
 	return d
 }
 
+// findGap describes an address or a mount that a fence does not cover, so that the node is not fenced, or returns nil.
+func (s Observed) findGap(cl *cephv1.CephCluster, n *suspect, f fence) *outlook {
+	shared := addressesAreItsOwn(s, cl, n)
+	if shared != nil && f.lacks(s.addressesOf(n.Name)) {
+		return shared
+	}
+	return s.unknownClients(cl, n, f)
+}
+
 // missingEntries returns the addresses of a fence that need an entry. It leaves out those that have passed to another
 // machine, as after the restore of a backup, and describes one of them.
 func (s Observed) missingEntries(cl *cephv1.CephCluster, f fence) (missing []netip.Addr, inherited *outlook) {
-	for _, ip := range lacking(s.Blocklist, f.Addresses, s.Now) {
+	for _, ip := range withoutLastingEntry(s.Blocklist, f.Addresses, s.Now) {
 		heir := s.othersByAddress(f.Node)[ip]
-		if node := s.Nodes[f.Node]; node != nil && bootOf(node) != f.Boot && slices.Contains(s.addressesOf(f.Node), ip) {
+		node := s.Nodes[f.Node]
+		nameReused := node != nil && bootOf(node) != f.Boot
+		if nameReused && slices.Contains(s.addressesOf(f.Node), ip) {
 			heir = f.Node
 		}
 		if heir == "" {
@@ -332,15 +371,17 @@ func (s Observed) unknownClients(cl *cephv1.CephCluster, n *suspect, f fence) *o
 	return clientsAreKnown(s, cl, &suspect{Name: n.Name, Unrecorded: unknown})
 }
 
-// complete follows the confirmation of all entries.
-func (s Observed) complete(cl *cephv1.CephCluster, n *suspect, f fence) decision {
+// completeFence taints a node whose entries are all in place, if that is due, and saves the fence as complete.
+func (s Observed) completeFence(cl *cephv1.CephCluster, n *suspect, f fence) decision {
 	d := decision{State: cephv1.NodeLost, Addresses: f.Addresses, Next: pollActive}
 	node := s.Nodes[n.Name]
 	release := kit.Sequence{What: "releasing the volumes of node " + n.Name}
-	if f.Cause != causeReleased && s.MayTaint && node != nil && bootOf(node) == f.Boot && !outOfService(node) {
+	sameBoot := node != nil && bootOf(node) == f.Boot
+	needsTaint := f.Cause != causeReleased && sameBoot && !outOfService(node)
+	if needsTaint && s.MayTaint {
 		// The node may have mounted something since the fence began.
 		refused := s.refusal(cl, n, causeRequest)
-		if f.Cause == causeTimeout && !slices.Contains(requested(cl, names.FenceNodesAnnotation), n.Name) {
+		if f.Cause == causeTimeout && !fenceRequested(cl, n.Name) {
 			refused = cmp.Or(refused, noForeignVolumes(s, cl, n))
 		}
 		if refused != nil {
@@ -361,10 +402,11 @@ func (s Observed) complete(cl *cephv1.CephCluster, n *suspect, f fence) decision
 }
 
 // failOver replaces the active mgr and MDSs that the entries have cut off from the OSDs, if there is a standby.
-func (s Observed) failOver(addresses []netip.Addr) (steps kit.Each) {
+func (s Observed) failOver(addresses []netip.Addr) kit.Each {
 	isCutOff := func(ips []netip.Addr) bool {
 		return slices.ContainsFunc(ips, func(ip netip.Addr) bool { return slices.Contains(addresses, ip) })
 	}
+	var steps kit.Each
 	if mgrs := s.Daemons.Mgrs; isCutOff(ipsOf(mgrs.ActiveAddrs)) && len(mgrs.Standbys) > 0 {
 		steps = append(steps, cephmgr.Fail(mgrs.Active))
 	}
@@ -372,7 +414,8 @@ func (s Observed) failOver(addresses []netip.Addr) (steps kit.Each) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		mds := all[name]
 		hasStandby := slices.ContainsFunc(slices.Collect(maps.Values(all)), func(other fs.MDS) bool {
-			return !other.HoldsRank() && (other.FS == "" || other.FS == mds.FS) && !isCutOff(ipsOf(other.Addrs))
+			mayServeFS := other.FS == "" || other.FS == mds.FS
+			return !other.HoldsRank() && mayServeFS && !isCutOff(ipsOf(other.Addrs))
 		})
 		if mds.HoldsRank() && isCutOff(ipsOf(mds.Addrs)) && hasStandby {
 			steps = append(steps, fs.FailMDS(mds, true))
@@ -387,21 +430,23 @@ func (s Observed) liftAfterReboot(cl *cephv1.CephCluster, n *suspect) decision {
 	node := s.Nodes[n.Name]
 	d := decision{State: cephv1.NodeFenced, Addresses: f.Addresses, Next: pollActive}
 	_, returnedAt := readiness(node)
-	switch old := s.oldAttachments(f); {
+	old := s.oldAttachments(f)
+	detaching := outOfService(node) && len(old) > 0
+	switch {
 	case taintedByOthers(node):
 		d.Next = pollIdle
 		d.Outlook = outlook{"TaintRemains", "it has rebooted, but someone else has tainted it out-of-service",
 			fmt.Sprintf("run kubectl taint node %s %s-", n.Name, corev1.TaintNodeOutOfService)}
-	case outOfService(node) && len(old) > 0 && s.Now.Sub(returnedAt) < detachTime:
+	case detaching && s.Now.Sub(returnedAt) < detachTime:
 		d.Outlook = outlook{Reason: "Detaching", Message: "it has rebooted, and is unfenced when Kubernetes has detached volume " + kit.Few(old)}
 	default:
-		return s.lift(n, "it has rebooted")
+		return s.liftFence(n, "it has rebooted")
 	}
 	return d
 }
 
-// lift removes a fence's entries, its taint and its record, in that order.
-func (s Observed) lift(n *suspect, why string) decision {
+// liftFence removes a fence's entries, its taint and its record, in that order.
+func (s Observed) liftFence(n *suspect, why string) decision {
 	saved := s.Fences[n.Name]
 	node := s.Nodes[n.Name]
 	d := decision{State: cephv1.NodeFenced, Addresses: saved.Value.Addresses, Outlook: outlook{Reason: "Unfencing", Message: why}}
@@ -443,14 +488,15 @@ func (s Observed) otherFenceOf(ip netip.Addr, node string) string {
 func (s Observed) unfence(cl *cephv1.CephCluster, n *suspect) decision {
 	saved, fenced := s.Fences[n.Name]
 	node := s.Nodes[n.Name]
-	if fenced && node != nil && !isLost(node) && bootOf(node) == saved.Value.Boot {
-		d := s.maintain(cl, n)
+	kubeletAnswers := node != nil && !isLost(node)
+	if fenced && kubeletAnswers && bootOf(node) == saved.Value.Boot {
+		d := s.maintainFence(cl, n)
 		d.Answered = names.UnfenceNodesAnnotation
 		d.Refusal = "it runs and has not rebooted, so its old mounts would write again; reboot it"
 		return d
 	}
 	if fenced {
-		return s.lift(n, "it was requested")
+		return s.liftFence(n, "it was requested")
 	}
 	d := s.findBlocklisted(cl, n.Name)
 	for _, ip := range s.withEntries(d.Addresses) {
@@ -466,8 +512,8 @@ func (s Observed) unfence(cl *cephv1.CephCluster, n *suspect) decision {
 	return d
 }
 
-// answer removes the nodes whose requests are done or refused from the annotations.
-func answer(cl *cephv1.CephCluster, decisions map[string]decision) []kit.Action {
+// removeAnsweredRequests removes the nodes whose requests are done or refused from the annotations.
+func removeAnsweredRequests(cl *cephv1.CephCluster, decisions map[string]decision) []kit.Action {
 	edited := cl.DeepCopy()
 	var refusals []string
 	for _, annotation := range []string{names.FenceNodesAnnotation, names.UnfenceNodesAnnotation} {

@@ -97,18 +97,21 @@ func (r *Recorder) Observe(ctx context.Context, cl *cephv1.CephCluster) (Survey,
 		return Survey{}, err
 	}
 	s := Survey{snapshot: read, Found: map[types.UID]mount{}, Next: recheckPeriod}
-	attachments := s.recordable()
+	attachments := s.recordableAttachments()
 	if len(attachments) == 0 {
 		r.setRetries(cl.Namespace, nil)
 		return s, nil
 	}
 	cluster, err := r.Open(ctx, cl)
-	if err != nil || cluster.Objects == nil {
+	if err != nil {
 		return s, nil
 	}
+	if cluster.Objects == nil {
+		return s, nil // this connection cannot open images
+	}
 	f := newFinder(r.Reader, cl.Namespace, cluster)
-	var complete bool
-	f.users, complete = readUsers(ctx, cluster.Recent())
+	users, allMonsAnswered := readUsers(ctx, cluster.Recent())
+	f.users = users
 
 	now := kit.Now(ctx)
 	before := r.getRetries(cl.Namespace)
@@ -121,23 +124,29 @@ func (r *Recorder) Observe(ctx context.Context, cl *cephv1.CephCluster) (Survey,
 		if node := s.Nodes[a.Spec.NodeName]; inService(node) {
 			key = lookupKey{a.UID, bootOf(node), true}
 		}
-		m, recorded := s.mountOf(a)
-		recorded = recorded && !s.rebooted(a.Spec.NodeName)
-		left := slices.ContainsFunc(m.Clients, func(c cephClient) bool { return f.users[c.ID] == "" })
-		inDoubt := (left && complete) || !m.Confirmed
+		m, hasMount := s.mountOf(a)
+		recorded := hasMount && !s.rebooted(a.Spec.NodeName)
+		clientHasLeft := allMonsAnswered && slices.ContainsFunc(m.Clients, func(c cephClient) bool { return f.users[c.ID] == "" })
+		inDoubt := clientHasLeft || !m.Confirmed
 		recheck := inDoubt && key.inService
 		if recorded && !recheck {
 			continue
 		}
 		next := before[key]
-		if !now.Before(next.at) && lookups < maxLookups && budget.Err() == nil {
+		due := !now.Before(next.at)
+		if due && lookups < maxLookups && budget.Err() == nil {
 			lookups++
-			next.delay = min(max(2*next.delay, firstRetry), lastRetry)
-			if foreign := s.lookUp(ctx, f, a); foreign {
-				next.delay = lastRetry
+			found, foreign := s.lookUpMount(ctx, f, a)
+			if found != nil {
+				s.Found[a.UID] = *found
 			}
-			if found, ok := s.Found[a.UID]; ok && !found.Confirmed {
+			switch {
+			case found != nil && !found.Confirmed:
 				next.delay = confirmAfter
+			case foreign:
+				next.delay = lastRetry
+			default:
+				next.delay = min(max(2*next.delay, firstRetry), lastRetry)
 			}
 			next.at = now.Add(next.delay)
 		}
@@ -194,8 +203,8 @@ func (s snapshot) rebooted(name string) bool {
 	return node != nil && clients.Object != nil && bootOf(node) != clients.Value.Boot
 }
 
-// recordable returns the attachments whose client belongs in a record, those of lost nodes first.
-func (s snapshot) recordable() []*storagev1.VolumeAttachment {
+// recordableAttachments returns the attachments whose client belongs in a record, those of lost nodes first.
+func (s snapshot) recordableAttachments() []*storagev1.VolumeAttachment {
 	var lost, others []*storagev1.VolumeAttachment
 	for _, name := range slices.Sorted(maps.Keys(s.Attachments)) {
 		node := s.Nodes[name]
@@ -203,6 +212,7 @@ func (s snapshot) recordable() []*storagev1.VolumeAttachment {
 		for _, a := range s.Attachments[name] {
 			switch {
 			case !mountsDirectly(a.Spec.Attacher) || !a.Status.Attached || forgotten:
+				continue // it has no client to record
 			case !inService(node):
 				lost = append(lost, a)
 			case a.DeletionTimestamp == nil:
@@ -213,34 +223,41 @@ func (s snapshot) recordable() []*storagev1.VolumeAttachment {
 	return append(lost, others...)
 }
 
-// lookUp adds an attachment's mount to Found if Ceph shows it. foreign means that the volume is another cluster's.
-func (s Survey) lookUp(ctx context.Context, f *finder, a *storagev1.VolumeAttachment) (foreign bool) {
-	report := func(err error) {
-		if err != nil {
-			log.FromContext(ctx).Info("cannot look up a volume's client", "volume", volumeName(a), "node", a.Spec.NodeName, "error", err.Error())
-		}
+// lookUpMount returns an attachment's mount, or nil if Ceph does not show it. foreign means that the volume is another cluster's.
+func (s snapshot) lookUpMount(ctx context.Context, f *finder, a *storagev1.VolumeAttachment) (found *mount, foreign bool) {
+	node := a.Spec.NodeName
+	logFailure := func(err error) {
+		log.FromContext(ctx).Info("cannot look up a volume's client", "volume", volumeName(a), "node", node, "error", err.Error())
 	}
 	pv, err := f.persistentVolume(ctx, volumeName(a))
 	if err != nil {
-		report(err)
-		return false
+		logFailure(err)
+		return nil, false
 	}
 	v, err := f.volumeOf(ctx, pv)
+	if err != nil {
+		logFailure(err)
+		return nil, false
+	}
 	if v == nil {
-		report(err)
-		return err == nil
+		return nil, true
 	}
-	candidates, err := f.clientsOf(ctx, v, !inService(s.Nodes[a.Spec.NodeName]))
-	report(err)
-	if clients := s.attribute(a, candidates); len(clients) > 0 {
-		// A failure must not cost the record of the client. The driver's entry would be reported later.
-		driverIP, err := f.driverIP(ctx, v, a.Spec.NodeName)
-		report(err)
-		before, _ := s.mountOf(a)
-		confirmed := !s.rebooted(a.Spec.NodeName) && slices.Equal(before.Clients, clients)
-		s.Found[a.UID] = mount{Attachment: a.UID, Clients: clients, DriverIP: driverIP, Confirmed: confirmed}
+	candidates, err := f.clientsOf(ctx, v, !inService(s.Nodes[node]))
+	if err != nil {
+		logFailure(err)
 	}
-	return false
+	clients := s.attribute(a, candidates)
+	if len(clients) == 0 {
+		return nil, false
+	}
+	// A failure must not cost the record of the client. The driver's entry would be reported later.
+	driverIP, err := f.driverIP(ctx, v, node)
+	if err != nil {
+		logFailure(err)
+	}
+	before, _ := s.mountOf(a)
+	confirmed := !s.rebooted(node) && slices.Equal(before.Clients, clients)
+	return &mount{Attachment: a.UID, Clients: clients, DriverIP: driverIP, Confirmed: confirmed}, false
 }
 
 // attribute returns those of a volume's clients that are on the attachment's node, or none if it cannot tell.
@@ -255,6 +272,7 @@ func (s snapshot) attribute(a *storagev1.VolumeAttachment, candidates []candidat
 		atOwnAddress := c.Mounts && slices.Contains(addresses, c.IP)
 		switch {
 		case !c.IP.IsValid() || s.isElsewhere(c, name):
+			continue // it has no address to blocklist, or is another node's
 		case atOwnAddress || hasHostname(s.Nodes[name], c.Hostname):
 			own = append(own, c.cephClient)
 		case c.Mounts:
@@ -307,14 +325,14 @@ func (s snapshot) othersAreRecorded(a *storagev1.VolumeAttachment) bool {
 func (*Recorder) Plan(cl *cephv1.CephCluster, s Survey) kit.Plan {
 	var steps kit.Each
 	for _, name := range sortedUnion(slices.Collect(maps.Keys(s.Attachments)), slices.Collect(maps.Keys(s.Clients))) {
-		have := s.Clients[name]
-		want := s.desiredClients(name)
+		saved := s.Clients[name]
+		desired := s.desiredClients(name)
 		switch {
-		case len(want.Mounts) == 0 && have.Object != nil:
-			steps = append(steps, kit.Delete{Object: have.Object})
-		case len(want.Mounts) > 0:
-			cm := want.configMap(cl)
-			old := cmp.Or(have.Object, &corev1.ConfigMap{})
+		case len(desired.Mounts) == 0 && saved.Object != nil:
+			steps = append(steps, kit.Delete{Object: saved.Object})
+		case len(desired.Mounts) > 0:
+			cm := desired.configMap(cl)
+			old := cmp.Or(saved.Object, &corev1.ConfigMap{})
 			if !maps.Equal(cm.Data, old.Data) {
 				cm.ResourceVersion = old.ResourceVersion
 				steps = append(steps, kit.Apply{Object: cm})
@@ -331,28 +349,28 @@ func (*Recorder) Plan(cl *cephv1.CephCluster, s Survey) kit.Plan {
 // desiredClients forgets a mount only if the node has unmounted it or rebooted, or is deleted and has nothing attached.
 func (s Survey) desiredClients(name string) nodeClients {
 	node := s.Nodes[name]
-	have := s.Clients[name].Value
-	want := nodeClients{Node: name, Boot: have.Boot, NodeIPs: have.NodeIPs, Mounts: map[string]mount{}}
+	saved := s.Clients[name].Value
+	desired := nodeClients{Node: name, Boot: saved.Boot, NodeIPs: saved.NodeIPs, Mounts: map[string]mount{}}
 	switch {
 	case node == nil && len(s.Attachments[name]) == 0:
-		return want
+		return desired
 	case outOfService(node) && s.rebooted(name):
-		return have // for the entries that the driver has added
+		return saved // for the entries that the driver has added
 	case node != nil:
-		want.Boot = bootOf(node)
-		want.NodeIPs = internalIPs(node)
+		desired.Boot = bootOf(node)
+		desired.NodeIPs = internalIPs(node)
 	}
 	if !s.rebooted(name) && !inService(node) {
-		maps.Copy(want.Mounts, have.Mounts)
+		maps.Copy(desired.Mounts, saved.Mounts)
 	}
 	for _, a := range s.Attachments[name] {
 		if m, ok := s.Found[a.UID]; ok {
-			want.Mounts[volumeName(a)] = m
+			desired.Mounts[volumeName(a)] = m
 		} else if m, ok := s.mountOf(a); ok && !s.rebooted(name) {
-			want.Mounts[volumeName(a)] = m
+			desired.Mounts[volumeName(a)] = m
 		}
 	}
-	return want
+	return desired
 }
 
 // Teardown implements kit.Controller. The records are garbage collected.

@@ -49,7 +49,9 @@ func (b boot) ended(node *corev1.Node) bool {
 		return false
 	}
 	now := bootOf(node)
-	return now.SystemUUID == b.SystemUUID && now.BootID != "" && b.BootID != "" && now.BootID != b.BootID
+	sameMachine := now.SystemUUID == b.SystemUUID
+	bootIDsKnown := now.BootID != "" && b.BootID != ""
+	return sameMachine && bootIDsKnown && now.BootID != b.BootID
 }
 
 // nodeClients is what Ceph has shown of a node since its last boot.
@@ -162,7 +164,10 @@ func readRecords[T interface{ nodeName() string }](ctx context.Context, from cli
 	for i := range list.Items {
 		cm := &list.Items[i]
 		value, err := record.Decode[T](cm)
-		if err == nil && value.nodeName() != "" {
+		if err != nil {
+			continue // damaged
+		}
+		if value.nodeName() != "" {
 			records[value.nodeName()] = stored[T]{Value: value, Object: cm}
 		}
 	}
@@ -176,7 +181,8 @@ func union(lists ...[]netip.Addr) []netip.Addr {
 	return slices.Compact(all)
 }
 
-func texts(ips []netip.Addr) (all []string) {
+func addressStrings(ips []netip.Addr) []string {
+	var all []string
 	for _, ip := range ips {
 		all = append(all, ip.String())
 	}

@@ -26,7 +26,9 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, n *suspect) decision 
 	hasDaemons := slices.ContainsFunc(s.Pods, func(pod corev1.Pod) bool {
 		return pod.Spec.NodeName == n.Name && pod.Status.Phase == corev1.PodRunning
 	})
-	switch timeout := cl.Spec.NodeFencing.Timeout; {
+	unused := len(n.Held) == 0 && !hasDaemons
+	timeout := cl.Spec.NodeFencing.Timeout
+	switch {
 	case s.isReleased(n) || len(n.Detached) > 0:
 		volumes := sortedUnion(s.Clients[n.Name].Value.volumes(), n.Held)
 		d.Next = pollWaiting
@@ -35,7 +37,7 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, n *suspect) decision 
 			Message: "it was tainted out-of-service, or it or its pods were deleted, without a fence; it corrupts volume " + kit.Few(volumes) + " if it still runs",
 			Hint:    fmt.Sprintf("keep the machine off, or run kubectl castellan -n %s node fence %s", cl.Namespace, n.Name),
 		}
-	case !isLost(node) || (len(n.Held) == 0 && !hasDaemons):
+	case !isLost(node) || unused:
 		return decision{}
 	case len(n.Held) == 0:
 		d.Outlook = outlook{Reason: "Unreachable", Message: "it is unreachable and has daemons, but no volume of this cluster", Hint: "start or replace it"}
@@ -86,14 +88,15 @@ func (s Observed) findBlocklisted(cl *cephv1.CephCluster, name string) decision 
 	addresses := s.addressesOf(name)
 	for _, r := range s.Blocklist {
 		hit := slices.DeleteFunc(slices.Clone(addresses), func(ip netip.Addr) bool { return !r.Prefix.Contains(ip) })
-		if ip := r.Prefix.Addr(); r.Prefix.IsSingleIP() && inPodCIDR(node, ip) && !s.isOtherNodes(ip, name) {
+		if ip := r.Prefix.Addr(); r.Prefix.IsSingleIP() && inPodCIDR(node, ip) && !s.belongsToOtherNode(ip, name) {
 			hit = append(hit, ip)
 		}
 		if len(hit) == 0 {
 			continue
 		}
 		blocked = union(blocked, hit)
-		switch other := s.otherFenceOf(hit[0], name); {
+		other := s.otherFenceOf(hit[0], name)
+		switch {
 		case !r.Prefix.IsSingleIP():
 			hints = append(hints, fmt.Sprintf("if the range is no longer needed, remove its NetworkFence or run ceph osd blocklist range rm %s", r.Prefix))
 		case other != "":
@@ -105,7 +108,7 @@ func (s Observed) findBlocklisted(cl *cephv1.CephCluster, name string) decision 
 	if len(blocked) == 0 {
 		return decision{}
 	}
-	message := "Ceph blocklists " + kit.Few(texts(blocked)) + ", so its mounts fail"
+	message := "Ceph blocklists " + kit.Few(addressStrings(blocked)) + ", so its mounts fail"
 	return decision{State: cephv1.NodeBlocklisted, Addresses: blocked, Outlook: outlook{"Blocklisted", message, strings.Join(sortedUnion(hints), "; ")}}
 }
 
@@ -116,8 +119,8 @@ func inPodCIDR(node *corev1.Node, ip netip.Addr) bool {
 	})
 }
 
-// isOtherNodes reports whether an address is known for another existing Node. Some network plugins ignore pod CIDRs.
-func (s Observed) isOtherNodes(ip netip.Addr, node string) bool {
+// belongsToOtherNode reports whether an address is known for another existing Node. Some network plugins ignore pod CIDRs.
+func (s Observed) belongsToOtherNode(ip netip.Addr, node string) bool {
 	for name := range s.Nodes {
 		if name != node && slices.Contains(union(s.addressesOf(name), s.Fences[name].Value.Addresses), ip) {
 			return true
@@ -127,11 +130,12 @@ func (s Observed) isOtherNodes(ip netip.Addr, node string) bool {
 }
 
 // lostNodes returns status.lostNodes. While the blocklist cannot be read, a blocklisted node stays listed.
-func (s Observed) lostNodes(cl *cephv1.CephCluster, decisions map[string]decision) (list []cephv1.LostNode) {
+func (s Observed) lostNodes(cl *cephv1.CephCluster, decisions map[string]decision) []cephv1.LostNode {
 	before := map[string]cephv1.LostNode{}
 	for _, entry := range cl.Status.LostNodes {
 		before[entry.Name] = entry
 	}
+	var list []cephv1.LostNode
 	for _, name := range slices.Sorted(maps.Keys(decisions)) {
 		d := decisions[name]
 		old := before[name]
@@ -142,13 +146,15 @@ func (s Observed) lostNodes(cl *cephv1.CephCluster, decisions map[string]decisio
 			continue
 		}
 		since := metav1.NewTime(s.Now.Truncate(time.Second))
-		if _, lostAt := readiness(s.Nodes[name]); old.State == d.State {
+		switch {
+		case old.State == d.State:
 			since = old.Since
-		} else if d.State == cephv1.NodeLost && isLost(s.Nodes[name]) {
+		case d.State == cephv1.NodeLost && isLost(s.Nodes[name]):
+			_, lostAt := readiness(s.Nodes[name])
 			since = metav1.NewTime(lostAt)
 		}
 		list = append(list, cephv1.LostNode{
-			Name: name, State: d.State, Since: since, Addresses: texts(d.Addresses),
+			Name: name, State: d.State, Since: since, Addresses: addressStrings(d.Addresses),
 			Reason: d.Outlook.Reason, Message: d.Outlook.Message, Hint: d.Outlook.Hint,
 		})
 	}

@@ -103,14 +103,16 @@ func (f *finder) persistentVolume(ctx context.Context, name string) (*corev1.Per
 }
 
 // volumeOf returns nil unless the blocklist of this cluster protects the volume. pv may be nil.
-func (f *finder) volumeOf(ctx context.Context, pv *corev1.PersistentVolume) (_ *volume, err error) {
+func (f *finder) volumeOf(ctx context.Context, pv *corev1.PersistentVolume) (*volume, error) {
 	if pv == nil || pv.Spec.CSI == nil || !mountsDirectly(pv.Spec.CSI.Driver) {
 		return nil, nil
 	}
 	if f.locate == nil {
-		if f.locate, err = f.resolver.Locator(ctx); err != nil {
+		locate, err := f.resolver.Locator(ctx)
+		if err != nil {
 			return nil, err
 		}
+		f.locate = locate
 	}
 	at, ok := f.locate(pv)
 	if !ok {
@@ -131,8 +133,8 @@ func (f *finder) volumeOf(ctx context.Context, pv *corev1.PersistentVolume) (_ *
 	return v, nil
 }
 
-// clientsOf returns the clients of a volume. With dead, it also looks for one that Ceph has dropped.
-func (f *finder) clientsOf(ctx context.Context, v *volume, dead bool) (found []candidate, err error) {
+// clientsOf returns the clients of a volume. With includeDead, it also looks for one that Ceph has dropped.
+func (f *finder) clientsOf(ctx context.Context, v *volume, includeDead bool) ([]candidate, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	if v.Image == "" {
@@ -143,25 +145,28 @@ func (f *finder) clientsOf(ctx context.Context, v *volume, dead bool) (found []c
 		return nil, err
 	}
 	alive := len(watchers) > 0
-	if !alive && dead {
-		if watchers, err = rbd.New(f.cluster.Ceph).LockOwners(ctx, v.image()); err != nil {
+	if !alive && includeDead {
+		watchers, err = rbd.New(f.cluster.Ceph).LockOwners(ctx, v.image())
+		if err != nil {
 			return nil, err
 		}
 	}
 	// The CSI driver also opens an image with the node user to stage it and to reclaim space, from another address.
-	mapped := slices.ContainsFunc(watchers, rbd.Watcher.Kernel)
+	mappedByKernel := slices.ContainsFunc(watchers, rbd.Watcher.Kernel)
+	var found []candidate
 	for _, w := range watchers {
 		nodeUser := strings.HasPrefix(f.users[w.Client], "client.csi-rbd-node")
+		mapsWithNBD := v.NBD && nodeUser && !mappedByKernel
 		found = append(found, candidate{
 			cephClient: cephClient{ID: w.Client, IP: ceph.IPOf(w.Address)},
-			Mounts:     w.Kernel() || (v.NBD && nodeUser && !mapped),
+			Mounts:     w.Kernel() || mapsWithNBD,
 			Alive:      alive,
 		})
 	}
 	return found, nil
 }
 
-func (f *finder) clientsOfDirectory(ctx context.Context, v *volume) (found []candidate, _ error) {
+func (f *finder) clientsOfDirectory(ctx context.Context, v *volume) ([]candidate, error) {
 	filesystems := ceph.FilesystemsOf(f.cluster.Ceph)
 	if filesystems == nil {
 		return nil, errors.New("this connection cannot mount a filesystem")
@@ -171,6 +176,7 @@ func (f *finder) clientsOfDirectory(ctx context.Context, v *volume) (found []can
 		s.list, s.err = fs.Clients(ctx, filesystems, v.Filesystem)
 		f.sessions[v.Filesystem] = s
 	}
+	var found []candidate
 	for _, c := range s.list {
 		if v.isMountedAt(c.Root) {
 			found = append(found, candidate{
@@ -211,7 +217,8 @@ const csiVolumePrefix = "kubernetes.io/csi/"
 
 // inTreeVolumes names a node's volumes that Kubernetes attaches without a VolumeAttachment, such as iSCSI. node must
 // not come from the cache.
-func inTreeVolumes(node *corev1.Node) (names []string) {
+func inTreeVolumes(node *corev1.Node) []string {
+	var names []string
 	for _, name := range node.Status.VolumesInUse {
 		if !strings.HasPrefix(string(name), csiVolumePrefix) {
 			names = append(names, string(name))
