@@ -67,7 +67,8 @@ func (c Model) indexed() Model {
 func (c Model) domainOf(id int, root, class, domain string) string {
 	o := c.osds[id]
 	otherClass := class != "" && o.node.DeviceClass != class
-	holdsNothing := o.node.CrushWeight == 0 && (c.Held[id] == 0 || c.Returning[id])
+	drainsForRemoval := c.Held[id] != 0 && !c.Returning[id]
+	holdsNothing := o.node.CrushWeight == 0 && !drainsForRemoval
 	switch {
 	case !o.isUnder(root) || otherClass || holdsNothing:
 		return ""
@@ -87,8 +88,8 @@ func (o indexedOSD) isUnder(bucket string) bool {
 	return false
 }
 
-// used returns the amount of data on an OSD, in KiB.
-func (c Model) used(id int) int64 {
+// usedKiB returns the amount of data on an OSD, in KiB.
+func (c Model) usedKiB(id int) int64 {
 	if n := c.osds[id].usage; n.KB > 0 {
 		return n.KBUsedData
 	}
@@ -109,11 +110,12 @@ type spread struct {
 }
 
 // spreads returns a spread for each take step of a pool's rule. In stretch mode, it adds one within each zone.
-func (c Model) spreads(p cephosd.Pool) (all []spread) {
+func (c Model) spreads(p cephosd.Pool) []spread {
 	i := slices.IndexFunc(c.Rules, func(r crush.Rule) bool { return r.ID == p.CrushRule })
 	if i < 0 {
 		return nil
 	}
+	var all []spread
 	unplaced := p.Size
 	for _, t := range takesOf(c.Rules[i]) {
 		if len(t.chooses) == 0 || unplaced <= 0 {
@@ -151,7 +153,8 @@ type take struct {
 	chooses     []crush.Step
 }
 
-func takesOf(rule crush.Rule) (takes []take) {
+func takesOf(rule crush.Rule) []take {
+	var takes []take
 	for _, step := range rule.Steps {
 		if step.Op == "take" {
 			root, class, _ := strings.Cut(step.ItemName, "~")
@@ -184,17 +187,17 @@ func (c Model) usageWithout(leaves func(id int) bool, copies int, domainOf func(
 	used := map[string]float64{}
 	size := map[string]float64{}
 	var allUsed, allSize float64
-	touched := false
+	someLeave := false
 	for _, n := range c.Usage.Nodes {
 		where := domainOf(n.ID)
 		switch {
 		case where == "":
 			continue
 		case leaves(n.ID):
-			touched = true
-			used[where] += float64(c.used(n.ID))
-			allUsed += float64(c.used(n.ID))
-		case !c.out(n.ID) && n.KB > 0:
+			someLeave = true
+			used[where] += float64(c.usedKiB(n.ID))
+			allUsed += float64(c.usedKiB(n.ID))
+		case !c.isOut(n.ID) && n.KB > 0:
 			used[where] += float64(n.KBUsed)
 			size[where] += float64(n.KB)
 			allUsed += float64(n.KBUsed)
@@ -202,7 +205,7 @@ func (c Model) usageWithout(leaves func(id int) bool, copies int, domainOf func(
 		}
 	}
 	switch {
-	case allSize == 0 || !touched:
+	case allSize == 0 || !someLeave:
 		return 0
 	case copies == 0 || len(size) < copies:
 		return allUsed / allSize

@@ -19,8 +19,11 @@ func (c Model) Eventual() Model {
 	return c
 }
 
-// takes reports whether an OSD takes data.
-func (c Model) takes(o cephosd.OSD) bool { return bool(o.In) || (c.eventual && c.Returning[o.ID]) }
+// takesData reports whether an OSD takes data.
+func (c Model) takesData(o cephosd.OSD) bool { return bool(o.In) || c.countsAsReturned(o.ID) }
+
+// countsAsReturned reports whether an OSD is out for replacement, and the model is that of Eventual.
+func (c Model) countsAsReturned(id int) bool { return c.eventual && c.Returning[id] }
 
 // Fits returns why the OSDs in set cannot be drained, and a remedy; both are "" if no obstacle is
 // found. OSDs that are out offer no capacity. A drain that is impossible for
@@ -29,54 +32,51 @@ func (c Model) Fits(set []int) (why, hint string) {
 	c = c.indexed()
 	for _, p := range c.Map.Pools {
 		for _, s := range c.spreads(p) {
-			if why, hint := c.pool(s, set); why != "" {
+			if why, hint := c.fitsFailureDomains(s, set); why != "" {
 				return why, hint
 			}
 		}
 	}
-	return c.space(set)
+	return c.fitsFreeSpace(set)
 }
 
-// pool checks that a pool has as many failure domains as copies without the set.
-func (c Model) pool(s spread, set []int) (why, hint string) {
-	root := s.root
-	class := s.class
-	domain := s.domain
-	left := map[string]int64{}
-	touched := false
-	need := map[string]int64{}
+// fitsFailureDomains checks that a pool has as many failure domains as copies without the set, and room in them.
+func (c Model) fitsFailureDomains(s spread, set []int) (why, hint string) {
+	// Both are in KiB, by failure domain.
+	toMove := map[string]int64{}
+	remaining := map[string]int64{}
 	for _, o := range c.Map.OSDs {
-		where := c.domainOf(o.ID, root, class, domain)
+		where := c.domainOf(o.ID, s.root, s.class, s.domain)
 		if where == "" {
 			continue
 		}
 		if slices.Contains(set, o.ID) {
-			touched = true
-			need[where] += c.used(o.ID)
+			toMove[where] += c.usedKiB(o.ID)
 			continue
 		}
-		if c.takes(o) {
-			left[where] += c.free(o.ID)
+		if c.takesData(o) {
+			remaining[where] += c.freeKiB(o.ID)
 		}
 	}
-	if !touched {
-		return "", ""
+	if len(toMove) == 0 {
+		return "", "" // the pool does not use the set
 	}
-	if len(left) < s.copies && s.movable {
-		return "", ""
+	if len(remaining) < s.copies {
+		if s.movable {
+			return "", ""
+		}
+		why = fmt.Sprintf("pool %s keeps %d copies in different failure domains of type %s, and without it only %d are left",
+			s.name, s.copies, s.domain, len(remaining))
+		return why, fmt.Sprintf("add a %s with OSDs, or another OSD to the same %s", s.domain, s.domain)
 	}
-	if len(left) < s.copies {
-		return fmt.Sprintf("pool %s keeps %d copies in different failure domains of type %s, and without it only %d are left", s.name, s.copies, domain, len(left)),
-			fmt.Sprintf("add a %s with OSDs, or another OSD to the same %s", domain, domain)
-	}
-	if len(left) > s.copies || domain == "osd" {
+	if len(remaining) > s.copies || s.domain == "osd" {
 		return "", ""
 	}
 	// With exactly as many failure domains as copies, data must stay within its domain.
-	for where, kb := range need {
-		if free, ok := left[where]; ok && free < kb {
-			return fmt.Sprintf("the %d GiB on it must stay in %s %s, where %d GiB are free below the backfillfull ratio", gib(kb), domain, where, gib(free)),
-				fmt.Sprintf("add an OSD to that %s, or another %s", domain, domain)
+	for where, kb := range toMove {
+		if free, ok := remaining[where]; ok && free < kb {
+			why = fmt.Sprintf("the %d GiB on it must stay in %s %s, where %d GiB are free below the backfillfull ratio", gib(kb), s.domain, where, gib(free))
+			return why, fmt.Sprintf("add an OSD to that %s, or another %s", s.domain, s.domain)
 		}
 	}
 	return "", ""
@@ -93,9 +93,9 @@ func (c Model) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast
 			usage = max(usage, c.usageWithout(leaves, s.copies, func(id int) string { return c.domainOf(id, s.root, s.class, s.domain) }))
 		}
 	}
-	forecast = cephv1.OSDRemovalForecast{BytesToMove: c.used(id) * 1024, UsedPercentAfter: int(math.Round(100 * usage))}
+	forecast = cephv1.OSDRemovalForecast{BytesToMove: c.usedKiB(id) * 1024, UsedPercentAfter: int(math.Round(100 * usage))}
 	limit := cmp.Or(c.Map.NearfullRatio, 0.85) // Ceph's default of mon_osd_nearfull_ratio
-	moves := slices.ContainsFunc(leaving, func(id int) bool { return !c.out(id) })
+	moves := slices.ContainsFunc(leaving, func(id int) bool { return !c.isOut(id) })
 	why, hint = c.Fits(leaving)
 	if why == "" && moves && usage > limit {
 		why = fmt.Sprintf("the OSDs that take the data would be %d%% full, above the nearfull ratio of %.0f%%",
@@ -105,14 +105,14 @@ func (c Model) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast
 	return forecast, why, hint
 }
 
-// space checks that the set's data fits into the total free space of the other OSDs.
-func (c Model) space(set []int) (why, hint string) {
+// fitsFreeSpace checks that the set's data fits into the total free space of the other OSDs.
+func (c Model) fitsFreeSpace(set []int) (why, hint string) {
 	var need, free int64
 	for _, o := range c.Map.OSDs {
 		if slices.Contains(set, o.ID) {
-			need += c.used(o.ID)
-		} else if c.takes(o) {
-			free += c.free(o.ID)
+			need += c.usedKiB(o.ID)
+		} else if c.takesData(o) {
+			free += c.freeKiB(o.ID)
 		}
 	}
 	if need <= free {
@@ -123,14 +123,14 @@ func (c Model) space(set []int) (why, hint string) {
 
 func gib(kb int64) int64 { return (kb + 1<<20 - 1) >> 20 }
 
-// free returns an OSD's free space below the backfillfull ratio, in KiB.
-func (c Model) free(id int) int64 {
+// freeKiB returns an OSD's free space below the backfillfull ratio, in KiB.
+func (c Model) freeKiB(id int) int64 {
 	ratio := c.backfillLimit()
 	if n := c.osds[id].usage; n.KB > 0 {
 		return max(int64(float64(n.KB)*ratio)-n.KBUsed, 0)
 	}
 	// Ceph reports no size for a missing disk. Use the weight, which is the size in TiB.
-	if c.eventual && c.Returning[id] {
+	if c.countsAsReturned(id) {
 		return int64(c.osds[id].node.CrushWeight * (1 << 30) * ratio)
 	}
 	return 0
@@ -140,10 +140,12 @@ func (c Model) free(id int) int64 {
 // ahead lists the unfinished replacements that precede them, in request order.
 func (c Model) Turn(mine, ahead []int) string {
 	c = c.indexed()
+	// The set has those ahead that are draining, or can start to.
 	set := []int{}
-	for _, a := range ahead {
-		if why, _ := c.Fits(append(slices.Clone(set), a)); why == "" || c.out(a) {
-			set = append(set, a)
+	for _, id := range ahead {
+		why, _ := c.Fits(append(slices.Clone(set), id))
+		if why == "" || c.isOut(id) {
+			set = append(set, id)
 		}
 	}
 	why, _ := c.Fits(append(slices.Clone(set), mine...))
@@ -160,6 +162,6 @@ func (c Model) Turn(mine, ahead []int) string {
 	return fmt.Sprintf("it waits for %s: together, %s", strings.Join(names, ", "), why)
 }
 
-func (c Model) out(id int) bool {
+func (c Model) isOut(id int) bool {
 	return c.osds[id].out
 }

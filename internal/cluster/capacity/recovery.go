@@ -18,8 +18,9 @@ type Raw struct {
 }
 
 // Raw sums up the OSDs.
-func (c Model) Raw() (r Raw) {
+func (c Model) Raw() Raw {
 	c = c.indexed()
+	var r Raw
 	for _, o := range c.Map.OSDs {
 		n := c.osds[o.ID].usage
 		r.Total += n.KB * 1024
@@ -72,22 +73,32 @@ func (r Recovery) String() string {
 
 // Worse orders recoveries, the worst first.
 func Worse(a, b Recovery) int {
-	rank := func(r Recovery) int { return slices.Index([]bool{r.Single, !r.Possible, true}, true) }
+	rank := func(r Recovery) int {
+		switch {
+		case r.Single:
+			return 0
+		case !r.Possible:
+			return 1
+		}
+		return 2
+	}
 	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(b.Fill, a.Fill))
 }
 
 // Pools returns the pools, the largest first. Ceph's max_avail already allows for replicas, erasure coding, device
 // classes, the full ratio and the fullest OSD.
-func (c Model) Pools(df status.DF) (pools []Pool) {
+func (c Model) Pools(df status.DF) []Pool {
 	c = c.indexed()
-	recoveries := map[[2]int]Recovery{}
+	type layout struct{ rule, size int }
+	recoveries := map[layout]Recovery{}
+	var pools []Pool
 	for _, d := range df.Pools {
 		i := slices.IndexFunc(c.Map.Pools, func(p cephosd.Pool) bool { return p.ID == d.ID })
 		if i < 0 {
 			continue // just deleted
 		}
 		pool := c.Map.Pools[i]
-		key := [2]int{pool.CrushRule, pool.Size}
+		key := layout{rule: pool.CrushRule, size: pool.Size}
 		if _, ok := recoveries[key]; !ok {
 			recoveries[key] = c.recovery(pool)
 		}
@@ -135,7 +146,8 @@ func (c Model) recoveryOf(s spread) Recovery {
 	}
 	largest := largestFirst(sizes)[0]
 	r.Domain += " " + largest
-	r.Fill = c.usageWithout(func(id int) bool { return domainOf(id) == largest || !c.running(id) }, s.copies, domainOf)
+	isLost := func(id int) bool { return domainOf(id) == largest || !c.running(id) }
+	r.Fill = c.usageWithout(isLost, s.copies, domainOf)
 	r.Possible = r.Fill < r.Limit
 	return r
 }
