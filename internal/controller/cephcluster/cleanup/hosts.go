@@ -63,15 +63,15 @@ type Facts struct {
 	Sets    deviceset.Inventory
 }
 
-// nodes maps between node names and hostname labels.
-type nodes struct{ byName, byHost map[string]string } // each to the other
+// nodeIndex maps between node names and hostname labels.
+type nodeIndex struct{ hostOfNode, nodeOfHost map[string]string }
 
-func index(list []corev1.Node) nodes {
-	n := nodes{byName: map[string]string{}, byHost: map[string]string{}}
+func indexNodes(list []corev1.Node) nodeIndex {
+	n := nodeIndex{hostOfNode: map[string]string{}, nodeOfHost: map[string]string{}}
 	for _, node := range list {
 		host := cmp.Or(node.Labels[corev1.LabelHostname], node.Name)
-		n.byName[node.Name] = host
-		n.byHost[host] = node.Name
+		n.hostOfNode[node.Name] = host
+		n.nodeOfHost[host] = node.Name
 	}
 	return n
 }
@@ -79,32 +79,53 @@ func index(list []corev1.Node) nodes {
 // Find returns the hosts that hold a mon store or an OSD. An unparsable node report is an error
 // because it may list OSDs.
 func Find(f Facts) (Hosts, error) {
-	found := Hosts{}
-	n := index(f.Nodes)
-	for _, id := range f.Mons.IDs() {
-		if p := f.Mons.Mons[id].Place; p != nil {
-			host := cmp.Or(p.Hostname, n.byName[p.Name], p.Name)
-			if n.byHost[host] == "" { // Rook may have stored the value of a custom label
-				host = cmp.Or(n.byName[p.Name], host)
-			}
-			found.add(Host{Name: host, Node: cmp.Or(n.byHost[host], p.Name), Mons: []string{id}})
-		}
+	n := indexNodes(f.Nodes)
+	reported, err := hostsOfReports(f.Reports, f.FSID, n)
+	if err != nil {
+		return nil, err
 	}
-	for id, p := range f.Mons.Former {
+	found := Hosts{}
+	for _, h := range slices.Concat(hostsOfMons(f.Mons, n), hostsOfDeployments(f.Deployments, n), hostsOfPVCs(f.Sets, f.FSID), reported) {
+		found.add(h)
+	}
+	return found, nil
+}
+
+// hostsOfMons returns the hosts to which the mon endpoints assign current and former mons.
+func hostsOfMons(mons endpoints.List, n nodeIndex) []Host {
+	var hosts []Host
+	for _, id := range mons.IDs() {
+		p := mons.Mons[id].Place
+		if p == nil {
+			continue
+		}
+		host := cmp.Or(p.Hostname, n.hostOfNode[p.Name], p.Name)
+		if n.nodeOfHost[host] == "" { // Rook may have stored the value of a custom label
+			host = cmp.Or(n.hostOfNode[p.Name], host)
+		}
+		hosts = append(hosts, Host{Name: host, Node: cmp.Or(n.nodeOfHost[host], p.Name), Mons: []string{id}})
+	}
+	for id, p := range mons.Former {
 		// A deleted node cannot run a Job, and a mon that has moved off it must not block
 		// deletion.
-		host := cmp.Or(p.Hostname, n.byName[p.Name])
-		if node := n.byHost[host]; node != "" {
-			found.add(Host{Name: host, Node: node, Mons: []string{id}})
+		host := cmp.Or(p.Hostname, n.hostOfNode[p.Name])
+		if node := n.nodeOfHost[host]; node != "" {
+			hosts = append(hosts, Host{Name: host, Node: node, Mons: []string{id}})
 		}
 	}
-	for i := range f.Deployments {
-		d := &f.Deployments[i]
+	return hosts
+}
+
+// hostsOfDeployments returns the hosts to which the Deployments of mons and OSDs are pinned.
+func hostsOfDeployments(deployments []appsv1.Deployment, n nodeIndex) []Host {
+	var hosts []Host
+	for i := range deployments {
+		d := &deployments[i]
 		host := d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
 		if host == "" {
 			continue // its data is on a PVC
 		}
-		h := Host{Name: host, Node: n.byHost[host]}
+		h := Host{Name: host, Node: n.nodeOfHost[host]}
 		switch d.Labels["app"] {
 		case "rook-ceph-mon":
 			if id := d.Labels["mon"]; id != "" {
@@ -117,23 +138,37 @@ func Find(f Facts) (Hosts, error) {
 		default:
 			continue
 		}
-		found.add(h)
+		hosts = append(hosts, h)
 	}
-	for _, m := range f.Sets.Members {
-		if m.UUID != "" && m.FSID == f.FSID && m.PVC != nil && m.PVC.DeletionTimestamp == nil {
-			found.add(Host{Name: m.PVC.Name, OSDs: []task.OSD{{ID: m.ID, UUID: m.UUID}}, Volumes: m.Volumes})
+	return hosts
+}
+
+// hostsOfPVCs returns a Host for each of the cluster's OSDs on PVCs.
+func hostsOfPVCs(sets deviceset.Inventory, fsid string) []Host {
+	var hosts []Host
+	for _, m := range sets.Members {
+		isOurOSD := m.UUID != "" && m.FSID == fsid
+		hasPVC := m.PVC != nil && m.PVC.DeletionTimestamp == nil
+		if isOurOSD && hasPVC {
+			hosts = append(hosts, Host{Name: m.PVC.Name, OSDs: []task.OSD{{ID: m.ID, UUID: m.UUID}}, Volumes: m.Volumes})
 		}
 	}
-	for i := range f.Reports {
-		h, holds, err := reported(&f.Reports[i], f.FSID, n)
+	return hosts
+}
+
+// hostsOfReports returns the hosts that need cleanup according to their node reports.
+func hostsOfReports(configMaps []corev1.ConfigMap, fsid string, n nodeIndex) ([]Host, error) {
+	var hosts []Host
+	for i := range configMaps {
+		h, needsCleanup, err := parseReport(&configMaps[i], fsid, n)
 		if err != nil {
 			return nil, err
 		}
-		if holds {
-			found.add(h)
+		if needsCleanup {
+			hosts = append(hosts, h)
 		}
 	}
-	return found, nil
+	return hosts, nil
 }
 
 // osdOf returns an OSD's ID and UUID from its Deployment's label and environment, which are the
@@ -153,9 +188,9 @@ func osdOf(d *appsv1.Deployment) (task.OSD, bool) {
 	return o, o.UUID != ""
 }
 
-// reported parses a node report and returns whether the host needs cleanup. A node whose device
+// parseReport parses a node report and returns whether the host needs cleanup. A node whose device
 // scan did not complete may hold unreported OSDs.
-func reported(cm *corev1.ConfigMap, fsid string, n nodes) (Host, bool, error) {
+func parseReport(cm *corev1.ConfigMap, fsid string, n nodeIndex) (Host, bool, error) {
 	var status struct {
 		Status string `json:"status"`
 	}
@@ -167,28 +202,29 @@ func reported(cm *corev1.ConfigMap, fsid string, n nodes) (Host, bool, error) {
 		return Host{}, false, err
 	}
 	node := reports.Node(cm)
-	h := Host{Name: cmp.Or(n.byName[node], node), Node: node}
+	h := Host{Name: cmp.Or(n.hostOfNode[node], node), Node: node}
 	for _, o := range osds {
 		if o.FSID == fsid {
 			h.OSDs = append(h.OSDs, task.OSD{ID: o.ID, UUID: o.UUID})
 		}
 	}
-	return h, node != "" && (len(h.OSDs) > 0 || status.Status != "completed"), nil
+	mayHoldOSDs := len(h.OSDs) > 0 || status.Status != "completed"
+	return h, node != "" && mayHoldOSDs, nil
 }
 
 // add merges a host into the list.
 func (hs Hosts) add(h Host) {
-	was := hs[h.Name]
-	was.Name = h.Name
-	was.Node = cmp.Or(was.Node, h.Node)
-	was.Volumes = cmp.Or(was.Volumes, h.Volumes)
-	was.Mons = slices.Compact(slices.Sorted(slices.Values(slices.Concat(was.Mons, h.Mons))))
-	was.OSDs = slices.Concat(was.OSDs, h.OSDs)
-	slices.SortFunc(was.OSDs, func(a, b task.OSD) int {
+	merged := hs[h.Name]
+	merged.Name = h.Name
+	merged.Node = cmp.Or(merged.Node, h.Node)
+	merged.Volumes = cmp.Or(merged.Volumes, h.Volumes)
+	merged.Mons = slices.Compact(slices.Sorted(slices.Values(slices.Concat(merged.Mons, h.Mons))))
+	merged.OSDs = slices.Concat(merged.OSDs, h.OSDs)
+	slices.SortFunc(merged.OSDs, func(a, b task.OSD) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.UUID, b.UUID))
 	})
-	was.OSDs = slices.Compact(was.OSDs)
-	hs[h.Name] = was
+	merged.OSDs = slices.Compact(merged.OSDs)
+	hs[h.Name] = merged
 }
 
 // With returns the union of two host lists.
@@ -211,12 +247,22 @@ func (hs Hosts) Without(annotation string) Hosts {
 	left := maps.Clone(hs)
 	for name := range strings.SplitSeq(annotation, ",") {
 		name = strings.TrimSpace(name)
+		if name == "" {
+			continue
+		}
 		maps.DeleteFunc(left, func(_ string, h Host) bool {
-			pinned := h.Volumes != nil && (h.Volumes.Host == name || hs[h.Volumes.Host].Node == name)
-			return name != "" && (h.Name == name || h.Node == name || pinned)
+			return h.Name == name || h.Node == name || hs.isPinnedTo(h, name)
 		})
 	}
 	return left
+}
+
+// isPinnedTo reports whether h stands for the PVCs of an OSD that is pinned to the given host or node.
+func (hs Hosts) isPinnedTo(h Host, name string) bool {
+	if h.Volumes == nil {
+		return false
+	}
+	return h.Volumes.Host == name || hs[h.Volumes.Host].Node == name
 }
 
 // Data encodes the hosts and fsid as ConfigMap data.
@@ -231,8 +277,11 @@ func (hs Hosts) Data(fsid string) map[string]string {
 // Read returns what was stored with Data. The hosts are nil if the ConfigMap does not exist.
 func Read(ctx context.Context, from client.Reader, namespace string) (hs Hosts, fsid string, err error) {
 	list, cm, err := hostsRecord.Read(ctx, from, namespace)
-	if err != nil || cm == nil {
+	if err != nil {
 		return nil, "", err
+	}
+	if cm == nil {
+		return nil, "", nil
 	}
 	hs = Hosts{}
 	for _, h := range list.Hosts {

@@ -86,10 +86,10 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 		}},
 		Volumes: []corev1.Volume{
 			{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
-			host("lvm-locks", wire.LVMLockDir, ptr.To(corev1.HostPathDirectoryOrCreate)),
-			host("data-dir", c.DataDir, ptr.To(corev1.HostPathDirectoryOrCreate)),
-			host("devices", "/dev", nil),
-			host("run-udev", "/run/udev", ptr.To(corev1.HostPathDirectoryOrCreate)),
+			hostPathVolume("lvm-locks", wire.LVMLockDir, ptr.To(corev1.HostPathDirectoryOrCreate)),
+			hostPathVolume("data-dir", c.DataDir, ptr.To(corev1.HostPathDirectoryOrCreate)),
+			hostPathVolume("devices", "/dev", nil),
+			hostPathVolume("run-udev", "/run/udev", ptr.To(corev1.HostPathDirectoryOrCreate)),
 		},
 	}
 	// The Job must run even if the node is cordoned.
@@ -111,7 +111,7 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 	return podspec.WritesDisks(job), nil
 }
 
-func host(name, path string, t *corev1.HostPathType) corev1.Volume {
+func hostPathVolume(name, path string, t *corev1.HostPathType) corev1.Volume {
 	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: path, Type: t}}}
 }
 
@@ -133,14 +133,15 @@ const (
 
 // Progress returns a host's cleanup state and a message. job is the existing Job or nil; pods are
 // the pods of all cleanup Jobs in the namespace.
-func Progress(want, job *batchv1.Job, pods []corev1.Pod, now time.Time) (State, string) {
+func Progress(desired, job *batchv1.Job, pods []corev1.Pod, now time.Time) (State, string) {
 	// Wiping can take days and is simply repeated, so a changed request does not wait for it.
 	policy := jobs.Policy{Access: jobs.Interruptible, Retry: RetryAfter}
 	if job != nil {
-		policy.OtherRequest = job.Annotations[names.RequestAnnotation] != want.Annotations[names.RequestAnnotation]
-		policy.OtherSettings = podspec.SettingsChanged(job, want)
+		policy.OtherRequest = job.Annotations[names.RequestAnnotation] != desired.Annotations[names.RequestAnnotation]
+		policy.OtherSettings = podspec.SettingsChanged(job, desired)
 	}
-	switch run := jobs.Evaluate(want.Name, job, pods, now, policy); {
+	run := jobs.Evaluate(desired.Name, job, pods, now, policy)
+	switch {
 	case run.State == jobs.Missing:
 		return Missing, ""
 	case run.State == jobs.Terminating:

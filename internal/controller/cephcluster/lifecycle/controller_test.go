@@ -129,7 +129,7 @@ func TestReplacementDoesNotBlockDeletion(t *testing.T) {
 	}
 	ours := fenced("rook-ceph-osd-0", map[string]string{names.ReplaceInProgressAnnotation: "true"})
 	users := fenced("rook-ceph-osd-1", nil)
-	p := stop(&Deletion{Workloads: []kit.Object{ours, users}}, []remainingPod{{name: "rook-ceph-osd-0-x"}})
+	p := stopDaemons(&Deletion{Workloads: []kit.Object{ours, users}}, []remainingPod{{name: "rook-ceph-osd-0-x"}})
 	got := map[string]bool{}
 	for _, a := range p.Do {
 		c, ok := a.(kit.Confirmed)

@@ -221,15 +221,18 @@ func (l *Deletion) imported() bool {
 // may belong to a cluster that is not external.
 func disconnect(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	l := observed.Deletion
-	p := kit.Plan{Delete: slices.Clone(l.Leftovers)}
-	if !cl.Spec.IsExternal() || slices.ContainsFunc(l.Retained, func(obj kit.Object) bool {
+	mayBeLocal := func(obj kit.Object) bool {
 		s, isSecret := obj.(*corev1.Secret)
-		return !protected(obj) || isSecret && identity.HasMonKey(s.Data)
-	}) {
-		releaseRetained(cl, observed, &p)
+		hasMonKey := isSecret && identity.HasMonKey(s.Data)
+		return !protected(obj) || hasMonKey
+	}
+	if !cl.Spec.IsExternal() || slices.ContainsFunc(l.Retained, mayBeLocal) {
+		p := releaseRetained(cl, observed)
+		p.Delete = slices.Clone(l.Leftovers)
 		p.Events = nil
 		return p
 	}
+	p := kit.Plan{Delete: slices.Clone(l.Leftovers)}
 	p.Delete = append(p.Delete, override(cl, observed.Cluster))
 	for _, name := range []string{
 		identity.OperatorCredentials, endpoints.Secret,
@@ -237,6 +240,6 @@ func disconnect(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	} {
 		p.Delete = append(p.Delete, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: name}})
 	}
-	deleteRetained(l, &p)
+	p.Do = deleteRetained(l)
 	return p
 }

@@ -47,45 +47,59 @@ type Retain struct {
 }
 
 // String implements kit.Action.
-func (h Retain) String() string {
-	if h.Protected {
-		return "protecting " + kit.Name(h.Object)
+func (r Retain) String() string {
+	if r.Protected {
+		return "protecting " + kit.Name(r.Object)
 	}
-	return "releasing " + kit.Name(h.Object)
+	return "releasing " + kit.Name(r.Object)
 }
 
 // desiredMetadata returns the owners and finalizers that live should have, and whether it already
 // has them.
-func (h Retain) desiredMetadata(live client.Object) (owners []metav1.OwnerReference, finalizers []string, ok bool) {
+func (r Retain) desiredMetadata(live client.Object) (owners []metav1.OwnerReference, finalizers []string, upToDate bool) {
 	owners = slices.DeleteFunc(slices.Clone(live.GetOwnerReferences()), access.IsCluster)
 	finalizers = slices.DeleteFunc(slices.Clone(live.GetFinalizers()), func(f string) bool { return f == names.DisasterProtectionFinalizer })
-	if h.Protected {
+	if r.Protected {
 		finalizers = append(finalizers, names.DisasterProtectionFinalizer)
 	}
-	return owners, finalizers, len(owners) == len(live.GetOwnerReferences()) && len(finalizers) == len(live.GetFinalizers())
+	upToDate = len(owners) == len(live.GetOwnerReferences()) && len(finalizers) == len(live.GetFinalizers())
+	return owners, finalizers, upToDate
+}
+
+// isDone reports whether Object, as it was observed, needs no change.
+func (r Retain) isDone() bool {
+	_, _, upToDate := r.desiredMetadata(r.Object)
+	return upToDate
+}
+
+func hasProtection(obj client.Object) bool {
+	return slices.Contains(obj.GetFinalizers(), names.DisasterProtectionFinalizer)
 }
 
 // retain executes Retain against the live object.
-func (c *Controller) retain(ctx context.Context, h Retain) error {
-	live, err := kube.NewLike(nil, h.Object)
+func (c *Controller) retain(ctx context.Context, r Retain) error {
+	live, err := kube.NewLike(nil, r.Object)
 	if err != nil {
-		return fmt.Errorf("%s: %w", h, err)
+		return fmt.Errorf("%s: %w", r, err)
 	}
-	found, err := kube.Get(ctx, c.Live, client.ObjectKeyFromObject(h.Object), live)
-	if err != nil || !found {
+	found, err := kube.Get(ctx, c.Live, client.ObjectKeyFromObject(r.Object), live)
+	if err != nil {
 		return err
 	}
-	if !live.GetDeletionTimestamp().IsZero() && !slices.Contains(live.GetFinalizers(), names.DisasterProtectionFinalizer) {
-		h.Protected = false // no finalizer can be added any more
-	}
-	owners, finalizers, ok := h.desiredMetadata(live)
-	if ok {
+	if !found {
 		return nil
 	}
-	return kit.Write(ctx, kit.Edit(h.String(), live, func(obj kit.Object) {
+	if !live.GetDeletionTimestamp().IsZero() && !hasProtection(live) {
+		r.Protected = false // no finalizer can be added any more
+	}
+	owners, finalizers, upToDate := r.desiredMetadata(live)
+	if upToDate {
+		return nil
+	}
+	return kit.Write(ctx, kit.Edit(r.String(), live, func(obj kit.Object) {
 		obj.SetOwnerReferences(owners)
 		obj.SetFinalizers(finalizers)
-		if h.Protected {
+		if r.Protected {
 			// The label brings the object into the cache, where access.Reader looks first.
 			obj.SetLabels(labels.Merge(obj.GetLabels(), labels.Set{names.OwnedLabel: "true"}))
 		}
@@ -116,10 +130,12 @@ func isRetained(obj client.Object) bool {
 	case *corev1.Secret:
 		return obj.GetName() == identity.Secret || isOSDKey(obj)
 	case *corev1.ConfigMap:
-		return obj.GetName() == endpoints.ConfigMap || (obj.GetLabels()["app"] == osdspec.App && obj.GetLabels()["status"] == "provisioning")
+		isNodeReport := obj.GetLabels()["app"] == osdspec.App && obj.GetLabels()["status"] == "provisioning"
+		return obj.GetName() == endpoints.ConfigMap || isNodeReport
 	case *corev1.Service, *corev1.PersistentVolumeClaim:
 		id := obj.GetLabels()["mon"]
-		return isOSDVolume(obj) || (id != "" && obj.GetLabels()["app"] == monspec.App && obj.GetName() == monspec.Name(id))
+		belongsToMon := id != "" && obj.GetLabels()["app"] == monspec.App && obj.GetName() == monspec.Name(id)
+		return isOSDVolume(obj) || belongsToMon
 	}
 	return false
 }
@@ -234,9 +250,9 @@ func (c *Controller) findMonPVCs(ctx context.Context, cl *cephv1.CephCluster, ob
 	}
 	seen := map[string]bool{}
 	for _, pvc := range pvcs {
-		want := guarded && pvc.DeletionTimestamp == nil
-		if isMonVolume(&pvc) && !seen[pvc.Name] && want != slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer) {
-			observed.MonPVCs = append(observed.MonPVCs, Retain{Object: &pvc, Protected: want})
+		needsProtection := guarded && pvc.DeletionTimestamp == nil
+		if isMonVolume(&pvc) && !seen[pvc.Name] && needsProtection != hasProtection(&pvc) {
+			observed.MonPVCs = append(observed.MonPVCs, Retain{Object: &pvc, Protected: needsProtection})
 		}
 		seen[pvc.Name] = true
 	}
@@ -245,23 +261,26 @@ func (c *Controller) findMonPVCs(ctx context.Context, cl *cephv1.CephCluster, ob
 
 // observeRetained reads the retained objects and determines whether the cluster may hold data. It
 // cannot if the identity was generated for this CephCluster and no mon was ever listed.
-func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) (fsid string, err error) {
-	if l.Retained, err = c.listRetained(ctx, cl.Namespace); err != nil {
+func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster, deletion *Deletion) (fsid string, err error) {
+	deletion.Retained, err = c.listRetained(ctx, cl.Namespace)
+	if err != nil {
 		return "", err
 	}
-	l.Ran = cl.Status.CephStatus != nil && cl.Status.CephStatus.FSID != ""
-	for _, o := range l.Retained {
+	deletion.Ran = cl.Status.CephStatus != nil && cl.Status.CephStatus.FSID != ""
+	for _, o := range deletion.Retained {
 		switch o := o.(type) {
 		case *corev1.Secret:
 			if isOSDKey(o) {
 				continue
 			}
 			fsid = strings.TrimSpace(string(o.Data["fsid"]))
-			l.Ran = l.Ran || o.Annotations[names.BootstrappedForAnnotation] != string(cl.UID)
+			inherited := o.Annotations[names.BootstrappedForAnnotation] != string(cl.UID)
+			deletion.Ran = deletion.Ran || inherited
 		case *corev1.ConfigMap:
 			if o.Name == endpoints.ConfigMap {
 				mons, err := endpoints.Parse(o.Data)
-				l.Ran = l.Ran || err != nil || len(mons.Mons) > 0 // unparsable endpoints may list mons
+				mayListMons := err != nil || len(mons.Mons) > 0
+				deletion.Ran = deletion.Ran || mayListMons
 			}
 		}
 	}
@@ -274,34 +293,35 @@ func guardsData(o kit.Object) bool {
 	if s, ok := o.(*corev1.Secret); ok {
 		return len(s.Data[osdkey.KeyField]) > 0
 	}
-	return isOSDVolume(o) && slices.Contains(o.GetFinalizers(), names.DisasterProtectionFinalizer)
+	return isOSDVolume(o) && hasProtection(o)
 }
 
 // releaseRetained leaves the retained objects for a later CephCluster to adopt. It removes their
 // finalizers so that they do not block namespace deletion, except where guardsData. If that
 // holds for an OSD's PVC, everything else that a restore needs stays protected too.
-func releaseRetained(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
+func releaseRetained(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	var p kit.Plan
 	var retained []string
 	guarded := slices.ContainsFunc(observed.Deletion.Retained, func(o kit.Object) bool { return isOSDVolume(o) && guardsData(o) })
 	for _, o := range observed.Deletion.Retained {
 		retained = append(retained, kit.Name(o))
-		h := Retain{Object: o, Protected: guardsData(o) || (guarded && slices.Contains(o.GetFinalizers(), names.DisasterProtectionFinalizer))}
-		if _, _, ok := h.desiredMetadata(o); ok {
+		neededForRestore := guarded && hasProtection(o)
+		r := Retain{Object: o, Protected: guardsData(o) || neededForRestore}
+		if r.isDone() {
 			continue
 		}
-		if h.Protected || o.GetDeletionTimestamp().IsZero() {
-			p.Do = append(p.Do, h)
-		} else {
-			p.Do = append(p.Do, kit.Confirmed{Check: NamespaceTerminating{Object: o}, Then: h})
-			p.Conditions = []kit.Condition{
-				{
-					Type:    names.ConditionDeletionIsBlocked,
-					Status:  metav1.ConditionTrue,
-					Reason:  reasonRetainedDeleted,
-					Message: kit.Name(o) + " is being deleted, either directly or with its namespace",
-				},
-			}
+		if r.Protected || o.GetDeletionTimestamp().IsZero() {
+			p.Do = append(p.Do, r)
+			continue
 		}
+		// The object has been deleted, and is lost with its finalizer.
+		p.Do = append(p.Do, kit.Confirmed{Check: NamespaceTerminating{Object: o}, Then: r})
+		p.Conditions = []kit.Condition{{
+			Type:    names.ConditionDeletionIsBlocked,
+			Status:  metav1.ConditionTrue,
+			Reason:  reasonRetainedDeleted,
+			Message: kit.Name(o) + " is being deleted, either directly or with its namespace",
+		}}
 	}
 	if len(retained) > 0 {
 		p.Events = append(p.Events, kit.Event{Reason: "ClusterRetained", Message: fmt.Sprintf(
@@ -309,6 +329,7 @@ func releaseRetained(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
 				"To destroy it, create one with spec.cleanupPolicy.confirmation: %s and delete that",
 			observed.Cluster.FSID, kit.Few(retained), cl.Namespace, cephv1.DeleteDataDirOnHostsConfirmation)})
 	}
+	return p
 }
 
 const reasonRetainedDeleted = "RetainedObjectDeleted"
@@ -334,7 +355,8 @@ func probeNamespace(ctx context.Context, name string) error {
 }
 
 func confirmNamespaceTerminating(ctx context.Context, n NamespaceTerminating) (*kit.Wait, error) {
-	switch err := probeNamespace(ctx, n.Object.GetNamespace()); {
+	err := probeNamespace(ctx, n.Object.GetNamespace())
+	switch {
 	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
 		return nil, nil
 	case err != nil:
@@ -350,24 +372,32 @@ func confirmNamespaceTerminating(ctx context.Context, n NamespaceTerminating) (*
 
 // deleteRetained deletes the retained objects once the data is destroyed, or if there never was
 // any. A cluster that never ran may still have found the PVCs and keys of an earlier one.
-func deleteRetained(l *Deletion, p *kit.Plan) {
-	for _, o := range l.Retained {
-		h := Retain{Object: o, Protected: !l.Ran && guardsData(o)}
-		if _, _, ok := h.desiredMetadata(o); !ok {
-			p.Do = append(p.Do, h)
+func deleteRetained(deletion *Deletion) []kit.Action {
+	var actions []kit.Action
+	for _, o := range deletion.Retained {
+		r := Retain{Object: o, Protected: !deletion.Ran && guardsData(o)}
+		if !r.isDone() {
+			actions = append(actions, r)
 		}
 		if !isOSDVolume(o) && !isOSDKey(o) { // see disposableVolumes
-			p.Do = append(p.Do, kit.Delete{Object: o})
+			actions = append(actions, kit.Delete{Object: o})
 		}
 	}
+	return actions
 }
 
 // disposableVolumes returns the OSDs' PVCs that were wiped or never had a volume. Any other may hold data
 // that is not the cluster's. deleteRetained removes the finalizers once they are deleted.
-func disposableVolumes(in deviceset.Inventory, wiped cleanup.Hosts) (pvcs []*corev1.PersistentVolumeClaim) {
+func disposableVolumes(in deviceset.Inventory, wiped cleanup.Hosts) []*corev1.PersistentVolumeClaim {
+	var pvcs []*corev1.PersistentVolumeClaim
 	for _, m := range in.Members {
 		for _, pvc := range in.Remaining(m.OSD) {
-			if pvc.DeletionTimestamp == nil && (wiped[m.Volumes.Data].Volumes != nil || pvc.Spec.VolumeName == "") {
+			if pvc.DeletionTimestamp != nil {
+				continue
+			}
+			wasWiped := wiped[m.Volumes.Data].Volumes != nil
+			neverBound := pvc.Spec.VolumeName == ""
+			if wasWiped || neverBound {
 				pvcs = append(pvcs, pvc)
 			}
 		}
@@ -377,13 +407,14 @@ func disposableVolumes(in deviceset.Inventory, wiped cleanup.Hosts) (pvcs []*cor
 
 // keysToDelete returns the Secrets of the keys that are discarded, or will be with the given PVCs. The
 // encryption controller deletes them, and needs the CephCluster for that.
-func keysToDelete(l *Deletion, pvcs []*corev1.PersistentVolumeClaim) (names []string) {
+func keysToDelete(deletion *Deletion, pvcs []*corev1.PersistentVolumeClaim) []string {
+	var names []string
 	for _, pvc := range pvcs {
 		if osdkey.HasKey(pvc) {
 			names = append(names, osdkey.SecretName(pvc.Name))
 		}
 	}
-	for _, o := range l.Retained {
+	for _, o := range deletion.Retained {
 		if isOSDKey(o) && osdkey.Discarded(o) && !slices.Contains(names, o.GetName()) {
 			names = append(names, o.GetName())
 		}

@@ -71,44 +71,78 @@ type Deletion struct {
 
 // observeDeletion reads the Deletion state. A failed read is an error, never absence.
 func (c *Controller) observeDeletion(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	observed := Observed{Now: kit.Now(ctx), Deletion: &Deletion{Jobs: map[string]*batchv1.Job{}}}
-	l := observed.Deletion
+	deletion := &Deletion{Jobs: map[string]*batchv1.Job{}}
+	observed := Observed{Now: kit.Now(ctx), Deletion: deletion}
 	// The cluster is not opened, because a damaged identity must not prevent its deletion.
 	set, err := c.Settings(ctx)
 	if err != nil {
 		return Observed{}, err
 	}
-	l.Other, err = olderCluster(ctx, c.Live, cl)
-	if err != nil || l.Other != "" {
+	deletion.Other, err = olderCluster(ctx, c.Live, cl)
+	if err != nil {
 		return observed, err
 	}
-	fsid := ""
-	reads := []func(context.Context, *cephv1.CephCluster, *Deletion) error{c.cleanups, c.leftovers}
+	if deletion.Other != "" {
+		return observed, nil
+	}
+	fsid, err := c.observeRetained(ctx, cl, deletion)
+	if err != nil {
+		return Observed{}, err
+	}
+	deletion.Jobs, deletion.Pods, err = c.readCleanupJobs(ctx, cl)
+	if err != nil {
+		return Observed{}, err
+	}
+	deletion.Leftovers, err = c.findLeftovers(ctx, cl)
+	if err != nil {
+		return Observed{}, err
+	}
 	if destroys(cl) {
-		// Read daemons before reports, so that a report written just before a pod exits is not
-		// missed.
-		reads = append(reads, c.daemons, c.hosts)
-	}
-	for _, read := range append([]func(context.Context, *cephv1.CephCluster, *Deletion) error{
-		func(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) (err error) {
-			fsid, err = c.observeRetained(ctx, cl, l)
-			return err
-		},
-	}, reads...) {
-		if err := read(ctx, cl, l); err != nil {
+		observed.Deletion, err = c.observeDestruction(ctx, cl, fsid, *deletion)
+		if err != nil {
 			return Observed{}, err
 		}
 	}
-	if destroys(cl) && !l.imported() {
-		if err := c.findHosts(ctx, cl, cmp.Or(fsid, l.StoredFSID), l); err != nil {
-			return Observed{}, err
-		}
-	}
-	observed.Cluster = pods.Cluster(cl, c.Operator, set, cmp.Or(fsid, l.StoredFSID), "")
+	observed.Cluster = pods.Cluster(cl, c.Operator, set, cmp.Or(fsid, observed.Deletion.StoredFSID), "")
 	if v := cl.Status.CephVersion; v != nil && v.Image != "" {
 		observed.Cluster.CephImage = v.Image
 	}
 	return observed, nil
+}
+
+// observeDestruction returns a copy of deletion with the fields that are set only if data is to be destroyed.
+// fsid is that of the identity, or "".
+func (c *Controller) observeDestruction(ctx context.Context, cl *cephv1.CephCluster, fsid string, deletion Deletion) (*Deletion, error) {
+	// Read daemons before reports, so that a report written just before a pod exits is not
+	// missed.
+	var err error
+	deletion.Workloads, deletion.Daemons, err = c.readWorkloads(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := kube.List(ctx, c.Live, &corev1.NodeList{})
+	if err != nil {
+		return nil, fmt.Errorf("listing nodes: %w", err)
+	}
+	deletion.Nodes = nodes.Items
+	deletion.Stored, deletion.StoredFSID, err = cleanup.Read(ctx, c.Live, cl.Namespace)
+	if err != nil {
+		return nil, fmt.Errorf("reading the hosts to clean: %w", err)
+	}
+	deletion.Listed = deletion.Stored != nil
+	if deletion.imported() {
+		return &deletion, nil
+	}
+	facts, err := c.readHostFacts(ctx, cl, cmp.Or(fsid, deletion.StoredFSID), deletion)
+	if err != nil {
+		return nil, err
+	}
+	deletion.Sets = facts.Sets
+	deletion.Found, err = cleanup.Find(facts)
+	if err != nil {
+		return nil, err
+	}
+	return &deletion, nil
 }
 
 // destroys reports whether the user has confirmed data destruction. External clusters are never
@@ -119,59 +153,64 @@ func destroys(cl *cephv1.CephCluster) bool {
 
 // FindDependents implements kit.DependentFinder. It returns the cluster's PersistentVolumes.
 func (c *Controller) FindDependents(ctx context.Context, cl *cephv1.CephCluster) (kit.Blockers, error) {
-	if other, err := olderCluster(ctx, c.Live, cl); err != nil || other != "" || cl.Spec.CleanupPolicy.AllowUninstallWithVolumes {
+	other, err := olderCluster(ctx, c.Live, cl)
+	if err != nil {
 		return nil, err
+	}
+	if other != "" || cl.Spec.CleanupPolicy.AllowUninstallWithVolumes {
+		return nil, nil
 	}
 	resolver := consumers.Resolver{Live: c.Live, Namespace: cl.Namespace, OperatorNamespace: c.Operator.Namespace}
 	volumes, err := resolver.Find(ctx, consumers.Cluster())
 	return volumes.Blockers(), err
 }
 
-// cleanups reads the cleanup Jobs and their pods.
-func (c *Controller) cleanups(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) error {
+// readCleanupJobs returns the cleanup Jobs by name, and their pods.
+func (c *Controller) readCleanupJobs(ctx context.Context, cl *cephv1.CephCluster) (map[string]*batchv1.Job, []corev1.Pod, error) {
 	match := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": cleanup.App}}
-	found, err := kube.List(ctx, c.Live, &batchv1.JobList{}, match...)
+	jobList, err := kube.List(ctx, c.Live, &batchv1.JobList{}, match...)
 	if err != nil {
-		return fmt.Errorf("listing cleanup Jobs: %w", err)
+		return nil, nil, fmt.Errorf("listing cleanup Jobs: %w", err)
 	}
-	for i := range found.Items {
-		l.Jobs[found.Items[i].Name] = &found.Items[i]
+	byName := map[string]*batchv1.Job{}
+	for i := range jobList.Items {
+		byName[jobList.Items[i].Name] = &jobList.Items[i]
 	}
-	list, err := kube.List(ctx, c.Live, &corev1.PodList{}, match...)
+	podList, err := kube.List(ctx, c.Live, &corev1.PodList{}, match...)
 	if err != nil {
-		return fmt.Errorf("listing the pods of cleanup Jobs: %w", err)
+		return nil, nil, fmt.Errorf("listing the pods of cleanup Jobs: %w", err)
 	}
-	l.Pods = list.Items
-	return nil
+	return byName, podList.Items, nil
 }
 
-// leftovers finds ownerless objects that would outlive the cluster, such as those written by nodes
+// findLeftovers returns ownerless objects that would outlive the cluster, such as those written by nodes
 // or by a previous operator.
-func (c *Controller) leftovers(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) error {
+func (c *Controller) findLeftovers(ctx context.Context, cl *cephv1.CephCluster) ([]kit.Object, error) {
+	var leftovers []kit.Object
 	for _, list := range []client.ObjectList{
 		&corev1.ConfigMapList{}, &corev1.SecretList{}, &corev1.ServiceList{}, &policyv1.PodDisruptionBudgetList{}, &discoveryv1.EndpointSliceList{},
 	} {
 		if _, err := kube.List(ctx, c.Live, list, client.InNamespace(cl.Namespace)); err != nil {
-			return fmt.Errorf("finding leftover objects: %w", err)
+			return nil, fmt.Errorf("finding leftover objects: %w", err)
 		}
 		err := meta.EachListItem(list, func(item runtime.Object) error {
-			if obj, ok := item.(client.Object); ok && orphan(obj) {
+			if obj, ok := item.(client.Object); ok && isOrphan(obj) {
 				obj.SetResourceVersion("") // it may have changed by the time it goes
-				l.Leftovers = append(l.Leftovers, obj)
+				leftovers = append(leftovers, obj)
 			}
 			return nil
 		})
 		if err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return leftovers, nil
 }
 
-// orphan reports whether obj belongs to the cluster but would not be garbage-collected. The
+// isOrphan reports whether obj belongs to the cluster but would not be garbage-collected. The
 // operator's label alone is not enough: unrelated objects in the operator's namespace carry it
 // too.
-func orphan(obj client.Object) bool {
+func isOrphan(obj client.Object) bool {
 	if len(obj.GetOwnerReferences()) > 0 || isRetained(obj) {
 		return false
 	}
@@ -182,18 +221,21 @@ func orphan(obj client.Object) bool {
 			return true
 		}
 	case *policyv1.PodDisruptionBudget:
-		if o.Spec.Selector != nil && strings.HasPrefix(o.Spec.Selector.MatchLabels["app"], "rook-ceph-") && strings.HasPrefix(o.Name, "rook-ceph-") {
+		selectsDaemons := o.Spec.Selector != nil && strings.HasPrefix(o.Spec.Selector.MatchLabels["app"], "rook-ceph-")
+		if selectsDaemons && strings.HasPrefix(o.Name, "rook-ceph-") {
 			return true
 		}
 	}
 	return labels[names.OwnedLabel] == "true" && labels[names.ClusterLabel] == obj.GetNamespace()
 }
 
-// daemons reads the cluster's workloads and pods.
-func (c *Controller) daemons(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) error {
+// readWorkloads returns the cluster's workloads, and the pods of its daemons that have not ended.
+func (c *Controller) readWorkloads(ctx context.Context, cl *cephv1.CephCluster) ([]kit.Object, []corev1.Pod, error) {
+	var workloads []kit.Object
+	var daemons []corev1.Pod
 	for _, list := range []client.ObjectList{&appsv1.DeploymentList{}, &appsv1.DaemonSetList{}, &batchv1.CronJobList{}, &batchv1.JobList{}, &corev1.PodList{}} {
 		if _, err := kube.List(ctx, c.Live, list, client.InNamespace(cl.Namespace)); err != nil {
-			return fmt.Errorf("finding the cluster's workloads: %w", err)
+			return nil, nil, fmt.Errorf("finding the cluster's workloads: %w", err)
 		}
 		err := meta.EachListItem(list, func(item runtime.Object) error {
 			obj, ok := item.(client.Object)
@@ -202,20 +244,21 @@ func (c *Controller) daemons(ctx context.Context, cl *cephv1.CephCluster, l *Del
 			}
 			pod, isPod := item.(*corev1.Pod)
 			if isPod && isDaemon(obj, cl) && !kube.PodEnded(pod) {
-				l.Daemons = append(l.Daemons, *pod)
+				daemons = append(daemons, *pod)
 			}
 			// Only canary pods are owned directly; other pods are deleted with their workload.
-			if ownedBy(obj, cl) || (!isPod && isDaemon(obj, cl)) {
+			daemonWorkload := !isPod && isDaemon(obj, cl)
+			if ownedBy(obj, cl) || daemonWorkload {
 				obj.SetResourceVersion("") // its status changes all the time
-				l.Workloads = append(l.Workloads, obj)
+				workloads = append(workloads, obj)
 			}
 			return nil
 		})
 		if err != nil {
-			return err
+			return nil, nil, err
 		}
 	}
-	return nil
+	return workloads, daemons, nil
 }
 
 func ownedBy(obj client.Object, cl *cephv1.CephCluster) bool {
@@ -234,72 +277,58 @@ func isDaemon(obj client.Object, cl *cephv1.CephCluster) bool {
 	return labels["ceph_daemon_type"] != "" || ownedBy(obj, cl) || daemonApp
 }
 
-// hosts reads the persisted host list and the nodes.
-func (c *Controller) hosts(ctx context.Context, cl *cephv1.CephCluster, l *Deletion) error {
-	nodes, err := kube.List(ctx, c.Live, &corev1.NodeList{})
-	if err != nil {
-		return fmt.Errorf("listing nodes: %w", err)
-	}
-	l.Nodes = nodes.Items
-	if l.Stored, l.StoredFSID, err = cleanup.Read(ctx, c.Live, cl.Namespace); err != nil {
-		return fmt.Errorf("reading the hosts to clean: %w", err)
-	}
-	l.Listed = l.Stored != nil
-	return nil
-}
+// hostnameOf returns the name of a node in cleanup.Hosts.
+func hostnameOf(n *corev1.Node) string { return cmp.Or(n.Labels[corev1.LabelHostname], n.Name) }
 
-// findHosts determines which hosts hold the cluster's data.
-func (c *Controller) findHosts(ctx context.Context, cl *cephv1.CephCluster, fsid string, l *Deletion) error {
-	facts := cleanup.Facts{Namespace: cl.Namespace, FSID: fsid, Nodes: l.Nodes}
+// readHostFacts reads the objects that record which hosts hold the cluster's data.
+func (c *Controller) readHostFacts(ctx context.Context, cl *cephv1.CephCluster, fsid string, deletion Deletion) (cleanup.Facts, error) {
+	facts := cleanup.Facts{Namespace: cl.Namespace, FSID: fsid, Nodes: deletion.Nodes}
 	var cm corev1.ConfigMap
 	found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: endpoints.ConfigMap}, &cm)
 	if err != nil {
-		return fmt.Errorf("reading the mon endpoints: %w", err)
+		return cleanup.Facts{}, fmt.Errorf("reading the mon endpoints: %w", err)
 	}
 	if found {
-		if facts.Mons, err = endpoints.Parse(cm.Data); err != nil {
-			return fmt.Errorf("reading the mon endpoints from ConfigMap %s: %w", endpoints.ConfigMap, err)
+		facts.Mons, err = endpoints.Parse(cm.Data)
+		if err != nil {
+			return cleanup.Facts{}, fmt.Errorf("reading the mon endpoints from ConfigMap %s: %w", endpoints.ConfigMap, err)
 		}
 	}
-	for _, w := range l.Workloads {
+	for _, w := range deletion.Workloads {
 		if d, ok := w.(*appsv1.Deployment); ok {
 			facts.Deployments = append(facts.Deployments, *d)
 		}
 	}
-	nodes, err := reports.StatusMaps(ctx, c.Live, cl.Namespace)
+	nodeReports, err := reports.StatusMaps(ctx, c.Live, cl.Namespace)
 	if err != nil {
-		return err
+		return cleanup.Facts{}, err
 	}
-	for _, cm := range nodes {
-		facts.Reports = append(facts.Reports, *cm)
+	for _, report := range nodeReports {
+		facts.Reports = append(facts.Reports, *report)
 	}
-	if l.Sets, err = deviceset.Read(ctx, c.Live, cl.Namespace); err != nil {
-		return err
-	}
-	facts.Sets = l.Sets
-	l.Found, err = cleanup.Find(facts)
-	return err
+	facts.Sets, err = deviceset.Read(ctx, c.Live, cl.Namespace)
+	return facts, err
 }
 
 // Teardown implements kit.Controller.
 func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	l := observed.Deletion
+	deletion := observed.Deletion
 	switch {
 	case observed.Recreate != nil:
 		return c.Plan(cl, observed)
-	case l == nil:
+	case deletion == nil:
 		return kit.Plan{Do: []kit.Action{kit.Confirmed{Check: Restorable{}, Then: startTeardown(cl)}}}
-	case l.Other != "":
+	case deletion.Other != "":
 		return kit.Plan{} // nothing was ever made for this one
-	case cl.Spec.IsExternal() || l.imported():
+	case cl.Spec.IsExternal() || deletion.imported():
 		return disconnect(cl, observed)
 	case destroys(cl):
 		return destroy(cl, observed)
 	}
 	p := finishDeletion(cl, observed)
-	for _, name := range slices.Sorted(maps.Keys(l.Jobs)) {
+	for _, name := range slices.Sorted(maps.Keys(deletion.Jobs)) {
 		// The confirmation was withdrawn.
-		p.Delete = append(p.Delete, jobs.Ref(l.Jobs[name]))
+		p.Delete = append(p.Delete, jobs.Ref(deletion.Jobs[name]))
 	}
 	return p
 }
@@ -318,7 +347,7 @@ type Restorable struct{}
 // String implements kit.Check.
 func (Restorable) String() string { return "no retained object has been deleted" }
 
-// blocked returns a plan that waits and sets the DeletionIsBlocked condition.
+// blocked returns a plan that waits and sets the DeletionIsBlocked condition. stuck means that the user must act.
 func blocked(reason, message, hint string, after time.Duration, stuck bool) kit.Plan {
 	return kit.Plan{
 		Wait:       &kit.Wait{Reason: reason, Message: message, Hint: hint, For: after, Blocked: stuck},
@@ -329,17 +358,19 @@ func blocked(reason, message, hint string, after time.Duration, stuck bool) kit.
 // finishDeletion deletes leftovers and leaves owned objects to garbage collection. Retained
 // objects are deleted only together with the data.
 func finishDeletion(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	l := observed.Deletion
-	p := kit.Plan{
-		Delete: l.Leftovers,
-		Conditions: []kit.Condition{
-			{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionFalse, Reason: kit.ReasonNoDependents, Message: "deletion is no longer blocked"},
-		},
-	}
-	if l.Ran && !destroys(cl) {
-		releaseRetained(cl, observed, &p)
+	deletion := observed.Deletion
+	var p kit.Plan
+	keepsData := deletion.Ran && !destroys(cl)
+	if keepsData {
+		p = releaseRetained(cl, observed)
 	} else {
-		deleteRetained(l, &p)
+		p.Do = deleteRetained(deletion)
+	}
+	p.Delete = deletion.Leftovers
+	if len(p.Conditions) == 0 {
+		p.Conditions = []kit.Condition{
+			{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionFalse, Reason: kit.ReasonNoDependents, Message: "deletion is no longer blocked"},
+		}
 	}
 	return p
 }
@@ -353,34 +384,48 @@ func (Confirmed) String() string { return "the destruction of data is confirmed"
 // confirmed makes an action depend on the confirmation.
 func confirmed(a kit.Action) kit.Action { return kit.Confirmed{Check: Confirmed{}, Then: a} }
 
-// destroy takes one step per reconcile, in case order: persist the host list, stop all daemons,
+// destroy takes one step per reconcile, in this order: persist the host list, stop all daemons,
 // clean the hosts, finish the deletion.
 func destroy(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	l := observed.Deletion
-	all := l.Stored.With(l.Found)
-	left := all.Without(cl.Annotations[names.SkipCleanupAnnotation])
-	data := all.Data(observed.Cluster.FSID)
-	stored := l.Stored.Data(l.StoredFSID)
-	running := remainingPods(l, all, left)
-	switch {
-	case len(all) > 0 && observed.Cluster.FSID == "":
-		return blocked("IdentityLost", "the cluster's fsid is unknown, so disk ownership cannot be verified on these hosts: "+kit.Few(all.Names()),
-			"restore Secret "+identity.Secret+" from a backup, or remove spec.cleanupPolicy.confirmation", blockedRequeue, true)
-	case len(all) > 0 && identityMismatch(cl, observed.Cluster.FSID) != "":
-		return blocked("IdentityMismatch", identityMismatch(cl, observed.Cluster.FSID)+": refusing to wipe disks that may belong to another cluster",
-			"restore the correct Secret "+identity.Secret+", or remove spec.cleanupPolicy.confirmation", blockedRequeue, true)
-	case len(all) > 0 && l.StoredFSID != "" && l.StoredFSID != observed.Cluster.FSID:
-		return blocked("IdentityMismatch", fmt.Sprintf("Secret %s names the cluster %s, and when the cleanup began it was %s: "+
-			"refusing to wipe disks that may belong to another cluster", identity.Secret, observed.Cluster.FSID, l.StoredFSID),
-			"restore the correct Secret "+identity.Secret+", or remove spec.cleanupPolicy.confirmation", blockedRequeue, true)
-	case len(all) > 0 && (!l.Listed || !maps.Equal(data, stored)):
-		p := blocked("CleanupPreparing", "preparing to wipe the cluster's data on "+kit.Few(all.Names()), "", time.Second, false)
-		p.Apply = []kit.Object{hostsMap(observed.Cluster, data)}
-		return p
-	case len(l.Workloads) > 0 || len(running) > 0:
-		return stop(l, running)
+	deletion := observed.Deletion
+	all := deletion.Stored.With(deletion.Found)
+	if len(all) > 0 {
+		if refusal, refused := checkFSID(cl, observed, all); refused {
+			return refusal
+		}
+		data := all.Data(observed.Cluster.FSID)
+		persisted := deletion.Listed && maps.Equal(data, deletion.Stored.Data(deletion.StoredFSID))
+		if !persisted {
+			p := blocked("CleanupPreparing", "preparing to wipe the cluster's data on "+kit.Few(all.Names()), "", time.Second, false)
+			p.Apply = []kit.Object{hostsMap(observed.Cluster, data)}
+			return p
+		}
 	}
-	return clean(cl, observed, left)
+	toClean := all.Without(cl.Annotations[names.SkipCleanupAnnotation])
+	running := remainingPods(deletion, all, toClean)
+	if len(deletion.Workloads) > 0 || len(running) > 0 {
+		return stopDaemons(deletion, running)
+	}
+	return cleanHosts(cl, observed, toClean)
+}
+
+// checkFSID refuses to wipe hosts unless the fsid, which identifies the cluster's disks, is beyond doubt.
+func checkFSID(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) (refusal kit.Plan, refused bool) {
+	fsid := observed.Cluster.FSID
+	if fsid == "" {
+		return blocked("IdentityLost", "the cluster's fsid is unknown, so disk ownership cannot be verified on these hosts: "+kit.Few(hosts.Names()),
+			"restore Secret "+identity.Secret+" from a backup, or remove spec.cleanupPolicy.confirmation", blockedRequeue, true), true
+	}
+	hint := "restore the correct Secret " + identity.Secret + ", or remove spec.cleanupPolicy.confirmation"
+	if mismatch := identityMismatch(cl, fsid); mismatch != "" {
+		return blocked("IdentityMismatch", mismatch+": refusing to wipe disks that may belong to another cluster", hint, blockedRequeue, true), true
+	}
+	if stored := observed.Deletion.StoredFSID; stored != "" && stored != fsid {
+		message := fmt.Sprintf("Secret %s names the cluster %s, and when the cleanup began it was %s: "+
+			"refusing to wipe disks that may belong to another cluster", identity.Secret, fsid, stored)
+		return blocked("IdentityMismatch", message, hint, blockedRequeue, true), true
+	}
+	return kit.Plan{}, false
 }
 
 // hostsMap builds the ConfigMap that persists the host list.
@@ -413,25 +458,24 @@ func (p remainingPod) String() string {
 
 // remainingPods returns the daemon pods that may still be running, except on hosts that the user
 // has skipped.
-func remainingPods(l *Deletion, all, left cleanup.Hosts) []remainingPod {
+func remainingPods(deletion *Deletion, all, toClean cleanup.Hosts) []remainingPod {
 	ready := map[string]bool{}
-	off := map[string]bool{}
-	for i := range l.Nodes {
-		n := &l.Nodes[i]
-		host := cmp.Or(n.Labels[corev1.LabelHostname], n.Name)
-		_, known := all[host]
-		_, wanted := left[host]
-		off[n.Name] = known && !wanted
-		for _, c := range n.Status.Conditions {
-			ready[n.Name] = ready[n.Name] || (c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue)
-		}
+	skipped := map[string]bool{}
+	for i := range deletion.Nodes {
+		n := &deletion.Nodes[i]
+		_, holdsData := all[hostnameOf(n)]
+		_, getsCleaned := toClean[hostnameOf(n)]
+		skipped[n.Name] = holdsData && !getsCleaned
+		ready[n.Name] = slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
+			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+		})
 	}
 	var found []remainingPod
-	for i := range l.Daemons {
-		p := &l.Daemons[i]
+	for i := range deletion.Daemons {
+		p := &deletion.Daemons[i]
 		pod := remainingPod{name: p.Name, gateway: isGateway(p)}
 		switch node := p.Spec.NodeName; {
-		case off[node]:
+		case skipped[node]:
 			continue
 		case node != "" && !ready[node]:
 			pod.obstacle = "node " + node + " is not ready"
@@ -444,9 +488,9 @@ func remainingPods(l *Deletion, all, left cleanup.Hosts) []remainingPod {
 	return found
 }
 
-// stop deletes the workloads and waits for their pods. It also deletes cleanup Jobs, because a
+// stopDaemons deletes the workloads and waits for their pods. It also deletes cleanup Jobs, because a
 // host cleaned while a daemon was running must be cleaned again.
-func stop(l *Deletion, running []remainingPod) kit.Plan {
+func stopDaemons(deletion *Deletion, running []remainingPod) kit.Plan {
 	message := "the daemons of the cluster are being stopped"
 	stuck := slices.ContainsFunc(running, func(p remainingPod) bool { return p.obstacle != "" })
 	var hints []string
@@ -455,7 +499,7 @@ func stop(l *Deletion, running []remainingPod) kit.Plan {
 			names.SkipCleanupAnnotation+" of this object")
 	}
 	var fenced []string
-	for _, w := range l.Workloads {
+	for _, w := range deletion.Workloads {
 		if kube.Skipped(w) && !fencedByUs(w) {
 			fenced = append(fenced, kit.Name(w)+" (has label "+names.DoNotReconcileLabel+")")
 		}
@@ -473,13 +517,14 @@ func stop(l *Deletion, running []remainingPod) kit.Plan {
 		message += "; remaining: " + kit.Few(remaining)
 	}
 	p := blocked("StoppingDaemons", message, strings.Join(hints, "; "), 2*time.Second, stuck)
-	for _, name := range slices.Sorted(maps.Keys(l.Jobs)) {
-		p.Delete = append(p.Delete, jobs.Ref(l.Jobs[name]))
+	for _, name := range slices.Sorted(maps.Keys(deletion.Jobs)) {
+		p.Delete = append(p.Delete, jobs.Ref(deletion.Jobs[name]))
 	}
 	// Without mons and OSDs, a gateway cannot shut down and uses up its grace period of two minutes.
 	gatewaysFirst := !stuck && slices.ContainsFunc(running, func(p remainingPod) bool { return p.gateway })
-	for _, w := range l.Workloads {
-		if w.GetDeletionTimestamp() == nil && (!gatewaysFirst || isGateway(w)) {
+	for _, w := range deletion.Workloads {
+		waitsForGateways := gatewaysFirst && !isGateway(w)
+		if w.GetDeletionTimestamp() == nil && !waitsForGateways {
 			p.Do = append(p.Do, confirmed(kit.Delete{Object: w, IgnoreSkipLabel: fencedByUs(w)}))
 		}
 	}
@@ -495,81 +540,106 @@ func fencedByUs(w kit.Object) bool {
 	return ok && osdspec.Replacing(w.GetAnnotations())
 }
 
-// clean runs a Job on each host and finishes the deletion when all have succeeded.
-func clean(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.Plan {
-	l := observed.Deletion
-	p := kit.Plan{}
-	there := map[string]bool{}
-	for i := range l.Nodes {
-		there[cmp.Or(l.Nodes[i].Labels[corev1.LabelHostname], l.Nodes[i].Name)] = true
+// cleanHosts runs a Job on each host and finishes the deletion when all have succeeded.
+func cleanHosts(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) kit.Plan {
+	progress, err := planCleanupJobs(cl, observed, hosts)
+	if err != nil {
+		return kit.Plan{Err: err}
 	}
-	var busy, failing, done []string
-	wanted := map[string]bool{}
-	for _, name := range hosts.Names() {
-		h := hosts[name]
-		there[name] = there[name] || h.Volumes != nil
-		want, err := cleanup.Job(observed.Cluster, h, cleanup.Request(observed.Cluster, h, cl.Spec.CleanupPolicy.SanitizeDisks), &cl.Spec)
-		if err != nil {
-			return kit.Plan{Err: fmt.Errorf("building the cleanup Job of host %s: %w", name, err)}
-		}
-		wanted[want.Name] = true
-		job := l.Jobs[want.Name]
-		switch state, why := cleanup.Progress(want, job, l.Pods, observed.Now); state {
-		case cleanup.Done:
-			done = append(done, name+": "+cmp.Or(why, "cleaned"))
-		case cleanup.Failing:
-			failing = append(failing, name+": "+why)
-		case cleanup.Running:
-			if !there[name] {
-				failing = append(failing, name+": there is no node of this name any more")
-				break
-			}
-			busy = append(busy, strings.TrimSuffix(name+": "+why, ": "))
-		case cleanup.Stale:
-			p.Delete = append(p.Delete, jobs.Ref(job))
-			busy = append(busy, name+": "+why)
-		case cleanup.Missing:
-			if !there[name] {
-				failing = append(failing, name+": there is no node of this name")
-				break
-			}
-			p.Do = append(p.Do, confirmed(kit.Create{Object: want}))
-			busy = append(busy, name)
-		}
+	if len(progress.busy)+len(progress.failing) == 0 {
+		return finishCleanup(cl, observed, hosts, progress)
 	}
-	for _, name := range slices.Sorted(maps.Keys(l.Jobs)) {
-		if !wanted[name] {
-			p.Delete = append(p.Delete, jobs.Ref(l.Jobs[name]))
-		}
-	}
-	if len(busy)+len(failing) == 0 {
-		end := finishDeletion(cl, observed)
-		pvcs := disposableVolumes(l.Sets, hosts)
-		if keys := keysToDelete(l, pvcs); len(keys) > 0 {
-			end = blocked("DeletingKeys", "the encryption keys are being deleted: "+kit.Few(keys),
-				"see status.components.encryption; to leave a key behind, remove the annotation "+
-					names.DiscardKeyAnnotation+" from its Secret", 2*time.Second, false)
-			done = nil
-		}
-		var deletions []kit.Action
-		for _, pvc := range pvcs {
-			deletions = append(deletions, confirmed(osdkey.DeletePVC(pvc)))
-		}
-		end.Do = append(deletions, end.Do...)
-		end.Delete = append(end.Delete, p.Delete...)
-		if len(done) > 0 {
-			end.Events = []kit.Event{{Reason: "HostsCleaned", Message: strings.Join(done, "; ")}}
-		}
-		return end
-	}
-	w := waiting(busy, failing, len(hosts))
-	w.Delete = p.Delete
-	w.Do = p.Do
-	return w
+	p := reportCleanup(progress.busy, progress.failing, len(hosts))
+	p.Delete = progress.obsoleteJobs
+	p.Do = progress.createJobs
+	return p
 }
 
-// waiting returns a plan that reports cleanup progress, failures first.
-func waiting(busy, failing []string, hosts int) kit.Plan {
+// cleanupProgress is the state of the hosts' cleanup, and the changes to its Jobs that are due.
+type cleanupProgress struct {
+	// Each host is described in one of these lists.
+	busy, failing, done []string
+
+	createJobs   []kit.Action
+	obsoleteJobs []kit.Object
+}
+
+// planCleanupJobs compares the cleanup Jobs with those that the hosts need.
+func planCleanupJobs(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) (cleanupProgress, error) {
+	deletion := observed.Deletion
+	hasNode := map[string]bool{}
+	for i := range deletion.Nodes {
+		hasNode[hostnameOf(&deletion.Nodes[i])] = true
+	}
+	var p cleanupProgress
+	desiredJobs := map[string]bool{}
+	for _, name := range hosts.Names() {
+		h := hosts[name]
+		desired, err := cleanup.Job(observed.Cluster, h, cleanup.Request(observed.Cluster, h, cl.Spec.CleanupPolicy.SanitizeDisks), &cl.Spec)
+		if err != nil {
+			return cleanupProgress{}, fmt.Errorf("building the cleanup Job of host %s: %w", name, err)
+		}
+		desiredJobs[desired.Name] = true
+		job := deletion.Jobs[desired.Name]
+		nodeMissing := h.Volumes == nil && !hasNode[name]
+		state, why := cleanup.Progress(desired, job, deletion.Pods, observed.Now)
+		switch state {
+		case cleanup.Done:
+			p.done = append(p.done, name+": "+cmp.Or(why, "cleaned"))
+		case cleanup.Failing:
+			p.failing = append(p.failing, name+": "+why)
+		case cleanup.Running:
+			if nodeMissing {
+				p.failing = append(p.failing, name+": there is no node of this name any more")
+				continue
+			}
+			p.busy = append(p.busy, strings.TrimSuffix(name+": "+why, ": "))
+		case cleanup.Stale:
+			p.obsoleteJobs = append(p.obsoleteJobs, jobs.Ref(job))
+			p.busy = append(p.busy, name+": "+why)
+		case cleanup.Missing:
+			if nodeMissing {
+				p.failing = append(p.failing, name+": there is no node of this name")
+				continue
+			}
+			p.createJobs = append(p.createJobs, confirmed(kit.Create{Object: desired}))
+			p.busy = append(p.busy, name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(deletion.Jobs)) {
+		if !desiredJobs[name] {
+			p.obsoleteJobs = append(p.obsoleteJobs, jobs.Ref(deletion.Jobs[name]))
+		}
+	}
+	return p, nil
+}
+
+// finishCleanup deletes the PVCs of the wiped OSDs, and finishes the deletion once their keys are gone too.
+func finishCleanup(cl *cephv1.CephCluster, observed Observed, wiped cleanup.Hosts, progress cleanupProgress) kit.Plan {
+	deletion := observed.Deletion
+	pvcs := disposableVolumes(deletion.Sets, wiped)
+	var p kit.Plan
+	if keys := keysToDelete(deletion, pvcs); len(keys) > 0 {
+		p = blocked("DeletingKeys", "the encryption keys are being deleted: "+kit.Few(keys),
+			"see status.components.encryption; to leave a key behind, remove the annotation "+
+				names.DiscardKeyAnnotation+" from its Secret", 2*time.Second, false)
+	} else {
+		p = finishDeletion(cl, observed)
+		if len(progress.done) > 0 {
+			p.Events = []kit.Event{{Reason: "HostsCleaned", Message: strings.Join(progress.done, "; ")}}
+		}
+	}
+	var deletePVCs []kit.Action
+	for _, pvc := range pvcs {
+		deletePVCs = append(deletePVCs, confirmed(osdkey.DeletePVC(pvc)))
+	}
+	p.Do = append(deletePVCs, p.Do...)
+	p.Delete = append(p.Delete, progress.obsoleteJobs...)
+	return p
+}
+
+// reportCleanup returns a plan that reports cleanup progress, failures first.
+func reportCleanup(busy, failing []string, hosts int) kit.Plan {
 	if len(failing) == 0 {
 		return blocked("CleaningHosts", fmt.Sprintf("%d of %d hosts are being cleaned: %s", len(busy), hosts, kit.Few(busy)), "", blockedRequeue, false)
 	}

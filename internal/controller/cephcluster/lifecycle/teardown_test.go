@@ -26,7 +26,7 @@ func TestGatewaysStopBeforeOSDs(t *testing.T) {
 		"gateway on a lost node": {corev1.Pod{ObjectMeta: rgw, Spec: corev1.PodSpec{NodeName: "lost"}}, true},
 	} {
 		l := &Deletion{Daemons: []corev1.Pod{c.pod}, Workloads: []kit.Object{&appsv1.Deployment{ObjectMeta: osd}, &appsv1.Deployment{ObjectMeta: rgw}}}
-		if got := fmt.Sprint(stop(l, remainingPods(l, nil, nil)).Do); !strings.Contains(got, rgw.Name) || strings.Contains(got, osd.Name) != c.stopsOSD {
+		if got := fmt.Sprint(stopDaemons(l, remainingPods(l, nil, nil)).Do); !strings.Contains(got, rgw.Name) || strings.Contains(got, osd.Name) != c.stopsOSD {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
