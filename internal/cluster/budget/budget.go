@@ -95,8 +95,11 @@ type Answer struct {
 // Ask decides a request. It queries ok-to-stop, and changes nothing. After an error the answer is no.
 func (s *State) Ask(ctx context.Context, r Request) (Answer, error) {
 	refusal, err := s.refusal(ctx, r)
-	if refusal != nil || err != nil {
-		return Answer{Refusal: refusal}, err
+	if err != nil {
+		return Answer{}, err
+	}
+	if refusal != nil {
+		return Answer{Refusal: refusal}, nil
 	}
 	return Answer{Claim: s.claim(r)}, nil
 }

@@ -93,7 +93,12 @@ func (d daemon) doubtful() bool { return d.locked || d.needed }
 func (d daemon) awaited() bool { return d.missing() && !d.out }
 
 // stopping reports whether Ceph still counts on a daemon that is about to stop, or has stopped.
-func (d daemon) stopping() bool { return d.up && (d.granted || d.unready) }
+func (d daemon) stopping() bool {
+	if !d.up {
+		return false
+	}
+	return d.granted || d.unready
+}
 
 // missing reports whether a daemon is down and Ceph has not made up for it. Marking an OSD out does not.
 func (d daemon) missing() bool { return !d.up && !d.recovered }
@@ -191,7 +196,10 @@ func (q question) servesNothing() bool {
 	if q.kind == names.NVMeOF {
 		return !slices.ContainsFunc(q.asked, isUp)
 	}
-	harmless := func(d daemon) bool { return d.idle() || (q.Permanent && !d.up && d.unready) }
+	harmless := func(d daemon) bool {
+		stoppedForGood := q.Permanent && !d.up && d.unready // its key no longer matters
+		return d.idle() || stoppedForGood
+	}
 	return len(q.asked) > 0 && len(where(q.asked, harmless)) == len(q.asked)
 }
 
@@ -212,9 +220,10 @@ func noEvictionElsewhere(q question) *kit.Wait {
 		return nil
 	}
 	w := &kit.Wait{Reason: ReasonHeld, Object: "PodDisruptionBudget " + q.pdb.Name}
-	switch exempt := where(q.elsewhere, func(d daemon) bool { return d.exempt && d.up }); {
-	case edited(q.pdb) != "":
-		w.Message = w.Object + " has " + edited(q.pdb) + ", so the operator cannot hold back evictions"
+	exempt := where(q.elsewhere, func(d daemon) bool { return d.exempt && d.up })
+	switch {
+	case foreignEdit(q.pdb) != "":
+		w.Message = w.Object + " has " + foreignEdit(q.pdb) + ", so the operator cannot hold back evictions"
 		w.Hint = "remove it"
 		w.Blocked = true
 	case len(exempt) > 0:
@@ -265,7 +274,8 @@ func bothZonesServe(q question) *kit.Wait {
 // it, which is before the PGs have copied their objects if they recover from their logs.
 func cleanIfRequired(q question) *kit.Wait {
 	unclean := q.pgs.Except(pg.Clean)
-	if unclean == "" || (!q.Permanent && !q.RequireClean) {
+	required := q.Permanent || q.RequireClean
+	if unclean == "" || !required {
 		return nil
 	}
 	w := &kit.Wait{Reason: ReasonNotClean, Message: "not all PGs are active and clean (" + unclean + ")"}
@@ -300,7 +310,7 @@ func redundancyRestored(q question) *kit.Wait {
 	w := &kit.Wait{Reason: ReasonOSD, Message: "PGs are not healthy (" + states + ")"}
 	if len(down) > 0 {
 		w.Object = down[0].name
-		w.Message = w.Message + " while Ceph has " + describe(down) + " down"
+		w.Message += " while Ceph has " + describe(down) + " down"
 		w.Hint = "if " + down[0].name + " does not start, repair or replace it, or wait until Ceph has marked it out and recovered its data"
 	} else {
 		w.Hint = "wait for the recovery; if `ceph status` shows none, add OSDs until every pool has enough failure domains"
@@ -381,12 +391,15 @@ func (q question) isHealthy(state string) bool {
 	if q.healthy == nil {
 		return pg.Redundant(state)
 	}
-	return q.healthy.MatchString(state) || (!q.eviction && pg.Redundant(state))
+	if q.eviction {
+		return q.healthy.MatchString(state)
+	}
+	return q.healthy.MatchString(state) || pg.Redundant(state)
 }
 
 // lastInZone returns the PGs that would have no running replica left in a zone without the OSDs. In
 // stretch mode they would be inactive, but ok-to-stop only counts replicas.
-func lastInZone(tree cephosd.Tree, zoneType int, pgs []pg.PG, ids []int) (bad []string) {
+func lastInZone(tree cephosd.Tree, zoneType int, pgs []pg.PG, ids []int) []string {
 	var zone map[string]string
 	if i := slices.IndexFunc(tree.Nodes, func(n cephosd.Node) bool { return n.TypeID == zoneType }); i >= 0 {
 		zone = tree.Buckets(tree.Nodes[i].Type)
@@ -395,12 +408,13 @@ func lastInZone(tree cephosd.Tree, zoneType int, pgs []pg.PG, ids []int) (bad []
 	for _, n := range tree.Nodes {
 		stays[n.ID] = n.Status == "up" && !slices.Contains(ids, n.ID)
 	}
+	var bad []string
 	for _, p := range pgs {
-		last := func(id int) bool {
-			backup := func(other int) bool { return stays[other] && zone[ceph.OSDName(other)] == zone[ceph.OSDName(id)] }
-			return slices.Contains(ids, id) && !slices.ContainsFunc(p.Acting, backup)
+		stopsLastReplica := func(id int) bool {
+			staysInZone := func(other int) bool { return stays[other] && zone[ceph.OSDName(other)] == zone[ceph.OSDName(id)] }
+			return slices.Contains(ids, id) && !slices.ContainsFunc(p.Acting, staysInZone)
 		}
-		if slices.ContainsFunc(p.Acting, last) {
+		if slices.ContainsFunc(p.Acting, stopsLastReplica) {
 			bad = append(bad, p.ID)
 		}
 	}
@@ -426,7 +440,8 @@ func majorityRemains(q question) *kit.Wait {
 		members -= len(q.asked)
 	}
 	tinyCluster := len(q.daemons) < 3
-	if 2*left > members || (q.AcceptOutage && tinyCluster) {
+	outageAccepted := q.AcceptOutage && tinyCluster
+	if 2*left > members || outageAccepted {
 		return nil
 	}
 	return &kit.Wait{Reason: ReasonMon, Message: fmt.Sprintf("only %d of %d mons would be left, which is no quorum", left, members)}
@@ -465,7 +480,8 @@ func noPathSwitches(q question) *kit.Wait {
 func isUp(d daemon) bool         { return d.up }
 func isUnreported(d daemon) bool { return d.unreported }
 
-func where(list []daemon, keep func(daemon) bool) (kept []daemon) {
+func where(list []daemon, keep func(daemon) bool) []daemon {
+	var kept []daemon
 	for _, d := range list {
 		if keep(d) {
 			kept = append(kept, d)
@@ -482,7 +498,8 @@ func domainsOf(list []daemon) sets.Set[string] {
 	return domains
 }
 
-func namesOf(list []daemon) (out []string) {
+func namesOf(list []daemon) []string {
+	var out []string
 	for _, d := range list {
 		out = append(out, d.name)
 	}

@@ -103,11 +103,14 @@ const noOSD = 1<<31 - 1
 // hasSpareCopy reports whether a PG at rest stays active and keeps two copies if any one of its OSDs stops.
 func hasSpareCopy(p pg.PG, pool cephosd.Pool) bool {
 	copies := sets.New(p.Acting...).Delete(noOSD).Len()
-	return p.Has("active") && !p.Has("stale") && pool.PeeringBuckets == 0 && copies > max(pool.MinSize, 2)
+	active := p.Has("active") && !p.Has("stale")
+	stretched := pool.PeeringBuckets != 0
+	return active && !stretched && copies > max(pool.MinSize, 2)
 }
 
 // osdsOfRule returns the OSDs in the roots and device classes of a CRUSH rule, or all if it finds none.
-func (s *State) osdsOfRule(id int) (ids []int) {
+func (s *State) osdsOfRule(id int) []int {
+	var ids []int
 	for _, rule := range s.rules {
 		if rule.ID != id {
 			continue
@@ -124,13 +127,14 @@ func (s *State) osdsOfRule(id int) (ids []int) {
 	return ids
 }
 
-func (s *State) osdsTakenBy(step crush.Step) (ids []int) {
+func (s *State) osdsTakenBy(step crush.Step) []int {
 	root, class, _ := strings.Cut(step.ItemName, "~")
 	i := slices.IndexFunc(s.tree.Nodes, func(n cephosd.Node) bool { return n.Name == root })
 	if i < 0 {
 		return nil
 	}
 	bucketOf := s.tree.Buckets(s.tree.Nodes[i].Type)
+	var ids []int
 	for _, n := range s.tree.Nodes {
 		ofClass := class == "" || n.DeviceClass == class
 		if bucketOf[n.Name] == root && ofClass {

@@ -34,15 +34,18 @@ func (s *State) recoveredRecord() string {
 	return s.pdb.Annotations[names.RecoveredOSDsAnnotation]
 }
 
-// recovered returns the next value of names.RecoveredOSDsAnnotation.
-func (s *State) recovered() string {
+// desiredRecoveredRecord returns the next value of names.RecoveredOSDsAnnotation.
+func (s *State) desiredRecoveredRecord() string {
 	if s.pgs == nil {
 		return s.recoveredRecord()
 	}
 	var boots []string
 	for i, o := range s.osdMap.OSDs {
-		// Without a PDB, being out has stood in for it.
-		if s.daemons[i].recovered && (s.pdb != nil || s.pgs.Except(pg.Redundant) == "") {
+		if !s.daemons[i].recovered {
+			continue
+		}
+		// Without a PDB, being out has stood in for the recovery, so the PGs must confirm it.
+		if s.pdb != nil || s.pgs.Except(pg.Redundant) == "" {
 			boots = append(boots, lastBoot(o))
 		}
 	}
@@ -67,7 +70,7 @@ func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDis
 	if s.pdb != nil {
 		pdb.ResourceVersion = s.pdb.ResourceVersion
 	}
-	if recovered := s.recovered(); recovered != "" {
+	if recovered := s.desiredRecoveredRecord(); recovered != "" {
 		metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, names.RecoveredOSDsAnnotation, recovered)
 	}
 	ids := metav1.LabelSelectorRequirement{Key: names.OSDIDLabel, Operator: metav1.LabelSelectorOpNotIn}
@@ -96,8 +99,8 @@ func pdbOf(k names.DaemonType) string {
 	return map[names.DaemonType]string{names.OSD: OSDPDB, names.Mon: MonPDB}[k]
 }
 
-// edited names the change to a PDB that applying cannot undo, or returns "".
-func edited(pdb *policyv1.PodDisruptionBudget) string {
+// foreignEdit names the change to a PDB that applying cannot undo, or returns "".
+func foreignEdit(pdb *policyv1.PodDisruptionBudget) string {
 	switch {
 	case kube.Skipped(pdb):
 		return "the label " + names.DoNotReconcileLabel
@@ -108,7 +111,7 @@ func edited(pdb *policyv1.PodDisruptionBudget) string {
 }
 
 func (s *State) planPDB(maxUnavailable int, exempt []daemon) kit.Plan {
-	if s.pdb != nil && edited(s.pdb) != "" && !kube.Skipped(s.pdb) {
+	if s.pdb != nil && foreignEdit(s.pdb) != "" && !kube.Skipped(s.pdb) {
 		return kit.Plan{Delete: []kit.Object{s.pdb}} // the next reconcile recreates it
 	}
 	for _, d := range exempt {
@@ -157,14 +160,18 @@ func (b Budget) Evictions(ctx context.Context) Evictions {
 	pgErr := s.readPGs(ctx)
 	if pgErr != nil {
 		e.Closed = Unanswered("an OSD", pgErr)
-	} else if e.Closed = s.decide(Request{eviction: true}, nil); e.Closed == nil {
+	} else {
+		e.Closed = s.decide(Request{eviction: true}, nil)
+	}
+	if e.Closed == nil {
 		e.Plan = s.planOpen(nil)
 		return e
 	}
 	down := domainsOf(where(s.daemons, daemon.absent))
 	node := s.drainedNode(down)
 	e.Down = sets.List(down)
-	e.Draining = slices.Concat(sets.List(domainsOf(node).Intersection(down)), sets.List(domainsOf(node).Difference(down)))
+	draining := domainsOf(node)
+	e.Draining = slices.Concat(sets.List(draining.Intersection(down)), sets.List(draining.Difference(down)))
 	var granted []daemon
 	switch {
 	case pgErr != nil:
@@ -208,7 +215,7 @@ func (s *State) allowsEviction() bool {
 			return true
 		}
 	}
-	return s.allows() != 0
+	return s.maxUnavailable() != 0
 }
 
 // absent reports whether an OSD is missing, or has stopped without Ceph noticing.
@@ -283,8 +290,17 @@ func waitingNodes(held []daemon) []string {
 func (b Budget) StaysOpen(ctx context.Context) (kit.Plan, bool) {
 	b.Live = b.Cache
 	s, err := b.read(ctx, names.OSD, b.Cache)
-	if err != nil || s.allows() != 1 || s.pdb.Spec.Selector == nil || s.recoveredRecord() != "" ||
-		len(s.ledger.byDaemon)+len(s.locked)+len(s.untested)+len(s.pdb.Spec.Selector.MatchExpressions) > 0 {
+	if err != nil {
+		return kit.Plan{}, false
+	}
+	if s.maxUnavailable() != 1 {
+		return kit.Plan{}, false
+	}
+	selector := s.pdb.Spec.Selector
+	coversAll := selector != nil && len(selector.MatchExpressions) == 0
+	recordsStops := s.recoveredRecord() != "" || len(s.ledger.byDaemon) > 0
+	keysInDoubt := len(s.locked) > 0 || len(s.untested) > 0
+	if !coversAll || recordsStops || keysInDoubt {
 		return kit.Plan{}, false
 	}
 	for _, d := range s.deployments {
@@ -293,11 +309,17 @@ func (b Budget) StaysOpen(ctx context.Context) (kit.Plan, bool) {
 		}
 	}
 	stat, err := pg.New(ceph.WithTimeout(b.Ceph, openTimeout)).Stat(ctx)
-	return s.planPDB(1, nil), err == nil && stat.Except(pg.Redundant)+stat.Except(s.question(Request{eviction: true}).isHealthy) == ""
+	if err != nil {
+		return kit.Plan{}, false
+	}
+	redundant := stat.Except(pg.Redundant) == ""
+	healthy := stat.Except(s.question(Request{eviction: true}).isHealthy) == ""
+	return s.planPDB(1, nil), redundant && healthy
 }
 
 // NoEvictions closes the PDBs of the mons and OSDs, for as long as no controller keeps them current.
-func (b Budget) NoEvictions(ctx context.Context) (p kit.Plan, _ error) {
+func (b Budget) NoEvictions(ctx context.Context) (kit.Plan, error) {
+	var p kit.Plan
 	if !b.Cluster.Spec.DisruptionManagement.ManagePodBudgets {
 		return p, nil
 	}
@@ -313,8 +335,8 @@ func (b Budget) NoEvictions(ctx context.Context) (p kit.Plan, _ error) {
 	return p, nil
 }
 
-// allows returns the PDB's maxUnavailable, or -1.
-func (s *State) allows() int {
+// maxUnavailable returns the PDB's maxUnavailable, or -1.
+func (s *State) maxUnavailable() int {
 	if s.pdb == nil || s.pdb.Spec.MaxUnavailable == nil {
 		return -1
 	}
@@ -349,17 +371,14 @@ func (b Budget) MonEvictions(ctx context.Context, inQuorum map[string]bool, stre
 	}
 	cached := b
 	cached.Live = b.Cache
-	var s *State
-	for _, from := range []Budget{cached, b} {
-		var err error
-		if s, err = from.read(ctx, names.Mon, from.Live); err != nil {
+	s, err := cached.readMons(ctx, inQuorum)
+	if err != nil {
+		return kit.Plan{}, err
+	}
+	if s.maxUnavailable() < s.spareMons(tolerated) { // only opening the PDB needs the latest grants
+		s, err = b.readMons(ctx, inQuorum)
+		if err != nil {
 			return kit.Plan{}, err
-		}
-		for _, id := range slices.Sorted(maps.Keys(inQuorum)) {
-			s.add(daemon{name: string(names.Mon) + "." + id, up: inQuorum[id]})
-		}
-		if s.allows() >= s.spareMons(tolerated) {
-			break // only opening the PDB needs the latest grants
 		}
 	}
 	var exempt []daemon
@@ -369,6 +388,20 @@ func (b Budget) MonEvictions(ctx context.Context, inQuorum map[string]bool, stre
 	return s.planPDB(s.spareMons(tolerated), exempt), nil
 }
 
+// readMons reads the state of the mons in inQuorum, without asking Ceph.
+func (b Budget) readMons(ctx context.Context, inQuorum map[string]bool) (*State, error) {
+	s, err := b.read(ctx, names.Mon, b.Live)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range slices.Sorted(maps.Keys(inQuorum)) {
+		s.add(daemon{name: string(names.Mon) + "." + id, up: inQuorum[id]})
+	}
+	return s, nil
+}
+
+// spareMons returns how many more mons may stop, if the quorum tolerates the loss of that many in all.
 func (s *State) spareMons(tolerated int) int {
-	return max(tolerated-len(where(s.daemons, func(d daemon) bool { return d.missing() || d.stopping() })), 0)
+	unavailable := where(s.daemons, func(d daemon) bool { return d.missing() || d.stopping() })
+	return max(tolerated-len(unavailable), 0)
 }

@@ -73,7 +73,9 @@ func (b Budget) readLedger(ctx context.Context, from client.Reader) (Grants, err
 	}
 	// Damaged content counts as none, and is overwritten: a grant matters for seconds only.
 	g.version = cm.ResourceVersion
-	if json.Unmarshal([]byte(cm.Data[ledgerKey]), &g.byDaemon) != nil || g.byDaemon == nil {
+	err = json.Unmarshal([]byte(cm.Data[ledgerKey]), &g.byDaemon)
+	damaged := err != nil || g.byDaemon == nil
+	if damaged {
 		g.byDaemon = map[string]grant{}
 	}
 	return g, nil
@@ -82,6 +84,9 @@ func (b Budget) readLedger(ctx context.Context, from client.Reader) (Grants, err
 // Grants returns from the cache the grants whose daemon is yet to stop or is not back. It is for reports.
 func (b Budget) Grants(ctx context.Context) (Grants, error) {
 	g, err := b.readLedger(ctx, b.Cache)
+	if err != nil {
+		return Grants{}, err
+	}
 	for name, grant := range g.byDaemon {
 		d, err := kube.Lookup[appsv1.Deployment](ctx, kube.CacheFirst(b.Cache, b.Live), b.key(deploymentOf(name)))
 		if err != nil {
@@ -92,16 +97,17 @@ func (b Budget) Grants(ctx context.Context) (Grants, error) {
 			delete(g.byDaemon, name)
 		}
 	}
-	return g, err
+	return g, nil
 }
 
 // Holders describes the grants: "the rollout (osd.2, osd.3)".
-func (g Grants) Holders() (list []string) {
+func (g Grants) Holders() []string {
 	held := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(g.byDaemon)) {
 		holder := g.byDaemon[name].Holder
 		held[holder] = append(held[holder], name)
 	}
+	var list []string
 	for _, holder := range slices.Sorted(maps.Keys(held)) {
 		list = append(list, holder+" ("+kit.Few(held[holder])+")")
 	}
@@ -141,8 +147,12 @@ func (s *State) claim(r Request) []kit.Object {
 	if s.pdb == nil {
 		return claim
 	}
+	exempt := where(s.daemons, func(d daemon) bool {
+		scaledDownNow := r.ScaleDown && slices.Contains(r.Daemons, d.name)
+		return d.released() || scaledDownNow
+	})
+	pdb := s.desiredPDB(0, exempt)
 	// The annotation forces a write, and so a conflict, even if the PDB is closed already.
-	pdb := s.desiredPDB(0, where(s.daemons, func(d daemon) bool { return d.released() || (r.ScaleDown && slices.Contains(r.Daemons, d.name)) }))
 	metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, names.DisruptionGrantAnnotation,
 		fmt.Sprintf("%s (%s) at %s", r.Holder, kit.Few(r.Daemons), now.Format(time.RFC3339Nano)))
 	return append(claim, pdb)

@@ -56,12 +56,18 @@ func (s *State) toProtect(ctx context.Context) (protected []daemon, ok bool) {
 	}
 	covered := where(s.daemons, func(d daemon) bool { return !d.released() })
 	protected = where(covered, func(d daemon) bool { return nodes.Has(d.node) })
-	if len(protected) == len(covered) || s.decide(Request{eviction: true, exceptDoubtful: true}, nil) != nil {
+	if len(protected) == len(covered) {
+		return nil, false
+	}
+	if refusal := s.decide(Request{eviction: true, exceptDoubtful: true}, nil); refusal != nil {
 		return nil, false
 	}
 	pdb, err := kube.Lookup[policyv1.PodDisruptionBudget](ctx, s.budget.Cache, s.budget.key(ProtectedPDB))
+	if err != nil {
+		return nil, false
+	}
 	frozen := pdb != nil && kube.Skipped(pdb)
-	return protected, err == nil && !frozen
+	return protected, !frozen
 }
 
 // planOpen allows one eviction among all but the protected OSDs. An OSD enters one PDB before it leaves the other.
@@ -75,7 +81,7 @@ func (s *State) planOpen(protected []daemon) kit.Plan {
 		s.protected = ids
 		return s.planPDB(1, released)
 	}
-	if s.allows() != 0 { // close it first, in case ProtectedPDB cannot be written
+	if s.maxUnavailable() != 0 { // close it first, in case ProtectedPDB cannot be written
 		return s.planPDB(0, released)
 	}
 	s.protected = s.protected.Union(ids)

@@ -48,11 +48,13 @@ func (b Budget) read(ctx context.Context, k names.DaemonType, deployments client
 	}
 	var err error
 	if pdbOf(k) != "" && b.Cluster.Spec.DisruptionManagement.ManagePodBudgets {
-		if s.pdb, err = kube.Lookup[policyv1.PodDisruptionBudget](ctx, b.Live, b.key(pdbOf(k))); err != nil {
+		s.pdb, err = kube.Lookup[policyv1.PodDisruptionBudget](ctx, b.Live, b.key(pdbOf(k)))
+		if err != nil {
 			return nil, fmt.Errorf("reading PodDisruptionBudget %s: %w", pdbOf(k), err)
 		}
 	}
-	if s.ledger, err = b.readLedger(ctx, b.Live); err != nil {
+	s.ledger, err = b.readLedger(ctx, b.Live)
+	if err != nil {
 		return nil, err
 	}
 	list, err := kube.List(ctx, deployments, &appsv1.DeploymentList{}, client.InNamespace(b.Cluster.Namespace), client.MatchingLabels{"app": k.App()})
@@ -86,7 +88,9 @@ func (s *State) readPDB() {
 	status := s.pdb.Status
 	counted := status.ObservedGeneration > 0
 	outdated := status.ObservedGeneration < s.pdb.Generation
-	s.evicting = len(status.DisruptedPods) > 0 || (counted && (outdated || status.CurrentHealthy < ready))
+	mayDiffer := outdated || status.CurrentHealthy < ready
+	countInDoubt := counted && mayDiffer
+	s.evicting = len(status.DisruptedPods) > 0 || countInDoubt
 }
 
 // exempts reports whether no PDB covers the pod of a Deployment.
@@ -104,7 +108,9 @@ func (s *State) add(d daemon) {
 		runsAnyway := d.up && former.HasMgrSidecar(deployment)
 		d.unready = !kube.RolledOut(deployment) && !runsAnyway
 		d.leaving = ptr.Deref(deployment.Spec.Replicas, 1) == 0 && deployment.Status.ReadyReplicas > 0
-		d.locked = (s.locked.Has(deployment.Name) && !d.recovered) || (s.untested.Has(deployment.Name) && d.up)
+		neededWithoutKey := s.locked.Has(deployment.Name) && !d.recovered
+		upWithUntestedKey := s.untested.Has(deployment.Name) && d.up
+		d.locked = neededWithoutKey || upWithUntestedKey
 		d.exempt = s.exempts(deployment)
 		if since, err := time.Parse(time.RFC3339, deployment.Annotations[names.MonOutSinceAnnotation]); err == nil {
 			d.longGone = d.unready && s.budget.Now.Sub(since) >= monReturnLimit
@@ -115,7 +121,9 @@ func (s *State) add(d daemon) {
 		if d.granted || d.unready {
 			d.holder = g.Holder
 		}
-		d.leaving = d.leaving || (d.granted && g.ScaleDown)
+		if d.granted && g.ScaleDown {
+			d.leaving = true
+		}
 	}
 	s.daemons = append(s.daemons, d)
 }
@@ -166,7 +174,8 @@ func (b Budget) AskGateways(ctx context.Context, group nvmegw.Group, deployments
 		if g.Switching() {
 			s.switching = g.Name
 		}
-		if slices.Contains(deployments, g.Name) || (deployments == nil && m.Registered(g.Name)) {
+		inWholeGroup := deployments == nil && m.Registered(g.Name)
+		if inWholeGroup || slices.Contains(deployments, g.Name) {
 			s.add(daemon{name: Gateway(g.Name), up: g.State == nvmegw.Available})
 		}
 	}
@@ -219,14 +228,18 @@ func (s *State) readOSDs(ctx context.Context) error {
 }
 
 // readOSDMap adds the daemons in the order of osdMap.OSDs.
-func (s *State) readOSDMap(ctx context.Context) (err error) {
-	if s.osdMap, err = cephosd.Recent(ctx, ceph.Recently(s.budget.Ceph)); err != nil {
+func (s *State) readOSDMap(ctx context.Context) error {
+	var err error
+	s.osdMap, err = cephosd.Recent(ctx, ceph.Recently(s.budget.Ceph))
+	if err != nil {
 		return fmt.Errorf("reading the OSD map: %w", err)
 	}
-	if s.tree, err = cephosd.New(s.budget.Ceph).Tree(ctx); err != nil {
+	s.tree, err = cephosd.New(s.budget.Ceph).Tree(ctx)
+	if err != nil {
 		return fmt.Errorf("reading the OSD tree: %w", err)
 	}
-	if s.rules, err = crush.New(s.budget.Ceph).Rules(ctx); err != nil {
+	s.rules, err = crush.New(s.budget.Ceph).Rules(ctx)
+	if err != nil {
 		return fmt.Errorf("reading the CRUSH rules: %w", err)
 	}
 	recorded := sets.New(strings.Fields(s.recoveredRecord())...)
@@ -293,7 +306,10 @@ func cordonOfPortable(d *appsv1.Deployment, pods []*corev1.Pod, cordoned []*core
 		if slices.ContainsFunc(cordoned, func(n *corev1.Node) bool { return n.Name == p.Spec.NodeName }) {
 			return p.Spec.NodeName
 		}
-		evicted = evicted && (p.Spec.NodeName == "" || diagnose.Pod(p) == "")
+		failsOnOtherNode := p.Spec.NodeName != "" && diagnose.Pod(p) != ""
+		if failsOnOtherNode {
+			evicted = false
+		}
 	}
 	if !evicted {
 		return ""
@@ -315,12 +331,9 @@ func (s *State) readKeys(ctx context.Context) error {
 		if pvc == "" {
 			continue
 		}
-		if b := s.budget; available == nil {
+		if available == nil { // read once, and only if an OSD is encrypted
 			var err error
-			available, err = osdkey.Available(ctx, b.Cache, b.Cluster.Namespace)
-			if err == nil {
-				untested, err = osdkey.Untested(ctx, b.Cache, b.Cluster.Namespace, b.Now)
-			}
+			available, untested, err = s.budget.readKeyStates(ctx)
 			if err != nil {
 				return fmt.Errorf("reading the state of the encryption keys: %w", err)
 			}
@@ -334,6 +347,16 @@ func (s *State) readKeys(ctx context.Context) error {
 	return nil
 }
 
+// readKeyStates returns the PVCs whose key is available, and those whose key is untested.
+func (b Budget) readKeyStates(ctx context.Context) (available, untested sets.Set[string], err error) {
+	available, err = osdkey.Available(ctx, b.Cache, b.Cluster.Namespace)
+	if err != nil {
+		return nil, nil, err
+	}
+	untested, err = osdkey.Untested(ctx, b.Cache, b.Cluster.Namespace, b.Now)
+	return available, untested, err
+}
+
 // checkedBoots is how many of the latest OSD starts are looked for in the PG statistics. Their PGs have
 // primaries all over the cluster, so earlier starts have been reported too.
 const checkedBoots = 3
@@ -343,31 +366,52 @@ func (s *State) readPGs(ctx context.Context) error {
 	if s.pgs != nil {
 		return nil
 	}
-	pgs := pg.New(s.budget.Ceph)
-	stat, err := pgs.Stat(ctx)
-	verified := err == nil && stat.Except(s.question(Request{}).isHealthy) == ""
-	if verified {
-		err = cmp.Or(s.findUnreportedStops(ctx), s.findUnreportedStarts(ctx))
-		if err == nil {
-			stat, err = pgs.Stat(ctx) // the first reply may be older than what was verified
-		}
-	}
-	// As in an ordinary drain, the failure domains of the missing OSDs then decide alone.
-	missing := where(s.daemons, daemon.missing)
-	allAwaited := len(missing) > 0 && len(where(missing, daemon.awaited)) == len(missing)
-	if err == nil && !verified && !allAwaited {
-		err = s.locateDegraded(ctx, stat)
-	}
+	stat, err := s.readPGStat(ctx)
 	if err != nil {
 		return fmt.Errorf("reading the state of the PGs: %w", err)
 	}
 	s.pgs = &stat
-	if verified && stat.Except(pg.Redundant) == "" {
-		for i, d := range s.daemons {
-			s.daemons[i].recovered = d.recovered || (!d.up && !d.unreported)
+	return nil
+}
+
+// readPGStat returns the summary of the PG states, and sets what follows from the PGs for each daemon.
+func (s *State) readPGStat(ctx context.Context) (pg.Stat, error) {
+	stat, err := pg.New(s.budget.Ceph).Stat(ctx)
+	if err != nil {
+		return pg.Stat{}, err
+	}
+	healthy := stat.Except(s.question(Request{}).isHealthy) == ""
+	if healthy {
+		return s.verifyHealthyPGs(ctx)
+	}
+	missing := where(s.daemons, daemon.missing)
+	allAwaited := len(missing) > 0 && len(where(missing, daemon.awaited)) == len(missing)
+	if allAwaited {
+		return stat, nil // as in an ordinary drain, the failure domains of the missing OSDs decide alone
+	}
+	return stat, s.locateDegraded(ctx, stat)
+}
+
+// verifyHealthyPGs sets daemon.unreported and daemon.recovered, and returns a summary that is as new as those.
+func (s *State) verifyHealthyPGs(ctx context.Context) (pg.Stat, error) {
+	stopsErr := s.findUnreportedStops(ctx)
+	startsErr := s.findUnreportedStarts(ctx)
+	if err := cmp.Or(stopsErr, startsErr); err != nil {
+		return pg.Stat{}, err
+	}
+	stat, err := pg.New(s.budget.Ceph).Stat(ctx) // the first reply may be older than what was verified
+	if err != nil {
+		return pg.Stat{}, err
+	}
+	if stat.Except(pg.Redundant) != "" {
+		return stat, nil
+	}
+	for i, d := range s.daemons {
+		if !d.up && !d.unreported {
+			s.daemons[i].recovered = true
 		}
 	}
-	return nil
+	return stat, nil
 }
 
 // findUnreportedStops finds the OSDs that are down while the mgr still maps PGs to them.
@@ -427,11 +471,17 @@ func (s *State) okToStop(ctx context.Context, r Request) (cephosd.StopAnswer, er
 	slices.Sort(ids)
 	ids = slices.Compact(ids)
 	answer, err := cephosd.New(s.budget.Ceph).OkToStop(ctx, 0, ids...)
-	if err != nil || !answer.OK || !s.osdMap.StretchMode.Enabled {
-		return answer, err
+	if err != nil {
+		return cephosd.StopAnswer{}, err
+	}
+	if !answer.OK || !s.osdMap.StretchMode.Enabled {
+		return answer, nil
 	}
 	pgs, err := pg.New(s.budget.Ceph).Dump(ctx)
+	if err != nil {
+		return cephosd.StopAnswer{}, err
+	}
 	answer.BadInactive = lastInZone(s.tree, s.osdMap.StretchMode.BucketType, pgs, ids)
 	answer.OK = len(answer.BadInactive) == 0
-	return answer, err
+	return answer, nil
 }
