@@ -29,7 +29,10 @@ func (m *member) adoptable(want *appsv1.Deployment) bool {
 	if !Foreign(m.Live) {
 		return m.Live.Annotations[names.AdoptedAnnotation] != "" && pods.UpToDate(m.Live, want) && former.MustReplace(m.Live) == ""
 	}
-	return AdoptionRestart(daemonContainer(want), m.Live) == "" && (!m.edited || hasSettings(want, m.Live))
+	if AdoptionRestart(daemonContainer(want), m.Live) != "" {
+		return false
+	}
+	return !m.edited || hasSettings(want, m.Live)
 }
 
 // AdoptionRestart returns why adopting live restarts its pods, or "" if it does not. Only the name,
@@ -72,8 +75,11 @@ func hasSettings(want, live *appsv1.Deployment) bool {
 		return ptr.Deref(p.Spec.Affinity, corev1.Affinity{}).NodeAffinity
 	}
 	pinned := len(w.Spec.NodeSelector) > 0
-	return len(annotations) == 0 && w.Spec.PriorityClassName == l.Spec.PriorityClassName && w.Spec.HostNetwork == l.Spec.HostNetwork &&
-		(w.Annotations[podspec.NetworksAnnotation] == "") == (l.Annotations[podspec.NetworksAnnotation] == "") &&
-		containerNamed(want, "log-collector").Name == containerNamed(live, "log-collector").Name &&
-		(pinned || equality.Semantic.DeepEqual(affinity(w), affinity(l)))
+	usesMultus := func(p *corev1.PodTemplateSpec) bool { return p.Annotations[podspec.NetworksAnnotation] != "" }
+	hasAnnotations := len(annotations) == 0
+	samePriority := w.Spec.PriorityClassName == l.Spec.PriorityClassName
+	sameNetwork := w.Spec.HostNetwork == l.Spec.HostNetwork && usesMultus(w) == usesMultus(l)
+	sameLogCollector := containerNamed(want, "log-collector").Name == containerNamed(live, "log-collector").Name
+	samePlacement := pinned || equality.Semantic.DeepEqual(affinity(w), affinity(l))
+	return hasAnnotations && samePriority && sameNetwork && sameLogCollector && samePlacement
 }

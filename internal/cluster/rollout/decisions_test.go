@@ -79,7 +79,7 @@ func TestPlanDecisions(t *testing.T) {
 		Ask      string
 	}
 	a, b, c := daemonOf(t, "a"), daemonOf(t, "b"), daemonOf(t, "c")
-	template := func(d Daemon) string { return (&member{Daemon: d}).template() }
+	template := func(d Daemon) string { return (&member{Daemon: d}).templateHash() }
 	decisiontest.Run(t, "testdata/plan.txt", decisiontest.Table[facts]{
 		New: func() *facts {
 			f := &facts{State: State{kind: names.OSD, now: decisiontest.Now, limit: 2}}
@@ -212,7 +212,7 @@ func TestAdoptionDecisions(t *testing.T) {
 				KeepPods(want, f.Live, f.nodeImage, func(_, _ corev1.PodTemplateSpec) bool { return f.Compatible })
 				return fmt.Sprintf("adopted: %t | runs %s", want.Annotations[names.AdoptedAnnotation] != "", daemonContainer(want).Image)
 			}
-			return fmt.Sprintf("adoptable: %t | %s", f.adoptable(f.want()), AdoptionRestart(daemonContainer(f.Desired), f.Live))
+			return fmt.Sprintf("adoptable: %t | %s", f.adoptable(f.desiredDeployment()), AdoptionRestart(daemonContainer(f.Desired), f.Live))
 		},
 	})
 }

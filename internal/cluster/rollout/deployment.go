@@ -63,15 +63,15 @@ func target(d Daemon, nodeImage string) *appsv1.Deployment {
 	return want
 }
 
-// want returns a new Deployment with the desired template.
-func (m *member) want() *appsv1.Deployment { return target(m.Daemon, m.nodeImage) }
+// desiredDeployment returns a new Deployment with the desired template.
+func (m *member) desiredDeployment() *appsv1.Deployment { return target(m.Daemon, m.nodeImage) }
 
 // keepingPods returns a new desired Deployment for a daemon that is not outdated.
 func (m *member) keepingPods() *appsv1.Deployment {
 	if m.steady != nil {
 		return m.steady.DeepCopy()
 	}
-	return m.withoutRestart(m.want())
+	return m.withoutRestart(m.desiredDeployment())
 }
 
 // withoutRestart changes want to how it is applied without a restart. It returns nil, and leaves want as
@@ -102,13 +102,13 @@ var stateAnnotations = []string{
 
 // withState gives d the rollout state of live, and returns it.
 func withState(d, live *appsv1.Deployment) *appsv1.Deployment {
-	carry(&d.Labels, live.Labels, names.RolloutStepLabel)
-	carry(&d.Annotations, live.Annotations, stateAnnotations...)
+	copyKeys(&d.Labels, live.Labels, names.RolloutStepLabel)
+	copyKeys(&d.Annotations, live.Annotations, stateAnnotations...)
 	return d
 }
 
-// carry makes the given keys of to equal to those of from.
-func carry(to *map[string]string, from map[string]string, keys ...string) {
+// copyKeys makes the given keys of to equal to those of from.
+func copyKeys(to *map[string]string, from map[string]string, keys ...string) {
 	out := map[string]string{}
 	maps.Copy(out, *to)
 	for _, k := range keys {
@@ -133,21 +133,21 @@ func (s State) Unchanged(name string) *appsv1.Deployment {
 
 func (m *member) unchanged() *appsv1.Deployment {
 	if m.Live == nil {
-		return m.want()
+		return m.desiredDeployment()
 	}
 	if !m.outdated && !m.unchecked {
 		return m.keepingPods()
 	}
-	d := withState(m.want(), m.Live)
+	d := withState(m.desiredDeployment(), m.Live)
 	d.Spec.Template = *m.Live.Spec.Template.DeepCopy()
-	carry(&d.Labels, m.Live.Labels, names.CephVersionLabel)
-	carry(&d.Annotations, m.Live.Annotations, names.TemplateHashAnnotation, names.ImageAnnotation, names.AdoptedAnnotation)
+	copyKeys(&d.Labels, m.Live.Labels, names.CephVersionLabel)
+	copyKeys(&d.Annotations, m.Live.Annotations, names.TemplateHashAnnotation, names.ImageAnnotation, names.AdoptedAnnotation)
 	return d
 }
 
 // restart returns the Deployment with the new template and the record of the restart.
 func (m *member) restart(step int, now time.Time, running bool) *appsv1.Deployment {
-	d := m.want()
+	d := m.desiredDeployment()
 	if m.scaledDown {
 		return d
 	}

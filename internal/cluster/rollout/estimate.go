@@ -61,8 +61,9 @@ func (s Stage) Turn() int {
 
 // TimeLeft returns the duration of all stages. In an upgrade, each core type holds up all later ones.
 // Everything else runs side by side.
-func TimeLeft(stages []Stage) (total time.Duration) {
+func TimeLeft(stages []Stage) time.Duration {
 	var turn time.Duration
+	var total time.Duration
 	for _, s := range slices.SortedFunc(slices.Values(stages), Stage.Compare) {
 		end := s.Time
 		if s.NewImage {
@@ -139,16 +140,17 @@ func (s State) timeLeft() string {
 
 func batchesOf(daemons, size int) int { return (daemons + size - 1) / size }
 
-func median[T cmp.Ordered](values []T) (m T) {
+func median[T cmp.Ordered](values []T) T {
 	slices.Sort(values)
+	var m T
 	if len(values) > 0 {
 		m = values[(len(values)-1)/2]
 	}
 	return m
 }
 
-// unpaced estimates batches from the time that a pod takes to start, and adds the waits of soak.
-func unpaced(t names.DaemonType, start, soakTime time.Duration, batches int, canary bool) time.Duration {
+// estimateFromStartTime estimates batches from the time that a pod takes to start, and adds the waits of soakWait.
+func estimateFromStartTime(t names.DaemonType, start, soakTime time.Duration, batches int, canary bool) time.Duration {
 	soaks := 0
 	if t == names.Mon {
 		soaks = max(batches-1, 0)
@@ -180,7 +182,7 @@ func startTime(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, 
 // Upgrade returns the stages of the move to the accepted image in order, or nil if all daemons have it. It is
 // for readers outside the operator, and needs only the metadata of the Deployments. Until a stage has a
 // pace of its own, it assumes the default soak.
-func Upgrade(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, deployments []*appsv1.Deployment, now time.Time) (stages []Stage) {
+func Upgrade(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, deployments []*appsv1.Deployment, now time.Time) []Stage {
 	accepted := cl.Status.CephVersion
 	if accepted == nil || accepted.Image == "" {
 		return nil
@@ -202,6 +204,7 @@ func Upgrade(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, de
 		groups[key] = append(groups[key], d)
 	}
 	starts := map[names.DaemonType]time.Duration{}
+	var stages []Stage
 	for _, s := range slices.SortedFunc(maps.Keys(groups), Stage.Compare) {
 		h := history{}
 		hosts := map[string]bool{}
@@ -209,7 +212,8 @@ func Upgrade(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, de
 		list := groups[s]
 		for _, d := range list {
 			if old(d) {
-				s.Left, hosts[cmp.Or(d.Labels[osdHostLabel], d.Name)] = s.Left+1, true
+				s.Left++
+				hosts[cmp.Or(d.Labels[osdHostLabel], d.Name)] = true
 			} else {
 				s.Done++
 				h.add(d)
@@ -220,17 +224,19 @@ func Upgrade(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, de
 				latest = b.began
 			}
 		}
-		switch each, size := h.pace(); {
+		each, size := h.pace()
+		switch {
 		case len(h) == 0 && s.Left == 0:
+			s.Time = 0 // the stage is over
 		case each > 0:
 			s.Time = each*time.Duration(batchesOf(s.Left, size)) + max(each-now.Sub(latest), 0)
 		case s.Type.Row().Core || s.Type.Row().OwnerKind != "": // the batch size of the others shows only in their history
 			if starts[s.Type] == 0 {
 				starts[s.Type] = startTime(ctx, from, cl, s.Type)
 			}
-			s.Time = unpaced(s.Type, starts[s.Type], settings.DefaultRolloutSoak, len(hosts), len(h) == 0)
+			s.Time = estimateFromStartTime(s.Type, starts[s.Type], settings.DefaultRolloutSoak, len(hosts), len(h) == 0)
 			if len(h) > 0 {
-				s.Time = max(s.Time, unpaced(s.Type, starts[s.Type], settings.DefaultRolloutSoak, len(hosts)+1, len(h) == 1)-now.Sub(latest))
+				s.Time = max(s.Time, estimateFromStartTime(s.Type, starts[s.Type], settings.DefaultRolloutSoak, len(hosts)+1, len(h) == 1)-now.Sub(latest))
 			}
 		}
 		stages = append(stages, s)

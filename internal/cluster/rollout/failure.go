@@ -3,7 +3,6 @@ package rollout
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -34,18 +33,21 @@ type failure struct {
 	record *corev1.ConfigMap
 }
 
-func (s *State) observeFailure(ctx context.Context, g Group) (err error) {
+func (s *State) observeFailure(ctx context.Context, g Group) error {
 	if g.FailureRecord == "" {
 		return nil
 	}
 	s.failure.meta = metav1.ObjectMeta{
 		Namespace: g.Cluster.Namespace, Name: g.FailureRecord, OwnerReferences: []metav1.OwnerReference{pods.Owner(g.Cluster)},
 	}
+	var err error
 	s.failure.record, err = kube.Lookup[corev1.ConfigMap](ctx, g.Cache, client.ObjectKey{Namespace: g.Cluster.Namespace, Name: g.FailureRecord})
 	return err
 }
 
-func (m *member) template() string { return m.want().Annotations[names.TemplateHashAnnotation] }
+func (m *member) templateHash() string {
+	return m.desiredDeployment().Annotations[names.TemplateHashAnnotation]
+}
 
 // failedBefore returns the wait for a recorded failure. It is nil once the template has changed, the daemon
 // works with it or has failed alone, or the user has excluded the daemon.
@@ -56,11 +58,15 @@ func (s State) failedBefore() *kit.Wait {
 	}
 	failed := record.Data[failedKey]
 	unchanged := s.has(func(m *member) bool {
-		return m.Name == record.Data[witnessKey] && m.outdated && m.template() == record.Data[templateKey]
+		return m.Name == record.Data[witnessKey] && m.outdated && m.templateHash() == record.Data[templateKey]
 	})
 	resolved := s.has(func(m *member) bool {
+		if m.Name != failed {
+			return false
+		}
+		works := m.current() && m.back()
 		excluded := m.Live != nil && kube.Skipped(m.Live) && !m.Retiring
-		return m.Name == failed && ((m.current() && m.back()) || excluded || m.isolated)
+		return works || excluded || m.isolated
 	})
 	if !unchanged || resolved {
 		return nil
@@ -71,21 +77,27 @@ func (s State) failedBefore() *kit.Wait {
 	}
 }
 
-// planFailure records a failure, or deletes a record that no longer holds.
-func (s State) planFailure(r *Result) {
+// planFailureRecord returns the record of a new failure to apply, or a record that no longer holds to delete.
+func (s State) planFailureRecord() (toApply, toDelete []kit.Object) {
 	if s.failure.meta.Name == "" || s.failedBefore() != nil {
-		return
+		return nil, nil
 	}
-	failed := s.where(func(m *member) bool { return m.awaited() && m.casualty() && !m.isolated && (m.failing() || m.overdue) })
+	failed := s.where(func(m *member) bool {
+		brokenByTemplate := m.awaited() && m.casualty() && !m.isolated
+		staysDown := m.failing() || m.overdue
+		return brokenByTemplate && staysDown
+	})
 	witnesses := s.where(func(m *member) bool { return m.outdated && m.running() })
 	switch {
 	case len(failed) > 0 && len(witnesses) > 0:
 		witness := witnesses[len(witnesses)-1]
-		r.Apply = slices.Insert(r.Apply, 0, kit.Object(&corev1.ConfigMap{
+		record := &corev1.ConfigMap{
 			ObjectMeta: *s.failure.meta.DeepCopy(),
-			Data:       map[string]string{failedKey: failed[0].Name, witnessKey: witness.Name, templateKey: witness.template()},
-		}))
+			Data:       map[string]string{failedKey: failed[0].Name, witnessKey: witness.Name, templateKey: witness.templateHash()},
+		}
+		return []kit.Object{record}, nil
 	case s.failure.record != nil:
-		r.Delete = []kit.Object{s.failure.record.DeepCopy()}
+		return nil, []kit.Object{s.failure.record.DeepCopy()}
 	}
+	return nil, nil
 }

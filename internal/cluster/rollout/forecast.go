@@ -56,16 +56,16 @@ func (s State) forecast(ctx context.Context, g Group) error {
 	turns := 0
 	for _, batch := range s.allBatches(left) {
 		f.Batches = append(f.Batches, namesOf(batch))
-		turns = turns + int(replicas(batch[0].Live))
+		turns += int(replicas(batch[0].Live))
 	}
 	if g.Note != nil {
 		f.Note = g.Note()
 	}
-	f.Obstacle = cmp.Or(s.cordon(), firstRefusal(ctx, g, running), s.unmanaged())
+	f.Obstacle = cmp.Or(s.cordonWait(), firstRefusal(ctx, g, running), s.unmanagedWait())
 	each, _ := s.history().pace()
 	f.Time = each * time.Duration(turns)
 	if each == 0 {
-		f.Time = unpaced(g.Type, startTime(ctx, g.Cache, g.Cluster, g.Type), g.soakTime(), turns, !s.proven())
+		f.Time = estimateFromStartTime(g.Type, startTime(ctx, g.Cache, g.Cluster, g.Type), g.soakTime(), turns, !s.proven())
 	}
 	notify(f)
 	return nil
@@ -77,7 +77,7 @@ func firstRefusal(ctx context.Context, g Group, running []*member) *kit.Wait {
 	if len(running) == 0 || g.MayStop == nil || g.NoQuorum || !g.Type.Row().Core {
 		return nil
 	}
-	answer, err := g.MayStop(ctx, budget.Request{Holder: Holder, Daemons: namesOf(running[:1]), AcceptOutage: true})
+	answer, err := g.askToStop(ctx, running[:1])
 	if err != nil {
 		return budget.Unanswered(running[0].Name, err)
 	}
@@ -88,7 +88,8 @@ func firstRefusal(ctx context.Context, g Group, running []*member) *kit.Wait {
 }
 
 // allBatches returns the batches in which the daemons restart, in order: those that run come first.
-func (s State) allBatches(left []*member) (all [][]*member) {
+func (s State) allBatches(left []*member) [][]*member {
+	var all [][]*member
 	for _, running := range []bool{true, false} {
 		latest := map[string]int{} // by domain
 		for _, m := range filter(left, func(m *member) bool { return m.running() == running }) {

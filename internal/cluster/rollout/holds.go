@@ -32,7 +32,8 @@ func (s State) crashSoakTime() time.Duration { return crashSoakFactor * s.soakTi
 // observeSoak finds the updated mons and OSDs that are back but have not run for long enough.
 func (s *State) observeSoak(ctx context.Context, g Group) error {
 	updated := s.where((*member).updated)
-	if (g.Type != names.Mon && g.Type != names.OSD) || len(updated) == 0 {
+	typeSoaks := g.Type == names.Mon || g.Type == names.OSD
+	if !typeSoaks || len(updated) == 0 {
 		return nil
 	}
 	list, err := kube.List(ctx, g.Cache, &corev1.PodList{}, client.InNamespace(g.Cluster.Namespace), client.MatchingLabels{"app": "rook-ceph-" + string(g.Type)})
@@ -60,7 +61,10 @@ const startLimit = 2 * time.Hour
 // its startup probe. It returns 0 for any other daemon, and after startLimit. pods are those of d.
 func Starting(d *appsv1.Deployment, pods []corev1.Pod, now time.Time) time.Duration {
 	stopped, err := time.Parse(time.RFC3339, d.Annotations[names.RolloutStoppedAnnotation])
-	if err != nil || now.Sub(stopped) >= startLimit {
+	if err != nil {
+		return 0 // no rollout has stopped it
+	}
+	if now.Sub(stopped) >= startLimit {
 		return 0
 	}
 	runs := func(c corev1.ContainerStatus) bool { return c.State.Running != nil }
@@ -99,13 +103,16 @@ func (s State) soaking(p *corev1.Pod, container string) (young, crashed bool) {
 		}
 		age := s.now.Sub(since).Abs() // the node's clock may be ahead
 		last := c.LastTerminationState.Terminated
-		return age < s.soakTime, age < s.crashSoakTime() && last != nil && last.Reason != "Unknown" // Unknown is a reboot
+		hasCrashed := last != nil && last.Reason != "Unknown" // Unknown is a reboot
+		young = age < s.soakTime
+		crashed = hasCrashed && age < s.crashSoakTime()
+		return young, crashed
 	}
 	return false, false
 }
 
-// soak returns the wait for the canary, for every mon, and for daemons that have crashed, or nil.
-func (s State) soak() *kit.Wait {
+// soakWait returns the wait for the canary, for every mon, and for daemons that have crashed, or nil.
+func (s State) soakWait() *kit.Wait {
 	if crashed := s.where(func(m *member) bool { return m.crashed && !m.excused() }); len(crashed) > 0 {
 		return &kit.Wait{
 			Reason: ReasonNotRecovered, Message: fmt.Sprintf("%s crashed after the update and must stay up for %v", describe(crashed), s.crashSoakTime()),
@@ -113,7 +120,11 @@ func (s State) soak() *kit.Wait {
 		}
 	}
 	young := s.where(func(m *member) bool { return m.young })
-	if len(young) == 0 || (s.kind != names.Mon && len(young) < len(s.where((*member).updated))) {
+	if len(young) == 0 {
+		return nil
+	}
+	canaryHasSoaked := len(young) < len(s.where((*member).updated))
+	if canaryHasSoaked && s.kind != names.Mon {
 		return nil
 	}
 	return &kit.Wait{Reason: ReasonRestarting, Message: fmt.Sprintf("%s must stay up for %v before the next restart", describe(young), s.soakTime),
@@ -188,9 +199,10 @@ func (s *State) portable(m *member) bool {
 }
 
 // onlyCordonedFit returns a cordoned node that a daemon's next pod selects, or "" if it also selects a usable one.
-func onlyCordonedFit(m *member, nodes []corev1.Node) (cordoned string) {
-	pod := &corev1.Pod{Spec: m.want().Spec.Template.Spec}
+func onlyCordonedFit(m *member, nodes []corev1.Node) string {
+	pod := &corev1.Pod{Spec: m.desiredDeployment().Spec.Template.Spec}
 	affinity := nodeaffinity.GetRequiredNodeAffinity(pod)
+	var cordoned string
 	for i := range nodes {
 		n := &nodes[i]
 		if fits, _ := affinity.Match(n); !fits || !kube.NodeReady(n) {
@@ -205,11 +217,13 @@ func onlyCordonedFit(m *member, nodes []corev1.Node) (cordoned string) {
 }
 
 func toleratesCordon(t corev1.Toleration) bool {
-	return (t.Key == "" || t.Key == corev1.TaintNodeUnschedulable) && (t.Effect == "" || t.Effect == corev1.TaintEffectNoSchedule)
+	matchesKey := t.Key == "" || t.Key == corev1.TaintNodeUnschedulable
+	matchesEffect := t.Effect == "" || t.Effect == corev1.TaintEffectNoSchedule
+	return matchesKey && matchesEffect
 }
 
-// cordon returns the wait for running daemons on cordoned nodes, or nil.
-func (s State) cordon() *kit.Wait {
+// cordonWait returns the wait for running daemons on cordoned nodes, or nil.
+func (s State) cordonWait() *kit.Wait {
 	list := s.where(func(m *member) bool { return m.cordoned })
 	if len(list) == 0 {
 		return nil

@@ -25,7 +25,8 @@ func (m *member) excused() bool { return m.isolated && m.overdue }
 // lost reports whether the daemon is down or crashing with the desired template.
 func (m *member) lost() bool {
 	down := !m.running() && !m.scaledDown && !m.starting
-	return m.stopped && m.current() && (down || m.crashed)
+	broken := down || m.crashed
+	return m.stopped && m.current() && broken
 }
 
 // observeIsolated finds the OSDs whose failure says nothing about the template.
@@ -35,7 +36,10 @@ func (s *State) observeIsolated(context.Context, Group) error {
 	}
 	working := len(s.where((*member).soaked))
 	lost := s.where((*member).lost)
-	failed := filter(lost, func(m *member) bool { return !m.away && (m.failing() || m.crashed || m.overdue) })
+	failed := filter(lost, func(m *member) bool {
+		broken := m.failing() || m.crashed || m.overdue
+		return broken && !m.away
+	})
 	// A template can also take down nodes, for example by exhausting their memory.
 	failedNodes := sets.New[string]()
 	hosts := sets.New[string]()
@@ -46,13 +50,15 @@ func (s *State) observeIsolated(context.Context, Group) error {
 		}
 	}
 	tolerated := 1 + working/workingPerFailure
-	proven := working > 0 || s.has(func(m *member) bool { return m.current() && m.templateProven })
+	provenEarlier := s.has(func(m *member) bool { return m.current() && m.templateProven })
+	proven := working > 0 || provenEarlier
 	// The batch after the canary is often on the canary's node, so one drain can take all updated OSDs.
 	oneNodeDrained := hosts.Len() == 1 && !hosts.Has("") && failedNodes.Len() == 0
+	singleLoss := len(lost) == 1 || oneNodeDrained
 	for _, m := range lost {
 		switch {
 		case !proven: // one other canary stands in for one whose node has gone
-			m.isolated = m.away && (len(lost) == 1 || oneNodeDrained) && s.failure.record == nil
+			m.isolated = m.away && singleLoss && s.failure.record == nil
 		case m.away:
 			m.isolated = len(failedNodes) <= tolerated
 		default:

@@ -48,6 +48,7 @@ func Observe(ctx context.Context, g Group) (State, error) {
 	}
 	for _, d := range g.Daemons {
 		m := s.newMember(d, g.NodeImage)
+		s.step = max(s.step, m.step)
 		if err := s.compare(ctx, m); err != nil {
 			return State{}, err
 		}
@@ -75,12 +76,13 @@ func Observe(ctx context.Context, g Group) (State, error) {
 
 func (s *State) newMember(d Daemon, nodeImage string) *member {
 	m := &member{Daemon: d, domain: d.Name, nodeImage: nodeImage}
-	m.managed = (d.Desired != nil || d.Recipe != nil) && (d.Live == nil || !kube.Skipped(d.Live))
+	hasDesired := d.Desired != nil || d.Recipe != nil
+	skipped := d.Live != nil && kube.Skipped(d.Live)
+	m.managed = hasDesired && !skipped
 	if d.Live == nil {
 		return m
 	}
 	m.step, _ = strconv.Atoi(d.Live.Labels[names.RolloutStepLabel])
-	s.step = max(s.step, m.step)
 	m.ready = kube.RolledOut(d.Live)
 	m.scaledDown = replicas(d.Live) == 0
 	m.up = m.ready
@@ -116,7 +118,8 @@ func (s *State) compare(ctx context.Context, m *member) error {
 	m.newImage = diff.image
 	m.rescale = diff.replicas
 	m.newer = m.newImage && s.version.Compare(VersionOf(m.Live)) > 0
-	if diff.template || (!diff.desired && !diff.drifted) {
+	needsWrite := diff.desired || diff.drifted
+	if diff.template || !needsWrite {
 		return nil
 	}
 	m.steady = m.keepingPods()
@@ -128,8 +131,11 @@ func (s *State) compare(ctx context.Context, m *member) error {
 		return nil
 	}
 	m.outdated, err = s.restarts(ctx, m.steady, m.Live)
+	if err != nil {
+		return err
+	}
 	m.write = !m.outdated
-	return err
+	return nil
 }
 
 // difference is how a daemon's Deployment differs from the desired one.
@@ -152,7 +158,7 @@ func (m *member) rememberedDifference(ctx context.Context) (difference, error) {
 }
 
 func (m *member) difference() (difference, error) {
-	want := m.want()
+	want := m.desiredDeployment()
 	diff := difference{replicas: replicas(want) != replicas(m.Live)}
 	kept := m.withoutRestart(want)
 	if kept == nil {
@@ -165,7 +171,8 @@ func (m *member) difference() (difference, error) {
 		return diff, err
 	}
 	diff.desired = u.GetAnnotations()[names.AppliedHashAnnotation] != m.Live.Annotations[names.AppliedHashAnnotation]
-	if diff.desired || m.Live.Annotations[names.AdmittedGenerationAnnotation] == strconv.FormatInt(m.Live.Generation, 10) {
+	unedited := m.Live.Annotations[names.AdmittedGenerationAnnotation] == strconv.FormatInt(m.Live.Generation, 10)
+	if diff.desired || unedited {
 		return diff, nil
 	}
 	field, err := kube.Changes(scheme.Scheme, m.Live, u)
@@ -227,7 +234,7 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 	}
 	cordoned := map[string]bool{}
 	for _, m := range unready {
-		host := m.want().Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
+		host := m.desiredDeployment().Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
 		if _, known := available[host]; !known {
 			nodes, err := kube.List(ctx, cache, &corev1.NodeList{}, client.MatchingLabels{corev1.LabelHostname: host})
 			if err != nil {
@@ -291,8 +298,8 @@ func (s *State) observeCompletion(ctx context.Context, _ Group) error {
 			continue
 		}
 		d := m.keepingPods()
-		carry(&d.Labels, nil, names.RolloutStepLabel)
-		carry(&d.Annotations, nil, stateAnnotations...)
+		copyKeys(&d.Labels, nil, names.RolloutStepLabel)
+		copyKeys(&d.Annotations, nil, stateAnnotations...)
 		if err := s.writeUnlessRestarts(ctx, m, d); err != nil {
 			return err
 		}
@@ -303,8 +310,11 @@ func (s *State) observeCompletion(ctx context.Context, _ Group) error {
 // writeUnlessRestarts makes d the daemon's next write, if a dry run shows that it keeps the pods.
 func (s *State) writeUnlessRestarts(ctx context.Context, m *member, d *appsv1.Deployment) error {
 	restarts, err := s.restarts(ctx, d, m.Live)
-	if err != nil || restarts {
+	if err != nil {
 		return err
+	}
+	if restarts {
+		return nil
 	}
 	m.steady = d
 	m.write = true
@@ -329,16 +339,17 @@ func (s *State) observeBatch(ctx context.Context, g Group) error {
 		return err
 	}
 	for i := range list.Items {
-		s.stale = s.stale || s.has(func(m *member) bool { return m.Live != nil && m.Live.Name == list.Items[i].Name })
+		if s.has(func(m *member) bool { return m.Live != nil && m.Live.Name == list.Items[i].Name }) {
+			s.stale = true
+			break
+		}
 	}
 	for _, batch := range s.next().ask {
-		var answer budget.Answer
-		if g.MayStop != nil {
-			if answer, err = g.MayStop(ctx, budget.Request{Holder: Holder, Daemons: namesOf(batch), AcceptOutage: true}); err != nil {
-				// No answer is a refusal, so that broken daemons can still be repaired.
-				s.refusal = budget.Unanswered(kit.Few(namesOf(batch)), err)
-				break
-			}
+		answer, err := g.askToStop(ctx, batch)
+		if err != nil {
+			// No answer is a refusal, so that broken daemons can still be repaired.
+			s.refusal = budget.Unanswered(kit.Few(namesOf(batch)), err)
+			break
 		}
 		if answer.Refusal == nil {
 			s.approved = batch
@@ -350,15 +361,26 @@ func (s *State) observeBatch(ctx context.Context, g Group) error {
 	return nil
 }
 
+// askToStop asks MayStop about a batch. A group without one allows every restart.
+func (g Group) askToStop(ctx context.Context, batch []*member) (budget.Answer, error) {
+	if g.MayStop == nil {
+		return budget.Answer{}, nil
+	}
+	return g.MayStop(ctx, budget.Request{Holder: Holder, Daemons: namesOf(batch), AcceptOutage: true})
+}
+
 func (s *State) observeDomains(ctx context.Context, g Group) error {
 	if g.Domains == nil {
 		return nil
 	}
 	domains, err := g.Domains(ctx)
+	if err != nil {
+		return err
+	}
 	for _, m := range s.members {
 		m.domain = cmp.Or(domains[m.Name], m.Name)
 	}
-	return err
+	return nil
 }
 
 func unanswered(what string, err error) *kit.Wait {

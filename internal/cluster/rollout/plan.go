@@ -91,6 +91,9 @@ func (m *member) awaited() bool {
 	return m.restarted() && !m.outdated && !m.back() && !m.scaledDown && !m.excused()
 }
 
+// stoppedAndAwaited reports whether an awaited daemon was running before its restart.
+func (m *member) stoppedAndAwaited() bool { return m.stopped && m.awaited() }
+
 // casualty reports whether an earlier template took the daemon down.
 func (m *member) casualty() bool { return m.stopped && !m.up && !m.away && !m.scaledDown }
 
@@ -118,10 +121,12 @@ func (s State) Plan() Result {
 			r.Apply = append(r.Apply, obj.DeepCopyObject().(kit.Object))
 		}
 	}
-	s.planFailure(&r)
+	record, obsolete := s.planFailureRecord()
+	r.Apply = append(record, r.Apply...)
+	r.Delete = obsolete
 	for _, m := range s.where(func(m *member) bool { return m.managed }) {
 		r.Total++
-		if m.current() && (!m.stopped || !m.awaited()) {
+		if m.current() && !m.stoppedAndAwaited() {
 			r.Done++
 		}
 		switch {
@@ -140,24 +145,30 @@ func (s State) Plan() Result {
 	r.Upgrading = !s.paused && s.cannotStart == nil && s.has(func(m *member) bool { return m.newImage && s.gate(m) == nil })
 	r.InFlight = len(next.batch) > 0 || s.stale || s.has((*member).awaited) || s.has((*member).unsettled)
 	r.CanaryFailed = s.has(func(m *member) bool { return m.awaited() && m.casualty() }) && !s.inService()
-	wait = cmp.Or(wait, s.unmanaged())
+	wait = cmp.Or(wait, s.unmanagedWait())
 	if wait != nil {
-		w := *wait
-		if progress := fmt.Sprintf("%d of %d %s daemons updated", r.Done, r.Total, s.kind); w.Reason == ReasonRestarting {
-			w.Message = progress + "; " + w.Message + s.timeLeft()
-		} else {
-			w.Message += "; " + progress // the obstacle comes first
-		}
-		if old := s.where(func(m *member) bool { return m.newImage }); len(old) > 0 {
-			w.Message += "; on another image: " + kit.Few(namesOf(old))
-		}
-		if held := s.heldWithoutQuorum(); len(held) > 0 && (w.Reason == ReasonDown || w.Reason == ReasonNotRecovered) {
-			w.Message += "; if the spec is now correct and an earlier one keeps mons from starting, delete the Deployments of " +
-				strings.Join(namesOf(held), ", ") + " to recreate them with their stores"
-		}
-		r.Wait = &w
+		r.Wait = s.withProgress(*wait, r.Done, r.Total)
 	}
 	return r
+}
+
+// withProgress returns w with the progress of the rollout in its message.
+func (s State) withProgress(w kit.Wait, done, total int) *kit.Wait {
+	progress := fmt.Sprintf("%d of %d %s daemons updated", done, total, s.kind)
+	if w.Reason == ReasonRestarting {
+		w.Message = progress + "; " + w.Message + s.timeLeft()
+	} else {
+		w.Message += "; " + progress // the obstacle comes first
+	}
+	if old := s.where(func(m *member) bool { return m.newImage }); len(old) > 0 {
+		w.Message += "; on another image: " + kit.Few(namesOf(old))
+	}
+	waitsForDaemon := w.Reason == ReasonDown || w.Reason == ReasonNotRecovered
+	if held := s.heldWithoutQuorum(); len(held) > 0 && waitsForDaemon {
+		w.Message += "; if the spec is now correct and an earlier one keeps mons from starting, delete the Deployments of " +
+			strings.Join(namesOf(held), ", ") + " to recreate them with their stores"
+	}
+	return &w
 }
 
 // heldWithoutQuorum returns the mons that the desired template may bring back. Only the user can tell: no mon can
@@ -178,7 +189,7 @@ func (s State) next() decision {
 	outdated := s.where(func(m *member) bool { return m.outdated })
 	switch {
 	case len(outdated) == 0:
-		return decision{wait: notBack(s.where(func(m *member) bool { return m.stopped && m.awaited() }))}
+		return decision{wait: notBackWait(s.where((*member).stoppedAndAwaited))}
 	case s.paused:
 		return decision{wait: &kit.Wait{Reason: ReasonPaused, Message: "the rollout is paused", Blocked: true, For: pollBlocked,
 			Hint: "remove the annotation " + names.PauseRolloutAnnotation + " from the CephCluster to resume"}}
@@ -190,31 +201,41 @@ func (s State) next() decision {
 	awaited := s.where((*member).awaited)
 	proven := s.proven()
 	free := filter(outdated, func(m *member) bool {
-		return s.gate(m) == nil && !slices.ContainsFunc(awaited, func(a *member) bool { return s.holds(a, m, proven) })
+		holdsIt := func(a *member) bool { return s.holds(a, m, proven) }
+		return s.gate(m) == nil && !slices.ContainsFunc(awaited, holdsIt)
 	})
 	if len(free) == 0 {
-		return decision{wait: cmp.Or(notBack(filter(awaited, func(a *member) bool { return s.holds(a, outdated[0], proven) })), s.gate(outdated[0]))}
+		first := outdated[0]
+		holders := filter(awaited, func(a *member) bool { return s.holds(a, first, proven) })
+		return decision{wait: cmp.Or(notBackWait(holders), s.gate(first))}
 	}
 	if casualties := s.casualties(free); len(casualties) > 0 {
 		return restart(s.batches(casualties)[0])
 	}
-	if w := s.soak(); w != nil {
+	if w := s.soakWait(); w != nil {
 		return decision{wait: w}
 	}
 	d := s.nextRunning(filter(free, func(m *member) bool { return m.running() && !m.cordoned }))
 	if len(d.batch)+len(d.ask) > 0 {
 		return d
 	}
-	last := !slices.ContainsFunc(outdated, (*member).running)
-	tested := s.inService()
-	if down := filter(free, func(m *member) bool { return m.failing() || (last && (tested || m.scaledDown)) }); len(down) > 0 {
+	onlyDownAreLeft := !slices.ContainsFunc(outdated, (*member).running)
+	templateWorks := s.inService()
+	down := filter(free, func(m *member) bool {
+		if m.failing() {
+			return true
+		}
+		harmless := templateWorks || m.scaledDown
+		return onlyDownAreLeft && harmless
+	})
+	if len(down) > 0 {
 		return restart(s.batches(down)[0])
 	}
 	for _, m := range outdated {
 		d.wait = cmp.Or(d.wait, s.gate(m))
 	}
 	return decision{
-		wait: cmp.Or(d.wait, s.cordon(), &kit.Wait{
+		wait: cmp.Or(d.wait, s.cordonWait(), &kit.Wait{
 			Reason: ReasonDown, Message: "waiting for " + describe(free) + " to start", Object: free[0].Name, For: pollBlocked,
 		}),
 	}
@@ -251,7 +272,13 @@ func (s State) nextRunning(running []*member) decision {
 	}
 	if unsettled := s.where((*member).unsettled); len(unsettled) > 0 {
 		// Restarting such a daemon itself adds no downtime, and a bad probe needs it.
-		if slices.ContainsFunc(unsettled, func(m *member) bool { return !slices.Contains(running, m) || (len(unsettled) > 1 && !m.stopped) }) {
+		mustSettleFirst := func(m *member) bool {
+			if !slices.Contains(running, m) {
+				return true
+			}
+			return len(unsettled) > 1 && !m.stopped
+		}
+		if slices.ContainsFunc(unsettled, mustSettleFirst) {
 			return decision{
 				wait: &kit.Wait{
 					Reason:  ReasonRestarting,
@@ -277,21 +304,24 @@ func (s State) nextRunning(running []*member) decision {
 		ask = append(ask, batches[0][:1])
 	}
 	if others := batches[1:]; len(others) > 0 {
-		ask = append(ask, others[int(max(s.now.Unix(), 0)/int64(pollBlocked/time.Second))%len(others)])
+		turn := int(max(s.now.Unix(), 0) / int64(pollBlocked/time.Second))
+		ask = append(ask, others[turn%len(others)])
 	}
 	return decision{ask: ask}
 }
 
-// holds reports whether the awaited daemon a keeps the new template from m.
-func (s State) holds(a, m *member, proven bool) bool {
+// holds reports whether an awaited daemon keeps the new template from m.
+func (s State) holds(awaited, m *member, proven bool) bool {
 	ranBefore := func(other *member) bool { return other.current() && other.ready && other.step != s.step }
+	failsWithoutQuorum := s.noQuorum && m.failing()
+	partOfRepair := awaited.repaired || m.stopped
 	switch {
-	case s.noQuorum && a.ready && m.failing() && (a.repaired || m.stopped):
-		return false // a cannot be up until enough of its peers are repaired too
-	case s.noQuorum && m.failing() && !m.newer && s.has(ranBefore):
-		return false // as after a revert: a is down for another reason than the template, and the quorum may need m
-	case a.repaired && a.overdue:
-		return !proven && !m.running() // a was down before, so it says nothing about the template
+	case failsWithoutQuorum && awaited.ready && partOfRepair:
+		return false // the awaited daemon cannot be up until enough of its peers are repaired too
+	case failsWithoutQuorum && !m.newer && s.has(ranBefore):
+		return false // as after a revert: it is down for another reason than the template, and the quorum may need m
+	case awaited.repaired && awaited.overdue:
+		return !proven && !m.running() // it was down before, so it says nothing about the template
 	}
 	return true
 }
@@ -347,8 +377,8 @@ func restart(batch []*member) decision {
 	return decision{batch: batch, wait: wait}
 }
 
-// notBack returns the wait for restarted daemons, or nil if there are none.
-func notBack(awaited []*member) *kit.Wait {
+// notBackWait returns the wait for restarted daemons, or nil if there are none.
+func notBackWait(awaited []*member) *kit.Wait {
 	if len(awaited) == 0 {
 		return nil
 	}
@@ -367,8 +397,8 @@ func notBack(awaited []*member) *kit.Wait {
 	}
 }
 
-// unmanaged reports daemons that are left alone and run another version than the accepted one.
-func (s State) unmanaged() *kit.Wait {
+// unmanagedWait reports daemons that are left alone and run another version than the accepted one.
+func (s State) unmanagedWait() *kit.Wait {
 	var list []string
 	for _, m := range s.members {
 		if !m.managed && !m.Version.IsZero() && !m.Version.Same(s.version) {

@@ -43,7 +43,8 @@ func selectorsOf(list []*member) selectors {
 }
 
 // selecting returns the daemons whose Deployment selects p.
-func (s selectors) selecting(p *corev1.Pod) (found []*member) {
+func (s selectors) selecting(p *corev1.Pod) []*member {
+	var found []*member
 	for key, byValue := range s.byLabel {
 		for _, m := range byValue[p.Labels[key]] {
 			if labels.ValidatedSetSelector(m.selector()).Matches(labels.Set(p.Labels)) {

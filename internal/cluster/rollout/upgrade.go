@@ -43,7 +43,9 @@ func (s *State) observeGates(ctx context.Context, g Group) error {
 		return nil
 	}
 	// A provider may be ahead of the image, and is never behind an accepted one.
-	if g.Type != names.Mon && !g.Cluster.Spec.IsExternal() && (upgrade || s.has((*member).missing)) {
+	followsMons := g.Type != names.Mon && !g.Cluster.Spec.IsExternal()
+	startsImage := upgrade || s.has((*member).missing)
+	if followsMons && startsImage {
 		running, err := Running(ctx, g.Ceph)
 		if err != nil {
 			return err
@@ -60,10 +62,11 @@ func (s *State) observeGates(ctx context.Context, g Group) error {
 	}
 	if upgrade && s.order == nil {
 		health, err := status.New(g.Ceph).Health(ctx)
-		s.health = HealthGate(g.Type, health)
 		if err != nil {
 			s.health = unanswered("Ceph's health", err)
+			return nil
 		}
+		s.health = HealthGate(g.Type, health)
 	}
 	return nil
 }
@@ -103,9 +106,14 @@ func (s *State) observeOrder(ctx context.Context, g Group) error {
 		var pending []string
 		for i := range list.Items {
 			d := &list.Items[i]
+			if kube.Skipped(d) || replicas(d) <= 0 {
+				continue
+			}
 			// An OSD may be down for good. Mons and mgrs are replaced or updated in the end.
-			old := imageOf(d) != s.image && (t != names.OSD || d.Status.ReadyReplicas > 0)
-			if !kube.Skipped(d) && replicas(d) > 0 && (old || (d.Annotations[names.RolloutStoppedAnnotation] != "" && !kube.RolledOut(d))) {
+			downOSD := t == names.OSD && d.Status.ReadyReplicas <= 0
+			old := imageOf(d) != s.image && !downOSD
+			restarting := Stopped(d) && !kube.RolledOut(d)
+			if old || restarting {
 				pending = append(pending, d.Name)
 			}
 		}
@@ -130,7 +138,10 @@ func ForNewOSDs(ctx context.Context, cache client.Reader, c podspec.Cluster) (po
 		}
 		for i := range list.Items {
 			d := &list.Items[i]
-			if v := VersionOf(d); !v.IsZero() && !v.CanFollow(version) && (t == names.Mon || !kube.Skipped(d)) {
+			v := VersionOf(d)
+			tooOld := !v.IsZero() && !v.CanFollow(version)
+			skippedMgr := t != names.Mon && kube.Skipped(d)
+			if tooOld && !skippedMgr {
 				version = v
 				c.CephImage = imageOf(d)
 				c.CephVersion = v.Label()

@@ -23,7 +23,9 @@ func KeepPods[W *appsv1.Deployment | *appsv1.DaemonSet](want, live W, nodeImage 
 	meta.ResourceVersion = have.ResourceVersion
 	unchanged := have.Annotations[names.TemplateHashAnnotation] == hash
 	foreign := have.Annotations[names.AppliedHashAnnotation] == ""
-	if (unchanged && have.Annotations[names.AdoptedAnnotation] != "") || (foreign && compatible(*template, *running)) {
+	staysAdopted := unchanged && have.Annotations[names.AdoptedAnnotation] != ""
+	adoptable := foreign && compatible(*template, *running)
+	if staysAdopted || adoptable {
 		*template = *running.DeepCopy()
 		meta.Annotations[names.AdoptedAnnotation] = "true"
 	} else if unchanged {
