@@ -63,21 +63,23 @@ func target(d Daemon, nodeImage string) *appsv1.Deployment {
 	return want
 }
 
-// want returns a new Deployment with the desired template.
-func (m *member) want() *appsv1.Deployment { return target(m.Daemon, m.nodeImage) }
+// desiredDeployment returns a new Deployment with the desired template.
+func (m *member) desiredDeployment() *appsv1.Deployment { return target(m.Daemon, m.nodeImage) }
 
 // keepingPods returns a new desired Deployment for a daemon that is not outdated.
 func (m *member) keepingPods() *appsv1.Deployment {
 	if m.steady != nil {
 		return m.steady.DeepCopy()
 	}
-	return m.withoutRestart(m.want())
+	return m.withoutRestart(m.desiredDeployment())
 }
 
 // withoutRestart changes want to how it is applied without a restart. It returns nil, and leaves want as
 // it is, if its template has changed.
 func (m *member) withoutRestart(want *appsv1.Deployment) *appsv1.Deployment {
-	live, nodeImage, adopt := m.Live, m.nodeImage, m.adoptable(want)
+	live := m.Live
+	nodeImage := m.nodeImage
+	adopt := m.adoptable(want)
 	if !adopt && !pods.UpToDate(live, want) {
 		return nil
 	}
@@ -100,17 +102,18 @@ var stateAnnotations = []string{
 
 // withState gives d the rollout state of live, and returns it.
 func withState(d, live *appsv1.Deployment) *appsv1.Deployment {
-	carry(&d.Labels, live.Labels, names.RolloutStepLabel)
-	carry(&d.Annotations, live.Annotations, stateAnnotations...)
+	copyKeys(&d.Labels, live.Labels, names.RolloutStepLabel)
+	copyKeys(&d.Annotations, live.Annotations, stateAnnotations...)
 	return d
 }
 
-// carry makes the given keys of to equal to those of from.
-func carry(to *map[string]string, from map[string]string, keys ...string) {
+// copyKeys makes the given keys of to equal to those of from.
+func copyKeys(to *map[string]string, from map[string]string, keys ...string) {
 	out := map[string]string{}
 	maps.Copy(out, *to)
 	for _, k := range keys {
-		if out[k] = from[k]; from[k] == "" {
+		out[k] = from[k]
+		if from[k] == "" {
 			delete(out, k)
 		}
 	}
@@ -130,21 +133,21 @@ func (s State) Unchanged(name string) *appsv1.Deployment {
 
 func (m *member) unchanged() *appsv1.Deployment {
 	if m.Live == nil {
-		return m.want()
+		return m.desiredDeployment()
 	}
 	if !m.outdated && !m.unchecked {
 		return m.keepingPods()
 	}
-	d := withState(m.want(), m.Live)
+	d := withState(m.desiredDeployment(), m.Live)
 	d.Spec.Template = *m.Live.Spec.Template.DeepCopy()
-	carry(&d.Labels, m.Live.Labels, names.CephVersionLabel)
-	carry(&d.Annotations, m.Live.Annotations, names.TemplateHashAnnotation, names.ImageAnnotation, names.AdoptedAnnotation)
+	copyKeys(&d.Labels, m.Live.Labels, names.CephVersionLabel)
+	copyKeys(&d.Annotations, m.Live.Annotations, names.TemplateHashAnnotation, names.ImageAnnotation, names.AdoptedAnnotation)
 	return d
 }
 
 // restart returns the Deployment with the new template and the record of the restart.
 func (m *member) restart(step int, now time.Time, running bool) *appsv1.Deployment {
-	d := m.want()
+	d := m.desiredDeployment()
 	if m.scaledDown {
 		return d
 	}
@@ -153,7 +156,8 @@ func (m *member) restart(step int, now time.Time, running bool) *appsv1.Deployme
 	if running || brokenByRollout {
 		key = names.RolloutStoppedAnnotation
 	}
-	d.Annotations[key], d.Annotations[names.AdmittedGenerationAnnotation] = now.UTC().Format(time.RFC3339), nextGeneration(m.Live)
+	d.Annotations[key] = now.UTC().Format(time.RFC3339)
+	d.Annotations[names.AdmittedGenerationAnnotation] = nextGeneration(m.Live)
 	metav1.SetMetaDataLabel(&d.ObjectMeta, names.RolloutStepLabel, strconv.Itoa(step))
 	return d
 }

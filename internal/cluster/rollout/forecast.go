@@ -50,19 +50,22 @@ func (s State) forecast(ctx context.Context, g Group) error {
 	if err := s.observeDomains(ctx, g); err != nil {
 		return err
 	}
-	f.Left, f.NewImage = len(left), s.has(func(m *member) bool { return m.newImage })
+	f.Left = len(left)
+	f.NewImage = s.has(func(m *member) bool { return m.newImage })
 	running := filter(left, (*member).running)
 	turns := 0
 	for _, batch := range s.allBatches(left) {
-		f.Batches, turns = append(f.Batches, namesOf(batch)), turns+int(replicas(batch[0].Live))
+		f.Batches = append(f.Batches, namesOf(batch))
+		turns += int(replicas(batch[0].Live))
 	}
 	if g.Note != nil {
 		f.Note = g.Note()
 	}
-	f.Obstacle = cmp.Or(s.cordon(), firstRefusal(ctx, g, running), s.unmanaged())
+	f.Obstacle = cmp.Or(s.cordonWait(), firstRefusal(ctx, g, running), s.unmanagedWait())
 	each, _ := s.history().pace()
-	if f.Time = each * time.Duration(turns); each == 0 {
-		f.Time = unpaced(g.Type, startTime(ctx, g.Cache, g.Cluster, g.Type), g.soakTime(), turns, !s.proven())
+	f.Time = each * time.Duration(turns)
+	if each == 0 {
+		f.Time = estimateFromStartTime(g.Type, startTime(ctx, g.Cache, g.Cluster, g.Type), g.soakTime(), turns, !s.proven())
 	}
 	notify(f)
 	return nil
@@ -74,7 +77,7 @@ func firstRefusal(ctx context.Context, g Group, running []*member) *kit.Wait {
 	if len(running) == 0 || g.MayStop == nil || g.NoQuorum || !g.Type.Row().Core {
 		return nil
 	}
-	answer, err := g.MayStop(ctx, budget.Request{Holder: Holder, Daemons: namesOf(running[:1]), AcceptOutage: true})
+	answer, err := g.askToStop(ctx, running[:1])
 	if err != nil {
 		return budget.Unanswered(running[0].Name, err)
 	}
@@ -85,7 +88,8 @@ func firstRefusal(ctx context.Context, g Group, running []*member) *kit.Wait {
 }
 
 // allBatches returns the batches in which the daemons restart, in order: those that run come first.
-func (s State) allBatches(left []*member) (all [][]*member) {
+func (s State) allBatches(left []*member) [][]*member {
+	var all [][]*member
 	for _, running := range []bool{true, false} {
 		latest := map[string]int{} // by domain
 		for _, m := range filter(left, func(m *member) bool { return m.running() == running }) {
@@ -97,7 +101,8 @@ func (s State) allBatches(left []*member) (all [][]*member) {
 			if ok && len(all[i]) < limit {
 				all[i] = append(all[i], m)
 			} else {
-				latest[m.domain], all = len(all), append(all, []*member{m})
+				latest[m.domain] = len(all)
+				all = append(all, []*member{m})
 			}
 		}
 	}

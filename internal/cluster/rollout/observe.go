@@ -48,6 +48,7 @@ func Observe(ctx context.Context, g Group) (State, error) {
 	}
 	for _, d := range g.Daemons {
 		m := s.newMember(d, g.NodeImage)
+		s.step = max(s.step, m.step)
 		if err := s.compare(ctx, m); err != nil {
 			return State{}, err
 		}
@@ -75,13 +76,15 @@ func Observe(ctx context.Context, g Group) (State, error) {
 
 func (s *State) newMember(d Daemon, nodeImage string) *member {
 	m := &member{Daemon: d, domain: d.Name, nodeImage: nodeImage}
-	m.managed = (d.Desired != nil || d.Recipe != nil) && (d.Live == nil || !kube.Skipped(d.Live))
+	hasDesired := d.Desired != nil || d.Recipe != nil
+	skipped := d.Live != nil && kube.Skipped(d.Live)
+	m.managed = hasDesired && !skipped
 	if d.Live == nil {
 		return m
 	}
 	m.step, _ = strconv.Atoi(d.Live.Labels[names.RolloutStepLabel])
-	s.step = max(s.step, m.step)
-	m.ready, m.scaledDown = kube.RolledOut(d.Live), replicas(d.Live) == 0
+	m.ready = kube.RolledOut(d.Live)
+	m.scaledDown = replicas(d.Live) == 0
 	m.up = m.ready
 	if !m.managed {
 		if m.ready {
@@ -89,8 +92,10 @@ func (s *State) newMember(d Daemon, nodeImage string) *member {
 		}
 		return m
 	}
-	stopped, repaired := d.Live.Annotations[names.RolloutStoppedAnnotation], d.Live.Annotations[names.RolloutRepairedAnnotation]
-	m.stopped, m.repaired = stopped != "", repaired != ""
+	stopped := d.Live.Annotations[names.RolloutStoppedAnnotation]
+	repaired := d.Live.Annotations[names.RolloutRepairedAnnotation]
+	m.stopped = stopped != ""
+	m.repaired = repaired != ""
 	m.templateProven = d.Live.Annotations[names.RolloutProvenAnnotation] != ""
 	// A time that is malformed or from a clock that was ahead must not prolong a wait.
 	at, _ := time.Parse(time.RFC3339, cmp.Or(stopped, repaired))
@@ -109,21 +114,28 @@ func (s *State) compare(ctx context.Context, m *member) error {
 	if err != nil {
 		return err
 	}
-	m.outdated, m.newImage, m.rescale = diff.template, diff.image, diff.replicas
+	m.outdated = diff.template
+	m.newImage = diff.image
+	m.rescale = diff.replicas
 	m.newer = m.newImage && s.version.Compare(VersionOf(m.Live)) > 0
-	if diff.template || !diff.desired && !diff.drifted {
+	needsWrite := diff.desired || diff.drifted
+	if diff.template || !needsWrite {
 		return nil
 	}
 	m.steady = m.keepingPods()
 	if diff.drifted || m.restarted() {
 		m.steady.Annotations[names.AdmittedGenerationAnnotation] = nextGeneration(m.Live)
 	}
-	if m.unchecked = m.ready && s.dryRuns >= maxDryRuns; m.unchecked {
+	m.unchecked = m.ready && s.dryRuns >= maxDryRuns
+	if m.unchecked {
 		return nil
 	}
 	m.outdated, err = s.restarts(ctx, m.steady, m.Live)
+	if err != nil {
+		return err
+	}
 	m.write = !m.outdated
-	return err
+	return nil
 }
 
 // difference is how a daemon's Deployment differs from the desired one.
@@ -146,11 +158,12 @@ func (m *member) rememberedDifference(ctx context.Context) (difference, error) {
 }
 
 func (m *member) difference() (difference, error) {
-	want := m.want()
+	want := m.desiredDeployment()
 	diff := difference{replicas: replicas(want) != replicas(m.Live)}
 	kept := m.withoutRestart(want)
 	if kept == nil {
-		diff.template, diff.image = true, imageOf(want) != imageOf(m.Live)
+		diff.template = true
+		diff.image = imageOf(want) != imageOf(m.Live)
 		return diff, nil
 	}
 	u, err := kube.ToApply(scheme.Scheme, kept)
@@ -158,7 +171,8 @@ func (m *member) difference() (difference, error) {
 		return diff, err
 	}
 	diff.desired = u.GetAnnotations()[names.AppliedHashAnnotation] != m.Live.Annotations[names.AppliedHashAnnotation]
-	if diff.desired || m.Live.Annotations[names.AdmittedGenerationAnnotation] == strconv.FormatInt(m.Live.Generation, 10) {
+	unedited := m.Live.Annotations[names.AdmittedGenerationAnnotation] == strconv.FormatInt(m.Live.Generation, 10)
+	if diff.desired || unedited {
 		return diff, nil
 	}
 	field, err := kube.Changes(scheme.Scheme, m.Live, u)
@@ -206,7 +220,9 @@ func (s *State) observeDaemons(ctx context.Context, g Group) error {
 
 // diagnoseAll distinguishes failing pods from starting ones and from unavailable nodes.
 func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []*member) error {
-	index, podsOf, available := selectorsOf(unready), map[*member][]corev1.Pod{}, map[string]bool{"": true}
+	index := selectorsOf(unready)
+	podsOf := map[*member][]corev1.Pod{}
+	available := map[string]bool{"": true}
 	list, err := kube.List(ctx, cache, &corev1.PodList{}, client.InNamespace(unready[0].Live.Namespace), client.MatchingLabels(index.common))
 	if err != nil {
 		return err
@@ -218,7 +234,7 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 	}
 	cordoned := map[string]bool{}
 	for _, m := range unready {
-		host := m.want().Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
+		host := m.desiredDeployment().Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
 		if _, known := available[host]; !known {
 			nodes, err := kube.List(ctx, cache, &corev1.NodeList{}, client.MatchingLabels{corev1.LabelHostname: host})
 			if err != nil {
@@ -227,8 +243,10 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 			available[host] = slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool { return kube.NodeReady(&n) && !n.Spec.Unschedulable })
 			cordoned[host] = slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool { return n.Spec.Unschedulable })
 		}
-		if m.problem = diagnose.Deployment(m.Live, podsOf[m]); !available[host] {
-			m.away, m.problem = true, "node "+host+" is cordoned or not ready"
+		m.problem = diagnose.Deployment(m.Live, podsOf[m])
+		if !available[host] {
+			m.away = true
+			m.problem = "node " + host + " is cordoned or not ready"
 		}
 		portable := host == "" && s.kind == names.OSD
 		if holder := volumeNode(podsOf[m]); portable && holder != "" {
@@ -280,8 +298,8 @@ func (s *State) observeCompletion(ctx context.Context, _ Group) error {
 			continue
 		}
 		d := m.keepingPods()
-		carry(&d.Labels, nil, names.RolloutStepLabel)
-		carry(&d.Annotations, nil, stateAnnotations...)
+		copyKeys(&d.Labels, nil, names.RolloutStepLabel)
+		copyKeys(&d.Annotations, nil, stateAnnotations...)
 		if err := s.writeUnlessRestarts(ctx, m, d); err != nil {
 			return err
 		}
@@ -292,8 +310,11 @@ func (s *State) observeCompletion(ctx context.Context, _ Group) error {
 // writeUnlessRestarts makes d the daemon's next write, if a dry run shows that it keeps the pods.
 func (s *State) writeUnlessRestarts(ctx context.Context, m *member, d *appsv1.Deployment) error {
 	restarts, err := s.restarts(ctx, d, m.Live)
-	if err != nil || restarts {
+	if err != nil {
 		return err
+	}
+	if restarts {
+		return nil
 	}
 	m.steady = d
 	m.write = true
@@ -318,19 +339,21 @@ func (s *State) observeBatch(ctx context.Context, g Group) error {
 		return err
 	}
 	for i := range list.Items {
-		s.stale = s.stale || s.has(func(m *member) bool { return m.Live != nil && m.Live.Name == list.Items[i].Name })
+		if s.has(func(m *member) bool { return m.Live != nil && m.Live.Name == list.Items[i].Name }) {
+			s.stale = true
+			break
+		}
 	}
 	for _, batch := range s.next().ask {
-		var answer budget.Answer
-		if g.MayStop != nil {
-			if answer, err = g.MayStop(ctx, budget.Request{Holder: Holder, Daemons: namesOf(batch), AcceptOutage: true}); err != nil {
-				// No answer is a refusal, so that broken daemons can still be repaired.
-				s.refusal = budget.Unanswered(kit.Few(namesOf(batch)), err)
-				break
-			}
+		answer, err := g.askToStop(ctx, batch)
+		if err != nil {
+			// No answer is a refusal, so that broken daemons can still be repaired.
+			s.refusal = budget.Unanswered(kit.Few(namesOf(batch)), err)
+			break
 		}
 		if answer.Refusal == nil {
-			s.approved, s.claim = batch, answer.Claim
+			s.approved = batch
+			s.claim = answer.Claim
 			break
 		}
 		s.refusal = cmp.Or(s.refusal, answer.Refusal)
@@ -338,15 +361,26 @@ func (s *State) observeBatch(ctx context.Context, g Group) error {
 	return nil
 }
 
+// askToStop asks MayStop about a batch. A group without one allows every restart.
+func (g Group) askToStop(ctx context.Context, batch []*member) (budget.Answer, error) {
+	if g.MayStop == nil {
+		return budget.Answer{}, nil
+	}
+	return g.MayStop(ctx, budget.Request{Holder: Holder, Daemons: namesOf(batch), AcceptOutage: true})
+}
+
 func (s *State) observeDomains(ctx context.Context, g Group) error {
 	if g.Domains == nil {
 		return nil
 	}
 	domains, err := g.Domains(ctx)
+	if err != nil {
+		return err
+	}
 	for _, m := range s.members {
 		m.domain = cmp.Or(domains[m.Name], m.Name)
 	}
-	return err
+	return nil
 }
 
 func unanswered(what string, err error) *kit.Wait {
