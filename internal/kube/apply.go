@@ -17,23 +17,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// FromApplyConfiguration turns a typed apply configuration of client-go into an
-// object that a plan can hold.
-func FromApplyConfiguration(ac runtime.ApplyConfiguration) (*unstructured.Unstructured, error) {
-	m, err := toMap(ac)
-	if err != nil {
-		return nil, fmt.Errorf("converting apply configuration %T: %w", ac, err)
-	}
-	u := &unstructured.Unstructured{Object: m}
-	if u.GetKind() == "" || u.GetAPIVersion() == "" || u.GetName() == "" {
-		return nil, fmt.Errorf("converting apply configuration %T: kind, apiVersion or name is not set", ac)
-	}
-	return u, nil
-}
-
 // ToApply returns the apply configuration of obj. It removes server-populated fields, status and
-// the zero values of typed objects, and adds names.OwnedLabel and names.AppliedHashAnnotation. obj may be typed,
-// unstructured or from FromApplyConfiguration, and is not modified.
+// the zero values of typed objects, and adds names.OwnedLabel and names.AppliedHashAnnotation. obj may be typed
+// or unstructured, and is not modified.
 func ToApply(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstructured, error) {
 	u, err := toDesired(scheme, obj)
 	if err != nil {

@@ -17,7 +17,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation/field"
-	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/event"
@@ -207,20 +206,6 @@ func TestSecretsAreComparedAsData(t *testing.T) {
 	}
 }
 
-func TestFromApplyConfiguration(t *testing.T) {
-	u, err := kube.FromApplyConfiguration(applycorev1.ConfigMap("a", "ns").WithData(map[string]string{"k": "v"}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := map[string]any{"apiVersion": "v1", "kind": "ConfigMap", "metadata": map[string]any{"name": "a", "namespace": "ns"}, "data": map[string]any{"k": "v"}}
-	if d := cmp.Diff(want, u.Object); d != "" {
-		t.Errorf("(-want +got):\n%s", d)
-	}
-	if _, err := kube.FromApplyConfiguration(&applycorev1.ConfigMapApplyConfiguration{}); err == nil {
-		t.Error("an apply configuration without a name is taken")
-	}
-}
-
 type failing struct {
 	client.Reader
 	err error
@@ -363,7 +348,6 @@ func TestMaps(t *testing.T) {
 		want []types.NamespacedName
 	}{
 		"self":        {kube.ToSelf(), []types.NamespacedName{{Namespace: "ns", Name: "a"}}},
-		"name":        {kube.ToName("x"), []types.NamespacedName{{Namespace: "ns", Name: "x"}}},
 		"label":       {kube.ToLabel("cluster"), []types.NamespacedName{{Namespace: "ns", Name: "c"}}},
 		"no label":    {kube.ToLabel("none"), nil},
 		"owner":       {kube.ToOwner(schema.GroupKind{Group: "ceph.rook.io", Kind: "CephCluster"}), []types.NamespacedName{{Namespace: "ns", Name: "owner"}}},

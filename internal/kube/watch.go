@@ -28,13 +28,6 @@ func ToSelf() MapFunc {
 	}
 }
 
-// ToName maps every object to the object of one name in its namespace.
-func ToName(name string) MapFunc {
-	return func(_ context.Context, _ client.Reader, obj client.Object) []types.NamespacedName {
-		return []types.NamespacedName{{Namespace: obj.GetNamespace(), Name: name}}
-	}
-}
-
 // ToLabel maps an object to the name in the given label, in the same namespace. Objects without
 // the label are ignored.
 func ToLabel(label string) MapFunc {
