@@ -144,17 +144,19 @@ func (b base[T, S]) Observe(ctx context.Context, obj T) (s state[S], err error) 
 	if refusal.Names(obj) != nil {
 		return s, nil
 	}
-	if s.cluster, err = b.open(ctx, obj); err == nil && b.standalone(obj, s.cluster) {
+	s.cluster, err = b.open(ctx, obj)
+	if err == nil && b.standalone(obj, s.cluster) {
 		s.observed, err = b.ctl.Observe(ctx, obj, s.cluster)
 		return s, err
 	}
-	if err != nil || deleting(obj) && gone(s.cluster) {
+	if err != nil || (deleting(obj) && gone(s.cluster)) {
 		return s, err
 	}
 	if err := usable(obj, s.cluster); err != nil {
 		return s, err
 	}
-	if err = probe(ctx, s.cluster); err == nil {
+	err = probe(ctx, s.cluster)
+	if err == nil {
 		s.observed, err = b.ctl.Observe(ctx, obj, s.cluster)
 	}
 	return s, awaitCeph(s.cluster, err)
@@ -254,7 +256,9 @@ func (b base[T, S]) Plan(obj T, s state[S]) kit.Plan {
 func ignored(obj kit.Object) kit.Condition {
 	c := kit.Condition{Type: names.ConditionSettingsIgnored}
 	if fields := unhandled.OfChild(obj); len(fields) > 0 {
-		c.Status, c.Reason, c.Message = metav1.ConditionTrue, "NoEffect", unhandled.Join(fields)
+		c.Status = metav1.ConditionTrue
+		c.Reason = "NoEffect"
+		c.Message = unhandled.Join(fields)
 	}
 	return c
 }

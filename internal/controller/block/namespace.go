@@ -112,7 +112,8 @@ func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, c
 		}
 	}
 	// Until the object is bound, the pool may be inactive and a read would hang.
-	if s.Detail = all.Pools[s.At.Pool]; s.Detail.Type == pool.TypeReplicated && obj.Status.Info[blocknames.InfoClusterID] != "" {
+	s.Detail = all.Pools[s.At.Pool]
+	if s.Detail.Type == pool.TypeReplicated && obj.Status.Info[blocknames.InfoClusterID] != "" {
 		names, err := ceph.Shared(ctx, cluster.Recent(), "rbd namespaces "+s.At.Pool, func(ctx context.Context, _ ceph.Commander) ([]string, error) {
 			return images.New(cluster.Objects).Namespaces(ctx, s.At.Pool)
 		})
@@ -161,13 +162,14 @@ func (c namespaceController) observeDeletion(ctx context.Context, obj *radosName
 }
 
 func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, s namespaceState) kit.Plan {
-	id, poolField := blocknames.ClusterID(obj), "spec.blockPoolName: CephBlockPool "+obj.Spec.BlockPoolName
+	id := blocknames.ClusterID(obj)
+	poolField := "spec.blockPoolName: CephBlockPool " + obj.Spec.BlockPoolName
 	switch {
 	case s.At.Namespace != obj.RadosNamespace():
 		return kit.Plan{Err: kit.Terminal("spec.name", "this object manages %s and cannot be renamed; restore the value", s.At)}
 	case id != obj.ClusterID():
 		return kit.Plan{Err: kit.Terminal("spec.clusterID", "volumes refer to clusterID %s, which cannot change; restore the value", id)}
-	case id == obj.Namespace || s.Profile != nil && !serves(s.Profile, obj):
+	case id == obj.Namespace || (s.Profile != nil && !serves(s.Profile, obj)):
 		return child.Conflict("spec.clusterID", "ClientProfile %s already leads to other storage", id)
 	case cluster.External(): // the pool and the namespace are the provider's
 	case s.Detail.Type == pool.TypeErasure:

@@ -60,7 +60,8 @@ func desiredPool(obj *cephv1.CephBlockPool) pools.Desired {
 func (poolController) New() *cephv1.CephBlockPool { return &cephv1.CephBlockPool{} }
 
 func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, cluster access.Cluster) (s poolState, err error) {
-	d, deleting := desiredPool(obj), obj.DeletionTimestamp != nil
+	d := desiredPool(obj)
+	deleting := obj.DeletionTimestamp != nil
 	if s.State, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, d); err != nil {
 		return s, err
 	}

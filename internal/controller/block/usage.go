@@ -85,7 +85,9 @@ func locations(ctx context.Context, r images.Reader, p pool.Detail) ([]images.Lo
 
 // readUsage asks the OSDs what target holds. A target without a namespace is the whole pool.
 func readUsage(ctx context.Context, cluster access.Cluster, s pools.State, target images.Location, force bool) (u usage, err error) {
-	r, p, all := images.New(cluster.Objects), s.Pools[target.Pool], []images.Location{target}
+	r := images.New(cluster.Objects)
+	p := s.Pools[target.Pool]
+	all := []images.Location{target}
 	if target.Namespace == "" {
 		if all, err = locations(ctx, r, p); err != nil {
 			return u, err
@@ -101,7 +103,7 @@ func readUsage(ctx context.Context, cluster access.Cluster, s pools.State, targe
 			return u, err
 		}
 	}
-	mayBeLinked := len(u.Images) > 0 || target.Namespace == "" && p.HasFlag(flagInitialized)
+	mayBeLinked := len(u.Images) > 0 || (target.Namespace == "" && p.HasFlag(flagInitialized))
 	if mayBeLinked && (force || len(u.contents()) == 0) {
 		err = u.readLinks(ctx, r, s, target)
 	}
@@ -161,7 +163,8 @@ func (u *usage) readZones(ctx context.Context, c ceph.Commander, s pools.State, 
 	if _, exists := s.Pool(rgw.RootPool); exists {
 		used, err = rgw.UsedByOtherZones(ctx, c, "", []string{name})
 	}
-	u.InZone, u.LeftByStore = len(used) > 0, len(used) == 0
+	u.InZone = len(used) > 0
+	u.LeftByStore = len(used) == 0
 	return err
 }
 
@@ -196,7 +199,7 @@ func allImages(ctx context.Context, r images.Reader, s pools.State, own string) 
 	for _, name := range slices.Sorted(maps.Keys(s.Pools)) {
 		p := s.Pools[name]
 		objects, _ := s.Stored(p.ID)
-		if used := p.HasFlag(flagInitialized) || objects > 0 && (p.HasApplication("rbd") || len(p.Applications) == 0); !used && name != own {
+		if used := p.HasFlag(flagInitialized) || (objects > 0 && (p.HasApplication("rbd") || len(p.Applications) == 0)); !used && name != own {
 			continue
 		}
 		namespaces, err := locations(ctx, r, p)

@@ -91,7 +91,7 @@ func reserved(name string, cluster access.Cluster) bool {
 // owns compares names and not UIDs, so that objects restored from a backup keep their Secrets.
 func owns(obj *cephv1.CephClient, secret *corev1.Secret) bool {
 	return secret != nil && slices.ContainsFunc(secret.OwnerReferences, func(r metav1.OwnerReference) bool {
-		return r.Kind == "CephClient" && r.Name == obj.Name || r.Name == names.Anchor("CephClient", obj.Name)
+		return (r.Kind == "CephClient" && r.Name == obj.Name) || r.Name == names.Anchor("CephClient", obj.Name)
 	})
 }
 
@@ -127,7 +127,7 @@ func (c controller) Observe(ctx context.Context, obj *cephv1.CephClient, cluster
 		if (held(other) == name || other.ClientName() == name) && child.Precedes(other, obj, held(other) == name, held(obj) == name) {
 			s.Rival = kit.Name(other)
 		}
-		s.Shared = s.Shared || held(other) == held(obj) && other.ClientName() == held(obj) && other.DeletionTimestamp == nil
+		s.Shared = s.Shared || (held(other) == held(obj) && other.ClientName() == held(obj) && other.DeletionTimestamp == nil)
 	}
 	return s, err
 }
@@ -178,7 +178,8 @@ func validate(obj *cephv1.CephClient, cluster access.Cluster, nameField string) 
 }
 
 func (c controller) Plan(obj *cephv1.CephClient, cluster access.Cluster, s state) kit.Plan {
-	name, nameField := obj.ClientName(), "metadata.name"
+	name := obj.ClientName()
+	nameField := "metadata.name"
 	if obj.Spec.Name != "" {
 		nameField = "spec.name"
 	}
@@ -198,7 +199,8 @@ func (c controller) Plan(obj *cephv1.CephClient, cluster access.Cluster, s state
 			return p
 		}
 		delete(next.Status.Info, infoRotating)
-		if next.Status.Cephx = newKey(obj, cluster); exists {
+		next.Status.Cephx = newKey(obj, cluster)
+		if exists {
 			next.Status.Cephx.KeyCephVersion = "" // an adopted key, which is not rotated
 		}
 		return child.Record(next, "configuring "+obj.EntityName())
@@ -248,7 +250,8 @@ func keyType(obj *cephv1.CephClient, cluster access.Cluster, s state) string {
 
 // planKey plans the next step of a key rotation and updates the status of next.
 func planKey(next *cephv1.CephClient, cluster access.Cluster, s state, user auth.Entity) (p kit.Plan) {
-	status, hash := &next.Status, names.Hash(user.Key.Reveal())[:12]
+	status := &next.Status
+	hash := names.Hash(user.Key.Reveal())[:12]
 	rotate := auth.Rotate(user.Name, keyType(next, cluster, s))
 	rotate.What += " (spec.security.cephx)"
 	version := pods.ServedVersion(cluster.Object, cluster.Pods.CephVersion)
@@ -278,7 +281,8 @@ func planKey(next *cephv1.CephClient, cluster access.Cluster, s state, user auth
 // planSecret publishes or withdraws the key and updates the status of next.
 func planSecret(next *cephv1.CephClient, s state, user auth.Entity) (p kit.Plan) {
 	if owns(next, s.Previous) {
-		p.Delete, p.Next = []kit.Object{s.Previous}, time.Second
+		p.Delete = []kit.Object{s.Previous}
+		p.Next = time.Second
 	} else if next.Status.Info[infoSecret] = next.SecretName(); next.Spec.RemoveSecret {
 		delete(next.Status.Info, infoSecret)
 	}
@@ -290,7 +294,8 @@ func planSecret(next *cephv1.CephClient, s state, user auth.Entity) (p kit.Plan)
 	}
 	key := []byte(user.Key.Reveal())
 	data := map[string][]byte{next.ClientName(): key}
-	data["userID"], data["userKey"] = []byte(next.ClientName()), key
+	data["userID"] = []byte(next.ClientName())
+	data["userKey"] = key
 	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: next.Namespace, Name: next.SecretName(), Annotations: map[string]string{"cephx-keyring": ""},

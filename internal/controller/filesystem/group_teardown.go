@@ -28,16 +28,20 @@ type groupContents struct {
 }
 
 func (c *groupController) readContents(ctx context.Context, g *group, cluster access.Cluster, s *groupState) (err error) {
-	if s.consumers, err = child.Consumers(c.reader, cluster).Find(ctx, s.places(g)...); err != nil || s.info == nil {
+	s.consumers, err = child.Consumers(c.reader, cluster).Find(ctx, s.places(g)...)
+	if err != nil || s.info == nil {
 		return err
 	}
-	if s.subvolumes, err = groupOf(g).Subvolumes(ctx, cluster.Ceph); err != nil || !child.Forced(g) || len(s.consumers) > 0 {
+	s.subvolumes, err = groupOf(g).Subvolumes(ctx, cluster.Ceph)
+	if err != nil || !child.Forced(g) || len(s.consumers) > 0 {
 		return err
 	}
-	s.snapshots, s.incomplete = map[string][]string{}, map[string]bool{}
+	s.snapshots = map[string][]string{}
+	s.incomplete = map[string]bool{}
 	for _, name := range s.subvolumes[:min(len(s.subvolumes), purgeBatch)] {
 		s.snapshots[name], err = groupOf(g).Snapshots(ctx, cluster.Ceph, name)
-		if s.incomplete[name] = ceph.Again(err); err != nil && !ceph.Again(err) {
+		s.incomplete[name] = ceph.Again(err)
+		if err != nil && !ceph.Again(err) {
 			return err
 		}
 	}
@@ -67,7 +71,7 @@ func (*groupController) Teardown(g *group, _ access.Cluster, s groupState) kit.P
 	if s.foreignProfile(g) {
 		return kit.Plan{}
 	}
-	preserved := s.parent == nil || deleting(s.parent) && s.parent.PreservedOnDelete()
+	preserved := s.parent == nil || (deleting(s.parent) && s.parent.PreservedOnDelete())
 	leavesCephAlone := preserved || s.twin != nil || s.fs == nil || s.fs.MDSMap.NeverServed()
 	blockers := s.consumers.Blockers()
 	if !leavesCephAlone && !child.Forced(g) {
@@ -83,7 +87,8 @@ func (*groupController) Teardown(g *group, _ access.Cluster, s groupState) kit.P
 		return p
 	case leavesCephAlone:
 	case len(s.subvolumes) > 0:
-		p.Do, p.Wait = []kit.Action{ifUnused(s.purge(g))}, waiting(kit.ReasonHasDependents, "deleting %d subvolumes", len(s.subvolumes))
+		p.Do = []kit.Action{ifUnused(s.purge(g))}
+		p.Wait = waiting(kit.ReasonHasDependents, "deleting %d subvolumes", len(s.subvolumes))
 		return p
 	case s.info != nil && (g.GroupName() != defaultGroup || s.record.Created == s.info.Created):
 		// The filesystem recreates the default group. Only the one with our settings is removed.

@@ -37,7 +37,8 @@ func (s *mirrorState) readProgress(ctx context.Context, f *cephv1.CephFilesystem
 	}
 	all, err := ceph.MgrJSON[[]cephv1.FilesystemMirroringInfo](ctx, cluster.Ceph, fs.MirrorDaemons())
 	for _, d := range all {
-		if d.Filesystems = slices.DeleteFunc(d.Filesystems, func(other cephv1.FilesystemsSpec) bool { return other.Name != f.Name }); len(d.Filesystems) > 0 {
+		d.Filesystems = slices.DeleteFunc(d.Filesystems, func(other cephv1.FilesystemsSpec) bool { return other.Name != f.Name })
+		if len(d.Filesystems) > 0 {
 			s.daemons = append(s.daemons, d)
 		}
 	}
@@ -55,7 +56,8 @@ func (s *mirrorState) readProgress(ctx context.Context, f *cephv1.CephFilesystem
 
 func clearMirrorStatus(f *cephv1.CephFilesystem) kit.Plan {
 	updated := f.DeepCopy()
-	updated.Status.MirroringStatus, updated.Status.SnapshotScheduleStatus = nil, nil
+	updated.Status.MirroringStatus = nil
+	updated.Status.SnapshotScheduleStatus = nil
 	delete(updated.Status.Info, tokenInfo)
 	return kit.Plan{Status: updated, Conditions: []kit.Condition{{Type: names.ConditionMirroringReady}}}
 }
@@ -63,15 +65,19 @@ func clearMirrorStatus(f *cephv1.CephFilesystem) kit.Plan {
 // planMirrorStatus reports the progress. The times move only when something else does, so an idle
 // filesystem causes no writes.
 func (s *mirrorState) planMirrorStatus(f *cephv1.CephFilesystem) kit.Plan {
-	updated, check := f.DeepCopy(), f.Spec.StatusCheck.Mirror
+	updated := f.DeepCopy()
+	check := f.Spec.StatusCheck.Mirror
 	status := &updated.Status
 	status.Info = mergeMaps(map[string]string{tokenInfo: tokenSecret(f).Name}, status.Info)
 	p := kit.Plan{Status: updated, Next: max(check.EffectiveInterval(time.Minute), time.Second)}
 	if check.Disabled {
-		status.MirroringStatus, status.SnapshotScheduleStatus = nil, nil
+		status.MirroringStatus = nil
+		status.SnapshotScheduleStatus = nil
 		return p
 	}
-	now, directories, schedules := s.now.UTC().Format(time.RFC3339), s.directoryStatus(), s.scheduleStatus()
+	now := s.now.UTC().Format(time.RFC3339)
+	directories := s.directoryStatus()
+	schedules := s.scheduleStatus()
 	same := equality.Semantic.DeepEqual
 	if old := status.MirroringStatus; old == nil || !same(old.FilesystemMirroringAllInfo, s.daemons) || !same(old.Directories, directories) {
 		status.MirroringStatus = &cephv1.FilesystemMirroringInfoSpec{
@@ -95,7 +101,8 @@ func (s *mirrorState) notSyncing() *kit.Wait {
 			}
 		}
 	}
-	switch slices.Sort(failed); {
+	slices.Sort(failed)
+	switch {
 	case len(peersOf(s.fs)) == 0:
 	case len(s.directories) == 0:
 		return child.Blocked(ReasonNoDirectories, "spec.mirroring.directories is empty, so nothing is sent to the peer", "add the directories to mirror")

@@ -42,7 +42,7 @@ func (c *controller) observeDeletion(ctx context.Context, f *cephv1.CephFilesyst
 	}
 	for _, name := range sets.List(names) {
 		have, exists := s.pools.Pool(name)
-		if otherUser(f, have) != "" || exists && users.Use(consumers.Pool(name)) {
+		if otherUser(f, have) != "" || (exists && users.Use(consumers.Pool(name))) {
 			continue
 		}
 		// Other pools are those of a failed creation, or of a filesystem that awaits recovery.
@@ -73,7 +73,8 @@ func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesyst
 		places = append(places, consumers.Pools(append(f.DataPoolNames(), f.MetadataPoolName())...)...)
 	}
 	users, findErr := child.Consumers(c.reader, cluster).Find(ctx, places...)
-	found, hint := users.Blockers(), "delete them; the data is preserved"
+	found := users.Blockers()
+	hint := "delete them; the data is preserved"
 	current, err := fs.New(cluster.Ceph).Get(ctx, f.Name)
 	if !f.PreservedOnDelete() {
 		hint = "delete them; instead of deleting data, you can " + hintPreserve
@@ -99,7 +100,7 @@ func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesyst
 // findClients finds the mounts that would hang without the daemons.
 func findClients(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, m fs.MDSMap, found *kit.Blockers) error {
 	switch {
-	case m.NeverServed() || m.Offline() && len(m.Up) == 0:
+	case m.NeverServed() || (m.Offline() && len(m.Up) == 0):
 		return nil
 	case !m.Serving():
 		return fmt.Errorf("not all ranks are active; to remove the daemons anyway, run `ceph fs fail %s`", f.Name)
@@ -186,13 +187,15 @@ func (s *state) planStop(f *cephv1.CephFilesystem) kit.Plan {
 	next := filesystemChanges{ID: s.fs.ID, DataPools: s.record.DataPools, Stopped: true}
 	stop := kit.Sequence{What: "stopping filesystem " + f.Name, Steps: []kit.Action{fs.Fail(f.Name)}}
 	if !f.PreservedOnDelete() {
-		next.Emptied, next.EmptiedFor = map[string]int{}, f.UID
+		next.Emptied = map[string]int{}
+		next.EmptiedFor = f.UID
 		for _, d := range desiredPools(f) {
 			if have, exists := s.pools.Pool(d.Name); exists && s.attached(have) {
 				next.Emptied[d.Name] = have.ID
 			}
 		}
-		stop.What, stop.Steps = "stopping and removing filesystem "+f.Name, append(stop.Steps, fs.Remove(f.Name))
+		stop.What = "stopping and removing filesystem " + f.Name
+		stop.Steps = append(stop.Steps, fs.Remove(f.Name))
 	}
 	return kit.Plan{Do: append(filesystemRecord.Of(f.Name).Update(s.records, next), kit.IfStillPlanned(stop))}
 }

@@ -83,7 +83,8 @@ func (*controller) Teardown(n *cephv1.CephNFS, _ access.Cluster, s state) kit.Pl
 	if s.listErr != nil {
 		return kit.Plan{Wait: child.ModuleFailed(s.listErr)} // the mgr would remember the exports
 	}
-	if p = kit.Join(p, s.planExportRemoval(nil)); len(p.Do) > 0 {
+	p = kit.Join(p, s.planExportRemoval(nil))
+	if len(p.Do) > 0 {
 		return p
 	}
 	for _, user := range s.users {

@@ -69,7 +69,8 @@ func lockDataDir(ctx context.Context, root *os.Root) (free func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = flock(f, unix.LOCK_EX|unix.LOCK_NB); errors.Is(err, unix.EWOULDBLOCK) {
+	err = flock(f, unix.LOCK_EX|unix.LOCK_NB)
+	if errors.Is(err, unix.EWOULDBLOCK) {
 		// The goroutine owns the file, because it keeps waiting after a timeout.
 		return wait(ctx, f)
 	}
@@ -114,7 +115,8 @@ func (h Host) mon(ctx context.Context, root *os.Root, req task.Request, id strin
 		item.Message = "remove the directory by hand if it is not needed; verifying the store's owner: " + err.Error()
 		return item
 	case fsid != req.FSID:
-		item.Outcome, item.Message = task.Left, "it belongs to cluster "+fsid
+		item.Outcome = task.Left
+		item.Message = "it belongs to cluster " + fsid
 		return item
 	}
 	if err := remove(root, dir); err != nil {
@@ -200,7 +202,8 @@ func snapshot(root *os.Root, data string) (dir string, err error) {
 		case !d.Type().IsRegular():
 			return nil
 		case strings.HasSuffix(p, ".sst"):
-			if err = root.Link(p, to); err == nil {
+			err = root.Link(p, to)
+			if err == nil {
 				return nil
 			}
 			err = duplicate(root, p, to) // on a file system of its own
@@ -291,7 +294,8 @@ func namespace(root *os.Root, req task.Request) []task.Item {
 	}
 	item := task.Item{What: "directory", Where: where, Outcome: task.Cleaned}
 	if err != nil {
-		item.Outcome, item.Message = task.Failed, err.Error()
+		item.Outcome = task.Failed
+		item.Message = err.Error()
 		return []task.Item{item}
 	}
 	var items []task.Item
@@ -302,12 +306,14 @@ func namespace(root *os.Root, req task.Request) []task.Item {
 			continue
 		}
 		if err := remove(root, path.Join(req.Namespace, e.Name())); err != nil {
-			item.Outcome, item.Message = task.Failed, err.Error()
+			item.Outcome = task.Failed
+			item.Message = err.Error()
 		}
 	}
 	if len(items) == 0 && item.Outcome == task.Cleaned {
 		if err := root.Remove(req.Namespace); err != nil && !errors.Is(err, syscall.EBUSY) {
-			item.Outcome, item.Message = task.Failed, err.Error()
+			item.Outcome = task.Failed
+			item.Message = err.Error()
 		}
 	}
 	return append(items, item)
@@ -330,15 +336,18 @@ func sockets(root *os.Root, host string, req task.Request) []task.Item {
 		err = errors.Join(err, remove(root, path.Join(dir, e.Name())))
 	}
 	if err == nil && kept == 0 {
-		if err = root.Remove(dir); errors.Is(err, syscall.EBUSY) {
+		err = root.Remove(dir)
+		if errors.Is(err, syscall.EBUSY) {
 			err = nil
 		}
 	}
 	switch {
 	case err != nil:
-		item.Outcome, item.Message = task.Failed, err.Error()
+		item.Outcome = task.Failed
+		item.Message = err.Error()
 	case kept > 0:
-		item.Outcome, item.Message = task.Left, fmt.Sprintf("other clusters' daemons are listening on %d sockets in it", kept)
+		item.Outcome = task.Left
+		item.Message = fmt.Sprintf("other clusters' daemons are listening on %d sockets in it", kept)
 	}
 	return []task.Item{item}
 }

@@ -120,7 +120,8 @@ func (h Host) wipe(ctx context.Context, req task.Request, parts []part, m method
 // choose finds the parts of the cluster's OSDs. A label of a database names no
 // cluster, but it has the uuid of its OSD.
 func choose(observed inspect.Result, req task.Request) []part {
-	ours, volumes := map[string]int{}, map[string]bool{}
+	ours := map[string]int{}
+	volumes := map[string]bool{}
 	for _, o := range req.OSDs {
 		ours[o.UUID] = o.ID
 	}

@@ -20,7 +20,8 @@ func (h Host) volumes(ctx context.Context, req task.Request, m method) []task.It
 			item.Message = err.Error()
 		case l == nil:
 			if item.Outcome, err = h.encryptedVolume(ctx, req, v.LUKS(), m); err != nil {
-				item.Outcome, item.Message = task.Failed, err.Error()
+				item.Outcome = task.Failed
+				item.Message = err.Error()
 			} else if item.Outcome == task.Absent {
 				item.Message = "it has no BlueStore label or LUKS header"
 			}

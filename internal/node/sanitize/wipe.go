@@ -36,7 +36,7 @@ type method struct {
 
 func methodOf(req task.Request) (method, error) {
 	m := method{complete: req.Method == task.Complete, random: req.Source == task.Random, iterations: req.Iterations}
-	if !m.complete && req.Method != task.Quick || !m.random && req.Source != task.Zero || m.iterations < 1 {
+	if (!m.complete && req.Method != task.Quick) || (!m.random && req.Source != task.Zero) || m.iterations < 1 {
 		return method{}, fmt.Errorf("reading the request: method %q, source %q, iterations %d", req.Method, req.Source, req.Iterations)
 	}
 	return m, nil

@@ -63,7 +63,7 @@ func (c *controller) observeDeletion(ctx context.Context, s *state, store *objec
 	}
 	s.policy, err = readPolicy(ctx, store, s.bucket)
 	w, waits := errors.AsType[*kit.WaitError](err)
-	if s.generated() && (objectstore.HasCode(err, "AccessDenied") || waits && w.Wait.Reason == objectstore.ReasonNoOwnerKey) {
+	if s.generated() && (objectstore.HasCode(err, "AccessDenied") || (waits && w.Wait.Reason == objectstore.ReasonNoOwnerKey)) {
 		return nil // deleting the user revokes the grant
 	}
 	return err
@@ -79,7 +79,7 @@ func (s state) sharedWith(ob *objectBucket) bool {
 	if marker := ob.Spec.AdditionalState[stateMarker]; marker != "" {
 		same = marker == s.bucket.Marker // all stores of a realm serve the bucket
 	}
-	return same && (b.User == s.User || b.Granted && !s.Granted)
+	return same && (b.User == s.User || (b.Granted && !s.Granted))
 }
 
 // Teardown implements kit.Controller.
@@ -89,7 +89,8 @@ func (*controller) Teardown(_ *bucketClaim, s state) kit.Plan {
 	}
 	var p kit.Plan
 	if s.ob != nil {
-		if p = s.reclaim(); len(p.Do) > 0 || p.Wait != nil {
+		p = s.reclaim()
+		if len(p.Do) > 0 || p.Wait != nil {
 			return s.finish(p)
 		}
 		p.Do = s.deleteRecord()

@@ -94,7 +94,8 @@ func (c *realmController) Observe(ctx context.Context, realm *cephv1.CephObjectR
 	changed := realm.Status == nil || realm.Status.ObservedGeneration != realm.Generation
 	if realm.Spec.DefaultRealm && s.realm.Realm != nil {
 		exists, ours, err := rgw.DefaultRealm(ctx, cluster.Ceph, s.realm.Realm.Text("id"))
-		if s.makeDefault = !exists || changed && !ours; err != nil {
+		s.makeDefault = !exists || (changed && !ours)
+		if err != nil {
 			return s, err
 		}
 	}
@@ -113,11 +114,13 @@ func (c *realmController) Observe(ctx context.Context, realm *cephv1.CephObjectR
 func (s *realmState) observeDeletion(ctx context.Context, c ceph.Commander) (err error) {
 	// A zone that is older than its realm may lack the realm's ID.
 	for _, zone := range rgw.Zones(s.realm.Period) {
-		if s.inUse, err = rgw.Location(rgw.RootPool).Has(ctx, c, "zone_info."+zone.Text("id")); err != nil || s.inUse {
+		s.inUse, err = rgw.Location(rgw.RootPool).Has(ctx, c, "zone_info."+zone.Text("id"))
+		if err != nil || s.inUse {
 			return err
 		}
 	}
-	if s.groups, _, err = s.localGroups(ctx, c, s.realm.Period); err == nil {
+	s.groups, _, err = s.localGroups(ctx, c, s.realm.Period)
+	if err == nil {
 		err = s.observeRemains(ctx, c)
 	}
 	s.inUse = s.contents.root.Zones > 0
@@ -151,7 +154,7 @@ func (s realmState) findKey(ctx context.Context, c ceph.Commander) (rgw.Key, err
 		site := s.site
 		site.Zone = member.Text("name")
 		zone, err := site.Get(ctx, rgw.Tool(c), "zone")
-		if key := rgw.SystemKey(zone); err != nil || !key.IsZero() && zone.Text("id") == member.Text("id") {
+		if key := rgw.SystemKey(zone); err != nil || (!key.IsZero() && zone.Text("id") == member.Text("id")) {
 			return key, err
 		}
 	}
@@ -214,7 +217,8 @@ func (*realmController) Teardown(realm *cephv1.CephObjectRealm, _ access.Cluster
 		for _, s.site.Group = range s.groups {
 			step = append(step, s.site.Command("zonegroup delete"))
 		}
-		if step = append(step, s.removeRealm(s.pools.Option("mon_allow_pool_delete") == "false")...); len(step) > 0 {
+		step = append(step, s.removeRealm(s.pools.Option("mon_allow_pool_delete") == "false")...)
+		if len(step) > 0 {
 			return kit.Plan{Do: []kit.Action{deletion(step)}}
 		}
 		p.Do = s.setDashboardKey(rgw.Key{})

@@ -64,7 +64,9 @@ func (c *controller) otherDependents(ctx context.Context, store *cephv1.CephObje
 		if err := kube.CheckReadable(ctx, &b); err != nil {
 			return nil, err // it may be in this store
 		}
-		if at, ref := b.Spec.AdditionalState, b.Spec.ClaimRef; ref != nil && at["objectStoreName"] == store.Name && at["objectStoreNamespace"] == store.Namespace {
+		at := b.Spec.AdditionalState
+		ref := b.Spec.ClaimRef
+		if ref != nil && at["objectStoreName"] == store.Name && at["objectStoreNamespace"] == store.Namespace {
 			claims = append(claims, ref.Namespace+"/"+ref.Name)
 		}
 	}
@@ -114,7 +116,8 @@ func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err
 	if !s.deleting() {
 		return nil
 	}
-	c, found := cluster.Ceph, &s.contents
+	c := cluster.Ceph
+	found := &s.contents
 	if s.member() {
 		return s.observeLastGateways(ctx, c)
 	}
@@ -130,7 +133,8 @@ func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err
 			return err
 		}
 	}
-	if found.blockers.Add("zone", s.realm.Peers(s.Store.Name)...); len(found.blockers) > 0 {
+	found.blockers.Add("zone", s.realm.Peers(s.Store.Name)...)
+	if len(found.blockers) > 0 {
 		return nil
 	}
 	if err := s.observeUnlisted(ctx, c); err != nil || len(found.unknown) > 0 || !s.stopped() {

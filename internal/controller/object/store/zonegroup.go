@@ -34,11 +34,13 @@ func (*groupController) New() *cephv1.CephObjectZoneGroup { return &cephv1.CephO
 // Observe implements child.Controller.
 func (c *groupController) Observe(ctx context.Context, group *cephv1.CephObjectZoneGroup, cluster access.Cluster) (s groupState, err error) {
 	s.site = rgw.Site{Realm: group.Spec.Realm, Group: group.Name, Zone: group.Name}
-	if s.parent, err = lookup[cephv1.CephObjectRealm](ctx, c.reader, group, group.Spec.Realm); s.parent == nil {
+	s.parent, err = lookup[cephv1.CephObjectRealm](ctx, c.reader, group, group.Spec.Realm)
+	if s.parent == nil {
 		s.realm = &rgw.State{}
 		return s, err
 	}
-	if err = s.observePools(ctx, c.reader.Cache, group, cluster); err == nil {
+	err = s.observePools(ctx, c.reader.Cache, group, cluster)
+	if err == nil {
 		err = s.readRealm(ctx, cluster.Ceph)
 	}
 	return s, err

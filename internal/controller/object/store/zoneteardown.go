@@ -25,8 +25,9 @@ func (s zoneState) untouched() bool { return !s.recorded && s.realm.Zone == nil 
 // without their zone group.
 func observeZoneBuckets(ctx context.Context, s *zoneState, c ceph.Commander) error {
 	s.contents.blockers = nil // those that keep a zone from joining
-	destroys, last := len(s.doomedPools())+len(s.doomedNamespaces()) > 0, len(s.realm.Committed().List("zones")) == 1
-	if s.untouched() || !destroys && !last || child.Forced(s.zone) {
+	destroys := len(s.doomedPools())+len(s.doomedNamespaces()) > 0
+	last := len(s.realm.Committed().List("zones")) == 1
+	if s.untouched() || (!destroys && !last) || child.Forced(s.zone) {
 		return nil
 	}
 	return s.listBuckets(ctx, c, rgw.Location(s.realm.Zone.Text("domain_root")))

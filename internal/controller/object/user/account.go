@@ -116,7 +116,8 @@ func (c accounts) Observe(ctx context.Context, a *cephv1.CephObjectStoreAccount,
 		s.buckets, err = store.Admin.ListUsersBuckets(ctx, s.User.ID)
 	case !deleting && (s.account == nil || s.account.Name != a.EffectiveName()):
 		_, err = store.Request(ctx, store.AdminKey(), http.MethodGet, "/admin/account?name="+url.QueryEscape(a.EffectiveName()), nil)
-		s.nameTaken, err = err == nil, objectstore.Ignore(err, "NoSuchKey")
+		s.nameTaken = err == nil
+		err = objectstore.Ignore(err, "NoSuchKey")
 	}
 	if err == nil && !deleting && managesQuotas(a) && !s.store.Spec.IsExternal() {
 		s.quotaSite, err = c.siteOf(ctx, s.store)
@@ -127,7 +128,7 @@ func (c accounts) Observe(ctx context.Context, a *cephv1.CephObjectStoreAccount,
 // managesQuotas reports whether the spec has quotas, or had some that are not reset yet. Otherwise the
 // limits are left alone: under Rook they could only be set by hand.
 func managesQuotas(a *cephv1.CephObjectStoreAccount) bool {
-	return a.Spec.Quotas != nil || a.Status != nil && a.Status.QuotasManaged
+	return a.Spec.Quotas != nil || (a.Status != nil && a.Status.QuotasManaged)
 }
 
 func (c accounts) siteOf(ctx context.Context, store *cephv1.CephObjectStore) (*rgw.Site, error) {
@@ -171,7 +172,9 @@ func (accounts) Plan(a *cephv1.CephObjectStoreAccount, _ access.Cluster, s accou
 	}
 	if s.account != nil && status.QuotasManaged {
 		quotas := s.planQuotas(ptr.Deref(a.Spec.Quotas, cephv1.ObjectUserQuotaSpec{}))
-		p.Do, p.Err, p.Wait = append(p.Do, quotas.Do...), quotas.Err, quotas.Wait
+		p.Do = append(p.Do, quotas.Do...)
+		p.Err = quotas.Err
+		p.Wait = quotas.Wait
 		status.QuotasManaged = a.Spec.Quotas != nil || len(quotas.Do) > 0
 	}
 
@@ -190,7 +193,8 @@ func (accounts) Plan(a *cephv1.CephObjectStoreAccount, _ access.Cluster, s accou
 		}
 		return p
 	case s.User == nil:
-		root.AccountID, root.AccountRoot = want.ID, new(true)
+		root.AccountID = want.ID
+		root.AccountRoot = new(true)
 		p.Do = append(p.Do, rgwuser.Create(root))
 		return p
 	case s.User.DisplayName != root.DisplayName:
@@ -203,7 +207,8 @@ func (accounts) Plan(a *cephv1.CephObjectStoreAccount, _ access.Cluster, s accou
 
 // planQuotas plans the limits of an existing account.
 func (s accountState) planQuotas(limits cephv1.ObjectUserQuotaSpec) (p kit.Plan) {
-	id, buckets := s.account.ID, int64(min(ptr.Deref(limits.MaxBuckets, defaultMaxBuckets), math.MaxInt32))
+	id := s.account.ID
+	buckets := int64(min(ptr.Deref(limits.MaxBuckets, defaultMaxBuckets), math.MaxInt32))
 	want, err := parseQuota(limits)
 	switch {
 	case err != nil:
@@ -213,7 +218,8 @@ func (s accountState) planQuotas(limits cephv1.ObjectUserQuotaSpec) (p kit.Plan)
 	case !ptr.Equal(s.account.MaxBuckets, &buckets):
 		p.Do = append(p.Do, saveAccount("limiting the buckets of", (*admin.API).ModifyAccount, admin.Account{ID: id, MaxBuckets: &buckets}))
 	}
-	switch want = asStored(want); {
+	want = asStored(want)
+	switch {
 	case want == asStored(rgwuser.QuotaOf(s.account.Quota)):
 	case s.quotaSite != nil:
 		p.Do = append(p.Do, s.quotaSite.SetAccountQuota(id, want.Bytes, want.Objects))

@@ -55,7 +55,8 @@ type users struct {
 func Define(r access.Reader, stores *objectstore.Opener) kit.Definition {
 	c := users{base[*cephv1.CephObjectStoreUser]{r, stores, storeOf}}
 	opt := c.options(&cephv1.CephObjectStoreUserList{})
-	opt.PlanWhileBlocked, opt.IndexByName = true, true
+	opt.PlanWhileBlocked = true
+	opt.IndexByName = true
 	return child.Define(r, c, opt)
 }
 
@@ -115,7 +116,8 @@ func (c users) Observe(ctx context.Context, u *cephv1.CephObjectStoreUser, clust
 	}
 	err = c.observeKeys(ctx, u, store, &s)
 	if _, invalid := kit.AsTerminal(err); invalid {
-		s.keyError, err = err, nil
+		s.keyError = err
+		err = nil
 	}
 	return s, err
 }
@@ -135,7 +137,8 @@ func (c users) observeOwner(ctx context.Context, u *cephv1.CephObjectStoreUser, 
 			if other.Namespace == u.Namespace || !established(other) {
 				continue
 			}
-			if s.shared = true; child.Precedes(other, u, true, established(u)) {
+			s.shared = true
+			if child.Precedes(other, u, true, established(u)) {
 				s.conflict = "user " + u.Name + " belongs to " + kit.Name(other)
 			}
 		}
@@ -241,7 +244,8 @@ func (users) Plan(u *cephv1.CephObjectStoreUser, _ access.Cluster, s userState) 
 	status := statusOf(u)
 	status.Info = map[string]string{child.InfoSecret: u.SecretName(), child.InfoStore: u.Spec.Store, child.InfoStoreNamespace: u.StoreNamespace()}
 	if len(s.sources) > 0 {
-		status.Keys, p.Next = s.sources, poll
+		status.Keys = s.sources
+		p.Next = poll
 	} else if settled {
 		status.Keys = nil
 	}

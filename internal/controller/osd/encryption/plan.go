@@ -98,7 +98,8 @@ func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
 	if len(o.Keys) == 0 && o.Probe == nil {
 		return kit.Plan{Conditions: ownership(cl, nil)}
 	}
-	plan, p := kit.Plan{Next: probePeriod, Conditions: ownership(cl, o.Keys)}, planner{Observed: o, cluster: cl, problems: map[problem][]string{}}
+	plan := kit.Plan{Next: probePeriod, Conditions: ownership(cl, o.Keys)}
+	p := planner{Observed: o, cluster: cl, problems: map[problem][]string{}}
 	// An invalid spec is not terminal: existing keys are still checked, and a missing Secret may appear.
 	if invalid := cmp.Or(o.Invalid, p.parseSchedule()); invalid != "" {
 		plan.Await(&kit.Wait{Reason: kit.ReasonInvalidSpec, Message: invalid, Blocked: true, For: probePeriod})
@@ -252,7 +253,7 @@ func (k *key) running() bool { return k.hasPod() && k.OSD.Status.ReadyReplicas >
 
 func (k *key) state() string {
 	switch {
-	case k.Record == nil || k.Record.New && k.inUse():
+	case k.Record == nil || (k.Record.New && k.inUse()):
 		return osdkey.Pending
 	case !k.inUse():
 		return osdkey.Orphaned
@@ -275,14 +276,16 @@ func (p *planner) change(k *key, r osdkey.Record, what string, op operation) cha
 	s.Labels = labels.Merge(s.Labels, labels.Set{
 		names.OwnedLabel: "true", osdkey.PVCLabel: names.LabelValue(k.PVC), names.KMSLabel: r.KMS.Provider(), names.KeyStateLabel: k.state(),
 	})
-	if delete(s.Labels, names.OSDIDLabel); k.OSD != nil {
+	delete(s.Labels, names.OSDIDLabel)
+	if k.OSD != nil {
 		s.Labels[names.OSDIDLabel] = k.OSD.Labels[names.OSDIDLabel]
 	}
 	if k.Claim != nil && k.Claim.ResourceVersion != s.Annotations[names.DiscardPVCVersionAnnotation] {
 		delete(s.Annotations, names.DiscardKeyAnnotation)
 		delete(s.Annotations, names.DiscardPVCVersionAnnotation)
 	}
-	if delete(s.Data, osdkey.ProposedField); k.Proposed != nil {
+	delete(s.Data, osdkey.ProposedField)
+	if k.Proposed != nil {
 		s.Data[osdkey.ProposedField] = k.Proposed
 	}
 	if s.UID != "" && s.Annotations[names.KeyOwnerAnnotation] == "" {
@@ -300,7 +303,8 @@ func (p *planner) next(k *key) kit.Action {
 	if k.Record == nil {
 		return p.track(k)
 	}
-	r, readable := *k.Record, k.Stored.Reason == ""
+	r := *k.Record
+	readable := k.Stored.Reason == ""
 	p.check(k)
 	labelled := p.change(k, r, "labelling", nil)
 	test, passed := p.test(k)
@@ -359,7 +363,7 @@ func (p *planner) followsSpec(k *key) bool { return p.Invalid == "" && k.Record.
 // it is not generated yet, or only the credential differs and the previous one does no better.
 func (p *planner) nothingToMove(k *key) bool {
 	return k.Moved != nil && k.Stored.Reason != "" &&
-		(k.Record.New || k.Moved.Reason != reasonUnavailable && maps.Equal(k.Record.KMS.Details, p.Desired.Details))
+		(k.Record.New || (k.Moved.Reason != reasonUnavailable && maps.Equal(k.Record.KMS.Details, p.Desired.Details)))
 }
 
 // track creates the record of a new key, or of one of Rook's.
@@ -369,9 +373,11 @@ func (p *planner) track(k *key) kit.Action {
 	if k.OSD != nil && !k.rookPod() {
 		r.Rotated = r.Since // its record was lost, so a rotation may have just ended
 	}
-	held, provider := string(data[osdkey.KeyField]), p.Desired.Provider()
+	held := string(data[osdkey.KeyField])
+	provider := p.Desired.Provider()
 	if provider == kms.KMIP && len(held) != encodedKeySize {
-		r.Current.ID, held = held, ""
+		r.Current.ID = held
+		held = ""
 	} else if provider != kms.Secrets && k.rookPod() && spec.FetchesKey(k.OSD) {
 		held = "" // it dates from before the KMS, where Rook may have rotated the key since
 	}
@@ -409,7 +415,7 @@ func (p *planner) check(k *key) {
 	}
 	if k.rejected() {
 		p.report(k, reasonRejected, "it did not open the volumes at the latest check")
-	} else if s := k.Stored; s.Reason != "" && (s.Reason != reasonNotFound || !k.Record.New && !discarded) {
+	} else if s := k.Stored; s.Reason != "" && (s.Reason != reasonNotFound || (!k.Record.New && !discarded)) {
 		p.report(k, s.Reason, s.Message)
 	}
 	if k.Moved != nil && k.Moved.Reason != "" && !p.nothingToMove(k) {
@@ -453,7 +459,8 @@ func (p *planner) rotate(k *key) kit.Action {
 
 // install runs the rotation Job until it succeeds.
 func (p *planner) install(k *key) kit.Action {
-	r, job := *k.Record, p.job(k.jobName())
+	r := *k.Record
+	job := p.job(k.jobName())
 	if job == nil && !k.running() {
 		p.report(k, reasonRotation, "its rotation continues when the OSD runs")
 		return nil

@@ -37,7 +37,8 @@ func Effect(cl *cephv1.CephCluster, observed observe.Observed, a plan.Action) ki
 	}
 	b := &builder{State: observed.State, cl: cl, observed: observed, action: a, event: step.event, message: a.Message}
 	if b.Saved != nil {
-		if b.saved = *b.Saved; b.saved.Attempt != nil {
+		b.saved = *b.Saved
+		if b.saved.Attempt != nil {
 			b.saved.Attempt = new(*b.saved.Attempt)
 		}
 	}
@@ -81,7 +82,8 @@ type builder struct {
 }
 
 func (b *builder) guard() guard.Guard {
-	d, saved := b.observed.Deployment, b.saved
+	d := b.observed.Deployment
+	saved := b.saved
 	g := guard.Guard{
 		For: b.action.Kind, Operation: saved.Operation, ID: b.ID, UUID: saved.UUID, NewUUID: cmp.Or(saved.Replaced, b.UUID),
 		Namespace: d.Namespace, Name: d.Name, UID: d.UID, Encrypted: saved.NeedsCloseJob(), Set: saved.Set, Node: saved.Node,
@@ -181,13 +183,15 @@ func accept(b *builder) {
 func drainStart(b *builder) {
 	b.saved.Drain = &plan.Drain{Since: b.observed.Now, PGs: b.PGs, Bytes: b.Bytes}
 	if b.In && !b.saved.Before.In {
-		b.saved.Before.In, b.saved.Before.Reweight = true, b.Weight
+		b.saved.Before.In = true
+		b.saved.Before.Reweight = b.Weight
 	}
 }
 
 func release(b *builder) {
 	unfence(b)
-	if b.unset(b.Operation.Annotation()); b.Operation == spec.Replace {
+	b.unset(b.Operation.Annotation())
+	if b.Operation == spec.Replace {
 		b.unset(names.ReplaceMetadataDeviceAnnotation)
 	}
 	b.patched.Spec.Replicas = new(b.saved.Before.Replicas)
@@ -209,11 +213,13 @@ func claimDisk(b *builder) {
 
 func prepareFailure(b *builder) {
 	attempt := cmp.Or(b.saved.Attempt, &plan.Attempt{Number: 1})
-	attempt.Failed, attempt.Final = plan.Truncate(b.FailureText(), plan.MaxSavedText), b.Final
+	attempt.Failed = plan.Truncate(b.FailureText(), plan.MaxSavedText)
+	attempt.Final = b.Final
 	b.saved.Attempt = attempt
 	if r := b.observed.Replaced; r != nil {
 		// A volume removed by ceph-volume's rollback was recreated with a new uuid.
-		b.saved.Record.DB, b.saved.Record.WAL = remade(b.saved.Record.DB, r.DB), remade(b.saved.Record.WAL, r.WAL)
+		b.saved.Record.DB = remade(b.saved.Record.DB, r.DB)
+		b.saved.Record.WAL = remade(b.saved.Record.WAL, r.WAL)
 		if observe.Incomplete(r) == b.UUID {
 			attempt.Incomplete = b.UUID
 		}

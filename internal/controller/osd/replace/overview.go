@@ -108,7 +108,9 @@ func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (Overvie
 	if err != nil {
 		return OverviewState{}, err
 	}
-	observed.Cluster, observed.Maps, observed.Pending = v.Cluster, v.Reports, plan.PendingByNode(v.Deployments)
+	observed.Cluster = v.Cluster
+	observed.Maps = v.Reports
+	observed.Pending = plan.PendingByNode(v.Deployments)
 	for name, n := range v.Nodes {
 		observed.Hosts[name] = n.Labels[corev1.LabelHostname]
 	}
@@ -129,7 +131,8 @@ func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (Overvie
 		e := Entry{State: one.State, Action: plan.Next(one.State), Deployment: d}
 		if e.Action.Phase == cephv1.OSDReplacementDraining && e.State.Up && e.State.Answered {
 			if pgs, err := pg.New(v.Stored.Ceph).OnOSD(ctx, id); err == nil {
-				e.Left, e.Counted = len(pgs), true
+				e.Left = len(pgs)
+				e.Counted = true
 			}
 		}
 		if slices.Contains([]plan.Kind{plan.ClaimDisk, plan.StartPrepareJob, plan.Handover}, e.Action.Kind) {
@@ -190,11 +193,13 @@ func replacements(observed OverviewState, old []cephv1.OSDReplacement) []cephv1.
 			Since:      metav1.NewTime(observed.Now),
 		}
 		if n := e.State.Saved; n != nil {
-			r.Node, r.Forecast = n.Node, n.Forecast
+			r.Node = n.Node
+			r.Forecast = n.Forecast
 			d := n.Pull()
 			r.Disk = &cephv1.OSDDisk{Serial: d.Serial, Model: d.Model, Path: cmp.Or(d.ByPath, d.ByID, d.Path), Slot: plan.Slot(d)}
 			if v := n.Record.Volumes; v != nil {
-				r.Node, r.Disk.Path = v.Host, "pvc/"+v.Data
+				r.Node = v.Host
+				r.Disk.Path = "pvc/" + v.Data
 			}
 		}
 		i := slices.IndexFunc(old, func(o cephv1.OSDReplacement) bool { return o.ID == r.ID })
@@ -233,7 +238,8 @@ func fitting(list []cephv1.OSDReplacement, entries []Entry) ([]cephv1.OSDReplace
 			rank[e.State.ID] = 1
 		}
 	}
-	room, omitted := maxListBytes, map[int]bool{}
+	room := maxListBytes
+	omitted := map[int]bool{}
 	for _, r := range slices.SortedStableFunc(slices.Values(list), func(a, b cephv1.OSDReplacement) int { return rank[b.ID] - rank[a.ID] }) {
 		text, _ := json.Marshal(r) // plain values always encode
 		room -= len(text)
@@ -254,7 +260,8 @@ func newlyBlocked(entries []Entry, old []cephv1.OSDReplacement) []kit.Event {
 		reported := slices.ContainsFunc(old, func(o cephv1.OSDReplacement) bool { return o.ID == e.State.ID && o.Reason == e.Action.Reason })
 		reason := "OSDReplaceBlocked"
 		if e.Action.Phase == cephv1.OSDReplacementRefused {
-			reason, reported = "OSDReplaceRefused", reported || e.Action.Reason != plan.FencedReason
+			reason = "OSDReplaceRefused"
+			reported = reported || e.Action.Reason != plan.FencedReason
 		}
 		if reported || !e.stuck() || e.Deployment == nil {
 			continue
@@ -318,9 +325,11 @@ func condition(observed OverviewState, kind string) kit.Condition {
 	c := kit.Condition{Type: kind, Status: metav1.ConditionTrue}
 	switch {
 	case len(refused) > 0:
-		c.Status, c.Reason = metav1.ConditionFalse, "Refused"
+		c.Status = metav1.ConditionFalse
+		c.Reason = "Refused"
 	case len(blocked) > 0:
-		c.Status, c.Reason = metav1.ConditionFalse, reason
+		c.Status = metav1.ConditionFalse
+		c.Reason = reason
 	case len(going) > 0:
 		c.Reason = "InProgress"
 	default:
@@ -338,7 +347,8 @@ func watches(cl *cephv1.CephCluster, observed OverviewState, p *kit.Plan) {
 	for _, node := range slices.Sorted(maps.Keys(observed.Pending)) {
 		name := spec.WatchName(node)
 		hash := reports.PendingHash(observed.Pending[node])
-		job, cm := observed.Watches[name], observed.Maps[spec.StatusMap(node)]
+		job := observed.Watches[name]
+		cm := observed.Maps[spec.StatusMap(node)]
 		if cm == nil || cm.Labels[names.PendingReplacementsLabel] != hash || observed.Hosts[node] == "" {
 			continue // not scanned for these replacements yet
 		}

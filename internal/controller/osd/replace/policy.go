@@ -204,7 +204,8 @@ func read(cl *cephv1.CephCluster, v *view.View, id int) PolicyOSD {
 	}
 	o.Encrypted = record.Encrypted
 	o.Intact = known && (o.Deployment.Labels[names.PVCLabel] == "" || record.Volumes != nil)
-	if o.Migrate = o.Intact && migrating(cl) && v.NeedsEncryption(cl, record); o.Migrate {
+	o.Migrate = o.Intact && migrating(cl) && v.NeedsEncryption(cl, record)
+	if o.Migrate {
 		o.Blocker = v.MigrationBlocker(record)
 	}
 	return o
@@ -345,10 +346,12 @@ func removal(cl *cephv1.CephCluster, observed PolicyState) kit.Condition {
 		c.Message = field + " is ignored because it was set before Castellan managed the cluster, and unlike in Rook it purges OSDs; " +
 			"remove it, and set it again to allow that"
 	case len(kept) > 0:
-		c.Reason, c.Message = "RemovalSuspended", "the disks may be sound"
+		c.Reason = "RemovalSuspended"
+		c.Message = "the disks may be sound"
 	}
 	if len(kept) > 0 {
-		c.Status, c.Message = metav1.ConditionFalse, c.Message+"; not removed: "+kit.FewOf(kept, "; ")
+		c.Status = metav1.ConditionFalse
+		c.Message = c.Message + "; not removed: " + kit.FewOf(kept, "; ")
 	}
 	return c
 }
@@ -357,9 +360,11 @@ func removal(cl *cephv1.CephCluster, observed PolicyState) kit.Condition {
 func migration(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 	var ready []PolicyOSD
 	var busy, blocked []string
-	pending, encrypted := 0, 0
+	pending := 0
+	encrypted := 0
 	for _, o := range observed.OSDs {
-		name, a := ceph.OSDName(o.ID), o.Deployment.Annotations
+		name := ceph.OSDName(o.ID)
+		a := o.Deployment.Annotations
 		if o.Migrate || a[names.MigrateAnnotation] == spec.AutoMigrate {
 			pending++
 		}
@@ -396,15 +401,19 @@ func migration(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 			c.Status = metav1.ConditionFalse
 		}
 	case pending == 0:
-		c.Reason, c.Message = "Complete", fmt.Sprintf("no selected OSD is left to encrypt; %d of %d OSDs are known to be encrypted", encrypted, len(observed.OSDs))
+		c.Reason = "Complete"
+		c.Message = fmt.Sprintf("no selected OSD is left to encrypt; %d of %d OSDs are known to be encrypted", encrypted, len(observed.OSDs))
 	case len(busy) > 0:
 		c.Message += "waiting for " + kit.Few(busy) + " (see status.storage.replacements)"
 	case len(ready) == 0:
-		c.Status, c.Reason, c.Message = metav1.ConditionFalse, "NotMigratable", c.Message+kit.FewOf(blocked, "; ")
+		c.Status = metav1.ConditionFalse
+		c.Reason = "NotMigratable"
+		c.Message = c.Message + kit.FewOf(blocked, "; ")
 	case observed.Hold != "":
 		c.Message += "waiting, because " + observed.Hold
 	case !observed.Clean:
-		c.Message, p.Next = c.Message+"waiting for all PGs to be active+clean", 10*time.Second
+		c.Message = c.Message + "waiting for all PGs to be active+clean"
+		p.Next = 10 * time.Second
 	default:
 		c.Message += ceph.OSDName(ready[0].ID) + " is next"
 		p.Do = []kit.Action{ready[0].annotate("requesting its migration", names.MigrateAnnotation, new(spec.AutoMigrate))}

@@ -77,7 +77,8 @@ type Verdict struct {
 func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 	named, missing := resolve(devices, sel)
 	meta := metadataDevices(devices, sel)
-	assigned, wipeable := map[string]string{}, Wipeable(devices, sel, facts)
+	assigned := map[string]string{}
+	wipeable := Wipeable(devices, sel, facts)
 	verdicts := make([]Verdict, 0, len(devices)+len(missing))
 	for i, d := range devices {
 		v := Verdict{Device: d, Ref: named[i].Ref}
@@ -88,13 +89,17 @@ func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 		}
 		switch why, bad := unusable(d, devices, facts); {
 		case bad:
-			v.Reason, v.Message = why.Reason, why.Message
+			v.Reason = why.Reason
+			v.Message = why.Message
 		case meta[i]:
-			v.Reason, v.Message = wire.MetadataOnly, "named as metadataDevice, so it holds databases and no data"
+			v.Reason = wire.MetadataOnly
+			v.Message = "named as metadataDevice, so it holds databases and no data"
 		default:
 			v.Reason, v.Message, v.Use = decide(d, v, sel, facts)
 			if why, bad := metadataFor(v.Config, devices, facts, assigned); v.Use && bad {
-				v.Use, v.Reason, v.Message = false, why.Reason, why.Message
+				v.Use = false
+				v.Reason = why.Reason
+				v.Message = why.Message
 			} else if i := device.Find(devices, v.Config.MetadataDevice); v.Use && i >= 0 {
 				assigned[devices[i].Name] = d.Path
 			}

@@ -10,7 +10,8 @@ import (
 // Wipeable maps the uuids of the OSDs that wipeDevicesFromOtherClusters applies to, to the fsid of
 // their cluster. Every disk of such an OSD is selected and holds nothing but such OSDs of one cluster.
 func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]string {
-	osds, ours := map[string]string{}, map[string]bool{}
+	osds := map[string]string{}
+	ours := map[string]bool{}
 	for _, d := range devices {
 		for _, o := range d.OSDs {
 			if o.FSID == facts.FSID || facts.FSID == "" {

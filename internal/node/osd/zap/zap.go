@@ -193,7 +193,7 @@ func (z zapper) find(ctx context.Context, wanted ...wire.LV) ([]volume.LV, error
 		case remade && lv.OSDUUID() == "":
 			found = append(found, *lv)
 			continue
-		case lv.OSD() != req.OSD || lv.OSDUUID() == "" || lv.OSDUUID() != req.UUID && !recorded && !remade:
+		case lv.OSD() != req.OSD || lv.OSDUUID() == "" || (lv.OSDUUID() != req.UUID && !recorded && !remade):
 			return nil, fmt.Errorf("%s is tagged for osd.%d (uuid %q), not for osd.%d (%s): it is left alone", lv.Full(), lv.OSD(), lv.OSDUUID(), req.OSD, req.UUID)
 		}
 		if err := z.checkPurged(ctx, *lv, "is tagged for", lv.OSDUUID()); err != nil {

@@ -123,7 +123,7 @@ func exists(r Request) *plan.Refusal {
 }
 
 func adopted(r Request) *plan.Refusal {
-	if r.PVC == "" || r.Record != nil && r.Record.Volumes != nil {
+	if r.PVC == "" || (r.Record != nil && r.Record.Volumes != nil) {
 		return nil
 	}
 	return refuse("OnPVC", "osd.%d is on the PersistentVolumeClaim %s, which the operator has not adopted; see status.components.provisioning", r.ID, r.PVC)

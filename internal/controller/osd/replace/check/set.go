@@ -141,7 +141,7 @@ func onVolumes(all []wire.OSD, metadata bool) *plan.Refusal {
 				o.ID)
 		case o.WAL != nil && !wire.SameDevice(*o.WAL, *o.DB):
 			return refuse("MultipleDevices", "osd.%d has its database and its WAL on different devices, of which only one could be replaced", o.ID)
-		case o.DB.LV == "" || o.DB.VG == "" || o.DB.Size == 0 || o.WAL != nil && (o.WAL.LV == "" || o.WAL.Size == 0):
+		case o.DB.LV == "" || o.DB.VG == "" || o.DB.Size == 0 || (o.WAL != nil && (o.WAL.LV == "" || o.WAL.Size == 0)):
 			return refuse("NotOnLVM", "the database of osd.%d is not on an LVM volume, or its size was not recorded, so it cannot be recreated", o.ID)
 		}
 	}

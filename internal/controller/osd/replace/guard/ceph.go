@@ -87,7 +87,7 @@ func safety(ctx context.Context, l *live, orEmpty bool) error {
 		return fmt.Errorf("checking whether osd.%d is safe to destroy: %w", l.ID, err)
 	}
 	o, _ := l.osdMap.Find(l.ID)
-	harmless := answer.Exists && answer.Safe || orEmpty && view.NoData(o, answer)
+	harmless := (answer.Exists && answer.Safe) || (orEmpty && view.NoData(o, answer))
 	if answer.Up || !harmless {
 		return notSafe("osd.%d is not safe to destroy: %s", l.ID, answer.Why)
 	}

@@ -79,13 +79,15 @@ func Prepare(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, err
 }
 
 func (in Inputs) build(cl *cephv1.CephCluster, s plan.State, n spec.NodeJob) (*batchv1.Job, error) {
-	n.Host, n.UUID, n.User = s.Saved.Host, s.Saved.UUID, spec.PrepareUser(&cl.Spec)
+	n.Host = s.Saved.Host
+	n.UUID = s.Saved.UUID
+	n.User = spec.PrepareUser(&cl.Spec)
 	job, err := spec.NodeJobOf(in.Cluster, n)
 	if err != nil {
 		return nil, fmt.Errorf("building the Job %s: %w", n.Name, err)
 	}
-	job.Annotations[names.DeploymentGenerationAnnotation], job.Annotations[names.RequestedAtAnnotation] = strconv.FormatInt(in.Generation, 10),
-		in.Now.UTC().Format(time.RFC3339)
+	job.Annotations[names.DeploymentGenerationAnnotation] = strconv.FormatInt(in.Generation, 10)
+	job.Annotations[names.RequestedAtAnnotation] = in.Now.UTC().Format(time.RFC3339)
 	return podspec.WritesDisks(job), nil
 }
 
@@ -105,9 +107,12 @@ func (in Inputs) replaceRequest(s plan.State) wire.Replace {
 	}
 	share(&r, *saved, s)
 	if saved.Operation == spec.Migrate {
-		r.MinSize, r.Data, r.EraseOld = 0, plan.LV(&saved.Record.Data), saved.Record.Mode == "raw"
+		r.MinSize = 0
+		r.Data = plan.LV(&saved.Record.Data)
+		r.EraseOld = saved.Record.Mode == "raw"
 		if saved.Encrypt {
-			r.Mode, r.Encrypted = "lvm", true
+			r.Mode = "lvm"
+			r.Encrypted = true
 		}
 	}
 	if in.Report != nil {
@@ -129,8 +134,11 @@ func share(r *wire.Replace, saved plan.SavedState, s plan.State) {
 	case saved.Set.Kind == plan.OnMetadata:
 		// The data disk stays. Only a volume verified to belong to the destroyed OSD is removed
 		// from it.
-		r.DBDevice, r.DBSerial = saved.Attempt.Device, saved.Attempt.Serial
-		r.Device, r.Serial, r.MinSize = saved.DataDevice(), saved.Record.Data.Serial, 0
+		r.DBDevice = saved.Attempt.Device
+		r.DBSerial = saved.Attempt.Serial
+		r.Device = saved.DataDevice()
+		r.Serial = saved.Record.Data.Serial
+		r.MinSize = 0
 		r.Data = plan.LV(&saved.Record.Data)
 	default:
 		r.Set = saved.Attempt.Set
@@ -143,7 +151,8 @@ func share(r *wire.Replace, saved plan.SavedState, s plan.State) {
 // siblings returns the OSDs whose volumes share a volume group with the database or WAL and must
 // be preserved.
 func siblings(saved plan.SavedState, others []wire.OSD) []wire.Sibling {
-	rec, groups := saved.Record, map[string]bool{}
+	rec := saved.Record
+	groups := map[string]bool{}
 	if saved.Set != nil && saved.Set.Kind == plan.OnMetadata {
 		return nil
 	}

@@ -31,9 +31,10 @@ const stuckAfter = time.Minute
 func (s *facts) ask(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, d *appsv1.Deployment) error {
 	ctx, cancel := context.WithTimeout(ctx, view.CephTimeout)
 	defer cancel()
-	if s.Saved != nil && (s.Operation == spec.Remove || s.Saved.Record.Volumes != nil && (!s.Exists || s.Saved.Replaced != "")) {
+	if s.Saved != nil && (s.Operation == spec.Remove || (s.Saved.Record.Volumes != nil && (!s.Exists || s.Saved.Replaced != ""))) {
 		if err := s.removal(ctx, cl, v); err != nil {
-			s.Answered, s.Unreachable = false, err.Error()
+			s.Answered = false
+			s.Unreachable = err.Error()
 			return nil
 		}
 	}
@@ -89,7 +90,8 @@ func (s *facts) removal(ctx context.Context, cl *cephv1.CephCluster, v *view.Vie
 	options, err := config.New(v.Stored.Ceph).Dump(ctx)
 	for _, o := range options {
 		if who := o.Who(); o.Section == ceph.OSDName(s.ID) && cl.Spec.CephConfig[who] == nil && cl.Spec.CephConfigFromSecret[who] == nil {
-			s.StaleWho, s.StaleOption = who, o.Name
+			s.StaleWho = who
+			s.StaleOption = o.Name
 		}
 	}
 	return err
@@ -111,7 +113,8 @@ func (s *facts) draining(ctx context.Context, v *view.View) error {
 	if s.In {
 		return nil
 	}
-	if s.safety(ctx, v); s.Safety == plan.Safe {
+	s.safety(ctx, v)
+	if s.Safety == plan.Safe {
 		s.askBudget(ctx, v)
 		return nil
 	}
@@ -121,7 +124,8 @@ func (s *facts) draining(ctx context.Context, v *view.View) error {
 	}
 	if stat, err := pg.New(v.Stored.Ceph).Stat(ctx); err == nil {
 		s.Stuck = overdue && s.Safety == plan.Unsafe && s.Up && stat.AllClean()
-		s.Settled, s.LacksData = overdue && view.Settled(stat), stat.LacksData()
+		s.Settled = overdue && view.Settled(stat)
+		s.LacksData = stat.LacksData()
 	}
 	return nil
 }
@@ -141,7 +145,8 @@ func (s *facts) askBudget(ctx context.Context, v *view.View) {
 	if err != nil {
 		answer.Refusal = budget.Unanswered(name, err)
 	}
-	if s.claim = answer.Claim; answer.Refusal != nil {
+	s.claim = answer.Claim
+	if answer.Refusal != nil {
 		s.StopRefused = &plan.Refusal{Reason: answer.Refusal.Reason, Message: answer.Refusal.Message}
 	}
 }
@@ -201,12 +206,14 @@ func (s *facts) usage(ctx context.Context, v *view.View, c capacity.Model) {
 	s.Usage = true
 	for _, n := range c.Usage.Nodes {
 		if n.ID == s.ID {
-			s.PGs, s.Bytes = n.PGs, n.KBUsedData*1024
+			s.PGs = n.PGs
+			s.Bytes = n.KBUsedData * 1024
 		}
 	}
 	if s.PGs == 0 && s.Up {
 		pgs, err := pg.New(v.Stored.Ceph).OnOSD(ctx, s.ID)
-		s.Usage, s.PGs = err == nil, len(pgs)
+		s.Usage = err == nil
+		s.PGs = len(pgs)
 	}
 }
 
@@ -220,7 +227,8 @@ func (s *facts) safety(ctx context.Context, v *view.View) {
 	case a.Exists && a.Safe:
 		s.Safety = plan.Safe
 	default:
-		s.Safety, s.SafetyWhy = plan.Unsafe, a.Why
+		s.Safety = plan.Unsafe
+		s.SafetyWhy = a.Why
 	}
 	if o, ok := v.OSDMap.Find(s.ID); ok && s.Safety == plan.Unsafe {
 		s.NoData = view.NoData(o, a)
@@ -246,6 +254,7 @@ func (s *facts) together(ctx context.Context, v *view.View, ids []int) {
 		}
 	}
 	if err == nil && !a.IsSafe(s.ID) {
-		s.Safety, s.SafetyWhy = plan.Unsafe, "it is not safe together with the others of its set"
+		s.Safety = plan.Unsafe
+		s.SafetyWhy = "it is not safe together with the others of its set"
 	}
 }

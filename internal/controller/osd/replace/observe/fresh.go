@@ -30,7 +30,8 @@ const refusalTTL = 24 * time.Hour
 
 // fresh validates a new request and builds its initial saved state.
 func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, d *appsv1.Deployment) error {
-	uuid, gone := s.UUID, s.Destroyed || s.Operation == spec.Remove && !s.Exists
+	uuid := s.UUID
+	gone := s.Destroyed || (s.Operation == spec.Remove && !s.Exists)
 	rec, known := v.Record(s.ID, d, uuid, gone)
 	if s.Operation == spec.Remove {
 		rec, known = v.AnyRecord(s.ID, d, uuid, gone)
@@ -46,7 +47,8 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 	if s.former != nil {
 		// The new disk never held data, so keep the state from before the first replacement.
 		replicas := s.Fresh.Before.Replicas
-		s.Fresh.Before, s.Fresh.SlotLost = s.former.Before, s.former.SlotLost
+		s.Fresh.Before = s.former.Before
+		s.Fresh.SlotLost = s.former.SlotLost
 		s.Fresh.Before.Replicas = replicas
 	}
 	if !known {
@@ -69,12 +71,15 @@ func (s *facts) fresh(ctx context.Context, live client.Reader, cl *cephv1.CephCl
 // inputs adds what a removal or migration needs to s.Fresh, and returns its part of the request.
 func (s *facts) inputs(cl *cephv1.CephCluster, v *view.View, c capacity.Model, rec reports.Record) check.Request {
 	req := check.Request{Operation: s.Operation}
-	switch s.Fresh.Operation = s.Operation; s.Operation {
+	s.Fresh.Operation = s.Operation
+	switch s.Operation {
 	case spec.Remove:
-		req.Leaving, s.Fresh.Forecast = v.Leaving(cl, s.ID), &cephv1.OSDRemovalForecast{}
+		req.Leaving = v.Leaving(cl, s.ID)
+		s.Fresh.Forecast = &cephv1.OSDRemovalForecast{}
 		*s.Fresh.Forecast, req.Room, req.Hint = c.Shrink(s.ID, req.Leaving)
 	case spec.Migrate:
-		s.Fresh.Encrypt, req.MigrationBlocker = v.NeedsEncryption(cl, rec), v.MigrationBlocker(rec)
+		s.Fresh.Encrypt = v.NeedsEncryption(cl, rec)
+		req.MigrationBlocker = v.MigrationBlocker(rec)
 	}
 	return req
 }
@@ -92,10 +97,17 @@ func (s *facts) validate(
 	req.Confirmed = s.Operation.Requested(d, s.ID, &cl.Spec)
 	value, plain := d.Annotations[s.Operation.Annotation()]
 	if meta, ok := d.Annotations[names.ReplaceMetadataDeviceAnnotation]; ok {
-		value, req.Metadata, req.Both = meta, true, plain
+		value = meta
+		req.Metadata = true
+		req.Both = plain
 	}
-	req.ID, req.Value, req.PVC, req.Copies, req.Spec = s.ID, value, d.Labels[names.PVCLabel], copies, &cl.Spec
-	req.Exists, req.Destroyed = s.Exists, s.Destroyed
+	req.ID = s.ID
+	req.Value = value
+	req.PVC = d.Labels[names.PVCLabel]
+	req.Copies = copies
+	req.Spec = &cl.Spec
+	req.Exists = s.Exists
+	req.Destroyed = s.Destroyed
 	set := []int{s.ID}
 	if s.Fresh.Set != nil {
 		set = s.Fresh.Set.IDs()
@@ -160,7 +172,8 @@ func newSavedState(v *view.View, id int, rec reports.Record, c capacity.Model) p
 
 // diskSize returns the reported size in bytes of the disk to pull, or 0 if unknown.
 func diskSize(v *view.View, n plan.SavedState) uint64 {
-	cm, pull := v.Reports[spec.StatusMap(n.Node)], n.Pull()
+	cm := v.Reports[spec.StatusMap(n.Node)]
+	pull := n.Pull()
 	if cm == nil {
 		return 0
 	}
@@ -172,7 +185,7 @@ func diskSize(v *view.View, n plan.SavedState) uint64 {
 		if d.Type != device.Disk && d.Type != device.Loop {
 			continue
 		}
-		if pull.Serial != "" && d.Serial == pull.Serial && d.WWN == pull.WWN || pull.Serial == "" && pull.Disk != "" && d.Path == "/dev/"+pull.Disk {
+		if (pull.Serial != "" && d.Serial == pull.Serial && d.WWN == pull.WWN) || (pull.Serial == "" && pull.Disk != "" && d.Path == "/dev/"+pull.Disk) {
 			return d.Size
 		}
 	}

@@ -42,7 +42,7 @@ func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed)
 	// These come from a run that was interrupted, such as by a reboot, or that could not reach Ceph.
 	transient := report != nil && (report.Reason == wire.OSDIDClaimed || report.Reason == wire.NodeUnreadable)
 	s.Final = report != nil && report.Result != wire.Done && !transient
-	final := s.Final || saved.Attempt != nil && saved.Attempt.Final
+	final := s.Final || (saved.Attempt != nil && saved.Attempt.Final)
 
 	current := func(j *batchv1.Job, status jobs.Status) jobs.Status {
 		if j != nil && v.JobSettings.ChangedSince(v.Cluster, j) {
@@ -51,12 +51,19 @@ func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed)
 		return status
 	}
 	closing := current(observed.Jobs.Close, jobs.CloseStatus(s.ID, observed.Jobs.Close, v.Pods, saved.UUID, d.Generation, v.Now))
-	s.Close, s.CloseProblem, s.CloseRetryAt = closing.State, closing.Problem, closing.RetryAt
+	s.Close = closing.State
+	s.CloseProblem = closing.Problem
+	s.CloseRetryAt = closing.RetryAt
 	s.CloseLost = jobs.ChecksDeviceLost(observed.Jobs.Close)
 	zap := current(observed.Jobs.Zap, jobs.ZapStatus(s.ID, observed.Jobs.Zap, v.Pods, saved.UUID, v.Now))
-	s.Zap, s.ZapProblem, s.ZapRetryAt = zap.State, zap.Problem, zap.RetryAt
+	s.Zap = zap.State
+	s.ZapProblem = zap.Problem
+	s.ZapRetryAt = zap.RetryAt
 	prepare := current(observed.Jobs.Prepare, jobs.PrepareStatus(s.ID, observed.Jobs.Prepare, v.Pods, saved.UUID, final, v.Now))
-	s.Prepare, s.PrepareProblem, s.RetryAt, s.prepareAge = prepare.State, prepare.Problem, prepare.RetryAt, prepare.Age
+	s.Prepare = prepare.State
+	s.PrepareProblem = prepare.Problem
+	s.RetryAt = prepare.RetryAt
+	s.prepareAge = prepare.Age
 	if report == nil && prepare.Problem != "" {
 		s.PrepareProblem = reportProblem + "; " + prepare.Problem
 	}
@@ -99,12 +106,14 @@ func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observ
 	o, _ := v.OSDMap.Find(s.ID)
 	first := o.New() && bool(o.In) && o.UpFrom == 0 && !s.Found
 	s.Foreign = foreign(s.UUID, *saved, v.Cluster.FSID, first) && !Claims(report, s.UUID)
-	s.NodeBusy, s.Writer = observed.Jobs.Busy, v.Writers[saved.Host]
+	s.NodeBusy = observed.Jobs.Busy
+	s.Writer = v.Writers[saved.Host]
 	s.verdict(report, saved.Attempt)
 	if s.Prepare == plan.Succeeded && s.Found && !s.Verified && s.prepareAge > jobs.ReportWait {
 		s.Prepare = plan.Retry // its report was written over
 	}
-	observed.New.Report, observed.New.Pending = v.Reports[spec.StatusMap(saved.Node)], plan.PendingByNode(v.Deployments)[saved.Node]
+	observed.New.Report = v.Reports[spec.StatusMap(saved.Node)]
+	observed.New.Pending = plan.PendingByNode(v.Deployments)[saved.Node]
 	if r := report; r != nil && r.Result != wire.Done {
 		observed.Replaced = r
 		s.Volumes = volumes(r, saved.Record.DB)
@@ -116,15 +125,18 @@ func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observ
 
 // findNewDisk reads which disk the node or the user has chosen.
 func (s *facts) findNewDisk(v *view.View, observed *Observed) {
-	saved, slots := s.Saved, observed.New.Pending
+	saved := s.Saved
+	slots := observed.New.Pending
 	observed.New.Named = slices.ContainsFunc(slots, func(p wire.Pending) bool {
-		return p.With != "" && (p.OSD == s.ID || saved.Set != nil && saved.Set.Has(p.OSD, p.UUID))
+		return p.With != "" && (p.OSD == s.ID || (saved.Set != nil && saved.Set.Has(p.OSD, p.UUID)))
 	})
 	if observed.New.Named && saved.Set != nil && saved.Set.Kind == plan.OnDisk {
 		s.MinSize = 0 // the user has seen how large it is
 	}
-	cm, hash := observed.New.Report, reports.PendingHash(slots)
-	if s.ScanPending = cm == nil || observed.Jobs.Busy || hash == "" || cm.Labels[names.PendingReplacementsLabel] != hash; s.ScanPending {
+	cm := observed.New.Report
+	hash := reports.PendingHash(slots)
+	s.ScanPending = cm == nil || observed.Jobs.Busy || hash == "" || cm.Labels[names.PendingReplacementsLabel] != hash
+	if s.ScanPending {
 		return
 	}
 	// Only a running watch shows that the disks are still those of the report.
@@ -206,14 +218,14 @@ func foreign(uuid string, n plan.SavedState, fsid string, first bool) bool {
 func (s *facts) verdict(r *wire.Replaced, a *plan.Attempt) {
 	no := Incomplete(r) == s.UUID
 	s.Incomplete = no && a != nil && a.Incomplete != s.UUID
-	if no || a != nil && a.Incomplete == s.UUID {
+	if no || (a != nil && a.Incomplete == s.UUID) {
 		s.Found = false
 	}
 	s.Verified = a != nil && a.Verified != "" && a.Verified == s.UUID
 	if r == nil {
 		return
 	}
-	if r.Result == wire.Done && r.UUID == s.UUID || r.Reason == wire.SiblingChanged && r.SlotUUID == s.UUID {
+	if (r.Result == wire.Done && r.UUID == s.UUID) || (r.Reason == wire.SiblingChanged && r.SlotUUID == s.UUID) {
 		s.Verified = true
 	}
 }

@@ -55,7 +55,13 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 	s := facts{cluster: &cl.Spec, kmsFailing: osdkey.KMSFailing(cl), State: plan.State{ID: id, Answered: v.Unreachable == "", Unreachable: v.Unreachable}}
 	s.readDeployment(d)
 	if o, exists := v.OSDMap.Find(id); s.Answered {
-		s.Exists, s.Destroyed, s.New, s.Up, s.In, s.UUID, s.Weight = exists, o.Destroyed(), o.New(), bool(o.Up), bool(o.In), o.UUID, o.Weight
+		s.Exists = exists
+		s.Destroyed = o.Destroyed()
+		s.New = o.New()
+		s.Up = bool(o.Up)
+		s.In = bool(o.In)
+		s.UUID = o.UUID
+		s.Weight = o.Weight
 	}
 	s.again(d)
 	observed := Observed{Deployment: d, Now: v.Now, Recheck: v.Recheck}
@@ -83,7 +89,8 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v 
 			return Observed{}, err
 		}
 	}
-	observed.State, observed.Claim = s.State, s.claim
+	observed.State = s.State
+	observed.Claim = s.claim
 	return observed, nil
 }
 
@@ -112,7 +119,10 @@ func (s *facts) again(d *appsv1.Deployment) {
 		return
 	}
 	if requests := spec.Requests(d.Annotations); len(requests) > 0 {
-		s.former, s.Saved, s.Requested, s.Operation = s.Saved, nil, true, requests[0]
+		s.former = s.Saved
+		s.Saved = nil
+		s.Requested = true
+		s.Operation = requests[0]
 	}
 }
 
@@ -139,12 +149,15 @@ func (s *facts) readDeployment(d *appsv1.Deployment) {
 	}
 	saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], s.ID)
 	if err == nil && saved == nil && !spec.Replacing(d.Annotations) {
-		if saved, err = plan.ParseSavedState(d.Annotations[names.ReplacedAnnotation], s.ID); err == nil && saved != nil && saved.Replaced == "" {
+		saved, err = plan.ParseSavedState(d.Annotations[names.ReplacedAnnotation], s.ID)
+		if err == nil && saved != nil && saved.Replaced == "" {
 			err = errors.New("reading the saved replacement state: it has no new uuid")
 		}
 	}
-	if s.Saved = saved; err != nil {
-		s.Saved, s.SavedProblem = nil, err.Error()
+	s.Saved = saved
+	if err != nil {
+		s.Saved = nil
+		s.SavedProblem = err.Error()
 	}
 	requests := spec.Requests(d.Annotations)
 	if s.Saved != nil {
@@ -152,7 +165,8 @@ func (s *facts) readDeployment(d *appsv1.Deployment) {
 	} else if len(requests) > 0 && !s.Ready {
 		s.Operation = requests[0]
 	}
-	s.Requested, s.OnlyIfOut = len(requests) > 0, d.Annotations[names.RemoveAnnotation] == spec.AutoRemove
+	s.Requested = len(requests) > 0
+	s.OnlyIfOut = d.Annotations[names.RemoveAnnotation] == spec.AutoRemove
 	// After acceptance, any other value cancels the request.
 	if s.Saved != nil && s.Saved.Set != nil {
 		s.Requested = s.Saved.Set.Kind.Requested(d.Annotations, s.ID)

@@ -14,16 +14,19 @@ import (
 // pvcs reads the old and new volumes of an OSD on PVCs.
 func (s *facts) pvcs(v *view.View, d *appsv1.Deployment, observed *Observed) {
 	old := s.Saved.Record
-	s.PVCs.Preserve, s.PodProblem = spec.Preserved(d), diagnose.Deployment(d, v.Pods)
+	s.PVCs.Preserve = spec.Preserved(d)
+	s.PodProblem = diagnose.Deployment(d, v.Pods)
 	if n := v.Nodes[s.Saved.Node]; !old.Volumes.Portable && (n == nil || !kube.NodeReady(n)) {
 		s.NodeProblem = "node " + s.Saved.Node + " is missing or not ready"
 	}
 	if left := v.Sets.Remaining(old); len(left) > 0 {
-		s.PVCs.Old, observed.OldPVC = left[0].Name, left[0]
+		s.PVCs.Old = left[0].Name
+		observed.OldPVC = left[0]
 	}
 	for _, m := range v.Sets.Members {
 		if m.Replaces == old.Volumes.Data {
-			s.PVCs.New, s.Found = m.Volumes.Data, m.ID == s.ID && m.UUID != "" && m.UUID == s.UUID
+			s.PVCs.New = m.Volumes.Data
+			s.Found = m.ID == s.ID && m.UUID != "" && m.UUID == s.UUID
 		}
 	}
 	for _, r := range v.OSDs[s.ID].Disks {
@@ -41,6 +44,7 @@ func (s *facts) pvcs(v *view.View, d *appsv1.Deployment, observed *Observed) {
 		s.PVCs.SetProblem = osdkey.Unavailable
 	}
 	// Only a migration drops encryption.
-	old.DeviceClass, old.Encrypted = s.Saved.Before.Class, old.Encrypted && s.Operation != spec.Migrate
+	old.DeviceClass = s.Saved.Before.Class
+	old.Encrypted = old.Encrypted && s.Operation != spec.Migrate
 	observed.NewPVC = set.Successor(v.Cluster, v.Sets, old)
 }

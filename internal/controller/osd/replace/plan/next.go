@@ -134,7 +134,8 @@ func (s State) next() Action {
 
 // stateMissing plans for a Deployment that has the annotations of a replacement, but no saved state.
 func (s State) stateMissing() Action {
-	phase, intact := s.inferredPhase(), s.Exists && !s.Destroyed
+	phase := s.inferredPhase()
+	intact := s.Exists && !s.Destroyed
 	if s.Ready && intact && !s.New {
 		return s.do(ClearReadyForSwap, phase, "the OSD is not destroyed: its disk must not be pulled")
 	}
@@ -196,7 +197,7 @@ func (s State) onOldDisk() Action {
 		return a
 	}
 	// Ceph marks a failed OSD in again when it boots. Its drain then starts over, so that a cancel marks it in.
-	unrecorded := s.Saved.Drain == nil || s.In && !s.Saved.Before.In
+	unrecorded := s.Saved.Drain == nil || (s.In && !s.Saved.Before.In)
 	switch {
 	case s.In && s.Turn != "" && !s.lossAllowed():
 		return s.wait(cephv1.OSDReplacementAccepted, "Queued", s.Turn).poll(PollData)
@@ -312,7 +313,8 @@ func (s State) why() string {
 
 func (s State) waitPods(phase cephv1.OSDReplacementPhase) Action {
 	a := s.wait(phase, "PodsTerminating", "waiting for the OSD's pods to terminate: "+strings.Join(s.Pods, ", "))
-	a.Hint, a.Blocked = s.PodsHint, s.PodsHint != ""
+	a.Hint = s.PodsHint
+	a.Blocked = s.PodsHint != ""
 	return a
 }
 
@@ -462,7 +464,8 @@ func (s State) awaitDisk() Action {
 
 // awaitSwap asks for the old disk to be pulled only if it is certain that no new one has taken its place.
 func (s State) awaitSwap() Action {
-	phase, last := cephv1.OSDReplacementReadyForSwap, s.Saved.Attempt
+	phase := cephv1.OSDReplacementReadyForSwap
+	last := s.Saved.Attempt
 	a := s.block(phase, "AwaitingSwap", "pull the disk "+s.Saved.Disk()+" and insert a new one", "")
 	switch {
 	case s.ScanPending && last != nil:
@@ -570,7 +573,8 @@ func (s State) leftoverText() string {
 // failed waits for the next attempt or for another disk. It never advises pulling the new disk: the
 // cause may be elsewhere.
 func (s State) failed(phase cephv1.OSDReplacementPhase, a *Attempt) Action {
-	problem, hint := a.Failed, s.retryHint()
+	problem := a.Failed
+	hint := s.retryHint()
 	if s.Final {
 		problem = s.FailureText() // the report may have arrived after the failure was saved
 	}
@@ -580,7 +584,8 @@ func (s State) failed(phase cephv1.OSDReplacementPhase, a *Attempt) Action {
 	case s.RetryAt.IsZero():
 		hint += "; another blank disk in its place would be used automatically"
 	}
-	if problem += "; " + s.leftoverText(); s.Question != "" {
+	problem += "; " + s.leftoverText()
+	if s.Question != "" {
 		problem += "; no other disk is used: " + s.Question
 	}
 	return s.block(phase, "PrepareFailed", problem, hint).poll(PollNode)
@@ -901,10 +906,13 @@ func (s State) awaitJob(phase cephv1.OSDReplacementPhase, reason, message string
 		a.Blocked = true
 	}
 	if s.Lingering != "" {
-		a.Message, a.Hint = a.Message+"; "+s.Lingering, spec.StalledRemedy
+		a.Message = a.Message + "; " + s.Lingering
+		a.Hint = spec.StalledRemedy
 	}
 	if s.Hung != "" {
-		a.Message, a.Hint, a.Blocked = a.Message+"; "+s.Hung, spec.StalledRemedy, true
+		a.Message = a.Message + "; " + s.Hung
+		a.Hint = spec.StalledRemedy
+		a.Blocked = true
 	}
 	return a
 }

@@ -41,7 +41,8 @@ func (s State) dispose(phase cephv1.OSDReplacementPhase) Action {
 // does the rest, as for any member of the set. The old PVCs go first, because their volumes may be the
 // only ones available.
 func (s State) newPVCs() Action {
-	phase, abandoned := cephv1.OSDReplacementProvisioning, s.Abandon == ConfirmedAbandon
+	phase := cephv1.OSDReplacementProvisioning
+	abandoned := s.Abandon == ConfirmedAbandon
 	switch {
 	case !s.InProgress || !s.Fenced:
 		return s.do(Fence, phase, "restoring the replacement's label and annotation")

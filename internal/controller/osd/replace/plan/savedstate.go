@@ -184,7 +184,8 @@ func (n SavedState) Pending(with string) wire.Pending {
 	}
 	if n.Set != nil && n.Set.Kind == OnMetadata {
 		d := n.Record.Data
-		p.Metadata, p.Keep = true, wire.Disk{Serial: d.Serial, WWN: d.WWN, ByPath: d.ByPath, Enclosure: d.Enclosure, Bay: d.Bay, ByID: d.ByID}
+		p.Metadata = true
+		p.Keep = wire.Disk{Serial: d.Serial, WWN: d.WWN, ByPath: d.ByPath, Enclosure: d.Enclosure, Bay: d.Bay, ByID: d.ByID}
 	}
 	return p
 }

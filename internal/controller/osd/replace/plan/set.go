@@ -237,7 +237,8 @@ func (s State) claimed() State {
 		return s
 	}
 	if s.kind() == OnMetadata || s.siblingNames(func(m Sibling) bool { return m.Prepared }) != "" {
-		s.Match, s.Question = &wire.Match{OSD: s.ID, Device: a.Device, Serial: a.Serial, Proof: a.Proof}, ""
+		s.Match = &wire.Match{OSD: s.ID, Device: a.Device, Serial: a.Serial, Proof: a.Proof}
+		s.Question = ""
 	}
 	return s
 }

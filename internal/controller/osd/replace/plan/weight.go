@@ -26,7 +26,7 @@ func (n SavedState) Weight(now float64, bytes int64) (float64, bool) {
 	if bytes > 0 && old > 0 && before > 0 && !similar(float64(bytes), float64(old)) && similar(before*tebibyte, float64(old)) {
 		want = math.Max(float64(bytes)/tebibyte, 0.00001) // Ceph's minimum initial weight
 	}
-	if !n.SlotLost && !equal(now, before) || want == 0 || equal(now, want) {
+	if (!n.SlotLost && !equal(now, before)) || want == 0 || equal(now, want) {
 		return 0, false
 	}
 	return want, true

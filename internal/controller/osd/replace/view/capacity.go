@@ -22,7 +22,9 @@ import (
 
 // Capacity reads the CRUSH tree, rules and usage from Ceph. why is the read error, or "".
 func (v *View) Capacity(ctx context.Context) (c capacity.Model, why string) {
-	c.Map, c.Held, c.Returning = v.OSDMap, map[int]int64{}, map[int]bool{}
+	c.Map = v.OSDMap
+	c.Held = map[int]int64{}
+	c.Returning = map[int]bool{}
 	osds := cephosd.New(v.Stored.Ceph)
 	var err error
 	if c.Tree, err = osds.Tree(ctx); err != nil {
@@ -40,7 +42,7 @@ func (v *View) Capacity(ctx context.Context) (c capacity.Model, why string) {
 			c.Held[id] = saved.Drain.Bytes / 1024
 		}
 		_, replaced := d.Annotations[names.ReplacedAnnotation]
-		c.Returning[id] = replaced || err == nil && saved != nil && saved.Before.In && saved.Operation != spec.Remove
+		c.Returning[id] = replaced || (err == nil && saved != nil && saved.Before.In && saved.Operation != spec.Remove)
 	}
 	return c, ""
 }
@@ -72,8 +74,8 @@ func (v *View) Leaving(cl *cephv1.CephCluster, id int) []int {
 	wholeNode := v.Deployments[id].Annotations[names.RemoveAnnotation] == spec.NodeConfirmation(host)
 	var ids []int
 	for other, d := range v.Deployments {
-		earlier := spec.Replacing(d.Annotations) || other < id && d.Annotations[names.ReplaceRefusedAnnotation] == "" && !kube.Skipped(d)
-		if other == id || wholeNode && spec.HostOf(d) == host || earlier && spec.Remove.Requested(d, other, &cl.Spec) {
+		earlier := spec.Replacing(d.Annotations) || (other < id && d.Annotations[names.ReplaceRefusedAnnotation] == "" && !kube.Skipped(d))
+		if other == id || (wholeNode && spec.HostOf(d) == host) || (earlier && spec.Remove.Requested(d, other, &cl.Spec)) {
 			ids = append(ids, other)
 		}
 	}

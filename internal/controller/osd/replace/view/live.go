@@ -19,7 +19,8 @@ import (
 // readNode replaces with live state what a replacement's steps depend on: the Deployments and pods of the
 // OSD and its siblings, its Jobs, and its node with the scan Job and the report.
 func (v *View) readNode(ctx context.Context, live client.Reader, saved *plan.SavedState) error {
-	id, ids := saved.Record.ID, []int{saved.Record.ID}
+	id := saved.Record.ID
+	ids := []int{saved.Record.ID}
 	if saved.Set != nil {
 		ids = saved.Set.IDs()
 	}
@@ -54,7 +55,8 @@ func refresh[K comparable, T any, P interface {
 	client.Object
 }](ctx context.Context, live client.Reader, key client.ObjectKey, objects map[K]P, at K) error {
 	obj, err := kube.Lookup[T, P](ctx, live, key)
-	if objects[at] = obj; obj == nil {
+	objects[at] = obj
+	if obj == nil {
 		delete(objects, at)
 	}
 	return err

@@ -29,7 +29,7 @@ func empty(o cephosd.OSD) bool {
 	if bool(o.Up) {
 		return false
 	}
-	return o.Destroyed() || o.New() && (!bool(o.In) || o.UpFrom == 0)
+	return o.Destroyed() || (o.New() && (!bool(o.In) || o.UpFrom == 0))
 }
 
 // unsettledStates are the states of a PG that is still changing, or may be.

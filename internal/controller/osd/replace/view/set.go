@@ -27,10 +27,12 @@ func (v *View) Sibling(m plan.Member, mine *plan.SavedState) plan.Sibling {
 	o, recreated := Recreated(v.OSDMap, m.ID, m.UUID)
 	_, held := Intact(v.OSDMap, m.ID, m.UUID)
 	out.Gone = v.Unreachable == "" && !held
-	out.In, out.Running = bool(o.In), bool(o.Up)
+	out.In = bool(o.In)
+	out.Running = bool(o.Up)
 	d := v.Deployments[m.ID]
 	if d == nil {
-		out.Why, out.Stopped = "it has no Deployment", !v.hasPods(m.ID)
+		out.Why = "it has no Deployment"
+		out.Stopped = !v.hasPods(m.ID)
 		out.Prepared = recreated
 		return out
 	}
@@ -49,7 +51,9 @@ func (v *View) Sibling(m plan.Member, mine *plan.SavedState) plan.Sibling {
 		out.Why = cmp.Or(JoinBlocker(d, saved, err), out.Why)
 		return out
 	}
-	out.Dead, out.Attempt, out.Prepared = saved.Dead != nil, saved.Attempt, found
+	out.Dead = saved.Dead != nil
+	out.Attempt = saved.Attempt
+	out.Prepared = found
 	out.Free = v.Jobs[spec.MakeName(m.ID)] == nil && saved.Attempt != nil && saved.Attempt.Failed == ""
 	return out
 }
@@ -86,7 +90,7 @@ func (v *View) Dead(set *plan.Set, node string) bool {
 	for _, m := range set.Members {
 		o, _ := v.OSDMap.Find(m.ID)
 		d := v.Deployments[m.ID]
-		if bool(o.Up) || d != nil && d.Status.ReadyReplicas > 0 {
+		if bool(o.Up) || (d != nil && d.Status.ReadyReplicas > 0) {
 			return false
 		}
 	}
@@ -102,7 +106,8 @@ func LossAccepted(set *plan.Set, deployments map[int]*appsv1.Deployment, m cepho
 			continue
 		}
 		d := deployments[member.ID]
-		if accepted = d != nil && d.Annotations[names.ReplaceMetadataDeviceAnnotation] == spec.LossConfirmation(member.ID); !accepted {
+		accepted = d != nil && d.Annotations[names.ReplaceMetadataDeviceAnnotation] == spec.LossConfirmation(member.ID)
+		if !accepted {
 			return false
 		}
 	}

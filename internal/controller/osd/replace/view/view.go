@@ -132,7 +132,8 @@ func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor 
 	if v.Stored, err = r.Open(ctx, cl); err != nil {
 		return nil, err
 	}
-	v.Settings, v.Budget = v.Stored.Settings, r.Budget(ctx, cl, v.Stored.Ceph)
+	v.Settings = v.Stored.Settings
+	v.Budget = r.Budget(ctx, cl, v.Stored.Ceph)
 	if v.Cluster, err = rollout.ForNewOSDs(kube.BypassCache(ctx, false), r.Cache, v.Stored.Pods); err != nil {
 		return nil, err
 	}
@@ -196,7 +197,7 @@ func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool)
 		}
 	}
 	r, ok := reports.OnDeployment(d)
-	if !ok || r.ID != id || !destroyed && r.UUID != uuid {
+	if !ok || r.ID != id || (!destroyed && r.UUID != uuid) {
 		return reports.Record{}, false
 	}
 	return v.withNode(r), true
