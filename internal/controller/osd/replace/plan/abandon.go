@@ -1,0 +1,63 @@
+package plan
+
+import (
+	"fmt"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+)
+
+// abandon purges a destroyed OSD at the user's request.
+func (s State) abandon(phase cephv1.OSDReplacementPhase) Action {
+	switch {
+	case s.Prepare == Running || s.Prepare == Terminating || s.Close == Terminating:
+		return s.awaitJob(phase, "Abandoning", "a Job on the node has not ended yet")
+	case s.Prepare != NoJob:
+		return s.do(DeletePrepareJob, phase, "deleting the Job of an attempt")
+	case s.Close != NoJob:
+		return s.do(DeleteCloseJob, phase, "deleting the Job that closed dm-crypt mappings")
+	case s.Replicas > 0:
+		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of a destroyed OSD")
+	case len(s.Pods) > 0:
+		return s.waitPods(phase)
+	case s.Exists && s.Safety != Safe && !s.NoData:
+		a := s.wait(phase, "NotSafeToDestroy", "Ceph refuses to purge the destroyed OSD: "+s.why()).poll(PollData)
+		a.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, "+
+			"and `ceph osd safe-to-destroy %d` objects only that the OSD has not reported stats", s.ID, s.ID)
+		return a
+	case s.Exists && s.Safety != Safe:
+		return s.do(Purge, phase, "purging the OSD; Ceph cannot confirm that it is safe ("+s.why()+"), but it is destroyed, so no data can be lost")
+	case s.Exists:
+		return s.do(Purge, phase, "purging the OSD")
+	case !s.leavesVolumes() || s.Zap == Succeeded || s.Zap == Expired:
+		return s.do(DeleteDeployment, phase, "removing the Deployment")
+	case s.NodeGone && s.Zap != NoJob && s.Zap != Terminating:
+		return s.do(DeleteZapJob, phase, "deleting the Job that was to wipe volumes of a node that is gone")
+	case s.NodeGone:
+		return s.do(DeleteDeployment, phase, fmt.Sprintf("removing the Deployment; "+
+			"node %s does not exist any more, so the volumes that the OSD has left there are not wiped", s.Saved.Node))
+	}
+	return s.zapping(phase)
+}
+
+func (s State) zapping(phase cephv1.OSDReplacementPhase) Action {
+	switch s.Zap {
+	case NoJob:
+		if s.NodeProblem != "" {
+			return s.block(phase, "NodeUnavailable", fmt.Sprintf("osd.%d is purged, but its leftover volumes cannot be wiped: %s",
+				s.ID, s.NodeProblem), "bring the node back")
+		}
+		return s.do(StartZapJob, phase, "wiping the volumes that the OSD had on a shared device")
+	case Failed, Retry:
+		failed := fmt.Sprintf("osd.%d is purged, but its leftover volumes on node %s could not be wiped: %s", s.ID, s.Saved.Node, s.ZapProblem)
+		if s.Zap == Failed {
+			return s.block(phase, "ZapFailed", failed,
+				fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted", when(s.ZapRetryAt), spec.ZapName(s.ID))).poll(PollNode)
+		}
+		return s.do(DeleteZapJob, phase, "deleting the Job that could not wipe the volumes")
+	case Stale:
+		return s.do(DeleteZapJob, phase, "deleting a Job that is outdated or cannot start")
+	}
+	return s.awaitJob(phase, "Abandoning", fmt.Sprintf("the volumes that the OSD had on a shared device are being wiped on node %s (Job %s)",
+		s.Saved.Node, spec.ZapName(s.ID)))
+}

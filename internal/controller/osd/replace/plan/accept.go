@@ -1,0 +1,34 @@
+package plan
+
+import (
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+)
+
+// FencedReason refuses a request on a Deployment that the user has labeled do-not-reconcile. The
+// Deployment must not be modified, so the refusal is not stored on it.
+const FencedReason = "Fenced"
+
+// notStarted plans for a Deployment with no replacement in progress.
+func (s State) notStarted() Action {
+	refused := cephv1.OSDReplacementRefused
+	switch {
+	case !s.Requested && s.RefusedText != "":
+		return s.do(ClearRefusal, "", "clearing the refusal of a withdrawn request")
+	case !s.Requested:
+		return Action{Kind: None}
+	case s.Fenced:
+		return s.block(refused, FencedReason, "the Deployment has the label ceph.rook.io/do-not-reconcile, so the operator does not modify this OSD",
+			"remove the label to "+s.Operation.Verb()+" the OSD")
+	case !s.Answered:
+		return s.wait(cephv1.OSDReplacementAccepted, "CephUnreachable", "the request cannot be checked: Ceph is unreachable: "+s.Unreachable)
+	case s.Unchecked != "":
+		return s.wait(cephv1.OSDReplacementAccepted, "NotChecked", "the request cannot be checked: "+s.Unchecked)
+	case s.Refusal != nil && s.Refusal.Text() != s.RefusedText:
+		return Action{Kind: Refuse, Phase: refused, Reason: s.Refusal.Reason, Message: s.Refusal.Message, Blocked: true}
+	case s.Refusal != nil:
+		return s.block(refused, s.Refusal.Reason, s.Refusal.Message, "")
+	case s.FreshProblem != "":
+		return s.wait(cephv1.OSDReplacementAccepted, "DiskUnknown", s.FreshProblem).poll(PollNode)
+	}
+	return s.do(Accept, cephv1.OSDReplacementAccepted, s.Operation.Noun()+" accepted")
+}

@@ -1,0 +1,76 @@
+package plan
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+func (s State) do(k Kind, phase cephv1.OSDReplacementPhase, message string) Action {
+	return Action{Kind: k, Phase: phase, Reason: string(k), Message: message}
+}
+
+func (s State) wait(phase cephv1.OSDReplacementPhase, reason, message string) Action {
+	a := Action{Kind: Wait, Phase: phase, Reason: reason, Message: message}
+	if s.Abandon != NoAbandon && phase == cephv1.OSDReplacementDraining {
+		a.Hint = "there is nothing to abandon before the OSD is destroyed: cancel by removing the annotation " + s.annotation()
+	}
+	return a
+}
+
+// awaitJob waits for a Job, and reports node problems that keep it from finishing.
+func (s State) awaitJob(phase cephv1.OSDReplacementPhase, reason, message string) Action {
+	a := s.wait(phase, reason, message).poll(PollNode)
+	if problem := cmp.Or(s.NodeProblem, s.JobObstacle); problem != "" {
+		a.Message += "; " + problem
+		a.Blocked = true
+	}
+	if s.Lingering != "" {
+		a.Message = a.Message + "; " + s.Lingering
+		a.Hint = spec.StalledRemedy
+	}
+	if s.Hung != "" {
+		a.Message = a.Message + "; " + s.Hung
+		a.Hint = spec.StalledRemedy
+		a.Blocked = true
+	}
+	return a
+}
+
+func (s State) waitPods(phase cephv1.OSDReplacementPhase) Action {
+	a := s.wait(phase, "PodsTerminating", "waiting for the OSD's pods to terminate: "+strings.Join(s.Pods, ", "))
+	a.Hint = s.PodsHint
+	a.Blocked = s.PodsHint != ""
+	return a
+}
+
+func (s State) block(phase cephv1.OSDReplacementPhase, reason, message, hint string) Action {
+	return Action{Kind: Wait, Phase: phase, Reason: reason, Message: message, Hint: hint, Blocked: true, Poll: PollUser}
+}
+
+func (s State) why() string {
+	if s.SafetyWhy == "" {
+		return "no answer"
+	}
+	return s.SafetyWhy
+}
+
+// annotation names the annotation that requests this replacement.
+func (s State) annotation() string {
+	if s.kind() == OnMetadata {
+		return names.ReplaceMetadataDeviceAnnotation + " of each OSD on the device"
+	}
+	return s.Operation.Annotation()
+}
+
+// when formats a retry time for a message; it returns "" for the zero time.
+func when(at time.Time) string {
+	if at.IsZero() {
+		return ""
+	}
+	return " at " + clock(at)
+}

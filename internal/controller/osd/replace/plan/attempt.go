@@ -1,0 +1,120 @@
+package plan
+
+import (
+	"fmt"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+	"github.com/castellan-storage/castellan/internal/names"
+)
+
+// MaxSavedText limits a text in SavedState, in bytes, because all annotations of an object share
+// one size limit.
+const MaxSavedText = 512
+
+// Truncate returns text cut to at most the given number of bytes.
+func Truncate(text string, bytes int) string { return text[:min(len(text), bytes)] }
+
+// failed waits for the next attempt or for another disk. It never advises pulling the new disk: the
+// cause may be elsewhere.
+func (s State) failed(phase cephv1.OSDReplacementPhase, a *Attempt) Action {
+	problem := a.Failed
+	hint := s.retryHint()
+	if s.Final {
+		problem = s.FailureText() // the report may have arrived after the failure was saved
+	}
+	switch {
+	case s.Operation == spec.Migrate:
+		hint += "; to give up the OSD, set " + names.ReplaceAbandonAnnotation + "=" + spec.AbandonConfirmation(s.ID)
+	case s.RetryAt.IsZero():
+		hint += "; another blank disk in its place would be used automatically"
+	}
+	problem += "; " + s.leftoverText()
+	if s.Question != "" {
+		problem += "; no other disk is used: " + s.Question
+	}
+	return s.block(phase, "PrepareFailed", problem, hint).poll(PollNode)
+}
+
+// retryDue reports whether the failed attempt a is to be followed by another one.
+func (s State) retryDue(a *Attempt) bool {
+	jobDeleted := s.Prepare == NoJob && a.Failed != ""
+	diskChanged := s.Prepare == Failed && s.Question == "" && s.differentDisk(a)
+	return s.Prepare == Retry || jobDeleted || diskChanged
+}
+
+// retryHint says what starts the next prepare Job.
+func (s State) retryHint() string {
+	if s.RetryAt.IsZero() {
+		return "correct the cause, then delete Job " + spec.MakeName(s.ID) + " to try again"
+	}
+	return "it is retried" + when(s.RetryAt)
+}
+
+// differentDisk reports whether the matched disk differs from the disk of attempt a.
+func (s State) differentDisk(a *Attempt) bool {
+	return s.Match != nil && (a == nil || s.Match.Device != a.Device || s.Match.Serial != a.Serial)
+}
+
+// preparing describes the running prepare Job.
+func (s State) preparing() string {
+	return fmt.Sprintf("the new disk %s is being prepared on node %s (Job %s)", attempted(s.Saved.Attempt), s.Saved.Node, spec.MakeName(s.ID))
+}
+
+// FailureText describes the failure of the last attempt, for the saved state and events.
+func (s State) FailureText() string {
+	return "preparing the new disk " + attempted(s.Saved.Attempt) + " failed: " + s.problem()
+}
+
+func (s State) problem() string {
+	if s.PrepareProblem != "" {
+		return s.PrepareProblem
+	}
+	if s.Prepare == Succeeded || s.Prepare == Expired {
+		return "the Job succeeded, but Ceph has no new OSD"
+	}
+	if s.Prepare == NoJob {
+		return "its Job was deleted before it finished"
+	}
+	return "its Job has failed without a report"
+}
+
+// leftoverText describes the state of the OSD id, and of the volumes the next attempt needs, after
+// a failed attempt.
+func (s State) leftoverText() string {
+	slot := fmt.Sprintf("osd.%d is unchanged: destroyed, with its id, weight and CRUSH location", s.ID)
+	switch {
+	case !s.Exists:
+		slot = fmt.Sprintf("ceph-volume removed osd.%d from the OSD and CRUSH maps; it will be recreated with the same id", s.ID)
+	case !s.Destroyed:
+		slot = fmt.Sprintf("osd.%d is claimed by the failed attempt (uuid %s) and has never run; "+
+			"it keeps its id, weight and CRUSH location, and is destroyed again before the next attempt", s.ID, s.UUID)
+	}
+	if s.Volumes == "" {
+		return slot
+	}
+	return slot + "; " + s.Volumes
+}
+
+// attempt describes the disk of the next attempt.
+func (s State) attempt(a *Attempt) string {
+	if !s.differentDisk(a) {
+		return "the next attempt on " + attempted(a)
+	}
+	return s.matchedDisk()
+}
+
+func attempted(a *Attempt) string {
+	if a == nil {
+		return "disk"
+	}
+	if a.Serial == "" {
+		return a.Device
+	}
+	return a.Device + " (serial " + a.Serial + ")"
+}
+
+// matchedDisk names the disk of s.Match, which must not be nil.
+func (s State) matchedDisk() string {
+	return attempted(&Attempt{Device: s.Match.Device, Serial: s.Match.Serial})
+}

@@ -1,0 +1,98 @@
+package plan
+
+import (
+	"fmt"
+
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
+)
+
+// stopped plans for an OSD that is scaled down but not destroyed yet.
+func (s State) stopped(phase cephv1.OSDReplacementPhase) Action {
+	others := s.siblingNames(func(m Sibling) bool { return !m.Gone && !m.Stopped })
+	switch {
+	case len(s.Pods) > 0:
+		return s.waitPods(phase)
+	case s.mayHoldLackingData() && s.Close != NoJob && s.Close != Terminating:
+		return s.do(DeleteCloseJob, phase, "deleting the Job that closes dm-crypt mappings")
+	case s.mayHoldLackingData() && s.Close == NoJob:
+		return s.do(Restart, cephv1.OSDReplacementDraining, "Ceph lacks data that the stopped OSD may hold: starting it again")
+	case s.Up:
+		return s.do(Down, phase, "marking the stopped OSD down")
+	case others != "":
+		return s.wait(phase, "SiblingsNotStopped", fmt.Sprintf("all OSDs on %s are destroyed together: %s has to be stopped first", s.sharedDevice(), others))
+	case s.Safety != Safe && !s.forced():
+		a := s.wait(phase, "NotSafeToDestroy", "the OSD is stopped, and Ceph does not report it safe to destroy yet: "+s.why()).poll(PollData)
+		a.Hint = "a PG that is not active+clean elsewhere can be the cause (ceph pg dump_stuck): the " +
+			s.Operation.Noun() + " continues when safe-to-destroy succeeds; cancelling starts the OSD again"
+		return a
+	case s.onPVCs() && !s.Saved.Drained:
+		return s.do(RecordDrained, phase, "recording that the OSD's volumes are no longer needed")
+	}
+	return s.sequence().retire(s, phase)
+}
+
+// mayHoldLackingData reports whether Ceph needs an OSD that this operation has stopped, and whose
+// device has not failed.
+func (s State) mayHoldLackingData() bool {
+	return s.LacksData && s.Safety != Safe && s.Saved.Before.Replicas > 0 && s.Saved.Dead == nil
+}
+
+// destroy destroys a stopped OSD, after any check on its node.
+func (s State) destroy(phase cephv1.OSDReplacementPhase) Action {
+	switch {
+	case !s.encrypted() && !s.Forcing():
+		// No check on the node is needed.
+	case s.Close != NoJob && s.Close != Terminating && s.CloseLost != s.Forcing():
+		return s.do(DeleteCloseJob, phase, "deleting the Job that ran a different check")
+	case s.Close != Succeeded:
+		return s.closing(phase)
+	}
+	if s.Forcing() {
+		return s.do(ForceDestroy, phase, "destroying the OSD with its dead metadata device because data loss was accepted: "+s.why())
+	}
+	return s.do(Destroy, phase, "destroying the OSD; its id, weight and CRUSH location are kept")
+}
+
+// closing runs the Job that confirms that the OSD has no open dm-crypt mapping and, before a
+// forced destroy, that its metadata device is lost.
+func (s State) closing(phase cephv1.OSDReplacementPhase) Action {
+	switch s.Close {
+	case NoJob:
+		if s.NodeProblem != "" {
+			return s.block(phase, "NodeUnavailable", "the dm-crypt mappings of the OSD must be closed on its node before it is destroyed: "+
+				s.NodeProblem, "bring the node back, or cancel by removing the annotation "+s.annotation())
+		}
+		if s.Forcing() {
+			return s.do(StartCloseJob, phase, "verifying on the node that the metadata device is lost")
+		}
+		return s.do(StartCloseJob, phase, "closing the dm-crypt mappings on the node")
+	case Failed, Retry:
+		if s.Close == Failed && s.CloseLost {
+			return s.block(phase, "DeviceNotLost", s.closeFailureText(),
+				fmt.Sprintf("the check is retried%s, or immediately when Job %s is deleted; cancel by removing the annotation %s, which starts the OSDs again",
+					when(s.CloseRetryAt), spec.CloseName(s.ID), s.annotation())).poll(PollNode)
+		}
+		if s.Close == Failed {
+			return s.block(phase, "CloseFailed", s.closeFailureText(),
+				fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted; something else on the node may hold the volume open: dmsetup ls --tree",
+					when(s.CloseRetryAt), spec.CloseName(s.ID))).poll(PollNode)
+		}
+		return s.do(DeleteCloseJob, phase, "deleting the Job that could not close dm-crypt mappings, to try again")
+	case Expired, Stale:
+		return s.do(DeleteCloseJob, phase, "deleting the Job that closed dm-crypt mappings, to repeat the check")
+	case Terminating:
+		return s.awaitJob(phase, "Closing", "an earlier Job is being deleted")
+	}
+	if s.CloseLost {
+		return s.awaitJob(phase, "Closing", fmt.Sprintf("node %s is checking whether the metadata device is lost (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
+	}
+	return s.awaitJob(phase, "Closing", fmt.Sprintf("the dm-crypt mappings of the OSD are being closed on node %s (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
+}
+
+func (s State) closeFailureText() string {
+	if s.CloseLost {
+		return fmt.Sprintf("the OSD is not destroyed: node %s has not confirmed that its metadata device is lost: %s", s.Saved.Node, s.CloseProblem)
+	}
+	return fmt.Sprintf("the dm-crypt mappings of the OSD could not be closed on node %s: %s", s.Saved.Node, s.CloseProblem)
+}
