@@ -38,7 +38,7 @@ func (c Command) Kind() string { return "ceph" }
 // Do implements access.Action. If Ceph refuses a step as unsafe, the result is a wait.
 func (c Command) Do(ctx context.Context, commander ceph.Commander) error {
 	if err := c.Change.Do(ctx, commander); err != nil {
-		return refused(err)
+		return waitIfRefused(err)
 	}
 	if c.Purges == "" {
 		return nil
@@ -50,10 +50,13 @@ func (c Command) Do(ctx context.Context, commander ceph.Commander) error {
 	return nil
 }
 
-// refused converts Ceph's EBUSY and EAGAIN into a wait.
-func refused(err error) error {
+// waitIfRefused converts Ceph's EBUSY and EAGAIN into a wait.
+func waitIfRefused(err error) error {
 	var e *ceph.Error
-	if errors.As(err, &e) && (e.Errno == syscall.EBUSY || e.Errno == syscall.EAGAIN) {
+	if !errors.As(err, &e) {
+		return err
+	}
+	if e.Errno == syscall.EBUSY || e.Errno == syscall.EAGAIN {
 		return kit.Waiting(kit.Wait{Reason: "NotSafeToDestroy", Message: "Ceph refuses: " + e.Status, For: time.Second})
 	}
 	return err

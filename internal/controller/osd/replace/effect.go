@@ -171,7 +171,7 @@ func accept(b *builder) {
 	clearRefusal(b)
 	b.unset(names.ReplacedAnnotation)
 	b.set(names.ReplacementStateAnnotation, b.Fresh.Encode())
-	b.message = "the disk " + b.Fresh.Disk() + " is going to be replaced" + with(b.Fresh.Set, b.ID)
+	b.message = "the disk " + b.Fresh.Disk() + " is going to be replaced" + siblingsSuffix(b.Fresh.Set, b.ID)
 	if b.Operation != spec.Replace {
 		b.message = b.action.Message + " for the disk " + b.Fresh.Disk()
 	}
@@ -218,8 +218,8 @@ func prepareFailure(b *builder) {
 	b.saved.Attempt = attempt
 	if r := b.observed.Replaced; r != nil {
 		// A volume removed by ceph-volume's rollback was recreated with a new uuid.
-		b.saved.Record.DB = remade(b.saved.Record.DB, r.DB)
-		b.saved.Record.WAL = remade(b.saved.Record.WAL, r.WAL)
+		b.saved.Record.DB = withRecreatedLV(b.saved.Record.DB, r.DB)
+		b.saved.Record.WAL = withRecreatedLV(b.saved.Record.WAL, r.WAL)
 		if observe.Incomplete(r) == b.UUID {
 			attempt.Incomplete = b.UUID
 		}
@@ -358,8 +358,8 @@ func deletePurged(b *builder) kit.Action {
 	return deleteDeployment(b)
 }
 
-// remade returns p with the uuid of its recreated volume.
-func remade(p *wire.Part, now *wire.LV) *wire.Part {
+// withRecreatedLV returns p with the uuid of its recreated volume.
+func withRecreatedLV(p *wire.Part, now *wire.LV) *wire.Part {
 	if p == nil || now == nil || now.UUID == "" || p.VG != now.VG || p.LV != now.Name {
 		return p
 	}
@@ -368,8 +368,8 @@ func remade(p *wire.Part, now *wire.LV) *wire.Part {
 	return &q
 }
 
-// with returns a message suffix that lists the OSD's siblings.
-func with(set *plan.Set, id int) string {
+// siblingsSuffix returns a message suffix that lists the OSD's siblings.
+func siblingsSuffix(set *plan.Set, id int) string {
 	if set == nil || len(set.Members) < 2 {
 		return ""
 	}

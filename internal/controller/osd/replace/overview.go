@@ -145,8 +145,7 @@ func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (Overvie
 
 // Plan implements kit.Controller.
 func (c *Overview) Plan(cl *cephv1.CephCluster, observed OverviewState) kit.Plan {
-	p := kit.Plan{}
-	watches(cl, observed, &p)
+	p := planWatchJobs(cl, observed)
 	next := cl.DeepCopy()
 	var old []cephv1.OSDReplacement
 	if s := cl.Status.CephStorage; s != nil {
@@ -310,9 +309,15 @@ func condition(observed OverviewState, kind string) kit.Condition {
 	var refused, blocked, going []string
 	reason := ""
 	for _, e := range observed.Entries {
+		if e.Action.Kind == plan.None || e.Action.Phase == "" {
+			continue
+		}
+		isRemoval := e.State.Operation == spec.Remove
+		if isRemoval != (kind == names.ConditionOSDRemoval) {
+			continue // the other condition reports it
+		}
 		line := fmt.Sprintf("osd.%d: %s", e.State.ID, e.Action.Text())
 		switch {
-		case e.Action.Kind == plan.None || e.Action.Phase == "", (e.State.Operation == spec.Remove) != (kind == names.ConditionOSDRemoval):
 		case e.Action.Phase == cephv1.OSDReplacementRefused:
 			refused = append(refused, line)
 		case e.stuck():
@@ -339,10 +344,11 @@ func condition(observed OverviewState, kind string) kit.Condition {
 	return c
 }
 
-// watches keeps one watch Job on each node that waits for a disk and has been scanned for its
+// planWatchJobs keeps one watch Job on each node that waits for a disk and has been scanned for its
 // pending replacements. A finished watch triggers a device scan, after which it is deleted and a
 // new one starts.
-func watches(cl *cephv1.CephCluster, observed OverviewState, p *kit.Plan) {
+func planWatchJobs(cl *cephv1.CephCluster, observed OverviewState) kit.Plan {
+	var p kit.Plan
 	desired := map[string]bool{}
 	for _, node := range slices.Sorted(maps.Keys(observed.Pending)) {
 		name := spec.WatchName(node)
@@ -354,16 +360,18 @@ func watches(cl *cephv1.CephCluster, observed OverviewState, p *kit.Plan) {
 		}
 		if job != nil {
 			_, _, ended := kube.JobEnd(job)
-			desired[name] = job.Labels[names.PendingReplacementsLabel] == hash && (!ended || cm.Labels[names.AfterWatchLabel] != string(job.UID))
+			current := job.Labels[names.PendingReplacementsLabel] == hash
+			rescanned := ended && cm.Labels[names.AfterWatchLabel] == string(job.UID)
+			desired[name] = current && !rescanned
 			continue
 		}
 		if observed.Busy[observed.Hosts[node]] {
 			continue // wait for that Job's device list
 		}
-		job, err := watch(cl, observed, node, cm)
+		job, err := buildWatchJob(cl, observed, node, cm)
 		if err != nil {
 			p.Err = err
-			return
+			return p
 		}
 		desired[name] = true
 		p.Create = append(p.Create, job)
@@ -373,9 +381,10 @@ func watches(cl *cephv1.CephCluster, observed OverviewState, p *kit.Plan) {
 			p.Delete = append(p.Delete, jobs.Ref(j))
 		}
 	}
+	return p
 }
 
-func watch(cl *cephv1.CephCluster, observed OverviewState, node string, cm *corev1.ConfigMap) (*batchv1.Job, error) {
+func buildWatchJob(cl *cephv1.CephCluster, observed OverviewState, node string, cm *corev1.ConfigMap) (*batchv1.Job, error) {
 	devices, err := reports.Devices(cm)
 	if err != nil {
 		return nil, err

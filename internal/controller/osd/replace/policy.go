@@ -116,14 +116,18 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 	}
 	shrink := inventory.Requests(cl)
 	deps, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
-	if err != nil || !slices.ContainsFunc(deps.Items, func(d appsv1.Deployment) bool {
+	if err != nil {
+		return observed, err
+	}
+	concernsPolicy := func(d appsv1.Deployment) bool {
 		a := d.Annotations
 		shrinking := shrink[d.Name] != "" || spec.Shrinking(&d)
 		policyOn := migrating(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove
 		annotated := a[names.OSDOutSinceAnnotation] != "" || a[names.RemoveAnnotation] == spec.AutoRemove || a[names.MigrateAnnotation] == spec.AutoMigrate
 		return shrinking || policyOn || annotated
-	}) {
-		return observed, err
+	}
+	if !slices.ContainsFunc(deps.Items, concernsPolicy) {
+		return observed, nil
 	}
 	v, err := view.Read(ctx, c.Reader, cl)
 	if err != nil {
@@ -150,9 +154,9 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 	}
 	osdsUnfinished := cl.Status.Components[names.ComponentOSD].State != cephv1.ComponentReady
 	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
-		o := read(cl, v, id)
+		o := readPolicyOSD(cl, v, id)
 		if !bool(o.Up) && ptr.Deref(o.Deployment.Spec.Replicas, 1) > 0 {
-			o.Excuse = excuse(o.Deployment, v.Pods, unlockable)
+			o.Excuse = whyDown(o.Deployment, v.Pods, unlockable)
 		}
 		// An update that is blocked from its start has marked no Deployment, yet a recreated one has its untried template.
 		if osdsUnfinished && o.idle() {
@@ -164,7 +168,9 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 				"(see status.components.osd; if no update is left, remove its annotation "+names.RolloutStoppedAnnotation+")")
 		}
 		o.Shrink = shrink[o.Deployment.Name]
-		if since, ok := o.outSince(); ok && o.idle() && o.failed() && observed.Now.Sub(since) >= outFor {
+		since, timed := o.outSince()
+		outLongEnough := timed && observed.Now.Sub(since) >= outFor
+		if outLongEnough && o.idle() && o.failed() {
 			safety, err := cephosd.New(v.Stored.Ceph).Safety(ctx, id)
 			o.Safe = err == nil && safety.Safe // a failed query must not delay a withdrawal
 		}
@@ -177,7 +183,8 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 	return observed, nil
 }
 
-func read(cl *cephv1.CephCluster, v *view.View, id int) PolicyOSD {
+// readPolicyOSD returns what the policies need to know about OSD id.
+func readPolicyOSD(cl *cephv1.CephCluster, v *view.View, id int) PolicyOSD {
 	o := PolicyOSD{Deployment: v.Deployments[id]}
 	o.OSD, _ = v.OSDMap.Find(id)
 	o.ID = id
@@ -203,7 +210,8 @@ func read(cl *cephv1.CephCluster, v *view.View, id int) PolicyOSD {
 		}
 	}
 	o.Encrypted = record.Encrypted
-	o.Intact = known && (o.Deployment.Labels[names.PVCLabel] == "" || record.Volumes != nil)
+	onUnadoptedPVC := o.Deployment.Labels[names.PVCLabel] != "" && record.Volumes == nil
+	o.Intact = known && !onUnadoptedPVC
 	o.Migrate = o.Intact && migrating(cl) && v.NeedsEncryption(cl, record)
 	if o.Migrate {
 		o.Blocker = v.MigrationBlocker(record)
@@ -216,8 +224,8 @@ func gotVolumes(p *corev1.Pod) bool {
 	return slices.ContainsFunc(p.Status.InitContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Ready })
 }
 
-// excuse returns a sign that an OSD is down because of the spec, Kubernetes or a key, or "".
-func excuse(d *appsv1.Deployment, pods []corev1.Pod, unlockable sets.Set[string]) string {
+// whyDown returns a sign that an OSD is down because of the spec, Kubernetes or a key, or "".
+func whyDown(d *appsv1.Deployment, pods []corev1.Pod, unlockable sets.Set[string]) string {
 	if pvc := osdkey.Needed(d.Labels); pvc != "" && !unlockable.Has(pvc) {
 		return osdkey.Unavailable
 	}
@@ -226,11 +234,14 @@ func excuse(d *appsv1.Deployment, pods []corev1.Pod, unlockable sets.Set[string]
 	}
 	why := "its pod has not started, so nothing has tried its disk"
 	for i := range pods {
-		switch p := &pods[i]; {
-		case p.Labels["app"] != spec.App || p.Labels[names.OSDIDLabel] != d.Labels[names.OSDIDLabel]:
-		case diagnose.Misconfigured(p):
+		p := &pods[i]
+		if p.Labels["app"] != spec.App || p.Labels[names.OSDIDLabel] != d.Labels[names.OSDIDLabel] {
+			continue
+		}
+		if diagnose.Misconfigured(p) {
 			return diagnose.Pod(p)
-		case diagnose.Started(p):
+		}
+		if diagnose.Started(p) {
 			why = ""
 		}
 	}
@@ -274,23 +285,32 @@ func (o PolicyOSD) annotate(what, annotation string, value *string) kit.Action {
 // precedence.
 func (o PolicyOSD) obsolete(op spec.Operation, value string, wanted bool) bool {
 	a := o.Deployment.Annotations
-	return a[op.Annotation()] == value && (o.Intact || !spec.Replacing(a)) && (!wanted || len(spec.Requests(a)) > 1)
+	if a[op.Annotation()] != value {
+		return false
+	}
+	cancellable := o.Intact || !spec.Replacing(a)
+	superseded := len(spec.Requests(a)) > 1
+	unneeded := !wanted || superseded
+	return cancellable && unneeded
 }
 
-// next returns the OSD's next change other than a migration request, or nil.
-func (o PolicyOSD) next(cl *cephv1.CephCluster, now time.Time, hold bool) kit.Action {
+// nextChange returns the OSD's next change other than a migration request, or nil.
+func (o PolicyOSD) nextChange(cl *cephv1.CephCluster, now time.Time, hold bool) kit.Action {
 	d := o.Deployment
 	remove := removing(cl) && o.failed()
 	_, timed := o.outSince()
+	shrinkUnrequested := o.Shrink != "" && o.Shrink != d.Annotations[names.RemoveAnnotation]
+	otherOperation := view.Involved(d) && !spec.Shrinking(d)
 	switch {
 	case kube.Skipped(d) && !spec.Replacing(d.Annotations):
+		return nil // the user has set the do-not-reconcile label
 	case o.obsolete(spec.Remove, spec.AutoRemove, remove):
 		return o.annotate("withdrawing its removal", names.RemoveAnnotation, nil)
 	case o.obsolete(spec.Migrate, spec.AutoMigrate, o.Migrate):
 		return o.annotate("withdrawing its migration", names.MigrateAnnotation, nil)
 	case spec.Shrinking(d) && o.obsolete(spec.Remove, d.Annotations[names.RemoveAnnotation], o.Shrink != ""):
 		return o.annotate("withdrawing its removal", names.RemoveAnnotation, nil)
-	case o.Shrink != "" && o.Intact && o.Shrink != d.Annotations[names.RemoveAnnotation] && (spec.Shrinking(d) || !view.Involved(d)):
+	case shrinkUnrequested && o.Intact && !otherOperation:
 		return o.annotate("requesting its removal", names.RemoveAnnotation, &o.Shrink)
 	case !remove || !o.idle() || hold:
 		if d.Annotations[names.OSDOutSinceAnnotation] != "" {
@@ -306,29 +326,32 @@ func (o PolicyOSD) next(cl *cephv1.CephCluster, now time.Time, hold bool) kit.Ac
 
 // Plan implements kit.Controller.
 func (*Policy) Plan(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
-	p := migration(cl, observed)
-	p.Conditions = append(p.Conditions, removal(cl, observed))
+	p := planMigration(cl, observed)
+	p.Conditions = append(p.Conditions, removalCondition(cl, observed))
 	var changes kit.Each
 	for _, o := range observed.OSDs {
-		if a := o.next(cl, observed.Now, observed.Hold != ""); a != nil {
+		if a := o.nextChange(cl, observed.Now, observed.Hold != ""); a != nil {
 			changes = append(changes, a)
 		}
 	}
 	if len(changes) > 0 {
 		p.Do = []kit.Action{changes} // a migration starts in the next reconcile
 	}
-	if p.Next == 0 && (migrating(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove) {
+	policyOn := migrating(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove
+	if p.Next == 0 && policyOn {
 		p.Next = time.Minute
 	}
 	return p
 }
 
-// removal reports why OSDs that are down and out are not removed.
-func removal(cl *cephv1.CephCluster, observed PolicyState) kit.Condition {
+// removalCondition reports why OSDs that are down and out are not removed.
+func removalCondition(cl *cephv1.CephCluster, observed PolicyState) kit.Condition {
 	const field = "spec.removeOSDsIfOutAndSafeToRemove"
 	var kept []string
 	for _, o := range observed.OSDs {
-		if o.Intact && o.idle() && !bool(o.Up || o.In) && (o.Excuse != "" || observed.Hold != "" || !removing(cl)) {
+		downAndOut := !bool(o.Up) && !bool(o.In)
+		exempt := o.Excuse != "" || observed.Hold != "" || !removing(cl)
+		if o.Intact && o.idle() && downAndOut && exempt {
 			kept = append(kept, strings.TrimSuffix(ceph.OSDName(o.ID)+": "+cmp.Or(observed.Hold, o.Excuse), ": "))
 		}
 	}
@@ -351,13 +374,13 @@ func removal(cl *cephv1.CephCluster, observed PolicyState) kit.Condition {
 	}
 	if len(kept) > 0 {
 		c.Status = metav1.ConditionFalse
-		c.Message = c.Message + "; not removed: " + kit.FewOf(kept, "; ")
+		c.Message += "; not removed: " + kit.FewOf(kept, "; ")
 	}
 	return c
 }
 
-// migration requests the next migration, lowest id first, and reports the overall progress.
-func migration(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
+// planMigration requests the next migration, lowest id first, and reports the overall progress.
+func planMigration(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 	var ready []PolicyOSD
 	var busy, blocked []string
 	pending := 0
@@ -375,6 +398,7 @@ func migration(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 		case view.Involved(o.Deployment):
 			busy = append(busy, name)
 		case !o.Migrate:
+			continue // it needs no migration
 		case o.Blocker != "":
 			blocked = append(blocked, name+": "+o.Blocker)
 		case !o.idle() || !bool(o.Up) || !bool(o.In):
@@ -408,11 +432,11 @@ func migration(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 	case len(ready) == 0:
 		c.Status = metav1.ConditionFalse
 		c.Reason = "NotMigratable"
-		c.Message = c.Message + kit.FewOf(blocked, "; ")
+		c.Message += kit.FewOf(blocked, "; ")
 	case observed.Hold != "":
 		c.Message += "waiting, because " + observed.Hold
 	case !observed.Clean:
-		c.Message = c.Message + "waiting for all PGs to be active+clean"
+		c.Message += "waiting for all PGs to be active+clean"
 		p.Next = 10 * time.Second
 	default:
 		c.Message += ceph.OSDName(ready[0].ID) + " is next"

@@ -85,7 +85,8 @@ func (x *index) toSet(ctx context.Context, cache client.Reader, obj client.Objec
 	x.keys.Insert(client.ObjectKeyFromObject(obj))
 	x.mu.Unlock()
 	var saved struct{ Set *plan.Set }
-	if err := json.Unmarshal([]byte(obj.GetAnnotations()[names.ReplacementStateAnnotation]), &saved); err == nil && saved.Set == nil {
+	err := json.Unmarshal([]byte(obj.GetAnnotations()[names.ReplacementStateAnnotation]), &saved)
+	if err == nil && saved.Set == nil {
 		return toSelf(ctx, cache, obj)
 	}
 	return x.all(ctx, cache, obj)
@@ -104,7 +105,11 @@ func (x *index) all(ctx context.Context, cache client.Reader, obj client.Object)
 	defer x.mu.Unlock()
 	keys := slices.DeleteFunc(x.keys.UnsortedList(), func(key kit.Key) bool { return key.Namespace != obj.GetNamespace() })
 	for _, key := range keys {
-		if d, err := kube.Lookup[appsv1.Deployment](ctx, cache, key); err == nil && (d == nil || !view.Involved(d)) {
+		d, err := kube.Lookup[appsv1.Deployment](ctx, cache, key)
+		if err != nil {
+			continue // it may still be in a replacement
+		}
+		if d == nil || !view.Involved(d) {
 			x.keys.Delete(key)
 		}
 	}
@@ -134,7 +139,8 @@ func ofPod(ctx context.Context, cache client.Reader, obj client.Object) []kit.Ke
 	}
 	var d appsv1.Deployment
 	key := kit.Key{Namespace: obj.GetNamespace(), Name: spec.App + "-" + obj.GetLabels()[names.OSDIDLabel]}
-	if found, err := kube.Get(ctx, cache, key, &d); err != nil || !found {
+	found, err := kube.Get(ctx, cache, key, &d)
+	if err != nil || !found {
 		return nil
 	}
 	return toSelf(ctx, cache, &d)

@@ -67,7 +67,7 @@ func Check(r Request) *plan.Refusal {
 		spec.Remove:  {confirmation, exists, adopted, notUnderMaintenance, recorded, room},
 		spec.Migrate: {confirmation, exists, adopted, notUnderMaintenance, recorded, recreatable, migratable, room},
 	}
-	if r.Record != nil && r.Record.Volumes != nil {
+	if r.onRecordedPVCs() {
 		checks[spec.Replace] = []func(Request) *plan.Refusal{confirmation, exists, settings, notUnderMaintenance, deviceSet, room}
 		checks[spec.Migrate] = []func(Request) *plan.Refusal{confirmation, exists, notUnderMaintenance, deviceSet, room}
 	}
@@ -96,15 +96,15 @@ func confirmation(r Request) *plan.Refusal {
 	case r.Metadata && r.Value != spec.MetadataConfirmation(r.ID) && r.Value != spec.LossConfirmation(r.ID):
 		return refuse("WrongConfirmation",
 			"the annotation %s of osd.%d is %q; it is confirmed by %s, or by %s if its device is dead and data stored only on it may be lost",
-			names.ReplaceMetadataDeviceAnnotation, r.ID, short(r.Value), spec.MetadataConfirmation(r.ID), spec.LossConfirmation(r.ID))
+			names.ReplaceMetadataDeviceAnnotation, r.ID, shorten(r.Value), spec.MetadataConfirmation(r.ID), spec.LossConfirmation(r.ID))
 	case r.Metadata, r.Value == want, r.Confirmed:
 		return nil
 	}
 	return refuse("WrongConfirmation", "the annotation %s of osd.%d is %q; the only value that confirms it is %s",
-		r.Operation.Annotation(), r.ID, short(r.Value), want)
+		r.Operation.Annotation(), r.ID, shorten(r.Value), want)
 }
 
-func short(s string) string {
+func shorten(s string) string {
 	if len(s) > 80 {
 		return s[:80] + "..."
 	}
@@ -123,7 +123,7 @@ func exists(r Request) *plan.Refusal {
 }
 
 func adopted(r Request) *plan.Refusal {
-	if r.PVC == "" || (r.Record != nil && r.Record.Volumes != nil) {
+	if r.PVC == "" || r.onRecordedPVCs() {
 		return nil
 	}
 	return refuse("OnPVC", "osd.%d is on the PersistentVolumeClaim %s, which the operator has not adopted; see status.components.provisioning", r.ID, r.PVC)
@@ -196,7 +196,7 @@ func foreignData(r Request) *plan.Refusal {
 	}
 	return refuse("SharedDisk",
 		"the disk %s also holds non-OSD data, which would be lost when it is pulled: %s; move that away or remove it first, and "+rescanHint,
-		disk(*pull), short(strings.Join(pull.Beside, ", ")))
+		describeDisk(*pull), shorten(strings.Join(pull.Beside, ", ")))
 }
 
 func osdNames(ids []int) string {
@@ -217,9 +217,9 @@ func room(r Request) *plan.Refusal {
 		return refuse("InsufficientCapacity",
 			"%s can never become safe to destroy: %s; %s; or, since the device seems dead, confirm that data stored only on it may be lost: "+
 				"run kubectl castellan osd replace %d --metadata --accept-loss, or annotate each OSD on it like this one: %s=%s",
-			r.all(), r.Room, r.Hint, r.ID, names.ReplaceMetadataDeviceAnnotation, spec.LossConfirmation(r.ID))
+			r.drainedOSDNames(), r.Room, r.Hint, r.ID, names.ReplaceMetadataDeviceAnnotation, spec.LossConfirmation(r.ID))
 	}
-	return refuse("InsufficientCapacity", "%s can never become safe to destroy: %s; %s", r.all(), r.Room, r.Hint)
+	return refuse("InsufficientCapacity", "%s can never become safe to destroy: %s; %s", r.drainedOSDNames(), r.Room, r.Hint)
 }
 
 // lossAllowed reports whether data loss is accepted and the device is dead.
@@ -227,7 +227,11 @@ func (r Request) lossAllowed() bool {
 	return r.Metadata && r.Dead && r.Value == spec.LossConfirmation(r.ID)
 }
 
-func (r Request) all() string {
+// onRecordedPVCs reports whether the OSD's record names its PVCs.
+func (r Request) onRecordedPVCs() bool { return r.Record != nil && r.Record.Volumes != nil }
+
+// drainedOSDNames names the OSDs that are drained together.
+func (r Request) drainedOSDNames() string {
 	if set := Set(r); set != nil && r.Operation == spec.Replace {
 		return osdNames(set.IDs())
 	}

@@ -38,15 +38,16 @@ func Set(r Request) *plan.Set {
 
 // onData returns the other OSDs that share rec's data disk.
 func onData(rec wire.OSD, others []wire.OSD) []wire.OSD {
-	return pick(rec.ID, others, func(o wire.OSD) bool { return wire.SameDisk(o.Data, rec.Data) })
+	return otherOSDs(rec.ID, others, func(o wire.OSD) bool { return wire.SameDisk(o.Data, rec.Data) })
 }
 
 // onMetadata returns the other OSDs with a database or WAL on device.
 func onMetadata(id int, device wire.Part, others []wire.OSD) []wire.OSD {
-	return pick(id, others, func(o wire.OSD) bool { return o.HasMetadataOn(device) })
+	return otherOSDs(id, others, func(o wire.OSD) bool { return o.HasMetadataOn(device) })
 }
 
-func pick(id int, others []wire.OSD, f func(wire.OSD) bool) (out []wire.OSD) {
+// otherOSDs returns the OSDs other than id that match f.
+func otherOSDs(id int, others []wire.OSD, f func(wire.OSD) bool) (out []wire.OSD) {
 	for _, o := range others {
 		if o.ID != id && f(o) {
 			out = append(out, o)
@@ -61,9 +62,10 @@ func sharedDataDisk(r Request) *plan.Refusal {
 	if r.Metadata {
 		return nil
 	}
-	if meta := pick(r.ID, r.Others, func(o wire.OSD) bool { return !wire.SameDisk(o.Data, r.Record.Data) && o.HasMetadataOn(r.Record.Data) }); len(meta) > 0 {
+	metadataOnly := otherOSDs(r.ID, r.Others, func(o wire.OSD) bool { return !wire.SameDisk(o.Data, r.Record.Data) && o.HasMetadataOn(r.Record.Data) })
+	if len(metadataOnly) > 0 {
 		return refuse("SharedDisk", "the disk %s holds the database of %s too, so it cannot be pulled for osd.%d: move that away first",
-			r.Record.Data.Path, osdNames(ids(meta)), r.ID)
+			r.Record.Data.Path, osdNames(sortedIDs(metadataOnly)), r.ID)
 	}
 	siblings := onData(*r.Record, r.Others)
 	if refusal := allRequested(r, plan.OnDisk, r.Record.Data, siblings); refusal != nil {
@@ -86,18 +88,20 @@ func sharedMetadataDevice(r Request) *plan.Refusal {
 	}
 	if len(r.Unrecorded) > 0 {
 		return refuse("DiskUnknown",
-			"no disk records exist for %s on the same node, which may have a database on %s too; "+rescanHint, osdNames(r.Unrecorded), disk(*device))
+			"no disk records exist for %s on the same node, which may have a database on %s too; "+rescanHint, osdNames(r.Unrecorded), describeDisk(*device))
 	}
-	if data := pick(r.ID, r.Others, func(o wire.OSD) bool { return wire.SameDevice(o.Data, *device) }); len(data) > 0 {
-		return refuse("SharedDisk", "the metadata device %s holds the data of %s too: replace that OSD first, onto another disk", disk(*device), osdNames(ids(data)))
+	data := otherOSDs(r.ID, r.Others, func(o wire.OSD) bool { return wire.SameDevice(o.Data, *device) })
+	if len(data) > 0 {
+		return refuse("SharedDisk", "the metadata device %s holds the data of %s too: replace that OSD first, onto another disk",
+			describeDisk(*device), osdNames(sortedIDs(data)))
 	}
-	if far := pick(r.ID, r.Others, func(o wire.OSD) bool {
-		return slices.ContainsFunc([]*wire.Part{o.DB, o.WAL}, func(p *wire.Part) bool {
-			return p != nil && p.VG != "" && p.VG == device.VG && !wire.SameDevice(*p, *device)
-		})
-	}); len(far) > 0 {
+	inSameVGElsewhere := func(p *wire.Part) bool {
+		return p != nil && p.VG != "" && p.VG == device.VG && !wire.SameDevice(*p, *device)
+	}
+	elsewhere := otherOSDs(r.ID, r.Others, func(o wire.OSD) bool { return inSameVGElsewhere(o.DB) || inSameVGElsewhere(o.WAL) })
+	if len(elsewhere) > 0 {
 		return refuse("MultipleDevices", "the volume group %s spans several devices: the device of %s differs from that of osd.%d",
-			device.VG, osdNames(ids(far)), r.ID)
+			device.VG, osdNames(sortedIDs(elsewhere)), r.ID)
 	}
 	siblings := onMetadata(r.ID, *device, r.Others)
 	return cmp.Or(onVolumes(append(slices.Clone(siblings), *r.Record), true), allRequested(r, plan.OnMetadata, *device, siblings))
@@ -113,7 +117,7 @@ func allRequested(r Request, kind plan.SetKind, device wire.Part, siblings []wir
 	var annotations []string
 	for _, o := range siblings {
 		if why := r.Busy[o.ID]; why != "" {
-			return refuse("SharedDisk", "the disk %s holds osd.%d too, which cannot be replaced now: %s", disk(device), o.ID, why)
+			return refuse("SharedDisk", "the disk %s holds osd.%d too, which cannot be replaced now: %s", describeDisk(device), o.ID, why)
 		}
 		if !r.Requested[o.ID] {
 			missing = append(missing, o.ID)
@@ -125,25 +129,41 @@ func allRequested(r Request, kind plan.SetKind, device wire.Part, siblings []wir
 	}
 	return refuse("SharedDisk", "the disk %s holds %s too, which would be lost when it is pulled: "+
 		"request the replacement of all OSDs on it, each with its own annotation (%s); they are then replaced together",
-		disk(device), osdNames(missing), strings.Join(annotations, "; "))
+		describeDisk(device), osdNames(missing), strings.Join(annotations, "; "))
 }
 
 // onVolumes requires LVM, without which OSDs that share a device cannot be distinguished or
 // recreated.
 func onVolumes(all []wire.OSD, metadata bool) *plan.Refusal {
 	for _, o := range all {
-		switch {
-		case o.Mode != "lvm" || o.Data.LV == "" || o.Data.LVUUID == "" || o.Data.Size == 0:
+		if o.Mode != "lvm" || o.Data.LV == "" || o.Data.LVUUID == "" || o.Data.Size == 0 {
 			return refuse("NotOnLVM", "osd.%d is not on an LVM volume, or the volume is not recorded, so it cannot be rebuilt together with others", o.ID)
-		case !metadata:
-		case o.DB == nil:
-			return refuse("NoDatabase", "osd.%d has only its WAL on the metadata device: remove that first (ceph-volume lvm migrate), or replace the OSD on its own",
-				o.ID)
-		case o.WAL != nil && !wire.SameDevice(*o.WAL, *o.DB):
-			return refuse("MultipleDevices", "osd.%d has its database and its WAL on different devices, of which only one could be replaced", o.ID)
-		case o.DB.LV == "" || o.DB.VG == "" || o.DB.Size == 0 || (o.WAL != nil && (o.WAL.LV == "" || o.WAL.Size == 0)):
-			return refuse("NotOnLVM", "the database of osd.%d is not on an LVM volume, or its size was not recorded, so it cannot be recreated", o.ID)
 		}
+		if !metadata {
+			continue
+		}
+		if refusal := metadataOnVolumes(o); refusal != nil {
+			return refusal
+		}
+	}
+	return nil
+}
+
+// metadataOnVolumes requires a database, and any WAL, on recorded LVM volumes of one device.
+func metadataOnVolumes(o wire.OSD) *plan.Refusal {
+	if o.DB == nil {
+		return refuse("NoDatabase", "osd.%d has only its WAL on the metadata device: remove that first (ceph-volume lvm migrate), or replace the OSD on its own",
+			o.ID)
+	}
+	if o.WAL != nil && !wire.SameDevice(*o.WAL, *o.DB) {
+		return refuse("MultipleDevices", "osd.%d has its database and its WAL on different devices, of which only one could be replaced", o.ID)
+	}
+	recorded := o.DB.LV != "" && o.DB.VG != "" && o.DB.Size != 0
+	if o.WAL != nil {
+		recorded = recorded && o.WAL.LV != "" && o.WAL.Size != 0
+	}
+	if !recorded {
+		return refuse("NotOnLVM", "the database of osd.%d is not on an LVM volume, or its size was not recorded, so it cannot be recreated", o.ID)
 	}
 	return nil
 }
@@ -165,8 +185,8 @@ func NonMembers(n plan.SavedState, others []wire.OSD) []string {
 	return out
 }
 
-// disk describes a disk for messages.
-func disk(p wire.Part) string {
+// describeDisk describes a disk for messages.
+func describeDisk(p wire.Part) string {
 	path := p.ByPath
 	for _, s := range []string{p.ByID, p.Path} {
 		if path == "" {
@@ -179,7 +199,7 @@ func disk(p wire.Part) string {
 	return path
 }
 
-func ids(all []wire.OSD) []int {
+func sortedIDs(all []wire.OSD) []int {
 	out := make([]int, len(all))
 	for i, o := range all {
 		out[i] = o.ID

@@ -79,15 +79,17 @@ func notSafe(format string, args ...any) error {
 	return kit.Waiting(kit.Wait{Reason: "NotSafeToDestroy", Message: fmt.Sprintf(format, args...), For: time.Second})
 }
 
-// safety asks Ceph whether the OSD is down and safe to destroy. With orEmpty, it is enough that the OSD map
+// checkSafety asks Ceph whether the OSD is down and safe to destroy. With orEmpty, it is enough that the OSD map
 // proves it to have no data.
-func safety(ctx context.Context, l *live, orEmpty bool) error {
+func checkSafety(ctx context.Context, l *live, orEmpty bool) error {
 	answer, err := cephosd.New(l.ceph).Safety(ctx, l.ID)
 	if err != nil {
 		return fmt.Errorf("checking whether osd.%d is safe to destroy: %w", l.ID, err)
 	}
 	o, _ := l.osdMap.Find(l.ID)
-	harmless := (answer.Exists && answer.Safe) || (orEmpty && view.NoData(o, answer))
+	reportedSafe := answer.Exists && answer.Safe
+	provenEmpty := orEmpty && view.NoData(o, answer)
+	harmless := reportedSafe || provenEmpty
 	if answer.Up || !harmless {
 		return notSafe("osd.%d is not safe to destroy: %s", l.ID, answer.Why)
 	}
@@ -95,13 +97,16 @@ func safety(ctx context.Context, l *live, orEmpty bool) error {
 }
 
 // empty checks an OSD that is not expected to hold data. It must follow osdIs.
-func empty(ctx context.Context, l *live) error { return safety(ctx, l, true) }
+func empty(ctx context.Context, l *live) error { return checkSafety(ctx, l, true) }
 
 // safe checks that the OSD is safe to destroy, also together with the rest of its set. It does not wait for
 // a sibling that is not, which may be dead. It must follow osdIs.
 func safe(ctx context.Context, l *live) error {
-	if err := safety(ctx, l, false); err != nil || l.Set == nil {
+	if err := checkSafety(ctx, l, false); err != nil {
 		return err
+	}
+	if l.Set == nil {
+		return nil
 	}
 	var ids []int
 	for _, m := range l.intactMembers() {

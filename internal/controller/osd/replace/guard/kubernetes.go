@@ -20,12 +20,16 @@ import (
 )
 
 // sameDeployment reads the Deployment for the other checks.
-func sameDeployment(ctx context.Context, l *live) (err error) {
-	l.deployment, err = lookup[appsv1.Deployment](ctx, l, l.Name)
-	if err == nil && (l.deployment == nil || l.deployment.UID != l.UID) {
+func sameDeployment(ctx context.Context, l *live) error {
+	d, err := lookup[appsv1.Deployment](ctx, l, l.Name)
+	if err != nil {
+		return err
+	}
+	if d == nil || d.UID != l.UID {
 		return unmet("the Deployment was deleted or recreated")
 	}
-	return err
+	l.deployment = d
+	return nil
 }
 
 // savedOn returns the saved state on the Deployment of OSD id. It is empty if it is missing or unreadable.
@@ -44,8 +48,8 @@ func sameState(_ context.Context, l *live) error {
 	return nil
 }
 
-// asked returns a wait unless the Deployment has a valid request.
-func asked(ctx context.Context, l *live) error {
+// hasValidRequest returns a wait unless the Deployment has a valid request.
+func hasValidRequest(ctx context.Context, l *live) error {
 	var cl cephv1.CephCluster
 	if l.Operation.Automatic(l.deployment) { // the confirmation is in the spec
 		if err := l.access.Live.Get(ctx, client.ObjectKeyFromObject(l.cluster), &cl); err != nil {
@@ -67,13 +71,13 @@ func requested(ctx context.Context, l *live) error {
 	if _, accepted := l.deployment.Annotations[names.ReplaceInProgressAnnotation]; !accepted {
 		return unmet("the request was withdrawn")
 	}
-	return asked(ctx, l)
+	return hasValidRequest(ctx, l)
 }
 
 // discarded checks that the user has confirmed that the OSD will not return.
 func discarded(ctx context.Context, l *live) error {
 	if l.Operation == spec.Remove {
-		return asked(ctx, l)
+		return hasValidRequest(ctx, l)
 	}
 	if l.deployment.Annotations[names.ReplaceAbandonAnnotation] != spec.AbandonConfirmation(l.ID) {
 		return unmet("the abandon request was withdrawn")
@@ -119,50 +123,69 @@ func noSecondPod(ctx context.Context, l *live) error {
 func noPodOf(ctx context.Context, l *live, id int) error {
 	ofOSD := client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)}
 	list, err := kube.List(ctx, l.access.Live, &corev1.PodList{}, client.InNamespace(l.Namespace), ofOSD)
-	if err == nil && len(list.Items) > 0 {
+	if err != nil {
+		return err
+	}
+	if len(list.Items) > 0 {
 		return unmet("the pod %s is still there", list.Items[0].Name)
 	}
-	return err
+	return nil
 }
 
-// closeJob returns the Job with which the node has just confirmed that no dm-crypt mapping is open.
-func closeJob(ctx context.Context, l *live) (*batchv1.Job, error) {
+// succeededCloseJob returns the Job with which the node has just confirmed that no dm-crypt mapping is open.
+func succeededCloseJob(ctx context.Context, l *live) (*batchv1.Job, error) {
 	job, err := lookup[batchv1.Job](ctx, l, spec.CloseName(l.ID))
-	if err == nil && jobs.CloseStatus(l.ID, job, nil, l.UUID, l.deployment.Generation, kit.Now(ctx)).State != plan.Succeeded {
+	if err != nil {
+		return nil, err
+	}
+	if jobs.CloseStatus(l.ID, job, nil, l.UUID, l.deployment.Generation, kit.Now(ctx)).State != plan.Succeeded {
 		return nil, unmet("the node has not confirmed that the dm-crypt mappings are closed")
 	}
-	return job, err
+	return job, nil
 }
 
-func cryptClosed(ctx context.Context, l *live) (err error) {
-	if l.Encrypted {
-		_, err = closeJob(ctx, l)
+func cryptClosed(ctx context.Context, l *live) error {
+	if !l.Encrypted {
+		return nil
 	}
+	_, err := succeededCloseJob(ctx, l)
 	return err
 }
 
 func deviceLost(ctx context.Context, l *live) error {
-	job, err := closeJob(ctx, l)
-	if err == nil && !jobs.ChecksDeviceLost(job) {
+	job, err := succeededCloseJob(ctx, l)
+	if err != nil {
+		return err
+	}
+	if !jobs.ChecksDeviceLost(job) {
 		return unmet("the node has not confirmed that the metadata device is lost")
 	}
-	return err
+	return nil
 }
 
 // noScan checks that no device scan, which could take a blank disk, runs on the node.
 func noScan(ctx context.Context, l *live) error {
 	job, err := lookup[batchv1.Job](ctx, l, spec.JobName(l.Node))
+	if err != nil {
+		return err
+	}
 	if _, _, ended := kube.JobEnd(job); job != nil && !ended {
 		return unmet("the Job %s is scanning the disks of node %s", job.Name, l.Node)
 	}
-	return err
+	return nil
 }
 
 // noPrepareJob checks that no prepare Job of the OSD is running or has finished unobserved.
 func noPrepareJob(ctx context.Context, l *live) error {
 	job, err := lookup[batchv1.Job](ctx, l, spec.MakeName(l.ID))
-	if _, _, ended := kube.JobEnd(job); job != nil && (!ended || job.UID != l.Job) {
+	if err != nil {
+		return err
+	}
+	if job == nil {
+		return nil
+	}
+	if _, _, ended := kube.JobEnd(job); !ended || job.UID != l.Job {
 		return unmet("the Job %s is preparing or has just prepared a disk", job.Name)
 	}
-	return err
+	return nil
 }

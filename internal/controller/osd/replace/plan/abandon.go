@@ -7,8 +7,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 )
 
-// abandon purges a destroyed OSD at the user's request.
-func (s State) abandon(phase cephv1.OSDReplacementPhase) Action {
+// planAbandon purges a destroyed OSD at the user's request.
+func (s State) planAbandon(phase cephv1.OSDReplacementPhase) Action {
 	switch {
 	case s.Prepare == Running || s.Prepare == Terminating || s.Close == Terminating:
 		return s.awaitJob(phase, "Abandoning", "a Job on the node has not ended yet")
@@ -19,28 +19,29 @@ func (s State) abandon(phase cephv1.OSDReplacementPhase) Action {
 	case s.Replicas > 0:
 		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of a destroyed OSD")
 	case len(s.Pods) > 0:
-		return s.waitPods(phase)
+		return s.awaitPodsGone(phase)
 	case s.Exists && s.Safety != Safe && !s.NoData:
-		a := s.wait(phase, "NotSafeToDestroy", "Ceph refuses to purge the destroyed OSD: "+s.why()).poll(PollData)
+		a := s.wait(phase, "NotSafeToDestroy", "Ceph refuses to purge the destroyed OSD: "+s.safetyReason()).poll(PollData)
 		a.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, "+
 			"and `ceph osd safe-to-destroy %d` objects only that the OSD has not reported stats", s.ID, s.ID)
 		return a
 	case s.Exists && s.Safety != Safe:
-		return s.do(Purge, phase, "purging the OSD; Ceph cannot confirm that it is safe ("+s.why()+"), but it is destroyed, so no data can be lost")
+		return s.do(Purge, phase, "purging the OSD; Ceph cannot confirm that it is safe ("+s.safetyReason()+"), but it is destroyed, so no data can be lost")
 	case s.Exists:
 		return s.do(Purge, phase, "purging the OSD")
 	case !s.leavesVolumes() || s.Zap == Succeeded || s.Zap == Expired:
 		return s.do(DeleteDeployment, phase, "removing the Deployment")
-	case s.NodeGone && s.Zap != NoJob && s.Zap != Terminating:
+	case s.NodeGone && s.Zap.deletable():
 		return s.do(DeleteZapJob, phase, "deleting the Job that was to wipe volumes of a node that is gone")
 	case s.NodeGone:
 		return s.do(DeleteDeployment, phase, fmt.Sprintf("removing the Deployment; "+
 			"node %s does not exist any more, so the volumes that the OSD has left there are not wiped", s.Saved.Node))
 	}
-	return s.zapping(phase)
+	return s.planZapJob(phase)
 }
 
-func (s State) zapping(phase cephv1.OSDReplacementPhase) Action {
+// planZapJob runs the Job that wipes the volumes that a purged OSD has left on a shared device.
+func (s State) planZapJob(phase cephv1.OSDReplacementPhase) Action {
 	switch s.Zap {
 	case NoJob:
 		if s.NodeProblem != "" {
@@ -48,12 +49,11 @@ func (s State) zapping(phase cephv1.OSDReplacementPhase) Action {
 				s.ID, s.NodeProblem), "bring the node back")
 		}
 		return s.do(StartZapJob, phase, "wiping the volumes that the OSD had on a shared device")
-	case Failed, Retry:
+	case Failed:
 		failed := fmt.Sprintf("osd.%d is purged, but its leftover volumes on node %s could not be wiped: %s", s.ID, s.Saved.Node, s.ZapProblem)
-		if s.Zap == Failed {
-			return s.block(phase, "ZapFailed", failed,
-				fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted", when(s.ZapRetryAt), spec.ZapName(s.ID))).poll(PollNode)
-		}
+		return s.block(phase, "ZapFailed", failed,
+			fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted", atTime(s.ZapRetryAt), spec.ZapName(s.ID))).poll(PollNode)
+	case Retry:
 		return s.do(DeleteZapJob, phase, "deleting the Job that could not wipe the volumes")
 	case Stale:
 		return s.do(DeleteZapJob, phase, "deleting a Job that is outdated or cannot start")

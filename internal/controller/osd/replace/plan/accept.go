@@ -8,8 +8,8 @@ import (
 // Deployment must not be modified, so the refusal is not stored on it.
 const FencedReason = "Fenced"
 
-// notStarted plans for a Deployment with no replacement in progress.
-func (s State) notStarted() Action {
+// planRequest plans for a Deployment with no replacement in progress.
+func (s State) planRequest() Action {
 	refused := cephv1.OSDReplacementRefused
 	switch {
 	case !s.Requested && s.RefusedText != "":

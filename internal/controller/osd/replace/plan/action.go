@@ -10,10 +10,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// do returns the action that takes step k.
 func (s State) do(k Kind, phase cephv1.OSDReplacementPhase, message string) Action {
 	return Action{Kind: k, Phase: phase, Reason: string(k), Message: message}
 }
 
+// wait returns a wait that ends without the user's help.
 func (s State) wait(phase cephv1.OSDReplacementPhase, reason, message string) Action {
 	a := Action{Kind: Wait, Phase: phase, Reason: reason, Message: message}
 	if s.Abandon != NoAbandon && phase == cephv1.OSDReplacementDraining {
@@ -30,29 +32,31 @@ func (s State) awaitJob(phase cephv1.OSDReplacementPhase, reason, message string
 		a.Blocked = true
 	}
 	if s.Lingering != "" {
-		a.Message = a.Message + "; " + s.Lingering
+		a.Message += "; " + s.Lingering
 		a.Hint = spec.StalledRemedy
 	}
 	if s.Hung != "" {
-		a.Message = a.Message + "; " + s.Hung
+		a.Message += "; " + s.Hung
 		a.Hint = spec.StalledRemedy
 		a.Blocked = true
 	}
 	return a
 }
 
-func (s State) waitPods(phase cephv1.OSDReplacementPhase) Action {
+func (s State) awaitPodsGone(phase cephv1.OSDReplacementPhase) Action {
 	a := s.wait(phase, "PodsTerminating", "waiting for the OSD's pods to terminate: "+strings.Join(s.Pods, ", "))
 	a.Hint = s.PodsHint
 	a.Blocked = s.PodsHint != ""
 	return a
 }
 
+// block returns a wait that the user has to end.
 func (s State) block(phase cephv1.OSDReplacementPhase, reason, message, hint string) Action {
 	return Action{Kind: Wait, Phase: phase, Reason: reason, Message: message, Hint: hint, Blocked: true, Poll: PollUser}
 }
 
-func (s State) why() string {
+// safetyReason returns Ceph's explanation of its answer to safe-to-destroy.
+func (s State) safetyReason() string {
 	if s.SafetyWhy == "" {
 		return "no answer"
 	}
@@ -61,14 +65,14 @@ func (s State) why() string {
 
 // annotation names the annotation that requests this replacement.
 func (s State) annotation() string {
-	if s.kind() == OnMetadata {
+	if s.setKind() == OnMetadata {
 		return names.ReplaceMetadataDeviceAnnotation + " of each OSD on the device"
 	}
 	return s.Operation.Annotation()
 }
 
-// when formats a retry time for a message; it returns "" for the zero time.
-func when(at time.Time) string {
+// atTime formats a retry time for a message; it returns "" for the zero time.
+func atTime(at time.Time) string {
 	if at.IsZero() {
 		return ""
 	}

@@ -15,9 +15,9 @@ const MaxSavedText = 512
 // Truncate returns text cut to at most the given number of bytes.
 func Truncate(text string, bytes int) string { return text[:min(len(text), bytes)] }
 
-// failed waits for the next attempt or for another disk. It never advises pulling the new disk: the
+// awaitRetry waits for the next attempt or for another disk. It never advises pulling the new disk: the
 // cause may be elsewhere.
-func (s State) failed(phase cephv1.OSDReplacementPhase, a *Attempt) Action {
+func (s State) awaitRetry(phase cephv1.OSDReplacementPhase, a *Attempt) Action {
 	problem := a.Failed
 	hint := s.retryHint()
 	if s.Final {
@@ -48,25 +48,28 @@ func (s State) retryHint() string {
 	if s.RetryAt.IsZero() {
 		return "correct the cause, then delete Job " + spec.MakeName(s.ID) + " to try again"
 	}
-	return "it is retried" + when(s.RetryAt)
+	return "it is retried" + atTime(s.RetryAt)
 }
 
 // differentDisk reports whether the matched disk differs from the disk of attempt a.
 func (s State) differentDisk(a *Attempt) bool {
-	return s.Match != nil && (a == nil || s.Match.Device != a.Device || s.Match.Serial != a.Serial)
+	if s.Match == nil {
+		return false
+	}
+	return a == nil || s.Match.Device != a.Device || s.Match.Serial != a.Serial
 }
 
-// preparing describes the running prepare Job.
-func (s State) preparing() string {
-	return fmt.Sprintf("the new disk %s is being prepared on node %s (Job %s)", attempted(s.Saved.Attempt), s.Saved.Node, spec.MakeName(s.ID))
+// preparingText describes the running prepare Job.
+func (s State) preparingText() string {
+	return fmt.Sprintf("the new disk %s is being prepared on node %s (Job %s)", attemptedDisk(s.Saved.Attempt), s.Saved.Node, spec.MakeName(s.ID))
 }
 
 // FailureText describes the failure of the last attempt, for the saved state and events.
 func (s State) FailureText() string {
-	return "preparing the new disk " + attempted(s.Saved.Attempt) + " failed: " + s.problem()
+	return "preparing the new disk " + attemptedDisk(s.Saved.Attempt) + " failed: " + s.prepareProblemText()
 }
 
-func (s State) problem() string {
+func (s State) prepareProblemText() string {
 	if s.PrepareProblem != "" {
 		return s.PrepareProblem
 	}
@@ -96,15 +99,15 @@ func (s State) leftoverText() string {
 	return slot + "; " + s.Volumes
 }
 
-// attempt describes the disk of the next attempt.
-func (s State) attempt(a *Attempt) string {
+// nextAttemptText describes the disk of the next attempt.
+func (s State) nextAttemptText(a *Attempt) string {
 	if !s.differentDisk(a) {
-		return "the next attempt on " + attempted(a)
+		return "the next attempt on " + attemptedDisk(a)
 	}
 	return s.matchedDisk()
 }
 
-func attempted(a *Attempt) string {
+func attemptedDisk(a *Attempt) string {
 	if a == nil {
 		return "disk"
 	}
@@ -116,5 +119,5 @@ func attempted(a *Attempt) string {
 
 // matchedDisk names the disk of s.Match, which must not be nil.
 func (s State) matchedDisk() string {
-	return attempted(&Attempt{Device: s.Match.Device, Serial: s.Match.Serial})
+	return attemptedDisk(&Attempt{Device: s.Match.Device, Serial: s.Match.Serial})
 }

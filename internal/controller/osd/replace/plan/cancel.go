@@ -7,8 +7,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 )
 
-// cancel undoes the completed steps in reverse order.
-func (s State) cancel() Action {
+// planCancel undoes the completed steps in reverse order.
+func (s State) planCancel() Action {
 	phase := cephv1.OSDReplacementCancelling
 	switch {
 	case s.Close == Terminating:
@@ -23,7 +23,7 @@ func (s State) cancel() Action {
 		return s.do(Reweight, phase, "restoring the OSD's override weight")
 	}
 	if s.Replicas == 0 && s.Saved.Before.Replicas > 0 && len(s.Pods) > 0 {
-		return s.waitPods(phase) // another pod would run the same OSD beside it
+		return s.awaitPodsGone(phase) // another pod would run the same OSD beside it
 	}
 	return s.do(Release, phase, "returning the OSD to service")
 }

@@ -7,22 +7,22 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/osd/spec"
 )
 
-// stopped plans for an OSD that is scaled down but not destroyed yet.
-func (s State) stopped(phase cephv1.OSDReplacementPhase) Action {
-	others := s.siblingNames(func(m Sibling) bool { return !m.Gone && !m.Stopped })
+// planStoppedOSD plans for an OSD that is scaled down but not destroyed yet.
+func (s State) planStoppedOSD(phase cephv1.OSDReplacementPhase) Action {
+	notStopped := s.siblingNames(func(m Sibling) bool { return !m.Gone && !m.Stopped })
 	switch {
 	case len(s.Pods) > 0:
-		return s.waitPods(phase)
-	case s.mayHoldLackingData() && s.Close != NoJob && s.Close != Terminating:
+		return s.awaitPodsGone(phase)
+	case s.mayHoldLackingData() && s.Close.deletable():
 		return s.do(DeleteCloseJob, phase, "deleting the Job that closes dm-crypt mappings")
 	case s.mayHoldLackingData() && s.Close == NoJob:
 		return s.do(Restart, cephv1.OSDReplacementDraining, "Ceph lacks data that the stopped OSD may hold: starting it again")
 	case s.Up:
 		return s.do(Down, phase, "marking the stopped OSD down")
-	case others != "":
-		return s.wait(phase, "SiblingsNotStopped", fmt.Sprintf("all OSDs on %s are destroyed together: %s has to be stopped first", s.sharedDevice(), others))
-	case s.Safety != Safe && !s.forced():
-		a := s.wait(phase, "NotSafeToDestroy", "the OSD is stopped, and Ceph does not report it safe to destroy yet: "+s.why()).poll(PollData)
+	case notStopped != "":
+		return s.wait(phase, "SiblingsNotStopped", fmt.Sprintf("all OSDs on %s are destroyed together: %s has to be stopped first", s.sharedDevice(), notStopped))
+	case s.Safety != Safe && !s.mayForceDestroy():
+		a := s.wait(phase, "NotSafeToDestroy", "the OSD is stopped, and Ceph does not report it safe to destroy yet: "+s.safetyReason()).poll(PollData)
 		a.Hint = "a PG that is not active+clean elsewhere can be the cause (ceph pg dump_stuck): the " +
 			s.Operation.Noun() + " continues when safe-to-destroy succeeds; cancelling starts the OSD again"
 		return a
@@ -38,25 +38,27 @@ func (s State) mayHoldLackingData() bool {
 	return s.LacksData && s.Safety != Safe && s.Saved.Before.Replicas > 0 && s.Saved.Dead == nil
 }
 
-// destroy destroys a stopped OSD, after any check on its node.
-func (s State) destroy(phase cephv1.OSDReplacementPhase) Action {
-	switch {
-	case !s.encrypted() && !s.Forcing():
-		// No check on the node is needed.
-	case s.Close != NoJob && s.Close != Terminating && s.CloseLost != s.Forcing():
-		return s.do(DeleteCloseJob, phase, "deleting the Job that ran a different check")
-	case s.Close != Succeeded:
-		return s.closing(phase)
+// planDestroy destroys a stopped OSD, after any check on its node.
+func (s State) planDestroy(phase cephv1.OSDReplacementPhase) Action {
+	needsNodeCheck := s.encrypted() || s.Forcing()
+	if needsNodeCheck {
+		ranOtherCheck := s.CloseLost != s.Forcing()
+		if s.Close.deletable() && ranOtherCheck {
+			return s.do(DeleteCloseJob, phase, "deleting the Job that ran a different check")
+		}
+		if s.Close != Succeeded {
+			return s.planCloseJob(phase)
+		}
 	}
 	if s.Forcing() {
-		return s.do(ForceDestroy, phase, "destroying the OSD with its dead metadata device because data loss was accepted: "+s.why())
+		return s.do(ForceDestroy, phase, "destroying the OSD with its dead metadata device because data loss was accepted: "+s.safetyReason())
 	}
 	return s.do(Destroy, phase, "destroying the OSD; its id, weight and CRUSH location are kept")
 }
 
-// closing runs the Job that confirms that the OSD has no open dm-crypt mapping and, before a
+// planCloseJob runs the Job that confirms that the OSD has no open dm-crypt mapping and, before a
 // forced destroy, that its metadata device is lost.
-func (s State) closing(phase cephv1.OSDReplacementPhase) Action {
+func (s State) planCloseJob(phase cephv1.OSDReplacementPhase) Action {
 	switch s.Close {
 	case NoJob:
 		if s.NodeProblem != "" {
@@ -67,17 +69,16 @@ func (s State) closing(phase cephv1.OSDReplacementPhase) Action {
 			return s.do(StartCloseJob, phase, "verifying on the node that the metadata device is lost")
 		}
 		return s.do(StartCloseJob, phase, "closing the dm-crypt mappings on the node")
-	case Failed, Retry:
-		if s.Close == Failed && s.CloseLost {
+	case Failed:
+		if s.CloseLost {
 			return s.block(phase, "DeviceNotLost", s.closeFailureText(),
 				fmt.Sprintf("the check is retried%s, or immediately when Job %s is deleted; cancel by removing the annotation %s, which starts the OSDs again",
-					when(s.CloseRetryAt), spec.CloseName(s.ID), s.annotation())).poll(PollNode)
+					atTime(s.CloseRetryAt), spec.CloseName(s.ID), s.annotation())).poll(PollNode)
 		}
-		if s.Close == Failed {
-			return s.block(phase, "CloseFailed", s.closeFailureText(),
-				fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted; something else on the node may hold the volume open: dmsetup ls --tree",
-					when(s.CloseRetryAt), spec.CloseName(s.ID))).poll(PollNode)
-		}
+		return s.block(phase, "CloseFailed", s.closeFailureText(),
+			fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted; something else on the node may hold the volume open: dmsetup ls --tree",
+				atTime(s.CloseRetryAt), spec.CloseName(s.ID))).poll(PollNode)
+	case Retry:
 		return s.do(DeleteCloseJob, phase, "deleting the Job that could not close dm-crypt mappings, to try again")
 	case Expired, Stale:
 		return s.do(DeleteCloseJob, phase, "deleting the Job that closed dm-crypt mappings, to repeat the check")

@@ -8,14 +8,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// onOldDisk plans for an OSD that is not destroyed yet.
-func (s State) onOldDisk() Action {
+// planIntactOSD plans for an OSD that is not destroyed yet.
+func (s State) planIntactOSD() Action {
 	draining := cephv1.OSDReplacementDraining
 	switch {
 	case s.Ready:
 		return s.do(ClearReadyForSwap, draining, "the OSD is not destroyed: its disk must not be pulled")
 	case !s.Requested:
-		return s.cancel()
+		return s.planCancel()
 	case !s.InProgress || !s.Fenced:
 		return s.do(Fence, draining, "restoring the replacement's label and annotation")
 	case s.Saved.Dead != nil && !s.lossAllowed():
@@ -25,7 +25,8 @@ func (s State) onOldDisk() Action {
 		return a
 	}
 	// Ceph marks a failed OSD in again when it boots. Its drain then starts over, so that a cancel marks it in.
-	unrecorded := s.Saved.Drain == nil || (s.In && !s.Saved.Before.In)
+	cameBackIn := s.In && !s.Saved.Before.In
+	unrecorded := s.Saved.Drain == nil || cameBackIn
 	switch {
 	case s.In && s.Turn != "" && !s.lossAllowed():
 		return s.wait(cephv1.OSDReplacementAccepted, "Queued", s.Turn).poll(PollData)
@@ -36,9 +37,9 @@ func (s State) onOldDisk() Action {
 	case s.In:
 		return s.do(Out, draining, "marking the OSD out")
 	case s.Replicas > 0:
-		return s.drain(draining)
+		return s.planDrain(draining)
 	}
-	return s.stopped(cephv1.OSDReplacementDestroying)
+	return s.planStoppedOSD(cephv1.OSDReplacementDestroying)
 }
 
 // whyLossNotAllowed explains why data loss is no longer allowed.
@@ -49,22 +50,22 @@ func (s State) whyLossNotAllowed() string {
 	return s.whyNotDead()
 }
 
-// drain waits until no data is on the OSD any more.
-func (s State) drain(phase cephv1.OSDReplacementPhase) Action {
-	if s.drained() && s.StopRefused != nil {
+// planDrain waits until no data is on the OSD any more.
+func (s State) planDrain(phase cephv1.OSDReplacementPhase) Action {
+	if s.allDrained() && s.StopRefused != nil {
 		return s.wait(phase, s.StopRefused.Reason, "the OSD runs until all data has moved and no other daemon stops; "+s.StopRefused.Message).poll(PollData)
 	}
-	if s.drained() {
+	if s.allDrained() {
 		return s.do(Stop, cephv1.OSDReplacementDestroying, "the OSD is drained: stopping it")
 	}
-	if a, ok := s.metadataDeviceFailed(phase); ok {
+	if a, ok := s.planMetadataDeviceFailure(phase); ok {
 		return a
 	}
 	switch {
 	case s.Safety == Safe:
-		draining := s.siblingNames(func(m Sibling) bool { return !m.Gone && (m.In || m.Safe != Safe) })
+		draining := s.siblingNames(Sibling.draining)
 		return s.wait(phase, "SiblingsDraining", fmt.Sprintf("the OSD is drained; waiting for %s on the same device to drain", draining)).poll(PollData)
-	case s.Stuck && s.kind() == OnMetadata:
+	case s.Stuck && s.setKind() == OnMetadata:
 		return s.block(phase, "DrainStalled", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
 			fmt.Sprintf("add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation %s; "+
 				"data loss can be accepted only for a dead device, but %s", s.annotation(), s.whyNotDead())).poll(PollData)
@@ -72,15 +73,16 @@ func (s State) drain(phase cephv1.OSDReplacementPhase) Action {
 		return s.block(phase, "DrainStalled", "the drain has stalled with PGs still mapped to the OSD: no other failure domain can take them",
 			"add OSDs in another failure domain, or lower the size of the pools; or cancel by removing the annotation "+s.annotation()).poll(PollData)
 	case s.Safety == Unknown:
-		return s.wait(phase, "SafetyUnknown", "Ceph cannot determine yet whether the OSD is safe to destroy: "+s.why())
-	case s.dead():
+		return s.wait(phase, "SafetyUnknown", "Ceph cannot determine yet whether the OSD is safe to destroy: "+s.safetyReason())
+	case s.metadataDeviceDead():
 		a := s.wait(phase, "MetadataDeviceSuspect",
-			"its metadata device seems dead: no OSD on it runs, though node "+s.Saved.Node+" is ready; and Ceph does not report the OSD safe to destroy: "+s.why())
+			"its metadata device seems dead: no OSD on it runs, though node "+s.Saved.Node+" is ready; "+
+				"and Ceph does not report the OSD safe to destroy: "+s.safetyReason())
 		a.Blocked = s.Settled
 		a.Hint = fmt.Sprintf("Ceph recovers from other copies where they exist; to accept losing data stored only on this device, "+
 			"run kubectl castellan osd replace %d --metadata --accept-loss, or annotate each OSD on it like this one: %s=%s",
 			s.ID, names.ReplaceMetadataDeviceAnnotation, spec.LossConfirmation(s.ID))
 		return a
 	}
-	return s.wait(phase, "Draining", "data is being moved to other OSDs: "+s.why()).poll(PollData)
+	return s.wait(phase, "Draining", "data is being moved to other OSDs: "+s.safetyReason()).poll(PollData)
 }

@@ -8,37 +8,40 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// recreated plans for an id whose uuid differs from that of the destroyed OSD.
-func (s State) recreated() Action {
+// planRecreatedOSD plans for an id whose uuid differs from that of the destroyed OSD.
+func (s State) planRecreatedOSD() Action {
 	phase := cephv1.OSDReplacementProvisioning
 	a := s.Saved.Attempt
 	neverStarted := s.New && !s.Up
-	attemptFailed := s.Prepare == Failed || s.Prepare == Retry || (s.Prepare == NoJob && neverStarted)
+	complete := s.Found && s.Verified
+	jobVanished := s.Prepare == NoJob && neverStarted
+	attemptFailed := s.Prepare == Failed || s.Prepare == Retry || jobVanished
+	failureSaved := a != nil && a.Failed != ""
+	failureUpToDate := failureSaved && !s.Incomplete
+	ranIncomplete := a != nil && !s.New && a.Incomplete == s.UUID
 	switch {
-	case s.Prepare == Running && (!s.Found || !s.Verified):
+	case s.Prepare == Running && !complete:
 		// The node releases the disk before it reports. Kubernetes takes seconds more to end the Job.
-		return s.awaitJob(phase, "Preparing", s.preparing())
+		return s.awaitJob(phase, "Preparing", s.preparingText())
 	case s.Replicas > 0:
 		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of the old disk")
 	case len(s.Pods) > 0:
-		return s.waitPods(phase)
+		return s.awaitPodsGone(phase)
 	case s.Prepare == Stale:
 		return s.do(DeletePrepareJob, phase, "deleting a Job that is outdated or cannot start")
 	case s.Elsewhere != "":
-		return s.idReused(phase)
-	case s.Found && s.Verified && s.unprepared() != "" && a != nil && a.Verified != s.UUID:
-		return s.do(RecordVerified, phase, "recording that the node verified the OSD")
-	case s.Found && s.Verified && s.unprepared() != "":
-		return s.wait(phase, "SiblingsPreparing", "the OSD is prepared and starts once all OSDs on the disk are: "+s.unprepared()+" is not prepared yet")
-	case s.Found && s.Verified:
-		return s.do(Handover, phase, "the new disk carries the OSD: rebuilding its Deployment")
+		return s.planReusedID(phase)
+	case complete:
+		return s.planHandover(phase)
 	case s.Prepare == Terminating:
 		return s.awaitJob(phase, "Preparing", "an earlier Job is being deleted")
 	case s.Found:
-		return s.verify(phase)
-	case attemptFailed && a != nil && (a.Failed == "" || s.Incomplete):
+		return s.planVerifyJob(phase)
+
+	// Ceph has a new uuid for the id, but the node has no usable OSD with it.
+	case attemptFailed && a != nil && !failureUpToDate:
 		return s.do(RecordPrepareFailure, phase, s.FailureText()+"; "+s.leftoverText())
-	case a != nil && !s.New && a.Incomplete == s.UUID && s.Abandon != ConfirmedAbandon:
+	case ranIncomplete && s.Abandon != ConfirmedAbandon:
 		return s.block(phase, "NotVerified", fmt.Sprintf("osd.%d (uuid %s) is not started: %s", s.ID, s.UUID, a.Failed),
 			fmt.Sprintf("it has already run, so it is not destroyed automatically: run ceph osd destroy %d to have it recreated on a matched or named disk",
 				s.ID)).poll(PollNode)
@@ -48,22 +51,34 @@ func (s State) recreated() Action {
 			fmt.Sprintf("an OSD with that uuid on a disk of another node gets the id when that node's disks are scanned (annotation "+
 				names.RescanAnnotation+" of the CephCluster); if no such OSD exists, run ceph osd destroy %d to continue the replacement", s.ID))
 	case neverStarted && a != nil && s.retryDue(a):
-		return s.reclaim(phase, "for "+s.attempt(a))
-	case neverStarted && a != nil && a.Failed != "" && s.Abandon == ConfirmedAbandon:
-		return s.reclaim(phase, "to abandon it")
+		return s.planReclaim(phase, "for "+s.nextAttemptText(a))
+	case neverStarted && failureSaved && s.Abandon == ConfirmedAbandon:
+		return s.planReclaim(phase, "to abandon it")
 	case s.Prepare == Failed && a != nil:
-		return s.failed(phase, a)
+		return s.awaitRetry(phase, a)
 	}
 	return s.block(phase, "NewDiskNotFound", fmt.Sprintf("Ceph has the new uuid %s for osd.%d, and node %s has not reported a disk that carries it",
 		s.UUID, s.ID, s.Saved.Node),
 		"its disks are scanned again when they change, or when the annotation "+names.RescanAnnotation+" of the CephCluster gets another value").poll(PollNode)
 }
 
-// verify has the node verify an OSD that a device scan found but whose Job report is missing or
+// planHandover plans for a new OSD that the node has verified. OSDs that share a disk start together.
+func (s State) planHandover(phase cephv1.OSDReplacementPhase) Action {
+	unprepared := s.unpreparedSiblings()
+	if unprepared == "" {
+		return s.do(Handover, phase, "the new disk carries the OSD: rebuilding its Deployment")
+	}
+	if a := s.Saved.Attempt; a != nil && a.Verified != s.UUID {
+		return s.do(RecordVerified, phase, "recording that the node verified the OSD")
+	}
+	return s.wait(phase, "SiblingsPreparing", "the OSD is prepared and starts once all OSDs on the disk are: "+unprepared+" is not prepared yet")
+}
+
+// planVerifyJob has the node verify an OSD that a device scan found but whose Job report is missing or
 // overwritten. The scan is not enough: tags are written before mkfs and do not show that the
 // database key works. Rerunning the prepare Job leaves an existing OSD unchanged, and either
 // verifies it or reports the problem.
-func (s State) verify(phase cephv1.OSDReplacementPhase) Action {
+func (s State) planVerifyJob(phase cephv1.OSDReplacementPhase) Action {
 	a := s.Saved.Attempt
 	found := fmt.Sprintf("osd.%d (uuid %s) was found on a disk of node %s, but the node has not verified that it is complete", s.ID, s.UUID, s.Saved.Node)
 	switch {
@@ -72,9 +87,9 @@ func (s State) verify(phase cephv1.OSDReplacementPhase) Action {
 			s.ID, s.UUID, s.Saved.Node),
 			fmt.Sprintf("to run it, delete Deployment %s, which ends the replacement; to discard it, run ceph osd destroy %d", spec.Name(s.ID), s.ID))
 	case s.Abandon == ConfirmedAbandon && s.New && !s.Up && !s.Foreign:
-		return s.reclaim(phase, "to abandon it")
+		return s.planReclaim(phase, "to abandon it")
 	case s.Prepare == Failed:
-		return s.block(phase, "NotVerified", found+": "+s.problem(), s.retryHint()).poll(PollNode)
+		return s.block(phase, "NotVerified", found+": "+s.prepareProblemText(), s.retryHint()).poll(PollNode)
 	case s.Prepare == Succeeded:
 		return s.wait(phase, "Verifying", found+": waiting for its report").poll(PollNode)
 	case s.Prepare != NoJob:
@@ -86,28 +101,28 @@ func (s State) verify(phase cephv1.OSDReplacementPhase) Action {
 	return s.do(StartVerifyJob, phase, "verifying the discovered OSD on its node")
 }
 
-// reclaim destroys an id that was claimed but never ran. safe-to-destroy passes for a down OSD
+// planReclaim destroys an id that was claimed but never ran. safe-to-destroy passes for a down OSD
 // only when all PGs are clean. That is too strict for an OSD that was never in, because the PGs
 // may be waiting for this OSD.
-func (s State) reclaim(phase cephv1.OSDReplacementPhase, purpose string) Action {
+func (s State) planReclaim(phase cephv1.OSDReplacementPhase, purpose string) Action {
 	message := "reclaiming the id from the failed preparation, " + purpose
 	switch {
 	case s.Safety == Safe:
 		return s.do(Reclaim, phase, message)
 	case s.NoData:
-		return s.do(Reclaim, phase, message+"; Ceph cannot confirm that it is safe ("+s.why()+"), but the OSD map shows that the OSD has never run with data, "+
-			"so none can be lost")
+		return s.do(Reclaim, phase, message+"; Ceph cannot confirm that it is safe ("+s.safetyReason()+"), "+
+			"but the OSD map shows that the OSD has never run with data, so none can be lost")
 	}
-	a := s.wait(phase, "NotSafeToDestroy", fmt.Sprintf("%s; Ceph refuses to destroy it again: %s", s.leftoverText(), s.why())).poll(PollData)
+	a := s.wait(phase, "NotSafeToDestroy", fmt.Sprintf("%s; Ceph refuses to destroy it again: %s", s.leftoverText(), s.safetyReason())).poll(PollData)
 	a.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, "+
 		"and `ceph osd safe-to-destroy %d` objects only that the OSD has not reported stats", s.ID, s.ID)
 	return a
 }
 
-// idReused ends a replacement whose id now belongs to another OSD. This follows a manual purge,
+// planReusedID ends a replacement whose id now belongs to another OSD. This follows a manual purge,
 // because Ceph assigns the lowest free id to the next OSD on any node. The stale Deployment blocks
 // that OSD's Deployment.
-func (s State) idReused(phase cephv1.OSDReplacementPhase) Action {
+func (s State) planReusedID(phase cephv1.OSDReplacementPhase) Action {
 	switch {
 	case s.Prepare == Terminating || s.Close == Terminating:
 		return s.awaitJob(phase, "Cleaning", "an earlier Job is being deleted")

@@ -109,27 +109,27 @@ func (a Action) startsJob() bool {
 }
 
 func (s State) next() Action {
-	claimed := s.Saved != nil || s.InProgress || s.Ready || s.SavedProblem != ""
+	accepted := s.Saved != nil || s.InProgress || s.Ready || s.SavedProblem != ""
 	switch {
-	case !claimed:
-		return s.notStarted()
+	case !accepted:
+		return s.planRequest()
 	case s.SavedProblem != "":
 		return s.block(s.inferredPhase(), "SavedStateUnreadable", fmt.Sprintf("cannot continue replacing osd.%d: %s", s.ID, s.SavedProblem),
 			fmt.Sprintf("restore the annotation %s of %s; if its value is lost, remove it to see how to continue", names.ReplacementStateAnnotation, spec.Name(s.ID)))
 	case !s.Answered:
 		return s.wait(s.inferredPhase(), "CephUnreachable", "paused because Ceph is unreachable: "+s.Unreachable)
 	case s.Saved == nil:
-		return s.stateMissing()
+		return s.planMissingState()
 	case s.Saved.Replaced != "":
-		return s.starting()
+		return s.planStart()
 	case s.Exists && !s.Destroyed && s.UUID == s.Saved.UUID:
-		return s.onOldDisk()
+		return s.planIntactOSD()
 	}
 	return s.sequence().retired(s)
 }
 
-// stateMissing plans for a Deployment that has the annotations of a replacement, but no saved state.
-func (s State) stateMissing() Action {
+// planMissingState plans for a Deployment that has the annotations of a replacement, but no saved state.
+func (s State) planMissingState() Action {
 	phase := s.inferredPhase()
 	intact := s.Exists && !s.Destroyed
 	if s.Ready && intact && !s.New {

@@ -14,7 +14,10 @@ func PendingByNode(deployments map[int]*appsv1.Deployment) map[string][]wire.Pen
 	out := map[string][]wire.Pending{}
 	for id, d := range deployments {
 		saved, err := ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], id)
-		if _, ready := d.Annotations[names.ReadyForSwapAnnotation]; err != nil || saved == nil || !ready {
+		if err != nil || saved == nil {
+			continue
+		}
+		if _, ready := d.Annotations[names.ReadyForSwapAnnotation]; !ready {
 			continue
 		}
 		out[saved.Node] = append(out[saved.Node], saved.Pending(d.Annotations[names.ReplaceWithAnnotation]))

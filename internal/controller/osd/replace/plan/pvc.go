@@ -20,14 +20,17 @@ type PVCs struct {
 
 func (s State) onPVCs() bool { return s.Saved != nil && s.Saved.Record.Volumes != nil }
 
-// awaitSet keeps an OSD from being destroyed while it could not be recreated.
-func (s State) awaitSet(phase cephv1.OSDReplacementPhase) (Action, bool) {
-	return s.block(phase, "InvalidDeviceSet", "the OSD cannot be recreated: "+s.PVCs.SetProblem, ""), s.PVCs.SetProblem != ""
+// awaitDeviceSet keeps an OSD from being destroyed while it could not be recreated.
+func (s State) awaitDeviceSet(phase cephv1.OSDReplacementPhase) (Action, bool) {
+	if s.PVCs.SetProblem == "" {
+		return Action{}, false
+	}
+	return s.block(phase, "InvalidDeviceSet", "the OSD cannot be recreated: "+s.PVCs.SetProblem, ""), true
 }
 
-// dispose gets rid of one old PVC. If the OSD was destroyed manually before it was drained, its
+// planOldPVC gets rid of one old PVC. If the OSD was destroyed manually before it was drained, its
 // volumes may hold the only copy of some data.
-func (s State) dispose(phase cephv1.OSDReplacementPhase) Action {
+func (s State) planOldPVC(phase cephv1.OSDReplacementPhase) Action {
 	switch {
 	case s.PVCs.Preserve:
 		return s.do(ReleasePVC, phase, "PVC "+s.PVCs.Old+" is kept, as "+names.PreservePVCAnnotation+" requests")
@@ -37,10 +40,10 @@ func (s State) dispose(phase cephv1.OSDReplacementPhase) Action {
 	return s.do(DeletePVC, phase, "deleting PVC "+s.PVCs.Old)
 }
 
-// newPVCs gives the id a new OSD on new PVCs. It creates only the data PVC; the provisioning controller
+// planNewPVCs gives the id a new OSD on new PVCs. It creates only the data PVC; the provisioning controller
 // does the rest, as for any member of the set. The old PVCs go first, because their volumes may be the
 // only ones available.
-func (s State) newPVCs() Action {
+func (s State) planNewPVCs() Action {
 	phase := cephv1.OSDReplacementProvisioning
 	abandoned := s.Abandon == ConfirmedAbandon
 	switch {
@@ -49,16 +52,16 @@ func (s State) newPVCs() Action {
 	case s.Replicas > 0:
 		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of a destroyed OSD")
 	case len(s.Pods) > 0:
-		return s.waitPods(phase)
+		return s.awaitPodsGone(phase)
 	case s.Destroyed && abandoned:
-		return s.abandon(cephv1.OSDReplacementAbandoning)
+		return s.planAbandon(cephv1.OSDReplacementAbandoning)
 	case s.Destroyed && s.PVCs.New == "":
-		if a, blocked := s.awaitSet(phase); blocked {
+		if a, blocked := s.awaitDeviceSet(phase); blocked {
 			return a
 		}
 		return s.do(CreatePVC, phase, "creating the PVC of the new OSD")
 	case s.PVCs.Old != "":
-		return s.dispose(phase)
+		return s.planOldPVC(phase)
 	case !s.Exists && s.EmptyBucket != "":
 		return s.do(RemoveBucket, phase, "removing the empty CRUSH bucket "+s.EmptyBucket)
 	case !s.Exists:
@@ -66,7 +69,7 @@ func (s State) newPVCs() Action {
 	case s.Found:
 		return s.do(Handover, phase, "PVC "+s.PVCs.New+" carries the OSD: rebuilding its Deployment")
 	case s.Elsewhere != "":
-		return s.idReused(phase)
+		return s.planReusedID(phase)
 	case s.PVCs.New == "":
 		return s.block(phase, "OSDIDTaken", fmt.Sprintf("osd.%d has the uuid %s in Ceph's map, and no PVC carries it", s.ID, s.UUID),
 			fmt.Sprintf("if its PVC was deleted while it was being prepared, run ceph osd destroy %d to continue", s.ID))

@@ -165,10 +165,11 @@ func (n SavedState) Pull() wire.Part {
 func (n SavedState) Old() wire.Disk {
 	d := n.Pull()
 	old := wire.Disk{Serial: d.Serial, WWN: d.WWN, ByPath: d.ByPath, Enclosure: d.Enclosure, Bay: d.Bay, ByID: d.ByID, Size: d.Size, Rotational: d.Rotational}
+	unidentifiedLV := d.LV != "" && d.Serial == "" && d.WWN == ""
 	switch {
 	case n.DiskSize > 0:
 		old.Size = n.DiskSize
-	case n.Set != nil, d.LV != "" && d.Serial == "" && d.WWN == "":
+	case n.Set != nil || unidentifiedLV:
 		// The recorded size is that of a volume. Do not compare it, or the wiped old disk would
 		// look like a different one.
 		old.Size = 0

@@ -24,45 +24,61 @@ type sequence struct {
 
 func (s State) sequence() sequence {
 	if s.onPVCs() && s.Operation != spec.Remove {
-		return sequence{prepare: State.awaitSet, retire: State.destroy, retired: State.newPVCs}
+		return sequence{prepare: State.awaitDeviceSet, retire: State.planDestroy, retired: State.planNewPVCs}
 	}
 	switch s.Operation {
 	case spec.Remove:
-		return sequence{prepare: State.shrink, retire: State.purge, retired: State.cleanUp}
+		return sequence{prepare: State.prepareRemoval, retire: State.planPurge, retired: State.planCleanup}
 	case spec.Migrate:
-		return sequence{State.awaitNode, State.destroy, State.recreate, State.ownDisk, cephv1.OSDReplacementProvisioning}
+		return sequence{
+			prepare: State.awaitNode,
+			retire:  State.planDestroy,
+			retired: State.planRecreation,
+			disk:    State.planOwnDisk,
+			vacant:  cephv1.OSDReplacementProvisioning,
+		}
 	}
-	return sequence{State.gather, State.destroy, State.recreate, State.swappedDisk, cephv1.OSDReplacementReadyForSwap}
+	return sequence{
+		prepare: State.awaitMembers,
+		retire:  State.planDestroy,
+		retired: State.planRecreation,
+		disk:    State.planSwappedDisk,
+		vacant:  cephv1.OSDReplacementReadyForSwap,
+	}
 }
 
-// recreate gives the id a new OSD.
-func (s State) recreate() Action {
+// planRecreation gives the id a new OSD.
+func (s State) planRecreation() Action {
 	switch {
 	case !s.Exists:
-		return s.absent()
+		return s.planAbsentOSD()
 	case s.Destroyed:
-		return s.destroyed()
+		return s.planDestroyedOSD()
 	}
-	return s.recreated()
+	return s.planRecreatedOSD()
 }
 
-func (s State) swappedDisk() Action {
+// planSwappedDisk asks for the old disk to be swapped, and then prepares the new one.
+func (s State) planSwappedDisk() Action {
 	if !s.Ready {
 		return s.markReady(cephv1.OSDReplacementReadyForSwap)
 	}
-	return s.awaitDisk()
+	return s.planNewDisk()
 }
 
 // awaitNode keeps an OSD from being destroyed while it could not be recreated.
 func (s State) awaitNode(phase cephv1.OSDReplacementPhase) (Action, bool) {
-	return s.block(phase, "NodeUnavailable", "the OSD cannot be recreated: "+s.NodeProblem, "bring the node back"), s.NodeProblem != ""
+	if s.NodeProblem == "" {
+		return Action{}, false
+	}
+	return s.block(phase, "NodeUnavailable", "the OSD cannot be recreated: "+s.NodeProblem, "bring the node back"), true
 }
 
-// ownDisk reuses the OSD's disk, which is s.Match. The provisioning controller starts no device
+// planOwnDisk reuses the OSD's disk, which is s.Match. The provisioning controller starts no device
 // scan meanwhile, because the OSD is destroyed and not ready for a swap.
-func (s State) ownDisk() Action {
+func (s State) planOwnDisk() Action {
 	phase := cephv1.OSDReplacementProvisioning
-	switch a := s.awaitDisk(); {
+	switch a := s.planNewDisk(); {
 	case s.Ready:
 		return s.do(ClearReadyForSwap, phase, "the OSD is being recreated on its disk, which must not be pulled")
 	case a.Kind != StartPrepareJob:
@@ -74,33 +90,36 @@ func (s State) ownDisk() Action {
 	return s.do(StartRebuildJob, phase, "recreating the OSD on "+s.Match.Device)
 }
 
-// shrink prepares the drain of an OSD that will not return. Marking it out leaves its host's weight
+// prepareRemoval prepares the drain of an OSD that will not return. Marking it out leaves its host's weight
 // unchanged, so the purge would move data a second time unless its CRUSH weight is 0.
-func (s State) shrink(phase cephv1.OSDReplacementPhase) (Action, bool) {
+func (s State) prepareRemoval(phase cephv1.OSDReplacementPhase) (Action, bool) {
+	failedOnReadyNode := !s.Up && !s.In && s.NodeProblem == ""
+	markedOut := s.Saved.Drain != nil && !s.In
+	mayHoldData := s.Up || s.Safety == Unsafe
 	switch {
-	case s.OnlyIfOut && (s.Up || s.In || s.NodeProblem != ""):
+	case s.OnlyIfOut && !failedOnReadyNode:
 		return s.wait(cephv1.OSDReplacementCancelling, "OSDRecovered",
 			"the OSD is no longer down and out on a ready node, so the operator withdraws its request"), true
 	case s.Saved.Drain == nil && !s.Announced:
 		return s.wait(phase, "PublishingForecast", "publishing the forecast before any data moves"), true
-	case s.Saved.Drain != nil && !s.In && s.CrushWeight > 0 && (s.Up || s.Safety == Unsafe):
+	case markedOut && s.CrushWeight > 0 && mayHoldData:
 		return s.do(ZeroCrushWeight, phase, "setting the OSD's CRUSH weight to 0"), true
 	}
 	return Action{}, false
 }
 
-// purge purges without destroying first, so that a removal can be cancelled until the end. Closing
+// planPurge purges without destroying first, so that a removal can be cancelled until the end. Closing
 // dm-crypt mappings only frees the disk, so a lost node does not prevent it.
-func (s State) purge(phase cephv1.OSDReplacementPhase) Action {
+func (s State) planPurge(phase cephv1.OSDReplacementPhase) Action {
 	if s.encrypted() && s.NodeProblem == "" && s.Close != Succeeded {
-		return s.closing(phase)
+		return s.planCloseJob(phase)
 	}
 	return s.do(PurgeDrained, cephv1.OSDReplacementPurging, "purging the OSD from Ceph")
 }
 
-// cleanUp deletes what a purged OSD has left. Its id may belong to a new OSD already. The data disk
+// planCleanup deletes what a purged OSD has left. Its id may belong to a new OSD already. The data disk
 // keeps its BlueStore label, which prevents it from being provisioned again.
-func (s State) cleanUp() Action {
+func (s State) planCleanup() Action {
 	phase := cephv1.OSDReplacementPurging
 	wiped := !s.leavesVolumes() || s.Saved.Zapped || s.NodeGone
 	switch {
@@ -108,26 +127,26 @@ func (s State) cleanUp() Action {
 		return s.block(phase, "AlreadyDestroyed", "the OSD was destroyed manually, so its removal cannot be cancelled",
 			"set "+names.RemoveAnnotation+"="+spec.Remove.Confirmation(s.ID))
 	case s.Destroyed:
-		return s.abandon(phase)
+		return s.planAbandon(phase)
 	case s.StaleOption != "":
 		return s.do(RemoveOption, phase, "removing the option "+s.StaleOption+", which the next OSD with this id would inherit")
 	case s.Replicas > 0:
 		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of an OSD that Ceph does not have")
 	case len(s.Pods) > 0:
-		return s.waitPods(phase)
-	case s.Close != NoJob && s.Close != Terminating:
+		return s.awaitPodsGone(phase)
+	case s.Close.deletable():
 		return s.do(DeleteCloseJob, phase, "deleting the Job that closed dm-crypt mappings")
 	case s.EmptyBucket != "":
 		return s.do(RemoveBucket, phase, "removing the empty CRUSH bucket "+s.EmptyBucket)
 	case s.PVCs.Old != "":
-		return s.dispose(phase)
+		return s.planOldPVC(phase)
 	case s.onPVCs():
 		return s.do(CompleteRemoval, phase, "removed")
 	case !wiped && s.Zap == Succeeded:
 		return s.do(RecordZapped, phase, "recording that the OSD's database and WAL volumes are wiped")
 	case !wiped:
-		return s.zapping(phase)
-	case s.Zap != NoJob && s.Zap != Terminating:
+		return s.planZapJob(phase)
+	case s.Zap.deletable():
 		return s.do(DeleteZapJob, phase, "deleting the Job that wiped the volumes")
 	}
 	return s.do(CompleteRemoval, phase, "removed; its data stays on the disk "+s.Saved.Disk()+", and that space is not used again until you wipe it")

@@ -97,7 +97,27 @@ type Sibling struct {
 
 func (m Sibling) String() string { return fmt.Sprintf("osd.%d", m.ID) }
 
-func (s State) kind() SetKind {
+// draining reports whether the sibling is still in, or not safe to destroy yet.
+func (m Sibling) draining() bool {
+	if m.Gone {
+		return false
+	}
+	return m.In || m.Safe != Safe
+}
+
+// runs reports whether the sibling's old OSD is running.
+func (m Sibling) runs() bool { return !m.Gone && m.Running }
+
+// blocksForcedDestroy reports whether the sibling is yet to be recorded as failed, or to be stopped.
+func (m Sibling) blocksForcedDestroy() bool {
+	if m.Gone {
+		return false
+	}
+	return !m.Dead || !m.Stopped
+}
+
+// setKind returns the kind of the OSD's set, or "" if it is replaced alone.
+func (s State) setKind() SetKind {
 	if s.Saved == nil || s.Saved.Set == nil {
 		return ""
 	}
@@ -106,7 +126,7 @@ func (s State) kind() SetKind {
 
 // sharedDevice names the kind of device that the set shares.
 func (s State) sharedDevice() string {
-	if s.kind() == OnMetadata {
+	if s.setKind() == OnMetadata {
 		return "the metadata device"
 	}
 	return "the disk"
@@ -123,18 +143,20 @@ func (s State) siblingNames(f func(Sibling) bool) string {
 	return strings.Join(names, ", ")
 }
 
-// gather waits for missing members before any of them is changed. It returns false once
+// awaitMembers waits for missing members before any of them is changed. It returns false once
 // the set is complete.
-func (s State) gather(phase cephv1.OSDReplacementPhase) (Action, bool) {
+func (s State) awaitMembers(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	if len(s.NonMembers) > 0 {
 		return s.block(phase, "SharedDeviceChanged", fmt.Sprintf("%s of the set holds %s too, which was not there when the replacement was accepted",
 			s.sharedDevice(), strings.Join(s.NonMembers, ", ")),
 			"cancel the replacement and request it again if no OSD is destroyed yet; otherwise move that OSD away first"), true
 	}
 	for _, m := range s.Siblings {
+		joined := m.Claimed && m.Requested
+		if m.Gone || joined {
+			continue
+		}
 		switch {
-		case m.Gone:
-		case m.Claimed && m.Requested:
 		case m.Claimed:
 			return s.wait(phase, "SiblingsNotAccepted", fmt.Sprintf("%s on %s is returning to service", m, s.sharedDevice())), true
 		case m.Why == "":
@@ -159,20 +181,21 @@ func (s State) Remaining() []int {
 	return ids
 }
 
-// drained reports whether all remaining OSDs of the set are out and jointly safe to destroy.
-func (s State) drained() bool {
-	return s.Safety == Safe && s.siblingNames(func(m Sibling) bool { return !m.Gone && (m.In || m.Safe != Safe) }) == ""
+// allDrained reports whether all remaining OSDs of the set are out and jointly safe to destroy.
+func (s State) allDrained() bool {
+	return s.Safety == Safe && !slices.ContainsFunc(s.Siblings, Sibling.draining)
 }
 
-// dead reports whether no OSD of the set is running although the node is ready, which points to a
+// metadataDeviceDead reports whether no OSD of the set is running although the node is ready, which points to a
 // failed metadata device.
-func (s State) dead() bool {
-	return s.kind() == OnMetadata && s.NodeProblem == "" && !s.Up && !s.PodReady && s.siblingNames(func(m Sibling) bool { return !m.Gone && m.Running }) == ""
+func (s State) metadataDeviceDead() bool {
+	anyRuns := s.Up || s.PodReady || slices.ContainsFunc(s.Siblings, Sibling.runs)
+	return s.setKind() == OnMetadata && s.NodeProblem == "" && !anyRuns
 }
 
 // lossAllowed reports whether the user has accepted data loss and the device is dead. Acceptance
 // alone has no effect.
-func (s State) lossAllowed() bool { return s.Loss && s.dead() }
+func (s State) lossAllowed() bool { return s.Loss && s.metadataDeviceDead() }
 
 // recoveryExhausted reports whether loss is allowed, the set has been down long enough, and no PG
 // is still recovering.
@@ -180,18 +203,19 @@ func (s State) recoveryExhausted() bool {
 	return s.lossAllowed() && s.Saved.Dead != nil && s.LongDead && s.Settled
 }
 
-// forced reports whether the state permits destroying the OSD without safe-to-destroy.
-func (s State) forced() bool {
-	return s.recoveryExhausted() && s.Replicas == 0 && len(s.Pods) == 0 && s.siblingNames(func(m Sibling) bool { return !m.Gone && (!m.Dead || !m.Stopped) }) == ""
+// mayForceDestroy reports whether the state permits destroying the OSD without safe-to-destroy.
+func (s State) mayForceDestroy() bool {
+	stopped := s.Replicas == 0 && len(s.Pods) == 0
+	return s.recoveryExhausted() && stopped && !slices.ContainsFunc(s.Siblings, Sibling.blocksForcedDestroy)
 }
 
 // Forcing reports whether the OSD is about to be destroyed although it is not safe to destroy. The
 // node must first confirm that the metadata device is lost, because OSDs can be down for other
 // reasons.
-func (s State) Forcing() bool { return s.Safety != Safe && s.forced() }
+func (s State) Forcing() bool { return s.Safety != Safe && s.mayForceDestroy() }
 
-// metadataDeviceFailed plans for an OSD that is still scaled up and whose metadata device is dead.
-func (s State) metadataDeviceFailed(phase cephv1.OSDReplacementPhase) (Action, bool) {
+// planMetadataDeviceFailure plans for an OSD that is still scaled up and whose metadata device is dead.
+func (s State) planMetadataDeviceFailure(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	switch {
 	case !s.lossAllowed():
 		return Action{}, false
@@ -217,45 +241,51 @@ func (s State) whyNotDead() string {
 	case s.Up || s.PodReady:
 		return fmt.Sprintf("osd.%d runs", s.ID)
 	}
-	return s.siblingNames(func(m Sibling) bool { return !m.Gone && m.Running }) + " runs"
+	return s.siblingNames(Sibling.runs) + " runs"
 }
 
 // awaitSetDestroyed waits until every OSD on the device is destroyed.
 func (s State) awaitSetDestroyed(phase cephv1.OSDReplacementPhase) (Action, bool) {
-	if a, ok := s.gather(phase); ok {
+	if a, ok := s.awaitMembers(phase); ok {
 		return a, true
 	}
 	left := s.siblingNames(func(m Sibling) bool { return !m.Gone })
-	return s.wait(phase, "SiblingsNotDestroyed", fmt.Sprintf("%s must not be pulled yet: %s on it has to be destroyed first", s.sharedDevice(), left)), left != ""
+	if left == "" {
+		return Action{}, false
+	}
+	return s.wait(phase, "SiblingsNotDestroyed", fmt.Sprintf("%s must not be pulled yet: %s on it has to be destroyed first", s.sharedDevice(), left)), true
 }
 
-// claimed uses the last attempt's disk as the match if a sibling may already be on it, because the
+// withClaimedDisk uses the last attempt's disk as the match if a sibling may already be on it, because the
 // node then no longer reports it as blank.
-func (s State) claimed() State {
+func (s State) withClaimedDisk() State {
 	a := s.Saved.Attempt
-	if a == nil || s.Match != nil || s.kind() == "" {
+	if a == nil || s.Match != nil || s.setKind() == "" {
 		return s
 	}
-	if s.kind() == OnMetadata || s.siblingNames(func(m Sibling) bool { return m.Prepared }) != "" {
+	if s.setKind() == OnMetadata || s.siblingNames(func(m Sibling) bool { return m.Prepared }) != "" {
 		s.Match = &wire.Match{OSD: s.ID, Device: a.Device, Serial: a.Serial, Proof: a.Proof}
 		s.Question = ""
 	}
 	return s
 }
 
-// turn returns why this OSD must wait for a sibling before it is prepared, or "". OSDs are
+// siblingToAwait returns why this OSD must wait for a sibling before it is prepared, or "". OSDs are
 // prepared in id order. All must claim a metadata device before the first is
 // prepared, because the node stops matching it once it is in use.
-func (s State) turn() string {
+func (s State) siblingToAwait() string {
 	mine := s.Saved.Attempt
 	for _, m := range s.Siblings {
+		awaitsPreparation := m.Claimed && m.Gone && !m.Prepared
+		if !awaitsPreparation {
+			continue
+		}
 		switch {
-		case !m.Claimed || !m.Gone || m.Prepared:
-		case s.kind() == OnDisk && !mine.together(m.Attempt):
+		case s.setKind() == OnDisk && !mine.sameLayout(m.Attempt):
 			return fmt.Sprintf("%s has not been assigned its share of %s yet", m, mine.Device)
-		case s.kind() == OnMetadata && !s.Begun && !mine.sameDisk(m.Attempt):
-			return fmt.Sprintf("%s has not been assigned %s yet", m, attempted(mine))
-		case m.ID < s.ID && m.Free && mine.together(m.Attempt):
+		case s.setKind() == OnMetadata && !s.Begun && !mine.sameDisk(m.Attempt):
+			return fmt.Sprintf("%s has not been assigned %s yet", m, attemptedDisk(mine))
+		case m.ID < s.ID && m.Free && mine.sameLayout(m.Attempt):
 			return fmt.Sprintf("%s comes first", m)
 		}
 	}
@@ -267,15 +297,15 @@ func (a *Attempt) sameDisk(o *Attempt) bool {
 	return a != nil && o != nil && a.Device == o.Device && a.Serial == o.Serial
 }
 
-// together reports whether two attempts use the same disk and divide it the same way.
-func (a *Attempt) together(o *Attempt) bool {
+// sameLayout reports whether two attempts use the same disk and divide it the same way.
+func (a *Attempt) sameLayout(o *Attempt) bool {
 	return a.sameDisk(o) && slices.Equal(a.Set, o.Set)
 }
 
 // Shares returns the sorted old uuids of the OSDs that share the new disk, or nil if it is not
 // shared.
 func (s State) Shares() []string {
-	if s.kind() != OnDisk {
+	if s.setKind() != OnDisk {
 		return nil
 	}
 	uuids := []string{s.Saved.UUID}
@@ -291,9 +321,9 @@ func (s State) Shares() []string {
 	return uuids
 }
 
-// unprepared names the siblings that share the new disk and are not on it yet.
-func (s State) unprepared() string {
-	if s.kind() != OnDisk {
+// unpreparedSiblings names the siblings that share the new disk and are not on it yet.
+func (s State) unpreparedSiblings() string {
+	if s.setKind() != OnDisk {
 		return ""
 	}
 	return s.siblingNames(func(m Sibling) bool { return m.Claimed && !m.Prepared })

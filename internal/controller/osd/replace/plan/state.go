@@ -5,6 +5,10 @@
 // one Action. Anything unknown leads to a wait. The controller rechecks every destructive action
 // against live state just before it runs.
 //
+// next.go lists the steps and selects the phase. Each phase has a file; in order, they are accept.go,
+// drain.go, destroy.go, swap.go (with attempt.go), handover.go and start.go. cancel.go ends an operation
+// before the OSD is destroyed, and abandon.go after that.
+//
 // A Deployment is "fenced" when it has the do-not-reconcile label. A "set" is a group of OSDs that
 // share the device being replaced.
 package plan
@@ -38,6 +42,9 @@ const (
 	// Stale means that the Job belongs to an earlier replacement of the OSD, or that its pod will never start.
 	Stale
 )
+
+// deletable reports whether the Job exists and is not being deleted yet.
+func (j JobState) deletable() bool { return j != NoJob && j != Terminating }
 
 // JobStates returns every JobState, for exhaustive tests.
 func JobStates() []JobState {
@@ -236,7 +243,7 @@ type State struct {
 	DeadDue time.Time
 }
 
-// encrypted: the OSD's volumes have dm-crypt mappings.
+// encrypted reports whether the OSD's volumes have dm-crypt mappings that a Job must close.
 func (s State) encrypted() bool { return s.Saved != nil && s.Saved.NeedsCloseJob() }
 
 // leavesVolumes reports whether any of the OSD's volumes may remain on the node after the swap.

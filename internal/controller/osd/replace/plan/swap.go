@@ -8,18 +8,18 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// destroyed plans for an OSD that is marked destroyed in the OSD map.
-func (s State) destroyed() Action {
+// planDestroyedOSD plans for an OSD that is marked destroyed in the OSD map.
+func (s State) planDestroyedOSD() Action {
 	phase := s.sequence().vacant
 	switch {
 	case s.Abandon == ConfirmedAbandon:
-		return s.abandon(cephv1.OSDReplacementAbandoning)
+		return s.planAbandon(cephv1.OSDReplacementAbandoning)
 	case !s.InProgress || !s.Fenced:
 		return s.do(Fence, phase, "restoring the replacement's label and annotation")
 	case s.Replicas > 0:
 		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of a destroyed OSD")
 	case len(s.Pods) > 0:
-		return s.waitPods(phase)
+		return s.awaitPodsGone(phase)
 	case s.Close == Terminating:
 		return s.awaitJob(cephv1.OSDReplacementDestroying, "Closing", "the Job that closed dm-crypt mappings is being deleted")
 	case s.Close != NoJob:
@@ -28,16 +28,16 @@ func (s State) destroyed() Action {
 	return s.sequence().disk(s)
 }
 
-// absent plans for an id that is not in the OSD map.
-func (s State) absent() Action {
+// planAbsentOSD plans for an id that is not in the OSD map.
+func (s State) planAbsentOSD() Action {
 	phase := s.sequence().vacant
 	switch {
 	case s.Abandon == ConfirmedAbandon:
-		return s.abandon(cephv1.OSDReplacementAbandoning)
+		return s.planAbandon(cephv1.OSDReplacementAbandoning)
 	case s.Replicas > 0:
 		return s.do(StopDestroyedOSD, phase, "stopping the Deployment of an OSD that Ceph does not have")
 	case len(s.Pods) > 0:
-		return s.waitPods(phase)
+		return s.awaitPodsGone(phase)
 	case s.Close == Terminating || s.Prepare == Terminating:
 		return s.awaitJob(phase, "Cleaning", "an earlier Job is being deleted")
 	case s.Close != NoJob:
@@ -47,7 +47,7 @@ func (s State) absent() Action {
 	case s.Saved.Attempt == nil && s.Prepare == NoJob:
 		return s.do(DeleteDeployment, phase, "the OSD was purged externally: removing its Deployment")
 	case s.Prepare == Running:
-		return s.awaitDisk()
+		return s.planNewDisk()
 	case s.Saved.Plain() && s.Prepare != NoJob:
 		return s.do(DeletePrepareJob, phase, "the OSD was purged externally: deleting the Job of an attempt")
 	case s.Saved.Plain():
@@ -73,25 +73,31 @@ func (s State) markReady(phase cephv1.OSDReplacementPhase) Action {
 	return s.do(MarkReadyForSwap, phase, "the disk may be pulled: "+s.Saved.Disk())
 }
 
-// awaitDisk plans for a destroyed OSD that needs a new disk, whether or not Ceph still has its id.
-func (s State) awaitDisk() Action {
+// planNewDisk plans for a destroyed OSD that needs a new disk, whether or not Ceph still has its id.
+func (s State) planNewDisk() Action {
 	phase := cephv1.OSDReplacementReadyForSwap
-	making := cephv1.OSDReplacementProvisioning
-	s = s.claimed()
-	a := s.Saved.Attempt
+	provisioning := cephv1.OSDReplacementProvisioning
+	s = s.withClaimedDisk()
+	last := s.Saved.Attempt
+	failureSaved := last != nil && last.Failed != ""
+	// The id has no new OSD, so even a Job that succeeded is a failed attempt.
+	awaitsRetry := s.Prepare == Failed || s.Prepare == Succeeded
 	switch {
+	// The Job of the last attempt.
 	case s.Prepare == Running:
-		return s.awaitJob(making, "Preparing", s.preparing())
+		return s.awaitJob(provisioning, "Preparing", s.preparingText())
 	case s.Prepare == Terminating:
-		return s.awaitJob(making, "Preparing", "an earlier Job is being deleted")
+		return s.awaitJob(provisioning, "Preparing", "an earlier Job is being deleted")
 	case s.Prepare == Stale:
-		return s.do(DeletePrepareJob, making, "deleting a Job that is outdated or cannot start")
-	case s.Prepare != NoJob && (a == nil || a.Failed == ""):
-		return s.do(RecordPrepareFailure, making, s.FailureText()+"; "+s.leftoverText())
-	case (s.Prepare == Failed || s.Prepare == Succeeded) && !s.differentDisk(a):
-		return s.failed(making, a)
+		return s.do(DeletePrepareJob, provisioning, "deleting a Job that is outdated or cannot start")
+	case s.Prepare != NoJob && !failureSaved:
+		return s.do(RecordPrepareFailure, provisioning, s.FailureText()+"; "+s.leftoverText())
+	case awaitsRetry && !s.differentDisk(last):
+		return s.awaitRetry(provisioning, last)
 	case s.Prepare != NoJob:
-		return s.do(DeletePrepareJob, making, "deleting the Job of the earlier attempt")
+		return s.do(DeletePrepareJob, provisioning, "deleting the Job of the earlier attempt")
+
+	// No new disk is identified.
 	case s.Question != "":
 		return s.block(phase, "NewDiskAmbiguous", s.Question, s.namingHint())
 	case s.Match == nil && len(s.Saved.Disks) == 0 && len(s.Disks) > 0:
@@ -101,15 +107,17 @@ func (s State) awaitDisk() Action {
 			"or, if it is permanently gone, abandon the replacement: %s=%s", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(s.ID)))
 	case s.Match == nil:
 		return s.awaitSwap()
+
+	// The next attempt, on s.Match.
 	case s.Match.Size > 0 && s.Match.Size < s.MinSize:
-		return s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and %s needs %d", s.matchedDisk(), s.Match.Size, s.needs(), s.MinSize),
+		return s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and %s needs %d", s.matchedDisk(), s.Match.Size, s.contentToHold(), s.MinSize),
 			"insert a larger disk")
-	case a == nil || s.differentDisk(a) || a.Failed != "":
-		return s.do(ClaimDisk, making, "the disk "+s.Match.Device+" is the replacement: "+s.Match.Proof)
-	case s.turn() != "":
-		return s.wait(making, "SiblingsPreparing", "the new disk "+attempted(a)+" is prepared for one OSD at a time: "+s.turn())
+	case last == nil || s.differentDisk(last) || failureSaved:
+		return s.do(ClaimDisk, provisioning, "the disk "+s.Match.Device+" is the replacement: "+s.Match.Proof)
+	case s.siblingToAwait() != "":
+		return s.wait(provisioning, "SiblingsPreparing", "the new disk "+attemptedDisk(last)+" is prepared for one OSD at a time: "+s.siblingToAwait())
 	}
-	return s.do(StartPrepareJob, making, "preparing "+s.Match.Device)
+	return s.do(StartPrepareJob, provisioning, "preparing "+s.Match.Device)
 }
 
 // awaitSwap asks for the old disk to be pulled only if it is certain that no new one has taken its place.
@@ -119,11 +127,12 @@ func (s State) awaitSwap() Action {
 	a := s.block(phase, "AwaitingSwap", "pull the disk "+s.Saved.Disk()+" and insert a new one", "")
 	switch {
 	case s.ScanPending && last != nil:
-		a = s.awaitJob(cephv1.OSDReplacementProvisioning, "Scanning", "node "+s.Saved.Node+" is being scanned before the new disk "+attempted(last)+" is prepared")
+		a = s.awaitJob(cephv1.OSDReplacementProvisioning, "Scanning",
+			"node "+s.Saved.Node+" is being scanned before the new disk "+attemptedDisk(last)+" is prepared")
 	case s.ScanPending:
 		a = s.awaitJob(phase, "Scanning", "the old disk "+s.Saved.Disk()+" is no longer needed; the node is being scanned for a new one")
 	case last != nil:
-		a.Message = "node " + s.Saved.Node + " no longer has the new disk " + attempted(last) + ": insert a blank one"
+		a.Message = "node " + s.Saved.Node + " no longer has the new disk " + attemptedDisk(last) + ": insert a blank one"
 	}
 	if s.ScanPending && a.Hint == "" {
 		a.Hint = "if this lasts, see status.components.provisioning"
@@ -143,8 +152,9 @@ func (s State) namingHint() string {
 	return fmt.Sprintf("name the disk: kubectl annotate deployment %s %s=/dev/disk/by-id/...", spec.Name(s.ID), names.ReplaceWithAnnotation)
 }
 
-func (s State) needs() string {
-	if s.kind() == OnMetadata {
+// contentToHold names what the new disk must have room for.
+func (s State) contentToHold() string {
+	if s.setKind() == OnMetadata {
 		return "the content of the old metadata device"
 	}
 	return "the content of the old disk"

@@ -23,10 +23,14 @@ func (n SavedState) Weight(now float64, bytes int64) (float64, bool) {
 	}
 	before := n.Before.CrushWeight
 	want := before
-	if bytes > 0 && old > 0 && before > 0 && !similar(float64(bytes), float64(old)) && similar(before*tebibyte, float64(old)) {
+	known := bytes > 0 && old > 0 && before > 0
+	resized := !similar(float64(bytes), float64(old))
+	customized := !similar(before*tebibyte, float64(old))
+	if known && resized && !customized {
 		want = math.Max(float64(bytes)/tebibyte, 0.00001) // Ceph's minimum initial weight
 	}
-	if (!n.SlotLost && !equal(now, before)) || want == 0 || equal(now, want) {
+	changedByUser := !n.SlotLost && !equal(now, before)
+	if changedByUser || want == 0 || equal(now, want) {
 		return 0, false
 	}
 	return want, true

@@ -38,11 +38,15 @@ func (v *View) Capacity(ctx context.Context) (c capacity.Model, why string) {
 	}
 	for id, d := range v.Deployments {
 		saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], id)
-		if o, ok := v.OSDMap.Find(id); err == nil && saved != nil && saved.Drain != nil && ok && !bool(o.In) && o.UUID == saved.UUID {
+		accepted := err == nil && saved != nil
+		o, exists := v.OSDMap.Find(id)
+		markedOut := exists && !bool(o.In)
+		if accepted && saved.Drain != nil && markedOut && o.UUID == saved.UUID {
 			c.Held[id] = saved.Drain.Bytes / 1024
 		}
 		_, replaced := d.Annotations[names.ReplacedAnnotation]
-		c.Returning[id] = replaced || (err == nil && saved != nil && saved.Before.In && saved.Operation != spec.Remove)
+		willReturn := accepted && saved.Before.In && saved.Operation != spec.Remove
+		c.Returning[id] = replaced || willReturn
 	}
 	return c, ""
 }
@@ -74,8 +78,11 @@ func (v *View) Leaving(cl *cephv1.CephCluster, id int) []int {
 	wholeNode := v.Deployments[id].Annotations[names.RemoveAnnotation] == spec.NodeConfirmation(host)
 	var ids []int
 	for other, d := range v.Deployments {
-		earlier := spec.Replacing(d.Annotations) || (other < id && d.Annotations[names.ReplaceRefusedAnnotation] == "" && !kube.Skipped(d))
-		if other == id || (wholeNode && spec.HostOf(d) == host) || (earlier && spec.Remove.Requested(d, other, &cl.Spec)) {
+		validatedFirst := other < id && d.Annotations[names.ReplaceRefusedAnnotation] == "" && !kube.Skipped(d)
+		earlier := spec.Replacing(d.Annotations) || validatedFirst
+		earlierRemoval := earlier && spec.Remove.Requested(d, other, &cl.Spec)
+		leavesWithNode := wholeNode && spec.HostOf(d) == host
+		if other == id || leavesWithNode || earlierRemoval {
 			ids = append(ids, other)
 		}
 	}
@@ -105,18 +112,20 @@ func (v *View) Ahead(id int, mine *plan.SavedState) []int {
 			continue
 		}
 		osd, ok := v.OSDMap.Find(o)
-		when := v.Now.UTC().Truncate(time.Second)
-		exists := ok && !osd.Destroyed()
-		switch {
-		case saved == nil && (!exists || !awaitsAcceptance(d, o)):
-			continue
-		case saved == nil:
-		case !exists || osd.UUID != saved.UUID:
+		if !ok || osd.Destroyed() {
 			continue // it has nothing left to move
-		default:
-			when = saved.Accepted
 		}
-		earlier := when.Before(mine.Accepted) || (when.Equal(mine.Accepted) && o < id)
+		var when time.Time
+		switch {
+		case saved == nil && awaitsAcceptance(d, o):
+			when = v.Now.UTC().Truncate(time.Second)
+		case saved != nil && osd.UUID == saved.UUID:
+			when = saved.Accepted
+		default:
+			continue // it has no valid request, or is recreated already
+		}
+		winsTie := when.Equal(mine.Accepted) && o < id
+		earlier := when.Before(mine.Accepted) || winsTie
 		if earlier || !bool(osd.In) {
 			others = append(others, other{o, when})
 		}

@@ -52,25 +52,30 @@ func (v *View) MigrationBlocker(r reports.Record) string {
 	}
 	whole := slices.ContainsFunc(devices, func(d wire.Device) bool {
 		sameDevice := d.Path == "/dev/"+r.Data.Disk && d.Serial == r.Data.Serial && d.Size >= r.Data.Size
-		allowedType := d.Type == device.Disk || (d.Type == device.Loop && v.Settings.AllowLoopDevices)
+		allowedLoop := d.Type == device.Loop && v.Settings.AllowLoopDevices
+		allowedType := d.Type == device.Disk || allowedLoop
 		return sameDevice && allowedType
 	})
 	// The node refuses to run ceph-volume then, whose rollback destroys every volume with the id.
-	exposed := slices.ContainsFunc(v.OSDs[r.ID].Disks, func(o reports.Record) bool {
+	hasEarlierLV := slices.ContainsFunc(v.OSDs[r.ID].Disks, func(o reports.Record) bool {
 		return o.Node == r.Node && o.UUID != r.UUID && o.Data.LV != ""
 	})
+	encryptedOrSplit := r.Encrypted || r.DB != nil || r.WAL != nil
+	byCephVolume := strings.HasPrefix(r.Data.VG, "ceph-") && strings.HasPrefix(r.Data.LV, "osd-block-") && r.Data.LVUUID != ""
+	dbOffLVM := r.DB != nil && r.DB.LV == ""
+	walOffLVM := r.WAL != nil && r.WAL.LV == ""
 	switch {
-	case exposed:
+	case hasEarlierLV:
 		return "its node still has the logical volume of an earlier OSD with the same id (wipe that, then rescan)"
 	case !whole:
 		return "its node does not report it on a whole disk"
 	case r.Data.Serial == "":
 		return "its disk has no serial number to identify it once it is erased"
-	case r.Mode == "raw" && (r.Encrypted || r.DB != nil || r.WAL != nil):
+	case r.Mode == "raw" && encryptedOrSplit:
 		return "it is a raw OSD with encryption or a metadata device"
-	case r.Mode != "raw" && (!strings.HasPrefix(r.Data.VG, "ceph-") || !strings.HasPrefix(r.Data.LV, "osd-block-") || r.Data.LVUUID == ""):
+	case r.Mode != "raw" && !byCephVolume:
 		return "its logical volume was not created by ceph-volume"
-	case r.DB != nil && r.DB.LV == "", r.WAL != nil && r.WAL.LV == "":
+	case dbOffLVM || walOffLVM:
 		return "its database or WAL is not on a logical volume"
 	}
 	return ""

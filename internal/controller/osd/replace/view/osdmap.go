@@ -18,18 +18,22 @@ func Recreated(m cephosd.Map, id int, uuid string) (cephosd.OSD, bool) {
 }
 
 // NoData reports whether an OSD that fails safe-to-destroy can still be destroyed without loss:
-// the OSD map shows that it has no data (see empty), and the mgr knows of no PG on it. The mgr's
+// the OSD map shows that it has no data (see provenEmpty), and the mgr knows of no PG on it. The mgr's
 // only objection is then that a down OSD has not reported while other PGs are unclean or unknown.
-func NoData(o cephosd.OSD, a cephosd.Safety) bool { return empty(o) && a.Unreported }
+func NoData(o cephosd.OSD, a cephosd.Safety) bool { return provenEmpty(o) && a.Unreported }
 
-// empty reports whether the OSD map proves that an OSD has no data: it is destroyed, or it has the
+// provenEmpty reports whether the OSD map proves that an OSD has no data: it is destroyed, or it has the
 // "new" flag (cleared when marked in) and is out or has never been up. Both cases are needed: a
 // first-time id starts in, and a reused id was up as the previous OSD.
-func empty(o cephosd.OSD) bool {
+func provenEmpty(o cephosd.OSD) bool {
 	if bool(o.Up) {
 		return false
 	}
-	return o.Destroyed() || (o.New() && (!bool(o.In) || o.UpFrom == 0))
+	if o.Destroyed() {
+		return true
+	}
+	outOrNeverUp := !bool(o.In) || o.UpFrom == 0
+	return o.New() && outOrNeverUp
 }
 
 // unsettledStates are the states of a PG that is still changing, or may be.

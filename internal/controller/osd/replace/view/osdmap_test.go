@@ -26,7 +26,7 @@ func TestNoData(t *testing.T) {
 		{"down and out by itself", cephosd.OSD{UpFrom: 7, State: []string{"autoout", "exists"}}, false},
 		{"down", cephosd.OSD{In: true, UpFrom: 7, State: []string{"exists"}}, false},
 	} {
-		if got := empty(c.osd); got != c.want {
+		if got := provenEmpty(c.osd); got != c.want {
 			t.Errorf("%s: %v", c.name, got)
 		}
 	}

@@ -25,8 +25,8 @@ const DeadAfter = 5 * time.Minute
 func (v *View) Sibling(m plan.Member, mine *plan.SavedState) plan.Sibling {
 	out := plan.Sibling{Member: m}
 	o, recreated := Recreated(v.OSDMap, m.ID, m.UUID)
-	_, held := Intact(v.OSDMap, m.ID, m.UUID)
-	out.Gone = v.Unreachable == "" && !held
+	_, intact := Intact(v.OSDMap, m.ID, m.UUID)
+	out.Gone = v.Unreachable == "" && !intact
 	out.In = bool(o.In)
 	out.Running = bool(o.Up)
 	d := v.Deployments[m.ID]
@@ -90,7 +90,8 @@ func (v *View) Dead(set *plan.Set, node string) bool {
 	for _, m := range set.Members {
 		o, _ := v.OSDMap.Find(m.ID)
 		d := v.Deployments[m.ID]
-		if bool(o.Up) || (d != nil && d.Status.ReadyReplicas > 0) {
+		podReady := d != nil && d.Status.ReadyReplicas > 0
+		if bool(o.Up) || podReady {
 			return false
 		}
 	}
@@ -102,7 +103,7 @@ func (v *View) Dead(set *plan.Set, node string) bool {
 func LossAccepted(set *plan.Set, deployments map[int]*appsv1.Deployment, m cephosd.Map) bool {
 	accepted := false
 	for _, member := range set.Members {
-		if _, held := Intact(m, member.ID, member.UUID); !held {
+		if _, intact := Intact(m, member.ID, member.UUID); !intact {
 			continue
 		}
 		d := deployments[member.ID]

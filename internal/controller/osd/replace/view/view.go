@@ -137,7 +137,7 @@ func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor 
 	if v.Cluster, err = rollout.ForNewOSDs(kube.BypassCache(ctx, false), r.Cache, v.Stored.Pods); err != nil {
 		return nil, err
 	}
-	if err := v.kubernetes(kube.BypassCache(ctx, false), r.Cache); err != nil {
+	if err := v.readObjects(kube.BypassCache(ctx, false), r.Cache); err != nil {
 		return nil, err
 	}
 	if liveFor != nil {
@@ -145,11 +145,11 @@ func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor 
 			return nil, err
 		}
 	}
-	v.ceph(ctx)
+	v.readOSDMap(ctx)
 	return v, nil
 }
 
-func (v *View) kubernetes(ctx context.Context, c client.Reader) error {
+func (v *View) readObjects(ctx context.Context, c client.Reader) error {
 	podList, err := kube.List(ctx, c, &corev1.PodList{}, client.InNamespace(v.Namespace))
 	if err != nil {
 		return err
@@ -173,8 +173,8 @@ func (v *View) join(parser *inventory.Parser) {
 	v.OSDs.AddCeph(v.OSDMap)
 }
 
-// ceph reads the OSD map, or sets v.Unreachable.
-func (v *View) ceph(ctx context.Context) {
+// readOSDMap reads the OSD map, or sets v.Unreachable.
+func (v *View) readOSDMap(ctx context.Context) {
 	m, err := cephosd.Recent(ctx, v.Stored.Recent())
 	switch {
 	case err != nil:
@@ -197,7 +197,8 @@ func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool)
 		}
 	}
 	r, ok := reports.OnDeployment(d)
-	if !ok || r.ID != id || (!destroyed && r.UUID != uuid) {
+	ofOtherOSD := !destroyed && r.UUID != uuid
+	if !ok || r.ID != id || ofOtherOSD {
 		return reports.Record{}, false
 	}
 	return v.withNode(r), true
